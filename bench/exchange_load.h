@@ -16,6 +16,7 @@
 #include "base/time.h"
 #include "bench/load_loop.h"
 #include "bench/recorder.h"
+#include "bench/wires.h"
 #include "holdfast/result.h"
 
 namespace holdfast::bench {
@@ -66,11 +67,6 @@ class Message {
   std::string bytes_;
   std::vector<std::size_t> partitions_;
   std::vector<std::size_t> places_;
-};
-
-struct Answer {
-  bool good = false;
-  std::string_view text;  // of an error; or the content, if there is one
 };
 
 struct Exchange {

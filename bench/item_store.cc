@@ -1,7 +1,6 @@
 #include "item_store.h"
 
 #include <atomic>
-#include <charconv>
 #include <mutex>
 #include <thread>
 #include <utility>
@@ -42,27 +41,6 @@ std::string Request(std::string_view operation, std::string_view body) {
       "SignedHeaders=content-type;host;x-amz-date;x-amz-target, Signature={:064}\r\n"
       "Content-Length: {}\r\n\r\n{}",
       operation, 0, body.size(), body);
-}
-
-std::optional<Answer> TakeResponse(std::string_view& in) {
-  constexpr std::string_view kHeadEnd = "\r\n\r\n";
-  constexpr std::string_view kLength = "ength: ";  // "Content-Length", or in small letters
-  const std::size_t head_end = in.find(kHeadEnd);
-  if (head_end == std::string_view::npos) {
-    return std::nullopt;
-  }
-  const std::string_view head = in.substr(0, head_end);
-  std::size_t length = 0;
-  if (const std::size_t at = head.find(kLength); at != std::string_view::npos) {
-    std::from_chars(head.data() + at + kLength.size(), head.data() + head.size(), length);
-  }
-  const std::size_t body = head_end + kHeadEnd.size();
-  if (in.size() - body < length) {
-    return std::nullopt;
-  }
-  const Answer answer{head.substr(0, 12) == "HTTP/1.1 200", in.substr(body, length)};
-  in.remove_prefix(body + length);
-  return answer;
 }
 
 Exchange ExchangeOf(std::string_view operation, std::string_view body,

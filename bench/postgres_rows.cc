@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include <endian.h>
 #include <fmt/core.h>
 #include <libpq-fe.h>
 #include <unistd.h>
@@ -29,39 +28,14 @@ constexpr std::string_view kBegin = "begin";
 constexpr std::string_view kInsert = "insert";
 constexpr std::string_view kInsertAll = "insert_all";
 constexpr std::string_view kCommit = "commit";
-constexpr std::string_view kSync("S\0\0\0\4", 5);
 
-constexpr std::size_t kHeadBytes = 5;  // of a message: its type, and the length without the type
-constexpr char kError = 'E';
-constexpr char kReady = 'Z';
-
-template <typename Number>
-std::string Bytes(Number big_endian) {
-  return std::string(reinterpret_cast<const char*>(&big_endian), sizeof big_endian);
-}
-std::string Int16(std::size_t value) {
-  return Bytes(htobe16(static_cast<std::uint16_t>(value)));
-}
-std::string Int32(std::size_t value) {
-  return Bytes(htobe32(static_cast<std::uint32_t>(value)));
-}
-
-std::string Framed(char type, const std::string& content) {
-  return type + Int32(content.size() + sizeof(std::uint32_t)) + content;
-}
-
-// Bind and Execute, with the columns of that many rows as parameters in text.
+// With the columns of that many rows.
 std::string Run(std::string_view statement, int rows) {
-  const std::string unnamed(1, '\0');
-  std::string bind = unnamed + std::string(statement) + '\0' + Int16(0);
-  bind += Int16(static_cast<std::size_t>(rows) * kRow.size());
+  std::vector<std::string_view> columns;
   for (int row = 0; row < rows; ++row) {
-    for (const std::string_view column : kRow) {
-      bind += Int32(column.size());
-      bind += column;
-    }
+    columns.insert(columns.end(), kRow.begin(), kRow.end());
   }
-  return Framed('B', bind + Int16(0)) + Framed('E', unnamed + Int32(0));
+  return BindAndExecute(statement, columns);
 }
 
 std::string InsertOf(int rows) {
@@ -75,7 +49,7 @@ std::string InsertOf(int rows) {
 
 std::vector<Message> MessagesOf(RowForm form, int rows) {
   if (form == RowForm::kOneStatement) {
-    return {Message(Run(kInsertAll, rows).append(kSync))};
+    return {Message(Run(kInsertAll, rows).append(kPostgresSync))};
   }
   std::vector<std::string> steps(static_cast<std::size_t>(rows), Run(kInsert, 1));
   steps.insert(steps.begin(), Run(kBegin, 0));
@@ -84,37 +58,14 @@ std::vector<Message> MessagesOf(RowForm form, int rows) {
   std::string together;
   for (const std::string& step : steps) {
     if (form == RowForm::kRoundTrips) {
-      messages.emplace_back(std::string(step).append(kSync));
+      messages.emplace_back(std::string(step).append(kPostgresSync));
     }
     together += step;
   }
   if (form == RowForm::kPipelined) {
-    messages.emplace_back(together.append(kSync));
+    messages.emplace_back(together.append(kPostgresSync));
   }
   return messages;
-}
-
-// Everything up to the ReadyForQuery that a Sync brings.
-std::optional<Answer> TakeAnswers(std::string_view& in) {
-  Answer answer{.good = true, .text = {}};
-  for (std::size_t at = 0; in.size() - at >= kHeadBytes;) {
-    std::uint32_t length = 0;
-    in.copy(reinterpret_cast<char*>(&length), sizeof length, at + 1);
-    length = be32toh(length);
-    if (in.size() - at < length + 1) {
-      return std::nullopt;
-    }
-    if (in[at] == kError) {
-      answer = {.good = false, .text = in.substr(at + kHeadBytes, length - sizeof length)};
-    }
-    const char type = in[at];
-    at += length + 1;
-    if (type == kReady) {
-      in.remove_prefix(at);
-      return answer;
-    }
-  }
-  return std::nullopt;
 }
 
 Result<PostgresSession> OpenPrepared(const RowServer& server, int rows) {

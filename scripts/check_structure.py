@@ -22,6 +22,8 @@ ARROWS = {
     "storage": {"base"},
     "journal": {"base", "storage"},
     "net": {"base"},
+    "auth": {"base", "core", "net"},  # core only for the rules of names
+    "httpd": {"base", "net"},
     "rpc": {"base"},
     "etcd": {"base", "journal", "rpc"},
     "proto": set(),
@@ -29,17 +31,17 @@ ARROWS = {
     "observe": {"base", "core", "engine", "proto", "rpc"},
     "quota": {"base", "core", "engine", "rpc"},
     "rehearsal": {"base", "core", "quota", "bucket", "plot"},
-    "api": {"base", "core", "engine", "observe", "proto", "quota"},
+    "api": {"auth", "base", "core", "engine", "observe", "proto", "quota"},
     "front": {"base", "core", "engine", "rpc", "observe", "api"},
     **dict.fromkeys(("grpc_front", "http", "resp"),
-                    {"base", "core", "engine", "net", "rpc", "observe", "quota", "api", "front", "proto"}),
+                    {"auth", "base", "core", "engine", "net", "rpc", "observe", "quota", "api", "front", "proto"}),
     "peers": {"base", "codec", "core", "engine", "proto", "rpc"},
     "server": BELOW_ENGINE | {"engine", "net", "rpc", "etcd", "observe", "quota", "api", "front", "grpc_front", "http",
-                              "resp", "peers"},
+                              "resp", "peers", "auth"},
     "region": BELOW_ENGINE | {"engine"},
     "client": {"base", "bucket", "proto"},
     "bench": {"base", "plot", "proto"},
-    **dict.fromkeys(("exec", "orders"), {"base", "client"}),
+    "exec": {"base", "client"},
     **dict.fromkeys(("fence", "bucket", "plot"), {"base"}),
     "check": {"base", "core"},
     "verify": {"base", "core", "client", "check", "plot"},
@@ -52,10 +54,22 @@ ARROWS = {
     "keyspace": {"base"},
     "items": {"base", "values", "expression", "keyspace"},
     "dynamodb": {"base", "values", "expression", "items", "keyspace"},
-    "dynamodb_server": {"base", "net", "values", "keyspace", "items", "dynamodb"},
+    "dynamodb_server": {"base", "httpd", "net", "values", "keyspace", "items", "dynamodb"},
     "sim": BELOW_ENGINE | {"engine", "client", "check", "quota", "rehearsal", "bucket"},
 }
-ARROWS["cli"] = set(ARROWS) - {"orders", "sim", "dynamodb", "dynamodb_server"}
+ARROWS["cli"] = set(ARROWS) - {"sim", "dynamodb", "dynamodb_server"}
+ARROWS |= {
+    "fetch": {"base", "net"},
+    "aws": {"base", "dynamodb", "fetch", "net"},  # dynamodb only for its JSON, as in orders
+    "orders": {"base", "dynamodb", "values"},
+    "orders_store": {"base", "dynamodb", "items", "orders"},
+    "orders_api": {"auth", "base", "httpd", "orders", "rpc"},
+    "orders_sim": {"base", "cli", "keyspace", "orders", "orders_store", "values"},
+    "orders_server": {"auth", "aws", "base", "client", "fetch", "httpd", "keyspace", "net", "orders",
+                      "orders_api", "orders_store", "rpc"},
+    "orders_cli": {"base", "bench", "cli", "fetch", "orders", "orders_api", "orders_server",
+                   "orders_store", "plot"},
+}
 
 HEAVY_HEADERS = re.compile(r"^(grpc|grpcpp|CLI|toml\+\+|nlohmann|spdlog|boost)/|^simdjson|\.pb\.h$")
 CORE_BANNED_HEADERS = set("random thread mutex shared_mutex atomic future condition_variable ctime "
@@ -74,6 +88,9 @@ EVERYWHERE_BANNED = [
     (r"\t", "a tab"),
     (r"(?<![\w.])/(work/|tmp/w\b|root/)", "a path of one machine"),
 ]
+# docs/decisions/0006-orders-as-coroutines.md
+AWAIT_BANNED = [(r"\bco_await\b[^;]*[{?]|[(?,!&|]\s*co_await\b",
+                 "g++ 12 may miscompile this co_await: give it a statement without braces or conditions")]
 # tests/support holds the one polling helper with a deadline, which may pause between two looks.
 SLEEPS = re.compile(
     r"\b(sleep_for|sleep_until|SleepFor|usleep|nanosleep)\b|\btime\.sleep\b|^\s*sleep\s")
@@ -145,6 +162,7 @@ class Checker:
         for path, code in self.code.items():
             self.check_arrows(path)
             self.check_functions(path, code)
+            self.ban(path, code.replace("operator co_await", "operator"), AWAIT_BANNED)
             if module_of(path) == "core" and not is_test(path):
                 self.check_core(path, code)
         self.check_dead_files()

@@ -2,8 +2,8 @@ holdfast_module(api
   SOURCES admin_table.cc arguments.cc auth.cc convert_admin.cc convert_locks.cc convert_quota.cc convert_reads.cc
           convert_sessions.cc convert_stream.cc fields.cc lock_table.cc problem.cc quota_table.cc resp_locks.cc
           resp_sessions.cc session_table.cc table.cc
-  DEPS base core engine observe proto quota
-  LIBS fmt::fmt OpenSSL::Crypto
+  DEPS auth base core engine observe proto quota
+  LIBS fmt::fmt
   TESTS auth_test.cc convert_test.cc table_test.cc
   TEST_LABELS unit threaded)
 target_compile_definitions(holdfast_api PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")

@@ -1,15 +1,22 @@
 # Also for the demonstration of `holdfast`, which needs no load generators.
 holdfast_module(local_server SOURCES local_server.cc DEPS base LIBS fmt::fmt)
 
+# Also for `holdfast-orders bench`, which speaks no gRPC.
+holdfast_module(load
+  SOURCES cpu_usage.cc histogram.cc load_loop.cc postgres_server.cc postgres_session.cc recorder.cc
+          wires.cc
+  DEPS base local_server
+  LIBS fmt::fmt PkgConfig::libpq)
+
 holdfast_module(bench
   SOURCES capacity_bench.cc capacity_load.cc capacity_meter.cc capacity_plot.cc capacity_report.cc
-          capacity_verdict.cc channel.cc client_ids.cc cluster_servers.cc cpu_usage.cc etcd_load.cc
-          grpc_status.cc histogram.cc hold_keeper.cc load_loop.cc locks_bench.cc
+          capacity_verdict.cc channel.cc client_ids.cc cluster_servers.cc etcd_load.cc
+          grpc_status.cc hold_keeper.cc locks_bench.cc
           locks_report.cc metrics_text.cc pacer.cc pair_runner.cc peer_servers.cc peers_bench.cc
-          peers_report.cc postgres_load.cc postgres_server.cc postgres_session.cc recorder.cc
+          peers_report.cc postgres_load.cc
           redlock_load.cc resp_load.cc resp_wire.cc requests.cc schedule.cc stream_link.cc unary_link.cc zookeeper_load.cc
           zookeeper_server.cc zookeeper_wire.cc
-  DEPS base etcd_proto local_server plot proto
+  DEPS base etcd_proto load local_server plot proto
   LIBS fmt::fmt nlohmann_json::nlohmann_json PkgConfig::libpq
   TESTS capacity_report_test.cc client_ids_test.cc fake_service.cc histogram_test.cc
         locks_bench_test.cc metrics_text_test.cc zookeeper_wire_test.cc

@@ -232,11 +232,6 @@ class PostgresLoad {
 
 }  // namespace
 
-bool PostgresAnswers(int port) {
-  const std::string where = fmt::format("hostaddr=127.0.0.1 port={} connect_timeout=2", port);
-  return PQping(where.c_str()) == PQPING_OK;
-}
-
 Result<LoadResult> RunPostgresLoad(const PeerLoadOptions& options) {
   const int before = options.server_pid == 0 ? 0 : CountChildren(options.server_pid);
   Result<LoadResult> result = PostgresLoad(options).Run();

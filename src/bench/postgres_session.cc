@@ -52,6 +52,11 @@ Result<PostgresSession> OpenSession(int port, const std::string& password) {
   return session;
 }
 
+bool PostgresAnswers(int port) {
+  const std::string where = fmt::format("hostaddr=127.0.0.1 port={} connect_timeout=2", port);
+  return PQping(where.c_str()) == PQPING_OK;
+}
+
 Status PrepareStatement(pg_conn* session, const std::string& name, const std::string& sql) {
   const PgResult prepared(PQprepare(session, name.c_str(), sql.c_str(), 0, nullptr));
   if (PQresultStatus(prepared.get()) != PGRES_COMMAND_OK) {

@@ -1,6 +1,6 @@
-# What `holdfast` and `holdfast-bench` share.
+# What the programs with verbs share.
 holdfast_module(command_line
-  SOURCES command_line.cc exit_code.cc output.cc program_path.cc quota_text.cc words.cc
+  SOURCES command_line.cc demo_report.cc exit_code.cc output.cc program_path.cc quota_text.cc words.cc
   DEPS base
   LIBS CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json)
 target_compile_definitions(holdfast_command_line PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
@@ -14,7 +14,7 @@ holdfast_module(quota_watch
 
 holdfast_module(cli
   SOURCES agent_grpc.cc agent_verb.cc answers.cc audit_verb.cc bench_program.cc cluster_tools.cc completion_verb.cc demo.cc
-          demo_report.cc demo_verb.cc doctor_verb.cc election_verbs.cc feature_level.cc
+          demo_verb.cc doctor_verb.cc election_verbs.cc feature_level.cc
           holding_command.cc journal_rows.cc journal_verbs.cc lock_verbs.cc look_verbs.cc
           lossy_proxy.cc namespace_transfer.cc namespace_verbs.cc pool_options.cc quota_answers.cc
           quota_demo.cc quota_demo_verb.cc quota_explain.cc quota_look_verbs.cc quota_simulate.cc

@@ -377,9 +377,13 @@ void Verb::Run(Action action) {
   });
 }
 
-CommandLine::CommandLine() : root_(std::make_unique<CLI::App>(kPurpose, "holdfast")) {
+CommandLine::CommandLine() : CommandLine("holdfast", kPurpose, kRootFooter) {}
+
+CommandLine::CommandLine(const char* program, const char* purpose, const char* footer)
+    : root_(std::make_unique<CLI::App>(purpose, program)) {
+  NameProgram(program);
   root_->require_subcommand(1);
-  root_->footer(kRootFooter);
+  root_->footer(footer);
   root_->set_help_flag("-h,--help", "Explain and exit");
   root_->set_version_flag("--version", HOLDFAST_VERSION);
   root_->formatter(std::make_shared<HelpFormat>());
@@ -460,7 +464,7 @@ int CommandLine::Run(int argc, const char* const* argv) {
     PrintRaw(app->help());
     return kDone;
   } catch (const CLI::CallForVersion&) {
-    PrintRaw(std::string("holdfast ") + HOLDFAST_VERSION + "\n");
+    PrintRaw(root_->get_name() + " " + HOLDFAST_VERSION + "\n");
     return kDone;
   } catch (const CLI::ParseError& error) {
     return Refuse(InvalidArgument("", "", Explain(*root_, words, error.what())));

@@ -107,7 +107,8 @@ class Verb {
 
 class CommandLine {
  public:
-  CommandLine();
+  CommandLine();  // of `holdfast`
+  CommandLine(const char* program, const char* purpose, const char* footer);
   ~CommandLine();
   CommandLine(const CommandLine&) = delete;
   CommandLine& operator=(const CommandLine&) = delete;

@@ -19,6 +19,8 @@
 namespace holdfast::cli {
 namespace {
 
+const char* program_name = "holdfast";
+
 using Json = nlohmann::ordered_json;
 
 constexpr std::string_view kMillis = "_ms";
@@ -283,6 +285,10 @@ void PrintLine(Format format, const Object& item) {
   PrintRaw((format == Format::kJson ? ToJson(item) : ToLine(item)) + "\n");
 }
 
+void NameProgram(const char* name) {
+  program_name = name;
+}
+
 void PrintError(Format format, const Error& error, const Object& more) {
   if (format == Format::kJson) {
     Object answer = {{"error", Object{{"code", ErrorCodeName(error.code)},
@@ -293,7 +299,7 @@ void PrintError(Format format, const Error& error, const Object& more) {
     Print(format, answer);
     return;
   }
-  std::string text = "holdfast: " + Printable(error.message);
+  std::string text = std::string(program_name) + ": " + Printable(error.message);
   if (!error.field.empty()) {
     text += fmt::format(" (field={}, limit={})", Printable(error.field), Printable(error.limit));
   }

@@ -56,6 +56,8 @@ void PrintLine(Format format, const Object& item);
 // As it is, for what has a form of its own (reports, help).
 void PrintRaw(const std::string& text);
 
+// What errors begin with instead of `holdfast`. A constant.
+void NameProgram(const char* name);
 // Text: `holdfast: message (field=..., limit=...)` on standard error, and the fields of `more` in
 // lines of their own. JSON: {"error": {...}, more...} on standard output.
 void PrintError(Format format, const Error& error, const Object& more = {});

@@ -32,11 +32,11 @@ const CLI::App* FindVerb(const CLI::App& app, const std::string& word) {
 struct Chosen {
   const CLI::App* verb;
   std::size_t words = 0;
-  std::string path = "holdfast";
+  std::string path;
 };
 
 Chosen ChosenBy(const CLI::App& root, const std::vector<std::string>& words) {
-  Chosen chosen{&root};
+  Chosen chosen{&root, 0, root.get_name()};
   while (chosen.words < words.size()) {
     const CLI::App* next = FindVerb(*chosen.verb, words[chosen.words]);
     if (next == nullptr) {

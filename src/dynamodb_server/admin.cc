@@ -12,10 +12,10 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "base/text.h"
 #include "base/value_text.h"
 #include "dynamodb/json.h"
 #include "dynamodb_server/front.h"
-#include "dynamodb_server/text.h"
 
 namespace holdfast::dynamodb_server {
 namespace {
@@ -26,12 +26,12 @@ constexpr std::string_view kRoot = "/admin/";
 
 struct Task {
   Front& front;
-  std::shared_ptr<Exchange> exchange;
+  std::shared_ptr<httpd::Exchange> exchange;
   dynamodb::JsonObject body;
   std::string_view rest;  // of the path, behind that of the route
 
   void Answer(int status, std::string_view type, std::string text) const {
-    HttpAnswer answer;
+    httpd::HttpAnswer answer;
     answer.status = status;
     answer.fields = fmt::format("Content-Type: {}\r\nCache-Control: no-store\r\n", type);
     answer.body = std::move(text);
@@ -233,7 +233,7 @@ constexpr std::array<Route, 10> kRoutes = {{
 
 // Whether the client may ask at all; it is told if not.
 bool IsAllowed(const Task& task) {
-  const HttpRequest& request = task.exchange->request();
+  const httpd::HttpRequest& request = task.exchange->request();
   if (!request.Field("origin").empty()) {
     task.Refuse(403, "pages in a browser may not use the admin API");
     return false;
@@ -252,7 +252,7 @@ bool IsAllowed(const Task& task) {
 }
 
 bool ReadBody(Task& task) {
-  const HttpRequest& request = task.exchange->request();
+  const httpd::HttpRequest& request = task.exchange->request();
   if (request.body.empty()) {
     return true;
   }
@@ -273,16 +273,16 @@ bool ReadBody(Task& task) {
 
 }  // namespace
 
-bool IsForAdmin(const HttpRequest& request) {
+bool IsForAdmin(const httpd::HttpRequest& request) {
   return request.path().starts_with(kRoot);
 }
 
-void ServeAdmin(Front& front, std::shared_ptr<Exchange> exchange) {
+void ServeAdmin(Front& front, std::shared_ptr<httpd::Exchange> exchange) {
   Task task{.front = front, .exchange = std::move(exchange), .body = {}, .rest = {}};
   if (!IsAllowed(task) || !ReadBody(task)) {
     return;
   }
-  const HttpRequest& request = task.exchange->request();
+  const httpd::HttpRequest& request = task.exchange->request();
   const std::string_view path = request.path().substr(kRoot.size());
   bool known = false;
   for (const Route& route : kRoutes) {

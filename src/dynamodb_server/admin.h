@@ -4,14 +4,14 @@
 
 #include <memory>
 
-#include "dynamodb_server/http_server.h"
+#include "httpd/http_server.h"
 
 namespace holdfast::dynamodb_server {
 
 class Front;
 
-bool IsForAdmin(const HttpRequest& request);
+bool IsForAdmin(const httpd::HttpRequest& request);
 // On the thread of the loop.
-void ServeAdmin(Front& front, std::shared_ptr<Exchange> exchange);
+void ServeAdmin(Front& front, std::shared_ptr<httpd::Exchange> exchange);
 
 }  // namespace holdfast::dynamodb_server

@@ -6,7 +6,7 @@
 
 #include <zlib.h>
 
-#include "dynamodb_server/text.h"
+#include "base/text.h"
 
 namespace holdfast::dynamodb_server {
 namespace {

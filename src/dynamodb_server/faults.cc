@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "base/text.h"
 #include "base/value_text.h"
-#include "dynamodb_server/text.h"
 
 namespace holdfast::dynamodb_server {
 namespace {
@@ -142,10 +142,10 @@ Status ReadKind(std::string_view word, FaultRule& rule) {
     return Wrong(fmt::format("there is no fault \"{}\"{}", name, Suggestion(name, names)));
   }
   rule.fault.kind = row->kind;
-  if (row->kind == FaultKind::kDelay) {
+  if (row->kind == FaultKind::kDelay || (row->kind == FaultKind::kHold && name != word)) {
     const std::optional<Duration> delay = ParseDuration(value);
     if (!delay.has_value() || value.empty()) {
-      return Wrong("a delay says how long: delay=200ms");
+      return Wrong("say how long: " + std::string(row->name) + "=200ms");
     }
     rule.fault.delay = *delay;
   } else if (name != word) {

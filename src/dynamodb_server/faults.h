@@ -29,7 +29,7 @@ enum class FaultKind {
 
 struct Fault {
   FaultKind kind = FaultKind::kError;
-  Duration delay{0};       // for kDelay
+  Duration delay{0};       // for kDelay, and for a kHold that ends by itself
   std::size_t target = 0;  // which of the subject's targets the rule means
 };
 

@@ -42,7 +42,7 @@ WallTime RealTime() {
 
 }  // namespace
 
-Front::Front(HttpServer& server, Backend backend, Signatures signatures, Faults faults,
+Front::Front(httpd::HttpServer& server, Backend backend, Signatures signatures, Faults faults,
              const Options& options)
     : server_(server),
       backend_(std::move(backend)),
@@ -55,8 +55,8 @@ Front::~Front() {
   readers_->join();
 }
 
-void Front::OnRequest(std::shared_ptr<Exchange> exchange) {
-  HttpRequest& request = exchange->request();
+void Front::OnRequest(std::shared_ptr<httpd::Exchange> exchange) {
+  httpd::HttpRequest& request = exchange->request();
   if (IsForAdmin(request)) {
     return ServeAdmin(*this, std::move(exchange));
   }
@@ -64,7 +64,7 @@ void Front::OnRequest(std::shared_ptr<Exchange> exchange) {
   visit.exchange = std::move(exchange);
   visit.begin = Clock::now();
   Received received = Receive(request, signatures_, RealTime());
-  if (auto* answer = std::get_if<HttpAnswer>(&received)) {
+  if (auto* answer = std::get_if<httpd::HttpAnswer>(&received)) {
     return visit.exchange->Answer(std::move(*answer));
   }
   if (auto* refusal = std::get_if<dynamodb::Reply>(&received)) {
@@ -110,6 +110,9 @@ void Front::Meet(const Fault& fault, const Subject& subject, Visit&& visit, dyna
     case FaultKind::kHold:
       visit.reply = backend_.answer(call, now(), true);
       if (visit.reply.held.has_value()) {
+        if (fault.delay > Duration(0)) {
+          server_.After(fault.delay, [this, held = *visit.reply.held] { Release(held); });
+        }
         held_.emplace(*visit.reply.held, std::move(visit));
       } else {
         visits_.push_back(std::move(visit));

@@ -15,10 +15,10 @@
 #include "base/time.h"
 #include "dynamodb_server/backend.h"
 #include "dynamodb_server/faults.h"
-#include "dynamodb_server/http_server.h"
 #include "dynamodb_server/meter.h"
 #include "dynamodb_server/signature.h"
 #include "holdfast/result.h"
+#include "httpd/http_server.h"
 
 namespace boost::asio {
 class thread_pool;
@@ -26,20 +26,20 @@ class thread_pool;
 
 namespace holdfast::dynamodb_server {
 
-class Front final : public RequestHandler {
+class Front final : public httpd::RequestHandler {
  public:
   struct Options {
     bool log_requests = false;  // a line for each, to standard error
     bool may_reset = false;
   };
   // The server must outlive it.
-  Front(HttpServer& server, Backend backend, Signatures signatures, Faults faults,
+  Front(httpd::HttpServer& server, Backend backend, Signatures signatures, Faults faults,
         const Options& options);
   ~Front() override;
   Front(const Front&) = delete;
   Front& operator=(const Front&) = delete;
 
-  void OnRequest(std::shared_ptr<Exchange> exchange) override;
+  void OnRequest(std::shared_ptr<httpd::Exchange> exchange) override;
   void OnTurnEnd() override;
   void OnStop() override;
 
@@ -73,13 +73,13 @@ class Front final : public RequestHandler {
 
   // A request for an operation, and what becomes of it.
   struct Visit {
-    std::shared_ptr<Exchange> exchange;
+    std::shared_ptr<httpd::Exchange> exchange;
     std::string operation;
     Clock::time_point begin;
     dynamodb::Reply reply;
-    std::optional<HttpAnswer> answer;  // made of the reply already
-    bool drop = false;                 // instead of an answer
-    bool fail = false;                 // an error instead of an answer
+    std::optional<httpd::HttpAnswer> answer;  // made of the reply already
+    bool drop = false;                        // instead of an answer
+    bool fail = false;                        // an error instead of an answer
   };
 
   void Meet(const Fault& fault, const Subject& subject, Visit&& visit, dynamodb::Call&& call);
@@ -91,7 +91,7 @@ class Front final : public RequestHandler {
   void Log(const Visit& visit, Duration took);
   void DropHeld();
 
-  HttpServer& server_;
+  httpd::HttpServer& server_;
   const Backend backend_;
   Signatures signatures_;
   Faults faults_;

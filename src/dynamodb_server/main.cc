@@ -7,13 +7,12 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <sys/resource.h>
 
 #include "dynamodb/service.h"
 #include "dynamodb_server/backend.h"
 #include "dynamodb_server/front.h"
-#include "dynamodb_server/http_server.h"
 #include "dynamodb_server/options.h"
+#include "httpd/http_server.h"
 #include "items/check.h"
 #include "items/store.h"
 #include "keyspace/memory_keyspace.h"
@@ -30,15 +29,6 @@ int Fail(const Error& error) {
   const bool wrong =
       error.code == ErrorCode::kInvalidArgument || error.code == ErrorCode::kUnsupported;
   return wrong ? kUsage : error.code == ErrorCode::kCorrupt ? kDamaged : kUnavailable;
-}
-
-// Each connection is a file, and so is each table of the data directory; shells allow few by habit.
-void AllowManyFiles() {
-  rlimit files{};
-  if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
-    files.rlim_cur = files.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &files);
-  }
 }
 
 Result<std::unique_ptr<keyspace::Keyspace>> OpenKeyspace(const ProgramOptions& options) {
@@ -79,7 +69,7 @@ Backend BackendOf(keyspace::Keyspace& keyspace, items::Store& store, dynamodb::S
 }
 
 int Serve(ProgramOptions&& options) {
-  AllowManyFiles();
+  httpd::AllowManyFiles();
   if (options.check && !std::filesystem::exists(options.data_directory)) {
     return Fail(
         InvalidArgument("data-dir", "a data directory", "there is no " + options.data_directory));
@@ -96,7 +86,7 @@ int Serve(ProgramOptions&& options) {
     return Fail(store.error());
   }
   dynamodb::Service service(**store, {.ignore_streams = options.ignore_streams});
-  HttpServer server;
+  httpd::HttpServer server;
   if (const Status listening = server.Listen(options.listen); !listening.ok()) {
     return Fail(listening.error());
   }

@@ -9,9 +9,9 @@
 
 #include <fmt/format.h>
 
+#include "base/text.h"
 #include "dynamodb/json.h"
 #include "dynamodb_server/content_coding.h"
-#include "dynamodb_server/text.h"
 
 namespace holdfast::dynamodb_server {
 namespace {
@@ -37,12 +37,12 @@ std::string NewRequestId() {
   return id;
 }
 
-std::string TypeOf(const HttpRequest& request) {
+std::string TypeOf(const httpd::HttpRequest& request) {
   std::string_view value = request.Field("content-type");
   return Lower(Trim(CutAt(value, ';')));
 }
 
-std::string CommonFields(const HttpRequest& request, std::string_view body) {
+std::string CommonFields(const httpd::HttpRequest& request, std::string_view body) {
   std::string fields =
       fmt::format("x-amzn-RequestId: {}\r\nx-amz-crc32: {}\r\n", NewRequestId(), Crc32(body));
   if (!request.Field("origin").empty()) {
@@ -54,8 +54,8 @@ std::string CommonFields(const HttpRequest& request, std::string_view body) {
   return fields;
 }
 
-HttpAnswer PlainAnswer(const HttpRequest& request, int status, std::string body) {
-  HttpAnswer answer;
+httpd::HttpAnswer PlainAnswer(const httpd::HttpRequest& request, int status, std::string body) {
+  httpd::HttpAnswer answer;
   answer.status = status;
   answer.fields = CommonFields(request, body);
   answer.body = std::move(body);
@@ -63,8 +63,8 @@ HttpAnswer PlainAnswer(const HttpRequest& request, int status, std::string body)
 }
 
 // What a browser asks before it lets a page of another origin send a request.
-HttpAnswer Preflight(const HttpRequest& request) {
-  HttpAnswer answer = PlainAnswer(request, 200, "");
+httpd::HttpAnswer Preflight(const httpd::HttpRequest& request) {
+  httpd::HttpAnswer answer = PlainAnswer(request, 200, "");
   answer.fields += "Access-Control-Max-Age: 172800\r\n";
   for (const auto& [asked, allowed] :
        {std::pair("access-control-request-headers", "Access-Control-Allow-Headers"),
@@ -77,7 +77,7 @@ HttpAnswer Preflight(const HttpRequest& request) {
 }
 
 // Nothing if it is a request for an operation.
-std::optional<HttpAnswer> AnswerOthers(const HttpRequest& request) {
+std::optional<httpd::HttpAnswer> AnswerOthers(const httpd::HttpRequest& request) {
   if (request.method == "OPTIONS" && !request.Field("origin").empty()) {
     return Preflight(request);
   }
@@ -93,8 +93,8 @@ std::optional<HttpAnswer> AnswerOthers(const HttpRequest& request) {
 
 }  // namespace
 
-Received Receive(HttpRequest& request, Signatures& signatures, WallTime now) {
-  if (std::optional<HttpAnswer> answer = AnswerOthers(request)) {
+Received Receive(httpd::HttpRequest& request, Signatures& signatures, WallTime now) {
+  if (std::optional<httpd::HttpAnswer> answer = AnswerOthers(request)) {
     return std::move(*answer);
   }
   const std::optional<Coding> coding = CodingOf(request.Field("content-encoding"));
@@ -111,8 +111,9 @@ Received Receive(HttpRequest& request, Signatures& signatures, WallTime now) {
                                        : ErrorReply(400, "UnknownOperationException", "");
   }
   if (coding != Coding::kNone) {
-    auto plain = coding.has_value() ? Decompress(request.body, *coding, RequestReader::kBodyMax)
-                                    : std::nullopt;
+    auto plain = coding.has_value()
+                     ? Decompress(request.body, *coding, httpd::RequestReader::kBodyMax)
+                     : std::nullopt;
     if (!plain.has_value()) {
       return ErrorReply(500, "InternalServerError", "The request body cannot be unpacked");
     }
@@ -125,12 +126,12 @@ Received Receive(HttpRequest& request, Signatures& signatures, WallTime now) {
                         .host = std::string(request.Field("host"))};
 }
 
-HttpAnswer AnswerOf(const HttpRequest& request, dynamodb::Reply& reply) {
+httpd::HttpAnswer AnswerOf(const httpd::HttpRequest& request, dynamodb::Reply& reply) {
   const Coding coding = ChooseCoding(request.Field("accept-encoding"), reply.body.size());
   if (coding != Coding::kNone) {
     reply.body = Compress(reply.body, coding);
   }
-  HttpAnswer answer = PlainAnswer(request, reply.status, std::move(reply.body));
+  httpd::HttpAnswer answer = PlainAnswer(request, reply.status, std::move(reply.body));
   answer.fields +=
       fmt::format("Content-Type: {}\r\n", TypeOf(request) == kAmzJson ? kAmzJson : kJson);
   if (coding != Coding::kNone) {

@@ -6,18 +6,18 @@
 
 #include "base/time.h"
 #include "dynamodb/service.h"
-#include "dynamodb_server/http_request.h"
-#include "dynamodb_server/http_server.h"
 #include "dynamodb_server/signature.h"
+#include "httpd/http_request.h"
+#include "httpd/http_server.h"
 
 namespace holdfast::dynamodb_server {
 
 // A call for the service, which takes the body away; or what is wrong with the request; or an
 // answer that has nothing to do with an operation.
-using Received = std::variant<dynamodb::Call, dynamodb::Reply, HttpAnswer>;
-Received Receive(HttpRequest& request, Signatures& signatures, WallTime now);
+using Received = std::variant<dynamodb::Call, dynamodb::Reply, httpd::HttpAnswer>;
+Received Receive(httpd::HttpRequest& request, Signatures& signatures, WallTime now);
 
 // Takes the body away. From any thread.
-HttpAnswer AnswerOf(const HttpRequest& request, dynamodb::Reply& reply);
+httpd::HttpAnswer AnswerOf(const httpd::HttpRequest& request, dynamodb::Reply& reply);
 
 }  // namespace holdfast::dynamodb_server

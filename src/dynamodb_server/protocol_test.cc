@@ -17,7 +17,7 @@ using testing::HasSubstr;
 using testing::MatchesRegex;
 using testing::Not;
 
-HttpRequest Request(std::string body = "{}") {
+httpd::HttpRequest Request(std::string body = "{}") {
   return {.method = "POST",
           .target = "/",
           .fields = {{"host", "localhost:8000"},
@@ -30,7 +30,8 @@ HttpRequest Request(std::string body = "{}") {
           .body = std::move(body)};
 }
 
-HttpRequest With(HttpRequest request, const std::string& name, const std::string& value) {
+httpd::HttpRequest With(httpd::HttpRequest request, const std::string& name,
+                        const std::string& value) {
   std::erase_if(request.fields, [&](const auto& field) { return field.first == name; });
   if (!value.empty()) {
     request.fields.emplace_back(name, value);
@@ -38,15 +39,15 @@ HttpRequest With(HttpRequest request, const std::string& name, const std::string
   return request;
 }
 
-Received ReceiveIt(HttpRequest request) {
+Received ReceiveIt(httpd::HttpRequest request) {
   Signatures anybody({});
   return Receive(request, anybody, WallTime{});
 }
 
 // "STATUS TYPE" of an error, "STATUS BODY" of a plain answer.
-std::string Refusal(HttpRequest request) {
+std::string Refusal(httpd::HttpRequest request) {
   const Received received = ReceiveIt(std::move(request));
-  if (const auto* answer = std::get_if<HttpAnswer>(&received)) {
+  if (const auto* answer = std::get_if<httpd::HttpAnswer>(&received)) {
     return std::to_string(answer->status) + " " + answer->body;
   }
   const auto* reply = std::get_if<dynamodb::Reply>(&received);
@@ -65,13 +66,13 @@ TEST(Protocol, ARequestBecomesACall) {
 
 TEST(Protocol, WhatIsWrongIsToldInTheOrderOfDynamoDb) {
   const std::string no_page = "404 <UnknownOperationException/>\n";
-  const HttpRequest good = Request();
-  HttpRequest put = good;
+  const httpd::HttpRequest good = Request();
+  httpd::HttpRequest put = good;
   put.method = "PUT";
-  HttpRequest get = good;
+  httpd::HttpRequest get = good;
   get.method = "GET";
   get.target = "/abc";
-  const std::vector<std::pair<HttpRequest, std::string>> cases = {
+  const std::vector<std::pair<httpd::HttpRequest, std::string>> cases = {
       {put, no_page},
       {get, no_page},
       {With(good, "content-type", ""), no_page},
@@ -102,18 +103,19 @@ TEST(Protocol, BodiesMayBePacked) {
     ASSERT_NE(call, nullptr);
     EXPECT_EQ(call->body, body);
   }
-  const std::string bomb = Compress(std::string(RequestReader::kBodyMax + 1, ' '), Coding::kGzip);
+  const std::string bomb =
+      Compress(std::string(httpd::RequestReader::kBodyMax + 1, ' '), Coding::kGzip);
   EXPECT_EQ(Refusal(With(Request(bomb), "content-encoding", "gzip")), "500 InternalServerError");
 }
 
 TEST(Protocol, TellsThatItIsHealthy) {
-  HttpRequest request = Request("");
+  httpd::HttpRequest request = Request("");
   request.method = "GET";
   EXPECT_EQ(Refusal(request), "200 healthy: localhost:8000 ");
 }
 
 TEST(Protocol, PagesOfAllOriginsMayAsk) {
-  HttpRequest request = With(Request(), "origin", "http://example.com");
+  httpd::HttpRequest request = With(Request(), "origin", "http://example.com");
   dynamodb::Reply reply;
   EXPECT_THAT(AnswerOf(request, reply).fields, HasSubstr("Access-Control-Allow-Origin: *\r\n"));
   EXPECT_THAT(AnswerOf(Request(), reply).fields, Not(HasSubstr("Access-Control")));
@@ -121,7 +123,7 @@ TEST(Protocol, PagesOfAllOriginsMayAsk) {
   request = With(With(request, "access-control-request-method", "POST"),
                  "access-control-request-headers", "a, b");
   const Received received = ReceiveIt(request);
-  const auto* answer = std::get_if<HttpAnswer>(&received);
+  const auto* answer = std::get_if<httpd::HttpAnswer>(&received);
   ASSERT_NE(answer, nullptr);
   EXPECT_EQ(answer->status, 200);
   EXPECT_THAT(answer->fields, HasSubstr("Access-Control-Allow-Methods: POST\r\n"));
@@ -132,13 +134,13 @@ TEST(Protocol, PagesOfAllOriginsMayAsk) {
 TEST(Protocol, AnswersHaveTheChecksumOfWhatIsSent) {
   dynamodb::Reply reply;
   reply.body = "{}";
-  const HttpAnswer small = AnswerOf(With(Request(), "accept-encoding", "gzip"), reply);
+  const httpd::HttpAnswer small = AnswerOf(With(Request(), "accept-encoding", "gzip"), reply);
   EXPECT_EQ(small.body, "{}");
   EXPECT_THAT(small.fields, MatchesRegex("x-amzn-RequestId: [0-9A-Z]{52}\r\n"
                                          "x-amz-crc32: 2745614147\r\n"
                                          "Content-Type: application/x-amz-json-1.0\r\n"));
   reply.body = std::string(5000, 'x');
-  const HttpAnswer big = AnswerOf(With(Request(), "accept-encoding", "gzip"), reply);
+  const httpd::HttpAnswer big = AnswerOf(With(Request(), "accept-encoding", "gzip"), reply);
   EXPECT_EQ(Decompress(big.body, Coding::kGzip, 5000), std::string(5000, 'x'));
   EXPECT_THAT(big.fields, HasSubstr("Content-Encoding: gzip\r\n"));
   EXPECT_THAT(big.fields, HasSubstr("x-amz-crc32: " + std::to_string(Crc32(big.body)) + "\r\n"));

@@ -15,7 +15,7 @@
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 
-#include "dynamodb_server/text.h"
+#include "base/text.h"
 
 namespace holdfast::dynamodb_server {
 namespace {
@@ -109,7 +109,7 @@ struct Authorization {
   Parameters parameters;
 };
 
-std::variant<Authorization, BadSignature> FindAuthorization(const HttpRequest& request) {
+std::variant<Authorization, BadSignature> FindAuthorization(const httpd::HttpRequest& request) {
   const std::string_view header = Trim(request.Field("authorization"));
   const Parameters query = ParseQuery(request.target);
   const bool in_query = query.contains("X-Amz-Algorithm");
@@ -236,7 +236,7 @@ void AppendNormal(std::string_view value, std::string& out) {
   }
 }
 
-std::string CanonicalRequest(const HttpRequest& request, std::string_view signed_headers) {
+std::string CanonicalRequest(const httpd::HttpRequest& request, std::string_view signed_headers) {
   std::string query;
   for (const auto& [name, value] : ParseQuery(request.target)) {  // in order of the names
     query += fmt::format("{}{}={}", query.empty() ? "" : "&", name, value);
@@ -302,7 +302,8 @@ const std::string& Signatures::SigningKey(Key& key, std::string_view date,
   return key.signing_key;
 }
 
-std::variant<Signer, BadSignature> Signatures::Check(const HttpRequest& request, WallTime now) {
+std::variant<Signer, BadSignature> Signatures::Check(const httpd::HttpRequest& request,
+                                                     WallTime now) {
   auto found = FindAuthorization(request);
   if (auto* bad = std::get_if<BadSignature>(&found)) {
     return std::move(*bad);

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/time.h"
-#include "dynamodb_server/http_request.h"
 #include "holdfast/result.h"
+#include "httpd/http_request.h"
 
 namespace holdfast::dynamodb_server {
 
@@ -35,7 +35,7 @@ class Signatures {
  public:
   explicit Signatures(std::vector<AccessKey> keys, std::string service = "dynamodb");
 
-  std::variant<Signer, BadSignature> Check(const HttpRequest& request, WallTime now);
+  std::variant<Signer, BadSignature> Check(const httpd::HttpRequest& request, WallTime now);
 
   bool has_keys() const { return !keys_.empty(); }
   // Whether it is the secret of one of the keys.

@@ -23,7 +23,7 @@ WallTime At(std::chrono::sys_days day, std::chrono::seconds time) {
 // As botocore signs it, two blanks in a value included.
 const WallTime kNow =
     At(std::chrono::year(2026) / std::chrono::December / 22, std::chrono::hours(11));
-HttpRequest SignedPut() {
+httpd::HttpRequest SignedPut() {
   return {.method = "POST",
           .target = "/",
           .fields = {{"host", "127.0.0.1:8000"},
@@ -40,7 +40,7 @@ HttpRequest SignedPut() {
           .body = R"({"TableName":"orders","Item":{"p":{"S":"a"}}})"};
 }
 
-std::string& FieldOf(HttpRequest& request, std::string_view name) {
+std::string& FieldOf(httpd::HttpRequest& request, std::string_view name) {
   for (auto& [field, value] : request.fields) {
     if (field == name) {
       return value;
@@ -56,7 +56,7 @@ void Replace(std::string& text, std::string_view from, std::string_view to) {
 }
 
 // "REGION" of a good one, or "TYPE: MESSAGE".
-std::string Check(const HttpRequest& request, Signatures signatures, WallTime now = kNow) {
+std::string Check(const httpd::HttpRequest& request, Signatures signatures, WallTime now = kNow) {
   const auto checked = signatures.Check(request, now);
   if (const auto* bad = std::get_if<BadSignature>(&checked)) {
     return bad->type + ": " + bad->message;
@@ -65,7 +65,7 @@ std::string Check(const HttpRequest& request, Signatures signatures, WallTime no
 }
 
 TEST(Signature, PublishedExampleIsGood) {
-  HttpRequest request{
+  httpd::HttpRequest request{
       .method = "GET",
       .target = "/",
       .fields = {{"host", "example.amazonaws.com"},
@@ -82,15 +82,15 @@ TEST(Signature, PublishedExampleIsGood) {
 
 TEST(Signature, HeadersAndBodyCount) {
   EXPECT_EQ(Check(SignedPut(), Signatures({{"other", "x"}, kKey})), "eu-west-1");
-  HttpRequest other_body = SignedPut();
+  httpd::HttpRequest other_body = SignedPut();
   other_body.body += " ";
   EXPECT_THAT(
       Check(other_body, Signatures({kKey})),
       StartsWith("InvalidSignatureException: The request signature we calculated does not"));
-  HttpRequest other_header = SignedPut();
+  httpd::HttpRequest other_header = SignedPut();
   FieldOf(other_header, "x-amz-target") = "DynamoDB_20120810.DeleteItem";
   EXPECT_THAT(Check(other_header, Signatures({kKey})), StartsWith("InvalidSignatureException"));
-  HttpRequest not_signed = SignedPut();
+  httpd::HttpRequest not_signed = SignedPut();
   FieldOf(not_signed, "user-agent") = "another";
   EXPECT_EQ(Check(not_signed, Signatures({kKey})), "eu-west-1");
   EXPECT_THAT(Check(SignedPut(), Signatures({{kKey.id, "wrong"}})),
@@ -98,7 +98,7 @@ TEST(Signature, HeadersAndBodyCount) {
 }
 
 TEST(Signature, CommasWithoutBlanksPartTheParameters) {
-  HttpRequest request = SignedPut();
+  httpd::HttpRequest request = SignedPut();
   std::string& authorization = FieldOf(request, "authorization");
   Replace(authorization, ", Signed", ",Signed");
   Replace(authorization, ", Signature", ",Signature");
@@ -140,17 +140,17 @@ TEST(Signature, FaultsAreNamedAsDynamoDbNamesThem) {
        "Authorization=AWS4-HMAC-SHA256"},
   };
   for (const Case& each : cases) {
-    HttpRequest request = SignedPut();
+    httpd::HttpRequest request = SignedPut();
     Replace(FieldOf(request, "authorization"), each.from, each.to);
     EXPECT_THAT(Check(request, Signatures({kKey})), StartsWith(each.expected));
   }
-  HttpRequest bad_date = SignedPut();
+  httpd::HttpRequest bad_date = SignedPut();
   FieldOf(bad_date, "x-amz-date") = "today";
   EXPECT_THAT(Check(bad_date, Signatures({kKey})), HasSubstr("Got 'today'"));
 }
 
 TEST(Signature, WithoutKeysAnyCredentialsCountButTheyMustBeThere) {
-  HttpRequest request = SignedPut();
+  httpd::HttpRequest request = SignedPut();
   request.body = "other";
   EXPECT_EQ(Check(request, Signatures({})), "eu-west-1");
   Replace(FieldOf(request, "authorization"), "eu-west-1", "Ha\"Ha");
@@ -169,7 +169,7 @@ TEST(Signature, WithoutKeysAnyCredentialsCountButTheyMustBeThere) {
 }
 
 TEST(Signature, TheQueryMayHoldIt) {
-  HttpRequest request = SignedPut();
+  httpd::HttpRequest request = SignedPut();
   request.target =
       "/?X-Amz-Algorithm=a&X-Amz-Credential=b%2F2%2Fus-west-2%2Fdynamodb%2Faws4_request"
       "&X-Amz-Signature=c&X-Amz-Date=d&X-Amz-SignedHeaders=e";

@@ -1,6 +1,6 @@
 holdfast_module(http
-  SOURCES client_certificate.cc http_call.cc http_feed.cc http_front.cc http_json.cc http_listener.cc
+  SOURCES http_call.cc http_feed.cc http_front.cc http_json.cc http_listener.cc
           http_message.cc http_routes.cc
-  DEPS base api engine front net observe proto rpc
+  DEPS base api auth engine front net observe proto rpc
   LIBS fmt::fmt Boost::headers OpenSSL::SSL nlohmann_json::nlohmann_json
   TESTS http_parts_test.cc)

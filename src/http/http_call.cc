@@ -53,13 +53,6 @@ HttpResponse TextResponse(std::string&& text) {
   return response;
 }
 
-// The name in a Host header, with a port so that IsLoopback understands it.
-bool NamesThisMachine(const std::string& host) {
-  const std::size_t bracket = host.find(']');
-  const bool has_port = host.find(':', bracket == std::string::npos ? 0 : bracket) != host.npos;
-  return host.empty() || net::IsLoopback(has_port ? host : host + ":80");
-}
-
 HttpResponse WrongMethod(const HttpRoute& route) {
   std::string allowed = route.get ? "GET" : "";
   allowed += route.get && route.post ? ", POST" : (route.post ? "POST" : "");
@@ -81,7 +74,7 @@ HttpCall::~HttpCall() {
 }
 
 void HttpCall::Answer(const HttpRequest& request) {
-  if (options_.check_host && !NamesThisMachine(request.host)) {
+  if (options_.check_host && !net::NamesThisMachine(request.host)) {
     return Fail(InvalidArgument("host", "localhost or an address of loopback",
                                 "this listener is only for processes of its own machine"),
                 421);

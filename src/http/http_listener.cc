@@ -20,8 +20,8 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
+#include "auth/client_certificate.h"
 #include "base/log.h"
-#include "http/client_certificate.h"
 #include "net/listen.h"
 
 namespace holdfast::http {
@@ -204,7 +204,7 @@ class Connection final : public Peer {
       return Close();
     }
     if constexpr (kTls) {
-      certificate_ = CertificateOf(stream_.native_handle());
+      certificate_ = auth::CertificateOf(stream_.native_handle());
     }
     WaitForRequest();
   }

@@ -39,7 +39,8 @@ Answer<Page> ReadPage(const keyspace::View& view, const Walk& walk) {
   std::size_t bytes = 0;
   std::size_t fetched_bytes = 0;
   HalfUnits fetched = 0;
-  const std::unique_ptr<keyspace::Cursor> cursor = view.NewCursor();
+  const std::unique_ptr<keyspace::Cursor> cursor =
+      walk.backward ? view.NewCursor() : view.NewCursorBelow(walk.end);
   const auto inside = [&] {
     return cursor->valid() &&
            (walk.backward ? cursor->key() >= walk.begin : cursor->key() < walk.end);

@@ -36,6 +36,11 @@ class View {
   virtual ~View() = default;
   virtual Result<std::optional<std::string>> Get(std::string_view key) const = 0;
   virtual std::unique_ptr<Cursor> NewCursor() const = 0;
+  // For a walk upwards that ends below that key, where the cursor may end too: what was removed
+  // beyond it costs no time.
+  virtual std::unique_ptr<Cursor> NewCursorBelow(std::string_view /*end*/) const {
+    return NewCursor();
+  }
 };
 
 struct Change {

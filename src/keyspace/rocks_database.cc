@@ -95,7 +95,6 @@ rocksdb::Options DatabaseOptions(std::size_t cache_bytes) {
   // file.
   options.avoid_flush_during_recovery = false;
 
-  options.max_bgerror_resume_count = 0;
   options.max_bgerror_resume_count = 0;  // after an error Recover opens the database anew
 
   options.info_log_level = rocksdb::WARN_LEVEL;

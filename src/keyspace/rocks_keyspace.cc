@@ -45,9 +45,10 @@ Error NotOpen() {
 
 class RocksCursor final : public Cursor {
  public:
-  RocksCursor(Database database, const rocksdb::Snapshot* snapshot)
-      : database_(std::move(database)) {
+  RocksCursor(Database database, const rocksdb::Snapshot* snapshot, std::string_view end = {})
+      : database_(std::move(database)), end_(end), bound_(end_) {
     rocksdb::ReadOptions options;
+    options.iterate_upper_bound = end_.empty() ? nullptr : &bound_;
     options.snapshot = snapshot;
     iterator_.reset(database_->NewIterator(options));
   }
@@ -68,6 +69,8 @@ class RocksCursor final : public Cursor {
 
  private:
   const Database database_;
+  const std::string end_;
+  const rocksdb::Slice bound_;
   std::unique_ptr<rocksdb::Iterator> iterator_;
 };
 
@@ -84,6 +87,9 @@ class RocksView final : public View {
   }
   std::unique_ptr<Cursor> NewCursor() const override {
     return std::make_unique<RocksCursor>(database_, snapshot_);
+  }
+  std::unique_ptr<Cursor> NewCursorBelow(std::string_view end) const override {
+    return std::make_unique<RocksCursor>(database_, snapshot_, end);
   }
 
  private:

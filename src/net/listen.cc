@@ -21,6 +21,12 @@ bool IsLoopback(std::string_view listen) {
                      [](char c) { return c == '.' || (c >= '0' && c <= '9'); });
 }
 
+bool NamesThisMachine(const std::string& host) {
+  const std::size_t bracket = host.find(']');
+  const bool has_port = host.find(':', bracket == std::string::npos ? 0 : bracket) != host.npos;
+  return host.empty() || IsLoopback(has_port ? host : host + ":80");
+}
+
 bool HasPort(const std::string& address) {
   constexpr std::size_t kDigitsMax = 5;
   const std::size_t colon = address.rfind(':');

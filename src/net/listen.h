@@ -17,6 +17,10 @@ struct ListeningSocket {
 // Whether only processes of this machine reach the listener. `listen` is HOST:PORT.
 bool IsLoopback(std::string_view listen);
 
+// The same of the header Host. A page in a browser can make its own name point to loopback, so a
+// listener that asks for no credentials answers to no other name.
+bool NamesThisMachine(const std::string& host);
+
 // Whether it ends in a colon and a port, a number up to 65535.
 bool HasPort(const std::string& address);
 

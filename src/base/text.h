@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace holdfast::dynamodb_server {
+namespace holdfast {
 
 inline std::string Lower(std::string_view text) {
   std::string lower(text);
@@ -29,4 +29,4 @@ inline std::string_view CutAt(std::string_view& rest, char separator) {
   return part;
 }
 
-}  // namespace holdfast::dynamodb_server
+}  // namespace holdfast

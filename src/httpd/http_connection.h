@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "dynamodb_server/http_server.h"
+#include "httpd/http_server.h"
 
 namespace boost::asio {
 class any_io_executor;
@@ -16,7 +16,7 @@ class tcp;
 }
 }  // namespace boost::asio
 
-namespace holdfast::dynamodb_server {
+namespace holdfast::httpd {
 
 // boost::asio::ip::tcp::socket
 using TcpSocket =
@@ -36,14 +36,15 @@ class Connection : public Exchange {
 class ConnectionHost {
  public:
   virtual ~ConnectionHost() = default;
-  virtual void OnRequest(std::shared_ptr<Exchange> exchange) = 0;
+  virtual RequestHandler& handler() = 0;
   virtual void OnClosed(const std::shared_ptr<Connection>& connection) = 0;
   virtual bool stopping() const = 0;
   virtual std::uint64_t tick() const = 0;  // in seconds
   virtual const std::string& date() const = 0;
 };
 
+// In plain text if `tls` is null.
 std::shared_ptr<Connection> MakeConnection(ConnectionHost& host, TcpSocket&& socket,
-                                           bool from_this_machine);
+                                           bool from_this_machine, boost::asio::ssl::context* tls);
 
-}  // namespace holdfast::dynamodb_server
+}  // namespace holdfast::httpd

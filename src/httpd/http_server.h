@@ -8,10 +8,15 @@
 #include <string>
 
 #include "base/time.h"
-#include "dynamodb_server/http_request.h"
 #include "holdfast/result.h"
+#include "httpd/http_request.h"
 
-namespace holdfast::dynamodb_server {
+struct ssl_st;
+namespace boost::asio::ssl {
+class context;
+}
+
+namespace holdfast::httpd {
 
 struct HttpAnswer {
   int status = 200;
@@ -27,6 +32,7 @@ class Exchange {
   virtual ~Exchange() = default;
   virtual HttpRequest& request() = 0;
   virtual bool from_this_machine() const = 0;
+  virtual const ssl_st* tls() = 0;  // null: in plain text
   // One of them, once.
   virtual void Answer(HttpAnswer&& answer) = 0;
   virtual void Drop() = 0;  // closes the connection without a word
@@ -40,6 +46,10 @@ class RequestHandler {
   virtual void OnTurnEnd() = 0;
   // No new requests come. Those that wait for something must not wait any longer.
   virtual void OnStop() = 0;
+
+  virtual std::size_t body_max() const { return RequestReader::kBodyMax; }
+  // For what cannot be read: 400 if it is not HTTP, 413 if its body is longer than that.
+  virtual HttpAnswer Refusal(int status) const { return {status, {}, {}}; }
 };
 
 class HttpServer {
@@ -54,9 +64,15 @@ class HttpServer {
   // With the port that it has.
   const std::string& address() const;
 
+  // For connections from now on.
+  void UseTls(std::shared_ptr<boost::asio::ssl::context> tls);
+
   // Until Stop, or SIGTERM or SIGINT if they are to be heard; then every open request is answered.
   void Run(RequestHandler& handler);
+  // Before or after that, for tasks and timers: waits until any is ready, and runs all that are.
+  void Turn();
   void StopOnSignals();
+  void OnHangUp(std::function<void()> task);  // at each SIGHUP
 
   // From any thread.
   void Stop();
@@ -71,4 +87,7 @@ class HttpServer {
   std::unique_ptr<Impl> impl_;
 };
 
-}  // namespace holdfast::dynamodb_server
+// Each connection is a file, and so is each table of a data directory; shells allow few by habit.
+void AllowManyFiles();
+
+}  // namespace holdfast::httpd

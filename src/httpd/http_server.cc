@@ -1,4 +1,4 @@
-#include "dynamodb_server/http_server.h"
+#include "httpd/http_server.h"
 
 #include <algorithm>
 #include <chrono>
@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
@@ -16,12 +17,13 @@
 #include <boost/asio/steady_timer.hpp>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
+#include <sys/resource.h>
 
 #include "base/log.h"
-#include "dynamodb_server/http_connection.h"
+#include "httpd/http_connection.h"
 #include "net/listen.h"
 
-namespace holdfast::dynamodb_server {
+namespace holdfast::httpd {
 namespace {
 
 namespace asio = boost::asio;
@@ -63,10 +65,14 @@ class HttpServer::Impl final : public ConnectionHost {
     Tick();
     Accept();
     while (!has_stopped()) {
-      io_.run_one();
-      for (int i = 0; i < kEventsPerTurn && io_.poll_one() > 0; ++i) {
-      }
+      Turn();
       handler.OnTurnEnd();
+    }
+  }
+
+  void Turn() {
+    io_.run_one();
+    for (int i = 0; i < kEventsPerTurn && io_.poll_one() > 0; ++i) {
     }
   }
 
@@ -79,6 +85,18 @@ class HttpServer::Impl final : public ConnectionHost {
       }
     });
   }
+
+  void OnHangUp(std::function<void()> task) {
+    hang_ups_.add(SIGHUP);
+    hang_ups_.async_wait([this, task = std::move(task)](const error_code& error, int /*signal*/) {
+      if (!error) {
+        task();
+        OnHangUp(task);
+      }
+    });
+  }
+
+  void UseTls(std::shared_ptr<asio::ssl::context> tls) { tls_ = std::move(tls); }
 
   void BeginStop() {
     if (stopping_) {
@@ -94,9 +112,7 @@ class HttpServer::Impl final : public ConnectionHost {
 
   asio::io_context& io() { return io_; }
 
-  void OnRequest(std::shared_ptr<Exchange> exchange) override {
-    handler_->OnRequest(std::move(exchange));
-  }
+  RequestHandler& handler() override { return *handler_; }
   void OnClosed(const std::shared_ptr<Connection>& connection) override {
     connections_.erase(connection);
   }
@@ -139,7 +155,8 @@ class HttpServer::Impl final : public ConnectionHost {
         MakeRoom();
         return AcceptLater();
       }
-      const auto connection = MakeConnection(*this, std::move(socket), IsLoopback(peer_.address()));
+      const auto connection =
+          MakeConnection(*this, std::move(socket), IsLoopback(peer_.address()), tls_.get());
       connections_.insert(connection);
       connection->Start();
       connections_.size() < kConnectionsMax || MakeRoom() ? Accept() : AcceptLater();
@@ -169,11 +186,15 @@ class HttpServer::Impl final : public ConnectionHost {
   }
 
   asio::io_context io_{1};  // before all that belongs to it
+  // Another thread may post a task when there is nothing else to wait for.
+  asio::executor_work_guard<asio::io_context::executor_type> busy_{io_.get_executor()};
   tcp::acceptor acceptor_{io_};
   tcp::endpoint peer_;
   asio::steady_timer pause_{io_};
   asio::steady_timer ticker_{io_};
   asio::signal_set signals_{io_};
+  asio::signal_set hang_ups_{io_};
+  std::shared_ptr<asio::ssl::context> tls_;
   std::string address_;
   RequestHandler* handler_ = nullptr;
   std::unordered_set<std::shared_ptr<Connection>> connections_;
@@ -195,8 +216,17 @@ const std::string& HttpServer::address() const {
 void HttpServer::Run(RequestHandler& handler) {
   impl_->Run(handler);
 }
+void HttpServer::Turn() {
+  impl_->Turn();
+}
 void HttpServer::StopOnSignals() {
   impl_->StopOnSignals();
+}
+void HttpServer::OnHangUp(std::function<void()> task) {
+  impl_->OnHangUp(std::move(task));
+}
+void HttpServer::UseTls(std::shared_ptr<asio::ssl::context> tls) {
+  impl_->UseTls(std::move(tls));
 }
 void HttpServer::Stop() {
   Post([impl = impl_.get()] { impl->BeginStop(); });
@@ -216,4 +246,12 @@ std::size_t HttpServer::connections() const {
   return impl_->connections();
 }
 
-}  // namespace holdfast::dynamodb_server
+void AllowManyFiles() {
+  rlimit files{};
+  if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
+    files.rlim_cur = files.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &files);
+  }
+}
+
+}  // namespace holdfast::httpd

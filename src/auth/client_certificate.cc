@@ -1,12 +1,12 @@
-#include "http/client_certificate.h"
+#include "auth/client_certificate.h"
 
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
-namespace holdfast::http {
+namespace holdfast::auth {
 
-api::Credentials CertificateOf(const ssl_st* connection) {
-  api::Credentials credentials;
+Credentials CertificateOf(const ssl_st* connection) {
+  Credentials credentials;
   X509* certificate = SSL_get1_peer_certificate(connection);
   if (certificate == nullptr) {
     return credentials;
@@ -34,4 +34,4 @@ api::Credentials CertificateOf(const ssl_st* connection) {
   return credentials;
 }
 
-}  // namespace holdfast::http
+}  // namespace holdfast::auth

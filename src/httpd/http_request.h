@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-namespace holdfast::dynamodb_server {
+namespace holdfast::httpd {
 
 struct HttpRequest {
   std::string method;
@@ -36,7 +36,7 @@ class RequestReader {
     kBodyTooBig  // the rest cannot be read
   };
 
-  RequestReader();
+  explicit RequestReader(std::size_t body_max = kBodyMax);
   ~RequestReader();
 
   // Returns how many of the bytes it has used. The others have to come again, with more behind
@@ -51,7 +51,8 @@ class RequestReader {
 
  private:
   class Parser;
+  const std::size_t body_max_;
   std::unique_ptr<Parser> parser_;
 };
 
-}  // namespace holdfast::dynamodb_server
+}  // namespace holdfast::httpd

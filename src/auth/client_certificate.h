@@ -1,13 +1,13 @@
 // Whom the certificate of a client names.
 #pragma once
 
-#include "api/auth.h"
+#include "auth/authenticator.h"
 
 struct ssl_st;
 
-namespace holdfast::http {
+namespace holdfast::auth {
 
 // The names in the client's certificate, which was verified; nothing without one.
-api::Credentials CertificateOf(const ssl_st* connection);
+Credentials CertificateOf(const ssl_st* connection);
 
-}  // namespace holdfast::http
+}  // namespace holdfast::auth

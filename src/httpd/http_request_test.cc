@@ -1,11 +1,11 @@
-#include "dynamodb_server/http_request.h"
+#include "httpd/http_request.h"
 
 #include <string>
 #include <vector>
 
 #include <gtest/gtest.h>
 
-namespace holdfast::dynamodb_server {
+namespace holdfast::httpd {
 namespace {
 
 using State = RequestReader::State;
@@ -93,4 +93,4 @@ TEST(RequestReader, RefusesWhatIsNotHttpOrTooLong) {
 }
 
 }  // namespace
-}  // namespace holdfast::dynamodb_server
+}  // namespace holdfast::httpd

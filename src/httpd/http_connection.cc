@@ -1,4 +1,4 @@
-#include "dynamodb_server/http_connection.h"
+#include "httpd/http_connection.h"
 
 #include <algorithm>
 #include <array>
@@ -11,11 +11,12 @@
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/ssl/stream.hpp>
 #include <boost/asio/write.hpp>
 #include <boost/beast/http/status.hpp>
 #include <fmt/format.h>
 
-namespace holdfast::dynamodb_server {
+namespace holdfast::httpd {
 namespace {
 
 namespace asio = boost::asio;
@@ -42,24 +43,31 @@ std::string HeadOf(const HttpAnswer& answer, const std::string& date, bool close
 
 class TcpConnection final : public Connection, public std::enable_shared_from_this<TcpConnection> {
  public:
-  TcpConnection(ConnectionHost& host, TcpSocket&& socket, bool from_this_machine)
-      : host_(host), socket_(std::move(socket)), from_this_machine_(from_this_machine) {
+  TcpConnection(ConnectionHost& host, TcpSocket&& socket, bool from_this_machine,
+                asio::ssl::context* tls)
+      : host_(host),
+        socket_(std::move(socket)),
+        tls_(tls == nullptr ? nullptr : std::make_unique<TlsStream>(socket_, *tls)),
+        from_this_machine_(from_this_machine),
+        reader_(host.handler().body_max()) {
     error_code ignored;
     socket_.set_option(tcp::no_delay(true), ignored);
     socket_.non_blocking(true, ignored);
   }
 
-  void Start() override { Read(); }
+  void Start() override;
   void Close() override;
   bool is_idle() const override { return phase_ == Phase::kIdle; }
   std::uint64_t deadline() const override { return deadline_; }
 
   HttpRequest& request() override { return request_; }
   bool from_this_machine() const override { return from_this_machine_; }
+  const ssl_st* tls() override { return tls_ == nullptr ? nullptr : tls_->native_handle(); }
   void Answer(HttpAnswer&& answer) override;
   void Drop() override { Close(); }
 
  private:
+  using TlsStream = asio::ssl::stream<TcpSocket&>;
   enum class Phase { kIdle, kReceiving, kServing, kSending, kLingering, kClosed };
   // Holds any head.
   static constexpr std::size_t kInputBytes = 2 * RequestReader::kHeadMax;
@@ -68,13 +76,14 @@ class TcpConnection final : public Connection, public std::enable_shared_from_th
   void Read();
   void Parse();
   void Refuse(int status);
-  void Send();
+  void Send(void (TcpConnection::*then)());
   void OnSent();
   void Linger();
   void Drain();
 
   ConnectionHost& host_;
   TcpSocket socket_;
+  const std::unique_ptr<TlsStream> tls_;  // around the socket; null: plain text
   const bool from_this_machine_;
   Phase phase_ = Phase::kIdle;
   std::uint64_t deadline_ = 0;
@@ -89,6 +98,17 @@ class TcpConnection final : public Connection, public std::enable_shared_from_th
   bool close_ = false;                 // behind the output
   bool refused_ = false;               // the client may still be sending
 };
+
+void TcpConnection::Start() {
+  if (tls_ == nullptr) {
+    return Read();
+  }
+  deadline_ = host_.tick() + kTransferTicks;
+  tls_->async_handshake(asio::ssl::stream_base::server,
+                        [self = shared_from_this()](const error_code& error) {
+                          error ? self->Close() : self->Read();
+                        });
+}
 
 void TcpConnection::Close() {
   if (phase_ != Phase::kClosed) {
@@ -131,14 +151,18 @@ void TcpConnection::Read() {
   }
   Enter(reader_.state() == RequestReader::State::kEmpty && end_ == 0 ? Phase::kIdle
                                                                      : Phase::kReceiving);
-  socket_.async_read_some(asio::buffer(input_.get() + end_, kInputBytes - end_),
-                          [self = shared_from_this()](const error_code& error, std::size_t bytes) {
-                            if (error) {
-                              return self->Close();
-                            }
-                            self->end_ += bytes;
-                            self->Parse();
-                          });
+  const asio::mutable_buffer room(input_.get() + end_, kInputBytes - end_);
+  auto then = [self = shared_from_this()](const error_code& error, std::size_t bytes) {
+    if (error) {
+      return self->Close();
+    }
+    self->end_ += bytes;
+    self->Parse();
+  };
+  if (tls_ != nullptr) {
+    return tls_->async_read_some(room, std::move(then));
+  }
+  socket_.async_read_some(room, std::move(then));
 }
 
 void TcpConnection::Parse() {
@@ -157,7 +181,7 @@ void TcpConnection::Parse() {
     case State::kDone:
       request_ = reader_.Take();
       Enter(Phase::kServing);
-      return host_.OnRequest(shared_from_this());
+      return host_.handler().OnRequest(shared_from_this());
     case State::kBad:
       return Refuse(400);
     case State::kBodyTooBig:
@@ -168,9 +192,8 @@ void TcpConnection::Parse() {
       break;
   }
   if (reader_.TakeExpectation()) {
-    // Few enough bytes for any socket; a client that does not get them sends the body all the same.
-    error_code ignored;
-    socket_.write_some(asio::buffer("HTTP/1.1 100 Continue\r\n\r\n", 25), ignored);
+    output_ = {"HTTP/1.1 100 Continue\r\n\r\n", ""};
+    return Send(&TcpConnection::Read);
   }
   Read();
 }
@@ -178,8 +201,7 @@ void TcpConnection::Parse() {
 void TcpConnection::Refuse(int status) {
   request_ = {};
   refused_ = true;
-  HttpAnswer answer;
-  answer.status = status;
+  HttpAnswer answer = host_.handler().Refusal(status);
   answer.close = true;
   Answer(std::move(answer));
 }
@@ -192,26 +214,29 @@ void TcpConnection::Answer(HttpAnswer&& answer) {
   output_[0] = HeadOf(answer, host_.date(), close_);
   output_[1] = request_.method == "HEAD" ? std::string() : std::move(answer.body);
   Enter(Phase::kSending);
-  Send();
+  Send(&TcpConnection::OnSent);
 }
 
-void TcpConnection::Send() {
+void TcpConnection::Send(void (TcpConnection::*then)()) {
   const std::array<asio::const_buffer, 2> parts = {asio::buffer(output_[0]),
                                                    asio::buffer(output_[1])};
+  auto later = [self = shared_from_this(), then](const error_code& failed, std::size_t /*bytes*/) {
+    failed ? self->Close() : (self.get()->*then)();
+  };
+  if (tls_ != nullptr) {
+    return asio::async_write(*tls_, parts, std::move(later));
+  }
   error_code error;
   const std::size_t sent = socket_.write_some(parts, error);
   if (error && error != asio::error::would_block) {
     return Close();
   }
   if (sent == asio::buffer_size(parts)) {
-    return OnSent();
+    return (this->*then)();
   }
   const std::size_t of_head = std::min(sent, parts[0].size());
   const std::array<asio::const_buffer, 2> rest = {parts[0] + of_head, parts[1] + (sent - of_head)};
-  asio::async_write(socket_, rest,
-                    [self = shared_from_this()](const error_code& failed, std::size_t /*bytes*/) {
-                      failed ? self->Close() : self->OnSent();
-                    });
+  asio::async_write(socket_, rest, std::move(later));
 }
 
 void TcpConnection::OnSent() {
@@ -242,8 +267,8 @@ void TcpConnection::Drain() {
 }  // namespace
 
 std::shared_ptr<Connection> MakeConnection(ConnectionHost& host, TcpSocket&& socket,
-                                           bool from_this_machine) {
-  return std::make_shared<TcpConnection>(host, std::move(socket), from_this_machine);
+                                           bool from_this_machine, asio::ssl::context* tls) {
+  return std::make_shared<TcpConnection>(host, std::move(socket), from_this_machine, tls);
 }
 
-}  // namespace holdfast::dynamodb_server
+}  // namespace holdfast::httpd

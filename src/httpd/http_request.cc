@@ -1,4 +1,4 @@
-#include "dynamodb_server/http_request.h"
+#include "httpd/http_request.h"
 
 #include <algorithm>
 #include <cstdint>
@@ -7,7 +7,7 @@
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
 
-namespace holdfast::dynamodb_server {
+namespace holdfast::httpd {
 namespace {
 
 namespace http = boost::beast::http;
@@ -29,10 +29,10 @@ std::string_view HttpRequest::Field(std::string_view name) const {
 // Beast's own request_parser keeps the fields in a structure that costs more than the parsing.
 class RequestReader::Parser final : public http::basic_parser<true> {
  public:
-  Parser() {
+  explicit Parser(std::size_t body_max) {
     eager(true);
     header_limit(kHeadMax);
-    body_limit(kBodyMax);
+    body_limit(body_max);
   }
 
   HttpRequest request;
@@ -78,7 +78,8 @@ class RequestReader::Parser final : public http::basic_parser<true> {
   void on_finish_impl(error_code& /*error*/) override {}
 };
 
-RequestReader::RequestReader() : parser_(std::make_unique<Parser>()) {}
+RequestReader::RequestReader(std::size_t body_max)
+    : body_max_(body_max), parser_(std::make_unique<Parser>(body_max)) {}
 RequestReader::~RequestReader() = default;
 
 std::size_t RequestReader::Read(std::string_view bytes) {
@@ -109,8 +110,8 @@ bool RequestReader::TakeExpectation() {
 HttpRequest RequestReader::Take() {
   parser_->request.keep_alive = parser_->keep_alive();
   HttpRequest request = std::move(parser_->request);
-  parser_ = std::make_unique<Parser>();
+  parser_ = std::make_unique<Parser>(body_max_);
   return request;
 }
 
-}  // namespace holdfast::dynamodb_server
+}  // namespace holdfast::httpd
