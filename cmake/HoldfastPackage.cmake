@@ -6,9 +6,10 @@
 #                      Debian wants them, absolute paths included. Only CPack installs it.
 #
 #   component dynamodb holdfast-dynamodb, if it was built: a package of its own, since it needs RocksDB
+#   component orders   holdfast-orders, likewise
 #
-# `./dev package` makes holdfast_<version>_<architecture>.deb of the first three and
-# holdfast-dynamodb_<version>_<architecture>.deb of the last, in build/release.
+# `./dev package` makes holdfast_<version>_<architecture>.deb of the first three and a package of
+# each of the others, in build/release.
 
 include(GNUInstallDirs)
 
@@ -19,6 +20,7 @@ install(TARGETS holdfast-bench RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPO
         OPTIONAL)
 install(TARGETS holdfast-dynamodb RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT dynamodb
         OPTIONAL)
+install(TARGETS holdfast-orders RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT orders OPTIONAL)
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/proto/holdfast" "${PROJECT_SOURCE_DIR}/proto/grpc"
         DESTINATION ${CMAKE_INSTALL_DATADIR}/holdfast/proto COMPONENT proto
         FILES_MATCHING PATTERN "*.proto")
@@ -26,7 +28,7 @@ install(DIRECTORY "${PROJECT_SOURCE_DIR}/proto/holdfast" "${PROJECT_SOURCE_DIR}/
 set(deploy "${PROJECT_SOURCE_DIR}/deploy")
 set(documents ${CMAKE_INSTALL_DOCDIR})
 file(MAKE_DIRECTORY "${PROJECT_BINARY_DIR}/debian")
-foreach(page IN ITEMS changelog holdfast.1 holdfast-dynamodb.1)
+foreach(page IN ITEMS changelog holdfast.1 holdfast-dynamodb.1 holdfast-orders.1)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${deploy}/debian/${page}")
   # Without a name and a time in it, so that the same sources give the same file.
   execute_process(COMMAND gzip --best --no-name --stdout "${deploy}/debian/${page}"
@@ -46,6 +48,10 @@ _holdfast_debian("${documents}" "${deploy}/debian/copyright"
 _holdfast_debian(${CMAKE_INSTALL_MANDIR}/man1 "${PROJECT_BINARY_DIR}/debian/holdfast.1.gz")
 install(FILES "${PROJECT_BINARY_DIR}/debian/holdfast-dynamodb.1.gz"
         DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT dynamodb EXCLUDE_FROM_ALL)
+install(FILES "${PROJECT_BINARY_DIR}/debian/holdfast-orders.1.gz"
+        DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT orders EXCLUDE_FROM_ALL)
+install(FILES docs/ORDERS.md docs/ORDERS_OPERATIONS.md docs/orders.openapi.yaml "${deploy}/debian/copyright"
+        DESTINATION "${documents}-orders" COMPONENT orders EXCLUDE_FROM_ALL)
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs" DESTINATION "${documents}"
         COMPONENT debian EXCLUDE_FROM_ALL FILES_MATCHING PATTERN "*.md")
 
@@ -59,7 +65,7 @@ set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS
     OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_COMPONENTS_GROUPING ONE_PER_GROUP)
-set(CPACK_COMPONENTS_ALL server proto debian dynamodb)
+set(CPACK_COMPONENTS_ALL server proto debian dynamodb orders)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
@@ -77,6 +83,11 @@ set(CPACK_DEBIAN_HOLDFAST-DYNAMODB_DESCRIPTION
     "holdfast-dynamodb speaks the protocol of DynamoDB on one machine: durable,
 with exact transactions and errors, and with failures on demand for the
 tests of programs that are written against DynamoDB.")
+set(CPACK_DEBIAN_HOLDFAST-ORDERS_PACKAGE_NAME holdfast-orders)
+set(CPACK_DEBIAN_HOLDFAST-ORDERS_DESCRIPTION
+    "holdfast-orders creates an order, reduces stock and writes a ledger entry
+in one atomic step, once, however often the request is sent: on DynamoDB, or
+on a store of its own.")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_HOLDFAST_PACKAGE_CONTROL_EXTRA
     "${deploy}/debian/conffiles;${deploy}/debian/postinst;${deploy}/debian/prerm;${deploy}/debian/postrm")
@@ -85,3 +96,4 @@ foreach(component IN ITEMS server proto debian)
   cpack_add_component(${component} GROUP holdfast)
 endforeach()
 cpack_add_component(dynamodb GROUP holdfast-dynamodb)
+cpack_add_component(orders GROUP holdfast-orders)

@@ -50,6 +50,15 @@ enum class Bug {
   kDecidesOnCommitted,       // a request does not see those before it in its turn
   kHalfTransaction,          // the actions of a transaction whose conditions hold take effect alone
   kTokenApart,               // the token of a transaction is stored with the next commit
+  kStockBackAfterTimeout,    // the units of an order are put back when its transaction is silent
+  kNewKeyAtRetry,            // after silence an operation is begun again under another key
+  kTokenIsOnlyGuard,         // a transaction does not ask whether its operation is still pending
+  kBlindExpiry,              // an operation that was seen pending is failed without a condition
+  kRefusedCopyFails,         // one copy that was refused is told as the failure of its operation
+  kMarksBeforeDelivery,      // an event is marked as sent before it is acknowledged
+  kSoldOutAtFirstLook,       // one round of reads is taken for the stock of one moment
+  kMirrorAppliesTwice,       // another region applies an event without a look at the last one
+  kEventsOvertake,           // an event goes out although the one before it is not marked
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -15,7 +15,7 @@ if(TARGET holdfast)
   set_tests_properties(e2e.chaos e2e.cluster_faults_etcd e2e.cluster_faults_links
                        e2e.cluster_faults_locks e2e.cluster_faults_nodes
                        PROPERTIES LABELS "e2e;chaos" TIMEOUT 1200 COST 100)
-  add_dependencies(tests_e2e holdfast holdfast-bench holdfast-dynamodb holdfast_client_library)
+  add_dependencies(tests_e2e holdfast holdfast-bench holdfast-dynamodb holdfast-orders holdfast_client_library)
 
   # A program of a user that knows nothing of Holdfast: hiredis only.
   add_executable(hiredis_client hiredis_client.cc)

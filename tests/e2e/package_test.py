@@ -93,6 +93,14 @@ class Contents(harness.TestCase):
         for name in ("./usr/bin/holdfast-dynamodb", "./usr/share/man/man1/holdfast-dynamodb.1.gz"):
             self.assertRegex(listing, rf" {re.escape(name)}\n")
 
+    def test_orders_is_a_package_of_its_own(self):
+        package, = glob.glob(os.path.join(os.path.dirname(PACKAGE), "holdfast-orders_*.deb"))
+        self.assertIn("libcurl4", output_of("dpkg-deb", "--field", package, "Depends"))
+        listing = output_of("dpkg-deb", "--contents", package)
+        for name in ("bin/holdfast-orders", "share/man/man1/holdfast-orders.1.gz",
+                     "share/doc/holdfast-orders/orders.openapi.yaml"):
+            self.assertIn(f" ./usr/{name}\n", listing)
+
     def test_control_file(self):
         control = self.control("control")
         self.assertIn("\nPackage: holdfast\n", "\n" + control)
