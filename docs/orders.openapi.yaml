@@ -363,7 +363,10 @@ components:
     Orders:
       type: object
       required: [orders]
-      properties: {orders: {type: array, items: {$ref: "#/components/schemas/Order"}}, next_page: {type: string}}
+      properties:
+        orders: {type: array, items: {$ref: "#/components/schemas/Order"}}
+        damaged: {type: array, description: Keys of records that cannot be read, items: {type: string}}
+        next_page: {type: string}
     Units:
       description: Of an item or a shard, or how they change. What is absent is 0
       type: object
@@ -420,7 +423,10 @@ components:
     Entries:
       type: object
       required: [entries]
-      properties: {entries: {type: array, items: {$ref: "#/components/schemas/Entry"}}, next_page: {type: string}}
+      properties:
+        entries: {type: array, items: {$ref: "#/components/schemas/Entry"}}
+        damaged: {type: array, description: Keys of records that cannot be read, items: {type: string}}
+        next_page: {type: string}
     Event:
       type: object
       required: [id, aggregatetype, aggregateid, type, seq, region, schema_version, payload]
@@ -490,7 +496,7 @@ components:
             type: object
             required: [state, at]
             properties: {state: {$ref: "#/components/schemas/State"}, at: {type: string, format: date-time}, by: {type: string}}
-        evidence: {type: array, description: The last 100 rows; none if all went plainly, items: {$ref: "#/components/schemas/AuditRow"}}
+        evidence: {type: array, description: The first and last 50 rows; none if all went plainly, items: {$ref: "#/components/schemas/AuditRow"}}
         evidence_error: {type: string, description: Why the evidence could not be read}
     OpenList:
       type: object
@@ -516,6 +522,7 @@ components:
       properties:
         dry_run: {type: boolean}
         count: {type: integer}
+        trouble: {type: string, description: Why it could not look at all that it found}
         decisions:
           type: array
           items:

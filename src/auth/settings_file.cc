@@ -157,8 +157,10 @@ Status ReadIdentities(const toml::node& node, std::vector<Identity>& identities)
 Status ReadNode(const std::string& key, const toml::node& node, const TakeSetting& take) {
   const auto text = TextOf(node);
   if (!text.has_value()) {
-    return InvalidArgument(key, "a string, a number or a boolean",
-                           "option " + key + " is neither of these");
+    return InvalidArgument(
+        key, "a string, a number or a boolean",
+        "option " + key + " is neither of these" +
+            (node.is_array() ? "; several values are one string, such as \"a,b\"" : ""));
   }
   return take(key, *text);
 }

@@ -1,4 +1,4 @@
 holdfast_module(aws
-  SOURCES credentials.cc profile.cc
+  SOURCES command.cc credentials.cc profile.cc
   DEPS base dynamodb fetch net
   LIBS absl::time fmt::fmt)

@@ -1,12 +1,12 @@
 #include "aws/credentials.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <utility>
 
 #include <absl/time/time.h>
 #include <fmt/core.h>
 
+#include "aws/command.h"
 #include "aws/profile.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -21,6 +21,7 @@ namespace {
 using Clock = std::chrono::system_clock;
 
 constexpr std::size_t kDocumentBytesMax = std::size_t{64} << 10U;
+constexpr Duration kCommandTime = Seconds(60);
 constexpr Duration kSearchPauseMin = Seconds(1);
 constexpr Duration kSearchPauseMax = Seconds(300);
 
@@ -68,17 +69,7 @@ Result<Credentials> OfDocument(const Result<std::string>& text, const char* toke
                    member("Expiration"), source);
 }
 
-Result<std::string> OutputOf(const std::string& command) {
-  std::FILE* pipe = popen(command.c_str(), "re");
-  std::string text(kDocumentBytesMax, '\0');
-  text.resize(pipe == nullptr ? 0 : std::fread(text.data(), 1, text.size(), pipe));
-  if (pipe == nullptr || pclose(pipe) != 0) {
-    return Error{ErrorCode::kUnavailable, "the command has failed", {}, {}};
-  }
-  return text;
-}
-
-Result<Credentials> OfProfile(Profile&& profile) {
+Result<Credentials> OfProfile(Profile&& profile, const std::stop_token& stop) {
   const std::string source = "the profile " + profile.name;
   // The AWS tools would prefer these to any keys beside them, and so be somebody else.
   for (const char* setting : {"role_arn", "sso_session", "sso_start_url"}) {
@@ -92,7 +83,8 @@ Result<Credentials> OfProfile(Profile&& profile) {
   const bool in_credentials = profile.of_credentials.contains("aws_access_key_id");
   if (const std::string command = profile.Setting("credential_process");
       !in_credentials && !command.empty()) {
-    return OfDocument(OutputOf(command), "SessionToken", "the credential_process of " + source);
+    return OfDocument(OutputOf(command, kDocumentBytesMax, kCommandTime, stop), "SessionToken",
+                      "the credential_process of " + source);
   }
   Profile::Section& keys = in_credentials ? profile.of_credentials : profile.of_config;
   if (!keys.contains("aws_access_key_id")) {
@@ -172,7 +164,7 @@ Result<Credentials> OfInstance(const Profile& profile) {
 
 }  // namespace
 
-Result<Credentials> FindCredentials(const Search& search) {
+Result<Credentials> FindCredentials(const Search& search, const std::stop_token& stop) {
   if (const std::string id = Variable({"AWS_ACCESS_KEY_ID"});
       !id.empty() && search.profile.empty() && !search.instance) {
     return Completed({id, Variable({"AWS_SECRET_ACCESS_KEY"}),
@@ -184,7 +176,7 @@ Result<Credentials> FindCredentials(const Search& search) {
     return profile.error();
   }
   if (!search.instance) {
-    return OfProfile(std::move(*profile));
+    return OfProfile(std::move(*profile), stop);
   }
   const std::string path = Variable({"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"});
   const std::string url = path.empty() ? Variable({"AWS_CONTAINER_CREDENTIALS_FULL_URI"})
@@ -225,7 +217,7 @@ void FreshCredentials::Run(const std::stop_token& stop) {
     }
     doubted_ = false;
     lock.unlock();
-    Result<Credentials> found = FindCredentials(search_);
+    Result<Credentials> found = FindCredentials(search_, stop);
     lock.lock();
     if (found.ok()) {
       current_ = std::move(*found);

@@ -27,7 +27,7 @@ struct Search {
 };
 
 // Blocks. kUnauthenticated says where it has looked.
-Result<Credentials> FindCredentials(const Search& search);
+Result<Credentials> FindCredentials(const Search& search, const std::stop_token& stop = {});
 
 // Searches on a thread of its own, so that no request waits for that. Thread-safe.
 class FreshCredentials {

@@ -356,6 +356,7 @@ Status Apply(const Update& update, Map& item) {
 
 std::vector<Path> TargetsOf(const Update& update) {
   std::vector<Path> targets;
+  targets.reserve(update.set.size() + update.remove.size() + update.add.size());
   for (const Assignment& assignment : update.set) {
     targets.push_back(assignment.path);
   }

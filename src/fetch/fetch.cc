@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <curl/curl.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/text.h"
@@ -19,6 +20,12 @@ constexpr long kConnectionsToAHost = 256;
 void StartCurl() {
   static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
   HF_CHECK(started == CURLE_OK, "libcurl starts");
+}
+
+bool HasBundle(CURL* handle) {
+  const char* path = nullptr;
+  return curl_easy_getinfo(handle, CURLINFO_CAINFO, &path) == CURLE_OK && path != nullptr &&
+         access(path, R_OK) == 0;
 }
 
 class Transfer {
@@ -59,6 +66,7 @@ Transfer::Transfer(Request&& request) : request_(std::move(request)) {
   curl_easy_setopt(handle_, CURLOPT_HTTPHEADER, fields_);
   curl_easy_setopt(handle_, CURLOPT_USERAGENT, "holdfast/" HOLDFAST_VERSION);
   curl_easy_setopt(handle_, CURLOPT_NOSIGNAL, 1L);
+  curl_easy_setopt(handle_, CURLOPT_QUICK_EXIT, 1L);  // or a slow name server stops all transfers
   curl_easy_setopt(handle_, CURLOPT_TIMEOUT_MS, ToMillis(request_.timeout));
   curl_easy_setopt(handle_, CURLOPT_ERRORBUFFER, error_.data());
   curl_easy_setopt(handle_, CURLOPT_WRITEFUNCTION, OnBody);
@@ -72,7 +80,9 @@ Transfer::Transfer(Request&& request) : request_(std::move(request)) {
   if (request_.direct || (host.ok() && net::IsLoopback(*host + ":0"))) {
     curl_easy_setopt(handle_, CURLOPT_NOPROXY, "*");
   }
-  if (!request_.trust.ca.empty()) {  // instead of the system's, not beside them
+  // Beside a folder of roots, libcurl parses the whole bundle anew for each connection.
+  static const bool has_bundle = HasBundle(handle_);
+  if (has_bundle || !request_.trust.ca.empty()) {
     curl_easy_setopt(handle_, CURLOPT_CAPATH, nullptr);
   }
   SetUnlessEmpty(CURLOPT_CAINFO, request_.trust.ca);
@@ -92,10 +102,10 @@ std::size_t Transfer::OnBody(char* bytes, std::size_t /*one*/, std::size_t size,
 }
 
 Response Transfer::Finish(CURLcode code) {
-  if (code == CURLE_WRITE_ERROR) {
+  if (code == CURLE_WRITE_ERROR && !request_.may_cut) {
     return {0, "the answer is longer than " + std::to_string(request_.answer_bytes_max) + " bytes"};
   }
-  if (code != CURLE_OK) {
+  if (code != CURLE_OK && code != CURLE_WRITE_ERROR) {
     long sent = 0;
     curl_easy_getinfo(handle_, CURLINFO_REQUEST_SIZE, &sent);
     return {0, error_[0] != '\0' ? error_.data() : curl_easy_strerror(code), {}, sent > 0};

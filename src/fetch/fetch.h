@@ -35,7 +35,8 @@ struct Request {
   std::string body = {};
   Duration timeout = Seconds(10);  // of all of it; zero: none
   std::size_t answer_bytes_max = std::size_t{16} << 20U;
-  bool direct = false;  // past the proxy of the environment, as loopback always is
+  bool may_cut = false;  // a longer answer, which else counts as none
+  bool direct = false;   // past the proxy of the environment, as loopback always is
   Trust trust = {};
   Signature signature = {};
 };

@@ -103,7 +103,7 @@ void TcpConnection::Start() {
   if (tls_ == nullptr) {
     return Read();
   }
-  deadline_ = host_.tick() + kTransferTicks;
+  Enter(Phase::kIdle);
   tls_->async_handshake(asio::ssl::stream_base::server,
                         [self = shared_from_this()](const error_code& error) {
                           error ? self->Close() : self->Read();

@@ -208,6 +208,7 @@ std::string PlaceOfEntry(const Table& table, const Index& index, const values::M
 
 values::Map KeyAttributes(const Table& table, const Index* index, const values::Map& item) {
   values::Map key;
+  key.Reserve(index == nullptr ? 2 : 4);
   CopyKey(table.key, item, key);
   if (index != nullptr) {
     CopyKey(index->key, item, key);

@@ -102,10 +102,12 @@ std::string Behind(std::string prefix) {
 }
 
 std::string PartitionPrefix(std::string_view base, const values::Value& partition) {
+  constexpr std::size_t kUsualKeyBytes = 64;
   std::string ordered;
+  ordered.reserve(kUsualKeyBytes);
   values::AppendOrdered(partition, ordered);
   std::string prefix(base);
-  prefix.reserve(base.size() + kHashBytes + ordered.size());
+  prefix.reserve(base.size() + kHashBytes + ordered.size() + kUsualKeyBytes);  // more follows
   AppendBigEndian(HashOf(ordered), kHashBytes, prefix);
   return prefix.append(ordered);
 }

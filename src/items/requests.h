@@ -23,6 +23,9 @@ struct Put {
   std::string table = {};
   values::Map item = {};
   std::optional<expression::Condition> condition = {};
+  // The caller knows that there is no such item, which saves the look. If it is wrong, indexes and
+  // sizes are.
+  bool is_new = false;
 };
 struct Update {
   std::string table = {};

@@ -50,6 +50,12 @@ class Store::State {
   // again.
   bool Ready() { return !lost || (keyspace.Recover().ok() && Load().ok()); }
 
+  void AddSizes() {
+    Draft sizes;
+    tables.Grow(turn.growth(), sizes);
+    turn.Take(std::move(sizes));
+  }
+
   void Publish() {
     auto next = std::make_shared<Catalog>();
     next->tables = tables.all();
@@ -265,9 +271,7 @@ Status Store::Commit() {
   if (state.turn.empty()) {
     return {};
   }
-  Draft sizes;
-  state.tables.Grow(state.turn.growth(), sizes);
-  state.turn.Take(std::move(sizes));
+  state.AddSizes();
   const Status written = state.turn.Commit();
   if (!written.ok()) {
     state.lost = true;
@@ -283,11 +287,24 @@ Status Store::Commit() {
   return {};
 }
 
+std::function<Status()> Store::BeginCommit() {
+  state_->AddSizes();
+  return state_->turn.Seal();
+}
+
+void Store::EndCommit(const Status& written) {
+  if (!written.ok()) {
+    state_->turn.Drop();
+    state_->lost = true;
+  }
+}
+
 bool Store::DoChores(WallTime now, int limit) {
   State& state = *state_;
   if (!state.turn.empty() || !state.Ready()) {
     return false;
   }
+  state.turn.Drop();  // what it remembers: chores remove ranges past it
   const bool more =
       state.chores.Do(state.keyspace, state.tables, state.turn, state.held_places, now, limit);
   state.tables_changed = true;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -40,6 +41,11 @@ class Store {
   // unknown whether it is; the store goes on from what the disk says.
   Status Commit();
   bool has_changes() const;
+  // A Commit in steps, so that Write and Run can go on while another thread waits for the disk:
+  // that one calls the function, and EndCommit gets its result. Nothing else may be called between,
+  // and no table may have changed. After an error, what was decided meanwhile is dropped, too.
+  std::function<Status()> BeginCommit();
+  void EndCommit(const Status& written);
 
   // Work that waits for no request: fills new indexes, removes items whose time is over and what is
   // left of deleted tables, forgets old tokens. At most about `limit` items; true: there is more.

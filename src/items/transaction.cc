@@ -30,6 +30,7 @@ struct Target {
 // Everything that can be said without a look at the items.
 Answer<std::vector<Target>> TargetsOf(const std::vector<Action>& actions, const Tables& tables) {
   std::vector<Target> targets;
+  targets.reserve(actions.size());
   for (const Action& action : actions) {
     const Table* table = tables.Find(TableOf(action));
     if (table == nullptr) {
@@ -62,8 +63,8 @@ Answer<std::vector<Target>> TargetsOf(const std::vector<Action>& actions, const 
   return targets;
 }
 
-void AddConsumed(const Decided& decided, Plan& plan) {
-  Consumed consumed = decided.written.consumed;
+void AddConsumed(Decided& decided, Plan& plan) {
+  Consumed consumed = std::move(decided.written.consumed);
   consumed.of_table *= 2;  // one to prepare, one to commit; indexes are charged once
   const auto same = std::find_if(plan.consumed.begin(), plan.consumed.end(),
                                  [&](const Consumed& one) { return one.table == consumed.table; });
@@ -79,6 +80,7 @@ void AddConsumed(const Decided& decided, Plan& plan) {
 
 void Append(Draft&& from, Draft& to) {
   std::move(from.changes.begin(), from.changes.end(), std::back_inserter(to.changes));
+  to.growth.merge(from.growth);  // leaves the tables that both have
   for (const auto& [table, sizes] : from.growth) {
     for (const auto& [index, size] : sizes) {
       to.Grow(table, index, size.count, size.bytes);
@@ -134,6 +136,10 @@ Answer<Plan> Prepare(const Transaction& transaction, const Tables& tables, const
   }
   auto& targets = std::get<0>(checked);
   Plan plan;
+  plan.draft.changes.reserve(2 * targets.size() + 2);
+  plan.places.reserve(targets.size());
+  plan.consumed.reserve(std::min(targets.size(), tables.all().size()));
+  plan.reads.reserve(plan.consumed.capacity());
   std::vector<Reason> reasons(targets.size());
   bool failed = false;
   for (std::size_t i = 0; i < targets.size(); ++i) {

@@ -1,5 +1,6 @@
 #include "items/turn.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/planted.h"
@@ -7,20 +8,26 @@
 namespace holdfast::items {
 
 Result<std::optional<std::string>> Turn::Get(const std::string& key) const {
-  const auto place = places_.find(key);
-  if (place != places_.end() && !Planted(Bug::kDecidesOnCommitted)) {
-    return changes_[place->second].value;
+  const auto place = open_.places.find(key);
+  if (place != open_.places.end() && !Planted(Bug::kDecidesOnCommitted)) {
+    return open_.changes[place->second].value;
+  }
+  for (const Batch& batch : sealed_) {
+    if (const auto found = batch.places.empty() ? batch.places.end() : batch.places.find(key);
+        found != batch.places.end()) {
+      return batch.changes[found->second].value;
+    }
   }
   return keyspace_.Get(key);
 }
 
 void Turn::Take(Draft&& draft) {
   for (keyspace::Change& change : draft.changes) {
-    const auto [place, is_new] = places_.try_emplace(change.key, changes_.size());
+    const auto [place, is_new] = open_.places.try_emplace(change.key, open_.changes.size());
     if (is_new) {
-      changes_.push_back(std::move(change));
+      open_.changes.push_back(std::move(change));
     } else {
-      changes_[place->second].value = std::move(change.value);
+      open_.changes[place->second].value = std::move(change.value);
     }
   }
   for (const auto& [table, sizes] : draft.growth) {
@@ -33,14 +40,25 @@ void Turn::Take(Draft&& draft) {
 }
 
 Status Turn::Commit() {
-  const Status written = changes_.empty() ? Status() : keyspace_.Write(changes_);
+  const Status written = open_.changes.empty() ? Status() : keyspace_.Write(open_.changes);
   Drop();
   return written;
 }
 
+std::function<Status()> Turn::Seal() {
+  std::rotate(sealed_.begin(), sealed_.end() - 1, sealed_.end());
+  std::swap(open_, sealed_.front());
+  open_.Clear();
+  open_.places.reserve(sealed_.front().places.size());
+  growth_.clear();
+  return [this] { return keyspace_.Write(sealed_.front().changes); };
+}
+
 void Turn::Drop() {
-  changes_.clear();
-  places_.clear();
+  open_.Clear();
+  for (Batch& batch : sealed_) {
+    batch.Clear();
+  }
   growth_.clear();
 }
 

@@ -2,7 +2,9 @@
 // same turn see already, and which one write commits.
 #pragma once
 
+#include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -46,18 +48,31 @@ class Turn {
   Result<std::optional<std::string>> Get(const std::string& key) const;
   void Take(Draft&& draft);
 
-  bool empty() const { return changes_.empty(); }
+  bool empty() const { return open_.changes.empty(); }
   // Of the tables whose sizes change with this turn.
   const std::map<std::uint32_t, Sizes>& growth() const { return growth_; }
 
   // Writes everything. Then the turn is empty, whatever the outcome.
   Status Commit();
+  // The same in two steps: the turn is empty at once, and still sees these changes. The function
+  // writes them, on any thread, and has to have returned before the next Seal, Commit or Drop.
+  std::function<Status()> Seal();
   void Drop();
 
  private:
+  struct Batch {
+    std::vector<keyspace::Change> changes;  // each key once
+    absl::flat_hash_map<std::string, std::size_t> places;
+    void Clear() {
+      changes.clear();
+      places.clear();
+    }
+  };
+
   keyspace::Keyspace& keyspace_;
-  std::vector<keyspace::Change> changes_;  // each key once
-  absl::flat_hash_map<std::string, std::size_t> places_;
+  Batch open_;
+  // Newest first. Only that one may not be written yet; the others save reads of the keyspace.
+  std::array<Batch, 3> sealed_;
   std::map<std::uint32_t, Sizes> growth_;
 };
 

@@ -59,7 +59,11 @@ Or<std::optional<values::Map>> Updated(const Update& request,
     return std::optional<values::Map>();
   }
   // What is not there has no key that an expression could see.
-  values::Map item = before.value_or(values::Map());
+  values::Map item;
+  if (before.has_value()) {
+    item.Reserve(before->size() + request.update.set.size());
+    item = *before;
+  }
   if (const Status applied = expression::Apply(request.update, item); !applied.ok()) {
     return Fault{.message = applied.error().message};
   }
@@ -92,7 +96,7 @@ void DraftChange(const Table& table, const std::string& place, const Decided& de
   const std::optional<values::Map>& before = decided.written.before;
   const std::optional<values::Map>& after = decided.written.after;
   if (after.has_value()) {
-    draft.Put(place, values::Encode(*after));
+    draft.Put(place, values::Encode(*after, after_bytes));
   } else if (before.has_value()) {
     draft.Erase(place);
   }
@@ -134,7 +138,9 @@ Or<std::string> PlaceOf(const Table& table, const Action& action) {
 
 Or<Decided> Decide(const Table& table, const Action& action, const std::string& place,
                    const Turn& turn) {
-  Or<std::optional<values::Map>> stored = Stored(place, turn);
+  const auto* put = std::get_if<Put>(&action);
+  Or<std::optional<values::Map>> stored =
+      put != nullptr && put->is_new ? std::optional<values::Map>() : Stored(place, turn);
   if (auto* fault = std::get_if<Fault>(&stored)) {
     return std::move(*fault);
   }
@@ -142,8 +148,9 @@ Or<Decided> Decide(const Table& table, const Action& action, const std::string& 
   decided.written.before = std::move(std::get<0>(stored));
   const std::optional<values::Map>& before = decided.written.before;
   const std::optional<expression::Condition>& condition = ConditionOf(action);
+  const values::Map nothing;
   if (condition.has_value() &&
-      !expression::Holds(*condition, before.has_value() ? *before : values::Map())) {
+      !expression::Holds(*condition, before.has_value() ? *before : nothing)) {
     return Fault{.why = Refusal::kConditionFailed,
                  .message = "The conditional request failed",
                  .item = std::move(decided.written.before)};
@@ -165,6 +172,7 @@ Or<Decided> Decide(const Table& table, const Action& action, const std::string& 
   decided.written.consumed = {
       .table = table.name, .writes = true, .of_table = WriteUnits(decided.bytes)};
   if (!std::holds_alternative<Check>(action)) {
+    decided.draft.changes.reserve(1 + table.indexes.size());
     DraftChange(table, place, decided, before_bytes, after_bytes, decided.draft);
     AddDerived(table, before.has_value() ? &*before : nullptr, item.has_value() ? &*item : nullptr,
                turn, decided.draft, decided.written.consumed);

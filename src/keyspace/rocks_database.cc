@@ -63,6 +63,8 @@ rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cach
   table.cache_index_and_filter_blocks = true;
   table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   table.partition_filters = true;
+  table.pin_l0_filter_and_index_blocks_in_cache =
+      true;  // few and small, and each look asks them all
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   return table;
 }

@@ -6,6 +6,7 @@
 
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
+#include <rocksdb/perf_level.h>
 #include <rocksdb/utilities/checkpoint.h>
 #include <rocksdb/write_batch.h>
 
@@ -135,7 +136,11 @@ class RocksKeyspace final : public Keyspace {
   }
 
   Status Write(const std::vector<Change>& changes) override {
-    rocksdb::WriteBatch batch;
+    std::size_t bytes = 16;
+    for (const Change& change : changes) {
+      bytes += change.key.size() + (change.value ? change.value->size() : 0) + 8;
+    }
+    rocksdb::WriteBatch batch(bytes);
     for (const Change& change : changes) {
       // Neither fails: they only append to the batch.
       if (change.value) {
@@ -247,6 +252,7 @@ class RocksKeyspace final : public Keyspace {
 
   Status Apply(rocksdb::WriteBatch& batch) {
     if (health_) {
+      rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);  // as for the thread that opened it
       rocksdb::WriteOptions options;
       options.sync = true;
       health_ = StatusOf(database_->Write(options, &batch));

@@ -22,15 +22,21 @@ Task<Status> WriteAudit(Shop& shop, const std::string& id_or_hash, AuditRow row)
 }
 
 Task<Result<std::vector<AuditRow>>> ReadAudit(Shop& shop, const std::string& id_or_hash) {
-  const Select select{
-      .table = Table::kAudit, .partition = OperationKey(id_or_hash).id, .backward = true};
-  const Result<Answer> page = co_await ReadPage(shop, Cause::kLookup, select);
-  if (!page.ok()) {
-    co_return page.error();
+  Select select{.table = Table::kAudit, .partition = OperationKey(id_or_hash).id, .limit = 50};
+  std::map<std::string, std::string> texts;
+  for (bool more = true; more; select.backward = true) {
+    const Result<Answer> page = co_await ReadPage(shop, Cause::kLookup, select);
+    if (!page.ok()) {
+      co_return page.error();
+    }
+    for (const Record& record : page->records) {
+      texts[TextOf(record, kRow)] = TextOf(record, "row");
+    }
+    more = !select.backward && !page->next.empty();
   }
   std::vector<AuditRow> rows;
-  for (auto record = page->records.rbegin(); record != page->records.rend(); ++record) {
-    Result<AuditRow> row = FromJson<AuditRow>(TextOf(*record, "row"));
+  for (const auto& text : texts) {
+    Result<AuditRow> row = FromJson<AuditRow>(text.second);
     rows.push_back(row.ok() ? std::move(*row)
                             : AuditRow{.why = "this row is damaged: " + row.error().message});
   }

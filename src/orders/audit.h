@@ -25,7 +25,7 @@ struct AuditRow {
 
 // Fills in when and where. Needs the id only during the call.
 Task<Status> WriteAudit(Shop& shop, const std::string& id_or_hash, AuditRow row);
-// The newest hundred of its key, oldest first.
+// The first fifty and the last fifty of its key, oldest first.
 Task<Result<std::vector<AuditRow>>> ReadAudit(Shop& shop, const std::string& id_or_hash);
 
 }  // namespace holdfast::orders

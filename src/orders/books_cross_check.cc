@@ -40,8 +40,14 @@ void CountRecord(Table table, const Record& record, Books& books) {
 
 void TraceRecord(Table table, const Record& record, Traces& traces, Books& books) {
   CountRecord(table, record, books);
-  if (table == Table::kOperations && TextOf(record, "state") != NameOf(State::kCommitted)) {
-    return;
+  if (table == Table::kOperations) {
+    const Result<Operation> operation = OperationOf(record);
+    if (!operation.ok()) {
+      return books.Note("damaged", {table, TextOf(record, kId)}, operation.error().message);
+    }
+    if (operation->state != State::kCommitted) {
+      return;
+    }
   }
   const Result<Entry> entry = EntryOf(record);
   if (!entry.ok()) {

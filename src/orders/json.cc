@@ -60,7 +60,7 @@ Status JsonIn::status() const {
   }
   return wrong_.empty() ? Status()
                         : InvalidArgument(wrong_, "as in docs/formats/orders.md",
-                                          wrong_ + " is missing or of another type");
+                                          wrong_ + " is missing or not of its form");
 }
 
 bool JsonIn::Get(const Json& json, std::string& value) {

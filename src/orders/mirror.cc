@@ -112,6 +112,11 @@ Task<Result<Applied>> ApplyEvent(Shop& shop, const Event& event) {
   if (const Status sound = CheckEntry(entry); !sound.ok()) {
     co_return sound.error();
   }
+  if (event.aggregateid != entry.aggregate() || event.seq != entry.seq() ||
+      event.type != entry.kind || event.id != EventKey(event.aggregateid, event.seq).id) {
+    co_return InvalidArgument("id", "those of the payload",
+                              "id, aggregateid, seq or type do not fit the payload");
+  }
   Errand errand(shop);
   errand.IsAbout(entry.operation, "");
   Result<Item> item = Item();

@@ -47,8 +47,8 @@ Transaction CommitOf(const Operation& committed, const Effect& effect) {
   if (effect.entry.order.has_value()) {
     writes.push_back(OrderWrite(effect.entry, committed.entry, Role::kHome));
   }
-  writes.push_back(LedgerWrite(effect.entry, committed.entry));
-  writes.push_back(EventWrite(effect.entry, committed.entry, Role::kHome));
+  writes.emplace_back(LedgerWrite(effect.entry, committed.entry)).is_new = true;
+  writes.emplace_back(EventWrite(effect.entry, committed.entry, Role::kHome)).is_new = true;
   return writes;
 }
 
@@ -84,7 +84,7 @@ class Work {
  private:
   // True: another plan is called for.
   Task<bool> Commit(const Effect& effect);
-  Task<bool> Gather(const GatherFirst& gather);
+  Task<bool> Gather(const Gathering& gather);
   Task<> Learn(const Heard& heard, Operation&& if_done);
   Operation EndedAs(State state) const;
 
@@ -103,16 +103,18 @@ Task<> Work::Pursue(const Request& request) {
     again = false;
     if (const auto* effect = std::get_if<Effect>(&plan)) {
       again = co_await Commit(*effect);
-    } else if (const auto* gather = std::get_if<GatherFirst>(&plan)) {
-      again = co_await Gather(*gather);
+    } else if (const auto* first = std::get_if<GatherFirst>(&plan)) {
+      again = true;
+      for (auto next = first->begin(); again && next != first->end(); ++next) {
+        again = co_await Gather(*next);
+      }
     } else if (const auto* failure = std::get_if<Failure>(&plan)) {
       co_await Fail(*failure);
     } else {
       co_await Stumble(std::get<Error>(plan));
     }
     if (again && plans > 0) {  // only a wrong guess is mended at once
-      const int lost = std::holds_alternative<Effect>(plan) ? plans : 1;
-      again = co_await errand_.BackOff(Conclusion::kConflict, lost);
+      again = co_await errand_.BackOff(Conclusion::kConflict, plans);
     }
   }
   co_return Done();
@@ -171,7 +173,7 @@ Task<> Work::Learn(const Heard& heard, Operation&& if_done) {
   co_return Done();
 }
 
-Task<bool> Work::Gather(const GatherFirst& gather) {
+Task<bool> Work::Gather(const Gathering& gather) {
   const Operation fresh = NewOperation(
       shop_, {.key = gather.key, .request = gather.request, .traceparent = operation_.traceparent});
   Result<Operation> begun = co_await Begin(errand_, fresh);

@@ -11,93 +11,137 @@
 namespace holdfast::orders {
 namespace {
 
-constexpr std::size_t kOrdersAtOnceMax = 256;
-constexpr std::size_t kOrdersAtOnceMin = 16;
+constexpr std::size_t kOrdersAtOnce = 256;
+// What waits for people is tried too, since they may have mended its cause.
+constexpr Duration kAsideEvery = Seconds(60);
+// An event that fails so often, while others are taken, is as good as refused.
+constexpr int kStrikesMax = 20;
+constexpr std::size_t kSuspectsMax = 100'000;
 
+// Each order by itself, so that a slow one holds up no other.
 class Relay {
  public:
-  Relay(Shop& shop, Sink& sink) : shop_(shop), sink_(sink), sweep_(shop, Table::kEvents, Lanes()) {}
+  Relay(Shop& shop, Sink& sink, const std::vector<std::string>& lanes)
+      : shop_(shop), sink_(sink), sweep_(shop, Table::kEvents, lanes) {}
 
-  // True: there may be more to do at once.
-  Task<bool> Pass();
+  Task<> Run(Duration every);
 
  private:
-  // True: one got further.
-  Task<bool> SendOrder(const std::string& order, std::int64_t up_to);
+  using UnderWay = std::map<std::string, std::int64_t>;  // orders, and up to which event
+  struct Suspect {
+    int strikes = 0;
+    std::int64_t marked = 0;  // of all, at its last failure
+  };
+
+  void Begin(const std::vector<std::string>& events);
+  Task<> Attend(UnderWay::iterator order);
+  Task<> SendOrder(const std::string& order, std::int64_t up_to);
   Task<Delivery> Send(const Record& record);
+  bool StrikesOut(const std::string& event);
   Task<bool> Change(const Question& write);
 
   Shop& shop_;
   Sink& sink_;
   Sweep sweep_;
-  // Grows while the sink takes events, so that one that is down is not flooded.
-  std::size_t at_once_ = kOrdersAtOnceMin;
-  std::string trouble_;  // of this pass
+  UnderWay under_way_;
+  Promise<> room_;
+  std::int64_t marked_ = 0;
+  std::map<std::string, Suspect> suspects_;
+  std::string trouble_;  // since the last look
+  TaskGroup tasks_;
 };
 
-Task<bool> Relay::Pass() {
-  // Also those of a service whose clock is a little ahead.
-  const Result<std::vector<std::string>> ids =
-      co_await sweep_.Next(shop_.Now() + Seconds(1), at_once_);
-  if (!ids.ok()) {
-    co_return false;
+Task<> Relay::Run(Duration every) {
+  for (bool more = true;;) {
+    const Duration overdue = co_await AwaitLook(shop_, every, more);
+    const std::size_t room = kOrdersAtOnce - under_way_.size();
+    const std::int64_t marked = marked_;
+    // Also those of a service whose clock is a little ahead.
+    const Result<std::vector<std::string>> events =
+        co_await sweep_.Next(shop_.Now() + Seconds(1) - overdue, room);
+    if (events.ok()) {
+      Begin(*events);
+    }
+    const bool full = events.ok() && events->size() == room;
+    room_ = Promise<>();
+    if (under_way_.size() > kOrdersAtOnce / 2 ||
+        (full && marked_ == marked && !under_way_.empty())) {
+      shop_.world.After(every, [promise = room_] { promise.Keep(); });
+      co_await room_.Wait();
+    }
+    more = full && marked_ > marked;  // a sink that takes nothing is not flooded
+    if (!trouble_.empty()) {
+      log::Warning("events are not delivered, and will be tried again why={}",
+                   Quoted(std::exchange(trouble_, "")));
+    }
   }
-  std::map<std::string, std::int64_t> orders;
-  for (const std::string& id : *ids) {
-    const auto event = SplitKey(id);
-    orders[event.first] = std::max(orders[event.first], std::min(event.second, kSeqMax));
-  }
-  std::vector<Task<bool>> sends;
-  for (const auto& order : orders) {
-    sends.push_back(SendOrder(order.first, order.second));
-  }
-  const std::vector<bool> sent = co_await All(sends);
-  if (!trouble_.empty()) {
-    log::Warning("events are not delivered, and will be tried again why={}",
-                 Quoted(std::exchange(trouble_, "")));
-  }
-  const bool any = std::find(sent.begin(), sent.end(), true) != sent.end();
-  const bool full = ids->size() == at_once_;
-  at_once_ = any ? std::min(2 * at_once_, kOrdersAtOnceMax) : kOrdersAtOnceMin;
-  co_return (any && full);
 }
 
-Task<bool> Relay::SendOrder(const std::string& order, std::int64_t up_to) {
-  Errand errand(shop_);
-  const Result<std::vector<Record>> records =
-      co_await ReadEvents(errand, Cause::kRelay, order, up_to);
-  if (!records.ok()) {
-    co_return false;
+void Relay::Begin(const std::vector<std::string>& events) {
+  UnderWay found;
+  for (const std::string& id : events) {
+    const auto [order, seq] = SplitKey(id);
+    found[order] = std::max(found[order], std::min(seq, kSeqMax));
   }
-  bool further = false;
-  std::string refusal;
-  for (const Record& record : *records) {
-    const Key key{Table::kEvents, TextOf(record, kId)};
-    const std::string& lane = TextOf(record, kLane);
+  for (const auto& order : found) {
+    if (const auto [place, is_new] = under_way_.insert(order); is_new) {
+      tasks_.Add(Attend(place));
+    }
+  }
+}
+
+Task<> Relay::Attend(UnderWay::iterator order) {
+  co_await SendOrder(order->first, order->second);
+  under_way_.erase(order);
+  if (under_way_.size() <= kOrdersAtOnce / 2) {
+    room_.Keep();
+  }
+  co_return Done();
+}
+
+Task<> Relay::SendOrder(const std::string& order, std::int64_t up_to) {
+  std::string obstacle;  // of an earlier event, which takes the later ones aside with it
+  for (std::int64_t seq = 1; seq <= up_to; ++seq) {
+    Errand errand(shop_);
+    const Key key = EventKey(order, seq);
+    const Result<Record> record = co_await errand.Read(Cause::kRelay, key);
+    if (!record.ok()) {
+      break;
+    }
+    const std::string& lane = TextOf(*record, kLane);
     if (lane.empty()) {
+      obstacle = record->empty() ? "waits for " + key.id + ", which is missing" : obstacle;
       continue;
     }
-    // One that was refused is tried again when a later one comes, and takes that aside with it.
-    Delivery delivery{Delivery::Is::kRefused, refusal};
-    if (refusal.empty()) {
-      delivery = co_await Send(record);
+    Delivery delivery{Delivery::Is::kRefused, obstacle};
+    if (obstacle.empty()) {
+      delivery = co_await Send(*record);
     }
-    if (delivery.is == Delivery::Is::kFailed) {
-      if (Planted(Bug::kEventsOvertake)) {
-        continue;
-      }
+    const bool taken = delivery.is == Delivery::Is::kAcknowledged;
+    bool further = true;
+    if (delivery.is == Delivery::Is::kFailed && lane != kAside && !StrikesOut(key.id)) {
+      further = false;
+    } else if (taken || lane != kAside) {
+      const Question write = taken ? MarkWrite(key) : LaneWrite(key, kAside, delivery.text);
+      further = co_await Change(write);
+      marked_ += taken && further ? 1 : 0;
+      suspects_.erase(key.id);
+    }
+    if (!further && !Planted(Bug::kEventsOvertake)) {
       break;
     }
-    const bool refused = delivery.is == Delivery::Is::kRefused;
-    const Question write = refused ? LaneWrite(key, kAside, delivery.text) : MarkWrite(key);
-    const bool changed = co_await Change(write);
-    if (!changed) {
-      break;
-    }
-    further = true;
-    refusal = refused ? "waits for " + key.id : "";
+    obstacle = further && !taken ? "waits for " + key.id : "";
   }
-  co_return further;
+  co_return Done();
+}
+
+bool Relay::StrikesOut(const std::string& event) {
+  if (suspects_.size() >= kSuspectsMax) {
+    suspects_.clear();
+  }
+  Suspect& suspect = suspects_[event];
+  suspect.strikes += std::exchange(suspect.marked, marked_) < marked_ ? 1 : 0;
+  return suspect.strikes >= kStrikesMax;
 }
 
 Task<Delivery> Relay::Send(const Record& record) {
@@ -114,7 +158,7 @@ Task<Delivery> Relay::Send(const Record& record) {
   ++shop_.meter.events[NameOf(delivery.is)];
   if (delivery.is == Delivery::Is::kAcknowledged) {
     shop_.meter.delivery.Record(std::max(shop_.Now() - event.payload.at, Duration(0)));
-  } else if (delivery.is == Delivery::Is::kRefused) {
+  } else if (delivery.is == Delivery::Is::kRefused && TextOf(record, kLane) != kAside) {
     log::Error("an event is refused event={} operation={} why={}", event.id,
                event.payload.operation, Quoted(delivery.text));
   } else {
@@ -143,21 +187,17 @@ Event EventOf(Entry entry, const std::string& region) {
 }
 
 Task<> KeepRelaying(Shop& shop, Sink& sink) {
-  Relay relay(shop, sink);
-  for (;;) {
-    bool more = false;
-    if (shop.Leads()) {
-      more = co_await relay.Pass();
-    }
-    const Duration pause = more ? Duration(0) : shop.settings.look_every;
-    co_await shop.world.Pause(pause);
-  }
+  const std::vector<std::string> aside(1, kAside);
+  Relay of_refused(shop, sink, aside);
+  Relay of_unsent(shop, sink, Lanes());
+  const Task<> beside = of_refused.Run(kAsideEvery);
+  co_return co_await of_unsent.Run(shop.settings.look_every);
 }
 
 Task<Result<std::int64_t>> Resend(Shop& shop, const std::string& order, const std::string& who,
                                   const std::string& why) {
   Errand errand(shop);
-  Result<std::vector<Record>> records = co_await ReadEvents(errand, Cause::kLookup, order);
+  Result<std::vector<Record>> records = co_await ReadEvents(errand, order);
   if (!records.ok() || records->empty()) {
     co_return records.ok()
         ? Error{ErrorCode::kNotFound, "there are no events of " + order, "id", {}}
@@ -181,20 +221,17 @@ Task<Result<std::int64_t>> Resend(Shop& shop, const std::string& order, const st
   co_return std::ssize(*records);
 }
 
-Task<Result<std::vector<Record>>> ReadEvents(Errand& errand, Cause cause, const std::string& order,
-                                             std::int64_t up_to) {
-  // One after the other: reads that overtake each other could find a later event and miss the one
-  // before it.
+Task<Result<std::vector<Record>>> ReadEvents(Errand& errand, const std::string& order) {
+  // From the last to the first, so that none is missed that came before one that is found.
   std::vector<Record> records;
-  for (std::int64_t seq = 1; seq <= up_to; ++seq) {
-    Result<Record> record = co_await errand.Read(cause, EventKey(order, seq));
+  for (std::int64_t seq = kSeqMax; seq > 0; --seq) {
+    Result<Record> record = co_await errand.Read(Cause::kLookup, EventKey(order, seq));
     if (!record.ok()) {
       co_return record.error();
     }
-    if (record->empty()) {
-      break;
+    if (!record->empty()) {
+      records.insert(records.begin(), std::move(*record));
     }
-    records.push_back(std::move(*record));
   }
   co_return records;
 }

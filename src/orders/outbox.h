@@ -41,11 +41,11 @@ constexpr auto NamesOf(Delivery::Is /*any*/) {
 class Sink {
  public:
   virtual ~Sink() = default;
-  // Always ends. Many at once, but not of one order.
+  // Always ends. Many at once.
   virtual Task<Delivery> Deliver(const Event& event) = 0;
 };
 
-// Whenever the shop leads. Never ends.
+// Never ends.
 Task<> KeepRelaying(Shop& shop, Sink& sink);
 
 // An operator's word: the refused events of an order are to go out again. How many they are.
@@ -53,7 +53,6 @@ Task<Result<std::int64_t>> Resend(Shop& shop, const std::string& order, const st
                                   const std::string& why);
 
 // Their records, by number.
-Task<Result<std::vector<Record>>> ReadEvents(Errand& errand, Cause cause, const std::string& order,
-                                             std::int64_t up_to = kSeqMax);
+Task<Result<std::vector<Record>>> ReadEvents(Errand& errand, const std::string& order);
 
 }  // namespace holdfast::orders

@@ -12,6 +12,8 @@
 namespace holdfast::orders {
 namespace {
 
+constexpr std::size_t kItemsAtOnce = 8;  // each with reads of all its shards
+
 // What an operation does to one unit, and to the money of its order.
 struct Move {
   Counts unit;
@@ -130,20 +132,22 @@ Task<std::optional<Plan>> FindUnits(Errand& errand, const std::string& id, const
   }
 }
 
-std::optional<GatherFirst> GatherIfScattered(const Wants& wants, const std::string& id,
-                                             std::size_t changes_max) {
+// The items that lie in the most shards, as few as will do.
+GatherFirst GatherIfScattered(const Wants& wants, const std::string& id, std::size_t changes_max) {
   std::size_t changes = 0;
-  auto most = wants.begin();
-  for (auto want = wants.begin(); want != wants.end(); ++want) {
-    changes += want->second.parts.size();
-    most = want->second.parts.size() > most->second.parts.size() ? want : most;
+  std::multimap<std::size_t, const Wants::value_type*, std::greater<>> by_shards;
+  for (const auto& want : wants) {
+    changes += want.second.parts.size();
+    by_shards.emplace(want.second.parts.size(), &want);
   }
-  if (changes <= changes_max) {
-    return std::nullopt;
+  GatherFirst first;
+  for (auto most = by_shards.begin(); most != by_shards.end() && changes > changes_max; ++most) {
+    const auto& [item, want] = *most->second;
+    first.push_back({fmt::format("gather/{}/{}/{}", id, item, want.entries),
+                     {.kind = Kind::kGather, .item = item, .quantity = want.quantity}});
+    changes -= most->first - 1;
   }
-  return GatherFirst{
-      fmt::format("gather/{}/{}/{}", id, most->first, most->second.entries),
-      {.kind = Kind::kGather, .item = most->first, .quantity = most->second.quantity}};
+  return first;
 }
 
 Order NewOrder(const Entry& entry, const Request& request, Wants&& wants, Duration usual_hold) {
@@ -185,15 +189,21 @@ Task<Plan> PlanNewOrder(Errand& errand, Entry entry, const Request& request, boo
   for (const Line& line : request.lines) {
     wants[line.item].quantity += line.quantity;
   }
-  for (auto& want : wants) {
-    std::optional<Plan> instead =
-        co_await FindUnits(errand, entry.operation, want.first, want.second, guess);
-    if (instead.has_value()) {
-      co_return std::move(*instead);
+  for (auto want = wants.begin(); want != wants.end();) {
+    std::vector<Task<std::optional<Plan>>> searches;
+    for (; want != wants.end() && searches.size() < kItemsAtOnce; ++want) {
+      searches.push_back(FindUnits(errand, entry.operation, want->first, want->second, guess));
+    }
+    for (const auto& search : searches) {
+      std::optional<Plan> instead = co_await search;
+      if (instead.has_value()) {
+        co_return std::move(*instead);
+      }
     }
   }
-  if (auto gather = GatherIfScattered(wants, entry.operation, settings.changes_max)) {
-    co_return std::move(*gather);
+  if (GatherFirst first = GatherIfScattered(wants, entry.operation, settings.changes_max);
+      !first.empty()) {
+    co_return first;
   }
   Order order = NewOrder(entry, request, std::move(wants), settings.hold);
   co_return WithOrder(std::move(entry), std::move(order));

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "orders/errand.h"
 
@@ -15,11 +16,13 @@ struct Effect {
   std::int64_t shards_as_read = 0;  // of the item of a receipt
 };
 
-// The units lie in more shards than a transaction has actions: this operation comes first.
-struct GatherFirst {
+// The units lie in more shards than a transaction has actions: these operations come first.
+struct Gathering {
   std::string key = {};
   Request request = {};
 };
+
+using GatherFirst = std::vector<Gathering>;
 
 // A Failure: no plan could succeed. An Error: nothing can be said now.
 using Plan = std::variant<Effect, Failure, GatherFirst, Error>;

@@ -134,11 +134,13 @@ struct Beat {
   Table table;
   Sweep sweep;
   Duration every;
+  Duration overdue{0};
 };
 
 std::vector<Beat> BeatsOf(Shop& shop) {
   std::vector<Beat> beats;
-  for (const Table table : {Table::kOperations, Table::kOrders}) {
+  // Orders first: each needs one decision, while an operation may need one in every pass.
+  for (const Table table : {Table::kOrders, Table::kOperations}) {
     beats.push_back({table, Sweep(shop, table, Lanes()), shop.settings.look_every});
     beats.push_back({table, Sweep(shop, table, {kAside}), kAsideRarer * shop.settings.look_every});
   }
@@ -147,7 +149,8 @@ std::vector<Beat> BeatsOf(Shop& shop) {
 
 Task<std::vector<Finding>> Pass(Shop& shop, Beat& beat, std::size_t limit, bool dry_run) {
   const WallTime until =
-      shop.Now() - (beat.table == Table::kOrders ? Duration(0) : shop.settings.reconcile_after);
+      shop.Now() - beat.overdue -
+      (beat.table == Table::kOrders ? Duration(0) : shop.settings.reconcile_after);
   const Result<std::vector<std::string>> ids = co_await beat.sweep.Next(until, limit);
   if (!ids.ok()) {
     co_return std::vector<Finding>(1, ids.error());
@@ -164,37 +167,34 @@ bool EndedSomething(const Finding& finding) {
 }
 
 Task<> KeepWalking(Shop& shop, Beat& beat) {
-  for (;;) {
-    Duration pause = beat.every;
-    if (shop.Leads()) {
-      const std::vector<Finding> findings = co_await Pass(shop, beat, kPassMax, false);
-      if (findings.size() == kPassMax &&
-          std::any_of(findings.begin(), findings.end(), EndedSomething)) {
-        pause = Duration(0);
-      }
-    }
-    co_await shop.world.Pause(pause);
+  for (bool more = true;;) {
+    beat.overdue = co_await AwaitLook(shop, beat.every, more);
+    const std::vector<Finding> findings = co_await Pass(shop, beat, kPassMax, false);
+    more = findings.size() == kPassMax &&
+           std::any_of(findings.begin(), findings.end(), EndedSomething);
   }
 }
 
 }  // namespace
 
-Task<Result<std::vector<Decision>>> ReconcileOnce(Shop& shop, std::size_t limit, bool dry_run) {
-  std::vector<Decision> decisions;
+Task<Result<Reconciled>> ReconcileOnce(Shop& shop, std::size_t limit, bool dry_run) {
+  Reconciled pass;
   std::vector<Beat> beats = BeatsOf(shop);
   for (Beat& beat : beats) {
-    const std::vector<Finding> findings = co_await Pass(shop, beat, limit, dry_run);
+    const std::vector<Finding> findings =
+        co_await Pass(shop, beat, limit - pass.decisions.size(), dry_run);
     for (const Finding& finding : findings) {
       if (!finding.ok()) {
-        co_return finding.error();
-      }
-      if (finding->has_value()) {
-        decisions.push_back(**finding);
+        pass.whole = finding.error();
+      } else if (finding->has_value()) {
+        pass.decisions.push_back(**finding);
       }
     }
-    limit -= findings.size();
+    if (!pass.whole.ok() && pass.decisions.empty()) {
+      co_return pass.whole.error();
+    }
   }
-  co_return decisions;
+  co_return pass;
 }
 
 Task<> KeepReconciling(Shop& shop) {

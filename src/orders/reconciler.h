@@ -25,9 +25,13 @@ struct Decision {
   }
 };
 
-// One pass over at most so many records, those on the list for people too.
-Task<Result<std::vector<Decision>>> ReconcileOnce(Shop& shop, std::size_t limit, bool dry_run);
-// Pass after pass, whenever the shop leads. Never ends.
+struct Reconciled {
+  std::vector<Decision> decisions;
+  Status whole;  // why it could not look at all that it found
+};
+// One pass with at most so many decisions, over the list for people too.
+Task<Result<Reconciled>> ReconcileOnce(Shop& shop, std::size_t limit, bool dry_run);
+// Pass after pass. Never ends.
 Task<> KeepReconciling(Shop& shop);
 
 // An operator's word, kGoOn or kFail, however young the operation is. Its end may be another.

@@ -57,6 +57,7 @@ std::vector<Need> StillPending(const Operation& operation) {
 
 Write EntryWrite(Key&& key, const std::string& text) {
   Write write{.key = std::move(key), .whole = true};
+  write.set.Reserve(write.key.table == Table::kOrders ? 7 : 3);
   write.set.Set(kEntry, String(text));
   return write;
 }
@@ -126,7 +127,10 @@ std::pair<std::string, std::int64_t> SplitKey(const std::string& id) {
   return {id.substr(0, slash), number};
 }
 
-Record WithKey(const Key& key, Record record) {
+Record WithKey(const Key& key, const Record& attributes) {
+  Record record;
+  record.Reserve(attributes.size() + 1);
+  record = attributes;
   record.Set(kId, String(key.id));
   SetUnlessEmpty(record, kRow, key.row);
   return record;
@@ -267,7 +271,6 @@ Write EventWrite(const Entry& entry, const std::string& text, Role role) {
 Write OrderWrite(const Entry& entry, const std::string& text, Role role) {
   const Order& order = *entry.order;
   Write write = EntryWrite(OrderKey(order.id), text);
-  write.set.Reserve(7);
   write.set.Set(kCreated, Number(MillisOf(order.created)));
   write.set.Set(kCustomer, String(order.customer));
   write.set.Set("seq", Number(order.seq));

@@ -40,7 +40,7 @@ Key EventKey(const std::string& order, std::int64_t seq);
 // Of a shard or an event: its item or order, and its number.
 std::pair<std::string, std::int64_t> SplitKey(const std::string& id);
 // With the attributes of the key.
-Record WithKey(const Key& key, Record record = {});
+Record WithKey(const Key& key, const Record& attributes = {});
 
 // What is open lies in several partitions of the index, since one takes 1,000 writes a second.
 const std::vector<std::string>& Lanes();

@@ -1,8 +1,8 @@
 // One order service, as its parts see it. Nothing in here outlives a crash, and nothing has to.
 #pragma once
 
-#include <map>
 #include <string>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -48,8 +48,9 @@ struct Shop {
   Peers* const peers;
   ItemQueues queues;
   Meter meter;
-  std::map<std::string, std::pair<Item, BootTime>> known_items;  // and when they were read
-  TaskGroup tasks;                                               // last, so that they end first
+  std::unordered_map<std::string, std::pair<Item, BootTime>>
+      known_items;  // and when they were read
+  TaskGroup tasks;  // last, so that they end first
 };
 
 }  // namespace holdfast::orders

@@ -33,6 +33,19 @@ Task<Result<std::vector<std::string>>> Sweep::Next(WallTime until, std::size_t l
   co_return ids;
 }
 
+Task<Duration> AwaitLook(Shop& shop, Duration every, bool more) {
+  constexpr int kFollowersRarer = 10;
+  constexpr Duration kLeftToTheLeader = Seconds(30);
+  const Duration pause = more ? Duration(0) : every;
+  for (int looks = more ? 1 : kFollowersRarer; looks > 0; --looks) {
+    co_await shop.world.Pause(pause);
+    if (shop.Leads()) {
+      co_return Duration(0);
+    }
+  }
+  co_return kLeftToTheLeader;
+}
+
 Task<Result<std::vector<Open>>> OldestOpen(Shop& shop, Table table,
                                            const std::vector<std::string>& lanes,
                                            std::size_t each) {

@@ -24,6 +24,11 @@ class Sweep {
   std::size_t next_ = 0;
 };
 
+// Waits for a service's next look, and says how long overdue a record has to be for it. One that
+// does not lead looks rarely, at what the leader should long have done: that one may be elected and
+// not reach the store. `more`: the last look has left work.
+Task<Duration> AwaitLook(Shop& shop, Duration every, bool more);
+
 struct Open {
   std::string id;
   WallTime due{};

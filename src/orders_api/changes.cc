@@ -159,12 +159,14 @@ Reply PostReconcile(Call& call) {
   if (!read.ok()) {
     co_return read.error();
   }
-  const Result<std::vector<Decision>> decisions = co_await ReconcileOnce(call.shop, limit, dry_run);
-  if (!decisions.ok()) {
-    co_return decisions.error();
+  const Result<Reconciled> pass = co_await ReconcileOnce(call.shop, limit, dry_run);
+  if (!pass.ok()) {
+    co_return pass.error();
   }
+  JsonOut out;
+  out("dry_run", dry_run)("count", pass->decisions.size())("decisions", pass->decisions);
   co_return JsonAnswer(
-      JsonOut()("dry_run", dry_run)("count", decisions->size())("decisions", *decisions).Take());
+      out.Maybe("trouble", pass->whole.ok() ? "" : pass->whole.error().message).Take());
 }
 
 Reply PostEvent(Call& call) {

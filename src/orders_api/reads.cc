@@ -120,17 +120,21 @@ Verbatim ViewOf(const Stock& stock) {
 
 Result<httpd::HttpAnswer> ListEntries(const Answer& page, const std::string& item) {
   std::vector<Verbatim> entries;
+  std::vector<std::string> damaged;
   for (const Record& record : page.records) {
     const Result<Entry> entry = EntryOf(record);
     if (!entry.ok()) {
-      return entry.error();
-    }
-    if (item.empty() || std::any_of(entry->changes.begin(), entry->changes.end(),
-                                    [&](const Change& change) { return change.item == item; })) {
+      damaged.push_back(TextOf(record, kId));
+    } else if (item.empty() ||
+               std::any_of(entry->changes.begin(), entry->changes.end(),
+                           [&](const Change& change) { return change.item == item; })) {
       entries.push_back({TextOf(record, kEntry)});
     }
   }
-  return JsonAnswer(JsonOut()("entries", entries).Maybe("next_page", TokenOf(page.next)).Take());
+  return JsonAnswer(JsonOut()("entries", entries)
+                        .Maybe("damaged", damaged)
+                        .Maybe("next_page", TokenOf(page.next))
+                        .Take());
 }
 
 struct OpenKind {
@@ -160,7 +164,8 @@ Task<Result<Verbatim>> ShowOpen(Shop& shop, const OpenKind& kind, const Open& op
                       : aside                        ? "REFUSED"
                                                      : "UNSENT";
   JsonOut out;
-  out("is", kind.is)("id", operation.ok() ? operation->id : open.id)("state", state);
+  out("is", kind.is)("id", IsId(TextOf(*record, "id")) ? TextOf(*record, "id") : open.id)("state",
+                                                                                          state);
   out("due", open.due).Maybe("why", TextOf(*record, kAttention));
   if (aside && operation.ok()) {
     const Result<std::vector<AuditRow>> evidence = co_await ReadAudit(shop, open.id);
@@ -259,15 +264,19 @@ Reply GetOrders(Call& call) {
     co_return records.error();
   }
   std::vector<Order> orders;
+  std::vector<std::string> damaged;
   for (const Record& record : *records) {
     Result<Order> order = OrderOf(record);
     if (order.ok()) {
       orders.push_back(std::move(*order));
     } else if (!record.empty()) {
-      co_return order.error();
+      damaged.push_back(TextOf(record, kId));
     }
   }
-  co_return JsonAnswer(JsonOut()("orders", orders).Maybe("next_page", TokenOf(page->next)).Take());
+  co_return JsonAnswer(JsonOut()("orders", orders)
+                           .Maybe("damaged", damaged)
+                           .Maybe("next_page", TokenOf(page->next))
+                           .Take());
 }
 
 Reply GetItem(Call& call) {
@@ -315,6 +324,11 @@ Reply GetEntry(Call& call) {
 }
 
 Reply GetLedger(Call& call) {
+  const Status named =
+      call.query.contains("item") ? CheckName("item", call.query["item"]) : Status();
+  if (!named.ok()) {
+    co_return named.error();
+  }
   if (!call.query.contains("order")) {
     const Result<Answer> page = co_await PageOf(call, Table::kLedger, "");
     co_return page.ok() ? ListEntries(*page, call.query["item"]) : page.error();
@@ -324,7 +338,7 @@ Reply GetLedger(Call& call) {
     co_return InvalidArgument("order", "48 hexadecimal digits", "order is not an id");
   }
   Errand errand(call.shop);  // its events hold the same entries, and are found by number
-  Result<std::vector<Record>> events = co_await ReadEvents(errand, Cause::kLookup, order);
+  Result<std::vector<Record>> events = co_await ReadEvents(errand, order);
   if (!events.ok()) {
     co_return events.error();
   }

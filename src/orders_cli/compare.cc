@@ -18,6 +18,11 @@ struct LedgerPage {
   }
 };
 
+struct RoleSeen {
+  std::string role;
+  static void Fields(auto& self, auto& io) { io("role", self.role); }
+};
+
 Status ForEachEntry(const Desk& desk, const std::function<void(const Entry&)>& visit) {
   std::string next;
   do {
@@ -44,7 +49,12 @@ void NoteDifference(Comparison& all, Comparison::Difference&& one) {
 Result<Comparison> Compare(const Desk& home, const Desk& mirror) {
   Comparison all;
   for (const auto& [side, desk] : {std::pair("mirror", &mirror), std::pair("home", &home)}) {
-    const Result<Books> books = desk->Read<Books>("/v1/books");
+    const Result<RoleSeen> seen = desk->Read<RoleSeen>("/v1/status");
+    if (seen.ok() && seen->role != side) {
+      return InvalidArgument(side, "the store of `serve`, then that of `follow`",
+                             fmt::format("what is named as the {} is a {}", side, seen->role));
+    }
+    const Result<Books> books = seen.ok() ? desk->Read<Books>("/v1/books") : seen.error();
     if (!books.ok()) {
       return books.error().WithContext(side);
     }

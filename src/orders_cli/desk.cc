@@ -36,6 +36,7 @@ Result<std::string> BodyOrError(int status, std::string&& body) {
       problem->error.code = static_cast<ErrorCode>(code);
     }
   }
+  problem->error.message += status == 401 ? " (--token-file, or HOLDFAST_TOKEN_FILE)" : "";
   return problem->error;
 }
 
@@ -77,9 +78,9 @@ Result<std::string> Desk::Ask(const std::string& method, const std::string& targ
     own_->Settle();
     return BodyOrError(answer.status, std::move(answer.body));
   }
-  const Result<std::string> host = fetch::HostOf(service_.address, "server");
+  const Status usable = service_.Check("server");
   Result<fetch::Request> request =
-      host.ok() ? service_.RequestTo(method, service_.address + target, json) : host.error();
+      usable.ok() ? service_.RequestTo(method, service_.address + target, json) : usable.error();
   if (!request.ok()) {
     return request.error();
   }

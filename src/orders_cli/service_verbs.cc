@@ -42,6 +42,11 @@ Result<std::optional<Applied>> ApplyLine(OpenShop& open, std::string_view line, 
     return InvalidArgument("from", "UTF-8", "this seems to be UTF-16, and has to be UTF-8");
   }
   const std::vector<std::string> text = LinesOf(line);
+  if (!text.empty() && (text[0].starts_with('[') || text[0].find('\r') != line.npos)) {
+    return InvalidArgument(
+        "from", "JSON Lines",
+        "each event needs a line of its own that ends with LF, and no list around them");
+  }
   const Result<Event> event = FromJson<Event>(text.empty() ? "" : text.front());
   if (text.empty() ||
       (unfinished && !event.ok() && line.starts_with('{') && line.find('\r') == line.npos)) {

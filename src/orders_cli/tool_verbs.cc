@@ -33,7 +33,10 @@ cli::Object FieldsOf(const Json& json) {
   cli::Object fields;
   if (const auto* object = json.As<JsonObject>()) {
     for (const auto& [name, value] : object->members) {
-      fields.push_back({name, ValueOf(value)});
+      // A table would show how many there are, which reads as the number of a shard.
+      if (name != "shards" || value.As<JsonArray>() == nullptr) {
+        fields.push_back({name, ValueOf(value)});
+      }
     }
   }
   return fields;
@@ -75,8 +78,11 @@ Result<Desk> DeskOf(ToolOptions& options, OpenShop::To purpose) {
 // A data directory, a configuration file, or the URL of a service.
 Result<Desk> DeskAt(const Remote& place) {
   std::error_code ignored;
-  if (!std::filesystem::exists(place.address, ignored) &&
-      place.address.find(':') != std::string::npos) {
+  if (!std::filesystem::exists(place.address, ignored)) {
+    if (place.address.find(':') == std::string::npos) {
+      return InvalidArgument("store", "a URL, a data directory or a --config file",
+                             "there is no " + Quoted(place.address));
+    }
     return Desk(place);
   }
   const Result<Config> config = std::filesystem::is_directory(place.address, ignored)
@@ -92,7 +98,9 @@ int RunList(const cli::Invocation& invocation, const ToolOptions& options, const
 }
 
 int RunShow(const cli::Invocation& invocation, const ToolOptions& options, const Desk& desk) {
-  const Result<std::string> json = desk.Get("/v1/operations/" + fetch::Escaped(options.subject));
+  const Result<std::string> json =
+      options.subject.empty() ? InvalidArgument("id", "48 hexadecimal digits", "the id is empty")
+                              : desk.Get("/v1/operations/" + fetch::Escaped(options.subject));
   const int code = Show(invocation, json);
   const Result<Json> parsed = json.ok() ? dynamodb::ParseJson(*json) : json.error();
   if (parsed.ok() &&
@@ -139,6 +147,10 @@ int RunResolve(const cli::Invocation& invocation, const ToolOptions& options, co
     return Fail(invocation, now.error());
   }
   const bool too_late = options.fail && now->state == State::kCommitted;
+  if (too_late) {
+    cli::PrintError(cli::Format::kText,
+                    {ErrorCode::kAlreadyExists, "it was committed first, and stays so", {}, {}});
+  }
   return Show(invocation, json,
               now->state < State::kCommitted ? cli::kOutcomeUnknown
               : too_late                     ? cli::kNotAcquired
@@ -165,7 +177,8 @@ int RunCompare(const cli::Invocation& invocation, const ToolOptions& options) {
 }
 
 cli::Verb& WithAccess(cli::Verb& verb, Remote& service) {
-  return verb.Text("--token-file", service.token_file, "File with the bearer token")
+  return verb
+      .Text("--token-file", service.token_file, "File with the bearer token (HOLDFAST_TOKEN_FILE)")
       .Text("--ca", service.trust.ca, "Trust these certificates (PEM)")
       .Text("--cert", service.trust.certificate, "Client certificate (PEM), with --key")
       .Text("--key", service.trust.key, "Private key of --cert (PEM)");
@@ -182,7 +195,11 @@ int Show(const cli::Invocation& invocation, const Result<std::string>& json, int
   if (!json.ok()) {
     return Fail(invocation, json.error());
   }
-  cli::Print(invocation.format, ObjectOf(*json));
+  if (invocation.format == cli::Format::kJson) {
+    cli::PrintRaw(*json + (json->ends_with('\n') ? "" : "\n"));
+  } else {
+    cli::Print(invocation.format, ObjectOf(*json));
+  }
   return code;
 }
 
@@ -190,6 +207,10 @@ void AddToolVerbs(cli::CommandLine& line) {
   using To = OpenShop::To;
   constexpr const char* kChapter = "Operate";
   const auto options = std::make_shared<ToolOptions>();
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): one thread yet
+  if (const char* path = std::getenv("HOLDFAST_TOKEN_FILE")) {
+    options->service.token_file = path;
+  }
   const auto add = [&](const char* name, const char* purpose, To to, ToolAction action) {
     cli::Verb verb = line.Local(name, kChapter, purpose);
     verb.Text("--server", options->service.address,
@@ -214,7 +235,7 @@ void AddToolVerbs(cli::CommandLine& line) {
   add("reconcile", "Make one pass of the reconciler. That is safe beside running services.",
       To::kChange, RunReconcile)
       .Flag("--dry-run", options->dry_run, "Say what it would do, and write nothing")
-      .Number("--limit", options->limit, "Records to look at, up to 1000 (100)")
+      .Number("--limit", options->limit, "Decisions, up to 1000 (100)")
       .Example("holdfast-orders reconcile --dry-run")
       .Exits({cli::kOutcomeUnknown});
   add("resolve", "Decide on an operation or on refused events. What has ended stays as it is.",

@@ -2,6 +2,8 @@
 
 #include <filesystem>
 
+#include <boost/asio/post.hpp>
+#include <boost/asio/thread_pool.hpp>
 #include <zlib.h>
 
 #include "aws/credentials.h"
@@ -19,7 +21,8 @@ class OnDisk final : public Backend {
       : loop_(loop),
         keyspace_(std::move(keyspace)),
         items_(std::move(items)),
-        store_(*items_, loop, prefix) {
+        store_(*items_, loop, prefix,
+               [this](std::function<Status()> commit) { return Begin(std::move(commit)); }) {
     loop_.CommitEachTurn(&store_);
   }
   ~OnDisk() override { loop_.CommitEachTurn(nullptr); }
@@ -28,10 +31,21 @@ class OnDisk final : public Backend {
   Wire& wire() override { return store_; }
 
  private:
+  std::future<Status> Begin(std::function<Status()> commit) {
+    std::packaged_task<Status()> task(std::move(commit));
+    std::future<Status> result = task.get_future();
+    boost::asio::post(writer_, [this, task = std::move(task)]() mutable {
+      task();
+      loop_.server().Post([] {});
+    });
+    return result;
+  }
+
   Loop& loop_;
   const std::unique_ptr<keyspace::Keyspace> keyspace_;
   const std::unique_ptr<items::Store> items_;
   EmbeddedStore store_;
+  boost::asio::thread_pool writer_{1};  // last, so that it ends first
 };
 
 class OnDynamoDb final : public Backend, public Wire {

@@ -227,9 +227,25 @@ Result<Config> LoadConfig(const std::string& file,
   }
   status = status.ok() ? CheckTogether(config) : status;
   if (!status.ok()) {
-    return status.error();
+    const Error& error = status.error();
+    return error.code == ErrorCode::kIo
+               ? InvalidArgument("config", "a file that can be read", error.message)
+               : error;
   }
   return config;
+}
+
+Status Remote::Check(const std::string& field) const {
+  for (const std::string& path : {trust.ca, trust.certificate, trust.key}) {
+    const Result<std::string> pem = path.empty() ? path : ReadTextFile(path);
+    if (!pem.ok() || (!path.empty() && pem->find("-----BEGIN ") == std::string::npos)) {
+      return InvalidArgument(field, "a readable PEM file",
+                             pem.ok() ? path + " is not a PEM file" : pem.error().message);
+    }
+  }
+  const Result<std::string> host = fetch::HostOf(address, field);
+  const Result<std::string> token = host.ok() ? Token() : host;
+  return token.ok() ? Status() : token.error();
 }
 
 Result<std::string> Remote::Token() const {
@@ -238,7 +254,7 @@ Result<std::string> Remote::Token() const {
   }
   const Result<std::string> text = ReadTextFile(token_file, std::size_t{1} << 20U);
   if (!text.ok()) {
-    return text;
+    return InvalidArgument("token-file", "a file that can be read", text.error().message);
   }
   const std::vector<std::string> tokens = TokensOf(*text);
   if (tokens.empty() || !std::all_of(tokens[0].begin(), tokens[0].end(),

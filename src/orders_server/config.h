@@ -22,6 +22,8 @@ struct Remote {
   std::string token_file = {};
   fetch::Trust trust = {};
 
+  // That the address is a URL, and the files can be read. `field` names the option.
+  Status Check(const std::string& field) const;
   // As the file has it now; empty without one.
   Result<std::string> Token() const;
   // With that token.

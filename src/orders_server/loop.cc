@@ -36,7 +36,7 @@ Task<fetch::Response> Loop::Fetch(fetch::Request request) {
 void Loop::EndTurn() {
   if (embedded_ != nullptr) {
     embedded_->EndTurn();
-    if (embedded_->is_asked()) {
+    if (embedded_->wants_a_turn()) {
       server_.Post([] {});  // so that the next turn waits for nothing
     }
   }

@@ -27,6 +27,7 @@ class Webhook final : public Sink {
     }
     request->fields.push_back("Idempotency-Key: " + Quoted(event.id));
     request->answer_bytes_max = kBodyBytesMax;
+    request->may_cut = true;
     const fetch::Response response = co_await loop_.Fetch(std::move(*request));
     if (response.status / 100 == 2) {
       co_return Delivery();
@@ -152,11 +153,8 @@ class EventFile final : public Sink {
 
 Result<std::unique_ptr<Sink>> OpenSink(Loop& loop, const Remote& where) {
   if (fetch::LooksLikeUrl(where.address)) {
-    for (const Result<std::string>& checked :
-         {fetch::HostOf(where.address, "events"), where.Token()}) {
-      if (!checked.ok()) {
-        return checked.error();
-      }
+    if (const Status usable = where.Check("events"); !usable.ok()) {
+      return usable.error();
     }
     return std::unique_ptr<Sink>(std::make_unique<Webhook>(loop, where));
   }

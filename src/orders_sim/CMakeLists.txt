@@ -4,7 +4,9 @@ endif()
 holdfast_module(orders_sim
   SOURCES judge.cc life.cc site.cc
   DEPS base orders orders_store
-  LIBS fmt::fmt)
+  LIBS fmt::fmt
+  TESTS scenario_test.cc stores_test.cc
+  TEST_LABELS scenario)
 holdfast_program(holdfast-orders-sim SOURCES main.cc DEPS command_line orders_sim)
 
 add_test(NAME sim.orders COMMAND holdfast-orders-sim --seeds 1000)

@@ -10,6 +10,10 @@ namespace {
 
 constexpr std::int64_t kNeverDue = std::numeric_limits<std::int64_t>::max();
 constexpr int kChoresAtOnce = 100;
+// Within a turn, so that disk and loop do not wait for each other in turns.
+constexpr std::size_t kWritesWorthASync = 24;
+// At its end. For fewer, waking a thread takes longer than it saves.
+constexpr std::size_t kWritesWorthAThread = 4;
 
 expression::Path PathTo(std::string name) {
   return {std::move(name), {}};
@@ -84,8 +88,9 @@ Answer Translated(items::Answer<T>&& given, const Fill& fill) {
 
 }  // namespace
 
-EmbeddedStore::EmbeddedStore(items::Store& items, World& world, const std::string& prefix)
-    : items_(items), world_(world), protocol_(items, {}) {
+EmbeddedStore::EmbeddedStore(items::Store& items, World& world, const std::string& prefix,
+                             Elsewhere elsewhere)
+    : items_(items), world_(world), protocol_(items, {}), elsewhere_(std::move(elsewhere)) {
   for (std::size_t i = 0; i < kTables.size(); ++i) {
     tables_[i] = TableName(prefix, kTables[i]);
   }
@@ -98,12 +103,14 @@ Task<Answer> EmbeddedStore::Ask(const Question& question) {
   } else if (const auto* select = std::get_if<Select>(&question)) {
     selects_.emplace_back(answer, *select);  // a page for each turn, so that a scan stops nobody
   } else {
-    writes_.emplace_back(answer, Decide(question));
+    decided_.answers.emplace_back(answer, Decide(question));
+    KeepDiskBusy(kWritesWorthASync);
   }
   return answer.Wait();
 }
 
 Task<WireReply> EmbeddedStore::Call(WireRequest request) {
+  AwaitWriting();
   dynamodb::Call call;
   call.operation = std::move(request.operation);
   call.body = std::move(request.body);
@@ -116,16 +123,43 @@ Task<WireReply> EmbeddedStore::Call(WireRequest request) {
 }
 
 void EmbeddedStore::EndTurn() {
-  const bool committed = Commit().ok();
-  auto answers = std::exchange(writes_, {});
+  KeepDiskBusy(kWritesWorthAThread);
+  const bool chores = world_.Ticks() >= chores_at_;
+  if (chores) {
+    AwaitWriting();
+  }
+  if (!writing_.valid() && Commit().ok() && chores) {
+    DoChores();
+  }
+  Answers answers = std::exchange(answered_, {});
   for (const auto& [promise, select] : std::exchange(selects_, {})) {
     answers.emplace_back(promise, Find(select));
   }
-  if (committed) {
-    DoChores();
-  }
   for (auto& [promise, answer] : answers) {
     promise.Keep(std::move(answer));
+  }
+}
+
+void EmbeddedStore::KeepDiskBusy(std::size_t writes_min) {
+  if (writing_.valid() && writing_.wait_for(Duration(0)) != std::future_status::timeout) {
+    AwaitWriting();
+  }
+  if (elsewhere_ && !writing_.valid() && decided_.answers.size() >= writes_min &&
+      items_.has_changes()) {
+    std::swap(sealed_, decided_);
+    writing_ = elsewhere_(items_.BeginCommit());
+  }
+}
+
+void EmbeddedStore::AwaitWriting() {
+  if (writing_.valid()) {
+    const Status written = writing_.get();
+    items_.EndCommit(written);
+    shaken_ = !written.ok();
+    Settle(sealed_, written);
+    if (!written.ok()) {
+      Settle(decided_, written);
+    }
   }
 }
 
@@ -133,30 +167,41 @@ Status EmbeddedStore::Commit() {
   const bool changes = items_.has_changes();
   Status committed = items_.Commit();
   shaken_ = changes ? !committed.ok() : shaken_;
-  if (!committed.ok()) {
-    log::Error("the writes of a turn may be lost error={}", Quoted(committed.error().message));
-    for (auto& [promise, answer] : writes_) {  // refusals too: they saw the writes before them
-      answer = {.verdict = Verdict::kUnknown, .text = committed.error().message};
-    }
-  }
+  Settle(decided_, committed);
   return committed;
 }
 
-void EmbeddedStore::DoChores() {
-  if (world_.Ticks() >= chores_at_) {
-    const bool more = items_.DoChores(world_.Now(), kChoresAtOnce);
-    chores_at_ = world_.Ticks() + (Commit().ok() && more ? Millis(10) : Seconds(10));
+// Refusals wait and fail with the others: they have seen the writes before them.
+void EmbeddedStore::Settle(Batch& batch, const Status& committed) {
+  if (!committed.ok()) {
+    log::Error("writes may be lost count={} error={}", batch.answers.size(),
+               Quoted(committed.error().message));
   }
+  for (auto& [promise, answer] : batch.answers) {
+    answered_.emplace_back(
+        std::move(promise),
+        committed.ok() ? std::move(answer)
+                       : Answer{.verdict = Verdict::kUnknown, .text = committed.error().message});
+  }
+  batch.answers.clear();
+  batch.due_min = kNeverDue;
+}
+
+void EmbeddedStore::DoChores() {
+  const bool more = items_.DoChores(world_.Now(), kChoresAtOnce);
+  chores_at_ = world_.Ticks() + (Commit().ok() && more ? Millis(50) : Seconds(10));
 }
 
 items::Action EmbeddedStore::ActionOf(const Write& write) {
   if (const std::string& lane = TextOf(write.set, kLane); !lane.empty()) {
     std::int64_t& floor = floors_[{write.key.table, lane}];
-    floor = std::min(floor, NumberOf(write.set, kDue));  // 0, if it keeps the time that it has
+    const std::int64_t due = NumberOf(write.set, kDue);  // 0, if it keeps the time that it has
+    floor = std::min(floor, due);
+    decided_.due_min = std::min(decided_.due_min, due);
   }
   const std::string& table = NameOfTable(write.key.table);
   if (write.whole) {
-    return items::Put{table, WithKey(write.key, write.set), AllOf(write.needs)};
+    return items::Put{table, WithKey(write.key, write.set), AllOf(write.needs), write.is_new};
   }
   expression::Update update;
   update.set.reserve(write.set.size());
@@ -188,6 +233,7 @@ Answer EmbeddedStore::Decide(const Question& question) {
   }
   return Translated(items_.Run(transaction, world_.Now()),
                     [](const items::Transacted& done, Answer& answer) {
+                      answer.capacity.reserve(2 * done.consumed.size());
                       for (const items::Consumed& consumed : done.consumed) {
                         Charge(consumed, answer);
                       }
@@ -212,7 +258,6 @@ Answer EmbeddedStore::Find(const Select& select) {
   });
 }
 
-// Only when no write waits for its commit: a floor would rise above it.
 items::Answer<items::Page> EmbeddedStore::FindPage(const Select& select) {
   const std::string& table = NameOfTable(select.table);
   const auto after = select.after.empty() ? std::nullopt : std::optional(select.after);
@@ -239,7 +284,8 @@ items::Answer<items::Page> EmbeddedStore::FindPage(const Select& select) {
                                                .backward = select.backward,
                                                .consistent = select.index == Index::kNone});
   if (const auto* page = std::get_if<items::Page>(&found); page != nullptr && floor != nullptr) {
-    *floor = std::max(*floor, page->items.empty() ? until : NumberOf(page->items.front(), kDue));
+    const std::int64_t first = page->items.empty() ? until : NumberOf(page->items.front(), kDue);
+    *floor = std::max(*floor, std::min({first, decided_.due_min, sealed_.due_min}));
   }
   return found;
 }

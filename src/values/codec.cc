@@ -298,9 +298,9 @@ const std::string& BytesOf(const Value& value) {
 
 }  // namespace
 
-std::string Encode(const Map& item) {
+std::string Encode(const Map& item, std::size_t size) {
   std::string out;
-  out.reserve(32 * item.size());  // as much as small attributes take
+  out.reserve(size > 0 ? size + 6 * item.size() : 32 * item.size());
   Put(item, out);
   return out;
 }

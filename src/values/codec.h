@@ -11,7 +11,8 @@
 namespace holdfast::values {
 
 // Canonical: equal items have equal bytes.
-std::string Encode(const Map& item);
+// `size`: its SizeOf, if the caller has it.
+std::string Encode(const Map& item, std::size_t size = 0);
 void AppendEncoded(const Value& value, std::string& out);
 // Nothing: these are not the bytes of an item. Never reads past the end, and what a damaged count
 // claims costs no memory.
