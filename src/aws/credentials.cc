@@ -35,6 +35,10 @@ Result<Credentials> Completed(Credentials credentials, const std::string& expira
     return NoKeys(source + " lacks the " +
                   (credentials.key_id.empty() ? "access key id" : "secret access key"));
   }
+  if (credentials.key_id.find_first_of("\"' ") != std::string::npos) {
+    return NoKeys("the access key id of " + source +
+                  " has quotes or blanks, which count as a part of it");
+  }
   if (!expiration.empty()) {
     absl::Time time;
     if (!absl::ParseTime(absl::RFC3339_full, expiration, &time, nullptr)) {

@@ -27,11 +27,11 @@ std::string PathOf(const char* variable, const char* usual) {
   return path.starts_with("~/") ? Variable({"HOME"}) + path.substr(1) : path;
 }
 
-// `[ profile  "a b" ]` is `profile a b`.
+// `[ profile  "a b" ]` is `profile a b`, with either kind of quotes.
 std::string SectionName(std::string_view line) {
   std::string name;
   for (const char c : Trim(line.substr(1, line.find(']') - 1))) {
-    if (c != '"' && (c != ' ' || !name.ends_with(' '))) {
+    if (c != '"' && c != '\'' && (c != ' ' || !name.ends_with(' '))) {
       name += c;
     }
   }

@@ -71,8 +71,8 @@ void AppendEscaped(std::string_view text, std::string& out) {
   static constexpr char kDigits[] = "0123456789abcdef";
   auto rest = text.begin();
   while (rest != text.end()) {
-    const auto special = std::find_if_not(rest, text.end(), IsPlain);
-    out.append(rest, special);
+    const auto special = std::find_if_not(rest, text.end(), [](char c) { return IsPlain(c); });
+    out.append(rest, static_cast<std::size_t>(special - rest));
     if (special == text.end()) {
       return;
     }

@@ -69,14 +69,15 @@ rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cach
   return table;
 }
 
-rocksdb::Options DatabaseOptions(std::size_t cache_bytes) {
+rocksdb::Options DatabaseOptions(const RocksOptions& tuning) {
   rocksdb::Options options;
   options.create_if_missing = true;
 
   // What is not yet in a file is part of the cache. It is also what an opening has to read again
   // from the log, so it has a limit of its own.
-  const std::size_t buffer = std::clamp(cache_bytes / 8, kMiB, 16 * kMiB);
-  const auto cache = rocksdb::NewLRUCache(cache_bytes);
+  const std::size_t buffer =
+      std::clamp(tuning.cache_bytes / 8, kMiB, (tuning.mostly_grows ? 32 : 16) * kMiB);
+  const auto cache = rocksdb::NewLRUCache(tuning.cache_bytes);
   options.write_buffer_manager = std::make_shared<rocksdb::WriteBufferManager>(2 * buffer, cache);
   options.write_buffer_size = buffer;
   options.max_write_buffer_number = 4;  // writers wait for a flush only when three are behind
@@ -87,6 +88,15 @@ rocksdb::Options DatabaseOptions(std::size_t cache_bytes) {
 
   options.compression = rocksdb::kLZ4Compression;
   options.level_compaction_dynamic_level_bytes = true;  // little room for outdated values
+  if (tuning.mostly_grows) {
+    options.compaction_style = rocksdb::kCompactionStyleUniversal;
+    options.level0_file_num_compaction_trigger = 12;
+    options.level0_slowdown_writes_trigger = 48;
+    options.level0_stop_writes_trigger = 64;
+    options.compaction_options_universal.min_merge_width = 4;
+    options.compaction_options_universal.size_ratio = 20;
+    options.compaction_options_universal.max_size_amplification_percent = 1000;
+  }
   options.max_background_jobs = 2;
   options.max_open_files = 256;
   // Files reach the disk bit by bit, so that the sync of a write does not wait behind a large one.
@@ -141,12 +151,12 @@ Status SyncFolder(const std::filesystem::path& folder) {
 }
 
 Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
-                                                  std::size_t cache_bytes) {
+                                                  const RocksOptions& tuning) {
   std::error_code ignored;
   if (const Status made = MakeFolder(std::filesystem::absolute(folder, ignored)); !made) {
     return made.error();
   }
-  rocksdb::Options options = DatabaseOptions(cache_bytes);
+  rocksdb::Options options = DatabaseOptions(tuning);
   rocksdb::DB* database = nullptr;
   // Reads a log that ends too early, but none with other damage.
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;

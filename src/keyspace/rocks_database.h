@@ -7,6 +7,7 @@
 #include <string>
 
 #include "holdfast/result.h"
+#include "keyspace/rocks_keyspace.h"
 
 namespace rocksdb {
 class DB;
@@ -16,7 +17,7 @@ class Status;
 namespace holdfast::keyspace {
 
 Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
-                                                  std::size_t cache_bytes);
+                                                  const RocksOptions& tuning);
 
 Status StatusOf(const rocksdb::Status& status);
 

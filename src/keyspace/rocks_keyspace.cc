@@ -120,8 +120,8 @@ class ClosedView final : public View {
 
 class RocksKeyspace final : public Keyspace {
  public:
-  RocksKeyspace(std::string folder, std::size_t cache_bytes, Database database)
-      : folder_(std::move(folder)), cache_bytes_(cache_bytes), database_(std::move(database)) {}
+  RocksKeyspace(std::string folder, const RocksOptions& tuning, Database database)
+      : folder_(std::move(folder)), tuning_(tuning), database_(std::move(database)) {}
 
   Result<std::optional<std::string>> Get(std::string_view key) const override {
     const Database database = Current();
@@ -188,7 +188,7 @@ class RocksKeyspace final : public Keyspace {
       }
       database_ = nullptr;
     }
-    Result<Database> opened = OpenDatabase(folder_, cache_bytes_);
+    Result<Database> opened = OpenDatabase(folder_, tuning_);
     if (!opened) {
       return opened.error();
     }
@@ -261,7 +261,7 @@ class RocksKeyspace final : public Keyspace {
   }
 
   const std::string folder_;
-  const std::size_t cache_bytes_;
+  const RocksOptions tuning_;
   mutable std::mutex mutex_;  // of the pointer, which only the writer changes
   Database database_;
   Status health_;  // the error of the last write
@@ -271,12 +271,12 @@ class RocksKeyspace final : public Keyspace {
 
 Result<std::unique_ptr<Keyspace>> OpenRocksKeyspace(const std::string& folder,
                                                     const RocksOptions& options) {
-  Result<Database> opened = OpenDatabase(folder, options.cache_bytes);
+  Result<Database> opened = OpenDatabase(folder, options);
   if (!opened) {
     return opened.error();
   }
   return std::unique_ptr<Keyspace>(
-      std::make_unique<RocksKeyspace>(folder, options.cache_bytes, std::move(*opened)));
+      std::make_unique<RocksKeyspace>(folder, options, std::move(*opened)));
 }
 
 }  // namespace holdfast::keyspace

@@ -12,6 +12,10 @@ namespace holdfast::keyspace {
 
 struct RocksOptions {
   std::size_t cache_bytes = std::size_t{256} << 20U;  // of blocks and of what is not yet in a file
+  // Most keys are written once and stay. Files are then merged only with others of their size,
+  // which takes a fraction of the processor's time, and now and then as much free space as they
+  // fill.
+  bool mostly_grows = false;
 };
 
 // Makes the folder if there is none. kBusy: another process has it open.

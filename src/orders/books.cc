@@ -39,6 +39,7 @@ Task<> KeepCheckingStock(Shop& shop, Duration every) {
   for (;;) {
     co_await shop.world.Pause(every);
     if (!shop.Leads()) {
+      shop.meter.drift.reset();  // the leader knows better
       continue;
     }
     Books books;

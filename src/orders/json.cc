@@ -33,9 +33,13 @@ bool CopyOut(const Json& json, T& value) {
 }  // namespace
 
 std::string TimeText(WallTime time) {
-  return absl::FormatTime("%Y-%m-%d%ET%H:%M:%E3SZ",
-                          absl::FromUnixNanos(time.time_since_epoch().count()),
-                          absl::UTCTimeZone());
+  thread_local std::pair<WallTime, std::string> last;  // many entries are of one millisecond
+  if (time != last.first || last.second.empty()) {
+    last = {time, absl::FormatTime("%Y-%m-%d%ET%H:%M:%E3SZ",
+                                   absl::FromUnixNanos(time.time_since_epoch().count()),
+                                   absl::UTCTimeZone())};
+  }
+  return last.second;
 }
 
 std::string Quoted(std::string_view text) {

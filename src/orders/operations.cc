@@ -45,7 +45,8 @@ Transaction CommitOf(const Operation& committed, const Effect& effect) {
   writes.push_back(EndWrite(committed));
   AddStockWrites(effect.entry, effect.shards_as_read, Role::kHome, writes);
   if (effect.entry.order.has_value()) {
-    writes.push_back(OrderWrite(effect.entry, committed.entry, Role::kHome));
+    writes.emplace_back(OrderWrite(effect.entry, committed.entry, Role::kHome)).is_new =
+        effect.entry.seq() == 1;
   }
   writes.emplace_back(LedgerWrite(effect.entry, committed.entry)).is_new = true;
   writes.emplace_back(EventWrite(effect.entry, committed.entry, Role::kHome)).is_new = true;

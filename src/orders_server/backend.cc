@@ -120,7 +120,7 @@ Result<std::unique_ptr<Backend>> OpenOnDisk(Loop& loop, const Config& config, bo
     return InvalidArgument("data-dir", "the folder of a store",
                            "there is no store in " + config.data_dir);
   }
-  auto keyspace = keyspace::OpenRocksKeyspace(config.data_dir, {});
+  auto keyspace = keyspace::OpenRocksKeyspace(config.data_dir, {.mostly_grows = true});
   auto items = keyspace.ok() ? items::Store::Open(**keyspace) : keyspace.error();
   if (!items.ok()) {
     return items.error();

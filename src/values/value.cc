@@ -14,6 +14,8 @@ static_assert(kTypeNames.size() == std::variant_size_v<decltype(Value::data)>);
 constexpr std::size_t kContainerBytes = 3;
 constexpr std::size_t kMemberBytes = 1;
 
+constexpr std::size_t kFewAttributes = 16;
+
 std::size_t SizeOfMember(const std::string& text) {
   return text.size();
 }
@@ -49,7 +51,10 @@ struct Sizer {
 
 struct NameBefore {
   bool operator()(const Attribute& attribute, std::string_view name) const {
-    return attribute.name < name;
+    const std::string& own = attribute.name;
+    return own.empty() || name.empty() || own[0] == name[0]
+               ? own < name
+               : std::char_traits<char>::lt(own[0], name[0]);
   }
 };
 
@@ -75,6 +80,14 @@ Map::Map(std::initializer_list<Attribute> attributes) {
 }
 
 const Value* Map::Find(std::string_view name) const {
+  if (attributes_.size() <= kFewAttributes) {  // most differ in their length, which costs no call
+    for (const Attribute& attribute : attributes_) {
+      if (attribute.name == name) {
+        return &attribute.value;
+      }
+    }
+    return nullptr;
+  }
   const auto found = std::lower_bound(attributes_.begin(), attributes_.end(), name, NameBefore());
   return found != attributes_.end() && found->name == name ? &found->value : nullptr;
 }
@@ -84,7 +97,7 @@ Value* Map::Find(std::string_view name) {
 }
 
 Value* Map::Append(std::string_view name) {
-  if (!attributes_.empty() && name <= attributes_.back().name) {
+  if (!attributes_.empty() && !NameBefore()(attributes_.back(), name)) {
     return nullptr;
   }
   Attribute& added = attributes_.emplace_back();
