@@ -14,11 +14,12 @@ namespace {
 
 Operation NewOperation(Shop& shop, const Wish& wish) {
   std::string request = ToJson(wish.request);
+  std::string fingerprint = ToHex(Hash128(request));
   return {.id = fmt::format("{}{:016x}", HashOfKey(wish.principal, wish.key), shop.world.Draw()),
           .kind = wish.request.kind,
           .principal = wish.principal,
           .key = wish.key,
-          .fingerprint = ToHex(Hash128(request)),
+          .fingerprint = std::move(fingerprint),
           .request = std::move(request),
           .traceparent = wish.traceparent,
           .begun = shop.Now()};

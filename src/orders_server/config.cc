@@ -134,7 +134,7 @@ constexpr auto kSettings = std::to_array<Setting>({
     {"--shards", Of::kReconciler, "Of a new item that names no number (1)", TakeShards},
     {"--look-every", Of::kHome, "For open operations, reservations and events (1s)",
      TakeTime<&Config::shop, &Settings::look_every>},
-    {"--queue", Of::kHome, "ITEM,...: their transactions go one after the other", TakeQueue},
+    {"--queue", Of::kListener, "ITEM,...: their transactions go one after the other", TakeQueue},
     {"--events", Of::kHome, "URL of a webhook, or a file; without it events wait in the store",
      TakeText<&Config::events, &Remote::address>},
     {"--events-token-file", Of::kHome, "Bearer token for the webhook",

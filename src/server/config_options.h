@@ -91,7 +91,7 @@ inline constexpr std::array<Option, 51> kOptions{{
     {"etcd.quota_bytes",
      "Space quota of the etcd members (their --quota-backend-bytes). At nine tenths of it nothing "
      "new is granted.",
-     Kind::kBytes, &Config::etcd_quota_bytes, 16 * 1024 * kKiB, 1024 * kGiB},
+     Kind::kBytes, &Config::etcd_quota_bytes, 16 * kKiB* kKiB, 1024 * kGiB},
     {"etcd.user", "User of etcd; empty: none.", Kind::kText, &Config::etcd_user},
     {"etcd.password_file", "File with the user's password.", Kind::kText,
      &Config::etcd_password_file},
