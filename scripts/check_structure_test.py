@@ -145,6 +145,11 @@ class Habits(unittest.TestCase):
             self.assertEqual(messages("src/base/a.cc", code + "\n"), [], code)
         self.assertEqual(messages("tests/support/a.cc", "usle" "ep(1);\n"), [])
 
+    def test_awaits(self):
+        for code in ["auto a = co_await Ask({1});", "if (co_await Ask(b)) f();"]:
+            self.assertIn("co_await", "".join(messages("src/base/a.cc", code + "\n")), code)
+        self.assertEqual(messages("src/base/a.cc", "auto a = co_await Ask(b);\n"), [])
+
     def test_dead_files(self):
         files = {"src/base/CMakeLists.txt": "holdfast_module(base SOURCES a.cc)",
                  "src/proto/CMakeLists.txt": "holdfast/v1/a.proto",

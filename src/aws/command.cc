@@ -60,6 +60,12 @@ Result<std::string> OutputOf(const std::string& command, std::size_t bytes_max, 
     kill(child, SIGKILL);
     waitpid(child, nullptr, 0);
   }
+  if (text.size() > bytes_max) {
+    return Error{ErrorCode::kUnavailable,
+                 "the command prints more than " + std::to_string(bytes_max) + " bytes",
+                 {},
+                 {}};
+  }
   if (status != 0) {
     return Error{ErrorCode::kUnavailable,
                  ended ? "the command has failed" : "the command did not end",

@@ -54,7 +54,8 @@ Status MakeFolder(const std::filesystem::path& folder) {
   return SyncFolder(folder.parent_path());
 }
 
-rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cache>& cache) {
+rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cache>& cache,
+                                             const RocksOptions& tuning) {
   rocksdb::BlockBasedTableOptions table;
   table.block_cache = cache;
   // Indexes and filters in small parts, which come and go in the cache as blocks do: memory stays
@@ -63,8 +64,8 @@ rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cach
   table.cache_index_and_filter_blocks = true;
   table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   table.partition_filters = true;
-  table.pin_l0_filter_and_index_blocks_in_cache =
-      true;  // few and small, and each look asks them all
+  // Merged by size, there are many such files, and each look asks them all.
+  table.pin_l0_filter_and_index_blocks_in_cache = tuning.mostly_grows;
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   return table;
 }
@@ -84,7 +85,7 @@ rocksdb::Options DatabaseOptions(const RocksOptions& tuning) {
   // Whoever writes an item looks first whether it is there; a filter says no without a search.
   options.memtable_whole_key_filtering = true;
   options.memtable_prefix_bloom_size_ratio = 0.05;
-  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(TableOptions(cache)));
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(TableOptions(cache, tuning)));
 
   options.compression = rocksdb::kLZ4Compression;
   options.level_compaction_dynamic_level_bytes = true;  // little room for outdated values

@@ -30,7 +30,8 @@ class Relay {
   using UnderWay = std::map<std::string, std::int64_t>;  // orders, and up to which event
   struct Suspect {
     int strikes = 0;
-    std::int64_t marked = 0;  // of all, at its last failure
+    std::int64_t marked = 0;  // of all, at its last strike
+    WallTime struck = {};
   };
 
   void Begin(const std::vector<std::string>& events);
@@ -45,7 +46,9 @@ class Relay {
   Sweep sweep_;
   UnderWay under_way_;
   Promise<> room_;
+  std::size_t wake_at_ = 0;  // orders under way
   std::int64_t marked_ = 0;
+  std::int64_t failed_ = 0;
   std::map<std::string, Suspect> suspects_;
   std::string trouble_;  // since the last look
   TaskGroup tasks_;
@@ -56,12 +59,17 @@ Task<> Relay::Run(Duration every) {
     const Duration overdue = co_await AwaitLook(shop_, every, more);
     const std::size_t room = kOrdersAtOnce - under_way_.size();
     const std::int64_t marked = marked_;
+    const std::int64_t failed = failed_;
     // Also those of a service whose clock is a little ahead.
     const Result<std::vector<std::string>> events =
         co_await sweep_.Next(shop_.Now() + Seconds(1) - overdue, room);
+    const std::size_t before = under_way_.size();
     if (events.ok()) {
       Begin(*events);
     }
+    // Orders that hang must not make the others wait for the next look.
+    const std::size_t half = std::max<std::size_t>(1, (under_way_.size() - before) / 2);
+    wake_at_ = std::max(kOrdersAtOnce / 2 + half, under_way_.size()) - half;
     const bool full = events.ok() && events->size() == room;
     room_ = Promise<>();
     if (under_way_.size() > kOrdersAtOnce / 2 ||
@@ -69,7 +77,7 @@ Task<> Relay::Run(Duration every) {
       shop_.world.After(every, [promise = room_] { promise.Keep(); });
       co_await room_.Wait();
     }
-    more = full && marked_ > marked;  // a sink that takes nothing is not flooded
+    more = full && marked_ - marked > failed_ - failed;  // a sink in trouble is not flooded
     if (!trouble_.empty()) {
       log::Warning("events are not delivered, and will be tried again why={}",
                    Quoted(std::exchange(trouble_, "")));
@@ -93,7 +101,7 @@ void Relay::Begin(const std::vector<std::string>& events) {
 Task<> Relay::Attend(UnderWay::iterator order) {
   co_await SendOrder(order->first, order->second);
   under_way_.erase(order);
-  if (under_way_.size() <= kOrdersAtOnce / 2) {
+  if (under_way_.size() <= wake_at_) {
     room_.Keep();
   }
   co_return Done();
@@ -119,7 +127,9 @@ Task<> Relay::SendOrder(const std::string& order, std::int64_t up_to) {
     }
     const bool taken = delivery.is == Delivery::Is::kAcknowledged;
     bool further = true;
-    if (delivery.is == Delivery::Is::kFailed && lane != kAside && !StrikesOut(key.id)) {
+    if (delivery.is == Delivery::Is::kFailed && lane != kAside &&
+        (delivery.busy || !StrikesOut(key.id))) {
+      ++failed_;
       further = false;
     } else if (taken || lane != kAside) {
       const Question write = taken ? MarkWrite(key) : LaneWrite(key, kAside, delivery.text);
@@ -140,7 +150,9 @@ bool Relay::StrikesOut(const std::string& event) {
     suspects_.clear();
   }
   Suspect& suspect = suspects_[event];
-  suspect.strikes += std::exchange(suspect.marked, marked_) < marked_ ? 1 : 0;
+  if (suspect.marked < marked_ && shop_.Now() - suspect.struck >= shop_.settings.look_every) {
+    suspect = {suspect.strikes + 1, marked_, shop_.Now()};
+  }
   return suspect.strikes >= kStrikesMax;
 }
 

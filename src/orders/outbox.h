@@ -33,6 +33,7 @@ struct Delivery {
   enum class Is { kAcknowledged, kFailed, kRefused };  // for now; for good
   Is is = Is::kAcknowledged;
   std::string text = {};
+  bool busy = false;  // the sink says that the failure is not about this event
 };
 constexpr auto NamesOf(Delivery::Is /*any*/) {
   return std::array{"acknowledged", "failed", "refused"};

@@ -75,7 +75,7 @@ struct Need {
 struct Write {
   Key key = {};
   bool whole = false;   // `set` is all that the record has afterwards
-  bool is_new = false;  // as long as the guard of its transaction holds; a store need not look
+  bool is_new = false;  // if the conditions of its transaction hold; a store need not look
   Record set = {};
   Record add = {};
   std::vector<const char*> remove = {};

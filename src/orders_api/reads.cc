@@ -1,3 +1,5 @@
+#include <set>
+
 #include <absl/strings/escaping.h>
 #include <fmt/core.h>
 
@@ -176,24 +178,36 @@ Task<Result<Verbatim>> ShowOpen(Shop& shop, const OpenKind& kind, const Open& op
   co_return out.Nested();
 }
 
-// Until there are so many rows.
+// Until there are so many rows. What the index names may have ended before it is read; then it
+// looks further, so that a list which is being worked off does not seem empty.
 Task<Status> AddOpen(Shop& shop, const OpenKind& kind, const std::vector<std::string>& lanes,
                      std::size_t most, std::vector<Verbatim>& rows) {
-  const Result<std::vector<Open>> open = co_await OldestOpen(shop, kind.table, lanes, most);
-  if (!open.ok()) {
-    co_return open.error();
-  }
-  std::vector<Task<Result<Verbatim>>> reads;
-  for (std::size_t i = 0; i < open->size() && rows.size() + i < most; ++i) {
-    reads.push_back(ShowOpen(shop, kind, (*open)[i]));
-  }
-  const std::vector<Result<Verbatim>> shown = co_await All(reads);
-  for (const Result<Verbatim>& row : shown) {
-    if (!row.ok()) {
-      co_return row.error();
+  constexpr std::size_t kLookMax = 8192;
+  std::set<std::string> seen;
+  for (std::size_t look = most; rows.size() < most && look <= kLookMax; look *= 4) {
+    const Result<std::vector<Open>> open = co_await OldestOpen(shop, kind.table, lanes, look);
+    if (!open.ok()) {
+      co_return open.error();
     }
-    if (!row->empty()) {
-      rows.push_back(*row);
+    for (auto next = open->begin(); next != open->end() && rows.size() < most;) {
+      std::vector<Task<Result<Verbatim>>> reads;
+      for (; next != open->end() && rows.size() + reads.size() < most; ++next) {
+        if (seen.insert(next->id).second) {
+          reads.push_back(ShowOpen(shop, kind, *next));
+        }
+      }
+      const std::vector<Result<Verbatim>> shown = co_await All(reads);
+      for (const Result<Verbatim>& row : shown) {
+        if (!row.ok()) {
+          co_return row.error();
+        }
+        if (!row->empty()) {
+          rows.push_back(*row);
+        }
+      }
+    }
+    if (open->size() < look) {
+      break;
     }
   }
   co_return Status();

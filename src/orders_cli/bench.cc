@@ -123,6 +123,9 @@ Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
       return Error{ErrorCode::kNotFound, "there is no PostgreSQL in " + options.postgres, {}, {}};
     }
     const auto result = OrderFromPostgres(options.postgres, options.work_dir, trial.form, load);
+    if (result.ok() && bench::Total(result->errors) > 0) {
+      return Error{ErrorCode::kUnavailable, "PostgreSQL has refused orders", {}, {}};
+    }
     return result.ok() ? Result<Measured>({*result}) : result.error();
   }
   auto folder = bench::ScratchDirectory::Create(options.work_dir);
@@ -135,8 +138,12 @@ Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
   if (!result.ok()) {
     return result.error();
   }
+  const double operations = SumOf(*services, "operations_total");
+  if (operations == 0) {
+    return Error{ErrorCode::kUnavailable, "the service does not show its metrics", {}, {}};
+  }
   Measured measured{
-      *result, SumOf(*services, "conflicts_total") / SumOf(*services, "operations_total"),
+      *result, SumOf(*services, "conflicts_total") / operations,
       trial.options == Words{"--events"} ? SumOf(*services, "outbox_lag_seconds") : 0};
   const Result<Books> books = Desk({services->front()->url()}).Read<Books>("/v1/books");
   if (books.ok() &&
@@ -179,12 +186,12 @@ class BenchReport {
         trial.group == "postgres" && load.operations > 0 ? ours / load.ops_per_s : 0;
     row("orders_per_s", load.ops_per_s)("p50_ms", load.acquire.p50_ms)("p99_ms",
                                                                        load.acquire.p99_ms);
-    row("other_answers", bench::Total(load.refusals))("conflicts_per_order", measured->conflicts);
+    row("other_answers", bench::Total(load.errors))("conflicts_per_order", measured->conflicts);
     rows_.push_back(
         row.Maybe("embedded_times", ratio).Maybe("outbox_lag_s", measured->lag_seconds).Nested());
     Say(fmt::format(
         "{:>9.0f}{:>9.2f}{:>9.1f}{:>7}{:>10.2f}{:>6.0f}{}{}\n", load.ops_per_s, load.acquire.p50_ms,
-        load.acquire.p99_ms, bench::Total(load.refusals), measured->conflicts,
+        load.acquire.p99_ms, bench::Total(load.errors), measured->conflicts,
         load.server_cpu_percent, ratio > 0 ? fmt::format("  embedded: {:.1f} times", ratio) : "",
         measured->lag_seconds > 0 ? fmt::format("  lag {:.1f} s", measured->lag_seconds) : ""));
   }

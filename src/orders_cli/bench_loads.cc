@@ -76,7 +76,7 @@ class Buyer final : public bench::LoadConnection {
       return {};
     }
     good_ ? recorder_.Operation(bench::Verb::kAcquire, from_, now)
-          : recorder_.Refused("not committed", now);
+          : recorder_.Failed("not committed", now);
     step_ = 0;
     Begin(now);
     return Uninterrupted();

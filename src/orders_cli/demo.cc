@@ -159,7 +159,8 @@ Status Demo::Storm() {
   const std::int64_t kills = std::max<std::int64_t>(4, operations_ / 5000);
   const Task<> shopping =
       crowd_->GoShopping(operations_, operations_ > kUsualOperations ? Duration(0) : Millis(150));
-  for (std::int64_t kill = 1; status.ok() && !shopping.done();) {
+  for (std::int64_t kill = 1;
+       status.ok() && (!shopping.done() || (kill <= kills && tally.surprises.empty()));) {
     if (kill <= kills && tally.stored >= operations_ * kill / (kills + 1)) {
       status = kill++ % 4 == 3 ? Kill(*mirror_, "mirror") : Kill(*service_, "service");
     } else {
@@ -212,7 +213,7 @@ void Demo::Judge(const Books& books, const Comparison& regions) {
       fmt::format("one entry and one event for each: {} and {}; drift {}", books.entries,
                   books.events, books.drift));
   report_.Check(
-      shards_wrong_ == 0, "stock",
+      shards_seen_ > 0 && shards_wrong_ == 0, "stock",
       fmt::format("received = available + reserved + sold - returned in {} of {} looks at a shard",
                   shards_seen_ - shards_wrong_, shards_seen_));
   std::map<std::string, Counts> expected = tally.units;

@@ -145,7 +145,10 @@ Task<> Crowd::Inquirer() {
   while (inquired_ < wishes_.size()) {
     const Wished& wish = wishes_[inquired_++];
     const fetch::Request request{.url = url_ + "/v1/operations?idempotency_key=" + wish.key};
-    const fetch::Response response = co_await loop_.Fetch(request);
+    fetch::Response response;
+    for (int tries = 0; tries < 5 && (response.status == 0 || response.status == 503); ++tries) {
+      response = co_await loop_.Fetch(request);
+    }
     Enter(wish, response);
   }
   co_return Done();
@@ -167,6 +170,7 @@ void Crowd::Enter(const Wished& wish, const fetch::Response& response) {
   }
   const Result<Said> said = FromJson<Said>(response.body);
   if (!said.ok() || said->history.empty() ||
+      (!wish.operation.empty() && said->operation != wish.operation) ||
       (wish.told >= State::kCommitted && said->state != wish.told)) {
     return tally_.surprises.push_back(fmt::format("key {} was told {}, and is now: {}", wish.key,
                                                   NameOf(wish.told), response.body));

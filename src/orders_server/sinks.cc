@@ -38,7 +38,8 @@ class Webhook final : public Sink {
     std::string text = response.status == 0 ? response.body
                                             : fmt::format("HTTP {} {}", response.status,
                                                           Quoted(response.body.substr(0, 300)));
-    co_return Delivery{for_good ? Delivery::Is::kRefused : Delivery::Is::kFailed, std::move(text)};
+    co_return Delivery{for_good ? Delivery::Is::kRefused : Delivery::Is::kFailed, std::move(text),
+                       response.status == 429};
   }
 
  private:

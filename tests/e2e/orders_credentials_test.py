@@ -227,6 +227,10 @@ class Profiles(Case):
                 self.write("config", "[default]\n" + text)
                 self.assert_refused(cause, code=code)
 
+    def test_process_that_never_stops_printing(self):
+        self.write("config", "[default]\ncredential_process = yes\n")
+        self.assert_refused("prints more than")
+
     def test_unfit_output_of_a_process(self):
         for output, cause in ((document("A")[:-1], "no JSON"), (document("A", life=-60), "expired"),
                               (document(""), "lacks the access key id")):
