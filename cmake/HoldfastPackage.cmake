@@ -1,6 +1,6 @@
 # What `cmake --install` installs of the service, and the Debian package that CPack makes of it.
 #
-#   component server   the program, and holdfast-bench if it was built
+#   component server   the program, share/holdfast/guards, and holdfast-bench if it was built
 #   component proto    the .proto files, below share/holdfast/proto: its include root
 #   component debian   unit, configuration, log rotation and documentation at the places where
 #                      Debian wants them, absolute paths included. Only CPack installs it.
@@ -24,6 +24,9 @@ install(TARGETS holdfast-orders RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMP
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/proto/holdfast" "${PROJECT_SOURCE_DIR}/proto/grpc"
         DESTINATION ${CMAKE_INSTALL_DATADIR}/holdfast/proto COMPONENT proto
         FILES_MATCHING PATTERN "*.proto")
+
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/guards" DESTINATION ${CMAKE_INSTALL_DATADIR}/holdfast
+        USE_SOURCE_PERMISSIONS COMPONENT server PATTERN __pycache__ EXCLUDE)
 
 set(deploy "${PROJECT_SOURCE_DIR}/deploy")
 set(documents ${CMAKE_INSTALL_DOCDIR})

@@ -35,6 +35,8 @@ ARROWS = {
     "front": {"base", "core", "engine", "rpc", "observe", "api"},
     **dict.fromkeys(("grpc_front", "http", "resp"),
                     {"auth", "base", "core", "engine", "net", "rpc", "observe", "quota", "api", "front", "proto"}),
+    "redis_locks": {"base", "check", "core", "engine"},  # engine only for its requests, check for tests
+    "fence": {"base", "net", "rpc", "storage"},
     "peers": {"base", "codec", "core", "engine", "proto", "rpc"},
     "server": BELOW_ENGINE | {"engine", "net", "rpc", "etcd", "observe", "quota", "api", "front", "grpc_front", "http",
                               "resp", "peers", "auth"},
@@ -42,7 +44,7 @@ ARROWS = {
     "client": {"base", "bucket", "proto"},
     "bench": {"base", "plot", "proto"},
     "exec": {"base", "client"},
-    **dict.fromkeys(("fence", "bucket", "plot"), {"base"}),
+    **dict.fromkeys(("bucket", "plot"), {"base"}),
     "check": {"base", "core"},
     "verify": {"base", "core", "client", "check", "plot"},
     # core only for the rules of names and levels, api, http and resp only for how they are spoken.
@@ -55,8 +57,9 @@ ARROWS = {
     "items": {"base", "values", "expression", "keyspace"},
     "dynamodb": {"base", "values", "expression", "items", "keyspace"},
     "dynamodb_server": {"base", "httpd", "net", "values", "keyspace", "items", "dynamodb"},
-    "sim": BELOW_ENGINE | {"engine", "client", "check", "quota", "rehearsal", "bucket"},
+    "sim": BELOW_ENGINE | {"engine", "client", "check", "quota", "rehearsal", "bucket", "redis_locks"},
 }
+ARROWS["resp"] = ARROWS["resp"] | {"redis_locks"}
 ARROWS["cli"] = set(ARROWS) - {"sim", "dynamodb", "dynamodb_server"}
 ARROWS |= {
     "fetch": {"base", "net"},

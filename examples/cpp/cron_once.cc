@@ -10,7 +10,6 @@
 
 #include <holdfast/client.h>
 
-#include "fenced_file.h"
 #include "program.h"
 
 namespace {
@@ -54,7 +53,7 @@ int main(int argc, char** argv) {
       return;
     }
     // The work itself would be here, with a look at work.stop_token() now and then.
-    stored = FencedFile(file).Append(work.fencing_token(), period);
+    stored = AppendLine(file, work, period);
     if (stored != Stored::kFailed) {
       std::cout << (stored == Stored::kYes ? "done" : "refused") << std::endl;
     }

@@ -12,7 +12,6 @@
 
 #include <holdfast/client.h>
 
-#include "fenced_file.h"
 #include "program.h"
 
 int main(int argc, char** argv) {
@@ -25,10 +24,6 @@ int main(int argc, char** argv) {
   const auto client = Connect(argv[1]);
   if (client == nullptr) {
     return 64;
-  }
-  FencedFile store(argv[2]);
-  if (!store.usable()) {
-    return 69;
   }
   const std::string name = argv[3];
 
@@ -47,7 +42,7 @@ int main(int argc, char** argv) {
       }
       // Whoever is paused here passes the check above and writes too late: the store notices.
       std::this_thread::sleep_for(std::chrono::milliseconds(50));
-      stored = store.Append(token, name + " " + std::to_string(line));
+      stored = AppendLine(argv[2], work, name + " " + std::to_string(line));
     }
     if (stored == Stored::kOldToken) {
       std::cout << name << " refused: token " << token << " is too old" << std::endl;

@@ -1,5 +1,5 @@
-// What the example programs share: an orderly end by Ctrl-C or SIGTERM, and a line about what went
-// wrong.
+// What the example programs share: a fenced write, an orderly end by Ctrl-C or SIGTERM, and a line
+// about what went wrong.
 #pragma once
 
 #include <chrono>
@@ -15,7 +15,23 @@
 #include <thread>
 
 #include <holdfast/client.h>
+#include <holdfast/fenced_file.h>
 #include <pthread.h>
+
+enum class Stored { kYes, kOldToken, kFailed };
+
+// The check of the file, not the lock, is what keeps a paused writer out for good.
+inline Stored AppendLine(const std::string& path, const holdfast::client::Work& work,
+                         const std::string& line) {
+  const holdfast::Fence fence{work.fencing_token(), work.resource()};
+  const holdfast::FencedWrite write = holdfast::FencedFile(path).Append(fence.Text(), line + "\n");
+  if (write.written() || write.check.verdict == holdfast::FenceVerdict::kStale) {
+    return write.written() ? Stored::kYes : Stored::kOldToken;
+  }
+  std::cerr << path << ": " << (write.error ? write.error.message() : write.check.Explanation())
+            << "\n";
+  return Stored::kFailed;
+}
 
 // Ctrl-C and SIGTERM as a stop token. Made before the client, so that its threads leave them alone.
 class StopSignals {

@@ -17,7 +17,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fenced_file.h"
 #include "program.h"
 
 using namespace holdfast::client;
@@ -46,7 +45,7 @@ Stored TryJob(Session& session, const std::string& folder, long job) {
     return Stored::kOldToken;
   }
   // Looked at again under the lock: it may have been done since.
-  return IsDone(file) ? Stored::kYes : FencedFile(file).Append(work->fencing_token(), "done");
+  return IsDone(file) ? Stored::kYes : AppendLine(file, *work, "done");
 }
 
 }  // namespace

@@ -19,11 +19,35 @@ bool MayUse(const Caller& caller, std::string_view name_space) {
 
 namespace {
 
+// Nothing if it is not about several keys.
+std::optional<Status> CheckKeys(const Caller& caller, const engine::Request& request) {
+  Status status;
+  const auto* command = std::get_if<core::Command>(&request);
+  if (const auto* change =
+          command == nullptr ? nullptr : std::get_if<core::ChangeKeys>(&command->body)) {
+    for (const core::KeyStep& step : change->steps) {
+      status = status.ok() ? CheckResource(caller, step.resource, step.verb != core::KeyVerb::kKeep)
+                           : status;
+    }
+    return status;
+  }
+  if (const auto* read = std::get_if<core::ReadKeys>(std::get_if<core::Query>(&request))) {
+    for (const std::string& resource : read->resources) {
+      status = status.ok() ? CheckResource(caller, resource, false) : status;
+    }
+    return status;
+  }
+  return std::nullopt;
+}
+
 Status CheckRights(const Caller& caller, const engine::Request& request) {
   const bool changes = std::holds_alternative<core::Command>(request);
   if (changes && caller.role == Role::kReader) {
     return Error{ErrorCode::kPermissionDenied, caller.principal + " may look, and change nothing",
                  "", ""};
+  }
+  if (std::optional<Status> of_keys = CheckKeys(caller, request)) {
+    return *of_keys;
   }
   const std::string* resource =
       std::visit([](const auto& any) { return core::SubjectOf(any); }, request);

@@ -39,6 +39,8 @@ class BreakResponse;
 class CampaignRequest;
 class CancelRequest;
 class CancelResponse;
+class AllotTokenRequest;
+class AllotTokenResponse;
 class CheckTokenRequest;
 class CheckTokenResponse;
 class CloseSessionRequest;
@@ -107,6 +109,7 @@ extern const Verb<v1::CancelRequest, v1::CancelResponse> kCancel;
 extern const Verb<v1::DescribeRequest, v1::DescribeResponse> kDescribe;
 extern const Verb<v1::ListRequest, v1::ListResponse> kList;
 extern const Verb<v1::CheckTokenRequest, v1::CheckTokenResponse> kCheckToken;
+extern const Verb<v1::AllotTokenRequest, v1::AllotTokenResponse> kAllotToken;
 extern const Verb<v1::BreakRequest, v1::BreakResponse> kBreak;
 
 extern const Verb<v1::OpenSessionRequest, v1::OpenSessionResponse> kOpenSession;

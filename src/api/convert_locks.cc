@@ -203,8 +203,32 @@ Status WriteBreak(const v1::BreakRequest& request, engine::Reply& reply,
   return {};
 }
 
+Result<EngineRequest> ReadAllotToken(v1::AllotTokenRequest& request, const std::string& principal) {
+  SetDefaultNamespace(request);
+  return FieldReader().Finish(
+      core::Command{principal, request.namespace_(), core::AllotToken{request.resource()}});
+}
+
+Status WriteAllotToken(const v1::AllotTokenRequest& request, engine::Reply& reply,
+                       v1::AllotTokenResponse& response) {
+  const auto outcome = OutcomeIn(reply, request.namespace_());
+  if (!outcome.ok()) {
+    return outcome.error();
+  }
+  if (const auto* allotted = std::get_if<core::TokenAllotted>(*outcome)) {
+    response.set_fencing_token(allotted->token);
+  } else if (const auto* refused = std::get_if<core::Refused>(*outcome)) {
+    WriteRefusal(*refused, *response.mutable_refused());
+  } else {
+    return UnexpectedReply("AllotToken");
+  }
+  return {};
+}
+
 }  // namespace
 
+constinit const Verb<v1::AllotTokenRequest, v1::AllotTokenResponse> kAllotToken{
+    "AllotToken", Access::kUser, ReadAllotToken, WriteAllotToken};
 constinit const Verb<v1::AcquireRequest, v1::AcquireResponse> kAcquire{"Acquire", Access::kUser,
                                                                        ReadAcquire, WriteAcquire};
 constinit const Verb<v1::CampaignRequest, v1::AcquireResponse> kCampaign{

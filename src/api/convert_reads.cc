@@ -64,7 +64,7 @@ Status WriteDescribe(const v1::DescribeRequest& request, engine::Reply& reply,
 Result<EngineRequest> ReadList(v1::ListRequest& request, const std::string& /*principal*/) {
   SetDefaultNamespace(request);
   FieldReader reader;
-  reader.Require(request.page_token().empty() || core::ValidateResource(request.page_token()).ok(),
+  reader.Require(request.page_token().empty() || core::ValidateLockName(request.page_token()).ok(),
                  "page_token", "next_page_token of the page before",
                  "was not made by this service");
   return reader.Finish(core::Query(core::List{.name_space = request.namespace_(),
@@ -161,7 +161,7 @@ constinit const Verb<v1::LeaderRequest, v1::LeaderResponse> kLeader{"Leader", Ac
 Result<WatchStart> ReadWatch(v1::WatchRequest& request) {
   SetDefaultNamespace(request);
   if (request.exact()) {
-    const Status resource = core::ValidateResource(request.prefix());
+    const Status resource = core::ValidateLockName(request.prefix());
     if (!resource.ok()) {
       return InvalidArgument("prefix", resource.error().limit,
                              "prefix is not the name of a resource");

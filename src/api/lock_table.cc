@@ -21,6 +21,8 @@ std::vector<Row> LockTable() {
       {AnyVerbOf<kCheckToken>(), "holdfast.v1.Locks.CheckToken", "/v1/locks/check-token",
        Http::kGetOrPost, &kCheckCall},
       {AnyVerbOf<kBreak>(), "holdfast.v1.Locks.Break", "/v1/locks/break", Http::kPost, &kBreakCall},
+      {AnyVerbOf<kAllotToken>(), "holdfast.v1.Locks.AllotToken", "/v1/locks/allot-token",
+       Http::kPost, &kAllotCall},
   };
 }
 

@@ -35,6 +35,7 @@ extern const RespCall kCancelCall;
 extern const RespCall kDescribeCall;
 extern const RespCall kListCall;
 extern const RespCall kCheckCall;
+extern const RespCall kAllotCall;
 extern const RespCall kBreakCall;
 extern const RespCall kCampaignCall;
 extern const RespCall kProclaimCall;

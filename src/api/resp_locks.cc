@@ -161,6 +161,12 @@ Result<engine::Request> ReadCheck(ArgumentReader& reader, const std::string& /*p
   return reader.Finish(core::Query(core::CheckToken{name_space, resource, token}));
 }
 
+Result<engine::Request> ReadAllot(ArgumentReader& reader, const std::string& principal) {
+  const std::string resource(reader.Text("resource"));
+  const std::string name_space = reader.Options();
+  return reader.Finish(core::Command{principal, name_space, core::AllotToken{resource}});
+}
+
 }  // namespace
 
 constexpr const char* kAcquireUsage =
@@ -182,6 +188,7 @@ constinit const RespCall kListCall{
     "HOLDFAST.LIST", "[PREFIX p] [LIMIT n] [AFTER name] [NAMESPACE ns]", 0, Plain<ReadList>, true};
 constinit const RespCall kCheckCall{"HOLDFAST.CHECK", "name fencing_token [NAMESPACE ns]", 2,
                                     Plain<ReadCheck>};
+constinit const RespCall kAllotCall{"HOLDFAST.ALLOT", "name [NAMESPACE ns]", 1, Plain<ReadAllot>};
 constinit const RespCall kBreakCall{"HOLDFAST.BREAK",
                                     "name REASON text [DRYRUN] [NOW] [UNSAFE] [NAMESPACE ns]", 1,
                                     Plain<ReadBreak>};

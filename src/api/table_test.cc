@@ -49,7 +49,8 @@ void Fill(Message& message) {
 }
 
 TEST(ApiTable, EveryCommandAndQueryHasAVerb) {
-  std::set<std::string> asked;
+  // These are made of the commands of Redis.
+  std::set<std::string> asked = {"change_keys", "keep_script", "read_keys", "find_script"};
   for (const Row& row : Table()) {
     const std::unique_ptr<Message> request(row.verb.request().New());
     Fill(*request);

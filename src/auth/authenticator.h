@@ -32,6 +32,7 @@ struct Caller {
   Role role = Role::kUser;
   std::vector<std::string> namespaces;  // the only ones that it may use; empty: all
   std::vector<Right> allow;             // the only resources; empty: all
+  bool scripts = true;                  // it may send the Lua scripts of Redis locks
 };
 
 // One [[identity]] of the configuration. Without a token it gives a certificate's principal its
@@ -44,6 +45,7 @@ struct Identity {
   std::vector<std::string> token_file;    // files with one token in each line
   std::vector<std::string> namespaces;
   std::vector<Right> allow;
+  bool scripts = true;
   bool operator==(const Identity&) const = default;
 };
 

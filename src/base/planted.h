@@ -59,6 +59,15 @@ enum class Bug {
   kSoldOutAtFirstLook,       // one round of reads is taken for the stock of one moment
   kMirrorAppliesTwice,       // another region applies an event without a look at the last one
   kEventsOvertake,           // an event goes out although the one before it is not marked
+  kKeyGuardIgnored,          // a key is changed although it is not as it was seen
+  kKeyChangeDecidedTwice,    // a change of keys that is sent again is decided again
+  kGlanceTestifies,          // a leader that may be deposed says who holds a key
+  kAllottedTokenReused,      // a token without a lease is not counted
+  kRedlockTrustsItsMajority,   // validity is not checked again when the token is there
+  kRedlockCountsYoungMasters,  // a master that has just started has a vote
+  kGateLetsNewerOvertake,      // a newer token is passed on while an older write is in flight
+  kGateForgetsSilence,         // a write without an answer counts as over
+  kGatePassesBeforeStored,     // a newer token is passed on before it is durable
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

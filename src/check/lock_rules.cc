@@ -71,6 +71,7 @@ void LockRules::Begin(const core::Batch& batch, const core::Applied& applied) {
   now_ = batch.time;
   index_ = batch.index;
   asked_ = Asked{};
+  asked_.highest_before = highest_token_;
   policies_before_.clear();
   new_leases_.clear();
   handed_over_.clear();
@@ -102,6 +103,8 @@ void LockRules::NoteCommand(const core::Command& command, const core::Outcome& o
     claims_.emplace(acquire->lease_id, acquire->session);
   } else if (std::holds_alternative<core::Break>(command.body)) {
     NoteBreak(command, outcome);
+  } else if (std::holds_alternative<core::ChangeKeys>(command.body)) {
+    NoteKeys(command, outcome);
   } else if (const auto* change = std::get_if<core::ChangeNamespace>(&command.body);
              change != nullptr) {
     NoteNamespace(*change, outcome);
@@ -311,6 +314,7 @@ void LockRules::OnGranted(const core::Event& event) {
   }
   delayed_until_.erase(key);
   highest_token_ = std::max(highest_token_, event.token);
+  asked_.tokens.insert(event.token);
   Lease& lease = current_[key];
   lease = Lease{};
   lease.id = event.capability;
@@ -341,6 +345,7 @@ void LockRules::OnEnded(const core::Event& event) {
   current_.erase(found);
   lease_at_.erase(lease.id);
   past_[lease.id] = Past{event.cause, index_};
+  asked_.ended.insert(lease.token);
   Timestamp promised = lease.promised;
   if (!IsZero(lease.session) && !lease.provisional && !lease.revoking) {
     // Once the maximum has passed, the session's keepalives may not count any more.
@@ -350,7 +355,8 @@ void LockRules::OnEnded(const core::Event& event) {
   }
   const bool over = promised < now_;
   if (event.cause == core::Cause::kReleased) {
-    if (asked_.released.count(lease.id) == 0) {
+    if (asked_.released.count(lease.id) == 0 &&
+        !(event.of_key && asked_.released_keys.contains(lease.token))) {
       Fail("I4: " + Named(key) + " is released by somebody else");
     }
     return;
@@ -374,7 +380,7 @@ void LockRules::OnEnded(const core::Event& event) {
     Fail("I7: the lease of " + Named(key) + " ends before its promise, with " +
          core::CauseName(event.cause));
   }
-  if (event.cause != core::Cause::kUnconfirmed) {
+  if (event.cause != core::Cause::kUnconfirmed && !event.of_key) {
     delayed_until_[key] = promised + PolicyOf(key.first).lock_delay;
     if (policies_before_.count(key.first) != 0) {
       delayed_until_.erase(key);  // which policy it was is not known
@@ -405,6 +411,11 @@ void LockRules::OnOutcome(const core::Command& command, const core::Outcome& out
     OnAcquire(command, outcome);
   } else if (std::holds_alternative<core::Release>(command.body)) {
     OnRelease(command, outcome);
+  } else if (const auto* keys = std::get_if<core::KeysChanged>(&outcome);
+             keys != nullptr && keys->done && !keys->repeated) {
+    OnKeysChanged(command);
+  } else if (const auto* allotted = std::get_if<core::TokenAllotted>(&outcome)) {
+    OnAllotted(allotted->token);
   } else if (std::holds_alternative<core::Cancel>(command.body)) {
     requests_.OnCancel(command, outcome, memory);
   } else if (std::holds_alternative<core::OpenSession>(command.body)) {

@@ -82,7 +82,12 @@ class LockRules final : public Rules {
     std::set<Id128> closed_sessions;
     std::set<Key> cancelled_at;
     std::set<Key> broken_now;
+    std::set<core::Token> released_keys;
     bool epoch = false;
+    // And what came of it.
+    core::Token highest_before = 0;
+    std::set<core::Token> tokens;
+    std::set<core::Token> ended;
   };
 
   void Fail(const std::string& rule);
@@ -107,6 +112,9 @@ class LockRules final : public Rules {
   void OnQueued(const core::Command& command, const core::Queued& queued);
   void OnRelease(const core::Command& command, const core::Outcome& outcome);
   void OnGrantAnswer(const core::Granted& granted);
+  void NoteKeys(const core::Command& command, const core::Outcome& outcome);
+  void OnKeysChanged(const core::Command& command);
+  void OnAllotted(core::Token token);
   void CheckOrder();
   void CheckEnd(bool backlog);
 
@@ -138,6 +146,7 @@ class LockRules final : public Rules {
   std::map<Key, std::set<core::WaiterId>> queues_;
   std::vector<std::pair<Key, core::WaiterId>> handed_over_;  // in this batch
   RequestChecker requests_;
+  std::set<std::pair<std::string, std::uint64_t>> key_changes_;  // decided: front and sequence
 };
 
 }  // namespace holdfast::check

@@ -334,7 +334,7 @@ Verb& Verb::Pairs(const char* names, std::map<std::string, std::string>& out, co
 }
 
 Verb& Verb::Command(std::vector<std::string>& out, const char* usage) {
-  line_->commands_[app_->get_name()] = &out;
+  line_->commands_[app_] = &out;
   app_->formatter(std::make_shared<HelpFormat>(usage));
   return *this;
 }
@@ -430,13 +430,21 @@ int CommandLine::Refuse(const Error& error) const {
 
 // Takes the command away from the words of a verb that runs one.
 std::vector<std::string> CommandLine::WithoutCommand(std::vector<std::string> words) {
-  const auto command = words.empty() ? commands_.end() : commands_.find(words.front());
+  const CLI::App* verb = root_.get();
+  auto at = words.begin();
+  for (; at != words.end() && !commands_.contains(verb); ++at) {
+    const auto named =
+        verb->get_subcommands([&](const CLI::App* app) { return app->get_name() == *at; });
+    if (named.empty()) {
+      return words;
+    }
+    verb = named.front();
+  }
+  const auto command = commands_.find(verb);
   if (command == commands_.end()) {
     return words;
   }
-  const std::vector<std::string> rest(words.begin() + 1, words.end());
-  const std::size_t begin = BeginOfCommand(*root_->get_subcommand(words.front()), rest);
-  const auto at = words.begin() + 1 + static_cast<std::ptrdiff_t>(begin);
+  at += static_cast<std::ptrdiff_t>(BeginOfCommand(*verb, {at, words.end()}));
   const bool dashes = at != words.end() && *at == "--";
   command->second->assign(at + (dashes ? 1 : 0), words.end());
   words.erase(at, words.end());

@@ -133,7 +133,7 @@ class CommandLine {
   std::unique_ptr<CLI::App> root_;
   Invocation invocation_;
   std::optional<std::string> format_;
-  std::map<std::string, std::vector<std::string>*> commands_;  // by verb
+  std::map<const CLI::App*, std::vector<std::string>*> commands_;  // by verb
   Action chosen_;
 };
 

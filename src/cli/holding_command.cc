@@ -12,8 +12,10 @@
 #include <fmt/format.h>
 
 #include "cli/answers.h"
+#include "cli/feature_level.h"
 #include "cli/service.h"
 #include "cli/ttl_warning.h"
+#include "core/keys/messages.h"
 #include "exec/wrapper.h"
 
 namespace holdfast::cli {
@@ -240,8 +242,9 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
   const exec::Notices notices = NoticesOf(invocation, holding);
   for (;;) {
     goal.acquire.request_id = client::NewRequestId();
-    const exec::RunEnd end = wrapper.Run(
-        client, goal, *times, invocation.connection.timeout.value_or(Seconds(10)), notices);
+    const exec::RunEnd end =
+        wrapper.Run(std::bind_front(&client::Client::Lock, &client, goal), *times,
+                    invocation.connection.timeout.value_or(Seconds(10)), notices);
     if (holding.wait.has_value() || end.kind != exec::RunEnd::Kind::kNotAcquired ||
         !AsksAgain(end.lock, true)) {
       typed_signal = end.typed_signal;
@@ -253,6 +256,40 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
   }
 }
 
+int RunByRedlock(const Invocation& invocation, const HoldingCommand& holding,
+                 exec::Wrapper& wrapper, client::Client& client, int& typed_signal) {
+  const auto redlock = client.UseRedlock(*holding.redlock);
+  const auto times =
+      redlock.ok() ? StopTimesOf(holding, *holding.goal.acquire.ttl) : redlock.error();
+  if (!times.ok()) {
+    return SayError(invocation, times.error());
+  }
+  client::LockGoal goal = holding.goal;
+  goal.acquire.wait = *holding.wait;
+  goal.stop_time = times->Sum();
+  const auto run = [&] {
+    return wrapper.Run(std::bind_front(&client::Redlock::Lock, redlock->get(), goal), *times,
+                       2 * holding.redlock->master_timeout, NoticesOf(invocation, holding));
+  };
+  exec::RunEnd end = run();
+  if (end.kind == exec::RunEnd::Kind::kNotAcquired && end.lock.error.has_value() &&
+      NeedsLevel(*end.lock.error)) {
+    Status raised;
+    wrapper.Interruptible([&] {
+      raised = RaiseLevel(invocation, client, core::KeyMessages::kFirstLevel, *end.lock.error);
+    });
+    if (!raised.ok()) {
+      return SayError(invocation,
+                      raised.error().WithContext("tokens for Redlock need feature level 3"));
+    }
+    Say(invocation, "the feature level is 3 now: older programs refuse the data of this server",
+        {{"feature_level_raised_to", core::KeyMessages::kFirstLevel}});
+    end = run();
+  }
+  typed_signal = end.typed_signal;
+  return SayEnd(invocation, holding, end);
+}
+
 int RunSupervised(const Invocation& invocation, const HoldingCommand& holding, int& typed_signal) {
   auto wrapper = exec::Wrapper::Create({.words = holding.command,
                                         .resource = holding.goal.acquire.resource,
@@ -261,7 +298,8 @@ int RunSupervised(const Invocation& invocation, const HoldingCommand& holding, i
     return SayError(invocation, wrapper.error());
   }
   const auto client = Connect(invocation.connection);
-  return client.ok() ? Run(invocation, holding, **wrapper, **client, typed_signal)
+  const auto run = holding.redlock.has_value() ? RunByRedlock : Run;
+  return client.ok() ? run(invocation, holding, **wrapper, **client, typed_signal)
                      : SayError(invocation, client.error());
 }
 

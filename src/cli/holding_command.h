@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "cli/command_line.h"
-#include "holdfast/states.h"
+#include "holdfast/redlock.h"
 
 namespace holdfast::cli {
 
@@ -20,6 +20,8 @@ struct HoldingCommand {
   std::optional<std::uint64_t> conflict_exit_code;
   bool leave_daemons = false;
   std::vector<std::string> command;
+  std::optional<client::RedlockOptions> redlock =
+      {};  // where it is held instead; needs ttl and wait
 };
 
 // On the main thread, before any other was started. Gives the exit code.

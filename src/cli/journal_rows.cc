@@ -70,6 +70,8 @@ class RowFields {
     }
   }
 
+  void Word(const char* key, const char* word) { (*this)(key, std::string(word)); }
+
  private:
   void Add(const char* key, Object&& object) {
     if (!object.empty()) {

@@ -334,13 +334,14 @@ int Lock(const Invocation& invocation, const LockOptions& options) {
 
 void AddLock(CommandLine& line) {
   auto options = std::make_shared<LockOptions>();
-  line.OnService("lock", kChapter,
-                 "Run a command while a lock is held. The lease is renewed in the background; if "
-                 "it cannot be, the command and everything that it started are stopped before "
-                 "somebody else can get the lock: SIGTERM, after --stop-time SIGKILL. So they are "
-                 "if this program dies. Signals are passed on. The command finds "
-                 "HOLDFAST_RESOURCE, HOLDFAST_FENCING_TOKEN and HOLDFAST_LEASE_ID in its "
-                 "environment: hand the token to what the lock protects.")
+  line.OnService(
+          "lock", kChapter,
+          "Run a command while a lock is held. The lease is renewed in the background; if "
+          "it cannot be, the command and everything that it started are stopped before "
+          "somebody else can get the lock: SIGTERM, after --stop-time SIGKILL. So they are "
+          "if this program dies. Signals are passed on. The command finds "
+          "HOLDFAST_RESOURCE, HOLDFAST_FENCING_TOKEN and HOLDFAST_LEASE_ID in its "
+          "environment, and in HOLDFAST_FENCE what guards want: hand it to what the lock protects.")
       .Text("NAME", options->resource, "The resource: [a-z0-9][a-z0-9._:/-]{0,254}")
       .Required()
       .Command(options->command)

@@ -14,6 +14,8 @@ int main(int argc, char** argv) {
   }
   CommandLine line;
   AddLockVerbs(line);
+  AddRedlockVerb(line);
+  AddFenceVerbs(line);
   AddElectionVerbs(line);
   AddSessionVerbs(line);
   AddLookVerbs(line);

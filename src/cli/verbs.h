@@ -12,6 +12,8 @@ void AddClusterVerbs(CommandLine& line);
 void AddCompletionVerb(CommandLine& line);
 void AddDoctorVerb(CommandLine& line);
 void AddFeatureLevelVerb(CommandLine& line);
+void AddFenceVerbs(CommandLine& line);
+void AddRedlockVerb(CommandLine& line);
 void AddNamespaceTransfer(CommandLine& line);
 void AddLockVerbs(CommandLine& line);       // acquire, renew, release, cancel, break, lock
 void AddLookVerbs(CommandLine& line);       // describe, list, watch, check-token, status

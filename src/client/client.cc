@@ -202,6 +202,17 @@ Result<CheckTokenResult> Client::CheckToken(const std::string& resource,
       DecodeCheckToken);
 }
 
+Result<AllotResult> Client::AllotToken(const std::string& resource,
+                                       const std::string& namespace_name) {
+  return impl_->Ask<AllotResult>(Repeat::kRead,
+                                 EncodeAllotToken(impl_->NamespaceOr(namespace_name), resource),
+                                 DecodeAllotToken);
+}
+
+Result<std::unique_ptr<Redlock>> Client::UseRedlock(const RedlockOptions& options) {
+  return StartRedlock(impl_->runner, options, impl_->flow_options(), impl_->options.namespace_name);
+}
+
 Result<BreakResult> Client::Break(const BreakRequest& request) {
   BreakRequest copy = request;
   copy.namespace_name = impl_->NamespaceOr(request.namespace_name);

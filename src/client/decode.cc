@@ -252,6 +252,15 @@ Result<CheckTokenResult> DecodeCheckToken(std::string_view body) {
                           .index = from.index()};
 }
 
+Result<AllotResult> DecodeAllotToken(std::string_view body) {
+  v1::AllotTokenResponse from;
+  if (!Parse(body, from) || (!from.has_refused() && from.fencing_token() == 0)) {
+    return Unreadable("allot-token");
+  }
+  return AllotResult{from.fencing_token(),
+                     from.has_refused() ? std::optional(From(from.refused())) : std::nullopt};
+}
+
 Result<BreakResult> DecodeBreak(std::string_view body) {
   v1::BreakResponse from;
   if (!Parse(body, from)) {

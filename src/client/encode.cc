@@ -223,6 +223,11 @@ RawRequest EncodeCheckToken(const std::string& namespace_name, const std::string
   return Raw("/holdfast.v1.Locks/CheckToken", to);
 }
 
+RawRequest EncodeAllotToken(const std::string& namespace_name, const std::string& resource) {
+  return Raw("/holdfast.v1.Locks/AllotToken",
+             ResourceMessage<v1::AllotTokenRequest>(namespace_name, resource));
+}
+
 RawRequest EncodeBreak(const BreakRequest& request) {
   auto to = ResourceMessage<v1::BreakRequest>(request.namespace_name, request.resource);
   to.set_reason(request.reason);

@@ -13,6 +13,7 @@
 #include "client/runner.h"
 #include "client/session_flow.h"
 #include "holdfast/hold.h"
+#include "holdfast/redlock.h"
 #include "holdfast/session.h"
 
 namespace holdfast::client {
@@ -114,7 +115,7 @@ class Hold::Impl : public std::enable_shared_from_this<Hold::Impl> {
   const std::string resource;
   Published<LockUpdate, LockState> published;
   std::stop_source stop;
-  std::weak_ptr<LockFlow> flow;  // background thread only
+  std::weak_ptr<HoldMachine> flow;  // background thread only
 
  private:
   void GiveBack();
@@ -131,5 +132,9 @@ std::unique_ptr<Session> StartSession(Runner& runner, const SessionGoal& goal,
 // For both of them: on the background thread, a flow whose updates go to `hold`.
 void StartFlow(const std::shared_ptr<Hold::Impl>& hold, const LockGoal& goal,
                const FlowOptions& options, std::shared_ptr<SessionFlow> session);
+
+Result<std::unique_ptr<Redlock>> StartRedlock(Runner& runner, const RedlockOptions& options,
+                                              const FlowOptions& service,
+                                              const std::string& namespace_name);
 
 }  // namespace holdfast::client

@@ -20,7 +20,7 @@ struct FlowOptions {
   Duration attempt_timeout = Seconds(3);  // of one attempt
 };
 
-class LockFlow : public Machine {
+class LockFlow : public HoldMachine {
  public:
   // `goal.acquire.request_id` may be empty. `on_update` runs at each change of state or deadline,
   // and never inside the constructor. `session`, if not null, is the one that the goal names.
@@ -38,7 +38,7 @@ class LockFlow : public Machine {
 
   bool EnsureHeld(BootTime now) const { return hold_.has_value() && hold_->EnsureHeld(now); }
   // Releases what is held and withdraws what is asked for; Advance must follow.
-  void Release(BootTime now);
+  void Release(BootTime now) override;
 
   // From its session.
   void OnSessionKept(const LeasePromise& promise, BootTime sent, std::uint64_t revocations,

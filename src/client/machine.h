@@ -53,4 +53,10 @@ class Machine {
   virtual bool Done() const = 0;
 };
 
+// What stands behind a Hold.
+class HoldMachine : public Machine {
+ public:
+  virtual void Release(BootTime now) = 0;
+};
+
 }  // namespace holdfast::client

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/lock_name.h"
 #include "base/utf8.h"
 #include "core/limits.h"
 
@@ -164,6 +165,13 @@ Status ValidateResource(std::string_view resource) {
   return InvalidArgument("resource",
                          "1 to 255 small letters, digits and . _ : - / (a letter or digit first)",
                          "resource " + Quoted(resource) + " " + why);
+}
+
+Status ValidateLockName(std::string_view resource) {
+  const bool of_key = resource.size() <= kResourceBytesMax &&
+                      resource.find('%') != std::string_view::npos &&
+                      LockNameOfKey(KeyOfLockName(resource)) == resource;
+  return of_key ? Status() : ValidateResource(resource);
 }
 
 Status ValidateNamespace(std::string_view name) {

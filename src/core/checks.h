@@ -16,6 +16,8 @@ namespace holdfast::core {
 
 // Names of resources; docs/SEMANTICS.md gives their form.
 Status ValidateResource(std::string_view resource);
+// The same, or what base/lock_name.h makes of a key.
+Status ValidateLockName(std::string_view resource);
 Status ValidateNamespace(std::string_view name);
 Status ValidateRequestId(std::string_view request_id);
 

@@ -25,6 +25,8 @@ const CommandFacts& FactsOf(const Command& command);
 const char* NameOf(const Command& command);
 // The first feature level at which it may be journaled.
 std::uint32_t LevelOf(const Command& command);
+// As FactsOf, but some commands do only now and then.
+bool TakesSpace(const Command& command);
 // The resource that it is about, and the namespace; null: none, the whole service.
 const std::string* SubjectOf(const Command& command);
 const std::string* ScopeOf(const Command& command);

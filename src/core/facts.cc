@@ -37,6 +37,22 @@ std::uint32_t LevelOf(const Command& command) {
   return Messages::kCommandLevels[command.body.index()];
 }
 
+std::uint32_t LevelOf(const Query& query) {
+  return Messages::kQueryLevels[query.index()];
+}
+
+bool TakesSpace(const Command& command) {
+  return std::visit(
+      []<typename Body>(const Body& body) {
+        if constexpr (requires { body.TakesSpace(); }) {
+          return body.TakesSpace();
+        } else {
+          return Body::kFacts.takes_space;
+        }
+      },
+      command.body);
+}
+
 const std::string* SubjectOf(const Command& command) {
   return std::visit([](const auto& body) { return body.Subject(); }, command.body);
 }

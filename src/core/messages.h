@@ -18,6 +18,7 @@
 //     s.Texts(key, entries), s.Inner(key, x), s.List(key, xs)
 #pragma once
 
+#include "core/keys/fields.h"
 #include "core/locks/fields.h"
 #include "core/log/fields.h"
 #include "core/namespaces/fields.h"
@@ -38,6 +39,8 @@ struct AllOf {
   // The feature level from which on each may be journaled.
   static constexpr auto kCommandLevels =
       LevelsOf<Commands::kSize>({{Part::kFirstLevel, Part::Commands::kSize}...});
+  static constexpr auto kQueryLevels =
+      LevelsOf<Queries::kSize>({{Part::kFirstLevel, Part::Queries::kSize}...});
   static constexpr auto kOutcomeNumbers =
       StoredNumbers<Outcomes::kSize>({{Part::kPart, Part::Outcomes::kSize}...});
   static constexpr auto kQueryNumbers =
@@ -55,7 +58,7 @@ struct AllOf {
 };
 
 // A new part goes to the end.
-using Messages =
-    AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages>;
+using Messages = AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages,
+                       KeyMessages>;
 
 }  // namespace holdfast::core

@@ -12,6 +12,8 @@ using Query = Messages::Queries::Variant;
 using View = Messages::Views::Variant;
 
 const char* NameOf(const Query& query);
+// The first feature level whose builds know it.
+std::uint32_t LevelOf(const Query& query);
 // The resource that it is about, or the prefix of several, and the namespace; null: none, the whole
 // service.
 const std::string* SubjectOf(const Query& query);

@@ -17,6 +17,7 @@
 #include "items/store.h"
 #include "keyspace/memory_keyspace.h"
 #include "keyspace/rocks_keyspace.h"
+#include "net/listen.h"
 
 namespace holdfast::dynamodb_server {
 namespace {
@@ -69,7 +70,7 @@ Backend BackendOf(keyspace::Keyspace& keyspace, items::Store& store, dynamodb::S
 }
 
 int Serve(ProgramOptions&& options) {
-  httpd::AllowManyFiles();
+  net::AllowManyFiles();
   if (options.check && !std::filesystem::exists(options.data_directory)) {
     return Fail(
         InvalidArgument("data-dir", "a data directory", "there is no " + options.data_directory));

@@ -248,6 +248,20 @@ void Engine::AnswerReads(BootTime present, EngineOutput& output) {
   AnswerReads(reads_, present, output);
 }
 
+bool Engine::AnswerGlance(const EngineInput& input, Clock& clock, EngineOutput& output) {
+  const auto* query = std::get_if<core::Query>(&input.proposal.request);
+  const auto* read = std::get_if<core::ReadKeys>(query);
+  if (read == nullptr || !read->glance || epoch_pending_) {
+    return false;
+  }
+  ++stats_.reads;
+  output.replies.emplace_back(
+      input.front,
+      engine::Reply{input.proposal.tag, machine_->Answer(*query, timer_.Present(clock.Boot())),
+                    machine_->index()});
+  return true;
+}
+
 void Engine::AnswerSealedReads(BootTime present, EngineOutput& output) {
   AnswerReads(sealed_reads_, present, output);
 }

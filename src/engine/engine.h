@@ -102,6 +102,8 @@ class Engine {
   // Answers the queries that are queued. Right when no batch can have been written by anybody else
   // since they arrived: on the file journal always (the directory lock).
   void AnswerReads(BootTime present, EngineOutput& output);
+  // Answers a query that is content with the applied state, at once. False if it is none.
+  bool AnswerGlance(const EngineInput& input, Clock& clock, EngineOutput& output);
   // Answers the queries that arrived before the last batch was sealed. Right wherever that batch
   // has committed.
   void AnswerSealedReads(BootTime present, EngineOutput& output);

@@ -77,6 +77,12 @@ Route Member::RouteOf() const {
   return Route::kNowhere;
 }
 
+bool Member::LeaderKnows(std::uint32_t level) const {
+  const auto leader = level > 1 ? peers_.find(known_.epoch.node) : peers_.end();
+  return leader == peers_.end() || leader->second.record.feature_level_max >= level ||
+         machine().feature_level() >= level;
+}
+
 std::string Member::WhyNowhere() const {
   if (role_ == Role::kFailed) {
     return "this node cannot go on: " + error_.message + "; nothing was done";
@@ -119,7 +125,9 @@ void Member::Accept(EngineInput&& input) {
       output_.replies.emplace_back(input.front, Reply{input.proposal.tag, std::move(*why), 0});
       return;
     }
-    leading_->engine.Accept(std::move(input), output_);
+    if (!leading_->engine.AnswerGlance(input, clock_, output_)) {
+      leading_->engine.Accept(std::move(input), output_);
+    }
     return;
   }
   HF_CHECK(role_ == Role::kTakingOver, "only a leader takes requests");
@@ -140,7 +148,7 @@ std::optional<Error> Member::WhyNot(const EngineInput& input) const {
   if (command == nullptr || input.kind != EngineInput::Kind::kPropose) {
     return std::nullopt;
   }
-  if (store_.full && core::FactsOf(*command).takes_space) {
+  if (store_.full && core::TakesSpace(*command)) {
     return Error{ErrorCode::kOverloaded,
                  fmt::format("etcd is nearly full: nothing new is granted beyond nine tenths of "
                              "its quota of {} bytes",

@@ -151,6 +151,8 @@ class Member {
   const std::string& leader_address() const { return known_.epoch.address; }
   // While RouteOf is kNowhere, for the client; nothing was done.
   std::string WhyNowhere() const;
+  // False if it runs a build that cannot decode the messages of this feature level.
+  bool LeaderKnows(std::uint32_t level) const;
   // Why a change that is asked for here would not be done now; empty: it would. More than RouteOf:
   // a standby passes requests on until it is sure, here the leader's silence is enough.
   std::string WhyNotServing() const;

@@ -62,6 +62,7 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   // Hands over first if it leads.
   void Stop() override;
   bool StepDown() override;
+  bool Replicated() const override { return true; }
   std::string RemoveNode(const std::string& name) override;
   std::string LeaderForClients() const override;
 

@@ -38,6 +38,16 @@ void Router::Take(EngineInput&& input, bool from_peer, EngineOutput& output) {
     case Route::kLeader:
       if (from_peer) {
         Refuse(input, "this node does not lead; nothing was done", output);
+      } else if (!member_.LeaderKnows(std::visit([](const auto& any) { return core::LevelOf(any); },
+                                                 input.proposal.request))) {
+        // It would break the link, with the requests of all others on it.
+        output.replies.emplace_back(
+            input.front, Reply{input.proposal.tag,
+                               Error{ErrorCode::kUnsupported,
+                                     "the leader runs a release without that feature level",
+                                     "level",
+                                     {}},
+                               0});
       } else {
         forwarder_.Accept(std::move(input), output);
       }

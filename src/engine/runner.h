@@ -54,6 +54,7 @@ class Runner {
   // Before the first Attach only. `observer` must outlive the runner.
   virtual void AddObserver(Observer& observer) = 0;
 
+  virtual bool Replicated() const { return false; }
   // Lets another node lead for now. False if nobody else ever can.
   virtual bool StepDown() { return false; }
   // Forgets a node of the cluster that is gone for good. Says why not; empty: it will be done.

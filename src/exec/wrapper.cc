@@ -88,14 +88,13 @@ void KillDescendants(Duration patience, const Notices& notices) {
 // One acquisition, from the wish to the release.
 class Wrapper::Holding {
  public:
-  Holding(Wrapper& wrapper, client::Client& client, const client::LockGoal& goal,
-          const StopTimes& times, const Notices& notices)
+  Holding(Wrapper& wrapper, const BeginHold& begin, const StopTimes& times, const Notices& notices)
       : wrapper_(wrapper),
         times_(times),
         notices_(notices),
         changed_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
     HF_CHECK(changed_.number() >= 0, "an eventfd");
-    lock_ = client.Lock(goal, [this](const LockUpdate&) {
+    lock_ = begin([this](const LockUpdate&) {
       const std::uint64_t one = 1;
       (void)!write(changed_.number(), &one, sizeof one);  // full is as good
     });
@@ -424,9 +423,9 @@ void Wrapper::Interruptible(const std::function<void()>& ask) {
   }
 }
 
-RunEnd Wrapper::Run(client::Client& client, const client::LockGoal& goal, const StopTimes& times,
-                    Duration release_timeout, const Notices& notices) {
-  return Holding(*this, client, goal, times, notices).Run(release_timeout);
+RunEnd Wrapper::Run(const BeginHold& begin, const StopTimes& times, Duration release_timeout,
+                    const Notices& notices) {
+  return Holding(*this, begin, times, notices).Run(release_timeout);
 }
 
 void DieOf(int signal) {

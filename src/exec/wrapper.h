@@ -52,6 +52,8 @@ struct Notices {
 // Ends this process as `signal` does, without a core dump.
 [[noreturn]] void DieOf(int signal);
 
+using BeginHold = std::function<std::unique_ptr<client::Hold>(client::LockCallback)>;
+
 class Wrapper {
  public:
   // Forks the supervisor, so it comes before everything that starts a thread.
@@ -66,10 +68,10 @@ class Wrapper {
   void Interruptible(const std::function<void()>& ask);
 
   // Acquires, runs the command, stops what is left of it, releases (for at most `release_timeout`).
-  // `goal.stop_time` must be the sum of `times`. If it ends with kNotAcquired it may be called
-  // again.
-  RunEnd Run(client::Client& client, const client::LockGoal& goal, const StopTimes& times,
-             Duration release_timeout, const Notices& notices);
+  // The stop time of the hold must be the sum of `times`. If it ends with kNotAcquired it may be
+  // called again.
+  RunEnd Run(const BeginHold& begin, const StopTimes& times, Duration release_timeout,
+             const Notices& notices);
 
  private:
   class Holding;

@@ -17,7 +17,6 @@
 #include <boost/asio/steady_timer.hpp>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
-#include <sys/resource.h>
 
 #include "base/log.h"
 #include "httpd/http_connection.h"
@@ -244,14 +243,6 @@ void HttpServer::After(Duration delay, std::function<void()> task) {
 }
 std::size_t HttpServer::connections() const {
   return impl_->connections();
-}
-
-void AllowManyFiles() {
-  rlimit files{};
-  if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
-    files.rlim_cur = files.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &files);
-  }
 }
 
 }  // namespace holdfast::httpd

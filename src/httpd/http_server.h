@@ -87,7 +87,4 @@ class HttpServer {
   std::unique_ptr<Impl> impl_;
 };
 
-// Each connection is a file, and so is each table of a data directory; shells allow few by habit.
-void AllowManyFiles();
-
 }  // namespace holdfast::httpd

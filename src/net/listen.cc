@@ -5,6 +5,7 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
+#include <sys/resource.h>
 
 namespace holdfast::net {
 
@@ -69,6 +70,14 @@ Result<ListeningSocket> Listen(const std::string& address) {
   }
   const tcp::endpoint local = acceptor.local_endpoint();
   return ListeningSocket{acceptor.release(), local.address().is_v6(), local.port()};
+}
+
+void AllowManyFiles() {
+  rlimit files{};
+  if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
+    files.rlim_cur = files.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &files);
+  }
 }
 
 }  // namespace holdfast::net

@@ -32,4 +32,7 @@ inline std::string WithPort(const std::string& address, int port) {
   return address.substr(0, address.rfind(':') + 1) + std::to_string(port);
 }
 
+// Each connection is a file, and so is each table of a data directory; shells allow few by habit.
+void AllowManyFiles();
+
 }  // namespace holdfast::net

@@ -130,9 +130,9 @@ AuditRecord RecordOf(const core::Command& command, const core::Outcome& outcome)
 bool EndedByItself(const core::Event& event) {
   switch (event.kind) {
     case core::EventKind::kGranted:
-      return event.cause == core::Cause::kHandedOver;
+      return event.cause == core::Cause::kHandedOver || event.of_key;
     case core::EventKind::kEnded:
-      return event.cause != core::Cause::kReleased;
+      return event.cause != core::Cause::kReleased || event.of_key;
     case core::EventKind::kWaiterLeft:
       return event.cause != core::Cause::kCancelled;
     case core::EventKind::kSessionEnded:
@@ -232,8 +232,10 @@ void AuditLog::OnApplied(const core::Batch& batch, const core::Applied& applied)
   std::vector<AuditRecord> records;
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     const core::Command& command = batch.commands[i];
-    const bool only_extends =
-        core::FactsOf(command).lane != core::Lane::kOther && core::Succeeded(applied.outcomes[i]);
+    // What else a change of keys does, its events tell.
+    const bool only_extends = (core::FactsOf(command).lane != core::Lane::kOther &&
+                               core::Succeeded(applied.outcomes[i])) ||
+                              std::holds_alternative<core::KeysChanged>(applied.outcomes[i]);
     // That a connection is gone was asked by nobody.
     if (!std::holds_alternative<core::Detach>(command.body) &&
         (!only_extends || options_.renewals)) {

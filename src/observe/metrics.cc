@@ -245,6 +245,9 @@ void AddLeases(Families& families, const Telemetry& telemetry) {
           {Cause::kSessionClosed, Cause::kSessionExpired, Cause::kNeverHeld});
   families.Counter("holdfast_short_ttl_grants_total",
                    "Grants whose ttl is below the recommended minimum.", counts.short_ttl_grants);
+  families.Counter("holdfast_redis_locks_without_expiry_total",
+                   "Locks of Redis clients that named no expiry, and got the longest.",
+                   counts.keys_without_expiry);
   families.Gauge("holdfast_recommended_ttl_min_seconds",
                  "The recommended minimum of a ttl, from the ttl options.",
                  static_cast<double>(telemetry.recommended_ttl_min().count()) * 1e-9);

@@ -128,9 +128,22 @@ void Telemetry::CountHot(const core::Batch& batch, const core::Applied& applied)
   hot_.Advance(batch.time);
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     const core::Command& command = batch.commands[i];
-    if (const std::string* resource = core::SubjectOf(command)) {
+    if (std::holds_alternative<core::ChangeKeys>(command.body)) {
+      CountKeys(command, applied.outcomes[i]);
+    } else if (const std::string* resource = core::SubjectOf(command)) {
       hot_.Add(command.name_space, *resource, std::holds_alternative<core::Acquire>(command.body),
                std::holds_alternative<core::Queued>(applied.outcomes[i]));
+    }
+  }
+}
+
+void Telemetry::CountKeys(const core::Command& command, const core::Outcome& outcome) {
+  const auto* changed = std::get_if<core::KeysChanged>(&outcome);
+  for (const core::KeyStep& step : std::get<core::ChangeKeys>(command.body).steps) {
+    hot_.Add(command.name_space, step.resource, step.verb == core::KeyVerb::kGrant, false);
+    if (changed != nullptr && changed->done && !changed->repeated && step.Promises() &&
+        step.ttl == Duration{}) {
+      Histogram::Bump(keys_without_expiry_, std::uint64_t{1});
     }
   }
 }
@@ -147,6 +160,7 @@ TelemetryCounts Telemetry::Counts() const {
   counts.sessions_opened = sessions_opened_.load(std::memory_order_relaxed);
   counts.revocations = revocations_.load(std::memory_order_relaxed);
   counts.short_ttl_grants = short_ttl_grants_.load(std::memory_order_relaxed);
+  counts.keys_without_expiry = keys_without_expiry_.load(std::memory_order_relaxed);
   counts.lease_overrun_seconds = lease_overrun_.Read();
   return counts;
 }

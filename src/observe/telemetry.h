@@ -42,6 +42,7 @@ struct TelemetryCounts {
   std::uint64_t sessions_opened = 0;
   std::uint64_t revocations = 0;
   std::uint64_t short_ttl_grants = 0;
+  std::uint64_t keys_without_expiry = 0;
   HistogramData lease_overrun_seconds;
 };
 
@@ -71,6 +72,7 @@ class Telemetry : public engine::Observer {
   void OnEvent(const core::Event& event);
   void OnOutcome(const core::Batch& batch, const core::Applied& applied,
                  const core::Outcome& outcome);
+  void CountKeys(const core::Command& command, const core::Outcome& outcome);
   void CountHot(const core::Batch& batch, const core::Applied& applied);
   void OnGrant(const core::Batch& batch, const core::Applied& applied,
                const core::Granted& granted);
@@ -89,6 +91,7 @@ class Telemetry : public engine::Observer {
   Counter sessions_opened_{0};
   Counter revocations_{0};
   Counter short_ttl_grants_{0};
+  Counter keys_without_expiry_{0};
   Histogram lease_overrun_;
 
   // Only the driver.

@@ -10,6 +10,7 @@
 #include "aws/profile.h"
 #include "base/utf8.h"
 #include "keyspace/rocks_keyspace.h"
+#include "net/listen.h"
 
 namespace holdfast::orders {
 namespace {
@@ -132,7 +133,7 @@ Result<std::unique_ptr<Backend>> OpenOnDisk(Loop& loop, const Config& config, bo
 }  // namespace
 
 Result<std::unique_ptr<Backend>> OpenBackend(Loop& loop, Config& config, bool make) {
-  httpd::AllowManyFiles();
+  net::AllowManyFiles();
   if (config.store == "embedded") {
     config.shop.region = config.region.empty() ? config.shop.region : config.region;
     return OpenOnDisk(loop, config, make);

@@ -12,6 +12,7 @@
 
 #include "api/arguments.h"
 #include "front/leader_feed.h"
+#include "resp/redis_client.h"
 #include "resp/resp_parser.h"
 #include "resp/resp_session.h"
 #include "resp/resp_verbs.h"
@@ -38,8 +39,12 @@ constexpr std::uint32_t kCookieMask = kLeaderCookie - 1;
 
 class RespConnection final : public front::Call {
  public:
-  RespConnection(front::Loop& loop, tcp::socket socket, std::uint64_t id)
+  RespConnection(front::Loop& loop, redis_locks::Desk& desk, tcp::socket socket, std::uint64_t id)
       : front::Call(loop), socket_(std::move(socket)) {
+    ErrorOf unknown;
+    redis_ = std::make_shared<RedisClient>(
+        RedisClient{desk, "redis@" + socket_.remote_endpoint(unknown).address().to_string(),
+                    std::bind_front(&RespConnection::OnRedisAnswer, this)});
     session_.id = id;
     input_.resize(kFirstInputBytes);
     if (loop.authenticator().IsOpen()) {
@@ -66,6 +71,7 @@ class RespConnection final : public front::Call {
     bool lists = false;  // its answer may be large
     std::string request_id;
     std::uint64_t tag = 0;  // in the engine; 0: answered
+    bool of_redis = false;  // a command of Redis locks that still runs
     bool waits = false;
     int version = 2;
     std::unique_ptr<WatchCall> watch;  // of WATCH and OBSERVE: subscribe when the namespace exists
@@ -94,6 +100,9 @@ class RespConnection final : public front::Call {
   void OnWritten(bool ok);
   void TakeCommands();
   void Execute(const std::vector<std::string_view>& arguments);
+  bool MustWait(const std::vector<std::string_view>& arguments) const;
+  void ExecuteRedis(const std::vector<std::string_view>& arguments);
+  void OnRedisAnswer(std::uint32_t cookie, const redis_locks::Value& value);
   bool ExecuteWatch(const std::vector<std::string_view>& arguments);
   void Propose(api::RespRequest&& call, bool lists);
   void ProposeWatch(WatchCall&& watch, bool observe);
@@ -128,12 +137,13 @@ class RespConnection final : public front::Call {
   void Drop();
   std::size_t unsent() const { return out_.size() + sending_.size() + held_back_; }
   bool MayRead() const {
-    return !closing_ && slots_.size() < kUnansweredMax && unsent() < kUnsentMax &&
+    return !closing_ && !stalled_ && slots_.size() < kUnansweredMax && unsent() < kUnsentMax &&
            lists_ < kListsMax;
   }
 
   tcp::socket socket_;
   RespSession session_;
+  std::shared_ptr<RedisClient> redis_;
   RespParser parser_;
   std::string input_;            // its size is the room for reading
   std::size_t input_begin_ = 0;  // not parsed yet: from here
@@ -154,6 +164,7 @@ class RespConnection final : public front::Call {
   bool writing_ = false;
   bool closing_ = false;  // nothing more is read; closed when everything is answered and sent
   bool dropped_ = false;
+  bool stalled_ = false;      // the next command must see the effect of one that still runs
   bool events_wait_ = false;  // until what was answered is sent
   Step<RespConnection> gone_step_{*this, &RespConnection::OnGone};
   Step<RespConnection> read_step_{*this, &RespConnection::OnRead};
@@ -207,6 +218,10 @@ void RespConnection::TakeCommands() {
         closing_ = true;
         return;
       case RespParser::Result::kCommand:
+        stalled_ = MustWait(parser_.arguments());
+        if (stalled_) {
+          return;
+        }
         input_begin_ += parser_.consumed();
         if (!parser_.arguments().empty()) {
           Execute(parser_.arguments());
@@ -221,8 +236,11 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
     closing_ = true;
     return;
   }
+  if (session_.caller != nullptr && redis_->dialogue.Takes(arguments.front())) {
+    return ExecuteRedis(arguments);
+  }
   const RespVerb* verb = FindVerb(arguments.front());
-  const RespService service{&loop().authenticator(), AllCommands()};
+  const RespService service{&loop().authenticator(), AllCommands(), true};
   if (std::string answer;
       verb == nullptr && AnswerSessionCommand(service, arguments, session_, answer)) {
     Answer([&](RespWriter& writer) { writer.Raw(answer); });
@@ -253,6 +271,39 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
     return AnswerError(may.error());
   }
   Propose(std::move(*call), verb->call->lists);
+}
+
+// The engine keeps native verbs in order, but a command of Redis goes there several times.
+bool RespConnection::MustWait(const std::vector<std::string_view>& arguments) const {
+  if (slots_.empty() || arguments.empty()) {
+    return false;
+  }
+  if (redis_->dialogue.Takes(arguments.front())) {
+    return !slots_.front().of_redis || redis_->dialogue.MustWait(arguments);
+  }
+  return slots_.front().of_redis;
+}
+
+void RespConnection::ExecuteRedis(const std::vector<std::string_view>& arguments) {
+  auto taken = redis_->dialogue.Take(arguments, {session_.caller->principal, redis_->owner},
+                                     session_.caller->scripts);
+  session_.subscribed = redis_->dialogue.subscribed();
+  if (auto* job = std::get_if<redis_locks::Job>(&taken)) {
+    NewSlot().of_redis = true;
+    RunRedisJob(loop(), socket_, redis_, session_.caller, CookieOfLast(), std::move(*job));
+  } else {
+    Answer([&](RespWriter& writer) { WriteValue(std::get<redis_locks::Value>(taken), writer); });
+  }
+}
+
+void RespConnection::OnRedisAnswer(std::uint32_t cookie, const redis_locks::Value& value) {
+  Slot& slot = slots_[(cookie - first_slot_) & kCookieMask];
+  slot.of_redis = false;
+  RespWriter writer(slot.reply, slot.version);
+  WriteValue(value, writer);
+  held_back_ += slot.reply.size();
+  FlushSlots();
+  loop().FlushLater(*this);
 }
 
 void RespConnection::Propose(api::RespRequest&& call, bool lists) {
@@ -317,7 +368,8 @@ void RespConnection::OnReply(std::uint32_t cookie, engine::Reply& reply) {
 }
 
 void RespConnection::FlushSlots() {
-  while (!slots_.empty() && slots_.front().tag == 0) {
+  stalled_ = false;
+  while (!slots_.empty() && slots_.front().tag == 0 && !slots_.front().of_redis) {
     out_ += slots_.front().reply;
     held_back_ -= slots_.front().reply.size();
     slots_.pop_front();
@@ -554,6 +606,7 @@ void RespConnection::Drop() {
     return;
   }
   dropped_ = true;
+  redis_->answer = nullptr;
   closing_ = true;
   for (const Slot& slot : slots_) {
     if (slot.tag != 0) {
@@ -571,8 +624,9 @@ void RespConnection::Drop() {
 
 }  // namespace
 
-void ServeRespConnection(front::Loop& loop, RespSocket&& socket, std::uint64_t id) {
-  new RespConnection(loop, std::move(socket), id);
+void ServeRespConnection(front::Loop& loop, redis_locks::Desk& desk, RespSocket&& socket,
+                         std::uint64_t id) {
+  new RespConnection(loop, desk, std::move(socket), id);
 }
 
 void RefuseRespConnection(RespSocket&& socket, const Error& error) {

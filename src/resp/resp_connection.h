@@ -14,6 +14,10 @@ class tcp;
 }
 }  // namespace boost::asio
 
+namespace holdfast::redis_locks {
+struct Desk;
+}  // namespace holdfast::redis_locks
+
 namespace holdfast::resp {
 
 // boost::asio::ip::tcp::socket
@@ -21,7 +25,8 @@ using RespSocket =
     boost::asio::basic_stream_socket<boost::asio::ip::tcp, boost::asio::any_io_executor>;
 
 // Owns itself (server/call.h). The loop has admitted it. `id`: for humans.
-void ServeRespConnection(front::Loop& loop, RespSocket&& socket, std::uint64_t id);
+void ServeRespConnection(front::Loop& loop, redis_locks::Desk& desk, RespSocket&& socket,
+                         std::uint64_t id);
 // Answers with an error and closes.
 void RefuseRespConnection(RespSocket&& socket, const Error& error);
 

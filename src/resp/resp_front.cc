@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "net/listen.h"
 #include "observe/audit.h"
+#include "redis_locks/exchange.h"
 #include "resp/resp_connection.h"
 
 namespace holdfast::resp {
@@ -118,7 +119,7 @@ class RespFront final : public front::FrontHandle {
       }
       SetSocketOptions(socket);
       if (const Status admitted = loop_.Admit(); admitted.ok()) {
-        ServeRespConnection(loop_, std::move(socket), ++connections_);
+        ServeRespConnection(loop_, desk_, std::move(socket), ++connections_);
       } else {
         RefuseRespConnection(std::move(socket), admitted.error());
       }
@@ -155,6 +156,7 @@ class RespFront final : public front::FrontHandle {
   boost::asio::steady_timer pause_{io_};
   boost::asio::steady_timer deadline_{io_};
   std::shared_ptr<front::Mailbox> mailbox_;
+  redis_locks::Desk desk_{ToHex(RandomId()).substr(0, 15), !context_.runner.Replicated()};
   front::Loop loop_;
   std::uint64_t connections_ = 0;
   std::string address_;

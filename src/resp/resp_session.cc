@@ -11,6 +11,8 @@ using Arguments = std::vector<std::string_view>;
 
 // What the version fields claim, for clients that look before they use a feature.
 constexpr const char* kRedisVersion = "7.0.0";
+// From this one on, lock libraries use SET IFEQ and DELEX instead of transactions.
+constexpr const char* kVersionForLocks = "8.4.0";
 
 struct Answering {
   const RespService& service;
@@ -105,12 +107,13 @@ void Hello(const Answering& a) {
   RespWriter writer = a.writer();
   RespMap map(writer);
   map.Add("server", "holdfast")
-      .Add("version", HOLDFAST_VERSION)
+      .Add("version", a.service.locks ? kVersionForLocks : HOLDFAST_VERSION)
       .Add("proto", version)
       .Add("id", static_cast<std::int64_t>(a.session.id))
       .Add("mode", "standalone")
       .Add("role", "master");
   map.Key("modules").Array(0);
+  map.Add("holdfast_version", HOLDFAST_VERSION);
   map.WriteTo(writer);
 }
 
@@ -134,7 +137,7 @@ void Client(const Answering& a) {
 
 void Info(const Answering& a) {
   std::string text = "# Server\r\nredis_version:";
-  text += kRedisVersion;
+  text += a.service.locks ? kVersionForLocks : kRedisVersion;
   text += "\r\nredis_mode:standalone\r\nholdfast_version:" HOLDFAST_VERSION
           "\r\n\r\n# Persistence\r\nloading:0\r\n\r\n# Replication\r\nrole:master\r\n";
   a.writer().Bulk(text);
@@ -183,7 +186,11 @@ void Command(const Answering& a) {
 }
 
 void Ping(const Answering& a) {
-  if (a.arguments.size() == 1) {
+  if (a.session.subscribed && a.session.version == 2) {
+    a.writer().Array(2);
+    a.writer().Bulk("pong");
+    a.writer().Bulk(a.word(1));
+  } else if (a.arguments.size() == 1) {
     a.writer().Simple("PONG");
   } else if (a.arguments.size() == 2) {
     a.writer().Bulk(a.word(1));
@@ -200,7 +207,7 @@ void Echo(const Answering& a) {
   }
 }
 
-// There is one database.
+// Of an agent, which has one database.
 void Select(const Answering& a) {
   if (a.arguments.size() == 2 && a.word(1) == "0") {
     a.writer().Simple("OK");

@@ -22,6 +22,7 @@ struct RespCommand {
 struct RespService {
   const api::Authenticator* authenticator = nullptr;  // null: nobody has to say who he is
   const std::vector<RespCommand>& commands;           // beside those of the connection
+  bool locks = false;                                 // it serves Redis lock libraries
 };
 
 struct RespSession {
@@ -31,7 +32,8 @@ struct RespSession {
   int version = 2;
   std::string name;                           // CLIENT SETNAME
   std::shared_ptr<const api::Caller> caller;  // null: must authenticate first, if anybody must
-  bool quit = false;                          // close when everything is answered
+  bool subscribed = false;
+  bool quit = false;  // close when everything is answered
 };
 
 // Answers a command of the connection. False if it is none; then nothing was written.

@@ -5,6 +5,7 @@
 #include "api/arguments.h"
 #include "api/table.h"
 #include "core/validate.h"
+#include "redis_locks/dialogue.h"
 
 namespace holdfast::resp {
 
@@ -26,6 +27,12 @@ const std::vector<RespCommand>& AllCommands() {
     std::vector<RespCommand> all;
     for (const RespVerb& verb : AllVerbs()) {
       all.push_back({verb.call->name, verb.call->positional});
+    }
+    for (const redis_locks::Command& command : redis_locks::Commands()) {
+      all.push_back({command.name, static_cast<std::size_t>(std::abs(command.arity) - 1)});
+    }
+    for (const redis_locks::Dialogue::Verb& verb : redis_locks::Dialogue::Verbs()) {
+      all.push_back({verb.name, static_cast<std::size_t>(std::abs(verb.arity) - 1)});
     }
     return all;
   }();
@@ -71,7 +78,7 @@ Result<WatchCall> ReadWatchCall(const std::vector<std::string_view>& arguments) 
     return true;
   });
   if (call.filter.exact && reader.status().ok()) {
-    if (const Status named = core::ValidateResource(call.filter.prefix); !named.ok()) {
+    if (const Status named = core::ValidateLockName(call.filter.prefix); !named.ok()) {
       return named.error();
     }
   }

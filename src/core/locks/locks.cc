@@ -173,6 +173,7 @@ void Locks::End(Context& context, Slot slot, const LeaseEnd& end) {
   lease.revoking = false;
   lease.frozen = false;
   resource.value.clear();
+  resource.key_value = nullptr;
 }
 
 std::optional<Timestamp> Locks::DelayAfter(const Resource& resource, const LeaseEnd& end,
@@ -182,16 +183,18 @@ std::optional<Timestamp> Locks::DelayAfter(const Resource& resource, const Lease
   // that vanished can.
   const bool may_still_act = end.cause == Cause::kExpired || end.cause == Cause::kSessionExpired ||
                              end.cause == Cause::kBroken;
-  if (!may_still_act || lock_delay <= Duration{} || end.at + lock_delay < at) {
+  // Redis libraries give up waiting before a lock-delay would be over.
+  if (!may_still_act || resource.key_value != nullptr || lock_delay <= Duration{} ||
+      end.at + lock_delay < at) {
     return std::nullopt;
   }
   return end.at + lock_delay;
 }
 
 void Locks::EndAndHandOver(Context& context, Slot slot, const LeaseEnd& end, bool delay) {
-  End(context, slot, end);
   Resource& resource = resources_[slot];
   const std::optional<Timestamp> until = DelayAfter(resource, end, context.now);
+  End(context, slot, end);
   if (delay && until.has_value()) {
     resource.delayed = true;
     resource.delay_until = *until;
@@ -345,6 +348,7 @@ void Locks::Emit(Context& context, const Resource& resource, EventKind kind, Cau
     event.token = resource.lease.token;
     event.capability = resource.lease.id;
     event.value = resource.value;
+    event.of_key = resource.key_value != nullptr;
   }
 }
 

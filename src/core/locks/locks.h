@@ -59,6 +59,23 @@ class Locks final : public Part {
   LeaderView Answer(const Look& look, const Leader& query) const;
   Duration TimeLeft(const Look& look, const Renew& command) const;
 
+  // For the part Keys (as_keys.cc), which has made sure that a change is possible.
+  struct Needs {
+    std::size_t tokens = 0;
+    std::size_t holds = 0;
+  };
+  KeyState ViewKey(const Look& look, const std::string& name) const;
+  KeyState SettleKey(Context& context, NamespaceId id, const std::string& name);
+  std::optional<Refused> WhyNotGrant(Context& context, NamespaceId id, Slot tenant,
+                                     const Needs& needs);
+  void GrantKey(Context& context, Slot tenant, const KeyStep& step, const std::string& owner,
+                const Id128& lease_id);
+  void RetimeKey(Context& context, NamespaceId id, const KeyStep& step);
+  void EndKey(Context& context, NamespaceId id, const std::string& name);
+  Outcome Allot(Context& context, NamespaceId id, const std::string& name);
+  void SaveKeyValues(Saver& saver) const;
+  void LoadKeyValues(ArchiveReader& reader);
+
   Token last_token() const { return last_token_; }
   bool GrantsBlocked(Timestamp now) const { return !(blocked_until_ < now); }
   Timestamp blocked_until() const { return blocked_until_; }

@@ -105,7 +105,7 @@ Status Check(const Acquire& command) {
     return InvalidArgument("ttl", "absent with a session",
                            "a lease on a session lives as long as the session");
   }
-  return First({ValidateResource(command.resource), ValidateRequestId(command.request_id),
+  return First({ValidateLockName(command.resource), ValidateRequestId(command.request_id),
                 CheckText(command.owner, kOwnerBytesMax, "owner"),
                 CheckNotNegative(command.ttl, "ttl"), CheckNotNegative(command.wait, "wait"),
                 CheckMetadata(command.metadata), CheckText(command.value, kValueBytesMax, "value"),
@@ -113,15 +113,15 @@ Status Check(const Acquire& command) {
 }
 
 Status Check(const Renew& command) {
-  return ValidateResource(command.resource);
+  return ValidateLockName(command.resource);
 }
 
 Status Check(const Release& command) {
-  return ValidateResource(command.resource);
+  return ValidateLockName(command.resource);
 }
 
 Status Check(const Cancel& command) {
-  return First({ValidateResource(command.resource), ValidateRequestId(command.request_id),
+  return First({ValidateLockName(command.resource), ValidateRequestId(command.request_id),
                 CheckText(command.owner, kOwnerBytesMax, "owner"), CheckClient(command.client)});
 }
 
@@ -134,16 +134,16 @@ Status Check(const Break& command) {
     return InvalidArgument("reason", "1 to 256 bytes", "a break needs a reason");
   }
   return First(
-      {ValidateResource(command.resource), CheckText(command.reason, kReasonBytesMax, "reason")});
+      {ValidateLockName(command.resource), CheckText(command.reason, kReasonBytesMax, "reason")});
 }
 
 Status Check(const Proclaim& command) {
   return First(
-      {ValidateResource(command.resource), CheckText(command.value, kValueBytesMax, "value")});
+      {ValidateLockName(command.resource), CheckText(command.value, kValueBytesMax, "value")});
 }
 
 Status Check(const Describe& query) {
-  return ValidateResource(query.resource);
+  return ValidateLockName(query.resource);
 }
 
 Status Check(const List& query) {
@@ -153,11 +153,11 @@ Status Check(const List& query) {
 }
 
 Status Check(const CheckToken& query) {
-  return First({ValidateResource(query.resource), CheckTokenRange(query.token, "fencing_token")});
+  return First({ValidateLockName(query.resource), CheckTokenRange(query.token, "fencing_token")});
 }
 
 Status Check(const Leader& query) {
-  return ValidateResource(query.resource);
+  return ValidateLockName(query.resource);
 }
 
 std::uint64_t FingerprintOf(const Acquire& command) {

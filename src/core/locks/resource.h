@@ -68,7 +68,8 @@ struct alignas(64) Resource {  // of a cache line, since each look-up fetches it
   NamespaceId name_space = 0;
   bool held = false;
   Lease lease;
-  std::string value;  // of an election
+  std::string value;                       // of an election
+  std::unique_ptr<std::string> key_value;  // while it is held as a key (core/keys)
   bool delayed = false;
   Timestamp delay_until{};
   Token last_token = 0;

@@ -29,6 +29,7 @@
 #include "holdfast/metrics.h"
 #include "holdfast/pools.h"
 #include "holdfast/quota.h"
+#include "holdfast/redlock.h"
 #include "holdfast/result.h"
 #include "holdfast/session.h"
 #include "holdfast/time.h"
@@ -57,7 +58,7 @@ class HOLDFAST_API Client {
  public:
   // Checks the options and reads the certificates; connects only when it is first needed.
   static Result<std::unique_ptr<Client>> Create(const ClientOptions& options);
-  // What Lock, KeepSession, AcquireAll, Lead and KeepQuota made must be gone before.
+  // What Lock, KeepSession, AcquireAll, Lead, UseRedlock and KeepQuota made must be gone before.
   ~Client();
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
@@ -88,6 +89,13 @@ class HOLDFAST_API Client {
   LockUpdate RunWhileHeld(const LockGoal& goal, const std::function<void(Work&)>& work);
   // Blocks: takes several locks in the order of their names, and all or none; see hold_set.h.
   AcquireAllResult AcquireAll(const AcquireAllGoal& goal);
+
+  // --- locks that are kept elsewhere; from feature level 3 ---
+  // The next token, for whoever holds such a lock. Look whether it is still held when this returns.
+  Result<AllotResult> AllotToken(const std::string& resource,
+                                 const std::string& namespace_name = {});
+  // Checks the options; connects when it is first needed. See redlock.h.
+  Result<std::unique_ptr<Redlock>> UseRedlock(const RedlockOptions& options);
 
   // --- sessions ---
   Result<OpenSessionResult> OpenSession(const OpenSessionRequest& request);

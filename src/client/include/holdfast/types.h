@@ -250,6 +250,11 @@ struct ListResult {
 enum class TokenVerdict { kUnspecified, kCurrent, kOld, kNeverIssued };
 HOLDFAST_API const char* Name(TokenVerdict verdict);
 
+struct AllotResult {
+  std::uint64_t fencing_token = 0;  // 0 if it is refused
+  std::optional<Refusal> refusal;
+};
+
 struct CheckTokenResult {
   TokenVerdict verdict = TokenVerdict::kUnspecified;
   bool current = false;

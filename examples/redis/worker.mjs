@@ -1,0 +1,20 @@
+// Changes an order under a lock of node-redlock.
+import { once } from "node:events";
+import Redis from "ioredis";
+import pg from "pg";
+import Redlock from "redlock";
+
+const locks = new Redis(process.env.REDIS_URL);
+const database = new pg.Client(process.env.DATABASE_URL);
+await database.connect();
+
+const lock = await new Redlock([locks], { retryCount: 150 }).acquire(["orders/17"], 3000);
+try {
+  console.log("locked; the new state?");
+  const state = String(await once(process.stdin, "data")).trim();
+  await database.query("UPDATE orders SET state = $1 WHERE id = 17", [state]);
+  console.log("written");
+} finally {
+  await lock.redlock.release(lock, { retryCount: 0 }).catch(() => console.error("the lock was lost"));
+}
+process.exit();

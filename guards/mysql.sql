@@ -1,0 +1,67 @@
+-- Holdfast's guard for MySQL and MariaDB, for tables of InnoDB (docs/FENCING.md). Install it in the
+-- database of those tables. It may be installed again, and keeps its tokens.
+--
+--   CALL holdfast_guard('orders', 'orders/{id}');   -- once: prints the triggers, which you run
+--   SET @holdfast_fence = '42@orders/17';           -- before the writes
+--   SET @holdfast_fence = NULL;                     -- after them: there is no SET LOCAL here
+
+CREATE TABLE IF NOT EXISTS holdfast_fences (
+  lock_name VARBINARY(255) PRIMARY KEY,
+  token BIGINT NOT NULL
+) ENGINE = InnoDB;
+
+DROP PROCEDURE IF EXISTS holdfast_check_fence;
+DROP PROCEDURE IF EXISTS holdfast_guard;
+
+DELIMITER //
+
+-- Raises an error unless the fence is of the lock `guarded_by`, and not below the highest. The row
+-- of that lock stays locked until the transaction ends, so a newer holder waits for it.
+CREATE PROCEDURE holdfast_check_fence(guarded_by TEXT CHARACTER SET utf8mb4)
+MODIFIES SQL DATA
+BEGIN
+  DECLARE fence TEXT CHARACTER SET utf8mb4 DEFAULT @holdfast_fence;
+  DECLARE digits TEXT CHARACTER SET utf8mb4 DEFAULT SUBSTRING_INDEX(fence, '@', 1);
+  DECLARE shown TEXT CHARACTER SET utf8mb4 DEFAULT SUBSTRING(fence, CHAR_LENGTH(digits) + 2);
+  DECLARE why VARCHAR(128) CHARACTER SET utf8mb4;
+  DECLARE offered, highest BIGINT;
+  IF COALESCE(LENGTH(fence), 0) = 0 THEN
+    SIGNAL SQLSTATE 'LF001' SET MESSAGE_TEXT = 'FENCE_MISSING: a write needs SET @holdfast_fence = ''TOKEN@LOCK''';
+  END IF;
+  IF fence REGEXP '^[1-9][0-9]{0,15}@.' AND fence NOT REGEXP '[[:cntrl:]]' AND LENGTH(shown) <= 255 THEN
+    SET offered = digits;
+  END IF;
+  IF offered IS NULL OR offered > 9007199254740991 THEN
+    SIGNAL SQLSTATE 'LF002' SET MESSAGE_TEXT = 'FENCE_MALFORMED: a fence is TOKEN@LOCK, such as 42@orders/17';
+  END IF;
+  IF NOT (CAST(shown AS BINARY) <=> CAST(guarded_by AS BINARY)) THEN
+    SET why = LEFT(CONCAT('FENCE_OTHER_LOCK: this is guarded by the lock ', COALESCE(guarded_by, 'NULL'), ', not by ', shown), 128);
+    SIGNAL SQLSTATE 'LF003' SET MESSAGE_TEXT = why;
+  END IF;
+  INSERT INTO holdfast_fences VALUES (shown, offered) ON DUPLICATE KEY UPDATE token = GREATEST(token, offered);
+  SELECT token INTO highest FROM holdfast_fences WHERE lock_name = CAST(shown AS BINARY) FOR UPDATE;
+  IF highest > offered THEN
+    SET why = CONCAT('FENCE_STALE: token ', offered, ' of ', LEFT(shown, 60), ' is below ', highest);
+    SIGNAL SQLSTATE 'LF004' SET MESSAGE_TEXT = why;
+  END IF;
+END //
+
+-- The statements that guard a table, since no procedure can make a trigger. In `pattern`, {column}
+-- stands for the value in the row.
+CREATE PROCEDURE holdfast_guard(guarded TEXT CHARACTER SET utf8mb4, pattern TEXT CHARACTER SET utf8mb4)
+READS SQL DATA
+BEGIN
+  IF NOT EXISTS (SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND engine = 'InnoDB'
+                 AND CAST(table_name AS BINARY) = CAST(guarded AS BINARY)) THEN
+    SIGNAL SQLSTATE '42S02' SET MESSAGE_TEXT = 'this database has no such table of InnoDB';
+  END IF;
+  SET guarded = REPLACE(guarded, '`', '``');
+  SELECT CONCAT('CREATE TRIGGER `', guarded, '_fence_', place, '` AFTER ', verb, ' ON `', guarded,
+                '` FOR EACH ROW CALL holdfast_check_fence(CONCAT(',
+                REPLACE(REPLACE(QUOTE(pattern), '{', CONCAT(''', ', side, '.`')), '}', '`, '''), '));') AS statement
+  FROM (SELECT 1 AS place, 'INSERT' AS verb, 'NEW' AS side UNION SELECT 2, 'UPDATE', 'OLD'
+        UNION SELECT 3, 'DELETE', 'OLD' UNION SELECT 4, 'UPDATE', 'NEW') AS needed
+  WHERE place < 4 OR LOCATE('{', pattern) > 0;
+END //
+
+DELIMITER ;

@@ -1,0 +1,5 @@
+holdfast_module(fence
+  SOURCES fence_log.cc gate.cc guard.cc message.cc passage.cc routes.cc wire.cc
+  DEPS base net rpc storage
+  LIBS Boost::headers fmt::fmt nlohmann_json::nlohmann_json
+  TESTS fence_test.cc)

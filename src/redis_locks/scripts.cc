@@ -1,0 +1,80 @@
+#include "redis_locks/scripts.h"
+
+#include <fmt/format.h>
+#include <openssl/sha.h>
+
+#include "base/text.h"
+
+namespace holdfast::redis_locks {
+namespace {
+
+constexpr std::size_t kScriptsCached = 1024;
+using Sha1 = std::array<unsigned char, SHA_DIGEST_LENGTH>;
+
+}  // namespace
+
+const Script* ScriptCache::Use(const Index& index, std::string_view key) {
+  const auto found = index.find(key);
+  if (found == index.end()) {
+    return nullptr;
+  }
+  scripts_.splice(scripts_.begin(), scripts_, found->second);
+  return &scripts_.front();
+}
+
+Result<const Script*> ScriptCache::OfText(std::string_view text) {
+  if (const Script* known = Use(by_text_, text)) {
+    return known;
+  }
+  Result<std::string> code = sandbox_.Compile(text);
+  if (!code.ok()) {
+    return code.error();
+  }
+  if (scripts_.size() == kScriptsCached) {
+    by_sha1_.erase(scripts_.back().sha1);
+    by_text_.erase(scripts_.back().text);
+    scripts_.pop_back();
+  }
+  Sha1 digest{};
+  SHA1(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data());
+  scripts_.push_front(
+      {fmt::format("{:02x}", fmt::join(digest, "")), std::string(text), std::move(*code)});
+  by_sha1_.emplace(scripts_.front().sha1, scripts_.begin());
+  by_text_.emplace(scripts_.front().text, scripts_.begin());
+  return &scripts_.front();
+}
+
+const Script* ScriptUse::OfSha1(std::string_view sha1) {
+  const std::string lower = Lower(sha1);
+  const Script* script = cache_.OfSha1(lower);
+  if (script == nullptr && shared_ && lower.size() == 2 * sizeof(Sha1) &&
+      !in_log_.contains(lower)) {
+    to_find_ = {lower};
+  }
+  return script;
+}
+
+Result<const Script*> ScriptUse::Load(std::string_view text) {
+  Result<const Script*> script = cache_.OfText(text);
+  if (script.ok() && shared_) {
+    // Some libraries load before each lock, which must not cost the log a copy each time.
+    if (const auto asked = in_log_.find((*script)->sha1); asked == in_log_.end()) {
+      to_find_ = {(*script)->sha1};
+    } else if (!asked->second) {
+      to_keep_ = {(*script)->sha1, (*script)->text};
+    }
+  }
+  return script;
+}
+
+void ScriptUse::Found(const core::ScriptView& view) {
+  in_log_[to_find_->sha1] = view.text.has_value() && cache_.OfText(*view.text).ok();
+  to_find_.reset();
+}
+
+void ScriptUse::Kept() {
+  in_log_[to_keep_->sha1] = true;
+  to_keep_.reset();
+}
+
+}  // namespace holdfast::redis_locks
