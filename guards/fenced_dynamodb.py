@@ -24,10 +24,11 @@ def values_of(fence: str) -> dict[str, Any]:
 
 
 def update(client: Any, fence: str, table: str, key: dict[str, Any], changes: str, values: dict[str, Any]) -> None:
-    """`changes` goes on with the SET: "stock = stock - :one"."""
+    """`changes` goes on with the SET: "stock = stock - :one". Without any, it only shows the fence."""
     try:
         client.update_item(TableName=table, Key=key, ConditionExpression=CONDITION,
-                           UpdateExpression=f"{UPDATE}, {changes}", ExpressionAttributeValues=values_of(fence) | values)
+                           UpdateExpression=f"{UPDATE}, {changes}" if changes else UPDATE,
+                           ExpressionAttributeValues=values_of(fence) | values)
     except client.exceptions.ConditionalCheckFailedException as failed:
         item = client.get_item(TableName=table, Key=key, ConsistentRead=True)["Item"]
         highest, guarded_by = item["fence_token"]["N"], item["fence_lock"]["S"]

@@ -23,12 +23,13 @@ BEGIN
   DECLARE fence TEXT CHARACTER SET utf8mb4 DEFAULT @holdfast_fence;
   DECLARE digits TEXT CHARACTER SET utf8mb4 DEFAULT SUBSTRING_INDEX(fence, '@', 1);
   DECLARE shown TEXT CHARACTER SET utf8mb4 DEFAULT SUBSTRING(fence, CHAR_LENGTH(digits) + 2);
+  DECLARE controls TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('[', x'00', '-', x'1f7f', ']'); -- those of ASCII only
   DECLARE why VARCHAR(128) CHARACTER SET utf8mb4;
   DECLARE offered, highest BIGINT;
   IF COALESCE(LENGTH(fence), 0) = 0 THEN
     SIGNAL SQLSTATE 'LF001' SET MESSAGE_TEXT = 'FENCE_MISSING: a write needs SET @holdfast_fence = ''TOKEN@LOCK''';
   END IF;
-  IF fence REGEXP '^[1-9][0-9]{0,15}@.' AND fence NOT REGEXP '[[:cntrl:]]' AND LENGTH(shown) <= 255 THEN
+  IF fence REGEXP '^[1-9][0-9]{0,15}@' AND fence NOT REGEXP controls AND LENGTH(shown) BETWEEN 1 AND 255 THEN
     SET offered = digits;
   END IF;
   IF offered IS NULL OR offered > 9007199254740991 THEN
@@ -47,21 +48,30 @@ BEGIN
 END //
 
 -- The statements that guard a table, since no procedure can make a trigger. In `pattern`, {column}
--- stands for the value in the row.
+-- stands for the value in the row; NULL takes the guard away. The first statement fails if there is no such
+-- column, and no write comes between the old triggers and the new.
 CREATE PROCEDURE holdfast_guard(guarded TEXT CHARACTER SET utf8mb4, pattern TEXT CHARACTER SET utf8mb4)
 READS SQL DATA
 BEGIN
+  DECLARE quoted TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('`', REPLACE(guarded, '`', '``'), '`');
+  DECLARE name TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('holdfast_', UUID_SHORT(), '_');
+  DECLARE parts TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('CONCAT(', REPLACE(QUOTE(pattern), '}', '`, '''), ')');
   IF NOT EXISTS (SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND engine = 'InnoDB'
                  AND CAST(table_name AS BINARY) = CAST(guarded AS BINARY)) THEN
     SIGNAL SQLSTATE '42S02' SET MESSAGE_TEXT = 'this database has no such table of InnoDB';
   END IF;
-  SET guarded = REPLACE(guarded, '`', '``');
-  SELECT CONCAT('CREATE TRIGGER `', guarded, '_fence_', place, '` AFTER ', verb, ' ON `', guarded,
-                '` FOR EACH ROW CALL holdfast_check_fence(CONCAT(',
-                REPLACE(REPLACE(QUOTE(pattern), '{', CONCAT(''', ', side, '.`')), '}', '`, '''), '));') AS statement
-  FROM (SELECT 1 AS place, 'INSERT' AS verb, 'NEW' AS side UNION SELECT 2, 'UPDATE', 'OLD'
-        UNION SELECT 3, 'DELETE', 'OLD' UNION SELECT 4, 'UPDATE', 'NEW') AS needed
-  WHERE place < 4 OR LOCATE('{', pattern) > 0;
+  SELECT statement FROM (
+    SELECT -1 AS step, CONCAT('SELECT ', REPLACE(parts, '{', ''', `'), ' FROM ', quoted, ' LIMIT 0; ',
+                              'LOCK TABLES ', quoted, ' WRITE;') AS statement
+    UNION SELECT 0, CONCAT('DROP TRIGGER `', CONVERT(trigger_name USING utf8mb4), '`;') FROM information_schema.triggers
+      WHERE trigger_schema = DATABASE() AND CAST(event_object_table AS BINARY) = CAST(guarded AS BINARY)
+      AND trigger_name REGEXP '^holdfast_[0-9]+_[1-4]$'
+    UNION SELECT place, CONCAT('CREATE TRIGGER ', name, place, ' AFTER ', verb, ' ON ', quoted,
+        ' FOR EACH ROW CALL holdfast_check_fence(', REPLACE(parts, '{', CONCAT(''', ', side, '.`')), ');')
+      FROM (SELECT 1 AS place, 'INSERT' AS verb, 'NEW' AS side UNION SELECT 2, 'UPDATE', 'OLD'
+            UNION SELECT 3, 'DELETE', 'OLD' UNION SELECT 4, 'UPDATE', 'NEW') AS needed
+      WHERE pattern IS NOT NULL AND (place < 4 OR LOCATE('{', pattern) > 0)
+    UNION SELECT 5, 'UNLOCK TABLES;') AS steps ORDER BY step;
 END //
 
 DELIMITER ;

@@ -35,6 +35,7 @@ for _ in {1..20}; do
   answer=$("${curl[@]}" --range 0-511) || exit 69
   case ${answer} in
     404*) condition="If-None-Match: *" ;;
+    416*) fail 65 "the object is empty, so it has no fence" ;;
     20[06]\ \"*)
       condition="If-Match: ${answer#* }"
       seen=$(head -n 1 "${scratch}/answer")
