@@ -11,6 +11,7 @@ COPY bench bench
 COPY cmake cmake
 COPY deploy deploy
 COPY docs docs
+COPY guards guards
 COPY proto proto
 COPY src src
 RUN cmake --preset release \

@@ -156,8 +156,9 @@ Result<std::shared_ptr<const Authenticator::Table>> Authenticator::MakeTable(
     if (!status.ok()) {
       return status.error();
     }
-    const auto caller = std::make_shared<const Caller>(Caller{
-        identity.name, identity.role, identity.namespaces, identity.allow, identity.scripts});
+    const auto caller = std::make_shared<const Caller>(
+        Caller{identity.name, identity.role, identity.namespaces, identity.allow, identity.scripts,
+               identity.any_address});
     if (!made->by_name.emplace(identity.name, caller).second) {
       return BadIdentity(identity, "each name once, with several tokens if need be",
                          "is there twice");

@@ -33,6 +33,7 @@ struct Caller {
   std::vector<std::string> namespaces;  // the only ones that it may use; empty: all
   std::vector<Right> allow;             // the only resources; empty: all
   bool scripts = true;                  // it may send the Lua scripts of Redis locks
+  bool any_address = false;  // it may delete its Redis locks from another address than took them
 };
 
 // One [[identity]] of the configuration. Without a token it gives a certificate's principal its
@@ -46,6 +47,7 @@ struct Identity {
   std::vector<std::string> namespaces;
   std::vector<Right> allow;
   bool scripts = true;
+  bool any_address = false;
   bool operator==(const Identity&) const = default;
 };
 

@@ -103,8 +103,8 @@ Status ReadIdentityField(std::string_view key, const toml::node& node, Identity&
     return node.is_array() ? ReadTexts(key, node, identity.namespaces)
                            : Status(BadIdentityKey(key, "a list of names"));
   }
-  if (key == "scripts") {
-    identity.scripts = node.value_or(true);
+  if (key == "scripts" || key == "any_address") {
+    (key == "scripts" ? identity.scripts : identity.any_address) = node.value_or(true);
     return node.is_boolean() ? Status() : Status(BadIdentityKey(key, "true or false"));
   }
   if (key == "allow") {
@@ -126,9 +126,9 @@ Status ReadIdentityField(std::string_view key, const toml::node& node, Identity&
   } else {
     return InvalidArgument(
         fmt::format("identity.{}", key),
-        "name, role, token_sha256, token_file, namespaces, allow or scripts",
+        "name, role, token_sha256, token_file, namespaces, allow, scripts or any_address",
         fmt::format("an identity has no {}; it has name, role, token_sha256, token_file, "
-                    "namespaces, allow, scripts",
+                    "namespaces, allow, scripts, any_address",
                     key));
   }
   return {};

@@ -86,7 +86,7 @@ Status ClusterServers::ChoosePorts() {
   };
   for (std::size_t i = 0; i < kSize; ++i) {
     for (int* port : {&etcd_[i].port, &etcd_[i].second_port, &nodes_[i].port,
-                      &nodes_[i].second_port, &nodes_[i].http_port}) {
+                      &nodes_[i].second_port, &nodes_[i].http_port, &nodes_[i].resp_port}) {
       if (Status chosen = choose(*port); !chosen.ok()) {
         return chosen;
       }
@@ -201,6 +201,8 @@ Status ClusterServers::StartNode(int node) {
                    Address(process.port),
                    "--http",
                    Address(process.http_port),
+                   "--resp",
+                   Address(process.resp_port),
                    "--set",
                    "snapshot_bytes=" + options_.snapshot_bytes};
   start.ready = [this, node] { return NodeMetrics(node).ok(); };

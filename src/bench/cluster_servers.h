@@ -41,6 +41,7 @@ class ClusterServers {
   Result<Metrics> NodeMetrics(int node) const;
   // HOST:PORT of its gRPC listener.
   std::string NodeEndpoint(int node) const;
+  int RespPort(int node) const { return nodes_[Index(node)].resp_port; }
   // None while nobody leads, or who leads does not answer.
   std::optional<int> EtcdLeader() const;
   // Of several that believe it, the one in the newest epoch.
@@ -57,6 +58,7 @@ class ClusterServers {
     int port = 0;         // clients
     int second_port = 0;  // other members or nodes
     int http_port = 0;    // metrics; of etcd the clients' port
+    int resp_port = 0;
     std::optional<LocalServer> server;
   };
 

@@ -255,8 +255,8 @@ Value Eval(Scope& scope, Words words) {
                                     : "ERR " + script.error().message);
   }
   Scope inner{scope.draft, scope.scripts, true};
-  return scope.scripts.sandbox().Run((*script)->code, keys, words.subspan(3 + keys.size()),
-                                     [&](Words call) { return CallOfScript(inner, call); });
+  return scope.scripts.Run(**script, keys, words.subspan(3 + keys.size()),
+                           [&](Words call) { return CallOfScript(inner, call); });
 }
 
 Value Manage(Scope& scope, Words words) {

@@ -91,8 +91,8 @@ bool Draft::MayChange(Key key) const {
   const core::KeyState& state = entries_[key].state;
   return state.use == KeyUse::kFree ||
          (state.use < KeyUse::kNative &&
-          (entries_[key].compared ||
-           (state.principal == asker_.principal && state.owner == asker_.owner)));
+          (entries_[key].compared || (state.principal == asker_.principal &&
+                                      (state.owner == asker_.owner || asker_.any_address))));
 }
 
 bool Draft::Put(Key key, std::string_view value, Duration ttl) {

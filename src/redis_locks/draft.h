@@ -15,7 +15,8 @@ namespace holdfast::redis_locks {
 
 struct Asker {
   std::string principal = {};
-  std::string owner = {};  // names the machine that it comes from
+  std::string owner = {};    // names the machine that it comes from
+  bool any_address = false;  // all machines of the principal count as one
 };
 
 class Draft {

@@ -184,7 +184,7 @@ Exchange::Next Exchange::OnOutcome(const core::Outcome& outcome) {
 Exchange::Next Exchange::OnError(const Error& error, BootTime now) {
   const bool unknown = error.code == ErrorCode::kUnknownOutcome;
   may_be_done_ = may_be_done_ || (unknown && asks_ == Asks::kChange);
-  if (unknown || error.code == ErrorCode::kUnavailable) {
+  if (unknown || error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kOverloaded) {
     troubled_since_ = troubled_since_.value_or(now);
     return now - *troubled_since_ < kPatience ? Next::kPauseAndAsk : Fail(error);
   }

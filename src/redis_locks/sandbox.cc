@@ -17,6 +17,8 @@ constexpr std::size_t kBytesMax = std::size_t{1} << 20U;
 // One instruction can compare two strings or copy the stack, so these bound its time.
 constexpr std::size_t kStringBytesMax = core::kKeyValueBytesMax + 512;
 constexpr std::size_t kBlockBytesMax = std::size_t{64} << 10U;
+constexpr int kStepsToBegin = 20;
+constexpr std::size_t kBytesOfAStep = 512;
 constexpr int kDepthMax = 8;
 constexpr int kGarbageKibMax = 128;
 
@@ -44,10 +46,25 @@ local function unpack(list, from, to)
   spend((to or #list) - (from or 1))
   return table.unpack(list, from, to)
 end
-local globals = some(_G, "assert error ipairs next pairs select tonumber tostring type")
+local globals = some(_G, "assert error ipairs next pairs select tonumber type")
+local function plain(value)  -- addresses differ from run to run
+  assert(type(value) ~= "table" and type(value) ~= "function", "a table or function has no text")
+  return value
+end
+function globals.tostring(value) return tostring(plain(value)) end
+local text = some(string, "char len lower reverse sub upper")
+function text.byte(of, from, to)
+  if to then spend(#of) end
+  return string.byte(of, from, to)
+end
+function text.format(form, ...)
+  assert(not string.find(form, "%%[-%d]*p"), "there is no %p")
+  for _, value in pairs{...} do plain(value) end
+  return string.format(form, ...)
+end
 globals.pcall, globals.unpack = try, unpack
 globals.math = sealed(some(math, "abs ceil floor fmod huge max min"))
-globals.string = sealed(some(string, "byte char format len lower reverse sub upper"))
+globals.string = sealed(text)
 getmetatable("").__index = globals.string
 globals.table = sealed{concat = shifting(table.concat, 0), insert = shifting(table.insert, 2),
   remove = shifting(table.remove, 1), unpack = unpack, getn = function(list) return #list end}
@@ -271,6 +288,7 @@ std::optional<std::string> Sandbox::Protected(const std::function<void()>& work)
         lua_type(lua_, -1) == LUA_TSTRING ? TextAt(lua_, -1) : "the script has raised an error";
   }
   lua_settop(lua_, 0);
+  budget_.steps -= static_cast<std::int64_t>((kBytesMax - budget_.bytes) / kBytesOfAStep);
   if (lua_gc(lua_, LUA_GCCOUNT) > kGarbageKibMax) {
     budget_.bytes = kBytesMax;
     lua_gc(lua_, LUA_GCCOLLECT);
@@ -296,10 +314,14 @@ Result<std::string> Sandbox::Compile(std::string_view text) {
   return code;
 }
 
-Value Sandbox::Run(const std::string& code, Words keys, Words arguments, const Call& call) {
+Value Sandbox::Run(const std::string& code, Words keys, Words arguments, const Call& call,
+                   std::int64_t& steps) {
+  const std::int64_t granted = std::min<std::int64_t>(steps, kStepsMax);
   Value answer;
   const auto failure = Protected([&] {
     budget_.call = &call;
+    budget_.steps = granted;
+    Spend(lua_, kStepsToBegin);
     lua_rawgeti(lua_, LUA_REGISTRYINDEX, kGlobals);
     SetList(lua_, "KEYS", keys);
     SetList(lua_, "ARGV", arguments);
@@ -312,6 +334,7 @@ Value Sandbox::Run(const std::string& code, Words keys, Words arguments, const C
     }
     answer = AnswerOf(lua_, 0);
   });
+  steps -= granted - budget_.steps;
   return failure.has_value() ? Value::Error("ERR " + *failure) : answer;
 }
 

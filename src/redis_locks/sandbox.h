@@ -23,8 +23,9 @@ class Sandbox {
   Sandbox& operator=(const Sandbox&) = delete;
 
   Result<std::string> Compile(std::string_view text);
-  // `code` must come from Compile: Lua trusts it.
-  Value Run(const std::string& code, Words keys, Words arguments, const Call& call);
+  // `code` must come from Compile: Lua trusts it. What it spends is taken from `steps`.
+  Value Run(const std::string& code, Words keys, Words arguments, const Call& call,
+            std::int64_t& steps);
 
   struct Budget {
     std::int64_t steps = 0;

@@ -40,7 +40,9 @@ class ScriptUse {
   // `shared`: there are other nodes.
   ScriptUse(ScriptCache& cache, bool shared) : cache_(cache), shared_(shared) {}
 
-  Sandbox& sandbox() { return cache_.sandbox(); }
+  Value Run(const Script& script, Words keys, Words arguments, const Sandbox::Call& call) {
+    return cache_.sandbox().Run(script.code, keys, arguments, call, steps_);
+  }
   Result<const Script*> OfText(std::string_view text) { return cache_.OfText(text); }
   // Null: there is none.
   const Script* OfSha1(std::string_view sha1);
@@ -55,6 +57,7 @@ class ScriptUse {
  private:
   ScriptCache& cache_;
   const bool shared_;
+  std::int64_t steps_ = 40'000;  // for all scripts of the command, however often they are run
   std::map<std::string, bool> in_log_;  // of those that were asked for
   std::optional<core::FindScript> to_find_;
   std::optional<core::KeepScript> to_keep_;

@@ -3,32 +3,35 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
 
-namespace holdfast::resp {
-namespace {
+#include "resp/resp_parser.h"
 
-class RedisCall final : public front::Call {
+namespace holdfast::resp {
+
+class RedisClient::Running final : public front::Call {
  public:
   using Next = redis_locks::Exchange::Next;
 
-  RedisCall(front::Loop& loop, RespSocket& socket, std::shared_ptr<RedisClient> client,
-            std::shared_ptr<const api::Caller> caller, std::uint32_t cookie, redis_locks::Job&& job)
-      : Call(loop),
-        executor_(socket.get_executor()),
-        client_(std::move(client)),
+  Running(RedisClient& client, Caller caller, std::uint32_t cookie, redis_locks::Job&& job)
+      : Call(client.loop_),
+        client_(client.shared_from_this()),
         caller_(std::move(caller)),
         cookie_(cookie),
-        exchange_(client_->desk, std::move(job)) {
+        exchange_(client.desk_, std::move(job)) {
     if (!Proceed(exchange_.Begin())) {
-      loop.FlushLater(*this);  // which ends it
+      loop().FlushLater(*this);  // which ends it
     }
   }
 
   void OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) override {
     Proceed(exchange_.OnReply(reply, loop().clock().Boot()));
+    client_->RunUnread(caller_);
   }
 
  private:
-  void OnPaused(bool /*ok*/) { Proceed(Next::kAsk); }
+  void OnPaused(bool /*ok*/) {
+    Proceed(Next::kAsk);
+    client_->RunUnread(caller_);
+  }
 
   // False: it is answered.
   bool Proceed(Next next) {
@@ -36,8 +39,8 @@ class RedisCall final : public front::Call {
       exchange_.Fail({ErrorCode::kUnavailable, "the server has stopped", "", ""});
     } else if (next == Next::kPauseAndAsk) {
       auto* done = static_cast<rpc::Completion*>(Expect(paused_));
-      timer_ =
-          std::make_unique<boost::asio::steady_timer>(executor_, redis_locks::Exchange::kPause);
+      timer_ = std::make_unique<boost::asio::steady_timer>(*client_->executor_,
+                                                           redis_locks::Exchange::kPause);
       timer_->async_wait(
           [done](const boost::system::error_code& /*none*/) { done->OnCompletion(true); });
       return true;
@@ -52,28 +55,55 @@ class RedisCall final : public front::Call {
       }
       exchange_.Fail(may.error());
     }
-    client_->dialogue.Finished(exchange_);
-    if (client_->answer) {
-      client_->answer(cookie_, exchange_.answer());
-    }
+    client_->dialogue_.Finished(exchange_);
+    client_->on_answer_(cookie_, exchange_.answer());
     return false;
   }
 
-  const boost::asio::any_io_executor executor_;
   const std::shared_ptr<RedisClient> client_;
   const std::shared_ptr<const api::Caller> caller_;
   const std::uint32_t cookie_;
   redis_locks::Exchange exchange_;
   std::unique_ptr<boost::asio::steady_timer> timer_;
-  Step<RedisCall> paused_{*this, &RedisCall::OnPaused};
+  Step<Running> paused_{*this, &Running::OnPaused};
 };
 
-}  // namespace
+RedisClient::RedisClient(front::Loop& loop, redis_locks::Desk& desk, RespSocket& socket,
+                         OnAnswer on_answer)
+    : loop_(loop),
+      desk_(desk),
+      executor_(std::make_shared<boost::asio::any_io_executor>(socket.get_executor())),
+      on_answer_(std::move(on_answer)) {
+  boost::system::error_code gone;
+  owner_ = "redis@" + socket.remote_endpoint(gone).address().to_string();
+}
 
-void RunRedisJob(front::Loop& loop, RespSocket& socket, std::shared_ptr<RedisClient> client,
-                 std::shared_ptr<const api::Caller> caller, std::uint32_t cookie,
-                 redis_locks::Job&& job) {
-  new RedisCall(loop, socket, std::move(client), std::move(caller), cookie, std::move(job));
+void RedisClient::Run(redis_locks::Words words, const Caller& caller, std::uint32_t cookie) {
+  auto taken =
+      dialogue_.Take(words, {caller->principal, owner_, caller->any_address}, caller->scripts);
+  if (auto* job = std::get_if<redis_locks::Job>(&taken)) {
+    new Running(*this, caller, cookie, std::move(*job));
+  } else {
+    on_answer_(cookie, std::get<redis_locks::Value>(taken));
+  }
+}
+
+void RedisClient::Leave(std::string_view unread, const Caller& caller) {
+  on_answer_ = [](std::uint32_t /*cookie*/, const redis_locks::Value& /*unheard*/) {};
+  unread_ = unread;
+  RunUnread(caller);
+}
+
+void RedisClient::RunUnread(const Caller& caller) {
+  RespParser parser;
+  while (unread_from_ < unread_.size() && caller != nullptr && !loop_.closed() &&
+         parser.Parse(std::string_view(unread_).substr(unread_from_)) ==
+             RespParser::Result::kCommand &&
+         !parser.arguments().empty() && dialogue_.Takes(parser.arguments()[0]) &&
+         !dialogue_.MustWait(parser.arguments())) {
+    unread_from_ += parser.consumed();
+    Run(parser.arguments(), caller, 0);
+  }
 }
 
 void WriteValue(const redis_locks::Value& value, RespWriter& writer) {  // NOLINT(misc-no-recursion)

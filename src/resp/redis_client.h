@@ -13,17 +13,32 @@
 namespace holdfast::resp {
 
 // Outlives its connection while commands run: a release that was sent is made, answered or not.
-struct RedisClient {
-  redis_locks::Desk& desk;
-  std::string owner;
-  std::function<void(std::uint32_t cookie, const redis_locks::Value&)> answer;  // null: it has gone
-  redis_locks::Dialogue dialogue = {};
-};
+class RedisClient : public std::enable_shared_from_this<RedisClient> {
+ public:
+  using OnAnswer = std::function<void(std::uint32_t cookie, const redis_locks::Value&)>;
+  using Caller = std::shared_ptr<const api::Caller>;
 
-// The answer may come before it returns.
-void RunRedisJob(front::Loop& loop, RespSocket& socket, std::shared_ptr<RedisClient> client,
-                 std::shared_ptr<const api::Caller> caller, std::uint32_t cookie,
-                 redis_locks::Job&& job);
+  RedisClient(front::Loop& loop, redis_locks::Desk& desk, RespSocket& socket, OnAnswer on_answer);
+
+  const redis_locks::Dialogue& dialogue() const { return dialogue_; }
+  // A command that the dialogue takes, and that need not wait. The answer may come at once.
+  void Run(redis_locks::Words words, const Caller& caller, std::uint32_t cookie);
+  // Nothing is answered any more. `unread`: commands that were waiting for their turn.
+  void Leave(std::string_view unread, const Caller& caller);
+
+ private:
+  class Running;
+  void RunUnread(const Caller& caller);
+
+  front::Loop& loop_;
+  redis_locks::Desk& desk_;
+  const std::shared_ptr<const boost::asio::any_io_executor> executor_;
+  std::string owner_;
+  OnAnswer on_answer_;
+  redis_locks::Dialogue dialogue_;
+  std::string unread_;
+  std::size_t unread_from_ = 0;
+};
 
 void WriteValue(const redis_locks::Value& value, RespWriter& writer);
 

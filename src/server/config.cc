@@ -158,6 +158,7 @@ std::string PrintIdentity(const api::Identity& identity) {
   add("token_file", identity.token_file);
   text += fmt::format("namespaces = {}\n", QuotedList(identity.namespaces));
   text += identity.scripts ? "" : "scripts = false\n";
+  text += identity.any_address ? "any_address = true\n" : "";
   std::string rights;
   for (const api::Right& right : identity.allow) {
     rights += fmt::format("{}{{ prefix = {}, verbs = \"{}\" }}", rights.empty() ? "" : ", ",

@@ -1,7 +1,7 @@
 holdfast_module(sim
-  SOURCES client.cc client_log.cc cluster.cc cluster_etcd.cc disaster.cc faults.cc load.cc lock_load.cc lock_probe.cc node.cc
+  SOURCES client.cc client_log.cc cluster.cc cluster_etcd.cc disaster.cc faults.cc key_load.cc load.cc lock_load.cc lock_probe.cc node.cc
           quota_agent.cc quota_load.cc quota_meter.cc run.cc server.cc translate.cc worker.cc
-  DEPS engine client check quota rehearsal bucket)
+  DEPS engine client check quota redis_locks rehearsal bucket)
 
 holdfast_program(holdfast-sim SOURCES main.cc DEPS sim
                  LIBS CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json)

@@ -1,5 +1,6 @@
 #include "sim/load.h"
 
+#include "sim/key_load.h"
 #include "sim/lock_load.h"
 #include "sim/quota_load.h"
 
@@ -12,6 +13,9 @@ std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice
   loads.push_back(std::make_unique<LockLoad>(site, clients, dice));
   if (const Dice of_quota = dice.Split(100); Dice(of_quota).OneIn(4)) {
     loads.push_back(std::make_unique<QuotaLoad>(site, of_quota));
+  }
+  if (const Dice of_keys = dice.Split(200); Dice(of_keys).OneIn(5)) {
+    loads.push_back(std::make_unique<KeyLoad>(site, of_keys));
   }
   return loads;
 }

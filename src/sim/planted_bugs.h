@@ -45,6 +45,10 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"quota-change-refills", Bug::kChangeRefillsPool},
       {"quota-forgotten-at-failover", Bug::kForgetsLeasesAtFailover},
       {"quota-late-farewell", Bug::kLateFarewellCounts},
+      {"key-guard-ignored", Bug::kKeyGuardIgnored},
+      {"key-change-decided-twice", Bug::kKeyChangeDecidedTwice},
+      {"glance-testifies", Bug::kGlanceTestifies},
+      {"allotted-token-reused", Bug::kAllottedTokenReused},
   };
   return bugs;
 }

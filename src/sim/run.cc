@@ -262,6 +262,7 @@ const std::vector<std::string>& RareEvents() {
                                                   "hold lost",
                                                   "waiter attached again",
                                                   "mass expiry",
+                                                  "change of keys found made",
                                                   "old token refused by a resource",
                                                   "process ended by a failed sync",
                                                   "append refused by a full disk",

@@ -192,6 +192,21 @@ TEST(Member, AFeatureLevelWaitsForTheOldestLiveNode) {
   EXPECT_TRUE(std::holds_alternative<core::Outcome>(accepted->answer));
 }
 
+TEST(Member, ANewerStandbyDoesNotForwardWhatAnOlderLeaderCannotDecode) {
+  sim::Cluster cluster(16, 2);
+  cluster.options.feature_level_max = 2;
+  StartAll(cluster, 1);
+  cluster.options.feature_level_max = 3;
+  cluster.Start(1);
+  ASSERT_TRUE(
+      cluster.RunUntil([&] { return cluster.member(1).RouteOf() == Route::kLeader; }, Seconds(5)));
+  std::optional<Reply> reply;
+  cluster.Serve(1, core::Query(core::ReadKeys{"default", {"k"}}),
+                [&](Reply&& any) { reply = std::move(any); });
+  cluster.RunFor(Seconds(1));
+  EXPECT_EQ(ErrorOf(reply), ErrorCode::kUnsupported);
+}
+
 TEST(Member, ALeaderThatHasJustStartedDoesNotRaiseTheLevelAboveNodesThatItHasNotSeenYet) {
   sim::Cluster cluster(22, 2);
   cluster.first_feature_level = 0;

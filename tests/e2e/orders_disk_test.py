@@ -13,7 +13,7 @@ class Disk(orders.TestCase):
         service.post("/v1/items/rope/receipts", {"quantity": 5})
         service.post("/v1/orders", order("rope"), key="k")
         operation = service.get("/v1/operations?idempotency_key=k").json
-        self.assertEqual(("GOLD1", "GOLD2"),
+        self.assertEqual(("11c9f881690727d847505ca84e6ac153", "be023fb7b04d47d5712ea324d5ad545c"),
                          (operation["operation"][:-16], operation["fingerprint"]))
 
     def test_full_disk_commits_nothing_by_half_and_comes_back(self):

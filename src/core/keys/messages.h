@@ -126,7 +126,7 @@ struct FindScript {
 enum class KeyUse : std::uint8_t {
   kFree = 1,
   kHeld = 2,
-  kEnding = 3,   // held, and being broken or at the hold limit
+  kEnding = 3,   // held, and not to be extended: being broken, at the hold limit, or restored
   kNative = 4,   // held by a lease that is no key
   kDelayed = 5,  // after such a lease
 };
