@@ -180,18 +180,23 @@ class Replicated(Case):
             sha1 = self.served(client, "SCRIPT", "LOAD", f"return {number}")
             self.assertEqual(self.served(clients[number - 1], "EVALSHA", sha1, 0), number)
             self.assertEqual(self.served(clients[number - 2], "SCRIPT", "EXISTS", sha1, "0" * 40), [1, 0])
-        loaded = [self.served(clients[0], "SCRIPT", "LOAD", f"return -{number}") for number in range(256)]
-        self.assertEqual(self.served(clients[1], "SCRIPT", "EXISTS", loaded[0], loaded[-1]), [1, 1])
+        with self.subTest("the last 256 scripts"):
+            self.last_scripts_are_known(*clients)
         leader = self.cluster.wait_leader()
         with self.subTest("failover"):
             self.mutex_outlives(leader, program)
         for member in range(3):
             self.cluster.etcd.kill(member)
         begun = time.monotonic()
-        clients[leader - 1].send("GET a")
+        clients[leader - 1].send("GET a", "GET a", "GET a")
         clients[leader - 2].send("SET b v NX")
         self.refused(clients[leader - 1].read(), "^LOADING ")
         self.assertGreaterEqual(time.monotonic() - begun, PATIENCE)
+        with self.subTest("the waits of a pipeline do not add up"):
+            begun = time.monotonic()
+            for _ in range(2):
+                self.refused(clients[leader - 1].read(), "^LOADING ")
+            self.assertLess(time.monotonic() - begun, 1.9 * PATIENCE)
         self.refused(clients[leader - 2].read(), "^(LOADING|UNKNOWNOUTCOME) ")
 
     @staticmethod
@@ -201,6 +206,18 @@ class Replicated(Case):
             answer = client(*words)
             return [] if isinstance(answer, Error) and answer.startswith("LOADING") else [answer]
         return harness.wait_until(answered, words)[0]
+
+    def last_scripts_are_known(self, first, second, third):
+        sha1 = self.served(first, "SCRIPT LOAD return(7)")
+        loaders = [self.connect(self.cluster.nodes[0].resp) for _ in range(51)] * 5
+        for number, loader in enumerate(loaders):
+            loader.send(f"SCRIPT LOAD --{number}")
+        for loader in loaders:
+            loader.read()
+        self.assertEqual(self.served(second, "EVALSHA", sha1, 0), 7)
+        for text in ("return(7)", "return(8)"):
+            self.served(first, "SCRIPT", "LOAD", text)
+        self.assertEqual(self.served(third, "EVALSHA", sha1, 0), 7, "loaded again, it is one of the last")
 
     def mutex_outlives(self, leader, program):
         nodes = self.cluster.nodes

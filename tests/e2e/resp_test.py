@@ -262,7 +262,7 @@ class Limits(RespTest):
                 (("HOLDFAST.ACQUIRE", "a", "OWNER", "x" * 2000), "INVALIDARG", "field owner"),
                 (("HOLDFAST.ACQUIRE", "a", "NAMESPACE", "none"), "NOTFOUND", "namespace"),
                 (("HOLDFAST.ACQUIRE",), "INVALIDARG", "usage"),
-                (("GET", "a"), "ERR", "unknown command"),
+                (("HGET", "a", "b"), "ERR", "unknown command"),
                 (("HOLDFAST.WATCH", "EXACT", "B"), "INVALIDARG", "field")):
             error = str(one.call(*words))
             self.assertTrue(error.startswith(code + " "), error)
