@@ -15,8 +15,6 @@ import subprocess
 import tempfile
 import threading
 
-import redis
-
 import harness
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -68,7 +66,7 @@ class Daemon:
         assert self.process.poll() is None, (self.folder / "log").read_text()
         try:
             self.probe()
-        except (OSError, Refused, redis.ConnectionError):
+        except (OSError, Refused):
             return False
         return True
 
@@ -93,12 +91,12 @@ class Daemon:
 class Redis(Daemon):
     def __init__(self, case, *words):
         super().__init__(case)
-        self.client = case.enterClassContext(redis.Redis("127.0.0.1", self.port, decode_responses=True))
+        self.client = ["redis-cli", "-e", "-p", str(self.port)]
         self.start("redis-server", "--bind", "127.0.0.1", "--port", str(self.port), "--save", "", "--appendonly", "yes",
                    "--appendfsync", "always", "--repl-diskless-sync", "no", *words)
 
     def probe(self):
-        self.client.ping()
+        call(*self.client, "PING")
 
 
 class Connection(subprocess.Popen):

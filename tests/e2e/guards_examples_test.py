@@ -2,7 +2,6 @@
 
 import os
 import subprocess
-import sys
 
 import harness
 import node
@@ -53,7 +52,7 @@ class Workers(harness.TestCase):
         self.assertEqual(self.sql("SELECT state FROM orders"), "paid")
 
     def test_python(self):
-        self.assert_workers(sys.executable, EXAMPLES, ".py")
+        self.assert_workers("/usr/bin/python3", EXAMPLES, ".py")
 
     def test_node(self):
         self.assert_workers("node", node.install(EXAMPLES), ".mjs")

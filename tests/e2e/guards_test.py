@@ -12,7 +12,6 @@ import tempfile
 import unittest.mock
 
 import boto3
-import redis
 
 import dynamodb
 import harness
@@ -23,21 +22,24 @@ LUA = (GUARDS / "redis.lua").read_text("utf-8")
 
 
 class InRedis(Contract):
+    codes = 1, 1, 1, 1  # of redis-cli
+    rounds = 20
+
     @classmethod
     def setUpClass(cls):
         cls.store = Redis(cls)
 
+    def redis(self, *words):
+        return call(*self.store.client, *map(str, words))
+
     def fenced(self, keys, *arguments):
-        try:
-            return self.store.client.execute_command(*self.verb, len(keys), *keys, *arguments)
-        except redis.ResponseError as error:
-            raise Refused(str(error)) from None
+        return self.redis(*self.verb, len(keys), *keys, *arguments)
 
     def put(self, fence, data):
         self.fenced([f"fence:{self.key}", self.key], fence, "SET", data)
 
     def get(self):
-        return self.store.client.get(self.key)
+        return self.redis("GET", self.key)
 
     def crash(self):
         self.store.restart()
@@ -45,33 +47,34 @@ class InRedis(Contract):
     def test_promoted_replica(self):
         primary = self.store
         replica = Redis(self, "--replicaof", "127.0.0.1", str(primary.port))
-        harness.wait_until(lambda: replica.client.info()["master_link_status"] == "up", "a replica")
+        harness.wait_until(lambda: "master_link_status:up" in call(*replica.client, "INFO"), "a replica")
         self.write(41, "A")
         self.write(42, "B")
-        self.assertEqual(primary.client.wait(1, int(harness.DEADLINE * 1000)), 1)
+        # WAIT is for all up to the last write of its own connection.
+        self.assertEqual(call(*primary.client, stdin="SET mark 1\nWAIT 1 0\n"), "OK\n1")
         primary.kill()
         self.addCleanup(primary.restart)
-        replica.client.execute_command("REPLICAOF", "NO", "ONE")
+        call(*replica.client, "REPLICAOF", "NO", "ONE")
         self.store = replica
         self.assert_stale(41, 42, "B")
         self.write(43, "C")
 
     def test_refusals_are_counted(self):
         self.write(42, "B")
-        self.store.client.config_resetstat()
+        self.redis("CONFIG", "RESETSTAT")
         for reason, fence in zip(REASONS, ("", "x", "42@other", f"41@{self.lock}")):
             with self.refused(reason):
                 self.put(fence, "wrong")
-        counts = call("redis-cli", "-p", str(self.store.port), "INFO", "errorstats").splitlines()[1:]
+        counts = self.redis("INFO", "errorstats").splitlines()[1:]
         self.assertCountEqual(counts, [f"errorstat_{reason}:count=1" for reason in REASONS])
 
     def test_several_keys_and_wrong_calls(self):
-        self.assertEqual(self.fenced(["f", "from"], "1@a", "RPUSH", "x", "y"), 2)
+        self.assertEqual(self.fenced(["f", "from"], "1@a", "RPUSH", "x", "y"), "2")
         self.assertEqual(self.fenced(["f", "from", "to"], "1@a", "LMOVE", "LEFT", "LEFT"), "x")
-        self.store.client.set("data", "no fence")
+        self.redis("SET", "data", "no fence")
         for keys, why in (["f"], "usage"), (["f", "f"], "usage"), (["f", "to"], "WRONGTYPE"), (["data", "f"], "first"):
             self.assertRaisesRegex(Refused, why, self.fenced, keys, "1@a", "APPEND", "x")
-        self.assertEqual(self.store.client.mget("data", "f"), ["no fence", "1@a"])
+        self.assertEqual(self.redis("MGET", "data", "f"), "no fence\n1@a")
 
 
 class RedisScript(InRedis, harness.TestCase):
@@ -84,10 +87,10 @@ class RedisFunction(InRedis, harness.TestCase):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.store.client.function_load(LUA)
+        call(*cls.store.client, "FUNCTION", "LOAD", LUA)
 
     def test_documented_commands(self):
-        self.assertEqual(documented("Redis", ["redis-cli", "-p", str(self.store.port)]), "holdfast\n1\n7")
+        self.assertEqual(documented("Redis", self.store.client), "holdfast\n1\n7")
 
 
 class DynamoDb(Contract, harness.TestCase):
