@@ -1,7 +1,7 @@
 // What Redis locks, Redlock's tokens and guards cost, each beside the same without Holdfast in the
 // same run. Starts its servers on loopback, with their data below the working directory.
 //
-//   fencing [locks] [redlock] [http] [postgres]      all of them take two minutes
+//   fencing [locks] [redlock] [http] [postgres]      all of them take three minutes
 #include <filesystem>
 #include <fstream>
 #include <random>
@@ -88,9 +88,11 @@ std::unique_ptr<Running> StartPeer(const PeersBenchOptions& options, const char*
 void MeasureLocks(const PeersBenchOptions& options) {
   const auto redis = StartPeer(options, "redis");
   ForBothShapes(options, [&](const Service& service) {
-    for (int round = 0; round < 3; ++round) {
+    for (int round = 0; round < 7; ++round) {
       PeerLoadOptions load;
       load.connections = 64;
+      load.warm_up = Millis(300);
+      load.duration = Millis(1500);
       load.port = redis->port;
       const LoadResult theirs = Clean(RunRespLoad(load, RespSystem::kRedis));
       load.port = service.resp;
@@ -123,8 +125,8 @@ void MeasureRedlock(const PeersBenchOptions& options) {
                  Listen);
   PeerLoadOptions lean;
   lean.ports = masters->ports;
-  lean.warm_up = Millis(100);
-  lean.duration = Seconds(1);
+  lean.warm_up = Millis(20);
+  lean.duration = Millis(200);
   ForBothShapes(options, [&](const Service& service) {
     const auto redlock = Must(service.client->UseRedlock(where));
     client::LockGoal goal;
@@ -132,7 +134,7 @@ void MeasureRedlock(const PeersBenchOptions& options) {
     goal.acquire.wait = Seconds(10);  // until the masters have a vote
     const auto median_of = [&](auto& locks) {
       Watch watch;
-      for (int i = 0; i < 500; ++i) {
+      for (int i = 0; i < 150; ++i) {
         std::unique_ptr<client::Hold> hold;
         watch.Time("", [&] {
           Expect((hold = locks.Lock(goal))->WaitUntilAcquired().state == client::LockState::kHeld,
@@ -143,16 +145,48 @@ void MeasureRedlock(const PeersBenchOptions& options) {
       }
       return watch[""];
     };
-    for (int round = 0; round < 5; ++round) {
-      const double with = median_of(*redlock);
-      const double without = Clean(RunRedlockLoad(lean)).acquire.p50_ms;
-      const double acquire = median_of(*service.client);
-      fmt::print(
-          "redlock, {}: with token {:.3f} ms; without {:.3f}, one acquire {:.3f}: {:.2f} times "
-          "their sum\n",
-          service.shape, with, without, acquire, with / (without + acquire));
+    std::array<std::array<double, 4>, 21> rounds{};
+    for (auto& [times, with, without, acquire] : rounds) {
+      with = median_of(*redlock);
+      without = Clean(RunRedlockLoad(lean)).acquire.p50_ms;
+      acquire = median_of(*service.client);
+      times = with / (without + acquire);
     }
+    std::sort(rounds.begin(), rounds.end());
+    const auto& [times, with, without, acquire] = rounds[rounds.size() / 2];
+    fmt::print(
+        "redlock, {}: with token {:.3f} ms; without {:.3f}, one acquire {:.3f}: {:.2f} times their "
+        "sum ({:.2f} to {:.2f})\n",
+        service.shape, with, without, acquire, times, rounds.front()[0], rounds.back()[0]);
   });
+}
+
+// All clients send, then all read. Each has a lock of its own, whose token rises by `step`.
+void MeasureWrites(const char* name, int port, int clients, int step) {
+  std::vector<Socket> sockets;
+  while (std::ssize(sockets) < clients) {
+    sockets.push_back(Must(ConnectTo(port)));
+  }
+  Watch watch;
+  int writes = 0;
+  for (const LoadTime end = LoadClock::now() + Seconds(2); LoadClock::now() < end;
+       writes += clients) {
+    watch.Time("", [&] {
+      for (const Socket& socket : sockets) {
+        Must(SendAll(socket, fmt::format("PUT /{0} HTTP/1.1\r\nHost: a\r\nHoldfast-Fence: "
+                                         "{1}@{0}\r\nContent-Length: 100\r\n\r\n{2:100}",
+                                         fmt::format("{}-{}-{}", clients, step, socket.fd()),
+                                         1 + step * writes, "")));
+      }
+      for (const Socket& socket : sockets) {
+        std::string in;
+        Must(Receive(socket, in));
+        Expect(in.ends_with("\r\n\r\nok"), in);
+      }
+    });
+  }
+  fmt::print("http, {} clients, {}: {} writes/s, p50 {:.3f} ms\n", clients, name, writes / 2,
+             watch[""]);
 }
 
 void MeasureHttp(const PeersBenchOptions& options) {
@@ -171,42 +205,10 @@ void MeasureHttp(const PeersBenchOptions& options) {
   const LocalServer guard =
       start(ports[1], {options.holdfast, "guard", "--listen", Listen(ports[1]), "--upstream",
                        Listen(ports[0]), "--data-dir", folder.path() + "/guard"});
-  const auto request = [](std::string_view lock, int token) {
-    return fmt::format(
-        "PUT /{0} HTTP/1.1\r\nHost: a\r\nHoldfast-Fence: {1}@{0}\r\nContent-Length: "
-        "100\r\n\r\n{2:100}",
-        lock, token, "");
-  };
   for (const int clients : {1, 64}) {
-    const auto row = [&](const char* name, int port, int step) {
-      std::vector<Socket> sockets;
-      while (std::ssize(sockets) < clients) {
-        sockets.push_back(Must(ConnectTo(port)));
-      }
-      // A whole round trip of each client at a time, so that each can have a lock and tokens of its
-      // own.
-      Watch watch;
-      int writes = 0;
-      for (const LoadTime end = LoadClock::now() + Seconds(2); LoadClock::now() < end;
-           writes += clients) {
-        watch.Time("", [&] {
-          for (const Socket& socket : sockets) {
-            Must(SendAll(socket, request(fmt::format("{}-{}-{}", clients, step, socket.fd()),
-                                         1 + step * writes)));
-          }
-          for (const Socket& socket : sockets) {
-            std::string in;
-            Must(Receive(socket, in));
-            Expect(in.ends_with("\r\n\r\nok"), in);
-          }
-        });
-      }
-      fmt::print("http, {} clients, {}: {} writes/s, p50 {:.3f} ms\n", clients, name, writes / 2,
-                 watch[""]);
-    };
-    row("nginx alone", ports[0], 0);
-    row("guard", ports[1], 0);
-    row("guard, a new token each time", ports[1], 1);
+    MeasureWrites("nginx alone", ports[0], clients, 0);
+    MeasureWrites("guard", ports[1], clients, 0);
+    MeasureWrites("guard, a new token each time", ports[1], clients, 1);
   }
 }
 
@@ -228,17 +230,18 @@ void MeasurePostgres(const PeersBenchOptions& options) {
   std::minstd_rand dice;
   for (const int updates : {1, 10}) {
     Watch watch;
+    std::uint64_t id = 0;
+    const auto transaction = [&](const char* table, const std::string& fence) {
+      watch.Time(table, [&] {
+        sql(fence.empty() ? "BEGIN" : "BEGIN; SET LOCAL holdfast.fence = '" + fence + "'");
+        for (int update = 0; update < updates; ++update) {
+          sql(fmt::format("UPDATE {} SET n = n + 1 WHERE id = {}", table, id));
+        }
+        sql("COMMIT");
+      });
+    };
     for (int i = 0; i < 4000; ++i) {
-      const auto id = dice() % 100'000;
-      const auto transaction = [&](const char* table, const std::string& fence) {
-        watch.Time(table, [&] {
-          sql(fence.empty() ? "BEGIN" : "BEGIN; SET LOCAL holdfast.fence = '" + fence + "'");
-          for (int update = 0; update < updates; ++update) {
-            sql(fmt::format("UPDATE {} SET n = n + 1 WHERE id = {}", table, id));
-          }
-          sql("COMMIT");
-        });
-      };
+      id = dice() % 100'000;
       transaction("plain", "");
       transaction("whole", "42@all");
       transaction("single", fmt::format("{}@row/{}", updates * 10'000 + i, id));

@@ -1,4 +1,4 @@
--- Holdfast's guard for PostgreSQL (docs/FENCING.md). It may be installed again, and keeps its tokens.
+-- Holdfast's guard for PostgreSQL 13 and later (docs/FENCING.md). It may be installed again, and keeps its tokens.
 --
 --   SELECT holdfast.guard('stock', 'stock');           -- once: a lock for the whole table,
 --   SELECT holdfast.guard('orders', 'orders/{id}');    -- or one for each row
@@ -53,11 +53,12 @@ BEGIN
   END IF;
   INSERT INTO holdfast.fences AS seen VALUES (shown, digits::bigint)
     ON CONFLICT (lock) DO UPDATE SET token = greatest(seen.token, excluded.token)
+    WHERE seen.token <> excluded.token  -- the row is locked all the same
     RETURNING token INTO highest;
   IF highest > digits::bigint THEN
     PERFORM holdfast.refuse('LF004', 'FENCE_STALE', format('token %s of %s is below %s', digits, shown, highest));
   END IF;
-  RETURN highest;
+  RETURN digits;
 END $$;
 
 -- From now on every write to the table needs a fence of `lock`, in which {column} stands for the
@@ -72,7 +73,11 @@ DECLARE
   piece text;
   field text;
 BEGIN
-  FOR piece IN SELECT tgname FROM pg_trigger WHERE tgrelid = guarded AND tgname LIKE 'holdfast\_fence%' LOOP
+  -- Partitions get the triggers of their parent by themselves, tables that inherit do not.
+  PERFORM holdfast.guard(inhrelid, lock) FROM pg_inherits JOIN pg_class ON oid = inhrelid
+    WHERE inhparent = guarded AND NOT relispartition;
+  FOR piece IN SELECT tgname FROM pg_trigger
+      WHERE tgrelid = guarded AND tgparentid = 0 AND tgname LIKE 'holdfast\_fence%' LOOP
     EXECUTE format('DROP TRIGGER %I ON %s', piece, guarded);
   END LOOP;
   IF lock IS NULL THEN
@@ -109,8 +114,8 @@ BEGIN
   -- Only triggers on rows see what is written through a parent, or to a partition by its own name.
   IF of_old <> of_new OR EXISTS (SELECT FROM pg_class WHERE oid = guarded AND relkind = 'p')
       OR EXISTS (SELECT FROM pg_inherits WHERE inhrelid = guarded) THEN
-    EXECUTE format('CREATE TRIGGER holdfast_fence_rows AFTER INSERT OR UPDATE OR DELETE ON %s '
-      'FOR EACH ROW EXECUTE FUNCTION %s()', guarded, routine);
+    EXECUTE format('CREATE TRIGGER holdfast_fence_%s AFTER INSERT OR UPDATE OR DELETE ON %s '
+      'FOR EACH ROW EXECUTE FUNCTION %s()', guarded::oid, guarded, routine);
   END IF;
 END $$;
 

@@ -258,7 +258,7 @@ int Restore(const Invocation& invocation, const CopyOptions& options) {
 
 constexpr const char* kBlockHelp =
     "How long nothing is granted at least: the longest ttl and lock-delay of any namespace, if one "
-    "was lengthened or made since the state that is left";
+    "was lengthened or made since the state that is left; and the longest expiry of a Redis lock";
 
 void AddBackupAndRestore(CommandLine& line) {
   auto backup = std::make_shared<CopyOptions>();

@@ -99,12 +99,16 @@ std::optional<RedisAnswer> TakeRedisAnswer(std::string& in) {
 
 Error ErrorOf(const RedisAnswer& answer) {
   const std::string& text = answer.text;
+  // Of a command that it does not know Redis repeats the arguments, and those of AUTH are secret.
+  const std::size_t shown = std::min<std::size_t>(text.find(", with args"), 200);
   const ErrorCode code = text.starts_with("NOAUTH") || text.starts_with("WRONGPASS")
                              ? ErrorCode::kUnauthenticated
                          : text.starts_with("NOPERM") ? ErrorCode::kPermissionDenied
                                                       : ErrorCode::kUnavailable;
-  return {
-      code, answer.kind == '-' ? text.substr(0, 200) : "it does not answer as Redis does", {}, {}};
+  return {code,
+          answer.kind == '-' ? text.substr(0, shown) : "it does not answer as Redis does",
+          {},
+          {}};
 }
 
 Status ReadRedisInfo(std::string_view info, BootTime now, Vote& vote) {

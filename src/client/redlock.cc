@@ -14,6 +14,50 @@ struct Redlock::Impl {
 
 namespace {
 
+// Brings the votes of one round to the background thread. To wake that costs more than a vote, so
+// a yes waits for a majority, and what comes after the decision is dropped.
+class BallotBox : public std::enable_shared_from_this<BallotBox> {
+ public:
+  BallotBox(Runner& runner, std::weak_ptr<RedlockFlow> flow, std::uint64_t round,
+            std::size_t majority)
+      : runner_(runner), flow_(std::move(flow)), round_(round), wanted_(majority) {}
+
+  void Cast(const Vote& vote) {
+    std::unique_lock lock(mutex_);
+    votes_.push_back(vote);
+    if ((votes_.size() >= wanted_ || !vote.yes) && std::exchange(wakes_, false)) {
+      lock.unlock();
+      runner_.Post(std::bind_front(&BallotBox::Count, shared_from_this()));
+    }
+  }
+
+ private:
+  void Count() {
+    for (const auto flow = flow_.lock(); flow != nullptr && flow->IsOpen(round_);) {
+      std::unique_lock lock(mutex_);
+      const std::vector<Vote> votes = std::exchange(votes_, {});
+      wanted_ = 1;
+      wakes_ = votes.empty();
+      if (wakes_) {
+        return;
+      }
+      lock.unlock();
+      for (const Vote& vote : votes) {
+        flow->OnVote(round_, vote);
+      }
+      runner_.Touch(*flow);
+    }
+  }
+
+  Runner& runner_;
+  const std::weak_ptr<RedlockFlow> flow_;
+  const std::uint64_t round_;
+  std::mutex mutex_;
+  std::size_t wanted_;
+  std::vector<Vote> votes_;
+  bool wakes_ = true;
+};
+
 // On the background thread.
 void StartRedlockFlow(Redlock::Impl redlock, const std::shared_ptr<Hold::Impl>& hold,
                       const LockGoal& goal) {
@@ -21,15 +65,10 @@ void StartRedlockFlow(Redlock::Impl redlock, const std::shared_ptr<Hold::Impl>& 
   const auto self = std::make_shared<std::weak_ptr<RedlockFlow>>();
   redlock.options.ask = [&runner, self, masters = redlock.masters](const Ballot& ballot) {
     const std::string command = RedisCommand(ballot);
+    const auto box =
+        std::make_shared<BallotBox>(runner, *self, ballot.round, masters->size() / 2 + 1);
     for (RedisMaster& master : *masters) {
-      master.Ask(command, [&runner, self, round = ballot.round](const Vote& vote) {
-        runner.Post([&runner, self, round, vote] {
-          if (const auto flow = self->lock()) {
-            flow->OnVote(round, vote);
-            runner.Touch(*flow);
-          }
-        });
-      });
+      master.Ask(command, std::bind_front(&BallotBox::Cast, box));
     }
   };
   auto flow = std::make_shared<RedlockFlow>(
@@ -60,10 +99,16 @@ Result<std::unique_ptr<Redlock>> StartRedlock(Runner& runner, const RedlockOptio
   }
   auto impl = std::make_unique<Redlock::Impl>(
       Redlock::Impl{runner, {options, service, {}}, namespace_name});
+  std::set<std::string> addresses;
   for (const std::string& text : options.masters) {
     const Result<RedisUrl> url = ParseRedisUrl(text);
     if (!url.ok()) {
       return url.error().WithContext("Redis master " + std::to_string(impl->masters->size() + 1));
+    }
+    if (const std::string address = url->host + ":" + url->port;
+        !addresses.insert(address).second) {
+      return InvalidArgument("masters", "independent masters",
+                             address + " is the same Redis as another of the masters");
     }
     impl->masters->emplace_back(*url, options.master_timeout + Seconds(1));
   }

@@ -83,7 +83,7 @@ void RedlockFlow::BeginRound(Ballot::Is is, BootTime now) {
 }
 
 void RedlockFlow::OnVote(std::uint64_t round, const Vote& vote) {
-  if (!round_.has_value() || round != rounds_) {
+  if (!IsOpen(round)) {
     return;
   }
   const Duration longest = options_.redlock.longest_ttl;
@@ -109,14 +109,15 @@ void RedlockFlow::OnVote(std::uint64_t round, const Vote& vote) {
 }
 
 Error RedlockFlow::NoMajority(const Round& round) const {
-  return round.error.value_or(Error{ErrorCode::kUnavailable, "not all answer in time", {}, {}})
-      .WithContext(
-          fmt::format("{} of {} Redis masters agree", round.yes, options_.redlock.masters.size()));
+  return round.error.value_or(Error{ErrorCode::kUnavailable, "too few answer in time", {}, {}})
+      .WithContext(fmt::format("no majority of {} Redis masters", options_.redlock.masters.size()));
 }
 
 void RedlockFlow::OnTaken(const Round& round, BootTime now) {
   if (round.yes < majority()) {
-    if (round.yes + round.no >= majority() || Blocks(round.no)) {
+    const bool misnamed =
+        round.error.has_value() && round.error->code == ErrorCode::kInvalidArgument;
+    if (!misnamed && (round.yes + round.no >= majority() || Blocks(round.no))) {
       update_.refusal.emplace().code =
           goal_.acquire.wait > Duration{} ? RefusalCode::kWaitTimeout : RefusalCode::kHeld;
     } else {

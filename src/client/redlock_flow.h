@@ -39,6 +39,7 @@ class RedlockFlow final : public HoldMachine {
   RedlockFlow(CallShared& shared, LockGoal goal, Options options, LockCallback on_update,
               BootTime now);
 
+  bool IsOpen(std::uint64_t round) const { return round_.has_value() && round == rounds_; }
   void OnVote(std::uint64_t round, const Vote& vote);
   void Release(BootTime now) override;
   const LockUpdate& current() const { return update_; }

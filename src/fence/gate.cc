@@ -15,7 +15,10 @@ bool Gate::Enter(Ticket ticket, const Fence& fence, BootTime now) {
   const std::uint64_t stored = stored_[fence.lock];
   const auto [lock, was_idle] = busy_.try_emplace(fence.lock);
   Busy& busy = lock->second;
-  if (was_idle && stored != 0) {
+  if (stored == 0 && now < inherited_until_) {
+    unburdened_.insert(fence.lock);
+  }
+  if (was_idle && !unburdened_.contains(fence.lock)) {
     busy.quiet_at = inherited_until_;
   }
   if (fence.token == stored) {
@@ -53,6 +56,9 @@ void Gate::Stored(const Fence& fence, BootTime now) {
 }
 
 void Gate::Advance(BootTime now) {
+  if (now >= inherited_until_) {
+    unburdened_.clear();
+  }
   for (auto lock = busy_.begin(); lock != busy_.end();) {
     Review(lock++, now);
   }
@@ -60,9 +66,10 @@ void Gate::Advance(BootTime now) {
 
 void Gate::Review(Locks::iterator lock, BootTime now) {
   Busy& busy = lock->second;
-  if (busy.waiting.empty()) {
-    // While the inheritance lasts it stays, to remember that a new lock has none.
-    if (busy.running == 0 && std::max(busy.quiet_at, inherited_until_) <= now) {
+  if (busy.wanted_since == BootTime::max()) {
+    // What it has inherited it gets again when it is used.
+    if (busy.running == 0 && (busy.quiet_at <= now || (busy.quiet_at == inherited_until_ &&
+                                                       !unburdened_.contains(lock->first)))) {
       busy_.erase(lock);
     }
     return;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <utility>
@@ -34,6 +35,10 @@ class Gate {
   bool Enter(Ticket ticket, const Fence& fence, BootTime now);
   // The service has answered, or can be at work until `quiet_at`.
   void Leave(const std::string& lock, BootTime quiet_at, BootTime now);
+  // Of one that waits. Its token goes on, and is stored in its turn.
+  void Withdraw(Ticket ticket, const std::string& lock) {
+    std::erase(busy_.at(lock).waiting, ticket);
+  }
   void Stored(const Fence& fence, BootTime now);
   void Advance(BootTime now);
   Decisions TakeDecisions() { return std::exchange(decisions_, {}); }
@@ -61,6 +66,7 @@ class Gate {
   Tokens stored_;
   Locks busy_;
   const BootTime inherited_until_;
+  std::set<std::string> unburdened_;  // locks that the earlier guard did not know
   BootTime quiet_at_{};
   std::size_t running_ = 0;
   Decisions decisions_;

@@ -15,6 +15,7 @@ namespace holdfast::fence {
 namespace {
 
 constexpr Duration kSweepEvery = Millis(20);
+constexpr Duration kLookEvery = Seconds(1);
 constexpr Duration kStopWithin = Seconds(5);
 
 Result<Upstream> UpstreamOf(const GuardOptions& options) {
@@ -40,6 +41,11 @@ Status CheckOptions(const GuardOptions& options) {
   if (options.upstream.empty() && options.control.empty()) {
     return InvalidArgument("upstream", "http://HOST[:PORT]",
                            "the guard needs --upstream, or --control for checks alone");
+  }
+  if (!net::HasPort(options.listen) ||
+      (!options.control.empty() && !net::HasPort(options.control))) {
+    return InvalidArgument(net::HasPort(options.listen) ? "control" : "listen", "HOST:PORT",
+                           "the address has no port");
   }
   if (options.upstream_limit < Millis(100) || options.upstream_limit > Seconds(3600)) {
     return InvalidArgument("upstream-limit", "100ms to 1h", "the limit is out of range");
@@ -69,13 +75,22 @@ class Guard final : public Keeper {
   Result<std::string> Listen(const std::string& address, const Upstream* upstream);
   Status Run(const std::stop_token& stop);
 
-  Task<Admission> Admit(const std::string& method, const std::string& target,
-                        const Head& head) override;
+  Task<Admission> Admit(const std::string& method, const std::string& target, const Head& head,
+                        Wire& client) override;
   void Leave(const std::string& lock, std::optional<BootTime> unanswered_since) override;
   BootTime WantedSince(const std::string& lock) const override { return gate_.WantedSince(lock); }
   std::string Metrics() const override;
 
  private:
+  enum class Fate { kPassed, kOvertaken, kSentAway };
+  struct Waiter {
+    Promise<Fate> fate;
+    std::string lock;
+    Wire* client = nullptr;
+    BootTime look_at{};  // whether it is still there
+  };
+
+  void SendAwayWaiters(BootTime now);
   Task<> Sweep(const std::stop_token& stop);
   Task<> Store();
   void CarryOut();
@@ -87,7 +102,7 @@ class Guard final : public Keeper {
   FenceLog& log_;
   Gate gate_;
   Gate::Ticket tickets_ = 0;
-  std::map<Gate::Ticket, Promise<bool>> waiting_;
+  std::map<Gate::Ticket, Waiter> waiting_;
   std::vector<Fence> to_store_;
   bool storing_ = false;
   bool stopping_ = false;
@@ -137,6 +152,7 @@ Task<> Guard::Sweep(const std::stop_token& stop) {
     if (stop.stop_requested() && !std::exchange(stopping_, true)) {
       end = now + kStopWithin;
     }
+    SendAwayWaiters(now);
     if (now >= end || (stopping_ && gate_.running() == 0 && !storing_)) {
       break;
     }
@@ -150,6 +166,26 @@ Task<> Guard::Sweep(const std::stop_token& stop) {
     }
   }
   co_return Done();
+}
+
+// Clients that give up and try again would take all connections.
+void Guard::SendAwayWaiters(BootTime now) {
+  std::vector<Promise<Fate>> sent_away;
+  for (auto at = waiting_.begin(); at != waiting_.end();) {
+    Waiter& waiter = at->second;
+    const bool looks = now >= waiter.look_at;
+    waiter.look_at = looks ? now + kLookEvery : waiter.look_at;
+    if (stopping_ || (looks && waiter.client->HasGone())) {
+      gate_.Withdraw(at->first, waiter.lock);
+      sent_away.push_back(waiter.fate);
+      at = waiting_.erase(at);
+    } else {
+      ++at;
+    }
+  }
+  for (const Promise<Fate>& fate : sent_away) {
+    fate.Keep(Fate::kSentAway);
+  }
 }
 
 // What comes during one sync shares the next.
@@ -179,13 +215,13 @@ void Guard::CarryOut() {
   }
   for (const bool passed : {false, true}) {
     for (const Gate::Ticket ticket : passed ? decisions.passed : decisions.overtaken) {
-      waiting_.extract(ticket).mapped().Keep(passed);
+      waiting_.extract(ticket).mapped().fate.Keep(passed ? Fate::kPassed : Fate::kOvertaken);
     }
   }
 }
 
-Task<Admission> Guard::Admit(const std::string& method, const std::string& target,
-                             const Head& head) {
+Task<Admission> Guard::Admit(const std::string& method, const std::string& target, const Head& head,
+                             Wire& client) {
   if (method == "GET" || method == "HEAD" || method == "OPTIONS") {
     co_return Admission();
   }
@@ -208,10 +244,16 @@ Task<Admission> Guard::Admit(const std::string& method, const std::string& targe
         stopping_ ? "the guard is stopping" : "the guard remembers --max-locks locks already"});
   }
   if (!gate_.Enter(++tickets_, check.offered, EventLoop::Now())) {
-    const Task<bool> deciding = waiting_[tickets_].Wait();
+    waiting_[tickets_] = {{}, *lock, &client, EventLoop::Now() + kLookEvery};
+    const Task<Fate> deciding = waiting_[tickets_].fate.Wait();
     CarryOut();
-    const bool passed = co_await deciding;
-    if (!passed) {
+    const Fate fate = co_await deciding;
+    if (fate == Fate::kSentAway) {
+      co_return Refusal(
+          Problem{503, "UNAVAILABLE",
+                  stopping_ ? "the guard is stopping" : "the client has closed while it waited"});
+    }
+    if (fate == Fate::kOvertaken) {
       check.verdict = FenceVerdict::kStale;
       check.highest.token = gate_.Highest(*lock);
       co_return Refusal(check);

@@ -75,6 +75,12 @@ Passage::Passage(EventLoop& loop, Keeper& keeper, const Upstream* upstream,
       peer_(client_->Peer()),
       task_(Serve()) {}
 
+Passage::~Passage() {
+  if (!lock_.empty() && server_ != nullptr) {
+    server_->Cut();
+  }
+}
+
 void Passage::Sweep(BootTime now) {
   // A holder that sends or reads slowly must not keep its successor out for ever.
   if (now < deadline_ && (lock_.empty() || keeper_.WantedSince(lock_) > now - upstream_->limit)) {
@@ -137,7 +143,7 @@ Task<bool> Passage::Control() {
         "here are /metrics, /healthz, and /check with X-Original-URI and X-Original-Method"};
     co_return co_await Refuse(problem);
   }
-  Admission admission = co_await keeper_.Admit(method, target, head);
+  Admission admission = co_await keeper_.Admit(method, target, head, *client_);
   if (admission.problem.has_value()) {
     admission.problem->status =
         admission.problem->status < 500 ? 403 : 503;  // all that nginx takes for a no
@@ -149,8 +155,8 @@ Task<bool> Passage::Control() {
 }
 
 Task<bool> Passage::Proxy() {
-  Admission admission =
-      co_await keeper_.Admit(request_->head.method, request_->head.target, request_->head);
+  Admission admission = co_await keeper_.Admit(request_->head.method, request_->head.target,
+                                               request_->head, *client_);
   if (admission.problem.has_value()) {
     co_return co_await Refuse(*admission.problem);
   }
@@ -197,6 +203,9 @@ Task<bool> Passage::Forward() {
   if (!whole || !response->head.keep_alive) {
     server_.reset();
   }
+  if (head == HeadIs::kThere && !response->done()) {
+    last_sent_ = EventLoop::Now();  // a slow reader may have held up its work until now
+  }
   // 502 and 504 come from another proxy, which does not know either.
   Leave(head == HeadIs::kThere && response->done() && response->head.status != 502 &&
         response->head.status != 504);
@@ -218,7 +227,7 @@ Task<bool> Passage::Upload() {
   head.AppendFields(chunked, out);
   out += head.Field("Host").empty() ? "Host: " + upstream_->authority + "\r\n" : "";
   out.append("X-Forwarded-For: ").append(peer_).append("\r\n\r\n");
-  if (!request_->done() && Lower(head.Field("Expect")) == "100-continue") {
+  if (!request_->done() && head.is_1_1 && Lower(head.Field("Expect")) == "100-continue") {
     co_await client_->Send("HTTP/1.1 100 Continue\r\n\r\n");
   }
   for (;; out.clear()) {

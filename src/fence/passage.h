@@ -26,7 +26,7 @@ class Keeper {
  public:
   virtual ~Keeper() = default;
   virtual Task<Admission> Admit(const std::string& method, const std::string& target,
-                                const Head& head) = 0;
+                                const Head& head, Wire& client) = 0;
   // `unanswered_since`: the upstream got its last byte then, and has not said that it is done.
   virtual void Leave(const std::string& lock, std::optional<BootTime> unanswered_since) = 0;
   virtual BootTime WantedSince(const std::string& lock) const = 0;
@@ -42,6 +42,10 @@ class Passage {
  public:
   // Without an upstream it is of the control listener.
   Passage(EventLoop& loop, Keeper& keeper, const Upstream* upstream, std::unique_ptr<Wire> client);
+
+  ~Passage();
+  Passage(const Passage&) = delete;
+  Passage& operator=(const Passage&) = delete;
 
   bool done() const { return task_.done(); }
   // Ends what takes too long.

@@ -6,6 +6,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/thread_pool.hpp>
+#include <poll.h>
 
 namespace holdfast::fence {
 namespace {
@@ -81,6 +82,10 @@ class TcpWire final : public Wire {
   }
 
   bool IsSilent() override { return in.empty() && Peek() == asio::error::would_block; }
+  bool HasGone() override {
+    pollfd look{socket_.native_handle(), POLLRDHUP, 0};
+    return poll(&look, 1, 0) > 0;
+  }
   void EndSending() override {
     Trouble ignored;
     socket_.shutdown(tcp::socket::shutdown_send, ignored);

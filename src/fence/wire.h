@@ -23,6 +23,8 @@ class Wire {
   virtual Task<Status> Connect(const std::string& host, const std::string& port) = 0;
   // The other side has neither closed nor sent anything.
   virtual bool IsSilent() = 0;
+  // It has closed, if only for sending.
+  virtual bool HasGone() = 0;
   virtual void EndSending() = 0;
   // Whatever waits fails soon. What was not sent yet never is.
   virtual void Cut() = 0;

@@ -124,7 +124,7 @@ Value SetAllIfAbsent(Scope& scope, Words words) {
   for (std::size_t at = 1; at < words.size(); at += 2) {
     any = scope.draft.Exists(scope.draft.Find(words[at])) || any;
   }
-  const Value set = any ? Value() : SetAll(scope, words);
+  const Value set = any && words.size() % 2 == 1 ? Value() : SetAll(scope, words);
   return set.failed() ? set : Flag(!any);
 }
 
@@ -242,12 +242,6 @@ Value Eval(Scope& scope, Words words) {
     return Value::Error("ERR the number of keys must be from 0 to the number of arguments");
   }
   const Words keys = words.subspan(3, static_cast<std::size_t>(*count));
-  for (const std::string_view key : keys) {
-    scope.draft.Find(key);
-  }
-  if (scope.draft.incomplete()) {
-    return {};
-  }
   const Result<const Script*> script =
       IsWord(words[0], "EVAL") ? scope.scripts.OfText(words[1]) : scope.scripts.OfSha1(words[1]);
   if (!script.ok() || *script == nullptr) {

@@ -8,6 +8,11 @@ namespace holdfast::redis_locks {
 using core::KeyUse;
 
 Draft::Key Draft::Find(std::string_view key) {
+  // Most commands are about one key, and most keys are their own names.
+  if (!entries_.empty() && entries_.front().resource == key &&
+      key.find('%') == std::string_view::npos) {
+    return 0;
+  }
   std::string resource = LockNameOfKey(key.substr(0, core::kResourceBytesMax + 1));
   if (resource.empty() || resource.size() > core::kResourceBytesMax) {
     return kNoLock;

@@ -36,12 +36,25 @@ Line::Line(const Command& command, Words words)
   }
 }
 
+void Line::Foresee(Draft& draft) const {
+  for (const std::string_view key : command_->keys == Command::Keys::kPairs ? Words() : keys()) {
+    draft.Find(key);
+  }
+}
+
 Exchange::Exchange(Desk& desk, Job job)
     : desk_(desk),
       job_(std::move(job)),
       draft_(std::move(job_.asker)),
       scripts_(desk.scripts, !desk.alone),
       glances_(!desk.alone) {}
+
+Exchange::Next Exchange::Begin() {
+  for (const Line& line : job_.lines) {
+    line.Foresee(draft_);
+  }
+  return draft_.incomplete() ? Ask(Asks::kKeys) : Evaluate();
+}
 
 Value Exchange::RunJob() {
   draft_.BeginRun();
@@ -185,7 +198,7 @@ Exchange::Next Exchange::OnError(const Error& error, BootTime now) {
   const bool unknown = error.code == ErrorCode::kUnknownOutcome;
   may_be_done_ = may_be_done_ || (unknown && asks_ == Asks::kChange);
   if (unknown || error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kOverloaded) {
-    troubled_since_ = troubled_since_.value_or(now);
+    troubled_since_ = troubled_since_.value_or(now - job_.waited);
     return now - *troubled_since_ < kPatience ? Next::kPauseAndAsk : Fail(error);
   }
   if (asks_ == Asks::kChange && error.code == ErrorCode::kNotFound) {

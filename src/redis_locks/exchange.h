@@ -4,10 +4,10 @@
 #pragma once
 
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
+#include "absl/container/btree_set.h"
 #include "engine/front.h"
 #include "redis_locks/commands.h"
 
@@ -22,7 +22,7 @@ struct Desk {
   const bool alone;
   ScriptCache scripts;
   std::uint64_t last_sequence = 0;
-  std::set<std::uint64_t> undecided;
+  absl::btree_set<std::uint64_t> undecided;
   bool told_of_level = false;
 };
 
@@ -36,6 +36,8 @@ class Line {
 
   Value Run(Scope& scope) const { return Execute(*command_, scope, words_); }
   Words keys() const { return KeysOf(*command_, words_); }
+  // Names the keys that it will surely need.
+  void Foresee(Draft& draft) const;
   std::size_t bytes() const { return bytes_.size(); }
 
  private:
@@ -53,6 +55,7 @@ struct Job {
   Asker asker = {};
   std::vector<Line> lines = {};
   Watched watched = {};  // kWatch fills in the stamps, kTransaction depends on them
+  Duration waited{};     // behind earlier commands, which counts against its patience
 };
 
 class Exchange {
@@ -67,7 +70,7 @@ class Exchange {
   Exchange(const Exchange&) = delete;
   Exchange& operator=(const Exchange&) = delete;
 
-  Next Begin() { return Evaluate(); }
+  Next Begin();
   engine::Request Question() const;
   // The question prepares the service for a change that the asker had the right to propose, and
   // needs no right itself.

@@ -77,6 +77,8 @@ return sealed(globals), globals
 // Their places in the registry.
 constexpr lua_Integer kSealed = LUA_RIDX_LAST + 1;
 constexpr lua_Integer kGlobals = LUA_RIDX_LAST + 2;
+constexpr lua_Integer kFirstLoaded = LUA_RIDX_LAST + 3;
+constexpr std::size_t kLoadedBytesMax = 1024;
 
 // NOLINTBEGIN(cppcoreguidelines-no-malloc): Lua asks for realloc
 void* Allocate(void* of, void* block, std::size_t old_size, std::size_t size) {
@@ -314,6 +316,21 @@ Result<std::string> Sandbox::Compile(std::string_view text) {
   return code;
 }
 
+// A function has nothing that a run could change but its globals, which each run sets.
+void Sandbox::PushFunction(const std::string& code) {
+  if (const auto* kept = std::find(loaded_.begin(), loaded_.end(), code); kept != loaded_.end()) {
+    lua_rawgeti(lua_, LUA_REGISTRYINDEX, kFirstLoaded + (kept - loaded_.begin()));
+    return;
+  }
+  LoadChunk(lua_, code, "b");
+  if (code.size() <= kLoadedBytesMax) {
+    const std::size_t place = next_loaded_++ % loaded_.size();
+    lua_pushvalue(lua_, -1);
+    lua_rawseti(lua_, LUA_REGISTRYINDEX, kFirstLoaded + static_cast<lua_Integer>(place));
+    loaded_.at(place) = code;
+  }
+}
+
 Value Sandbox::Run(const std::string& code, Words keys, Words arguments, const Call& call,
                    std::int64_t& steps) {
   const std::int64_t granted = std::min<std::int64_t>(steps, kStepsMax);
@@ -325,11 +342,17 @@ Value Sandbox::Run(const std::string& code, Words keys, Words arguments, const C
     lua_rawgeti(lua_, LUA_REGISTRYINDEX, kGlobals);
     SetList(lua_, "KEYS", keys);
     SetList(lua_, "ARGV", arguments);
-    LoadChunk(lua_, code, "b");
-    lua_rawgeti(lua_, LUA_REGISTRYINDEX, kSealed);
-    lua_setupvalue(lua_, -2, 1);
-    if (lua_pcall(lua_, 0, 1, 0) != LUA_OK &&
-        (lua_type(lua_, -1) != LUA_TTABLE || !FieldOf(lua_, "err"))) {
+    PushFunction(code);
+    const int function = lua_gettop(lua_);
+    const auto set_globals = [&] {
+      lua_rawgeti(lua_, LUA_REGISTRYINDEX, kSealed);
+      lua_setupvalue(lua_, function, 1);
+    };
+    set_globals();
+    lua_pushvalue(lua_, function);
+    const int status = lua_pcall(lua_, 0, 1, 0);
+    set_globals();  // else what the script has put there would stay in memory
+    if (status != LUA_OK && (lua_type(lua_, -1) != LUA_TTABLE || !FieldOf(lua_, "err"))) {
       lua_error(lua_);
     }
     answer = AnswerOf(lua_, 0);

@@ -2,6 +2,7 @@
 // earlier one, so it can be run again; what it may spend is counted. Not thread-safe.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <string>
 
@@ -37,6 +38,10 @@ class Sandbox {
   // Where Lua may raise errors. The text of one.
   std::optional<std::string> Protected(const std::function<void()>& work);
 
+  void PushFunction(const std::string& code);
+
+  std::array<std::string, 8> loaded_;  // the code of the functions that Lua keeps
+  std::size_t next_loaded_ = 0;
   Budget budget_;
   lua_State* lua_;
 };

@@ -45,6 +45,9 @@ Result<const Script*> ScriptCache::OfText(std::string_view text) {
 }
 
 const Script* ScriptUse::OfSha1(std::string_view sha1) {
+  if (const Script* known = cache_.OfSha1(sha1)) {
+    return known;
+  }
   const std::string lower = Lower(sha1);
   const Script* script = cache_.OfSha1(lower);
   if (script == nullptr && shared_ && lower.size() == 2 * sizeof(Sha1) &&

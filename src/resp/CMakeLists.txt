@@ -1,8 +1,8 @@
 holdfast_module(resp
-  SOURCES redis_client.cc resp_connection.cc resp_front.cc resp_parser.cc resp_replies.cc
+  SOURCES poller.cc redis_client.cc resp_connection.cc resp_front.cc resp_parser.cc resp_replies.cc
           resp_session.cc resp_verbs.cc resp_watches.cc
   DEPS base api core engine front net observe redis_locks rpc
-  LIBS fmt::fmt Boost::headers
+  LIBS fmt::fmt
   TESTS resp_parser_test.cc resp_verbs_test.cc
   TEST_LABELS unit)
 target_compile_definitions(holdfast_resp PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")

@@ -1,8 +1,5 @@
 #include "resp/redis_client.h"
 
-#include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/steady_timer.hpp>
-
 #include "resp/resp_parser.h"
 
 namespace holdfast::resp {
@@ -38,11 +35,8 @@ class RedisClient::Running final : public front::Call {
     if (next != Next::kAnswer && loop().closed()) {
       exchange_.Fail({ErrorCode::kUnavailable, "the server has stopped", "", ""});
     } else if (next == Next::kPauseAndAsk) {
-      auto* done = static_cast<rpc::Completion*>(Expect(paused_));
-      timer_ = std::make_unique<boost::asio::steady_timer>(*client_->executor_,
-                                                           redis_locks::Exchange::kPause);
-      timer_->async_wait(
-          [done](const boost::system::error_code& /*none*/) { done->OnCompletion(true); });
+      client_->poller_.After(redis_locks::Exchange::kPause,
+                             *static_cast<rpc::Completion*>(Expect(paused_)));
       return true;
     } else if (next == Next::kAsk) {
       engine::Request question = exchange_.Question();
@@ -64,24 +58,15 @@ class RedisClient::Running final : public front::Call {
   const std::shared_ptr<const api::Caller> caller_;
   const std::uint32_t cookie_;
   redis_locks::Exchange exchange_;
-  std::unique_ptr<boost::asio::steady_timer> timer_;
   Step<Running> paused_{*this, &Running::OnPaused};
 };
 
-RedisClient::RedisClient(front::Loop& loop, redis_locks::Desk& desk, RespSocket& socket,
-                         OnAnswer on_answer)
-    : loop_(loop),
-      desk_(desk),
-      executor_(std::make_shared<boost::asio::any_io_executor>(socket.get_executor())),
-      on_answer_(std::move(on_answer)) {
-  boost::system::error_code gone;
-  owner_ = "redis@" + socket.remote_endpoint(gone).address().to_string();
-}
-
-void RedisClient::Run(redis_locks::Words words, const Caller& caller, std::uint32_t cookie) {
+void RedisClient::Run(redis_locks::Words words, const Caller& caller, std::uint32_t cookie,
+                      BootTime arrived) {
   auto taken =
       dialogue_.Take(words, {caller->principal, owner_, caller->any_address}, caller->scripts);
   if (auto* job = std::get_if<redis_locks::Job>(&taken)) {
+    job->waited = loop_.clock().Boot() - arrived;
     new Running(*this, caller, cookie, std::move(*job));
   } else {
     on_answer_(cookie, std::get<redis_locks::Value>(taken));
@@ -91,6 +76,7 @@ void RedisClient::Run(redis_locks::Words words, const Caller& caller, std::uint3
 void RedisClient::Leave(std::string_view unread, const Caller& caller) {
   on_answer_ = [](std::uint32_t /*cookie*/, const redis_locks::Value& /*unheard*/) {};
   unread_ = unread;
+  left_at_ = loop_.clock().Boot();
   RunUnread(caller);
 }
 
@@ -102,7 +88,7 @@ void RedisClient::RunUnread(const Caller& caller) {
          !parser.arguments().empty() && dialogue_.Takes(parser.arguments()[0]) &&
          !dialogue_.MustWait(parser.arguments())) {
     unread_from_ += parser.consumed();
-    Run(parser.arguments(), caller, 0);
+    Run(parser.arguments(), caller, 0, left_at_);
   }
 }
 

@@ -7,7 +7,7 @@
 
 #include "front/loop.h"
 #include "redis_locks/dialogue.h"
-#include "resp/resp_connection.h"
+#include "resp/poller.h"
 #include "resp/resp_writer.h"
 
 namespace holdfast::resp {
@@ -18,11 +18,17 @@ class RedisClient : public std::enable_shared_from_this<RedisClient> {
   using OnAnswer = std::function<void(std::uint32_t cookie, const redis_locks::Value&)>;
   using Caller = std::shared_ptr<const api::Caller>;
 
-  RedisClient(front::Loop& loop, redis_locks::Desk& desk, RespSocket& socket, OnAnswer on_answer);
+  RedisClient(front::Loop& loop, redis_locks::Desk& desk, Poller& poller, const std::string& peer,
+              OnAnswer on_answer)
+      : loop_(loop),
+        desk_(desk),
+        poller_(poller),
+        owner_("redis@" + peer),
+        on_answer_(std::move(on_answer)) {}
 
   const redis_locks::Dialogue& dialogue() const { return dialogue_; }
   // A command that the dialogue takes, and that need not wait. The answer may come at once.
-  void Run(redis_locks::Words words, const Caller& caller, std::uint32_t cookie);
+  void Run(redis_locks::Words words, const Caller& caller, std::uint32_t cookie, BootTime arrived);
   // Nothing is answered any more. `unread`: commands that were waiting for their turn.
   void Leave(std::string_view unread, const Caller& caller);
 
@@ -32,12 +38,13 @@ class RedisClient : public std::enable_shared_from_this<RedisClient> {
 
   front::Loop& loop_;
   redis_locks::Desk& desk_;
-  const std::shared_ptr<const boost::asio::any_io_executor> executor_;
+  Poller& poller_;
   std::string owner_;
   OnAnswer on_answer_;
   redis_locks::Dialogue dialogue_;
   std::string unread_;
   std::size_t unread_from_ = 0;
+  BootTime left_at_{};
 };
 
 void WriteValue(const redis_locks::Value& value, RespWriter& writer);

@@ -4,22 +4,12 @@
 #include <cstring>
 #include <utility>
 
-#include <boost/asio/buffer.hpp>
-#include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/write.hpp>
-
-#include "resp/connection.h"
-
 namespace holdfast::resp {
 
-using boost::asio::ip::tcp;
-using ErrorOf = boost::system::error_code;
-using rpc::Completion;
-
-RespConnection::RespConnection(front::Loop& loop, redis_locks::Desk& desk, RespSocket&& socket,
-                               std::uint64_t id)
-    : front::Call(loop), socket_(std::make_unique<RespSocket>(std::move(socket))) {
-  redis_ = std::make_shared<RedisClient>(loop, desk, *socket_,
+RespConnection::RespConnection(front::Loop& loop, redis_locks::Desk& desk, Poller& poller,
+                               int descriptor, std::uint64_t id)
+    : front::Call(loop), socket_(poller, descriptor, Owed(gone_step_)) {
+  redis_ = std::make_shared<RedisClient>(loop, desk, poller, socket_.PeerAddress(),
                                          std::bind_front(&RespConnection::OnRedisAnswer, this));
   session_.id = id;
   input_.resize(kFirstInputBytes);
@@ -28,10 +18,6 @@ RespConnection::RespConnection(front::Loop& loop, redis_locks::Desk& desk, RespS
   }
   loop.AddWaiting(*this);
   wake_ = loop.AddWakeable(*this);
-  // Tells also while nothing is read that the client is gone.
-  auto* gone = static_cast<Completion*>(Expect(gone_step_));
-  socket_->async_wait(tcp::socket::wait_error,
-                      [gone](const ErrorOf& /*error*/) { gone->OnCompletion(false); });
   Read();
 }
 
@@ -58,13 +44,7 @@ void RespConnection::Read() {
                            RespParser::kCommandBytesMax + kReadAheadBytes));
   }
   reading_ = true;
-  auto* done = static_cast<Completion*>(Expect(read_step_));
-  socket_->async_read_some(
-      boost::asio::buffer(input_.data() + input_end_, input_.size() - input_end_),
-      [this, done](const ErrorOf& error, std::size_t size) {
-        received_ = size;
-        done->OnCompletion(!error);
-      });
+  socket_.Read(std::span(input_).subspan(input_end_), Owed(read_step_));
 }
 
 void RespConnection::OnRead(bool ok) {
@@ -73,7 +53,8 @@ void RespConnection::OnRead(bool ok) {
     Drop();  // the client has gone, or closed its side: it reads no answers
     return;
   }
-  input_end_ += received_;
+  input_end_ += socket_.received();
+  received_at_ = loop().clock().Boot();
   TakeCommands();
   loop().FlushLater(*this);
   Read();
@@ -159,7 +140,7 @@ bool RespConnection::MustWait(const std::vector<std::string_view>& arguments) co
 
 void RespConnection::ExecuteRedis(const std::vector<std::string_view>& arguments) {
   NewSlot().of_redis = true;
-  redis_->Run(arguments, session_.caller, CookieOfLast());
+  redis_->Run(arguments, session_.caller, CookieOfLast(), received_at_);
   session_.subscribed = redis_->dialogue().subscribed();
 }
 
@@ -246,9 +227,8 @@ void RespConnection::Send() {
     return;
   }
   if (!out_.empty()) {
-    ErrorOf error;
-    const std::size_t sent = socket_->write_some(boost::asio::buffer(out_), error);
-    if (error && error != boost::asio::error::would_block) {
+    const std::optional<std::size_t> sent = socket_.WriteSome(out_);
+    if (!sent.has_value()) {
       return Drop();
     }
     if (sent == out_.size()) {
@@ -257,12 +237,9 @@ void RespConnection::Send() {
         OnWake();
       }
     } else {
-      sending_ = std::exchange(out_, {}).substr(sent);
+      sending_ = std::exchange(out_, {}).substr(*sent);
       writing_ = true;
-      auto* done = static_cast<Completion*>(Expect(written_step_));
-      boost::asio::async_write(
-          *socket_, boost::asio::buffer(sending_),
-          [done](const ErrorOf& failed, std::size_t) { done->OnCompletion(!failed); });
+      socket_.WriteAll(sending_, Owed(written_step_));
       return;
     }
   }
@@ -322,21 +299,7 @@ void RespConnection::Drop() {
     loop().Abandon(call.tag);
   }
   async_.clear();
-  ErrorOf ignored;
-  socket_->close(ignored);
-}
-
-void ServeRespConnection(front::Loop& loop, redis_locks::Desk& desk, RespSocket&& socket,
-                         std::uint64_t id) {
-  new RespConnection(loop, desk, std::move(socket), id);
-}
-
-void RefuseRespConnection(RespSocket&& socket, const Error& error) {
-  std::string text;
-  RespWriter writer(text, 2);
-  WriteError(error, writer);
-  ErrorOf ignored;
-  socket.write_some(boost::asio::buffer(text), ignored);
+  socket_.Close();
 }
 
 }  // namespace holdfast::resp

@@ -3,14 +3,12 @@
 #include <thread>
 #include <utility>
 
-#include <boost/asio/executor_work_guard.hpp>
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/post.hpp>
-#include <boost/asio/steady_timer.hpp>
+#include <fcntl.h>
+#include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "base/log.h"
 #include "net/listen.h"
@@ -21,33 +19,37 @@
 namespace holdfast::resp {
 namespace {
 
-using boost::asio::ip::tcp;
-using ErrorOf = boost::system::error_code;
-
-// Events handled before the turn is handed to the engine.
-constexpr int kTurnEventsMax = 1024;
 // Out of descriptors: connections are taken on again after this long.
 constexpr auto kAcceptPause = std::chrono::milliseconds(100);
 
 // Finds clients that are gone without a word: after 10 s of silence it asks, and gives up after 15
 // s.
-void SetSocketOptions(tcp::socket& socket) {
-  ErrorOf ignored;
-  socket.non_blocking(true, ignored);
-  socket.set_option(tcp::no_delay(true), ignored);
-  socket.set_option(boost::asio::socket_base::keep_alive(true), ignored);
-  const std::pair<int, int> options[] = {
-      {TCP_KEEPIDLE, 10}, {TCP_KEEPINTVL, 5}, {TCP_KEEPCNT, 3}, {TCP_USER_TIMEOUT, 25'000}};
+void SetSocketOptions(int socket) {
+  const int on = 1;
+  setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+  const std::pair<int, int> options[] = {{TCP_NODELAY, 1},
+                                         {TCP_KEEPIDLE, 10},
+                                         {TCP_KEEPINTVL, 5},
+                                         {TCP_KEEPCNT, 3},
+                                         {TCP_USER_TIMEOUT, 25'000}};
   for (const auto& [option, value] : options) {
-    setsockopt(socket.native_handle(), IPPROTO_TCP, option, &value, sizeof value);
+    setsockopt(socket, IPPROTO_TCP, option, &value, sizeof value);
   }
+}
+
+void Refuse(int socket, const Error& error) {
+  std::string text;
+  RespWriter writer(text, 2);
+  WriteError(error, writer);
+  send(socket, text.data(), text.size(), MSG_NOSIGNAL);
+  close(socket);
 }
 
 class RespFront final : public front::FrontHandle {
  public:
   explicit RespFront(const front::FrontContext& context)
       : context_(context),
-        mailbox_(std::make_shared<front::Mailbox>([this] { Ring(); })),
+        mailbox_(std::make_shared<front::Mailbox>([this] { poller_.Wake(); })),
         loop_(context.runner, context.clock, context.authenticator, context.audit, mailbox_,
               {.max_calls = context.max_calls,
                .telemetry = context.telemetry,
@@ -63,9 +65,10 @@ class RespFront final : public front::FrontHandle {
       error.field = "resp_listen";
       return error;
     }
-    acceptor_.assign(socket->is_ipv6 ? tcp::v6() : tcp::v4(), socket->descriptor);
+    fcntl(socket->descriptor, F_SETFL, O_NONBLOCK);
+    listener_.emplace(poller_, socket->descriptor, acceptable_);
     address_ = net::WithPort(listen, socket->port);
-    Accept();
+    listener_->Read({}, acceptable_);
     thread_ = std::thread([this] {
       pthread_setname_np(pthread_self(), "resp");
       Run();
@@ -77,17 +80,8 @@ class RespFront final : public front::FrontHandle {
     if (!thread_.joinable()) {
       return;
     }
+    grace_ = grace;
     mailbox_->PostStop();
-    boost::asio::post(io_, [this, grace] {
-      ErrorOf ignored;
-      acceptor_.close(ignored);
-      deadline_.expires_after(grace);
-      deadline_.async_wait([this](const ErrorOf& error) {
-        if (!error) {
-          mailbox_->PostClose();
-        }
-      });
-    });
     thread_.join();
   }
 
@@ -97,64 +91,54 @@ class RespFront final : public front::FrontHandle {
   const observe::RequestMeter& meter() const override { return loop_.meter(); }
 
  private:
-  // Any thread, under the mailbox's mutex.
-  void Ring() {
-    boost::asio::post(io_, [mailbox = mailbox_] { mailbox->OnRung(); });
-  }
+  void OnWoken(bool /*ok*/) { mailbox_->OnRung(); }
+  void OnGraceOver(bool /*ok*/) { mailbox_->PostClose(); }
 
-  void Accept() {
-    acceptor_.async_accept([this](const ErrorOf& error, tcp::socket socket) {
-      if (!acceptor_.is_open() || loop_.closed()) {
-        return;
-      }
-      if (error) {
-        log::Warning("cannot accept a connection front=resp error=\"{}\"", error.message());
-        pause_.expires_after(kAcceptPause);
-        pause_.async_wait([this](const ErrorOf& failed) {
-          if (!failed) {
-            Accept();
-          }
-        });
-        return;
-      }
-      SetSocketOptions(socket);
-      if (const Status admitted = loop_.Admit(); admitted.ok()) {
-        ServeRespConnection(loop_, desk_, std::move(socket), ++connections_);
-      } else {
-        RefuseRespConnection(std::move(socket), admitted.error());
-      }
-      Accept();
-    });
+  void Accept(bool ok) {
+    if (!ok || listener_->descriptor() < 0) {
+      return;
+    }
+    const int socket =
+        accept4(listener_->descriptor(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    if (socket < 0 && errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) {
+      log::Warning("cannot accept a connection front=resp error=\"{}\"",
+                   std::generic_category().message(errno));
+      return poller_.After(kAcceptPause, acceptable_);
+    }
+    listener_->Read({}, acceptable_);
+    if (socket < 0) {
+      return;
+    }
+    if (const Status admitted = loop_.Admit(); !admitted.ok()) {
+      return Refuse(socket, admitted.error());
+    }
+    SetSocketOptions(socket);
+    new RespConnection(loop_, desk_, poller_, socket, ++connections_);
   }
 
   void Run() {
     loop_.Begin();
-    while (!loop_.close_wanted() && io_.run_one() > 0) {
-      for (int events = 1; events < kTurnEventsMax && io_.poll_one() > 0; ++events) {
-      }
+    while (!loop_.close_wanted() && !(loop_.stopping() && loop_.counters().calls == 0)) {
+      poller_.Turn();
       loop_.EndTurn();
-      if (loop_.stopping() && loop_.counters().calls == 0) {
-        break;
+      if (loop_.stopping() && listener_->descriptor() >= 0) {
+        listener_->Close();
+        poller_.After(grace_, grace_over_);
       }
     }
     // Connections that outlived the grace lose what they are owed; then their handlers run out.
-    ErrorOf ignored;
-    acceptor_.close(ignored);
-    deadline_.cancel();
-    pause_.cancel();
     loop_.Close();
-    work_.reset();
-    io_.restart();
-    io_.run();
+    poller_.RunOut();
+    loop_.EndTurn();
   }
 
   const front::FrontContext context_;
-  boost::asio::io_context io_{1};
-  boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_ =
-      boost::asio::make_work_guard(io_);
-  tcp::acceptor acceptor_{io_};
-  boost::asio::steady_timer pause_{io_};
-  boost::asio::steady_timer deadline_{io_};
+  rpc::Event<RespFront> woken_{*this, &RespFront::OnWoken};
+  rpc::Event<RespFront> acceptable_{*this, &RespFront::Accept};
+  rpc::Event<RespFront> grace_over_{*this, &RespFront::OnGraceOver};
+  Poller poller_{woken_};
+  std::optional<RespSocket> listener_;
+  Duration grace_{};  // read after the mailbox has told of the stop
   std::shared_ptr<front::Mailbox> mailbox_;
   redis_locks::Desk desk_{ToHex(RandomId()).substr(0, 15), !context_.runner.Replicated()};
   front::Loop loop_;

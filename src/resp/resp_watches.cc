@@ -1,6 +1,6 @@
 // The watches of a connection, and the leaders that it observes.
 #include "api/arguments.h"
-#include "resp/connection.h"
+#include "resp/resp_connection.h"
 
 namespace holdfast::resp {
 

@@ -235,6 +235,15 @@ class InPostgreSql(InSql, harness.TestCase):
         self.guard("log_a", "log_a")
         self.assert_guarded("log_a", "INSERT INTO log VALUES (1, 'a')")
 
+    def test_heirs_and_guarded_tables_that_are_attached(self):
+        self.sql("CREATE TABLE elder (id int); CREATE TABLE heir () INHERITS (elder); INSERT INTO heir VALUES (1)",
+                 "CREATE TABLE trunk (id int) PARTITION BY LIST (id); CREATE TABLE twig (id int)")
+        for table in "elder", "trunk", "twig":
+            self.guard(table, "kin/{id}")
+        self.sql("ALTER TABLE trunk ATTACH PARTITION twig DEFAULT")
+        self.guard("twig", "kin/{id}")
+        self.assert_guarded("kin/1", "UPDATE elder SET id = 1", "INSERT INTO twig VALUES (1)")
+
     def test_another_role(self):
         self.sql("CREATE ROLE worker", "GRANT ALL ON items TO worker")
         write = f"SET LOCAL ROLE worker; {self.upsert('B')}"

@@ -176,6 +176,9 @@ class RespPage(resp_test.RespTest):
         one = self.connect()
         pushing = {"HOLDFAST.WATCH", "HOLDFAST.OBSERVE", "HOLDFAST.UNWATCH"}
         verbs = {entry[0].upper() for entry in one.call("COMMAND")}
+        of_redis = {verb for verb in verbs if not verb.startswith("HOLDFAST.")}
+        self.assertLessEqual(of_redis, set(re.findall(r"`([A-Z]+)", text_of("docs/REDIS.md"))))
+        verbs -= of_redis
         described = self.described()
         self.assertEqual(set(described), verbs | pushing)
         compared = 0

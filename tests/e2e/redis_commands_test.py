@@ -206,7 +206,18 @@ class Connections(ServerCase):
         self.leave("gone", "DEL gone", "QUIT")
 
     def test_a_release_behind_an_extension_just_before_the_close_is_made(self):
-        self.leave("left", "EXPIRE left 2000", "DEL left")
+        self.leave("left", "GET left", "EXPIRE left 2000", "PTTL left", "DEL left")
+
+    def test_a_waiter_is_seen_to_go_while_a_command_waits_behind_it(self):
+        def queue():
+            return self.holdfast.json("describe", "stalled")["queue"]
+
+        self.call.lock("stalled")
+        waiter = self.connect()
+        waiter.send("HOLDFAST.ACQUIRE stalled WAIT 600000", "GET stalled")
+        harness.wait_until(queue, "a waiter")
+        waiter.close()
+        harness.wait_until(lambda: all(place["detached"] for place in queue()), "detached")
 
     def test_watch(self):
         call, other = self.call, self.connect(source="127.0.0.2")
@@ -280,7 +291,7 @@ class Rights(ServerCase):
     CONFIG = "".join(
         f'[[identity]]\nname = "{name}"\ntoken_sha256 = "{hashlib.sha256(password(name).encode()).hexdigest()}"\n'
         f"{rights}\n" for name, rights in {
-            "user": "", "plain": "scripts = false", "reader": 'role = "reader"',
+            "user": "", "plain": "scripts = false", "reader": 'role = "reader"', "roaming": "any_address = true",
             "narrow": 'namespaces = ["default", "redis-1"]\n'
                       'allow = [{ prefix = "job:%4dy", verbs = "lock" }, { prefix = "seen/", verbs = "look" }]',
         }.items())
@@ -300,6 +311,12 @@ class Rights(ServerCase):
         self.login("plain").lock("mine")
         commands, answers = blind_changes("mine")
         self.assertEqual(self.login("user").pipeline(*commands, "GET mine", "DELEX mine IFEQ v"), [*answers, b"v", 1])
+
+    def test_any_address_lets_another_machine_of_the_identity_release(self):
+        self.login("roaming").lock("unique")
+        self.login("user").lock("foreign")
+        worker = self.connect(source="127.0.0.2")
+        self.assertEqual(worker.pipeline(("AUTH", password("roaming")), "DEL unique", "DEL foreign"), ["OK", 1, 0])
 
     def test_every_key_of_a_step_needs_the_right(self):
         narrow, user = self.login("narrow"), self.login("user")

@@ -215,9 +215,8 @@ class Replicated(Case):
         for loader in loaders:
             loader.read()
         self.assertEqual(self.served(second, "EVALSHA", sha1, 0), 7)
-        for text in ("return(7)", "return(8)"):
-            self.served(first, "SCRIPT", "LOAD", text)
-        self.assertEqual(self.served(third, "EVALSHA", sha1, 0), 7, "loaded again, it is one of the last")
+        self.served(first, "SCRIPT LOAD return(8)")
+        self.refused(self.served(third, "EVALSHA", sha1, 0), "^NOSCRIPT ")
 
     def mutex_outlives(self, leader, program):
         nodes = self.cluster.nodes

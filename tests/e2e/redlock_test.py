@@ -207,7 +207,7 @@ class Locks(RedlockTest):
 
     def test_it_takes_a_majority(self):
         self.token(self.start(urls=[absent(), *self.urls[1:]]))
-        self.refused(self.start(urls=[absent(), absent(), self.urls[2]]), 69, "1 of 3")
+        self.refused(self.start(urls=[absent(), absent(), self.urls[2]]), 69, "no majority of 3")
         self.assertEqual(self.keys(), 0)
         with paused(MASTERS[0].redis.process):
             self.token(self.start())

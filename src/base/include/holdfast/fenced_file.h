@@ -121,7 +121,11 @@ class FencedFile {
   // Also a token alone, and as an editor saves it.
   static std::optional<Fence> HighestIn(std::string_view text) {
     text.remove_prefix(text.starts_with("\xEF\xBB\xBF") ? 3 : 0);
-    text = text.substr(0, text.find_last_not_of("\r\n") + 1);
+    const std::size_t end = text.find_first_of("\r\n");
+    if (text.find_first_not_of(" \t\r\n", end) != std::string_view::npos) {
+      return std::nullopt;
+    }
+    text = text.substr(0, end);
     if (text.find('@') != std::string_view::npos) {
       return Fence::Parse(text);
     }
