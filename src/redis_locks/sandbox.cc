@@ -51,10 +51,10 @@ local function plain(value)  -- addresses differ from run to run
   assert(type(value) ~= "table" and type(value) ~= "function", "a table or function has no text")
   return value
 end
-function globals.tostring(value) return tostring(plain(value)) end
+function globals.tostring(value) return tostring(plain(type(value) == "table" and rawget(value, "err") or value)) end
 local text = some(string, "char len lower reverse sub upper")
 function text.byte(of, from, to)
-  if to then spend(#of) end
+  if to then spend(#string.sub(of, from or 1, to)) end
   return string.byte(of, from, to)
 end
 function text.format(form, ...)
@@ -109,7 +109,8 @@ void Spend(lua_State* lua, std::int64_t steps) {
   std::int64_t& left = BudgetOf(lua).steps;
   left -= std::clamp<std::int64_t>(steps, 0, kStepsMax + 1);
   if (left < 0) {
-    luaL_error(lua, "a lock script may take %d steps", kStepsMax);
+    luaL_error(lua, "a lock script may take %d steps, and all runs of a command four times that",
+               kStepsMax);
   }
 }
 

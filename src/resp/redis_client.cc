@@ -84,11 +84,18 @@ void RedisClient::RunUnread(const Caller& caller) {
   RespParser parser;
   while (unread_from_ < unread_.size() && caller != nullptr && !loop_.closed() &&
          parser.Parse(std::string_view(unread_).substr(unread_from_)) ==
-             RespParser::Result::kCommand &&
-         !parser.arguments().empty() && dialogue_.Takes(parser.arguments()[0]) &&
-         !dialogue_.MustWait(parser.arguments())) {
+             RespParser::Result::kCommand) {
+    const redis_locks::Words words = parser.arguments();
+    const bool runs = !words.empty() && dialogue_.Takes(words[0]);
+    // Any other command could change who asks, or has to come first.
+    if (runs ? dialogue_.MustWait(words)
+             : !words.empty() && !redis_locks::IsWord(words[0], "PING")) {
+      return;
+    }
     unread_from_ += parser.consumed();
-    Run(parser.arguments(), caller, 0, left_at_);
+    if (runs) {
+      Run(words, caller, 0, left_at_);
+    }
   }
 }
 

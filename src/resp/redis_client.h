@@ -12,7 +12,8 @@
 
 namespace holdfast::resp {
 
-// Outlives its connection while commands run: a release that was sent is made, answered or not.
+// Outlives its connection until the commands that were read have run: clients close right after a
+// release.
 class RedisClient : public std::enable_shared_from_this<RedisClient> {
  public:
   using OnAnswer = std::function<void(std::uint32_t cookie, const redis_locks::Value&)>;

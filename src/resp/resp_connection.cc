@@ -189,6 +189,7 @@ void RespConnection::OnReply(std::uint32_t cookie, engine::Reply& reply) {
   } else {
     Slot& slot = slots_[(cookie - first_slot_) & kCookieMask];
     slot.tag = 0;
+    received_at_ = reply.waited ? loop().clock().Boot() : received_at_;  // that was no trouble
     RespWriter writer(slot.reply, slot.version);
     if (slot.watch != nullptr) {
       Subscribe(slot, reply, writer);
@@ -247,6 +248,7 @@ void RespConnection::Send() {
     Drop();
   } else if (MayRead() && !stalled_ && (std::exchange(resumes_, false) || !reading_)) {
     TakeCommands();  // it was held back by its answers
+    resumes_ = resumes_ || !MayRead();
     loop().FlushLater(*this);
     Read();
   }

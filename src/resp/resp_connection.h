@@ -135,7 +135,7 @@ class RespConnection final : public front::Call {
   bool closing_ = false;  // nothing more is read; closed when everything is answered and sent
   bool dropped_ = false;
   bool stalled_ = false;      // the next command must see the effect of one that still runs
-  bool resumes_ = false;      // that one may have ended
+  bool resumes_ = false;      // commands that are read may be due
   bool events_wait_ = false;  // until what was answered is sent
   Step<RespConnection> gone_step_{*this, &RespConnection::OnGone};
   Step<RespConnection> read_step_{*this, &RespConnection::OnRead};

@@ -244,6 +244,12 @@ class InPostgreSql(InSql, harness.TestCase):
         self.guard("twig", "kin/{id}")
         self.assert_guarded("kin/1", "UPDATE elder SET id = 1", "INSERT INTO twig VALUES (1)")
 
+    def test_a_successor_does_not_go_on_with_a_snapshot_that_lacks_the_last_write(self):
+        self.write(41, "A")
+        self.sql("BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1")
+        self.write(41, "A again")
+        self.assertRaisesRegex(Refused, "serialize", self.sql, f"{self.check}('{self.lock}', '42@{self.lock}')")
+
     def test_another_role(self):
         self.sql("CREATE ROLE worker", "GRANT ALL ON items TO worker")
         write = f"SET LOCAL ROLE worker; {self.upsert('B')}"

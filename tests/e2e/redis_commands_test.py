@@ -206,7 +206,7 @@ class Connections(ServerCase):
         self.leave("gone", "DEL gone", "QUIT")
 
     def test_a_release_behind_an_extension_just_before_the_close_is_made(self):
-        self.leave("left", "GET left", "EXPIRE left 2000", "PTTL left", "DEL left")
+        self.leave("left", "GET left", "EXPIRE left 2000", "PTTL left", "PING", "DEL left")
 
     def test_a_waiter_is_seen_to_go_while_a_command_waits_behind_it(self):
         def queue():
@@ -218,6 +218,9 @@ class Connections(ServerCase):
         harness.wait_until(queue, "a waiter")
         waiter.close()
         harness.wait_until(lambda: all(place["detached"] for place in queue()), "detached")
+
+    def test_commands_behind_two_kinds_of_waits_are_run(self):
+        self.assertEqual(self.call.pipeline("GET x", "HOLDFAST.LIST", "HOLDFAST.LIST", "PING")[-1], "PONG")
 
     def test_watch(self):
         call, other = self.call, self.connect(source="127.0.0.2")
