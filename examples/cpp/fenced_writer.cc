@@ -7,6 +7,8 @@
 // let it go on: the second writes, and the first is refused, even if it had passed its own check
 // before it was stopped.
 #include <chrono>
+#include <cstdio>
+#include <fstream>
 #include <iostream>
 #include <thread>
 
@@ -24,6 +26,10 @@ int main(int argc, char** argv) {
   const auto client = Connect(argv[1]);
   if (client == nullptr) {
     return 64;
+  }
+  if (!std::ofstream(argv[2], std::ios::app)) {  // before it waits for the lock
+    std::perror(argv[2]);
+    return 69;
   }
   const std::string name = argv[3];
 

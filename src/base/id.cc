@@ -1,5 +1,6 @@
 #include "base/id.h"
 
+#include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <sys/random.h>
 
@@ -33,7 +34,15 @@ int HexValue(char digit) {
 
 std::array<std::uint8_t, SHA256_DIGEST_LENGTH> Sha256(std::string_view bytes) {
   std::array<std::uint8_t, SHA256_DIGEST_LENGTH> digest{};
-  SHA256(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(), digest.data());
+#if OPENSSL_VERSION_NUMBER >= 0x30000000L
+  // SHA256() looks for it by name each time, which takes longer than to hash a small batch.
+  static const EVP_MD* const algorithm = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+#else
+  const EVP_MD* const algorithm = EVP_sha256();
+#endif
+  const int done =
+      EVP_Digest(bytes.data(), bytes.size(), digest.data(), nullptr, algorithm, nullptr);
+  HF_CHECK(done == 1, "OpenSSL has SHA-256");
   return digest;
 }
 

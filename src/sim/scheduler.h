@@ -18,7 +18,13 @@ class Scheduler {
  public:
   BootTime now() const { return now_; }
   void At(BootTime at, std::function<void()> run) {
-    events_.push({at < now_ ? now_ : at, order_++, std::move(run)});
+    if (unused_.empty()) {
+      unused_.push_back(runs_.size());
+      runs_.emplace_back();
+    }
+    runs_[unused_.back()].swap(run);
+    events_.push({at < now_ ? now_ : at, order_++, unused_.back()});
+    unused_.pop_back();
   }
   void In(Duration delay, std::function<void()> run) { At(now_ + delay, std::move(run)); }
 
@@ -50,7 +56,7 @@ class Scheduler {
   struct Event {
     BootTime at{};
     std::uint64_t order = 0;
-    std::function<void()> run;
+    std::size_t run = 0;  // in runs_, so that the heap moves only numbers
     bool operator<(const Event& other) const {
       return at != other.at ? at > other.at : order > other.order;
     }
@@ -61,15 +67,20 @@ class Scheduler {
       now_ = until;
       return false;
     }
-    const Event event = std::move(const_cast<Event&>(events_.top()));
+    const Event event = events_.top();
     events_.pop();
     now_ = event.at;
-    event.run();
+    std::function<void()> run;
+    run.swap(runs_[event.run]);
+    unused_.push_back(event.run);
+    run();
     return true;
   }
 
   BootTime now_{Seconds(1000)};
   std::priority_queue<Event> events_;
+  std::vector<std::function<void()>> runs_;
+  std::vector<std::size_t> unused_;
   std::uint64_t order_ = 0;
   std::uint64_t trace_ = 0;
 };
