@@ -2,7 +2,7 @@
 # HoldfastClientLibrary.cmake makes:
 #
 #   libholdfast_client.so
-#   include/holdfast/*.h      nothing in them but the standard library and each other
+#   include/holdfast/*.h      nothing in them but the standard library, POSIX (fenced_file.h) and each other
 #   find_package(holdfast)    target holdfast::client
 #   holdfast-client.pc        the same for pkg-config
 

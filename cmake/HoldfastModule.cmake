@@ -97,6 +97,10 @@ function(holdfast_test name)
   holdfast_unite(${name} ${arg_SOURCES})
   _holdfast_configure(${name} PRIVATE DEPS ${arg_DEPS} LIBS ${arg_LIBS} GTest::gtest_main
                       GTest::gmock)
+  # Most tests take far longer to optimise than to run. What they test keeps its flags.
+  if(NOT "${arg_LABELS}" MATCHES "model|crash")
+    target_compile_options(${name} PRIVATE -O0)
+  endif()
   gtest_discover_tests(
     ${name}
     DISCOVERY_MODE PRE_TEST

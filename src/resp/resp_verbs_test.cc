@@ -200,7 +200,7 @@ TEST_F(RespSessionTest, AnswersWhatClientsAsk) {
   EXPECT_EQ(Ask({"SELECT", "1"}).substr(0, 4), "-ERR");
   EXPECT_EQ(Ask({"AUTH", "x"}).substr(0, 4), "-ERR");
   EXPECT_NE(Ask({"INFO"}).find("loading:0"), std::string::npos);
-  EXPECT_EQ(Ask({"COMMAND", "COUNT"}), ":" + std::to_string(AllVerbs().size()) + "\r\n");
+  EXPECT_EQ(Ask({"COMMAND", "COUNT"}), ":" + std::to_string(AllCommands().size()) + "\r\n");
   EXPECT_NE(Ask({"COMMAND"}).find("holdfast.acquire"), std::string::npos);
   EXPECT_EQ(Ask({"COMMAND", "INFO", "nothing"}), "*1\r\n$-1\r\n");
   EXPECT_EQ(Ask({"QUIT"}), "+OK\r\n");
@@ -212,8 +212,8 @@ TEST_F(RespSessionTest, AnswersWhatClientsAsk) {
 }
 
 TEST_F(RespSessionTest, HelloChangesTheVersion) {
-  EXPECT_EQ(Ask({"HELLO"}).substr(0, 3), "*14");
-  EXPECT_EQ(Ask({"HELLO", "3", "SETNAME", "n"}).substr(0, 2), "%7");
+  EXPECT_EQ(Ask({"HELLO"}).substr(0, 3), "*16");
+  EXPECT_EQ(Ask({"HELLO", "3", "SETNAME", "n"}).substr(0, 2), "%8");
   EXPECT_EQ(session_.version, 3);
   EXPECT_EQ(session_.name, "n");
   EXPECT_EQ(Ask({"HELLO", "4"}).substr(0, 8), "-NOPROTO");
@@ -231,7 +231,7 @@ TEST_F(ClosedRespSessionTest, NothingWithoutAToken) {
   EXPECT_EQ(session_.version, 2);
   EXPECT_EQ(Ask({"AUTH", "wrong"}).substr(0, 10), "-WRONGPASS");
   EXPECT_EQ(session_.caller, nullptr);
-  EXPECT_EQ(Ask({"HELLO", "3", "AUTH", "any", "secret"}).substr(0, 2), "%7");
+  EXPECT_EQ(Ask({"HELLO", "3", "AUTH", "any", "secret"}).substr(0, 2), "%8");
   ASSERT_NE(session_.caller, nullptr);
   EXPECT_EQ(session_.caller->principal, "svc");
   EXPECT_EQ(Ask({"PING"}), "+PONG\r\n");

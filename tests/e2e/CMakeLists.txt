@@ -15,6 +15,11 @@ if(TARGET holdfast)
   set_tests_properties(e2e.chaos e2e.cluster_faults_etcd e2e.cluster_faults_links
                        e2e.cluster_faults_locks e2e.cluster_faults_nodes
                        PROPERTIES LABELS "e2e;chaos" TIMEOUT 1200 COST 100)
+  # These mostly wait, and have no cluster that a busy machine could upset: CI runs them beside lint.
+  foreach(name IN ITEMS agent alerts clock directory examples examples_signals faults_restart guard_http guards
+                        guards_examples guards_sql http orders_credentials orders_dynamodb redlock security verbs)
+    set_property(TEST e2e.${name} APPEND PROPERTY LABELS patient)
+  endforeach()
   add_dependencies(tests_e2e holdfast holdfast-bench holdfast-dynamodb holdfast-orders holdfast_client_library)
 
   # A program of a user that knows nothing of Holdfast: hiredis only.

@@ -66,7 +66,8 @@ class LibraryTest(harness.TestCase):
             with open(os.path.join(include, header), encoding="utf-8") as file:
                 for name in re.findall(r'#include ["<]([^">]+)[">]', file.read()):
                     ours = name.startswith("holdfast/") and name[len("holdfast/"):] in headers
-                    self.assertTrue(ours or re.fullmatch(r"[a-z_]+", name), f"{header}: {name}")
+                    posix = header == "fenced_file.h" and name in ("fcntl.h", "sys/file.h", "sys/stat.h", "unistd.h")
+                    self.assertTrue(ours or posix or re.fullmatch(r"[a-z_]+", name), f"{header}: {name}")
             run("c++", "-std=c++20", "-fsyntax-only", "-Wall", "-Wextra", "-Werror",
                 f"-I{self.prefix}/include", "-include", f"holdfast/{header}", "-x", "c++",
                 "/dev/null")
