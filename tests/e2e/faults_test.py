@@ -151,7 +151,8 @@ class PausedHolder(FaultCase):
         self.addCleanup(late.wait)
         self.addCleanup(late.kill)
         for process in processes[:-1]:
-            os.kill(process, signal.SIGCONT)
+            with contextlib.suppress(ProcessLookupError):  # the wrapper may have killed its supervisor by now
+                os.kill(process, signal.SIGCONT)
         self.assertEqual(call.wait().code, 76)
         harness.wait_until(lambda: (first, False) in store.attempts(), "a late write")
         accepted = [token for token, taken in store.attempts() if taken]

@@ -236,6 +236,8 @@ class Verbs(HttpCase):
         self.assertEqual(post("/v1/namespaces/delete", name="jobs")["outcome"], "NAMESPACE_NOT_EMPTY")
         self.assertIs(post("/v1/feature-level/set", level=1)["accepted"], True)
         self.check_quotas(post, both)
+        post("/v1/feature-level/set", level=3)
+        self.assertGreater(int(post("/v1/locks/allot-token", resource="elsewhere")["fencing_token"]), 1)
         self.assertEqual(both("/v1/status")["role"], "leader")
         self.assertFalse(post("/v1/step-down").get("stepping_down"), "it is alone")
         self.assertIs(post("/v1/nodes/remove", name="n1")["removed"], False, "it is alone")
