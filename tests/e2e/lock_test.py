@@ -22,6 +22,11 @@ def children(pid):
         return [int(child) for child in file.read().split()]
 
 
+def state_of(pid):
+    with open(f"/proc/{pid}/stat", encoding="ascii", errors="replace") as file:
+        return file.read().rpartition(")")[2].split()[0]
+
+
 class LockTestCase(harness.TestCase):
     def setUp(self):
         super().setUp()
@@ -52,7 +57,7 @@ class LockTestCase(harness.TestCase):
     def lines(self, log):
         try:
             with open(self.path(log), encoding="ascii") as file:
-                return [line.split() for line in file.read().splitlines()]
+                return [line.split() for line in file.read().split("\n")[:-1]]  # the last may be half written
         except FileNotFoundError:
             return []
 
@@ -70,8 +75,7 @@ class LockTestCase(harness.TestCase):
             try:
                 with open(f"/proc/{pid}/cmdline", "rb") as file:
                     words = file.read().split(b"\0")
-                with open(f"/proc/{pid}/stat", encoding="ascii", errors="replace") as file:
-                    alive = file.read().rpartition(")")[2].split()[0] not in "ZX"
+                alive = state_of(pid) not in "ZX"
             except OSError:
                 continue
             if alive and WORKER.encode() in words and path.encode() in words and b"lock" not in words:
@@ -89,6 +93,13 @@ class LockTestCase(harness.TestCase):
         """The earliest moment at which the service can grant to another, as things are now."""
         before = boot_time()
         return before + self.holdfast.json("describe", name)["holder"]["lease_left_ms"] / 1000
+
+    def lease_end_after(self, act, ttl, name="a"):
+        """The same, once act() has put an end to the renewals: on a busy machine one may slip in between."""
+        end = self.lease_end(name)
+        act()
+        now = boot_time()
+        return end if now < end - ttl + ttl / 4 else now + ttl
 
     def is_free(self, name="a"):
         return self.holdfast.json("describe", name)["state"] == "FREE"
@@ -265,6 +276,7 @@ while True:
     sys.stdin.readline()
     os.tcsetpgrp(0, job)
     os.killpg(job, signal.SIGCONT)
+    print("RESUMED", flush=True)
 """
 
     def setUp(self):
@@ -283,7 +295,7 @@ while True:
         os.write(self.terminal, text.encode())
 
     def expect(self, text):
-        """Reads on until the terminal has shown this, and forgets what came before."""
+        """Reads on until the terminal has shown this, and gives what came before."""
         def shown():
             while select.select([self.terminal], [], [], 0)[0]:
                 try:
@@ -292,19 +304,23 @@ while True:
                     break
             return text in self.seen
 
-        harness.wait_until(shown, f"{text} in {self.seen!r}", deadline=15)
-        self.seen = self.seen.partition(text)[2]
+        harness.wait_until(shown, lambda: f"{text} in {self.seen!r}", deadline=15)
+        before, _, self.seen = self.seen.partition(text)
+        return before
 
     def test_a_job_of_a_shell(self):
-        script = "echo started; while read line; do echo got $line; done"
+        script = "echo started $$.; while read line; do echo got $line; done"
         self.open_shell(harness.BINARY, "lock", "a", "--endpoints", self.holdfast.address, "--", "sh", "-c", script)
-        self.expect("started")
+        self.expect("started ")
+        command = self.expect(".")
         self.type("one\n")
         self.expect("got one")  # it may read from the terminal
         self.type("\x1a")  # Ctrl-Z
         self.expect("SUSPENDED")
+        # The shell sees only its own child stop. Until the command has had its turn, it still reads.
+        harness.wait_until(lambda: state_of(command) == "T", "the command is suspended too")
         self.type("\n")
-        self.expect("\n")
+        self.expect("RESUMED")
         self.type("two\n")
         self.expect("got two")
         self.assertEqual(self.holdfast.json("describe", "a")["state"], "TAKEN")
@@ -353,8 +369,7 @@ class Descendants(LockTestCase):
         for flags in ((), ("stubborn",), ("daemon", "stubborn")):
             log = "killed-" + "-".join(flags)
             call = self.worker(log, *flags, name=f"k{len(flags)}", options=("--ttl", "4s"))
-            end = self.lease_end(f"k{len(flags)}")
-            call.send(signal.SIGKILL)
+            end = self.lease_end_after(lambda: call.send(signal.SIGKILL), 4, f"k{len(flags)}")
             call.process.wait()
             harness.wait_until(lambda: not self.left(self.path(log)), "nobody is left", deadline=5)
             self.assertLess(boot_time(), end)
@@ -403,8 +418,7 @@ class Loss(LockTestCase):
         for flags in ((), ("stubborn",), ("daemon", "stubborn")):
             log = "partition-" + "-".join(flags)
             call = self.worker(log, *flags, options=("--ttl", "4s"))
-            end = self.lease_end()
-            self.holdfast.process.send_signal(signal.SIGSTOP)
+            end = self.lease_end_after(lambda: self.holdfast.process.send_signal(signal.SIGSTOP), 4)
             try:
                 stopped = boot_time()
                 answer = call.wait()
@@ -419,8 +433,7 @@ class Loss(LockTestCase):
 
     def test_server_killed(self):
         call = self.worker("log", "stubborn", options=("--ttl", "2s", "-o", "json"))
-        end = self.lease_end()
-        self.holdfast.kill()
+        end = self.lease_end_after(self.holdfast.kill, 2)
         answer = call.wait()
         self.assertEqual(answer.code, 76, answer)
         lost = harness.json.loads(answer.err.splitlines()[-1])  # behind a warning of the short ttl
@@ -462,16 +475,14 @@ class Loss(LockTestCase):
         call = self.worker("log", "daemon", "stubborn", options=("--ttl", "4s"))
         (supervisor,) = children(call.process.pid)
         os.kill(supervisor, signal.SIGSTOP)
-        end = self.lease_end()
-        self.holdfast.kill()
+        end = self.lease_end_after(self.holdfast.kill, 4)
         self.assert_lost(call.wait(), "EXPIRED")
         self.nobody_is_left("log")
         self.assertLess(self.last("log"), end)
 
     def test_broken_by_an_administrator(self):
         call = self.worker("log", "stubborn", options=("--ttl", "3s"))
-        end = self.lease_end()
-        self.holdfast.json("break", "a", "--reason", "maintenance")
+        end = self.lease_end_after(lambda: self.holdfast.json("break", "a", "--reason", "maintenance"), 3)
         answer = call.wait()
         self.assert_lost(answer, "REVOKING")
         self.assertIn("maintenance", answer.err)
