@@ -39,7 +39,7 @@ ARROWS = {
     "fence": {"base", "net", "rpc", "storage"},
     "peers": {"base", "codec", "core", "engine", "proto", "rpc"},
     "server": BELOW_ENGINE | {"engine", "net", "rpc", "etcd", "observe", "quota", "api", "front", "grpc_front", "http",
-                              "resp", "peers", "auth"},
+                              "resp", "peers", "auth", "region"},
     "region": BELOW_ENGINE | {"engine"},
     "client": {"base", "bucket", "proto"},
     "bench": {"base", "plot", "proto"},
@@ -57,7 +57,8 @@ ARROWS = {
     "items": {"base", "values", "expression", "keyspace"},
     "dynamodb": {"base", "values", "expression", "items", "keyspace"},
     "dynamodb_server": {"base", "httpd", "net", "values", "keyspace", "items", "dynamodb"},
-    "sim": BELOW_ENGINE | {"engine", "client", "check", "quota", "rehearsal", "bucket", "redis_locks"},
+    "sim": BELOW_ENGINE | {"engine", "client", "check", "quota", "rehearsal", "bucket", "redis_locks",
+                           "region"},
 }
 ARROWS["resp"] = ARROWS["resp"] | {"redis_locks"}
 ARROWS["cli"] = set(ARROWS) - {"sim", "dynamodb", "dynamodb_server"}

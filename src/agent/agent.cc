@@ -35,7 +35,7 @@ class LeaseLog final : public client::LeaseListener {
 }  // namespace
 
 Result<std::unique_ptr<Agent>> Agent::Start(storage::FileSystem& files, AgentOptions options) {
-  if (const Status valid = core::ValidateNamespace(options.region); !valid.ok()) {
+  if (const Status valid = core::ValidateLabel(options.region, "region"); !valid.ok()) {
     return InvalidArgument("region", valid.error().limit, "a region cannot be named that");
   }
   auto connection = client::Connect(options.service);

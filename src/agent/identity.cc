@@ -18,7 +18,7 @@ constexpr const char* kTemporary = "/agent.new";
 constexpr std::size_t kFileBytesMax = 256;
 
 Status CheckId(const std::string& id) {
-  if (const Status valid = core::ValidateNamespace(id); !valid.ok()) {
+  if (const Status valid = core::ValidateLabel(id, "name"); !valid.ok()) {
     return InvalidArgument("name", valid.error().limit, "an agent cannot be named that");
   }
   return {};

@@ -78,16 +78,6 @@ void WritePolicy(const core::Policy& policy, v1::Policy& out) {
   WriteDuration(policy.detach_grace, *out.mutable_detach_grace());
 }
 
-// The policy of a namespace that does not exist means nothing, so it stays out.
-void WriteNamespace(const std::string& name, core::NamespaceResult result,
-                    const core::Policy& policy, v1::NamespaceResponse& out) {
-  out.set_outcome(static_cast<v1::NamespaceResponse::Outcome>(result));
-  out.set_name(name);
-  if (result == core::NamespaceResult::kOk) {
-    WritePolicy(policy, *out.mutable_policy());
-  }
-}
-
 // The API calls the name of a namespace `name` where it is the subject.
 Result<EngineRequest> Named(Result<EngineRequest>&& read) {
   if (read.ok() || read.error().field != "namespace") {
@@ -276,6 +266,16 @@ Status WriteHotReply(const v1::ListHotResourcesRequest& request, engine::Reply& 
 }
 
 }  // namespace
+
+// The policy of a namespace that does not exist means nothing, so it stays out.
+void WriteNamespace(const std::string& name, core::NamespaceResult result,
+                    const core::Policy& policy, v1::NamespaceResponse& out) {
+  out.set_outcome(static_cast<v1::NamespaceResponse::Outcome>(result));
+  out.set_name(name);
+  if (result == core::NamespaceResult::kOk) {
+    WritePolicy(policy, *out.mutable_policy());
+  }
+}
 
 constinit const Verb<v1::ListHotResourcesRequest, v1::ListHotResourcesResponse> kListHotResources{
     "ListHotResources", Access::kUser, ReadHot, WriteHotReply};

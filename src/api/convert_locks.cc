@@ -84,6 +84,7 @@ Status WriteAcquire(const v1::AcquireRequest& request, engine::Reply& reply,
     WriteGrant(*granted, *response.mutable_granted());
   } else if (const auto* refused = std::get_if<core::Refused>(*outcome)) {
     WriteRefusal(*refused, *response.mutable_refused());
+    WriteHome(reply, *response.mutable_refused());
   } else {
     return UnexpectedReply("Acquire");
   }
@@ -118,6 +119,7 @@ Status WriteRenew(const v1::RenewRequest& request, engine::Reply& reply,
     out.set_cause(static_cast<v1::Cause>(refused->cause));
     WriteDuration(refused->remaining, *out.mutable_remaining());
     out.set_reason(std::move(refused->reason));
+    WriteHome(reply, out);
   } else {
     return UnexpectedReply("Renew");
   }
@@ -219,6 +221,7 @@ Status WriteAllotToken(const v1::AllotTokenRequest& request, engine::Reply& repl
     response.set_fencing_token(allotted->token);
   } else if (const auto* refused = std::get_if<core::Refused>(*outcome)) {
     WriteRefusal(*refused, *response.mutable_refused());
+    WriteHome(reply, *response.mutable_refused());
   } else {
     return UnexpectedReply("AllotToken");
   }

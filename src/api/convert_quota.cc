@@ -293,7 +293,7 @@ void Complete(const Surroundings& server, const Caller& /*caller*/,
 Result<EngineRequest> ReadListen(v1::ListenRequest& request) {
   SetDefaultNamespace(request);
   FieldReader reader;
-  reader.Require(core::ValidateNamespace(request.agent()).ok(), "agent",
+  reader.Require(core::ValidateLabel(request.agent(), "agent").ok(), "agent",
                  "a name like that of a namespace", "that is not the id of an agent");
   return reader.Finish(core::Query(core::GetNamespace{request.namespace_()}));
 }

@@ -57,6 +57,7 @@ Status WriteDescribe(const v1::DescribeRequest& request, engine::Reply& reply,
   }
   response.set_guarantee(static_cast<v1::Guarantee>(resource->guarantee));
   response.set_value(std::move(resource->value));
+  WriteHome(reply, response);
   response.set_index(reply.index);
   return {};
 }

@@ -39,6 +39,7 @@ Status WriteOpen(const v1::OpenSessionRequest& request, engine::Reply& reply,
     v1::OpenSessionResponse::Refused& out = *response.mutable_refused();
     out.set_reason(static_cast<v1::OpenSessionResponse::RefusalReason>(refused->reason));
     out.set_limit(std::move(refused->limit));
+    WriteHome(reply, out);
   } else {
     return UnexpectedReply("Open");
   }

@@ -52,6 +52,15 @@ core::ClientContext ReadClient(const v1::ClientContext& client);
 void WriteDuration(Duration value, google::protobuf::Duration& out);
 void WriteTime(WallTime value, google::protobuf::Timestamp& out);
 void WriteHolder(const core::HolderView& holder, v1::Holder& out);
+void WriteNamespace(const std::string& name, core::NamespaceResult result,
+                    const core::Policy& policy, v1::NamespaceResponse& out);
+template <typename Message>
+void WriteHome(const engine::Reply& reply, Message& out) {
+  if (reply.home != nullptr) {
+    out.set_domain(reply.home->domain);
+    out.set_region(reply.home->region);
+  }
+}
 
 // What is inside a reply; its error, and kNotFound if the namespace does not exist.
 Result<core::Outcome*> OutcomeIn(engine::Reply& reply, std::string_view name_space);

@@ -14,6 +14,7 @@ const std::vector<Row>& Table() {
              ElectionTable(),
              AdminTable(),
              QuotaTable(),
+             RegionTable(),
          }) {
       rows.insert(rows.end(), std::make_move_iterator(part.begin()),
                   std::make_move_iterator(part.end()));

@@ -58,5 +58,6 @@ std::vector<Row> SessionTable();
 std::vector<Row> ElectionTable();
 std::vector<Row> AdminTable();
 std::vector<Row> QuotaTable();
+std::vector<Row> RegionTable();
 
 }  // namespace holdfast::api

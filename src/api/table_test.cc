@@ -32,7 +32,7 @@ void Fill(Message& message) {
     } else if (name == "lease_id" || (name == "session_id" && type.name() != "AcquireRequest")) {
       reflection.SetString(&message, &field, "00112233445566778899aabbccddeeff");
     } else if (name == "resource" || name == "request_id" || name == "reason" || name == "name" ||
-               name == "pool" || name == "agent" || name == "region") {
+               name == "pool" || name == "agent" || name == "region" || name == "domain") {
       reflection.SetString(&message, &field, "a");
     } else if (name == "spec" || (name == "limit" && field.message_type() != nullptr)) {
       Fill(*reflection.MutableMessage(&message, &field));
@@ -42,6 +42,10 @@ void Fill(Message& message) {
       reflection.SetUInt64(&message, &field, 1000);
     } else if (name == "fencing_token") {
       reflection.SetUInt64(&message, &field, 1);
+    } else if (name == "target") {
+      reflection.SetString(&message, &field, "a.b");
+    } else if (name == "verb") {
+      reflection.SetEnumValue(&message, &field, 1);
     } else if (name == "level") {
       reflection.SetUInt32(&message, &field, 1);
     }
@@ -49,8 +53,9 @@ void Fill(Message& message) {
 }
 
 TEST(ApiTable, EveryCommandAndQueryHasAVerb) {
-  // These are made of the commands of Redis.
-  std::set<std::string> asked = {"change_keys", "keep_script", "read_keys", "find_script"};
+  // These are made of the commands of Redis; the last one goes from region to region.
+  std::set<std::string> asked = {"change_keys", "keep_script", "read_keys", "find_script",
+                                 "no_promote"};
   for (const Row& row : Table()) {
     const std::unique_ptr<Message> request(row.verb.request().New());
     Fill(*request);
@@ -100,7 +105,8 @@ TEST(ApiTable, EveryMethodOfTheProtoFilesIsServed) {
     EXPECT_EQ(method->name(), row.verb.name);
     served.insert(row.rpc);
   }
-  for (const char* name : {"Locks", "Sessions", "Elections", "Admin", "Operations", "Quota"}) {
+  for (const char* name :
+       {"Locks", "Sessions", "Elections", "Admin", "Operations", "Quota", "Regions"}) {
     const auto* service = pool.FindServiceByName(std::string("holdfast.v1.") + name);
     ASSERT_NE(service, nullptr) << name;
     for (int i = 0; i < service->method_count(); ++i) {

@@ -158,8 +158,17 @@ Status ReadIdentities(const toml::node& node, std::vector<Identity>& identities)
   return {};
 }
 
+// Settings of several values, which may be written as a list as well as with commas.
+bool IsList(const std::string& key) {
+  return key == "global.etcd" || key == "node.peers" || key.ends_with("endpoints") ||
+         key.ends_with("addresses");
+}
+
 Status ReadNode(const std::string& key, const toml::node& node, const TakeSetting& take) {
-  const auto text = TextOf(node);
+  std::optional<std::string> text = TextOf(node);
+  if (std::vector<std::string> texts; IsList(key) && ReadTexts(key, node, texts).ok()) {
+    text = fmt::format("{}", fmt::join(texts, ","));
+  }
   if (!text.has_value()) {
     return InvalidArgument(
         key, "a string, a number or a boolean",

@@ -68,6 +68,14 @@ enum class Bug {
   kGateLetsNewerOvertake,      // a newer token is passed on while an older write is in flight
   kGateForgetsSilence,         // a write without an answer counts as over
   kGatePassesBeforeStored,     // a newer token is passed on before it is durable
+  kPromotedEarly,              // a domain is taken before its owner's validity has ended
+  kServedPastValidity,         // a region answers for a domain until it hears that it is gone
+  kValidityFromRetry,          // a renewal that is found done counts from its latest attempt
+  kTokensAboveCeiling,         // a log grants in a domain without a look at its ceiling
+  kGateTwoSkipped,             // a region serves what has passed gate one, whatever it promised
+  kFailsafeWithOneMissing,     // all promises but one will do
+  kPromotionBlocksNothing,     // an advisory namespace grants at once after a promotion
+  kReleasedBeforeDrained,      // a domain is released while promises run in it
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

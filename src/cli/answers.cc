@@ -82,6 +82,13 @@ Object AcquireAnswer(const client::AcquireResult& result) {
   return answer;
 }
 
+Object WithHome(Object answer, const std::optional<client::Home>& home) {
+  if (home.has_value()) {
+    Append(answer, {{"domain", home->domain}, {"region", home->region}});
+  }
+  return answer;
+}
+
 std::string InWords(const std::string& resource, const client::Refusal& refusal) {
   const std::string later =
       refusal.retry_after.has_value() ? ShowDuration(*refusal.retry_after) : std::string();
@@ -106,8 +113,8 @@ std::string InWords(const std::string& resource, const client::Refusal& refusal)
   }
   if (refusal.code == client::RefusalCode::kGrantsBlocked) {
     return fmt::format(
-        "after a recovery nothing is granted for another {}, until old leases "
-        "have surely ended",
+        "nothing is granted for another {}, until old leases have surely ended: after a "
+        "recovery, or as a domain changes its region",
         later);
   }
   if (refusal.code == client::RefusalCode::kCancelled) {

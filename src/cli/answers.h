@@ -6,12 +6,15 @@
 
 #include "cli/exit_code.h"
 #include "cli/output.h"
+#include "holdfast/regions.h"
 #include "holdfast/states.h"
 #include "holdfast/types.h"
 
 namespace holdfast::cli {
 
 Object AcquireAnswer(const client::AcquireResult& result);
+// With domain and region, if the answer was about a namespace of a domain.
+Object WithHome(Object answer, const std::optional<client::Home>& home);
 // Why a lock was not had and what to do, in a sentence for people.
 std::string InWords(const std::string& resource, const client::Refusal& refusal);
 Object RenewAnswer(const client::RenewResult& result, const std::string& lease_id);

@@ -69,7 +69,7 @@ Object EndOf(const HoldingCommand& holding, const char* outcome, int exit_code) 
 }
 
 int SayNotAcquired(const Invocation& invocation, const HoldingCommand& holding,
-                   const client::LockUpdate& lock) {
+                   const client::LockUpdate& lock, const std::optional<client::Home>& home) {
   if (!lock.refusal.has_value()) {
     return SayError(invocation,
                     lock.error.value_or(Error{ErrorCode::kUnavailable, "not acquired", {}, {}}));
@@ -84,9 +84,10 @@ int SayNotAcquired(const Invocation& invocation, const HoldingCommand& holding,
                                        .outcome = refusal,
                                        .sent_at = {}});
   Say(invocation,
-      fmt::format("not acquired ({}): {}", Name(refusal.code),
-                  InWords(holding.goal.acquire.resource, refusal)),
-      answer);
+      fmt::format("not acquired ({}): {}{}", Name(refusal.code),
+                  InWords(holding.goal.acquire.resource, refusal),
+                  home ? " (domain " + home->domain + ", region " + home->region + ")" : ""),
+      WithHome(answer, home));
   return code;
 }
 
@@ -116,11 +117,12 @@ int SayLost(const Invocation& invocation, const HoldingCommand& holding, const e
   return kOwnershipLost;
 }
 
-int SayEnd(const Invocation& invocation, const HoldingCommand& holding, const exec::RunEnd& end) {
+int SayEnd(const Invocation& invocation, const HoldingCommand& holding, const exec::RunEnd& end,
+           const client::Client& client) {
   const std::string& resource = holding.goal.acquire.resource;
   switch (end.kind) {
     case exec::RunEnd::Kind::kNotAcquired:
-      return SayNotAcquired(invocation, holding, end.lock);
+      return SayNotAcquired(invocation, holding, end.lock, client.LastHome());
     case exec::RunEnd::Kind::kInterrupted: {
       const int code = 128 + end.signal;
       Say(invocation,
@@ -248,7 +250,7 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
     if (holding.wait.has_value() || end.kind != exec::RunEnd::Kind::kNotAcquired ||
         !AsksAgain(end.lock, true)) {
       typed_signal = end.typed_signal;
-      return SayEnd(invocation, holding, end);
+      return SayEnd(invocation, holding, end, client);
     }
     if (end.lock.error.has_value()) {
       wrapper.Interruptible([] { std::this_thread::sleep_for(kPauseToAskAgain); });
@@ -287,7 +289,7 @@ int RunByRedlock(const Invocation& invocation, const HoldingCommand& holding,
     end = run();
   }
   typed_signal = end.typed_signal;
-  return SayEnd(invocation, holding, end);
+  return SayEnd(invocation, holding, end, client);
 }
 
 int RunSupervised(const Invocation& invocation, const HoldingCommand& holding, int& typed_signal) {

@@ -117,7 +117,7 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
       return Fail(invocation, result.error(), repetition);
     }
     if (const client::Refusal* refusal = result->refused()) {
-      Object answer = AcquireAnswer(*result);
+      Object answer = WithHome(AcquireAnswer(*result), client.LastHome());
       if (invocation.format == Format::kText) {
         answer.push_back({"why", InWords(result->resource, *refusal)});
       }
@@ -168,7 +168,7 @@ int Renew(const Invocation& invocation, const LeaseOptions& options) {
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }
-    Print(invocation.format, RenewAnswer(*result, options.lease_id));
+    Print(invocation.format, WithHome(RenewAnswer(*result, options.lease_id), client.LastHome()));
     return static_cast<int>(result->renewed() != nullptr ? kDone : kOwnershipLost);
   });
 }

@@ -20,7 +20,7 @@ int Describe(const Invocation& invocation, const std::string& resource) {
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }
-    Print(invocation.format, DescribeAnswer(*result));
+    Print(invocation.format, WithHome(DescribeAnswer(*result), client.LastHome()));
     return static_cast<int>(kDone);
   });
 }

@@ -26,6 +26,8 @@ int main(int argc, char** argv) {
   AddQuotaVerbs(line);
   AddQuotaLookVerbs(line);
   AddQuotaDemoVerb(line);
+  AddRegionVerbs(line);
+  AddRegionDemoVerb(line);
   AddFeatureLevelVerb(line);
   AddServerVerb(line);
   AddAgentVerb(line);

@@ -74,7 +74,7 @@ client::Policy PolicyOf(const PolicyOptions& options) {
 
 void AddPolicyOptions(Verb& verb, PolicyOptions& options) {
   client::Policy& policy = options.policy;
-  verb.Text("NS", options.name, "The namespace: [a-z0-9][a-z0-9-]{0,62}")
+  verb.Text("NS", options.name, "The namespace: [a-z0-9][a-z0-9-]*, or DOMAIN.NAME of two such")
       .Required()
       .Choice("--protection", options.protection, {"advisory", "fenced"},
               "Whether its resources refuse old fencing tokens")
@@ -135,6 +135,26 @@ int List(const Invocation& invocation) {
   });
 }
 
+void AddAlias(CommandLine& line) {
+  auto names = std::make_shared<std::pair<std::string, std::string>>();
+  line.OnService(
+          "namespace alias", "",
+          "In the region that is asked, let a name stand for a namespace of a domain, so that "
+          "clients keep it. A local namespace of that name must be empty, and goes; tokens "
+          "go on above its own. `namespace delete` removes the alias. Safe to repeat.")
+      .Text("NAME", names->first, "What clients say")
+      .Required()
+      .Text("TARGET", names->second, "DOMAIN.NAME, which exists")
+      .Required()
+      .Example("holdfast namespace alias equities eu.equities")
+      .Exits({kOutcomeUnknown, kNotAcquired})
+      .Run([names](const Invocation& invocation) {
+        return WithClient(invocation, [&](client::Client& client) {
+          return PrintResult(invocation, client.AliasNamespace(names->first, names->second));
+        });
+      });
+}
+
 using PolicyAction = int (*)(const Invocation&, const PolicyOptions&);
 using NameAction = int (*)(const Invocation&, const std::string&);
 
@@ -179,6 +199,7 @@ void AddNamespaceVerbs(CommandLine& line) {
   AddWithName(line, "namespace delete",
               "Delete a namespace without holds, waiters and sessions; never `default`.",
               {kOutcomeUnknown, kNotAcquired}, Delete);
+  AddAlias(line);
 }
 
 }  // namespace holdfast::cli

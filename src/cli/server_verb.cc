@@ -22,6 +22,8 @@ struct ServerOptions {
   std::string node;
   std::string node_listen;
   std::string zone;
+  std::string region;
+  std::string global;
   bool insecure = false;
   bool print_config = false;
   bool check_config = false;
@@ -46,6 +48,8 @@ std::vector<std::string> OverridesOf(const ServerOptions& options) {
   add("node.name", options.node);
   add("node.listen", options.node_listen);
   add("node.zone", options.zone);
+  add("global.region", options.region);
+  add("global.etcd", options.global);
   add("insecure", options.insecure ? "true" : "");
   overrides.insert(overrides.end(), options.settings.begin(), options.settings.end());
   return overrides;
@@ -99,6 +103,8 @@ void AddServerVerb(CommandLine& line) {
       .Text("--node", options->node, "Name of a replicated node")
       .Text("--node-listen", options->node_listen, "HOST:PORT for the other nodes")
       .Text("--zone", options->zone, "Zone of a replicated node: what fails together (none)")
+      .Text("--region", options->region, "Name of the region that its cluster is (none)")
+      .Text("--global", options->global, "HOST:PORT,... of the etcd that the regions share (none)")
       .Text("--config", options->config, "TOML file with options; flags override it")
       .Text("--audit-log", options->audit_log, "One JSON line per change of ownership goes here")
       .Text("--log-level", options->log_level, "debug, info, warning or error (info)")

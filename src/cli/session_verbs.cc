@@ -32,7 +32,7 @@ int Open(const Invocation& invocation, const OpenOptions& options) {
       return Fail(invocation, result.error(),
                   {.request_id = request.request_id, .look_first = {}, .instead = {}});
     }
-    Print(invocation.format, OpenSessionAnswer(*result));
+    Print(invocation.format, WithHome(OpenSessionAnswer(*result), client.LastHome()));
     const client::SessionRefused* refused = result->refused();
     return static_cast<int>(refused != nullptr ? ExitCodeOf(refused->reason) : kDone);
   });

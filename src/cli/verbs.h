@@ -25,6 +25,8 @@ void AddQuotaVerbs(CommandLine& line);      // quota ...
 void AddQuotaLookVerbs(CommandLine& line);  // quota top, quota explain
 void AddQuotaDemoVerb(CommandLine& line);   // quota demo
 void AddQuotaSimulate(CommandLine& line);   // quota simulate
+void AddRegionVerbs(CommandLine& line);     // region ...
+void AddRegionDemoVerb(CommandLine& line);  // region demo
 void AddServerVerb(CommandLine& line);      // server
 void AddJournalVerbs(CommandLine& line);    // journal ..., backup, restore, recover
 void AddDemoVerb(CommandLine& line);        // demo

@@ -376,6 +376,27 @@ Result<HotResources> Client::ListHotResources(const std::string& namespace_name,
                                   DecodeHotResources);
 }
 
+Result<RegionsStatus> Client::DescribeRegions() {
+  return impl_->Ask<RegionsStatus>(Repeat::kRead, EncodeDescribeRegions(), DecodeRegions);
+}
+
+Result<SteerResult> Client::SteerRegions(const SteerRequest& request) {
+  return impl_->Ask<SteerResult>(Repeat::kIdempotent, EncodeSteerRegions(request),
+                                 DecodeSteerRegions);
+}
+
+Result<NamespaceResult> Client::AliasNamespace(const std::string& name, const std::string& target) {
+  return impl_->Ask<NamespaceResult>(Repeat::kIdempotent, EncodeAliasNamespace(name, target),
+                                     DecodeNamespace);
+}
+
+std::optional<Home> Client::LastHome() const {
+  const std::string home = impl_->runner.LastHome();
+  const std::size_t at = home.find('@');
+  return at == std::string::npos ? std::nullopt
+                                 : std::optional(Home{home.substr(0, at), home.substr(at + 1)});
+}
+
 std::unique_ptr<Quota> Client::KeepQuota(const QuotaGoal& goal) {
   return StartQuota(impl_->runner, {goal.region, impl_->NamespaceOr(goal.namespace_name)});
 }

@@ -151,16 +151,6 @@ v1::SetNamespaceRequest ToWire(const std::string& name, const Policy& from) {
   return request;
 }
 
-// Protobuf checks texts when it reads them, not when it writes them.
-template <typename Message>
-RawRequest Raw(const char* method, const Message& message) {
-  RawRequest request{method, message.SerializeAsString()};
-  const bool ascii = std::all_of(request.body.begin(), request.body.end(),
-                                 [](char c) { return static_cast<unsigned char>(c) < 0x80; });
-  request.is_text = ascii || Message().ParseFromString(request.body);
-  return request;
-}
-
 struct Encoder {
   RawRequest operator()(const AcquireRequest& from) const {
     return Raw("/holdfast.v1.Locks/Acquire", ToWire(from));

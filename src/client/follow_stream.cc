@@ -45,7 +45,8 @@ Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
     std::size_t endpoint = 0;
     const AttemptId stream = OnThread(runner, [&] {
       endpoint = retry.endpoint();
-      return runner.OpenStream(endpoint, request, inbox);
+      return runner.OpenStream(retry.home().empty() ? endpoint : runner.Learn(retry.home()),
+                               request, inbox);
     });
     auto event = Take(*inbox, stop);
     while (event.has_value() && event->kind == Transport::Event::Kind::kMessage) {

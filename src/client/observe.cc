@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/endpoints.h"
+
 namespace holdfast::client {
 
 bool LeaderObserver::Accept(const LeaderInfo& leader) {
@@ -62,7 +64,20 @@ std::optional<BootTime> StreamRetry::OnEnd(std::size_t endpoint, const Failure& 
   }
   constexpr Duration kFirst = Millis(100);
   constexpr Duration kMax = Seconds(5);
-  shared_.endpoints.Failed(endpoint, now);
+  const bool was_home = !std::exchange(home_, {}).empty();
+  if (failure.error.field == "endpoints") {
+    const Result<Endpoints> named = ParseEndpoints(failure.error.limit, 0, "endpoints");
+    if (named.ok() && !named->addresses.empty()) {
+      home_ = named->addresses[homes_tried_++ % named->addresses.size()];
+    }
+  }
+  // A region that does not know of a move yet sends back: then there is a pause.
+  if (!was_home && !home_.empty()) {
+    return now;
+  }
+  if (!was_home) {
+    shared_.endpoints.Failed(endpoint, now);
+  }
   const Duration pause =
       std::min(kMax, kFirst * (std::int64_t{1} << std::min<std::size_t>(failures_++, 10)));
   const BootTime paused =

@@ -50,6 +50,9 @@ class StreamRetry {
   explicit StreamRetry(CallShared& shared) : shared_(shared) {}
 
   std::size_t endpoint() const { return shared_.endpoints.current(); }
+  // Not empty: the address to open it at instead. A stream is not passed on between regions; a node
+  // that does not have its domain names those that have.
+  const std::string& home() const { return home_; }
   // The stream works.
   void OnMessage() { failures_ = 0; }
   // The stream to `endpoint` ended. Nothing: it is refused for good; else when to open the next
@@ -59,6 +62,8 @@ class StreamRetry {
  private:
   CallShared& shared_;
   std::size_t failures_ = 0;
+  std::string home_;
+  std::size_t homes_tried_ = 0;
 };
 
 }  // namespace holdfast::client

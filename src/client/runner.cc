@@ -49,6 +49,11 @@ void Runner::Post(std::function<void()> task) {
   transport_->Wake();
 }
 
+std::string Runner::LastHome() {
+  const std::lock_guard lock(mutex_);
+  return last_home_;
+}
+
 void Runner::Loop() {
   while (true) {
     {
@@ -116,6 +121,10 @@ void Runner::Deliver(Transport::Event event) {
     if (const auto leader = std::find(endpoints_.begin(), endpoints_.end(), event.leader);
         leader != endpoints_.end()) {
       shared_.endpoints.Prefer(static_cast<std::size_t>(leader - endpoints_.begin()), Now());
+    }
+    if (!event.home.empty()) {
+      const std::lock_guard lock(mutex_);
+      last_home_ = std::move(event.home);
     }
     if (reply.ok()) {
       CountAttempt(sent, nullptr);

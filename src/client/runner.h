@@ -57,6 +57,8 @@ class Runner {
   }
   void Post(std::function<void()> task);
   BootTime Now() { return clock_.Now(); }
+  // Transport::Event::home of the latest answer that had one.
+  std::string LastHome();
 
   // The rest belongs to the background thread.
   CallShared& shared() { return shared_; }
@@ -68,6 +70,7 @@ class Runner {
   // Opens a stream whose events go to `inbox`; each message is to be followed by ReadStream.
   AttemptId OpenStream(std::size_t endpoint, const RawRequest& request,
                        std::shared_ptr<StreamInbox> inbox);
+  std::size_t Learn(const std::string& address) { return transport_->Learn(address); }
   void ReadStream(AttemptId stream) { transport_->Read(stream); }
   void CloseStream(AttemptId stream);
   // For the metrics: the state of a hold or a session changed; a call ended as unknown.
@@ -117,6 +120,7 @@ class Runner {
   std::mutex mutex_;
   std::deque<std::function<void()>> tasks_;
   bool stopping_ = false;
+  std::string last_home_;
 
   std::thread thread_;  // last: it uses all of the above
 };

@@ -131,6 +131,7 @@ class Transport::Impl {
   Impl(const TransportOptions& options, std::shared_ptr<grpc::ChannelCredentials> credentials)
       : options_(options),
         credentials_(std::move(credentials)),
+        endpoints_(options.endpoints),
         channels_(options.endpoints.size()) {}
 
   Impl(const Impl&) = delete;
@@ -156,6 +157,19 @@ class Transport::Impl {
   }
   void Open(AttemptId id, std::size_t endpoint, const RawRequest& request) {
     Add(std::make_unique<Stream>(*this, id, endpoint, request));
+  }
+  std::size_t Learn(const std::string& address) {
+    constexpr std::size_t kLearnedMax = 64;
+    if (const auto known = std::find(endpoints_.begin(), endpoints_.end(), address);
+        known != endpoints_.end()) {
+      return static_cast<std::size_t>(known - endpoints_.begin());
+    }
+    const std::size_t place = options_.endpoints.size() + learned_++ % kLearnedMax;
+    endpoints_.resize(std::max(endpoints_.size(), place + 1));
+    channels_.resize(endpoints_.size());
+    endpoints_[place] = address;
+    channels_[place].reset();
+    return place;
   }
   void Read(AttemptId id) {
     if (const auto found = operations_.find(id); found != operations_.end()) {
@@ -297,7 +311,7 @@ class Transport::Impl {
                               .message = endpoint_name() + ": " + status_.error_message(),
                               .details = status_.error_details()});
     }
-    const std::string& endpoint_name() const { return owner_.options_.endpoints[endpoint_]; }
+    const std::string& endpoint_name() const { return owner_.endpoints_[endpoint_]; }
 
     Impl& owner_;
     const AttemptId id_;
@@ -371,6 +385,9 @@ class Transport::Impl {
       const auto& trailer = context_.GetServerTrailingMetadata();
       if (const auto leader = trailer.find("holdfast-leader"); leader != trailer.end()) {
         event.leader.assign(leader->second.data(), leader->second.size());
+      }
+      if (const auto home = trailer.find("holdfast-home"); home != trailer.end()) {
+        event.home.assign(home->second.data(), home->second.size());
       }
       return Outcome{std::move(event), true, id_};
     }
@@ -468,7 +485,7 @@ class Transport::Impl {
     // take a new one.
     if (channel == nullptr ||
         channel->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_TRANSIENT_FAILURE) {
-      channel = grpc::CreateCustomChannel(options_.endpoints[endpoint], credentials_,
+      channel = grpc::CreateCustomChannel(endpoints_[endpoint], credentials_,
                                           MakeArguments(options_.connect_timeout));
     }
     return channel;
@@ -483,6 +500,8 @@ class Transport::Impl {
   const TransportOptions options_;
   const std::shared_ptr<grpc::ChannelCredentials> credentials_;
   grpc::CompletionQueue queue_;
+  std::vector<std::string> endpoints_;  // those of the options, then those that were learned
+  std::size_t learned_ = 0;
   std::vector<std::shared_ptr<grpc::Channel>>
       channels_;  // null: none yet, or not to be used any more
   std::map<AttemptId, std::unique_ptr<Operation>> operations_;
@@ -515,6 +534,9 @@ void Transport::Start(AttemptId id, std::size_t endpoint, const RawRequest& requ
 }
 void Transport::Open(AttemptId id, std::size_t endpoint, const RawRequest& request) {
   impl_->Open(id, endpoint, request);
+}
+std::size_t Transport::Learn(const std::string& address) {
+  return impl_->Learn(address);
 }
 void Transport::Read(AttemptId id) {
   impl_->Read(id);

@@ -44,7 +44,8 @@ class Transport {
     AttemptId id{};
     std::string body;
     WireFailure failure;
-    std::string leader;  // with kReply: the endpoint of the node that leads, if another one does
+    std::string leader;     // with kReply: the endpoint of the node that leads, if another one does
+    std::string home = {};  // with kReply: DOMAIN@REGION, of an answer about a domain
   };
 
   // Reads the certificate files; connects to nobody yet.
@@ -57,6 +58,9 @@ class Transport {
   // Where to look for another token when the service refuses the one in use: then the attempt
   // counts as one that did nothing.
   void SetTokenSource(std::function<std::string()> source);
+
+  // The number of an endpoint that the service has named. Of these the latest few are kept.
+  std::size_t Learn(const std::string& address);
 
   // Exactly one kReply or kFailure follows, within `timeout`, unless it is cancelled before.
   void Start(AttemptId id, std::size_t endpoint, const RawRequest& request, Duration timeout);

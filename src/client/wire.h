@@ -10,6 +10,7 @@
 #include "client/call.h"
 #include "client/machine.h"
 #include "holdfast/pools.h"
+#include "holdfast/regions.h"
 #include "holdfast/result.h"
 #include "holdfast/types.h"
 
@@ -44,6 +45,9 @@ RawRequest EncodeDropPool(const std::string& namespace_name, const std::string& 
 RawRequest EncodeDescribePool(const std::string& namespace_name, const std::string& pool);
 RawRequest EncodeListPools(const std::string& namespace_name, const std::string& prefix,
                            const std::string& page_token);
+RawRequest EncodeDescribeRegions();
+RawRequest EncodeSteerRegions(const SteerRequest& request);
+RawRequest EncodeAliasNamespace(const std::string& name, const std::string& target);
 
 // An answer that cannot be read, or has no outcome that this build knows, is kInternal.
 Result<AcquireResult> DecodeAcquire(std::string_view body);
@@ -74,6 +78,8 @@ Result<SetPoolResult> DecodeSetPool(std::string_view body);
 Result<bool> DecodeDropPool(std::string_view body);
 Result<Pool> DecodeDescribePool(std::string_view body);
 Result<PoolPage> DecodeListPools(std::string_view body);
+Result<RegionsStatus> DecodeRegions(std::string_view body);
+Result<SteerResult> DecodeSteerRegions(std::string_view body);
 
 // The answer to `request`, which tells its type.
 Result<Reply> DecodeReply(const Request& request, std::string body);

@@ -13,6 +13,7 @@ namespace {
 // is not repeated.
 constexpr std::uint8_t kNewPrincipal = 1;
 constexpr std::uint8_t kNewNamespace = 2;
+constexpr std::uint8_t kDomainEpoch = 4;  // from feature level 4
 
 Error Corrupt(const char* what) {
   return Error{ErrorCode::kCorrupt, std::string("a batch does not decode: ") + what, {}, {}};
@@ -43,6 +44,9 @@ void EncodeBatch(const core::Batch& batch, std::uint32_t feature_level, ByteWrit
     if (command.name_space != *name_space) {
       flags = static_cast<std::uint8_t>(flags | kNewNamespace);
     }
+    if (command.domain_epoch != 0) {
+      flags = static_cast<std::uint8_t>(flags | kDomainEpoch);
+    }
     writer(flags);
     if ((flags & kNewPrincipal) != 0) {
       writer(command.principal);
@@ -52,6 +56,9 @@ void EncodeBatch(const core::Batch& batch, std::uint32_t feature_level, ByteWrit
       writer(command.name_space);
       name_space = &command.name_space;
     }
+    if ((flags & kDomainEpoch) != 0) {
+      writer(command.domain_epoch);
+    }
     WriteVariant(writer, command.body, core::Messages::kCommandNumbers);
   }
 }
@@ -59,6 +66,9 @@ void EncodeBatch(const core::Batch& batch, std::uint32_t feature_level, ByteWrit
 std::size_t EncodedSizeBound(const core::Command& command) {
   ArchiveCounter counter;
   counter(std::uint8_t{}, command.principal, command.name_space);
+  if (command.domain_epoch != 0) {
+    counter(command.domain_epoch);
+  }
   WriteVariant(counter, command.body, core::Messages::kCommandNumbers);
   return counter.bytes();
 }
@@ -93,6 +103,9 @@ Result<DecodedBatch> DecodeBatch(std::string_view bytes) {
       reader(name_space);
     }
     core::Command command{principal, name_space, {}};
+    if ((flags & kDomainEpoch) != 0) {
+      reader(command.domain_epoch);
+    }
     const VariantRead read = ReadVariant(reader, command.body, core::Messages::kCommandNumbers);
     if (read != VariantRead::kOk) {
       return read == VariantRead::kUnknown ? NewerCommand() : Corrupt("a damaged command");

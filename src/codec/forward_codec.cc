@@ -39,8 +39,9 @@ Result<Message> Finish(VariantRead read, Variant variant, const ByteReader& in) 
                            {},
                            {}};
   }
-  return read == VariantRead::kOk && in.AtEnd() ? Result<Message>(Message(std::move(variant)))
-                                                : Result<Message>(Damaged());
+  return read == VariantRead::kOk && in.ok() && in.AtEnd()
+             ? Result<Message>(Message(std::move(variant)))
+             : Result<Message>(Damaged());
 }
 
 }  // namespace
@@ -50,6 +51,9 @@ void EncodeRequest(const ForwardRequest& request, ByteWriter& out) {
   if (const auto* command = std::get_if<core::Command>(&request); command != nullptr) {
     writer(Kind::kCommand, command->principal, command->name_space);
     WriteVariant(writer, command->body, core::Messages::kCommandNumbers);
+    if (command->domain_epoch != 0) {
+      writer(command->domain_epoch);
+    }
   } else {
     writer(Kind::kQuery);
     WriteVariant(writer, std::get<core::Query>(request), core::Messages::kQueryNumbers);
@@ -77,6 +81,7 @@ Result<ForwardRequest> DecodeRequest(ByteReader& in) {
     core::Command command;
     reader(command.principal, command.name_space);
     const VariantRead read = ReadVariant(reader, command.body, core::Messages::kCommandNumbers);
+    reader.Later(command.domain_epoch);
     return Finish<ForwardRequest>(read, std::move(command), in);
   }
   if (in.ok() && kind == Kind::kQuery) {

@@ -72,6 +72,19 @@ std::string WhyNoResource(std::string_view resource) {
   return {};
 }
 
+constexpr const char* kLabelLimit = "1 to 63 small letters, digits and - (a letter or digit first)";
+
+// The same of a name without a dot.
+std::string WhyNoLabel(std::string_view name) {
+  const auto* const bad =
+      std::find_if(name.begin(), name.end(), [](char c) { return !IsLowerOrDigit(c) && c != '-'; });
+  return name.empty()                       ? "is empty"
+         : name.size() > kNamespaceBytesMax ? "is too long"
+         : bad != name.end()                ? "has " + NameOf(*bad)
+         : !IsLowerOrDigit(name.front())    ? "begins with " + NameOf(name.front())
+                                            : "";
+}
+
 }  // namespace
 
 std::string Quoted(std::string_view text) {
@@ -174,20 +187,25 @@ Status ValidateLockName(std::string_view resource) {
   return of_key ? Status() : ValidateResource(resource);
 }
 
+Status ValidateLabel(std::string_view name, const char* field) {
+  const std::string why = WhyNoLabel(name);
+  return why.empty() ? Status()
+                     : InvalidArgument(field, kLabelLimit,
+                                       std::string(field) + " " + Quoted(name) + " " + why);
+}
+
 Status ValidateNamespace(std::string_view name) {
-  const auto bad =
-      std::find_if(name.begin(), name.end(), [](char c) { return !IsLowerOrDigit(c) && c != '-'; });
-  const std::string why = name.empty()                       ? "is empty"
-                          : name.size() > kNamespaceBytesMax ? "is too long"
-                          : bad != name.end()                ? "has " + NameOf(*bad)
-                          : !IsLowerOrDigit(name.front())    ? "begins with " + NameOf(name.front())
-                                                             : "";
-  if (why.empty()) {
-    return {};
+  const std::string_view domain = DomainOf(name);
+  if (domain.empty() || name.size() > kNamespaceBytesMax) {
+    return ValidateLabel(name, "namespace");
   }
-  return InvalidArgument("namespace",
-                         "1 to 63 small letters, digits and - (a letter or digit first)",
-                         "namespace " + Quoted(name) + " " + why);
+  std::string why = WhyNoLabel(domain);
+  if (why.empty()) {
+    why = WhyNoLabel(name.substr(domain.size() + 1));
+  }
+  return why.empty() ? Status()
+                     : InvalidArgument("namespace", std::string("DOMAIN.NAME, each ") + kLabelLimit,
+                                       "a part of namespace " + Quoted(name) + " " + why);
 }
 
 Status ValidateRequestId(std::string_view request_id) {

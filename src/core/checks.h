@@ -18,7 +18,10 @@ namespace holdfast::core {
 Status ValidateResource(std::string_view resource);
 // The same, or what base/lock_name.h makes of a key.
 Status ValidateLockName(std::string_view resource);
+// NAME, or DOMAIN.NAME.
 Status ValidateNamespace(std::string_view name);
+// One without a dot, as regions, domains and agents have.
+Status ValidateLabel(std::string_view name, const char* field);
 Status ValidateRequestId(std::string_view request_id);
 
 // The first that failed.

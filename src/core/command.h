@@ -18,6 +18,8 @@ struct Command {
   std::string principal;   // the authenticated caller; empty for the engine's own commands
   std::string name_space;  // empty where it has no meaning
   CommandBody body;
+  // In a namespace of a domain: the epoch under which it is to be done, or never (G6).
+  std::uint64_t domain_epoch = 0;
 };
 
 const CommandFacts& FactsOf(const Command& command);
@@ -30,6 +32,8 @@ bool TakesSpace(const Command& command);
 // The resource that it is about, and the namespace; null: none, the whole service.
 const std::string* SubjectOf(const Command& command);
 const std::string* ScopeOf(const Command& command);
+// Whether only a service with regions can do it.
+bool NeedsRegions(const Command& command);
 
 // One sealed batch: what the log holds.
 struct Batch {

@@ -15,6 +15,10 @@ constexpr std::array<CommandFacts, sizeof...(Body)> FactsIn(Types<Body...> /*com
 // Of every command, by its place in CommandBody: the engine asks for each command several times.
 constexpr auto kFacts = FactsIn(Messages::Commands{});
 
+bool IsOfDomain(const std::string* name_space) {
+  return name_space != nullptr && !DomainOf(*name_space).empty();
+}
+
 }  // namespace
 
 const CommandFacts& FactsOf(const Command& command) {
@@ -67,6 +71,15 @@ const std::string* ScopeOf(const Command& command) {
         }
       },
       command.body);
+}
+
+bool NeedsRegions(const Command& command) {
+  return Messages::kCommandNumbers[command.body.index()] >> 8U == DomainMessages::kPart ||
+         IsOfDomain(ScopeOf(command));
+}
+
+bool NeedsRegions(const Query& query) {
+  return std::holds_alternative<DescribeRegions>(query) || IsOfDomain(ScopeOf(query));
 }
 
 bool Succeeded(const Outcome& outcome) {

@@ -114,9 +114,10 @@ void Machine::RunDue(Context& context) {
 
 Outcome Machine::Run(Context& context, const Command& command) {
   Origin from{0, command.principal};
-  if (FactsOf(command).in_namespace) {
+  if (FactsOf(command).in_namespace || command.domain_epoch != 0) {
     from.name_space = parts_.namespaces.Find(command.name_space);
-    if (from.name_space == 0) {
+    if (from.name_space == 0 ||
+        parts_.namespaces.At(from.name_space).tenure.epoch != command.domain_epoch) {
       return NoSuchNamespace{};
     }
   }
@@ -153,6 +154,12 @@ FeatureLevelSet Machine::Run(Context& /*context*/, const Origin& /*from*/,
   const bool accepted = command.level >= feature_level_;
   feature_level_ = std::max(feature_level_, command.level);
   return FeatureLevelSet{accepted, feature_level_};
+}
+
+Done Machine::Run(Context& context, const Origin& from, const RecoverState& command) {
+  parts_.locks.Run(context, from, command);
+  Parts::ForEach(parts_, feature_level_, [&](Part& part) { part.OnRecovery(context); });
+  return {};
 }
 
 CountsView Machine::Answer(const Look& look, const GetCounts& /*query*/) const {

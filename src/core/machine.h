@@ -57,6 +57,7 @@ class Machine {
   std::uint64_t epoch() const { return epoch_; }
   std::uint32_t feature_level() const { return feature_level_; }
   Token last_token() const { return parts_.locks.last_token(); }
+  const Domains& domains() const { return parts_.domains; }
   // Due work is left over from the last batch: seal another one soon.
   bool HasBacklog() const;
 
@@ -83,6 +84,7 @@ class Machine {
   // The commands and queries about the log itself.
   static Done Run(Context& context, const Origin& from, const EpochStart& command);
   FeatureLevelSet Run(Context& context, const Origin& from, const SetFeatureLevel& command);
+  Done Run(Context& context, const Origin& from, const RecoverState& command);
   CountsView Answer(const Look& look, const GetCounts& query) const;
   void Trace(const Applied& out);
 

@@ -18,6 +18,7 @@
 //     s.Texts(key, entries), s.Inner(key, x), s.List(key, xs)
 #pragma once
 
+#include "core/domains/fields.h"
 #include "core/keys/fields.h"
 #include "core/locks/fields.h"
 #include "core/log/fields.h"
@@ -59,6 +60,6 @@ struct AllOf {
 
 // A new part goes to the end.
 using Messages = AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages,
-                       KeyMessages>;
+                       KeyMessages, DomainMessages>;
 
 }  // namespace holdfast::core

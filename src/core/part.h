@@ -29,6 +29,8 @@ class Part {
 
   // A new epoch has no connections, and its floors are set.
   virtual void OnEpochStart(Context& /*context*/) {}
+  // The log goes on from a state that may be old (RecoverState).
+  virtual void OnRecovery(Context& /*context*/) {}
   // False if the timer is of another part.
   virtual bool OnTimer(Context& /*context*/, const Timer& /*timer*/) { return false; }
   // After what was due, and after the commands: work that was left over, within the budget.

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "core/domains/domains.h"
 #include "core/keys/keys.h"
 #include "core/locks/locks.h"
 #include "core/namespaces/namespaces.h"
@@ -20,13 +21,14 @@ struct Parts {
   Locks locks{namespaces, sessions, requests};
   Quota quota{namespaces};
   Keys keys{namespaces, requests, locks};
+  Domains domains{namespaces, sessions, locks};
 
   // Calls `use` with all of them, in the order in which they refer to each other, which is that of
   // the snapshot. A new part goes to the end.
   template <typename Self, typename Use>
   static decltype(auto) Give(Self& self, Use&& use) {
     return std::forward<Use>(use)(self.namespaces, self.requests, self.sessions, self.locks,
-                                  self.quota, self.keys);
+                                  self.quota, self.keys, self.domains);
   }
 
   // Calls `act` with each part that exists at this feature level.

@@ -18,5 +18,7 @@ std::uint32_t LevelOf(const Query& query);
 // service.
 const std::string* SubjectOf(const Query& query);
 const std::string* ScopeOf(const Query& query);
+// Whether only a service with regions can answer it.
+bool NeedsRegions(const Query& query);
 
 }  // namespace holdfast::core

@@ -24,6 +24,16 @@ void DrawIds(core::Command& command, Clock& clock) {
       command.body);
 }
 
+Error NoRegions(const Request& request) {
+  const std::string* scope =
+      std::visit([](const auto& any) { return core::ScopeOf(any); }, request);
+  const std::string lack = "this service has no global tier (global.etcd, global.region)";
+  return scope == nullptr
+             ? Error{ErrorCode::kUnsupported, lack, "global.etcd", {}}
+             : InvalidArgument("namespace", "a name without a dot",
+                               "namespace " + *scope + " would be of a domain, and " + lack);
+}
+
 }  // namespace
 
 Engine::Engine(std::unique_ptr<core::Machine> machine, const journal::Position& last,
@@ -64,6 +74,11 @@ void Engine::Accept(EngineInput&& input, EngineOutput& output) {
 
 void Engine::Propose(FrontId front, Proposal&& proposal, EngineOutput& output) {
   const ReplyTo to{front, proposal.tag};
+  if (!options_.regional &&
+      std::visit([](const auto& any) { return core::NeedsRegions(any); }, proposal.request)) {
+    ReplyError(to, NoRegions(proposal.request), output);
+    return;
+  }
   if (auto* query = std::get_if<core::Query>(&proposal.request); query != nullptr) {
     if (Status valid = core::Validate(*query); !valid.ok()) {
       ReplyError(to, valid.error(), output);
@@ -251,7 +266,8 @@ void Engine::AnswerReads(BootTime present, EngineOutput& output) {
 bool Engine::AnswerGlance(const EngineInput& input, Clock& clock, EngineOutput& output) {
   const auto* query = std::get_if<core::Query>(&input.proposal.request);
   const auto* read = std::get_if<core::ReadKeys>(query);
-  if (read == nullptr || !read->glance || epoch_pending_) {
+  if (read == nullptr || !read->glance || epoch_pending_ ||
+      (!options_.regional && core::NeedsRegions(*query))) {
     return false;
   }
   ++stats_.reads;

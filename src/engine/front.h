@@ -4,6 +4,8 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
+#include <string>
 #include <variant>
 #include <vector>
 
@@ -22,6 +24,13 @@ struct Proposal {
   Request request;
 };
 
+// Where a request about a namespace of a domain has gone.
+struct Home {
+  std::string domain;
+  std::string region;
+  std::uint64_t epoch = 0;
+};
+
 // Exactly one for each proposal that was not abandoned. An acquire that waits is answered when its
 // wait is over.
 struct Reply {
@@ -29,6 +38,7 @@ struct Reply {
   std::variant<core::Outcome, core::View, Error> answer;
   std::uint64_t index = 0;  // log position of the state that the answer was taken from
   bool waited = false;      // the request stood in a queue before it was decided
+  std::shared_ptr<const Home> home = nullptr;  // null: the namespace is local
 };
 
 class Front {

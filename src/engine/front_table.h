@@ -18,6 +18,7 @@ class FrontTable {
     fronts_.emplace(id, &front);
     return id;
   }
+  bool Has(FrontId front) const { return fronts_.contains(front); }
   void Detach(FrontId front) {
     fronts_.erase(front);
     deliveries_.erase(front);

@@ -187,6 +187,8 @@ class Member {
   std::size_t InputsWanted() const;
 
   Role role() const { return role_; }
+  // The newest that it knows: its own while it leads.
+  std::uint64_t epoch() const { return known_.epoch.epoch; }
   const Error& error() const { return error_; }
   const Id128& log_id() const { return log_id_; }
   // As leader: when the last batch was sealed, and how large it was.

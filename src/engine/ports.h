@@ -50,13 +50,16 @@ class PeerPort : public LeaderPort {
 };
 
 // Where ports report. Thread-safe.
-class PortSink {
+class LinkSink {
  public:
-  virtual ~PortSink() = default;
-  virtual void OnEtcdAnswer(std::uint64_t id, journal::etcd::Answer&& answer) = 0;
-  virtual void OnEtcdNews(std::uint64_t watch, journal::etcd::WatchNews&& news) = 0;
+  virtual ~LinkSink() = default;
   virtual void OnPeerFrame(std::uint64_t link, std::string&& frame) = 0;
   virtual void OnPeerBroken(std::uint64_t link) = 0;
+};
+class PortSink : public LinkSink {
+ public:
+  virtual void OnEtcdAnswer(std::uint64_t id, journal::etcd::Answer&& answer) = 0;
+  virtual void OnEtcdNews(std::uint64_t watch, journal::etcd::WatchNews&& news) = 0;
 };
 
 struct Ports {

@@ -67,6 +67,15 @@ Result<std::unique_ptr<ReplicatedRunner>> ReplicatedRunner::Start(storage::FileS
   }
   runner->ports_ = std::move(*ports);
   runner->router_.emplace(*runner->member_, *runner->ports_.peers);
+  if (options.make_annex) {
+    const auto post = [&self = *runner](std::function<void()> task) { self.Post(std::move(task)); };
+    Result<std::unique_ptr<Annex>> annex =
+        options.make_annex({*runner->member_, *runner->router_, runner->watches_, post});
+    if (!annex.ok()) {
+      return annex.error();
+    }
+    runner->annex_ = std::move(*annex);
+  }
   runner->chores_thread_ = std::thread([&self = *runner] {
     pthread_setname_np(pthread_self(), "chores");
     self.Chores();
@@ -91,10 +100,10 @@ FrontId ReplicatedRunner::Attach(Front& front) {
   return fronts_.Attach(front);
 }
 
-FrontId ReplicatedRunner::AttachPeer(Front& front) {
+FrontId ReplicatedRunner::AttachPeer(Front& front, Source source) {
   const std::lock_guard lock(fronts_mutex_);
   const FrontId id = fronts_.Attach(front);
-  peer_fronts_.insert(id);
+  peer_fronts_.emplace(id, source);
   return id;
 }
 
@@ -159,7 +168,7 @@ void ReplicatedRunner::Drive(std::unique_lock<std::mutex>& lock, int turns_max) 
     lock.lock();
     inputs_wanted_ = member_->InputsWanted();
     stepped_down_ = member_->SteppedDown();
-    next_wake_ = member_->NextWake();
+    next_wake_ = std::min(member_->NextWake(), annex_ ? annex_->NextWake() : BootTime::max());
   }
   driving_ = false;
   if (stopping_ || stepped_down_ || next_wake_ < ticker_sleeps_until_ || Due()) {
@@ -176,10 +185,16 @@ void ReplicatedRunner::Turn() {
     Take(std::move(input));
   }
   taken_inputs_.clear();
+  if (annex_) {
+    annex_->Advance();
+  }
   member_->Advance();
   router_->Flush(output_);
   EngineOutput own = member_->TakeOutput();
   std::move(own.replies.begin(), own.replies.end(), std::back_inserter(output_.replies));
+  if (annex_) {
+    annex_->Review(output_);
+  }
   if (!output_.replies.empty()) {
     const std::lock_guard lock(fronts_mutex_);
     fronts_.Deliver(output_);
@@ -203,13 +218,29 @@ void ReplicatedRunner::Tick() {
   }
 }
 
-void ReplicatedRunner::Take(EngineInput&& input) {
-  bool from_peer = false;
-  if (member_->RouteOf() == Route::kLeader) {  // else it makes no difference
+// Nothing for a front that is gone.
+std::optional<Source> ReplicatedRunner::SourceOf(FrontId front) {
+  if (front != last_source_.first) {
     const std::lock_guard lock(fronts_mutex_);
-    from_peer = peer_fronts_.count(input.front) > 0;
+    if (!fronts_.Has(front)) {
+      return std::nullopt;
+    }
+    const auto peer = peer_fronts_.find(front);
+    last_source_ = {front, peer == peer_fronts_.end() ? Source::kClient : peer->second};
   }
-  router_->Take(std::move(input), from_peer, output_);
+  return last_source_.second;
+}
+
+void ReplicatedRunner::Take(EngineInput&& input) {
+  // What a front that is gone has asked is not passed on: it may have been a peer's.
+  const Source source =
+      SourceOf(input.front)
+          .value_or(input.kind == EngineInput::Kind::kPropose ? Source::kSibling : Source::kClient);
+  if (annex_) {
+    annex_->Take(std::move(input), source, output_);
+  } else {
+    router_->Take(std::move(input), source == Source::kSibling, output_);
+  }
 }
 
 void ReplicatedRunner::OnPeerFrame(std::uint64_t link, std::string&& frame) {
@@ -492,6 +523,9 @@ void ReplicatedRunner::Publish() {
   if (all) {
     published_at_ = now;
     stats_.member = member_->Look();
+    if (annex_) {
+      stats_.region = annex_->Stats();
+    }
     follows_ = !stats_.member->leader_client_address.empty();
     stats_.accepting_writes = stats_.member->problem.empty();
     stats_.journal_first_index = stats_.member->first_index;
@@ -568,6 +602,7 @@ void ReplicatedRunner::Stop() {
     }
   }
   chores_thread_.join();
+  annex_.reset();
   ports_ = {};
 }
 

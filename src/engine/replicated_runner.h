@@ -16,7 +16,6 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -35,10 +34,21 @@
 
 namespace holdfast::engine {
 
+// What an Annex is made with. All of it outlives the annex.
+struct AnnexSite {
+  Member& member;
+  Router& router;
+  WatchHub& watches;
+  // From any thread: runs the task where the member is driven, and a turn after it.
+  std::function<void(std::function<void()>)> post;
+};
+
 struct ReplicatedOptions {
   std::string data_directory;
   MemberOptions member;
   Duration hand_over_timeout = Seconds(2);  // of Stop
+  // Of a node in a region; goes together with EngineOptions::regional.
+  std::function<Result<std::unique_ptr<Annex>>(const AnnexSite&)> make_annex;
 };
 
 class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
@@ -51,8 +61,9 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   ~ReplicatedRunner() override;
 
   FrontId Attach(Front& front) override;
-  // A front whose requests come from a peer: they are never passed on once more.
-  FrontId AttachPeer(Front& front);
+  // A front whose requests come from another node. Those of a sibling are never passed on once
+  // more, those from abroad only to the leader.
+  FrontId AttachPeer(Front& front, Source source);
   void Detach(FrontId front) override;
   void Submit(FrontId front, std::vector<Proposal>&& proposals) override;
   void Abandon(FrontId front, std::vector<std::uint64_t>&& tags) override;
@@ -96,6 +107,7 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   void Turn();
   void Tick();
   void Take(EngineInput&& input);
+  std::optional<Source> SourceOf(FrontId front);
   void Publish();
   void Chores();
   bool ChoresStop();
@@ -123,6 +135,8 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   // Only whoever drives.
   std::unique_ptr<Member> member_;
   std::optional<Router> router_;
+  std::unique_ptr<Annex> annex_;  // null outside of a region
+  std::pair<FrontId, Source> last_source_{0, Source::kClient};
   EngineOutput output_;
   std::vector<EngineInput> taken_inputs_;
   std::vector<std::function<void()>> taken_tasks_;
@@ -151,7 +165,7 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   // Under fronts_mutex_, which is held while replies are delivered.
   std::mutex fronts_mutex_;
   FrontTable fronts_;
-  std::set<FrontId> peer_fronts_;
+  std::map<FrontId, Source> peer_fronts_;
   std::vector<Observer*> observers_;
 
   mutable std::mutex stats_mutex_;

@@ -9,6 +9,7 @@
 
 #include "base/histogram.h"
 #include "base/time.h"
+#include "engine/annex.h"
 #include "engine/engine.h"
 #include "engine/front.h"
 #include "engine/member.h"
@@ -34,6 +35,7 @@ struct RunnerStats {
   HistogramData batch_commands;
   HistogramData batch_bytes;
   std::optional<MemberStatus> member;  // of a replicated node
+  std::optional<RegionStats> region;   // of one in a region
 };
 
 class Runner {

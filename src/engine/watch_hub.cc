@@ -27,11 +27,48 @@ void WatchHub::Skip(std::uint64_t index) {
     last_index_ = index;
     history_from_ = index;
     for (const auto& [id, watcher] : watchers_) {
+      if (watcher->ended) {
+        continue;
+      }
       if (watcher->buffer.empty()) {
         to_wake.push_back(watcher);
       }
       watcher->buffer.clear();
-      watcher->buffer.emplace_back(WatchGap{index});
+      watcher->buffer.emplace_back(WatchGap{watcher->index_base + index});
+    }
+  }
+  for (const auto& watcher : to_wake) {
+    watcher->wake();
+  }
+}
+
+Result<std::uint64_t> WatchHub::Resolve(std::string& name_space) const {
+  if (const auto alias = domains_.aliases.find(name_space); alias != domains_.aliases.end()) {
+    name_space = alias->second;
+  }
+  const auto base = domains_.index_bases.find(core::DomainOf(name_space));
+  return base == domains_.index_bases.end() ? Result<std::uint64_t>(0) : base->second;
+}
+
+void WatchHub::Show(Domains domains) {
+  Watchers to_wake;
+  {
+    const std::lock_guard lock(mutex_);
+    domains_ = std::move(domains);
+    for (const auto& [id, watcher] : watchers_) {
+      std::string name_space = watcher->asked;
+      const Result<std::uint64_t> base = Resolve(name_space);
+      if (watcher->ended ||
+          (base.ok() && *base == watcher->index_base && name_space == watcher->filter.name_space)) {
+        continue;
+      }
+      const Error anew{ErrorCode::kUnavailable, "the namespace has begun anew", "namespace", {}};
+      watcher->ended = true;
+      watcher->buffer.clear();  // what came with the same batch may be too late to be true
+      watcher->buffer.emplace_back(
+          WatchGap{watcher->index_base + last_index_,
+                   std::make_shared<const Error>(base.ok() ? anew : base.error())});
+      to_wake.push_back(watcher);
     }
   }
   for (const auto& watcher : to_wake) {
@@ -43,15 +80,25 @@ WatchHub::Subscription WatchHub::Subscribe(WatchFilter filter, std::uint64_t aft
                                            std::function<void()> wake) {
   const std::lock_guard lock(mutex_);
   if (watchers_.size() >= kWatchersMax) {
-    return Subscription{};
+    return {.refusal = {ErrorCode::kOverloaded, "too many watches", {}, {}}};
   }
   auto watcher = std::make_shared<Watcher>();
+  watcher->asked = filter.name_space;
+  const Result<std::uint64_t> base = Resolve(filter.name_space);
+  if (!base.ok()) {
+    return {.refusal = base.error()};
+  }
+  const std::uint64_t started_at = after_index == 0 ? *base + last_index_ : after_index;
   watcher->filter = std::move(filter);
-  watcher->after = after_index;
+  watcher->index_base = *base;
   watcher->wake = std::move(wake);
-  if (after_index != 0) {
+  if (after_index != 0 && after_index < *base) {  // a position in the log of an earlier epoch
+    watcher->buffer.emplace_back(WatchGap{*base + last_index_});
+  } else if (after_index != 0) {
+    after_index -= *base;
+    watcher->after = after_index;
     if (after_index < history_from_) {
-      watcher->buffer.emplace_back(WatchGap{history_from_});
+      watcher->buffer.emplace_back(WatchGap{*base + history_from_});
     }
     Watchers ignored;  // its owner has not asked for anything yet
     for (std::size_t i = 0; i < history_.size(); ++i) {
@@ -67,7 +114,7 @@ WatchHub::Subscription WatchHub::Subscribe(WatchFilter filter, std::uint64_t aft
   } else {
     prefix_.push_back(watcher);
   }
-  const Subscription subscription{next_id_++, after_index == 0 ? last_index_ : after_index};
+  Subscription subscription{next_id_++, started_at};
   watchers_.emplace(subscription.id, std::move(watcher));
   return subscription;
 }
@@ -117,21 +164,22 @@ bool WatchHub::Matches(const WatchFilter& filter, const core::Event& event) {
 void WatchHub::Offer(const std::shared_ptr<Watcher>& watcher, const WatchedEvent& item,
                      Watchers& to_wake) {
   std::deque<WatchItem>& buffer = watcher->buffer;
-  if (item.index <= watcher->after) {
+  if (item.index <= watcher->after || watcher->ended) {
     return;
   }
+  const std::uint64_t index = watcher->index_base + item.index;
   if (buffer.empty()) {
     to_wake.push_back(watcher);
   } else if (buffer.size() >= kBufferMax) {
     // Everything that waits is given up for one marker: the watcher has to read the state anyway.
     buffer.clear();
-    buffer.emplace_back(WatchGap{item.index});
+    buffer.emplace_back(WatchGap{index});
     return;
   } else if (const auto* gap = std::get_if<WatchGap>(&buffer.back());
-             gap != nullptr && item.index <= gap->index) {
+             gap != nullptr && index <= gap->index) {
     return;  // part of the state that the watcher reads because of the gap
   }
-  buffer.emplace_back(item);
+  buffer.emplace_back(WatchedEvent{index, item.at, item.event});
 }
 
 void WatchHub::OfferToAll(std::uint64_t index, WallTime at, const core::Event& event,

@@ -12,12 +12,14 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
 #include <vector>
 
 #include "core/event.h"
+#include "holdfast/result.h"
 
 namespace holdfast::engine {
 
@@ -36,10 +38,19 @@ struct WatchedEvent {
 // Events up to and including `index` may be missing.
 struct WatchGap {
   std::uint64_t index = 0;
+  // Nothing follows, for this reason: the namespace is of a domain that is not served here any
+  // more.
+  std::shared_ptr<const Error> end = nullptr;
 };
 
 using WatchItem = std::variant<WatchedEvent, WatchGap>;
 using WatchId = std::uint64_t;
+
+// Null unless the last of them ends its watch.
+inline const Error* EndOf(const std::vector<WatchItem>& items) {
+  const auto* gap = items.empty() ? nullptr : std::get_if<WatchGap>(&items.back());
+  return gap == nullptr ? nullptr : gap->end.get();
+}
 
 // Thread-safe.
 class WatchHub {
@@ -49,9 +60,19 @@ class WatchHub {
   static constexpr std::size_t kWatchersMax = 10'000;
 
   struct Subscription {
-    WatchId id = 0;  // 0: too many watchers
+    WatchId id = 0;  // 0: refused
     std::uint64_t started_at = 0;
+    Error refusal = {};
   };
+
+  // What a node of a region knows.
+  struct Domains {
+    std::map<std::string, std::string> aliases;
+    // By domain: what is added to the positions that its watchers see, or why it has none here.
+    std::map<std::string, Result<std::uint64_t>, std::less<>> index_bases;
+  };
+  // Ends the watches for which that changes anything.
+  void Show(Domains domains);
 
   // Events up to `index` happened before this process began: watchers that saw less start with a
   // gap.
@@ -77,6 +98,9 @@ class WatchHub {
  private:
   struct Watcher {
     WatchFilter filter;
+    std::string asked;  // the namespace as it was named
+    std::uint64_t index_base = 0;
+    bool ended = false;
     std::uint64_t after = 0;  // of a replicated node, it may lie ahead of what was published
     std::deque<WatchItem> buffer;
     std::function<void()> wake;
@@ -88,6 +112,8 @@ class WatchHub {
   };
   using Watchers = std::vector<std::shared_ptr<Watcher>>;
   using Key = std::pair<std::string, std::string>;  // namespace, resource
+  // Turns an alias into what it stands for, and gives the index base.
+  Result<std::uint64_t> Resolve(std::string& name_space) const;
   static bool Matches(const WatchFilter& filter, const core::Event& event);
   static void Offer(const std::shared_ptr<Watcher>& watcher, const WatchedEvent& item,
                     Watchers& to_wake);
@@ -95,6 +121,7 @@ class WatchHub {
   void Keep(std::uint64_t index, WallTime at, core::Event& event);
 
   mutable std::mutex mutex_;
+  Domains domains_;
   std::map<WatchId, std::shared_ptr<Watcher>> watchers_;
   std::map<Key, Watchers>
       exact_;  // so that thousands of observers of other names cost an event nothing

@@ -26,11 +26,13 @@ namespace pb = etcdserverpb;
 constexpr int kKeepaliveMs = 10'000;
 constexpr int kKeepaliveTimeoutMs = 3'000;
 constexpr int kConnectTimeoutMs = 1'000;
+constexpr int kWideConnectTimeoutMs = 3'000;
 constexpr int kReconnectMaxMs = 2'000;
 constexpr std::size_t kEndpointsMax = 64;  // GrpcClient::failed_ has a bit for each
 
 std::shared_ptr<grpc::Channel> MakeChannel(const std::string& endpoint,
-                                           const std::shared_ptr<grpc::ChannelCredentials>& how) {
+                                           const std::shared_ptr<grpc::ChannelCredentials>& how,
+                                           bool wide_area) {
   grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(-1);  // a list or a watch may bring many entries at once
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
@@ -38,7 +40,8 @@ std::shared_ptr<grpc::Channel> MakeChannel(const std::string& endpoint,
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);  // no limit
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
   // gRPC takes this for the time that a connection may need, too.
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kConnectTimeoutMs);
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS,
+                   wide_area ? kWideConnectTimeoutMs : kConnectTimeoutMs);
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kReconnectMaxMs);
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);  // only the journal knows what may be sent again
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
@@ -124,8 +127,8 @@ class GrpcClient : public Client {
     }
     for (const std::string& endpoint : options_.endpoints) {
       // The watch has a connection of its own: much that it brings must not hold up appends.
-      channels_.push_back(MakeChannel(endpoint, how));
-      watch_channels_.push_back(MakeChannel(endpoint, how));
+      channels_.push_back(MakeChannel(endpoint, how, options_.wide_area));
+      watch_channels_.push_back(MakeChannel(endpoint, how, options_.wide_area));
     }
     const std::lock_guard lock(mutex_);
     LogIn();
@@ -153,6 +156,10 @@ class GrpcClient : public Client {
     call->id = id;
     call->endpoint = current_;
     call->context.set_deadline(DeadlineAfter(timeout));
+    if (options_.wide_area) {
+      // A member whose site is cut off from the leader's says so, and does not sit on the call.
+      call->context.AddMetadata("hasleader", "true");
+    }
     const std::lock_guard lock(mutex_);
     if (closing_) {
       return;
@@ -213,11 +220,14 @@ class GrpcClient : public Client {
     return ResultOf(std::move(response));
   }
 
-  std::vector<wire::EndpointHealth> Health(Duration timeout) override {
+  std::vector<wire::EndpointHealth> Health(Duration timeout, const std::stop_token& stop) override {
     std::vector<wire::EndpointHealth> all;
     std::vector<Duration> took;
     std::size_t leader = channels_.size();
     for (std::size_t i = 0; i < channels_.size(); ++i) {
+      if (stop.stop_requested()) {
+        return all;
+      }
       pb::StatusResponse response;
       const auto asked = std::chrono::steady_clock::now();
       const grpc::Status status = StatusOf(i, timeout, response);
@@ -228,7 +238,9 @@ class GrpcClient : public Client {
         leader = i;
       }
     }
-    if (leader < took.size()) {
+    if (options_.wide_area) {
+      PreferNearest(all, took);
+    } else if (leader < took.size()) {
       PreferLeader(leader, took);
     }
     failed_ = 0;
@@ -416,6 +428,22 @@ class GrpcClient : public Client {
     }
   }
 
+  // Only for one that is much nearer, so that it does not change with each look.
+  void PreferNearest(const std::vector<wire::EndpointHealth>& all,
+                     const std::vector<Duration>& took) {
+    const auto sound = [&](std::size_t i) { return all[i].answers && all[i].reports.empty(); };
+    std::size_t nearest = nearest_;
+    for (std::size_t i = 0; i < all.size(); ++i) {
+      if (sound(i) && (!sound(nearest) || 2 * took[i] + Millis(5) < took[nearest])) {
+        nearest = i;
+      }
+    }
+    nearest_ = nearest;
+    if (sound(nearest) && (failed_ >> nearest & 1U) == 0) {
+      current_ = nearest;
+    }
+  }
+
   // Of a transaction: the login may have ended.
   void Failed(std::size_t endpoint, const grpc::Status& status) {
     Failed(endpoint);
@@ -428,7 +456,14 @@ class GrpcClient : public Client {
   void Failed(std::size_t endpoint) {
     failed_ |= std::uint64_t{1} << endpoint;
     std::size_t expected = endpoint;
-    current_.compare_exchange_strong(expected, (endpoint + 1) % channels_.size());
+    std::size_t next = (endpoint + 1) % channels_.size();
+    if (options_.wide_area && channels_.size() > 1) {
+      const std::size_t nearest = nearest_;
+      next = endpoint != nearest
+                 ? nearest
+                 : (nearest + 1 + detours_++ % (channels_.size() - 1)) % channels_.size();
+    }
+    current_.compare_exchange_strong(expected, next);
   }
 
   const ClientOptions options_;
@@ -437,6 +472,8 @@ class GrpcClient : public Client {
   std::vector<std::shared_ptr<grpc::Channel>> channels_;
   std::vector<std::shared_ptr<grpc::Channel>> watch_channels_;
   std::atomic<std::size_t> current_{0};
+  std::atomic<std::size_t> nearest_{0};  // in a wide area
+  std::atomic<std::size_t> detours_{0};
   std::atomic<std::uint64_t> failed_{0};  // endpoints, a bit each, since the last Health
   std::uint64_t leader_term_ = 0;         // only Health
 

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -25,6 +26,10 @@ struct ClientOptions {
   std::string password;
   bool tls = false;
   rpc::TlsFiles files;  // without a CA: the system's
+  // Its members stand in several sites. The nearest that is sound is asked then, and not the
+  // leader; and after a failure every other attempt still goes to it, since a whole site may be
+  // silent.
+  bool wide_area = false;
 };
 
 class Client {
@@ -47,8 +52,10 @@ class Client {
   virtual void StopWatch() = 0;
   // Blocks, and uses the connection of the watch: a long list does not hold up what is sent.
   virtual wire::Answer Call(const wire::Txn& txn, Duration timeout) = 0;
-  // Asks every endpoint, for at most `timeout`. Blocks.
-  virtual std::vector<wire::EndpointHealth> Health(Duration timeout) = 0;
+  // Asks every endpoint, each for at most `timeout`, and none after a stop. Blocks.
+  virtual std::vector<wire::EndpointHealth> Health(Duration timeout,
+                                                   const std::stop_token& stop) = 0;
+  std::vector<wire::EndpointHealth> Health(Duration timeout) { return Health(timeout, {}); }
 };
 
 }  // namespace holdfast::etcd

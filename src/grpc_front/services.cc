@@ -120,6 +120,10 @@ class UnaryCall final : public front::Call {
         method_.verb.complete(loop().surroundings(), *caller_, *request_, *response);
       }
       NameLeader(loop(), context_);
+      if (reply.home != nullptr) {
+        context_.AddTrailingMetadata("holdfast-home",
+                                     reply.home->domain + "@" + reply.home->region);
+      }
       writer_.Finish(*response, grpc::Status::OK, Expect(finish_step_));
     }
   }

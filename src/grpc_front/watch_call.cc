@@ -73,10 +73,11 @@ class FeedCall : public front::Call {
     hub_ = &Hub();
     subscription_ = hub_->Subscribe(filter, after_index, loop().AddWakeable(*this));
     if (subscription_.id == 0) {
-      End({ErrorCode::kOverloaded, "too many watches", "", ""});
+      End(subscription_.refusal);
     }
     return subscription_.id != 0;
   }
+  const Error& refusal() const { return subscription_.refusal; }
   std::uint64_t started_at() const { return subscription_.started_at; }
   std::vector<engine::WatchItem> TakeItems(std::size_t max) {
     return hub_->Take(subscription_.id, max);
@@ -221,6 +222,9 @@ class WatchCall final : public FeedCall<v1::WatchRequest, v1::WatchResponse> {
       api::WriteWatchItem(items_[next_++], response);
       Write(response);
     }
+    if (const Error* end = engine::EndOf(items_); end != nullptr && next_ == items_.size()) {
+      End(*end);
+    }
   }
 
   api::WatchStart start_;
@@ -247,7 +251,11 @@ class ObserveCall final : public FeedCall<v1::LeaderRequest, v1::LeaderResponse>
     if (Over()) {
       return;
     }
-    feed_->OnItems(TakeItems(engine::WatchHub::kBufferMax + 1));
+    const std::vector<engine::WatchItem> items = TakeItems(engine::WatchHub::kBufferMax + 1);
+    if (const Error* end = engine::EndOf(items); end != nullptr) {
+      return End(*end);
+    }
+    feed_->OnItems(items);
     Ask();
   }
 
@@ -264,7 +272,7 @@ class ObserveCall final : public FeedCall<v1::LeaderRequest, v1::LeaderResponse>
       return query;
     }
     if (!Subscribe({request.namespace_(), request.resource(), true}, 0)) {
-      return Error{ErrorCode::kOverloaded, "too many watches", "", ""};
+      return refusal();
     }
     feed_.emplace(*query);
     return *feed_->Ask();

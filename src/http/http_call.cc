@@ -228,6 +228,9 @@ void HttpCall::Pump() {
     const bool first = !std::exchange(stream_begun_, true);
     SendPiece(first ? EventStreamHead(loop().clock().Wall()) + text : std::move(text), false);
   }
+  if (const Status goes_on = feed_ != nullptr ? feed_->GoesOn() : Status(); !goes_on.ok()) {
+    EndFeed(goes_on.error());
+  }
 }
 
 void HttpCall::OnPieceSent() {

@@ -37,20 +37,26 @@ class Subscription {
 
   Status Begin(const engine::WatchFilter& filter, std::uint64_t after_index) {
     subscription_ = loop_.runner().watches().Subscribe(filter, after_index, wake_);
-    return subscription_.id != 0 ? Status()
-                                 : Error{ErrorCode::kOverloaded, "too many watches", "", ""};
+    return subscription_.id != 0 ? Status() : subscription_.refusal;
   }
   bool begun() const { return subscription_.id != 0; }
   std::uint64_t started_at() const { return subscription_.started_at; }
   // Everything that there is: so the last item is also the last one of its log position.
   std::vector<engine::WatchItem> TakeAll() {
-    return loop_.runner().watches().Take(subscription_.id, engine::WatchHub::kBufferMax + 1);
+    std::vector<engine::WatchItem> items =
+        loop_.runner().watches().Take(subscription_.id, engine::WatchHub::kBufferMax + 1);
+    if (const Error* end = engine::EndOf(items); end != nullptr) {
+      ended_ = *end;
+    }
+    return items;
   }
+  const Status& ended() const { return ended_; }
 
  private:
   front::Loop& loop_;
   const std::function<void()> wake_;
   engine::WatchHub::Subscription subscription_;
+  Status ended_;
 };
 
 std::uint64_t IndexOf(const engine::WatchItem& item) {
@@ -99,6 +105,7 @@ class WatchFeed final : public HttpFeed {
 
   void OnWake() override {}
   std::optional<api::EngineRequest> Ask() override { return std::nullopt; }
+  Status GoesOn() const override { return subscription_.ended(); }
 
   std::string Take() override {
     std::string text;
@@ -169,6 +176,7 @@ class ObserveFeed final : public HttpFeed {
 
   void OnWake() override { feed_->OnItems(subscription_.TakeAll()); }
   std::optional<api::EngineRequest> Ask() override { return feed_->Ask(); }
+  Status GoesOn() const override { return subscription_.ended(); }
 
   std::string Take() override {
     std::string text;

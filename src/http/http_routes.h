@@ -51,6 +51,8 @@ class HttpFeed {
   virtual std::optional<api::EngineRequest> Ask() = 0;
   // Moves out events that can be sent now; empty: none.
   virtual std::string Take() = 0;
+  // Why the stream ends behind what was taken, if it does.
+  virtual Status GoesOn() const = 0;
 };
 
 struct HttpRoute {

@@ -144,7 +144,7 @@ bool EndedByItself(const core::Event& event) {
     case core::EventKind::kSessionOpened:
       break;
   }
-  return false;
+  return event.kind == core::DomainMessages::kBegun || event.kind == core::DomainMessages::kEnded;
 }
 
 AuditRecord RecordOf(const core::Event& event) {

@@ -115,6 +115,31 @@ void AddCluster(Families& families, const engine::RunnerStats& stats) {
                    member.relists);
 }
 
+// Only in a region.
+void AddRegion(Families& families, const engine::RegionStats& region) {
+  families.Gauge("holdfast_region_domains_owned", "Domains that this node's region has.",
+                 region.domains_owned);
+  families.Gauge("holdfast_region_domains_served", "Of them, those that this node answers for.",
+                 region.domains_served);
+  families.Gauge("holdfast_region_domains_in_failsafe",
+                 "Of those, the ones that only promises of the other regions keep valid.",
+                 region.domains_in_failsafe);
+  families.Gauge("holdfast_region_validity_seconds",
+                 "What is left of the validity that the last renewal has earned.",
+                 static_cast<double>(region.validity_left.count()) * 1e-9);
+  families.Gauge("holdfast_region_alarms", "Alarms that `holdfast region status` shows.",
+                 region.alarms);
+  families.Counter("holdfast_region_renewals_total", "Renewals in the global tier that counted.",
+                   region.renewals);
+  families.Counter("holdfast_region_promotions_total",
+                   "Domains that this node has taken from a silent region.", region.promotions);
+  families.Counter("holdfast_region_sent_abroad_total", "Requests passed on to another region.",
+                   region.sent_abroad);
+  families.Counter("holdfast_region_answers_withheld_total",
+                   "Answers that had committed when their domain was served no more.",
+                   region.answers_withheld);
+}
+
 void AddState(Families& families, const v1::GetStatusResponse& status,
               const engine::RunnerStats& stats) {
   families.Gauge("holdfast_resources", "Resources that the state knows.", status.resources());
@@ -262,6 +287,9 @@ std::string MetricsText(const MetricsSources& sources) {
   AddLeases(families, sources.telemetry);
   AddLog(families, sources.status, sources.stats);
   AddCluster(families, sources.stats);
+  if (sources.stats.region.has_value()) {
+    AddRegion(families, *sources.stats.region);
+  }
   AddState(families, sources.status, sources.stats);
   AddFronts(families, sources.watchers, sources.fronts);
   return families.Text();

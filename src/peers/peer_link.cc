@@ -30,7 +30,7 @@ constexpr std::chrono::seconds kFetchPatience{60};
 // One stream to a leader. Lives until gRPC is done with it.
 class Link {
  public:
-  Link(engine::PortSink& sink, std::uint64_t id, std::shared_ptr<grpc::Channel> channel,
+  Link(engine::LinkSink& sink, std::uint64_t id, std::shared_ptr<grpc::Channel> channel,
        rpc::OpenCalls& open_links, std::atomic<bool>& refusal_told)
       : sink_(sink),
         id_(id),
@@ -41,8 +41,11 @@ class Link {
   }
 
   // `self` keeps it alive.
-  void Start(rpc::Queue& queue, std::shared_ptr<Link> self) {
+  void Start(rpc::Queue& queue, std::shared_ptr<Link> self, const std::string& from_region) {
     self_ = std::move(self);
+    if (!from_region.empty()) {
+      context_.AddMetadata(kFromRegion, from_region);
+    }
     stream_ = stub_->PrepareAsyncForward(&context_, queue.get());
     stream_->StartCall(started_.tag());
   }
@@ -125,7 +128,7 @@ class Link {
     }
   }
 
-  engine::PortSink& sink_;
+  engine::LinkSink& sink_;
   const std::uint64_t id_;
   std::unique_ptr<pb::Peer::Stub> stub_;
   rpc::OpenCalls& open_links_;
@@ -168,8 +171,9 @@ Result<engine::SnapshotChunk> ChunkOf(pb::SnapshotChunk& chunk) {
 
 class GrpcPeerPort : public engine::PeerPort {
  public:
-  GrpcPeerPort(engine::PortSink& sink, rpc::Queue& queue, const PeerTls& tls)
-      : sink_(sink), queue_(queue) {
+  GrpcPeerPort(engine::LinkSink& sink, rpc::Queue& queue, const PeerTls& tls,
+               std::string from_region)
+      : sink_(sink), queue_(queue), from_region_(std::move(from_region)) {
     credentials_ = tls.files.certificate.empty() ? grpc::InsecureChannelCredentials()
                                                  : rpc::ChannelCredentialsOf(tls.files);
   }
@@ -181,7 +185,7 @@ class GrpcPeerPort : public engine::PeerPort {
   void Connect(std::uint64_t link, const std::string& address) override {
     Close();
     auto made = std::make_shared<Link>(sink_, link, ChannelTo(address), open_links_, refusal_told_);
-    made->Start(queue_, made);
+    made->Start(queue_, made, from_region_);
     const std::lock_guard lock(mutex_);
     link_ = std::move(made);
     link_id_ = link;
@@ -275,7 +279,8 @@ class GrpcPeerPort : public engine::PeerPort {
       arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveTimeoutMs);
       arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);  // no limit
       arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 50);
-      arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 1000);
+      // gRPC takes this for the time that a connection may need, which is several round trips.
+      arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, from_region_.empty() ? 1000 : 3000);
       arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
       arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
       arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
@@ -284,8 +289,9 @@ class GrpcPeerPort : public engine::PeerPort {
     return channel;
   }
 
-  engine::PortSink& sink_;
+  engine::LinkSink& sink_;
   rpc::Queue& queue_;
+  const std::string from_region_;
   std::shared_ptr<grpc::ChannelCredentials> credentials_;
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;  // of the cluster's nodes
@@ -299,9 +305,9 @@ class GrpcPeerPort : public engine::PeerPort {
 
 }  // namespace
 
-std::unique_ptr<engine::PeerPort> MakePeerLink(engine::PortSink& sink, rpc::Queue& queue,
-                                               const PeerTls& tls) {
-  return std::make_unique<GrpcPeerPort>(sink, queue, tls);
+std::unique_ptr<engine::PeerPort> MakePeerLink(engine::LinkSink& sink, rpc::Queue& queue,
+                                               const PeerTls& tls, const std::string& from_region) {
+  return std::make_unique<GrpcPeerPort>(sink, queue, tls, from_region);
 }
 
 }  // namespace holdfast::peers

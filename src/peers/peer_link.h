@@ -17,8 +17,12 @@ struct PeerTls {
   std::vector<std::string> names;  // in the nodes' certificates; empty: any that the CA has signed
 };
 
-// Links run on `queue`, which must outlive the port.
-std::unique_ptr<engine::PeerPort> MakePeerLink(engine::PortSink& sink, rpc::Queue& queue,
-                                               const PeerTls& tls);
+// The metadata of a link that comes from another region: the name of that.
+inline constexpr const char* kFromRegion = "holdfast-region";
+
+// Links run on `queue`, which must outlive the port. `from_region`: the own one, if they go abroad.
+std::unique_ptr<engine::PeerPort> MakePeerLink(engine::LinkSink& sink, rpc::Queue& queue,
+                                               const PeerTls& tls,
+                                               const std::string& from_region = {});
 
 }  // namespace holdfast::peers

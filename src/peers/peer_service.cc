@@ -102,7 +102,9 @@ class ForwardCall : public engine::Front {
       return;
     }
     new ForwardCall(links_);  // waits for the next one
-    front_ = links_.runner.AttachPeer(*this);
+    const bool abroad = context_.client_metadata().count(kFromRegion) > 0;
+    front_ = links_.runner.AttachPeer(*this,
+                                      abroad ? engine::Source::kAbroad : engine::Source::kSibling);
     stream_.Read(&in_, read_.tag());  // from here on it may be gone
   }
 

@@ -1,5 +1,5 @@
 set(services holdfast/v1/admin.proto holdfast/v1/elections.proto holdfast/v1/locks.proto holdfast/v1/quota.proto
-             holdfast/v1/sessions.proto)
+             holdfast/v1/regions.proto holdfast/v1/sessions.proto)
 if(HOLDFAST_CLIENT_ONLY)
   set(others ${services})  # it calls methods by their names and needs no stubs
 else()

@@ -11,12 +11,14 @@ namespace {
 constexpr int kQuestionsMax = 400;
 
 Value ErrorOf(const core::Refused& refused) {
-  const std::string why = refused.code == core::RefusalCode::kFencingRequired
-                              ? "the namespace is strict, and its protection is not fenced"
-                          : refused.code == core::RefusalCode::kGrantsBlocked
-                              ? fmt::format("after a recovery nothing is granted for another {} ms",
-                                            ToMillis(refused.retry_after.value_or(Duration{})))
-                              : "the limit is " + refused.limit;
+  const std::string why =
+      refused.code == core::RefusalCode::kFencingRequired
+          ? "the namespace is strict, and its protection is not fenced"
+      : refused.code == core::RefusalCode::kGrantsBlocked
+          ? fmt::format(
+                "after a recovery or a change of regions nothing is granted for another {} ms",
+                ToMillis(refused.retry_after.value_or(Duration{})))
+          : "the limit is " + refused.limit;
   return Value::Error(fmt::format("ERR {}: {}", core::RefusalName(refused.code), why));
 }
 

@@ -139,6 +139,10 @@ void WriteReply(const std::string& request_id, engine::Reply& reply, RespWriter&
     return;
   }
   fields.IfAny("request_id", request_id);
+  if (reply.home != nullptr) {
+    fields.IfAny("domain", reply.home->domain);
+    fields.IfAny("region", reply.home->region);
+  }
   map.WriteTo(writer);
 }
 

@@ -61,7 +61,7 @@ void RespConnection::Subscribe(Slot& slot, engine::Reply& reply, RespWriter& wri
   const auto subscription =
       loop().runner().watches().Subscribe(slot.watch->filter, slot.watch->after_index, wake_);
   if (subscription.id == 0) {
-    return WriteError({ErrorCode::kOverloaded, "too many watches", "", ""}, writer);
+    return WriteError(subscription.refusal, writer);
   }
   ++loop().watches();
   const std::uint32_t id = next_watch_++ & kCookieMask;
@@ -113,7 +113,7 @@ void RespConnection::PumpWatch(std::uint32_t id, Watching& watch) {
     return;
   }
   const auto items = loop().runner().watches().Take(watch.hub, kTakenAtOnce);
-  if (watch.leader) {
+  if (watch.leader && engine::EndOf(items) == nullptr) {
     watch.leader->OnItems(items);
     AskLeader(id, watch);
   } else {
@@ -122,6 +122,8 @@ void RespConnection::PumpWatch(std::uint32_t id, Watching& watch) {
       WriteWatchItem(id, item, writer);
     }
   }
+  // A push cannot be an error: the client hears why when it watches anew.
+  closing_ = closing_ || engine::EndOf(items) != nullptr;
   if (items.size() == kTakenAtOnce) {
     wake_();
   }

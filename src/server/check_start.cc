@@ -96,6 +96,7 @@ Result<std::vector<std::string>> CheckStart(const Config& config) {
   NoteExpiry("tls.cert", config.tls_cert, notes);
   NoteExpiry("node.cert", config.node_cert, notes);
   NoteExpiry("etcd.cert", config.etcd_cert, notes);
+  NoteExpiry("global.cert", config.global_cert, notes);
   if (!config.node_cert.empty() && config.node_peers.empty()) {
     notes.emplace_back(
         "node.peers is empty: any certificate of node.ca may act as a node, and read all leases");

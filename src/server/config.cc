@@ -13,6 +13,7 @@
 
 #include "auth/settings_file.h"
 #include "base/value_text.h"
+#include "core/checks.h"
 #include "net/listen.h"
 #include "server/config_options.h"
 
@@ -190,6 +191,41 @@ bool IsNodeName(std::string_view name) {
   });
 }
 
+Status CheckPrefix(const std::string& key, const std::string& prefix) {
+  return prefix.size() >= 2 && prefix.front() == '/' && prefix.back() != '/'
+             ? Status()
+             : InvalidArgument(key, "/NAME without a slash at the end",
+                               key + " is \"" + prefix + "\"");
+}
+
+// `table`: etcd or global.
+Status CheckClientCertificate(const std::string& table, const std::string& ca,
+                              const std::string& cert, const std::string& key) {
+  return cert.empty() == key.empty() && (cert.empty() || !ca.empty())
+             ? Status()
+             : InvalidArgument(
+                   table + ".cert",
+                   fmt::format("{0}.cert and {0}.key together, and with {0}.ca", table),
+                   fmt::format("{0}.cert and {0}.key come together, and with {0}.ca", table));
+}
+
+Status CheckRegion(const Config& config) {
+  if (config.global_etcd.empty()) {
+    return config.global_region.empty()
+               ? Status()
+               : InvalidArgument("global.etcd", "HOST:PORT,...",
+                                 "global.region is set, and a region needs the global tier");
+  }
+  if (config.etcd_endpoints.empty()) {
+    return InvalidArgument("etcd.endpoints", "HOST:PORT,...",
+                           "a region is a cluster over an etcd of its own, be it of one node");
+  }
+  return core::First(
+      {core::ValidateLabel(config.global_region, "global.region"),
+       CheckPrefix("global.prefix", config.global_prefix),
+       CheckClientCertificate("global", config.global_ca, config.global_cert, config.global_key)});
+}
+
 Status CheckNode(const Config& config) {
   if (config.etcd_endpoints.empty()) {
     return config.node_name.empty() && config.node_listen.empty()
@@ -201,10 +237,8 @@ Status CheckNode(const Config& config) {
     return InvalidArgument("node.name", "1 .. 63 characters [a-z0-9.-]",
                            "node.name is \"" + config.node_name + "\"");
   }
-  if (config.etcd_prefix.size() < 2 || config.etcd_prefix.front() != '/' ||
-      config.etcd_prefix.back() == '/') {
-    return InvalidArgument("etcd.prefix", "/NAME without a slash at the end",
-                           "etcd.prefix is \"" + config.etcd_prefix + "\"");
+  if (Status prefix = CheckPrefix("etcd.prefix", config.etcd_prefix); !prefix.ok()) {
+    return prefix;
   }
   const std::array<const std::string*, 3> pem{&config.node_ca, &config.node_cert, &config.node_key};
   const auto given =
@@ -213,10 +247,10 @@ Status CheckNode(const Config& config) {
     return InvalidArgument("node.cert", "all or none of node.ca, node.cert, node.key",
                            "node.ca, node.cert and node.key come together");
   }
-  if (config.etcd_cert.empty() != config.etcd_key.empty() ||
-      (!config.etcd_cert.empty() && config.etcd_ca.empty())) {
-    return InvalidArgument("etcd.cert", "etcd.cert and etcd.key together, and with etcd.ca",
-                           "etcd.cert and etcd.key come together, and with etcd.ca");
+  if (Status files =
+          CheckClientCertificate("etcd", config.etcd_ca, config.etcd_cert, config.etcd_key);
+      !files.ok()) {
+    return files;
   }
   const std::size_t colon = config.node_listen.rfind(':');
   const auto port =
@@ -325,7 +359,7 @@ Status CheckConfig(const Config& config) {
       return listener;
     }
   }
-  return CheckNode(config);
+  return core::First({CheckNode(config), CheckRegion(config)});
 }
 
 std::string PrintConfig(const Config& config) {

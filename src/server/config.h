@@ -52,7 +52,18 @@ struct Config {
   std::string node_ca;
   std::string node_cert;
   std::string node_key;
-  std::string node_peers;  // empty: any certificate of node_ca
+  std::string node_peers;   // empty: any certificate of node_ca
+  std::string global_etcd;  // empty: no regions
+  std::string global_region;
+  std::string global_prefix = "/holdfast-global";
+  Duration global_validity = Seconds(6);
+  std::string global_addresses;  // empty: those of the nodes
+  std::string global_client_addresses;
+  std::string global_user;
+  std::string global_password_file;
+  std::string global_ca;
+  std::string global_cert;
+  std::string global_key;
   Duration keepalive_time = Seconds(10);
   Duration keepalive_timeout = Seconds(5);
   std::uint64_t http_max_connections = 1000;

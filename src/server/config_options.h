@@ -31,7 +31,7 @@ inline constexpr std::uint64_t kGiB = kKiB * kKiB * kKiB;
 
 // In the order in which they are printed: options of a table (with a dot) come after all plain
 // ones.
-inline constexpr std::array<Option, 51> kOptions{{
+inline constexpr std::array<Option, 62> kOptions{{
     {"data_dir",
      "Folder of the journal and its snapshots; made with mode 0700 if it is not there. Required.",
      Kind::kText, &Config::data_dir},
@@ -121,6 +121,34 @@ inline constexpr std::array<Option, 51> kOptions{{
      "Names in the nodes' certificates (common or alternative names), with commas: only these are "
      "nodes; empty: whoever node.ca has signed.",
      Kind::kText, &Config::node_peers},
+    {"global.etcd",
+     "HOST:PORT,... of all voters of the global tier, the nearest first; empty: no regions.",
+     Kind::kText, &Config::global_etcd},
+    {"global.region", "Name of the region that this node's cluster is. Required with global.etcd.",
+     Kind::kText, &Config::global_region},
+    {"global.prefix", "Everything of these regions in the global tier is below it.", Kind::kText,
+     &Config::global_prefix},
+    {"global.validity",
+     "A region serves its domains for so long after a renewal; at least four election timeouts of "
+     "the global tier, and the same in all regions.",
+     Kind::kDuration, &Config::global_validity, 2 * kSecond, 600 * kSecond},
+    {"global.addresses",
+     "HOST:PORT,... at which other regions reach node.listen of this region's nodes; empty: their "
+     "node.address.",
+     Kind::kText, &Config::global_addresses},
+    {"global.client_addresses",
+     "HOST:PORT,... at which clients in other regions reach this one; empty: node.client_address "
+     "of "
+     "its nodes.",
+     Kind::kText, &Config::global_client_addresses},
+    {"global.user", "User of the global tier; empty: none.", Kind::kText, &Config::global_user},
+    {"global.password_file", "File with the user's password.", Kind::kText,
+     &Config::global_password_file},
+    {"global.ca", "PEM file with the CA of the global tier's certificates; empty: no TLS.",
+     Kind::kText, &Config::global_ca},
+    {"global.cert", "PEM file with this node's certificate for the global tier.", Kind::kText,
+     &Config::global_cert},
+    {"global.key", "PEM file with its private key.", Kind::kText, &Config::global_key},
     {"keepalive.time", "A connection that was quiet for this long is pinged.", Kind::kDuration,
      &Config::keepalive_time, kSecond, 3600 * kSecond},
     {"keepalive.timeout",

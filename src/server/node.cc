@@ -12,9 +12,11 @@
 #include "base/id.h"
 #include "base/log.h"
 #include "base/text_file.h"
+#include "core/checks.h"
 #include "etcd/client.h"
 #include "peers/peer_link.h"
 #include "rpc/tls_context.h"
+#include "server/region_shell.h"
 
 namespace holdfast::server {
 namespace {
@@ -44,34 +46,96 @@ class EtcdAdapter : public engine::EtcdPort {
   std::unique_ptr<etcd::Client> client_;
 };
 
-Result<etcd::ClientOptions> EtcdOptionsOf(const Config& config) {
+// The settings of a connection to etcd, which the tables etcd and global both have.
+struct EtcdSettings {
+  std::string table;
+  const char* endpoints_key;
+  const std::string& endpoints;
+  const std::string& prefix;
+  const std::string& user;
+  const std::string& password_file;
+  rpc::TlsFiles files;
+};
+
+Result<etcd::ClientOptions> ClientOptionsOf(const EtcdSettings& settings) {
   etcd::ClientOptions options;
   const Result<Endpoints> endpoints =
-      ParseEndpoints(config.etcd_endpoints, kEtcdPort, "etcd.endpoints");
+      ParseEndpoints(settings.endpoints, kEtcdPort, settings.endpoints_key);
   if (!endpoints.ok()) {
     return endpoints.error();
   }
+  if (endpoints->addresses.empty()) {
+    return InvalidArgument(settings.endpoints_key, "HOST:PORT,...",
+                           std::string(settings.endpoints_key) + " names no endpoint");
+  }
   options.endpoints = endpoints->addresses;
-  options.prefix = config.etcd_prefix + "/";
-  options.user = config.etcd_user;
-  options.tls = !config.etcd_ca.empty() || endpoints->https;
-  options.files = {config.etcd_cert, config.etcd_key, config.etcd_ca};
-  if (const Status sound =
-          rpc::CheckTlsFiles({config.etcd_cert, config.etcd_key, config.etcd_ca}, "etcd");
+  options.prefix = settings.prefix + "/";
+  options.user = settings.user;
+  options.tls = !settings.files.ca.empty() || endpoints->https;
+  options.files = settings.files;
+  if (const Status sound = rpc::CheckTlsFiles(settings.files, settings.table.c_str());
       !sound.ok()) {
     return sound.error();
   }
-  if (!config.etcd_password_file.empty()) {
-    const Result<std::string> text = ReadTextFile(config.etcd_password_file);
+  if (!settings.password_file.empty()) {
+    const Result<std::string> text = ReadTextFile(settings.password_file);
     const std::vector<std::string> lines = LinesOf(text.ok() ? *text : "");
     if (lines.empty()) {
       return InvalidArgument(
-          "etcd.password_file", "a readable file with a password",
-          text.ok() ? config.etcd_password_file + " has no password" : text.error().message);
+          settings.table + ".password_file", "a readable file with a password",
+          text.ok() ? settings.password_file + " has no password" : text.error().message);
     }
     options.password = lines.front();
   }
   return options;
+}
+
+Result<etcd::ClientOptions> EtcdOptionsOf(const Config& config) {
+  return ClientOptionsOf({"etcd",
+                          "etcd.endpoints",
+                          config.etcd_endpoints,
+                          config.etcd_prefix,
+                          config.etcd_user,
+                          config.etcd_password_file,
+                          {config.etcd_cert, config.etcd_key, config.etcd_ca}});
+}
+
+Status ReadAddresses(const std::string& text, int port, const char* key,
+                     std::vector<std::string>& out) {
+  const Result<Endpoints> endpoints = ParseEndpoints(text, port, key);
+  if (!endpoints.ok()) {
+    return endpoints.error();
+  }
+  out = endpoints->addresses;
+  return core::CheckRange(out.size(), 0, core::kRegionAddressesMax, key);
+}
+
+// Without the files of the peers.
+Result<RegionSetup> RegionSetupOf(const Config& config) {
+  constexpr int kClientPort = 7420;
+  Result<etcd::ClientOptions> tier =
+      ClientOptionsOf({"global",
+                       "global.etcd",
+                       config.global_etcd,
+                       config.global_prefix,
+                       config.global_user,
+                       config.global_password_file,
+                       {config.global_cert, config.global_key, config.global_ca}});
+  if (!tier.ok()) {
+    return tier.error();
+  }
+  RegionSetup setup{{}, std::move(*tier), {}};
+  setup.tier.wide_area = true;
+  setup.options.name = config.global_region;
+  setup.options.prefix = config.global_prefix;
+  setup.options.validity = config.global_validity;
+  const int node_port = std::stoi(config.node_listen.substr(config.node_listen.rfind(':') + 1));
+  const Status read =
+      core::First({ReadAddresses(config.global_addresses, node_port, "global.addresses",
+                                 setup.options.addresses),
+                   ReadAddresses(config.global_client_addresses, kClientPort,
+                                 "global.client_addresses", setup.options.client_addresses)});
+  return read.ok() ? Result<RegionSetup>(std::move(setup)) : read.error();
 }
 
 Result<peers::PeerTls> PeerTlsOf(const Config& config) {
@@ -148,6 +212,11 @@ Status CheckNodeFiles(const Config& config) {
   if (!options.ok()) {
     return options.error();
   }
+  if (!config.global_etcd.empty()) {
+    if (const Result<RegionSetup> region = RegionSetupOf(config); !region.ok()) {
+      return region.error();
+    }
+  }
   return rpc::CheckTlsFiles({config.node_cert, config.node_key, config.node_ca}, "node");
 }
 
@@ -182,9 +251,21 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, engine::Cl
     ports.peers = peers::MakePeerLink(sink, queue, *tls);
     return ports;
   };
+  engine::ReplicatedOptions options = OptionsOf(config, engine);
+  if (!config.global_etcd.empty()) {
+    Result<RegionSetup> region = RegionSetupOf(config);
+    if (!region.ok()) {
+      return region.error();
+    }
+    region->tls = *tls;
+    options.member.engine.regional = true;
+    options.make_annex = [&queue, &clock, setup = *region](const engine::AnnexSite& site) {
+      return MakeRegionShell(site, queue, clock, setup);
+    };
+  }
   Node node;
   Result<std::unique_ptr<engine::ReplicatedRunner>> runner =
-      engine::ReplicatedRunner::Start(files, clock, OptionsOf(config, engine), make_ports);
+      engine::ReplicatedRunner::Start(files, clock, options, make_ports);
   if (!runner.ok()) {
     return runner.error();
   }

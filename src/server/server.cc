@@ -88,7 +88,8 @@ Status Server::Open() {
                                 .recommended_ttl_min = RecommendedTtlMin(config_),
                                 .certificates = {{"tls.cert", config_.tls_cert},
                                                  {"node.cert", config_.node_cert},
-                                                 {"etcd.cert", config_.etcd_cert}}});
+                                                 {"etcd.cert", config_.etcd_cert},
+                                                 {"global.cert", config_.global_cert}}});
   if (const Status started = StartRunner(); !started.ok()) {
     return started;
   }

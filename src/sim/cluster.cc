@@ -30,8 +30,8 @@ core::Command AcquireOf(std::string resource, std::string id, Duration ttl) {
   return core::Command{"p", "default", acquire};
 }
 
-Cluster::Cluster(std::uint64_t seed, int nodes, const Nastiness& nastiness)
-    : Site(seed), nastiness_(nastiness) {
+Cluster::Cluster(std::uint64_t seed, int nodes, const Nastiness& nastiness, PartOf part)
+    : Site(seed, std::move(part)), nastiness_(nastiness) {
   options.prefix = "/t";
   for (int i = 0; i < nodes; ++i) {
     nodes_.push_back(std::make_unique<Node>(*this, i));
@@ -175,13 +175,17 @@ void Cluster::Deliver(Node& node, std::function<void(Node&)> input) {
   });
 }
 
+void Cluster::Post(int node, std::function<void()> input) {
+  Deliver(At(node), [input = std::move(input)](Node&) { input(); });
+}
+
 // After every input of a node, and when it wants to be woken.
 void Cluster::Turn(Node& node) {
   if (!node.up() || node.paused_until > now()) {
     return;
   }
   node.Turn();
-  const BootTime wake = std::max(node.clocks.TrueTime(node.member->NextWake()), now() + Millis(1));
+  const BootTime wake = std::max(node.clocks.TrueTime(node.NextWake()), now() + Millis(1));
   if (node.turn_at <= now() || wake < node.turn_at) {
     node.turn_at = wake;
     const int life = node.life;
@@ -253,13 +257,13 @@ std::optional<Reply> Cluster::TakeReply(std::uint64_t tag) {
   return reply;
 }
 
-std::uint64_t Cluster::Serve(int number, EngineRequest request, OnReply reply) {
+std::uint64_t Cluster::Serve(int number, EngineRequest request, OnReply reply,
+                             engine::Source source) {
   Node& node = At(number);
   const std::uint64_t tag = ++served_;
   node.open.emplace(tag, std::move(reply));
-  node.router->Take(
-      {EngineInput::Kind::kPropose, kClientFront, engine::Proposal{tag, std::move(request)}}, false,
-      node.output);
+  node.Take({EngineInput::Kind::kPropose, kClientFront, engine::Proposal{tag, std::move(request)}},
+            source);
   Turn(node);
   return tag;
 }
@@ -267,8 +271,8 @@ std::uint64_t Cluster::Serve(int number, EngineRequest request, OnReply reply) {
 void Cluster::Abandon(int number, std::uint64_t tag) {
   Node& node = At(number);
   if (node.up() && node.open.erase(tag) > 0) {
-    node.router->Take({EngineInput::Kind::kAbandon, kClientFront, engine::Proposal{tag, {}}}, false,
-                      node.output);
+    node.Take({EngineInput::Kind::kAbandon, kClientFront, engine::Proposal{tag, {}}},
+              engine::Source::kClient);
     Turn(node);
   }
 }

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "core/machine.h"
+#include "engine/annex.h"
 #include "engine/member.h"
 #include "journal/fake_etcd.h"
 #include "sim/site.h"
@@ -51,7 +52,7 @@ class Node;
 
 class Cluster : public Site {
  public:
-  Cluster(std::uint64_t seed, int nodes, const Nastiness& nastiness = {});
+  Cluster(std::uint64_t seed, int nodes, const Nastiness& nastiness = {}, PartOf part = {});
   ~Cluster() override;
 
   engine::Member& member(int node);
@@ -104,7 +105,12 @@ class Cluster : public Site {
   bool Ask(std::uint64_t tag, core::Query query);
   std::optional<engine::Reply> TakeReply(std::uint64_t tag);
 
-  std::uint64_t Serve(int node, EngineRequest request, OnReply reply) override;
+  std::uint64_t Serve(int node, EngineRequest request, OnReply reply) override {
+    return Serve(node, std::move(request), std::move(reply), engine::Source::kClient);
+  }
+  std::uint64_t Serve(int node, EngineRequest request, OnReply reply, engine::Source source);
+  // Runs as an input of the node's present process, as soon as that is not paused.
+  void Post(int node, std::function<void()> input);
   void Abandon(int node, std::uint64_t number) override;
 
   journal::etcd::FakeEtcd& store() { return store_; }
@@ -117,6 +123,7 @@ class Cluster : public Site {
   std::uint64_t applied() const { return traces_.empty() ? 0 : traces_.rbegin()->first; }
   // Changes that watches leave out, for a test of one of them.
   std::function<bool(const etcd::Change&)> loses;
+  std::function<std::unique_ptr<engine::Annex>(Node&)> make_annex;  // in a region
   engine::MemberOptions options;          // of nodes that are started from now on
   std::uint32_t first_feature_level = 1;  // of a log that begins
   std::uint64_t store_bytes = 0;          // how large etcd says that it is

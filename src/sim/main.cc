@@ -15,6 +15,7 @@
 
 #include "base/log.h"
 #include "base/planted.h"
+#include "sim/globe_life.h"
 #include "sim/planted_bugs.h"
 #include "sim/run.h"
 
@@ -36,6 +37,7 @@ struct Options {
   std::string json;
   bool trace = false;
   bool log = false;
+  bool regions = false;
 };
 
 struct Total {
@@ -55,10 +57,11 @@ RunOptions Plan(const Options& options, std::uint64_t seed) {
   RunOptions run;
   run.seed = seed;
   run.faults_for = Seconds(options.faults_seconds);
+  run.regions = options.regions;
   return run;
 }
 
-void Add(Total& total, RunResult&& result) {
+void Add(const Options& options, Total& total, RunResult&& result) {
   ++total.seeds;
   total.counted += result.lacks.empty() ? 1 : 0;
   if (!result.lacks.empty()) {
@@ -72,8 +75,8 @@ void Add(Total& total, RunResult&& result) {
     total.counts[name] += count;
   }
   if (!result.violation.empty()) {
-    fmt::print("seed {}: {}\n  again: holdfast-sim --first {} --seeds 1\n", result.seed,
-               result.violation, result.seed);
+    fmt::print("seed {}: {}\n  again: holdfast-sim{} --first {} --seeds 1\n", result.seed,
+               result.violation, options.regions ? " --regions" : "", result.seed);
     total.failures.push_back(std::move(result));
   }
 }
@@ -102,7 +105,7 @@ Total RunAll(const Options& options) {
       RunResult result = RunMaybeTwice(options, seed, twice);
       const std::lock_guard lock(mutex);
       total.twice += twice ? 1 : 0;
-      Add(total, std::move(result));
+      Add(options, total, std::move(result));
     }
   };
   std::vector<std::jthread> threads;
@@ -171,8 +174,9 @@ struct Catch {
   std::string first_violation;
 };
 
-Catch CatchOf(const Options& options, Bug bug) {
-  const PlantBug plant(bug);
+Catch CatchOf(Options options, const PlantedBug& planted) {
+  const PlantBug plant(planted.bug);
+  options.regions = planted.regions;
   Catch caught;
   for (int go = 0; go < options.goes; ++go) {
     std::uint64_t seed = 1;
@@ -198,11 +202,12 @@ int RunPlanted(const Options& options) {
   bool all_caught = true;
   bool any = false;
   for (const PlantedBug& planted : PlantedBugs()) {
-    if (options.planted != "all" && options.planted != planted.name) {
+    if (options.planted == "all" ? planted.regions != options.regions
+                                 : options.planted != planted.name) {
       continue;
     }
     any = true;
-    const Catch caught = CatchOf(options, planted.bug);
+    const Catch caught = CatchOf(options, planted);
     all_caught = all_caught && caught.missed == 0;
     if (caught.seeds.empty()) {
       fmt::print("{:<32} NOT CAUGHT\n", planted.name);
@@ -244,7 +249,7 @@ int Report(const Options& options, const Total& total, double seconds) {
     fmt::print("not counted, without {}: {} seeds\n", name, seeds);
   }
   bool missing = false;
-  for (const std::string& event : RareEvents()) {
+  for (const std::string& event : options.regions ? RareEventsOfRegions() : RareEvents()) {
     if (!total.counts.contains(event)) {
       fmt::print("never happened: {}\n", event);
       missing = true;
@@ -283,6 +288,7 @@ int Main(int argc, char** argv) {
                  "How often each planted bug is to be caught, from different seeds (1)")
       ->check(CLI::Range(1, 1000));
 #endif
+  app.add_flag("--regions", options.regions, "Lives of two or three regions with a global tier");
   app.add_flag("--trace", options.trace, "Only print the trace of each seed: equal in every build");
   app.add_option("--json", options.json, "Write the report to this file");
   app.add_flag("--log", options.log, "The nodes' log on standard error");

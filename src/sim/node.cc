@@ -40,6 +40,10 @@ void Node::StartProcess(const engine::MemberOptions& options) {
   member = std::make_unique<engine::Member>(*this, *this, options, std::move(*state),
                                             directory->log_id(), memory->loaded());
   router.emplace(*member, *this);
+  if (cluster.make_annex) {
+    watches = std::make_unique<engine::WatchHub>();
+    annex = cluster.make_annex(*this);
+  }
   role_ = engine::Role::kJoining;
   deposed_ = false;
   append_in_flight = false;
@@ -57,6 +61,8 @@ void Node::EndProcess() {
   if (link_.has_value()) {
     cluster.At(link_->to).OnLinkGone(number, life, link_->id);
   }
+  annex.reset();
+  watches.reset();
   router.reset();
   member.reset();
   directory.reset();
@@ -77,14 +83,34 @@ void Node::Turn() {
 #ifdef HOLDFAST_PLANTED_BUGS
   PlantedNode() = number;
 #endif
+  if (annex) {
+    annex->Advance();
+  }
   member->Advance();
   router->Flush(output);
   engine::EngineOutput own = member->TakeOutput();
   std::move(own.replies.begin(), own.replies.end(), std::back_inserter(output.replies));
+  if (annex) {
+    annex->Review(output);
+  }
   if (IsZero(directory->log_id()) && !IsZero(member->log_id())) {
     (void)directory->SetLogId(member->log_id());
   }
   SendReplies();
+}
+
+BootTime Node::NextWake() const {
+  return annex
+             ? std::min(member->NextWake(), std::max(annex->NextWake(), clocks.Boot(cluster.now())))
+             : member->NextWake();
+}
+
+void Node::Take(engine::EngineInput&& input, engine::Source source) {
+  if (annex) {
+    annex->Take(std::move(input), source, output);
+  } else {
+    router->Take(std::move(input), source == engine::Source::kSibling, output);
+  }
 }
 
 void Node::SendReplies() {
@@ -132,9 +158,12 @@ void Node::Send(engine::CallId id, const etcd::Txn& txn, Duration timeout) {
 }
 
 void Node::OnApplied(const core::Batch& batch, const core::Applied& applied,
-                     std::vector<core::Event>& /*events*/) {
+                     std::vector<core::Event>& events) {
   append_in_flight = append_in_flight && role_ != engine::Role::kLeading;
   cluster.Applied(batch, applied, member->machine());
+  if (watches) {
+    watches->Publish(batch.index, batch.wall, events);
+  }
 }
 
 void Node::OnRole(engine::Role role) {
@@ -355,10 +384,10 @@ void Node::OnForwarded(int from, int from_life, std::uint64_t link, const std::s
     output.replies.emplace_back(front->first, std::move(refused));
   }
   for (engine::Proposal& proposal : forwarded->proposals) {
-    router->Take({Kind::kPropose, front->first, std::move(proposal)}, true, output);
+    Take({Kind::kPropose, front->first, std::move(proposal)}, engine::Source::kSibling);
   }
   for (const std::uint64_t tag : forwarded->abandoned) {
-    router->Take({Kind::kAbandon, front->first, engine::Proposal{tag, {}}}, true, output);
+    Take({Kind::kAbandon, front->first, engine::Proposal{tag, {}}}, engine::Source::kSibling);
   }
 }
 
@@ -370,8 +399,8 @@ void Node::OnLinkGone(int from, int from_life, std::uint64_t link) {
     cluster.Deliver(*this, [from, from_life, link](Node& node) {
       for (auto at = node.peer_fronts_.begin(); at != node.peer_fronts_.end(); ++at) {
         if (at->second.Is(from, from_life, link)) {
-          node.router->Take({engine::EngineInput::Kind::kFrontGone, at->first, {}}, true,
-                            node.output);
+          node.Take({engine::EngineInput::Kind::kFrontGone, at->first, {}},
+                    engine::Source::kSibling);
           node.peer_fronts_.erase(at);
           return;
         }

@@ -16,6 +16,7 @@
 #include "engine/ports.h"
 #include "engine/router.h"
 #include "engine/snapshot_transfer.h"
+#include "engine/watch_hub.h"
 #include "sim/clocks.h"
 #include "sim/cluster.h"
 #include "storage/simulated_file_system.h"
@@ -40,6 +41,8 @@ class Node : public engine::MemberHost, public engine::Clock, public engine::Lea
 
   // Everything that is due, and what comes out of it.
   void Turn();
+  BootTime NextWake() const;
+  void Take(engine::EngineInput&& input, engine::Source source);
 
   // A frame of the peer that has opened this link, in this life of its own.
   void OnForwarded(int from, int from_life, std::uint64_t link, const std::string& frame);
@@ -87,6 +90,9 @@ class Node : public engine::MemberHost, public engine::Clock, public engine::Lea
   BootTime memory_synced_at{};
   std::unique_ptr<engine::Member> member;
   std::optional<engine::Router> router;
+  // Only in a region.
+  std::unique_ptr<engine::WatchHub> watches;
+  std::unique_ptr<engine::Annex> annex;
   engine::EngineOutput output;
   int etcd_member = number % kEtcdMembers;  // that it asks; the next one after a failure
   bool append_in_flight = false;

@@ -11,6 +11,7 @@ namespace holdfast::sim {
 struct PlantedBug {
   const char* name;
   Bug bug;
+  bool regions = false;  // in lives of regions
 };
 
 inline const std::vector<PlantedBug>& PlantedBugs() {
@@ -49,6 +50,14 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"key-change-decided-twice", Bug::kKeyChangeDecidedTwice},
       {"glance-testifies", Bug::kGlanceTestifies},
       {"allotted-token-reused", Bug::kAllottedTokenReused},
+      {"promoted-early", Bug::kPromotedEarly, true},
+      {"served-past-validity", Bug::kServedPastValidity, true},
+      {"validity-from-retry", Bug::kValidityFromRetry, true},
+      {"tokens-above-ceiling", Bug::kTokensAboveCeiling, true},
+      {"gate-two-skipped", Bug::kGateTwoSkipped, true},
+      {"failsafe-with-one-missing", Bug::kFailsafeWithOneMissing, true},
+      {"promotion-blocks-nothing", Bug::kPromotionBlocksNothing, true},
+      {"released-before-drained", Bug::kReleasedBeforeDrained, true},
   };
   return bugs;
 }

@@ -12,6 +12,7 @@
 #include "sim/cluster.h"
 #include "sim/disaster.h"
 #include "sim/faults.h"
+#include "sim/globe_life.h"
 #include "sim/load.h"
 #include "sim/server.h"
 
@@ -231,7 +232,7 @@ class Life {
 RunResult Run(const RunOptions& options) {
   SetCheckHandler([](const std::string& what) { throw std::logic_error("broken check: " + what); });
   try {
-    return Life(options).Run();
+    return options.regions ? RunGlobe(options) : Life(options).Run();
   } catch (const std::exception& error) {
     RunResult result;
     result.seed = options.seed;

@@ -21,6 +21,7 @@ struct RunOptions {
   std::set<std::string> without;  // fault classes that this run leaves out
   int clients = 8;                // of each load
   bool timeline = false;          // keep what happened, for people
+  bool regions = false;           // a life of several regions (globe_life.h)
 };
 
 struct RunResult {

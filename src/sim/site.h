@@ -31,7 +31,17 @@ using OnReply = std::function<void(engine::Reply&&)>;
 
 class Site {
  public:
-  explicit Site(std::uint64_t seed) : dice_(seed) {}
+  // One of several regions: it has the time of `whole`, and tells that what happens.
+  struct PartOf {
+    Site* whole;
+    std::string label;
+  };
+
+  explicit Site(std::uint64_t seed, PartOf part = {})
+      : whole_(part.whole != nullptr ? *part.whole : *this),
+        label_(std::move(part.label)),
+        scheduler_(whole_.own_scheduler_),
+        dice_(seed) {}
   virtual ~Site() = default;
   Site(const Site&) = delete;
   Site& operator=(const Site&) = delete;
@@ -69,23 +79,23 @@ class Site {
   Dice& random() { return dice_; }
 
   // The first rule that was broken, or empty.
-  const std::string& violation() const { return violation_; }
+  const std::string& violation() const { return whole_.violation_; }
   void Violated(const std::string& rule) {
-    if (violation_.empty()) {
-      violation_ = rule;
+    if (whole_.violation_.empty()) {
+      whole_.violation_ = rule;
       Tell("BROKEN: " + rule);
     }
   }
   // How often what happened; see run.h.
-  std::map<std::string, std::uint64_t>& counts() { return counts_; }
+  std::map<std::string, std::uint64_t>& counts() { return whole_.counts_; }
   void Count(const std::string& what) {
-    ++counts_[what];
+    ++whole_.counts_[what];
     Tell(what);
   }
   // For people: what happened when. Kept only when it is wanted.
   void Tell(const std::string& what) {
-    if (timeline_.has_value()) {
-      timeline_->emplace_back(now(), what);
+    if (whole_.timeline_.has_value()) {
+      whole_.timeline_->emplace_back(now(), label_ + what);
     }
   }
   void KeepTimeline() { timeline_.emplace(); }
@@ -112,7 +122,10 @@ class Site {
     }
   }
 
-  Scheduler scheduler_;
+  Site& whole_;
+  const std::string label_;
+  Scheduler own_scheduler_;
+  Scheduler& scheduler_;
   Dice dice_;
   std::optional<check::HistoryChecker> checker_{std::in_place};
   std::string violation_;

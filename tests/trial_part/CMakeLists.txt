@@ -20,13 +20,13 @@ endfunction()
 
 with_line(messages.h "#include \"core/sessions/fields.h\"\n"
           "#include \"core/sessions/fields.h\"\n#include \"tests/trial_part/fields.h\"\n")
-with_line(messages.h " KeyMessages>" " KeyMessages, TallyMessages>")
+with_line(messages.h " DomainMessages>" " DomainMessages, TallyMessages>")
 with_line(parts.h "#include \"core/sessions/sessions.h\"\n"
           "#include \"core/sessions/sessions.h\"\n#include \"tests/trial_part/tallies.h\"\n")
 with_line(parts.h "  Quota quota{namespaces};\n"
           "  Quota quota{namespaces};\n  Tallies tallies;\n")
-with_line(parts.h "self.keys)" "self.keys, self.tallies)")
-with_line(limits.h "kFeatureLevelMax = 3" "kFeatureLevelMax = 4")
+with_line(parts.h "self.domains)" "self.domains, self.tallies)")
+with_line(limits.h "kFeatureLevelMax = 4" "kFeatureLevelMax = 5")
 foreach(file IN ITEMS messages.h parts.h limits.h)
   set(next "${CMAKE_CURRENT_BINARY_DIR}/core/${file}.next")
   configure_file("${next}" "${CMAKE_CURRENT_BINARY_DIR}/core/${file}" COPYONLY)

@@ -23,9 +23,22 @@ Refused AtLimit(RefusalCode code, const char* limit, std::uint64_t value) {
   return refused;
 }
 
+// The next owner of a domain waits for ttl_max, so no key may last longer where that matters.
+bool OutlastsPromise(const Namespace& entry, const ChangeKeys& command) {
+  return entry.tenure.epoch != 0 && entry.policy.protection == Guarantee::kAdvisory &&
+         std::any_of(command.steps.begin(), command.steps.end(), [&](const KeyStep& step) {
+           return step.Promises() && step.Lifetime() > entry.policy.ttl_max;
+         });
+}
+
 }  // namespace
 
 Status Keys::Admit(NamespaceId id, const ChangeKeys& command) const {
+  if (const Namespace& entry = namespaces_.At(id); OutlastsPromise(entry, command)) {
+    return InvalidArgument(
+        "ttl", "at most " + std::to_string(ToMillis(entry.policy.ttl_max)) + "ms",
+        "the namespace is advisory and of a domain: a lock needs an expiry within its ttl_max");
+  }
   const Duration hold_max = namespaces_.At(id).policy.hold_max;
   for (const KeyStep& step : command.steps) {
     if (step.Promises() && hold_max > Duration{} && step.Lifetime() > hold_max) {
@@ -67,6 +80,10 @@ Outcome Keys::Run(Context& context, const Origin& from, const ChangeKeys& comman
 }
 
 Outcome Keys::Decide(Context& context, NamespaceId id, Slot tenant, const ChangeKeys& command) {
+  if (const Namespace& entry = namespaces_.At(id); OutlastsPromise(entry, command)) {
+    return AtLimit(RefusalCode::kTenantLimit, "ttl_max_ms",
+                   static_cast<std::uint64_t>(ToMillis(entry.policy.ttl_max)));
+  }
   Locks::Needs needs;
   for (const KeyStep& step : command.steps) {
     const KeyState key = locks_.SettleKey(context, id, step.resource);

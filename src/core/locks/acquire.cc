@@ -78,6 +78,9 @@ Outcome Locks::Decide(Context& context, NamespaceId id, const Acquire& command, 
   if (slot != kNoSlot) {
     slot = Settle(context, slot);
   }
+  if (std::optional<Refused> barred = WhyBarred(context, id, 1, record)) {
+    return std::move(*barred);
+  }
   if (slot == kNoSlot && last_token_ < kTokenMax) {
     slot = FindOrAdd(id, command.resource);
   }

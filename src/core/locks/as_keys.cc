@@ -56,6 +56,9 @@ std::optional<Refused> Locks::WhyNotGrant(Context& context, NamespaceId id, Slot
   if (GrantsBlocked(context.now)) {
     return Refuse(context, RefusalCode::kGrantsBlocked, kNoSlot, kNoSlot);
   }
+  if (std::optional<Refused> barred = WhyBarred(context, id, needs.tokens, kNoSlot)) {
+    return barred;
+  }
   if (last_token_ + needs.tokens > kTokenMax || resources_.size() + needs.holds > kResourcesMax) {
     return Refuse(context, RefusalCode::kStateFull, kNoSlot, kNoSlot);
   }

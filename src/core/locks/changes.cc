@@ -144,19 +144,25 @@ Broken Locks::Run(Context& context, const Origin& from, const Break& command) {
   if (command.dry_run) {
     return broken;
   }
-  resource.lease.reason = command.reason;
   if (command.now) {
+    resource.lease.reason = command.reason;
     broken.result = BreakResult::kEndedNow;
     EndAndHandOver(context, slot, LeaseEnd{context.now, Cause::kBroken}, /*delay=*/false);
     return broken;
   }
   broken.result = BreakResult::kRevoking;
+  Revoke(context, slot, command.reason);
+  return broken;
+}
+
+void Locks::Revoke(Context& context, Slot slot, const std::string& reason) {
+  Resource& resource = resources_[slot];
   Freeze(context, slot);
+  resource.lease.reason = reason;
   resource.lease.revoking = true;
   Emit(context, resource, EventKind::kRevoking, Cause::kBroken, resource.lease.tenant,
        resource.lease.owner);
-  context.out.events.back().reason = command.reason;
-  return broken;
+  context.out.events.back().reason = reason;
 }
 
 }  // namespace holdfast::core

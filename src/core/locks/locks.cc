@@ -198,6 +198,9 @@ void Locks::EndAndHandOver(Context& context, Slot slot, const LeaseEnd& end, boo
   if (delay && until.has_value()) {
     resource.delayed = true;
     resource.delay_until = *until;
+    if (Tenure& tenure = namespaces_.At(resource.name_space).tenure; tenure.epoch != 0) {
+      tenure.delayed_until = std::max(tenure.delayed_until, *until);
+    }
     context.timers.Set(Timer{resource.delay_until, TimerKind::kDelay, resource.last_token, slot});
     return;
   }
@@ -227,6 +230,10 @@ void Locks::HandOver(Context& context, Slot slot) {
     }
     if (last_token_ >= kTokenMax) {
       RemoveWaiter(context, next, RefusalCode::kStateFull, Cause::kNone);
+      continue;
+    }
+    if (BarredFor(context.now, resource.name_space, 1).has_value()) {
+      RemoveWaiter(context, next, RefusalCode::kGrantsBlocked, Cause::kNone);
       continue;
     }
     if (!BelowHoldLimit(waiter.tenant)) {

@@ -7,6 +7,7 @@
 // checks.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -75,6 +76,15 @@ class Locks final : public Part {
   Outcome Allot(Context& context, NamespaceId id, const std::string& name);
   void SaveKeyValues(Saver& saver) const;
   void LoadKeyValues(ArchiveReader& reader);
+
+  // For the part Domains (of_domains.cc). EndAll and RevokeAll go on at the resource `next` as far
+  // as the batch may, and say whether they are through.
+  void SetCeiling(Token ceiling) { ceiling_ = ceiling; }
+  void RaiseTokens(Token floor) { last_token_ = std::max(last_token_, floor); }
+  bool EndAll(Context& context, NamespaceId id, std::string& next);
+  bool RevokeAll(Context& context, NamespaceId id, const std::string& reason, std::string& next);
+  // Of its leases and of those who wait.
+  Duration LongestTtlIn(NamespaceId id) const;
 
   Token last_token() const { return last_token_; }
   bool GrantsBlocked(Timestamp now) const { return !(blocked_until_ < now); }
@@ -182,6 +192,15 @@ class Locks final : public Part {
   Cause HowItEnded(const Resource& resource, const Id128& lease_id) const;
   NotRenewed NotCurrent(NamespaceId id, std::string_view name, const Id128& lease_id) const;
   std::string NextOwner(const Resource& resource) const;
+  // It is renewed no more, and ends when its promise does.
+  void Revoke(Context& context, Slot slot, const std::string& reason);
+
+  // of_domains.cc. For about how long a namespace of a domain cannot grant so many tokens.
+  std::optional<Duration> BarredFor(Timestamp now, NamespaceId id, std::size_t tokens) const;
+  std::optional<Refused> WhyBarred(Context& context, NamespaceId id, std::size_t tokens,
+                                   Slot record);
+  template <typename Act>
+  bool Sweep(Context& context, NamespaceId id, std::string& next, const Act& act);
 
   // reads.cc
   HolderView ViewHolder(const EpochFloors& floors, const Resource& resource, Timestamp as_of) const;
@@ -212,6 +231,7 @@ class Locks final : public Part {
   absl::btree_map<WaiterId, Slot> waiter_by_id_;
   History history_;
   Token last_token_ = 0;
+  Token ceiling_ = 0;  // of the tokens in namespaces of domains (G3)
   WaiterId last_waiter_ = 0;
   std::size_t holds_ = 0;
   Timestamp blocked_until_ = Timestamp::min();

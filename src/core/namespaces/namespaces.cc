@@ -25,9 +25,12 @@ Status Namespaces::Admit(NamespaceId /*id*/, const ChangeNamespace& command) con
   return ValidatePolicy(Patched(id == 0 ? Policy{} : At(id).policy, command.patch));
 }
 
-NamespaceChanged Namespaces::Run(Context& /*context*/, const Origin& /*from*/,
+NamespaceChanged Namespaces::Run(Context& context, const Origin& /*from*/,
                                  const ChangeNamespace& command) {
   const NamespaceId id = Find(command.name);
+  if (command.verb != NamespaceVerb::kDelete && !DomainOf(command.name).empty()) {
+    return NamespaceChanged{NamespaceResult::kLimit, {}};  // its policy comes from the global tier
+  }
   switch (command.verb) {
     case NamespaceVerb::kCreate:
       return id != 0 ? NamespaceChanged{NamespaceResult::kExists, At(id).policy} : Create(command);
@@ -45,41 +48,62 @@ NamespaceChanged Namespaces::Run(Context& /*context*/, const Origin& /*from*/,
       return NamespaceChanged{NamespaceResult::kOk, entry.policy};
     }
     case NamespaceVerb::kDelete:
-      return id == 0 ? NamespaceChanged{NamespaceResult::kNotFound, {}} : Delete(id);
+      return id == 0 ? NamespaceChanged{NamespaceResult::kNotFound, {}} : Delete(id, context.now);
   }
   return {};
 }
 
 NamespaceChanged Namespaces::Create(const ChangeNamespace& command) {
-  if (table_.size() >= kNamespacesMax) {
+  if (aliases_.contains(command.name)) {
+    return NamespaceChanged{NamespaceResult::kExists, {}};
+  }
+  const Policy policy = Patched(Policy{}, command.patch);
+  if (table_.size() >= kNamespacesMax || !ValidatePolicy(policy).ok()) {
     return NamespaceChanged{NamespaceResult::kLimit, {}};
   }
-  Namespace entry;
-  entry.name = command.name;
-  entry.policy = Patched(Policy{}, command.patch);
-  if (!ValidatePolicy(entry.policy).ok()) {
-    return NamespaceChanged{NamespaceResult::kLimit, {}};
-  }
-  const NamespaceId id = ++last_id_;
-  by_name_.emplace(command.name, id);
-  const Policy policy = entry.policy;
-  table_.emplace(id, std::make_unique<Namespace>(std::move(entry)));
+  Open(command.name, policy, {});
   return NamespaceChanged{NamespaceResult::kOk, policy};
 }
 
-NamespaceChanged Namespaces::Delete(NamespaceId id) {
-  Namespace& entry = At(id);
-  if (entry.holds > 0 || entry.waiters > 0 || entry.sessions > 0 || entry.others > 0 ||
-      entry.name == "default") {
-    return NamespaceChanged{NamespaceResult::kNotEmpty, entry.policy};
+void Namespaces::Open(const std::string& name, const Policy& policy, const Tenure& tenure) {
+  const NamespaceId id = ++last_id_;
+  by_name_.emplace(name, id);
+  table_.emplace(id, std::make_unique<Namespace>(Namespace{name, policy, tenure}));
+}
+
+// A block stands for holds that another region has promised.
+bool Namespaces::IsEmpty(NamespaceId id, Timestamp now) const {
+  const Namespace& entry = At(id);
+  return entry.holds == 0 && entry.waiters == 0 && entry.sessions == 0 && entry.others == 0 &&
+         entry.tenure.blocked_until < now;
+}
+
+NamespaceChanged Namespaces::Delete(NamespaceId id, Timestamp now) {
+  const Policy policy = At(id).policy;
+  if (!IsEmpty(id, now) || At(id).name == "default") {
+    return NamespaceChanged{NamespaceResult::kNotEmpty, policy};
   }
-  const Policy policy = entry.policy;
+  Close(id);
+  return NamespaceChanged{NamespaceResult::kOk, policy};
+}
+
+void Namespaces::Close(NamespaceId id) {
+  Namespace& entry = At(id);
   by_name_.erase(entry.name);
   entry.deleted = true;
   if (entry.leftovers == 0) {
     Erase(id);
   }
-  return NamespaceChanged{NamespaceResult::kOk, policy};
+}
+
+std::vector<NamespaceId> Namespaces::OfDomain(std::string_view domain) const {
+  const std::string prefix = std::string(domain) + '.';
+  std::vector<NamespaceId> ids;
+  for (auto at = by_name_.lower_bound(prefix);
+       at != by_name_.end() && at->first.starts_with(prefix); ++at) {
+    ids.push_back(at->second);
+  }
+  return ids;
 }
 
 void Namespaces::Erase(NamespaceId id) {
@@ -185,6 +209,36 @@ void Namespaces::Load(ArchiveReader& reader, Timers& /*timers*/) {
       by_name_.emplace(entry.name, id);
     }
     table_.emplace(id, std::make_unique<Namespace>(std::move(entry)));
+  }
+}
+
+void Namespaces::SaveTenures(Saver& saver) const {
+  for (const auto& [id, entry] : table_) {
+    if (const Tenure& tenure = entry->tenure; tenure.epoch != 0) {
+      saver(id, tenure.epoch, tenure.blocked_until, tenure.delayed_until, tenure.draining);
+    }
+  }
+  saver(NamespaceId{0}, static_cast<std::uint64_t>(aliases_.size()));
+  for (const auto& [name, target] : aliases_) {
+    saver(name, target);
+  }
+}
+
+void Namespaces::LoadTenures(ArchiveReader& reader) {
+  NamespaceId id = 0;
+  for (reader(id); id != 0 && reader.ok(); reader(id)) {
+    if (!Exists(id)) {
+      return reader.Fail();
+    }
+    Tenure& tenure = At(id).tenure;
+    reader(tenure.epoch, tenure.blocked_until, tenure.delayed_until, tenure.draining);
+  }
+  std::uint64_t count = 0;
+  reader(count);
+  for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
+    std::string name;
+    reader(name);
+    reader(aliases_[name]);
   }
 }
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/container/flat_hash_map.h"
@@ -18,9 +19,18 @@
 
 namespace holdfast::core {
 
+// Under what a namespace of a domain is kept here; the part Domains sets and stores it.
+struct Tenure {
+  std::uint64_t epoch = 0;  // of the domain; 0: the namespace is local
+  Timestamp blocked_until = Timestamp::min();
+  Timestamp delayed_until = Timestamp::min();  // the end of its last lock-delay
+  bool draining = false;
+};
+
 struct Namespace {
   std::string name;
   Policy policy;
+  Tenure tenure;
   bool deleted = false;  // unreachable by name; goes when the last thing of it is forgotten
   std::uint64_t holds = 0;
   std::uint64_t waiters = 0;
@@ -57,6 +67,18 @@ class Namespaces final : public Part {
   NamespaceView Answer(const Look& look, const GetNamespace& query) const;
   NamespacesView Answer(const Look& look, const ListNamespaces& query) const;
 
+  // For the part Domains. Open knows no limit, since the domains have theirs.
+  using Aliases = absl::btree_map<std::string, std::string, std::less<>>;
+  void Open(const std::string& name, const Policy& policy, const Tenure& tenure);
+  // Its name is free at once, whatever is left in it.
+  void Close(NamespaceId id);
+  bool IsEmpty(NamespaceId id, Timestamp now) const;
+  std::vector<NamespaceId> OfDomain(std::string_view domain) const;
+  Aliases& aliases() { return aliases_; }
+  const Aliases& aliases() const { return aliases_; }
+  void SaveTenures(Saver& saver) const;
+  void LoadTenures(ArchiveReader& reader);
+
   // Leftovers of a deleted namespace keep its entry alive.
   void Keep(NamespaceId id) { ++At(id).leftovers; }
   void Drop(NamespaceId id);
@@ -86,7 +108,7 @@ class Namespaces final : public Part {
   using TenantKey = std::pair<NamespaceId, std::string>;
 
   NamespaceChanged Create(const ChangeNamespace& command);
-  NamespaceChanged Delete(NamespaceId id);
+  NamespaceChanged Delete(NamespaceId id, Timestamp now);
   void Erase(NamespaceId id);
   Namespace* Entry(NamespaceId id) const {
     if (id != recent_.id) {
@@ -104,6 +126,7 @@ class Namespaces final : public Part {
   mutable Recent recent_;
   absl::btree_map<std::string, NamespaceId, std::less<>> by_name_;
   NamespaceId last_id_ = 0;
+  Aliases aliases_;  // names that are taken, and what they stand for
   Slab<Tenant> tenants_;
   absl::flat_hash_map<TenantKey, Slot> tenant_by_key_;
   // The tenant that was asked for last: most batches come from few.

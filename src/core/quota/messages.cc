@@ -13,9 +13,9 @@ Status CheckSize(const QuotaSize& size, const char* rate, const char* burst) {
                 CheckRange(size.burst, 0, kMilliTokensMax, burst)});
 }
 
-// Names of regions and agents are like those of namespaces: they stand in configurations.
+// Names of regions and agents are like those of local namespaces: they stand in configurations.
 Status CheckName(std::string_view name, const char* field) {
-  if (const Status valid = ValidateNamespace(name); !valid.ok()) {
+  if (const Status valid = ValidateLabel(name, field); !valid.ok()) {
     return InvalidArgument(field, valid.error().limit,
                            std::string(field) + " " + Quoted(name) + " is not allowed");
   }

@@ -70,6 +70,23 @@ void Quota::AddTokens(Pool& pool, MilliTokens tokens) {
   pool.pot = std::min(pool.pot + tokens, Free(pool).burst);
 }
 
+Status Quota::CheckLocal(NamespaceId id) const {
+  const Namespace& entry = namespaces_.At(id);
+  return entry.tenure.epoch == 0
+             ? Status()
+             : InvalidArgument(
+                   "namespace", "a namespace without a dot",
+                   entry.name + " is of a domain, and pools are kept in local namespaces");
+}
+
+Status Quota::Admit(NamespaceId id, const SetPool& /*command*/) const {
+  return CheckLocal(id);
+}
+
+Status Quota::Admit(NamespaceId id, const RenewQuota& /*command*/) const {
+  return CheckLocal(id);
+}
+
 PoolSet Quota::Run(Context& /*context*/, const Origin& from, const SetPool& command) {
   Slot slot = FindPool(from.name_space, command.pool);
   if (slot == kNoSlot) {

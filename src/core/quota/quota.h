@@ -35,6 +35,9 @@ class Quota final : public Part {
   // Valid if the agent had not ended at the previous batch.
   Outcome Run(Context& context, const Origin& from, const RenewQuota& command);
   Done Run(Context& context, const Origin& from, const LeaveQuota& command);
+  // A promotion would forget what is leased (I11), so a namespace of a domain has no pools.
+  Status Admit(NamespaceId id, const SetPool& command) const;
+  Status Admit(NamespaceId id, const RenewQuota& command) const;
 
   PoolView Answer(const Look& look, const DescribePool& query) const;
   PoolsView Answer(const Look& look, const ListPools& query) const;
@@ -95,6 +98,7 @@ class Quota final : public Part {
   static QuotaSize InForce(const Pool& pool);
 
   Slot FindPool(NamespaceId id, const std::string& name) const;
+  Status CheckLocal(NamespaceId id) const;
   Slot FindAgent(NamespaceId id, const std::string& name) const;
   Lease* FindLease(Pool& pool, Slot agent) const;
 

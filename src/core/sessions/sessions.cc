@@ -251,6 +251,32 @@ Duration Sessions::LongestTtl() const {
   return longest;
 }
 
+bool Sessions::EndAll(Context& context, NamespaceId id, std::uint64_t& next) {
+  for (auto at = by_number_.lower_bound(next);
+       at != by_number_.end() && namespaces_.At(id).sessions > 0; ++at) {
+    if (context.due_left == 0) {
+      next = at->first;
+      return false;
+    }
+    --context.due_left;
+    if (LivesIn(sessions_[at->second], id)) {
+      Finish(context, at->second, Cause::kNamespaceDeleted, context.now);
+    }
+  }
+  return true;
+}
+
+Duration Sessions::LongestTtlIn(NamespaceId id) const {
+  Duration longest{};
+  for (auto at = by_number_.begin(); at != by_number_.end() && namespaces_.At(id).sessions > 0;
+       ++at) {
+    if (const Session& session = sessions_[at->second]; LivesIn(session, id)) {
+      longest = std::max(longest, session.ttl);
+    }
+  }
+  return longest;
+}
+
 Slot Sessions::ByNumber(std::uint64_t number) const {
   const auto found = by_number_.find(number);
   return found == by_number_.end() ? kNoSlot : found->second;

@@ -72,6 +72,11 @@ class Sessions final : public Part {
   std::size_t size() const { return live_; }
   Duration LongestTtl() const override;
 
+  // For the part Domains. EndAll goes on at the session number `next` as far as the batch may, and
+  // says whether it is through.
+  bool EndAll(Context& context, NamespaceId id, std::uint64_t& next);
+  Duration LongestTtlIn(NamespaceId id) const;
+
   // Session numbers are how other sections refer to sessions.
   Slot ByNumber(std::uint64_t number) const;
   const absl::btree_map<std::uint64_t, Slot>& by_number() const { return by_number_; }
@@ -83,6 +88,9 @@ class Sessions final : public Part {
   SessionOpened Begin(Context& context, NamespaceId id, Slot tenant, const OpenSession& command);
   void Finish(Context& context, Slot slot, Cause cause, Timestamp at);
   void Bury(Slot slot);
+  bool LivesIn(const Session& session, NamespaceId id) const {
+    return session.ended == Cause::kNone && namespaces_.TenantAt(session.tenant).name_space == id;
+  }
   Outcome Repeat(const Context& context, const Record& record, std::uint64_t fingerprint) const;
 
   Namespaces& namespaces_;

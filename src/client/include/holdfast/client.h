@@ -18,6 +18,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -30,6 +31,7 @@
 #include "holdfast/pools.h"
 #include "holdfast/quota.h"
 #include "holdfast/redlock.h"
+#include "holdfast/regions.h"
 #include "holdfast/result.h"
 #include "holdfast/session.h"
 #include "holdfast/time.h"
@@ -143,6 +145,15 @@ class HOLDFAST_API Client {
   Result<DetailedStatus> GetDetailedStatus();
   // Of all namespaces that the caller may use if `namespace_name` is empty. `limit`: 0 .. 1024.
   Result<HotResources> ListHotResources(const std::string& namespace_name, std::uint32_t limit);
+
+  // --- regions; kUnsupported from a service without a global tier ---
+  Result<RegionsStatus> DescribeRegions();
+  // May be repeated, and is to be while it is pending.
+  Result<SteerResult> SteerRegions(const SteerRequest& request);
+  // In the region that is asked. DeleteNamespace removes it.
+  Result<NamespaceResult> AliasNamespace(const std::string& name, const std::string& target);
+  // Of the latest answer that was about a namespace of a domain, if there was any.
+  std::optional<Home> LastHome() const;
 
   // --- pools of quota ---
   // Keeps this program's part of pools in the background and decides in its memory; see quota.h.

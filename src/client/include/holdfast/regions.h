@@ -1,0 +1,89 @@
+// Regions, and the domains that they own. Locks need none of this: any node answers for any domain.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "holdfast/export.h"
+#include "holdfast/time.h"
+#include "holdfast/types.h"
+
+namespace holdfast::client {
+
+// Where an answer about a namespace of a domain came from.
+struct Home {
+  std::string domain;
+  std::string region;
+};
+
+struct RegionStatus {
+  std::string name;
+  std::vector<std::string> client_addresses;
+  std::uint64_t token_ceiling = 0;
+  bool answers = false;  // the region that was asked
+  Duration round_trip{};
+  Duration renewed_ago{};
+};
+
+// As regions.proto explains them.
+enum class DomainState {
+  kUnspecified,
+  kElsewhere,
+  kServed,
+  kFailsafe,
+  kDraining,
+  kReleased,
+  kQuiet,
+  kLapsed,
+};
+HOLDFAST_API const char* Name(DomainState state);
+
+struct DomainNamespaceStatus {
+  std::string name;
+  Guarantee protection = Guarantee::kUnspecified;
+  Duration promotion_blocks{};  // for so long nothing is granted after a promotion
+};
+
+struct DomainStatus {
+  std::string name;
+  std::string region;
+  std::uint64_t epoch = 0;
+  DomainState state = DomainState::kUnspecified;
+  bool frozen = false;
+  std::string successor;
+  Duration valid_for{};
+  Duration blocked_for{};
+  std::vector<DomainNamespaceStatus> namespaces;
+};
+
+struct RegionsStatus {
+  std::string region;    // that has answered
+  bool renewed = false;  // lately, and in a sound global tier
+  Duration validity{};
+  std::vector<std::string> alarms;
+  std::vector<RegionStatus> regions;
+  std::vector<DomainStatus> domains;
+  std::map<std::string, std::string> aliases;
+};
+
+enum class SteerVerb { kUnspecified, kMove, kPromote, kFreeze, kThaw, kRecover, kRemove };
+
+struct SteerRequest {
+  SteerVerb verb = SteerVerb::kUnspecified;
+  std::string domain = {};
+  std::string region = {};  // where the domain is to go, or that is to be removed
+  bool force = false;       // kPromote: without waiting for the end of the owner's validity
+  std::vector<std::string> without = {};  // kRecover: regions that are known to be gone
+};
+
+enum class SteerOutcome { kUnspecified, kDone, kPending, kRefused };
+HOLDFAST_API const char* Name(SteerOutcome outcome);
+
+struct SteerResult {
+  SteerOutcome outcome = SteerOutcome::kUnspecified;
+  std::string message;
+};
+
+}  // namespace holdfast::client
