@@ -231,6 +231,36 @@ groups:
         annotations:
           summary: "The leadership has moved {{ $value | humanize }} times in 15 minutes."
 
+      - alert: HoldfastRegionAlarm
+        expr: holdfast_region_alarms > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The region of {{ $labels.instance }} has an alarm: holdfast region status."
+
+      - alert: HoldfastRegionInFailsafe
+        expr: holdfast_region_domains_in_failsafe > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} domains are served without the global tier."
+
+      # Every node knows what its region owns; only the leader serves.
+      - alert: HoldfastDomainNotServed
+        expr: >-
+          max by (cluster, namespace) (holdfast_region_domains_owned)
+          - max by (cluster, namespace) (holdfast_region_domains_served) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} domains of this region are not served."
+
+      - alert: HoldfastDomainPromoted
+        expr: increase(holdfast_region_promotions_total[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "The region of {{ $labels.instance }} has taken a domain from a silent one."
+
       - alert: HoldfastQuotaOverLeased
         expr: holdfast_quota_slack_tokens < 0
         labels: {severity: page}

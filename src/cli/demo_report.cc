@@ -20,8 +20,8 @@ Duration DemoReport::Elapsed() const {
 void DemoReport::Add(const std::string& actor, const std::string& text, const char* mark) {
   const std::int64_t at = ToMillis(Elapsed());
   if (live_) {
-    PrintRaw(
-        fmt::format("{:>3}.{:02} s  {} {:<7} {}\n", at / 1000, at % 1000 / 10, mark, actor, text));
+    PrintRaw(fmt::format("{:>3}.{:02} s  {} {:<{}} {}\n", at / 1000, at % 1000 / 10, mark, actor,
+                         actor_width_, text));
   }
   timeline_.push_back({{"at_ms", at}, {"actor", actor}, {"text", text}});
 }

@@ -15,6 +15,7 @@ class DemoReport {
   // `live`: each line is printed when it happens.
   explicit DemoReport(bool live);
 
+  void SetActorWidth(std::size_t width) { actor_width_ = width; }
   void Scene(const std::string& title);
   void Note(const std::string& actor, const std::string& text);
   // Returns `holds`.
@@ -33,6 +34,7 @@ class DemoReport {
   const bool live_;
   const std::chrono::steady_clock::time_point begin_;
   std::vector<Object> timeline_;
+  std::size_t actor_width_ = 7;
   std::size_t assertions_ = 0;
   std::size_t failed_ = 0;
 };

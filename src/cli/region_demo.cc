@@ -220,20 +220,27 @@ class RegionDemo {
 };
 
 int RunRegionDemo(const Invocation& invocation, const DemoFiles& files) {
-  ExchangeRecord record;
+  ExchangeHistory history;  // up to the end of the last scene: the traders end one by one
   const auto show = [&](DemoReport& report, const std::stop_token& stop) -> Status {
     auto stage = RegionStage::Start();
-    return stage.ok() ? RegionDemo(**stage, record, report, stop).Run() : stage.error();
+    if (!stage.ok()) {
+      return stage.error();
+    }
+    report.SetActorWidth(std::string_view("frankfurt").size());
+    ExchangeRecord record;
+    RegionDemo demo(**stage, record, report, stop);
+    Status shown = demo.Run();
+    history = record.History();
+    return shown;
   };
   const auto picture = [&](const DemoReport& report) {
-    return ToPlot(record.History(),
-                  report.failed() == 0
-                      ? "Two regions, one leader for each asset: all assertions hold"
-                      : "Two regions: an assertion does NOT hold");
+    return ToPlot(history, report.failed() == 0
+                               ? "Two regions, one leader for each asset: all assertions hold"
+                               : "Two regions: an assertion does NOT hold");
   };
   return RunDemoWithFiles(
       invocation, files,
-      {.show = show, .measured = [&] { return record.History().ToObject(); }, .picture = picture});
+      {.show = show, .measured = [&] { return history.ToObject(); }, .picture = picture});
 }
 
 }  // namespace

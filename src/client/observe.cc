@@ -34,7 +34,8 @@ bool WatchCursor::Accept(const WatchItem& item) {
     return !std::exchange(started_, true);
   }
   if (const auto* gap = std::get_if<WatchGap>(&item)) {
-    if (gap->index > index_) {
+    // The upper 24 bits tell the epoch of a domain, and are 0 again when an alias is removed.
+    if (gap->index > index_ || gap->index >> 40U != index_ >> 40U) {
       index_ = gap->index;
       passed_ = 0;
     }

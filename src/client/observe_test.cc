@@ -76,6 +76,28 @@ TEST(WatchCursor, AGapMovesItOn) {
   EXPECT_TRUE(cursor.Accept(Event(21)));
 }
 
+TEST(WatchCursor, AGapInAnotherLogMovesItBack) {
+  WatchCursor cursor((std::uint64_t{3} << 40U) + 5);
+  EXPECT_TRUE(cursor.Accept(WatchGap{20}));
+  EXPECT_TRUE(cursor.Accept(Event(21)));
+}
+
+TEST(StreamRetry, GoesAtOnceWhereItIsSentAndPausesWhenItIsSentOnFromThere) {
+  SeededRandom random(1);
+  CallShared shared(random, 1);
+  StreamRetry retry(shared);
+  const BootTime now{Seconds(1000)};
+  Failure elsewhere = Unknown();
+  elsewhere.error.field = "endpoints";
+  elsewhere.error.limit = "127.0.0.1:7001,127.0.0.1:7002";
+  EXPECT_EQ(retry.OnEnd(0, elsewhere, now), now);
+  EXPECT_EQ(retry.home(), "127.0.0.1:7001");
+  EXPECT_GT(retry.OnEnd(0, elsewhere, now), now);
+  EXPECT_EQ(retry.home(), "127.0.0.1:7002");
+  EXPECT_GT(retry.OnEnd(0, Unknown(), now), now);
+  EXPECT_EQ(retry.home(), "");
+}
+
 TEST(StreamRetry, PausesGrowEndWithAMessageAndChangeTheEndpoint) {
   SeededRandom random(1);
   CallShared shared(random, 2);

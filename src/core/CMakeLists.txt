@@ -11,6 +11,6 @@ holdfast_module(core
           sessions/messages.cc sessions/sessions.cc
   DEPS base
   LIBS absl::btree absl::flat_hash_map absl::flat_hash_set
-  TESTS grace_test.cc hash_test.cc machine_test.cc quota/quota_test.cc
+  TESTS domains/domains_test.cc grace_test.cc hash_test.cc machine_test.cc quota/quota_test.cc
         requests_test.cc slab_test.cc slot_index_test.cc
         snapshot_test.cc timers_test.cc validate_test.cc)

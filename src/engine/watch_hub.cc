@@ -92,7 +92,9 @@ WatchHub::Subscription WatchHub::Subscribe(WatchFilter filter, std::uint64_t aft
   watcher->filter = std::move(filter);
   watcher->index_base = *base;
   watcher->wake = std::move(wake);
-  if (after_index != 0 && after_index < *base) {  // a position in the log of an earlier epoch
+  const bool of_another_log =
+      !domains_.index_bases.empty() && after_index >> kEpochShift != *base >> kEpochShift;
+  if (after_index != 0 && of_another_log) {
     watcher->buffer.emplace_back(WatchGap{*base + last_index_});
   } else if (after_index != 0) {
     after_index -= *base;

@@ -57,6 +57,7 @@ class WatchHub {
  public:
   static constexpr std::size_t kBufferMax = 1024;     // events waiting for one watcher
   static constexpr std::size_t kHistoryMax = 16'384;  // events kept for watchers that come back
+  static constexpr unsigned kEpochShift = 40;  // a domain's epoch is above these bits of an index
   static constexpr std::size_t kWatchersMax = 10'000;
 
   struct Subscription {

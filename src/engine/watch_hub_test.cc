@@ -72,6 +72,34 @@ TEST(WatchHub, AWatcherThatComesBackContinuesWhereItWasOrStartsWithAGap) {
   EXPECT_EQ(std::get<WatchGap>(with_gap.front()).index, 100U);
 }
 
+WatchHub::Domains DomainAt(std::uint64_t epoch) {
+  WatchHub::Domains domains;
+  domains.aliases.emplace("orders", "default.orders");
+  domains.index_bases.emplace("default", epoch << WatchHub::kEpochShift);
+  return domains;
+}
+
+TEST(WatchHub, AWatchEndsWithTheEpochOfItsDomainAndOneOfAnotherLogBeginsWithAGap) {
+  WatchHub hub;
+  hub.Show(DomainAt(1));
+  const auto first = hub.Subscribe(WatchFilter{"orders", "", false}, 0, [] {});
+  std::vector<core::Event> events = EventOn("x");
+  events.front().name_space = "default.orders";
+  hub.Publish(7, {}, events);
+  const std::uint64_t seen = std::get<WatchedEvent>(hub.Take(first.id, 10).at(0)).index;
+  EXPECT_EQ(seen, (std::uint64_t{1} << 40U) + 7);
+  hub.Show(DomainAt(2));
+  EXPECT_NE(EndOf(hub.Take(first.id, 10)), nullptr);
+  const auto second = hub.Subscribe(WatchFilter{"orders", "", false}, seen, [] {});
+  EXPECT_EQ(std::get<WatchGap>(hub.Take(second.id, 10).at(0)).index, (std::uint64_t{2} << 40U) + 7);
+  const auto local = hub.Subscribe(WatchFilter{"default", "", false}, seen, [] {});
+  Publish(hub, 8, "y");
+  const std::vector<WatchItem> items = hub.Take(local.id, 10);
+  ASSERT_EQ(items.size(), 2U);
+  EXPECT_EQ(std::get<WatchGap>(items[0]).index, 7U);
+  EXPECT_EQ(ResourceOf(items[1]), "y");
+}
+
 TEST(WatchHub, TheNumberOfWatchersIsBounded) {
   WatchHub hub;
   for (std::size_t i = 0; i < WatchHub::kWatchersMax; ++i) {

@@ -30,7 +30,7 @@ Body* CommandIn(engine::Request& request) {
 
 // Positions in the log go on rising for clients when a domain comes to another log.
 std::uint64_t IndexBase(std::uint64_t epoch) {
-  return epoch << 40U;
+  return epoch << engine::WatchHub::kEpochShift;
 }
 
 Error AskAgain(const std::string& why) {
@@ -60,9 +60,10 @@ void Border::Follow() {
   if (leads && !steward_.has_value()) {
     steward_.emplace(options_, member_, port_, courier_, ledger_, clock_.Boot());
   }
-  if (std::exchange(followed_, log().changed_at()) == followed_) {
+  if (followed_ == log().changed_at()) {
     return;
   }
+  followed_ = log().changed_at();
   homes_.clear();
   for (const core::Domain& domain : log().world().domains) {
     homes_[domain.name] =
@@ -76,7 +77,7 @@ void Border::ShowWatchers() const {
   domains.aliases.insert(log().aliases().begin(), log().aliases().end());
   for (const core::Domain& domain : log().world().domains) {
     const core::Standing& standing = *log().Find(domain.name);
-    if (standing.adopted && !standing.lapsed) {
+    if (standing.adopted && !standing.lapsed && !stalled_) {
       domains.index_bases.emplace(domain.name, IndexBase(domain.epoch));
     } else {
       domains.index_bases.emplace(
@@ -105,6 +106,7 @@ Error Border::NotHere(const std::string& domain, ErrorCode code, const char* the
   const std::string why = !standing.adopted      ? "has been released for another"
                           : steward_.has_value() ? steward_->WhyNotServed(domain)
                           : standing.lapsed      ? "its validity is over"
+                          : stalled_             ? "its log stands still at this node"
                                                  : "this node does not lead there";
   return {code, fmt::format("{}, and {}; {}", where, why, then), "namespace", {}};
 }
@@ -128,7 +130,8 @@ void Border::Take(EngineInput&& input, Source source, engine::EngineOutput& outp
     return router_.Take(std::move(input), source == Source::kSibling, output);
   }
   Follow();
-  if (!log().aliases().empty() && !ResolveAlias(input, source)) {
+  std::string alias;
+  if (!log().aliases().empty() && !ResolveAlias(input, source, alias)) {
     return;
   }
   const engine::Request& request = input.proposal.request;
@@ -136,13 +139,18 @@ void Border::Take(EngineInput&& input, Source source, engine::EngineOutput& outp
     return router_.Take(std::move(input), source == Source::kSibling, output);
   }
   if (const std::string* name_space = NamespaceOf(request); name_space != nullptr) {
-    return TakeForDomain(std::move(input), source, core::DomainOf(*name_space));
+    const engine::ReplyTo from{input.front, input.proposal.tag};
+    TakeForDomain(std::move(input), source, core::DomainOf(*name_space));
+    if (const auto open = alias.empty() ? open_.end() : open_.find(from); open != open_.end()) {
+      open->second.alias = std::move(alias);
+    }
+    return;
   }
   TakeForRegions(std::move(input), source);
 }
 
-// False if that has answered it.
-bool Border::ResolveAlias(EngineInput& input, Source source) {
+// False if that has answered it. `replaced`: the name that the request had, if it has another now.
+bool Border::ResolveAlias(EngineInput& input, Source source, std::string& replaced) {
   engine::Request& request = input.proposal.request;
   const std::string* name = NamespaceOf(request);
   const auto alias = name == nullptr ? log().aliases().end() : log().aliases().find(*name);
@@ -160,6 +168,7 @@ bool Border::ResolveAlias(EngineInput& input, Source source) {
   if (change != nullptr && change->verb == core::NamespaceVerb::kDelete) {
     std::get<core::Command>(request).body = core::SetAlias{{}, alias->first, {}, 0};
   } else {
+    replaced = alias->first;
     const_cast<std::string&>(*name) = alias->second;  // NOLINT: it is a field of `request`
   }
   return true;
@@ -270,16 +279,28 @@ void Border::SendAbroad(EngineInput&& input, const std::string& region,
 
 void Border::Advance() {
   Follow();
-  if (steward_.has_value()) {
-    if (const BootTime now = clock_.Boot(); steward_->Advance(now)) {
-      GiveUpWhatIsNotServed(now);
-    }
+  const BootTime now = clock_.Boot();
+  NoteStall(now);
+  if (steward_.has_value() && steward_->Advance(now)) {
+    may_have_lapsed_ = true;
   }
   abroad_.Flush();
 }
 
+// A log that stands still cannot say that a domain has gone, or an alias.
+void Border::NoteStall(BootTime now) {
+  if (index_ != member_.machine().index()) {
+    index_ = member_.machine().index();
+    moved_at_ = now;
+  }
+  const bool stalled = log().KnowsWorld() && now - moved_at_ >= log().world().validity;
+  if (std::exchange(stalled_, stalled) != stalled) {
+    ShowWatchers();
+  }
+}
+
 // Who waits for a lock in a domain that is served no more is told so, and is detached.
-void Border::GiveUpWhatIsNotServed(BootTime now) {
+void Border::GiveUpWhatIsNotServed(BootTime now, engine::EngineOutput& output) {
   const bool lost = std::any_of(served_.begin(), served_.end(), [&](const core::DomainEpoch& one) {
     return !steward_->Serves(one.name, one.epoch, now);
   });
@@ -300,9 +321,9 @@ void Border::GiveUpWhatIsNotServed(BootTime now) {
   std::sort(given_up.begin(), given_up.end());  // the same in every run of a seed
   for (const auto& [front, tag] : given_up) {
     const auto open = open_.extract(engine::ReplyTo{front, tag});
-    EngineInput input{EngineInput::Kind::kAbandon, front, {tag, {}}};
-    Refuse(input, NotHere(open.mapped().home->domain, ErrorCode::kUnknownOutcome, kPerhapsDone));
-    member_.Accept(std::move(input));
+    Error unknown = NotHere(open.mapped().home->domain, ErrorCode::kUnknownOutcome, kPerhapsDone);
+    output.replies.emplace_back(front, engine::Reply{tag, std::move(unknown)});
+    member_.Accept({EngineInput::Kind::kAbandon, front, {tag, {}}});
   }
 }
 
@@ -310,10 +331,16 @@ void Border::Review(engine::EngineOutput& output) {
   Follow();
   std::move(own_.replies.begin(), own_.replies.end(), std::back_inserter(output.replies));
   own_.replies.clear();
-  if (output.replies.empty()) {
-    return;
+  if (!output.replies.empty()) {
+    JudgeAll(output, clock_.Boot());
   }
-  const BootTime now = clock_.Boot();
+  // Last, and its word leaves at once: an answer to what is no longer open would pass unjudged.
+  if (std::exchange(may_have_lapsed_, false) && steward_.has_value()) {
+    GiveUpWhatIsNotServed(clock_.Boot(), output);
+  }
+}
+
+void Border::JudgeAll(engine::EngineOutput& output, BootTime now) {
   bool for_steward = false;
   for (auto& [front, reply] : output.replies) {
     if (front == Courier::kFront) {
@@ -354,6 +381,13 @@ void Border::Judge(const Open& open, engine::Reply& reply, BootTime now) {
       error->limit = ClientAddressesOf(home.region);
     }
   }
+  if (error == nullptr && !open.alias.empty() && !IsStillAlias(open.alias, home, now)) {
+    reply.answer = Error{ErrorCode::kUnknownOutcome,
+                         fmt::format("{} may be no alias any more; {}", open.alias, kPerhapsDone),
+                         "namespace",
+                         {}};
+    return;
+  }
   if (error != nullptr || open.way != Open::Way::kHere) {
     return;
   }
@@ -366,10 +400,17 @@ void Border::Judge(const Open& open, engine::Reply& reply, BootTime now) {
                             : NotHere(home.domain, ErrorCode::kUnknownOutcome, kPerhapsDone);
 }
 
+bool Border::IsStillAlias(const std::string& name, const engine::Home& home, BootTime now) const {
+  const auto alias = log().aliases().find(name);
+  return alias != log().aliases().end() && core::DomainOf(alias->second) == home.domain &&
+         now - moved_at_ < log().world().validity;
+}
+
 BootTime Border::NextWake() const {
-  return !own_.replies.empty()  ? BootTime{}
-         : steward_.has_value() ? steward_->NextWake()
-                                : BootTime::max();
+  return !own_.replies.empty()             ? BootTime{}
+         : steward_.has_value()            ? steward_->NextWake()
+         : log().KnowsWorld() && !stalled_ ? moved_at_ + log().world().validity
+                                           : BootTime::max();
 }
 
 engine::RegionStats Border::Stats() const {

@@ -53,12 +53,14 @@ class Border : public engine::Annex {
     std::shared_ptr<const engine::Home> home;  // null: it is about the regions
     Way way = Way::kHere;
     bool query = false;
+    std::string alias = {};  // by which it was asked
   };
 
   const core::Domains& log() const { return member_.machine().domains(); }
   void Follow();
   void ShowWatchers() const;
-  bool ResolveAlias(engine::EngineInput& input, engine::Source source);
+  bool ResolveAlias(engine::EngineInput& input, engine::Source source, std::string& replaced);
+  bool IsStillAlias(const std::string& name, const engine::Home& home, BootTime now) const;
   void TakeForDomain(engine::EngineInput&& input, engine::Source source, std::string_view domain);
   void TakeForUnknownDomain(engine::EngineInput&& input, engine::Source source,
                             const std::string& domain);
@@ -68,7 +70,9 @@ class Border : public engine::Annex {
                   std::shared_ptr<const engine::Home> home);
   void Refuse(const engine::EngineInput& input, Error error);
   void Withdraw(const engine::EngineInput& input);
-  void GiveUpWhatIsNotServed(BootTime now);
+  void NoteStall(BootTime now);
+  void GiveUpWhatIsNotServed(BootTime now, engine::EngineOutput& output);
+  void JudgeAll(engine::EngineOutput& output, BootTime now);
   void Judge(const Open& open, engine::Reply& reply, BootTime now);
   // Why the domain is not served here; `then` says what has become of the request.
   Error NotHere(const std::string& domain, ErrorCode code, const char* then) const;
@@ -89,6 +93,10 @@ class Border : public engine::Annex {
   std::optional<std::uint64_t> followed_;  // Domains::changed_at
   std::map<std::string, std::shared_ptr<const engine::Home>, std::less<>> homes_;
   std::vector<core::DomainEpoch> served_;
+  bool may_have_lapsed_ = false;
+  std::uint64_t index_ = 0;  // of the log, since `moved_at_`
+  BootTime moved_at_ = clock_.Boot();
+  bool stalled_ = false;
   absl::flat_hash_map<engine::ReplyTo, Open> open_;
 };
 

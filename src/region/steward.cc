@@ -79,12 +79,14 @@ std::string Steward::WhyNotServed(std::string_view domain) const {
 }
 
 bool Steward::Advance(BootTime now) {
-  if (std::exchange(index_, member_.machine().index()) != index_) {
+  if (index_ != member_.machine().index()) {
+    index_ = member_.machine().index();
     committed_at_ = now;
   }
-  if (std::exchange(changed_at_, log().changed_at()) == changed_at_ && now < wake_at_) {
+  if (changed_at_ == log().changed_at() && now < wake_at_) {
     return false;
   }
+  changed_at_ = log().changed_at();
   wake_at_ = now + kLookEvery;
   courier_.Expire(now);
   if (log().KnowsWorld() && log().region() != options_.name) {
@@ -162,8 +164,14 @@ void Steward::Sign(Draft& draft) {
 // A member without a leader sits on what it is sent, so most attempts are short. Now and then one
 // is long, for a tier that is merely slow.
 void Steward::Send(Draft& draft, BootTime now) {
-  call_.renews = condition_ == Condition::kSound ||
-                 (condition_ != Condition::kLost && draft.Edits(options_.name));
+  // The guards come from what the watch has told, and would let this leader write over its
+  // successor.
+  const bool overtaken =
+      condition_ == Condition::kSound &&
+      (fresh_.roll.record.stopped || JudgeOwnRecord(fresh_) != Condition::kSound);
+  call_.renews = condition_ == Condition::kSound
+                     ? !overtaken
+                     : condition_ != Condition::kLost && draft.Edits(options_.name);
   if (call_.renews) {
     Sign(draft);
   }
@@ -176,7 +184,8 @@ void Steward::Send(Draft& draft, BootTime now) {
   call_.expected = std::max(progress_, neighbours_.heard());
   renew_at_ = now + V() / 4;
   const bool patient = now - call_.first_sent >= V() && call_.attempts % 3 == 0;
-  port_.Send(call_.id, draft.empty() ? Probe(options_.prefix) : draft.Finish(options_.prefix),
+  port_.Send(call_.id,
+             draft.empty() || overtaken ? Probe(options_.prefix) : draft.Finish(options_.prefix),
              patient ? V() / 2 : std::clamp<Duration>(2 * commit_time_, V() / 6, V() / 2));
 }
 
@@ -245,6 +254,10 @@ Steward::Condition Steward::Judge(const Tier& tier) {
     lost_era_ = roll.era;
     return Condition::kLost;
   }
+  return JudgeOwnRecord(tier);
+}
+
+Steward::Condition Steward::JudgeOwnRecord(const Tier& tier) const {
   const RegionRecord* own = tier.FindRegion(options_.name);
   const bool this_log = own != nullptr && own->region.log_id == member_.log_id();
   if (own == nullptr || own->removed) {

@@ -109,7 +109,7 @@ class Steward {
     engine::ReplyTo from = {};
     core::Command command = {};
     std::uint64_t number = 0;
-    BootTime deadline{};
+    BootTime arrived{};
     bool drafted = false;  // the draft of this turn has something of it
     bool acted = false;    // something was sent or logged for it: it may have been done
     bool waiting = false;  // for the answer to that, which may leave `answer`
@@ -127,6 +127,7 @@ class Steward {
   void Send(Draft& draft, BootTime now);
   void Sign(Draft& draft);
   Condition Judge(const Tier& tier);
+  Condition JudgeOwnRecord(const Tier& tier) const;
   bool HasLostState(const Tier& tier) const;
   void Adopt(Tier tier, BootTime now);
   void NoteSightings(BootTime now);

@@ -41,7 +41,7 @@ void Steward::Take(const engine::ReplyTo& from, core::Command command, BootTime 
       courier_.Log(command);  // for the audit log
     }
   }
-  errands_.push_back({from, std::move(command), ++last_errand_, now + kErrandTime});
+  errands_.push_back({from, std::move(command), ++last_errand_, now});
   Wake();
 }
 
@@ -77,7 +77,7 @@ void Steward::RunErrands(Draft& draft, BootTime now) {
   while (!errands_.empty()) {
     Errand& errand = errands_.front();
     std::optional<Answer> answer = std::exchange(errand.answer, std::nullopt);
-    if (!answer.has_value() && now >= errand.deadline) {
+    if (!answer.has_value() && now - errand.arrived >= kErrandTime) {
       const std::string why = WhyNotSound();
       answer = Undone(errand, why.empty() ? "the global tier is slow" : why);
     } else if (!answer.has_value() && !errand.waiting) {

@@ -181,6 +181,10 @@ bool Steward::RaiseFloor(Draft& draft, const std::string& domain, core::Token fl
 std::optional<Steward::Answer> Steward::Run(Errand& errand, core::SetAlias& alias, Draft& draft,
                                             BootTime now) {
   constexpr core::Token kRoom = core::Token{1} << 22U;
+  if (alias.target.empty() && renewed_at_.value_or(BootTime{}) < errand.arrived) {
+    renew_at_ = now;  // local tokens are to go on above all ceilings, as those are now
+    return std::nullopt;
+  }
   const core::Domain* domain = core::FindNamed(log().world().domains, core::DomainOf(alias.target));
   if (!errand.logged && !alias.target.empty() && FindLogged(alias.target) != nullptr) {
     alias.floor = alias.floor != 0 ? alias.floor : member_.machine().last_token() + kRoom;

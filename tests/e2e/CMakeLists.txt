@@ -13,7 +13,7 @@ if(TARGET holdfast)
   set_tests_properties(e2e.cluster_sessions PROPERTIES PROCESSORS 2)
   # These take minutes; `ctest -LE chaos` leaves them out.
   set_tests_properties(e2e.chaos e2e.cluster_faults_etcd e2e.cluster_faults_links
-                       e2e.cluster_faults_locks e2e.cluster_faults_nodes
+                       e2e.cluster_faults_locks e2e.cluster_faults_nodes e2e.chaos_regions e2e.regions_faults
                        PROPERTIES LABELS "e2e;chaos" TIMEOUT 1200 COST 100)
   # These mostly wait, and have no cluster that a busy machine could upset: CI runs them beside lint.
   foreach(name IN ITEMS agent alerts clock directory examples examples_signals faults_restart guard_http guards

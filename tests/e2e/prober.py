@@ -55,7 +55,7 @@ class Prober:
             self.stop.wait(self.pause)
 
     @staticmethod
-    def _ask(link, *words):
+    def ask(link, *words):
         """The fields of the answer."""
         link.sendall(command(*words))
         data = b""
@@ -71,11 +71,11 @@ class Prober:
         self.sequence += 1
         resource = b"probe/%b/%d" % (self.name, self.sequence)
         sent = time.monotonic()
-        answer = self._ask(link, b"HOLDFAST.ACQUIRE", resource, b"TTL", b"5000")
+        answer = self.ask(link, b"HOLDFAST.ACQUIRE", resource, b"TTL", b"5000")
         if answer[b"outcome"] != b"GRANTED":
             raise ValueError(answer)
         self.grants.append((sent, time.monotonic(), int(answer[b"fencing_token"])))
-        self._ask(link, b"HOLDFAST.RELEASE", resource, answer[b"lease_id"])
+        self.ask(link, b"HOLDFAST.RELEASE", resource, answer[b"lease_id"])
 
     def close(self):
         self.stop.set()

@@ -9,8 +9,12 @@ if(TARGET holdfast-sim)
            COMMAND bash -c "\"$<TARGET_FILE:holdfast-sim>\" --trace --seeds 12 | diff traces.txt -"
            WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
   set_tests_properties(sim.traces PROPERTIES LABELS sim TIMEOUT 300)
+  # 5,000 of these take seven minutes of a core: `./dev sim --regions --seeds 5000 --jobs 2`.
+  add_test(NAME sim.regions COMMAND holdfast-sim --regions --seeds 500)
+  set_tests_properties(sim.regions PROPERTIES LABELS sim TIMEOUT 600)
   if(HOLDFAST_PLANTED_BUGS)
     add_test(NAME sim.planted COMMAND holdfast-sim --planted all)
-    set_tests_properties(sim.planted PROPERTIES LABELS sim TIMEOUT 1200)
+    add_test(NAME sim.regions_planted COMMAND holdfast-sim --regions --planted all)
+    set_tests_properties(sim.planted sim.regions_planted PROPERTIES LABELS sim TIMEOUT 1200)
   endif()
 endif()

@@ -13,6 +13,11 @@ Duration Until(Timestamp end, Timestamp now) {
   return end < now ? Duration{} : end - now;
 }
 
+const DomainNamespace* FindNamespace(const World& world, const std::string& name) {
+  const Domain* domain = FindNamed(world.domains, DomainOf(name));
+  return domain == nullptr ? nullptr : FindNamed(domain->namespaces, name);
+}
+
 }  // namespace
 
 const Standing* Domains::Find(std::string_view domain) const {
@@ -184,12 +189,12 @@ Done Domains::Run(Context& context, const Origin& /*from*/, const NoteLapse& com
 
 NamespaceChanged Domains::Run(Context& context, const Origin& /*from*/, const SetAlias& command) {
   changed_at_ = context.index;
+  absl::erase_if(namespaces_.former_aliases(),
+                 [&](const auto& former) { return former.second < context.now; });
   if (command.target.empty()) {
-    return RemoveAlias(command.name);
+    return RemoveAlias(command.name, context.now);
   }
-  const Domain* domain = FindNamed(world_.domains, DomainOf(command.target));
-  const DomainNamespace* target =
-      domain == nullptr ? nullptr : FindNamed(domain->namespaces, command.target);
+  const DomainNamespace* target = FindNamespace(world_, command.target);
   if (target == nullptr) {
     return {NamespaceResult::kNotFound, {}};
   }
@@ -199,6 +204,9 @@ NamespaceChanged Domains::Run(Context& context, const Origin& /*from*/, const Se
   }
   if (aliases().size() >= kAliasesMax || locks_.last_token() > command.floor) {
     return {NamespaceResult::kLimit, {}};
+  }
+  if (namespaces_.former_aliases().contains(command.name)) {
+    return {NamespaceResult::kNotEmpty, {}};
   }
   if (const NamespaceId id = namespaces_.Find(command.name); id != 0) {
     if (!namespaces_.IsEmpty(id, context.now)) {
@@ -210,10 +218,16 @@ NamespaceChanged Domains::Run(Context& context, const Origin& /*from*/, const Se
   return {NamespaceResult::kOk, target->policy};
 }
 
-// A local namespace may get the name again: its resources have seen the tokens of the domain.
-NamespaceChanged Domains::RemoveAlias(const std::string& name) {
-  if (namespaces_.aliases().erase(name) == 0) {
+// A local namespace may get the name again: its resources have seen the tokens of the domain, and
+// a node whose log is behind passes on what the domain grants for up to a validity.
+NamespaceChanged Domains::RemoveAlias(const std::string& name, Timestamp now) {
+  const auto alias = namespaces_.aliases().extract(name);
+  if (alias.empty()) {
     return {NamespaceResult::kNotFound, {}};
+  }
+  if (const DomainNamespace* target = FindNamespace(world_, alias.mapped());
+      target != nullptr && target->promise > Duration{}) {
+    namespaces_.former_aliases()[name] = now + Stretched(world_.validity) + target->promise;
   }
   for (const Region& region : world_.regions) {
     next_floor_ = std::max(next_floor_, region.ceiling);

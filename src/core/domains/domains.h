@@ -91,7 +91,7 @@ class Domains final : public Part {
   void CloseForMove(const Domain& domain, const Standing& standing);
   void BeginSweep(NamespaceId id, std::string reason);
   void Tell(Context& context, EventKind kind, const std::string& domain, std::uint64_t epoch) const;
-  NamespaceChanged RemoveAlias(const std::string& name);
+  NamespaceChanged RemoveAlias(const std::string& name, Timestamp now);
 
   Namespaces& namespaces_;
   Sessions& sessions_;

@@ -14,11 +14,11 @@ constexpr Duration kAskAgainAfter = Millis(500);
 
 std::optional<Duration> Locks::BarredFor(Timestamp now, NamespaceId id, std::size_t tokens) const {
   const Namespace& entry = namespaces_.At(id);
-  if (entry.tenure.epoch == 0) {
-    return std::nullopt;
-  }
   if (!(entry.tenure.blocked_until < now)) {
     return entry.tenure.blocked_until - now;
+  }
+  if (entry.tenure.epoch == 0) {
+    return std::nullopt;
   }
   const bool above = last_token_ + tokens > ceiling_ && !Planted(Bug::kTokensAboveCeiling);
   return entry.deleted || entry.tenure.draining || above ? std::optional(kAskAgainAfter)

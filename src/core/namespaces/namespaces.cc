@@ -69,6 +69,9 @@ void Namespaces::Open(const std::string& name, const Policy& policy, const Tenur
   const NamespaceId id = ++last_id_;
   by_name_.emplace(name, id);
   table_.emplace(id, std::make_unique<Namespace>(Namespace{name, policy, tenure}));
+  if (const auto former = former_aliases_.extract(name); !former.empty()) {
+    At(id).tenure.blocked_until = former.mapped();
+  }
 }
 
 // A block stands for holds that another region has promised.
@@ -214,13 +217,18 @@ void Namespaces::Load(ArchiveReader& reader, Timers& /*timers*/) {
 
 void Namespaces::SaveTenures(Saver& saver) const {
   for (const auto& [id, entry] : table_) {
-    if (const Tenure& tenure = entry->tenure; tenure.epoch != 0) {
+    if (const Tenure& tenure = entry->tenure;
+        tenure.epoch != 0 || tenure.blocked_until != Timestamp::min()) {
       saver(id, tenure.epoch, tenure.blocked_until, tenure.delayed_until, tenure.draining);
     }
   }
   saver(NamespaceId{0}, static_cast<std::uint64_t>(aliases_.size()));
   for (const auto& [name, target] : aliases_) {
     saver(name, target);
+  }
+  saver(static_cast<std::uint64_t>(former_aliases_.size()));
+  for (const auto& [name, until] : former_aliases_) {
+    saver(name, until);
   }
 }
 
@@ -239,6 +247,12 @@ void Namespaces::LoadTenures(ArchiveReader& reader) {
     std::string name;
     reader(name);
     reader(aliases_[name]);
+  }
+  reader(count);
+  for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
+    std::string name;
+    reader(name);
+    reader(former_aliases_[name]);
   }
 }
 

@@ -76,6 +76,9 @@ class Namespaces final : public Part {
   std::vector<NamespaceId> OfDomain(std::string_view domain) const;
   Aliases& aliases() { return aliases_; }
   const Aliases& aliases() const { return aliases_; }
+  // A namespace that gets such a name grants nothing until then: its last holders are elsewhere.
+  using FormerAliases = absl::btree_map<std::string, Timestamp, std::less<>>;
+  FormerAliases& former_aliases() { return former_aliases_; }
   void SaveTenures(Saver& saver) const;
   void LoadTenures(ArchiveReader& reader);
 
@@ -127,6 +130,7 @@ class Namespaces final : public Part {
   absl::btree_map<std::string, NamespaceId, std::less<>> by_name_;
   NamespaceId last_id_ = 0;
   Aliases aliases_;  // names that are taken, and what they stand for
+  FormerAliases former_aliases_;
   Slab<Tenant> tenants_;
   absl::flat_hash_map<TenantKey, Slot> tenant_by_key_;
   // The tenant that was asked for last: most batches come from few.
