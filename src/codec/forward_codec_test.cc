@@ -176,7 +176,7 @@ TEST(ForwardCodec, WhatIsCutOffOrTooLongIsRefused) {
     for (std::size_t size = 0; size < bytes.size(); ++size) {
       EXPECT_FALSE(DecodedRequest(bytes.substr(0, size)).ok());
     }
-    EXPECT_FALSE(DecodedRequest(bytes + "x").ok());
+    EXPECT_FALSE(DecodedRequest(bytes + "xx").ok());  // one number may follow: a domain's epoch
   }
 }
 

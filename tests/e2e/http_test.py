@@ -185,7 +185,8 @@ class Verbs(HttpCase):
 
     def test_every_path_of_the_page(self):
         self.start()
-        called = {"/v1/locks/watch", "/v1/elections/observe"}  # have tests of their own
+        called = {"/v1/locks/watch", "/v1/elections/observe",  # have tests of their own
+                  "/v1/regions/describe", "/v1/regions/steer", "/v1/namespaces/alias"}  # in regions_test.py
 
         def post(path, status=200, **fields):
             called.add(path)

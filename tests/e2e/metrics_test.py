@@ -79,7 +79,8 @@ class Page(MetricsCase):
         harness.wait_until(lambda: holdfast.load("--endpoints", holdfast.address, "--concurrency", "32") and
                            self.scrape().value("holdfast_snapshots_total") > 0, "a snapshot")
         scrape = self.scrape()
-        page = {name: row for name, row in documented().items() if not name.startswith("holdfast_agent_")}
+        page = {name: row for name, row in documented().items()
+                if not name.startswith(("holdfast_agent_", "holdfast_region_"))}
         self.assertEqual(set(page), set(scrape.types))
         for name, (kind, labels) in page.items():
             self.assertEqual(kind, scrape.types[name], name)

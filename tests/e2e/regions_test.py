@@ -5,6 +5,7 @@ import socket
 import urllib.request
 
 import harness
+import metrics_test
 from prober import command, parse
 from regions import World
 
@@ -42,6 +43,11 @@ class TwoRegions(harness.TestCase):
         call = harness.Background([*words, "--endpoints", region.endpoints, "-o", "json"])
         self.addCleanup(call.close)
         return call
+
+    def campaign(self, value):
+        answer = over_http(self.a.nodes[0], "/v1/elections/campaign",
+                           {"acquire": {"namespace": "asia.bonds", "resource": "desk", "ttl": "300s"}, "value": value})
+        return int(json.loads(answer)["granted"]["fencing_token"])
 
     def test_status_and_list_say_where_a_domain_is(self):
         self.assertEqual((self.a.domain("eu")["state"], self.b.domain("eu")["state"]), ("SERVED", "ELSEWHERE"))
@@ -81,13 +87,13 @@ class TwoRegions(harness.TestCase):
     def test_a_watch_and_an_observer_follow_a_move_and_tokens_rise(self):
         self.world.create("a", "asia.bonds", "--protection", "fenced")
         watch = self.follow(self.b, "watch", "-n", "asia.bonds")
-        observer = self.follow(self.b, "observe", "desk", "-n", "asia.bonds")
+        observer = self.follow(self.b, "leader", "desk", "--follow", "-n", "asia.bonds")
         watch.wait_line(lambda line: True, "the watch has begun")
-        before = self.a.json("campaign", "desk", "--value", "first", "-n", "asia.bonds", "--ttl", "5m")
+        before = self.campaign("first")
         observer.wait_line(lambda line: "first" in line, "the first leader")
         self.assertEqual(self.b.json("region", "move", "asia", "--to", "b")["outcome"], "DONE")
-        after = self.a.json("campaign", "desk", "--value", "second", "-n", "asia.bonds", "--ttl", "5m")
-        self.assertGreater(int(after["fencing_token"]), int(before["fencing_token"]))
+        self.a.wait_state("asia", "ELSEWHERE")
+        self.assertGreater(self.campaign("second"), before)
         observer.wait_line(lambda line: "second" in line, "the second leader")
         watch.wait_line(lambda line: "GAP" in line, "a gap")
         self.a.json("acquire", "later", "-n", "asia.bonds")
@@ -119,9 +125,20 @@ class TwoRegions(harness.TestCase):
             self.b.json("region", "freeze", "eu", *words)
             self.a.wait(lambda wanted=frozen: self.a.domain("eu").get("frozen") == wanted, "word of it")
 
-    def test_the_leader_counts_what_it_serves(self):
-        self.a.wait(lambda: any("\nholdfast_region_domains_served 0" not in text and "region_domains_served" in text
-                                for text in (over_http(node, "/metrics") for node in self.a.nodes)), "the metric")
+    def test_regions_are_steered_over_http_too(self):
+        node = self.a.nodes[1]
+        steered = over_http(node, "/v1/regions/steer", {"verb": "MOVE", "domain": "eu", "region": "z"})
+        self.assertEqual(json.loads(steered), {"outcome": "REFUSED", "message": "there is no region z"})
+        over_http(node, "/v1/namespaces/alias", {"name": "shares", "target": "eu.equities"})
+        self.assertEqual(json.loads(over_http(node, "/v1/regions/describe"))["aliases"], {"shares": "eu.equities"})
+
+    def test_nodes_have_the_metrics_of_the_page_and_only_the_leader_serves(self):
+        def scrapes():
+            return [metrics_test.Scrape(over_http(node, "/metrics")) for node in self.a.nodes]
+        self.a.wait(lambda: sorted(one.value("holdfast_region_domains_served") > 0 for one in scrapes()) ==
+                    [False, True], "one node serves")
+        page = {name: kind for name, (kind, _) in metrics_test.documented().items() if "_region_" in name}
+        self.assertEqual(page, {name: kind for name, kind in scrapes()[0].types.items() if "_region_" in name})
 
 
 class Settings(harness.TestCase):
@@ -141,6 +158,25 @@ class Settings(harness.TestCase):
                                      "--listen", f"127.0.0.1:{harness.free_port()}", *words)
                 self.assertEqual(answer.code, 64, answer)
                 self.assertIn(setting, answer.err)
+
+    def test_the_voters_are_a_list_or_a_text_in_the_file(self):
+        for voters in ('["127.0.0.1:1", "127.0.0.1:2"]', '"127.0.0.1:1,127.0.0.1:2"'):
+            with open(self.path("holdfast.toml"), "w", encoding="utf-8") as file:
+                file.write(f'[global]\nregion = "a"\netcd = {voters}\n')
+            answer = harness.run("server", "--config", file.name, "--data-dir", self.path("data"), "--etcd",
+                                 "127.0.0.1:3", "--node", "n", "--node-listen", "127.0.0.1:4", "--print-config")
+            self.assertIn('etcd = "127.0.0.1:1,127.0.0.1:2"', answer.out, answer)
+
+    def test_an_administrator_of_some_namespaces_steers_nothing(self):
+        with open(self.path("token"), "w", encoding="utf-8") as token:
+            token.write("0123456789abcdef0123")
+        with open(self.path("holdfast.toml"), "w", encoding="utf-8") as file:
+            file.write(f'[[identity]]\nname = "x"\nrole = "admin"\ntoken_file = "{token.name}"\n'
+                       'namespaces = ["x", "eu.x"]\n')
+        server = self.server("--config", file.name)
+        for words in (("region", "freeze", "eu"), ("namespace", "alias", "x", "eu.x")):
+            answer = server.run(*words, "--token-file", token.name)
+            self.assertEqual(answer.code, 77, answer)
 
     def test_a_server_without_a_global_tier_says_so(self):
         server = self.server()
