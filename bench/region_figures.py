@@ -4,7 +4,7 @@
 usage: bench/region_figures.py HOLDFAST [cpu|latency|lost|move ...] [--times N] [--json FILE]
 
 cpu      CPU time of a leader for each operation: of a cluster without regions, and of a region in a namespace of
-         its domain, in runs that take turns. Each has one node and one etcd member.
+         its domain, in runs that take turns; and the ratio of each pair. Each has one node and one etcd member.
 latency  of an acquire in the home region, which has three zones, and from the other one
 lost     from `kill -9` of all that stands in a region to the first grant in the other; every second time
          the lost region leads the global tier
@@ -14,7 +14,6 @@ Standard library only.
 """
 
 import argparse
-import base64
 import contextlib
 import json
 import os
@@ -56,7 +55,8 @@ def cpu(times: int) -> Figures:
         world.create("a", "eu.bench", *FENCED)
         etcd = stack.enter_context(contextlib.closing(Etcd(world.subfolder("plain"), 1)))
         plain = harness.Server(os.path.join(etcd.folder, "node"), "--etcd", etcd.clients[0], "--node", "plain",
-                               "--node-listen", f"127.0.0.1:{harness.free_port()}",
+                               *(word for front in ("--node-listen", "--resp", "--http")
+                                 for word in (front, f"127.0.0.1:{harness.free_port()}")),
                                log=os.path.join(etcd.folder, "node.log"))
         stack.callback(plain.kill)
         plain.json("namespace", "create", "bench", *FENCED)
@@ -64,12 +64,11 @@ def cpu(times: int) -> Figures:
         micros: dict[str, list[float]] = {"bench": [], "eu.bench": []}
         for turn in range(times):
             for node, namespace in sides[::-1] if turn % 2 else sides:
-                report = load(node.address, namespace, "--warm-up", "300ms", "--duration", "2s", "--mode", "shared",
+                report = load(node.address, namespace, "--warm-up", "200ms", "--duration", "1s", "--mode", "shared",
                               "--server-pid", str(node.process.pid))
                 micros[namespace].append(report["server_cpu_percent"] * 1e4 / report["ops_per_s"])
-    without, within = (statistics.median(values) for values in micros.values())
     return {"without_regions_us": spread(micros["bench"]), "in_a_domain_us": spread(micros["eu.bench"]),
-            "ratio": round(within / without, 3)}
+            "ratio": spread([within / without for without, within in zip(*micros.values())])}
 
 
 def latency(times: int) -> Figures:
@@ -92,9 +91,9 @@ def grants_at(node: Any, namespace: str) -> Iterator[list[tuple[float, int]]]:
 
     def ask() -> None:
         while not stop.wait(0.005):
-            with contextlib.suppress(OSError, ValueError), socket.create_connection((host, int(port)), 0.1) as link:
+            with contextlib.suppress(OSError, ValueError), socket.create_connection((host, int(port)), 0.02) as link:
                 while not stop.wait(0.005):
-                    answer = Prober.ask(link, b"HOLDFAST.ACQUIRE", base64.b16encode(os.urandom(8)), b"TTL", b"1000",
+                    answer = Prober.ask(link, b"HOLDFAST.ACQUIRE", os.urandom(8).hex().encode(), b"TTL", b"1000",
                                         b"NAMESPACE", namespace.encode())
                     if answer[b"outcome"] == b"GRANTED":
                         grants.append((time.monotonic(), int(answer[b"fencing_token"])))
@@ -143,17 +142,17 @@ def lost(times: int) -> Figures:
 
 
 def move(times: int) -> Figures:
-    """A client gives up after 100 ms, so each sees only the grants of its own region."""
+    """A client gives up after 20 ms, so it sees only the grants of its own region. Each site leads the tier."""
     gaps = []
     with contextlib.closing(regions.World(voters=regions.FIVE_VOTERS, nodes=1, delay=ONE_WAY)) as world:
         world.create("a", "eu.bench", *FENCED)
         for turn in range(times):
             home = regions.REGIONS[turn % 2]
             heir = regions.other(home)
-            let_lead(world, ("a", "b", regions.WITNESS)[turn % 3])
+            let_lead(world, ("a", "b", regions.WITNESS)[turn * 3 // times])
             with (grants_at(world[home].nodes[0], "eu.bench") as old,
                   grants_at(world[heir].nodes[0], "eu.bench") as new):
-                threading.Event().wait(1.5)
+                threading.Event().wait(3 + 1.5 * turn / times)  # at any time between two renewals
                 world[home].json("region", "move", "eu", "--to", heir)
                 world[heir].wait(lambda: new, "a grant")
             gaps.append((new[0][0] - old[-1][0]) * 1e3)

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -25,7 +26,9 @@ class DomainRules {
   struct Lock {
     std::string name_space;
     std::string resource;
-    auto operator<=>(const Lock&) const = default;
+    bool operator<(const Lock& other) const {
+      return std::tie(name_space, resource) < std::tie(other.name_space, other.resource);
+    }
   };
 
   // Each gives the rule that is broken, or nothing. `others`: who else would answer at this moment.

@@ -57,11 +57,12 @@ TEST(Validate, ResourceNames) {
 }
 
 TEST(Validate, NamespaceNames) {
-  for (const std::string& name : std::vector<std::string>{"a", "0-9", "default", "a.b", Repeated(63)}) {
+  for (const std::string& name :
+       std::vector<std::string>{"a", "0-9", "default", "a.b", Repeated(63)}) {
     EXPECT_TRUE(ValidateNamespace(name).ok()) << name;
   }
-  for (const std::string& name :
-       std::vector<std::string>{"", "A", "-a", "a.b.c", "a/b", "a_b", "a b", "\x7f", Repeated(64)}) {
+  for (const std::string& name : std::vector<std::string>{"", "A", "-a", "a.b.c", "a/b", "a_b",
+                                                          "a b", "\x7f", Repeated(64)}) {
     EXPECT_EQ(Verdict(ValidateNamespace(name)), "namespace") << name;
   }
 }

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <future>
 #include <mutex>
 #include <set>
 #include <utility>
@@ -96,6 +97,15 @@ struct LoginCall : Tag {
   grpc::Status status;
   std::unique_ptr<grpc::ClientAsyncResponseReader<pb::AuthenticateResponse>> reader;
   bool Done(bool ok) override;
+};
+
+// For a caller that waits elsewhere.
+struct AwaitedCall : Tag {
+  std::promise<void> ended;
+  bool Done(bool /*ok*/) override {
+    ended.set_value();
+    return false;
+  }
 };
 
 // One operation of the stream is in flight at any time, so one tag is enough.
@@ -328,6 +338,23 @@ class GrpcClient : public Client {
     Authorize(context);
   }
 
+  // A thread that blocks in gRPC polls for the whole process, and makes each event of the others
+  // dearer (rpc/queue.h). Over a wide area that would be a fifth of the time.
+  grpc::Status AskForStatus(std::size_t endpoint, grpc::ClientContext& context,
+                            pb::StatusResponse& response) {
+    const auto stub = pb::Maintenance::NewStub(channels_[endpoint]);
+    if (!options_.wide_area) {
+      return stub->Status(&context, {}, &response);
+    }
+    grpc::Status status;
+    const auto reader = stub->AsyncStatus(&context, {}, queue_);
+    auto* call = new AwaitedCall;
+    const std::future<void> ended = call->ended.get_future();
+    reader->Finish(&response, &status, call->tag());
+    ended.wait();
+    return status;
+  }
+
   // Asks once more after a new login if the last one has ended: a login lasts five minutes.
   grpc::Status StatusOf(std::size_t endpoint, Duration timeout, pb::StatusResponse& response) {
     grpc::Status status;
@@ -335,7 +362,7 @@ class GrpcClient : public Client {
       grpc::ClientContext context;
       PrepareToBlock(context, timeout);
       response.Clear();
-      status = pb::Maintenance::NewStub(channels_[endpoint])->Status(&context, {}, &response);
+      status = AskForStatus(endpoint, context, response);
       if (options_.user.empty() || !IsLoginGone(status)) {
         break;
       }
@@ -346,8 +373,7 @@ class GrpcClient : public Client {
       // Whoever does not wait for a connection is told why there is none.
       grpc::ClientContext context;
       context.set_deadline(DeadlineAfter(timeout));
-      const grpc::Status why =
-          pb::Maintenance::NewStub(channels_[endpoint])->Status(&context, {}, &response);
+      const grpc::Status why = AskForStatus(endpoint, context, response);
       status = why.error_code() == grpc::StatusCode::UNAVAILABLE ? why : status;
     }
     return status;

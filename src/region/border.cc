@@ -193,8 +193,11 @@ void Border::TakeForDomain(EngineInput&& input, Source source, std::string_view 
     return TakeErrand(std::move(input), source);
   }
   const bool here = member_.RouteOf() == engine::Route::kHere;
-  if (here && !(steward_.has_value() && steward_->Serves(domain, home->epoch, clock_.Boot()))) {
-    return Refuse(input, NotHere(home->domain, ErrorCode::kUnavailable, kNothingDone));
+  if (here && home != admitted_) {
+    if (!steward_.has_value() || !steward_->Serves(domain, home->epoch, clock_.Boot())) {
+      return Refuse(input, NotHere(home->domain, ErrorCode::kUnavailable, kNothingDone));
+    }
+    admitted_ = home;
   }
   if (here && command != nullptr && command->domain_epoch != home->epoch) {
     return Refuse(input, AskAgain(fmt::format("domain {} has just come to region {}", home->domain,
@@ -329,6 +332,7 @@ void Border::GiveUpWhatIsNotServed(BootTime now, engine::EngineOutput& output) {
 
 void Border::Review(engine::EngineOutput& output) {
   Follow();
+  admitted_ = nullptr;
   std::move(own_.replies.begin(), own_.replies.end(), std::back_inserter(output.replies));
   own_.replies.clear();
   if (!output.replies.empty()) {

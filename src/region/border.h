@@ -94,6 +94,8 @@ class Border : public engine::Annex {
   std::map<std::string, std::shared_ptr<const engine::Home>, std::less<>> homes_;
   std::vector<core::DomainEpoch> served_;
   bool may_have_lapsed_ = false;
+  // Was served when a request came in this turn. It is the look at the answer that counts (G2).
+  std::shared_ptr<const engine::Home> admitted_;
   std::uint64_t index_ = 0;  // of the log, since `moved_at_`
   BootTime moved_at_ = clock_.Boot();
   bool stalled_ = false;

@@ -73,8 +73,7 @@ Result<etcd::ClientOptions> ClientOptionsOf(const EtcdSettings& settings) {
   options.user = settings.user;
   options.tls = !settings.files.ca.empty() || endpoints->https;
   options.files = settings.files;
-  if (const Status sound = rpc::CheckTlsFiles(settings.files, settings.table.c_str());
-      !sound.ok()) {
+  if (const Status sound = rpc::CheckTlsFiles(settings.files, settings.table); !sound.ok()) {
     return sound.error();
   }
   if (!settings.password_file.empty()) {

@@ -10,7 +10,7 @@ if(TARGET holdfast)
     set_tests_properties(e2e.${name} PROPERTIES LABELS e2e TIMEOUT 600 COST 20)
   endforeach()
   # 20,000 sessions want the whole machine.
-  set_tests_properties(e2e.cluster_sessions PROPERTIES PROCESSORS 2)
+  set_tests_properties(e2e.cluster_sessions PROPERTIES PROCESSORS 2 LABELS "e2e;alone")
   # These take minutes; `ctest -LE chaos` leaves them out.
   set_tests_properties(e2e.chaos e2e.cluster_faults_etcd e2e.cluster_faults_links
                        e2e.cluster_faults_locks e2e.cluster_faults_nodes e2e.chaos_regions e2e.regions_faults
