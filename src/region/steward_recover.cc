@@ -53,14 +53,18 @@ std::optional<core::Steered> Steward::Reclaim(Draft& draft, BootTime now) const 
 }
 
 void Steward::AskForSurvey(const core::Region& region, BootTime now) {
-  const auto then = [this, name = region.name, begun = survey_at_](engine::Reply& reply, BootTime) {
+  const auto then = [this, name = region.name, log_id = region.log_id, begun = survey_at_](
+                        engine::Reply& reply, BootTime) {
     if (begun != survey_at_) {
       return;
     }
     surveyed_[name] = true;
-    // A log that has lost what it knew is as good as none.
-    if (core::RegionsView* view = RegionsIn(reply);
-        view != nullptr && view->region == name && view->world.id == log().world().id) {
+    // A new log that knows nothing is as good as none. The one that joined, and has never heard so,
+    // has served nothing either.
+    core::RegionsView* view = RegionsIn(reply);
+    if (view != nullptr && view->region == name &&
+        (IsZero(view->world.id) ? view->steward.log_id == log_id
+                                : view->world.id == log().world().id)) {
       survey_[name] = std::move(*view);
     }
   };

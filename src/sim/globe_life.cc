@@ -209,10 +209,17 @@ class GlobeLife {
     if (std::exchange(lost_, true)) {
       return;
     }
-    journal::etcd::FakeEtcd instead = dice_.OneIn(2) ? *backup_ : journal::etcd::FakeEtcd();
+    // A region that has not joined yet would found a tier of its own in an empty one.
+    const bool restored = dice_.OneIn(2) || !HaveAllJoined();
+    journal::etcd::FakeEtcd instead = restored ? *backup_ : journal::etcd::FakeEtcd();
     instead.SetClusterId(200);
     globe_.ReplaceTier(instead);
     Later(Long(), [this, region = region % 2] { Recover(region); });
+  }
+  bool HaveAllJoined() {
+    Cluster& last = globe_.region(globe_.size() - 1);
+    return globe_.size() == 2 ||
+           (last.Leader() >= 0 && last.member(last.Leader()).machine().domains().KnowsWorld());
   }
   void LoseLog(int region) {
     if (std::exchange(lost_, true)) {

@@ -107,7 +107,12 @@ class Run:
 
     def take_from(self, home):
         heir = self.world[other(home)]
-        heir.wait(lambda: heir.ask("region", "promote", "eu", "--wait", "20s"), "the promotion", 90)
+        answers = []
+
+        def promoted():
+            answers.append(heir.run("region", "promote", "eu", "--wait", "10s"))
+            return answers[-1].code == 0
+        harness.wait_until(promoted, lambda: f"the promotion\n{answers[-1]}\n{heir.logged()}", 90)
         self.wait_grants(heir.nodes, "grants after the promotion")
 
     def cut_off(self, home, **one_way):

@@ -10,7 +10,7 @@ from chaos_regions import ADVISORY, FENCED, Grant, run, violations
 class ChaosOfRegions(unittest.TestCase):
     def test_regions_that_are_cut_off_or_frozen_break_nothing(self):
         result = run(seconds=0, seed=19, only=["cut_off", "frozen"])
-        self.assertEqual([], result["violations"], result)
+        self.assertFalse(result["violations"], "\n".join(result["violations"]))
         self.assertEqual([1, 1, 1, 1], list(result["faults"].values()), result)
 
     def test_the_check_finds_tokens_that_repeat_or_fall_and_two_holders(self):

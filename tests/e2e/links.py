@@ -163,7 +163,8 @@ class Links:
         end = self.loop.time() + CALLER_DEADLINE
         while self.loop.time() < end:
             # A process may connect before the test has noted its id.
-            if (name := listener.caller(port)) is not None:
+            # On another thread: with many sockets on the machine it would hold up all links.
+            if (name := await self.loop.run_in_executor(None, listener.caller, port)) is not None:
                 return listener.links[name]
             await asyncio.sleep(0.05)
         return None
@@ -172,14 +173,15 @@ class Links:
         pair = [writer]
         link = None
         try:
-            link = await self._link_of(listener, writer)
-            if link is None or link.refuses:
-                if link is not None:
-                    link.ended += 1
-                return
             with contextlib.suppress(OSError):
+                # First, since it is dear to find the caller, and the members of etcd try a dead one all the time.
                 there_reader, there_writer = await asyncio.open_connection(*listener.target)
                 pair.append(there_writer)
+                link = await self._link_of(listener, writer)
+                if link is None or link.refuses:
+                    if link is not None:
+                        link.ended += 1
+                    return
                 link.open += pair
                 await asyncio.gather(self._pass(link, "out", reader, there_writer, pair),
                                      self._pass(link, "in", there_reader, writer, pair))

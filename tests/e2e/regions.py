@@ -1,9 +1,7 @@
 """Two regions and a witness on loopback: an etcd and some nodes in each region, and the global tier, whose
 voters stand at all three sites. Whatever passes between two sites passes a link that can lose it."""
 
-import asyncio
 import contextlib
-import copy
 import os
 import shutil
 import signal
@@ -22,43 +20,6 @@ WAN_ELECTIONS = ("--heartbeat-interval", "150", "--election-timeout", "1500", "-
 
 def other(region):
     return REGIONS[1 - REGIONS.index(region)]
-
-
-class Peeked:
-    """A reader of which something was read already."""
-
-    def __init__(self, head, reader):
-        self.head, self.reader = head, reader
-
-    async def read(self, size):
-        head, self.head = self.head, b""
-        return head or await self.reader.read(size)
-
-
-class VoterLinks(Links):
-    """Knows a member of etcd by the address that it names in its requests. To find the process of a connection
-    takes so long that those which are tried again and again, with a dead voter, would hold up all links."""
-
-    def __init__(self):
-        super().__init__()
-        self.fans = []
-
-    def fan(self, target, names, processes):
-        self.fans.append(super().fan(target, names, processes))
-        return self.fans[-1]
-
-    async def _connect(self, listener, reader, writer):
-        if listener in self.fans:
-            try:
-                head = await reader.readuntil(b"\r\n\r\n")
-            except (OSError, asyncio.IncompleteReadError):
-                return writer.close()
-            # What names nobody, such as a question for the version, has no part in the consensus.
-            caller = next((fan for fan in self.fans if f"peerurls: http://{fan.address}".encode() in head.lower()),
-                          listener)
-            listener, reader = copy.copy(listener), Peeked(head, reader)
-            listener.links, listener.caller = {None: listener.links[self.fans.index(caller)]}, None
-        return await super()._connect(listener, reader, writer)
 
 
 class Region:
@@ -113,7 +74,7 @@ class World:
     def __init__(self, *words, voters=THREE_VOTERS, nodes=2, members=1, delay=0.0):
         """`words`: for every node. `members`: of each region's own etcd. `delay`: between sites, each way."""
         self.folder = tempfile.mkdtemp(prefix="holdfast-regions-")
-        self.links, self.voters, self.delay = VoterLinks(), voters, delay
+        self.links, self.voters, self.delay = Links(), voters, delay
         self.ways = []  # (from, to, link)
         self.tier, self.regions = None, {}
         with harness.undone_if_it_fails(self.close):
