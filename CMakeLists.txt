@@ -39,7 +39,8 @@ enable_testing()
 
 # Lower layers first; scripts/check_structure.py holds the table of who may use whom.
 foreach(folder IN ITEMS base bucket plot core check codec storage journal net auth rpc etcd proto engine region quota rehearsal
-                        redis_locks fence observe api front grpc_front http resp peers server client agent envoy exec sim bench verify cli
+                        redis_locks relay sidecar gossip gossiper fence observe api front grpc_front http resp peers
+                        server client agent envoy agent_host exec sim bench verify cli
                         values expression keyspace items dynamodb httpd dynamodb_server
                         fetch aws orders orders_store orders_api orders_sim orders_server orders_cli)
   if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/src/${folder}/CMakeLists.txt")

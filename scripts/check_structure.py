@@ -37,9 +37,13 @@ ARROWS = {
                     {"auth", "base", "core", "engine", "net", "rpc", "observe", "quota", "api", "front", "proto"}),
     "redis_locks": {"base", "check", "core", "engine"},  # engine only for its requests, check for tests
     "fence": {"base", "net", "rpc", "storage"},
+    "relay": {"base", "codec", "core", "engine"},  # engine only for its requests and its hub
+    "sidecar": {"auth", "base", "codec", "core", "engine", "relay"},  # auth only for one name
+    "gossip": {"base"},
+    "gossiper": {"base", "gossip", "net", "proto", "rpc"},
     "peers": {"base", "codec", "core", "engine", "proto", "rpc"},
     "server": BELOW_ENGINE | {"engine", "net", "rpc", "etcd", "observe", "quota", "api", "front", "grpc_front", "http",
-                              "resp", "peers", "auth", "region"},
+                              "resp", "peers", "auth", "region", "gossip", "gossiper"},
     "region": BELOW_ENGINE | {"engine"},
     "client": {"base", "bucket", "proto"},
     "bench": {"base", "plot", "proto"},
@@ -58,8 +62,11 @@ ARROWS = {
     "dynamodb": {"base", "values", "expression", "items", "keyspace"},
     "dynamodb_server": {"base", "httpd", "net", "values", "keyspace", "items", "dynamodb"},
     "sim": BELOW_ENGINE | {"engine", "client", "check", "quota", "rehearsal", "bucket", "redis_locks",
-                           "region"},
+                           "region", "relay", "sidecar", "gossip"},
+    "agent_host": {"api", "base", "engine", "front", "grpc_front", "http", "net", "observe", "proto", "quota", "relay",
+                   "resp", "rpc", "sidecar"},
 }
+ARROWS["grpc_front"] = ARROWS["grpc_front"] | {"relay"}
 ARROWS["resp"] = ARROWS["resp"] | {"redis_locks"}
 ARROWS["cli"] = set(ARROWS) - {"sim", "dynamodb", "dynamodb_server"}
 ARROWS |= {

@@ -62,6 +62,22 @@ class Clerk {
               ThrottlePools(options.pools)} {}
 
   RespDesk& desk() { return desk_; }
+
+  // One step of a talk, between the letters that it may need and those that it sends. False: an
+  // answer waits.
+  template <typename Step>
+  bool Attend(const RespTalk& talk, const Step& step) {
+    const BootTime now = bucket::SystemClock().Now();
+    Receive(now);
+    step(now);
+    Send();
+    if (talk.waits()) {
+      Hurry(now);
+    }
+    return !talk.waits();
+  }
+
+ private:
   // However many connections wait.
   void Hurry(BootTime now) {
     if (now >= hurry_at_) {
@@ -88,7 +104,6 @@ class Clerk {
     }
   }
 
- private:
   template <typename Answer>
   void Ask(const std::string& pool, client::RawRequest&& request,
            Result<Answer> (*decode)(std::string_view),
@@ -150,12 +165,7 @@ class RespConnection : public std::enable_shared_from_this<RespConnection> {
   void TryAgain(BootTime now) { talk_.Retry(now); }
 
   void Answer(void (RespConnection::*step)(BootTime)) {
-    const BootTime now = bucket::SystemClock().Now();
-    clerk_.Receive(now);
-    (this->*step)(now);
-    clerk_.Send();
-    if (talk_.waits()) {
-      clerk_.Hurry(now);
+    if (!clerk_.Attend(talk_, std::bind_front(step, this))) {
       return AnswerLater();
     }
     out_ = talk_.TakeAnswers();
@@ -219,7 +229,38 @@ class RespConnection : public std::enable_shared_from_this<RespConnection> {
   std::string out_;
 };
 
+class QuotaGuest final : public resp::Guest {
+ public:
+  explicit QuotaGuest(std::shared_ptr<Clerk> clerk)
+      : clerk_(std::move(clerk)), talk_(clerk_->desk(), 0) {}
+
+  bool Takes(std::string_view name) const override { return RespTalk::IsOfQuota(name); }
+  std::optional<std::string> Run(const std::vector<std::string_view>& arguments,
+                                 int version) override {
+    return Step([&](BootTime now) { talk_.Run(arguments, version, now); });
+  }
+  std::optional<std::string> Retry() override {
+    return Step([&](BootTime now) { talk_.Retry(now); });
+  }
+
+ private:
+  template <typename Do>
+  std::optional<std::string> Step(const Do& step) {
+    return clerk_->Attend(talk_, step) ? std::optional(talk_.TakeAnswers()) : std::nullopt;
+  }
+
+  const std::shared_ptr<Clerk> clerk_;
+  RespTalk talk_;
+};
+
 }  // namespace
+
+std::function<std::unique_ptr<resp::Guest>()> GuestsOf(Agent& agent,
+                                                       const RespFront::Options& options) {
+  return [clerk = std::make_shared<Clerk>(agent, options)] {
+    return std::make_unique<QuotaGuest>(clerk);
+  };
+}
 
 class RespFront::Impl {
  public:

@@ -1,12 +1,14 @@
 // The Redis protocol for the processes around an agent, on a thread of its own (resp_talk.h).
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 
 #include "agent/agent.h"
 #include "agent/throttle_pools.h"
 #include "holdfast/result.h"
+#include "resp/guest.h"
 
 namespace holdfast::agent {
 
@@ -33,5 +35,10 @@ class RespFront {
   explicit RespFront(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;
 };
+
+// The same commands for the connections of another front, which has one thread. `listen` is not
+// looked at. The agent has to outlive them.
+std::function<std::unique_ptr<resp::Guest>()> GuestsOf(Agent& agent,
+                                                       const RespFront::Options& options);
 
 }  // namespace holdfast::agent

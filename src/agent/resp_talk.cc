@@ -48,6 +48,15 @@ std::size_t RespTalk::Read(std::string_view input, BootTime now) {
   return input.size();
 }
 
+bool RespTalk::IsOfQuota(std::string_view name) {
+  return resp::FindCommand(Commands(), name) != nullptr;
+}
+
+void RespTalk::Run(const Arguments& arguments, int version, BootTime now) {
+  session_.version = version;
+  Execute(arguments, now);
+}
+
 void RespTalk::Execute(const Arguments& arguments, BootTime now) {
   if (resp::IsHttp(arguments.front())) {
     is_over_ = true;

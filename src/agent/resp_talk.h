@@ -38,6 +38,10 @@ class RespTalk {
   // Takes every complete command at the start of `input`, and says how many bytes they had.
   std::size_t Read(std::string_view input, BootTime now);
 
+  // The same for one command that somebody else has read, and that is of quota.
+  static bool IsOfQuota(std::string_view name);
+  void Run(const std::vector<std::string_view>& arguments, int version, BootTime now);
+
   // While an answer waits, Retry is to be called every few milliseconds.
   bool waits() const { return waiting_ > 0; }
   void Retry(BootTime now);

@@ -9,6 +9,10 @@ constexpr const char* kNoResp = "administration goes over gRPC and HTTP";
 
 }  // namespace
 
+bool IsAboutNode(std::string_view verb) {
+  return verb == kStepDown.name || verb == kRemoveNode.name || verb == kListHotResources.name;
+}
+
 std::vector<Row> AdminTable() {
   return {
       {AnyVerbOf<kCreateNamespace>(), "holdfast.v1.Admin.CreateNamespace", "/v1/namespaces/create",

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <variant>
 
@@ -62,6 +63,7 @@ class LeaderRequest;
 class LeaderResponse;
 class ListHotResourcesRequest;
 class ListHotResourcesResponse;
+class ListMembersResponse;
 class ListNamespacesRequest;
 class ListNamespacesResponse;
 class ListRequest;
@@ -135,12 +137,17 @@ extern const Verb<v1::RemoveNodeRequest, v1::RemoveNodeResponse> kRemoveNode;
 // Checks the request and its namespace; WriteHot answers it.
 extern const Verb<v1::ListHotResourcesRequest, v1::ListHotResourcesResponse> kListHotResources;
 
+// Writes who is known by gossip. Any thread.
+using MemberList = std::function<void(v1::ListMembersResponse&)>;
+
 // What only the server knows, for the answers of some verbs.
 struct Surroundings {
   engine::Runner& runner;
   engine::Clock& clock;
   const observe::Telemetry& telemetry;
   quota::Desk& quota;
+  const MemberList& members;  // empty: it does not gossip
+  bool is_agent = false;
 };
 // Verbs whose answer is more than the state: `response` has what the state knows.
 void Complete(const Surroundings& server, const Caller& caller,

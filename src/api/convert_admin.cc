@@ -409,6 +409,9 @@ void Complete(const Surroundings& server, const Caller& /*caller*/,
   WriteTime(wall, *response.mutable_wall());
   response.set_build(HOLDFAST_BUILD);
   response.set_problem(stats.accepting_writes ? "" : "the log cannot be written");
+  if (server.is_agent) {
+    response.set_role("agent");
+  }
   response.set_snapshot_index(stats.shadow.snapshot_index);
   if (stats.shadow.snapshot_at != WallTime{}) {
     // A wall clock that was set back must not show a negative age.

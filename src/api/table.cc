@@ -15,6 +15,7 @@ const std::vector<Row>& Table() {
              AdminTable(),
              QuotaTable(),
              RegionTable(),
+             GossipTable(),
          }) {
       rows.insert(rows.end(), std::make_move_iterator(part.begin()),
                   std::make_move_iterator(part.end()));

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "api/auth.h"
@@ -52,6 +53,9 @@ struct Row {
 // Of all parts. Those that are asked for most come first, since RESP searches in this order.
 const std::vector<Row>& Table();
 
+// Whether the answer to the verb of that name is a node's own, which an agent cannot pass on.
+bool IsAboutNode(std::string_view verb);
+
 // Each part has its own.
 std::vector<Row> LockTable();
 std::vector<Row> SessionTable();
@@ -59,5 +63,6 @@ std::vector<Row> ElectionTable();
 std::vector<Row> AdminTable();
 std::vector<Row> QuotaTable();
 std::vector<Row> RegionTable();
+std::vector<Row> GossipTable();
 
 }  // namespace holdfast::api

@@ -132,7 +132,7 @@ Result<Authenticator> Authenticator::Create(const AuthenticatorOptions& options)
   }
   Authenticator made;
   made.options_ = options;
-  made.open_ = (*table)->anonymous != nullptr;
+  made.open_ = (*table)->anonymous != nullptr && !options.passes_on;
   made.table_ = std::make_unique<std::atomic<std::shared_ptr<const Table>>>(std::move(*table));
   return made;
 }
@@ -200,6 +200,11 @@ Result<std::shared_ptr<const Authenticator::Table>> Authenticator::MakeTable(
 
 Result<std::shared_ptr<const Caller>> Authenticator::Authenticate(
     const Credentials& credentials) const {
+  if (options_.passes_on) {
+    Caller caller{std::string(kBehindAgent), Role::kAdmin, {}, {}};
+    caller.authorization = credentials.authorization;
+    return std::make_shared<const Caller>(std::move(caller));
+  }
   const std::shared_ptr<const Table> table = table_->load();
   if (table->anonymous != nullptr) {
     return table->anonymous;

@@ -34,7 +34,11 @@ struct Caller {
   std::vector<Right> allow;             // the only resources; empty: all
   bool scripts = true;                  // it may send the Lua scripts of Redis locks
   bool any_address = false;  // it may delete its Redis locks from another address than took them
+  std::string authorization = {};  // only at an agent, which passes it on
 };
+
+// The principal of every caller of an agent, until the service has said who it is.
+inline constexpr std::string_view kBehindAgent = "(behind this agent)";
 
 // One [[identity]] of the configuration. Without a token it gives a certificate's principal its
 // role and namespaces.
@@ -62,6 +66,7 @@ struct AuthenticatorOptions {
   std::vector<Identity> identities;
   bool client_certificates = false;  // the listener verifies them
   bool loopback = true;              // of the listener: there, anonymous callers are administrators
+  bool passes_on = false;            // of an agent: everybody gets in, and the service decides
 };
 
 // Any thread.

@@ -10,6 +10,8 @@ namespace holdfast {
 namespace {
 
 constexpr char kHexDigits[] = "0123456789abcdef";
+// A veiled id is this and the bytes of the fingerprint.
+constexpr std::string_view kVeil = "veiled-id:";
 
 template <std::size_t N>
 std::string HexOf(const std::array<std::uint8_t, N>& bytes, std::size_t count) {
@@ -73,7 +75,19 @@ std::string Fingerprint(std::string_view capability) {
 }
 
 std::string Fingerprint(const Id128& id) {
+  if (std::memcmp(id.data(), kVeil.data(), kVeil.size()) == 0) {
+    return ToHex(id).substr(2 * kVeil.size());
+  }
   return Fingerprint(ToHex(id));
+}
+
+Id128 Veiled(const Id128& id) {
+  Id128 veiled{};
+  if (!IsZero(id)) {
+    std::memcpy(veiled.data(), kVeil.data(), kVeil.size());
+    std::memcpy(&veiled[kVeil.size()], Sha256(ToHex(id)).data(), veiled.size() - kVeil.size());
+  }
+  return veiled;
 }
 
 Id128 Hash128(std::string_view bytes) {

@@ -28,6 +28,9 @@ std::optional<Id128> ParseId(std::string_view text);
 std::string Fingerprint(std::string_view capability);
 std::string Fingerprint(const Id128& id);
 
+// Stands for the id where it is passed on to be shown: the same Fingerprint, and no capability.
+Id128 Veiled(const Id128& id);
+
 // SHA-256 cut to 128 bits: the chain hash of batches and the digest of snapshots.
 Id128 Hash128(std::string_view bytes);
 

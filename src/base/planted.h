@@ -76,6 +76,11 @@ enum class Bug {
   kFailsafeWithOneMissing,     // all promises but one will do
   kPromotionBlocksNothing,     // an advisory namespace grants at once after a promotion
   kReleasedBeforeDrained,      // a domain is released while promises run in it
+  kSafeAfterExpired,           // a late answer to a keepalive revives the session of an agent
+  kDeadProcessKeepsLock,       // an agent keeps what a process had whose connection has closed
+  kGraceFromReceipt,           // an agent's deadline and grace count from the answer to a keepalive
+  kPromisesBeyondSession,      // an agent renews for longer than the service has promised to it
+  kOldIncarnationBelieved,     // gossip takes the last word about a member, whatever its age
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

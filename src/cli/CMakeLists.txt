@@ -20,15 +20,16 @@ holdfast_module(region_stage
   TESTS exchange_record_test.cc)
 
 holdfast_module(cli
-  SOURCES agent_grpc.cc agent_verb.cc answers.cc audit_verb.cc bench_program.cc cluster_tools.cc completion_verb.cc demo.cc
+  SOURCES agent_grpc.cc agent_parts.cc agent_verb.cc answers.cc audit_verb.cc bench_program.cc cluster_tools.cc
+          completion_verb.cc demo.cc members_verb.cc
           demo_run.cc demo_verb.cc doctor_verb.cc election_verbs.cc feature_level.cc fence_verbs.cc redlock_verb.cc
           holding_command.cc journal_rows.cc journal_verbs.cc lock_verbs.cc look_verbs.cc
           lossy_proxy.cc namespace_transfer.cc namespace_verbs.cc pool_options.cc quota_answers.cc
           quota_demo.cc quota_demo_verb.cc quota_explain.cc quota_look_verbs.cc quota_simulate.cc
           quota_verbs.cc reach.cc refresh.cc region_demo.cc region_verbs.cc server_verb.cc service.cc
           session_verbs.cc signals.cc top_verb.cc ttl_warning.cc verify_verb.cc
-  DEPS agent base client codec command_line core envoy exec fence journal local_server quota_watch
-       region_stage rehearsal server storage verify
+  DEPS agent agent_host base client codec command_line core envoy exec fence gossiper journal local_server
+       quota_watch region_stage rehearsal server storage verify
   LIBS CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json
   TESTS command_line_test.cc output_test.cc quota_explain_test.cc quota_text_test.cc)
 

@@ -9,7 +9,6 @@
 #include <fmt/format.h>
 
 #include "agent/allow.h"
-#include "base/log.h"
 #include "cli/output.h"
 #include "cli/quota_text.h"
 #include "cli/service.h"
@@ -129,19 +128,21 @@ int PrintPoolsOf(const Invocation& invocation, const std::optional<envoy::Rules>
   return kDone;
 }
 
-Result<std::unique_ptr<agent::GrpcFront>> StartGrpc(const GrpcOptions& options,
-                                                    std::optional<envoy::Rules> rules,
-                                                    agent::Agent& agent) {
-  if (options.listen.empty() && !rules) {
-    return std::unique_ptr<agent::GrpcFront>();
-  }
+std::string ListenOf(const GrpcOptions& options) {
+  return options.listen.empty() && !options.rules.empty() ? kDefaultListen : options.listen;
+}
+
+std::size_t PoolsOf(const std::optional<envoy::Rules>& rules) {
+  return rules.has_value() ? RulesWithPools(*rules).size() : 0;
+}
+
+Result<agent::GrpcFront::Methods> MethodsOf(std::optional<envoy::Rules> rules,
+                                            agent::Agent& agent) {
   const agent::Take take = [&agent](const auto& prices) { return agent.Take(prices); };
-  std::size_t count = 0;
   if (rules) {
     // Nobody has a token yet, but the agent asks for a lease of what somebody wanted to spend: it
     // is there when the first request comes.
     for (const envoy::Rule* rule : RulesWithPools(*rules)) {
-      ++count;
       if (rule->pool.IsFixed()) {
         if (const auto taken = take({{rule->pool.For({}), rule->cost}}); !taken.ok()) {
           return taken.error();
@@ -149,14 +150,9 @@ Result<std::unique_ptr<agent::GrpcFront>> StartGrpc(const GrpcOptions& options,
       }
     }
   }
-  auto front = agent::GrpcFront::Start(
-      options.listen.empty() ? kDefaultListen : options.listen,
-      {{agent::kAllow, agent::Allow(take)},
-       {envoy::kShouldRateLimit, envoy::ShouldRateLimit(std::move(rules), take)}});
-  if (front.ok()) {
-    log::Info("agent answers over gRPC address={} pools_of_rules={}", (*front)->address(), count);
-  }
-  return front;
+  return agent::GrpcFront::Methods{
+      {agent::kAllow, agent::Allow(take)},
+      {envoy::kShouldRateLimit, envoy::ShouldRateLimit(std::move(rules), take)}};
 }
 
 }  // namespace holdfast::cli

@@ -27,9 +27,12 @@ Result<std::optional<envoy::Rules>> RulesOf(const GrpcOptions& options);
 int PrintPoolsOf(const Invocation& invocation, const std::optional<envoy::Rules>& rules,
                  const std::string& region);
 
-// Null if it is off. The agent has to outlive it.
-Result<std::unique_ptr<agent::GrpcFront>> StartGrpc(const GrpcOptions& options,
-                                                    std::optional<envoy::Rules> rules,
-                                                    agent::Agent& agent);
+// HOST:PORT; empty: there is no such listener.
+std::string ListenOf(const GrpcOptions& options);
+
+// Those of quota. The agent has to outlive them.
+Result<agent::GrpcFront::Methods> MethodsOf(std::optional<envoy::Rules> rules, agent::Agent& agent);
+
+std::size_t PoolsOf(const std::optional<envoy::Rules>& rules);
 
 }  // namespace holdfast::cli

@@ -1,34 +1,17 @@
-#include <algorithm>
 #include <cstdlib>
 #include <future>
 #include <memory>
 #include <mutex>
-#include <string>
 #include <utility>
-#include <vector>
 
-#include "agent/agent.h"
-#include "agent/http_front.h"
-#include "agent/resp_front.h"
 #include "base/log.h"
-#include "cli/agent_grpc.h"
+#include "cli/agent_parts.h"
 #include "cli/service.h"
 #include "cli/signals.h"
 #include "cli/verbs.h"
-#include "storage/posix_file_system.h"
 
 namespace holdfast::cli {
 namespace {
-
-struct Options {
-  std::string region;
-  std::string http = "127.0.0.1:7440";
-  std::string resp;
-  std::vector<std::string> pool_regions;
-  std::string state_directory;
-  std::string name;
-  GrpcOptions grpc;
-};
 
 // Why the agent ends: success is a signal. Only the first reason counts.
 class Ending {
@@ -43,105 +26,90 @@ class Ending {
   std::promise<Status> promise_;
 };
 
-// Null without --resp.
-Result<std::unique_ptr<agent::RespFront>> StartResp(agent::Agent& agent, const Options& options,
-                                                    const std::string& name_space) {
-  const auto& regions = options.pool_regions;
-  if (!regions.empty() &&
-      std::find(regions.begin(), regions.end(), options.region) == regions.end()) {
-    return InvalidArgument("make-pools", "regions, with " + options.region + " among them",
-                           "the pools that this agent makes would not have its own region");
-  }
-  if (options.resp.empty()) {
-    return regions.empty() ? Result<std::unique_ptr<agent::RespFront>>(nullptr)
-                           : InvalidArgument("make-pools", "together with --resp",
-                                             "pools are made for CL.THROTTLE, which needs --resp");
-  }
-  return agent::RespFront::Start(agent, {.listen = options.resp,
-                                         .name_space = name_space,
-                                         .pools = {.regions = regions, .region = options.region}});
-}
-
-int RunAgent(const Invocation& invocation, const Options& options) {
-  auto rules = RulesOf(options.grpc);
+int RunAgent(const Invocation& invocation, const AgentSettings& settings) {
+  const Status fits = CheckSettings(settings);
+  auto rules = fits.ok() ? RulesOf(settings.grpc) : fits.error();
   if (!rules.ok()) {
     return Fail(invocation, rules.error());
   }
-  if (options.grpc.check_rules) {
-    return PrintPoolsOf(invocation, *rules, options.region);
-  }
-  auto service = OptionsOf(invocation.connection);
-  if (!service.ok()) {
-    return Fail(invocation, service.error());
+  if (settings.grpc.check_rules) {
+    return PrintPoolsOf(invocation, *rules, settings.region);
   }
   // What went wrong is in our own words. There is one thread yet.
   setenv("GRPC_VERBOSITY", "NONE", 0);  // NOLINT(concurrency-mt-unsafe)
-  const std::string name_space = service->namespace_name;
   SignalWatch signals;
   Ending ending;
-  storage::PosixFileSystem files;
-  auto agent =
-      agent::Agent::Start(files, {.service = std::move(*service),
-                                  .region = options.region,
-                                  .state_directory = options.state_directory,
-                                  .name = options.name,
-                                  .token_source = TokenSourceOf(invocation.connection),
-                                  .on_fatal = [&](const Error& error) { ending.Come(error); }});
-  if (!agent.ok()) {
-    return Fail(invocation, agent.error());
+  auto parts = AgentParts::Start(invocation.connection, settings, std::move(*rules),
+                                 [&](const Error& error) { ending.Come(error); });
+  if (!parts.ok()) {
+    return Fail(invocation, parts.error());
   }
-  const auto http = agent::HttpFront::Start(options.http, agent::AnswersOf(**agent));
-  if (!http.ok()) {
-    return Fail(invocation, http.error());
-  }
-  const auto grpc = StartGrpc(options.grpc, std::move(*rules), **agent);
-  if (!grpc.ok()) {
-    return Fail(invocation, grpc.error());
-  }
-  const auto resp = StartResp(**agent, options, name_space);
-  if (!resp.ok()) {
-    return Fail(invocation, resp.error());
-  }
-  log::Info("agent is ready http={} resp={} region={} agent={}", (*http)->address(),
-            *resp == nullptr ? "off" : (*resp)->address(), options.region, (*agent)->id());
   const SignalWatch::Scope scope(signals, [&](int /*signal*/) { ending.Come({}); });
   const Status why = ending.Wait();
-  if (const Status left = (*agent)->End(); !left.ok()) {
-    log::Warning("the leases are not given back, and end by themselves error=\"{}\"",
-                 left.error().message);
-  }
+  parts->reset();
   log::Info("agent has stopped");
   return why.ok() ? static_cast<int>(kDone) : Fail(invocation, why.error());
+}
+
+void AddSessionOptions(Verb& verb, AgentSettings& settings) {
+  verb.Flag("--sessions", settings.sessions,
+            "Serve locks, elections and sessions, on one session to the service")
+      .Text("--socket", settings.socket,
+            "PATH of the socket for them, which speaks gRPC, HTTP and RESP; clients use unix:PATH. "
+            "Not needed if systemd hands one over")
+      .Text("--socket-mode", settings.socket_mode,
+            "Who may use it, and with it the token of the agent (660)")
+      .Time("--session-ttl", settings.session_ttl,
+            "For how long the service keeps the locks of an agent that is silent (45s)")
+      .Time("--grace", settings.grace,
+            "For how long a session in jeopardy is tried before it counts as expired (45s)")
+      .Flag("--cache-leaders", settings.cache_leaders,
+            "Tell who leads from memory, as the events of the service have it");
+}
+
+void AddGossipOptions(Verb& verb, gossiper::Options& gossip) {
+  verb.Text("--gossip", gossip.listen, "HOST:PORT on which it gossips, over UDP (off)")
+      .Text("--gossip-address", gossip.address, "HOST:PORT at which others reach that (--gossip)")
+      .Text("--gossip-join", gossip.join, "HOST:PORT,... of the gossip of some nodes")
+      .Text("--gossip-key-file", gossip.key_file,
+            "The shared keys, one in each line; the first one signs. Read again every second");
 }
 
 }  // namespace
 
 void AddAgentVerb(CommandLine& line) {
-  auto options = std::make_shared<Options>();
+  auto settings = std::make_shared<AgentSettings>();
   Verb verb = line.OnService(
       "agent", "Service",
-      "Decide about quota for the processes around it. An agent keeps leases of the pools "
-      "that it is asked for and spends them without asking the service, which may be "
-      "away for as long as a lease lasts. SIGTERM and SIGINT give the leases back. Logs "
-      "go to standard error.");
-  verb.Text("--region", options->region, "The region of the pools that it spends")
-      .Required()
-      .Text("--http", options->http,
+      "Stand between the processes of a machine and the service. With --region it keeps leases "
+      "of quota and spends them without asking the service, which may be away for as long as a "
+      "lease lasts. With --sessions it keeps their sessions and locks alive, and releases those "
+      "of a process that ends. SIGTERM and SIGINT give the quota back, and leave locks for the "
+      "next start. Logs go to standard error.");
+  verb.Text("--region", settings->region, "The region of the pools that it spends (no quota)")
+      .Text("--http", settings->http,
             "HOST:PORT of the HTTP listener, for processes that may spend the quota "
-            "(127.0.0.1:7440)")
-      .Text("--resp", options->resp,
+            "(with --region 127.0.0.1:7440)")
+      .Text("--resp", settings->resp,
             "HOST:PORT of a listener for Redis clients: HOLDFAST.ALLOW and CL.THROTTLE (off)")
-      .Names("--make-pools", options->pool_regions,
+      .Names("--make-pools", settings->pool_regions,
              "Make the pools of new keys of CL.THROTTLE, for these regions; needs an "
              "administrator's token")
-      .Text("--state-dir", options->state_directory,
-            "Where it remembers who it is. Without it each start is another agent, and what the "
-            "one before had is free only when its lease has ended")
-      .Text("--name", options->name, "Id of a new agent; needs a state directory (by chance)");
-  AddGrpcOptions(verb, options->grpc);
-  verb.Example("holdfast agent --region eu --state-dir agent")
+      .Text("--state-dir", settings->state_directory,
+            "Where it remembers who it is. Without it each start is another agent, and the quota "
+            "of the one before is free only when its lease has ended; sessions are then kept "
+            "beside the socket")
+      .Text("--name", settings->name,
+            "Id of a new agent, which needs a state directory (by chance); its name in the gossip "
+            "(host and port)");
+  AddGrpcOptions(verb, settings->grpc);
+  AddSessionOptions(verb, *settings);
+  AddGossipOptions(verb, settings->gossip);
+  verb.Note("With --sessions, listeners on loopback serve those, too.")
+      .Example("holdfast agent --region eu --state-dir agent")
+      .Example("holdfast agent --sessions --socket agent.sock")
       .Exits({kDamaged})
-      .Run([options](const Invocation& invocation) { return RunAgent(invocation, *options); });
+      .Run([settings](const Invocation& invocation) { return RunAgent(invocation, *settings); });
 }
 
 }  // namespace holdfast::cli

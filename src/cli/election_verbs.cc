@@ -198,6 +198,7 @@ int Elect(const Invocation& invocation, const ElectOptions& options) {
     WarnOfShortTtl(client, options.ttl);
     client::LockGoal goal = GoalOf(options);
     goal.acquire.wait = wait;
+    client.SetLinger(goal.stop_time);
     client::LockUpdate end = Campaign(invocation, client, signals, goal);
     while (!options.wait.has_value() && !signals.came() && AsksAgain(end, true)) {
       if (end.error.has_value()) {

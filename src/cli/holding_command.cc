@@ -241,6 +241,7 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
     return SayError(invocation, warned.error());
   }
   goal.stop_time = times->Sum();
+  client.SetLinger(goal.stop_time);  // if this process is killed, its command is yet to be stopped
   const exec::Notices notices = NoticesOf(invocation, holding);
   for (;;) {
     goal.acquire.request_id = client::NewRequestId();

@@ -31,6 +31,7 @@ int main(int argc, char** argv) {
   AddFeatureLevelVerb(line);
   AddServerVerb(line);
   AddAgentVerb(line);
+  AddMembersVerb(line);
   AddDemoVerb(line);
   AddVerifyVerb(line);
   DescribeBench(line);

@@ -146,6 +146,9 @@ Result<std::unique_ptr<client::Client>> Connect(const Connection& connection) {
   setenv("GRPC_VERBOSITY", "NONE", 0);  // NOLINT(concurrency-mt-unsafe)
   TellIfNobodyListens(options->endpoints, options->timeout);
   auto client = client::Client::Create(*options);
+  if (client.ok()) {
+    (*client)->SetLinger(std::nullopt);  // what most verbs take is meant to outlive them
+  }
   if (auto source = TokenSourceOf(connection); client.ok() && source) {
     (*client)->SetTokenSource(std::move(source));
   }

@@ -13,6 +13,7 @@ void AddCompletionVerb(CommandLine& line);
 void AddDoctorVerb(CommandLine& line);
 void AddFeatureLevelVerb(CommandLine& line);
 void AddFenceVerbs(CommandLine& line);
+void AddMembersVerb(CommandLine& line);
 void AddRedlockVerb(CommandLine& line);
 void AddNamespaceTransfer(CommandLine& line);
 void AddLockVerbs(CommandLine& line);       // acquire, renew, release, cancel, break, lock

@@ -366,6 +366,14 @@ void Client::SetTokenSource(std::function<std::string()> source) {
   impl_->runner.SetTokenSource(std::move(source));
 }
 
+void Client::SetLinger(std::optional<Duration> linger) {
+  impl_->runner.SetLinger(linger);
+}
+
+Result<Members> Client::ListMembers() {
+  return impl_->Ask<Members>(Repeat::kRead, EncodeListMembers(), DecodeMembers);
+}
+
 Result<ServiceStatus> Client::GetStatus() {
   return impl_->Ask<ServiceStatus>(Repeat::kRead, EncodeGetStatus(), DecodeStatus);
 }

@@ -55,6 +55,7 @@ class Runner {
   void SetTokenSource(std::function<std::string()> source) {
     transport_->SetTokenSource(std::move(source));
   }
+  void SetLinger(std::optional<Duration> linger) { transport_->SetLinger(linger); }
   void Post(std::function<void()> task);
   BootTime Now() { return clock_.Now(); }
   // Transport::Event::home of the latest answer that had one.

@@ -104,6 +104,8 @@ namespace {
 std::string InWords(const std::string& message) {
   const std::pair<const char*, const char*> causes[] = {
       {"Connection refused", "nobody listens there"},
+      {"No such file or directory", "there is no such socket: is `holdfast agent` running?"},
+      {"Permission denied", "this user has no right to use it"},
       {"http1.x server", "what listens there speaks HTTP/1, not gRPC: another port of it may"},
       {"Failed parsing HTTP/2", "what listens there does not speak gRPC: another port of it may"},
       {"DNS resolution failed", "the name is not known"},
@@ -216,6 +218,14 @@ class Transport::Impl {
     token_ = std::move(token);
     return true;
   }
+  void SetLinger(std::optional<Duration> linger) {
+    const std::lock_guard lock(token_mutex_);
+    linger_ = linger.has_value() ? std::to_string(ToMillis(*linger)) + "ms" : "forever";
+  }
+  std::string Linger() {
+    const std::lock_guard lock(token_mutex_);
+    return linger_;
+  }
   std::string Token() {
     const std::lock_guard lock(token_mutex_);
     return token_;
@@ -303,7 +313,8 @@ class Transport::Impl {
       return Outcome{Event{Event::Kind::kFailure, id_, {}, std::move(failure), {}}, true, id_};
     }
     Outcome FailWithStatus() {
-      if (status_.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
+      if (status_.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED &&
+          owner_.to_agent_.lock() != channel_) {
         owner_.Forget(endpoint_, channel_);
       }
       return Fail(WireFailure{.sent = true,
@@ -312,6 +323,7 @@ class Transport::Impl {
                               .details = status_.error_details()});
     }
     const std::string& endpoint_name() const { return owner_.endpoints_[endpoint_]; }
+    void NoteAgent() { owner_.to_agent_ = channel_; }
 
     Impl& owner_;
     const AttemptId id_;
@@ -334,6 +346,9 @@ class Transport::Impl {
         token_ = owner_.Token();
         if (!token_.empty()) {
           context_.AddMetadata("authorization", "Bearer " + token_);
+        }
+        if (const std::string linger = owner_.Linger(); !linger.empty()) {
+          context_.AddMetadata("holdfast-linger", linger);
         }
         grpc::GenericStub stub(channel_);
         Send(stub);
@@ -388,6 +403,9 @@ class Transport::Impl {
       }
       if (const auto home = trailer.find("holdfast-home"); home != trailer.end()) {
         event.home.assign(home->second.data(), home->second.size());
+      }
+      if (trailer.count("holdfast-agent") > 0) {
+        NoteAgent();
       }
       return Outcome{std::move(event), true, id_};
     }
@@ -504,11 +522,13 @@ class Transport::Impl {
   std::size_t learned_ = 0;
   std::vector<std::shared_ptr<grpc::Channel>>
       channels_;  // null: none yet, or not to be used any more
+  std::weak_ptr<grpc::Channel> to_agent_;
   std::map<AttemptId, std::unique_ptr<Operation>> operations_;
 
   std::mutex token_mutex_;
   std::string token_ = options_.token;
   std::function<std::string()> token_source_;
+  std::string linger_;  // empty: not said
 
   // Guarded by wake_mutex_.
   std::mutex wake_mutex_;
@@ -549,6 +569,9 @@ std::optional<Transport::Event> Transport::Next(Duration timeout) {
 }
 void Transport::Wake() {
   impl_->Wake();
+}
+void Transport::SetLinger(std::optional<Duration> linger) {
+  impl_->SetLinger(linger);
 }
 void Transport::SetTokenSource(std::function<std::string()> source) {
   impl_->SetTokenSource(std::move(source));

@@ -3,8 +3,8 @@
 //
 // It first waits until the channel is connected and only then sends, so that a failure before that
 // moment is known to have done nothing. A connection on which an attempt ran out of time is not
-// used for new attempts: it may be half open. Start, Cancel, Open, Read and Next belong to one
-// thread; Wake may be called by any.
+// used for new attempts: it may be half open. But one to an agent is kept, since to close it is to
+// let go. Start, Cancel, Open, Read and Next belong to one thread; Wake may be called by any.
 #pragma once
 
 #include <cstddef>
@@ -58,6 +58,8 @@ class Transport {
   // Where to look for another token when the service refuses the one in use: then the attempt
   // counts as one that did nothing.
   void SetTokenSource(std::function<std::string()> source);
+  // As Client::SetLinger. Any thread.
+  void SetLinger(std::optional<Duration> linger);
 
   // The number of an endpoint that the service has named. Of these the latest few are kept.
   std::size_t Learn(const std::string& address);

@@ -9,6 +9,7 @@
 
 #include "client/call.h"
 #include "client/machine.h"
+#include "holdfast/members.h"
 #include "holdfast/pools.h"
 #include "holdfast/regions.h"
 #include "holdfast/result.h"
@@ -46,6 +47,7 @@ RawRequest EncodeDescribePool(const std::string& namespace_name, const std::stri
 RawRequest EncodeListPools(const std::string& namespace_name, const std::string& prefix,
                            const std::string& page_token);
 RawRequest EncodeDescribeRegions();
+RawRequest EncodeListMembers();
 RawRequest EncodeSteerRegions(const SteerRequest& request);
 RawRequest EncodeAliasNamespace(const std::string& name, const std::string& target);
 
@@ -79,6 +81,7 @@ Result<bool> DecodeDropPool(std::string_view body);
 Result<Pool> DecodeDescribePool(std::string_view body);
 Result<PoolPage> DecodeListPools(std::string_view body);
 Result<RegionsStatus> DecodeRegions(std::string_view body);
+Result<Members> DecodeMembers(std::string_view body);
 Result<SteerResult> DecodeSteerRegions(std::string_view body);
 
 // The answer to `request`, which tells its type.

@@ -3,21 +3,10 @@
 #include <utility>
 
 #include "base/archive.h"
+#include "codec/error_archive.h"
 #include "codec/variant_archive.h"
 
-namespace holdfast {
-
-// Every code fits; a newer one reads as an internal error.
-constexpr bool EnumInRange(ErrorCode code) {
-  return code <= ErrorCode::kInternal;
-}
-
-template <typename A>
-void Archive(A& a, Error& error) {
-  a(error.code, error.message, error.field, error.limit);
-}
-
-namespace codec {
+namespace holdfast::codec {
 namespace {
 
 enum class Kind : std::uint8_t { kCommand = 1, kQuery = 2, kOutcome = 3, kView = 4, kError = 5 };
@@ -116,5 +105,4 @@ Result<ForwardAnswer> DecodeAnswer(ByteReader& in) {
   return Damaged();
 }
 
-}  // namespace codec
-}  // namespace holdfast
+}  // namespace holdfast::codec

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
+#include "base/phi.h"
+
 namespace holdfast::engine {
 namespace {
 
@@ -44,11 +46,7 @@ double Detector::Phi(BootTime now) const {
   double mean = 0;
   double deviation = 0;
   Estimate(mean, deviation);
-  const double y = (InSeconds(now - heard_at_) - mean) / deviation;
-  const double e = std::exp(-y * (1.5976 + 0.070566 * y * y));
-  const double later = y > 0 ? e / (1.0 + e) : 1.0 - 1.0 / (1.0 + e);
-  constexpr double kSmallest = 1e-300;  // phi stays finite
-  return -std::log10(std::max(later, kSmallest));
+  return PhiOf(InSeconds(now - heard_at_), mean, deviation);
 }
 
 }  // namespace holdfast::engine

@@ -1,11 +1,5 @@
-// Whether the leader is gone, told from how long its log has been silent: the phi-accrual failure
-// detector (Hayashibara et al., SRDS 2004) over the times between entries of the log.
-//
-//   phi(t) = -log10(probability that an entry still comes after a silence of t)
-//
-// with the times taken as normally distributed; the tail is the logistic approximation of Bowling
-// et al. (2009). At phi = 8 the leader is wrongly suspected once in 10^8 entries, if the times keep
-// to what was seen. Pure; not thread-safe.
+// Whether the leader is gone, told from how long its log has been silent: phi (base/phi.h) over the
+// times between entries of the log. Pure; not thread-safe.
 #pragma once
 
 #include <cstddef>

@@ -276,6 +276,7 @@ RunnerStats EmbeddedRunner::Stats() const {
   stats.journal = journal_->Stats();
   stats.shadow = shadow_->Stats();
   stats.journal_first_index = journal_->FirstIndex();
+  stats.log_id = journal_->LogId();
   stats.accepting_writes = accepting_writes_;
   stats.started_at = started_at_;
   stats.inbox = inbox_size_;

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -18,10 +19,22 @@ namespace holdfast::engine {
 
 using Request = std::variant<core::Command, core::Query>;
 
+using ConnectionId = std::uint64_t;  // never reused within a process
+
+// Who asks an agent, which decides nothing about rights and passes the credential on.
+struct Sender {
+  std::string authorization;  // as it was presented; empty: none
+  ConnectionId connection = 0;
+  bool on_socket = false;  // else over TCP
+  // For how long what it takes is kept after its connection has closed; nothing: to its own end.
+  std::optional<Duration> linger;
+};
+
 // One request of a front. Commands must have passed core::Validate.
 struct Proposal {
   std::uint64_t tag = 0;  // the front's own; unique among its requests without a reply
   Request request;
+  std::shared_ptr<const Sender> sender = nullptr;  // only at an agent
 };
 
 // Where a request about a namespace of a domain has gone.

@@ -513,6 +513,7 @@ void Member::FailCorrupt(std::string what) {
 MemberStatus Member::Look() const {
   MemberStatus status;
   status.name = options_.name;
+  status.log_id = log_id_;
   status.role = role_;
   if (!known_.epoch.vacant) {
     status.leader = known_.epoch.node;

@@ -103,6 +103,7 @@ class MemberHost {
 
 struct MemberStatus {
   std::string name;
+  Id128 log_id{};
   Role role = Role::kJoining;
   std::string leader;  // its name; empty: nobody, as far as this node knows
   std::string leader_address;

@@ -540,6 +540,7 @@ RunnerStats ReplicatedRunner::Stats() const {
     const std::lock_guard lock(stats_mutex_);
     stats = stats_;
   }
+  stats.log_id = stats.member.has_value() ? stats.member->log_id : Id128{};
   stats.started_at = started_at_;
   stats.inbox = inbox_size_;
   meter_.Read(stats);

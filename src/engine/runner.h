@@ -25,6 +25,7 @@ struct RunnerStats {
   journal::JournalStats journal;
   ShadowStats shadow;
   std::uint64_t journal_first_index = 0;
+  Id128 log_id{};                // the same on all nodes of one cluster; zero: not known yet
   bool accepting_writes = true;  // false while the log cannot be written
   BootTime started_at{};
   std::uint64_t inbox = 0;  // handed over by fronts, and not taken by the engine yet
@@ -37,6 +38,11 @@ struct RunnerStats {
   std::optional<MemberStatus> member;  // of a replicated node
   std::optional<RegionStats> region;   // of one in a region
 };
+
+// What tells the nodes of one cluster from those of another; empty: not known yet.
+inline std::string ClusterOf(const RunnerStats& stats) {
+  return IsZero(stats.log_id) ? std::string() : Fingerprint(stats.log_id);
+}
 
 class Runner {
  public:

@@ -10,6 +10,10 @@ bool IsOfLocks(const core::Event& event) {
   return !event.resource.empty() && event.kind < core::PartKind<core::EventKind>(1, 0);
 }
 
+bool IsRevocation(const core::Event& event) {
+  return event.cause == core::Cause::kBroken;
+}
+
 }  // namespace
 
 void WatchHub::StartAt(std::uint64_t index) {
@@ -35,6 +39,23 @@ void WatchHub::Skip(std::uint64_t index) {
       }
       watcher->buffer.clear();
       watcher->buffer.emplace_back(WatchGap{watcher->index_base + index});
+    }
+  }
+  for (const auto& watcher : to_wake) {
+    watcher->wake();
+  }
+}
+
+void WatchHub::End(const Error& why) {
+  Watchers to_wake;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [id, watcher] : watchers_) {
+      if (!std::exchange(watcher->ended, true)) {
+        watcher->buffer.emplace_back(
+            WatchGap{watcher->index_base + last_index_, std::make_shared<const Error>(why)});
+        to_wake.push_back(watcher);
+      }
     }
   }
   for (const auto& watcher : to_wake) {
@@ -114,7 +135,7 @@ WatchHub::Subscription WatchHub::Subscribe(WatchFilter filter, std::uint64_t aft
   if (watcher->filter.exact) {
     exact_[Key(watcher->filter.name_space, watcher->filter.prefix)].push_back(watcher);
   } else {
-    prefix_.push_back(watcher);
+    (watcher->filter.revocations ? of_revocations_ : prefix_).push_back(watcher);
   }
   Subscription subscription{next_id_++, started_at};
   watchers_.emplace(subscription.id, std::move(watcher));
@@ -135,7 +156,7 @@ void WatchHub::Unsubscribe(WatchId id) {
       exact_.erase(named);
     }
   } else {
-    std::erase(prefix_, watcher);
+    std::erase(watcher->filter.revocations ? of_revocations_ : prefix_, watcher);
   }
   watchers_.erase(found);
 }
@@ -156,7 +177,7 @@ std::vector<WatchItem> WatchHub::Take(WatchId id, std::size_t max) {
 }
 
 bool WatchHub::Matches(const WatchFilter& filter, const core::Event& event) {
-  if (event.name_space != filter.name_space) {
+  if (event.name_space != filter.name_space || (filter.revocations && !IsRevocation(event))) {
     return false;
   }
   return filter.exact ? event.resource == filter.prefix
@@ -199,10 +220,16 @@ void WatchHub::OfferToAll(std::uint64_t index, WallTime at, const core::Event& e
       std::for_each(named->second.begin(), named->second.end(), offer);
     }
   }
-  for (const auto& watcher : prefix_) {
-    if (Matches(watcher->filter, event)) {
-      offer(watcher);
+  const auto offer_to_matching = [&](const Watchers& watchers) {
+    for (const auto& watcher : watchers) {
+      if (Matches(watcher->filter, event)) {
+        offer(watcher);
+      }
     }
+  };
+  offer_to_matching(prefix_);
+  if (IsRevocation(event)) {
+    offer_to_matching(of_revocations_);
   }
 }
 

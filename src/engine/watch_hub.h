@@ -26,7 +26,8 @@ namespace holdfast::engine {
 struct WatchFilter {
   std::string name_space;
   std::string prefix;
-  bool exact = false;  // only the resource named exactly `prefix`
+  bool exact = false;        // only the resource named exactly `prefix`
+  bool revocations = false;  // only of leases that are broken; costs other events nothing
 };
 
 struct WatchedEvent {
@@ -81,6 +82,8 @@ class WatchHub {
 
   // The state jumped to `index` (a snapshot was installed): everybody gets a gap.
   void Skip(std::uint64_t index);
+  // Ends every watch that there is now.
+  void End(const Error& why);
 
   // Events after `after_index` (0: from now on). `wake` is called, from the publishing thread and
   // outside the hub's mutex, when the buffer goes from empty to non-empty; it must not block.
@@ -127,6 +130,7 @@ class WatchHub {
   std::map<Key, Watchers>
       exact_;  // so that thousands of observers of other names cost an event nothing
   Watchers prefix_;
+  Watchers of_revocations_;
   std::vector<Past> history_;       // a ring once it is full: no event costs an allocation
   std::size_t oldest_ = 0;          // its place there
   std::uint64_t history_from_ = 0;  // events after this position are all in history_

@@ -6,8 +6,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <string>
 
 #include "engine/front.h"
+#include "engine/watch_hub.h"
 #include "rpc/completion.h"
 
 namespace holdfast::front {
@@ -33,6 +36,12 @@ class Call {
   virtual void OnClose() {}
   // After Loop::AddWakeable: its watch has something.
   virtual void OnWake() {}
+
+  // At an agent: whose its requests are from now on.
+  void ActFor(std::shared_ptr<const engine::Sender> sender) { sender_ = std::move(sender); }
+  const std::shared_ptr<const engine::Sender>& sender() const { return sender_; }
+  // Where it subscribes to events of the namespace.
+  engine::WatchHub& WatchesOf(const std::string& name_space) const;
 
  protected:
   // One event of the completion queue, handled by a member function.
@@ -65,6 +74,7 @@ class Call {
   void Settle();
 
   Loop& loop_;
+  std::shared_ptr<const engine::Sender> sender_;
   std::size_t owed_ = 0;      // events of the completion queue
   std::size_t requests_ = 0;  // replies of the engine
   std::uint64_t wake_key_ = 0;

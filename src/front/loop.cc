@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "api/table.h"
 #include "observe/audit.h"
 
 namespace holdfast::front {
@@ -13,6 +14,11 @@ Call::Call(Loop& loop) : loop_(loop) {
 Call::~Call() {
   --loop_.existing_;
   loop_.Forget(*this);
+}
+
+engine::WatchHub& Call::WatchesOf(const std::string& name_space) const {
+  return sender_ != nullptr ? loop_.agency()->WatchesOf(*sender_, name_space)
+                            : loop_.runner().watches();
 }
 
 void Call::Settle() {
@@ -63,7 +69,8 @@ void Loop::EndTurn() {
     const bool idle = letters.empty();
     HandleLetters(std::move(letters));
     Flush();
-    if (idle && flushes_.empty() && abandoned_.empty() && proposals_.empty()) {
+    if (idle && flushes_.empty() && abandoned_.empty() && proposals_.empty() &&
+        closed_connections_.empty()) {
       break;
     }
     // First the proposals: one of them may have been abandoned in the same turn, and its waiter
@@ -75,6 +82,9 @@ void Loop::EndTurn() {
     }
     if (!abandoned_.empty()) {
       runner_.Abandon(front_, std::exchange(abandoned_, {}));
+    }
+    for (const engine::ConnectionId connection : std::exchange(closed_connections_, {})) {
+      options_.agency->Closed(connection);
     }
   }
   open_requests_ = requests_.size();
@@ -166,7 +176,7 @@ std::uint64_t Loop::Propose(Call& call, std::uint32_t cookie, engine::Request&& 
   const std::uint64_t tag =
       requests_.Add({&call, cookie, observe::MeterVerbOf(request), proposing_since_});
   ++call.requests_;
-  proposals_.push_back({tag, std::move(request)});
+  proposals_.push_back({tag, std::move(request), call.sender_});
   return tag;
 }
 
@@ -207,6 +217,9 @@ void Loop::Forget(Call& call) {
 
 Status Loop::Permit(const api::Caller& caller, api::Access access, const char* verb,
                     const engine::Request& request) {
+  if (options_.agency != nullptr && api::IsAboutNode(verb)) {
+    return Error{ErrorCode::kUnsupported, "this is an agent: ask a node of the service", "endpoints", {}};
+  }
   Status status = api::Authorize(caller, access, request);
   if (!status.ok()) {
     AuditDenial(caller.principal, verb, api::NamespaceOf(request).value_or(""), status.error());

@@ -25,6 +25,7 @@
 #include "engine/clock.h"
 #include "engine/front.h"
 #include "engine/runner.h"
+#include "front/agency.h"
 #include "front/call.h"
 #include "front/mailbox.h"
 #include "front/request_table.h"
@@ -47,6 +48,8 @@ struct LoopOptions {
   // Of the whole server; both outlive the loop.
   observe::Telemetry* telemetry = nullptr;
   quota::Desk* quota = nullptr;
+  api::MemberList members = {};
+  Agency* agency = nullptr;  // of an agent; outlives the loop
 };
 
 class Loop : public engine::Front {
@@ -89,6 +92,8 @@ class Loop : public engine::Front {
   std::uint64_t Propose(Call& call, std::uint32_t cookie, engine::Request&& request);
   // No reply is wanted any more; if it waits, it is detached.
   void Abandon(std::uint64_t tag);
+  // Tells the agency at the end of the turn.
+  void NoteClosed(engine::ConnectionId connection) { closed_connections_.push_back(connection); }
 
   void FlushLater(Call& call);
   void AddWaiting(Call& call);
@@ -100,8 +105,9 @@ class Loop : public engine::Front {
   const api::Authenticator& authenticator() const { return authenticator_; }
   const observe::Telemetry* telemetry() const { return options_.telemetry; }
   api::Surroundings surroundings() const {
-    return {runner_, clock_, *options_.telemetry, *options_.quota};
+    return {runner_, clock_, *options_.telemetry, *options_.quota, options_.members, options_.agency != nullptr};
   }
+  Agency* agency() const { return options_.agency; }
   // Authorize, and a line in the audit log if that says no.
   Status Permit(const api::Caller& caller, api::Access access, const char* verb,
                 const engine::Request& request);
@@ -128,6 +134,7 @@ class Loop : public engine::Front {
   std::vector<engine::Proposal> submitting_;
   BootTime proposing_since_{};  // when the first of them arrived
   std::vector<std::uint64_t> abandoned_;
+  std::vector<engine::ConnectionId> closed_connections_;
   RequestTable requests_;
   observe::RequestMeter meter_;
   std::vector<Call*> flushes_;

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <future>
+#include <limits>
 #include <utility>
 
 #include <grpc/grpc.h>
@@ -11,6 +12,7 @@
 #include <grpcpp/security/server_credentials.h>
 #include <grpcpp/server.h>
 #include <grpcpp/server_builder.h>
+#include <grpcpp/server_posix.h>
 
 #include "base/log.h"
 #include "grpc_front/services.h"
@@ -37,9 +39,12 @@ void SetArguments(const GrpcFrontOptions& options, grpc::ServerBuilder& builder)
                              static_cast<int>(options.max_streams));
   // Two servers must not share a port by accident.
   builder.AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
-  // Pings find connections whose other end is gone without a word, also while no call is open.
+  // Pings find connections whose other end is gone without a word, also while no call is open. At
+  // an agent the kernel tells, and a process that stands still must not seem to have hung up.
   builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS,
-                             static_cast<int>(ToMillis(options.keepalive_time)));
+                             options.loop.agency != nullptr
+                                 ? std::numeric_limits<int>::max()
+                                 : static_cast<int>(ToMillis(options.keepalive_time)));
   builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIMEOUT_MS,
                              static_cast<int>(ToMillis(options.keepalive_timeout)));
   builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
@@ -57,6 +62,7 @@ class GrpcFront::Impl {
        const GrpcFrontOptions& options)
       : queue_(queue),
         mailbox_(std::make_shared<front::Mailbox>([this] { Ring(); })),
+        services_(options.loop.agency != nullptr ? std::optional(options.others) : std::nullopt),
         loop_(runner, clock, authenticator, audit, mailbox_, options.loop) {}
 
   Status Listen(const GrpcFrontOptions& options) {
@@ -71,19 +77,23 @@ class GrpcFront::Impl {
       tls_ = options.tls;
       keys_ = std::make_unique<rpc::ListenerKeys>(std::move(*pems));
     }
-    builder.AddListeningPort(options.listen, rpc::ServerCredentialsOf(keys_.get()), &port_);
+    const bool listens = options.loop.agency == nullptr;
+    if (listens) {
+      builder.AddListeningPort(options.listen, rpc::ServerCredentialsOf(keys_.get()), &port_);
+    }
     SetArguments(options, builder);
     // Only reflection is served by threads of gRPC, one for each stream.
     builder.SetSyncServerOption(grpc::ServerBuilder::NUM_CQS, 1);
     builder.SetResourceQuota(grpc::ResourceQuota("front").SetMaxThreads(kReflectionThreadsMax));
     services_.Register(builder);
     server_ = builder.BuildAndStart();
-    if (server_ == nullptr || port_ == 0) {
+    if (server_ == nullptr || (listens && port_ == 0)) {
       return Error{ErrorCode::kUnavailable,
                    "cannot listen on " + options.listen +
                        ": in use, not an address of this machine, or bad TLS files",
                    "", ""};
     }
+    serves_ = true;
     queue_.Run([this] {
       loop_.Begin();
       services_.Listen(loop_, *queue_.get());
@@ -93,7 +103,7 @@ class GrpcFront::Impl {
   }
 
   void Stop(Duration grace) {
-    if (port_ == 0 || std::exchange(stopped_, true)) {
+    if (!std::exchange(serves_, false)) {
       return;
     }
     mailbox_->PostStop();
@@ -114,6 +124,8 @@ class GrpcFront::Impl {
     keys_->Replace(std::move(*pems));
     return {};
   }
+
+  void Adopt(int descriptor) { grpc::AddInsecureChannelFromFd(server_.get(), descriptor); }
 
   int port() const { return port_; }
   observe::FrontCounters counters() const { return loop_.counters(); }
@@ -144,7 +156,7 @@ class GrpcFront::Impl {
   grpc::Alarm alarm_;
   front::Loop loop_;
   int port_ = 0;
-  bool stopped_ = false;
+  bool serves_ = false;
   bool told_ = false;        // only the queue's thread
   std::promise<void> over_;  // the queue has nothing more for this front
 };
@@ -170,6 +182,10 @@ GrpcFront::~GrpcFront() {
 
 Status GrpcFront::ReloadTls() {
   return impl_->ReloadTls();
+}
+
+void GrpcFront::Adopt(const front::Arrival& arrival) {
+  impl_->Adopt(arrival.descriptor);
 }
 
 int GrpcFront::port() const {

@@ -12,6 +12,7 @@
 #include "engine/clock.h"
 #include "engine/runner.h"
 #include "front/loop.h"
+#include "grpc_front/plain_call.h"
 #include "holdfast/result.h"
 #include "rpc/queue.h"
 #include "rpc/tls_files.h"
@@ -23,13 +24,14 @@ class AuditLog;
 namespace holdfast::grpc_front {
 
 struct GrpcFrontOptions {
-  std::string listen;  // HOST:PORT; port 0 takes a free one
+  std::string listen;  // HOST:PORT; port 0 takes a free one. Empty at an agent: see Adopt
   // An empty certificate means no TLS, an empty CA no client certificates.
   rpc::TlsFiles tls;
   Duration keepalive_time = Seconds(10);
   Duration keepalive_timeout = Seconds(5);
   std::size_t max_streams = 10'000;  // open calls of one connection
   front::LoopOptions loop;
+  PlainMethods others;  // at an agent
 };
 
 inline constexpr int kRequestBytesMax = 4 << 20;
@@ -49,6 +51,9 @@ class GrpcFront {
 
   // Reads the certificate again, for connections that come. After an error the old one stays.
   Status ReloadTls();
+
+  // Of an agent, before Stop.
+  void Adopt(const front::Arrival& arrival);
 
   int port() const;
   observe::FrontCounters counters() const;

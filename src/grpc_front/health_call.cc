@@ -16,7 +16,6 @@
 namespace holdfast::grpc_front {
 namespace {
 
-using Service = grpc::health::v1::Health::AsyncService;
 using Request = grpc::health::v1::HealthCheckRequest;
 using Response = grpc::health::v1::HealthCheckResponse;
 
@@ -29,9 +28,13 @@ constexpr std::array kServices = {"",
                                   "holdfast.v1.Sessions",
                                   "grpc.health.v1.Health"};
 
-bool IsService(const std::string& name) {
-  return std::find(kServices.begin(), kServices.end(), name) != kServices.end();
-}
+struct Service : grpc::health::v1::Health::AsyncService {
+  bool Knows(const std::string& name) const {
+    return std::find(kServices.begin(), kServices.end(), name) != kServices.end() ||
+           std::find(others.begin(), others.end(), name) != others.end();
+  }
+  std::vector<std::string> others;
+};
 
 Response::ServingStatus StatusNow(front::Loop& loop) {
   return !loop.stopping() && loop.runner().Stats().accepting_writes ? Response::SERVING
@@ -52,7 +55,7 @@ class CheckCall final : public front::Call {
       return;
     }
     new CheckCall(loop(), service_, queue_);
-    if (!IsService(request_.service())) {
+    if (!service_.Knows(request_.service())) {
       writer_.FinishWithError(
           RpcStatusOf(
               {ErrorCode::kNotFound, "there is no service " + request_.service(), "service", ""}),
@@ -117,7 +120,8 @@ class WatchHealthCall final : public front::Call {
                      Expect(finish_step_));
       return;
     }
-    const auto now = IsService(request_.service()) ? StatusNow(loop()) : Response::SERVICE_UNKNOWN;
+    const auto now =
+        service_.Knows(request_.service()) ? StatusNow(loop()) : Response::SERVICE_UNKNOWN;
     if (now != told_) {
       told_ = now;
       Response response;
@@ -169,7 +173,9 @@ grpc::Service& HealthService::service() {
   return impl_->service;
 }
 
-void HealthService::Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue) {
+void HealthService::Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue,
+                           std::vector<std::string> others) {
+  impl_->service.others = std::move(others);
   new CheckCall(loop, impl_->service, queue);
   new WatchHealthCall(loop, impl_->service, queue);
 }

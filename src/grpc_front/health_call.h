@@ -3,6 +3,8 @@
 #pragma once
 
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "front/loop.h"
 
@@ -21,8 +23,10 @@ class HealthService {
   HealthService& operator=(const HealthService&) = delete;
 
   grpc::Service& service();  // to be registered
-  // Waits for calls of Check and Watch, for as long as the loop is open.
-  void Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue);
+  // Waits for calls of Check and Watch, for as long as the loop is open. `others`: services
+  // beside those of a server.
+  void Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue,
+              std::vector<std::string> others);
 
  private:
   struct Impl;

@@ -1,5 +1,6 @@
 #include "grpc_front/rpc.h"
 
+#include <charconv>
 #include <string>
 #include <utility>
 
@@ -35,6 +36,27 @@ api::Credentials CredentialsOf(const grpc::ServerContext& context) {
   return credentials;
 }
 
+Status NameSender(front::Agency& agency, front::Call& call, const grpc::ServerContext& context,
+                  const api::Caller& caller) {
+  engine::Sender sender{.authorization = caller.authorization, .linger = Duration::zero()};
+  const auto header = context.client_metadata().find("holdfast-linger");
+  if (header != context.client_metadata().end()) {
+    const auto linger = front::ReadLinger(ViewOf(header->second));
+    if (!linger.ok()) {
+      return linger.error();
+    }
+    sender.linger = *linger;
+  }
+  const std::string peer = context.peer();  // "fd:17"
+  int descriptor = -1;
+  std::from_chars(peer.data() + (peer.find(':') + 1), peer.data() + peer.size(), descriptor);
+  const front::Arrival arrival = agency.ArrivalOf(descriptor);
+  sender.connection = arrival.connection;
+  sender.on_socket = arrival.on_socket;
+  call.ActFor(std::make_shared<const engine::Sender>(std::move(sender)));
+  return {};
+}
+
 }  // namespace
 
 grpc::Status RpcStatusOf(const Error& error) {
@@ -42,7 +64,7 @@ grpc::Status RpcStatusOf(const Error& error) {
           api::RpcDetails(error)};
 }
 
-Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop,
+Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop, front::Call& call,
                                                    const grpc::ServerContext& context,
                                                    const char* verb) {
   const Status admitted = loop.Admit();
@@ -52,6 +74,11 @@ Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop,
   const api::Authenticator& authenticator = loop.authenticator();
   auto caller = authenticator.IsOpen() ? authenticator.Authenticate({})
                                        : authenticator.Authenticate(CredentialsOf(context));
+  if (caller.ok() && loop.agency() != nullptr) {
+    if (const Status named = NameSender(*loop.agency(), call, context, **caller); !named.ok()) {
+      caller = named.error();
+    }
+  }
   if (!caller.ok()) {
     loop.AuditDenial("", verb, "", caller.error());
     loop.Leave();
@@ -59,7 +86,13 @@ Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop,
   return caller;
 }
 
-void NameLeader(front::Loop& loop, grpc::ServerContext& context) {
+void NameTheWay(front::Loop& loop, const engine::Reply& reply, grpc::ServerContext& context) {
+  if (loop.agency() != nullptr) {
+    return context.AddTrailingMetadata("holdfast-agent", "1");
+  }
+  if (reply.home != nullptr) {
+    context.AddTrailingMetadata("holdfast-home", reply.home->domain + "@" + reply.home->region);
+  }
   if (const std::string leader = loop.runner().LeaderForClients(); !leader.empty()) {
     context.AddTrailingMetadata("holdfast-leader", leader);
   }

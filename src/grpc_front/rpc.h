@@ -19,11 +19,12 @@ grpc::Status RpcStatusOf(const Error& error);
 
 // Admits a call that has just arrived and finds out whose it is. `Loop::Leave` must follow unless
 // this fails; a failed authentication is audited.
-Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop,
+Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop, front::Call& call,
                                                    const grpc::ServerContext& context,
                                                    const char* verb);
 
-// Tells the client where the leader is, if this node is not it. Before the call is finished.
-void NameLeader(front::Loop& loop, grpc::ServerContext& context);
+// Tells the client where it had better go next time: to the leader, to the home of a domain, or, at
+// an agent, nowhere else. Before the call is finished.
+void NameTheWay(front::Loop& loop, const engine::Reply& reply, grpc::ServerContext& context);
 
 }  // namespace holdfast::grpc_front

@@ -10,6 +10,7 @@
 #include <google/protobuf/arena.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
+#include <grpcpp/generic/async_generic_service.h>
 #include <grpcpp/impl/codegen/proto_utils.h>
 #include <grpcpp/impl/service_type.h>
 #include <grpcpp/server_builder.h>
@@ -20,6 +21,7 @@
 #include "api/table.h"
 #include "base/check.h"
 #include "grpc_front/health_call.h"
+#include "grpc_front/relay_call.h"
 #include "grpc_front/rpc.h"
 #include "grpc_front/stream_call.h"
 #include "grpc_front/watch_call.h"
@@ -119,11 +121,7 @@ class UnaryCall final : public front::Call {
       if (method_.verb.complete != nullptr) {
         method_.verb.complete(loop().surroundings(), *caller_, *request_, *response);
       }
-      NameLeader(loop(), context_);
-      if (reply.home != nullptr) {
-        context_.AddTrailingMetadata("holdfast-home",
-                                     reply.home->domain + "@" + reply.home->region);
-      }
+      NameTheWay(loop(), reply, context_);
       writer_.Finish(*response, grpc::Status::OK, Expect(finish_step_));
     }
   }
@@ -147,7 +145,7 @@ class UnaryCall final : public front::Call {
     if (!loop().closed()) {
       new UnaryCall(loop(), method_);
     }
-    auto caller = Welcome(loop(), context_, method_.verb.name);
+    auto caller = Welcome(loop(), *this, context_, method_.verb.name);
     if (!caller.ok()) {
       return Fail(caller.error());
     }
@@ -208,6 +206,8 @@ struct Services::Async {
   // By full name, and the method of a full name.
   std::map<std::string, TableService, std::less<>> services;
   HealthService health;
+  std::optional<PlainMethods> others;
+  grpc::AsyncGenericService generic;  // for them
 
   static const google::protobuf::MethodDescriptor& Find(const std::string& method) {
     const auto* found =
@@ -221,7 +221,9 @@ struct Services::Async {
   }
 };
 
-Services::Services() : async_(std::make_unique<Async>()) {}
+Services::Services(std::optional<PlainMethods> others) : async_(std::make_unique<Async>()) {
+  async_->others = std::move(others);
+}
 Services::~Services() = default;
 
 void Services::Register(grpc::ServerBuilder& builder) {
@@ -229,6 +231,11 @@ void Services::Register(grpc::ServerBuilder& builder) {
     async_->ServiceOf(Async::Find(row.rpc));
   }
   async_->ServiceOf(Async::Find(kStreamMethod));
+  if (async_->others.has_value()) {
+    builder.RegisterAsyncGenericService(&async_->generic);
+  } else {
+    async_->ServiceOf(RelayMethod());
+  }
   for (auto& [name, service] : async_->services) {
     builder.RegisterService(&service);
   }
@@ -242,7 +249,7 @@ void Services::Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue) {
       new UnaryCall(loop, {row.verb, async_->ServiceOf(method), method.index(), queue});
     }
   }
-  async_->health.Listen(loop, queue);
+  async_->health.Listen(loop, queue, ServicesOf(async_->others.value_or(PlainMethods())));
 
   const auto target = [&](const char* name) {
     const google::protobuf::MethodDescriptor& method = Async::Find(name);
@@ -252,6 +259,15 @@ void Services::Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue) {
                    [to = target(kStreamMethod), &queue](auto* context, auto* stream, void* tag) {
                      to.first->AcceptStream(to.second, context, stream, &queue, tag);
                    });
+  if (async_->others.has_value()) {
+    ListenForPlainCalls(loop, async_->generic, queue, *async_->others);
+  } else {
+    ListenForRelays(
+        loop, queue,
+        [&to = async_->ServiceOf(RelayMethod()), &queue](auto* context, auto* stream, void* tag) {
+          to.AcceptStream(0, context, stream, &queue, tag);
+        });
+  }
   ListenForWatches(loop, [to = target("holdfast.v1.Locks.Watch"), &queue](
                              auto* context, auto* request, auto* writer, void* tag) {
     to.first->AcceptFeed(to.second, context, request, writer, &queue, tag);

@@ -3,8 +3,10 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include "front/loop.h"
+#include "grpc_front/plain_call.h"
 
 namespace grpc {
 class ServerBuilder;
@@ -15,7 +17,8 @@ namespace holdfast::grpc_front {
 
 class Services {
  public:
-  Services();
+  // `others`: of an agent, which is no end of a relay.
+  explicit Services(std::optional<PlainMethods> others);
   ~Services();
   Services(const Services&) = delete;
   Services& operator=(const Services&) = delete;

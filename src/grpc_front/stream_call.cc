@@ -89,7 +89,7 @@ class StreamCall final : public front::Call {
       return;
     }
     new StreamCall(loop(), accept_);
-    auto caller = Welcome(loop(), context_, "Stream");
+    auto caller = Welcome(loop(), *this, context_, "Stream");
     if (!caller.ok()) {
       return End(caller.error());
     }

@@ -58,7 +58,9 @@ class FeedCall : public front::Call {
   // one.
   virtual void Pump() = 0;
   // What feeds it.
-  virtual engine::WatchHub& Hub() const { return loop().runner().watches(); }
+  virtual engine::WatchHub& Hub(const std::string& name_space) const {
+    return WatchesOf(name_space);
+  }
 
   const api::Caller& caller() const { return *caller_; }
   Request& request() { return request_; }
@@ -70,7 +72,7 @@ class FeedCall : public front::Call {
   }
 
   bool Subscribe(const engine::WatchFilter& filter, std::uint64_t after_index) {
-    hub_ = &Hub();
+    hub_ = &Hub(filter.name_space);
     subscription_ = hub_->Subscribe(filter, after_index, loop().AddWakeable(*this));
     if (subscription_.id == 0) {
       End(subscription_.refusal);
@@ -102,7 +104,7 @@ class FeedCall : public front::Call {
       return;
     }
     AcceptNext(accept_);
-    auto caller = Welcome(loop(), context_, Name());
+    auto caller = Welcome(loop(), *this, context_, Name());
     if (!caller.ok()) {
       return End(caller.error());
     }
@@ -319,7 +321,9 @@ class OffersCall final : public FeedCall<v1::ListenRequest, v1::OfferWaits> {
     new OffersCall(loop(), std::move(accept));
   }
   const char* Name() const override { return "Listen"; }
-  engine::WatchHub& Hub() const override { return loop().surroundings().quota.offers(); }
+  engine::WatchHub& Hub(const std::string& /*name_space*/) const override {
+    return loop().surroundings().quota.offers();
+  }
 
   Result<api::EngineRequest> ReadRequest(v1::ListenRequest& request,
                                          const std::string& /*principal*/) override {

@@ -16,7 +16,7 @@ const Error kStopping{ErrorCode::kUnavailable,
 // The status of the service as a verb whose answer is not JSON.
 class MetricsVerb final : public HttpVerb {
  public:
-  explicit MetricsVerb(const observe::FrontLoads& others) : others_(others) {}
+  explicit MetricsVerb(const HttpCallOptions& options) : options_(options) {}
 
   Result<api::EngineRequest> Read(const std::string& /*json*/,
                                   const std::string& principal) override {
@@ -31,18 +31,19 @@ class MetricsVerb final : public HttpVerb {
       return status.error();
     }
     api::Complete(loop.surroundings(), caller, request_, response);
-    std::vector<observe::FrontLoad> loads = others_();
+    std::vector<observe::FrontLoad> loads = options_.other_loads();
     loads.push_back({"http", loop.counters(), &loop.meter()});
     return observe::MetricsText({.status = response,
                                  .stats = loop.runner().Stats(),
                                  .watchers = loop.runner().watches().watchers(),
                                  .fronts = loads,
                                  .telemetry = *loop.telemetry()}) +
-           loop.surroundings().quota.Metrics(loop.clock().Boot());
+           loop.surroundings().quota.Metrics(loop.clock().Boot()) +
+           (options_.more_metrics ? options_.more_metrics() : std::string());
   }
 
  private:
-  const observe::FrontLoads& others_;
+  const HttpCallOptions& options_;
   v1::GetStatusRequest request_;
 };
 
@@ -71,10 +72,16 @@ HttpCall::HttpCall(front::Loop& loop, const HttpCallOptions& options)
 
 HttpCall::~HttpCall() {
   Leave();
+  if (loop().agency() != nullptr) {
+    loop().NoteClosed(arrival_.connection);
+  }
 }
 
 void HttpCall::Answer(const HttpRequest& request) {
-  if (options_.check_host && !net::NamesThisMachine(request.host)) {
+  if (auto other = options_.other_routes ? options_.other_routes(request) : std::nullopt) {
+    return Reply(std::move(*other));
+  }
+  if (options_.check_host && !arrival_.on_socket && !net::NamesThisMachine(request.host)) {
     return Fail(InvalidArgument("host", "localhost or an address of loopback",
                                 "this listener is only for processes of its own machine"),
                 421);
@@ -118,6 +125,18 @@ Status HttpCall::Welcome(const HttpRequest& request) {
     return caller.error();
   }
   caller_ = std::move(*caller);
+  return loop().agency() != nullptr ? NameSender(request) : Status();
+}
+
+// Clients of HTTP open and close connections as they please: only one that says so is bound to its
+// own.
+Status HttpCall::NameSender(const HttpRequest& request) {
+  const auto linger = front::ReadLinger(request.linger.empty() ? "forever" : request.linger);
+  if (!linger.ok()) {
+    return linger.error();
+  }
+  ActFor(std::make_shared<const engine::Sender>(
+      engine::Sender{caller_->authorization, arrival_.connection, arrival_.on_socket, *linger}));
   return {};
 }
 
@@ -146,9 +165,8 @@ void HttpCall::Begin(const HttpRequest& request) {
   if (route_->kind == HttpRoute::Kind::kFeed) {
     return BeginFeed(request, json);
   }
-  verb_ = route_->kind == HttpRoute::Kind::kMetrics
-              ? std::make_unique<MetricsVerb>(options_.other_loads)
-              : route_->make();
+  verb_ = route_->kind == HttpRoute::Kind::kMetrics ? std::make_unique<MetricsVerb>(options_)
+                                                    : route_->make();
   auto read = verb_->Read(json, caller_->principal);
   may_wait_ = read.ok() && verb_->MayWait();
   Ask(std::move(read));
@@ -160,7 +178,7 @@ void HttpCall::BeginFeed(const HttpRequest& request, const std::string& json) {
                  "too many watches, the limit is " + std::to_string(options_.max_watches), "", ""});
   }
   ++loop().watches();
-  feed_ = route_->make_feed(loop(), loop().AddWakeable(*this));
+  feed_ = route_->make_feed(*this, loop().AddWakeable(*this));
   Ask(feed_->Read(json, request.last_event_id, caller_->principal));
 }
 

@@ -4,7 +4,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "front/call.h"
@@ -20,6 +22,9 @@ struct HttpCallOptions {
   // Only requests that name this machine as their host: the listener is on loopback and asks nobody
   // who he is, so a web page whose name leads to 127.0.0.1 must not get in.
   bool check_host = false;
+  std::function<std::string()> more_metrics;  // may be empty
+  // Of an agent: asked first, and gives nothing for a path that is not its own. May be empty.
+  std::function<std::optional<HttpResponse>(const HttpRequest&)> other_routes;
 };
 
 class HttpCall : public front::Call {
@@ -29,6 +34,8 @@ class HttpCall : public front::Call {
   void OnReply(std::uint32_t cookie, engine::Reply& reply) final;
   void OnStop() final;
   void OnWake() final;
+  // At an agent, before the first request.
+  void ComesFrom(const front::Arrival& arrival) { arrival_ = arrival; }
 
  protected:
   HttpCall(front::Loop& loop, const HttpCallOptions& options);
@@ -55,6 +62,7 @@ class HttpCall : public front::Call {
 
  private:
   Status Welcome(const HttpRequest& request);
+  Status NameSender(const HttpRequest& request);
   void Begin(const HttpRequest& request);
   void BeginFeed(const HttpRequest& request, const std::string& json);
   void Ask(Result<api::EngineRequest>&& request);
@@ -65,6 +73,7 @@ class HttpCall : public front::Call {
   void Leave();
 
   const HttpCallOptions& options_;
+  front::Arrival arrival_;
   const HttpRoute* route_ = nullptr;           // of the request that is being answered
   std::shared_ptr<const api::Caller> caller_;  // null: no request is admitted
   std::unique_ptr<HttpVerb> verb_;

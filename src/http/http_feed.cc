@@ -25,18 +25,19 @@ void AppendEvent(std::string& text, const char* type, const google::protobuf::Me
 
 class Subscription {
  public:
-  Subscription(front::Loop& loop, std::function<void()> wake)
-      : loop_(loop), wake_(std::move(wake)) {}
+  Subscription(front::Call& call, std::function<void()> wake)
+      : call_(call), wake_(std::move(wake)) {}
   ~Subscription() {
     if (subscription_.id != 0) {
-      loop_.runner().watches().Unsubscribe(subscription_.id);
+      hub_->Unsubscribe(subscription_.id);
     }
   }
   Subscription(const Subscription&) = delete;
   Subscription& operator=(const Subscription&) = delete;
 
   Status Begin(const engine::WatchFilter& filter, std::uint64_t after_index) {
-    subscription_ = loop_.runner().watches().Subscribe(filter, after_index, wake_);
+    hub_ = &call_.WatchesOf(filter.name_space);
+    subscription_ = hub_->Subscribe(filter, after_index, wake_);
     return subscription_.id != 0 ? Status() : subscription_.refusal;
   }
   bool begun() const { return subscription_.id != 0; }
@@ -44,7 +45,7 @@ class Subscription {
   // Everything that there is: so the last item is also the last one of its log position.
   std::vector<engine::WatchItem> TakeAll() {
     std::vector<engine::WatchItem> items =
-        loop_.runner().watches().Take(subscription_.id, engine::WatchHub::kBufferMax + 1);
+        hub_->Take(subscription_.id, engine::WatchHub::kBufferMax + 1);
     if (const Error* end = engine::EndOf(items); end != nullptr) {
       ended_ = *end;
     }
@@ -53,7 +54,8 @@ class Subscription {
   const Status& ended() const { return ended_; }
 
  private:
-  front::Loop& loop_;
+  front::Call& call_;
+  engine::WatchHub* hub_ = nullptr;  // since it has begun
   const std::function<void()> wake_;
   engine::WatchHub::Subscription subscription_;
   Status ended_;
@@ -65,7 +67,7 @@ std::uint64_t IndexOf(const engine::WatchItem& item) {
 
 class WatchFeed final : public HttpFeed {
  public:
-  WatchFeed(front::Loop& loop, std::function<void()> wake) : subscription_(loop, std::move(wake)) {}
+  WatchFeed(front::Call& call, std::function<void()> wake) : subscription_(call, std::move(wake)) {}
 
   Result<api::EngineRequest> Read(const std::string& json, const std::string& last_event_id,
                                   const std::string& /*principal*/) override {
@@ -146,8 +148,8 @@ class WatchFeed final : public HttpFeed {
 
 class ObserveFeed final : public HttpFeed {
  public:
-  ObserveFeed(front::Loop& loop, std::function<void()> wake)
-      : subscription_(loop, std::move(wake)) {}
+  ObserveFeed(front::Call& call, std::function<void()> wake)
+      : subscription_(call, std::move(wake)) {}
 
   // The current leader always comes first, so a client that comes back needs no position.
   Result<api::EngineRequest> Read(const std::string& json, const std::string& /*last_event_id*/,
@@ -195,12 +197,12 @@ class ObserveFeed final : public HttpFeed {
 
 }  // namespace
 
-std::unique_ptr<HttpFeed> MakeWatchFeed(front::Loop& loop, std::function<void()> wake) {
-  return std::make_unique<WatchFeed>(loop, std::move(wake));
+std::unique_ptr<HttpFeed> MakeWatchFeed(front::Call& call, std::function<void()> wake) {
+  return std::make_unique<WatchFeed>(call, std::move(wake));
 }
 
-std::unique_ptr<HttpFeed> MakeObserveFeed(front::Loop& loop, std::function<void()> wake) {
-  return std::make_unique<ObserveFeed>(loop, std::move(wake));
+std::unique_ptr<HttpFeed> MakeObserveFeed(front::Call& call, std::function<void()> wake) {
+  return std::make_unique<ObserveFeed>(call, std::move(wake));
 }
 
 }  // namespace holdfast::http

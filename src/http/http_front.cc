@@ -45,7 +45,8 @@ class HttpFront::Impl {
       tls_ = std::move(*tls);
     }
     listener_.emplace(io_, loop_, options_.calls, options_.limits, tls_.get());
-    const Status listening = listener_->Listen(options_.listen);
+    const Status listening =
+        options_.loop.agency != nullptr ? Status() : listener_->Listen(options_.listen);
     if (!listening.ok()) {
       return listening;
     }
@@ -85,6 +86,10 @@ class HttpFront::Impl {
     }
     mailbox_->PostClose();
     thread_.join();
+  }
+
+  void Adopt(const front::Arrival& arrival) {
+    asio::post(io_, [this, arrival] { listener_->Adopt(arrival); });
   }
 
   int port() const { return port_; }
@@ -172,6 +177,10 @@ HttpFront::~HttpFront() {
 
 Status HttpFront::ReloadTls() {
   return impl_->ReloadTls();
+}
+
+void HttpFront::Adopt(const front::Arrival& arrival) {
+  impl_->Adopt(arrival);
 }
 
 int HttpFront::port() const {

@@ -23,7 +23,7 @@ class AuditLog;
 namespace holdfast::http {
 
 struct HttpFrontOptions {
-  std::string listen;  // HOST:PORT; port 0 takes a free one
+  std::string listen;  // HOST:PORT; port 0 takes a free one. Empty at an agent: see Adopt
   // An empty certificate means no TLS, an empty CA no client certificates.
   rpc::TlsFiles tls;
   front::LoopOptions loop;
@@ -46,6 +46,9 @@ class HttpFront {
 
   // Reads the TLS files again, for connections from now on. After an error it goes on as before.
   Status ReloadTls();
+
+  // Of an agent, before Stop.
+  void Adopt(const front::Arrival& arrival);
 
   int port() const;
   observe::FrontCounters counters() const;

@@ -215,6 +215,9 @@ class Connection final : public Peer {
     }
     state_ = State::kIdle;
     SetDeadline(room_.limits.idle_timeout);
+    if (sender() != nullptr && sender()->linger.has_value()) {
+      SetNoDeadline();  // to close it would release what its client has
+    }
     if (buffer_.size() > 0) {
       ReadHeader();
     } else {
@@ -327,6 +330,11 @@ class Connection final : public Peer {
     request.content_type = text(message[http::field::content_type]);
     request.authorization = text(message[http::field::authorization]);
     request.last_event_id = text(message["Last-Event-ID"]);
+    if (loop().agency() != nullptr) {
+      request.linger = text(message["Holdfast-Linger"]);
+      request.pool = text(message["X-Holdfast-Pool"]);
+      request.cost = text(message["X-Holdfast-Cost"]);
+    }
     request.body = std::move(message.body());
     keep_alive_ = message.keep_alive();
     head_ = message.method() == http::verb::head;
@@ -432,6 +440,18 @@ class HttpListener::Impl {
     return acceptor_.local_endpoint(ignored).port();
   }
 
+  void Adopt(const front::Arrival& arrival) {
+    // The protocol matters only to those who ask for an address.
+    tcp::socket socket(acceptor_.get_executor(), tcp::v4(), arrival.descriptor);
+    if (room_.peers.size() >= limits_.max_connections || room_.loop.stopping()) {
+      room_.loop.NoteClosed(arrival.connection);
+      return TurnAway(std::move(socket));
+    }
+    auto* connection = new Connection<tcp::socket>(room_, std::move(socket));
+    connection->ComesFrom(arrival);
+    connection->Start();
+  }
+
   void UseTls(asio::ssl::context* tls) { tls_ = tls; }
 
   void StopListening() {
@@ -518,6 +538,10 @@ HttpListener::~HttpListener() = default;
 
 Status HttpListener::Listen(const std::string& address) {
   return impl_->Listen(address);
+}
+
+void HttpListener::Adopt(const front::Arrival& arrival) {
+  impl_->Adopt(arrival);
 }
 
 int HttpListener::port() const {

@@ -20,6 +20,10 @@ struct HttpRequest {
   std::string content_type;
   std::string authorization;
   std::string last_event_id;
+  // What only an agent looks at: Holdfast-Linger, X-Holdfast-Pool, X-Holdfast-Cost.
+  std::string linger;
+  std::string pool;
+  std::string cost;
   std::string body;
   bool keep_alive = true;
 };

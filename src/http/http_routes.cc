@@ -54,7 +54,7 @@ HttpRoute RouteOf(const api::Row& row) {
 }
 
 HttpRoute FeedRoute(const char* path, const char* verb,
-                    std::unique_ptr<HttpFeed> (*make)(front::Loop&, std::function<void()>)) {
+                    std::unique_ptr<HttpFeed> (*make)(front::Call&, std::function<void()>)) {
   HttpRoute route;
   route.path = path;
   route.get = true;

@@ -65,7 +65,7 @@ struct HttpRoute {
   api::Access access = api::Access::kUser;
   std::function<std::unique_ptr<HttpVerb>()> make;
   // `wake` leads to OnWake of the feed.
-  std::function<std::unique_ptr<HttpFeed>(front::Loop&, std::function<void()> wake)> make_feed;
+  std::function<std::unique_ptr<HttpFeed>(front::Call&, std::function<void()> wake)> make_feed;
 };
 
 const std::vector<HttpRoute>& HttpRoutes();
@@ -76,7 +76,7 @@ const HttpRoute* FindHttpRoute(std::string_view path);
 Status JsonToMessage(const std::string& json, google::protobuf::Message& message);
 std::string MessageToJson(const google::protobuf::Message& message);
 
-std::unique_ptr<HttpFeed> MakeWatchFeed(front::Loop& loop, std::function<void()> wake);
-std::unique_ptr<HttpFeed> MakeObserveFeed(front::Loop& loop, std::function<void()> wake);
+std::unique_ptr<HttpFeed> MakeWatchFeed(front::Call& call, std::function<void()> wake);
+std::unique_ptr<HttpFeed> MakeObserveFeed(front::Call& call, std::function<void()> wake);
 
 }  // namespace holdfast::http

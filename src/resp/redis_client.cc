@@ -14,6 +14,7 @@ class RedisClient::Running final : public front::Call {
         caller_(std::move(caller)),
         cookie_(cookie),
         exchange_(client.desk_, std::move(job)) {
+    ActFor(client.sender_);
     if (!Proceed(exchange_.Begin())) {
       loop().FlushLater(*this);  // which ends it
     }

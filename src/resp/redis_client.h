@@ -28,6 +28,7 @@ class RedisClient : public std::enable_shared_from_this<RedisClient> {
         on_answer_(std::move(on_answer)) {}
 
   const redis_locks::Dialogue& dialogue() const { return dialogue_; }
+  void ActFor(std::shared_ptr<const engine::Sender> sender) { sender_ = std::move(sender); }
   // A command that the dialogue takes, and that need not wait. The answer may come at once.
   void Run(redis_locks::Words words, const Caller& caller, std::uint32_t cookie, BootTime arrived);
   // Nothing is answered any more. `unread`: commands that were waiting for their turn.
@@ -41,6 +42,7 @@ class RedisClient : public std::enable_shared_from_this<RedisClient> {
   redis_locks::Desk& desk_;
   Poller& poller_;
   std::string owner_;
+  std::shared_ptr<const engine::Sender> sender_;  // at an agent
   OnAnswer on_answer_;
   redis_locks::Dialogue dialogue_;
   std::string unread_;

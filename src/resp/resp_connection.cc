@@ -7,15 +7,21 @@
 namespace holdfast::resp {
 
 RespConnection::RespConnection(front::Loop& loop, redis_locks::Desk& desk, Poller& poller,
-                               int descriptor, std::uint64_t id)
-    : front::Call(loop), socket_(poller, descriptor, Owed(gone_step_)) {
-  redis_ = std::make_shared<RedisClient>(loop, desk, poller, socket_.PeerAddress(),
+                               const front::Arrival& arrival, const AgentExtras& extras)
+    : front::Call(loop),
+      poller_(poller),
+      guest_(extras.make_guest ? extras.make_guest() : nullptr),
+      on_socket_(arrival.on_socket),
+      socket_(poller, arrival.descriptor, Owed(gone_step_)) {
+  redis_ = std::make_shared<RedisClient>(loop, desk, poller,
+                                         extras.host.empty() ? socket_.PeerAddress() : extras.host,
                                          std::bind_front(&RespConnection::OnRedisAnswer, this));
-  session_.id = id;
+  session_.id = arrival.connection;
   input_.resize(kFirstInputBytes);
-  if (loop.authenticator().IsOpen()) {
+  if (loop.authenticator().IsOpen() || loop.agency() != nullptr) {
     session_.caller = *loop.authenticator().Authenticate({});
   }
+  NameSender();
   loop.AddWaiting(*this);
   wake_ = loop.AddWakeable(*this);
   Read();
@@ -24,6 +30,9 @@ RespConnection::RespConnection(front::Loop& loop, redis_locks::Desk& desk, Polle
 RespConnection::~RespConnection() {
   for (const auto& [id, watch] : watches_) {
     Unsubscribe(watch);
+  }
+  if (loop().agency() != nullptr) {
+    loop().NoteClosed(session_.id);
   }
   loop().Leave();
 }
@@ -90,6 +99,9 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
     closing_ = true;
     return;
   }
+  if (loop().agency() != nullptr && ExecuteAtAgent(arguments)) {
+    return;
+  }
   if (session_.caller != nullptr && redis_->dialogue().Takes(arguments.front())) {
     return ExecuteRedis(arguments);
   }
@@ -99,6 +111,7 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
       verb == nullptr && AnswerSessionCommand(service, arguments, session_, answer)) {
     Answer([&](RespWriter& writer) { writer.Raw(answer); });
     closing_ = closing_ || session_.quit;
+    NameSender();
     return;
   }
   if (session_.caller == nullptr) {
@@ -129,8 +142,8 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
 
 // The engine keeps native verbs in order, but a command of Redis goes there several times.
 bool RespConnection::MustWait(const std::vector<std::string_view>& arguments) const {
-  if (slots_.empty() || arguments.empty()) {
-    return false;
+  if (guest_runs_ || slots_.empty() || arguments.empty()) {
+    return guest_runs_;
   }
   if (redis_->dialogue().Takes(arguments.front())) {
     return !slots_.front().of_redis || redis_->dialogue().MustWait(arguments);

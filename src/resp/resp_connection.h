@@ -6,6 +6,7 @@
 #include <map>
 
 #include "front/leader_feed.h"
+#include "resp/guest.h"
 #include "resp/redis_client.h"
 #include "resp/resp_parser.h"
 #include "resp/resp_session.h"
@@ -15,9 +16,9 @@ namespace holdfast::resp {
 
 class RespConnection final : public front::Call {
  public:
-  // Owns itself (front/call.h). The loop has admitted it. `id`: for humans.
-  RespConnection(front::Loop& loop, redis_locks::Desk& desk, Poller& poller, int descriptor,
-                 std::uint64_t id);
+  // Owns itself (front/call.h). The loop has admitted it.
+  RespConnection(front::Loop& loop, redis_locks::Desk& desk, Poller& poller,
+                 const front::Arrival& arrival, const AgentExtras& extras);
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override;
   void OnTurnEnd() override { Send(); }
@@ -56,7 +57,8 @@ class RespConnection final : public front::Call {
     std::uint64_t tag = 0;
   };
   struct Watching {
-    engine::WatchId hub = 0;
+    engine::WatchHub* hub = nullptr;
+    engine::WatchId id = 0;
     std::optional<front::LeaderFeed> leader;  // of OBSERVE
   };
   using Watches = std::map<std::uint32_t, Watching>;
@@ -75,12 +77,16 @@ class RespConnection final : public front::Call {
   void ExecuteRedis(const std::vector<std::string_view>& arguments);
   void OnRedisAnswer(std::uint32_t cookie, const redis_locks::Value& value);
   bool ExecuteWatch(const std::vector<std::string_view>& arguments);
+  void NameSender();
+  bool ExecuteAtAgent(const std::vector<std::string_view>& arguments);
+  void OnGuestAnswer(const std::optional<std::string>& answer);
+  void OnGuestDue(bool ok);
   void Propose(api::RespRequest&& call, bool lists);
   void ProposeWatch(WatchCall&& watch, bool observe);
   void Unwatch(const std::vector<std::string_view>& arguments);
   void Subscribe(Slot& slot, engine::Reply& reply, RespWriter& writer);
   void Unsubscribe(const Watching& watch) {
-    loop().runner().watches().Unsubscribe(watch.hub);
+    watch.hub->Unsubscribe(watch.id);
     --loop().watches();
   }
   void OnGone(bool /*ok*/) { Drop(); }
@@ -114,6 +120,11 @@ class RespConnection final : public front::Call {
 
   RespSession session_;
   std::shared_ptr<RedisClient> redis_;
+  Poller& poller_;
+  std::unique_ptr<Guest> guest_;                 // may be null
+  std::optional<Duration> linger_ = Duration{};  // at an agent
+  const bool on_socket_;
+  bool guest_runs_ = false;
   RespParser parser_;
   std::string input_;            // its size is the room for reading
   std::size_t input_begin_ = 0;  // not parsed yet: from here
@@ -140,6 +151,7 @@ class RespConnection final : public front::Call {
   Step<RespConnection> gone_step_{*this, &RespConnection::OnGone};
   Step<RespConnection> read_step_{*this, &RespConnection::OnRead};
   Step<RespConnection> written_step_{*this, &RespConnection::OnWritten};
+  Step<RespConnection> guest_step_{*this, &RespConnection::OnGuestDue};
   RespSocket socket_;
 };
 

@@ -1,5 +1,6 @@
 #include "resp/resp_front.h"
 
+#include <mutex>
 #include <thread>
 #include <utility>
 
@@ -47,13 +48,15 @@ void Refuse(int socket, const Error& error) {
 
 class RespFront final : public front::FrontHandle {
  public:
-  explicit RespFront(const front::FrontContext& context)
+  RespFront(const front::FrontContext& context, AgentExtras extras)
       : context_(context),
+        extras_(std::move(extras)),
         mailbox_(std::make_shared<front::Mailbox>([this] { poller_.Wake(); })),
         loop_(context.runner, context.clock, context.authenticator, context.audit, mailbox_,
               {.max_calls = context.max_calls,
                .telemetry = context.telemetry,
-               .quota = context.quota}) {}
+               .quota = context.quota,
+               .agency = context.agency}) {}
   ~RespFront() override { Stop(Duration{}); }
   RespFront(const RespFront&) = delete;
   RespFront& operator=(const RespFront&) = delete;
@@ -69,11 +72,21 @@ class RespFront final : public front::FrontHandle {
     listener_.emplace(poller_, socket->descriptor, acceptable_);
     address_ = net::WithPort(listen, socket->port);
     listener_->Read({}, acceptable_);
+    Start();
+    return {};
+  }
+
+  void Start() {
     thread_ = std::thread([this] {
       pthread_setname_np(pthread_self(), "resp");
       Run();
     });
-    return {};
+  }
+
+  void Adopt(const front::Arrival& arrival) override {
+    const std::lock_guard lock(arrivals_mutex_);
+    arrivals_.push_back(arrival);
+    poller_.Wake();
   }
 
   void Stop(Duration grace) override {
@@ -91,7 +104,18 @@ class RespFront final : public front::FrontHandle {
   const observe::RequestMeter& meter() const override { return loop_.meter(); }
 
  private:
-  void OnWoken(bool /*ok*/) { mailbox_->OnRung(); }
+  void OnWoken(bool /*ok*/) {
+    mailbox_->OnRung();
+    const std::lock_guard lock(arrivals_mutex_);
+    for (const front::Arrival& arrival : std::exchange(arrivals_, {})) {
+      if (const Status admitted = loop_.Admit(); !admitted.ok()) {
+        Refuse(arrival.descriptor, admitted.error());
+        loop_.NoteClosed(arrival.connection);
+      } else {
+        new RespConnection(loop_, desk_, poller_, arrival, extras_);
+      }
+    }
+  }
   void OnGraceOver(bool /*ok*/) { mailbox_->PostClose(); }
 
   void Accept(bool ok) {
@@ -113,16 +137,19 @@ class RespFront final : public front::FrontHandle {
       return Refuse(socket, admitted.error());
     }
     SetSocketOptions(socket);
-    new RespConnection(loop_, desk_, poller_, socket, ++connections_);
+    new RespConnection(loop_, desk_, poller_, {socket, ++connections_}, extras_);
   }
 
   void Run() {
     loop_.Begin();
+    bool winds_down = false;
     while (!loop_.close_wanted() && !(loop_.stopping() && loop_.counters().calls == 0)) {
       poller_.Turn();
       loop_.EndTurn();
-      if (loop_.stopping() && listener_->descriptor() >= 0) {
-        listener_->Close();
+      if (loop_.stopping() && !std::exchange(winds_down, true)) {
+        if (listener_.has_value()) {
+          listener_->Close();
+        }
         poller_.After(grace_, grace_over_);
       }
     }
@@ -133,6 +160,9 @@ class RespFront final : public front::FrontHandle {
   }
 
   const front::FrontContext context_;
+  const AgentExtras extras_;
+  std::mutex arrivals_mutex_;
+  std::vector<front::Arrival> arrivals_;
   rpc::Event<RespFront> woken_{*this, &RespFront::OnWoken};
   rpc::Event<RespFront> acceptable_{*this, &RespFront::Accept};
   rpc::Event<RespFront> grace_over_{*this, &RespFront::OnGraceOver};
@@ -151,11 +181,18 @@ class RespFront final : public front::FrontHandle {
 
 Result<std::unique_ptr<front::FrontHandle>> StartRespFront(const front::FrontContext& context,
                                                            const std::string& listen) {
-  auto front = std::make_unique<RespFront>(context);
+  auto front = std::make_unique<RespFront>(context, AgentExtras());
   if (const Status listening = front->Listen(listen); !listening.ok()) {
     return listening.error();
   }
   return std::unique_ptr<front::FrontHandle>(std::move(front));
+}
+
+std::unique_ptr<front::FrontHandle> StartRespFront(const front::FrontContext& context,
+                                                   AgentExtras extras) {
+  auto front = std::make_unique<RespFront>(context, std::move(extras));
+  front->Start();
+  return front;
 }
 
 }  // namespace holdfast::resp

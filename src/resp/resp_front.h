@@ -8,6 +8,7 @@
 
 #include "front/front_handle.h"
 #include "holdfast/result.h"
+#include "resp/guest.h"
 
 namespace holdfast::resp {
 
@@ -15,5 +16,9 @@ namespace holdfast::resp {
 // may reach the address.
 Result<std::unique_ptr<front::FrontHandle>> StartRespFront(const front::FrontContext& context,
                                                            const std::string& listen);
+
+// Of an agent: it does not listen, and is given its connections.
+std::unique_ptr<front::FrontHandle> StartRespFront(const front::FrontContext& context,
+                                                   AgentExtras extras);
 
 }  // namespace holdfast::resp

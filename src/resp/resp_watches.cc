@@ -58,15 +58,16 @@ void RespConnection::Subscribe(Slot& slot, engine::Reply& reply, RespWriter& wri
     return WriteError({ErrorCode::kNotFound, "there is no such namespace", "namespace", ""},
                       writer);
   }
-  const auto subscription =
-      loop().runner().watches().Subscribe(slot.watch->filter, slot.watch->after_index, wake_);
+  engine::WatchHub& hub = WatchesOf(slot.watch->filter.name_space);
+  const auto subscription = hub.Subscribe(slot.watch->filter, slot.watch->after_index, wake_);
   if (subscription.id == 0) {
     return WriteError(subscription.refusal, writer);
   }
   ++loop().watches();
   const std::uint32_t id = next_watch_++ & kCookieMask;
   Watching& watch = watches_[id];
-  watch.hub = subscription.id;
+  watch.hub = &hub;
+  watch.id = subscription.id;
   RespMap(writer)
       .Add("watch", id)
       .Add("started_at", static_cast<std::int64_t>(subscription.started_at))
@@ -112,7 +113,7 @@ void RespConnection::PumpWatch(std::uint32_t id, Watching& watch) {
     events_wait_ = true;
     return;
   }
-  const auto items = loop().runner().watches().Take(watch.hub, kTakenAtOnce);
+  const auto items = watch.hub->Take(watch.id, kTakenAtOnce);
   if (watch.leader && engine::EndOf(items) == nullptr) {
     watch.leader->OnItems(items);
     AskLeader(id, watch);

@@ -359,6 +359,12 @@ Status CheckConfig(const Config& config) {
       return listener;
     }
   }
+  if (config.gossip_listen.empty() != config.gossip_key_file.empty() ||
+      (config.gossip_listen.empty() && !(config.gossip_address + config.gossip_join).empty())) {
+    return InvalidArgument(config.gossip_listen.empty() ? "gossip.listen" : "gossip.key_file",
+                           "both gossip.listen and gossip.key_file, or nothing of gossip",
+                           "gossip needs an address and a shared key");
+  }
   return core::First({CheckNode(config), CheckRegion(config)});
 }
 

@@ -64,6 +64,10 @@ struct Config {
   std::string global_ca;
   std::string global_cert;
   std::string global_key;
+  std::string gossip_listen;   // empty: no gossip
+  std::string gossip_address;  // empty: gossip_listen
+  std::string gossip_join;
+  std::string gossip_key_file;
   Duration keepalive_time = Seconds(10);
   Duration keepalive_timeout = Seconds(5);
   std::uint64_t http_max_connections = 1000;

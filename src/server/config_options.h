@@ -31,7 +31,7 @@ inline constexpr std::uint64_t kGiB = kKiB * kKiB * kKiB;
 
 // In the order in which they are printed: options of a table (with a dot) come after all plain
 // ones.
-inline constexpr std::array<Option, 62> kOptions{{
+inline constexpr std::array<Option, 66> kOptions{{
     {"data_dir",
      "Folder of the journal and its snapshots; made with mode 0700 if it is not there. Required.",
      Kind::kText, &Config::data_dir},
@@ -149,6 +149,16 @@ inline constexpr std::array<Option, 62> kOptions{{
     {"global.cert", "PEM file with this node's certificate for the global tier.", Kind::kText,
      &Config::global_cert},
     {"global.key", "PEM file with its private key.", Kind::kText, &Config::global_key},
+    {"gossip.listen",
+     "HOST:PORT on which it gossips with agents and nodes, over UDP; empty: not at all.",
+     Kind::kText, &Config::gossip_listen},
+    {"gossip.address", "HOST:PORT at which they reach that; empty: gossip.listen.", Kind::kText,
+     &Config::gossip_address},
+    {"gossip.join", "HOST:PORT,... of the gossip of some nodes, of all regions.", Kind::kText,
+     &Config::gossip_join},
+    {"gossip.key_file",
+     "The shared keys, one in each line; the first one signs. Read again every second.",
+     Kind::kText, &Config::gossip_key_file},
     {"keepalive.time", "A connection that was quiet for this long is pinged.", Kind::kDuration,
      &Config::keepalive_time, kSecond, 3600 * kSecond},
     {"keepalive.timeout",

@@ -2,6 +2,7 @@
 
 #include <csignal>
 #include <cstring>
+#include <functional>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -94,7 +95,36 @@ Status Server::Open() {
     return started;
   }
   quota_.Start(*runner_);
-  return OpenFronts();
+  const Status gossips = config_.gossip_listen.empty() ? Status() : StartGossip();
+  return gossips.ok() ? OpenFronts() : gossips;
+}
+
+Status Server::StartGossip() {
+  const std::string& for_clients =
+      config_.node_client_address.empty() ? config_.listen : config_.node_client_address;
+  const bool can_be_dialled = !for_clients.starts_with("0.0.0.0:") &&
+                              !for_clients.starts_with("[::]:") && !for_clients.ends_with(":0");
+  // Nodes of different regions may have one name.
+  const std::string& region = config_.global_region;
+  const std::string name = config_.node_name.empty() || region.empty()
+                               ? config_.node_name
+                               : region + "/" + config_.node_name;
+  auto started = gossiper::Gossiper::Start(
+      {.listen = config_.gossip_listen,
+       .address = config_.gossip_address,
+       .join = config_.gossip_join,
+       .key_file = config_.gossip_key_file,
+       .incarnation_file = config_.data_dir + "/incarnation",
+       .card = {name, true, region, {}, can_be_dialled ? for_clients : "", {}},
+       .cluster = [this] { return ClusterOf(runner_->Stats()); },
+       .on_ways = {}});
+  if (!started.ok()) {
+    Error error = started.error();
+    error.field = "gossip." + (error.field.empty() ? "listen" : error.field);
+    return error;
+  }
+  gossiper_ = std::move(*started);
+  return {};
 }
 
 Status Server::StartRunner() {
@@ -147,6 +177,9 @@ Status Server::OpenFronts() {
   options.loop.max_calls = config_.max_calls;
   options.loop.telemetry = telemetry_.get();
   options.loop.quota = &quota_;
+  if (gossiper_ != nullptr) {
+    options.loop.members = std::bind_front(&gossiper::Gossiper::List, gossiper_.get());
+  }
   auto front = grpc_front::GrpcFront::Start(*runner_, queue_, clock_, *authenticator_, audit_.get(),
                                             options);
   if (!front.ok()) {
@@ -167,6 +200,9 @@ Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
   options.tls = grpc.tls;
   options.loop = grpc.loop;
   options.calls.other_loads = [this] { return loads(); };
+  if (gossiper_ != nullptr) {
+    options.calls.more_metrics = std::bind_front(&gossiper::Gossiper::Metrics, gossiper_.get());
+  }
   options.calls.max_watches = config_.http_max_watches;
   options.calls.check_host = http_authenticator_->IsOpen() && net::IsLoopback(config_.http_listen);
   options.limits = {.max_connections = config_.http_max_connections,
@@ -231,6 +267,7 @@ void Server::Stop() {
   for (std::thread& stop : stops) {
     stop.join();
   }
+  gossiper_.reset();
   quota_.Stop();
   runner_->Stop();  // before the peers' links: a leader hands over first
   if (peers_ != nullptr) {

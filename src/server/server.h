@@ -11,6 +11,7 @@
 #include "engine/embedded_runner.h"
 #include "engine/runner.h"
 #include "front/front_handle.h"
+#include "gossiper/gossiper.h"
 #include "grpc_front/grpc_front.h"
 #include "holdfast/result.h"
 #include "http/http_front.h"
@@ -61,6 +62,7 @@ class Server {
   Status OpenFronts();
   Status OpenHttp(const grpc_front::GrpcFrontOptions& grpc);
   Status OpenResp();
+  Status StartGossip();
 
   const Config config_;
   engine::SystemClock clock_;
@@ -74,7 +76,8 @@ class Server {
   quota::Desk quota_;
   rpc::Queue queue_;  // of the runner, its peers and the gRPC front, so it goes after them
   std::unique_ptr<engine::Runner> runner_;
-  std::unique_ptr<peers::PeerServer> peers_;  // null when embedded
+  std::unique_ptr<peers::PeerServer> peers_;      // null when embedded
+  std::unique_ptr<gossiper::Gossiper> gossiper_;  // null without gossip
   std::unique_ptr<grpc_front::GrpcFront> front_;
   std::unique_ptr<front::FrontHandle> resp_;  // null without one
   std::unique_ptr<http::HttpFront> http_;     // null without one

@@ -1,5 +1,6 @@
 // holdfast-sim: many simulated lives, and what they found.
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstdio>
@@ -15,7 +16,9 @@
 
 #include "base/log.h"
 #include "base/planted.h"
+#include "sim/agents_life.h"
 #include "sim/globe_life.h"
+#include "sim/gossip_life.h"
 #include "sim/planted_bugs.h"
 #include "sim/run.h"
 
@@ -25,6 +28,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 constexpr std::size_t kTimelineLines = 120;
+constexpr std::array kFlags{"", " --regions", " --agents"};  // by Lives
 
 struct Options {
   std::uint64_t first = 1;
@@ -37,7 +41,8 @@ struct Options {
   std::string json;
   bool trace = false;
   bool log = false;
-  bool regions = false;
+  Lives lives = Lives::kClusters;
+  std::size_t members = 0;
 };
 
 struct Total {
@@ -57,7 +62,7 @@ RunOptions Plan(const Options& options, std::uint64_t seed) {
   RunOptions run;
   run.seed = seed;
   run.faults_for = Seconds(options.faults_seconds);
-  run.regions = options.regions;
+  run.lives = options.lives;
   return run;
 }
 
@@ -76,7 +81,7 @@ void Add(const Options& options, Total& total, RunResult&& result) {
   }
   if (!result.violation.empty()) {
     fmt::print("seed {}: {}\n  again: holdfast-sim{} --first {} --seeds 1\n", result.seed,
-               result.violation, options.regions ? " --regions" : "", result.seed);
+               result.violation, kFlags[static_cast<std::size_t>(options.lives)], result.seed);
     total.failures.push_back(std::move(result));
   }
 }
@@ -176,7 +181,7 @@ struct Catch {
 
 Catch CatchOf(Options options, const PlantedBug& planted) {
   const PlantBug plant(planted.bug);
-  options.regions = planted.regions;
+  options.lives = planted.lives;
   Catch caught;
   for (int go = 0; go < options.goes; ++go) {
     std::uint64_t seed = 1;
@@ -202,7 +207,7 @@ int RunPlanted(const Options& options) {
   bool all_caught = true;
   bool any = false;
   for (const PlantedBug& planted : PlantedBugs()) {
-    if (options.planted == "all" ? planted.regions != options.regions
+    if (options.planted == "all" ? planted.lives != options.lives
                                  : options.planted != planted.name) {
       continue;
     }
@@ -234,6 +239,26 @@ int PrintTraces(const Options& options) {
   return 0;
 }
 
+int PrintGossip(const Options& options, std::uint64_t seeds) {
+  const auto shown = [](const std::optional<Duration>& time) {
+    return time ? fmt::format("{:.2f} s", std::chrono::duration<double>(*time).count()) : "never";
+  };
+  bool reached = true;
+  for (std::uint64_t seed = options.first; seed < options.first + seeds; ++seed) {
+    const GossipFigures figures =
+        MeasureGossip(seed, options.members, Seconds(options.faults_seconds));
+    fmt::print(
+        "seed {}, {} members: new one known {}, dead one {}, mass restart {}; each sends {} B/s "
+        "(at most {}); in trouble {} B/s, {} suspicions refuted, {} false deaths\n",
+        seed, options.members, shown(figures.new_member), shown(figures.dead_member),
+        shown(figures.mass_restart), figures.quiet_bytes, figures.quiet_bytes_max,
+        figures.troubled_bytes, figures.false_suspicions, figures.false_deaths);
+    std::fflush(stdout);
+    reached = reached && figures.AreReached();
+  }
+  return reached ? 0 : 1;
+}
+
 int Report(const Options& options, const Total& total, double seconds) {
   const double simulated = static_cast<double>(total.simulated.count()) / 1e9;
   fmt::print(
@@ -249,7 +274,9 @@ int Report(const Options& options, const Total& total, double seconds) {
     fmt::print("not counted, without {}: {} seeds\n", name, seeds);
   }
   bool missing = false;
-  for (const std::string& event : options.regions ? RareEventsOfRegions() : RareEvents()) {
+  for (const std::string& event : options.lives == Lives::kRegions  ? RareEventsOfRegions()
+                                  : options.lives == Lives::kAgents ? RareEventsOfAgents()
+                                                                    : RareEvents()) {
     if (!total.counts.contains(event)) {
       fmt::print("never happened: {}\n", event);
       missing = true;
@@ -288,7 +315,14 @@ int Main(int argc, char** argv) {
                  "How often each planted bug is to be caught, from different seeds (1)")
       ->check(CLI::Range(1, 1000));
 #endif
-  app.add_flag("--regions", options.regions, "Lives of two or three regions with a global tier");
+  app.add_flag_callback(
+      "--regions", [&] { options.lives = Lives::kRegions; },
+      "Lives of two or three regions with a global tier");
+  app.add_flag_callback(
+      "--agents", [&] { options.lives = Lives::kAgents; },
+      "Lives of processes behind agents, and of gossip");
+  app.add_option("--members", options.members, "Only measure the gossip of so many members")
+      ->check(CLI::Range(20, 5000));
   app.add_flag("--trace", options.trace, "Only print the trace of each seed: equal in every build");
   app.add_option("--json", options.json, "Write the report to this file");
   app.add_flag("--log", options.log, "The nodes' log on standard error");
@@ -299,6 +333,9 @@ int Main(int argc, char** argv) {
     return RunPlanted(options);
   }
 #endif
+  if (options.members > 0) {
+    return PrintGossip(options, app.count("--seeds") > 0 ? options.seeds : 1);
+  }
   if (options.trace) {
     return PrintTraces(options);
   }

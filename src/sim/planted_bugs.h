@@ -5,13 +5,14 @@
 #include <vector>
 
 #include "base/planted.h"
+#include "sim/run.h"
 
 namespace holdfast::sim {
 
 struct PlantedBug {
   const char* name;
   Bug bug;
-  bool regions = false;  // in lives of regions
+  Lives lives = Lives::kClusters;
 };
 
 inline const std::vector<PlantedBug>& PlantedBugs() {
@@ -50,14 +51,19 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"key-change-decided-twice", Bug::kKeyChangeDecidedTwice},
       {"glance-testifies", Bug::kGlanceTestifies},
       {"allotted-token-reused", Bug::kAllottedTokenReused},
-      {"promoted-early", Bug::kPromotedEarly, true},
-      {"served-past-validity", Bug::kServedPastValidity, true},
-      {"validity-from-retry", Bug::kValidityFromRetry, true},
-      {"tokens-above-ceiling", Bug::kTokensAboveCeiling, true},
-      {"gate-two-skipped", Bug::kGateTwoSkipped, true},
-      {"failsafe-with-one-missing", Bug::kFailsafeWithOneMissing, true},
-      {"promotion-blocks-nothing", Bug::kPromotionBlocksNothing, true},
-      {"released-before-drained", Bug::kReleasedBeforeDrained, true},
+      {"promoted-early", Bug::kPromotedEarly, Lives::kRegions},
+      {"served-past-validity", Bug::kServedPastValidity, Lives::kRegions},
+      {"validity-from-retry", Bug::kValidityFromRetry, Lives::kRegions},
+      {"tokens-above-ceiling", Bug::kTokensAboveCeiling, Lives::kRegions},
+      {"gate-two-skipped", Bug::kGateTwoSkipped, Lives::kRegions},
+      {"failsafe-with-one-missing", Bug::kFailsafeWithOneMissing, Lives::kRegions},
+      {"promotion-blocks-nothing", Bug::kPromotionBlocksNothing, Lives::kRegions},
+      {"released-before-drained", Bug::kReleasedBeforeDrained, Lives::kRegions},
+      {"safe-after-expired", Bug::kSafeAfterExpired, Lives::kAgents},
+      {"dead-process-keeps-lock", Bug::kDeadProcessKeepsLock, Lives::kAgents},
+      {"grace-from-receipt", Bug::kGraceFromReceipt, Lives::kAgents},
+      {"promise-beyond-session", Bug::kPromisesBeyondSession, Lives::kAgents},
+      {"old-incarnation-believed", Bug::kOldIncarnationBelieved, Lives::kAgents},
   };
   return bugs;
 }

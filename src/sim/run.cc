@@ -9,6 +9,7 @@
 #include <fmt/core.h>
 
 #include "base/check_handler.h"
+#include "sim/agents_life.h"
 #include "sim/cluster.h"
 #include "sim/disaster.h"
 #include "sim/faults.h"
@@ -232,7 +233,9 @@ class Life {
 RunResult Run(const RunOptions& options) {
   SetCheckHandler([](const std::string& what) { throw std::logic_error("broken check: " + what); });
   try {
-    return options.regions ? RunGlobe(options) : Life(options).Run();
+    return options.lives == Lives::kRegions  ? RunGlobe(options)
+           : options.lives == Lives::kAgents ? RunAgents(options)
+                                             : Life(options).Run();
   } catch (const std::exception& error) {
     RunResult result;
     result.seed = options.seed;

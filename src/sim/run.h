@@ -15,13 +15,15 @@
 
 namespace holdfast::sim {
 
+enum class Lives { kClusters, kRegions, kAgents };  // run.cc, globe_life.h, agents_life.h
+
 struct RunOptions {
   std::uint64_t seed = 1;
   Duration faults_for = Seconds(60);
   std::set<std::string> without;  // fault classes that this run leaves out
   int clients = 8;                // of each load
   bool timeline = false;          // keep what happened, for people
-  bool regions = false;           // a life of several regions (globe_life.h)
+  Lives lives = Lives::kClusters;
 };
 
 struct RunResult {

@@ -27,6 +27,7 @@
 #include "holdfast/export.h"
 #include "holdfast/hold.h"
 #include "holdfast/hold_set.h"
+#include "holdfast/members.h"
 #include "holdfast/metrics.h"
 #include "holdfast/pools.h"
 #include "holdfast/quota.h"
@@ -128,6 +129,11 @@ class HOLDFAST_API Client {
   // means that there is none.
   void SetTokenSource(std::function<std::string()> source);
 
+  // An agent releases what this client has as soon as its connection closes. From now on it waits
+  // so long for that, as when a child process has to be stopped first; nothing: until the lease or
+  // session ends by itself, as a server does. Servers take no notice.
+  void SetLinger(std::optional<Duration> linger);
+
   // --- administration ---
   Result<NamespaceResult> CreateNamespace(const std::string& name, const Policy& policy);
   Result<NamespaceResult> SetNamespace(const std::string& name, const Policy& policy);
@@ -145,6 +151,9 @@ class HOLDFAST_API Client {
   Result<DetailedStatus> GetDetailedStatus();
   // Of all namespaces that the caller may use if `namespace_name` is empty. `limit`: 0 .. 1024.
   Result<HotResources> ListHotResources(const std::string& namespace_name, std::uint32_t limit);
+
+  // Who the node or agent that answers knows by gossip.
+  Result<Members> ListMembers();
 
   // --- regions; kUnsupported from a service without a global tier ---
   Result<RegionsStatus> DescribeRegions();

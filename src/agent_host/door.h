@@ -1,0 +1,72 @@
+// Takes the connections of processes and hands each to its front, on a thread of its own. On the
+// socket the first bytes tell which protocol it speaks.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <string_view>
+#include <thread>
+#include <unordered_map>
+
+#include "agent_host/descriptor.h"
+#include "front/agency.h"
+
+namespace holdfast::agent_host {
+
+enum class Protocol : std::uint8_t { kGrpc, kHttp, kResp };
+
+// Nothing: these first bytes do not tell yet.
+std::optional<Protocol> ProtocolOf(std::string_view first);
+
+class Door {
+ public:
+  // On the thread of the door.
+  struct Hooks {
+    std::function<void(Protocol, const front::Arrival&)> arrived;
+    // Only of gRPC, which tells nobody; the other fronts do.
+    std::function<void(engine::ConnectionId)> closed;
+  };
+
+  explicit Door(Hooks hooks);
+  ~Door() { Stop(); }
+  Door(const Door&) = delete;
+  Door& operator=(const Door&) = delete;
+
+  // Before Start. Without a protocol it is the socket.
+  void Listen(Descriptor listener, std::optional<Protocol> protocol);
+  void Start();
+  // No hook runs afterwards. Idempotent.
+  void Stop();
+
+  // As front::Agency has it. Any thread.
+  front::Arrival ArrivalOf(int descriptor) const;
+
+ private:
+  struct Watched {
+    enum class Is : std::uint8_t { kListener, kSilent, kTwin };
+    Is is = Is::kListener;
+    Descriptor descriptor;
+    std::optional<Protocol> protocol = {};
+    engine::ConnectionId connection = 0;
+  };
+
+  void Run();
+  void Watch(Watched watched, std::uint32_t events);
+  Descriptor Unwatch(int descriptor);
+  void Accept(const Watched& listener);
+  void Sniff(int descriptor);
+  void HandOver(Descriptor descriptor, Protocol protocol, bool on_socket);
+
+  const Hooks hooks_;
+  const Descriptor epoll_;
+  const Descriptor stop_;
+  std::unordered_map<int, Watched> watched_;
+  engine::ConnectionId connections_ = 0;
+  mutable std::mutex mutex_;
+  std::unordered_map<int, front::Arrival> of_grpc_;  // under it, by descriptor
+  std::thread thread_;
+};
+
+}  // namespace holdfast::agent_host

@@ -1,0 +1,101 @@
+#include "agent_host/socket_path.h"
+
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <string_view>
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+
+namespace holdfast::agent_host {
+namespace {
+
+constexpr int kFirstActivated = 3;
+constexpr std::size_t kPathBytesMax = sizeof(sockaddr_un::sun_path) - 1;
+
+std::string_view Variable(const char* name) {
+  const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): there is one thread yet
+  return value != nullptr ? value : "";
+}
+
+Result<AgentSocket> TakeActivated(const std::string& wanted) {
+  sockaddr_un address{};
+  socklen_t size = sizeof address - 1;
+  int listens = 0;
+  socklen_t listens_size = sizeof listens;
+  if (Variable("LISTEN_FDS") != "1" ||
+      getsockname(kFirstActivated, reinterpret_cast<sockaddr*>(&address), &size) != 0 ||
+      getsockopt(kFirstActivated, SOL_SOCKET, SO_ACCEPTCONN, &listens, &listens_size) != 0 ||
+      address.sun_family != AF_UNIX || address.sun_path[0] == 0 || listens == 0) {
+    return InvalidArgument("socket", "one ListenStream= with a path, and Accept=no",
+                           "systemd has handed over something else than one socket");
+  }
+  AgentSocket socket{&address.sun_path[0], Descriptor(kFirstActivated), {}};
+  std::error_code ignored;
+  if (!wanted.empty() && !std::filesystem::equivalent(wanted, socket.path, ignored)) {
+    return InvalidArgument("socket", socket.path, "systemd has handed over another socket");
+  }
+  fcntl(kFirstActivated, F_SETFD, FD_CLOEXEC);
+  fcntl(kFirstActivated, F_SETFL, O_NONBLOCK);
+  return socket;
+}
+
+Status Clear(const std::string& path, const sockaddr_un& address) {
+  struct stat there {};
+  if (lstat(path.c_str(), &there) != 0) {
+    return {};
+  }
+  if (!S_ISSOCK(there.st_mode)) {
+    return InvalidArgument("socket", "a path that is free", path + " is there, and is no socket");
+  }
+  const Descriptor probe(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ||
+      errno == EAGAIN) {
+    return Error{ErrorCode::kBusy, "another program listens on " + path, "socket", {}};
+  }
+  return errno == ECONNREFUSED && unlink(path.c_str()) == 0 ? Status() : Cannot("replace " + path);
+}
+
+}  // namespace
+
+Result<Descriptor> LockFile(const std::string& path, const std::string& if_taken) {
+  Descriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
+  if (file.ok() && flock(file.get(), LOCK_EX | LOCK_NB) == 0) {
+    return file;
+  }
+  return errno == EWOULDBLOCK ? Error{ErrorCode::kBusy, if_taken, {}, {}} : Cannot("make " + path);
+}
+
+Result<AgentSocket> OpenSocket(const std::string& path, mode_t mode) {
+  if (Variable("LISTEN_PID") == std::to_string(getpid())) {
+    return TakeActivated(path);
+  }
+  if (path.empty() || path.size() > kPathBytesMax) {
+    return InvalidArgument("socket",
+                           "a path of at most " + std::to_string(kPathBytesMax) + " bytes",
+                           path.empty() ? "--sessions needs --socket" : "the path is too long");
+  }
+  Result<Descriptor> lock = LockFile(path + ".lock", "another agent serves " + path);
+  if (!lock.ok()) {
+    return lock.error();
+  }
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  std::memcpy(&address.sun_path[0], path.data(), path.size());
+  if (const Status cleared = Clear(path, address); !cleared.ok()) {
+    return cleared.error();
+  }
+  Descriptor listener(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  // Nobody can connect before it listens, so the mode is in time.
+  if (bind(listener.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
+      chmod(path.c_str(), mode) != 0 || listen(listener.get(), SOMAXCONN) != 0) {
+    return Cannot("listen on " + path);
+  }
+  return AgentSocket{path, std::move(listener), std::move(*lock)};
+}
+
+}  // namespace holdfast::agent_host

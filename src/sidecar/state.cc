@@ -1,0 +1,96 @@
+#include "sidecar/state.h"
+
+#include <utility>
+
+#include "base/archive.h"
+#include "core/locks/fields.h"
+
+namespace holdfast::sidecar {
+namespace {
+
+constexpr std::uint32_t kTenant = 1;
+constexpr std::uint32_t kSession = 2;
+constexpr std::uint32_t kHold = 3;
+
+template <typename A, typename T>
+void TenantFields(A& a, T& x) {
+  a(x.principal, x.name_space, x.session, x.ttl, x.policy);
+}
+template <typename A, typename T>
+void SessionFields(A& a, T& x) {
+  a(x.request_id, x.fingerprint, x.owner, x.ttl, x.revocations);
+}
+template <typename A, typename T>
+void HoldFields(A& a, T& x) {
+  a(x.asked, x.fingerprint, x.local_session, x.ttl, x.lease, x.token, x.guarantee, x.provisional,
+    x.ended, x.delay);
+}
+
+// Its kind, the key of its tenant, its fields.
+template <typename Fields>
+std::string Record(std::uint32_t kind, const Tenant& tenant, const Fields& fields) {
+  ByteWriter out;
+  ArchiveWriter writer(out);
+  writer(kind, tenant.key);
+  fields(writer);
+  return out.Take();
+}
+
+}  // namespace
+
+std::string RecordOf(const Tenant& tenant) {
+  return Record(kTenant, tenant, [&](ArchiveWriter& writer) { TenantFields(writer, tenant); });
+}
+
+std::string RecordOf(const LocalSession& session) {
+  return Record(kSession, *session.tenant,
+                [&](ArchiveWriter& writer) { SessionFields(writer, session); });
+}
+
+std::string RecordOf(const Hold& hold) {
+  return Record(kHold, *hold.tenant, [&](ArchiveWriter& writer) { HoldFields(writer, hold); });
+}
+
+Result<Restored> Restore(const std::map<Id128, std::string>& records, Duration grace) {
+  Restored all;
+  bool whole = true;
+  for (const auto& [key, record] : records) {
+    ByteReader in(record);
+    ArchiveReader reader(in);
+    std::uint32_t kind = 0;
+    Id128 tenant_key{};
+    reader(kind, tenant_key);
+    std::shared_ptr<Tenant>& tenant = all.tenants[tenant_key];
+    if (tenant == nullptr) {
+      tenant = std::make_shared<Tenant>(grace);
+      tenant->key = tenant_key;
+    }
+    if (kind == kTenant) {
+      TenantFields(reader, *tenant);
+    } else if (kind == kSession) {
+      LocalSession& session = all.sessions[key];
+      session.id = key;
+      session.tenant = tenant;
+      SessionFields(reader, session);
+    } else if (kind == kHold) {
+      Hold& hold = all.holds[key];
+      hold.handle = key;
+      hold.tenant = tenant;
+      HoldFields(reader, hold);
+    }
+    whole = whole && in.ok() && in.AtEnd() && kind >= kTenant && kind <= kHold;
+  }
+  for (const auto& [key, tenant] : all.tenants) {
+    whole = whole && tenant->policy.has_value();
+  }
+  for (const auto& [handle, hold] : all.holds) {
+    whole = whole && (IsZero(hold.local_session) || hold.HasEnded() ||
+                      all.sessions.contains(hold.local_session));
+  }
+  if (!whole) {
+    return Error{ErrorCode::kCorrupt, "the saved sessions do not decode, or do not fit", {}, {}};
+  }
+  return all;
+}
+
+}  // namespace holdfast::sidecar
