@@ -43,7 +43,8 @@ function(_holdfast_debian destination)
   install(FILES ${ARGN} DESTINATION "${destination}" COMPONENT debian EXCLUDE_FROM_ALL)
 endfunction()
 _holdfast_debian(/etc/holdfast "${deploy}/holdfast.toml")
-_holdfast_debian(/lib/systemd/system "${deploy}/holdfast.service")
+_holdfast_debian(/lib/systemd/system "${deploy}/holdfast.service"
+                 "${deploy}/agent/holdfast-agent.service" "${deploy}/agent/holdfast-agent.socket")
 install(FILES "${deploy}/debian/logrotate" DESTINATION /etc/logrotate.d RENAME holdfast
         COMPONENT debian EXCLUDE_FROM_ALL)
 _holdfast_debian("${documents}" "${deploy}/debian/copyright"

@@ -194,6 +194,7 @@ Status AgentParts::StartSessions(agent_host::AgentSocket socket) {
   options.sidecar.session_ttl = settings_.session_ttl.value_or(options.sidecar.session_ttl);
   options.sidecar.grace = settings_.grace.value_or(options.sidecar.grace);
   options.sidecar.caches_leaders = settings_.cache_leaders;
+  options.sidecar.has_tls = service.tls;
   options.sidecar.has_credential = !service.token.empty() || !service.tls_cert_file.empty();
   options.credential = {service.tls,
                         {service.tls_cert_file, service.tls_key_file, service.tls_ca_file},

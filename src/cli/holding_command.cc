@@ -293,10 +293,30 @@ int RunByRedlock(const Invocation& invocation, const HoldingCommand& holding,
   return SayEnd(invocation, holding, end, client);
 }
 
+// An agent releases the lock of a killed wrapper when its command must have stopped. The supervisor
+// knows when it has.
+std::function<void(const std::string&)> ReleaseAtAgent(Connection connection,
+                                                       const HoldingCommand& holding) {
+  constexpr Duration kTriedFor = Seconds(1);
+  if (holding.redlock.has_value() || connection.endpoints.empty() ||
+      !connection.endpoints.front().starts_with("unix:")) {
+    return {};
+  }
+  connection.timeout = kTriedFor;
+  return [connection, resource = holding.goal.acquire.resource](const std::string& lease_id) {
+    if (const auto client = Connect(connection); client.ok()) {
+      std::ignore =
+          (*client)->Release({.namespace_name = {}, .resource = resource, .lease_id = lease_id});
+    }
+  };
+}
+
 int RunSupervised(const Invocation& invocation, const HoldingCommand& holding, int& typed_signal) {
-  auto wrapper = exec::Wrapper::Create({.words = holding.command,
-                                        .resource = holding.goal.acquire.resource,
-                                        .spares_leftovers = holding.leave_daemons});
+  auto wrapper =
+      exec::Wrapper::Create({.words = holding.command,
+                             .resource = holding.goal.acquire.resource,
+                             .spares_leftovers = holding.leave_daemons,
+                             .when_orphaned = ReleaseAtAgent(invocation.connection, holding)});
   if (!wrapper.ok()) {
     return SayError(invocation, wrapper.error());
   }

@@ -59,6 +59,7 @@ void AddMembersVerb(CommandLine& line) {
                  "Nodes and agents as the one that is asked knows them by gossip, and its own way "
                  "to each. Nothing that is shown here decides who owns what.")
       .Example("holdfast members")
+      .Exits({})
       .Run([](const Invocation& invocation) {
         return WithClient(invocation,
                           [&](client::Client& client) { return ShowMembers(invocation, client); });

@@ -129,6 +129,9 @@ void Supervisor::Run() {
   }
   end_.kind = ToWrapper::Kind::kEnded;
   Send(link_.number(), end_);
+  if (end_.reason == StopReason::kWrapperGone && command_.when_orphaned) {
+    command_.when_orphaned(start.lease_id);
+  }
 }
 
 bool Supervisor::WaitForStart(ToSupervisor& start) {

@@ -20,6 +20,7 @@
 // started.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,9 @@ struct Command {
   std::vector<std::string> words;  // the program, searched on PATH, and its arguments
   std::string resource;
   bool spares_leftovers = false;  // what it leaves behind when it ends goes on
+  // Runs in the supervisor when the wrapper is gone and the command has been stopped for that. May
+  // be empty.
+  std::function<void(const std::string& lease_id)> when_orphaned = {};
 };
 
 // Whether the calling process has a terminal.

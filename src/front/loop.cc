@@ -218,7 +218,8 @@ void Loop::Forget(Call& call) {
 Status Loop::Permit(const api::Caller& caller, api::Access access, const char* verb,
                     const engine::Request& request) {
   if (options_.agency != nullptr && api::IsAboutNode(verb)) {
-    return Error{ErrorCode::kUnsupported, "this is an agent: ask a node of the service", "endpoints", {}};
+    return Error{
+        ErrorCode::kUnsupported, "this is an agent: ask a node of the service", "endpoints", {}};
   }
   Status status = api::Authorize(caller, access, request);
   if (!status.ok()) {

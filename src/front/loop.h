@@ -105,7 +105,8 @@ class Loop : public engine::Front {
   const api::Authenticator& authenticator() const { return authenticator_; }
   const observe::Telemetry* telemetry() const { return options_.telemetry; }
   api::Surroundings surroundings() const {
-    return {runner_, clock_, *options_.telemetry, *options_.quota, options_.members, options_.agency != nullptr};
+    return {runner_,         clock_,           *options_.telemetry,
+            *options_.quota, options_.members, options_.agency != nullptr};
   }
   Agency* agency() const { return options_.agency; }
   // Authorize, and a line in the audit log if that says no.

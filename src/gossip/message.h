@@ -12,7 +12,7 @@ namespace holdfast::gossip {
 
 // With its signature and the headers of UDP and IPv6 it fits into the 1,280 bytes of any link.
 inline constexpr std::size_t kMessageBytes = 1200;
-inline constexpr std::size_t kTextBytes = 100;  // each text of a card
+inline constexpr std::size_t kTextBytes = 80;  // each text of a card
 
 // Who a member is. Only it changes that, under a new incarnation.
 struct Card {

@@ -82,11 +82,27 @@ class RelayCall final : public front::Call {
     if (!ok) {
       return End({ErrorCode::kUnavailable, "the agent has ended the link", "", ""});
     }
-    if (const Status taken = over_ ? Status() : end_->OnFrame(in_.body(), loop().clock().Boot());
-        !taken.ok()) {
-      return End(taken.error());
+    const BootTime now = loop().clock().Boot();
+    Status taken = over_ ? Status() : AuthenticateAgain(now);
+    taken = taken.ok() && !over_ ? end_->OnFrame(in_.body(), now) : taken;
+    return taken.ok() ? Advance() : End(taken.error());
+  }
+
+  // A link lasts for ever, and new processes come over it: a token that is withdrawn has to end it.
+  Status AuthenticateAgain(BootTime now) {
+    if (now < authenticate_at_) {
+      return {};
     }
-    Advance();
+    authenticate_at_ = now + Seconds(1);
+    auto caller = CallerOf(loop(), context_);
+    if (!caller.ok()) {
+      return caller.error();
+    }
+    if ((*caller)->principal != caller_->principal) {
+      return Error{ErrorCode::kUnavailable, "the token is another identity's now", "", ""};
+    }
+    caller_ = std::move(*caller);
+    return {};
   }
 
   void OnWritten(bool ok) {
@@ -190,6 +206,7 @@ class RelayCall final : public front::Call {
   internal::v1::RelayFrame in_;
   internal::v1::RelayFrame out_;
   grpc::Alarm alarm_;
+  BootTime authenticate_at_{};
   std::optional<BootTime> alarm_at_;
   std::optional<Error> why_;  // to be sent
   bool reading_ = false;

@@ -64,6 +64,13 @@ grpc::Status RpcStatusOf(const Error& error) {
           api::RpcDetails(error)};
 }
 
+Result<std::shared_ptr<const api::Caller>> CallerOf(const front::Loop& loop,
+                                                    const grpc::ServerContext& context) {
+  const api::Authenticator& authenticator = loop.authenticator();
+  return authenticator.IsOpen() ? authenticator.Authenticate({})
+                                : authenticator.Authenticate(CredentialsOf(context));
+}
+
 Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop, front::Call& call,
                                                    const grpc::ServerContext& context,
                                                    const char* verb) {
@@ -71,9 +78,7 @@ Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop, front::Cal
   if (!admitted.ok()) {
     return admitted.error();
   }
-  const api::Authenticator& authenticator = loop.authenticator();
-  auto caller = authenticator.IsOpen() ? authenticator.Authenticate({})
-                                       : authenticator.Authenticate(CredentialsOf(context));
+  auto caller = CallerOf(loop, context);
   if (caller.ok() && loop.agency() != nullptr) {
     if (const Status named = NameSender(*loop.agency(), call, context, **caller); !named.ok()) {
       caller = named.error();

@@ -22,6 +22,9 @@ grpc::Status RpcStatusOf(const Error& error);
 Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop, front::Call& call,
                                                    const grpc::ServerContext& context,
                                                    const char* verb);
+// Who that is by the identities of now, for a call that lasts.
+Result<std::shared_ptr<const api::Caller>> CallerOf(const front::Loop& loop,
+                                                    const grpc::ServerContext& context);
 
 // Tells the client where it had better go next time: to the leader, to the home of a domain, or, at
 // an agent, nowhere else. Before the call is finished.

@@ -135,6 +135,7 @@ Status HttpCall::NameSender(const HttpRequest& request) {
   if (!linger.ok()) {
     return linger.error();
   }
+  is_bound_ = is_bound_ || linger->has_value();
   ActFor(std::make_shared<const engine::Sender>(
       engine::Sender{caller_->authorization, arrival_.connection, arrival_.on_socket, *linger}));
   return {};

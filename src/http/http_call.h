@@ -51,6 +51,9 @@ class HttpCall : public front::Call {
   // The answer may take long, so a client that leaves is looked after.
   bool MayTakeLong() const { return may_wait_ || feed_ != nullptr; }
 
+  // At an agent: to close it may release what its client has.
+  bool is_bound() const { return is_bound_; }
+
   // What the connection's handshake proved; valid as long as the connection.
   virtual const api::Credentials& Certificate() const = 0;
   // Sends a whole response.
@@ -74,6 +77,7 @@ class HttpCall : public front::Call {
 
   const HttpCallOptions& options_;
   front::Arrival arrival_;
+  bool is_bound_ = false;
   const HttpRoute* route_ = nullptr;           // of the request that is being answered
   std::shared_ptr<const api::Caller> caller_;  // null: no request is admitted
   std::unique_ptr<HttpVerb> verb_;

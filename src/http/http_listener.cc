@@ -215,8 +215,8 @@ class Connection final : public Peer {
     }
     state_ = State::kIdle;
     SetDeadline(room_.limits.idle_timeout);
-    if (sender() != nullptr && sender()->linger.has_value()) {
-      SetNoDeadline();  // to close it would release what its client has
+    if (is_bound()) {
+      SetNoDeadline();
     }
     if (buffer_.size() > 0) {
       ReadHeader();

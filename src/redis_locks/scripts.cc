@@ -1,15 +1,12 @@
 #include "redis_locks/scripts.h"
 
-#include <fmt/format.h>
-#include <openssl/sha.h>
-
+#include "base/sha1.h"
 #include "base/text.h"
 
 namespace holdfast::redis_locks {
 namespace {
 
 constexpr std::size_t kScriptsCached = 1024;
-using Sha1 = std::array<unsigned char, SHA_DIGEST_LENGTH>;
 
 }  // namespace
 
@@ -35,10 +32,7 @@ Result<const Script*> ScriptCache::OfText(std::string_view text) {
     by_text_.erase(scripts_.back().text);
     scripts_.pop_back();
   }
-  Sha1 digest{};
-  SHA1(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data());
-  scripts_.push_front(
-      {fmt::format("{:02x}", fmt::join(digest, "")), std::string(text), std::move(*code)});
+  scripts_.push_front({Sha1Hex(text), std::string(text), std::move(*code)});
   by_sha1_.emplace(scripts_.front().sha1, scripts_.begin());
   by_text_.emplace(scripts_.front().text, scripts_.begin());
   return &scripts_.front();
@@ -50,8 +44,7 @@ const Script* ScriptUse::OfSha1(std::string_view sha1) {
   }
   const std::string lower = Lower(sha1);
   const Script* script = cache_.OfSha1(lower);
-  if (script == nullptr && shared_ && lower.size() == 2 * sizeof(Sha1) &&
-      !in_log_.contains(lower)) {
+  if (script == nullptr && shared_ && lower.size() == kSha1Digits && !in_log_.contains(lower)) {
     to_find_ = {lower};
   }
   return script;

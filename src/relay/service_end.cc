@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include "base/sha1.h"
 #include "core/validate.h"
 
 namespace holdfast::relay {
@@ -86,6 +87,13 @@ Status ServiceEnd::OnFrame(std::string_view frame, BootTime now) {
     OnHello(*up->hello);
     return {};
   }
+  const auto is_sound = [](const Follow& one) {
+    return core::ValidateNamespace(one.name_space).ok();
+  };
+  if (up->follows.size() > kNamespacesMax ||
+      !std::all_of(up->follows.begin(), up->follows.end(), is_sound)) {
+    return Error{ErrorCode::kCorrupt, "an agent follows too much, or what is no namespace", {}, {}};
+  }
   if (!welcome_ || up->hello.has_value()) {
     return Error{ErrorCode::kCorrupt, "an agent says hello once, and waits for the answer", {}, {}};
   }
@@ -154,6 +162,9 @@ Status ServiceEnd::Take(const Ask& ask, BootTime now) {
              held_.size() < kNamespacesMax) {
     Hold(ask.id, std::get<core::Command>(std::move(*request)), ask.hold, now);
   } else {
+    if (IsOneOf<core::List>(*request)) {
+      lists_.insert(ask.id);
+    }
     proposals_.push_back({ask.id, std::move(*request)});
   }
   return {};
@@ -180,6 +191,13 @@ Result<engine::Request> ServiceEnd::Admit(const Ask& ask) const {
   }
   if (!setting_.scripts && IsOneOf<core::KeepScript, core::FindScript>(*request)) {
     return Error{ErrorCode::kPermissionDenied, setting_.principal + " may not use scripts", {}, {}};
+  }
+  if (const auto* keep = Asked<core::KeepScript>(*request);
+      keep != nullptr && keep->sha1 != Sha1Hex(keep->text)) {
+    return InvalidArgument("sha1", "that of the script", "the script has another digest");
+  }
+  if (IsOneOf<core::List>(*request) && lists_.size() >= kListsMax) {
+    return Error{ErrorCode::kOverloaded, "too many lists of one agent are on their way", {}, {}};
   }
   Status status = std::visit([](const auto& any) { return core::Validate(any); }, *request);
   status = status.ok() ? setting_.permit(*administers, *request) : status;
@@ -344,6 +362,7 @@ std::string ServiceEnd::TakeFrame() {
     EndFeed(name_space);
   }
   unsent_bytes_ = 0;
+  std::erase_if(lists_, [this](AskId id) { return !open_.contains(id); });
   return Encode(std::exchange(down_, {}));
 }
 

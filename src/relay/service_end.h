@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -26,6 +27,7 @@ class ServiceEnd {
   static constexpr std::size_t kOpenMax = 100'000;     // asks without an answer
   static constexpr std::size_t kNamespacesMax = 1024;  // followed, and with keepalives, each
   static constexpr Duration kHoldMax = Seconds(60);
+  static constexpr std::size_t kListsMax = 64;  // until their answers, which may be large, are sent
 
   struct Setting {
     std::string principal;
@@ -92,6 +94,7 @@ class ServiceEnd {
   bool welcome_ = false;
   std::unordered_map<AskId, Open> open_;
   std::map<AskId, Held> held_;
+  std::set<AskId> lists_;
   std::map<std::string, Revocations> revocations_;  // by namespace
   std::map<std::string, engine::WatchId> feeds_;
   std::vector<engine::Proposal> proposals_;

@@ -23,34 +23,47 @@ Hold* Sidecar::FindRequest(const Asker& asker, const std::string& request_id) {
 }
 
 bool Sidecar::Decide(const Asker& asker, const core::Acquire& command) {
-  if (requests_.contains({asker.identity.principal, asker.name_space, command.request_id})) {
+  const RequestKey key(asker.identity.principal, asker.name_space, command.request_id);
+  if (requests_.contains(key)) {
     Hold* hold = FindRequest(asker, command.request_id);
     return hold != nullptr && hold->fingerprint == core::FingerprintOf(command)
                ? Repeat(asker, *hold)
                : Answer(asker, RefusedAs(core::RefusalCode::kRequestIdReused));
   }
-  if (IsZero(command.session)) {
-    return Begin(asker, command, nullptr);
-  }
   LocalSession* session = FindSession(asker, command.session);
-  if (session == nullptr) {
-    return PassOn(asker, asker.call.request);
+  if (passed_requests_.contains(key) || (session == nullptr && !IsZero(command.session))) {
+    return PassAcquire(asker, command);
   }
-  if (session->ended != core::Cause::kNone) {
+  if (session != nullptr && session->ended != core::Cause::kNone) {
     return Answer(asker, RefusedAs(core::RefusalCode::kSessionEnded));
   }
-  if (const auto own = session->holds.find(command.resource); own != session->holds.end()) {
-    return Answer(
-        asker, RefusedAs(holds_.at(own->second).IsGranted() ? core::RefusalCode::kAlreadyHeld
-                                                            : core::RefusalCode::kAlreadyWaiting));
+  if (session == nullptr || !session->holds.contains(command.resource)) {
+    return Begin(asker, command, session);
   }
-  return Begin(asker, command, session);
+  const bool is_held = holds_.at(session->holds.at(command.resource)).IsGranted();
+  Hold& refused = NewHold(session->tenant, command);
+  refused.ended = core::Cause::kCancelled;
+  refused.refusal = is_held ? core::RefusalCode::kAlreadyHeld : core::RefusalCode::kAlreadyWaiting;
+  refused.gone = true;
+  Remember(refused.handle);
+  return Repeat(asker, refused);
+}
+
+Hold& Sidecar::NewHold(const std::shared_ptr<Tenant>& tenant, const core::Acquire& command) {
+  const Id128 handle = clock_.NewId();
+  Hold& hold = holds_[handle];
+  hold.handle = handle;
+  hold.tenant = tenant;
+  hold.asked = command;
+  hold.fingerprint = core::FingerprintOf(command);
+  requests_[KeyOf(*tenant, command.request_id)] = handle;
+  return hold;
 }
 
 bool Sidecar::Begin(const Asker& asker, const core::Acquire& command, LocalSession* session) {
   const std::shared_ptr<Tenant> tenant = session != nullptr ? session->tenant : TenantOf(asker);
   if (tenant == nullptr) {
-    return PassOn(asker, asker.call.request);
+    return PassAcquire(asker, command);
   }
   if (!tenant->IsSafe() || !asker.identity.up) {
     return false;
@@ -60,21 +73,18 @@ bool Sidecar::Begin(const Asker& asker, const core::Acquire& command, LocalSessi
                        : command.ttl == Duration{} ? policy.ttl_default
                                                    : command.ttl;
   if (session == nullptr && (ttl < policy.ttl_min || ttl > tenant->LongestTtl())) {
-    return PassOn(asker, asker.call.request);
+    return PassAcquire(asker, command);
   }
-  const Id128 handle = clock_.NewId();
-  Hold& hold = holds_[handle];
-  hold.handle = handle;
-  hold.tenant = tenant;
-  hold.fingerprint = core::FingerprintOf(command);
+  Hold& hold = NewHold(tenant, command);
+  const Id128& handle = hold.handle;
   hold.local_session = command.session;
   hold.ttl = ttl;
   hold.revocations = tenant->revocations;
-  hold.asked = command;
   // A grant whose answer was lost is found again by its request id. Where the service could forget
   // that first, it has to be one that expires by itself.
-  const bool on_session = policy.request_memory > 2 * tenant->ttl + options_.grace &&
-                          tenant->claimed.insert(command.resource).second;
+  const bool on_session =
+      policy.request_memory > 2 * tenant->ttl + options_.grace + policy.detach_grace &&
+      tenant->claimed.insert(command.resource).second;
   hold.asked.session = on_session ? tenant->session : Id128{};
   hold.asked.ttl = on_session ? Duration{} : tenant->ttl;
   // The watermark of the process may pass an acquire whose end the agent has yet to learn.
@@ -86,7 +96,6 @@ bool Sidecar::Begin(const Asker& asker, const core::Acquire& command, LocalSessi
   if (session != nullptr) {
     session->holds[command.resource] = handle;
   }
-  requests_[KeyOf(*tenant, command.request_id)] = handle;
   out_.saves.emplace_back(handle, RecordOf(hold));
   return AskFor(asker, hold);
 }

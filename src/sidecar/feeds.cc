@@ -5,7 +5,9 @@
 namespace holdfast::sidecar {
 
 void Feeds::Ask(Identity& identity, const std::string& name_space, Feed& feed) {
-  if (identity.up && !std::exchange(feed.asked, true)) {
+  // One for which there is no room is asked for with its next Follow.
+  if (identity.up && identity.unsent.follows.size() < kFollowsInAFrame &&
+      !std::exchange(feed.asked, true)) {
     identity.unsent.follows.push_back({name_space, feed.index});
   }
 }

@@ -15,6 +15,7 @@ namespace holdfast::sidecar {
 class Feeds {
  public:
   static constexpr Duration kFollowedFor = Seconds(10);
+  static constexpr std::size_t kFollowsInAFrame = 1024;
   static constexpr std::size_t kLeadersMax = 4096;  // of one feed
 
   // Both outlive it.

@@ -66,7 +66,7 @@ Duration Sidecar::LeftOf(const Hold& hold, Duration at_most) const {
 bool Sidecar::Decide(const Asker& asker, const core::Renew& command) {
   Hold* hold = FindHold(asker, command.lease_id, command.resource);
   if (hold == nullptr) {
-    return PassOn(asker, asker.call.request);
+    return PassRenewal(asker, command.lease_id, core::NotRenewed{core::Cause::kReleased, {}, {}});
   }
   if (hold->HasEnded()) {
     return AnswerSaving(asker, core::NotRenewed{hold->ended, {}, {}});

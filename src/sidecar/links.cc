@@ -144,7 +144,8 @@ Status Links::OnAnswer(Identity& identity, relay::Answer& answer, BootTime now) 
   const bool fails = error != nullptr && (error->code == ErrorCode::kUnavailable ||
                                           error->code == ErrorCode::kUnknownOutcome);
   const bool for_long = fails && identity.failing_since != kNever &&
-                        now - identity.failing_since > kFailingFor && Candidates().size() > 1;
+                        now - identity.failing_since > kFailingFor &&
+                        Candidates(identity).size() > 1;
   identity.failing_since = fails ? std::min(identity.failing_since, now) : kNever;
   const Status goes_on = for_long ? Status(*error) : Status();
   const Duration held = std::clamp(answer.held, Duration{}, now - open.sent);
@@ -174,7 +175,7 @@ void Links::Break(Identity& identity, Error why, BootTime now) {
   identity.failing_since = kNever;
   identity.unsent = {};
   identity.unsent_bytes = 0;
-  const std::vector<std::string> candidates = Candidates();
+  const std::vector<std::string> candidates = Candidates(identity);
   const bool all_tried = std::all_of(candidates.begin(), candidates.end(),
                                      [&](const auto& one) { return identity.tried.contains(one); });
   identity.since = now + (identity.IsRefused() ? kPauseAfterRefusal
@@ -207,10 +208,14 @@ void Links::SetRoutes(Routes routes, BootTime now) {
   }
 }
 
-std::vector<std::string> Links::Candidates() const {
+std::vector<std::string> Links::Candidates(const Identity& identity) const {
   std::vector<std::string> all = routes_.good;
+  // Whoever has the key of gossip can name any address, and only TLS shows that a node is there.
+  if (!setting_.has_tls && (setting_.has_credential || !identity.authorization.empty())) {
+    std::erase_if(all, [&](const std::string& one) { return !Has(setting_.endpoints, one); });
+  }
   for (const bool bad : {false, true}) {
-    for (const std::string& endpoint : endpoints_) {
+    for (const std::string& endpoint : setting_.endpoints) {
       if (Has(routes_.bad, endpoint) == bad && !Has(all, endpoint)) {
         all.push_back(endpoint);
       }
@@ -220,7 +225,7 @@ std::vector<std::string> Links::Candidates() const {
 }
 
 void Links::DialNext(Identity& identity, BootTime now) {
-  const std::vector<std::string> candidates = Candidates();
+  const std::vector<std::string> candidates = Candidates(identity);
   auto next = std::find_if(candidates.begin(), candidates.end(),
                            [&](const auto& one) { return !identity.tried.contains(one); });
   if (next == candidates.end()) {
@@ -228,11 +233,11 @@ void Links::DialNext(Identity& identity, BootTime now) {
     next = candidates.begin();
   }
   identity.address = *next;
-  identity.is_learned = !Has(endpoints_, *next);
+  identity.is_learned = !Has(setting_.endpoints, *next);
   identity.tried.insert(*next);
   identity.link = ++last_link_;
   identity.since = now;
-  identity.unsent.hello = {.level = level_};
+  identity.unsent.hello = {.level = setting_.level};
   out_.dials.push_back({identity.link, identity.address, identity.authorization});
 }
 
@@ -259,8 +264,10 @@ void Links::Advance(BootTime now) {
       at = identities_.erase(at);
       continue;
     }
-    if (identity.link == 0 && now >= identity.since &&
-        (!identity.IsRefused() || now - identity.used_at < kPatience)) {
+    // The token of the agent itself may be one that is being replaced.
+    const bool is_wanted = !identity.IsRefused() || now - identity.used_at < kPatience ||
+                           (identity.authorization.empty() && setting_.has_credential);
+    if (identity.link == 0 && now >= identity.since && is_wanted) {
       DialNext(identity, now);
     }
     ++at;

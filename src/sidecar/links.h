@@ -67,9 +67,16 @@ class Links {
     std::function<void(Identity&, relay::Fed&&)> on_fed;
   };
 
-  // `level`: as in relay::Hello. `endpoints` is not empty. `out` outlives it.
-  Links(std::vector<std::string> endpoints, std::uint32_t level, Hooks hooks, Output& out)
-      : endpoints_(std::move(endpoints)), level_(level), hooks_(std::move(hooks)), out_(out) {}
+  struct Setting {
+    std::vector<std::string> endpoints;  // at least one
+    std::uint32_t level = 0;             // as in relay::Hello
+    bool has_tls = false;
+    bool has_credential = false;  // the agent itself
+  };
+
+  // `out` outlives it.
+  Links(Setting setting, Hooks hooks, Output& out)
+      : setting_(std::move(setting)), hooks_(std::move(hooks)), out_(out) {}
 
   // It has a link from now on, until it is not used for a while. Null: there are too many.
   Identity* Use(const std::string& authorization, BootTime now);
@@ -115,12 +122,11 @@ class Links {
   Status OnAnswer(Identity& identity, relay::Answer& answer, BootTime now);
   void Break(Identity& identity, Error why, BootTime now);
   void DialNext(Identity& identity, BootTime now);
-  std::vector<std::string> Candidates() const;
+  std::vector<std::string> Candidates(const Identity& identity) const;
   BootTime GivesUpAt(const Identity& identity) const;
   void Flush(Identity& identity);
 
-  const std::vector<std::string> endpoints_;
-  const std::uint32_t level_;
+  const Setting setting_;
   const Hooks hooks_;
   Output& out_;
   Routes routes_;

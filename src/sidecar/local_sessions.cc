@@ -85,7 +85,8 @@ std::optional<Duration> Sidecar::Prolong(const Asker& asker, LocalSession& sessi
 bool Sidecar::Decide(const Asker& asker, const core::KeepAlive& command) {
   LocalSession* session = FindSession(asker, command.session_id);
   if (session == nullptr) {
-    return PassOn(asker, asker.call.request);
+    return PassRenewal(asker, command.session_id,
+                       core::SessionKept{false, {}, core::Cause::kSessionClosed, 0});
   }
   if (session->ended != core::Cause::kNone) {
     return AnswerSaving(asker, core::SessionKept{false, {}, session->ended, session->revocations});

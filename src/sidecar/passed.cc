@@ -37,49 +37,77 @@ bool Sidecar::PassOn(const Asker& asker, const engine::Request& request) {
   return true;
 }
 
-void Sidecar::NotePassed(const Call& call, const engine::Reply& reply) {
-  const auto* command = std::get_if<core::Command>(&call.request);
-  const auto* outcome = std::get_if<core::Outcome>(&reply.answer);
-  if (command == nullptr || outcome == nullptr || !core::Succeeded(*outcome)) {
-    return;
+// Once it was passed on, a request id stays the service's, whatever could be done with it here now.
+bool Sidecar::PassAcquire(const Asker& asker, const core::Acquire& command) {
+  if (!asker.identity.up) {
+    return false;
   }
-  const auto keep = [&](const Id128& id, core::CommandBody farewell, Duration remaining) {
-    if (!call.sender->linger.has_value() && !passed_.contains(id)) {
-      return;
+  RequestKey key(asker.identity.principal, asker.name_space, command.request_id);
+  if (const auto [at, is_new] = passed_requests_.insert(std::move(key)); is_new) {
+    passed_in_order_.push_back(at);
+  }
+  if (passed_in_order_.size() > kRememberedMax) {
+    passed_requests_.erase(passed_in_order_.front());
+    passed_in_order_.pop_front();
+  }
+  return PassOn(asker, asker.call.request);
+}
+
+// A renewal or a keepalive. It changes hands before the service is asked: else the close of the
+// connection that had it could overtake the answer.
+bool Sidecar::PassRenewal(const Asker& asker, const Id128& id, core::Outcome if_ended) {
+  const auto found = passed_.find(id);
+  if (found != passed_.end() && found->second.ended) {
+    return Answer(asker, std::move(if_ended));
+  }
+  if (found != passed_.end() && asker.identity.up && processes_.Tie(id, *asker.call.sender)) {
+    Passed& passed = found->second;
+    passed.authorization = asker.identity.authorization;
+    passed.until = now_ + passed.ttl;
+    passed.let_go = false;
+  }
+  return PassOn(asker, asker.call.request);
+}
+
+void Sidecar::NotePassed(const Call& call, engine::Reply& reply) {
+  const auto* acquire = relay::Asked<core::Acquire>(call.request);
+  const auto* granted = relay::Outcome<core::Granted>(reply);
+  const auto* keep_alive = relay::Asked<core::KeepAlive>(call.request);
+  auto* kept = relay::Outcome<core::SessionKept>(reply);
+  const auto keep = [&](const Id128& id, const std::string& resource, Duration ttl) {
+    if (call.sender->linger.has_value() || passed_.contains(id)) {
+      Passed& passed = passed_[id] = {std::get<core::Command>(call.request).name_space, resource,
+                                      ttl, call.sender->authorization, now_ + ttl};
+      processes_.Tie(id, *call.sender);
+      out_.saves.emplace_back(id, RecordOf(passed));
+      WakeAt(id, passed.until);
     }
-    passed_[id] = {{{}, command->name_space, std::move(farewell)},
-                   call.sender->authorization,
-                   remaining,
-                   now_ + remaining};
-    processes_.Tie(id, *call.sender);
-    WakeAt(id, now_ + remaining);
   };
-  const auto forget = [&](const Id128& id) {
-    if (passed_.erase(id) > 0) {
-      processes_.Untie(id);
-      WakeAt(id, kNever);
-    }
-  };
-  const core::CommandBody& body = command->body;
-  const auto* acquire = std::get_if<core::Acquire>(&body);
-  const auto* granted = std::get_if<core::Granted>(outcome);
-  const auto* renew = std::get_if<core::Renew>(&body);
-  const auto* renewed = std::get_if<core::Renewed>(outcome);
-  const auto* keep_alive = std::get_if<core::KeepAlive>(&body);
-  const auto* kept = std::get_if<core::SessionKept>(outcome);
   if (acquire != nullptr && granted != nullptr && IsZero(acquire->session)) {
-    keep(granted->lease_id, core::Release{acquire->resource, granted->lease_id},
-         granted->remaining);
-  } else if (renew != nullptr && renewed != nullptr) {
-    keep(renew->lease_id, core::Release{renew->resource, renew->lease_id}, renewed->remaining);
-  } else if (const auto* opened = std::get_if<core::SessionOpened>(outcome)) {
-    keep(opened->session_id, core::CloseSession{opened->session_id}, opened->remaining);
-  } else if (keep_alive != nullptr && kept != nullptr) {
-    keep(keep_alive->session_id, core::CloseSession{keep_alive->session_id}, kept->remaining);
-  } else if (const auto* release = std::get_if<core::Release>(&body)) {
-    forget(release->lease_id);
-  } else if (const auto* close = std::get_if<core::CloseSession>(&body)) {
-    forget(close->session_id);
+    keep(granted->lease_id, acquire->resource, granted->ttl);
+  } else if (const auto* opened = relay::Outcome<core::SessionOpened>(reply)) {
+    keep(opened->session_id, {}, opened->ttl);
+  } else if (kept != nullptr && kept->alive && keep_alive != nullptr) {
+    // A session outlives its ttl while the service is away, and is forgotten here meanwhile.
+    const auto known = passed_.find(keep_alive->session_id);
+    if (known == passed_.end()) {
+      keep(keep_alive->session_id, {}, kept->remaining);
+    } else if (known->second.ended) {
+      *kept = {false, {}, core::Cause::kSessionClosed, kept->revocations};
+    }
+  } else if (const auto* release = relay::Asked<core::Release>(call.request)) {
+    ForgetPassed(release->lease_id);
+  } else if (const auto* close = relay::Asked<core::CloseSession>(call.request)) {
+    ForgetPassed(close->session_id);
+  }
+}
+
+void Sidecar::ForgetPassed(const Id128& id) {
+  if (passed_.contains(id)) {
+    processes_.Untie(id);
+    WakeAt(id, kNever);
+    out_.saves.emplace_back(id, "");
+    passed_.erase(id);
   }
 }
 
@@ -88,13 +116,21 @@ void Sidecar::Tend(const Id128& id, Passed& passed) {
   if (now_ < passed.until) {
     return WakeAt(id, passed.until);
   }
-  Identity* identity = passed.let_go ? links_.Use(passed.authorization, now_) : nullptr;
-  if (identity != nullptr && identity->up) {
-    links_.Ask(
-        *identity, passed.farewell, {}, [](Heard& /*unheard*/) {}, now_);
+  Identity* identity =
+      std::exchange(passed.let_go, false) ? links_.Use(passed.authorization, now_) : nullptr;
+  if (identity == nullptr || !identity->up) {
+    return ForgetPassed(id);
   }
-  processes_.Untie(id);
-  passed_.erase(id);
+  core::Command farewell{{}, passed.name_space, core::CloseSession{id}};
+  if (!passed.resource.empty()) {
+    farewell.body = core::Release{passed.resource, id};
+  }
+  links_.Ask(
+      *identity, farewell, {}, [](Heard& /*unheard*/) {}, now_);
+  // A batch applies renewals first, so none may follow until that is surely done.
+  passed.ended = true;
+  passed.until = now_ + passed.ttl;
+  WakeAt(id, passed.until);
 }
 
 }  // namespace holdfast::sidecar

@@ -21,7 +21,7 @@ Sidecar::Sidecar(Options options, engine::Clock& clock, Restored restored)
       clock_(clock),
       client_id_(ToHex(clock.NewId())),
       now_(clock.Boot()),
-      links_(options_.endpoints, options_.level,
+      links_({options_.endpoints, options_.level, options_.has_tls, options_.has_credential},
              {.on_change =
                   [this](Identity& identity) {
                     stirred_ = true;
@@ -170,7 +170,7 @@ bool Sidecar::Decide(Call& call) {
   if (identity->IsRefused() && now_ < identity->since) {
     return fail(*identity->trouble);
   }
-  if (identity->principal.empty()) {
+  if (identity->principal.empty() || identity->IsRefused()) {
     return false;
   }
   const std::string* scope =

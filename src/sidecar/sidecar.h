@@ -40,6 +40,7 @@ struct Options {
   Duration session_ttl = Seconds(45);  // as far as the policy of a namespace allows
   Duration grace = Seconds(45);
   bool caches_leaders = false;
+  bool has_tls = false;
   bool has_credential = false;  // of its own, which it lends only to processes on its socket
   std::uint32_t level = core::kFeatureLevelMax;
 };
@@ -112,14 +113,6 @@ class Sidecar {
     AskId asking = 0;  // it was passed on as it is
     Id128 hold{};      // or waits for what this one has asked
   };
-  // A lease or session that a process has from the service itself, since its ttl is too long.
-  struct Passed {
-    core::Command farewell;
-    std::string authorization;
-    Duration ttl{};
-    BootTime until{};
-    bool let_go = false;
-  };
   // A request with the identity that asks. To decide is to answer it or to ask the service; false:
   // it cannot be decided yet.
   struct Asker {
@@ -153,7 +146,10 @@ class Sidecar {
 
   // passed.cc: what goes to the service as it is.
   bool PassOn(const Asker& asker, const engine::Request& request);
-  void NotePassed(const Call& call, const engine::Reply& reply);
+  void NotePassed(const Call& call, engine::Reply& reply);
+  bool PassAcquire(const Asker& asker, const core::Acquire& command);
+  bool PassRenewal(const Asker& asker, const Id128& id, core::Outcome if_ended);
+  void ForgetPassed(const Id128& id);
   void Tend(const Id128& id, Passed& passed);
 
   // tenants.cc: the sessions to the service.
@@ -181,6 +177,7 @@ class Sidecar {
   bool Decide(const Asker& asker, const core::Cancel& command);
   bool Begin(const Asker& asker, const core::Acquire& command, LocalSession* session);
   bool Repeat(const Asker& asker, Hold& hold);
+  Hold& NewHold(const std::shared_ptr<Tenant>& tenant, const core::Acquire& command);
   bool AskFor(const Asker& asker, Hold& hold);
   void OnAcquired(Hold& hold, Heard& heard);
   void NoteGrant(Hold& hold, const core::Granted& granted, const Timing& timing);
@@ -230,6 +227,8 @@ class Sidecar {
   std::map<Id128, Passed> passed_;
   std::map<RequestKey, Id128> requests_;  // of holds and sessions
   std::deque<Id128> remembered_;
+  std::set<RequestKey> passed_requests_;
+  std::deque<std::set<RequestKey>::iterator> passed_in_order_;
   std::uint64_t last_sequence_ = 0;
   std::set<std::uint64_t> undecided_;  // sequences of acquires
 

@@ -11,6 +11,7 @@ namespace {
 constexpr std::uint32_t kTenant = 1;
 constexpr std::uint32_t kSession = 2;
 constexpr std::uint32_t kHold = 3;
+constexpr std::uint32_t kPassed = 4;  // has no tenant
 
 template <typename A, typename T>
 void TenantFields(A& a, T& x) {
@@ -51,6 +52,13 @@ std::string RecordOf(const Hold& hold) {
   return Record(kHold, *hold.tenant, [&](ArchiveWriter& writer) { HoldFields(writer, hold); });
 }
 
+std::string RecordOf(const Passed& passed) {
+  ByteWriter out;
+  ArchiveWriter writer(out);
+  writer(kPassed, passed.name_space, passed.resource, passed.ttl);
+  return out.Take();
+}
+
 Result<Restored> Restore(const std::map<Id128, std::string>& records, Duration grace) {
   Restored all;
   bool whole = true;
@@ -58,8 +66,15 @@ Result<Restored> Restore(const std::map<Id128, std::string>& records, Duration g
     ByteReader in(record);
     ArchiveReader reader(in);
     std::uint32_t kind = 0;
+    reader(kind);
+    if (kind == kPassed) {
+      Passed& passed = all.passed[key];
+      reader(passed.name_space, passed.resource, passed.ttl);
+      whole = whole && in.ok();
+      continue;
+    }
     Id128 tenant_key{};
-    reader(kind, tenant_key);
+    reader(tenant_key);
     std::shared_ptr<Tenant>& tenant = all.tenants[tenant_key];
     if (tenant == nullptr) {
       tenant = std::make_shared<Tenant>(grace);

@@ -109,6 +109,20 @@ struct Hold {
   bool HasEnded() const { return ended != core::Cause::kNone; }
 };
 
+// A lease or session that a process has from the service itself, since its ttl is too long.
+struct Passed {
+  // Saved.
+  std::string name_space;
+  std::string resource;  // empty: a session
+  Duration ttl{};
+
+  std::string authorization;  // of its process
+  BootTime until{};
+  bool let_go = false;  // `until` is the end of a linger
+  bool ended = false;   // by the agent
+};
+
+std::string RecordOf(const Passed& passed);
 std::string RecordOf(const Tenant& tenant);
 std::string RecordOf(const LocalSession& session);
 std::string RecordOf(const Hold& hold);
@@ -117,6 +131,7 @@ struct Restored {
   std::map<Id128, std::shared_ptr<Tenant>> tenants;
   std::map<Id128, LocalSession> sessions;
   std::map<Id128, Hold> holds;
+  std::map<Id128, Passed> passed;
 };
 // All or nothing: a session that is taken up without one of its holds would keep that for ever.
 Result<Restored> Restore(const std::map<Id128, std::string>& records, Duration grace);

@@ -30,6 +30,11 @@ void Sidecar::TakeUp(Restored&& restored) {
   tenants_ = std::move(restored.tenants);
   sessions_ = std::move(restored.sessions);
   holds_ = std::move(restored.holds);
+  passed_ = std::move(restored.passed);
+  for (auto& [id, passed] : passed_) {
+    passed.until = now_ + passed.ttl;
+    WakeAt(id, passed.until);
+  }
   for (const auto& [key, tenant] : tenants_) {
     tenants_by_name_[{tenant->principal, tenant->name_space}] = tenant;
     tenant->lease.Resume(tenant->ttl, now_);
@@ -45,8 +50,9 @@ void Sidecar::TakeUp(Restored&& restored) {
   for (auto& [handle, hold] : holds_) {
     Tenant& tenant = *hold.tenant;
     const bool by_session = !IsZero(hold.local_session) && hold.IsGranted() && !hold.provisional;
-    hold.until = by_session ? kNever : now_ + std::max(hold.ttl, tenant.policy->detach_grace);
-    hold.until = hold.IsGranted() && !by_session ? now_ + hold.ttl : hold.until;
+    const Duration left =
+        hold.IsGranted() ? hold.ttl : std::max(hold.ttl, tenant.policy->detach_grace);
+    hold.until = by_session ? kNever : now_ + left;
     hold.ask_at = now_ + hold.delay;
     hold.may_be_done = true;
     hold.checks = hold.IsGranted() && !hold.provisional;

@@ -156,7 +156,11 @@ class AgentsLife {
       return dice.UpTo(dice.OneIn(2) ? kFaultAtMost : Seconds(3));
     };
     AddBlow("agent killed", Seconds(5), down(&Site::Kill));
-    AddBlow("agent's file lost", Seconds(20), down(&Site::CutPower));
+    AddBlow("agent's file lost", Seconds(20),
+            [this, lose = down(&Site::CutPower)](AgentSite& agent, Dice& dice) {
+              known_from_[&agent] = last_token_ + 1;
+              lose(agent, dice);
+            });
     AddBlow("agent paused", Seconds(10),
             [how_long](AgentSite& agent, Dice& dice) { agent.Pause(0, how_long(dice)); });
     AddBlow("agent cut off", Seconds(10),
@@ -311,7 +315,7 @@ class AgentsLife {
       cluster_.RunFor(kAtOnce);
       for (const core::Token token : tokens) {
         cluster_.counts()["lock of a dead process released"] += token != 0 ? 1 : 0;
-        if (held_.contains(token)) {
+        if (held_.contains(token) && token >= known_from_[process.agent]) {
           cluster_.Violated(fmt::format("a dead process keeps token {}: {}", token, process.name));
         }
       }
@@ -350,6 +354,8 @@ class AgentsLife {
   std::map<Id128, Session> sessions_;
   std::set<core::Token> held_;
   core::Token last_token_ = 0;
+  // A long lease can be renewed through an agent that has lost its file, and only ends by its ttl.
+  std::map<const AgentSite*, core::Token> known_from_;
   BootTime served_at_{};
 };
 

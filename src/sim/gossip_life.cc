@@ -187,7 +187,7 @@ void MeasureTrouble(Company& company, Duration time, GossipFigures& figures) {
   company.network.lost = 0;
 }
 
-// The witnesses have seen the others die, under higher incarnations than these will begin with.
+// The witnesses have seen the others die, under no lower incarnations than these will begin with.
 std::optional<Duration> MeasureMassRestart(Company& company) {
   constexpr std::size_t kEveryNth = 10;
   std::vector<std::size_t> restarted;

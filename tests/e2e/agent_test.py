@@ -188,7 +188,7 @@ class Decisions(AgentTest):
         harness.wait_until(lambda: agent.allow(cost=4).status == 429, "a refusal")
 
         scrape = metrics_test.Scrape(agent.peer.call("GET", "/metrics").text)
-        page = {name: row for name, row in metrics_test.documented().items() if name.startswith("holdfast_agent_")}
+        page = metrics_test.documented("## Quota of an agent")
         self.assertEqual({name: kind for name, (kind, _) in page.items()}, scrape.types)
         for name, (_, labels) in page.items():
             self.assertEqual(set(labels), scrape.labels[name], name)

@@ -6,10 +6,12 @@ import re
 import subprocess
 import tomllib
 
+import agents
 import harness
 
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 KUBERNETES = os.path.join(REPOSITORY, "deploy/kubernetes")
+AGENT = os.path.join(REPOSITORY, "deploy/agent")
 COMPOSE = os.path.join(REPOSITORY, "deploy/docker/cluster.yaml")
 API = {"Namespace": "v1", "Service": "v1", "StatefulSet": "apps/v1", "PodDisruptionBudget": "policy/v1",
        "NetworkPolicy": "networking.k8s.io/v1"}
@@ -125,6 +127,34 @@ class Kubernetes(Case):
         answer = harness.run("server", *self.arguments(), "--print-config")
         self.assertEqual(0, answer.code, answer)
         self.assertIn('address = "holdfast-0.holdfast:7430"', answer.out)
+
+
+class Agents(agents.TestCase):
+    def test_the_commands_of_the_pods_start_an_agent(self) -> None:
+        """With their volumes in the folder of the test, and a service and a port of its own."""
+        service = self.server()
+        for name in ("daemonset", "sidecar"):
+            pod = documents(os.path.join(AGENT, name + ".yaml"))[0]["spec"]["template"]["spec"]
+            containers = {one["name"]: one for one in pod["initContainers"] + pod["containers"]}
+            mounts = {mount["mountPath"]: mount["name"] for mount in containers["agent"]["volumeMounts"]}
+            self.assertEqual(set(mounts.values()), {volume["name"] for volume in pod["volumes"]})
+            options = dict(word.partition("=")[::2] for word in containers["agent"]["args"])
+            for path in (value for value in options.values() if value.startswith("/")):
+                self.assertTrue(path in mounts or os.path.dirname(path) in mounts, path)
+            own = {"--state-dir": self.path(name), "--token-file": self.write("token", "a-token-of-a-worker"),
+                   "--http": "127.0.0.1:0"}
+            self.assertLessEqual(set(options), flags_of("agent"))
+            words = [f"{option}={own.get(option, value)}" for option, value in options.items()
+                     if option not in ("--sessions", "--socket", "--endpoints", "--ca")]
+            self.agent(service.address, *words, name=name).json("acquire", name)
+
+    def test_the_units_are_verified(self) -> None:
+        for name in ("holdfast-agent.service", "holdfast-agent.socket"):
+            with open(os.path.join(AGENT, name), encoding="utf-8") as file:
+                unit = self.write(name, file.read().replace("/usr/bin/holdfast", harness.BINARY))
+        verified = subprocess.run(["systemd-analyze", "verify", "--man=no", unit, self.path("holdfast-agent.service")],
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        self.assertEqual((verified.returncode, verified.stdout), (0, ""))
 
 
 class Compose(Case):

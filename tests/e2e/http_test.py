@@ -240,6 +240,7 @@ class Verbs(HttpCase):
         post("/v1/feature-level/set", level=3)
         self.assertGreater(int(post("/v1/locks/allot-token", resource="elsewhere")["fencing_token"]), 1)
         self.assertEqual(both("/v1/status")["role"], "leader")
+        self.assertEqual(both("/v1/members"), {"self": "", "members": []})
         self.assertFalse(post("/v1/step-down").get("stepping_down"), "it is alone")
         self.assertIs(post("/v1/nodes/remove", name="n1")["removed"], False, "it is alone")
         self.assertGreater(len(post("/v1/hot-resources")["resources"]), 0)

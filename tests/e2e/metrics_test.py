@@ -26,12 +26,14 @@ def read(*path):
         return file.read()
 
 
-def documented():
-    """name -> (type, labels) of the tables of docs/METRICS.md."""
+def documented(*headings):
+    """name -> (type, labels) of the tables of docs/METRICS.md: of all, or of those under these headings."""
     rows = {}
+    heading = ""
     for line in read("docs", "METRICS.md").splitlines():
         cells = [cell.strip() for cell in line.strip("|").split("|")]
-        if line.startswith("| `holdfast_"):
+        heading = line if line.startswith("#") else heading
+        if line.startswith("| `holdfast_") and (heading in headings or not headings):
             name = cells[0].strip("`")
             assert name not in rows, f"{name} is there twice"
             rows[name] = cells[1], frozenset(re.findall(r"`([a-z_]+)`", cells[2]))
@@ -80,7 +82,7 @@ class Page(MetricsCase):
                            self.scrape().value("holdfast_snapshots_total") > 0, "a snapshot")
         scrape = self.scrape()
         page = {name: row for name, row in documented().items()
-                if not name.startswith(("holdfast_agent_", "holdfast_region_"))}
+                if not name.startswith(("holdfast_agent_", "holdfast_gossip_", "holdfast_region_"))}
         self.assertEqual(set(page), set(scrape.types))
         for name, (kind, labels) in page.items():
             self.assertEqual(kind, scrape.types[name], name)

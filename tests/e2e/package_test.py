@@ -72,7 +72,8 @@ class Contents(harness.TestCase):
         with tarfile.open(self.path("files.tar")) as archive:
             members = {member.name.removeprefix("./"): member for member in archive}
         for name, mode in (("usr/bin/holdfast", 0o755), ("usr/bin/holdfast-bench", 0o755),
-                           (CONFIGURATION[1:], 0o644), (UNIT, 0o644), ("etc/logrotate.d/holdfast", 0o644),
+                           (CONFIGURATION[1:], 0o644), (UNIT, 0o644), ("lib/systemd/system/holdfast-agent.socket", 0o644),
+                           ("etc/logrotate.d/holdfast", 0o644),
                            ("usr/share/man/man1/holdfast.1.gz", 0o644),
                            ("usr/share/doc/holdfast/copyright", 0o644)):
             self.assertIn(name, members)

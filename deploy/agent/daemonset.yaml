@@ -1,0 +1,71 @@
+# kubectl apply -n holdfast -f deploy/agent/daemonset.yaml
+# One agent on each node, for the cluster of deploy/kubernetes. It has no identity of its own: each pod
+# brings its token. A pod mounts the folder, not the socket, which is made anew at each start:
+#
+#   env:          [{name: HOLDFAST_ENDPOINTS, value: "unix:/run/holdfast/agent.sock"}]
+#   volumeMounts: [{name: holdfast, mountPath: /run/holdfast, readOnly: true}]
+#   volumes:      [{name: holdfast, hostPath: {path: /run/holdfast/socket, type: Directory}}]
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: holdfast-agent
+spec:
+  selector:
+    matchLabels: {app: holdfast-agent}
+  # The old one has to be gone before the new one can have the socket. Holders outlive that if it takes
+  # less than their ttl, so have the image on the nodes before.
+  updateStrategy:
+    rollingUpdate: {maxSurge: 0, maxUnavailable: 1}
+  template:
+    metadata:
+      labels: {app: holdfast-agent}
+    spec:
+      terminationGracePeriodSeconds: 5
+      initContainers:
+        # The kubelet makes both folders for root.
+        - name: folders
+          image: holdfast
+          command: [chown, "7420", /run/holdfast, /var/lib/holdfast]
+          securityContext:
+            runAsUser: 0
+            capabilities: {drop: [ALL], add: [CHOWN]}
+          volumeMounts:
+            - {name: socket, mountPath: /run/holdfast}
+            - {name: state, mountPath: /var/lib/holdfast}
+      containers:
+        - name: agent
+          image: holdfast
+          command: [holdfast, agent]
+          args:
+            - --sessions
+            - --socket=/run/holdfast/agent.sock
+            - --socket-mode=666
+            - --state-dir=/var/lib/holdfast
+            - --endpoints=holdfast-client:7420
+            - --ca=/etc/holdfast/tls/ca.crt
+            # Only metrics: other machines reach this address.
+            - --http=0.0.0.0:7440
+          ports:
+            - {name: metrics, containerPort: 7440}
+          resources:
+            requests: {cpu: 100m, memory: 128Mi}
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 7420
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: socket, mountPath: /run/holdfast}
+            - {name: state, mountPath: /var/lib/holdfast}
+            - {name: tls, mountPath: /etc/holdfast/tls, readOnly: true}
+      volumes:
+        - name: socket
+          hostPath: {path: /run/holdfast/socket, type: DirectoryOrCreate}
+        # Has the ids of sessions and leases, so no other pod mounts it.
+        - name: state
+          hostPath: {path: /run/holdfast/state, type: DirectoryOrCreate}
+        - name: tls
+          secret:
+            secretName: holdfast-tls
+            items: [{key: ca.crt, path: ca.crt}]

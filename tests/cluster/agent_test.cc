@@ -1,0 +1,443 @@
+// Processes behind agents, in virtual time: each row of the table in docs/AGENT.md.
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "sim/agent_site.h"
+
+namespace holdfast::sim {
+namespace {
+
+using core::Cause;
+using core::RefusalCode;
+using relay::Outcome;
+using sidecar::Standing;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+using Answer = std::shared_ptr<std::optional<engine::Reply>>;
+
+class BehindAgent : public ::testing::Test {
+ protected:
+  BehindAgent() {
+    cluster_.on_applied = [this](const core::Batch& batch, const core::Applied& applied) {
+      commands_ += batch.commands.size();
+      std::vector<core::Event> events = applied.events;
+      hub_.Publish(batch.index, batch.wall, events);
+    };
+    for (int node = 0; node < cluster_.size(); ++node) {
+      cluster_.Start(node);
+    }
+    cluster_.RunUntil([this] { return cluster_.Serves(); }, Seconds(10));
+    cluster_.RunFor(Seconds(1));
+    Start({});
+  }
+  void TearDown() override { EXPECT_EQ(cluster_.violation(), ""); }
+
+  // The old one stays, since events refer to it.
+  void Start(const sidecar::Options& options) {
+    agent_ = agents_
+                 .emplace_back(
+                     std::make_unique<AgentSite>(cluster_, hub_, "host", agents_.size(), options))
+                 .get();
+    agent_->sender_of = [this](const std::string& /*process*/) { return sender_; };
+    agent_->on_report = [this](const sidecar::Report& report) { told_.push_back(report.standing); };
+    agent_->Start(0);
+  }
+
+  static engine::Request RequestOf(core::CommandBody body) {
+    return core::Command{"somebody", "default", std::move(body)};
+  }
+  static engine::Request RequestOf(core::Query query) { return query; }
+
+  template <typename Body>
+  Answer Send(const std::string& process, Body body) {
+    auto answer = std::make_shared<std::optional<engine::Reply>>();
+    const auto keep = [answer](engine::Reply&& reply) { *answer = std::move(reply); };
+    if (process == "direct") {
+      cluster_.Serve(cluster_.Leader(), RequestOf(std::move(body)), keep);
+    } else {
+      agent_->ServeFor(process, RequestOf(std::move(body)), keep);
+    }
+    cluster_.RunFor(Millis(100));
+    return answer;
+  }
+  engine::Reply Await(const Answer& answer) {
+    EXPECT_TRUE(cluster_.RunUntil([&] { return answer->has_value(); }, Seconds(5)));
+    return answer->has_value() ? std::move(**answer) : engine::Reply();
+  }
+  template <typename Result, typename Body>
+  Result Get(const std::string& process, Body body) {
+    engine::Reply reply = Await(Send(process, std::move(body)));
+    Result* result = nullptr;
+    if constexpr (std::is_same_v<Result, Error>) {
+      result = std::get_if<Error>(&reply.answer);
+    } else if constexpr (std::is_constructible_v<core::Outcome, Result>) {
+      result = Outcome<Result>(reply);
+    } else {
+      result = relay::View<Result>(reply);
+    }
+    EXPECT_NE(result, nullptr) << process
+                               << " has another kind of answer: " << reply.answer.index();
+    return result != nullptr ? std::move(*result) : Result();
+  }
+
+  core::Acquire Wish(const std::string& owner, Duration ttl = Seconds(10), Duration wait = {}) {
+    core::Acquire acquire;
+    acquire.resource = "r";
+    acquire.request_id = "id" + std::to_string(++requests_);
+    acquire.owner = owner;
+    acquire.ttl = ttl;
+    acquire.wait = wait;
+    return acquire;
+  }
+  core::Granted Lock(const std::string& process, Duration ttl = Seconds(10)) {
+    return Get<core::Granted>(process, Wish(process, ttl));
+  }
+  Id128 Open(const std::string& process) {
+    return Get<core::SessionOpened>(
+               process,
+               core::OpenSession{"open" + std::to_string(++requests_), process, Seconds(10), {}})
+        .session_id;
+  }
+  core::Granted LockOn(const std::string& process, const Id128& session) {
+    core::Acquire acquire = Wish(process, {});
+    acquire.session = session;
+    return Get<core::Granted>(process, acquire);
+  }
+  static core::Renew Renew(const core::Granted& granted) { return {"r", granted.lease_id}; }
+  void KeepFor(const std::string& process, const core::Granted& granted, int seconds) {
+    for (int i = 0; i < seconds; ++i) {
+      cluster_.RunFor(Millis(900));
+      Get<core::Renewed>(process, Renew(granted));
+    }
+  }
+  core::ResourceView Describe() {
+    return Get<core::ResourceView>("direct", core::Describe{"default", "r"});
+  }
+  std::string Holder() {
+    const core::ResourceView view = Describe();
+    return view.holder != nullptr ? view.holder->owner : "nobody";
+  }
+
+  engine::WatchHub hub_;
+  Cluster cluster_{1, 3};
+  std::vector<std::unique_ptr<AgentSite>> agents_;
+  AgentSite* agent_ = nullptr;
+  engine::Sender sender_{{}, 0, true, Duration{}};
+  std::vector<Standing> told_;
+  std::size_t commands_ = 0;
+  int requests_ = 0;
+};
+
+TEST_F(BehindAgent, RenewalsAndSessionsCostTheLogNothing) {
+  const core::Granted granted = Lock("a");
+  const std::size_t before = commands_;
+  KeepFor("a", granted, 10);
+  const Id128 session = Open("b");
+  EXPECT_TRUE(Get<core::SessionKept>("b", core::KeepAlive{session}).alive);
+  EXPECT_TRUE(Get<core::SessionClosed>("b", core::CloseSession{session}).closed);
+  EXPECT_EQ(commands_, before);
+  EXPECT_EQ(agent_->Counts().saved, 13U);
+  KeepFor("a", granted, 60);
+  EXPECT_EQ(commands_, before + 4) << "a keepalive for each third of the session's ttl";
+  EXPECT_THAT(told_, ElementsAre(Standing::kSafe));
+}
+
+TEST_F(BehindAgent, ProcessesQueueWithEverybodyElse) {
+  core::Granted granted = Lock("a");
+  EXPECT_EQ(Get<core::Refused>("b", Wish("b")).code, RefusalCode::kHeld);
+  std::vector<std::pair<std::string, Answer>> queue;
+  for (const std::string process : {"b", "direct", "c"}) {
+    queue.emplace_back(process, Send(process, Wish(process, Seconds(10), Seconds(300))));
+  }
+  EXPECT_EQ(Describe().queue_length, 3U);
+  std::string holder = "a";
+  for (const auto& [process, answer] : queue) {
+    EXPECT_TRUE(Get<core::Released>(holder, core::Release{"r", granted.lease_id}).released);
+    engine::Reply reply = Await(answer);
+    ASSERT_NE(Outcome<core::Granted>(reply), nullptr);
+    granted = *Outcome<core::Granted>(reply);
+    EXPECT_TRUE(granted.provisional);
+    KeepFor(holder = process, granted, 60);
+    EXPECT_EQ(Holder(), process);
+  }
+}
+
+TEST_F(BehindAgent, TheEndOfAProcessReleasesAndWithdraws) {
+  Lock("a");
+  Send("b", Wish("b", Seconds(10), Seconds(60)));
+  agent_->HangUp("b");
+  cluster_.RunFor(Millis(100));
+  EXPECT_EQ(Describe().queue_length, 0U);
+  agent_->HangUp("a");
+  cluster_.RunFor(Millis(100));
+  EXPECT_EQ(Describe().state, core::ResourceState::kFree);
+  LockOn("c", Open("c"));
+  agent_->HangUp("c");
+  cluster_.RunFor(Millis(100));
+  EXPECT_EQ(Describe().state, core::ResourceState::kFree);
+}
+
+TEST_F(BehindAgent, ALongLeaseIsTheServicesOwnAndEndsWithItsProcess) {
+  EXPECT_GT(Lock("a", Seconds(300)).remaining, Seconds(299));
+  EXPECT_TRUE(IsZero(Describe().holder->session));
+  agent_->HangUp("a");
+  cluster_.RunFor(Millis(100));
+  EXPECT_EQ(Holder(), "nobody");
+}
+
+TEST_F(BehindAgent, ALongLeaseChangesHandsBeforeItsRenewalIsAnswered) {
+  const core::Granted granted = Lock("a", Seconds(300));
+  agent_->Kill(0);
+  agent_->Start(0);
+  Get<core::Renewed>("a", Renew(granted));
+  agent_->CutOff(Millis(300));
+  const Answer renewal = Send("b", Renew(granted));
+  agent_->HangUp("a");
+  engine::Reply reply = Await(renewal);
+  EXPECT_NE(Outcome<core::Renewed>(reply), nullptr);
+  EXPECT_EQ(Holder(), "a");
+  agent_->HangUp("b");
+  EXPECT_EQ(Get<core::NotRenewed>("c", Renew(granted)).cause, Cause::kReleased);
+  EXPECT_EQ(Holder(), "nobody");
+}
+
+TEST_F(BehindAgent, AHoldOnALongSessionEndsOnlyWithThat) {
+  const Id128 session =
+      Get<core::SessionOpened>("a", core::OpenSession{"open", "a", Seconds(300), {}}).session_id;
+  Get<core::Renewed>("b", Renew(LockOn("a", session)));
+  agent_->HangUp("b");
+  cluster_.RunFor(Millis(100));
+  EXPECT_EQ(Holder(), "a");
+  agent_->HangUp("a");
+  cluster_.RunFor(Millis(100));
+  EXPECT_EQ(Holder(), "nobody");
+}
+
+TEST_F(BehindAgent, ARefusalOfItsOwnIsRemembered) {
+  core::Acquire again = Wish("a", {});
+  again.session = Open("a");
+  const core::Granted granted = LockOn("a", again.session);
+  EXPECT_EQ(Get<core::Refused>("a", again).code, RefusalCode::kAlreadyHeld);
+  Get<core::Released>("a", core::Release{"r", granted.lease_id});
+  EXPECT_EQ(Get<core::Refused>("a", again).code, RefusalCode::kAlreadyHeld);
+}
+
+TEST_F(BehindAgent, NothingHangsOnTheSessionWhereRequestsAreSoonForgotten) {
+  core::ChangeNamespace change{core::NamespaceVerb::kSet, "default", {}};
+  change.patch.detach_grace = Seconds(600);
+  Get<core::NamespaceChanged>("direct", change);
+  KeepFor("a", Lock("a"), 60);
+  EXPECT_TRUE(IsZero(Describe().holder->session));
+}
+
+TEST_F(BehindAgent, ATokenGoesToAnAddressOfGossipOnlyOverTls) {
+  for (const bool has_tls : {false, true}) {
+    sidecar::Options options;
+    options.endpoints = {"configured"};
+    options.has_credential = true;
+    options.has_tls = has_tls;
+    sidecar::Sidecar sidecar(options, cluster_.clock(0), {});
+    sidecar.SetRoutes({.good = {"rumoured"}, .bad = {}});
+    EXPECT_EQ(sidecar.Advance().dials.at(0).address, has_tls ? "rumoured" : "configured");
+  }
+}
+
+TEST_F(BehindAgent, ALingerPostponesTheRelease) {
+  sender_.linger = Seconds(3);
+  Lock("a");
+  agent_->HangUp("a");
+  cluster_.RunFor(Millis(2800));
+  EXPECT_EQ(Holder(), "a");
+  cluster_.RunFor(Millis(300));
+  EXPECT_EQ(Holder(), "nobody");
+
+  sender_.linger.reset();
+  const core::Granted granted = Lock("b");
+  agent_->HangUp("b");
+  KeepFor("another", granted, 15);
+  EXPECT_EQ(Holder(), "b");
+}
+
+TEST_F(BehindAgent, AProcessThatWasKeptWaitingHasNotLetGo) {
+  const core::Granted granted = Lock("a");
+  agent_->Pause(0, Seconds(2));
+  agent_->HangUp("a");
+  cluster_.RunFor(Seconds(3));
+  EXPECT_EQ(Holder(), "a");
+  KeepFor("a", granted, 7);
+  agent_->HangUp("a");
+  cluster_.RunFor(Millis(100));
+  EXPECT_EQ(Holder(), "nobody");
+}
+
+TEST_F(BehindAgent, AStoppedProcessLosesItsLockAfterTtlAndLockDelay) {
+  const core::Granted granted = Lock("a");
+  cluster_.RunFor(Millis(19'500));
+  EXPECT_EQ(Get<core::NotRenewed>("a", Renew(granted)).cause, Cause::kExpired);
+  EXPECT_EQ(Holder(), "a");
+  cluster_.RunFor(Millis(500));
+  EXPECT_EQ(Holder(), "nobody");
+}
+
+TEST_F(BehindAgent, ARequestIdHasOneEffect) {
+  const core::Acquire wish = Wish("a");
+  const auto granted = Get<core::Granted>("a", wish);
+  agent_->Kill(0);
+  agent_->Start(0);
+  EXPECT_EQ(Get<core::Granted>("a", wish).lease_id, granted.lease_id);
+  core::Acquire other = wish;
+  other.ttl = Seconds(5);
+  EXPECT_EQ(Get<core::Refused>("a", other).code, RefusalCode::kRequestIdReused);
+  Get<core::Released>("a", core::Release{"r", granted.lease_id});
+  EXPECT_TRUE(Get<core::Released>("a", core::Release{"r", granted.lease_id}).released);
+  EXPECT_EQ(Get<core::Refused>("a", wish).code, RefusalCode::kEnded);
+  agent_->Kill(0);
+  agent_->Start(0);
+  EXPECT_EQ(Get<core::Refused>("a", wish).code, RefusalCode::kEnded);
+}
+
+TEST_F(BehindAgent, ItsLeaseIdIsOfNoUseAtANode) {
+  EXPECT_EQ(Get<core::NotRenewed>("direct", Renew(Lock("a"))).cause, Cause::kNeverHeld);
+}
+
+TEST_F(BehindAgent, ABreakComesOnTheBackOfTheKeepalive) {
+  const Id128 session = Open("a");
+  const core::Granted granted = LockOn("a", session);
+  cluster_.RunFor(Seconds(1));
+  Get<core::Broken>("direct", core::Break{"r", "stuck"});
+  EXPECT_EQ(Get<core::SessionKept>("a", core::KeepAlive{session}).revocations, 1U);
+  const auto refused = Get<core::NotRenewed>("a", Renew(granted));
+  EXPECT_EQ(refused.cause, Cause::kRevoking);
+  EXPECT_EQ(refused.reason, "stuck");
+  EXPECT_GT(refused.remaining, Seconds(8));
+}
+
+TEST_F(BehindAgent, ARestartIsOnlyAPause) {
+  const Id128 session = Open("a");
+  const core::Granted granted = LockOn("a", session);
+  Send("b", Wish("b", Seconds(10), Seconds(60)));
+  agent_->Kill(0);
+  cluster_.RunFor(Seconds(5));
+  agent_->Start(0);
+  for (int i = 0; i < 20; ++i) {
+    EXPECT_GT(Get<core::SessionKept>("a", core::KeepAlive{session}).remaining, Seconds(9));
+    cluster_.RunFor(Seconds(3));
+  }
+  const core::ResourceView view = Describe();
+  EXPECT_EQ(view.holder->token, granted.token);
+  EXPECT_EQ(view.queue_length, 0U) << "nobody has come back for that wait";
+  EXPECT_EQ(Get<core::CountsView>("direct", core::GetCounts{}).sessions, 1U);
+}
+
+TEST_F(BehindAgent, WithoutItsFileItBreaksNoPromise) {
+  const core::Granted granted = Lock("a");
+  agent_->CutPower(0);
+  agent_->Start(0);
+  EXPECT_EQ(Get<core::NotRenewed>("a", Renew(granted)).cause, Cause::kNeverHeld);
+  cluster_.RunFor(Seconds(40));
+  EXPECT_EQ(Holder(), "a");
+  cluster_.RunFor(Seconds(6));
+  EXPECT_EQ(Holder(), "nobody");
+}
+
+TEST_F(BehindAgent, AShortOutageIsNotNoticedByHolders) {
+  const core::Granted granted = Lock("a", Seconds(2));
+  cluster_.StopEtcd(Seconds(20));
+  KeepFor("a", granted, 60);
+  EXPECT_THAT(told_, ElementsAre(Standing::kSafe));
+}
+
+TEST_F(BehindAgent, JeopardyEndsInSafetyIfTheServiceWasAway) {
+  const core::Granted granted = Lock("a", Seconds(30));
+  cluster_.StopEtcd(Seconds(55));
+  KeepFor("a", granted, 40);
+  EXPECT_LT(Get<core::Renewed>("a", Renew(granted)).remaining, Seconds(3));
+  cluster_.RunFor(Seconds(4));
+  EXPECT_EQ(Get<Error>("a", Renew(granted)).code, ErrorCode::kUnavailable);
+  cluster_.RunFor(Seconds(20));
+  EXPECT_THAT(told_, ElementsAre(Standing::kSafe, Standing::kJeopardy, Standing::kSafe));
+  EXPECT_EQ(Get<core::Renewed>("a", Renew(granted)).remaining, Seconds(30));
+}
+
+TEST_F(BehindAgent, TheGraceOnlyDelaysTheEnd) {
+  const core::Granted granted = Lock("a", Seconds(30));
+  agent_->CutOff(Seconds(120));
+  KeepFor("a", granted, 40);
+  cluster_.RunFor(Seconds(45));
+  EXPECT_THAT(told_, ElementsAre(Standing::kSafe, Standing::kJeopardy));
+  EXPECT_EQ(Holder(), "nobody");
+  cluster_.RunFor(Seconds(3));
+  EXPECT_THAT(told_, ElementsAre(Standing::kSafe, Standing::kJeopardy, Standing::kExpired));
+  cluster_.RunFor(Seconds(40));
+  EXPECT_EQ(Get<core::NotRenewed>("a", Renew(granted)).cause, Cause::kExpired);
+  EXPECT_GT(Lock("a").token, granted.token) << "on a new session";
+}
+
+TEST_F(BehindAgent, AnIdleSessionIsClosed) {
+  Get<core::Released>("a", core::Release{"r", Lock("a").lease_id});
+  cluster_.RunFor(Seconds(62));
+  EXPECT_EQ(Get<core::CountsView>("direct", core::GetCounts{}).sessions, 0U);
+}
+
+TEST_F(BehindAgent, EachIdentityHasItsOwnSessionAndItsOwnLocks) {
+  const core::Granted granted = Lock("a");
+  sender_.authorization = "other";
+  Open("b");
+  EXPECT_EQ(Get<core::CountsView>("direct", core::GetCounts{}).sessions, 2U);
+  EXPECT_FALSE(Get<core::Released>("b", core::Release{"r", granted.lease_id}).released);
+}
+
+TEST_F(BehindAgent, CachedLeadersFollowEventsAndStopInJeopardy) {
+  sidecar::Options options;
+  options.caches_leaders = true;
+  options.session_ttl = Seconds(2);
+  Start(options);
+  const core::Leader query{"default", "r"};
+  for (int i = 0; i < 4; ++i) {
+    EXPECT_TRUE(Get<core::LeaderView>("a", query).vacant);
+  }
+  EXPECT_EQ(agent_->Counts().cached_reads, 2U) << "the first opened the session, the second asked";
+  Lock("direct");
+  EXPECT_EQ(Get<core::LeaderView>("a", query).owner, "direct");
+  agent_->CutOff(Seconds(30));
+  EXPECT_EQ(Get<core::LeaderView>("a", query).owner, "direct");
+  cluster_.RunFor(Seconds(2));
+  EXPECT_EQ(told_.back(), Standing::kJeopardy);
+  EXPECT_EQ(Get<Error>("a", query).code, ErrorCode::kUnavailable);
+}
+
+TEST_F(BehindAgent, AWatchMissesNothingOverABrokenLink) {
+  std::vector<core::EventKind> seen;
+  agent_->on_fed = [&](const relay::Fed& fed) {
+    for (const core::Event& event : fed.events) {
+      seen.push_back(event.kind);
+      EXPECT_TRUE(IsZero(event.capability));
+    }
+  };
+  Get<core::NamespaceView>("a", core::GetNamespace{"default", ""});
+  const core::Granted granted = Lock("direct");
+  agent_->BreakLinks();
+  agent_->CutOff(Seconds(1));
+  Get<core::Released>("direct", core::Release{"r", granted.lease_id});
+  cluster_.RunFor(Seconds(2));
+  EXPECT_THAT(seen, ElementsAre(core::EventKind::kGranted, core::EventKind::kEnded));
+}
+
+TEST_F(BehindAgent, AnAgentThatIsOlderThanTheServiceServesNothing) {
+  EXPECT_TRUE(Get<core::FeatureLevelSet>("direct", core::SetFeatureLevel{3}).accepted);
+  sidecar::Options options;
+  options.level = 2;
+  Start(options);
+  const auto error = Get<Error>("a", Wish("a"));
+  EXPECT_EQ(error.code, ErrorCode::kUnsupported);
+  EXPECT_THAT(error.message, HasSubstr("the agent is older than the service"));
+  EXPECT_EQ(Holder(), "nobody");
+}
+
+}  // namespace
+}  // namespace holdfast::sim
