@@ -73,7 +73,9 @@ class Host final : private front::Agency {
   // Fronts want them. They stay empty: what they would answer, the service does not let through.
   observe::Telemetry telemetry_{{}};
   quota::Desk desk_;
-  rpc::Queue queue_;  // of the runner and the gRPC front, so it goes after them
+  // Of the runner and the gRPC front, so it goes after them. It commits nothing, so it does not
+  // look for company.
+  rpc::Queue queue_{/*empty_polls=*/0};
   std::unique_ptr<SidecarRunner> runner_;
   Door door_;
   std::unique_ptr<grpc_front::GrpcFront> grpc_;

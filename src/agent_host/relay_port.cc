@@ -35,6 +35,7 @@ grpc::ChannelArguments Arguments() {
   // A new link is a new connection: the old one may be half open.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
+  arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);  // its pings would wake both ends
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   // Notices a node that is gone while nothing is due but a keepalive that it holds.
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 5'000);

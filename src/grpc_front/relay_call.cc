@@ -32,7 +32,12 @@ class RelayCall final : public front::Call {
     end_->OnReply(cookie, std::move(reply));
     loop().FlushLater(*this);
   }
-  void OnTurnEnd() override { Advance(); }
+  void OnTurnEnd() override {
+    if (turns_until_read_ > 0 && --turns_until_read_ > 0) {
+      loop().FlushLater(*this);
+    }
+    Advance();
+  }
   void OnWake() override { loop().FlushLater(*this); }
   // The agent asks another node, with the same request ids.
   void OnStop() override { End({ErrorCode::kUnavailable, "the server is stopping", "", ""}); }
@@ -85,7 +90,13 @@ class RelayCall final : public front::Call {
     const BootTime now = loop().clock().Boot();
     Status taken = over_ ? Status() : AuthenticateAgain(now);
     taken = taken.ok() && !over_ ? end_->OnFrame(in_.body(), now) : taken;
-    return taken.ok() ? Advance() : End(taken.error());
+    if (!taken.ok()) {
+      return End(taken.error());
+    }
+    // With each read gRPC sends a window update, which would go before the commit (read_pace.h).
+    // The loop flushes once before it submits, and once after.
+    turns_until_read_ = 2;
+    loop().FlushLater(*this);
   }
 
   // A link lasts for ever, and new processes come over it: a token that is withdrawn has to end it.
@@ -156,7 +167,7 @@ class RelayCall final : public front::Call {
         stream_.Write(out_, Expect(written_step_));
       }
     }
-    if (!reading_ && end_->TakesMore()) {
+    if (!reading_ && turns_until_read_ == 0 && end_->TakesMore()) {
       reading_ = true;
       stream_.Read(&in_, Expect(read_step_));
     }
@@ -209,6 +220,7 @@ class RelayCall final : public front::Call {
   BootTime authenticate_at_{};
   std::optional<BootTime> alarm_at_;
   std::optional<Error> why_;  // to be sent
+  int turns_until_read_ = 0;
   bool reading_ = false;
   bool writing_ = false;
   bool over_ = false;

@@ -13,10 +13,6 @@ namespace {
 
 // Events handled before the turn ends, however many are ready.
 constexpr int kTurnEventsMax = 1024;
-// A poll handles one connection and may find nothing for us there (a ping, a window update), though
-// others are ready. A turn that ended at the first such poll would commit a few operations at a
-// time, and let the rest wait for several commits.
-constexpr int kEmptyPollsMax = 4;
 
 struct Task final : Completion {
   explicit Task(const std::function<void()>& what) : run(what) {}
@@ -34,8 +30,10 @@ struct Task final : Completion {
 
 }  // namespace
 
-Queue::Queue()
-    : builder_(std::make_unique<grpc::ServerBuilder>()), queue_(builder_->AddCompletionQueue()) {
+Queue::Queue(int empty_polls)
+    : empty_polls_(empty_polls),
+      builder_(std::make_unique<grpc::ServerBuilder>()),
+      queue_(builder_->AddCompletionQueue()) {
   thread_ = std::thread([this] {
     pthread_setname_np(pthread_self(), "grpc");
     Serve();
@@ -59,7 +57,7 @@ void Queue::Serve() {
   bool ok = false;
   while (queue_->Next(&tag, &ok)) {
     static_cast<Completion*>(tag)->OnCompletion(ok);
-    for (int events = 1, empty = 0; events < kTurnEventsMax && empty < kEmptyPollsMax;) {
+    for (int events = 1, empty = 0; events < kTurnEventsMax && empty < empty_polls_;) {
       if (queue_->AsyncNext(&tag, &ok, gpr_time_0(GPR_CLOCK_REALTIME)) !=
           grpc::CompletionQueue::GOT_EVENT) {
         ++empty;

@@ -20,7 +20,10 @@ namespace holdfast::rpc {
 
 class Queue {
  public:
-  Queue();
+  // A poll handles one connection and may find nothing for us there (a ping, a window update),
+  // though others are ready. A turn that ended at the first such poll would commit a few operations
+  // at a time, and let the rest wait for several commits. So it ends after so many in a row.
+  explicit Queue(int empty_polls = 4);
   // Every operation that was started must be over, and the server shut down.
   ~Queue();
   Queue(const Queue&) = delete;
@@ -42,6 +45,7 @@ class Queue {
  private:
   void Serve();
 
+  const int empty_polls_;
   const std::unique_ptr<grpc::ServerBuilder> builder_;
   const std::unique_ptr<grpc::ServerCompletionQueue> queue_;
   std::function<void()> turn_end_;  // only the thread

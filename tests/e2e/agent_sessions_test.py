@@ -312,7 +312,8 @@ class Socket(Case):
             return subprocess.run([program, *words], user=65534, group=65534, extra_groups=[], capture_output=True,
                                   text=True, env=harness.clean_environment(), timeout=harness.DEADLINE, check=False)
 
-        self.assertIn("no right to use it", as_nobody("list", "--endpoints", self.host.address, "--timeout", "1s").stderr)
+        client = as_nobody("list", "--endpoints", self.host.address, "--timeout", "1s")
+        self.assertIn("no right to use it", client.stderr)
         agent = as_nobody("agent", "--sessions", "--socket", self.path("new.sock"), "--endpoints", self.service.address)
         self.assertEqual(agent.returncode, 77, agent.stderr)
         self.assertIn("Permission denied", agent.stderr)
@@ -329,7 +330,8 @@ class Socket(Case):
             early.send("HOLDFAST.ACQUIRE", "a")
             agent = subprocess.Popen(
                 [sys.executable, "-c", activate, harness.BINARY, "agent", "--sessions", "--endpoints",
-                 self.service.address], stdin=listener.fileno(), stderr=subprocess.DEVNULL, env=harness.clean_environment())
+                 self.service.address], stdin=listener.fileno(), stderr=subprocess.DEVNULL,
+                env=harness.clean_environment())
         self.addCleanup(agent.wait)
         self.addCleanup(agent.kill)
         self.assertEqual(early.reply()[:2], ["outcome", "GRANTED"])
