@@ -9,6 +9,7 @@
 #include <netdb.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "cli/output.h"
@@ -48,6 +49,16 @@ class Socket {
 }  // namespace
 
 Reach ReachOf(const std::string& endpoint, Duration timeout) {
+  if (constexpr std::string_view kUnix = "unix:"; endpoint.starts_with(kUnix)) {
+    sockaddr_un path{};
+    path.sun_family = AF_UNIX;
+    endpoint.copy(&path.sun_path[0], sizeof path.sun_path - 1, kUnix.size());
+    addrinfo address{};
+    address.ai_family = AF_UNIX;
+    address.ai_addr = reinterpret_cast<sockaddr*>(&path);
+    address.ai_addrlen = sizeof path;
+    return {Socket(address).Connect(address, timeout), {}};
+  }
   const std::size_t colon = endpoint.rfind(':');
   std::string host = endpoint.substr(0, colon);
   if (host.starts_with('[')) {

@@ -104,7 +104,8 @@ bool Sidecar::Begin(const Asker& asker, const core::Acquire& command, LocalSessi
 bool Sidecar::Repeat(const Asker& asker, Hold& hold) {
   if (hold.HasEnded()) {
     const bool was_granted = hold.refusal == core::RefusalCode::kEnded;
-    return Answer(asker, RefusedAs(hold.refusal, was_granted ? hold.ended : core::Cause::kNone));
+    return IsSeenEnded(hold) &&
+           Answer(asker, RefusedAs(hold.refusal, was_granted ? hold.ended : core::Cause::kNone));
   }
   if (!hold.IsGranted()) {
     if (asker.identity.up) {
@@ -222,16 +223,44 @@ bool Sidecar::Decide(const Asker& asker, const core::Cancel& command) {
   if (hold->asked.resource != command.resource || hold->asked.owner != command.owner) {
     return Answer(asker, core::Cancelled{Result::kNotYours});
   }
-  if (hold->HasEnded()) {
-    return Answer(asker, core::Cancelled{Result::kAlreadyOver});
+  if (!hold->IsGranted() && !hold->HasEnded()) {
+    return AskToCancel(asker, *hold);
   }
-  if (hold->IsGranted() && !hold->provisional) {
+  if (!hold->HasEnded() && !hold->provisional) {
     return Answer(asker, core::Cancelled{Result::kStillGranted});
   }
-  // Its process has been told of no grant that it may use, so whatever there is can go.
-  const Result result = hold->IsGranted() ? Result::kProvisionalReleased : Result::kWaiterRemoved;
+  // The service may have forgotten its request id by now, so it is released.
+  hold->cancelled_by = hold->HasEnded() ? hold->cancelled_by : asker.call.id;
   End(*hold, core::Cause::kCancelled);
-  return Answer(asker, core::Cancelled{result});
+  return IsSeenEnded(*hold) && Answer(asker, core::Cancelled{hold->cancelled_by == asker.call.id
+                                                                 ? Result::kProvisionalReleased
+                                                                 : Result::kAlreadyOver});
+}
+
+// Only the service knows whether it was granted meanwhile.
+bool Sidecar::AskToCancel(const Asker& asker, const Hold& hold) {
+  if (!asker.identity.up) {
+    return false;
+  }
+  const core::Acquire& asked = hold.asked;
+  asker.call.asking = links_.Ask(
+      asker.identity,
+      core::Command{{},
+                    asker.name_space,
+                    core::Cancel{asked.resource, asked.request_id, asked.owner, asked.client}},
+      {},
+      [this, id = asker.call.id, handle = hold.handle](Heard& heard) {
+        const auto* cancelled = relay::Outcome<core::Cancelled>(heard.reply);
+        const auto still = holds_.find(handle);
+        if (cancelled != nullptr && cancelled->Succeeded() &&
+            cancelled->result != core::CancelResult::kStillGranted && still != holds_.end() &&
+            !still->second.gone) {
+          Finish(still->second, core::Cause::kCancelled);
+        }
+        Answer(id, std::move(heard.reply));
+      },
+      now_);
+  return true;
 }
 
 }  // namespace holdfast::sidecar

@@ -46,6 +46,12 @@ BootTime Sidecar::UntilOf(const Hold& hold) const {
                                     : std::min(hold.until, sessions_.at(hold.local_session).until);
 }
 
+// Of one that has ended: whether that may be told. Who is told may ask another way at once, and
+// must not find it held; but nobody waits for a lock-delay, or for a service that is away.
+bool Sidecar::IsSeenEnded(const Hold& hold) const {
+  return hold.gone || now_ < hold.ask_at || unlinked_.contains(hold.handle);
+}
+
 // Whether anything may be promised of it now. If not, the service is asked.
 bool Sidecar::IsPromised(Hold& hold) {
   const bool known =
@@ -69,7 +75,7 @@ bool Sidecar::Decide(const Asker& asker, const core::Renew& command) {
     return PassRenewal(asker, command.lease_id, core::NotRenewed{core::Cause::kReleased, {}, {}});
   }
   if (hold->HasEnded()) {
-    return AnswerSaving(asker, core::NotRenewed{hold->ended, {}, {}});
+    return IsSeenEnded(*hold) && AnswerSaving(asker, core::NotRenewed{hold->ended, {}, {}});
   }
   if (!IsPromised(*hold)) {
     return false;
@@ -93,7 +99,8 @@ bool Sidecar::Decide(const Asker& asker, const core::Release& command) {
   }
   End(*hold, core::Cause::kReleased);
   if (hold->ended != core::Cause::kReleased || hold->gone) {
-    return Answer(asker, core::Released{hold->ended == core::Cause::kReleased, hold->ended});
+    return IsSeenEnded(*hold) &&
+           Answer(asker, core::Released{hold->ended == core::Cause::kReleased, hold->ended});
   }
   Tend(*hold);
   if (hold->asking == 0 || hold->call != 0) {
@@ -107,7 +114,7 @@ bool Sidecar::Decide(const Asker& asker, const core::Release& command) {
 bool Sidecar::Decide(const Asker& asker, const core::Proclaim& command) {
   const Hold* hold = FindHold(asker, command.lease_id, command.resource);
   if (hold != nullptr && hold->HasEnded()) {
-    return Answer(asker, core::Proclaimed{false, hold->ended});
+    return IsSeenEnded(*hold) && Answer(asker, core::Proclaimed{false, hold->ended});
   }
   core::Proclaim proclaim = command;
   proclaim.lease_id = hold != nullptr ? hold->lease : command.lease_id;

@@ -39,6 +39,7 @@ Identity* Links::Use(const std::string& authorization, BootTime now) {
     }
     found = identities_.try_emplace(authorization).first;
     found->second.authorization = authorization;
+    found->second.down_since = now;
   }
   found->second.used_at = now;
   return &found->second;
@@ -170,7 +171,7 @@ void Links::Break(Identity& identity, Error why, BootTime now) {
   }
   out_.hangups.push_back(std::exchange(identity.link, 0));
   out_.wants_routes = out_.wants_routes || identity.up;
-  identity.up = false;
+  identity.down_since = std::exchange(identity.up, false) ? now : identity.down_since;
   identity.trouble = std::move(why);
   identity.failing_since = kNever;
   identity.unsent = {};

@@ -48,6 +48,7 @@ struct Identity {
   bool is_learned = false;      // that address, and not configured
   std::set<std::string> tried;  // since it was last up for a while
   BootTime since{};             // of the link; without one: when to dial
+  BootTime down_since{};
   BootTime used_at{};
   BootTime heard_at{};
   BootTime failing_since = kNever;            // nothing but errors

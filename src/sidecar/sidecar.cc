@@ -88,7 +88,7 @@ void Sidecar::WakeAt(const Id128& id, BootTime at) {
 Identity* Sidecar::LinkFor(const Tenant& tenant, const Id128& who) {
   Identity* identity = links_.UpAs(tenant.principal, now_);
   if (identity == nullptr) {
-    unlinked_.insert(who);
+    stirred_ = unlinked_.insert(who).second || stirred_;
   }
   return identity;
 }
@@ -170,16 +170,20 @@ bool Sidecar::Decide(Call& call) {
   if (identity->IsRefused() && now_ < identity->since) {
     return fail(*identity->trouble);
   }
-  if (identity->principal.empty() || identity->IsRefused()) {
-    return false;
-  }
   const std::string* scope =
       std::visit([](const auto& any) { return core::ScopeOf(any); }, call.request);
   const std::string name_space = scope != nullptr ? *scope : std::string();
   const auto decide = [&](const auto& body) { return Decide({call, *identity, name_space}, body); };
   const auto* command = std::get_if<core::Command>(&call.request);
-  return command != nullptr ? std::visit(decide, command->body)
-                            : std::visit(decide, std::get<core::Query>(call.request));
+  if (!identity->principal.empty() && !identity->IsRefused() &&
+      (command != nullptr ? std::visit(decide, command->body)
+                          : std::visit(decide, std::get<core::Query>(call.request)))) {
+    return true;
+  }
+  // After so long it is no failover, and whoever asks had better hear why before its time is over.
+  const bool is_hopeless = identity->trouble.has_value() && !identity->IsRefused() &&
+                           now_ >= identity->down_since + kPatience;
+  return is_hopeless && fail(*identity->trouble);
 }
 
 bool Sidecar::Decide(const Asker& asker, const core::GetNamespace& query) {

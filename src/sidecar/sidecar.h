@@ -179,6 +179,7 @@ class Sidecar {
   bool Repeat(const Asker& asker, Hold& hold);
   Hold& NewHold(const std::shared_ptr<Tenant>& tenant, const core::Acquire& command);
   bool AskFor(const Asker& asker, Hold& hold);
+  bool AskToCancel(const Asker& asker, const Hold& hold);
   void OnAcquired(Hold& hold, Heard& heard);
   void NoteGrant(Hold& hold, const core::Granted& granted, const Timing& timing);
   core::Granted GrantOf(const Hold& hold, Duration remaining);
@@ -192,6 +193,7 @@ class Sidecar {
   Hold* FindHold(const Asker& asker, const Id128& handle, const std::string& resource);
   BootTime UntilOf(const Hold& hold) const;
   bool IsPromised(Hold& hold);
+  bool IsSeenEnded(const Hold& hold) const;
   Duration LeftOf(const Hold& hold, Duration at_most) const;
   void Tend(Hold& hold);
   void Ask(Hold& hold, Identity& identity, core::CommandBody body, Duration waits,

@@ -98,6 +98,7 @@ struct Hold {
   std::string reason;
   bool may_be_done = false;  // the service may have acted on `asked`
   bool cancelled = false;    // and says that it is granted all the same
+  CallId cancelled_by = 0;
   bool gone = false;
   core::RefusalCode refusal = core::RefusalCode::kEnded;  // what a repetition is told then
   CallId call = 0;                                        // waits for the answer to `asking`

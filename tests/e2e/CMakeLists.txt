@@ -16,8 +16,9 @@ if(TARGET holdfast)
                        e2e.cluster_faults_locks e2e.cluster_faults_nodes e2e.chaos_regions e2e.regions_faults
                        PROPERTIES LABELS "e2e;chaos" TIMEOUT 1200 COST 100)
   # These mostly wait, and have no cluster that a busy machine could upset: CI runs them beside lint.
-  foreach(name IN ITEMS agent alerts clock directory examples examples_signals faults_restart guard_http guards
-                        guards_examples guards_sql http orders_credentials orders_dynamodb redlock security verbs)
+  foreach(name IN ITEMS agent agent_sessions alerts clock directory examples examples_signals faults_restart
+                        guard_http guards guards_examples guards_sql http orders_credentials orders_dynamodb redlock
+                        security verbs)
     set_property(TEST e2e.${name} APPEND PROPERTY LABELS patient)
   endforeach()
   add_dependencies(tests_e2e holdfast holdfast-bench holdfast-dynamodb holdfast-orders holdfast_client_library)

@@ -190,6 +190,17 @@ class Native(EnvoyTest):
         code, message = caller.code(ALLOW, self.messages["AllowRequest"](), self.messages["AllowResponse"])
         self.assertEqual((code, message), ("INVALID_ARGUMENT", "0 prices (prices: 1 to 256)"))
 
+    def test_on_a_listener_that_it_shares_with_sessions(self) -> None:
+        self.pool(100, 100)
+        caller = self.caller("--sessions", "--socket", self.path("agent.sock"))
+        request, answer = self.messages["AllowRequest"](), self.messages["AllowResponse"]
+        self.assertEqual(caller.code(ALLOW, request, answer)[0], "INVALID_ARGUMENT")
+        request.prices.add(pool="api")
+        harness.wait_until(lambda: caller.call(ALLOW, request, answer).allowed, "a first token")
+        health = self.messages["HealthCheckResponse"]
+        self.assertEqual(caller.call(CHECK, b"", health).status, health.SERVING)
+        self.assertIn("--rules", caller.code(SHOULD_RATE_LIMIT, self.request(("route", "search", None)), answer)[1])
+
     def test_health_and_missing_rules(self) -> None:
         caller = self.caller()
         answer = self.messages["HealthCheckResponse"]

@@ -89,6 +89,13 @@ class Fronts(Case):
                          "redis@" + socket.gethostname())
         self.assertEqual(redis.call("DEL", "k"), 1)
 
+    def test_verify_finds_nothing(self) -> None:
+        answer = self.host.run("verify", "--duration", "4s", "--quiet")
+        self.assertEqual(answer.code, 0, answer)
+
+    def test_doctor(self) -> None:
+        self.assertTrue(self.host.json("doctor")["sound"])
+
     def test_watches_and_observers(self) -> None:
         watcher = self.resp(self.host, 3)
         watcher.call("HOLDFAST.WATCH", "PREFIX", "jobs/")

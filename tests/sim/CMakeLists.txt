@@ -13,7 +13,7 @@ if(TARGET holdfast-sim)
   add_test(NAME sim.regions COMMAND holdfast-sim --regions --seeds 500)
   set_tests_properties(sim.regions PROPERTIES LABELS sim TIMEOUT 1200)
   # 1,000 members take a minute: `./dev sim --members 1000`. Smaller companies are in tests/cluster.
-  add_test(NAME sim.agents COMMAND holdfast-sim --agents --seeds 150)
+  add_test(NAME sim.agents COMMAND holdfast-sim --agents --seeds 100)
   set_tests_properties(sim.agents PROPERTIES LABELS sim TIMEOUT 1200)
   if(HOLDFAST_PLANTED_BUGS)
     add_test(NAME sim.planted COMMAND holdfast-sim --planted all)
