@@ -82,8 +82,9 @@ Status Host::StartRunner(HostOptions& options) {
               restored->holds.size());
   }
   runner_ = std::make_unique<SidecarRunner>(
-      std::move(options.sidecar), std::move(options.credential), std::move(*saved),
-      std::move(*restored), clock_, queue_, std::move(options.hooks));
+      std::move(options.sidecar), std::move(options.credential),
+      SidecarRunner::Memory{std::move(*saved), std::move(*restored)}, clock_, queue_,
+      std::move(options.hooks));
   return {};
 }
 

@@ -54,14 +54,13 @@ void SidecarRunner::Drive(const Input& input) {
   }
 }
 
-SidecarRunner::SidecarRunner(sidecar::Options options, Credential credential, SavedFile saved,
-                             sidecar::Restored restored, engine::Clock& clock, rpc::Queue& queue,
-                             Hooks hooks)
+SidecarRunner::SidecarRunner(sidecar::Options options, Credential credential, Memory memory,
+                             engine::Clock& clock, rpc::Queue& queue, Hooks hooks)
     : clock_(clock),
       hooks_(std::move(hooks)),
       started_at_(clock.Boot()),
-      sidecar_(std::move(options), clock, std::move(restored)),
-      saved_(std::move(saved)) {
+      sidecar_(std::move(options), clock, std::move(memory.restored)),
+      saved_(std::move(memory.file)) {
   port_.emplace(queue, std::move(credential),
                 RelayPort::Hooks{.on_frame =
                                      [this](sidecar::LinkId link, const std::string& frame) {

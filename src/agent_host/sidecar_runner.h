@@ -30,9 +30,14 @@ class SidecarRunner final : public engine::Runner {
     std::function<void(const Error&)> on_fatal;  // once; it answers nothing afterwards
   };
 
+  struct Memory {
+    SavedFile file;
+    sidecar::Restored restored;  // from it
+  };
+
   // `clock` and `queue` outlive it.
-  SidecarRunner(sidecar::Options options, Credential credential, SavedFile saved,
-                sidecar::Restored restored, engine::Clock& clock, rpc::Queue& queue, Hooks hooks);
+  SidecarRunner(sidecar::Options options, Credential credential, Memory memory,
+                engine::Clock& clock, rpc::Queue& queue, Hooks hooks);
   ~SidecarRunner() override;
   SidecarRunner(const SidecarRunner&) = delete;
   SidecarRunner& operator=(const SidecarRunner&) = delete;

@@ -35,9 +35,12 @@ Check CheckAddress(const std::string& endpoint) {
     check.next = "correct the name in --endpoints or HOLDFAST_ENDPOINTS, or ask who runs the DNS";
   } else if (reach.error != 0) {
     check.found = std::generic_category().message(reach.error);
-    check.next = reach.error == ECONNREFUSED
-                     ? "nobody listens there: start `holdfast server`, or correct the port"
-                     : "look at firewalls and routes between here and there";
+    check.next =
+        endpoint.starts_with("unix:")
+            ? "start `holdfast agent --sessions`, or correct the path and the rights of its socket"
+        : reach.error == ECONNREFUSED
+            ? "nobody listens there: start `holdfast server`, or correct the port"
+            : "look at firewalls and routes between here and there";
   }
   return check;
 }

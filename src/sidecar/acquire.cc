@@ -147,7 +147,10 @@ bool Sidecar::AskFor(const Asker& asker, Hold& hold) {
 
 void Sidecar::OnAcquired(Hold& hold, Heard& heard) {
   const CallId call = std::exchange(hold.call, 0);
-  const auto* refused = relay::Outcome<core::Refused>(heard.reply);
+  auto* refused = relay::Outcome<core::Refused>(heard.reply);
+  if (refused != nullptr) {
+    TellOfDelay(*refused);
+  }
   const auto* error = std::get_if<Error>(&heard.reply.answer);
   if (auto* granted = relay::Outcome<core::Granted>(heard.reply)) {
     NoteGrant(hold, *granted, heard.timing);
@@ -175,6 +178,18 @@ void Sidecar::OnAcquired(Hold& hold, Heard& heard) {
     }
   }
   Answer(call, std::move(heard.reply));
+}
+
+// The service takes for held what has ended here and waits for its lock-delay.
+void Sidecar::TellOfDelay(core::Refused& refused) const {
+  const auto delayed = refused.code == core::RefusalCode::kHeld && refused.holder != nullptr
+                           ? delayed_.find(refused.holder->token)
+                           : delayed_.end();
+  if (delayed != delayed_.end()) {
+    refused.code = core::RefusalCode::kDelayed;
+    refused.holder.reset();
+    refused.retry_after = std::max(delayed->second - now_, Duration{});
+  }
 }
 
 void Sidecar::NoteGrant(Hold& hold, const core::Granted& granted, const Timing& timing) {

@@ -241,6 +241,9 @@ void Sidecar::End(Hold& hold, core::Cause cause) {
   const bool was_in_use = hold.IsGranted() && !hold.provisional;
   hold.delay = was_in_use && !IsLetGo(cause) ? hold.tenant->policy->lock_delay : Duration{};
   hold.ask_at = now_ + hold.delay;
+  if (hold.delay > Duration{}) {
+    delayed_[hold.token] = hold.ask_at;
+  }
   links_.Abandon(std::exchange(hold.asking, 0));
   if (!hold.IsGranted()) {
     core::Refused refused;
@@ -266,6 +269,7 @@ void Sidecar::Finish(Hold& hold, core::Cause cause) {
   links_.Abandon(std::exchange(hold.asking, 0));
   Answer(std::exchange(hold.call, 0), {.answer = core::Outcome(core::Released{false, cause})});
   hold.gone = true;
+  delayed_.erase(hold.token);
   hold.tenant->holds.erase(hold.handle);
   hold.tenant->used_at = now_;
   if (hold.IsOnSession()) {

@@ -181,6 +181,7 @@ class Sidecar {
   bool AskFor(const Asker& asker, Hold& hold);
   bool AskToCancel(const Asker& asker, const Hold& hold);
   void OnAcquired(Hold& hold, Heard& heard);
+  void TellOfDelay(core::Refused& refused) const;
   void NoteGrant(Hold& hold, const core::Granted& granted, const Timing& timing);
   core::Granted GrantOf(const Hold& hold, Duration remaining);
   void Detach(Hold& hold);
@@ -227,6 +228,8 @@ class Sidecar {
   std::map<Id128, LocalSession> sessions_;
   std::map<Id128, Hold> holds_;
   std::map<Id128, Passed> passed_;
+  std::map<core::Token, BootTime>
+      delayed_;  // leases that are kept for their lock-delay, and until when
   std::map<RequestKey, Id128> requests_;  // of holds and sessions
   std::deque<Id128> remembered_;
   std::set<RequestKey> passed_requests_;

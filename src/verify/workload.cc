@@ -108,7 +108,11 @@ class Run {
     client::ClientOptions connection = options_.connection;
     connection.timeout = std::min(connection.timeout, timeout);
     connection.attempt_timeout = std::min(connection.attempt_timeout, connection.timeout);
-    return client::Client::Create(connection);
+    auto client = client::Client::Create(connection);
+    if (client.ok()) {
+      (*client)->SetLinger(std::nullopt);  // for the checkers a lost connection ends nothing
+    }
+    return client;
   }
 
   // One lock and one look at the policy, so that what cannot work ends here.

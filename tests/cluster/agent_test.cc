@@ -280,6 +280,9 @@ TEST_F(BehindAgent, AStoppedProcessLosesItsLockAfterTtlAndLockDelay) {
   cluster_.RunFor(Millis(19'500));
   EXPECT_EQ(Get<core::NotRenewed>("a", Renew(granted)).cause, Cause::kExpired);
   EXPECT_EQ(Holder(), "a");
+  const auto refused = Get<core::Refused>("b", Wish("b"));
+  EXPECT_EQ(refused.code, core::RefusalCode::kDelayed);
+  EXPECT_LT(refused.retry_after.value_or(Seconds(1)), Millis(500));
   cluster_.RunFor(Millis(500));
   EXPECT_EQ(Holder(), "nobody");
 }

@@ -90,7 +90,7 @@ class Fronts(Case):
         self.assertEqual(redis.call("DEL", "k"), 1)
 
     def test_verify_finds_nothing(self) -> None:
-        answer = self.host.run("verify", "--duration", "4s", "--quiet")
+        answer = self.host.run("verify", "--duration", "6s", "--quiet")
         self.assertEqual(answer.code, 0, answer)
 
     def test_doctor(self) -> None:
