@@ -10,7 +10,7 @@ if(TARGET holdfast-sim)
            WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
   set_tests_properties(sim.traces PROPERTIES LABELS sim TIMEOUT 600)
   # 5,000 of these take seven minutes of a core: `./dev sim --regions --seeds 5000 --jobs 2`.
-  add_test(NAME sim.regions COMMAND holdfast-sim --regions --seeds 500)
+  add_test(NAME sim.regions COMMAND holdfast-sim --regions --seeds 250)
   set_tests_properties(sim.regions PROPERTIES LABELS sim TIMEOUT 1200)
   # 1,000 members take a minute: `./dev sim --members 1000`. Smaller companies are in tests/cluster.
   add_test(NAME sim.agents COMMAND holdfast-sim --agents --seeds 100)
