@@ -12,6 +12,7 @@
 #include "absl/synchronization/mutex.h"
 #include "base/text_file.h"
 #include "bench/cluster_servers.h"
+#include "bench/free_port.h"
 #include "bench/peer_load.h"
 #include "bench/peer_servers.h"
 #include "bench/postgres_session.h"

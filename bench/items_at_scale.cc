@@ -13,6 +13,7 @@
 #include <fmt/core.h>
 
 #include "bench/cpu_usage.h"
+#include "bench/free_port.h"
 #include "bench/local_server.h"
 #include "exchange_load.h"
 #include "item_store.h"

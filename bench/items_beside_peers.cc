@@ -15,6 +15,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include "bench/free_port.h"
 #include "bench/local_server.h"
 #include "bench/postgres_server.h"
 #include "exchange_load.h"

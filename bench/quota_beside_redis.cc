@@ -13,6 +13,7 @@
 
 #include <fmt/core.h>
 
+#include "bench/free_port.h"
 #include "bench/load_loop.h"
 #include "bench/local_server.h"
 #include "bench/peer_load.h"

@@ -15,6 +15,7 @@ holdfast_script_test(check_structure lint Python3::Interpreter scripts/check_str
 holdfast_script_test(check_proto lint Python3::Interpreter scripts/check_proto_test.py)
 holdfast_script_test(faults_page lint Python3::Interpreter tests/faults_page_test.py)
 holdfast_script_test(check_models lint Python3::Interpreter scripts/check_models_test.py)
+holdfast_script_test(why_tests_failed lint Python3::Interpreter scripts/why_tests_failed_test.py)
 holdfast_script_test(formal model Python3::Interpreter scripts/check_models.py)
 set_tests_properties(model.formal PROPERTIES PROCESSORS 2)
 holdfast_script_test(when_not_to e2e Python3::Interpreter tests/when_not_to_test.py)

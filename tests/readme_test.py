@@ -11,15 +11,15 @@ the path, a server on a port and a data folder of this test, and these rules:
 """
 
 import os
-import random
 import re
 import shlex
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
 import time
+
+from e2e.harness import free_port
 
 DEADLINE_SECONDS = 60
 
@@ -29,17 +29,6 @@ def commands_in(text, tag):
     blocks = re.findall(rf"^```{tag}\n(.*?)^```$", text, re.M | re.S)
     return [line.strip() for line in "".join(blocks).replace("\\\n", " ").splitlines()
             if line.strip() and not line.startswith("#")]
-
-
-def free_address():
-    while True:
-        port = random.randint(20000, 32000)
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-                return f"127.0.0.1:{port}"
-            except OSError:
-                continue
 
 
 def check_door_commands(lines, binary):
@@ -76,7 +65,7 @@ def wait_until_ready(server, binary, environment):
 
 
 def run_block(lines, binary, scratch):
-    address = free_address()
+    address = f"127.0.0.1:{free_port()}"
     server_lines = [shlex.split(line.rstrip("& "), comments=True)
                     for line in lines if line.startswith("holdfast server")]
     commands = script_of([line for line in lines if not line.startswith("holdfast server")])

@@ -1,5 +1,5 @@
 # Also for the demonstration of `holdfast`, which needs no load generators.
-holdfast_module(local_server SOURCES local_server.cc DEPS base LIBS fmt::fmt)
+holdfast_module(local_server SOURCES free_port.cc local_server.cc DEPS base LIBS fmt::fmt)
 
 # Also for `holdfast-orders bench`, which speaks no gRPC.
 holdfast_module(load
@@ -18,7 +18,7 @@ holdfast_module(bench
           zookeeper_server.cc zookeeper_wire.cc
   DEPS base etcd_proto load local_server plot proto
   LIBS fmt::fmt nlohmann_json::nlohmann_json PkgConfig::libpq
-  TESTS capacity_report_test.cc client_ids_test.cc fake_service.cc histogram_test.cc
+  TESTS capacity_report_test.cc client_ids_test.cc fake_service.cc free_port_test.cc histogram_test.cc
         locks_bench_test.cc metrics_text_test.cc zookeeper_wire_test.cc
   TEST_LABELS unit threaded)
 

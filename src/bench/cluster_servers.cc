@@ -8,6 +8,7 @@
 #include <fmt/core.h>
 #include <signal.h>
 
+#include "bench/free_port.h"
 #include "bench/recorder.h"
 
 namespace holdfast::bench {

@@ -8,21 +8,17 @@
 #include <filesystem>
 #include <fstream>
 #include <optional>
-#include <random>
 #include <sstream>
 #include <system_error>
 #include <thread>
 #include <utility>
 
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <grp.h>
 #include <linux/magic.h>
-#include <netinet/in.h>
 #include <signal.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -36,18 +32,6 @@ constexpr auto kStopTimeout = std::chrono::seconds(10);
 Error IoError(const std::string& what) {
   return Error{
       ErrorCode::kIo, fmt::format("{}: {}", what, std::generic_category().message(errno)), {}, {}};
-}
-
-bool CanBind(int port) {
-  const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(static_cast<std::uint16_t>(port));
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  const bool bound =
-      fd >= 0 && bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
-  close(fd);
-  return bound;
 }
 
 // The wait status of a process that has ended, which is reaped then.
@@ -160,31 +144,6 @@ Status CheckOnDisk(const std::string& work_dir) {
                            work_dir + " is in memory, where fsync costs nothing");
   }
   return {};
-}
-
-Result<int> FreePort() {
-  std::random_device seed;
-  std::uniform_int_distribution<int> any(20'000, 32'000);
-  for (int attempt = 0; attempt < 200; ++attempt) {
-    if (const int port = any(seed); CanBind(port)) {
-      return port;
-    }
-  }
-  return Error{ErrorCode::kUnavailable, "no free port between 20000 and 32000", {}, {}};
-}
-
-Result<std::vector<int>> FreePorts(int count) {
-  std::vector<int> ports;
-  while (static_cast<int>(ports.size()) < count) {
-    const Result<int> port = FreePort();
-    if (!port.ok()) {
-      return port.error();
-    }
-    if (std::find(ports.begin(), ports.end(), *port) == ports.end()) {
-      ports.push_back(*port);
-    }
-  }
-  return ports;
 }
 
 Result<LocalServer> LocalServer::Start(Options options) {

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "bench/cpu_usage.h"
+#include "bench/free_port.h"
 #include "bench/local_server.h"
 
 namespace holdfast::bench {

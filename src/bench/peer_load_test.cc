@@ -10,6 +10,7 @@
 #include <hiredis/hiredis.h>
 #include <signal.h>
 
+#include "bench/free_port.h"
 #include "bench/local_server.h"
 #include "etcdserverpb/lease.grpc.pb.h"
 

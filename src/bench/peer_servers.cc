@@ -9,6 +9,7 @@
 #include <fmt/core.h>
 
 #include "bench/channel.h"
+#include "bench/free_port.h"
 #include "bench/peer_load.h"
 #include "bench/zookeeper_server.h"
 

@@ -7,6 +7,7 @@
 #include <libpq-fe.h>
 
 #include "bench/cpu_usage.h"
+#include "bench/free_port.h"
 #include "bench/peer_load.h"
 #include "bench/peers_bench.h"
 #include "bench/postgres_server.h"

@@ -8,6 +8,7 @@
 
 #include <gtest/gtest.h>
 
+#include "bench/free_port.h"
 #include "bench/local_server.h"
 #include "bench/peer_load.h"
 #include "bench/resp_wire.h"

@@ -9,6 +9,7 @@
 
 #include <fmt/core.h>
 
+#include "bench/free_port.h"
 #include "bench/load_loop.h"
 #include "bench/zookeeper_wire.h"
 

@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include "base/id.h"
+#include "bench/free_port.h"
 #include "cli/program_path.h"
 #include "cli/quota_load.h"
 #include "cli/service.h"

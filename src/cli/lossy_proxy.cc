@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "bench/free_port.h"
 #include "bench/local_server.h"
 
 namespace holdfast::cli {

@@ -13,6 +13,7 @@
 
 #include <fmt/format.h>
 
+#include "bench/free_port.h"
 #include "bench/local_server.h"
 #include "cli/demo.h"
 #include "cli/lossy_proxy.h"

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/text_file.h"
+#include "bench/free_port.h"
 #include "cli/program_path.h"
 
 namespace holdfast::cli {

@@ -8,6 +8,7 @@
 #include <libpq-fe.h>
 #include <unistd.h>
 
+#include "bench/free_port.h"
 #include "bench/load_loop.h"
 #include "bench/postgres_server.h"
 #include "bench/postgres_session.h"

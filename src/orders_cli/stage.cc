@@ -3,6 +3,7 @@
 #include <atomic>
 #include <csignal>
 
+#include "bench/free_port.h"
 #include "bench/load_loop.h"
 #include "cli/output.h"
 #include "cli/program_path.h"

@@ -4,7 +4,6 @@ import json
 import os
 import shutil
 import subprocess
-import tempfile
 
 import harness
 
@@ -17,7 +16,8 @@ FIELDS = {"system", "mode", "concurrency", "pairs_per_s", "p50_ms", "p95_ms", "p
 def peers(*words, script=SCRIPT, program=None):
     done = subprocess.run([script, *words], text=True, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=120, check=False,
-                          env={**harness.clean_environment(), "HOLDFAST": program or harness.BINARY})
+                          env={**harness.clean_environment(), "HOLDFAST": program or harness.BINARY,
+                               "TMPDIR": harness.DISK})
     return harness.Answer(done.returncode, done.stdout, done.stderr)
 
 
@@ -25,7 +25,7 @@ class Peers(harness.TestCase):
     def test_rows_of_every_system(self):
         file = self.path("peers.json")
         answer = peers("--concurrency", "2", "--shared", "4", "--repetitions", "1", "--warm-up",
-                       "100ms", "--duration", "300ms", "--work-dir", tempfile.gettempdir(),
+                       "100ms", "--duration", "300ms", "--work-dir", harness.DISK,
                        "--json", file)
         self.assertEqual(answer.code, 0, answer)
         with open(file, encoding="utf-8") as text:

@@ -8,6 +8,8 @@ import harness
 
 
 class Directory(harness.TestCase):
+    ON_DISK = True
+
     def refused(self, name, code, *contains, words=()):
         """A server on this directory must end with `code` and say why."""
         server = self.server(*words, name=name, ready=False)

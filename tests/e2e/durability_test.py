@@ -47,6 +47,8 @@ class Worker(threading.Thread):
 
 
 class Durability(harness.TestCase):
+    ON_DISK = True
+
     def test_kill_9_loses_nothing_that_was_answered(self):
         holdfast = self.server("--set", "segment_bytes=64KiB")
         highest = 0

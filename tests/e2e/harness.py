@@ -4,7 +4,9 @@ binary, polling with a deadline. Standard library only.
 Each test file is a program: `python3 tests/e2e/X_test.py HOLDFAST [unittest arguments]`.
 """
 
+import collections
 import contextlib
+import errno
 import json
 import os
 import random
@@ -20,6 +22,10 @@ import unittest
 
 DEADLINE = 30.0
 BINARY = os.environ.get("HOLDFAST_BINARY", "")
+# `./dev test` has temporary folders in memory, and names a disk here, as GoogleTest reads it.
+DISK = os.environ.get("TEST_TMPDIR") or tempfile.gettempdir()
+CLAIMS = collections.deque()  # descriptors, of the newest ports
+CLAIMS_MAX = 256
 
 
 def main():
@@ -54,15 +60,24 @@ def undone_if_it_fails(undo):
 
 
 def free_port():
-    """Below the range that the kernel gives to clients."""
+    """Below the range that the kernel gives to clients. No other test gets it, also before its server
+    listens and while that is down: a port is claimed as in src/bench/free_port.h."""
     while True:
         port = random.randint(20000, 32000)
-        with socket.socket() as probe:
-            try:
+        claim = socket.socket(socket.AF_UNIX)
+        try:
+            claim.bind(f"\0holdfast-port-{port}")
+            with socket.socket() as probe:
                 probe.bind(("127.0.0.1", port))
-                return port
-            except OSError:
-                continue
+        except OSError as error:
+            claim.close()
+            if error.errno != errno.EADDRINUSE:
+                raise
+            continue
+        CLAIMS.append(claim.detach())
+        if len(CLAIMS) > CLAIMS_MAX:
+            os.close(CLAIMS.popleft())
+        return port
 
 
 class Answer:
@@ -243,9 +258,10 @@ class TestCase(unittest.TestCase):
     """With a folder of its own, and servers and calls that end with the test."""
 
     maxDiff = None
+    ON_DISK = False  # for tests that are about the file system
 
     def setUp(self):
-        self.folder = tempfile.mkdtemp(prefix="holdfast-e2e-")
+        self.folder = tempfile.mkdtemp(prefix="holdfast-e2e-", dir=DISK if self.ON_DISK else None)
         self.addCleanup(shutil.rmtree, self.folder, ignore_errors=True)
 
     def path(self, name):

@@ -9,6 +9,8 @@ SECTOR = 512  # docs/formats/journal.md
 
 
 class Journal(harness.TestCase):
+    ON_DISK = True
+
     def written(self, count=8):
         """A stopped server's directory with some commands in it; and the ids that are capabilities."""
         holdfast = self.server()

@@ -17,6 +17,8 @@ def read(*path):
 
 
 class Demo(orders.TestCase):
+    ON_DISK = True  # the bench measures nothing in memory
+
     def test_the_books_balance_on_both_stores(self):
         for store in ("embedded", "dynamodb"):
             with self.subTest(store):

@@ -14,7 +14,7 @@
 namespace holdfast::server {
 
 ServerFixture::ServerFixture()
-    : folder_(testing::TempDir() + "holdfast." +
+    : folder_((std::filesystem::temp_directory_path() / "holdfast.").string() +
               testing::UnitTest::GetInstance()->current_test_info()->name() + "." +
               ToHex(RandomId())) {
   std::filesystem::create_directories(folder_);
