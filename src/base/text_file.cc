@@ -40,13 +40,13 @@ Result<std::string> ReadTextFile(const std::string& path, std::size_t bytes_max)
 
 std::vector<std::string> LinesOf(std::string_view text) {
   constexpr std::string_view kMark = "\xef\xbb\xbf";
-  constexpr std::string_view kBlank = " \t\r\n\0";
+  constexpr std::string_view kBlank = " \t";
   if (text.starts_with(kMark)) {
     text.remove_prefix(kMark.size());
   }
   std::vector<std::string> lines;
   while (!text.empty()) {
-    const std::size_t end = std::min(text.find('\n'), text.size());
+    const std::size_t end = std::min(text.find_first_of("\r\n"), text.size());
     const std::string_view line = text.substr(0, end);
     text.remove_prefix(std::min(end + 1, text.size()));
     const std::size_t first = line.find_first_not_of(kBlank);

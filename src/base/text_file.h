@@ -14,7 +14,8 @@ namespace holdfast {
 // kIo names the path and the reason, also for a folder. kInvalidArgument: it is longer than that.
 Result<std::string> ReadTextFile(const std::string& path, std::size_t bytes_max = SIZE_MAX);
 
-// A byte order mark, blanks around a line, empty lines and \r do not count.
+// A line ends with \n, \r or both. A byte order mark, blanks around a line and empty lines do not
+// count.
 std::vector<std::string> LinesOf(std::string_view text);
 // The same without lines that begin with "# ".
 std::vector<std::string> TokensOf(std::string_view text);
