@@ -1,14 +1,11 @@
 #include "agent_host/relay_port.h"
 
 #include <algorithm>
-#include <deque>
-#include <mutex>
 #include <utility>
 
 #include <grpcpp/grpcpp.h>
 
 #include "holdfast/internal/v1/relay.grpc.pb.h"
-#include "rpc/completion.h"
 
 namespace holdfast::agent_host {
 namespace {
@@ -44,115 +41,16 @@ grpc::ChannelArguments Arguments() {
   return arguments;
 }
 
+// gRPC ends the process over other bytes, and RESP lets any of them into a token.
+void Authorize(grpc::ClientContext& context, const std::string& authorization) {
+  const bool sendable = std::all_of(authorization.begin(), authorization.end(),
+                                    [](char c) { return c >= ' ' && c <= '~'; });
+  if (!authorization.empty()) {
+    context.AddMetadata("authorization", sendable ? authorization : "none");
+  }
+}
+
 }  // namespace
-
-// Lives until gRPC is done with it.
-class RelayPort::Link {
- public:
-  Link(RelayPort& port, sidecar::LinkId id, const std::string& address)
-      : port_(port),
-        id_(id),
-        stub_(pb::Relay::NewStub(
-            grpc::CreateCustomChannel(address, port.channel_credentials_, Arguments()))) {
-    port_.open_.Add();
-  }
-
-  // `self` keeps it alive.
-  void Start(std::shared_ptr<Link> self, const std::string& authorization) {
-    self_ = std::move(self);
-    if (!authorization.empty()) {
-      // gRPC ends the process over other bytes, and RESP lets any of them into a token.
-      const bool sendable = std::all_of(authorization.begin(), authorization.end(),
-                                        [](char c) { return c >= ' ' && c <= '~'; });
-      context_.AddMetadata("authorization", sendable ? authorization : "none");
-    }
-    stream_ = stub_->PrepareAsyncLink(&context_, port_.queue_.get());
-    stream_->StartCall(started_.tag());
-  }
-
-  void Send(std::string frame) {
-    const std::lock_guard lock(mutex_);
-    if (!ended_) {
-      frames_.emplace_back().set_body(std::move(frame));
-      WriteNext();
-    }
-  }
-
-  void Cancel() { context_.TryCancel(); }
-
- private:
-  void OnStarted(bool ok) {
-    if (!ok) {
-      return End();
-    }
-    stream_->Read(&in_, read_.tag());
-    const std::lock_guard lock(mutex_);
-    open_ = true;
-    WriteNext();
-  }
-
-  void OnRead(bool ok) {
-    if (!ok) {
-      return End();
-    }
-    port_.hooks_.on_frame(id_, in_.body());
-    stream_->Read(&in_, read_.tag());
-  }
-
-  void OnWritten(bool ok) {
-    const std::lock_guard lock(mutex_);
-    writing_ = false;
-    frames_.pop_front();
-    open_ = ok;  // else the read ends, too
-    if (ended_) {
-      stream_->Finish(&status_, finished_.tag());
-    }
-    WriteNext();
-  }
-
-  void End() {
-    const std::lock_guard lock(mutex_);
-    ended_ = true;
-    if (!writing_) {
-      stream_->Finish(&status_, finished_.tag());
-    }
-  }
-
-  void OnFinished(bool /*ok*/) {
-    port_.hooks_.on_broken(id_, ErrorOf(status_));
-    rpc::OpenCalls& open = port_.open_;
-    self_.reset();  // perhaps the last one
-    open.Remove();
-  }
-
-  // Under mutex_.
-  void WriteNext() {
-    if (open_ && !ended_ && !writing_ && !frames_.empty()) {
-      writing_ = true;
-      stream_->Write(frames_.front(), written_.tag());
-    }
-  }
-
-  RelayPort& port_;
-  const sidecar::LinkId id_;
-  std::unique_ptr<pb::Relay::Stub> stub_;
-  std::shared_ptr<Link> self_;
-  grpc::ClientContext context_;
-  std::unique_ptr<grpc::ClientAsyncReaderWriter<pb::RelayFrame, pb::RelayFrame>> stream_;
-  rpc::Event<Link> started_{*this, &Link::OnStarted};
-  rpc::Event<Link> read_{*this, &Link::OnRead};
-  rpc::Event<Link> written_{*this, &Link::OnWritten};
-  rpc::Event<Link> finished_{*this, &Link::OnFinished};
-  pb::RelayFrame in_;
-  grpc::Status status_;
-
-  std::mutex mutex_;
-  // The first one may be on its way. Bounded: the sidecar breaks a link that does not answer.
-  std::deque<pb::RelayFrame> frames_;
-  bool open_ = false;
-  bool writing_ = false;
-  bool ended_ = false;
-};
 
 RelayPort::RelayPort(rpc::Queue& queue, Credential credential, Hooks hooks)
     : queue_(queue),
@@ -163,7 +61,7 @@ RelayPort::RelayPort(rpc::Queue& queue, Credential credential, Hooks hooks)
 
 RelayPort::~RelayPort() {
   for (const auto& [id, link] : std::exchange(links_, {})) {
-    link->Cancel();
+    link->Close();
   }
   open_.WaitForNone();
 }
@@ -175,9 +73,21 @@ void RelayPort::Dial(const sidecar::Dial& dial) {
       !token.empty()) {
     authorization = "Bearer " + token;
   }
-  const auto link = std::make_shared<Link>(*this, dial.link, dial.address);
-  links_[dial.link] = link;
-  link->Start(link, authorization);
+  const std::shared_ptr<pb::Relay::Stub> stub = pb::Relay::NewStub(
+      grpc::CreateCustomChannel(dial.address, channel_credentials_, Arguments()));
+  const sidecar::LinkId id = dial.link;
+  links_[id] = std::make_shared<Link>(
+      open_,
+      [this, stub, authorization](grpc::ClientContext& context) {
+        Authorize(context, authorization);
+        return stub->PrepareAsyncLink(&context, queue_.get());
+      },
+      Link::Hooks{
+          .on_frame = [this, id](const std::string& frame) { hooks_.on_frame(id, frame); },
+          .on_broken = {},
+          .on_finished =
+              [this, id](const grpc::Status& status) { hooks_.on_broken(id, ErrorOf(status)); }});
+  links_[id]->Start();
 }
 
 void RelayPort::Send(sidecar::LinkId link, std::string frame) {
@@ -188,7 +98,7 @@ void RelayPort::Send(sidecar::LinkId link, std::string frame) {
 
 void RelayPort::HangUp(sidecar::LinkId link) {
   if (const auto found = links_.find(link); found != links_.end()) {
-    found->second->Cancel();
+    found->second->Close();
     links_.erase(found);
   }
 }

@@ -7,10 +7,15 @@
 #include <string>
 
 #include "holdfast/result.h"
+#include "rpc/frame_link.h"
 #include "rpc/open_calls.h"
 #include "rpc/queue.h"
 #include "rpc/tls_files.h"
 #include "sidecar/output.h"
+
+namespace holdfast::internal::v1 {
+class RelayFrame;
+}
 
 namespace holdfast::agent_host {
 
@@ -43,7 +48,8 @@ class RelayPort {
   void HangUp(sidecar::LinkId link);
 
  private:
-  class Link;
+  // What waits in it is bounded: the sidecar breaks a link that does not answer.
+  using Link = rpc::FrameLink<internal::v1::RelayFrame>;
 
   rpc::Queue& queue_;
   const Credential credential_;

@@ -8,9 +8,9 @@
 #include <google/protobuf/descriptor.h>
 #include <grpcpp/alarm.h>
 #include <grpcpp/impl/codegen/proto_utils.h>
-#include <grpcpp/server_context.h>
 #include <grpcpp/support/async_stream.h>
 
+#include "grpc_front/lasting_call.h"
 #include "grpc_front/rpc.h"
 #include "holdfast/internal/v1/relay.pb.h"
 #include "relay/service_end.h"
@@ -18,13 +18,15 @@
 namespace holdfast::grpc_front {
 namespace {
 
-class RelayCall final : public front::Call {
+class RelayCall final : public LastingCall {
  public:
   RelayCall(front::Loop& loop, grpc::ServerCompletionQueue& queue,
             std::shared_ptr<const AcceptRelay> accept)
-      : front::Call(loop), queue_(queue), accept_(std::move(accept)), stream_(&context_) {
-    context_.AsyncNotifyWhenDone(done_step_.tag());
-    (*accept_)(&context_, &stream_, Expect(start_step_));
+      : LastingCall(loop, loop.streams()),
+        queue_(queue),
+        accept_(std::move(accept)),
+        stream_(&context()) {
+    (*accept_)(&context(), &stream_, Arrival());
   }
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override {
@@ -43,40 +45,28 @@ class RelayCall final : public front::Call {
   void OnStop() override { End({ErrorCode::kUnavailable, "the server is stopping", "", ""}); }
 
  private:
-  void OnStart(bool ok) {
-    if (!ok) {
-      return;  // the server shuts down
-    }
-    Expect(done_step_);  // comes exactly for calls that have started
-    if (loop().closed()) {
-      return;
-    }
-    new RelayCall(loop(), queue_, accept_);
-    auto caller = Welcome(loop(), *this, context_, "Relay");
-    if (!caller.ok()) {
-      return End(caller.error());
-    }
-    caller_ = std::move(*caller);
-    ++loop().streams();
-    loop().AddWaiting(*this);
+  const char* Name() const override { return "Relay"; }
+  void AcceptNext() override { new RelayCall(loop(), queue_, accept_); }
+
+  void OnAdmitted() override {
     end_.emplace(Setting());
     Advance();
   }
 
   relay::ServiceEnd::Setting Setting() {
-    return {.principal = caller_->principal,
+    return {.principal = caller().principal,
             .cluster = [this] { return ClusterOf(loop().runner().Stats()); },
-            .scripts = caller_->scripts,
+            .scripts = caller().scripts,
             .permit =
                 [this](bool administers, const engine::Request& request) {
-                  return loop().Permit(*caller_,
+                  return loop().Permit(caller(),
                                        administers ? api::Access::kAdmin : api::Access::kUser,
-                                       "Relay", request);
+                                       Name(), request);
                 },
-            .may_use = [this](const std::string& name) { return api::MayUse(*caller_, name); },
+            .may_use = [this](const std::string& name) { return api::MayUse(caller(), name); },
             .may_see =
                 [this](const std::string& resource) {
-                  return api::CheckResource(*caller_, resource, /*changes=*/false).ok();
+                  return api::CheckResource(caller(), resource, /*changes=*/false).ok();
                 },
             .hub = &loop().runner().watches(),
             .wake = loop().AddWakeable(*this)};
@@ -88,7 +78,7 @@ class RelayCall final : public front::Call {
       return End({ErrorCode::kUnavailable, "the agent has ended the link", "", ""});
     }
     const BootTime now = loop().clock().Boot();
-    Status taken = over_ ? Status() : AuthenticateAgain(now);
+    Status taken = over_ ? Status() : AuthenticateIfDue(now);
     taken = taken.ok() && !over_ ? end_->OnFrame(in_.body(), now) : taken;
     if (!taken.ok()) {
       return End(taken.error());
@@ -100,20 +90,12 @@ class RelayCall final : public front::Call {
   }
 
   // A link lasts for ever, and new processes come over it: a token that is withdrawn has to end it.
-  Status AuthenticateAgain(BootTime now) {
+  Status AuthenticateIfDue(BootTime now) {
     if (now < authenticate_at_) {
       return {};
     }
     authenticate_at_ = now + Seconds(1);
-    auto caller = CallerOf(loop(), context_);
-    if (!caller.ok()) {
-      return caller.error();
-    }
-    if ((*caller)->principal != caller_->principal) {
-      return Error{ErrorCode::kUnavailable, "the token is another identity's now", "", ""};
-    }
-    caller_ = std::move(*caller);
-    return {};
+    return AuthenticateAgain();
   }
 
   void OnWritten(bool ok) {
@@ -127,14 +109,12 @@ class RelayCall final : public front::Call {
     Advance();
   }
 
-  void OnFinish(bool /*ok*/) {}
-
-  void OnDone(bool /*ok*/) {
+  void OnDone() override {
     broken_ = true;
     End({ErrorCode::kUnavailable, "the link is broken", "", ""});
   }
 
-  void End(const Error& why) {
+  void End(const Error& why) override {
     if (std::exchange(over_, true)) {
       return;
     }
@@ -153,7 +133,7 @@ class RelayCall final : public front::Call {
     }
     if (over_) {
       if (!writing_ && why_.has_value()) {
-        stream_.Finish(RpcStatusOf(*std::exchange(why_, std::nullopt)), Expect(finish_step_));
+        stream_.Finish(RpcStatusOf(*std::exchange(why_, std::nullopt)), Finishing());
       }
       return;
     }
@@ -200,19 +180,10 @@ class RelayCall final : public front::Call {
     }
   }
 
-  ~RelayCall() override {
-    if (caller_ != nullptr) {
-      --loop().streams();
-      loop().Leave();
-    }
-  }
-
   grpc::ServerCompletionQueue& queue_;
   const std::shared_ptr<const AcceptRelay> accept_;
-  grpc::ServerContext context_;
   grpc::ServerAsyncReaderWriter<internal::v1::RelayFrame, internal::v1::RelayFrame> stream_;
-  std::shared_ptr<const api::Caller> caller_;             // null: not admitted
-  std::optional<relay::ServiceEnd> end_;                  // since it is
+  std::optional<relay::ServiceEnd> end_;                  // since its admission
   std::unordered_map<relay::AskId, std::uint64_t> tags_;  // in the engine
   internal::v1::RelayFrame in_;
   internal::v1::RelayFrame out_;
@@ -225,12 +196,9 @@ class RelayCall final : public front::Call {
   bool writing_ = false;
   bool over_ = false;
   bool broken_ = false;  // nobody reads any more
-  Step<RelayCall> start_step_{*this, &RelayCall::OnStart};
   Step<RelayCall> read_step_{*this, &RelayCall::OnRead};
   Step<RelayCall> written_step_{*this, &RelayCall::OnWritten};
   Step<RelayCall> alarm_step_{*this, &RelayCall::OnAlarm};
-  Step<RelayCall> finish_step_{*this, &RelayCall::OnFinish};
-  Step<RelayCall> done_step_{*this, &RelayCall::OnDone};
 };
 
 }  // namespace

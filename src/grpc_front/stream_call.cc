@@ -8,9 +8,9 @@
 
 #include <google/protobuf/arena.h>
 #include <grpcpp/impl/codegen/proto_utils.h>
-#include <grpcpp/server_context.h>
 #include <grpcpp/support/async_stream.h>
 
+#include "grpc_front/lasting_call.h"
 #include "grpc_front/read_pace.h"
 #include "grpc_front/rpc.h"
 #include "holdfast/v1/stream.pb.h"
@@ -49,12 +49,11 @@ struct Flight {
   const v1::Operation* operation = nullptr;
 };
 
-class StreamCall final : public front::Call {
+class StreamCall final : public LastingCall {
  public:
   StreamCall(front::Loop& loop, std::shared_ptr<const AcceptStream> accept)
-      : front::Call(loop), accept_(std::move(accept)), stream_(&context_) {
-    context_.AsyncNotifyWhenDone(done_step_.tag());
-    (*accept_)(&context_, &stream_, Expect(start_step_));
+      : LastingCall(loop, loop.streams()), accept_(std::move(accept)), stream_(&context()) {
+    (*accept_)(&context(), &stream_, Arrival());
   }
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override {
@@ -80,24 +79,9 @@ class StreamCall final : public front::Call {
   }
 
  private:
-  void OnStart(bool ok) {
-    if (!ok) {
-      return;  // the server shuts down
-    }
-    Expect(done_step_);  // comes exactly for calls that have started
-    if (loop().closed()) {
-      return;
-    }
-    new StreamCall(loop(), accept_);
-    auto caller = Welcome(loop(), *this, context_, "Stream");
-    if (!caller.ok()) {
-      return End(caller.error());
-    }
-    caller_ = std::move(*caller);
-    ++loop().streams();
-    loop().AddWaiting(*this);
-    Advance();
-  }
+  const char* Name() const override { return "Stream"; }
+  void AcceptNext() override { new StreamCall(loop(), accept_); }
+  void OnAdmitted() override { Advance(); }
 
   void OnRead(bool ok) {
     reading_ = false;
@@ -123,10 +107,7 @@ class StreamCall final : public front::Call {
     Advance();
   }
 
-  void OnFinish(bool /*ok*/) {}
-
-  // The call is over: finished, cancelled, or its connection is gone.
-  void OnDone(bool /*ok*/) {
+  void OnDone() override {
     broken_ = true;
     for (std::uint32_t cookie = 0; cookie < flights_.size(); ++cookie) {
       if (flights_[cookie].tag != 0) {
@@ -147,11 +128,11 @@ class StreamCall final : public front::Call {
                         {ErrorCode::kOverloaded,
                          "too many acquires wait on this stream, the limit is 16384", "", ""});
     }
-    auto request = api::ReadOperation(operation, caller_->principal);
+    auto request = api::ReadOperation(operation, caller().principal);
     if (!request.ok()) {
       return AddProblem(operation, request.error());
     }
-    const Status permitted = loop().Permit(*caller_, api::Access::kUser, "Stream", *request);
+    const Status permitted = loop().Permit(caller(), api::Access::kUser, Name(), *request);
     if (!permitted.ok()) {
       return AddProblem(operation, permitted.error());
     }
@@ -207,7 +188,7 @@ class StreamCall final : public front::Call {
   }
 
   // Nothing more is read; what is in the engine is answered, then the stream ends with this error.
-  void End(const Error& error) {
+  void End(const Error& error) override {
     if (!end_.has_value()) {
       end_ = error;
       loop().FlushLater(*this);
@@ -222,7 +203,7 @@ class StreamCall final : public front::Call {
     if (!writing_ && !out_.empty()) {
       WriteFrame();
     }
-    const bool may_read = !input_over_ && !end_.has_value() && caller_ != nullptr;
+    const bool may_read = !input_over_ && !end_.has_value() && admitted();
     const bool later = pace_.AfterAnswer() && prompt_ + unsent_ > 0;
     if (may_read && !reading_ && !later && prompt_ + unsent_ < kStreamPromptMax) {
       reading_ = true;
@@ -232,8 +213,7 @@ class StreamCall final : public front::Call {
     const bool answered = prompt_ == 0 && out_.empty() && !writing_;
     if (answered && (end_.has_value() || (input_over_ && waits_ == 0))) {
       finishing_ = true;
-      stream_.Finish(end_.has_value() ? RpcStatusOf(*end_) : grpc::Status::OK,
-                     Expect(finish_step_));
+      stream_.Finish(end_.has_value() ? RpcStatusOf(*end_) : grpc::Status::OK, Finishing());
     }
   }
 
@@ -247,18 +227,9 @@ class StreamCall final : public front::Call {
     spare_ = std::move(out);
   }
 
-  ~StreamCall() override {
-    if (caller_ != nullptr) {
-      --loop().streams();
-      loop().Leave();
-    }
-  }
-
   const std::shared_ptr<const AcceptStream> accept_;
-  grpc::ServerContext context_;
   grpc::ServerAsyncReaderWriter<v1::ResultFrame, v1::OperationFrame> stream_;
-  std::shared_ptr<const api::Caller> caller_;  // null: not admitted
-  std::shared_ptr<InFrame> in_;                // what is being read
+  std::shared_ptr<InFrame> in_;  // what is being read
   std::deque<std::unique_ptr<OutFrame>> out_;
   std::unique_ptr<OutFrame> spare_;
   std::vector<Flight> flights_;
@@ -273,11 +244,8 @@ class StreamCall final : public front::Call {
   bool input_over_ = false;  // the client has closed its side
   bool finishing_ = false;
   bool broken_ = false;  // nobody reads any more
-  Step<StreamCall> start_step_{*this, &StreamCall::OnStart};
   Step<StreamCall> read_step_{*this, &StreamCall::OnRead};
   Step<StreamCall> written_step_{*this, &StreamCall::OnWritten};
-  Step<StreamCall> finish_step_{*this, &StreamCall::OnFinish};
-  Step<StreamCall> done_step_{*this, &StreamCall::OnDone};
 };
 
 }  // namespace

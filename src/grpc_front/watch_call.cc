@@ -6,12 +6,12 @@
 #include <vector>
 
 #include <grpcpp/impl/codegen/proto_utils.h>
-#include <grpcpp/server_context.h>
 #include <grpcpp/support/async_stream.h>
 
 #include "api/fields.h"
 #include "api/quota.h"
 #include "front/leader_feed.h"
+#include "grpc_front/lasting_call.h"
 #include "grpc_front/rpc.h"
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
@@ -23,37 +23,27 @@ namespace {
 
 constexpr std::size_t kTakenAtOnce = 64;
 
-// What both kinds of server stream do: arrive, subscribe, write one message at a time, end.
+// What each kind of server stream does: subscribe, write one message at a time, end.
 template <typename Request, typename Response>
-class FeedCall : public front::Call {
+class FeedCall : public LastingCall {
  public:
   using Accept = std::function<void(grpc::ServerContext*, Request*,
                                     grpc::ServerAsyncWriter<Response>*, void*)>;
 
   FeedCall(front::Loop& loop, std::shared_ptr<const Accept> accept)
-      : front::Call(loop), accept_(std::move(accept)), writer_(&context_) {
-    context_.AsyncNotifyWhenDone(done_step_.tag());
-    (*accept_)(&context_, &request_, &writer_, Expect(start_step_));
+      : LastingCall(loop, loop.watches()), accept_(std::move(accept)), writer_(&context()) {
+    (*accept_)(&context(), &request_, &writer_, Arrival());
   }
 
   void OnStop() final { End({ErrorCode::kUnavailable, "the server is stopping", "", ""}); }
 
  protected:
-  ~FeedCall() override {
-    Unsubscribe();
-    if (caller_ != nullptr) {
-      --loop().watches();
-      loop().Leave();
-    }
-  }
+  ~FeedCall() override { Unsubscribe(); }
 
-  // A new call that waits to arrive.
-  virtual void AcceptNext(std::shared_ptr<const Accept> accept) = 0;
   // The call has arrived: reads the request. What it returns goes to the engine if the caller may
   // use its namespace.
   virtual Result<api::EngineRequest> ReadRequest(Request& request,
                                                  const std::string& principal) = 0;
-  virtual const char* Name() const = 0;
   // A message was sent, or the engine or the hub has something: writes the next message if there is
   // one.
   virtual void Pump() = 0;
@@ -62,7 +52,7 @@ class FeedCall : public front::Call {
     return WatchesOf(name_space);
   }
 
-  const api::Caller& caller() const { return *caller_; }
+  const std::shared_ptr<const Accept>& accept() const { return accept_; }
   Request& request() { return request_; }
   bool Over() const { return over_ || loop().closed(); }
   bool CanWrite() const { return !writing_ && !Over(); }
@@ -86,7 +76,7 @@ class FeedCall : public front::Call {
   }
 
   // Ends the call with this error as soon as no write is in flight.
-  void End(const Error& error) {
+  void End(const Error& error) final {
     if (!over_) {
       over_ = true;
       end_ = error;
@@ -95,27 +85,12 @@ class FeedCall : public front::Call {
   }
 
  private:
-  void OnStart(bool ok) {
-    if (!ok) {
-      return;  // the server shuts down
-    }
-    Expect(done_step_);  // comes exactly for calls that have started
-    if (loop().closed()) {
-      return;
-    }
-    AcceptNext(accept_);
-    auto caller = Welcome(loop(), *this, context_, Name());
-    if (!caller.ok()) {
-      return End(caller.error());
-    }
-    caller_ = std::move(*caller);
-    ++loop().watches();
-    loop().AddWaiting(*this);
-    auto query = ReadRequest(request_, caller_->principal);
+  void OnAdmitted() final {
+    auto query = ReadRequest(request_, caller().principal);
     if (!query.ok()) {
       return End(query.error());
     }
-    const Status permitted = loop().Permit(*caller_, api::Access::kUser, Name(), *query);
+    const Status permitted = loop().Permit(caller(), api::Access::kUser, Name(), *query);
     if (!permitted.ok()) {
       return End(permitted.error());
     }
@@ -133,9 +108,7 @@ class FeedCall : public front::Call {
     }
   }
 
-  void OnFinish(bool /*ok*/) {}
-
-  void OnDone(bool /*ok*/) {
+  void OnDone() final {
     over_ = true;
     end_.reset();
     Unsubscribe();
@@ -143,7 +116,7 @@ class FeedCall : public front::Call {
 
   void FinishIfIdle() {
     if (end_.has_value() && !writing_ && !loop().closed()) {
-      writer_.Finish(RpcStatusOf(*end_), Expect(finish_step_));
+      writer_.Finish(RpcStatusOf(*end_), Finishing());
       end_.reset();
       Unsubscribe();
     }
@@ -156,19 +129,14 @@ class FeedCall : public front::Call {
   }
 
   const std::shared_ptr<const Accept> accept_;
-  grpc::ServerContext context_;
   Request request_;
   grpc::ServerAsyncWriter<Response> writer_;
-  std::shared_ptr<const api::Caller> caller_;  // null: not admitted
-  engine::WatchHub* hub_ = nullptr;            // since there is a subscription
+  engine::WatchHub* hub_ = nullptr;  // since there is a subscription
   engine::WatchHub::Subscription subscription_;
   std::optional<Error> end_;  // to be sent
   bool writing_ = false;
   bool over_ = false;  // no more messages
-  front::Call::Step<FeedCall> start_step_{*this, &FeedCall::OnStart};
-  front::Call::Step<FeedCall> written_step_{*this, &FeedCall::OnWritten};
-  front::Call::Step<FeedCall> finish_step_{*this, &FeedCall::OnFinish};
-  front::Call::Step<FeedCall> done_step_{*this, &FeedCall::OnDone};
+  Step<FeedCall> written_step_{*this, &FeedCall::OnWritten};
 };
 
 class WatchCall final : public FeedCall<v1::WatchRequest, v1::WatchResponse> {
@@ -195,9 +163,7 @@ class WatchCall final : public FeedCall<v1::WatchRequest, v1::WatchResponse> {
   void OnWake() override { Pump(); }
 
  private:
-  void AcceptNext(std::shared_ptr<const Accept> accept) override {
-    new WatchCall(loop(), std::move(accept));
-  }
+  void AcceptNext() override { new WatchCall(loop(), accept()); }
   const char* Name() const override { return "Watch"; }
 
   Result<api::EngineRequest> ReadRequest(v1::WatchRequest& request,
@@ -262,9 +228,7 @@ class ObserveCall final : public FeedCall<v1::LeaderRequest, v1::LeaderResponse>
   }
 
  private:
-  void AcceptNext(std::shared_ptr<const Accept> accept) override {
-    new ObserveCall(loop(), std::move(accept));
-  }
+  void AcceptNext() override { new ObserveCall(loop(), accept()); }
   const char* Name() const override { return "Observe"; }
 
   Result<api::EngineRequest> ReadRequest(v1::LeaderRequest& request,
@@ -317,9 +281,7 @@ class OffersCall final : public FeedCall<v1::ListenRequest, v1::OfferWaits> {
   void OnWake() override { Pump(); }
 
  private:
-  void AcceptNext(std::shared_ptr<const Accept> accept) override {
-    new OffersCall(loop(), std::move(accept));
-  }
+  void AcceptNext() override { new OffersCall(loop(), accept()); }
   const char* Name() const override { return "Listen"; }
   engine::WatchHub& Hub(const std::string& /*name_space*/) const override {
     return loop().surroundings().quota.offers();

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <deque>
 #include <map>
 #include <mutex>
 #include <utility>
@@ -14,7 +13,7 @@
 #include "base/log.h"
 #include "engine/snapshot_transfer.h"
 #include "holdfast/internal/v1/peer.grpc.pb.h"
-#include "rpc/completion.h"
+#include "rpc/frame_link.h"
 #include "rpc/open_calls.h"
 
 namespace holdfast::peers {
@@ -27,130 +26,8 @@ constexpr int kKeepaliveTimeoutMs = 1'000;
 // A snapshot that does not move for this long is asked for elsewhere.
 constexpr std::chrono::seconds kFetchPatience{60};
 
-// One stream to a leader. Lives until gRPC is done with it.
-class Link {
- public:
-  Link(engine::LinkSink& sink, std::uint64_t id, std::shared_ptr<grpc::Channel> channel,
-       rpc::OpenCalls& open_links, std::atomic<bool>& refusal_told)
-      : sink_(sink),
-        id_(id),
-        stub_(pb::Peer::NewStub(std::move(channel))),
-        open_links_(open_links),
-        refusal_told_(refusal_told) {
-    open_links_.Add();
-  }
-
-  // `self` keeps it alive.
-  void Start(rpc::Queue& queue, std::shared_ptr<Link> self, const std::string& from_region) {
-    self_ = std::move(self);
-    if (!from_region.empty()) {
-      context_.AddMetadata(kFromRegion, from_region);
-    }
-    stream_ = stub_->PrepareAsyncForward(&context_, queue.get());
-    stream_->StartCall(started_.tag());
-  }
-
-  void Send(std::string frame) {
-    const std::lock_guard lock(mutex_);
-    if (!closed_) {
-      frames_.emplace_back().set_body(std::move(frame));
-      WriteNext();
-    }
-  }
-
-  // What it waits for ends at once, without success.
-  void Close() {
-    const std::lock_guard lock(mutex_);
-    if (!std::exchange(closed_, true)) {
-      context_.TryCancel();
-    }
-  }
-
- private:
-  void OnStarted(bool ok) {
-    if (!ok) {
-      End();
-      return;
-    }
-    stream_->Read(&in_, read_.tag());
-    const std::lock_guard lock(mutex_);
-    open_ = true;
-    WriteNext();
-  }
-
-  void OnRead(bool ok) {
-    if (!ok) {
-      End();
-      return;
-    }
-    sink_.OnPeerFrame(id_, std::move(*in_.mutable_body()));
-    stream_->Read(&in_, read_.tag());
-  }
-
-  void OnWritten(bool ok) {
-    const std::lock_guard lock(mutex_);
-    writing_ = false;
-    frames_.pop_front();
-    if (ended_) {
-      stream_->Finish(&status_, finished_.tag());
-    } else if (ok) {  // else the read ends, too
-      WriteNext();
-    }
-  }
-
-  // Nothing can be read any more: the other side has ended it, and its status says why.
-  void End() {
-    sink_.OnPeerBroken(id_);
-    const std::lock_guard lock(mutex_);
-    closed_ = true;
-    ended_ = true;
-    if (!writing_) {
-      stream_->Finish(&status_, finished_.tag());
-    }
-  }
-
-  void OnFinished(bool /*ok*/) {
-    if (status_.error_code() == grpc::StatusCode::PERMISSION_DENIED &&
-        !refusal_told_.exchange(true)) {
-      log::Warning("the leader takes no requests of this node error=\"{}\"",
-                   status_.error_message());
-    }
-    rpc::OpenCalls& open_links = open_links_;
-    self_.reset();  // perhaps the last one
-    open_links.Remove();
-  }
-
-  // Under mutex_.
-  void WriteNext() {
-    if (open_ && !closed_ && !writing_ && !frames_.empty()) {
-      writing_ = true;
-      stream_->Write(frames_.front(), written_.tag());
-    }
-  }
-
-  engine::LinkSink& sink_;
-  const std::uint64_t id_;
-  std::unique_ptr<pb::Peer::Stub> stub_;
-  rpc::OpenCalls& open_links_;
-  std::atomic<bool>& refusal_told_;
-  std::shared_ptr<Link> self_;
-  grpc::ClientContext context_;
-  std::unique_ptr<grpc::ClientAsyncReaderWriter<pb::Frame, pb::Frame>> stream_;
-  rpc::Event<Link> started_{*this, &Link::OnStarted};
-  rpc::Event<Link> read_{*this, &Link::OnRead};
-  rpc::Event<Link> written_{*this, &Link::OnWritten};
-  rpc::Event<Link> finished_{*this, &Link::OnFinished};
-  pb::Frame in_;
-  grpc::Status status_;
-
-  std::mutex mutex_;
-  // The first one may be on its way. Bounded by the requests that the forwarder has open.
-  std::deque<pb::Frame> frames_;
-  bool open_ = false;
-  bool writing_ = false;
-  bool closed_ = false;
-  bool ended_ = false;
-};
+// To a leader. What waits in it is bounded by the requests that the forwarder has open.
+using Link = rpc::FrameLink<pb::Frame>;
 
 Result<engine::SnapshotChunk> ChunkOf(pb::SnapshotChunk& chunk) {
   engine::SnapshotChunk got;
@@ -184,8 +61,21 @@ class GrpcPeerPort : public engine::PeerPort {
 
   void Connect(std::uint64_t link, const std::string& address) override {
     Close();
-    auto made = std::make_shared<Link>(sink_, link, ChannelTo(address), open_links_, refusal_told_);
-    made->Start(queue_, made, from_region_);
+    const std::shared_ptr<pb::Peer::Stub> stub = pb::Peer::NewStub(ChannelTo(address));
+    auto made = std::make_shared<Link>(
+        open_links_,
+        [this, stub](grpc::ClientContext& context) {
+          if (!from_region_.empty()) {
+            context.AddMetadata(kFromRegion, from_region_);
+          }
+          return stub->PrepareAsyncForward(&context, queue_.get());
+        },
+        Link::Hooks{
+            .on_frame = [this,
+                         link](std::string frame) { sink_.OnPeerFrame(link, std::move(frame)); },
+            .on_broken = [this, link] { sink_.OnPeerBroken(link); },
+            .on_finished = [this](const grpc::Status& status) { TellOfRefusal(status); }});
+    made->Start();
     const std::lock_guard lock(mutex_);
     link_ = std::move(made);
     link_id_ = link;
@@ -268,6 +158,14 @@ class GrpcPeerPort : public engine::PeerPort {
    private:
     GrpcPeerPort& port_;
   };
+
+  void TellOfRefusal(const grpc::Status& status) {
+    if (status.error_code() == grpc::StatusCode::PERMISSION_DENIED &&
+        !refusal_told_.exchange(true)) {
+      log::Warning("the leader takes no requests of this node error=\"{}\"",
+                   status.error_message());
+    }
+  }
 
   std::shared_ptr<grpc::Channel> ChannelTo(const std::string& address) {
     const std::lock_guard lock(mutex_);

@@ -303,7 +303,11 @@ Result<std::unique_ptr<PeerServer>> PeerServer::Start(engine::ReplicatedRunner& 
   }
   auto server = std::make_unique<GrpcPeerServer>(runner, queue, listen, tls, std::move(*pems));
   if (!server->listens()) {
-    return Error{ErrorCode::kUnavailable, "cannot listen for peers on " + listen, {}, {}};
+    return Error{ErrorCode::kUnavailable,
+                 "cannot listen for peers on " + listen +
+                     ": in use, not an address of this machine, or bad TLS files",
+                 {},
+                 {}};
   }
   return std::unique_ptr<PeerServer>(std::move(server));
 }

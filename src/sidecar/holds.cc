@@ -240,10 +240,7 @@ void Sidecar::End(Hold& hold, core::Cause cause) {
   hold.ended = cause;
   const bool was_in_use = hold.IsGranted() && !hold.provisional;
   hold.delay = was_in_use && !IsLetGo(cause) ? hold.tenant->policy->lock_delay : Duration{};
-  hold.ask_at = now_ + hold.delay;
-  if (hold.delay > Duration{}) {
-    delayed_[hold.token] = hold.ask_at;
-  }
+  AskAfterDelay(hold);
   links_.Abandon(std::exchange(hold.asking, 0));
   if (!hold.IsGranted()) {
     core::Refused refused;
@@ -261,6 +258,14 @@ void Sidecar::End(Hold& hold, core::Cause cause) {
   processes_.Untie(hold.handle);
   out_.saves.emplace_back(hold.handle, RecordOf(hold));
   WakeAt(hold.handle, now_);
+}
+
+// Its lock-delay, if it has one, begins now.
+void Sidecar::AskAfterDelay(Hold& hold) {
+  hold.ask_at = now_ + hold.delay;
+  if (hold.delay > Duration{}) {
+    delayed_[hold.token] = hold.ask_at;
+  }
 }
 
 // The service has nothing of it any more, or nothing that will stay.

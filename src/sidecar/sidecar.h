@@ -203,6 +203,7 @@ class Sidecar {
   void Leave(Hold& hold, Identity& identity);
   void OnLeft(Hold& hold, Heard& heard);
   void End(Hold& hold, core::Cause cause);
+  void AskAfterDelay(Hold& hold);
   void Finish(Hold& hold, core::Cause cause);
   void NoteRevoked(const Hold& hold);
 
@@ -228,8 +229,8 @@ class Sidecar {
   std::map<Id128, LocalSession> sessions_;
   std::map<Id128, Hold> holds_;
   std::map<Id128, Passed> passed_;
-  std::map<core::Token, BootTime>
-      delayed_;  // leases that are kept for their lock-delay, and until when
+  // Leases that are kept for their lock-delay, and until when.
+  std::map<core::Token, BootTime> delayed_;
   std::map<RequestKey, Id128> requests_;  // of holds and sessions
   std::deque<Id128> remembered_;
   std::set<RequestKey> passed_requests_;

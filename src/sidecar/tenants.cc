@@ -53,10 +53,7 @@ void Sidecar::TakeUp(Restored&& restored) {
     const Duration left =
         hold.IsGranted() ? hold.ttl : std::max(hold.ttl, tenant.policy->detach_grace);
     hold.until = by_session ? kNever : now_ + left;
-    hold.ask_at = now_ + hold.delay;
-    if (hold.delay > Duration{}) {
-      delayed_[hold.token] = hold.ask_at;
-    }
+    AskAfterDelay(hold);
     hold.may_be_done = true;
     hold.checks = hold.IsGranted() && !hold.provisional;
     tenant.holds.insert(handle);
