@@ -145,6 +145,7 @@ class Steward {
   bool MayPassGateOne(const core::Domain& domain, BootTime now) const;
   bool IsDue(const core::Domain& domain, BootTime now) const;
   void PassGateOne(Draft& draft, const core::Domain& domain) const;
+  bool IsBadMomentToRelease(const core::Domain& domain, BootTime now) const;
   void ReleaseWhatIsDrained(BootTime now);
   Duration StillFor(const std::string& key, BootTime now) const;
   bool IsAlive(const std::string& region, BootTime now) const;
@@ -221,6 +222,7 @@ class Steward {
   BootTime committed_at_;
   bool noting_lapse_ = false;
   bool releasing_ = false;
+  std::optional<BootTime> release_put_off_at_;  // for V/4 at most
   BootTime raise_level_at_{};
   BootTime tidy_at_{};
 

@@ -5,6 +5,15 @@
 #include "region/steward.h"
 
 namespace holdfast::region {
+namespace {
+
+bool IsAllFenced(const core::Domain& domain) {
+  return std::all_of(
+      domain.namespaces.begin(), domain.namespaces.end(),
+      [](const core::DomainNamespace& entry) { return entry.promise == Duration{}; });
+}
+
+}  // namespace
 
 void Steward::Plan(Draft& draft, BootTime now) {
   if (condition_ == Condition::kNew) {
@@ -104,11 +113,9 @@ bool Steward::IsDue(const core::Domain& domain, BootTime now) const {
       standing->epoch != domain.epoch) {
     return false;
   }
-  const bool fenced =
-      std::all_of(domain.namespaces.begin(), domain.namespaces.end(),
-                  [](const core::DomainNamespace& entry) { return entry.promise == Duration{}; });
   const Neighbours::Neighbour* owner = neighbours_.Find(domain.owner);
-  return (fenced || StillFor(RegionSighting(domain.owner), now) >= options_.patience) &&
+  return (IsAllFenced(domain) ||
+          StillFor(RegionSighting(domain.owner), now) >= options_.patience) &&
          (!domain.promoted || member_.machine().now() - standing->since >= options_.patience) &&
          (owner == nullptr || !owner->clock.differs());
 }
@@ -128,17 +135,32 @@ void Steward::PassGateOne(Draft& draft, const core::Domain& domain) const {
   }
 }
 
+// The successor sends one transaction at a time: news of a release that meets one of its renewals
+// waits, and nobody serves meanwhile. Its next renewal leaves V/4 after the last one, which was
+// seen here up to one and a half commits late; the news takes as long. What is all `fenced` is
+// served here until its release, so that had better come just after a renewal.
+bool Steward::IsBadMomentToRelease(const core::Domain& domain, BootTime now) const {
+  const Duration still = StillFor(RegionSighting(log().Find(domain.name)->successor), now);
+  return IsAllFenced(domain) && still + 3 * commit_time_ >= V() / 4;
+}
+
 // Only while the tier is there to hear of it, and nothing else is on its way to it.
 void Steward::ReleaseWhatIsDrained(BootTime now) {
   if (releasing_ || condition_ != Condition::kSound || !IsRenewed(now) || call_.attempts > 0) {
     return;
   }
-  for (const core::DomainEpoch& domain : Adopted()) {
-    if (log().IsDrained(domain.name, member_.machine().now())) {
-      releasing_ = true;
-      courier_.Log({{}, {}, core::ReleaseDomain{{}, domain}},
-                   [this](engine::Reply& /*reply*/, BootTime) { releasing_ = false; });
+  const std::optional<BootTime> since = std::exchange(release_put_off_at_, std::nullopt);
+  for (const core::Domain& domain : log().world().domains) {
+    if (!log().IsDrained(domain.name, member_.machine().now())) {
+      continue;
     }
+    if (now - since.value_or(now) < V() / 4 && IsBadMomentToRelease(domain, now)) {
+      release_put_off_at_ = since.value_or(now);
+      continue;
+    }
+    releasing_ = true;
+    courier_.Log({{}, {}, core::ReleaseDomain{{}, {domain.name, domain.epoch}}},
+                 [this](engine::Reply& /*reply*/, BootTime) { releasing_ = false; });
   }
 }
 

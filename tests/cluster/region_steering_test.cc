@@ -45,6 +45,20 @@ TEST_F(RegionSteering, MoveOfAFencedDomainTakesFourRoundTripsAtMost) {
   EXPECT_GT(TokenOf(kA, "eu.fenced", "x"), before);
 }
 
+// A transaction takes 300 ms here, as when a witness leads the tier.
+TEST_F(RegionSteering, MoveTakesTwoTransactionsAtWhateverMomentItIsAskedFor) {
+  Begin();
+  globe().latency = Millis(150);
+  for (int turn = 0; turn < 30; ++turn) {
+    const int heir = turn % 2 == 0 ? kB : kA;
+    RunFor(Seconds(6) + turn * Millis(50));
+    globe().Ask(kA + kB - heir, SteerOf(SteerVerb::kMove, "eu", Globe::NameOf(heir)),
+                [](const engine::Reply& /*reply*/) {});
+    EXPECT_LT(UntilHome("eu", -1), Seconds(2)) << turn;
+    EXPECT_LT(UntilHome("eu", heir), Millis(680)) << turn;
+  }
+}
+
 TEST_F(RegionSteering, MoveDrainsAdvisoryNamespacesAndBlocksNothing) {
   Begin();
   ASSERT_EQ(Create(kB, "eu.advisory"), NamespaceResult::kOk);
