@@ -11,6 +11,7 @@ import sys
 import unittest
 from typing import Any
 
+import access_test
 import agent_test
 import agents
 import harness
@@ -212,6 +213,23 @@ class Restarts(Case):
 
 
 class Identities(agents.TestCase):
+    openssl, certificate = access_test.Access.openssl, access_test.Access.certificate
+
+    def test_the_certificate_of_the_agent_is_who_its_processes_are(self) -> None:
+        self.certificate("ca", "/CN=test ca")
+        self.certificate("server", "/CN=server", "subjectAltName=IP:127.0.0.1")
+        self.certificate("host", "/CN=host-7", "extendedKeyUsage=clientAuth")
+        service = self.server("--set", "tls.cert=" + self.path("server.pem"), "--set",
+                              "tls.key=" + self.path("server.key"), "--set", "tls.client_ca=" + self.path("ca.pem"))
+        trust = ("--ca", self.path("ca.pem"))
+        agent = self.agent(service.address, *trust, "--cert", self.path("host.pem"), "--key", self.path("host.key"))
+        agent.json("acquire", "a")
+        self.assertEqual(agent.json("describe", "a")["holder"]["principal"], "host-7")
+        for stranger in (self.agent(service.address, name="plain"), self.agent(service.address, *trust, name="bare")):
+            # For its first 2 s a request waits for the service.
+            harness.wait_until(lambda: stranger.run("acquire", "b", "--timeout", "1s").code == 69, stranger.logged)
+        self.assertEqual(agent.json("describe", "b")["state"], "FREE")
+
     def test_each_has_its_own_rights_and_session(self) -> None:
         files = {name: self.write(name, f"the-token-of-{name}-0123456789\n") for name in ("host", "web", "nobody")}
         config = self.write("holdfast.toml", f"""

@@ -14,12 +14,10 @@ class Audit(harness.TestCase):
         self.secrets = []
 
     def lines(self, path=None):
-        with open(path or self.audit, encoding="utf-8") as file:
-            return [harness.json.loads(line) for line in file]
+        return harness.audit_lines(path or self.audit)
 
     def wait_line(self, matches, what, path=None):
-        return harness.wait_until(
-            lambda: next((line for line in self.lines(path) if matches(line)), None), what)
+        return harness.wait_audit(path or self.audit, matches, what)[0]
 
     def use_every_verb(self):
         run = self.holdfast.json

@@ -166,7 +166,9 @@ class Certificates(NodeCase):
 
 class EtcdWithTls(Certificates):
     def secure(self, *words: str, name: str = "etcd") -> SecureEtcd:
-        return self.owned(SecureEtcd(self.folder, self.path(name), "--trusted-ca-file", self.path("ca.pem"), *words))
+        # A copy: etcd may read it only after its plain listener has answered, and a test replaces the CA.
+        trusted = shutil.copy(self.path("ca.pem"), self.path("trusted.pem"))
+        return self.owned(SecureEtcd(self.folder, self.path(name), "--trusted-ca-file", trusted, *words))
 
     def test_certificates_on_both_sides(self) -> None:
         store = self.secure("--client-cert-auth", "--client-cert-allowed-hostname", "node.example")
@@ -198,7 +200,6 @@ class EtcdWithTls(Certificates):
 
     def test_an_etcd_of_another_ca(self) -> None:
         store = self.secure()
-        os.rename(self.path("ca.pem"), self.path("first.pem"))
         self.certificate("ca", "/CN=another ca")
         self.wait_told(self.node(0, store.secure, *self.files("etcd")), "not signed by etcd.ca")
 

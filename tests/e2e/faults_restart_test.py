@@ -208,9 +208,8 @@ class HandOver(FaultCase):
         grant = other.push()[2]
         self.assertGreaterEqual(boot_time(), end + self.DELAY)
         self.assertGreater(grant["fencing_token"], int(lead["fencing_token"]))
-        with open(self.path("audit"), encoding="utf-8") as file:
-            self.assertTrue(any(line.get("verb") == "BREAK" and line.get("reason") == "maintenance"
-                                for line in map(json.loads, file)))
+        broken, = harness.wait_audit(self.path("audit"), lambda line: line.get("verb") == "BREAK", "the break")
+        self.assertEqual(broken["reason"], "maintenance")
 
     def test_a_break_at_once(self):
         self.start("--protection", "fenced")

@@ -167,15 +167,15 @@ class DeadWaiter(FaultCase):
         for name, (verb,) in self.VERBS.items():
             value = ("VALUE", "v") if name == "election" else ()
             held = self.admin.outcome(verb, name, *value, "OWNER", "a", "TTL", 60000)
-            sent = boot_time()
-            session = self.admin.outcome("HOLDFAST.SESSION.OPEN", "TTL", 500)["session_id"]
             dead, alive = self.connect(3), self.connect(3)
+            sent = boot_time()
+            session = self.admin.outcome("HOLDFAST.SESSION.OPEN", "TTL", 1000)["session_id"]
             dead.call(verb, name, *value, "OWNER", "b", "SESSION", session, "WAIT", 60000, "ASYNC")
             self.wait_queued(name, 1)
             alive.call(verb, name, *value, "OWNER", "c", "WAIT", 60000, "ASYNC")
             refused = dead.push()[2]
             self.assertEqual(refused["outcome"], "SESSION_ENDED", refused)
-            self.assertTrue(sent + 0.5 <= boot_time() <= sent + 0.5 + INTERVAL + SLACK)
+            self.assertTrue(sent + 1 <= boot_time() <= sent + 1 + INTERVAL + SLACK)
             self.assertEqual((self.holder(name)[0], self.queue_length(name)), ("a", 1))
             self.admin.outcome("HOLDFAST.RELEASE", name, held["lease_id"])
             granted = alive.push()[2]
@@ -198,6 +198,7 @@ class DeadWaiter(FaultCase):
             self.admin.send("HOLDFAST.SESSION.OPEN", "TTL", int((ttl + i * step) * 1000))
             ends.append(opened + ttl + i * step)
         sessions = [reply_of(self.admin)["session_id"] for _ in range(count)]
+        late = boot_time() - opened  # each has begun up to so much later
         for i in range(count):
             waiters.send("HOLDFAST.ACQUIRE", f"l/{i}", "SESSION", sessions[i], "OWNER", "b", "WAIT", 60000,
                          "ASYNC", "REQUEST", f"b/{i}")
@@ -206,7 +207,7 @@ class DeadWaiter(FaultCase):
             self.assertEqual(waiters.reply()["outcome"], "PENDING")
         alive = {}
         # Some milliseconds before or after its end; both happen, see the end of the test.
-        queue = sorted((end + random.uniform(-0.05, 0.02), i) for i, end in enumerate(ends))
+        queue = sorted((end + random.uniform(-0.05, 0.02) + i % 2 * late, i) for i, end in enumerate(ends))
         while queue:
             due = [i for at, i in queue if at <= boot_time()]
             queue = queue[len(due):]
@@ -320,8 +321,8 @@ class LostReply(FaultCase):
         for wrong in (held["fencing_token"], "", "x"):
             self.assertIn("INVALIDARG", str(self.admin.call("HOLDFAST.RELEASE", "a", wrong)))
         self.assertEqual(self.holder("a"), ("one", held["fencing_token"]))
-        with open(self.path("audit"), encoding="utf-8") as file:
-            lines = [json.loads(line) for line in file]
+        self.assertEqual(self.holdfast.stop(), 0)  # then the audit log is whole
+        lines = harness.audit_lines(self.path("audit"))
         refused = [line for line in lines if line.get("verb") == "RELEASE" and line["outcome"] != "RELEASED"]
         self.assertEqual(len(refused), 5, lines)
 
@@ -400,7 +401,6 @@ class VanishedWaiters(FaultCase):
         self.start("--detach-grace", "300ms",
                    words=("--set", "keepalive.time=1s", "--set", "keepalive.timeout=500ms"))
         held = self.acquire("a", "OWNER", "first", "TTL", 600000)
-        session = self.admin.outcome("HOLDFAST.SESSION.OPEN", "TTL", 500)["session_id"]
         before = len(os.listdir(f"/proc/{self.holdfast.process.pid}/fd"))
         blackhole = Proxy(self.holdfast.port)
         self.addCleanup(blackhole.close)
@@ -411,6 +411,7 @@ class VanishedWaiters(FaultCase):
         on_session = self.connect(3)
         for connection in (reset, half_closed):
             connection.send("HOLDFAST.ACQUIRE", "a", "WAIT", 600000)
+        session = self.admin.outcome("HOLDFAST.SESSION.OPEN", "TTL", 1000)["session_id"]
         on_session.call("HOLDFAST.ACQUIRE", "a", "SESSION", session, "WAIT", 600000, "ASYNC")
         harness.wait_until(lambda: self.queue_length("a") >= 7, "they wait")
         live = self.connect(3)
@@ -482,7 +483,10 @@ class Races(FaultCase):
         """Leaders resign at any moment between two renewals; the audit log has the order of the log."""
         self.start(words=("--audit-log", self.path("audit"), "--set", "audit_renewals=true"))
         for wave in range(2):
-            leaders = [self.elect("--ttl", "400ms", name=f"{wave}/{i}")[0] for i in range(10)]
+            leaders = [self.elect("--ttl", "1500ms", name=f"{wave}/{i}")[0] for i in range(10)]
+            harness.wait_audit(self.path("audit"),
+                               lambda line: (line.get("verb"), line.get("resource")) == ("RENEW", f"{wave}/9"),
+                               "renewals of the last one", 2)
             for leader in leaders:
                 until = boot_time() + random.uniform(0, 0.15)
                 harness.wait_until(lambda: boot_time() >= until, "the moment")
@@ -490,10 +494,10 @@ class Races(FaultCase):
             for leader in leaders:
                 self.assertEqual(leader.wait().code, 0)
         histories = {}
-        with open(self.path("audit"), encoding="utf-8") as file:
-            for line in map(json.loads, file):
-                if line.get("verb") in ("RENEW", "RELEASE"):
-                    histories.setdefault(line["lease_fp"], []).append((line["verb"], line["outcome"]))
+        self.assertEqual(self.holdfast.stop(), 0)  # then the audit log is whole
+        for line in harness.audit_lines(self.path("audit")):
+            if line.get("verb") in ("RENEW", "RELEASE"):
+                histories.setdefault(line["lease_fp"], []).append((line["verb"], line["outcome"]))
         self.assertEqual(len(histories), 20)
         for history in histories.values():
             self.assertEqual(history[-1], ("RELEASE", "RELEASED"))

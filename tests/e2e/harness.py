@@ -80,6 +80,20 @@ def free_port():
         return port
 
 
+def audit_lines(path):
+    """The whole lines that are there by now: the server writes them some time after its answers."""
+    with open(path, "rb") as file:
+        return [json.loads(line) for line in file if line.endswith(b"\n")]
+
+
+def wait_audit(path, matches, what, count=1):
+    """The lines that match, once there are so many."""
+    def found():
+        lines = list(filter(matches, audit_lines(path)))
+        return lines if len(lines) >= count else None
+    return wait_until(found, lambda: f"{what} in {audit_lines(path)[-20:]}")
+
+
 class Answer:
     """What a call of the program gave."""
 

@@ -594,12 +594,7 @@ class Access(HttpCase):
         # Whoever has a token may come under any name.
         self.assertEqual(self.call("GET", "/v1/status", headers={**self.bearer("worker"), "Host": "x"}).status,
                          200)
-
-        def denials():
-            with open(audit, encoding="utf-8") as file:
-                rows = [json.loads(line) for line in file]
-            return len([row for row in rows if row.get("kind") == "denied"]) >= 6
-        harness.wait_until(denials, "the denials in the audit log")
+        harness.wait_audit(audit, lambda line: line.get("kind") == "denied", "the denials", 6)
 
     def test_tls_and_client_certificates(self):
         if shutil.which("openssl") is None:

@@ -4,6 +4,7 @@ import json
 import socket
 import urllib.request
 
+import agents
 import harness
 import metrics_test
 from prober import command, parse
@@ -31,7 +32,7 @@ def over_http(node, path, body=None):
         return answer.read().decode()
 
 
-class TwoRegions(harness.TestCase):
+class TwoRegions(agents.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.world = World("--set", "global.validity=20s")  # a busy machine deposes nobody
@@ -83,6 +84,15 @@ class TwoRegions(harness.TestCase):
         answer = self.b.run("lock", "job", "-n", "eu.equities", "--", "sh", "-c", "echo $HOLDFAST_FENCING_TOKEN")
         self.assertEqual(answer.code, 0, answer)
         self.assertGreater(int(answer.out), 0)
+
+    def test_a_process_behind_an_agent_locks_in_another_region(self):
+        holder = self.resp(self.agent(self.b.endpoints))
+        granted = holder.outcome("HOLDFAST.ACQUIRE", "behind", "NAMESPACE", "eu.equities")
+        at_home = self.a.json("describe", "behind", "-n", "eu.equities")
+        self.assertEqual(int(at_home["holder"]["fencing_token"]), granted["fencing_token"])
+        holder.close()
+        after = self.a.json("acquire", "behind", "-n", "eu.equities", "--wait", "10s")  # far below the ttl
+        self.assertGreater(int(after["fencing_token"]), granted["fencing_token"])
 
     def test_a_watch_and_an_observer_follow_a_move_and_tokens_rise(self):
         self.world.create("a", "asia.bonds", "--protection", "fenced")
