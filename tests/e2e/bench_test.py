@@ -22,14 +22,21 @@ def peers(*words, script=SCRIPT, program=None):
 
 
 class Peers(harness.TestCase):
-    def test_rows_of_every_system(self):
+    def measure(self, *words, **options):
+        """What it printed, and its report. On a busy disk one sync can outlast a short run."""
         file = self.path("peers.json")
-        answer = peers("--concurrency", "2", "--shared", "4", "--repetitions", "1", "--warm-up",
-                       "100ms", "--duration", "300ms", "--work-dir", harness.DISK,
-                       "--json", file)
-        self.assertEqual(answer.code, 0, answer)
-        with open(file, encoding="utf-8") as text:
-            report = json.load(text)
+        for duration in ("400ms", "3s"):
+            answer = peers(*words, "--concurrency", "2", "--shared", "4", "--repetitions", "1", "--warm-up",
+                           "100ms", "--duration", duration, "--json", file, **options)
+            self.assertEqual(answer.code, 0, answer)
+            with open(file, encoding="utf-8") as text:
+                report = json.load(text)
+            if all(row["pairs_per_s"] or row["errors"] for row in report["rows"]):
+                break
+        return answer, report
+
+    def test_rows_of_every_system(self):
+        answer, report = self.measure("--work-dir", harness.DISK)
         self.assertEqual(report["left_out"], [])
         rows = {(row["system"], row["mode"]): row for row in report["rows"]}
         separate = {("redis", "connections"), ("etcd", "connections"), ("etcd", "lease-per-lock"),
@@ -52,13 +59,7 @@ class Peers(harness.TestCase):
         self.assertIn("no durability", lines[0])
 
     def test_a_cluster_beside_other_replicated_locks(self):
-        file = self.path("peers.json")
-        answer = peers(harness.BINARY, "--concurrency", "2", "--shared", "4", "--repetitions", "1",
-                       "--warm-up", "100ms", "--duration", "500ms", "--zookeeper-warm-up", "500ms",
-                       "--json", file, script=CLUSTER)
-        self.assertEqual(answer.code, 0, answer)
-        with open(file, encoding="utf-8") as text:
-            report = json.load(text)
+        _, report = self.measure(harness.BINARY, "--zookeeper-warm-up", "500ms", script=CLUSTER)
         rows = {(row["system"], row["mode"]) for row in report["rows"]}
         self.assertEqual(rows, {
             ("etcd", "connections"), ("etcd", "lease-per-lock"), ("etcd", "shared"),
