@@ -19,11 +19,11 @@
 #include "journal/etcd_layout.h"
 
 namespace holdfast::engine {
-namespace {
 
 namespace etcd = journal::etcd;
 
-constexpr const char* kName = "recover";
+namespace {
+
 constexpr int kTries = 20;
 constexpr Duration kBetweenTries = Millis(250);
 constexpr Duration kBeatsSeen = Seconds(3);  // longer than a node takes between two of them
@@ -124,7 +124,7 @@ class Recovery {
   Result<Records> Read() {
     etcd::Txn txn;
     txn.guards = {{layout_.Cluster(), etcd::Guard::Of::kCreated, -1}};
-    txn.then = {etcd::Put{layout_.Node(kName), {}}};
+    txn.then = {etcd::Put{layout_.Node(etcd::kRecoveryNode), {}}};
     txn.otherwise = {etcd::Get{layout_.Cluster(), {}}, etcd::Get{layout_.Epoch(), {}},
                      etcd::Get{layout_.Trim(), {}}, etcd::Get{layout_.Floor(), {}},
                      etcd::Get{layout_.Nodes(), etcd::PrefixEnd(layout_.Nodes())}};
@@ -164,7 +164,8 @@ class Recovery {
           {},
           {}};
     }
-    if (options_.token_floor == 0 && !KeepsFloor()) {
+    // The last token of a current source is the newest.
+    if (options_.token_floor == 0 && !source_is_current_ && !KeepsFloor()) {
       return InvalidArgument("token_floor", "at least the highest token that anybody has seen",
                              "this etcd was restored or replaced, or may have been: the token "
                              "floor in it may be older than tokens that are out");
@@ -172,11 +173,8 @@ class Recovery {
     return {};
   }
 
-  // Whether the floor record is surely the newest that there was.
+  // Whether the floor record is surely the newest that there was. Then `before_` has a value.
   bool KeepsFloor() const {
-    if (source_is_current_) {
-      return true;  // its own last token is the newest
-    }
     return options_.source == nullptr && records_.cluster &&
            records_.cluster->format != etcd::kStoppedLog && records_.floor && before_ &&
            records_.cluster->etcd_cluster_id == records_.etcd_cluster_id &&
@@ -258,7 +256,7 @@ class Recovery {
   Status Fence() {
     mine_.epoch = std::max(
         {mine_.epoch, (records_.epoch ? records_.epoch->epoch : 0) + 1, end_.last.epoch + 1});
-    mine_.node = kName;
+    mine_.node = etcd::kRecoveryNode;
     mine_.attempt = RandomId();
     fenced_by_ = mine_.attempt;
     mine_.spare_entries = KeepsFloor() ? before_->spare_entries : etcd::kNoSpareEntries;

@@ -149,9 +149,10 @@ void Member::OnStopLog(const etcd::TxnResult& result) {
 }
 
 std::int64_t Member::SpareEntriesForEpoch() const {
+  const std::int64_t required = etcd::RequiredSpareEntries(known_.epoch);
   return comparison_.spare_entries.has_value()
-             ? std::max(*comparison_.spare_entries - kSpareMargin, known_.epoch.spare_entries)
-             : known_.epoch.spare_entries;
+             ? std::max(*comparison_.spare_entries - kSpareMargin, required)
+             : required;
 }
 
 }  // namespace holdfast::engine

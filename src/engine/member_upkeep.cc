@@ -309,7 +309,7 @@ void Member::ConsiderStore() {
     store_check_.running = true;
     store_check_.compares = known_.epoch_revision != 0;
     store_check_.revision_wanted = known_.epoch_revision;
-    store_check_.spare_wanted = known_.epoch.spare_entries;
+    store_check_.spare_wanted = etcd::RequiredSpareEntries(known_.epoch);
     host_.CheckStore();
   }
   if (!store_check_.running) {

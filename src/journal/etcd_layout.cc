@@ -1,5 +1,6 @@
 #include "journal/etcd_layout.h"
 
+#include <algorithm>
 #include <array>
 
 #include <fmt/core.h>
@@ -21,6 +22,18 @@ Error Corrupt(const KeyValue& pair, const char* what) {
 
 std::string Layout::Slot(std::uint64_t index) const {
   return fmt::format("{}/log/{:016x}", prefix_, index);
+}
+
+std::int64_t RequiredSpareEntries(const EpochRecord& record) {
+  // More than etcd writes in decades. Leaders that could not ask etcd have copied such numbers.
+  constexpr std::int64_t kImpossible = std::int64_t{1} << 40U;
+  if (record.spare_entries >= kImpossible) {
+    return kNoSpareEntries;
+  }
+  // A small number of `migrate` looks like a true one of `recover`. Zero serves both: an etcd that
+  // was never restored has at least that, and one that was just restored has less.
+  return record.node == kRecoveryNode ? std::min<std::int64_t>(record.spare_entries, 0)
+                                      : record.spare_entries;
 }
 
 std::string Seal(std::string bytes) {

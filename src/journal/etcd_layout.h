@@ -72,6 +72,14 @@ struct EpochRecord {
   std::int64_t spare_entries = kNoSpareEntries;
 };
 
+// The node name in the epoch records that `recover`, `restore` and `migrate` write.
+inline constexpr const char* kRecoveryNode = "recover";
+
+// The number of spare entries that an etcd which holds this record must have, unless it was
+// restored from a backup. Use it instead of the stored number, which the released `migrate` left
+// uninitialised.
+std::int64_t RequiredSpareEntries(const EpochRecord& record);
+
 struct TrimRecord {
   std::uint64_t first_index = 1;  // the oldest entry that has to be there
 };

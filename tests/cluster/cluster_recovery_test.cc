@@ -103,6 +103,24 @@ class ClusterRecoveryTest : public testing::Test {
     EXPECT_EQ(cluster_.violation(), "");
   }
 
+  etcd::EpochRecord StoredEpoch() {
+    const etcd::KeyValue& pair = cluster_.store().pairs().at(etcd::Layout("/t").Epoch());
+    return *etcd::DecodeRecord<etcd::EpochRecord>(pair);
+  }
+
+  // Begins a new log whose epoch record is as the released `migrate` could leave it.
+  void RecoverWithSpareEntries(std::int64_t number, const std::string& node) {
+    RunAndStop();
+    options_.block = Seconds(400);
+    ASSERT_TRUE(Recover().ok());
+    etcd::EpochRecord epoch = StoredEpoch();
+    epoch.spare_entries = number;
+    epoch.node = node;
+    etcd::Txn txn;
+    txn.then = {etcd::Put{etcd::Layout("/t").Epoch(), etcd::EncodeRecord(epoch)}};
+    ASSERT_TRUE(cluster_.store().Run(txn).succeeded);
+  }
+
   sim::Cluster cluster_{1, kNodes};
   storage::SimulatedFileSystem files_;
   SystemClock clock_;
@@ -252,6 +270,50 @@ TEST_F(ClusterRecoveryTest, WhatIsLeftOfAnAttemptThatBrokeOffIsFinishedByTheNext
   }
   StartAnew();
   ExpectBlockedThenGrantedAbove(token_);
+}
+
+TEST_F(ClusterRecoveryTest, AMigrationClaimsNothingAboutTheHistoryOfEtcd) {
+  SavedState source;
+  source.machine = std::make_unique<core::Machine>();
+  source.current = true;
+  source.log_id = RandomId();
+  options_.source = &source;
+  options_.block = Seconds(1);
+  const Result<ClusterRecoveryReport> report = Recover();
+  ASSERT_TRUE(report.ok()) << report.error().message;
+  EXPECT_EQ(StoredEpoch().spare_entries, etcd::kNoSpareEntries);
+}
+
+constexpr std::int64_t kStackAddress = 140'723'667'925'059;
+
+TEST_F(ClusterRecoveryTest, StartsWithAnAddressThatTheReleasedMigrateLeft) {
+  RecoverWithSpareEntries(kStackAddress, etcd::kRecoveryNode);
+  StartAnew();
+  ExpectBlockedThenGrantedAbove(token_);
+  EXPECT_LE(StoredEpoch().spare_entries, cluster_.store().spare_entries());
+}
+
+TEST_F(ClusterRecoveryTest, StartsWithAPlausibleNumberThatTheReleasedMigrateLeft) {
+  RecoverWithSpareEntries(1'000'000, etcd::kRecoveryNode);
+  StartAnew();
+  ExpectBlockedThenGrantedAbove(token_);
+  EXPECT_LE(StoredEpoch().spare_entries, cluster_.store().spare_entries());
+}
+
+TEST_F(ClusterRecoveryTest, StartsWithAnAddressThatAReleasedLeaderCopied) {
+  RecoverWithSpareEntries(kStackAddress, "n0");
+  StartAnew();
+  ExpectBlockedThenGrantedAbove(token_);
+}
+
+TEST_F(ClusterRecoveryTest, ARestoreOfEtcdRightAfterARecoveryIsStillNoticed) {
+  RecoverWithSpareEntries(1, etcd::kRecoveryNode);
+  cluster_.store().BeginOwnLogAnew();
+  cluster_.BeginAnotherLog(true);
+  cluster_.LoseDisk(0);
+  cluster_.Start(0);
+  ASSERT_TRUE(cluster_.RunUntil([&] { return cluster_.LogIsStopped(); }, Seconds(10)));
+  EXPECT_NE(cluster_.member(0).error().message.find("restored from a backup"), std::string::npos);
 }
 
 }  // namespace
