@@ -29,7 +29,7 @@ std::string Text(Duration duration) {
 }
 
 // Of a character that a name may not have.
-std::string NameOf(char c) {
+std::string NameOfCharacter(char c) {
   if (c >= 'A' && c <= 'Z') {
     return std::string("a capital letter, ") + c;
   }
@@ -49,11 +49,11 @@ std::string WhyNoResource(std::string_view resource) {
   }
   for (const char c : resource) {
     if (!IsLowerOrDigit(c) && std::string_view("._:-/").find(c) == std::string_view::npos) {
-      return "has " + NameOf(c);
+      return "has " + NameOfCharacter(c);
     }
   }
   if (!IsLowerOrDigit(resource.front())) {
-    return "begins with " + NameOf(resource.front());
+    return "begins with " + NameOfCharacter(resource.front());
   }
   if (resource.back() == '/') {
     return "ends with a slash";
@@ -80,8 +80,8 @@ std::string WhyNoLabel(std::string_view name) {
       std::find_if(name.begin(), name.end(), [](char c) { return !IsLowerOrDigit(c) && c != '-'; });
   return name.empty()                       ? "is empty"
          : name.size() > kNamespaceBytesMax ? "is too long"
-         : bad != name.end()                ? "has " + NameOf(*bad)
-         : !IsLowerOrDigit(name.front())    ? "begins with " + NameOf(name.front())
+         : bad != name.end()                ? "has " + NameOfCharacter(*bad)
+         : !IsLowerOrDigit(name.front())    ? "begins with " + NameOfCharacter(name.front())
                                             : "";
 }
 
@@ -121,8 +121,8 @@ Status CheckText(std::string_view text, std::size_t max, const char* field) {
     const std::size_t size = Utf8Length(rest);
     // U+0080 to U+009F are controls too: terminals take U+009B for the beginning of an escape
     // sequence.
-    const bool control =
-        lead < 0x20 || lead == 0x7f || (lead == 0xc2 && static_cast<unsigned char>(rest[1]) < 0xa0);
+    const bool control = lead < 0x20 || lead == 0x7f ||
+                         (size == 2 && lead == 0xc2 && static_cast<unsigned char>(rest[1]) < 0xa0);
     if (size == 0 || control) {
       return InvalidArgument(
           field, "UTF-8 without control characters",

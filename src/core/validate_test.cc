@@ -102,6 +102,7 @@ TEST(Validate, TextIsUtf8WithoutControls) {
                                                           "\xc2\x9f",  // controls above ASCII
                                                           "\x80",
                                                           "\xbf",
+                                                          "\xc2",
                                                           "\xc3",
                                                           "\xe2\x82",
                                                           "\xf0\x9f\x94",  // alone or cut off

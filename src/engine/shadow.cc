@@ -181,7 +181,7 @@ Status Shadow::Snapshot() {
     return kept.error();
   }
   // The oldest snapshot that is kept must find the log behind it.
-  return journal_.Trim(kept->front() + 1);
+  return kept->empty() ? Status() : journal_.Trim(kept->front() + 1);
 }
 
 Status Shadow::Chores() {

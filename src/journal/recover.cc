@@ -166,8 +166,8 @@ Status Recovery::LoadWhatThereIs() {
   const bool begins_at_one =
       !log_.segments.empty() && log_.segments.front().header.first_index == 1;
   if (!salvaged_before_ && snapshot_.index == 0 && !begins_at_one) {
-    return damage_->WithContext(
-        "no snapshot can be loaded and the log does not go back to its start");
+    return damage_.value_or(Error{ErrorCode::kCorrupt, directory_ + " is damaged", {}, {}})
+        .WithContext("no snapshot can be loaded and the log does not go back to its start");
   }
   return {};
 }

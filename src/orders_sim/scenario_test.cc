@@ -32,8 +32,10 @@ class Scenario : public ::testing::Test, public Store, public Sink {
   Task<Delivery> Deliver(const Event& event) override {
     judge.Sent(event);
     if (const auto found = troubles.find(event.aggregateid); found != troubles.end()) {
+      const Delivery::Is trouble =
+          found->second;  // The test may clear `troubles` during the pause.
       co_await world.Pause(slowness);
-      co_return Delivery{found->second, "no"};
+      co_return Delivery{trouble, "no"};
     }
     judge.Acknowledged(event);
     delivered.push_back(event.id);

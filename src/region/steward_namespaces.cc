@@ -139,7 +139,7 @@ std::optional<Steward::Answer> Steward::Set(const core::ChangeNamespace& change,
     // What runs, and what is granted until the log has the change, goes on under the new policy.
     const Duration ttl = std::max({policy.ttl_max, logged->policy.ttl_max, entry->policy.ttl_max,
                                    log().LongestRunning(change.name, member_.machine().now())});
-    next.promise = std::clamp(ttl + policy.lock_delay, next.promise, kPromiseMax);
+    next.promise = std::min(std::max(ttl + policy.lock_delay, next.promise), kPromiseMax);
   }
   return std::nullopt;
 }

@@ -66,7 +66,8 @@ bool Sidecar::IsPromised(Hold& hold) {
 // A1. The end of the session counts for a lease of its own, too: nobody renews that afterwards.
 Duration Sidecar::LeftOf(const Hold& hold, Duration at_most) const {
   const Duration promised = std::min(hold.promised, hold.tenant->lease.deadline()) - now_;
-  return Planted(Bug::kPromisesBeyondSession) ? at_most : std::clamp(promised, Duration{}, at_most);
+  return Planted(Bug::kPromisesBeyondSession) ? at_most
+                                              : std::min(std::max(promised, Duration{}), at_most);
 }
 
 bool Sidecar::Decide(const Asker& asker, const core::Renew& command) {
