@@ -1,7 +1,6 @@
 #include "bench/cluster_servers.h"
 
 #include <chrono>
-#include <set>
 #include <thread>
 #include <utility>
 
@@ -74,23 +73,14 @@ Result<std::unique_ptr<ClusterServers>> ClusterServers::Start(const Options& opt
 }
 
 Status ClusterServers::ChoosePorts() {
-  std::set<int> taken;
-  const auto choose = [&taken](int& port) -> Status {
-    do {
+  for (std::size_t i = 0; i < kSize; ++i) {
+    for (int* port : {&etcd_[i].port, &etcd_[i].second_port, &nodes_[i].port,
+                      &nodes_[i].second_port, &nodes_[i].http_port, &nodes_[i].resp_port}) {
       const Result<int> free = FreePort();
       if (!free.ok()) {
         return free.error();
       }
-      port = *free;
-    } while (!taken.insert(port).second);
-    return {};
-  };
-  for (std::size_t i = 0; i < kSize; ++i) {
-    for (int* port : {&etcd_[i].port, &etcd_[i].second_port, &nodes_[i].port,
-                      &nodes_[i].second_port, &nodes_[i].http_port, &nodes_[i].resp_port}) {
-      if (Status chosen = choose(*port); !chosen.ok()) {
-        return chosen;
-      }
+      *port = *free;
     }
     etcd_[i].http_port = etcd_[i].port;
     etcd_[i].log = fmt::format("{}/etcd{}.log", directory_.path(), i);

@@ -30,13 +30,8 @@ class Etcd:
     def __init__(self, folder, size=3, links=None, words=()):
         """`links`: each member reaches each other one over a link, `peer_links[from][to]`."""
         self.folder, self.words = folder, words
-        ports = []
-        while len(ports) < 2 * size:
-            port = harness.free_port()
-            if port not in ports:
-                ports.append(port)
-        self.clients = [f"127.0.0.1:{port}" for port in ports[:size]]
-        self.listens = [f"127.0.0.1:{port}" for port in ports[size:]]
+        self.clients = [f"127.0.0.1:{harness.free_port()}" for _ in range(size)]
+        self.listens = [f"127.0.0.1:{harness.free_port()}" for _ in range(size)]
         self.processes = [None] * size
         self.peers, self.peer_links = self.listens, []
         self.token = folder
