@@ -71,7 +71,7 @@ class Peers(harness.TestCase):
         for row in report["summary"]:
             with self.subTest(system=row["system"], mode=row["mode"]):
                 self.assertGreater(row["pairs_per_s"], 0)
-                self.assertEqual(row["errors"], 0)
+                self.assertEqual(row["errors"], 0, [each for each in report["rows"] if each["errors"]])
                 self.assertTrue(row["durable"])
                 self.assertIsNone(row["to_redis"])
                 for peer in ("to_etcd", "to_zookeeper", "to_redlock"):

@@ -116,7 +116,7 @@ class Login(NodeCase):
         if not member["version"]:
             self.assertIn("neither its version nor its space is watched", member["advice"])
             self.assertIn("neither its version nor its space is watched", nodes[0].logged())
-            return
+            self.skipTest("this etcd hides its status from the user, so a full etcd cannot be tested")
         self.assertIn(f"version={member['version']}", nodes[0].logged())
         lease = nodes[0].json("acquire", "longer", "--ttl", "5m")
         for number in range(15):

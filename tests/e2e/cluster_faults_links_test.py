@@ -29,6 +29,7 @@ class AsymmetricPartition(ClusterCase):
         other.json("release", "held", "--lease-id", held["lease_id"])
         second = other.json("acquire", "held", "--ttl", "100s", "--owner", "second")
         stale = self.nodes[leader].run("describe", "held", "--timeout", "1s", "-o", "json")
+        self.assertIn(stale.code, (0, *REFUSED_OR_UNKNOWN), stale)
         if stale.code == 0:  # passed on to who leads
             self.assertEqual("second", stale.json["holder"]["owner"])
         self.assertGreater(sum(link.lost for link in links), 0)

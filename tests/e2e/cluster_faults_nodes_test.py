@@ -190,6 +190,7 @@ class Failovers(ClusterCase):
         ttl, begun = 12.0, time.monotonic()
         held = self.cluster.json("acquire", "held", "--ttl", f"{ttl:.0f}s", "--owner", "dead")
         self.cluster.json("namespace", "set", "default", "--lock-delay", "0s")
+        checked = 0
         for _ in range(3):
             self.kill_leader()
             asked = time.monotonic()
@@ -197,6 +198,8 @@ class Failovers(ClusterCase):
             if asked < begun + ttl:
                 left = described["holder"]["lease_left_ms"] / 1000
                 self.assertGreaterEqual(left, begun + ttl - time.monotonic())
+                checked += 1
+        self.assertGreater(checked, 0, "no failover ended within the ttl")
         granted = harness.wait_until(lambda: self.granted("held", "next"), "the lease ends", 120)
         self.assertGreaterEqual(time.monotonic() - begun, ttl)
         self.assertGreater(self.token(granted), self.token(held))

@@ -75,13 +75,14 @@ class SessionsTest(unittest.TestCase):
         except AssertionError as error:
             raise AssertionError(f"{error}: {reports[-3:]}\n{self.cluster.logged()}") from None
 
-    def check(self, reports):
+    def check(self, reports, killed=None):
         self.assertEqual(0, reports[-1]["expired"], reports)
         self.assertEqual(0, reports[-1]["not_opened"], reports)
         self.assertEqual(0, reports[-1]["jeopardy"], reports)
         self.assertLess(max(report["p99_ms"] for report in reports), P99_MS, reports)
         for number, node in enumerate(self.cluster.nodes):
-            if node.process.poll() is None:
+            if number != killed:
+                self.assertIsNone(node.process.poll(), f"node {number} has ended")
                 grown = resident_mb(node.process.pid) - self.memory[number]
                 self.assertLess(grown, MEMORY_MB, f"node {number}")
 
@@ -101,7 +102,7 @@ class SessionsTest(unittest.TestCase):
         reports = self.watch(TTL_MS / 1000 + 10)  # whoever was not kept would have expired
         self.all_safe("all sessions are safe", reports)
         print(json.dumps(reports))
-        self.check(reports)
+        self.check(reports, killed=dead)
         storm = max(report["answered"] + report["failed"] for report in reports)
         self.assertLess(storm, ATTEMPTS_EACH * SESSIONS, reports)
 

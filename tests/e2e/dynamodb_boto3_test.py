@@ -137,12 +137,10 @@ class Items(Boto3):
         take = {"Key": {"p": "a", "c": 1}, "UpdateExpression": "SET stock = stock - :n",
                 "ConditionExpression": "stock >= :n", "ExpressionAttributeValues": {":n": 3}}
         self.assertEqual(table.update_item(**take, ReturnValues="UPDATED_NEW")["Attributes"], {"stock": 2})
-        members = self.client.meta.service_model.operation_model("UpdateItem").input_shape.members
-        if "ReturnValuesOnConditionCheckFailure" in members:  # not in that of Debian 12
-            take["ReturnValuesOnConditionCheckFailure"] = "ALL_OLD"
+        # Debian 12's botocore cannot ask for the old item here. dynamodb_js/client.mjs tests that.
         failed = self.refused("ConditionalCheckFailedException", table.update_item, **take)
         self.assertEqual(failed["Error"]["Message"], "The conditional request failed")
-        self.assertEqual("Item" in failed, "ReturnValuesOnConditionCheckFailure" in take)
+        self.assertNotIn("Item", failed)
         old = table.delete_item(Key={"p": "a", "c": 1}, ReturnValues="ALL_OLD")["Attributes"]
         self.assertEqual(old, {"p": "a", "c": 1, "stock": 2})
 

@@ -122,8 +122,6 @@ class ExampleTest(harness.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        if cls is ExampleTest:
-            cls.skipTest(cls, "the tests of both examples")
         cls.example.prepare()
 
     def setUp(self):

@@ -437,8 +437,9 @@ class Streams(GuardTest):
             self.assertTrue(reading.result() == body, down[0])
         self.passes("2@a")
         with open(harness.BINARY, "rb") as binary:
-            if b"san_init" not in binary.read(8 << 20):  # a sanitizer keeps what was freed
-                self.assertLess(self.peak_kib() - before, 16 << 10)
+            if b"san_init" in binary.read(8 << 20):
+                self.skipTest("a sanitizer keeps freed memory, so the bound on memory cannot be checked")
+        self.assertLess(self.peak_kib() - before, 16 << 10)
 
     def test_pipelined_requests_and_answers_without_a_body(self):
         client = self.ask("HEAD /a HTTP/1.1\r\n\r\nGET /a HTTP/1.1\r\n\r\nPUT /a HTTP/1.1", "Holdfast-Fence: 2@a",

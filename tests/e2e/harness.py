@@ -35,7 +35,11 @@ def main():
     BINARY = os.path.abspath(BINARY)
     if not os.path.isfile(BINARY):
         sys.exit("usage: X_test.py HOLDFAST [unittest arguments]")
-    unittest.main(module="__main__")
+    result = unittest.main(module="__main__", exit=False).result
+    sys.stdout.flush()
+    for case, reason in result.skipped:  # for scripts/skipped_tests.py
+        print("SKIPPED", case.id().replace("__main__.", ""), "--", " ".join(reason.split()), file=sys.stderr)
+    sys.exit(0 if result.wasSuccessful() else 1)
 
 
 def wait_until(condition, what, deadline=DEADLINE):

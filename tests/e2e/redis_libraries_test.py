@@ -232,9 +232,8 @@ class Replicated(Case):
         took = time.monotonic() - begun
         holder.send(signal.SIGUSR2)
         ended = holder.wait()
-        if took > PATIENCE and re.search("LOADING|UNKNOWNOUTCOME", f"{answers} {ended}"):
-            self.skipTest(f"the failover took {took:.1f} s, longer than an answer waits")
-        self.assertEqual((ended.code, answers), (0, [1] * 20), ended)
+        self.assertEqual((ended.code, answers), (0, [1] * 20),
+                         f"the failover took {took:.1f} s, and a command waits {PATIENCE} s for it: {ended}")
 
 
 if __name__ == "__main__":

@@ -57,7 +57,7 @@ class Commands(TerminalCase):
             raise unittest.SkipTest("only root may become somebody else")
         os.chmod(self.folder, 0o755)
         other = "setpriv --reuid=65534 --regid=65534 --clear-groups"
-        if self.call(f"{other} holdfast version").code != 0:
+        if "Permission denied" in self.call(f"{other} holdfast version").err:
             raise unittest.SkipTest("somebody else cannot run the program where it is")
         for line in (f"{other} holdfast lock x -- id -u", f"holdfast lock x -- {other} id -u"):
             answer = self.call(line)

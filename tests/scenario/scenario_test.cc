@@ -92,7 +92,7 @@ TEST_P(ScenarioFiles, AnswerAsWritten) {
   EXPECT_EQ(played.violation, "");
   if (std::getenv("HOLDFAST_REWRITE") != nullptr) {
     std::ofstream(path) << played.actual;
-    return;
+    GTEST_SKIP() << "HOLDFAST_REWRITE is set, so the file was rewritten and not compared";
   }
   EXPECT_EQ(FirstDifference(played), "") << path;
 }
