@@ -11,6 +11,7 @@ import access_test
 import harness
 from cluster import Etcd
 from cluster_case import PATIENCE, REFUSED_OR_UNKNOWN
+from overlap import Overlapping
 
 PASSWORDS = {"root": "the-password-of-root", "node": "the-password-of-node", "guest": "the-password-of-guest"}
 MEGABYTE = 1 << 20
@@ -33,7 +34,7 @@ class SecureEtcd(Etcd):
         super().start(number)
 
 
-class NodeCase(harness.TestCase):
+class NodeCase(Overlapping, harness.TestCase):
     write, openssl, certificate = (access_test.Access.write, access_test.Access.openssl,
                                    access_test.Access.certificate)
     numbers = itertools.count()
@@ -168,7 +169,9 @@ class EtcdWithTls(Certificates):
     def secure(self, *words: str, name: str = "etcd") -> SecureEtcd:
         # A copy: etcd may read it only after its plain listener has answered, and a test replaces the CA.
         trusted = shutil.copy(self.path("ca.pem"), self.path("trusted.pem"))
-        return self.owned(SecureEtcd(self.folder, self.path(name), "--trusted-ca-file", trusted, *words))
+        store = self.owned(SecureEtcd(self.folder, self.path(name), "--trusted-ca-file", trusted, *words))
+        self.let_next_case_begin()  # a node that cannot reach etcd waits three seconds for it before it is ready
+        return store
 
     def test_certificates_on_both_sides(self) -> None:
         store = self.secure("--client-cert-auth", "--client-cert-allowed-hostname", "node.example")

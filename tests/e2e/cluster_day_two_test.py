@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 import harness
 from cluster import Cluster, Etcd
 from cluster_case import PATIENCE
+from overlap import Overlapping
 
 HTTP = ("--http", "127.0.0.1:0")  # each node takes a free port
 # Promises that are short keep the pause after a restore short; long enough for a busy machine.
@@ -79,7 +80,7 @@ def grpc_health(address: str) -> int:
     raise AssertionError(f"{address} answers a health check with no message")
 
 
-class DayTwo(harness.TestCase):
+class DayTwo(Overlapping, harness.TestCase):
     def cluster(self, *words: str) -> Cluster:
         cluster = Cluster(*words)
         self.addCleanup(cluster.close)
@@ -197,6 +198,7 @@ class BackupAndRestore(DayTwo):
         self.assertEqual(("FENCED", 15000), (policy["protection"], policy["ttl_max_ms"]))
         new.json("renew", "held", "--namespace", "kept", "--lease-id", elsewhere["lease_id"])
         self.assertEqual("GRANTS_BLOCKED", new.json("acquire", "new", code=75)["outcome"])
+        self.let_next_case_begin()
 
         def granted() -> dict | None:
             answer = new.run("acquire", "new", "-o", "json")

@@ -4,13 +4,14 @@ import socket
 
 import harness
 from cluster_case import REFUSED_OR_UNKNOWN, ClusterCase
+from overlap import Overlapping
 from prober import command
 
 ENTRIES = 20      # of the log that have to come while a fault stands: four seconds of ticks
 BEYOND_TIMEOUT = 2.5  # seconds each way; a node waits for 2 s for an append
 
 
-class AsymmetricPartition(ClusterCase):
+class AsymmetricPartition(Overlapping, ClusterCase):
     def test_a_leader_that_hears_no_answers_acknowledges_nothing_and_is_replaced(self):
         """What it sends is done by etcd, but no answer comes back."""
         held = self.cluster.json("acquire", "held", "--ttl", "100s", "--owner", "first")
@@ -64,6 +65,7 @@ class AsymmetricPartition(ClusterCase):
             self.links.slow(link, BEYOND_TIMEOUT)
         calls = [self.background(leader, "acquire", f"late/{i}", "--ttl", "100s", "--request-id", f"r-{i}",
                                  "--timeout", "12s", "-o", "json") for i in range(4)]
+        self.let_next_case_begin()
         answers = [call.wait() for call in calls]
         for answer in answers:
             self.assertIn(answer.code, (0, *REFUSED_OR_UNKNOWN), answer)
@@ -123,7 +125,7 @@ class NonTransitiveLinks(ClusterCase):
         self.assert_log_is_sound()
 
 
-class SilentLink(ClusterCase):
+class SilentLink(Overlapping, ClusterCase):
     def test_a_client_that_waits_behind_a_link_that_fell_silent_is_told(self):
         """Nothing else passes over the link, so only its own pings find out."""
         leader = self.cluster.wait_leader()
@@ -132,6 +134,7 @@ class SilentLink(ClusterCase):
         host, _, port = self.nodes[other].resp.rpartition(":")
         with socket.create_connection((host, int(port)), harness.DEADLINE) as client:
             client.sendall(command(b"HOLDFAST.ACQUIRE", b"held", b"WAIT", b"90000"))
+            self.let_next_case_begin()
             self.wait_entries(2 * ENTRIES)  # several pings
             self.links.deafen(self.cluster.peer_links[other][leader], "in", "out")
             self.assertIn(b"UNKNOWNOUTCOME", client.recv(65536))

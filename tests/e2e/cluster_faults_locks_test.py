@@ -8,10 +8,11 @@ import socket
 import harness
 from chaos_history import Store
 from cluster_case import REFUSED_OR_UNKNOWN, ClusterCase
+from overlap import Overlapping
 from prober import command, parse
 
 
-class Clients(ClusterCase):
+class Clients(Overlapping, ClusterCase):
     def setUp(self):
         super().setUp()
         self.cluster.json("namespace", "set", "default", "--protection", "fenced", "--lock-delay", "0s",
@@ -95,6 +96,7 @@ class Holders(Clients):
         self.kill_leader()
         refused = self.end_of("acquire", "main", "--ttl", "60s")
         self.assertEqual("DELAYED", refused["outcome"])
+        self.let_next_case_begin()
         following = self.end_of("acquire", "main", "--ttl", "60s", "--wait", "60s")
         self.assertEqual("GRANTED", following["outcome"])
         self.assertGreater(self.token(following), first)
@@ -105,6 +107,7 @@ class Holders(Clients):
         token = self.token(json.loads(live.wait_line(lambda line: "LEADING" in line, "LEADING")))
         self.acquire_many(self.nodes[self.others(self.cluster.wait_leader())[0]], self.MANY, 8000)
         self.kill_leader()
+        self.let_next_case_begin()
 
         def over():
             status = self.cluster.leader_status()
@@ -171,6 +174,7 @@ class Waiters(Clients):
         live = self.anywhere("acquire", "main", "--owner", "live", "--ttl", "60s", "--wait", "90s", "-o", "json")
         harness.wait_until(lambda: self.queue("main") == ["dead", "live"], "both wait")
         self.kill_leader()
+        self.let_next_case_begin()
         answer = dead.wait(60)
         self.assertEqual("SESSION_ENDED", answer.json["outcome"], answer)
         harness.wait_until(lambda: self.queue("main") == ["live"], "only the live one waits")

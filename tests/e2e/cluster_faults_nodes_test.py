@@ -9,6 +9,7 @@ import time
 
 import harness
 from cluster_case import REFUSED_OR_UNKNOWN, ClusterCase
+from overlap import Overlapping
 from slow_disk import SlowDisk
 
 FSYNC = 5.0      # seconds
@@ -178,7 +179,7 @@ class LateNode(ClusterCase):
         self.assert_has_everything(late, held)
 
 
-class Failovers(ClusterCase):
+class Failovers(Overlapping, ClusterCase):
     def kill_leader(self):
         number = self.cluster.wait_leader()
         self.nodes[number].kill()
@@ -200,6 +201,7 @@ class Failovers(ClusterCase):
                 self.assertGreaterEqual(left, begun + ttl - time.monotonic())
                 checked += 1
         self.assertGreater(checked, 0, "no failover ended within the ttl")
+        self.let_next_case_begin()
         granted = harness.wait_until(lambda: self.granted("held", "next"), "the lease ends", 120)
         self.assertGreaterEqual(time.monotonic() - begun, ttl)
         self.assertGreater(self.token(granted), self.token(held))

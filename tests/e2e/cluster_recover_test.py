@@ -6,11 +6,12 @@ import shutil
 
 import harness
 from cluster import Cluster
+from overlap import Overlapping
 
 SNAPSHOT = re.compile(r"snapshot-\d+\.hfs")
 
 
-class RecoverTest(harness.TestCase):
+class RecoverTest(Overlapping, harness.TestCase):
     def setUp(self):
         super().setUp()
         self.cluster = Cluster("--set", "snapshot_bytes=1MiB", "--set", "failover_grace=100ms")
@@ -51,6 +52,7 @@ class RecoverTest(harness.TestCase):
             answer = self.cluster.run("acquire", "after", "--ttl", "2s", "-o", "json").json
             outcomes.append(answer["outcome"])
             return answer if answer["outcome"] == "GRANTED" else None
+        self.let_next_case_begin()
         answer = harness.wait_until(granted, "a grant after the block", 60)
         self.assertEqual(outcomes[0], "GRANTS_BLOCKED")
         self.assertGreater(int(answer["fencing_token"]), token)

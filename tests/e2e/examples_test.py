@@ -13,6 +13,7 @@ import unittest
 
 import harness
 import node
+from overlap import Overlapping
 from proxy import Proxy
 
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -160,7 +161,9 @@ class ExampleTest(harness.TestCase):
         return self.holdfast.json("describe", "orders/7", "--namespace", "jobs")
 
 
-class Both:
+class Both(Overlapping):
+    AT_ONCE = 4
+
     def test_it_writes_and_gives_back(self):
         first = self.worker("--writes", "3", "--owner", "first")
         self.assertEqual(first.wait(), 0, first.lines)
@@ -242,6 +245,7 @@ class Both:
     def test_without_a_service(self):
         self.holdfast.kill()
         first = self.worker()
+        self.let_next_case_begin()
         self.assertEqual(first.wait(), 69, first.lines)
         self.assertIn("no answer yet", first.lines[0][1])
         self.assertEqual(first.lines[1][1],
@@ -255,6 +259,7 @@ class Both:
         first.wait_line("WROTE")
         proxy.cut()
         first.process.send_signal(signal.SIGTERM)
+        self.let_next_case_begin()
         self.assertEqual(first.wait(), 0, first.lines)
         self.assertEqual(first.lines[-1][1], f"NOT RELEASED {first.token()}")
 
@@ -300,6 +305,7 @@ class Both:
         harness.wait_until(lambda: self.describe()["queue_length"] == 1, "the second one waits")
         proxy.delay = 1.2  # longer than a renewal may take
         first.process.send_signal(signal.SIGTERM)
+        self.let_next_case_begin()
         self.assertEqual(second.wait(), 75, second.lines)
         self.assertIn("REFUSED", second.lines[-1][1])
 
@@ -317,6 +323,7 @@ class Both:
             refusing = threading.Thread(target=refuse)
             refusing.start()
             self.worker("--wait", "60", endpoint=f"127.0.0.1:{listener.getsockname()[1]}")
+            self.let_next_case_begin()
             try:
                 harness.wait_until(lambda: len(connections) > 12, lambda: f"only {len(connections)} attempts")
             finally:
@@ -331,6 +338,7 @@ class Both:
         second = self.worker("--wait", "60", "--writes", "1", endpoint=proxy.address)
         harness.wait_until(lambda: self.describe()["queue_length"] == 1, "the second one waits")
         proxy.silence()
+        self.let_next_case_begin()
         harness.wait_until(proxy.has_new_connection, "a new connection")
         first.process.send_signal(signal.SIGTERM)
         self.assertEqual(second.wait(), 0, second.lines)

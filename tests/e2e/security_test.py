@@ -16,6 +16,7 @@ from typing import Any
 
 import harness
 import resp_test
+from overlap import Overlapping
 
 LOOKS_EVERY = 10.0  # seconds between two readings of tokens and certificates
 SOON = 5.0  # "at once", on a machine that has other work
@@ -388,7 +389,7 @@ class WithCertificates(Secured):
         return ("--set", "tls.cert=" + self.path("tls.pem"), "--set", "tls.key=" + self.path("tls.key"))
 
 
-class Certificates(WithCertificates):
+class Certificates(Overlapping, WithCertificates):
     def shown(self, port: int) -> str:
         """The name in the certificate that a new connection sees, or why there is none."""
         context = ssl.create_default_context()
@@ -450,6 +451,7 @@ class Certificates(WithCertificates):
         self.install("first")
         holdfast = self.serve(words=self.tls())
         self.install("second")
+        self.let_next_case_begin()
         for port in self.ports(holdfast).values():
             harness.wait_until(lambda port=port: self.shown(port) == "second", "the new certificate", 2 * LOOKS_EVERY)
 
@@ -483,6 +485,7 @@ class Certificates(WithCertificates):
         self.install("first")
         holdfast = self.serve(words=self.tls())
         self.write("tls.pem", "-----BEGIN CERTIFICATE-----\nhalf of i")
+        self.let_next_case_begin()
         self.check_that_the_old_one_stays(holdfast, self.ports(holdfast))
 
     def test_a_key_of_another_certificate_changes_nothing(self) -> None:
