@@ -15,11 +15,11 @@ constexpr std::string_view kVeil = "veiled-id:";
 
 template <std::size_t N>
 std::string HexOf(const std::array<std::uint8_t, N>& bytes, std::size_t count) {
-  std::string text;
-  text.reserve(2 * count);
+  std::string text(2 * count, '0');
+  char* digit = text.data();
   for (std::size_t i = 0; i < count; ++i) {
-    text.push_back(kHexDigits[bytes[i] >> 4U]);
-    text.push_back(kHexDigits[bytes[i] & 15U]);
+    *digit++ = kHexDigits[bytes[i] >> 4U];
+    *digit++ = kHexDigits[bytes[i] & 15U];
   }
   return text;
 }

@@ -66,7 +66,9 @@ Parameters ParseAuthorization(std::string_view text) {
   Parameters parameters;
   CutAt(text, ' ');  // the algorithm
   while (!text.empty()) {
-    std::string_view pair = text.substr(0, text.find_first_of(", "));
+    // Not find_first_of, which calls memchr for each character of every request's header.
+    const auto is_separator = [](char c) { return c == ',' || c == ' '; };
+    std::string_view pair(text.begin(), std::find_if(text.begin(), text.end(), is_separator));
     text.remove_prefix(std::min(pair.size() + 1, text.size()));
     if (!pair.empty()) {
       const std::string_view name = CutAt(pair, '=');
@@ -88,7 +90,7 @@ Parameters ParseQuery(std::string_view target) {
 }
 
 // "20150830T123600Z"
-std::string TextOf(WallTime time) {
+std::string FormatTime(WallTime time) {
   const auto seconds = std::chrono::floor<std::chrono::seconds>(time.time_since_epoch());
   return fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(static_cast<std::time_t>(seconds.count())));
 }
@@ -196,12 +198,12 @@ std::optional<BadSignature> CheckDate(std::string_view date, WallTime now) {
   }
   if (*time < now - kSkew) {
     return Invalid(fmt::format("Signature expired: {} is now earlier than {} ({} - {} min.)", date,
-                               TextOf(now - kSkew), TextOf(now), kSkew.count()));
+                               FormatTime(now - kSkew), FormatTime(now), kSkew.count()));
   }
   if (*time > now + kSkew) {
     return Invalid(
         fmt::format("Signature not yet current: {} is still later than {} ({} + {} min.)", date,
-                    TextOf(now + kSkew), TextOf(now), kSkew.count()));
+                    FormatTime(now + kSkew), FormatTime(now), kSkew.count()));
   }
   return std::nullopt;
 }

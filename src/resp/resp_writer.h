@@ -24,20 +24,20 @@ class RespWriter {
     for (const char c : message) {
       out_ += c == '\r' || c == '\n' ? ' ' : c;
     }
-    out_ += "\r\n";
+    EndLine();
   }
   void Integer(std::int64_t value) { Number(':', value); }
   void Bulk(std::string_view bytes) {
     Number('$', static_cast<std::int64_t>(bytes.size()));
     out_ += bytes;
-    out_ += "\r\n";
+    EndLine();
   }
   void Bulk(std::string_view a, std::string_view b, std::string_view c) {
     Number('$', static_cast<std::int64_t>(a.size() + b.size() + c.size()));
     out_ += a;
     out_ += b;
     out_ += c;
-    out_ += "\r\n";
+    EndLine();
   }
   void Null() { out_ += version_ == 3 ? "_\r\n" : "$-1\r\n"; }
   void Array(std::size_t size) { Number('*', static_cast<std::int64_t>(size)); }
@@ -55,15 +55,22 @@ class RespWriter {
   void Push(std::size_t size) { Number('>', static_cast<std::int64_t>(size)); }
 
  private:
+  void EndLine() {
+    out_ += '\r';
+    out_ += '\n';
+  }
   void Line(char kind, std::string_view text) {
     out_ += kind;
     out_ += text;
-    out_ += "\r\n";
+    EndLine();
   }
   void Number(char kind, std::int64_t value) {
-    char digits[24];
-    const auto end = std::to_chars(digits, digits + sizeof digits, value).ptr;
-    Line(kind, std::string_view(digits, static_cast<std::size_t>(end - digits)));
+    // Every field of a reply begins with such a line, so it is appended in one piece.
+    char line[24] = {kind};
+    char* end = std::to_chars(line + 1, line + sizeof line - 2, value).ptr;
+    *end++ = '\r';
+    *end++ = '\n';
+    out_.append(line, static_cast<std::size_t>(end - line));
   }
 
   std::string& out_;
