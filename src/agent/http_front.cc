@@ -22,7 +22,7 @@ namespace {
 
 namespace asio = boost::asio;
 namespace beast = boost::beast;
-using asio::ip::tcp;
+using boost::asio::ip::tcp;
 using boost::system::error_code;
 
 constexpr std::size_t kHeaderBytes = std::size_t{16} * 1024;

@@ -62,7 +62,7 @@ HttpResponse WrongMethod(const char* path, const char* allowed) {
   return response;
 }
 
-HttpResponse Allow(const Question& question, const Decide& decide) {
+HttpResponse AllowOverHttp(const Question& question, const Decide& decide) {
   if (question.method != "POST") {
     return WrongMethod("/v1/allow", "POST");
   }
@@ -116,7 +116,7 @@ HttpResponse AnswerQuestion(const Question& question, const Decide& decide,
                             const Metrics& metrics) {
   const std::string_view path = http::PathOf(question.target);
   if (path == "/v1/allow") {
-    return Allow(question, decide);
+    return AllowOverHttp(question, decide);
   }
   if (path == "/v1/check") {
     return Check(question, decide);

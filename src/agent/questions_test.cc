@@ -11,7 +11,7 @@ namespace {
 
 class Questions : public testing::Test {
  protected:
-  http::HttpResponse Ask(const Question& question) {
+  http::HttpResponse AskOverHttp(const Question& question) {
     const auto decide = [this](const std::string& pool, MilliTokens cost) {
       asked.emplace_back(pool, cost);
       http::HttpResponse response;
@@ -23,7 +23,7 @@ class Questions : public testing::Test {
     return AnswerQuestion(question, decide, [] { return std::string("metrics"); });
   }
   http::HttpResponse Allow(const std::string& body) {
-    return Ask({.method = "POST",
+    return AskOverHttp({.method = "POST",
                 .target = "/v1/allow",
                 .content_type = "application/json",
                 .pool_header = {},
@@ -32,7 +32,7 @@ class Questions : public testing::Test {
   }
   http::HttpResponse Check(const std::string& target, const std::string& pool = {},
                            const std::string& cost = {}) {
-    return Ask({.method = "GET",
+    return AskOverHttp({.method = "GET",
                 .target = target,
                 .content_type = {},
                 .pool_header = pool,
@@ -107,7 +107,7 @@ TEST_F(Questions, RefusesWhatItDoesNotKnow) {
   EXPECT_EQ(Check("/v1/check?pool=%zz").status, 400);
   EXPECT_EQ(Check("/v1/allow").status, 405);
   EXPECT_EQ(Check("/").status, 404);
-  EXPECT_EQ(Ask({.method = "POST",
+  EXPECT_EQ(AskOverHttp({.method = "POST",
                  .target = "/v1/allow",
                  .content_type = "text/plain",
                  .pool_header = {},

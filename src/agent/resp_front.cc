@@ -27,7 +27,7 @@ constexpr std::size_t kFirstInputBytes = std::size_t{4} << 10U;
 constexpr std::size_t kInputBytesMax = std::size_t{64} << 10U;
 constexpr std::chrono::milliseconds kRetryEach{10};
 constexpr Duration kHurryEach = Millis(50);
-constexpr std::chrono::seconds kLingerTime{1};
+constexpr std::chrono::seconds kRespLingerTime{1};
 constexpr Duration kCallTime = ThrottlePools::kPatience;
 
 // What the service has said, on its way from the thread of the agent to that of the front.
@@ -198,7 +198,7 @@ class RespConnection : public std::enable_shared_from_this<RespConnection> {
   void Linger() {
     ErrorOf ignored;
     socket_.shutdown(tcp::socket::shutdown_send, ignored);
-    retry_.expires_after(kLingerTime);
+    retry_.expires_after(kRespLingerTime);
     retry_.async_wait([self = shared_from_this()](const ErrorOf& error) {
       if (!error) {
         ErrorOf also_ignored;

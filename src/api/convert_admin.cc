@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/build_id.h"
 #include "api/fields.h"
 #include "engine/clock.h"
 #include "engine/runner.h"
@@ -407,7 +408,7 @@ void Complete(const Surroundings& server, const Caller& /*caller*/,
   const WallTime wall = server.clock.Wall();
   WriteDuration(server.telemetry.recommended_ttl_min(), *response.mutable_recommended_ttl_min());
   WriteTime(wall, *response.mutable_wall());
-  response.set_build(HOLDFAST_BUILD);
+  response.set_build(BuildId());
   response.set_problem(stats.accepting_writes ? "" : "the log cannot be written");
   if (server.is_agent) {
     response.set_role("agent");

@@ -5,24 +5,24 @@
 namespace holdfast::api {
 namespace {
 
-constexpr const char* kNoResp = "pools are set, and agents speak, over gRPC and HTTP";
+constexpr const char* kNoRespForPools = "pools are set, and agents speak, over gRPC and HTTP";
 
 }  // namespace
 
 std::vector<Row> QuotaTable() {
   return {
       {AnyVerbOf<kSetPool>(), "holdfast.v1.Quota.SetPool", "/v1/quota/set", Http::kPost, nullptr,
-       kNoResp},
+       kNoRespForPools},
       {AnyVerbOf<kDropPool>(), "holdfast.v1.Quota.DropPool", "/v1/quota/drop", Http::kPost, nullptr,
-       kNoResp},
+       kNoRespForPools},
       {AnyVerbOf<kDescribePool>(), "holdfast.v1.Quota.DescribePool", "/v1/quota/describe",
-       Http::kGetOrPost, nullptr, kNoResp},
+       Http::kGetOrPost, nullptr, kNoRespForPools},
       {AnyVerbOf<kListPools>(), "holdfast.v1.Quota.ListPools", "/v1/quota/list", Http::kGetOrPost,
-       nullptr, kNoResp},
+       nullptr, kNoRespForPools},
       {AnyVerbOf<kRenewQuota>(), "holdfast.v1.Quota.Renew", "/v1/quota/renew", Http::kPost, nullptr,
-       kNoResp},
+       kNoRespForPools},
       {AnyVerbOf<kLeaveQuota>(), "holdfast.v1.Quota.Leave", "/v1/quota/leave", Http::kPost, nullptr,
-       kNoResp},
+       kNoRespForPools},
   };
 }
 

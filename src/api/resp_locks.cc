@@ -32,7 +32,7 @@ bool TakeAcquireOption(ArgumentReader& reader, core::Acquire& acquire) {
 }
 
 template <bool kCampaign>
-Result<RespRequest> ReadAcquire(ArgumentReader& reader, const std::string& principal) {
+Result<RespRequest> ReadRespAcquire(ArgumentReader& reader, const std::string& principal) {
   RespRequest call;
   core::Acquire acquire;
   acquire.resource = std::string(reader.Text("resource"));
@@ -76,7 +76,7 @@ Result<engine::Request> ReadLease(ArgumentReader& reader, const std::string& pri
   return reader.Finish(core::Command{principal, name_space, std::move(body)});
 }
 
-Result<engine::Request> ReadProclaim(ArgumentReader& reader, const std::string& principal) {
+Result<engine::Request> ReadRespProclaim(ArgumentReader& reader, const std::string& principal) {
   core::Proclaim proclaim;
   proclaim.resource = std::string(reader.Text("resource"));
   proclaim.lease_id = reader.Id("lease_id");
@@ -85,7 +85,7 @@ Result<engine::Request> ReadProclaim(ArgumentReader& reader, const std::string& 
   return reader.Finish(core::Command{principal, name_space, std::move(proclaim)});
 }
 
-Result<engine::Request> ReadCancel(ArgumentReader& reader, const std::string& principal) {
+Result<engine::Request> ReadRespCancel(ArgumentReader& reader, const std::string& principal) {
   core::Cancel cancel;
   cancel.resource = std::string(reader.Text("resource"));
   cancel.request_id = std::string(reader.Text("request_id"));
@@ -102,7 +102,7 @@ Result<engine::Request> ReadCancel(ArgumentReader& reader, const std::string& pr
   return reader.Finish(core::Command{principal, name_space, std::move(cancel)});
 }
 
-Result<engine::Request> ReadBreak(ArgumentReader& reader, const std::string& principal) {
+Result<engine::Request> ReadRespBreak(ArgumentReader& reader, const std::string& principal) {
   core::Break command;
   command.resource = std::string(reader.Text("resource"));
   const std::string name_space = reader.Options([&] {
@@ -122,7 +122,7 @@ Result<engine::Request> ReadBreak(ArgumentReader& reader, const std::string& pri
   return reader.Finish(core::Command{principal, name_space, std::move(command)});
 }
 
-Result<engine::Request> ReadList(ArgumentReader& reader, const std::string& /*principal*/) {
+Result<engine::Request> ReadRespList(ArgumentReader& reader, const std::string& /*principal*/) {
   core::List list;
   const std::string name_space = reader.Options([&] {
     if (reader.Take("PREFIX")) {
@@ -173,7 +173,7 @@ constexpr const char* kAcquireUsage =
     "name [TTL ms | SESSION id] [WAIT ms] [ASYNC] [OWNER o] [REQUEST id] [META key value ...] "
     "[CLIENT id sequence answered_below] [NAMESPACE ns]";
 
-constinit const RespCall kAcquireCall{"HOLDFAST.ACQUIRE", kAcquireUsage, 1, ReadAcquire<false>};
+constinit const RespCall kAcquireCall{"HOLDFAST.ACQUIRE", kAcquireUsage, 1, ReadRespAcquire<false>};
 constinit const RespCall kReleaseCall{"HOLDFAST.RELEASE", "name lease_id [NAMESPACE ns]", 2,
                                       Plain<ReadLease<core::Release>>};
 constinit const RespCall kRenewCall{"HOLDFAST.RENEW", "name lease_id [NAMESPACE ns]", 2,
@@ -181,21 +181,22 @@ constinit const RespCall kRenewCall{"HOLDFAST.RENEW", "name lease_id [NAMESPACE 
 constinit const RespCall kCancelCall{
     "HOLDFAST.CANCEL",
     "name request_id [OWNER o] [CLIENT id sequence answered_below] [NAMESPACE ns]", 2,
-    Plain<ReadCancel>};
+    Plain<ReadRespCancel>};
 constinit const RespCall kDescribeCall{"HOLDFAST.DESCRIBE", "name [NAMESPACE ns]", 1,
                                        Plain<ReadLook<core::Describe>>};
-constinit const RespCall kListCall{
-    "HOLDFAST.LIST", "[PREFIX p] [LIMIT n] [AFTER name] [NAMESPACE ns]", 0, Plain<ReadList>, true};
+constinit const RespCall kListCall{"HOLDFAST.LIST",
+                                   "[PREFIX p] [LIMIT n] [AFTER name] [NAMESPACE ns]", 0,
+                                   Plain<ReadRespList>, true};
 constinit const RespCall kCheckCall{"HOLDFAST.CHECK", "name fencing_token [NAMESPACE ns]", 2,
                                     Plain<ReadCheck>};
 constinit const RespCall kAllotCall{"HOLDFAST.ALLOT", "name [NAMESPACE ns]", 1, Plain<ReadAllot>};
 constinit const RespCall kBreakCall{"HOLDFAST.BREAK",
                                     "name REASON text [DRYRUN] [NOW] [UNSAFE] [NAMESPACE ns]", 1,
-                                    Plain<ReadBreak>};
+                                    Plain<ReadRespBreak>};
 constinit const RespCall kCampaignCall{
-    "HOLDFAST.CAMPAIGN", "name VALUE v, then as HOLDFAST.ACQUIRE", 1, ReadAcquire<true>};
+    "HOLDFAST.CAMPAIGN", "name VALUE v, then as HOLDFAST.ACQUIRE", 1, ReadRespAcquire<true>};
 constinit const RespCall kProclaimCall{"HOLDFAST.PROCLAIM", "name lease_id value [NAMESPACE ns]", 3,
-                                       Plain<ReadProclaim>};
+                                       Plain<ReadRespProclaim>};
 constinit const RespCall kResignCall{"HOLDFAST.RESIGN", "name lease_id [NAMESPACE ns]", 2,
                                      Plain<ReadLease<core::Release>>};
 constinit const RespCall kLeaderCall{"HOLDFAST.LEADER", "name [NAMESPACE ns]", 1,

@@ -44,8 +44,8 @@ Result<engine::Request> ReadSession(ArgumentReader& reader, const std::string& p
   return reader.Finish(core::Command{principal, name_space, Body{id}});
 }
 
-Result<engine::Request> ReadDescribeSession(ArgumentReader& reader,
-                                            const std::string& /*principal*/) {
+Result<engine::Request> ReadRespDescribeSession(ArgumentReader& reader,
+                                                const std::string& /*principal*/) {
   const Id128 id = reader.Id("session_id");
   const std::string name_space = reader.Options();
   return reader.Finish(core::Query(core::DescribeSession{name_space, id}));
@@ -62,6 +62,6 @@ constinit const RespCall kKeepAliveCall{"HOLDFAST.SESSION.KEEPALIVE", "session_i
 constinit const RespCall kCloseSessionCall{"HOLDFAST.SESSION.CLOSE", "session_id [NAMESPACE ns]", 1,
                                            Plain<ReadSession<core::CloseSession>>};
 constinit const RespCall kDescribeSessionCall{
-    "HOLDFAST.SESSION.DESCRIBE", "session_id [NAMESPACE ns]", 1, Plain<ReadDescribeSession>};
+    "HOLDFAST.SESSION.DESCRIBE", "session_id [NAMESPACE ns]", 1, Plain<ReadRespDescribeSession>};
 
 }  // namespace holdfast::api

@@ -12,7 +12,7 @@
 namespace holdfast::bucket {
 namespace {
 
-constexpr MilliTokens Tokens(std::uint64_t tokens) {
+constexpr MilliTokens WholeTokens(std::uint64_t tokens) {
   return tokens * kOneToken;
 }
 
@@ -48,43 +48,43 @@ class BucketTest : public testing::Test {
 };
 
 TEST_F(BucketTest, NothingIsAdmittedWithoutALease) {
-  const Decision decision = Take(Tokens(1));
+  const Decision decision = Take(WholeTokens(1));
   EXPECT_FALSE(decision.admitted);
   EXPECT_EQ(decision.verdict, Verdict::kNoLease);
   EXPECT_EQ(decision.retry_after, Seconds(1));
-  EXPECT_FALSE(Take(Tokens(1)).admitted);
+  EXPECT_FALSE(Take(WholeTokens(1)).admitted);
 }
 
 TEST_F(BucketTest, BeginsEmptyAndFillsAtItsRate) {
-  Resize({Tokens(100), Tokens(50)});
+  Resize({WholeTokens(100), WholeTokens(50)});
   EXPECT_EQ(Take(1).verdict, Verdict::kEmpty);
   clock.time += Millis(100);
   EXPECT_EQ(Left(), 9'990);  // 0.1 % low
-  EXPECT_TRUE(Take(Tokens(9)).admitted);
+  EXPECT_TRUE(Take(WholeTokens(9)).admitted);
   EXPECT_EQ(Left(), 990);
 }
 
 TEST_F(BucketTest, FillsUpToItsBurst) {
-  Resize({Tokens(100), Tokens(50)});
+  Resize({WholeTokens(100), WholeTokens(50)});
   clock.time += Seconds(9);
-  EXPECT_EQ(Left(), Tokens(50));
-  EXPECT_TRUE(Take(Tokens(50)).admitted);
+  EXPECT_EQ(Left(), WholeTokens(50));
+  EXPECT_TRUE(Take(WholeTokens(50)).admitted);
   EXPECT_FALSE(Take(1).admitted);
 }
 
 // A fixed window lets twice its limit through around its edge.
 TEST_F(BucketTest, NoIntervalHasMoreThanRateAndBurst) {
-  Resize({Tokens(10), Tokens(60)}, Tokens(60));
+  Resize({WholeTokens(10), WholeTokens(60)}, WholeTokens(60));
   MilliTokens admitted = 0;
   for (int i = 0; i < 200; ++i) {
-    admitted += Take(Tokens(1)).admitted ? Tokens(1) : 0;
+    admitted += Take(WholeTokens(1)).admitted ? WholeTokens(1) : 0;
     clock.time += Millis(10);
   }
-  EXPECT_EQ(admitted, Tokens(60 + 19));
+  EXPECT_EQ(admitted, WholeTokens(60 + 19));
 }
 
 TEST_F(BucketTest, AMillionASecondIsExact) {
-  Resize({Tokens(1'000'000), Tokens(1'000'000)});
+  Resize({WholeTokens(1'000'000), WholeTokens(1'000'000)});
   clock.time += std::chrono::microseconds(1);
   EXPECT_EQ(Left(), 999);
   clock.time += std::chrono::microseconds(999);
@@ -92,9 +92,9 @@ TEST_F(BucketTest, AMillionASecondIsExact) {
 }
 
 TEST_F(BucketTest, TheSlowestRateAndTheFastestWork) {
-  Resize({1, Tokens(1)});
+  Resize({1, WholeTokens(1)});
   Pass(Seconds(10'011));
-  EXPECT_EQ(Left(), Tokens(1));
+  EXPECT_EQ(Left(), WholeTokens(1));
   Resize({kMilliTokensMax, kMilliTokensMax});
   Pass(Seconds(2));
   EXPECT_TRUE(Take(kMilliTokensMax).admitted);
@@ -102,7 +102,7 @@ TEST_F(BucketTest, TheSlowestRateAndTheFastestWork) {
 }
 
 TEST_F(BucketTest, HalfADayWithoutARequestOverflowsNothing) {
-  for (const MilliTokens rate : {Tokens(500), kMilliTokensMax}) {
+  for (const MilliTokens rate : {WholeTokens(500), kMilliTokensMax}) {
     Resize({rate, rate});
     Pass(Seconds(12 * 3600));
     EXPECT_EQ(Left(), rate);
@@ -112,11 +112,11 @@ TEST_F(BucketTest, HalfADayWithoutARequestOverflowsNothing) {
 }
 
 TEST_F(BucketTest, AClockThatStepsBackNeitherGivesNorTakes) {
-  Resize({Tokens(100), Tokens(50)}, Tokens(50));
+  Resize({WholeTokens(100), WholeTokens(50)}, WholeTokens(50));
   clock.time -= Seconds(5);
-  EXPECT_EQ(Left(), Tokens(50));
-  EXPECT_TRUE(Take(Tokens(50)).admitted);
-  const Decision refused = Take(Tokens(1));
+  EXPECT_EQ(Left(), WholeTokens(50));
+  EXPECT_TRUE(Take(WholeTokens(50)).admitted);
+  const Decision refused = Take(WholeTokens(1));
   EXPECT_FALSE(refused.admitted);
   EXPECT_LT(refused.retry_after, Millis(11));
   clock.time += Seconds(5);
@@ -124,46 +124,46 @@ TEST_F(BucketTest, AClockThatStepsBackNeitherGivesNorTakes) {
 }
 
 TEST_F(BucketTest, ACostOfZeroOnlyLooks) {
-  Resize({Tokens(1), Tokens(5)}, Tokens(3));
+  Resize({WholeTokens(1), WholeTokens(5)}, WholeTokens(3));
   for (int i = 0; i < 3; ++i) {
     const Decision look = Take(0);
     EXPECT_TRUE(look.admitted);
-    EXPECT_EQ(look.left, Tokens(3));
+    EXPECT_EQ(look.left, WholeTokens(3));
   }
   clock.time += Seconds(10);
   EXPECT_EQ(Take(0).verdict, Verdict::kNoLease);
 }
 
 TEST_F(BucketTest, ACostAboveTheBurstIsRefusedAndRemembered) {
-  Resize({Tokens(100), Tokens(50)}, Tokens(50));
-  const Decision decision = Take(Tokens(51));
+  Resize({WholeTokens(100), WholeTokens(50)}, WholeTokens(50));
+  const Decision decision = Take(WholeTokens(51));
   EXPECT_FALSE(decision.admitted);
   EXPECT_EQ(decision.verdict, Verdict::kAboveBurst);
   EXPECT_GT(decision.retry_after, Duration{});
-  EXPECT_EQ(Left(), Tokens(50));
-  EXPECT_EQ(bucket.Tend(clock.time).largest, Tokens(51));
+  EXPECT_EQ(Left(), WholeTokens(50));
+  EXPECT_EQ(bucket.Tend(clock.time).largest, WholeTokens(51));
   EXPECT_EQ(bucket.Tend(clock.time).largest, 0);
 }
 
 TEST_F(BucketTest, ACostAboveThePoolTakesNothingAndNeverHelpsToRepeat) {
-  offer.pool_burst = Tokens(6'000);
-  Resize({Tokens(100), Tokens(50)}, Tokens(50));
-  for (const MilliTokens cost : {Tokens(6'001), kMilliTokensMax + 1, ~MilliTokens{0}}) {
+  offer.pool_burst = WholeTokens(6'000);
+  Resize({WholeTokens(100), WholeTokens(50)}, WholeTokens(50));
+  for (const MilliTokens cost : {WholeTokens(6'001), kMilliTokensMax + 1, ~MilliTokens{0}}) {
     const Decision decision = Take(cost);
     EXPECT_EQ(decision.verdict, Verdict::kAbovePool);
     EXPECT_FALSE(decision.admitted);
     EXPECT_EQ(decision.retry_after, Duration{});
   }
-  EXPECT_EQ(Take(Tokens(6'000)).verdict, Verdict::kAboveBurst);
-  EXPECT_EQ(Left(), Tokens(50));
-  EXPECT_EQ(bucket.Tend(clock.time).asked, Tokens(6'000));
+  EXPECT_EQ(Take(WholeTokens(6'000)).verdict, Verdict::kAboveBurst);
+  EXPECT_EQ(Left(), WholeTokens(50));
+  EXPECT_EQ(bucket.Tend(clock.time).asked, WholeTokens(6'000));
 }
 
 TEST_F(BucketTest, WhoWaitsAsLongAsHeIsToldIsAdmitted) {
-  for (const MilliTokens rate : {MilliTokens{7}, Tokens(3), Tokens(166), Tokens(1'000'000)}) {
-    Resize({rate, Tokens(60)}, Tokens(1));
+  for (const MilliTokens rate : {MilliTokens{7}, WholeTokens(3), WholeTokens(166), WholeTokens(1'000'000)}) {
+    Resize({rate, WholeTokens(60)}, WholeTokens(1));
     Take(Left());
-    const MilliTokens cost = std::min(rate * 20, Tokens(50));
+    const MilliTokens cost = std::min(rate * 20, WholeTokens(50));
     const Decision refused = Take(cost);
     ASSERT_EQ(refused.verdict, Verdict::kEmpty);
     Renew(Seconds(600));
@@ -175,90 +175,90 @@ TEST_F(BucketTest, WhoWaitsAsLongAsHeIsToldIsAdmitted) {
 }
 
 TEST_F(BucketTest, WithoutARateTheAdviceToWaitIsBounded) {
-  Resize({0, Tokens(50)}, Tokens(1));
-  EXPECT_TRUE(Take(Tokens(1)).admitted);
-  EXPECT_EQ(Take(Tokens(1)).retry_after, kRetryMax);
+  Resize({0, WholeTokens(50)}, WholeTokens(1));
+  EXPECT_TRUE(Take(WholeTokens(1)).admitted);
+  EXPECT_EQ(Take(WholeTokens(1)).retry_after, kRetryMax);
 }
 
 TEST_F(BucketTest, WhenTheLeaseHasEndedTheAdviceIsTheNextRenewal) {
-  Resize({Tokens(10), Tokens(50)}, Tokens(50));
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
   clock.time += Seconds(10);
   validity.ExpectRenewal(clock.time + Seconds(2));
-  const Decision decision = Take(Tokens(5));
+  const Decision decision = Take(WholeTokens(5));
   EXPECT_EQ(decision.verdict, Verdict::kNoLease);
   EXPECT_NEAR(static_cast<double>(decision.retry_after.count()), 2.5e9, 1e6);
 }
 
 TEST_F(BucketTest, TokensThatAreTakenAfterTheEndAreRefusedAndGone) {
-  Resize({Tokens(10), Tokens(50)}, Tokens(50));
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
   clock.StopBefore(2, [this] { clock.time += Seconds(10); });
-  EXPECT_EQ(Take(Tokens(20)).verdict, Verdict::kNoLease);
+  EXPECT_EQ(Take(WholeTokens(20)).verdict, Verdict::kNoLease);
   Renew(Seconds(10));  // as if it had been renewed in time
-  EXPECT_EQ(Left(), Tokens(50));
+  EXPECT_EQ(Left(), WholeTokens(50));
   clock.StopBefore(2, [this] { clock.time += Seconds(10); });
   bucket.Tend(clock.time);
-  EXPECT_FALSE(Take(Tokens(50)).admitted);
+  EXPECT_FALSE(Take(WholeTokens(50)).admitted);
   clock.time -= Seconds(10);
   EXPECT_EQ(Left(), 0);
 }
 
 TEST_F(BucketTest, AThreadThatWasStoppedPaysWithTokensThatStillCount) {
-  Resize({Tokens(10), Tokens(50)}, Tokens(50));
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
   // Its token overflows while it is stopped: without another one, 51 would be admitted at once.
   clock.StopBefore(2, [this] { clock.time += Seconds(5); });
-  EXPECT_TRUE(Take(Tokens(1)).admitted);
-  EXPECT_FALSE(Take(Tokens(50)).admitted);
-  EXPECT_TRUE(Take(Tokens(49)).admitted);
+  EXPECT_TRUE(Take(WholeTokens(1)).admitted);
+  EXPECT_FALSE(Take(WholeTokens(50)).admitted);
+  EXPECT_TRUE(Take(WholeTokens(49)).admitted);
 }
 
 TEST_F(BucketTest, AnotherRateBringsNoTokensAndRefusesNobody) {
-  Resize({Tokens(10), Tokens(50)}, Tokens(20));
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(20));
   clock.time += Seconds(1);
-  Resize({Tokens(1'000), Tokens(50)});
-  EXPECT_EQ(Left(), Tokens(20) + 9'990);
-  Resize({Tokens(1), Tokens(50)});
-  EXPECT_EQ(Left(), Tokens(20) + 9'990);
-  EXPECT_TRUE(Take(Tokens(29)).admitted);
+  Resize({WholeTokens(1'000), WholeTokens(50)});
+  EXPECT_EQ(Left(), WholeTokens(20) + 9'990);
+  Resize({WholeTokens(1), WholeTokens(50)});
+  EXPECT_EQ(Left(), WholeTokens(20) + 9'990);
+  EXPECT_TRUE(Take(WholeTokens(29)).admitted);
 }
 
 TEST_F(BucketTest, ASmallerBurstCutsWhatDoesNotFitOnce) {
-  Resize({Tokens(10), Tokens(50)}, Tokens(30));
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(30));
   clock.time += Seconds(1);
-  EXPECT_EQ(Resize({Tokens(10), Tokens(25)}), Tokens(5) + 9'990);
-  EXPECT_EQ(Left(), Tokens(25));
-  EXPECT_EQ(Resize({Tokens(10), Tokens(25)}), 0);
-  EXPECT_EQ(Resize({Tokens(10), 0}), Tokens(25));
+  EXPECT_EQ(Resize({WholeTokens(10), WholeTokens(25)}), WholeTokens(5) + 9'990);
+  EXPECT_EQ(Left(), WholeTokens(25));
+  EXPECT_EQ(Resize({WholeTokens(10), WholeTokens(25)}), 0);
+  EXPECT_EQ(Resize({WholeTokens(10), 0}), WholeTokens(25));
   EXPECT_FALSE(Take(1).admitted);
 }
 
 TEST_F(BucketTest, ALargerBurstBringsTheCreditAndNothingElse) {
-  Resize({Tokens(10), Tokens(50)}, Tokens(50));
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
   clock.time += Seconds(5);  // 50 tokens have overflowed, and stay away
-  Resize({Tokens(10), Tokens(100)}, Tokens(20));
-  EXPECT_EQ(Left(), Tokens(70));
+  Resize({WholeTokens(10), WholeTokens(100)}, WholeTokens(20));
+  EXPECT_EQ(Left(), WholeTokens(70));
 }
 
 TEST_F(BucketTest, AStoppedThreadDoesNotTakeWhatWasCut) {
-  Resize({Tokens(10), Tokens(50)}, Tokens(50));
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
   MilliTokens cut = 0;
-  clock.StopBefore(2, [&] { cut = Resize({Tokens(10), 0}); });
-  const Decision decision = Take(Tokens(30));
+  clock.StopBefore(2, [&] { cut = Resize({WholeTokens(10), 0}); });
+  const Decision decision = Take(WholeTokens(30));
   EXPECT_FALSE(decision.admitted);
-  EXPECT_EQ(cut, Tokens(20));
+  EXPECT_EQ(cut, WholeTokens(20));
 }
 
 TEST_F(BucketTest, WhatAThreadTookForLaterIsNeitherLostNorThereTwice) {
   for (const MilliTokens cost :
-       {MilliTokens{99}, MilliTokens{777}, Tokens(1), Tokens(3), Tokens(16)}) {
-    const MilliTokens all = Tokens(10'000);
+       {MilliTokens{99}, MilliTokens{777}, WholeTokens(1), WholeTokens(3), WholeTokens(16)}) {
+    const MilliTokens all = WholeTokens(10'000);
     Resize({0, all}, all);
     MilliTokens taken = 0;
     do {
       bucket.Crowd();
-    } while (Take(cost).admitted && (taken += cost) < Tokens(9'000));
+    } while (Take(cost).admitted && (taken += cost) < WholeTokens(9'000));
     // Less than a block is with the thread, and is there for it.
     EXPECT_LE(Left(), all - taken);
-    EXPECT_GT(Left() + Tokens(66), all - taken);
+    EXPECT_GT(Left() + WholeTokens(66), all - taken);
     while (Take(cost).admitted) {
       taken += cost;
     }
@@ -270,13 +270,13 @@ TEST_F(BucketTest, WhatAThreadTookForLaterIsNeitherLostNorThereTwice) {
 }
 
 TEST_F(BucketTest, WhatAThreadTookForLaterOverflowsAndIsVoidLikeTheRest) {
-  const QuotaSize size{Tokens(10'000), Tokens(10'000)};
+  const QuotaSize size{WholeTokens(10'000), WholeTokens(10'000)};
   Resize(size, size.burst);
   bucket.Crowd();
-  Take(Tokens(1));
+  Take(WholeTokens(1));
   clock.time += Seconds(2);
   std::uint64_t admitted = 0;
-  while (Take(Tokens(1)).admitted) {
+  while (Take(WholeTokens(1)).admitted) {
     ++admitted;
   }
   EXPECT_LE(admitted, 10'000);
@@ -285,23 +285,23 @@ TEST_F(BucketTest, WhatAThreadTookForLaterOverflowsAndIsVoidLikeTheRest) {
   // Nor does a larger burst bring it back.
   Resize(size, size.burst);
   bucket.Crowd();
-  Take(Tokens(1));
+  Take(WholeTokens(1));
   clock.time += Seconds(2);
-  Resize({0, Tokens(40'000)});
-  for (admitted = 0; Take(Tokens(1)).admitted;) {
+  Resize({0, WholeTokens(40'000)});
+  for (admitted = 0; Take(WholeTokens(1)).admitted;) {
     ++admitted;
   }
   EXPECT_LE(admitted, 10'000);
 
   Resize(size, size.burst);
   bucket.Crowd();
-  Take(Tokens(1));
+  Take(WholeTokens(1));
   bucket.Void(clock.time);
   EXPECT_FALSE(Take(1).admitted);
 }
 
 TEST_F(BucketTest, WhatWasLeftBeforeAGapIsVoid) {
-  Resize({Tokens(10), Tokens(50)}, Tokens(50));
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
   clock.time += Seconds(11);
   bucket.Void(clock.time);
   Renew(Seconds(10));
@@ -311,26 +311,26 @@ TEST_F(BucketTest, WhatWasLeftBeforeAGapIsVoid) {
 }
 
 TEST_F(BucketTest, AThreadThatIsStoppedOverAGapHasNothingLeft) {
-  Resize({Tokens(10), Tokens(50)}, Tokens(50));
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
   clock.StopBefore(2, [this] {
     clock.time += Seconds(11);
     bucket.Void(clock.time);
     Renew(Seconds(10));
   });
-  EXPECT_FALSE(Take(Tokens(30)).admitted);
+  EXPECT_FALSE(Take(WholeTokens(30)).admitted);
   EXPECT_EQ(Left(), 0);
 }
 
 TEST_F(BucketTest, TheFarewellTakesAllThatIsLeft) {
-  Resize({Tokens(10), Tokens(50)}, Tokens(50));
-  Take(Tokens(8));
-  EXPECT_EQ(bucket.TakeAll(clock.time), Tokens(42));
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
+  Take(WholeTokens(8));
+  EXPECT_EQ(bucket.TakeAll(clock.time), WholeTokens(42));
   EXPECT_EQ(bucket.TakeAll(clock.time), 0);
   EXPECT_FALSE(Take(1).admitted);
 }
 
 TEST_F(BucketTest, TheReserveFillsWithATenthOfTheRefill) {
-  Resize({Tokens(100), Tokens(1'000)}, 0, Tokens(20));
+  Resize({WholeTokens(100), WholeTokens(1'000)}, 0, WholeTokens(20));
   Pass(Seconds(1));
   EXPECT_NEAR(static_cast<double>(Left()), 90e3, 200);
   clock.time += Seconds(10);
@@ -338,23 +338,23 @@ TEST_F(BucketTest, TheReserveFillsWithATenthOfTheRefill) {
 }
 
 TEST_F(BucketTest, TheReserveIsSpentOnceAfterTheEndAndForAMinute) {
-  Resize({Tokens(100), Tokens(50)}, 0, Tokens(20));
+  Resize({WholeTokens(100), WholeTokens(50)}, 0, WholeTokens(20));
   Pass(Seconds(5));
-  EXPECT_TRUE(Take(Tokens(50)).admitted);
-  EXPECT_EQ(Take(Tokens(5)).verdict, Verdict::kEmpty);  // not while there is a lease
+  EXPECT_TRUE(Take(WholeTokens(50)).admitted);
+  EXPECT_EQ(Take(WholeTokens(5)).verdict, Verdict::kEmpty);  // not while there is a lease
   clock.time += Seconds(10);
-  EXPECT_EQ(Take(Tokens(15)).verdict, Verdict::kPaidByReserve);
-  EXPECT_EQ(Take(Tokens(6)).verdict, Verdict::kNoLease);
-  EXPECT_TRUE(Take(Tokens(4)).admitted);
+  EXPECT_EQ(Take(WholeTokens(15)).verdict, Verdict::kPaidByReserve);
+  EXPECT_EQ(Take(WholeTokens(6)).verdict, Verdict::kNoLease);
+  EXPECT_TRUE(Take(WholeTokens(4)).admitted);
   clock.time += Seconds(60);
   EXPECT_FALSE(Take(1).admitted);
 }
 
 TEST_F(BucketTest, ASecondGapFindsTheReserveAsFullAsItHasBecomeAgain) {
-  Resize({Tokens(100), Tokens(50)}, 0, Tokens(20));
+  Resize({WholeTokens(100), WholeTokens(50)}, 0, WholeTokens(20));
   Pass(Seconds(5));
   clock.time += Seconds(10);
-  EXPECT_TRUE(Take(Tokens(20)).admitted);
+  EXPECT_TRUE(Take(WholeTokens(20)).admitted);
   bucket.Void(clock.time);
   Renew(Seconds(10));
   clock.time += Seconds(10);
@@ -366,44 +366,44 @@ TEST_F(BucketTest, ASecondGapFindsTheReserveAsFullAsItHasBecomeAgain) {
 }
 
 TEST_F(BucketTest, ASmallerReserveIsCutWithTheBurst) {
-  Resize({Tokens(100), Tokens(50)}, 0, Tokens(20));
+  Resize({WholeTokens(100), WholeTokens(50)}, 0, WholeTokens(20));
   Pass(Seconds(5));
-  EXPECT_EQ(Resize({Tokens(100), Tokens(45)}, 0, Tokens(12)), Tokens(5 + 8));
+  EXPECT_EQ(Resize({WholeTokens(100), WholeTokens(45)}, 0, WholeTokens(12)), WholeTokens(5 + 8));
 }
 
 TEST_F(BucketTest, ShadowLetsThroughCountsAndTakesNothingMore) {
   offer.shadow = true;
-  Resize({Tokens(10), Tokens(50)}, Tokens(50));
-  EXPECT_EQ(Take(Tokens(45)).verdict, Verdict::kPaid);
-  const Decision decision = Take(Tokens(10));
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
+  EXPECT_EQ(Take(WholeTokens(45)).verdict, Verdict::kPaid);
+  const Decision decision = Take(WholeTokens(10));
   EXPECT_TRUE(decision.admitted);
   EXPECT_EQ(decision.verdict, Verdict::kEmpty);
   EXPECT_EQ(decision.retry_after, Duration{});
-  EXPECT_EQ(Left(), Tokens(5));
-  EXPECT_EQ(bucket.Tend(clock.time).refused, Tokens(10));
+  EXPECT_EQ(Left(), WholeTokens(5));
+  EXPECT_EQ(bucket.Tend(clock.time).refused, WholeTokens(10));
   clock.time += Seconds(20);
-  EXPECT_TRUE(Take(Tokens(1)).admitted);
+  EXPECT_TRUE(Take(WholeTokens(1)).admitted);
   offer.shadow = false;
-  Resize({Tokens(10), Tokens(50)});
-  EXPECT_FALSE(Take(Tokens(10)).admitted);
+  Resize({WholeTokens(10), WholeTokens(50)});
+  EXPECT_FALSE(Take(WholeTokens(10)).admitted);
 }
 
 TEST_F(BucketTest, ARefusedRequestChargesNoneOfItsPools) {
   Bucket broad(validity);
-  offer.size = {Tokens(10), Tokens(50)};
-  offer.credit = Tokens(50);
+  offer.size = {WholeTokens(10), WholeTokens(50)};
+  offer.credit = WholeTokens(50);
   broad.Resize(offer, clock.time);
-  Resize({Tokens(10), Tokens(50)}, Tokens(3));
-  std::array<Charge, 2> charges{Charge{.bucket = &broad, .cost = Tokens(4)},
-                                Charge{.bucket = &bucket, .cost = Tokens(4)}};
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(3));
+  std::array<Charge, 2> charges{Charge{.bucket = &broad, .cost = WholeTokens(4)},
+                                Charge{.bucket = &bucket, .cost = WholeTokens(4)}};
   EXPECT_EQ(TryTakeAll(charges, clock), &charges[1]);
   EXPECT_EQ(charges[1].decision.verdict, Verdict::kEmpty);
-  EXPECT_EQ(broad.TryTake(0, clock).left, Tokens(50));
+  EXPECT_EQ(broad.TryTake(0, clock).left, WholeTokens(50));
 
-  charges = {Charge{.bucket = &broad, .cost = Tokens(7)},
-             Charge{.bucket = &bucket, .cost = Tokens(3)}};
+  charges = {Charge{.bucket = &broad, .cost = WholeTokens(7)},
+             Charge{.bucket = &bucket, .cost = WholeTokens(3)}};
   EXPECT_EQ(TryTakeAll(charges, clock), nullptr);
-  EXPECT_EQ(broad.TryTake(0, clock).left, Tokens(43));
+  EXPECT_EQ(broad.TryTake(0, clock).left, WholeTokens(43));
   EXPECT_EQ(Left(), 0);
 }
 

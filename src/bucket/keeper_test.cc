@@ -17,7 +17,7 @@ constexpr MilliTokens Tokens(std::uint64_t tokens) {
 }
 constexpr Duration kValidFor = Seconds(10);
 
-Offer OfferOf(std::uint64_t epoch, QuotaSize size, MilliTokens credit = 0) {
+Offer KeeperOffer(std::uint64_t epoch, QuotaSize size, MilliTokens credit = 0) {
   Offer offer;
   offer.pool = "api";
   offer.epoch = epoch;
@@ -65,7 +65,7 @@ class KeeperTest : public testing::Test {
   }
   // The first offer, which is acknowledged at once.
   void Lease(QuotaSize size, MilliTokens credit = 0) {
-    Renewed({OfferOf(1, size, credit)});
+    Renewed({KeeperOffer(1, size, credit)});
     Renewed();
     EXPECT_EQ(clock.time - begin, Millis(100));
   }
@@ -102,7 +102,7 @@ TEST_F(KeeperTest, RepeatsARenewalUnchangedUntilItIsAnswered) {
 
 TEST_F(KeeperTest, LeasesCountFromTheFirstSending) {
   const auto sent = SentWithin(Seconds(5));
-  Answer(sent.back().renew, {OfferOf(1, {Tokens(10), Tokens(50)}, Tokens(50))});
+  Answer(sent.back().renew, {KeeperOffer(1, {Tokens(10), Tokens(50)}, Tokens(50))});
   EXPECT_EQ(keeper.validity().LeasesUntil(), begin + kValidFor);
   EXPECT_TRUE(Take(Tokens(1)).admitted);
   clock.time = begin + kValidFor - Duration(1);
@@ -112,7 +112,7 @@ TEST_F(KeeperTest, LeasesCountFromTheFirstSending) {
 }
 
 TEST_F(KeeperTest, AnAnswerThatComesAgainOrAfterTheEndExtendsNothing) {
-  const Renew first = Renewed({OfferOf(1, {Tokens(10), Tokens(50)}, Tokens(50))});
+  const Renew first = Renewed({KeeperOffer(1, {Tokens(10), Tokens(50)}, Tokens(50))});
   clock.time = begin + Seconds(3);
   Answer(first);
   EXPECT_EQ(keeper.validity().LeasesUntil(), begin + kValidFor);
@@ -125,16 +125,16 @@ TEST_F(KeeperTest, AnAnswerThatComesAgainOrAfterTheEndExtendsNothing) {
 }
 
 TEST_F(KeeperTest, ARenewalChangesNoSizeAndNoBalance) {
-  Renewed({OfferOf(1, {0, Tokens(50)}, Tokens(50))});
+  Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
   Take(Tokens(20));
   for (int i = 0; i < 20; ++i) {  // more than 30 seconds
-    Renewed({OfferOf(1, {0, Tokens(50)}, Tokens(50))});
+    Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
     EXPECT_EQ(Take(0).left, Tokens(30));
   }
 }
 
 TEST_F(KeeperTest, BalancesAreVoidAfterAGap) {
-  Renewed({OfferOf(1, {Tokens(10), Tokens(50)}, Tokens(50))});
+  Renewed({KeeperOffer(1, {Tokens(10), Tokens(50)}, Tokens(50))});
   clock.time += Seconds(11);
   Renewed();
   EXPECT_EQ(Take(0).left, 0);
@@ -143,8 +143,8 @@ TEST_F(KeeperTest, BalancesAreVoidAfterAGap) {
 }
 
 TEST_F(KeeperTest, AnOfferIsAppliedOnceAndAcknowledgedUntilThatIsHeard) {
-  Renewed({OfferOf(1, {0, Tokens(50)}, Tokens(50))});
-  const Offers smaller{.start = 1, .offers = {OfferOf(2, {0, Tokens(30)})}};
+  Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
+  const Offers smaller{.start = 1, .offers = {KeeperOffer(2, {0, Tokens(30)})}};
   keeper.Take(smaller, clock.time);
   keeper.Take(smaller, clock.time);
   const Acknowledged receipt{"api", 2, Tokens(20)};
@@ -154,7 +154,7 @@ TEST_F(KeeperTest, AnOfferIsAppliedOnceAndAcknowledgedUntilThatIsHeard) {
   EXPECT_THAT(Renewed().acknowledged, ElementsAre(receipt));
   EXPECT_THAT(Renewed(smaller.offers).acknowledged, IsEmpty());
   EXPECT_THAT(Renewed().acknowledged, ElementsAre(receipt)) << "the offer came again";
-  const Offers larger{.start = 1, .offers = {OfferOf(3, {0, Tokens(40)}, Tokens(10))}};
+  const Offers larger{.start = 1, .offers = {KeeperOffer(3, {0, Tokens(40)}, Tokens(10))}};
   keeper.Take(larger, clock.time);
   keeper.Take(smaller, clock.time);
   keeper.Take(larger, clock.time);
@@ -165,14 +165,14 @@ TEST_F(KeeperTest, AnOfferIsAppliedOnceAndAcknowledgedUntilThatIsHeard) {
 }
 
 TEST_F(KeeperTest, AnOfferExtendsNothing) {
-  Renewed({OfferOf(1, {0, Tokens(50)}, Tokens(50))});
+  Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
   clock.time += kValidFor;
-  keeper.Take(Offers{.start = 1, .offers = {OfferOf(2, {0, Tokens(60)}, Tokens(10))}}, clock.time);
+  keeper.Take(Offers{.start = 1, .offers = {KeeperOffer(2, {0, Tokens(60)}, Tokens(10))}}, clock.time);
   EXPECT_EQ(Take(1).verdict, Verdict::kNoLease);
 }
 
 TEST_F(KeeperTest, OffersForAPoolThatNobodyAskedForAreKept) {
-  Offer other = OfferOf(1, {0, Tokens(5)}, Tokens(5));
+  Offer other = KeeperOffer(1, {0, Tokens(5)}, Tokens(5));
   other.pool = "other";
   Renewed({other});
   EXPECT_TRUE(keeper.Add("other").TryTake(Tokens(5), clock).admitted);
@@ -180,8 +180,8 @@ TEST_F(KeeperTest, OffersForAPoolThatNobodyAskedForAreKept) {
 }
 
 TEST_F(KeeperTest, ASmallerLeaseIsAcknowledgedSoonSinceOthersWait) {
-  Renewed({OfferOf(1, {Tokens(10), Tokens(50)})});
-  keeper.Take(Offers{.start = 1, .offers = {OfferOf(2, {Tokens(5), Tokens(50)})}}, clock.time);
+  Renewed({KeeperOffer(1, {Tokens(10), Tokens(50)})});
+  keeper.Take(Offers{.start = 1, .offers = {KeeperOffer(2, {Tokens(5), Tokens(50)})}}, clock.time);
   EXPECT_THAT(Renewed().acknowledged, ElementsAre(Acknowledged{"api", 2, 0}));
   EXPECT_EQ(clock.time - begin, Millis(100));
 }
@@ -218,7 +218,7 @@ TEST_F(KeeperTest, ACostAboveTheBurstWaitsUntilItIsPaid) {
   Lease({0, Tokens(50)}, Tokens(50));
   Take(Tokens(60));
   Renewed();
-  EXPECT_EQ(Renewed({OfferOf(2, {0, Tokens(60)}, Tokens(10))}).demand.at(0).largest, Tokens(60));
+  EXPECT_EQ(Renewed({KeeperOffer(2, {0, Tokens(60)}, Tokens(10))}).demand.at(0).largest, Tokens(60));
   EXPECT_EQ(Renewed().demand.at(0).largest, Tokens(60)) << "it has the burst, and was not back yet";
   EXPECT_TRUE(Take(Tokens(60)).admitted);
   EXPECT_EQ(Renewed().demand.at(0).largest, 0);
@@ -251,7 +251,7 @@ TEST_F(KeeperTest, AStepOfDemandIsToldAtMostOnceASecondAndOnlyOnce) {
 }
 
 TEST_F(KeeperTest, ALeaseThatIsNotUsedAnyMoreIsToldSoon) {
-  Renewed({OfferOf(1, {Tokens(100), Tokens(50)})});
+  Renewed({KeeperOffer(1, {Tokens(100), Tokens(50)})});
   for (int i = 0; i < 3'500; ++i) {
     clock.time += Millis(10);
     Take(Tokens(1));
@@ -268,13 +268,13 @@ TEST_F(KeeperTest, ALeaseThatIsNotUsedAnyMoreIsToldSoon) {
 }
 
 TEST_F(KeeperTest, MessagesOfAnOlderStartChangeNothing) {
-  const Renew old = Renewed({OfferOf(5, {0, Tokens(50)}, Tokens(50))});
+  const Renew old = Renewed({KeeperOffer(5, {0, Tokens(50)}, Tokens(50))});
   keeper.Begin(2, clock.time);
   EXPECT_FALSE(Take(1).admitted);
-  Answer(old, {OfferOf(6, {0, Tokens(60)}, Tokens(10))});
-  keeper.Take(Offers{.start = 1, .offers = {OfferOf(7, {0, Tokens(70)})}}, clock.time);
+  Answer(old, {KeeperOffer(6, {0, Tokens(60)}, Tokens(10))});
+  keeper.Take(Offers{.start = 1, .offers = {KeeperOffer(7, {0, Tokens(70)})}}, clock.time);
   EXPECT_EQ(keeper.Applied("api")->epoch, 0);
-  const Renew renew = Renewed({OfferOf(1, {Tokens(10), Tokens(50)})});
+  const Renew renew = Renewed({KeeperOffer(1, {Tokens(10), Tokens(50)})});
   EXPECT_EQ(renew.start, 2);
   EXPECT_EQ(renew.seq, 1);
   EXPECT_TRUE(renew.acknowledged.empty());
@@ -282,7 +282,7 @@ TEST_F(KeeperTest, MessagesOfAnOlderStartChangeNothing) {
 }
 
 TEST_F(KeeperTest, WhoIsToldThatItIsOverStopsAndBeginsAnew) {
-  Renewed({OfferOf(1, {0, Tokens(50)}, Tokens(50))});
+  Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
   keeper.Take({.start = 1, .seq = 1, .valid_for = kValidFor, .offers = {}, .over = true},
               clock.time);
   EXPECT_TRUE(keeper.over());
@@ -296,7 +296,7 @@ TEST_F(KeeperTest, WhoIsToldThatItIsOverStopsAndBeginsAnew) {
 }
 
 TEST_F(KeeperTest, TheReserveOutlivesANewStart) {
-  Offer offer = OfferOf(1, {Tokens(100), Tokens(50)});
+  Offer offer = KeeperOffer(1, {Tokens(100), Tokens(50)});
   offer.reserve = Tokens(10);
   Renewed({offer});
   for (int i = 0; i < 5; ++i) {
@@ -312,7 +312,7 @@ TEST_F(KeeperTest, TheReserveOutlivesANewStart) {
 }
 
 TEST_F(KeeperTest, TheFarewellHasTheBalancesAndEndsEverything) {
-  Offer offer = OfferOf(1, {Tokens(10), Tokens(50)}, Tokens(50));
+  Offer offer = KeeperOffer(1, {Tokens(10), Tokens(50)}, Tokens(50));
   offer.reserve = Tokens(10);
   Renewed({offer});
   Take(Tokens(8));
@@ -326,7 +326,7 @@ TEST_F(KeeperTest, TheFarewellHasTheBalancesAndEndsEverything) {
 }
 
 TEST_F(KeeperTest, AFarewellAfterTheEndReturnsNothing) {
-  Renewed({OfferOf(1, {0, Tokens(50)}, Tokens(50))});
+  Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
   clock.time += kValidFor;
   EXPECT_TRUE(keeper.End(clock.time).balances.empty());
 }

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "core/fields.h"
+
 namespace holdfast::check {
 namespace {
 
-// What a value shows of itself (core/messages.h) as words; what is empty, zero or false is left
+// What a value shows of itself (core/fields.h) as words; what is empty, zero or false is left
 // out.
 class TextFields {
  public:

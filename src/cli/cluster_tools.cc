@@ -15,7 +15,7 @@
 namespace holdfast::cli {
 namespace {
 
-int Refuse(const Invocation& invocation, const Error& error) {
+int RefuseWith(const Invocation& invocation, const Error& error) {
   PrintError(invocation.format, error);
   return ExitCodeOf(error);
 }
@@ -34,14 +34,14 @@ int Begin(const Invocation& invocation, const ClusterOptions& cluster,
           engine::ClusterRecoveryOptions options) {
   const auto config = ConfigOf(cluster);
   if (!config.ok()) {
-    return Refuse(invocation, config.error());
+    return RefuseWith(invocation, config.error());
   }
   storage::PosixFileSystem files;
   engine::SystemClock clock;
   options.prefix = config->etcd_prefix;
   const auto report = server::RecoverLog(files, clock, *config, options);
   if (!report.ok()) {
-    return Refuse(invocation, report.error());
+    return RefuseWith(invocation, report.error());
   }
   Print(invocation.format,
         {{"recovered", config->etcd_prefix},
@@ -68,7 +68,7 @@ int Migrate(const Invocation& invocation, const MigrateOptions& options) {
   storage::PosixFileSystem files;
   Result<engine::SavedState> state = engine::StateOfServer(files, options.from);
   if (!state.ok()) {
-    return Refuse(invocation, state.error());
+    return RefuseWith(invocation, state.error());
   }
   engine::ClusterRecoveryOptions begin;
   begin.directory = options.to;
@@ -81,7 +81,7 @@ int Migrate(const Invocation& invocation, const MigrateOptions& options) {
     return code;
   }
   const Status left = engine::LeaveServerDirectory(files, options.from);
-  return left.ok() ? static_cast<int>(kDone) : Refuse(invocation, left.error());
+  return left.ok() ? static_cast<int>(kDone) : RefuseWith(invocation, left.error());
 }
 
 int RemoveNode(const Invocation& invocation, const std::string& name) {
@@ -124,7 +124,7 @@ int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
                    const std::string& backup, const std::string& directory,
                    std::optional<std::uint64_t> token_floor, std::optional<Duration> block) {
   if (!token_floor.has_value()) {
-    return Refuse(
+    return RefuseWith(
         invocation,
         InvalidArgument("--token-floor", "at least the highest token that anybody has seen",
                         "tokens that were granted after the backup may be out"));
@@ -132,7 +132,7 @@ int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
   storage::PosixFileSystem files;
   Result<engine::SavedState> state = engine::StateOfBackup(files, backup);
   if (!state.ok()) {
-    return Refuse(invocation, state.error());
+    return RefuseWith(invocation, state.error());
   }
   engine::ClusterRecoveryOptions begin;
   begin.directory = directory;

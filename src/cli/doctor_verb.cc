@@ -16,7 +16,7 @@
 namespace holdfast::cli {
 namespace {
 
-constexpr Duration kPatience = Seconds(2);
+constexpr Duration kProbeTimeout = Seconds(2);
 constexpr Duration kClocksApart = Seconds(5);  // more is worth a word; leases do not depend on it
 
 struct Check {
@@ -28,7 +28,7 @@ struct Check {
 };
 
 Check CheckAddress(const std::string& endpoint) {
-  const Reach reach = ReachOf(endpoint, kPatience);
+  const Reach reach = ReachOf(endpoint, kProbeTimeout);
   Check check{endpoint, "address", reach.stands(), "connected", {}};
   if (!reach.resolver.empty()) {
     check.found = reach.resolver;

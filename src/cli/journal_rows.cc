@@ -7,12 +7,13 @@
 
 #include "base/id.h"
 #include "cli/answers.h"
+#include "core/fields.h"
 #include "core/released_names.h"
 
 namespace holdfast::cli {
 namespace {
 
-// What a command shows of itself (core/messages.h); what has its default is left out.
+// What a command shows of itself (core/fields.h); what has its default is left out.
 class RowFields {
  public:
   explicit RowFields(Object& row) : row_(row) {}

@@ -10,7 +10,7 @@ namespace {
 
 using testing::HasSubstr;
 
-constexpr QuotaSize kSize{.rate = 200'000, .burst = 100'000};
+constexpr QuotaSize kClaimedSize{.rate = 200'000, .burst = 100'000};
 
 // Two regions, of which each is asked for 10 tokens every 100 ms.
 class QuotaClaims : public testing::Test {
@@ -23,7 +23,7 @@ class QuotaClaims : public testing::Test {
     record_.Add(answers);
   }
 
-  QuotaRecord record_{{"a", "b"}, kSize};
+  QuotaRecord record_{{"a", "b"}, kClaimedSize};
 };
 
 TEST_F(QuotaClaims, LeasesFollowWhenEachRegionHasNearlyItsRate) {

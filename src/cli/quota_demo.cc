@@ -28,11 +28,11 @@ namespace {
 
 constexpr const char* kPool = "api";
 constexpr Duration kLease = Seconds(5);
-constexpr QuotaSize kLimit{.rate = 2000 * kOneToken, .burst = 1000 * kOneToken};
+constexpr QuotaSize kPoolSize{.rate = 2000 * kOneToken, .burst = 1000 * kOneToken};
 constexpr QuotaSize kSmallerLimit{.rate = 1000 * kOneToken, .burst = 500 * kOneToken};
 constexpr std::size_t kCutOff = 2;  // the region that is
 
-constexpr Duration kPatience = Seconds(20);
+constexpr Duration kStepTimeout = Seconds(20);
 constexpr Duration kWatched = Seconds(2);
 constexpr Duration kServerAway = Millis(1500);
 constexpr std::chrono::milliseconds kLookEach{50};
@@ -117,14 +117,14 @@ void QuotaDemo::Assert(const char* actor, const Claim& claim, const std::string&
 }
 
 void QuotaDemo::AssertLeases(const Rates& rates, Duration since) {
-  WaitUntil(kPatience, [&] { return WhenLeased(record_, rates, since).has_value(); });
+  WaitUntil(kStepTimeout, [&] { return WhenLeased(record_, rates, since).has_value(); });
   Assert("agents", LeasesFollow(record_, rates, since));
 }
 
 void QuotaDemo::AssertLimitIsSpent(const QuotaSize& limit) {
   Watch(kWatched);
   const auto spent = [&] { return SpendTheLimit(record_, limit.rate, Now() - kWatched, Now()); };
-  WaitUntil(kPatience, [&] { return spent().holds; });
+  WaitUntil(kStepTimeout, [&] { return spent().holds; });
   Assert("agents", spent());
   Assert("bound", KeepTheBound(record_));
 }
@@ -198,8 +198,8 @@ Status QuotaDemo::Run() {
   report_.Note("server",
                fmt::format("listens on {}, and each region has an agent", server_.address()));
   const Status created = Quota(fmt::format(
-      "create {} --rate {} --burst {} --regions {} --lease {}", kPool, ShowRate(kLimit.rate),
-      ShowTokens(kLimit.burst), fmt::join(record_.regions(), ","), ShowDuration(kLease)));
+      "create {} --rate {} --burst {} --regions {} --lease {}", kPool, ShowRate(kPoolSize.rate),
+      ShowTokens(kPoolSize.burst), fmt::join(record_.regions(), ","), ShowDuration(kLease)));
   if (!created.ok()) {
     return created;
   }
@@ -217,7 +217,7 @@ bool QuotaDemo::ShareTheLimit() {
   since = Now();
   Ask(PerSecond({1200, 1200, 1200}), "all are flooded");
   AssertLeases(PerSecond({667, 667, 667}), since);
-  AssertLimitIsSpent(kLimit);
+  AssertLimitIsSpent(kPoolSize);
   return !stop_.stop_requested();
 }
 
@@ -230,7 +230,7 @@ bool QuotaDemo::FollowTheDemand() {
   since = Now();
   Ask(PerSecond({400, 1600, 400}), "most want b");
   AssertLeases(PerSecond({400, 1200, 400}), since);
-  AssertLimitIsSpent(kLimit);
+  AssertLimitIsSpent(kPoolSize);
   return !stop_.stop_requested();
 }
 
@@ -243,7 +243,7 @@ bool QuotaDemo::CutARegionOff() {
   // A refusal before that may only mean that its tokens are spent for a moment.
   Watch(kLease);
   const auto stops = [&] { return StopsWithItsLease(record_, kCutOff, cut, kLease); };
-  WaitUntil(kPatience, [&] { return stops().holds; });
+  WaitUntil(kStepTimeout, [&] { return stops().holds; });
   Assert(region.c_str(), stops());
   record_.Mark(LastAdmitted(record_, kCutOff), "its lease is over");
   // What it had is free then, and goes to the others.
@@ -279,7 +279,7 @@ bool QuotaDemo::KillTheServer() {
   // The leases that they had when it was killed are over then.
   Watch(std::max(killed + kLease - back, Duration::zero()) + kWatched);
   const auto go_on = [&] { return GoOn(record_, usual, Now() - kWatched, Now()); };
-  WaitUntil(kPatience, [&] { return go_on().holds; });
+  WaitUntil(kStepTimeout, [&] { return go_on().holds; });
   Assert("agents", go_on(), ", on new leases by now");
   Assert("bound", KeepTheBound(record_));
   return restarted.ok() && !stop_.stop_requested();
@@ -302,7 +302,7 @@ Status QuotaDemo::LowerTheLimit() {
     return set;
   }
   const client::PoolSize wanted{kSmallerLimit.rate, kSmallerLimit.burst};
-  const bool in_force = WaitUntil(kPatience, [&] {
+  const bool in_force = WaitUntil(kStepTimeout, [&] {
     const auto pool = (*client)->DescribePool(kPool);
     return pool.ok() && pool->in_force == wanted;
   });
@@ -319,7 +319,7 @@ Status QuotaDemo::LowerTheLimit() {
 }  // namespace
 
 QuotaRecord NewQuotaRecord() {
-  return QuotaRecord({"a", "b", "c"}, kLimit);
+  return QuotaRecord({"a", "b", "c"}, kPoolSize);
 }
 
 Status ShowQuota(DemoReport& report, QuotaRecord& record, const std::stop_token& stop) {

@@ -16,16 +16,16 @@
 namespace holdfast::cli {
 namespace {
 
-constexpr std::uint64_t kLimit = 20;
+constexpr std::uint64_t kPoolsShown = 20;
 
-struct TopOptions {
+struct PoolTopOptions {
   std::string prefix;
   std::optional<std::uint64_t> limit;
   RefreshOptions refresh;
 };
 
 Result<Object> Busiest(const Invocation& invocation, client::Client& client,
-                       const TopOptions& options) {
+                       const PoolTopOptions& options) {
   std::vector<client::Pool> busy;
   std::string page;
   do {
@@ -43,7 +43,7 @@ Result<Object> Busiest(const Invocation& invocation, client::Client& client,
   std::stable_sort(busy.begin(), busy.end(), [](const client::Pool& a, const client::Pool& b) {
     return AskedOf(a) > AskedOf(b);
   });
-  const std::uint64_t limit = options.limit.value_or(kLimit);
+  const std::uint64_t limit = options.limit.value_or(kPoolsShown);
   if (limit != 0 && busy.size() > limit) {
     busy.resize(limit);
   }
@@ -87,7 +87,7 @@ int Explain(const Invocation& invocation, const std::string& name, const std::st
 }  // namespace
 
 void AddQuotaLookVerbs(CommandLine& line) {
-  auto top = std::make_shared<TopOptions>();
+  auto top = std::make_shared<PoolTopOptions>();
   Verb verb = line.OnService("quota top", "",
                              "Show the pools that are asked for most: by all regions, within a "
                              "second, as their agents have said last. On a terminal it refreshes "

@@ -14,7 +14,7 @@ MilliTokens Rate(std::string_view text) {
   return rate.ok() ? *rate : 0;
 }
 
-void ExpectRefused(const Result<MilliTokens>& result, const std::string& message,
+void ExpectInvalid(const Result<MilliTokens>& result, const std::string& message,
                    const std::string& limit) {
   ASSERT_FALSE(result.ok()) << message;
   EXPECT_EQ(result.error().code, ErrorCode::kInvalidArgument);
@@ -24,7 +24,7 @@ void ExpectRefused(const Result<MilliTokens>& result, const std::string& message
 
 void ExpectNoRate(const std::string& text, const std::string& why, const std::string& limit) {
   const auto result = ParseRate("rate", text, 1);
-  ExpectRefused(result, "rate \"" + text + "\" " + why, limit);
+  ExpectInvalid(result, "rate \"" + text + "\" " + why, limit);
   EXPECT_EQ(result.error().field, "rate");
 }
 
@@ -62,7 +62,7 @@ TEST(QuotaText, RefusesRatesOutOfRange) {
         "340282366920938463463374607431768211457/day"}) {
     ExpectNoRate(text, "is too high", kRateRange);
   }
-  ExpectRefused(ParseRate("floor", "-1/s", 0), "floor \"-1/s\" is too low", kRateRange);
+  ExpectInvalid(ParseRate("floor", "-1/s", 0), "floor \"-1/s\" is too low", kRateRange);
 }
 
 TEST(QuotaText, NamesTheNearestRateThatIsWhole) {
@@ -90,13 +90,13 @@ TEST(QuotaText, ReadsTokens) {
   EXPECT_EQ(tokens("0.5"), 500U);
   EXPECT_EQ(tokens("0"), 0U);
   const std::string range = "1 to 1,000,000,000,000";
-  ExpectRefused(ParseTokens("burst", "0", kOneToken), "burst \"0\" is too low", range);
-  ExpectRefused(ParseTokens("burst", "-7", kOneToken), "burst \"-7\" is too low", range);
-  ExpectRefused(ParseTokens("burst", "0.5", kOneToken), "burst \"0.5\" is too low", range);
-  ExpectRefused(ParseTokens("burst", "9999G", kOneToken), "burst \"9999G\" is too high", range);
-  ExpectRefused(ParseTokens("burst", "1.0005", kOneToken), "burst \"1.0005\" has too many decimals",
+  ExpectInvalid(ParseTokens("burst", "0", kOneToken), "burst \"0\" is too low", range);
+  ExpectInvalid(ParseTokens("burst", "-7", kOneToken), "burst \"-7\" is too low", range);
+  ExpectInvalid(ParseTokens("burst", "0.5", kOneToken), "burst \"0.5\" is too low", range);
+  ExpectInvalid(ParseTokens("burst", "9999G", kOneToken), "burst \"9999G\" is too high", range);
+  ExpectInvalid(ParseTokens("burst", "1.0005", kOneToken), "burst \"1.0005\" has too many decimals",
                 "whole thousandths of a token");
-  ExpectRefused(ParseTokens("burst", "500/s", kOneToken),
+  ExpectInvalid(ParseTokens("burst", "500/s", kOneToken),
                 "burst \"500/s\" is not a number of tokens", "a number such as 500, 6,000 or 1.5k");
 }
 

@@ -23,7 +23,7 @@ bool IsThere(const client::Pool& pool) {
   return pool.exists && pool.spec.limit.rate > 0;
 }
 
-int Refuse(const Invocation& invocation, const char* outcome, const std::string& pool) {
+int RefusePool(const Invocation& invocation, const char* outcome, const std::string& pool) {
   Print(invocation.format, {{"outcome", outcome}, {"pool", pool}});
   return kUsage;
 }
@@ -55,7 +55,7 @@ int PrintSet(const Invocation& invocation, const std::string& name, const client
   return kDone;
 }
 
-int Create(const Invocation& invocation, const PoolOptions& options) {
+int CreatePool(const Invocation& invocation, const PoolOptions& options) {
   client::PoolSpec spec;
   if (const Status valid = Apply(options, spec); !valid.ok()) {
     return Fail(invocation, valid.error());
@@ -66,7 +66,7 @@ int Create(const Invocation& invocation, const PoolOptions& options) {
       return Fail(invocation, present.error());
     }
     if (IsThere(*present)) {
-      return Refuse(invocation, "POOL_EXISTS", options.name);
+      return RefusePool(invocation, "POOL_EXISTS", options.name);
     }
     auto result = client.SetPool(options.name, spec);
     const bool too_low = !result.ok() && NeedsLevel(result.error());
@@ -85,14 +85,14 @@ int Create(const Invocation& invocation, const PoolOptions& options) {
   });
 }
 
-int Set(const Invocation& invocation, const PoolOptions& options) {
+int SetPool(const Invocation& invocation, const PoolOptions& options) {
   return WithClient(invocation, [&](client::Client& client) {
     auto present = client.DescribePool(options.name);
     if (!present.ok()) {
       return Fail(invocation, present.error());
     }
     if (!IsThere(*present)) {
-      return Refuse(invocation, "POOL_NOT_FOUND", options.name);
+      return RefusePool(invocation, "POOL_NOT_FOUND", options.name);
     }
     if (const Status valid = Apply(options, present->spec); !valid.ok()) {
       return Fail(invocation, valid.error());
@@ -103,27 +103,27 @@ int Set(const Invocation& invocation, const PoolOptions& options) {
   });
 }
 
-int Get(const Invocation& invocation, const std::string& name) {
+int GetPool(const Invocation& invocation, const std::string& name) {
   return WithClient(invocation, [&](client::Client& client) {
     const auto pool = client.DescribePool(name);
     if (!pool.ok()) {
       return Fail(invocation, pool.error());
     }
     if (!pool->exists) {
-      return Refuse(invocation, "POOL_NOT_FOUND", name);
+      return RefusePool(invocation, "POOL_NOT_FOUND", name);
     }
     PrintOk(invocation, PoolWithLeases(invocation.format, *pool));
     return static_cast<int>(kDone);
   });
 }
 
-int Delete(const Invocation& invocation, const std::string& name) {
+int DeletePool(const Invocation& invocation, const std::string& name) {
   return WithClient(invocation, [&](client::Client& client) {
     const auto existed = client.DropPool(name);
     // Below that level there are no pools.
     const bool none = existed.ok() ? !*existed : NeedsLevel(existed.error());
     if (none) {
-      return Refuse(invocation, "POOL_NOT_FOUND", name);
+      return RefusePool(invocation, "POOL_NOT_FOUND", name);
     }
     if (!existed.ok()) {
       return Fail(invocation, existed.error(),
@@ -134,7 +134,7 @@ int Delete(const Invocation& invocation, const std::string& name) {
   });
 }
 
-int List(const Invocation& invocation, const std::string& prefix) {
+int ListPools(const Invocation& invocation, const std::string& prefix) {
   return WithClient(invocation, [&](client::Client& client) {
     std::vector<Object> rows;
     std::string page;
@@ -162,11 +162,11 @@ void AddWithOptions(CommandLine& line, const char* path, const char* purpose, co
   verb.Example(example)
       .Exits({kOutcomeUnknown, kNotAcquired})
       .Run([options, create](const Invocation& invocation) {
-        return create ? Create(invocation, *options) : Set(invocation, *options);
+        return create ? CreatePool(invocation, *options) : SetPool(invocation, *options);
       });
 }
 
-void AddWithName(CommandLine& line, const char* path, const char* purpose,
+void AddPoolVerb(CommandLine& line, const char* path, const char* purpose,
                  const std::vector<ExitCode>& exits,
                  int (*action)(const Invocation&, const std::string&)) {
   auto name = std::make_shared<std::string>();
@@ -192,17 +192,17 @@ void AddQuotaVerbs(CommandLine& line) {
                  "Change the given fields of a pool. It reads the pool and writes it back: of two "
                  "that do so at the same time, the last one counts. Safe to repeat.",
                  "holdfast quota set api --rate 600/s --weight a=2 --floor b=15/s", false);
-  AddWithName(line, "quota get",
-              "Show a pool: its size, its regions, and which agent has how much.", {}, Get);
+  AddPoolVerb(line, "quota get",
+              "Show a pool: its size, its regions, and which agent has how much.", {}, GetPool);
   auto prefix = std::make_shared<std::string>();
   line.OnService("quota list", "", "Show all pools, in the order of their names.")
       .Text("PREFIX", *prefix, "Only those that begin with this")
       .Example("holdfast quota list")
       .Exits({})
-      .Run([prefix](const Invocation& invocation) { return List(invocation, *prefix); });
-  AddWithName(line, "quota delete",
+      .Run([prefix](const Invocation& invocation) { return ListPools(invocation, *prefix); });
+  AddPoolVerb(line, "quota delete",
               "Delete a pool. Agents get nothing new of it, and it is gone when their leases are.",
-              {kOutcomeUnknown}, Delete);
+              {kOutcomeUnknown}, DeletePool);
   AddQuotaSimulate(line);
 }
 

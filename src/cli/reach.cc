@@ -19,13 +19,13 @@ namespace {
 
 constexpr Duration kGlance = Millis(300);
 
-class Socket {
+class ProbeSocket {
  public:
-  explicit Socket(const addrinfo& address)
+  explicit ProbeSocket(const addrinfo& address)
       : number_(socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)) {}
-  ~Socket() { close(number_); }
-  Socket(const Socket&) = delete;
-  Socket& operator=(const Socket&) = delete;
+  ~ProbeSocket() { close(number_); }
+  ProbeSocket(const ProbeSocket&) = delete;
+  ProbeSocket& operator=(const ProbeSocket&) = delete;
 
   // 0, or the error of the connection.
   int Connect(const addrinfo& address, Duration timeout) const {
@@ -57,7 +57,7 @@ Reach ReachOf(const std::string& endpoint, Duration timeout) {
     address.ai_family = AF_UNIX;
     address.ai_addr = reinterpret_cast<sockaddr*>(&path);
     address.ai_addrlen = sizeof path;
-    return {Socket(address).Connect(address, timeout), {}};
+    return {ProbeSocket(address).Connect(address, timeout), {}};
   }
   const std::size_t colon = endpoint.rfind(':');
   std::string host = endpoint.substr(0, colon);
@@ -73,7 +73,7 @@ Reach ReachOf(const std::string& endpoint, Duration timeout) {
   }
   Reach reach;
   for (const addrinfo* at = found; at != nullptr; at = at->ai_next) {
-    reach.error = Socket(*at).Connect(*at, timeout);
+    reach.error = ProbeSocket(*at).Connect(*at, timeout);
     if (reach.error == 0) {
       break;
     }

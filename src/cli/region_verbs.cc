@@ -36,7 +36,7 @@ std::vector<Object> DomainRows(const client::RegionsStatus& status) {
   return rows;
 }
 
-int ShowStatus(const Invocation& invocation) {
+int ShowRegionStatus(const Invocation& invocation) {
   return WithClient(invocation, [&](client::Client& client) {
     const auto status = client.DescribeRegions();
     if (!status.ok()) {
@@ -206,7 +206,7 @@ void AddRegionVerbs(CommandLine& line) {
                  "other regions, the domains, and what is alarming.")
       .Example("holdfast region status")
       .Exits({})
-      .Run(ShowStatus);
+      .Run(ShowRegionStatus);
   line.OnService(
           "region list", "",
           "List the domains with their namespaces, for how long a promotion blocks each, and "

@@ -12,7 +12,7 @@
 namespace holdfast::client {
 namespace {
 
-std::optional<Transport::Event> Take(StreamInbox& inbox, const std::stop_token& stop) {
+std::optional<Transport::Event> TakeEvent(StreamInbox& inbox, const std::stop_token& stop) {
   std::unique_lock lock(inbox.mutex);
   if (!inbox.changed.wait(lock, stop, [&] { return !inbox.events.empty(); })) {
     return std::nullopt;
@@ -48,7 +48,7 @@ Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
       return runner.OpenStream(retry.home().empty() ? endpoint : runner.Learn(retry.home()),
                                request, inbox);
     });
-    auto event = Take(*inbox, stop);
+    auto event = TakeEvent(*inbox, stop);
     while (event.has_value() && event->kind == Transport::Event::Kind::kMessage) {
       worked = true;
       const Result<bool> more = on_message(event->body);
@@ -60,7 +60,7 @@ Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
         retry.OnMessage();
         runner.ReadStream(stream);
       });
-      event = Take(*inbox, stop);
+      event = TakeEvent(*inbox, stop);
     }
     if (!event.has_value()) {
       OnThread(runner, [&] { runner.CloseStream(stream); });

@@ -4,6 +4,7 @@
 
 #include "base/archive.h"
 #include "codec/variant_archive.h"
+#include "core/fields.h"
 #include "core/limits.h"
 
 namespace holdfast::codec {

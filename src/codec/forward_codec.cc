@@ -5,6 +5,7 @@
 #include "base/archive.h"
 #include "codec/error_archive.h"
 #include "codec/variant_archive.h"
+#include "core/fields.h"
 
 namespace holdfast::codec {
 namespace {

@@ -137,7 +137,7 @@ std::vector<ForwardAnswer> Answers() {
     (Add(answers, Kind{}), ...);
   }(core::Messages::Outcomes{});
   [&]<typename... Kind>(core::Types<Kind...> /*views*/) {
-    (answers.emplace_back(core::View(std::in_place_type<Kind>)), ...);
+    (answers.emplace_back(core::View(Kind{})), ...);
   }(core::Messages::Views{});
   answers.emplace_back(Error{ErrorCode::kOverloaded, "full", "field", "limit"});
   return answers;

@@ -1,5 +1,5 @@
 holdfast_module(core
-  SOURCES checks.cc event.cc facts.cc grace.cc machine.cc machine_snapshot.cc terms.cc validate.cc
+  SOURCES checks.cc event.cc facts.cc grace.cc machine.cc machine_snapshot.cc one_of.cc terms.cc validate.cc
           domains/domains.cc domains/messages.cc
           keys/keys.cc keys/messages.cc
           locks/acquire.cc locks/as_keys.cc locks/changes.cc locks/locks.cc locks/messages.cc locks/reads.cc

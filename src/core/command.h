@@ -9,10 +9,14 @@
 
 #include "base/time.h"
 #include "core/messages.h"
+#include "core/one_of.h"
 
 namespace holdfast::core {
 
-using CommandBody = Messages::Commands::Variant;
+struct CommandList : Messages::Commands {
+  static constexpr bool kCopyable = true;
+};
+using CommandBody = OneOf<CommandList>;
 
 struct Command {
   std::string principal;   // the authenticated caller; empty for the engine's own commands

@@ -32,7 +32,7 @@ struct Event {
   bool of_key = false;  // of a lease that is a key (core/keys)
 };
 
-// See core/messages.h.
+// See core/fields.h.
 template <typename S>
 void ShowWithoutKind(S& s, const Event& event) {
   s("resource", event.resource);

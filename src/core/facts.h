@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -31,6 +32,19 @@ template <typename... T>
 struct Types {
   using Variant = std::variant<T...>;
   static constexpr std::size_t kSize = sizeof...(T);
+
+  // The position of a type in the list, or kSize if it is not there.
+  template <typename Wanted>
+  static constexpr std::size_t IndexOf() {
+    std::size_t index = 0;
+    for (const bool same : {std::is_same_v<Wanted, T>...}) {
+      if (same) {
+        break;
+      }
+      ++index;
+    }
+    return index;
+  }
 };
 
 template <typename...>

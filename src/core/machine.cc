@@ -6,6 +6,8 @@
 #include "base/planted.h"
 #include "core/hash.h"
 #include "core/limits.h"
+#include "core/parts.h"
+#include "core/timers.h"
 #include "core/validate.h"
 
 namespace holdfast::core {
@@ -49,6 +51,21 @@ Duration Machine::TimeLeftBy(const Look& look, const Body& body, const First& fi
   }
 }
 
+Machine::Machine(std::uint32_t feature_level)
+    : feature_level_(feature_level),
+      timers_(std::make_unique<Timers>()),
+      parts_(std::make_unique<Parts>()) {}
+
+Machine::~Machine() = default;
+
+Token Machine::last_token() const {
+  return parts().locks.last_token();
+}
+
+const Domains& Machine::domains() const {
+  return parts().domains;
+}
+
 void Machine::Apply(const Batch& batch, Applied& out) {
   HF_CHECK(batch.index > index_ && batch.epoch >= epoch_, "batches follow each other");
   HF_CHECK(batch.time >= now_ && batch.time - now_ <= kTimeStepMax,
@@ -59,11 +76,11 @@ void Machine::Apply(const Batch& batch, Applied& out) {
                   now_,
                   std::max(batch.wall, wall_),
                   batch.index,
-                  timers_,
+                  *timers_,
                   floors_,
                   out,
                   kDuePerBatchMax,
-                  parts_.locks.GrantsBlocked(batch.time)};
+                  parts().locks.GrantsBlocked(batch.time)};
   now_ = batch.time;
   wall_ = context.wall;
   index_ = batch.index;
@@ -86,45 +103,45 @@ void Machine::Apply(const Batch& batch, Applied& out) {
   run(Lane::kRenewal);
   RunDue(context);
   run(Lane::kOther);
-  Parts::ForEach(parts_, feature_level_, [&](Part& part) { part.Drain(context); });
+  Parts::ForEach(parts(), feature_level_, [&](Part& part) { part.Drain(context); });
   Trace(out);
 }
 
 void Machine::StartEpoch(Context& context, const EpochStart& command) {
-  floors_.Add(context.now, command.grace, timers_.First(context.now));
-  Parts::ForEach(parts_, feature_level_, [&](Part& part) { part.OnEpochStart(context); });
+  floors_.Add(context.now, command.grace, timers_->First(context.now));
+  Parts::ForEach(parts(), feature_level_, [&](Part& part) { part.OnEpochStart(context); });
   if (Planted(Bug::kForgetsRequestsAtFailover)) {
     Context far = context;
     far.now += Seconds(86'400);
-    parts_.requests.OnForgetRequests(far, parts_.namespaces.Find("default"));
+    parts().requests.OnForgetRequests(far, parts().namespaces.Find("default"));
   }
 }
 
 void Machine::RunDue(Context& context) {
-  while (context.due_left > 0 && timers_.HasDue(now_)) {
+  while (context.due_left > 0 && timers_->HasDue(now_)) {
     --context.due_left;
-    const Timer timer = timers_.PopFirst();
+    const Timer timer = timers_->PopFirst();
     bool taken = false;
-    Parts::ForEach(parts_, feature_level_,
+    Parts::ForEach(parts(), feature_level_,
                    [&](Part& part) { taken = taken || part.OnTimer(context, timer); });
     HF_CHECK(taken, "a timer is of some part");
   }
-  Parts::ForEach(parts_, feature_level_, [&](Part& part) { part.Drain(context); });
+  Parts::ForEach(parts(), feature_level_, [&](Part& part) { part.Drain(context); });
 }
 
 Outcome Machine::Run(Context& context, const Command& command) {
   Origin from{0, command.principal};
   if (FactsOf(command).in_namespace || command.domain_epoch != 0) {
-    from.name_space = parts_.namespaces.Find(command.name_space);
+    from.name_space = parts().namespaces.Find(command.name_space);
     if (from.name_space == 0 ||
-        parts_.namespaces.At(from.name_space).tenure.epoch != command.domain_epoch) {
+        parts().namespaces.At(from.name_space).tenure.epoch != command.domain_epoch) {
       return NoSuchNamespace{};
     }
   }
   return std::visit(
       [&](const auto& body) {
         return Parts::Give(
-            parts_, [&](auto&... part) { return RunBy(context, from, body, *this, part...); });
+            parts(), [&](auto&... part) { return RunBy(context, from, body, *this, part...); });
       },
       command.body);
 }
@@ -134,13 +151,13 @@ View Machine::Answer(const Query& query, Timestamp as_of) const {
       [&]<typename Any>(const Any& any) -> View {
         Look look{floors_, as_of, 0};
         if constexpr (Any::kFacts.in_namespace) {
-          look.name_space = parts_.namespaces.Find(any.name_space);
+          look.name_space = parts().namespaces.Find(any.name_space);
           if (look.name_space == 0) {
             return NoSuchNamespace{};
           }
         }
         return Parts::Give(
-            parts_, [&](const auto&... part) { return AnswerBy(look, any, *this, part...); });
+            parts(), [&](const auto&... part) { return AnswerBy(look, any, *this, part...); });
       },
       query);
 }
@@ -157,23 +174,23 @@ FeatureLevelSet Machine::Run(Context& /*context*/, const Origin& /*from*/,
 }
 
 Done Machine::Run(Context& context, const Origin& from, const RecoverState& command) {
-  parts_.locks.Run(context, from, command);
-  Parts::ForEach(parts_, feature_level_, [&](Part& part) { part.OnRecovery(context); });
+  parts().locks.Run(context, from, command);
+  Parts::ForEach(parts(), feature_level_, [&](Part& part) { part.OnRecovery(context); });
   return {};
 }
 
 CountsView Machine::Answer(const Look& look, const GetCounts& /*query*/) const {
-  const Locks& locks = parts_.locks;
+  const Locks& locks = parts().locks;
   CountsView counts;
   counts.resources = locks.resources();
   counts.holds = locks.holds();
   counts.waiters = locks.waiters();
-  counts.sessions = parts_.sessions.size();
-  counts.request_ids = parts_.requests.size();
+  counts.sessions = parts().sessions.size();
+  counts.request_ids = parts().requests.size();
   counts.last_token = locks.last_token();
   counts.time = now_;
   counts.feature_level = feature_level_;
-  counts.expiry_lag = std::max(now_ - timers_.First(now_), Duration{});
+  counts.expiry_lag = std::max(now_ - timers_->First(now_), Duration{});
   if (locks.GrantsBlocked(look.as_of)) {
     counts.grants_blocked_for = locks.blocked_until() - look.as_of;
   }
@@ -181,8 +198,8 @@ CountsView Machine::Answer(const Look& look, const GetCounts& /*query*/) const {
 }
 
 bool Machine::HasBacklog() const {
-  bool left = timers_.HasDue(now_);
-  Parts::ForEach(parts_, feature_level_,
+  bool left = timers_->HasDue(now_);
+  Parts::ForEach(parts(), feature_level_,
                  [&](const Part& part) { left = left || part.HasToDrain(); });
   return left;
 }
@@ -201,7 +218,7 @@ Status Machine::Admit(const Command& command) const {
   }
   NamespaceId id = 0;
   if (FactsOf(command).in_namespace) {
-    id = parts_.namespaces.Find(command.name_space);
+    id = parts().namespaces.Find(command.name_space);
     if (id == 0) {
       return NoNamespace(command.name_space);
     }
@@ -214,7 +231,7 @@ Status Machine::Admit(const Command& command) const {
             admitted = part.Admit(id, body);
           }
         };
-        Parts::Give(parts_, [&](const auto&... part) { (ask(part), ...); });
+        Parts::Give(parts(), [&](const auto&... part) { (ask(part), ...); });
         return admitted;
       },
       command.body);
@@ -222,13 +239,13 @@ Status Machine::Admit(const Command& command) const {
 
 Duration Machine::LongestPromise() const {
   Duration longest{};
-  Parts::ForEach(parts_, feature_level_,
+  Parts::ForEach(parts(), feature_level_,
                  [&](const Part& part) { longest = std::max(longest, part.LongestTtl()); });
-  return parts_.namespaces.LongestPromise(longest);
+  return parts().namespaces.LongestPromise(longest);
 }
 
 Duration Machine::TimeLeft(const Command& command) const {
-  const Look look{floors_, now_, parts_.namespaces.Find(command.name_space)};
+  const Look look{floors_, now_, parts().namespaces.Find(command.name_space)};
   if (look.name_space == 0) {
     return Duration{};
   }
@@ -237,7 +254,7 @@ Duration Machine::TimeLeft(const Command& command) const {
         if constexpr (Body::kFacts.lane == Lane::kOther) {
           return Duration{};
         } else {
-          return Parts::Give(parts_,
+          return Parts::Give(parts(),
                              [&](const auto&... part) { return TimeLeftBy(look, body, part...); });
         }
       },
@@ -258,8 +275,8 @@ void Machine::Trace(const Applied& out) {
 
 std::string Machine::FindInconsistency() const {
   std::string wrong;
-  Parts::ForEach(parts_, feature_level_, [&](const Part& part) {
-    wrong = wrong.empty() ? part.FindInconsistency(timers_, floors_) : wrong;
+  Parts::ForEach(parts(), feature_level_, [&](const Part& part) {
+    wrong = wrong.empty() ? part.FindInconsistency(*timers_, floors_) : wrong;
   });
   return wrong;
 }

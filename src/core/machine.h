@@ -15,19 +15,25 @@
 #include "core/command.h"
 #include "core/event.h"
 #include "core/grace.h"
-#include "core/parts.h"
 #include "core/saver.h"
-#include "core/timers.h"
 #include "core/view.h"
 #include "holdfast/result.h"
 
 namespace holdfast::core {
 
+// The tables stay out of this header, so that a new part does not slow down every user of Machine.
+struct Context;
+class Domains;
+struct Look;
+struct Origin;
+struct Parts;
+class Timers;
+
 class Machine {
  public:
   // The level of a log that begins now is 1; tests begin with lower ones.
-  explicit Machine(std::uint32_t feature_level = 1) : feature_level_(feature_level) {}
-  ~Machine() = default;
+  explicit Machine(std::uint32_t feature_level = 1);
+  ~Machine();
   Machine(const Machine&) = delete;
   Machine& operator=(const Machine&) = delete;
 
@@ -56,8 +62,8 @@ class Machine {
   std::uint64_t index() const { return index_; }
   std::uint64_t epoch() const { return epoch_; }
   std::uint32_t feature_level() const { return feature_level_; }
-  Token last_token() const { return parts_.locks.last_token(); }
-  const Domains& domains() const { return parts_.domains; }
+  Token last_token() const;
+  const Domains& domains() const;
   // Due work is left over from the last batch: seal another one soon.
   bool HasBacklog() const;
 
@@ -78,6 +84,9 @@ class Machine {
   std::string FindInconsistency() const;
 
  private:
+  Parts& parts() { return *parts_; }
+  const Parts& parts() const { return *parts_; }
+
   void StartEpoch(Context& context, const EpochStart& command);
   void RunDue(Context& context);
   Outcome Run(Context& context, const Command& command);
@@ -106,8 +115,8 @@ class Machine {
   std::uint32_t feature_level_;
   std::uint64_t trace_ = 0;
   EpochFloors floors_;
-  Timers timers_;
-  Parts parts_;
+  std::unique_ptr<Timers> timers_;
+  std::unique_ptr<Parts> parts_;
 };
 
 }  // namespace holdfast::core

@@ -3,6 +3,7 @@
 // a lower level ends before it. Format: docs/formats/state.md.
 #include "core/limits.h"
 #include "core/machine.h"
+#include "core/parts.h"
 
 namespace holdfast::core {
 namespace {
@@ -14,7 +15,7 @@ constexpr std::uint32_t kStateFormat = 1;
 void Machine::Save(const Saver::Sink& sink) const {
   Saver saver(sink);
   saver(kStateFormat, feature_level_, now_, wall_, index_, epoch_, trace_, floors_.starts());
-  Parts::ForEach(parts_, feature_level_, [&](const Part& part) { part.Save(saver); });
+  Parts::ForEach(parts(), feature_level_, [&](const Part& part) { part.Save(saver); });
   saver.Flush();
 }
 
@@ -35,8 +36,8 @@ Result<std::unique_ptr<Machine>> Machine::Load(std::string_view bytes) {
   }
   reader(machine->now_, machine->wall_, machine->index_, machine->epoch_, machine->trace_, starts);
   machine->floors_.Restore(std::move(starts));
-  Parts::ForEach(machine->parts_, machine->feature_level_,
-                 [&](Part& part) { part.Load(reader, machine->timers_); });
+  Parts::ForEach(machine->parts(), machine->feature_level_,
+                 [&](Part& part) { part.Load(reader, *machine->timers_); });
   if (!in.ok() || !in.AtEnd()) {
     return Error{ErrorCode::kCorrupt, "the snapshot does not decode", {}, {}};
   }

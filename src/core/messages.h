@@ -1,30 +1,15 @@
 // The list of the parts as far as data goes: every command, outcome, query and view there is.
-//
-// Each part has its messages in messages.h of its folder and, in fields.h, two functions for each:
-//
-//   Archive(a, x)  the fields in the order in which they are stored and sent. Append only; a change
-//                  of meaning needs a new feature level.
-//   Show(s, x)     the same value for people and programs: the audit log, RESP replies, the journal
-//                  inspector, scenarios and checkers all read it from here, under these names. `s`
-//                  decides how a value looks, and has
-//     s.Word(key, word)    what came of it: "GRANTED"
-//     s(key, value)        text, a number, a duration, a time, a bool
-//     s.IfAny(key, value)  the same, left out when it is empty, zero, false or no cause
-//     s.Token(key, token)  a fencing token
-//     s.Id(key, id)        a capability, whole only for whom it was made: the id of a "lease", a
-//                          "session" or a "request"
-//     s.Drawn(key, id)     in a command: what the id will be if it succeeds
-//     s.Mark(key, id)      somebody else's, never whole
-//     s.Texts(key, entries), s.Inner(key, x), s.List(key, xs)
+// Each part has its own in messages.h of its folder. core/fields.h says how they are stored and
+// shown.
 #pragma once
 
-#include "core/domains/fields.h"
-#include "core/keys/fields.h"
-#include "core/locks/fields.h"
-#include "core/log/fields.h"
-#include "core/namespaces/fields.h"
-#include "core/quota/fields.h"
-#include "core/sessions/fields.h"
+#include "core/domains/messages.h"
+#include "core/keys/messages.h"
+#include "core/locks/messages.h"
+#include "core/log/messages.h"
+#include "core/namespaces/messages.h"
+#include "core/quota/messages.h"
+#include "core/sessions/messages.h"
 
 namespace holdfast::core {
 

@@ -3,10 +3,14 @@
 #pragma once
 
 #include "core/messages.h"
+#include "core/one_of.h"
 
 namespace holdfast::core {
 
-using Outcome = Messages::Outcomes::Variant;
+struct OutcomeList : Messages::Outcomes {
+  static constexpr bool kCopyable = false;
+};
+using Outcome = OneOf<OutcomeList>;
 
 // Whether it did what was asked.
 bool Succeeded(const Outcome& outcome);

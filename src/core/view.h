@@ -5,11 +5,19 @@
 #include <string>
 
 #include "core/messages.h"
+#include "core/one_of.h"
 
 namespace holdfast::core {
 
-using Query = Messages::Queries::Variant;
-using View = Messages::Views::Variant;
+struct QueryList : Messages::Queries {
+  static constexpr bool kCopyable = true;
+};
+using Query = OneOf<QueryList>;
+
+struct ViewList : Messages::Views {
+  static constexpr bool kCopyable = false;
+};
+using View = OneOf<ViewList>;
 
 const char* NameOf(const Query& query);
 // The first feature level whose builds know it.

@@ -14,9 +14,9 @@ namespace holdfast::dynamodb {
 namespace {
 
 constexpr std::size_t kReadsMax = 100;
-constexpr std::size_t kBytesMax = std::size_t{16} << 20U;
+constexpr std::size_t kResponseBytesMax = std::size_t{16} << 20U;
 
-std::string Shown(const Json& json) {
+std::string ShowJson(const Json& json) {
   JsonWriter out;
   WriteJson(json, out);
   return out.Take();
@@ -34,7 +34,7 @@ struct Reads {
 void CheckReads(const std::vector<Reads>& all, const JsonObject& request, RequestFaults& faults) {
   if (std::any_of(all.begin(), all.end(),
                   [](const Reads& reads) { return !IsTableName(reads.table); })) {
-    faults.constraints.MapKeys(Shown(*request.Find("RequestItems")), "requestItems");
+    faults.constraints.MapKeys(ShowJson(*request.Find("RequestItems")), "requestItems");
     return;
   }
   for (const Reads& reads : all) {
@@ -48,7 +48,7 @@ void CheckReads(const std::vector<Reads>& all, const JsonObject& request, Reques
   }
 }
 
-std::optional<Reply> Convert(Reads& reads) {
+std::optional<Reply> ConvertReads(Reads& reads) {
   Parts parts(*reads.json, Layer::kRead);
   reads.projection = parts.Projection();
   parts.EndExpressions();
@@ -73,7 +73,7 @@ std::optional<Reply> CheckKeys(const std::vector<Reads>& all, const items::Reade
 std::optional<items::Refused> ReadItems(const items::Reader& reader, Reads& reads,
                                         std::size_t& bytes, AllConsumed& consumed,
                                         JsonWriter& out) {
-  for (; reads.done < reads.keys.size() && bytes < kBytesMax; ++reads.done) {
+  for (; reads.done < reads.keys.size() && bytes < kResponseBytesMax; ++reads.done) {
     items::Answer<items::Found> answer =
         reader.Find(items::Get{reads.table, reads.keys[reads.done], reads.consistent});
     if (auto* refused = std::get_if<items::Refused>(&answer)) {
@@ -82,8 +82,8 @@ std::optional<items::Refused> ReadItems(const items::Reader& reader, Reads& read
     const auto& found = std::get<items::Found>(answer);
     if (found.item.has_value()) {
       const std::size_t size = values::SizeOf(*found.item);
-      if (bytes + size > kBytesMax) {
-        bytes = kBytesMax;
+      if (bytes + size > kResponseBytesMax) {
+        bytes = kResponseBytesMax;
         break;
       }
       bytes += size;
@@ -97,7 +97,7 @@ std::optional<items::Refused> ReadItems(const items::Reader& reader, Reads& read
 }
 
 // With everything else that was sent for the table.
-void WriteUnprocessed(const Reads& reads, JsonWriter& out) {
+void WriteUnprocessedKeys(const Reads& reads, JsonWriter& out) {
   out.BeginObject();
   for (const JsonMember& member : reads.json->members) {
     if (member.name != "Keys") {
@@ -136,7 +136,7 @@ Reply AnswerReads(const items::Reader& reader, std::vector<Reads>& all, Capacity
   for (const Reads& reads : all) {
     if (reads.done < reads.keys.size()) {
       out.Name(reads.table);
-      WriteUnprocessed(reads, out);
+      WriteUnprocessedKeys(reads, out);
     }
   }
   out.EndObject();
@@ -171,7 +171,7 @@ Reply BatchGetItem(const Context& context, const JsonObject& request) {
   }
   std::size_t keys = 0;
   for (Reads& reads : all) {
-    if (std::optional<Reply> refusal = Convert(reads)) {
+    if (std::optional<Reply> refusal = ConvertReads(reads)) {
       return *std::move(refusal);
     }
     keys += reads.keys.size();

@@ -60,7 +60,7 @@ void ReadTable(const JsonMember& table, const Members& members, RequestFaults& f
   }
 }
 
-std::optional<Reply> Convert(Write& write) {
+std::optional<Reply> ConvertWrite(Write& write) {
   const JsonObject* put = RequestIn(*write.json, "PutRequest");
   const JsonObject* erase = RequestIn(*write.json, "DeleteRequest");
   if ((put == nullptr) == (erase == nullptr)) {
@@ -170,7 +170,7 @@ Reply BatchWriteItem(const Context& context, const JsonObject& request) {
     return ValidationReply("Too many items requested for the BatchWriteItem call");
   }
   for (Write& write : writes) {
-    if (std::optional<Reply> refusal = Convert(write)) {
+    if (std::optional<Reply> refusal = ConvertWrite(write)) {
       return *std::move(refusal);
     }
   }

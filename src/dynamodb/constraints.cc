@@ -7,15 +7,6 @@
 namespace holdfast::dynamodb {
 namespace {
 
-constexpr std::size_t kNameMin = 3;
-constexpr std::size_t kNameMax = 255;
-constexpr std::string_view kNamePattern = "[a-zA-Z0-9_.-]+";
-
-bool IsOfName(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-         c == '-' || c == '.';
-}
-
 std::string LengthLimit(std::size_t length, std::size_t low, std::size_t high) {
   return length < low ? fmt::format("have length greater than or equal to {}", low)
                       : fmt::format("have length less than or equal to {}", high);

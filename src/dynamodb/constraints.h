@@ -13,6 +13,19 @@
 
 namespace holdfast::dynamodb {
 
+// The name of a table or an index.
+inline constexpr std::size_t kNameMin = 3;
+inline constexpr std::size_t kNameMax = 255;
+inline constexpr std::string_view kNamePattern = "[a-zA-Z0-9_.-]+";
+// Whether kNamePattern allows the character.
+inline bool IsOfName(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
+         c == '-' || c == '.';
+}
+
+// The name of a key attribute or of the time-to-live attribute.
+inline constexpr std::size_t kAttributeNameMax = 255;
+
 class Constraints {
  public:
   // `at`: the member as DynamoDB names it here, such as "tableName" or "transactItems".

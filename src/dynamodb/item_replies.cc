@@ -33,8 +33,8 @@ void WriteIndexes(std::string_view name, const std::map<std::string, items::Half
   out.EndObject();
 }
 
-void WriteOne(const items::Consumed& consumed, Capacity capacity, bool transaction,
-              JsonWriter& out) {
+void WriteTableCapacity(const items::Consumed& consumed, Capacity capacity, bool transaction,
+                        JsonWriter& out) {
   out.BeginObject();
   out.Name("TableName");
   out.Text(consumed.table);
@@ -98,7 +98,7 @@ items::HalfUnits TotalOf(const AllConsumed& sums) {
 void WriteConsumed(const items::Consumed& consumed, Capacity capacity, JsonWriter& out) {
   if (capacity != Capacity::kNone) {
     out.Name("ConsumedCapacity");
-    WriteOne(consumed, capacity, false, out);
+    WriteTableCapacity(consumed, capacity, false, out);
   }
 }
 
@@ -110,7 +110,7 @@ void WriteConsumed(const AllConsumed& consumed, Capacity capacity, bool transact
   out.Name("ConsumedCapacity");
   out.BeginArray();
   for (const items::Consumed& of_table : consumed) {
-    WriteOne(of_table, capacity, transaction, out);
+    WriteTableCapacity(of_table, capacity, transaction, out);
   }
   out.EndArray();
 }

@@ -24,20 +24,20 @@ using Values = std::vector<Value>;
 
 constexpr std::size_t kNameBytesMax = 65'535;
 
-Error Refuse(std::string message) {
+Error RefuseLegacy(std::string message) {
   return InvalidArgument({}, {}, std::move(message));
 }
 template <typename... Args>
-Error Invalid(fmt::format_string<Args...> format, Args&&... args) {
-  return Refuse("One or more parameter values were invalid: " +
-                fmt::format(format, std::forward<Args>(args)...));
+Error InvalidLegacy(fmt::format_string<Args...> format, Args&&... args) {
+  return RefuseLegacy("One or more parameter values were invalid: " +
+                      fmt::format(format, std::forward<Args>(args)...));
 }
 
 // ---- JSON.
 
 // Null: absent, null or of another type.
 template <typename T>
-const T* Member(const JsonObject& object, std::string_view name) {
+const T* FindMember(const JsonObject& object, std::string_view name) {
   const Json* const json = object.Find(name);
   return json == nullptr ? nullptr : json->As<T>();
 }
@@ -47,10 +47,10 @@ using Entries = std::map<std::string_view, const JsonObject*>;
 
 Result<Entries> EntriesOf(const JsonObject& request, std::string_view parameter) {
   Entries entries;
-  if (const auto* const object = Member<JsonObject>(request, parameter)) {
+  if (const auto* const object = FindMember<JsonObject>(request, parameter)) {
     for (const JsonMember& member : object->members) {
       if (member.name.empty() || member.name.size() > kNameBytesMax) {
-        return Invalid("An attribute name has 1 to {} bytes", kNameBytesMax);
+        return InvalidLegacy("An attribute name has 1 to {} bytes", kNameBytesMax);
       }
       if (const auto* const entry = member.value.As<JsonObject>()) {
         entries[member.name] = entry;
@@ -146,22 +146,22 @@ constexpr std::array kOperators = {
 
 Status CheckValues(const Operator& op, const Values& values) {
   if (values.size() < op.least || values.size() > op.most) {
-    return Invalid("Invalid number of argument(s) for the {} ComparisonOperator", op.name);
+    return InvalidLegacy("Invalid number of argument(s) for the {} ComparisonOperator", op.name);
   }
   if (values.empty()) {
     return {};
   }
   const Type type = values.front().type();
   if (!op.takes(type)) {
-    return Invalid("ComparisonOperator {} is not valid for {} AttributeValue type", op.name,
-                   values::TypeName(type));
+    return InvalidLegacy("ComparisonOperator {} is not valid for {} AttributeValue type", op.name,
+                         values::TypeName(type));
   }
   if (std::any_of(values.begin(), values.end(),
                   [type](const Value& value) { return value.type() != type; })) {
-    return Invalid("AttributeValues inside AttributeValueList must be of same type");
+    return InvalidLegacy("AttributeValues inside AttributeValueList must be of same type");
   }
   if (op.make == Between && std::is_gt(*values::Compare(values[0], values[1]))) {
-    return Invalid(
+    return InvalidLegacy(
         "The BETWEEN condition was provided a range where the lower bound is greater than the "
         "upper bound");
   }
@@ -173,13 +173,13 @@ Result<Condition> Compared(std::string_view attribute, std::string_view name, Va
   const auto* const op = std::find_if(kOperators.begin(), kOperators.end(),
                                       [name](const Operator& one) { return one.name == name; });
   if (op == kOperators.end()) {
-    return Invalid("Invalid comparison operator");
+    return InvalidLegacy("Invalid comparison operator");
   }
   if (const Status status = CheckValues(*op, values); !status) {
     return status.error();
   }
   if (for_keys && !op->for_keys) {
-    return Invalid("Attempted conditional constraint is not an indexable operation");
+    return InvalidLegacy("Attempted conditional constraint is not an indexable operation");
   }
   return op->make({std::string(attribute), {}}, values);
 }
@@ -187,14 +187,14 @@ Result<Condition> Compared(std::string_view attribute, std::string_view name, Va
 // ---- Entries.
 
 std::string_view OperatorOf(const JsonObject& entry) {
-  const auto* const name = Member<std::string>(entry, "ComparisonOperator");
+  const auto* const name = FindMember<std::string>(entry, "ComparisonOperator");
   return name == nullptr ? std::string_view() : std::string_view(*name);
 }
 
 // Of KeyConditions, QueryFilter and ScanFilter.
 Result<Condition> FilterOf(std::string_view attribute, const JsonObject& entry, Wording wording,
                            bool for_keys) {
-  const auto* const list = Member<JsonArray>(entry, "AttributeValueList");
+  const auto* const list = FindMember<JsonArray>(entry, "AttributeValueList");
   Result<Values> values = list == nullptr ? Values() : ValuesOf(*list, wording);
   if (!values) {
     return values.error();
@@ -203,38 +203,40 @@ Result<Condition> FilterOf(std::string_view attribute, const JsonObject& entry, 
 }
 
 Status CheckExpected(std::string_view attribute, const JsonObject& entry) {
-  const bool has_value = Member<JsonObject>(entry, "Value") != nullptr;
-  const bool has_list = Member<JsonArray>(entry, "AttributeValueList") != nullptr;
-  const bool* const exists = Member<bool>(entry, "Exists");
-  const auto* const op = Member<std::string>(entry, "ComparisonOperator");
+  const bool has_value = FindMember<JsonObject>(entry, "Value") != nullptr;
+  const bool has_list = FindMember<JsonArray>(entry, "AttributeValueList") != nullptr;
+  const bool* const exists = FindMember<bool>(entry, "Exists");
+  const auto* const op = FindMember<std::string>(entry, "ComparisonOperator");
   if (has_value && has_list) {
-    return Invalid("Value and AttributeValueList cannot be used together for Attribute: {}",
-                   attribute);
+    return InvalidLegacy("Value and AttributeValueList cannot be used together for Attribute: {}",
+                         attribute);
   }
   if (op != nullptr) {
     if (exists != nullptr) {
-      return Invalid("Exists and ComparisonOperator cannot be used together for Attribute: {}",
-                     attribute);
+      return InvalidLegacy(
+          "Exists and ComparisonOperator cannot be used together for Attribute: {}", attribute);
     }
     if (!has_value && !has_list && *op != "NULL" && *op != "NOT_NULL") {
-      return Invalid(
+      return InvalidLegacy(
           "Value or AttributeValueList must be used with ComparisonOperator: {} for Attribute: {}",
           *op, attribute);
     }
     return {};
   }
   if (has_list) {
-    return Invalid(
+    return InvalidLegacy(
         "AttributeValueList can only be used with a ComparisonOperator for Attribute: {}",
         attribute);
   }
   if (exists != nullptr && !*exists) {
-    return has_value ? Status(Invalid("Value cannot be used when Exists is false for Attribute: {}",
+    return has_value
+               ? Status(InvalidLegacy("Value cannot be used when Exists is false for Attribute: {}",
                                       attribute))
-                     : Status();
+               : Status();
   }
-  return has_value ? Status()
-                   : Status(Invalid("Value must be provided when Exists is {} for Attribute: {}",
+  return has_value
+             ? Status()
+             : Status(InvalidLegacy("Value must be provided when Exists is {} for Attribute: {}",
                                     exists == nullptr ? "null" : "true", attribute));
 }
 
@@ -243,7 +245,7 @@ Result<Condition> ExpectedOf(std::string_view attribute, const JsonObject& entry
     return status.error();
   }
   const std::string_view op = OperatorOf(entry);
-  if (Member<JsonObject>(entry, "Value") != nullptr) {
+  if (FindMember<JsonObject>(entry, "Value") != nullptr) {
     Result<Values> values = ValuesOf({*entry.Find("Value")}, wording);
     return values ? Compared(attribute, op.empty() ? "EQ" : op, std::move(*values), false)
                   : values.error();
@@ -252,21 +254,22 @@ Result<Condition> ExpectedOf(std::string_view attribute, const JsonObject& entry
                     : FilterOf(attribute, entry, wording, false);
 }
 
-Status CheckConditionalOperator(const JsonObject& request, std::size_t entries) {
-  if (Member<std::string>(request, "ConditionalOperator") == nullptr || entries > 1) {
+Status CheckOperatorOfEntries(const JsonObject& request, std::size_t entries) {
+  if (FindMember<std::string>(request, "ConditionalOperator") == nullptr || entries > 1) {
     return {};
   }
-  return Refuse(entries == 0 ? "ConditionalOperator cannot be used without Filter or Expected"
-                             : "ConditionalOperator can only be used when Filter or Expected has "
-                               "two or more elements");
+  return RefuseLegacy(entries == 0
+                          ? "ConditionalOperator cannot be used without Filter or Expected"
+                          : "ConditionalOperator can only be used when Filter or Expected has "
+                            "two or more elements");
 }
 
 Status AddUpdate(std::string_view attribute, const JsonObject& entry, Wording wording,
                  expression::Update& update) {
-  const auto* const text = Member<std::string>(entry, "Action");
+  const auto* const text = FindMember<std::string>(entry, "Action");
   const std::string_view action = text == nullptr ? "PUT" : std::string_view(*text);
   if (action != "PUT" && action != "ADD" && action != "DELETE") {
-    return Refuse(
+    return RefuseLegacy(
         fmt::format("Value '{}' at 'attributeUpdates.{}.member.action' failed to satisfy "
                     "constraint: Member must satisfy enum value set: [ADD, DELETE, PUT]",
                     action, attribute));
@@ -275,7 +278,7 @@ Status AddUpdate(std::string_view attribute, const JsonObject& entry, Wording wo
   const Json* const json = entry.Find("Value");
   if (json == nullptr || json->As<JsonObject>() == nullptr) {
     if (action != "DELETE") {
-      return Invalid("Only DELETE action is allowed when no attribute value is specified");
+      return InvalidLegacy("Only DELETE action is allowed when no attribute value is specified");
     }
     update.remove.push_back(std::move(path));
     return {};
@@ -291,13 +294,13 @@ Status AddUpdate(std::string_view attribute, const JsonObject& entry, Wording wo
     update.set.push_back({std::move(path), {std::move(*value)}});
   } else if (action == "ADD") {
     if (!is_set && type != Type::kNumber && type != Type::kList) {
-      return Invalid("ADD action is not supported for the type {}", values::TypeName(type));
+      return InvalidLegacy("ADD action is not supported for the type {}", values::TypeName(type));
     }
     update.add.push_back({std::move(path), std::move(*value)});
   } else {
     if (!is_set) {
-      return Invalid("DELETE action with value is not supported for the type {}",
-                     values::TypeName(type));
+      return InvalidLegacy("DELETE action with value is not supported for the type {}",
+                           values::TypeName(type));
     }
     update.erase.push_back({std::move(path), std::move(*value)});
   }
@@ -313,7 +316,7 @@ Result<std::optional<Condition>> LegacyCondition(const JsonObject& request,
   if (!entries) {
     return entries.error();
   }
-  if (const Status status = CheckConditionalOperator(request, entries->size());
+  if (const Status status = CheckOperatorOfEntries(request, entries->size());
       !status && !for_keys) {
     return status.error();
   }
@@ -329,7 +332,7 @@ Result<std::optional<Condition>> LegacyCondition(const JsonObject& request,
   }
   std::optional<Condition> condition;
   if (!parts.empty()) {
-    const auto* const joined = Member<std::string>(request, "ConditionalOperator");
+    const auto* const joined = FindMember<std::string>(request, "ConditionalOperator");
     if (joined != nullptr && *joined == "OR" && !for_keys) {
       condition = Condition{expression::Any{std::move(parts)}};
     } else {
@@ -355,12 +358,12 @@ Result<expression::Update> LegacyUpdate(const JsonObject& request, Wording wordi
 }
 
 Result<std::optional<std::vector<Path>>> LegacyProjection(const JsonObject& request) {
-  const auto* const names = Member<JsonArray>(request, "AttributesToGet");
+  const auto* const names = FindMember<JsonArray>(request, "AttributesToGet");
   if (names == nullptr) {
     return std::optional<std::vector<Path>>();
   }
   if (names->empty()) {
-    return Refuse(
+    return RefuseLegacy(
         "1 validation error detected: Value '[]' at 'attributesToGet' failed to satisfy "
         "constraint: Member must have length greater than or equal to 1");
   }
@@ -372,10 +375,10 @@ Result<std::optional<std::vector<Path>>> LegacyProjection(const JsonObject& requ
       continue;
     }
     if (name->empty() || name->size() > kNameBytesMax) {
-      return Invalid("An attribute name has 1 to {} bytes", kNameBytesMax);
+      return InvalidLegacy("An attribute name has 1 to {} bytes", kNameBytesMax);
     }
     if (!seen.insert(*name).second) {
-      return Invalid("Duplicate value in attribute name: {}", *name);
+      return InvalidLegacy("Duplicate value in attribute name: {}", *name);
     }
     paths.push_back({*name, {}});
   }

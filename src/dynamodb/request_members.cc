@@ -12,15 +12,7 @@
 namespace holdfast::dynamodb {
 namespace {
 
-constexpr std::string_view kNamePattern = "[a-zA-Z0-9_.-]+";
-constexpr std::size_t kNameMin = 3;
-constexpr std::size_t kNameMax = 255;
 constexpr std::string_view kTableInArn = ":table/";
-
-bool IsOfName(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-         c == '-' || c == '.';
-}
 
 bool IsName(std::string_view text) {
   return !text.empty() && std::all_of(text.begin(), text.end(), IsOfName);

@@ -15,9 +15,6 @@
 namespace holdfast::dynamodb {
 namespace {
 
-constexpr std::size_t kNameMin = 3;
-constexpr std::size_t kNameMax = 255;
-
 constexpr std::string_view kNames = "ExpressionAttributeNames";
 constexpr std::string_view kValues = "ExpressionAttributeValues";
 // In the order in which DynamoDB lists them.

@@ -96,7 +96,7 @@ void WriteProjection(const items::Index& index, JsonWriter& out) {
   out.EndObject();
 }
 
-std::string_view StatusOf(const items::Index& index) {
+std::string_view IndexStatusOf(const items::Index& index) {
   switch (index.state) {
     case items::State::kCreating:
       return "CREATING";
@@ -115,7 +115,8 @@ void WriteIndex(const items::Table& table, const items::Index& index, const std:
   WriteKey(index.key, out);
   WriteProjection(index, out);
   if (!index.local) {
-    const std::string_view status = table_status == "CREATING" ? table_status : StatusOf(index);
+    const std::string_view status =
+        table_status == "CREATING" ? table_status : IndexStatusOf(index);
     WriteText("IndexStatus", status, out);
     if (index.state == items::State::kCreating) {
       out.Name("Backfilling");
@@ -138,8 +139,8 @@ void WriteIndex(const items::Table& table, const items::Index& index, const std:
   out.EndObject();
 }
 
-void WriteIndexes(const items::Table& table, const std::string& table_arn, bool local,
-                  std::string_view table_status, JsonWriter& out) {
+void DescribeIndexes(const items::Table& table, const std::string& table_arn, bool local,
+                     std::string_view table_status, JsonWriter& out) {
   const auto wanted = [local](const items::Index& index) { return index.local == local; };
   if (std::none_of(table.indexes.begin(), table.indexes.end(), wanted)) {
     return;
@@ -217,8 +218,8 @@ void WriteTable(const items::Table& table, const Context& context, std::string_v
   WriteCommon(table, arn, status, out);
   out.Name("CreationDateTime");
   out.Raw(SecondsOf(table.created));
-  WriteIndexes(table, arn, true, status, out);
-  WriteIndexes(table, arn, false, status, out);
+  DescribeIndexes(table, arn, true, status, out);
+  DescribeIndexes(table, arn, false, status, out);
   WriteRemembered(table, kOnDemandThroughput, out);
   WriteWarmThroughput(table, table.throughput, Remembered(table, kWarmThroughput), status, out);
   WriteRemembered(table, kSseDescription, out);

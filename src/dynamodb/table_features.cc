@@ -6,7 +6,6 @@
 namespace holdfast::dynamodb {
 namespace {
 
-constexpr std::size_t kAttributeNameMax = 255;
 constexpr std::int64_t kRecoveryDaysMax = 35;
 
 struct ExpiryRequest {

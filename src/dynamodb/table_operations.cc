@@ -149,7 +149,7 @@ constexpr char kGlobalTables[] = "GlobalTables";
 constexpr char kImports[] = "ImportSummaryList";
 constexpr char kInsights[] = "ContributorInsightsSummaries";
 
-constexpr std::pair<std::string_view, Operation> kOperations[] = {
+constexpr std::pair<std::string_view, Operation> kTableOperations[] = {
     {"CreateTable", CreateTable},
     {"DeleteTable", DeleteTable},
     {"DescribeContinuousBackups", DescribeContinuousBackups},
@@ -220,9 +220,9 @@ Reply DescriptionReply(const items::Table& table, const Context& context, std::s
 }
 
 Operation FindTableOperation(std::string_view name) {
-  const auto* found = std::find_if(std::begin(kOperations), std::end(kOperations),
+  const auto* found = std::find_if(std::begin(kTableOperations), std::end(kTableOperations),
                                    [name](const auto& one) { return one.first == name; });
-  return found == std::end(kOperations) ? nullptr : found->second;
+  return found == std::end(kTableOperations) ? nullptr : found->second;
 }
 
 }  // namespace holdfast::dynamodb

@@ -7,7 +7,6 @@
 namespace holdfast::dynamodb {
 namespace {
 
-constexpr std::size_t kAttributeNameMax = 255;
 constexpr std::size_t kIncludedMax = 20;
 constexpr std::int64_t kUnitsMin = 1;
 constexpr std::int64_t kUnitsMax = 1'000'000'000'000;

@@ -14,7 +14,7 @@ constexpr std::size_t kValueMax = 256;
 // Stands for a member that was not sent, and is no valid text either.
 constexpr std::string_view kAbsent = "\n";
 
-std::string Shown(const std::string& text) {
+std::string ShowTagText(const std::string& text) {
   return text == kAbsent ? "null" : text;
 }
 
@@ -100,10 +100,10 @@ std::optional<items::Refused> CheckTags(const Tags& tags) {
   for (auto tag = tags.begin(); tag != tags.end(); ++tag) {
     const auto& [key, value] = *tag;
     if (key.empty() || !IsTagText(key, kKeyMax)) {
-      return Refuse("The Tag Key provided is invalid, Key: " + Shown(key));
+      return Refuse("The Tag Key provided is invalid, Key: " + ShowTagText(key));
     }
     if (!IsTagText(value, kValueMax)) {
-      return Refuse("The Tag Value provided is invalid, Value: " + Shown(value));
+      return Refuse("The Tag Value provided is invalid, Value: " + ShowTagText(value));
     }
     if (key.starts_with("aws:")) {
       return Refuse("Tag Key cannot be prefixed with aws:, Key: " + key);

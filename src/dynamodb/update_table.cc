@@ -59,7 +59,7 @@ IndexUpdate ReadIndexUpdate(const Members& member) {
   return update;
 }
 
-UpdateRequest ReadRequest(const Members& members) {
+UpdateRequest ReadUpdateRequest(const Members& members) {
   UpdateRequest request;
   request.name = members.TableName();
   request.definitions = ReadDefinitions(members);
@@ -205,8 +205,10 @@ std::optional<items::Refused> ChangeCapacity(const UpdateRequest& request,
   return std::nullopt;
 }
 
-std::optional<items::Refused> AddIndex(const UpdateRequest& request, const IndexUpdate& update,
-                                       const items::Table& table, items::TableChange& change) {
+std::optional<items::Refused> ApplyIndexCreation(const UpdateRequest& request,
+                                                 const IndexUpdate& update,
+                                                 const items::Table& table,
+                                                 items::TableChange& change) {
   const std::string& name = update.index.name;
   if (table.FindIndex(name) != nullptr) {
     return Refuse("Attempting to create an index which already exists");
@@ -290,7 +292,7 @@ std::optional<items::Refused> ChangeIndexes(const UpdateRequest& request, const 
   const bool by_request = request.pays_per_request.value_or(table.pays_per_request);
   for (const IndexUpdate& update : request.indexes) {
     std::optional<items::Refused> refused = update.action == IndexUpdate::Action::kCreate
-                                                ? AddIndex(request, update, table, change)
+                                                ? ApplyIndexCreation(request, update, table, change)
                                                 : ChangeIndex(update, table, by_request, change);
     if (refused.has_value()) {
       return refused;
@@ -329,7 +331,7 @@ items::Answer<items::TableChange> MakeChange(const UpdateRequest& request, const
 
 Reply UpdateTable(const Context& context, const JsonObject& json) {
   RequestFaults faults;
-  const UpdateRequest request = ReadRequest(Members(json, {}, faults));
+  const UpdateRequest request = ReadUpdateRequest(Members(json, {}, faults));
   if (std::optional<Reply> refusal = faults.Refusal()) {
     return *std::move(refusal);
   }

@@ -26,7 +26,7 @@ constexpr std::string_view kManyTypes =
     "Supplied AttributeValue has more than one datatypes set, must contain exactly one of the "
     "supported datatypes";
 
-Error Invalid(std::string message) {
+Error InvalidValue(std::string message) {
   return InvalidArgument("AttributeValue", "one of the types of DynamoDB", std::move(message));
 }
 
@@ -306,7 +306,7 @@ bool ValueReader::FailAsRepeated(Type type, const JsonArray& json) {
 }
 
 template <typename Members, typename WriteOne>
-void WriteAll(const Members& members, JsonWriter& out, WriteOne write) {
+void WriteEach(const Members& members, JsonWriter& out, WriteOne write) {
   out.BeginArray();
   for (const auto& member : members) {
     write(member);
@@ -340,7 +340,7 @@ Result<Value> ValueFromJson(const Json& json, Wording wording) {
   ValueReader reader(wording);
   Value value;
   if (!reader.Read(json, 0, value)) {
-    return Invalid(reader.TakeFault());
+    return InvalidValue(reader.TakeFault());
   }
   return value;
 }
@@ -349,7 +349,7 @@ Result<values::Map> ItemFromJson(const JsonObject& json, Wording wording) {
   ValueReader reader(wording);
   values::Map item;
   if (!reader.ReadMap(json, 0, item)) {
-    return Invalid(reader.TakeFault());
+    return InvalidValue(reader.TakeFault());
   }
   return item;
 }
@@ -368,11 +368,11 @@ void WriteValue(const Value& value, JsonWriter& out) {
                  [&out](values::Null) { out.Bool(true); },
                  [&out](const values::Map& data) { WriteItem(data, out); },
                  [&out](const values::List& data) {
-                   WriteAll(data, out, [&out](const Value& member) { WriteValue(member, out); });
+                   WriteEach(data, out, [&out](const Value& member) { WriteValue(member, out); });
                  },
-                 [&](const values::StringSet& data) { WriteAll(data.members, out, text); },
-                 [&](const values::NumberSet& data) { WriteAll(data.members, out, number); },
-                 [&](const values::BinarySet& data) { WriteAll(data.members, out, binary); },
+                 [&](const values::StringSet& data) { WriteEach(data.members, out, text); },
+                 [&](const values::NumberSet& data) { WriteEach(data.members, out, number); },
+                 [&](const values::BinarySet& data) { WriteEach(data.members, out, binary); },
              },
              value.data);
   out.EndObject();

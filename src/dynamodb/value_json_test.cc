@@ -14,7 +14,7 @@ std::string Written(const values::Value& value) {
 }
 
 // What a value reads as when it is written again, or what is wrong with it.
-std::string Read(const std::string& text, Wording wording = Wording::kCurrent) {
+std::string ReadValueText(const std::string& text, Wording wording = Wording::kCurrent) {
   const auto json = ParseJson(text);
   if (!json.ok()) {
     return json.error().message;
@@ -51,7 +51,7 @@ TEST(ValueJson, ValuesComeBackInCanonicalForm) {
       {R"({"S":null,"N":"1"})", R"({"N":"1"})"},
   };
   for (const auto& [sent, answered] : cases) {
-    EXPECT_EQ(Read(sent), answered) << sent;
+    EXPECT_EQ(ReadValueText(sent), answered) << sent;
   }
 }
 
@@ -83,7 +83,7 @@ TEST(ValueJson, FaultsAreWordedAsDynamoDbDoes) {
       {R"({"NS":["2","1","2.0"]})", invalid + "Input collection contains duplicates."},
   };
   for (const auto& [sent, fault] : cases) {
-    EXPECT_EQ(Read(sent), fault) << sent;
+    EXPECT_EQ(ReadValueText(sent), fault) << sent;
   }
 }
 
@@ -97,19 +97,19 @@ TEST(ValueJson, TheOlderLayerHasOtherWords) {
       {R"({"NS":["2","1","2"]})", "Input collection contains duplicates"},
   };
   for (const auto& [sent, fault] : cases) {
-    EXPECT_EQ(Read(sent, Wording::kOlder), fault) << sent;
+    EXPECT_EQ(ReadValueText(sent, Wording::kOlder), fault) << sent;
   }
 }
 
 TEST(ValueJson, AValueLiesInUpTo31Maps) {
-  EXPECT_EQ(Read(Nested(31)), Nested(31));
-  EXPECT_EQ(Read(Nested(32)),
+  EXPECT_EQ(ReadValueText(Nested(31)), Nested(31));
+  EXPECT_EQ(ReadValueText(Nested(32)),
             "Nesting Levels have exceeded supported limits: Attributes in the item have nested "
             "levels beyond supported limit");
 }
 
 TEST(ValueJson, OfAttributesWithOneNameTheLastCounts) {
-  EXPECT_EQ(Read(R"({"M":{"a":{"N":"1"},"b":{"N":"2"},"a":{"N":"3"}}})"),
+  EXPECT_EQ(ReadValueText(R"({"M":{"a":{"N":"1"},"b":{"N":"2"},"a":{"N":"3"}}})"),
             R"({"M":{"a":{"N":"3"},"b":{"N":"2"}}})");
 }
 

@@ -175,7 +175,7 @@ void GetHeld(const Task& task) {
   task.Answer(std::move(json));
 }
 
-void Release(const Task& task) {
+void ReleaseHeld(const Task& task) {
   const dynamodb::Json* wanted = task.body.Find("id");
   const auto* number = wanted == nullptr ? nullptr : wanted->As<dynamodb::JsonNumber>();
   if (wanted != nullptr && number == nullptr) {
@@ -227,7 +227,7 @@ constexpr std::array<Route, 10> kRoutes = {{
     {"POST", "faults", AddFault},
     {"DELETE", "faults", RemoveFaults},
     {"GET", "held", GetHeld},
-    {"POST", "held/release", Release},
+    {"POST", "held/release", ReleaseHeld},
     {"POST", "clock", AdvanceClock},
 }};
 

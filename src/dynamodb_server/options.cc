@@ -75,7 +75,7 @@ void AddOptions(CLI::App& app, Typed& typed) {
                "Let POST /admin/reset empty the data directory");
 }
 
-Error Wrong(const std::string& option, const std::string& limit, const std::string& message) {
+Error WrongOption(const std::string& option, const std::string& limit, const std::string& message) {
   return InvalidArgument(option, limit, message);
 }
 
@@ -107,11 +107,11 @@ Status ReadKeys(const Typed& typed, std::vector<AccessKey>& keys) {
   if (!typed.key_file.empty()) {
     const Result<std::string> file = ReadTextFile(typed.key_file);
     if (!file.ok()) {
-      return Wrong("access-keys", "a file", file.error().message);
+      return WrongOption("access-keys", "a file", file.error().message);
     }
     const std::vector<std::string> lines = TokensOf(*file);
     if (lines.empty()) {
-      return Wrong("access-keys", "one key a line", "there is no key in " + typed.key_file);
+      return WrongOption("access-keys", "one key a line", "there is no key in " + typed.key_file);
     }
     texts.insert(texts.end(), lines.begin(), lines.end());
   }
@@ -127,29 +127,30 @@ Status ReadKeys(const Typed& typed, std::vector<AccessKey>& keys) {
 
 Status CheckTogether(const Typed& typed, bool has_keys) {
   if (typed.memory != typed.data_directory.empty()) {
-    return Wrong("data-dir", "--data-dir DIR or --memory",
-                 typed.memory ? "--memory keeps nothing in a --data-dir: give one of them"
-                              : "say where the items are: --data-dir DIR, or --memory for a test");
+    return WrongOption("data-dir", "--data-dir DIR or --memory",
+                       typed.memory
+                           ? "--memory keeps nothing in a --data-dir: give one of them"
+                           : "say where the items are: --data-dir DIR, or --memory for a test");
   }
   if (typed.memory && typed.check) {
-    return Wrong("check", "--data-dir DIR",
-                 "--check is for a --data-dir: with --memory there is nothing yet");
+    return WrongOption("check", "--data-dir DIR",
+                       "--check is for a --data-dir: with --memory there is nothing yet");
   }
   if (!typed.log.empty() && typed.log != "requests") {
-    return Wrong("log", "requests",
-                 fmt::format("--log {}: there is only --log requests", typed.log));
+    return WrongOption("log", "requests",
+                       fmt::format("--log {}: there is only --log requests", typed.log));
   }
   if (!typed.listen.empty() &&
       (typed.listen.find("//") != std::string::npos || !net::HasPort(typed.listen))) {
-    return Wrong(
+    return WrongOption(
         "listen", "HOST:PORT",
         fmt::format("--listen {}: it takes HOST:PORT, such as 127.0.0.1:8000", typed.listen));
   }
   if (!typed.listen.empty() && !net::IsLoopback(typed.listen) && !has_keys && !typed.allow_anyone) {
-    return Wrong("listen", "127.0.0.1:PORT",
-                 fmt::format("everybody who reaches {} could read and write all items: give "
-                             "--access-key ID:SECRET, or --allow-anyone if that is meant",
-                             typed.listen));
+    return WrongOption("listen", "127.0.0.1:PORT",
+                       fmt::format("everybody who reaches {} could read and write all items: give "
+                                   "--access-key ID:SECRET, or --allow-anyone if that is meant",
+                                   typed.listen));
   }
   return {};
 }
@@ -165,14 +166,14 @@ Result<ProgramOptions> Understand(const Typed& typed) {
   if (!typed.cache.empty()) {
     const auto bytes = ParseBytes(typed.cache);
     if (!bytes.has_value() || *bytes == 0) {
-      return Wrong("cache", "a size", "--cache takes a size such as 256MiB or 1GiB");
+      return WrongOption("cache", "a size", "--cache takes a size such as 256MiB or 1GiB");
     }
     options.cache_bytes = *bytes;
   }
   for (const std::string& rule : typed.faults) {
     if (const auto added = options.faults.Add(rule); !added.ok()) {
-      return Wrong("fault", added.error().limit,
-                   fmt::format("--fault '{}': {}", rule, added.error().message));
+      return WrongOption("fault", added.error().limit,
+                         fmt::format("--fault '{}': {}", rule, added.error().message));
     }
   }
   options.data_directory = typed.data_directory;
@@ -200,7 +201,7 @@ Result<ProgramOptions> ReadOptions(const std::vector<std::string>& words) {
     only_help.help = std::string(version.what()) + "\n";
     return only_help;
   } catch (const CLI::ParseError& error) {
-    return Wrong("options", "", Explain(app, words, error.what()));
+    return WrongOption("options", "", Explain(app, words, error.what()));
   }
   return Understand(typed);
 }

@@ -17,7 +17,7 @@ using testing::HasSubstr;
 using testing::MatchesRegex;
 using testing::Not;
 
-httpd::HttpRequest Request(std::string body = "{}") {
+httpd::HttpRequest HttpRequestOf(std::string body = "{}") {
   return {.method = "POST",
           .target = "/",
           .fields = {{"host", "localhost:8000"},
@@ -55,7 +55,7 @@ std::string Refusal(httpd::HttpRequest request) {
 }
 
 TEST(Protocol, ARequestBecomesACall) {
-  const Received received = ReceiveIt(Request(R"({"TableName":"t"})"));
+  const Received received = ReceiveIt(HttpRequestOf(R"({"TableName":"t"})"));
   const auto* call = std::get_if<dynamodb::Call>(&received);
   ASSERT_NE(call, nullptr);
   EXPECT_EQ(call->operation, "PutItem");
@@ -66,7 +66,7 @@ TEST(Protocol, ARequestBecomesACall) {
 
 TEST(Protocol, WhatIsWrongIsToldInTheOrderOfDynamoDb) {
   const std::string no_page = "404 <UnknownOperationException/>\n";
-  const httpd::HttpRequest good = Request();
+  const httpd::HttpRequest good = HttpRequestOf();
   httpd::HttpRequest put = good;
   put.method = "PUT";
   httpd::HttpRequest get = good;
@@ -79,11 +79,11 @@ TEST(Protocol, WhatIsWrongIsToldInTheOrderOfDynamoDb) {
       {With(good, "content-type", "application/x-amz-json-1.1"), no_page},
       {With(good, "content-type", "application/jsonp"), no_page},
       {With(good, "content-type", " application/json ; charset=x"), "a call"},
-      {With(With(Request(""), "content-type", ""), "x-amz-target", ""),
+      {With(With(HttpRequestOf(""), "content-type", ""), "x-amz-target", ""),
        "400 UnknownOperationException"},
       {With(good, "x-amz-target", "DynamoDB_2011.PutItem"), "400 UnknownOperationException"},
-      {With(Request("hi"), "x-amz-target", ""), "400 SerializationException"},
-      {With(Request("hi"), "authorization", ""), "400 SerializationException"},
+      {With(HttpRequestOf("hi"), "x-amz-target", ""), "400 SerializationException"},
+      {With(HttpRequestOf("hi"), "authorization", ""), "400 SerializationException"},
       {With(good, "authorization", ""), "400 MissingAuthenticationTokenException"},
       {With(good, "authorization", "AWS4-"), "400 IncompleteSignatureException"},
       {With(good, "content-encoding", "garbage"), "500 InternalServerError"},
@@ -98,27 +98,27 @@ TEST(Protocol, BodiesMayBePacked) {
   const std::string body = R"({"TableName":"t"})";
   for (const Coding coding : {Coding::kGzip, Coding::kDeflate}) {
     const Received received =
-        ReceiveIt(With(Request(Compress(body, coding)), "content-encoding", NameOf(coding)));
+        ReceiveIt(With(HttpRequestOf(Compress(body, coding)), "content-encoding", NameOf(coding)));
     const auto* call = std::get_if<dynamodb::Call>(&received);
     ASSERT_NE(call, nullptr);
     EXPECT_EQ(call->body, body);
   }
   const std::string bomb =
       Compress(std::string(httpd::RequestReader::kBodyMax + 1, ' '), Coding::kGzip);
-  EXPECT_EQ(Refusal(With(Request(bomb), "content-encoding", "gzip")), "500 InternalServerError");
+  EXPECT_EQ(Refusal(With(HttpRequestOf(bomb), "content-encoding", "gzip")), "500 InternalServerError");
 }
 
 TEST(Protocol, TellsThatItIsHealthy) {
-  httpd::HttpRequest request = Request("");
+  httpd::HttpRequest request = HttpRequestOf("");
   request.method = "GET";
   EXPECT_EQ(Refusal(request), "200 healthy: localhost:8000 ");
 }
 
 TEST(Protocol, PagesOfAllOriginsMayAsk) {
-  httpd::HttpRequest request = With(Request(), "origin", "http://example.com");
+  httpd::HttpRequest request = With(HttpRequestOf(), "origin", "http://example.com");
   dynamodb::Reply reply;
   EXPECT_THAT(AnswerOf(request, reply).fields, HasSubstr("Access-Control-Allow-Origin: *\r\n"));
-  EXPECT_THAT(AnswerOf(Request(), reply).fields, Not(HasSubstr("Access-Control")));
+  EXPECT_THAT(AnswerOf(HttpRequestOf(), reply).fields, Not(HasSubstr("Access-Control")));
   request.method = "OPTIONS";
   request = With(With(request, "access-control-request-method", "POST"),
                  "access-control-request-headers", "a, b");
@@ -134,13 +134,13 @@ TEST(Protocol, PagesOfAllOriginsMayAsk) {
 TEST(Protocol, AnswersHaveTheChecksumOfWhatIsSent) {
   dynamodb::Reply reply;
   reply.body = "{}";
-  const httpd::HttpAnswer small = AnswerOf(With(Request(), "accept-encoding", "gzip"), reply);
+  const httpd::HttpAnswer small = AnswerOf(With(HttpRequestOf(), "accept-encoding", "gzip"), reply);
   EXPECT_EQ(small.body, "{}");
   EXPECT_THAT(small.fields, MatchesRegex("x-amzn-RequestId: [0-9A-Z]{52}\r\n"
                                          "x-amz-crc32: 2745614147\r\n"
                                          "Content-Type: application/x-amz-json-1.0\r\n"));
   reply.body = std::string(5000, 'x');
-  const httpd::HttpAnswer big = AnswerOf(With(Request(), "accept-encoding", "gzip"), reply);
+  const httpd::HttpAnswer big = AnswerOf(With(HttpRequestOf(), "accept-encoding", "gzip"), reply);
   EXPECT_EQ(Decompress(big.body, Coding::kGzip, 5000), std::string(5000, 'x'));
   EXPECT_THAT(big.fields, HasSubstr("Content-Encoding: gzip\r\n"));
   EXPECT_THAT(big.fields, HasSubstr("x-amz-crc32: " + std::to_string(Crc32(big.body)) + "\r\n"));

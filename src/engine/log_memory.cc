@@ -11,7 +11,7 @@
 namespace holdfast::engine {
 namespace {
 
-constexpr std::string_view kName = "log-seen";
+constexpr std::string_view kFileName = "log-seen";
 // Each copy has a page of its own.
 constexpr std::uint64_t kCopyBytes = 4096;
 constexpr std::uint64_t kCopies = 3;
@@ -26,7 +26,7 @@ void Archive(A& a, Copy& c) {
   a(c.number, c.memory);
 }
 
-std::string Encode(const Copy& copy) {
+std::string EncodeCopy(const Copy& copy) {
   ByteWriter out;
   out.PutString(journal::etcd::EncodeRecord(copy));
   return out.Take();
@@ -34,7 +34,7 @@ std::string Encode(const Copy& copy) {
 
 std::optional<Copy> Decode(std::string_view bytes) {
   ByteReader in(bytes);
-  const journal::etcd::KeyValue sealed{std::string(kName), std::string(in.String()), 0, 0};
+  const journal::etcd::KeyValue sealed{std::string(kFileName), std::string(in.String()), 0, 0};
   const Result<Copy> copy = journal::etcd::DecodeRecord<Copy>(sealed);
   return in.ok() && copy.ok() ? std::optional(*copy) : std::nullopt;
 }
@@ -44,7 +44,7 @@ std::optional<Copy> Decode(std::string_view bytes) {
 Result<std::unique_ptr<LogMemoryFile>> LogMemoryFile::Open(storage::FileSystem& files,
                                                            const std::string& directory) {
   auto opened = std::make_unique<LogMemoryFile>();
-  const std::string path = journal::PathIn(directory, kName);
+  const std::string path = journal::PathIn(directory, kFileName);
   const bool there = files.Exists(path);
   Result<std::unique_ptr<storage::File>> file =
       there ? files.Open(path, false) : files.Create(path);
@@ -87,7 +87,7 @@ Result<std::unique_ptr<LogMemoryFile>> LogMemoryFile::Open(storage::FileSystem& 
 
 Status LogMemoryFile::Write(const LogMemory& memory) {
   ++writes_;
-  return written_->WriteAt(copy_ * kCopyBytes, Encode({writes_, memory}));
+  return written_->WriteAt(copy_ * kCopyBytes, EncodeCopy({writes_, memory}));
 }
 
 bool LogMemoryFile::BeginSync() {

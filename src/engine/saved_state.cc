@@ -11,11 +11,13 @@
 #include "journal/layout.h"
 
 namespace holdfast::engine {
-namespace {
 
 namespace etcd = journal::etcd;
 
-constexpr int kTries = 5;  // a node may make a snapshot, and the leader trim the log, meanwhile
+namespace {
+
+constexpr int kReadAttempts =
+    5;  // a node may make a snapshot, and the leader trim the log, meanwhile
 
 // Hands over what etcd has behind `start`, as long as it continues it.
 Status WalkSlots(const EtcdCall& call, const etcd::Layout& layout, const journal::ChainEnd& start,
@@ -179,7 +181,7 @@ Result<journal::BackupSummary> BackupCluster(storage::FileSystem& files, const s
     auto written = journal::BackupLog(
         files, output, *log_id, *snapshot,
         [&](const journal::EntrySink& sink) { return WalkSlots(call, layout, start, sink); });
-    if (written.ok() || written.error().code != ErrorCode::kNotFound || tried == kTries) {
+    if (written.ok() || written.error().code != ErrorCode::kNotFound || tried == kReadAttempts) {
       return written;
     }
   }

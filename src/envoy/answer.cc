@@ -14,9 +14,10 @@
 #include "envoy/service/ratelimit/v3/rls.pb.h"
 
 namespace holdfast::envoy {
-namespace {
 
 namespace rls = ::envoy::service::ratelimit::v3;
+
+namespace {
 using RateLimit = rls::RateLimitResponse::RateLimit;
 
 constexpr std::int64_t kNanos = 1'000'000'000;

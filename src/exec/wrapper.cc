@@ -393,7 +393,6 @@ Result<std::unique_ptr<Wrapper>> Wrapper::Create(const Command& command) {
 Wrapper::Wrapper(SupervisorHandle supervisor, const sigset_t& signals, const sigset_t& before,
                  bool at_terminal)
     : supervisor_(std::move(supervisor)),
-      signals_(signals),
       before_(before),
       signal_file_(signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK)),
       at_terminal_(at_terminal),

@@ -80,7 +80,6 @@ class Wrapper {
           bool at_terminal);
 
   SupervisorHandle supervisor_;
-  sigset_t signals_;
   sigset_t before_;
   File signal_file_;
   const bool at_terminal_;     // the command is in our process group

@@ -20,14 +20,14 @@ constexpr const char* kNoOperator = "Invalid operator used in KeyConditionExpres
 constexpr std::string_view kComparators[] = {"=", "<>", "<", "<=", ">", ">="};
 
 // One of the conditions that AND joins.
-struct Clause {
+struct KeyClause {
   const Condition* condition;
   std::string_view operation;
   bool for_keys = false;  // a Query can have it
   std::vector<const Path*> paths;
   bool has_size = false;
 
-  Clause(const Condition& from, std::string_view name) : condition(&from), operation(name) {}
+  KeyClause(const Condition& from, std::string_view name) : condition(&from), operation(name) {}
 
   void Take(const Operand& operand) {
     if (const auto* const path = std::get_if<Path>(&operand.what)) {
@@ -36,13 +36,13 @@ struct Clause {
     has_size = has_size || std::holds_alternative<Operand::SizeOf>(operand.what);
   }
   template <typename... More>
-  Clause With(const Operand& operand, const More&... more) && {
+  KeyClause With(const Operand& operand, const More&... more) && {
     Take(operand);
     (Take(more), ...);
     return std::move(*this);
   }
   // Of a path on the left and values on the right.
-  Clause ForKeys(const Operand& left) && {
+  KeyClause ForKeys(const Operand& left) && {
     for_keys = std::holds_alternative<Path>(left.what);
     return std::move(*this);
   }
@@ -50,60 +50,60 @@ struct Clause {
   const std::string& attribute() const { return paths.front()->attribute; }
 };
 
-Clause ClauseOf(const Condition& from) {
+KeyClause ClauseOf(const Condition& from) {
   return std::visit(
       Overloaded{
           [&](const Compare& compare) {
-            Clause clause = Clause(from, kComparators[static_cast<std::size_t>(compare.how)])
-                                .With(compare.left, compare.right);
+            KeyClause clause = KeyClause(from, kComparators[static_cast<std::size_t>(compare.how)])
+                                   .With(compare.left, compare.right);
             clause.for_keys = compare.how != Comparison::kNotEqual;
             return clause;
           },
           [&](const Between& between) {
-            return Clause(from, "BETWEEN")
+            return KeyClause(from, "BETWEEN")
                 .With(between.what, between.low, between.high)
                 .ForKeys(between.what);
           },
           [&](const BeginsWith& begins_with) {
-            return Clause(from, "begins_with")
+            return KeyClause(from, "begins_with")
                 .With(begins_with.what, begins_with.prefix)
                 .ForKeys(begins_with.what);
           },
           [&](const In& in) {
-            Clause clause = Clause(from, "IN").With(in.what);
+            KeyClause clause = KeyClause(from, "IN").With(in.what);
             std::for_each(in.choices.begin(), in.choices.end(),
                           [&](const Operand& choice) { clause.Take(choice); });
             return clause;
           },
           [&](const Exists& exists) {
-            Clause clause(from, exists.wanted ? "attribute_exists" : "attribute_not_exists");
+            KeyClause clause(from, exists.wanted ? "attribute_exists" : "attribute_not_exists");
             clause.paths.push_back(&exists.path);
             return clause;
           },
           [&](const HasType& has_type) {
-            return Clause(from, "attribute_type").With(has_type.what);
+            return KeyClause(from, "attribute_type").With(has_type.what);
           },
           [&](const Contains& contains) {
-            return Clause(from, "contains").With(contains.what, contains.part);
+            return KeyClause(from, "contains").With(contains.what, contains.part);
           },
-          [&](const Any& /*any*/) { return Clause(from, "OR"); },
-          [&](const Not& /*inverse*/) { return Clause(from, "NOT"); },
-          [&](const All& /*all*/) { return Clause(from, "AND"); },
+          [&](const Any& /*any*/) { return KeyClause(from, "OR"); },
+          [&](const Not& /*inverse*/) { return KeyClause(from, "NOT"); },
+          [&](const All& /*all*/) { return KeyClause(from, "AND"); },
       },
       from.what);
 }
 
-void Split(const Condition& condition, std::vector<Clause>& clauses) {
+void SplitClauses(const Condition& condition, std::vector<KeyClause>& clauses) {
   if (const auto* const all = std::get_if<All>(&condition.what)) {
     for (const Condition& inner : all->inner) {
-      Split(inner, clauses);
+      SplitClauses(inner, clauses);
     }
   } else {
     clauses.push_back(ClauseOf(condition));
   }
 }
 
-Status CheckClause(const Clause& clause) {
+Status CheckClause(const KeyClause& clause) {
   if (std::holds_alternative<Any>(clause.condition->what) ||
       std::holds_alternative<Not>(clause.condition->what)) {
     return Wrong(fmt::format(kNoOperator, clause.operation));
@@ -123,11 +123,11 @@ Status CheckClause(const Clause& clause) {
   return {};
 }
 
-Result<std::vector<Clause>> ClausesOf(const Condition& condition) {
-  std::vector<Clause> clauses;
-  Split(condition, clauses);
+Result<std::vector<KeyClause>> ClausesOf(const Condition& condition) {
+  std::vector<KeyClause> clauses;
+  SplitClauses(condition, clauses);
   std::set<std::string_view> attributes;
-  for (const Clause& clause : clauses) {
+  for (const KeyClause& clause : clauses) {
     if (const Status status = CheckClause(clause); !status) {
       return status.error();
     }
@@ -135,7 +135,7 @@ Result<std::vector<Clause>> ClausesOf(const Condition& condition) {
       return Wrong("KeyConditionExpressions must only contain one condition per key");
     }
   }
-  for (const Clause& clause : clauses) {
+  for (const KeyClause& clause : clauses) {
     if (!clause.for_keys) {
       return Wrong(fmt::format(kNoOperator, clause.operation));
     }
@@ -169,7 +169,7 @@ std::pair<Comparison, const Value*> Turn(const Compare& compare) {
   return {compare.how, value};
 }
 
-void Bound(const Clause& clause, KeyRange& range) {
+void Bound(const KeyClause& clause, KeyRange& range) {
   if (const auto* const between = std::get_if<Between>(&clause.condition->what)) {
     range.low = {ValueOf(between->low), true};
     range.high = {ValueOf(between->high), true};
@@ -194,12 +194,12 @@ Error Missed(const std::string& key) {
 }  // namespace
 
 Status CheckKeyCondition(const Condition& condition) {
-  const Result<std::vector<Clause>> clauses = ClausesOf(condition);
+  const Result<std::vector<KeyClause>> clauses = ClausesOf(condition);
   return clauses ? Status() : clauses.error();
 }
 
 Result<KeyRange> KeyRangeOf(const Condition& condition, const KeyNames& names) {
-  const Result<std::vector<Clause>> clauses = ClausesOf(condition);
+  const Result<std::vector<KeyClause>> clauses = ClausesOf(condition);
   if (!clauses) {
     return clauses.error();
   }
@@ -210,9 +210,9 @@ Result<KeyRange> KeyRangeOf(const Condition& condition, const KeyNames& names) {
                     "defined in the schema ({})",
                     clauses->size(), keys));
   }
-  const auto partition = std::find_if(clauses->begin(), clauses->end(), [&](const Clause& clause) {
-    return clause.attribute() == names.partition;
-  });
+  const auto partition =
+      std::find_if(clauses->begin(), clauses->end(),
+                   [&](const KeyClause& clause) { return clause.attribute() == names.partition; });
   if (partition == clauses->end()) {
     return Missed(names.partition);
   }
@@ -222,7 +222,7 @@ Result<KeyRange> KeyRangeOf(const Condition& condition, const KeyNames& names) {
   }
   KeyRange range;
   range.partition = *Turn(*equal).second;
-  for (const Clause& clause : *clauses) {
+  for (const KeyClause& clause : *clauses) {
     if (&clause == &*partition) {
       continue;
     }

@@ -13,7 +13,7 @@ Result<Condition> Parse(const std::string& text) {
   return ParseCondition("KeyConditionExpression", text, substitutions);
 }
 
-struct Case {
+struct KeyCase {
   std::string text;
   std::string outcome;
 };
@@ -23,7 +23,7 @@ TEST(KeyCondition, RefusesWhatNoQueryHas) {
   const std::string nested = "KeyConditionExpressions cannot have conditions on nested attributes";
   const std::string no_operator = "Invalid operator used in KeyConditionExpression: ";
   const std::string attributes = "Invalid condition in KeyConditionExpression: ";
-  for (const Case& wrong : std::vector<Case>{
+  for (const KeyCase& wrong : std::vector<KeyCase>{
            {"p = :a AND p = :b", one},
            {"p = :a AND #p > :b", one},
            {"p = :a AND s <> :b AND s = :a", one},
@@ -53,7 +53,7 @@ TEST(KeyCondition, RefusesWhatNoQueryHas) {
 TEST(KeyCondition, FitsTheKeys) {
   const std::string missed = "Query condition missed key schema element: ";
   const std::string unsupported = "Query key condition not supported";
-  for (const Case& one : std::vector<Case>{
+  for (const KeyCase& one : std::vector<KeyCase>{
            {"p = :a", "OK"},
            {"(s = :a) AND (#p = :a)", "OK"},
            {"s = :a", missed + "p"},
@@ -88,7 +88,7 @@ std::string Show(const KeyRange& range) {
 }
 
 TEST(KeyCondition, IsARange) {
-  for (const Case& one : std::vector<Case>{
+  for (const KeyCase& one : std::vector<KeyCase>{
            {"p = :a", "a (,)"},
            {":a = p AND s = :b", "a [b,b]"},
            {"p = :a AND s < :b", "a (,b)"},

@@ -75,7 +75,7 @@ std::size_t CharacterLength(std::string_view text) {
 }
 
 // Of a text that is not empty and does not begin with a blank.
-Token First(std::string_view text, Dialect dialect) {
+Token FirstToken(std::string_view text, Dialect dialect) {
   const char c = text.front();
   if (IsLetter(c)) {
     const std::string_view word = text.substr(0, LengthWhile(text, IsNamePart));
@@ -116,7 +116,7 @@ std::vector<Token> Tokenize(std::string_view text, Dialect dialect) {
       tokens.push_back({TokenKind::kEnd, text});
       return tokens;
     }
-    tokens.push_back(First(text, dialect));
+    tokens.push_back(FirstToken(text, dialect));
     text.remove_prefix(tokens.back().text.size());
   }
 }

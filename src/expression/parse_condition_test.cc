@@ -20,13 +20,13 @@ Substitutions Defined() {
            {":ss", Strings({"x"})}}};
 }
 
-struct Case {
+struct ParseConditionCase {
   std::string text;
   std::string outcome;  // without the name of the parameter
 };
 
-void ExpectOutcomes(const std::vector<Case>& cases) {
-  for (const Case& one : cases) {
+void ExpectOutcomes(const std::vector<ParseConditionCase>& cases) {
+  for (const ParseConditionCase& one : cases) {
     Substitutions substitutions = Defined();
     const std::string outcome =
         Outcome(ParseCondition("FilterExpression", one.text, substitutions));

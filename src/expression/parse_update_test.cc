@@ -6,13 +6,13 @@
 namespace holdfast::expression {
 namespace {
 
-struct Case {
+struct ParseUpdateCase {
   std::string text;
   std::string outcome;  // without the name of the parameter
 };
 
-void ExpectOutcomes(const std::vector<Case>& cases) {
-  for (const Case& one : cases) {
+void ExpectOutcomes(const std::vector<ParseUpdateCase>& cases) {
+  for (const ParseUpdateCase& one : cases) {
     Substitutions substitutions(
         {{"#n", "name"}},
         {{":n", N("1")}, {":s", S("x")}, {":b", B("x")}, {":l", L({})}, {":ss", Strings({"x"})}});
@@ -148,7 +148,7 @@ TEST(ParseProjection, IsAListOfPaths) {
   EXPECT_EQ(*paths, (std::vector<Path>{{"a", {"b", 1U}}, {"a.b", {}}, {"size", {}}}));
 
   const std::string invalid = "Invalid ProjectionExpression: ";
-  for (const Case& one : std::vector<Case>{
+  for (const ParseUpdateCase& one : std::vector<ParseUpdateCase>{
            {"", "The expression can not be empty;"},
            {"a,", Syntax("<EOF>", ",")},
            {",a", Syntax(",", ",a")},

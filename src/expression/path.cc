@@ -7,10 +7,10 @@
 namespace holdfast::expression {
 namespace {
 
-using Step = std::variant<std::string, std::uint32_t>;
+using PathStep = std::variant<std::string, std::uint32_t>;
 using Paths = std::vector<const Path*>;
 
-const values::Value* Enter(const values::Value& value, const Step& step) {
+const values::Value* Enter(const values::Value& value, const PathStep& step) {
   if (const auto* const name = std::get_if<std::string>(&step)) {
     const auto* const map = value.As<values::Map>();
     return map == nullptr ? nullptr : map->Find(*name);
@@ -41,9 +41,9 @@ std::optional<values::Value> Pick(const values::Value& value, Paths::const_itera
   values::Map map;
   values::List list;
   ForEachGroup(
-      begin, end, [depth](const Path& path) -> const Step& { return path.steps[depth]; },
+      begin, end, [depth](const Path& path) -> const PathStep& { return path.steps[depth]; },
       [&](Paths::const_iterator first, Paths::const_iterator last) {
-        const Step& step = (*first)->steps[depth];
+        const PathStep& step = (*first)->steps[depth];
         const values::Value* const inner = Enter(value, step);
         std::optional<values::Value> picked =
             inner == nullptr ? std::nullopt : Pick(*inner, first, last, depth + 1);

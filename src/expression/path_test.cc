@@ -15,11 +15,11 @@ TEST(Path, ProjectsWithinMapsAndLists) {
       {"a.b", N("1")},
   };
   const auto one = [](Value value) { return values::Map{{"a", std::move(value)}}; };
-  struct Case {
+  struct PathCase {
     std::string text;
     values::Map projected;
   };
-  const std::vector<Case> cases = {
+  const std::vector<PathCase> cases = {
       {"b", {{"b", S("hello")}}},
       {"#dot", {{"a.b", N("1")}}},
       {"a.c", one(M({{"c", N("5")}}))},
@@ -35,7 +35,7 @@ TEST(Path, ProjectsWithinMapsAndLists) {
       {"a[0]", {}},
       {"b.x", {}},
   };
-  for (const Case& one_case : cases) {
+  for (const PathCase& one_case : cases) {
     Substitutions substitutions({{"#dot", "a.b"}}, {});
     const Result<std::vector<Path>> paths = ParseProjection(one_case.text, substitutions);
     ASSERT_TRUE(paths) << one_case.text;

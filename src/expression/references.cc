@@ -18,7 +18,7 @@ namespace holdfast::expression {
 namespace {
 
 // An expression of 4096 bytes could have a thousand copies of something large.
-constexpr std::size_t kNameBytesMax = std::size_t{1} << 20U;
+constexpr std::size_t kExpandedNameBytesMax = std::size_t{1} << 20U;
 constexpr std::size_t kValueBytesMax = std::size_t{16} << 20U;
 constexpr const char* kTooLong = "Expression size has exceeded the maximum allowed size;";
 
@@ -91,7 +91,7 @@ Result<std::string_view> References::NameOf(const Token& token) {
         token.text));
   }
   name_bytes_ += name->size();
-  if (name_bytes_ > kNameBytesMax) {
+  if (name_bytes_ > kExpandedNameBytesMax) {
     return Wrong(kTooLong);
   }
   return std::string_view(*name);

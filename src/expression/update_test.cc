@@ -18,14 +18,14 @@ const values::Map& Values() {
   return values;
 }
 
-struct Case {
+struct UpdateCase {
   std::string text;
   values::Map before;
   values::Map after;
 };
 
-void ExpectAll(const std::vector<Case>& cases) {
-  for (const Case& one : cases) {
+void ExpectUpdates(const std::vector<UpdateCase>& cases) {
+  for (const UpdateCase& one : cases) {
     Substitutions substitutions({}, Values());
     const Result<Update> update = ParseUpdate(one.text, substitutions);
     ASSERT_EQ(Outcome(update), "OK") << one.text;
@@ -45,7 +45,7 @@ std::string Refusal(const std::string& text, values::Map item) {
 }
 
 TEST(Update, SetsFromTheItemAsItWas) {
-  ExpectAll({
+  ExpectUpdates({
       {"SET a = :s", {}, {{"a", S("new")}}},
       {"SET a = b, b = a", {{"a", N("1")}, {"b", N("2")}}, {{"a", N("2")}, {"b", N("1")}}},
       {"REMOVE a SET b = a", {{"a", N("1")}}, {{"b", N("1")}}},
@@ -62,7 +62,7 @@ TEST(Update, SetsFromTheItemAsItWas) {
 
 TEST(Update, ChangesWhatLiesWithin) {
   const Value list = L({N("0"), N("1"), N("2")});
-  ExpectAll({
+  ExpectUpdates({
       {"SET a.b = :n REMOVE a.c", {{"a", M({{"c", N("1")}})}}, {{"a", M({{"b", N("7")}})}}},
       {"SET a[0].b[1] = :n",
        {{"a", L({M({{"b", list}})})}},
@@ -82,7 +82,7 @@ TEST(Update, ChangesWhatLiesWithin) {
 }
 
 TEST(Update, AddsAndDeletesMembers) {
-  ExpectAll({
+  ExpectUpdates({
       {"ADD a :n", {{"a", N("-7")}}, {{"a", N("0")}}},
       {"ADD a :n, b :ab", {}, {{"a", N("7")}, {"b", Strings({"a", "b"})}}},
       {"ADD a :ab", {{"a", Strings({"b", "c", "A"})}}, {{"a", Strings({"A", "a", "b", "c"})}}},

@@ -16,8 +16,8 @@
 namespace holdfast::grpc_front {
 namespace {
 
-using Request = grpc::health::v1::HealthCheckRequest;
-using Response = grpc::health::v1::HealthCheckResponse;
+using HealthRequest = grpc::health::v1::HealthCheckRequest;
+using HealthResponse = grpc::health::v1::HealthCheckResponse;
 
 constexpr std::chrono::milliseconds kLookEvery{500};
 constexpr std::array kServices = {"",
@@ -36,9 +36,9 @@ struct Service : grpc::health::v1::Health::AsyncService {
   std::vector<std::string> others;
 };
 
-Response::ServingStatus StatusNow(front::Loop& loop) {
-  return !loop.stopping() && loop.runner().Stats().accepting_writes ? Response::SERVING
-                                                                    : Response::NOT_SERVING;
+HealthResponse::ServingStatus StatusNow(front::Loop& loop) {
+  return !loop.stopping() && loop.runner().Stats().accepting_writes ? HealthResponse::SERVING
+                                                                    : HealthResponse::NOT_SERVING;
 }
 
 class CheckCall final : public front::Call {
@@ -62,7 +62,7 @@ class CheckCall final : public front::Call {
           Expect(finish_step_));
       return;
     }
-    Response response;
+    HealthResponse response;
     response.set_status(StatusNow(loop()));
     writer_.Finish(response, grpc::Status::OK, Expect(finish_step_));
   }
@@ -71,8 +71,8 @@ class CheckCall final : public front::Call {
   Service& service_;
   grpc::ServerCompletionQueue& queue_;
   grpc::ServerContext context_;
-  Request request_;
-  grpc::ServerAsyncResponseWriter<Response> writer_;
+  HealthRequest request_;
+  grpc::ServerAsyncResponseWriter<HealthResponse> writer_;
   Step<CheckCall> start_step_{*this, &CheckCall::OnStart};
   Step<CheckCall> finish_step_{*this, &CheckCall::OnFinish};
 };
@@ -121,10 +121,10 @@ class WatchHealthCall final : public front::Call {
       return;
     }
     const auto now =
-        service_.Knows(request_.service()) ? StatusNow(loop()) : Response::SERVICE_UNKNOWN;
+        service_.Knows(request_.service()) ? StatusNow(loop()) : HealthResponse::SERVICE_UNKNOWN;
     if (now != told_) {
       told_ = now;
-      Response response;
+      HealthResponse response;
       response.set_status(now);
       writer_.Write(response, Expect(written_step_));
       return;
@@ -146,10 +146,10 @@ class WatchHealthCall final : public front::Call {
   Service& service_;
   grpc::ServerCompletionQueue& queue_;
   grpc::ServerContext context_;
-  Request request_;
-  grpc::ServerAsyncWriter<Response> writer_;
+  HealthRequest request_;
+  grpc::ServerAsyncWriter<HealthResponse> writer_;
   grpc::Alarm alarm_;
-  Response::ServingStatus told_ = Response::UNKNOWN;
+  HealthResponse::ServingStatus told_ = HealthResponse::UNKNOWN;
   bool admitted_ = false;
   bool stopping_ = false;
   bool done_ = false;

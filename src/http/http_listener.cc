@@ -76,7 +76,7 @@ void SetProbes(tcp::socket& socket, const HttpLimits& limits) {
 }
 
 // The problem of a request that could not be read; nothing if nobody is there to be told.
-std::optional<HttpResponse> ProblemOf(const error_code& error, const HttpLimits& limits) {
+std::optional<HttpResponse> ResponseToReadError(const error_code& error, const HttpLimits& limits) {
   if (error == http::error::header_limit || error == http::error::buffer_overflow) {
     const std::string limit = std::to_string(limits.header_bytes) + " bytes";
     return ProblemResponse(InvalidArgument("header", limit, "the header is too long"), 431);
@@ -307,7 +307,7 @@ class Connection final : public Peer {
   void OnBody(bool ok) { return ok ? OnRequest() : Refuse(); }
 
   void Refuse() {
-    auto problem = ProblemOf(error_, room_.limits);
+    auto problem = ResponseToReadError(error_, room_.limits);
     if (state_ == State::kClosed || !problem.has_value()) {
       return Close();
     }

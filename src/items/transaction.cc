@@ -16,7 +16,7 @@ Reason ReasonOf(Fault&& fault) {
   return {code, std::move(fault.message), std::move(fault.item)};
 }
 
-Refused Canceled(std::size_t actions, std::size_t at, Fault&& fault) {
+Refused CanceledAt(std::size_t actions, std::size_t at, Fault&& fault) {
   std::vector<Reason> reasons(actions);
   reasons[at] = ReasonOf(std::move(fault));
   return Canceled(std::move(reasons));
@@ -47,7 +47,7 @@ Answer<std::vector<Target>> TargetsOf(const std::vector<Action>& actions, const 
         return Refused{.message = std::move(fault->message)};
       }
       if (!misfit.has_value()) {
-        misfit = Canceled(actions.size(), i, std::move(*fault));
+        misfit = CanceledAt(actions.size(), i, std::move(*fault));
       }
       continue;
     }

@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "core/event.h"
+#include "core/fields.h"
 #include "core/released_names.h"
 
 namespace holdfast::observe {
@@ -59,7 +60,7 @@ const char* KindName(AuditRecord::Kind kind) {
   return "denied";
 }
 
-// Takes what the log keeps from what a command or an outcome shows of itself (core/messages.h).
+// Takes what the log keeps from what a command or an outcome shows of itself (core/fields.h).
 class AuditFields {
  public:
   explicit AuditFields(AuditRecord& record) : record_(record) {}
@@ -127,7 +128,7 @@ AuditRecord RecordOf(const core::Command& command, const core::Outcome& outcome)
 }
 
 // Whether the event has no command of its own that tells the same.
-bool EndedByItself(const core::Event& event) {
+bool HasNoCommand(const core::Event& event) {
   switch (event.kind) {
     case core::EventKind::kGranted:
       return event.cause == core::Cause::kHandedOver || event.of_key;
@@ -243,7 +244,7 @@ void AuditLog::OnApplied(const core::Batch& batch, const core::Applied& applied)
     }
   }
   for (const core::Event& event : applied.events) {
-    if (EndedByItself(event)) {
+    if (HasNoCommand(event)) {
       records.push_back(RecordOf(event));
     }
   }

@@ -7,7 +7,7 @@
 namespace holdfast::observe {
 namespace {
 
-constexpr std::size_t kCommands = std::variant_size_v<core::CommandBody>;
+constexpr std::size_t kCommands = core::CommandBody::kSize;
 
 // In the order of the variants, campaigns between them; null for what no front can send.
 template <typename... Body, typename... Any>
@@ -31,7 +31,7 @@ constexpr std::size_t kErrors = kRefused + 1;
 
 constexpr std::size_t kNotFound = kErrors + static_cast<std::size_t>(ErrorCode::kNotFound);
 
-std::size_t PlaceOf(const core::Outcome& outcome) {
+std::size_t PlaceOfOutcome(const core::Outcome& outcome) {
   if (std::holds_alternative<core::Granted>(outcome)) {
     return kGranted;
   }
@@ -88,7 +88,7 @@ RequestMeter::RequestMeter() : wait_seconds_(kWaitBounds) {
 
 std::size_t RequestMeter::OutcomeOf(const engine::Reply& reply) {
   if (const auto* outcome = std::get_if<core::Outcome>(&reply.answer)) {
-    return PlaceOf(*outcome);
+    return PlaceOfOutcome(*outcome);
   }
   if (const auto* view = std::get_if<core::View>(&reply.answer)) {
     return std::holds_alternative<core::NoSuchNamespace>(*view) ? kNotFound : kOk;

@@ -57,8 +57,7 @@ class RequestMeter {
 
  private:
   // The kinds of commands, campaigns, and the kinds of queries.
-  static constexpr std::size_t kVerbs =
-      std::variant_size_v<core::CommandBody> + 1 + std::variant_size_v<core::Query>;
+  static constexpr std::size_t kVerbs = core::CommandBody::kSize + 1 + core::Query::kSize;
   // Done, granted, refusals by code, refused otherwise, errors by code.
   static constexpr std::size_t kOutcomes = 2 +
                                            static_cast<std::size_t>(core::RefusalCode::kStateFull) +

@@ -8,7 +8,7 @@
 namespace holdfast::observe {
 namespace {
 
-constexpr auto kAnyNamespace = [](const std::string&, const std::string&) { return true; };
+constexpr auto kAllNamespaces = [](const std::string&, const std::string&) { return true; };
 
 std::uint64_t Of(const CauseCounts& counts, core::Cause cause) {
   return counts[static_cast<std::size_t>(cause)];
@@ -24,7 +24,7 @@ core::Event EventOf(core::EventKind kind, core::Cause cause, core::Token token =
   return event;
 }
 
-core::Granted GrantOf(core::Token token, Duration ttl) {
+core::Granted TelemetryGrant(core::Token token, Duration ttl) {
   core::Granted granted;
   granted.token = token;
   granted.ttl = ttl;
@@ -94,10 +94,10 @@ TEST_F(TelemetryTest, CountsEachShortGrantOnce) {
         EventOf(core::EventKind::kGranted, core::Cause::kAcquired, token)};
   };
   testing::internal::CaptureStderr();
-  Apply(core::Acquire{}, GrantOf(7, Seconds(4)), granted(7));
-  Apply(core::Acquire{}, GrantOf(7, Seconds(4)));  // the answer again
-  Apply(core::Acquire{}, GrantOf(8, Seconds(5)), granted(8));
-  Apply(core::Acquire{}, GrantOf(9, Seconds(1)), granted(9));
+  Apply(core::Acquire{}, TelemetryGrant(7, Seconds(4)), granted(7));
+  Apply(core::Acquire{}, TelemetryGrant(7, Seconds(4)));  // the answer again
+  Apply(core::Acquire{}, TelemetryGrant(8, Seconds(5)), granted(8));
+  Apply(core::Acquire{}, TelemetryGrant(9, Seconds(1)), granted(9));
   const std::string log = testing::internal::GetCapturedStderr();
   EXPECT_EQ(telemetry_.Counts().short_ttl_grants, 2U);
   EXPECT_NE(log.find("namespace=jobs resource=a"), std::string::npos) << log;
@@ -112,7 +112,7 @@ TEST_F(TelemetryTest, ShowsHotResources) {
   renew.resource = "orders/1";
   Apply(core::Renew(renew), core::Renewed{});
   Apply(core::KeepAlive{}, core::SessionKept{true, {}, core::Cause::kNone});
-  const HotResourcesView view = telemetry_.Hot(10, kAnyNamespace);
+  const HotResourcesView view = telemetry_.Hot(10, kAllNamespaces);
   ASSERT_EQ(view.resources.size(), 1U);
   EXPECT_EQ(view.resources[0].name_space, "jobs");
   EXPECT_EQ(view.resources[0].resource, "orders/1");

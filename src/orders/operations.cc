@@ -26,7 +26,7 @@ Operation NewOperation(Shop& shop, const Wish& wish) {
 }
 
 // O2. The record that the key has afterwards: this one, or one that was there.
-Task<Result<Operation>> Begin(Errand& errand, const Operation& fresh) {
+Task<Result<Operation>> BeginOperation(Errand& errand, const Operation& fresh) {
   const Question put = BeginWrite(fresh);
   const Heard heard = co_await errand.Send(Cause::kBegin, put);
   if (heard.done()) {
@@ -178,7 +178,7 @@ Task<> Work::Learn(const Heard& heard, Operation&& if_done) {
 Task<bool> Work::Gather(const Gathering& gather) {
   const Operation fresh = NewOperation(
       shop_, {.key = gather.key, .request = gather.request, .traceparent = operation_.traceparent});
-  Result<Operation> begun = co_await Begin(errand_, fresh);
+  Result<Operation> begun = co_await BeginOperation(errand_, fresh);
   if (!begun.ok()) {
     co_await Stumble(begun.error());
     co_return false;
@@ -236,7 +236,7 @@ Operation Work::Finish(bool taken_over) {
 Task<Result<Operation>> Admit(Errand& errand, const Operation& fresh, const Request& request) {
   const Status checked = co_await CheckAgainstStore(errand, request);
   if (checked.ok()) {
-    co_return co_await Begin(errand, fresh);
+    co_return co_await BeginOperation(errand, fresh);
   }
   // What was taken once has the same answer for ever, whatever became of its items.
   const Key key = OperationKey(fresh.id);

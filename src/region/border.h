@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "core/domains/domains.h"
 #include "engine/annex.h"
 #include "engine/router.h"
 #include "engine/watch_hub.h"

@@ -19,6 +19,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/domains/domains.h"
 #include "engine/annex.h"
 #include "engine/member.h"
 #include "region/courier.h"

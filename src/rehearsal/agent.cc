@@ -17,8 +17,8 @@ using quota::Wide;
 // part of the burst.
 constexpr MilliTokens kPartOfBurst = 8;
 constexpr std::uint64_t kGroupsMost = 256;
-constexpr std::uint64_t kSecond = 1'000'000'000;
-constexpr std::uint64_t kApart = kSecond / 200;
+constexpr std::uint64_t kNanosPerSecond = 1'000'000'000;
+constexpr std::uint64_t kApart = kNanosPerSecond / 200;
 // A bucket need not hear of more refusals to report more demand than any pool has.
 constexpr int kRefusalsMost = 64;
 constexpr Duration kTryAgainAtLeast = Millis(20);
@@ -50,7 +50,7 @@ void Agent::SetLoad(MilliTokens per_second, MilliTokens cost) {
 MilliTokens Agent::Serve(BootTime from, BootTime to, std::uint64_t part) {
   const auto passed = static_cast<std::uint64_t>((to - from).count());
   arrived_ += Wide{load_} * passed * part / 100;
-  const Wide one = Wide{cost_} * kSecond;
+  const Wide one = Wide{cost_} * kNanosPerSecond;
   const auto requests = static_cast<std::uint64_t>(arrived_ / one);
   arrived_ -= requests * one;
   if (requests == 0) {
@@ -60,7 +60,7 @@ MilliTokens Agent::Serve(BootTime from, BootTime to, std::uint64_t part) {
   const MilliTokens burst = std::max(size.burst, cost_);
   const Wide at_once = Wide{requests} * cost_ * kPartOfBurst / burst;
   // What comes in while a bucket is full is lost, so there it counts when each request comes.
-  const MilliTokens refill = quota::Portion(size.rate, passed, kSecond);
+  const MilliTokens refill = quota::Portion(size.rate, passed, kNanosPerSecond);
   const std::uint64_t apart = Balance(from) + refill >= burst ? passed / kApart : 0;
   const std::uint64_t groups = std::min(
       {std::max(static_cast<std::uint64_t>(std::min<Wide>(at_once, kGroupsMost)), apart) + 1,

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::int64_t kMinute = 60;
 constexpr std::int64_t kHour = 3600;
-constexpr std::int64_t kDay = 86'400;
+constexpr std::int64_t kSecondsPerDay = 86'400;
 // As seconds that would be after the year 5000.
 constexpr std::int64_t kMillisFrom = 100'000'000'000;
 
@@ -92,7 +92,7 @@ std::optional<std::int64_t> TakeDate(std::string_view& left) {
   if (!date.ok()) {
     return std::nullopt;
   }
-  return std::chrono::sys_days(date).time_since_epoch().count() * kDay;
+  return std::chrono::sys_days(date).time_since_epoch().count() * kSecondsPerDay;
 }
 
 // "1,234,567" with that character between its thousands.

@@ -204,8 +204,8 @@ std::optional<MilliTokens> FindRate(const core::PoolSpec& spec, const Demand& de
     floors += region.floor.rate;
   }
   core::PoolSpec other = spec;
-  for (const MilliTokens percent :
-       std::array{100, 102, 105, 110, 115, 120, 130, 140, 150, 175, 200, 300, 400}) {
+  for (const MilliTokens percent : std::array<MilliTokens, 13>{100, 102, 105, 110, 115, 120, 130,
+                                                               140, 150, 175, 200, 300, 400}) {
     const MilliTokens rate = std::max(enough, floors) * percent / 100;
     other.limit.rate = RoundedUp(std::min(rate, kMilliTokensMax));
     if (RefusesAtMost(allowed, other, demand)) {

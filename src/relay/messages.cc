@@ -5,6 +5,7 @@
 #include "base/archive.h"
 #include "codec/error_archive.h"
 #include "codec/forward_codec.h"
+#include "core/fields.h"
 
 namespace holdfast {
 namespace core {

@@ -3,6 +3,7 @@
 #include <variant>
 #include <vector>
 
+#include "core/fields.h"
 #include "core/released_names.h"
 #include "resp/resp_verbs.h"
 
@@ -40,7 +41,7 @@ const char* PrefixOf(ErrorCode code) {
   return "INTERNAL";
 }
 
-// What a value shows of itself (core/messages.h) as the pairs of a map. Durations and times are in
+// What a value shows of itself (core/fields.h) as the pairs of a map. Durations and times are in
 // milliseconds, which their keys say.
 class RespFields {
  public:

@@ -20,7 +20,7 @@ namespace {
 using sidecar::Standing;
 
 constexpr int kAgents = 3;
-constexpr Duration kStep = Millis(250);
+constexpr Duration kAgentsStep = Millis(250);
 constexpr Duration kGrace = Seconds(4);
 constexpr Duration kFaultAtMost = Seconds(25);
 constexpr Duration kAtOnce = Millis(500);
@@ -76,7 +76,7 @@ class AgentsLife {
     while (cluster_.now() - begun < options_.faults_for && cluster_.violation().empty()) {
       faults_->StrikeWhatIsDue();
       Strike();
-      cluster_.RunFor(kStep);
+      cluster_.RunFor(kAgentsStep);
       CheckGrace();
     }
     const BootTime healed = cluster_.now();
@@ -140,7 +140,8 @@ class AgentsLife {
     const Dice dice = dice_.Split(dice_.Next());
     if (dice_.OneIn(2) && !options_.without.contains(name)) {
       enabled_.insert(name);
-      blows_.push_back({name, static_cast<std::uint64_t>(every / kStep), std::move(strike), dice});
+      blows_.push_back(
+          {name, static_cast<std::uint64_t>(every / kAgentsStep), std::move(strike), dice});
     }
   }
 
@@ -278,7 +279,7 @@ class AgentsLife {
       }
       if (agent->IsPaused(0)) {
         session.ended_at = cluster_.now();
-      } else if (cluster_.now() > *session.ended_at + kGrace + kStep) {
+      } else if (cluster_.now() > *session.ended_at + kGrace + kAgentsStep) {
         agent->Violated("grace: a session is not expired a grace after its end");
       }
     }

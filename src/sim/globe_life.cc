@@ -7,6 +7,7 @@
 
 #include <fmt/core.h>
 
+#include "core/domains/domains.h"
 #include "sim/trader.h"
 
 namespace holdfast::sim {
@@ -15,7 +16,7 @@ namespace {
 using core::NamespaceVerb;
 using core::SteerVerb;
 
-constexpr Duration kTick = Millis(250);
+constexpr Duration kRegionsStep = Millis(250);
 constexpr Duration kTtlMax = Seconds(20);
 // A minute of G10, a validity or three, and the longest block.
 constexpr Duration kServedWithin = Seconds(120);
@@ -56,7 +57,7 @@ class GlobeLife {
           .Start();
     }
     const BootTime end = globe_.now() + options_.faults_for;
-    for (BootTime next = globe_.now(); globe_.now() < end && Sound(); site().RunFor(kTick)) {
+    for (BootTime next = globe_.now(); globe_.now() < end && Sound(); site().RunFor(kRegionsStep)) {
       if (globe_.now() >= next && !faults_.empty()) {
         const Fault& fault = *faults_[dice_.Below(faults_.size())];
         site().Count(fault.name);
@@ -121,7 +122,7 @@ class GlobeLife {
 
   bool Repeat(const std::function<bool()>& succeeds) {
     for (const BootTime end = globe_.now() + kServedWithin; globe_.now() < end && Sound();
-         site().RunFor(2 * kTick)) {
+         site().RunFor(2 * kRegionsStep)) {
       if (succeeds()) {
         return true;
       }

@@ -2,12 +2,13 @@
 
 #include <algorithm>
 
+#include "core/domains/domains.h"
 #include "engine/forwarder.h"
 
 namespace holdfast::sim {
 namespace {
 
-constexpr Duration kSilenceNoticed = Seconds(3);  // of a link, by its keepalives
+constexpr Duration kLinkSilenceNoticed = Seconds(3);  // of a link, by its keepalives
 
 }  // namespace
 
@@ -31,7 +32,7 @@ struct GlobeNode::Link : std::enable_shared_from_this<Link> {
     bool& lost = out ? lost_out : lost_back;
     if (!lost && !globe.Passes(a, b)) {
       lost = true;
-      Break(kSilenceNoticed);
+      Break(kLinkSilenceNoticed);
     }
     if (!lost) {
       BootTime& clear_at = out ? clear_out : clear_back;

@@ -13,15 +13,15 @@ namespace {
 
 constexpr Duration kAskAgain = Millis(250);
 
-struct Wish {
+struct ProbeRequest {
   bool asked = false;
   bool refused = false;
   ProbedLock lock;
 };
 
 // At the first node that runs, unless an answer is still to come.
-void Ask(Site& site, const std::string& resource, const std::string& id,
-         const std::shared_ptr<Wish>& wish) {
+void SendProbe(Site& site, const std::string& resource, const std::string& id,
+               const std::shared_ptr<ProbeRequest>& wish) {
   for (int node = 0; node < site.size() && !wish->asked; ++node) {
     if (!site.IsUp(node) || site.IsPaused(node)) {
       continue;
@@ -48,12 +48,12 @@ void Ask(Site& site, const std::string& resource, const std::string& id,
 
 ProbedLock ProbeLock(Site& site, const std::string& resource, const std::string& id,
                      Duration within) {
-  std::shared_ptr<Wish> wish;
+  std::shared_ptr<ProbeRequest> wish;
   const BootTime until = site.now() + within;
   for (int number = 0; site.now() < until && (wish == nullptr || !wish->lock.token); ++number) {
-    wish = std::make_shared<Wish>();
+    wish = std::make_shared<ProbeRequest>();
     while (!wish->lock.token && !wish->refused && site.now() < until) {
-      Ask(site, resource, fmt::format("{}-{}", id, number), wish);
+      SendProbe(site, resource, fmt::format("{}-{}", id, number), wish);
       site.RunUntil([&] { return wish->lock.token.has_value(); }, kAskAgain);
     }
   }

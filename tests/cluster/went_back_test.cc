@@ -12,14 +12,14 @@ namespace {
 
 using sim::AcquireOf;
 
-constexpr int kNodes = 3;
+constexpr int kNodeCount = 3;
 
 class WentBack : public testing::Test {
  protected:
   WentBack() { StartAll(); }
 
   void StartAll() {
-    for (int node = 0; node < kNodes; ++node) {
+    for (int node = 0; node < kNodeCount; ++node) {
       if (!cluster_.IsUp(node)) {
         cluster_.Start(node);
       }
@@ -27,7 +27,7 @@ class WentBack : public testing::Test {
     cluster_.RunFor(Seconds(3));
   }
   void KillAll() {
-    for (int node = 0; node < kNodes; ++node) {
+    for (int node = 0; node < kNodeCount; ++node) {
       cluster_.Kill(node);
     }
   }
@@ -44,7 +44,7 @@ class WentBack : public testing::Test {
   void ExpectRefused(const std::string& why) {
     cluster_.RunFor(Seconds(10));
     EXPECT_EQ(cluster_.Leader(), -1);
-    for (int node = 0; node < kNodes; ++node) {
+    for (int node = 0; node < kNodeCount; ++node) {
       ASSERT_EQ(cluster_.member(node).role(), Role::kFailed) << node;
       EXPECT_NE(cluster_.member(node).error().message.find(why), std::string::npos)
           << cluster_.member(node).error().message;
@@ -52,7 +52,7 @@ class WentBack : public testing::Test {
     EXPECT_EQ(cluster_.violation(), "");
   }
 
-  sim::Cluster cluster_{31, kNodes};
+  sim::Cluster cluster_{31, kNodeCount};
   std::uint64_t tag_ = 0;
 };
 
@@ -73,7 +73,7 @@ TEST_F(WentBack, ARestoredEtcdIsRefusedByNodesThatKnowNothing) {
   ASSERT_GT(then.revision(), 1500);
   GrantSome(5);
   KillAll();
-  for (int node = 0; node < kNodes; ++node) {
+  for (int node = 0; node < kNodeCount; ++node) {
     cluster_.LoseDisk(node);
   }
   cluster_.PutEtcdBack(then, false);

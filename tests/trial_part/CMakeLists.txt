@@ -18,7 +18,9 @@ function(with_line file before line)
   file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/core/${file}.next" "${changed}")
 endfunction()
 
-with_line(messages.h "#include \"core/sessions/fields.h\"\n"
+with_line(messages.h "#include \"core/sessions/messages.h\"\n"
+          "#include \"core/sessions/messages.h\"\n#include \"tests/trial_part/messages.h\"\n")
+with_line(fields.h "#include \"core/sessions/fields.h\"\n"
           "#include \"core/sessions/fields.h\"\n#include \"tests/trial_part/fields.h\"\n")
 with_line(messages.h " DomainMessages>" " DomainMessages, TallyMessages>")
 with_line(parts.h "#include \"core/sessions/sessions.h\"\n"
@@ -27,7 +29,7 @@ with_line(parts.h "  Quota quota{namespaces};\n"
           "  Quota quota{namespaces};\n  Tallies tallies;\n")
 with_line(parts.h "self.domains)" "self.domains, self.tallies)")
 with_line(limits.h "kFeatureLevelMax = 4" "kFeatureLevelMax = 5")
-foreach(file IN ITEMS messages.h parts.h limits.h)
+foreach(file IN ITEMS messages.h fields.h parts.h limits.h)
   set(next "${CMAKE_CURRENT_BINARY_DIR}/core/${file}.next")
   configure_file("${next}" "${CMAKE_CURRENT_BINARY_DIR}/core/${file}" COPYONLY)
   file(REMOVE "${next}")

@@ -1,5 +1,5 @@
 // The fields of the messages of keys: how they are stored and sent (Archive: append only), and how
-// they are shown (Show: see core/messages.h). A value releases its lock, so it is never shown.
+// they are shown (Show: see core/fields.h). A value releases its lock, so it is never shown.
 #pragma once
 
 #include "core/keys/messages.h"

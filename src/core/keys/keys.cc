@@ -2,6 +2,7 @@
 
 #include "base/planted.h"
 #include "core/checks.h"
+#include "core/keys/fields.h"
 #include "core/limits.h"
 
 namespace holdfast::core {

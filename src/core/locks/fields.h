@@ -1,5 +1,5 @@
 // The fields of the messages of locks: how they are stored and sent (Archive: append only), and how
-// they are shown (Show: see core/messages.h).
+// they are shown (Show: see core/fields.h).
 #pragma once
 
 #include <memory>

@@ -1,5 +1,5 @@
 // The fields of the messages of namespaces: how they are stored and sent (Archive: append only),
-// and how they are shown (Show: see core/messages.h).
+// and how they are shown (Show: see core/fields.h).
 #pragma once
 
 #include "core/namespaces/messages.h"

@@ -1,5 +1,6 @@
 // The snapshot section of Quota, and its self-check. Agents stand in order of their numbers, pools
 // in order of (namespace, name), each with its leases; what follows from these is made again.
+#include "core/quota/fields.h"
 #include "core/quota/limits.h"
 #include "core/quota/quota.h"
 
