@@ -8,9 +8,13 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
 if(PROJECT_IS_TOP_LEVEL)
   option(HOLDFAST_CLIENT_ONLY "Build the C++ client library and nothing else" OFF)
+  option(HOLDFAST_SERVER_ONLY "Build the program holdfast only, which needs fewer packages" OFF)
   option(HOLDFAST_TESTS "Build the tests" OFF)
   option(HOLDFAST_BENCHES "Build the programs of bench/" OFF)
-  option(HOLDFAST_UNITY "Compile several sources at a time (HoldfastUnity.cmake)" OFF)
+  option(HOLDFAST_UNITY "Compile several sources at a time (HoldfastUnity.cmake)" ON)
+  option(HOLDFAST_PRECOMPILE "Precompile third-party headers (HoldfastPrecompile.cmake)" ON)
+  set(HOLDFAST_SEPARATE "" CACHE STRING "Modules that are compiled file by file in spite of HOLDFAST_UNITY")
+  option(HOLDFAST_LIBRARY_CHECKS "Check preconditions in the standard library (_GLIBCXX_ASSERTIONS)" ON)
   option(HOLDFAST_WERROR "Treat warnings as errors" OFF)
   option(HOLDFAST_PLANTED_BUGS "Compile the test-only bug switches of base/planted.h" OFF)
   option(HOLDFAST_FUZZ "Build the fuzz targets (clang only)" OFF)
@@ -22,6 +26,7 @@ else()
 endif()
 if(HOLDFAST_CLIENT_ONLY)
   set(HOLDFAST_TESTS OFF)
+  set(HOLDFAST_PRECOMPILE OFF)
 endif()
 include(HoldfastDependencies)
 include(HoldfastModule)
@@ -38,14 +43,17 @@ endif()
 enable_testing()
 
 # Lower layers first; scripts/check_structure.py holds the table of who may use whom.
-foreach(folder IN ITEMS base bucket plot core check codec storage journal net auth rpc etcd proto engine region quota rehearsal
-                        redis_locks relay sidecar gossip gossiper fence observe api front grpc_front http resp peers
-                        server client agent envoy agent_host exec sim bench verify cli
-                        values expression keyspace items dynamodb httpd dynamodb_server
+foreach(folder IN ITEMS base bucket plot core check codec storage journal net auth rpc etcd proto engine region quota
+                        rehearsal redis_locks relay sidecar gossip gossiper fence observe api front grpc_front http resp
+                        peers server client agent envoy agent_host exec sim bench verify cli)
+  add_subdirectory(src/${folder})
+endforeach()
+if(HOLDFAST_SERVER_ONLY)
+  return()
+endif()
+foreach(folder IN ITEMS values expression keyspace items dynamodb httpd dynamodb_server
                         fetch aws orders orders_store orders_api orders_sim orders_server orders_cli)
-  if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/src/${folder}/CMakeLists.txt")
-    add_subdirectory(src/${folder})
-  endif()
+  add_subdirectory(src/${folder})
 endforeach()
 include(HoldfastClientLibrary)
 if(HOLDFAST_TESTS)

@@ -27,12 +27,12 @@ holdfast_program(keyspace_bench
 
 holdfast_program(quota_load
   SOURCES quota_load.cc
-  DEPS bench proto
+  DEPS bench quota_stubs
   LIBS fmt::fmt)
 
 holdfast_program(agent_load
   SOURCES agent_load.cc
-  DEPS bench envoy_proto
+  DEPS bench envoy_stubs
   LIBS fmt::fmt)
 
 # Beside Redis: docs/PERFORMANCE.md.

@@ -10,6 +10,7 @@ foreach(check IN ITEMS CLANG_TIDY CPPCHECK CPPLINT INCLUDE_WHAT_YOU_USE)
   set(CMAKE_CXX_${check} "")
 endforeach()
 set(CMAKE_UNITY_BUILD OFF)
+set(HOLDFAST_UNITY ON)  # Our own grouping knows which sources can be compiled together.
 
 # It may have a base/time.h or a client/client.h too.
 set_directory_properties(PROPERTIES INCLUDE_DIRECTORIES "")

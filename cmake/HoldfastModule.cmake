@@ -3,19 +3,17 @@
 #   holdfast_module(<name> SOURCES a.cc ... [DEPS base core ...] [LIBS fmt::fmt ...]
 #                   [TESTS a_test.cc ... [TEST_DEPS ...] [TEST_LIBS ...] [TEST_LABELS ...]])
 #     Static library holdfast_<name> and, with TESTS, the test binary holdfast_<name>_test.
-#   holdfast_test(<name> SOURCES ... [DEPS ...] [LIBS ...] [LABELS ...])
-#     A GoogleTest binary; each of its cases becomes a ctest test. The target tests_<label> builds
-#     every binary that has the label. Nothing is built without HOLDFAST_TESTS.
 #   holdfast_program(<name> SOURCES ... [DEPS ...] [LIBS ...])
 #     A program, put at the top of the build folder. Its allocator is jemalloc, except under a
 #     sanitizer, which brings its own.
 #   holdfast_fuzzer(<name> SOURCES ... [DEPS ...] [LIBS ...])
 #     A libFuzzer program, built only with HOLDFAST_FUZZ, below `fuzz/` of the build folder.
 #
-# DEPS are names of our modules, LIBS are external targets. LABELS are some of unit (the default),
-# model, scenario, crash, threaded, integration and e2e.
+# DEPS are names of our modules, LIBS are external targets. HoldfastTests.cmake has the functions for
+# other tests, and the labels.
 
-include(GoogleTest)
+include(HoldfastPrecompile)
+include(HoldfastTests)
 include(HoldfastUnity)
 
 # They become parts of the shared client library (HoldfastClientLibrary.cmake).
@@ -24,13 +22,6 @@ set(HOLDFAST_CLIENT_PROPERTIES POSITION_INDEPENDENT_CODE ON CXX_VISIBILITY_PRESE
                                VISIBILITY_INLINES_HIDDEN ON)
 # It does not log: HOLDFAST_CLIENT_ONLY leaves them out.
 set(HOLDFAST_NOT_FOR_CLIENT log.cc spdlog::spdlog)
-
-set(HOLDFAST_TEST_LABELS unit model scenario crash threaded integration e2e)
-if(HOLDFAST_TESTS)
-  foreach(label IN LISTS HOLDFAST_TEST_LABELS)
-    add_custom_target(tests_${label})
-  endforeach()
-endif()
 
 add_library(holdfast_warnings INTERFACE)
 target_compile_options(
@@ -49,6 +40,15 @@ function(_holdfast_configure target visibility)
   list(TRANSFORM arg_DEPS PREPEND holdfast_)
   target_link_libraries(${target} ${visibility} ${arg_DEPS} ${arg_LIBS})
   target_link_libraries(${target} PRIVATE $<BUILD_INTERFACE:holdfast_warnings>)
+endfunction()
+
+# Picks the precompiled header of a module or a program by the modules and libraries in ARGN.
+function(_holdfast_precompile_for target)
+  if("${ARGN}" MATCHES "proto|stubs|gRPC")
+    holdfast_precompile(${target} grpc)
+  else()
+    holdfast_precompile(${target} std)
+  endif()
 endfunction()
 
 function(_holdfast_require_sources function)
@@ -73,48 +73,13 @@ function(holdfast_module name)
   _holdfast_configure(holdfast_${name} PUBLIC DEPS ${arg_DEPS} LIBS ${arg_LIBS})
   if(name IN_LIST HOLDFAST_CLIENT_MODULES)
     set_target_properties(holdfast_${name} PROPERTIES ${HOLDFAST_CLIENT_PROPERTIES})
+  else()
+    _holdfast_precompile_for(holdfast_${name} ${arg_DEPS} ${arg_LIBS})
   endif()
   if(arg_TESTS)
     holdfast_test(holdfast_${name}_test SOURCES ${arg_TESTS} DEPS ${name} ${arg_TEST_DEPS}
                   LIBS ${arg_TEST_LIBS} LABELS ${arg_TEST_LABELS})
   endif()
-endfunction()
-
-function(holdfast_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;DEPS;LIBS;LABELS")
-  if(arg_UNPARSED_ARGUMENTS)
-    message(FATAL_ERROR "holdfast_test(${name}): what is ${arg_UNPARSED_ARGUMENTS}?")
-  endif()
-  _holdfast_require_sources("holdfast_test(${name})" ${arg_SOURCES})
-  if(NOT HOLDFAST_TESTS)
-    return()
-  endif()
-  if(NOT arg_LABELS)
-    set(arg_LABELS unit)
-  endif()
-  string(REGEX REPLACE "^holdfast_|_test$" "" prefix "${name}")
-  add_executable(${name} ${arg_SOURCES})
-  holdfast_unite(${name} ${arg_SOURCES})
-  _holdfast_configure(${name} PRIVATE DEPS ${arg_DEPS} LIBS ${arg_LIBS} GTest::gtest_main
-                      GTest::gmock)
-  # Most tests take far longer to optimise than to run. What they test keeps its flags.
-  if(NOT "${arg_LABELS}" MATCHES "model|crash")
-    target_compile_options(${name} PRIVATE -O0)
-  endif()
-  gtest_discover_tests(
-    ${name}
-    DISCOVERY_MODE PRE_TEST
-    DISCOVERY_TIMEOUT 60
-    TEST_PREFIX "${prefix}."
-    PROPERTIES TIMEOUT 300)
-  # gtest_discover_tests cannot pass on a property that is a list, so labels follow by themselves.
-  set(labels_file "${CMAKE_CURRENT_BINARY_DIR}/${name}_labels.cmake")
-  file(WRITE "${labels_file}"
-       "set_tests_properties(\${${name}_TESTS} PROPERTIES LABELS \"${arg_LABELS}\")\n")
-  set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES "${labels_file}")
-  foreach(label IN LISTS arg_LABELS)
-    add_dependencies(tests_${label} ${name})
-  endforeach()
 endfunction()
 
 function(holdfast_program name)
@@ -125,7 +90,9 @@ function(holdfast_program name)
   _holdfast_require_sources("holdfast_program(${name})" ${arg_SOURCES})
   add_executable(${name} ${arg_SOURCES})
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
+  holdfast_unite(${name} ${arg_SOURCES})
   _holdfast_configure(${name} PRIVATE DEPS ${arg_DEPS} LIBS ${arg_LIBS})
+  _holdfast_precompile_for(${name} ${arg_DEPS} ${arg_LIBS})
   if(NOT HOLDFAST_SANITIZE AND NOT HOLDFAST_FUZZ)
     target_link_libraries(${name} PRIVATE PkgConfig::jemalloc)
   endif()

@@ -1,55 +1,77 @@
-# holdfast_proto_module(<name> ROOT <include root of the .proto files>
-#                       PROTOS holdfast/v1/a.proto ... [SERVICES holdfast/v1/b.proto ...])
-#   Generated code as static library holdfast_<name>: messages for PROTOS, messages and gRPC stubs
-#   for SERVICES. Generated headers count as system headers, so our warnings do not apply to them.
-#   The target `generated` makes the sources without compiling them, which is all that lint needs.
+# Code that is generated from .proto files. Generated headers count as system headers, so our
+# warnings do not apply to them. The target `generated` creates the sources without compiling them,
+# which is all that the linters need.
+#
+#   holdfast_proto_module(<name> ROOT <include root of the .proto files> PROTOS holdfast/v1/a.proto ...)
+#     The static library holdfast_<name>, with the message classes.
+#   holdfast_grpc_stubs(<name> OF <proto module> SERVICES holdfast/v1/a.proto ...)
+#     The static library holdfast_<name>, with the gRPC stubs of some files of that module. Stubs are
+#     slow to compile, and the server and the client library call most methods by name. So only the
+#     modules that include a stub depend on it.
 
 if(NOT HOLDFAST_CLIENT_ONLY)
   add_custom_target(generated)
 endif()
 
-function(holdfast_proto_module name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" "ROOT" "PROTOS;SERVICES")
-  if(arg_UNPARSED_ARGUMENTS OR NOT arg_ROOT)
-    message(FATAL_ERROR "holdfast_proto_module(${name}): bad arguments ${arg_UNPARSED_ARGUMENTS}")
-  endif()
+# Runs protoc with the options in ARGN on each of `protos`, and compiles the files that end in `suffix`.
+function(_holdfast_generated_library name root protos suffix)
   set(out "${CMAKE_CURRENT_BINARY_DIR}/generated")
   file(MAKE_DIRECTORY "${out}")
-  set(sources "")
   # They import each other, so a change in one may change the code of all.
-  list(TRANSFORM arg_PROTOS PREPEND "${arg_ROOT}/" OUTPUT_VARIABLE proto_files)
-  list(TRANSFORM arg_SERVICES PREPEND "${arg_ROOT}/" OUTPUT_VARIABLE service_files)
-  foreach(proto IN LISTS arg_PROTOS arg_SERVICES)
-    string(REGEX REPLACE "\\.proto$" "" stem "${proto}")
-    set(outputs "${out}/${stem}.pb.cc" "${out}/${stem}.pb.h")
-    set(flags "--cpp_out=${out}")
-    if(proto IN_LIST arg_SERVICES)
-      list(APPEND outputs "${out}/${stem}.grpc.pb.cc" "${out}/${stem}.grpc.pb.h")
-      list(APPEND flags "--grpc_out=${out}"
-           "--plugin=protoc-gen-grpc=$<TARGET_FILE:gRPC::grpc_cpp_plugin>")
-    endif()
+  list(TRANSFORM protos PREPEND "${root}/" OUTPUT_VARIABLE files)
+  set(sources "")
+  foreach(proto IN LISTS protos)
+    string(REGEX REPLACE "\\.proto$" "${suffix}" stem "${proto}")
     add_custom_command(
-      OUTPUT ${outputs}
-      COMMAND protobuf::protoc "--proto_path=${arg_ROOT}" ${flags} "${proto}"
-      DEPENDS ${proto_files} ${service_files}
-      COMMENT "Generating ${stem}.pb"
+      OUTPUT "${out}/${stem}.cc" "${out}/${stem}.h"
+      COMMAND protobuf::protoc "--proto_path=${root}" ${ARGN} "${proto}"
+      DEPENDS ${files}
+      COMMENT "Generating ${stem}"
       VERBATIM)
-    list(APPEND sources ${outputs})
+    list(APPEND sources "${out}/${stem}.cc" "${out}/${stem}.h")
   endforeach()
   add_custom_target(holdfast_generated_${name} DEPENDS ${sources})
   if(NOT HOLDFAST_CLIENT_ONLY)
     add_dependencies(generated holdfast_generated_${name})
   endif()
   add_library(holdfast_${name} STATIC ${sources})
-  if(HOLDFAST_UNITY)  # only the stubs: the messages have names in common
-    set(stubs ${sources})
-    list(FILTER stubs INCLUDE REGEX "\\.grpc\\.pb\\.cc$")
-    set_source_files_properties(${stubs} PROPERTIES UNITY_GROUP stubs)
-    set_target_properties(holdfast_${name} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
-  endif()
-  set_target_properties(holdfast_${name} PROPERTIES ${HOLDFAST_CLIENT_PROPERTIES})
   add_dependencies(holdfast_${name} holdfast_generated_${name})
   target_include_directories(holdfast_${name} SYSTEM PUBLIC "${out}")
-  target_compile_options(holdfast_${name} PRIVATE -w -O1)
+  target_compile_options(holdfast_${name} PRIVATE -w)
   target_link_libraries(holdfast_${name} PUBLIC gRPC::grpc++ protobuf::libprotobuf)
+endfunction()
+
+function(holdfast_proto_module name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "ROOT" "PROTOS")
+  if(arg_UNPARSED_ARGUMENTS OR NOT arg_ROOT OR NOT arg_PROTOS)
+    message(FATAL_ERROR "holdfast_proto_module(${name}): bad arguments ${arg_UNPARSED_ARGUMENTS}")
+  endif()
+  _holdfast_generated_library(${name} "${arg_ROOT}" "${arg_PROTOS}" .pb
+                              "--cpp_out=${CMAKE_CURRENT_BINARY_DIR}/generated")
+  set_target_properties(holdfast_${name} PROPERTIES ${HOLDFAST_CLIENT_PROPERTIES} PROTO_ROOT "${arg_ROOT}")
+  target_compile_options(holdfast_${name} PRIVATE $<$<CONFIG:Release,RelWithDebInfo>:-O1>)
+  # These files cannot be compiled together, because each defines the same static names.
+  list(LENGTH arg_PROTOS count)
+  if(HOLDFAST_PRECOMPILE AND count GREATER 4)
+    target_precompile_headers(
+      holdfast_${name} PRIVATE <google/protobuf/duration.pb.h> <google/protobuf/timestamp.pb.h>
+      <google/protobuf/map_field_inl.h> <google/protobuf/reflection_ops.h> <google/protobuf/wire_format.h>)
+  endif()
+endfunction()
+
+function(holdfast_grpc_stubs name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "OF" "SERVICES")
+  if(arg_UNPARSED_ARGUMENTS OR NOT arg_OF OR NOT arg_SERVICES)
+    message(FATAL_ERROR "holdfast_grpc_stubs(${name}): bad arguments ${arg_UNPARSED_ARGUMENTS}")
+  endif()
+  if(HOLDFAST_CLIENT_ONLY)
+    return()
+  endif()
+  get_target_property(root holdfast_${arg_OF} PROTO_ROOT)
+  _holdfast_generated_library(${name} "${root}" "${arg_SERVICES}" .grpc.pb
+                              "--grpc_out=${CMAKE_CURRENT_BINARY_DIR}/generated"
+                              "--plugin=protoc-gen-grpc=$<TARGET_FILE:gRPC::grpc_cpp_plugin>")
+  target_link_libraries(holdfast_${name} PUBLIC holdfast_${arg_OF})
+  set_target_properties(holdfast_${name} PROPERTIES UNITY_BUILD "${HOLDFAST_UNITY}" EXCLUDE_FROM_ALL ON)
+  holdfast_precompile(holdfast_${name} grpc)
 endfunction()

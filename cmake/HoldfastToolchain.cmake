@@ -1,20 +1,26 @@
 # Compiler-wide settings: optimisation per build type, sanitizers, the linker and ccache.
 
 set(CMAKE_CXX_FLAGS_DEBUG "-O1 -g1")
+set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG")  # The packages are stripped, and -g1 takes a tenth longer.
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG")
-set(CMAKE_CXX_FLAGS_QUICK "-O1 -DNDEBUG")  # the soonest that there is a program to look at
+set(CMAKE_CXX_FLAGS_QUICK "-O0")
 if(NOT CMAKE_BUILD_TYPE)
-  set(CMAKE_BUILD_TYPE RelWithDebInfo)
+  set(CMAKE_BUILD_TYPE Release)
+endif()
+
+if(HOLDFAST_LIBRARY_CHECKS)
+  add_compile_definitions(_GLIBCXX_ASSERTIONS)
 endif()
 
 if(NOT CMAKE_CXX_COMPILER_LAUNCHER)
   find_program(HOLDFAST_CCACHE ccache)
   if(HOLDFAST_CCACHE)
-    # Paths below the source folder are hashed relative to it, so that every build folder and
-    # every clone shares one cache.
+    # Paths below the source folder are hashed relative to it, so that build folders and clones can
+    # share one cache. The sloppiness is what ccache asks for to work with precompiled headers, and
+    # the depend mode saves it from running the preprocessor after a miss.
     set(CMAKE_CXX_COMPILER_LAUNCHER
-        "${CMAKE_COMMAND}" -E env "CCACHE_BASEDIR=${CMAKE_SOURCE_DIR}" CCACHE_NOHASHDIR=1
-        "${HOLDFAST_CCACHE}")
+        env "CCACHE_BASEDIR=${CMAKE_SOURCE_DIR}" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+        CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime "${HOLDFAST_CCACHE}")
   endif()
 endif()
 
@@ -31,8 +37,11 @@ if(HOLDFAST_SANITIZE)
   add_compile_options("-fsanitize=${HOLDFAST_SANITIZE}" -fno-sanitize-recover=all
                       -fno-omit-frame-pointer)
   add_link_options("-fsanitize=${HOLDFAST_SANITIZE}")
-  if(HOLDFAST_SANITIZE MATCHES "address")
-    add_compile_definitions(_GLIBCXX_ASSERTIONS)
+  if(HOLDFAST_SANITIZE MATCHES "undefined" AND CMAKE_CXX_COMPILER_ID MATCHES "Clang")
+    # The checks of UBSan that guard every use of a pointer make the build half as long again. Of what
+    # they find, AddressSanitizer misses little: a misaligned access, or an object of the wrong type.
+    add_compile_options(-fno-sanitize=alignment,function,null,pointer-overflow,vptr
+                        -fsanitize-address-outline-instrumentation -gline-tables-only)
   endif()
   # Asio has a fence beside its mutexes, which ThreadSanitizer does not see; the mutexes it does.
   if(HOLDFAST_SANITIZE STREQUAL "thread" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

@@ -17,7 +17,7 @@ def is_test(path: str) -> bool:
 def main(commit: str) -> int:
     rules: list[str] = []
     if changes.is_known(commit):
-        files, _ = changes.files_since(commit, "*.py")
+        files = changes.new_files_since(commit, "*.py")
         typed = [path for path in files if not is_test(path)]
     else:
         print(f"python: this clone has no commit {commit}, so nobody knows what is new: "

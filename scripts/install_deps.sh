@@ -1,26 +1,26 @@
 #!/usr/bin/env bash
-# usage: install_deps.sh [--build | PACKAGE...]
+# usage: install_deps.sh [--GROUP | PACKAGE]...
 #
-# Installs the packages of scripts/packages.txt, or only those of its section Build, or only those of
-# them that are named, on Debian 12, as root or through sudo, and asks nothing. With everything
-# installed it returns at once and changes nothing.
+# Installs the named groups and packages of scripts/packages.txt, or all of them, on Debian 12, as root
+# or through sudo, and asks nothing. With everything installed it returns at once and changes nothing.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
-case ${1:-} in
-  --build) wanted=$(sed '1,/^# Build/d; /^$/,$d' packages.txt) ;;
-  "") wanted=$(sed '/^#/d; /^$/d' packages.txt) ;;
-  *)
-    for name in "$@"; do
-      if ! grep -qxF -- "${name}" packages.txt; then
-        echo "install_deps: ${name} is not in scripts/packages.txt" >&2
-        exit 64
-      fi
-    done
-    wanted=$(printf '%s\n' "$@")
-    ;;
-esac
-wanted=$(sort <<<"${wanted}")
+wanted=$(sed '/^#/d; /^$/d' packages.txt)
+if [[ $# -gt 0 ]]; then
+  wanted=""
+  for name in "$@"; do
+    if [[ ${name} =~ ^--([a-z]+)$ ]] && grep -q "^# ${BASH_REMATCH[1]}:" packages.txt; then
+      wanted+=$(sed "1,/^# ${BASH_REMATCH[1]}:/d" packages.txt | sed '/^$/,$d')$'\n'
+    elif grep -qxF -- "${name}" packages.txt; then
+      wanted+=${name}$'\n'
+    else
+      echo "install_deps: ${name} is not in scripts/packages.txt" >&2
+      exit 64
+    fi
+  done
+fi
+wanted=$(sort -u <<<"${wanted%$'\n'}")
 
 missing_packages() {
   local installed

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy on every tracked source file, and only on what changed since it last passed.
+"""Runs clang-tidy on the files that are new since a release, unless they have passed as they are.
 
 Sources that the build folder compiles together (HOLDFAST_UNITY) are looked at together as well, which
 takes a third of the time: most of it goes into the headers that they share.
@@ -106,14 +106,24 @@ def groups_in(build: str) -> tuple[list[Group], dict[str, set[str]]]:
     return list(groups.values()), known
 
 
-def changed_since(commit: str, known: dict[str, set[str]]) -> set[str]:
-    """Changed sources, and for each changed header that none of them includes one that does."""
-    _, changed = changes.files_since(commit, "*.cc", "*.h")
-    wanted = {path for path in changed if path in known}
+def files_to_lint(released: str, newest: int | None) -> list[str]:
+    """The C++ files that are new since a release, or only those of them that changed last."""
+    if not changes.is_known(released):
+        print(f"clang-tidy: this clone has no commit {released}, so every file counts as new")
+        return changes.git("ls-files", "*.cc", "*.h").split()[:newest]
+    new = set(changes.new_files_since(released, "*.cc", "*.h"))
+    latest_first = (changes.git("diff", "--name-only", "HEAD")
+                    + changes.git("log", "--name-only", "--format=", f"{released}..HEAD")).split()
+    return [path for path in dict.fromkeys(latest_first + sorted(new)) if path in new][:newest]
+
+
+def sources_for(files: list[str], known: dict[str, set[str]]) -> set[str]:
+    """The sources among the files, and for each header that none of them includes one that does."""
+    wanted = {path for path in files if path in known}
     seen = set().union(*(known[path] for path in wanted))
-    for header in sorted(set(changed) - seen):
+    for header in sorted(files):
         users = [path for path in sorted(known) if header in known[path]]
-        if users:
+        if users and header not in seen:
             wanted.add(users[0])
             seen |= known[users[0]]
     return wanted
@@ -138,17 +148,16 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--build", default="build/lint", help="folder of compile_commands.json")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
-    parser.add_argument("--since", metavar="COMMIT", help="only what is new or changed since then")
-    parser.add_argument("files", nargs="*", help="only these (default: every tracked source)")
+    parser.add_argument("--since", metavar="COMMIT", required=True, help="files that existed then are left out")
+    parser.add_argument("--newest", type=int, metavar="N", help="only the N files that changed last")
+    parser.add_argument("--part", type=int, nargs=2, metavar=("I", "N"), help="only the I-th of N parts")
+    parser.add_argument("files", nargs="*", help="only these (default: every new file)")
     options = parser.parse_args()
 
     groups, known = groups_in(options.build)
-    wanted = set(options.files or known)
-    if options.since and changes.is_known(options.since):
-        wanted &= changed_since(options.since, known)
-    elif options.since:
-        print(f"clang-tidy: this clone has no commit {options.since}, so nobody knows what changed: "
-              "it looks at every file")
+    wanted = sources_for(options.files or files_to_lint(options.since, options.newest), known)
+    if options.part:
+        groups = groups[options.part[0] - 1::options.part[1]]
     work = []
     for group in groups:
         sources = [source for source in group.sources

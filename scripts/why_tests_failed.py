@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
 """A few lines for each failed test, for the end of a long log, which is often all that one gets to see.
 
-Usage: why_tests_failed.py FOLDER, with the files of `ctest --output-junit` in it.
+Usage: why_tests_failed.py FILE, which `ctest --output-junit` has written.
 """
 
-import pathlib
 import re
 import sys
 import xml.etree.ElementTree
@@ -23,13 +22,12 @@ def reasons(output: str) -> list[str]:
     return telling[:LINES_MAX - len(last)] + last if telling else lines[-LINES_MAX:]
 
 
-def main(folder: str) -> None:
-    for path in sorted(pathlib.Path(folder).glob("*.xml")):
-        for case in xml.etree.ElementTree.parse(path).iter("testcase"):
-            if case.get("status") == "fail":
-                print(f"-- {case.get('name')}, after {case.get('time')} s")
-                for line in reasons(case.findtext("system-out", "")):
-                    print("  ", line.strip()[:WIDTH])
+def main(path: str) -> None:
+    for case in xml.etree.ElementTree.parse(path).iter("testcase"):
+        if case.get("status") == "fail":
+            print(f"-- {case.get('name')}, after {case.get('time')} s")
+            for line in reasons(case.findtext("system-out", "")):
+                print("  ", line.strip()[:WIDTH])
 
 
 if __name__ == "__main__":

@@ -26,7 +26,8 @@ class WhyTestsFailed(unittest.TestCase):
         (folder / "noisy_test.py").write_text(NOISY)
         (folder / "CTestTestfile.cmake").write_text(TESTS)
         subprocess.run(["ctest", "--output-junit", "1.xml"], cwd=folder, check=False, capture_output=True)
-        said = subprocess.run([sys.executable, SCRIPT, folder], check=True, capture_output=True, text=True).stdout
+        said = subprocess.run([sys.executable, SCRIPT, folder / "1.xml"], check=True, capture_output=True,
+                              text=True).stdout
         for words in ("-- noisy", "FAIL: test_it_listens", 'noisy_test.py", line 4', "the server ended",
                       "cannot listen", "-- terse", "seed 7 has two holders"):
             self.assertIn(words, said)

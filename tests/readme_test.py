@@ -2,7 +2,8 @@
 """Runs what README.md tells a newcomer to type. Usage: readme_test.py HOLDFAST
 
 `./dev` lines in any fenced block are looked up in `./dev help`, and `./dev demo` runs as
-`HOLDFAST demo`, since installing and building would repeat what happened before this test.
+`HOLDFAST demo`, since installing and building would repeat what happened before this test. Of
+`./dev try` it runs the part after the build, which must end with a grant.
 
 The blocks tagged `sh` of the section "Quick start" run in order in one shell, with `holdfast` on
 the path, a server on a port and a data folder of this test, and these rules:
@@ -37,6 +38,11 @@ def check_door_commands(lines, binary):
         command = shlex.split(line, comments=True)[1]
         if not re.search(rf"^  {re.escape(command)}\b", described, re.M):
             sys.exit(f"README: `{line}`: ./dev help knows no {command}")
+        if command == "try":
+            printed = subprocess.run(["scripts/first_lock.sh", binary, f"127.0.0.1:{free_port()}"], check=True,
+                                     stdout=subprocess.PIPE, text=True, timeout=DEADLINE_SECONDS).stdout
+            if not re.search(r"^outcome +GRANTED$", printed, re.M):
+                sys.exit(f"README: `{line}` ends without a lock:\n{printed}")
         if command == "demo":
             print(f"$ {line}", flush=True)
             subprocess.run([binary, "demo"], check=True, timeout=240)

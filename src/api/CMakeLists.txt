@@ -11,5 +11,6 @@ target_compile_definitions(holdfast_api PRIVATE HOLDFAST_VERSION="${PROJECT_VERS
 execute_process(COMMAND git describe --always --dirty --exclude=*
                 WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}"
                 OUTPUT_VARIABLE HOLDFAST_BUILD OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
-set_source_files_properties(convert_admin.cc PROPERTIES COMPILE_DEFINITIONS
+target_sources(holdfast_api PRIVATE build_id.cc)
+set_source_files_properties(build_id.cc PROPERTIES COMPILE_DEFINITIONS
                             "HOLDFAST_BUILD=\"${HOLDFAST_BUILD}\"")

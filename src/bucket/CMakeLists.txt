@@ -7,4 +7,4 @@ holdfast_module(bucket
 holdfast_test(holdfast_bucket_threaded_test
   SOURCES threaded_test.cc
   DEPS bucket
-  LABELS unit threaded)
+  LABELS unit threaded tsan_in_ci)

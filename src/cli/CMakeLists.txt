@@ -34,5 +34,7 @@ holdfast_module(cli
   TESTS command_line_test.cc output_test.cc quota_explain_test.cc quota_text_test.cc)
 
 holdfast_program(holdfast SOURCES main.cc DEPS cli LIBS absl::synchronization)
-holdfast_program(holdfast-bench SOURCES bench_main.cc bench_verbs.cc DEPS bench command_line
-                 LIBS absl::synchronization)
+if(NOT HOLDFAST_SERVER_ONLY)
+  holdfast_program(holdfast-bench SOURCES bench_main.cc bench_verbs.cc DEPS bench command_line
+                   LIBS absl::synchronization)
+endif()

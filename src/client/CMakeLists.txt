@@ -11,5 +11,5 @@ holdfast_module(client
 
 holdfast_test(holdfast_client_shell_test
   SOURCES client_test.cc
-  DEPS client proto
+  DEPS bench_stubs client test_stubs
   LABELS unit threaded)

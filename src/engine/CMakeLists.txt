@@ -10,4 +10,4 @@ holdfast_module(engine
 holdfast_test(holdfast_runner_test
   SOURCES embedded_runner_test.cc
   DEPS engine
-  LABELS unit threaded)
+  LABELS unit threaded tsan_in_ci)

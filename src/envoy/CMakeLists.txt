@@ -1,8 +1,8 @@
 # Far fewer fields than Envoy's own files, which need those of others.
 holdfast_proto_module(envoy_proto
   ROOT "${CMAKE_CURRENT_SOURCE_DIR}/proto"
-  PROTOS
-  SERVICES envoy/service/ratelimit/v3/rls.proto)
+  PROTOS envoy/service/ratelimit/v3/rls.proto)
+holdfast_grpc_stubs(envoy_stubs OF envoy_proto SERVICES envoy/service/ratelimit/v3/rls.proto)
 
 holdfast_module(envoy
   SOURCES answer.cc pool_name.cc rules.cc rules_file.cc should_rate_limit.cc

@@ -1,10 +1,11 @@
 holdfast_proto_module(etcd_proto
   ROOT "${CMAKE_CURRENT_SOURCE_DIR}/proto"
-  PROTOS
-  SERVICES etcdserverpb/lease.proto etcdserverpb/lock.proto etcdserverpb/rpc.proto)
+  PROTOS etcdserverpb/lease.proto etcdserverpb/lock.proto etcdserverpb/rpc.proto)
+holdfast_grpc_stubs(etcd_stubs OF etcd_proto SERVICES etcdserverpb/rpc.proto)
+holdfast_grpc_stubs(etcd_lock_stubs OF etcd_proto SERVICES etcdserverpb/lease.proto etcdserverpb/lock.proto)
 
 holdfast_module(etcd
   SOURCES client.cc convert.cc versions.cc
-  DEPS base journal rpc etcd_proto
+  DEPS base journal rpc etcd_stubs
   LIBS fmt::fmt
   TESTS convert_test.cc versions_test.cc)

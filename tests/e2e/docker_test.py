@@ -58,7 +58,7 @@ class Docker(harness.TestCase):
 
     def test_packages_are_those_of_the_project(self):
         with open(os.path.join(REPOSITORY, "scripts/packages.txt"), encoding="utf-8") as file:
-            known = set(re.search(r"^# Build:.*\n((?:.+\n)+)", file.read(), re.M).group(1).split())
+            known = set("".join(re.findall(r"^# (?:server|stores|release):.*\n((?:.+\n)+)", file.read(), re.M)).split())
         wanted = set()
         for command in arguments_of("RUN"):
             for words in re.findall(r"apt-get install ([^&]+)", command):

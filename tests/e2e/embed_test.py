@@ -164,7 +164,7 @@ class EmbedTest(harness.TestCase):
         self.assertFalse(os.path.exists(f"{built}/compile_commands.json"))
         with open(self.path("project/launched"), encoding="utf-8") as file:
             launched = file.read()
-        self.assertIn("/client/client.cc", launched)
+        self.assertIn("holdfast_client.dir", launched)
         self.assertNotIn("ccache", launched)
         self.assertIn("Total Tests: 1\n", run("ctest", "--test-dir", built, "-N"))
 

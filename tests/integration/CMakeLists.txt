@@ -2,7 +2,7 @@
 
 holdfast_module(server_fixture
   SOURCES server_fixture.cc
-  DEPS server proto
+  DEPS bench_stubs server test_stubs
   LIBS GTest::gtest gRPC::grpc++)
 target_include_directories(holdfast_server_fixture PUBLIC "${PROJECT_SOURCE_DIR}")
 

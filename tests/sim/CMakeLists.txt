@@ -1,24 +1,28 @@
-# Simulated lives of whole clusters and servers (docs/SIMULATOR.md).
-if(TARGET holdfast-sim)
-  add_test(NAME sim.seeds COMMAND holdfast-sim --seeds 5000 --json "${PROJECT_BINARY_DIR}/sim.json")
-  # The longest test of all begins first, or others would end long before it.
-  set_tests_properties(sim.seeds PROPERTIES LABELS sim TIMEOUT 2400 COST 300)
-  # The same seed gives the same life in every build. After a change of behaviour:
-  # holdfast-sim --trace --seeds 12 > tests/sim/traces.txt
-  add_test(NAME sim.traces
-           COMMAND bash -c "\"$<TARGET_FILE:holdfast-sim>\" --trace --seeds 12 | diff traces.txt -"
-           WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-  set_tests_properties(sim.traces PROPERTIES LABELS sim TIMEOUT 600)
-  # 5,000 of these take seven minutes of a core: `./dev sim --regions --seeds 5000 --jobs 2`.
-  add_test(NAME sim.regions COMMAND holdfast-sim --regions --seeds 250)
-  set_tests_properties(sim.regions PROPERTIES LABELS sim TIMEOUT 1200)
-  # 1,000 members take a minute: `./dev sim --members 1000`. Smaller companies are in tests/cluster.
-  add_test(NAME sim.agents COMMAND holdfast-sim --agents --seeds 100)
-  set_tests_properties(sim.agents PROPERTIES LABELS sim TIMEOUT 1200)
-  if(HOLDFAST_PLANTED_BUGS)
-    add_test(NAME sim.planted COMMAND holdfast-sim --planted all)
-    add_test(NAME sim.regions_planted COMMAND holdfast-sim --regions --planted all)
-    add_test(NAME sim.agents_planted COMMAND holdfast-sim --agents --planted all)
-    set_tests_properties(sim.planted sim.regions_planted sim.agents_planted PROPERTIES LABELS sim TIMEOUT 1200)
-  endif()
+# Simulation runs (docs/SIMULATOR.md). The fast tier has the first seeds of each kind and every planted
+# bug. A test whose name ends in a number continues with that seed, and is in the slow tier.
+
+function(simulation_test name program)
+  holdfast_command_test(sim.${name} COMMAND ${program} ${ARGN} NEEDS ${program})
+endfunction()
+
+simulation_test(seeds holdfast-sim --seeds 200)
+simulation_test(seeds_201 holdfast-sim --first 201 --seeds 800)
+foreach(first IN ITEMS 1001 2001 3001 4001)
+  simulation_test(seeds_${first} holdfast-sim --first ${first} --seeds 1000)
+endforeach()
+simulation_test(regions holdfast-sim --regions --seeds 250)
+simulation_test(agents holdfast-sim --agents --seeds 100)
+simulation_test(orders holdfast-orders-sim --seeds 1000)
+
+if(HOLDFAST_PLANTED_BUGS)
+  simulation_test(planted holdfast-sim --planted all)
+  simulation_test(regions_planted holdfast-sim --regions --planted all)
+  simulation_test(agents_planted holdfast-sim --agents --planted all)
+  simulation_test(orders_planted holdfast-orders-sim --planted all)
 endif()
+
+# The same seed gives the same run in every build. After a change of behaviour:
+#   holdfast-sim --trace --seeds 12 > tests/sim/traces.txt
+holdfast_command_test(sim.traces
+  COMMAND bash -c "\"$<TARGET_FILE:holdfast-sim>\" --trace --seeds 12 | diff tests/sim/traces.txt -"
+  NEEDS holdfast-sim)

@@ -1,0 +1,96 @@
+# The functions that declare tests. tests/selection.cmake says which tier and product a test belongs to.
+#
+#   holdfast_test(<name> SOURCES ... [DEPS ...] [LIBS ...] [LABELS ...])
+#     A GoogleTest binary. Each of its cases becomes a ctest test. The default label is unit.
+#   holdfast_command_test(<kind>.<name> COMMAND ... [NEEDS <target>...] [LABELS ...])
+#     A test that runs a command in the root of the repository. <kind> is its first label.
+#
+# The target tests_<label> builds what the tests with that label need. Nothing is built without
+# HOLDFAST_TESTS.
+
+if(HOLDFAST_TESTS)
+  include(GoogleTest)
+  include(HoldfastDurations)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tests/durations.txt)
+  include("${PROJECT_SOURCE_DIR}/tests/selection.cmake")
+endif()
+
+# Adds the tier and the products of a test to the list `labels`, and makes the target of each label
+# depend on the targets in ARGN.
+function(_holdfast_classify name)
+  if(name MATCHES "${HOLDFAST_SLOW_TESTS}" AND NOT name MATCHES "${HOLDFAST_SMOKE_TESTS}")
+    list(APPEND labels slow)
+  else()
+    list(APPEND labels fast)
+  endif()
+  set(products "")
+  foreach(product IN LISTS HOLDFAST_PRODUCTS)
+    if(name MATCHES "${HOLDFAST_TESTS_OF_${product}}")
+      list(APPEND products ${product})
+    endif()
+  endforeach()
+  if(NOT products AND NOT name MATCHES "^lint")
+    set(products locks)
+  endif()
+  list(APPEND labels ${products})
+  if(name MATCHES "${HOLDFAST_SANITIZED_TESTS}")
+    list(APPEND labels sanitized)
+  endif()
+  foreach(label IN LISTS labels)
+    if(NOT TARGET tests_${label})
+      add_custom_target(tests_${label})
+    endif()
+    if(ARGN)
+      add_dependencies(tests_${label} ${ARGN})
+    endif()
+  endforeach()
+  set(labels ${labels} PARENT_SCOPE)
+endfunction()
+
+function(holdfast_test name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;DEPS;LIBS;LABELS")
+  if(arg_UNPARSED_ARGUMENTS)
+    message(FATAL_ERROR "holdfast_test(${name}): what is ${arg_UNPARSED_ARGUMENTS}?")
+  endif()
+  _holdfast_require_sources("holdfast_test(${name})" ${arg_SOURCES})
+  if(NOT HOLDFAST_TESTS)
+    return()
+  endif()
+  add_executable(${name} ${arg_SOURCES})
+  holdfast_unite(${name} ${arg_SOURCES})
+  _holdfast_configure(${name} PRIVATE DEPS ${arg_DEPS} LIBS ${arg_LIBS} GTest::gtest_main GTest::gmock)
+  # Most tests take far longer to optimize than to run. The code that they test keeps its flags.
+  if("${arg_LABELS}" MATCHES "model|crash")
+    holdfast_precompile(${name} std)
+  else()
+    target_compile_options(${name} PRIVATE -O0)
+    holdfast_precompile(${name} test -O0)
+  endif()
+
+  string(REGEX REPLACE "^holdfast_|_test$" "" prefix "${name}")
+  gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60 TEST_PREFIX "${prefix}."
+                       PROPERTIES TIMEOUT 300)
+  set(labels ${arg_LABELS})
+  if(NOT labels)
+    set(labels unit)
+  endif()
+  _holdfast_classify(${prefix}. ${name})
+  # The cases are known only when ctest runs, and gtest_discover_tests cannot pass on a list of labels.
+  set(script "${CMAKE_CURRENT_BINARY_DIR}/${name}_properties.cmake")
+  file(WRITE "${script}" "include(\"${PROJECT_SOURCE_DIR}/cmake/HoldfastDurations.cmake\")\n"
+                         "holdfast_describe_tests(\"${labels}\" \${${name}_TESTS})\n")
+  set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES "${script}")
+endfunction()
+
+function(holdfast_command_test name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "COMMAND;NEEDS;LABELS")
+  if(arg_UNPARSED_ARGUMENTS OR NOT arg_COMMAND)
+    message(FATAL_ERROR "holdfast_command_test(${name}): bad arguments ${arg_UNPARSED_ARGUMENTS}")
+  endif()
+  add_test(NAME ${name} COMMAND ${arg_COMMAND} WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
+  string(REGEX MATCH "^[^.]+" labels "${name}")
+  list(APPEND labels ${arg_LABELS})
+  _holdfast_classify(${name} ${arg_NEEDS})
+  set_tests_properties(${name} PROPERTIES TIMEOUT 900)
+  holdfast_describe_tests("${labels}" ${name})
+endfunction()

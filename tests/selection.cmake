@@ -1,0 +1,33 @@
+# Which tests each command of ./dev runs. The patterns match a test's name; of a GoogleTest case they
+# see only the part up to the first point, such as `core.`.
+
+function(holdfast_pattern variable)
+  list(JOIN ARGN "|" alternatives)
+  set(${variable} "^(${alternatives})" PARENT_SCOPE)
+endfunction()
+
+# The slow tier has the tests that start other programs or search for minutes. All others are in the
+# fast tier, and so is one smoke test for each program.
+holdfast_pattern(HOLDFAST_SLOW_TESTS
+  e2e integration_ bench_ model.formal lint.check_models "sim\\..*_[0-9]+$")
+holdfast_pattern(HOLDFAST_SMOKE_TESTS e2e.readme$ e2e.bench_program$ e2e.dynamodb$ e2e.orders_smoke$)
+
+# `./dev test PRODUCT`. A test that matches none of these belongs to the product locks.
+set(HOLDFAST_PRODUCTS locks quota agent regions fencing orders dynamodb)
+holdfast_pattern(HOLDFAST_TESTS_OF_quota
+  quota bucket rehearsal envoy agent[.] core[.] check[.] client[.] sim.seeds sim.planted
+  e2e.quota_ e2e.agent$ e2e.agent_envoy e2e.agent_resp e2e.reverse_proxies)
+holdfast_pattern(HOLDFAST_TESTS_OF_agent agent relay gossip cluster[.] sim.agents e2e.agent e2e.gossip)
+holdfast_pattern(HOLDFAST_TESTS_OF_regions region core[.] cluster[.] sim.regions e2e.*regions)
+holdfast_pattern(HOLDFAST_TESTS_OF_fencing fence redis_locks e2e.guard e2e.redis_ e2e.redlock)
+holdfast_pattern(HOLDFAST_TESTS_OF_orders orders sim.orders e2e.orders)
+holdfast_pattern(HOLDFAST_TESTS_OF_dynamodb values expression keyspace items dynamodb httpd e2e.dynamodb)
+# These belong to locks in addition.
+holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] sim.seeds sim.planted redis_locks)
+
+# What `./dev asan` runs by default, and CI. The tests of `cluster` cover the modules
+# region and sidecar, and the end-to-end tests cover the fronts.
+holdfast_pattern(HOLDFAST_SANITIZED_TESTS
+  "(base|codec|core|storage|journal|engine|redis_locks|scenario|crash)[.]"
+  "(orders_sim|fence|cluster|relay|items|front|grpc_front|http|httpd|resp|dynamodb_server|integration_server)[.]"
+  "e2e.(agent_resp|agent_sessions|dynamodb|guard_http|http|orders_api|orders_events|redis_commands|resp)$")
