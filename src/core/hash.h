@@ -54,10 +54,12 @@ inline std::uint64_t LoadTail(std::string_view bytes) {
 inline std::uint64_t Hash64(std::string_view bytes, std::uint64_t seed = 0) {
   // The length changes all bits: in the lowest ones alone the bytes of a short text would undo it.
   std::uint64_t hash = seed ^ 0x9e3779b97f4a7c15U * (bytes.size() + 1);
-  for (; bytes.size() > 8; bytes.remove_prefix(8)) {
-    hash = Fold64(hash ^ Load64(bytes.data()), 0xd6e8feb86659fd93U) + 0x9e3779b97f4a7c15U;
+  const char* next = bytes.data();
+  std::size_t left = bytes.size();
+  for (; left > 8; next += 8, left -= 8) {
+    hash = Fold64(hash ^ Load64(next), 0xd6e8feb86659fd93U) + 0x9e3779b97f4a7c15U;
   }
-  return Mix64(Fold64(hash ^ LoadTail(bytes), 0xd6e8feb86659fd93U));
+  return Mix64(Fold64(hash ^ LoadTail({next, left}), 0xd6e8feb86659fd93U));
 }
 
 }  // namespace holdfast::core

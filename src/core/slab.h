@@ -35,8 +35,13 @@ class Slab {
     (*this)[slot] = T{};
     free_.push_back(slot);
   }
-  T& operator[](Slot slot) { return (*chunks_[slot / kChunk])[slot % kChunk]; }
-  const T& operator[](Slot slot) const { return (*chunks_[slot / kChunk])[slot % kChunk]; }
+  // Used dozens of times for each command, but g++ stops inlining in a large translation unit.
+  [[gnu::always_inline]] T& operator[](Slot slot) {
+    return (*chunks_[slot / kChunk])[slot % kChunk];
+  }
+  [[gnu::always_inline]] const T& operator[](Slot slot) const {
+    return (*chunks_[slot / kChunk])[slot % kChunk];
+  }
   std::size_t size() const { return used_ - free_.size(); }
 
  private:

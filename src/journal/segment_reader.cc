@@ -8,6 +8,7 @@
 namespace holdfast::journal {
 namespace {
 
+constexpr std::size_t kFirstWindowBytes = std::size_t{16} << 10U;
 constexpr std::size_t kWindowBytes = std::size_t{256} << 10U;
 
 bool BeginsGroup(const Sector& sector) {
@@ -40,7 +41,10 @@ Result<Sector> SegmentReader::At(std::uint64_t number) {
   const std::uint64_t in_window = window_.size() / kSectorBytes;
   const bool held = number >= window_sector_ && number - window_sector_ < in_window;
   if (!held) {
-    auto bytes = file_.ReadAt(number * kSectorBytes, kWindowBytes);
+    // The window grows, because a reader that follows the log finds only a few new sectors each
+    // time.
+    const std::size_t size = std::clamp(2 * window_.size(), kFirstWindowBytes, kWindowBytes);
+    auto bytes = file_.ReadAt(number * kSectorBytes, size);
     if (!bytes.ok()) {
       return bytes.error();
     }

@@ -54,8 +54,12 @@ RespParser::Result RespParser::ParseInline(std::string_view input) {
 RespParser::Result RespParser::ParseNumber(std::string_view input, std::size_t& offset,
                                            std::size_t max, long& number) {
   const std::string_view rest = input.substr(offset);
-  const std::size_t end = rest.substr(0, kNumberBytesMax).find("\r\n");
-  if (end == std::string_view::npos) {
+  // The line is a few bytes long, for which `find` with its calls of memchr and memcmp is slow.
+  const std::string_view head = rest.substr(0, kNumberBytesMax);
+  const auto ends_line = [](char first, char second) { return first == '\r' && second == '\n'; };
+  const auto end = static_cast<std::size_t>(
+      std::adjacent_find(head.begin(), head.end(), ends_line) - head.begin());
+  if (end == head.size()) {
     return rest.size() < kNumberBytesMax ? Result::kNeedMore : Break("invalid length");
   }
   const auto [stopped, failed] = std::from_chars(rest.data() + 1, rest.data() + end, number);

@@ -34,9 +34,11 @@ class RespWriter {
   }
   void Bulk(std::string_view a, std::string_view b, std::string_view c) {
     Number('$', static_cast<std::int64_t>(a.size() + b.size() + c.size()));
-    out_ += a;
-    out_ += b;
-    out_ += c;
+    for (const std::string_view piece : {a, b, c}) {
+      if (!piece.empty()) {
+        out_ += piece;
+      }
+    }
     EndLine();
   }
   void Null() { out_ += version_ == 3 ? "_\r\n" : "$-1\r\n"; }
@@ -80,7 +82,9 @@ class RespWriter {
 // A map whose size is known at its end only.
 class RespMap {
  public:
-  explicit RespMap(const RespWriter& parent) : writer_(body_, parent.version()) {}
+  explicit RespMap(const RespWriter& parent) : writer_(body_, parent.version()) {
+    body_.reserve(kUsualBytes);
+  }
 
   RespMap& Add(std::string_view key, std::string_view value) {
     Key(key).Bulk(value);
@@ -103,6 +107,8 @@ class RespMap {
   }
 
  private:
+  static constexpr std::size_t kUsualBytes = 320;  // A grant fits.
+
   std::string body_;
   RespWriter writer_;
   std::size_t size_ = 0;
