@@ -24,20 +24,20 @@ class Questions : public testing::Test {
   }
   http::HttpResponse Allow(const std::string& body) {
     return AskOverHttp({.method = "POST",
-                .target = "/v1/allow",
-                .content_type = "application/json",
-                .pool_header = {},
-                .cost_header = {},
-                .body = body});
+                        .target = "/v1/allow",
+                        .content_type = "application/json",
+                        .pool_header = {},
+                        .cost_header = {},
+                        .body = body});
   }
   http::HttpResponse Check(const std::string& target, const std::string& pool = {},
                            const std::string& cost = {}) {
     return AskOverHttp({.method = "GET",
-                .target = target,
-                .content_type = {},
-                .pool_header = pool,
-                .cost_header = cost,
-                .body = {}});
+                        .target = target,
+                        .content_type = {},
+                        .pool_header = pool,
+                        .cost_header = cost,
+                        .body = {}});
   }
 
   int status = 200;
@@ -108,11 +108,11 @@ TEST_F(Questions, RefusesWhatItDoesNotKnow) {
   EXPECT_EQ(Check("/v1/allow").status, 405);
   EXPECT_EQ(Check("/").status, 404);
   EXPECT_EQ(AskOverHttp({.method = "POST",
-                 .target = "/v1/allow",
-                 .content_type = "text/plain",
-                 .pool_header = {},
-                 .cost_header = {},
-                 .body = "{}"})
+                         .target = "/v1/allow",
+                         .content_type = "text/plain",
+                         .pool_header = {},
+                         .cost_header = {},
+                         .body = "{}"})
                 .status,
             415);
   EXPECT_TRUE(asked.empty());

@@ -160,7 +160,8 @@ TEST_F(BucketTest, ACostAboveThePoolTakesNothingAndNeverHelpsToRepeat) {
 }
 
 TEST_F(BucketTest, WhoWaitsAsLongAsHeIsToldIsAdmitted) {
-  for (const MilliTokens rate : {MilliTokens{7}, WholeTokens(3), WholeTokens(166), WholeTokens(1'000'000)}) {
+  for (const MilliTokens rate :
+       {MilliTokens{7}, WholeTokens(3), WholeTokens(166), WholeTokens(1'000'000)}) {
     Resize({rate, WholeTokens(60)}, WholeTokens(1));
     Take(Left());
     const MilliTokens cost = std::min(rate * 20, WholeTokens(50));

@@ -167,7 +167,8 @@ TEST_F(KeeperTest, AnOfferIsAppliedOnceAndAcknowledgedUntilThatIsHeard) {
 TEST_F(KeeperTest, AnOfferExtendsNothing) {
   Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
   clock.time += kValidFor;
-  keeper.Take(Offers{.start = 1, .offers = {KeeperOffer(2, {0, Tokens(60)}, Tokens(10))}}, clock.time);
+  keeper.Take(Offers{.start = 1, .offers = {KeeperOffer(2, {0, Tokens(60)}, Tokens(10))}},
+              clock.time);
   EXPECT_EQ(Take(1).verdict, Verdict::kNoLease);
 }
 
@@ -218,7 +219,8 @@ TEST_F(KeeperTest, ACostAboveTheBurstWaitsUntilItIsPaid) {
   Lease({0, Tokens(50)}, Tokens(50));
   Take(Tokens(60));
   Renewed();
-  EXPECT_EQ(Renewed({KeeperOffer(2, {0, Tokens(60)}, Tokens(10))}).demand.at(0).largest, Tokens(60));
+  EXPECT_EQ(Renewed({KeeperOffer(2, {0, Tokens(60)}, Tokens(10))}).demand.at(0).largest,
+            Tokens(60));
   EXPECT_EQ(Renewed().demand.at(0).largest, Tokens(60)) << "it has the burst, and was not back yet";
   EXPECT_TRUE(Take(Tokens(60)).admitted);
   EXPECT_EQ(Renewed().demand.at(0).largest, 0);

@@ -105,7 +105,8 @@ TEST(Protocol, BodiesMayBePacked) {
   }
   const std::string bomb =
       Compress(std::string(httpd::RequestReader::kBodyMax + 1, ' '), Coding::kGzip);
-  EXPECT_EQ(Refusal(With(HttpRequestOf(bomb), "content-encoding", "gzip")), "500 InternalServerError");
+  EXPECT_EQ(Refusal(With(HttpRequestOf(bomb), "content-encoding", "gzip")),
+            "500 InternalServerError");
 }
 
 TEST(Protocol, TellsThatItIsHealthy) {

@@ -319,7 +319,7 @@ TEST(RocksKeyspaceTest, AFullDiskIsAnErrorUntilThereIsRoomAgain) {
   const TestFolder folder;
   const SmallDisk disk(folder / "disk");
   if (!disk.mounted()) {
-    GTEST_SKIP() << "only root may mount a small disk";
+    GTEST_SKIP() << "cannot mount: only root may mount a small disk";
   }
   const std::string data = folder / "disk/data";
   const std::string ballast = folder / "disk/ballast";
