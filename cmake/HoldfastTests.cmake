@@ -68,8 +68,12 @@ function(holdfast_test name)
   endif()
 
   string(REGEX REPLACE "^holdfast_|_test$" "" prefix "${name}")
+  set(timeout 300)
+  if(HOLDFAST_SANITIZE)
+    set(timeout 900)
+  endif()
   gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60 TEST_PREFIX "${prefix}."
-                       PROPERTIES TIMEOUT 300)
+                       PROPERTIES TIMEOUT ${timeout})
   set(labels ${arg_LABELS})
   if(NOT labels)
     set(labels unit)
