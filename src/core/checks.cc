@@ -203,9 +203,12 @@ Status ValidateNamespace(std::string_view name) {
   if (why.empty()) {
     why = WhyNoLabel(name.substr(domain.size() + 1));
   }
-  return why.empty() ? Status()
-                     : InvalidArgument("namespace", std::string("DOMAIN.NAME, each ") + kLabelLimit,
-                                       "a part of namespace " + Quoted(name) + " " + why);
+  if (why.empty()) {
+    return {};
+  }
+  std::string limit = "DOMAIN.NAME, each ";
+  limit += kLabelLimit;
+  return InvalidArgument("namespace", limit, "a part of namespace " + Quoted(name) + " " + why);
 }
 
 Status ValidateRequestId(std::string_view request_id) {
