@@ -36,6 +36,10 @@ foreach(file IN ITEMS messages.h fields.h parts.h limits.h)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${core}/${file}")
 endforeach()
 
+# This test compiles the sources of the core again, so an edit of one of them must be as quick here.
+if("core" IN_LIST HOLDFAST_SEPARATE)
+  list(APPEND HOLDFAST_SEPARATE trial_part)
+endif()
 get_target_property(sources holdfast_core SOURCES)
 list(TRANSFORM sources PREPEND "${core}/")
 holdfast_test(holdfast_trial_part_test
