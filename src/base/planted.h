@@ -81,6 +81,11 @@ enum class Bug {
   kGraceFromReceipt,           // an agent's deadline and grace count from the answer to a keepalive
   kPromisesBeyondSession,      // an agent renews for longer than the service has promised to it
   kOldIncarnationBelieved,     // gossip takes the last word about a member, whatever its age
+  kRecoveryKeepsSessions,      // a session from a backup can be kept alive after a restore
+  kRecoveryKeepsQuotaLeases,   // quota agents from a backup keep their leases after a restore
+  kRecoveryForgetsAliases,     // a restored region uses the aliases of its backup
+  kAgentIgnoresHoldMax,        // an agent renews a lock beyond the hold_max of its namespace
+  kDeleteEndsLockDelay,        // a namespace can be deleted while a lock-delay runs in it
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

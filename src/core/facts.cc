@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <variant>
 
 #include "core/command.h"
@@ -38,7 +39,7 @@ const char* NameOf(const Command& command) {
 }
 
 std::uint32_t LevelOf(const Command& command) {
-  return Messages::kCommandLevels[command.body.index()];
+  return std::max(Messages::kCommandLevels[command.body.index()], FactsOf(command).first_level);
 }
 
 std::uint32_t LevelOf(const Query& query) {

@@ -21,6 +21,8 @@ struct CommandFacts {
   bool in_namespace = true;  // else it says itself, in Scope(), which namespace it is about
   bool takes_space = false;  // refused while etcd has no room for more
   bool engine_only = false;  // no client can send it
+  // The feature level that it needs, if it was added to its part later than the part's first level.
+  std::uint32_t first_level = 0;
 };
 
 struct QueryFacts {

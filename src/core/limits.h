@@ -58,6 +58,6 @@ inline constexpr Duration kGrantsBlockedMax = Seconds(172'800);
 inline constexpr std::size_t kEpochStartsKept = 64;
 
 // What this build can apply. A log that asks for more is not opened.
-inline constexpr std::uint32_t kFeatureLevelMax = 4;
+inline constexpr std::uint32_t kFeatureLevelMax = 5;
 
 }  // namespace holdfast::core

@@ -80,7 +80,8 @@ void Machine::Apply(const Batch& batch, Applied& out) {
                   floors_,
                   out,
                   kDuePerBatchMax,
-                  parts().locks.GrantsBlocked(batch.time)};
+                  parts().locks.GrantsBlocked(batch.time),
+                  feature_level_};
   now_ = batch.time;
   wall_ = context.wall;
   index_ = batch.index;

@@ -28,7 +28,7 @@ with_line(parts.h "#include \"core/sessions/sessions.h\"\n"
 with_line(parts.h "  Quota quota{namespaces};\n"
           "  Quota quota{namespaces};\n  Tallies tallies;\n")
 with_line(parts.h "self.domains)" "self.domains, self.tallies)")
-with_line(limits.h "kFeatureLevelMax = 4" "kFeatureLevelMax = 5")
+with_line(limits.h "kFeatureLevelMax = 5" "kFeatureLevelMax = 6")
 foreach(file IN ITEMS messages.h fields.h parts.h limits.h)
   set(next "${CMAKE_CURRENT_BINARY_DIR}/core/${file}.next")
   configure_file("${next}" "${CMAKE_CURRENT_BINARY_DIR}/core/${file}" COPYONLY)
