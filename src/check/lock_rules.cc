@@ -8,6 +8,11 @@
 namespace holdfast::check {
 namespace {
 
+// The command was meant for an epoch of a domain that this log does not serve. It did nothing.
+bool MissedItsEpoch(const core::Command& command, const core::Outcome& outcome) {
+  return command.domain_epoch != 0 && std::holds_alternative<core::NoSuchNamespace>(outcome);
+}
+
 bool IsRenewal(const core::Command& command) {
   return std::holds_alternative<core::Renew>(command.body) ||
          std::holds_alternative<core::KeepAlive>(command.body);
@@ -33,7 +38,8 @@ std::string LockRules::Observe(const core::Batch& batch, const core::Applied& ap
                                bool backlog) {
   Begin(batch, applied);
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
-    if (std::holds_alternative<core::KeepAlive>(batch.commands[i].body)) {
+    if (std::holds_alternative<core::KeepAlive>(batch.commands[i].body) &&
+        !MissedItsEpoch(batch.commands[i], applied.outcomes[i])) {
       OnKeepAlive(batch.commands[i], applied.outcomes[i]);
     }
   }
@@ -48,7 +54,7 @@ std::string LockRules::Observe(const core::Batch& batch, const core::Applied& ap
   // An acquire that is queued and answered in one batch is both in the outcomes and in the
   // resolutions.
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
-    if (!IsRenewal(batch.commands[i])) {
+    if (!IsRenewal(batch.commands[i]) && !MissedItsEpoch(batch.commands[i], applied.outcomes[i])) {
       OnOutcome(batch.commands[i], applied.outcomes[i]);
     }
   }
@@ -58,6 +64,7 @@ std::string LockRules::Observe(const core::Batch& batch, const core::Applied& ap
   if (std::string wrong = requests_.EndBatch(); !wrong.empty()) {
     Fail(wrong);
   }
+  ForgetEndedDomains();
   CheckOrder();
   CheckEnd(backlog);
   previous_ = now_;
@@ -108,6 +115,10 @@ void LockRules::NoteCommand(const core::Command& command, const core::Outcome& o
   } else if (const auto* change = std::get_if<core::ChangeNamespace>(&command.body);
              change != nullptr) {
     NoteNamespace(*change, outcome);
+  } else if (const auto* learn = std::get_if<core::LearnWorld>(&command.body); learn != nullptr) {
+    NoteWorld(learn->world);
+  } else if (const auto* alias = std::get_if<core::SetAlias>(&command.body); alias != nullptr) {
+    NoteAlias(*alias, outcome);
   } else if (const auto* opened = std::get_if<core::SessionOpened>(&outcome); opened != nullptr) {
     NoteSession(command.name_space, *opened);
   }
@@ -134,10 +145,13 @@ void LockRules::NoteNamespace(const core::ChangeNamespace& command, const core::
   }
   NotePolicy(command.name, changed->policy);
   if (command.verb == core::NamespaceVerb::kDelete) {
-    std::erase_if(delayed_until_,
-                  [&](const auto& entry) { return entry.first.first == command.name; });
-    requests_.OnNamespaceDeleted(command.name);
+    ForgetNamespace(command.name);
   }
+}
+
+void LockRules::ForgetNamespace(const std::string& name) {
+  std::erase_if(delayed_until_, [&](const auto& entry) { return entry.first.first == name; });
+  requests_.OnNamespaceDeleted(name);
 }
 
 void LockRules::NoteSession(const std::string& name_space, const core::SessionOpened& opened) {
@@ -263,6 +277,9 @@ void LockRules::OnRenew(const core::Command& command, const core::Outcome& outco
 
 void LockRules::OnEvent(const core::Event& event) {
   const Key key(event.name_space, event.resource);
+  if (event.kind == core::DomainMessages::kEnded) {
+    asked_.ended_domains.insert(event.name_space);
+  }
   switch (event.kind) {
     case core::EventKind::kGranted:
       return OnGranted(event);
@@ -373,7 +390,8 @@ void LockRules::OnEnded(const core::Event& event) {
     }
     return;
   }
-  if (event.cause == core::Cause::kBroken && asked_.broken_now.count(key) != 0) {
+  if ((event.cause == core::Cause::kBroken && asked_.broken_now.count(key) != 0) ||
+      EndsWithDomain(event)) {
     return;
   }
   if (!over) {
@@ -400,7 +418,7 @@ void LockRules::OnSessionEnded(const core::Event& event) {
   session.over = true;
   session.closed = event.cause == core::Cause::kSessionClosed;
   if (session.closed ? asked_.closed_sessions.count(event.capability) == 0
-                     : session.promised >= now_) {
+                     : session.promised >= now_ && !EndsWithDomain(event)) {
     Fail("I7: a session ends before its promise");
   }
 }
@@ -427,6 +445,7 @@ void LockRules::OnOutcome(const core::Command& command, const core::Outcome& out
     // Grants of this very batch came before: after it, nothing is granted at this time.
     highest_token_ = std::max(highest_token_, recover->token_floor);
     blocked_until_ = std::max(blocked_until_, now_ + recover->block);
+    world_seen_ = {};
   } else if (const auto* detach = std::get_if<core::Detach>(&command.body); detach != nullptr) {
     const auto found = waiters_.find(detach->waiter);
     if (found != waiters_.end() && found->second.attachment == detach->attachment) {

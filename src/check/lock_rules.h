@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -88,6 +89,7 @@ class LockRules final : public Rules {
     core::Token highest_before = 0;
     std::set<core::Token> tokens;
     std::set<core::Token> ended;
+    std::set<std::string, std::less<>> ended_domains;
   };
 
   void Fail(const std::string& rule);
@@ -97,6 +99,13 @@ class LockRules final : public Rules {
   void NoteNamespace(const core::ChangeNamespace& command, const core::Outcome& outcome);
   void NoteSession(const std::string& name_space, const core::SessionOpened& opened);
   void NotePolicy(const std::string& name, const core::Policy& policy);
+  void ForgetNamespace(const std::string& name);
+
+  // lock_rules_domains.cc
+  void NoteWorld(const core::World& world);
+  void NoteAlias(const core::SetAlias& command, const core::Outcome& outcome);
+  bool EndsWithDomain(const core::Event& event) const;
+  void ForgetEndedDomains();
 
   void OnRenew(const core::Command& command, const core::Outcome& outcome);
   void OnKeepAlive(const core::Command& command, const core::Outcome& outcome);
@@ -145,6 +154,7 @@ class LockRules final : public Rules {
   std::map<core::WaiterId, Waiter> waiters_;
   std::map<Key, std::set<core::WaiterId>> queues_;
   std::vector<std::pair<Key, core::WaiterId>> handed_over_;  // in this batch
+  std::pair<std::uint64_t, std::int64_t> world_seen_;        // era and revision of the global tier
   RequestChecker requests_;
   std::set<std::pair<std::string, std::uint64_t>> key_changes_;  // decided: front and sequence
 };

@@ -48,6 +48,8 @@ class AgentSite : public Site, private engine::Clock {
   // Nothing passes between the agent and the nodes; it arrives afterwards, if the link still is.
   void CutOff(Duration duration) { cut_until_ = now() + duration; }
   void BreakLinks();
+  // The highest feature level that the agent knows from its next start on.
+  void SetFeatureLevel(std::uint32_t level) { options_.level = level; }
   sidecar::Counts Counts() const { return sidecar_->Count(); }
   sidecar::Sidecar& sidecar() { return *sidecar_; }
 

@@ -128,9 +128,13 @@ void Client::Arrive(client::AttemptId attempt, int node, client::Request request
       return;
     }
     const std::uint64_t served = site_.Serve(
-        node, CommandOf(request, name_),
+        node, CommandOf(request, name_, name_space_),
         [this, attempt, node, request, again, life](engine::Reply&& reply) {
           if (!again) {
+            if (const auto sent = sent_.find(attempt);
+                reply.home != nullptr && life == life_ && sent != sent_.end()) {
+              log_.AnsweredByDomain(sent->second.logged);
+            }
             ComeBack(node, life,
                      [this, attempt, how = ReplyOf(request, reply)] { End(attempt, how); });
           }

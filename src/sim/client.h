@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <utility>
 #include <variant>
 
 #include "client/call.h"
@@ -53,6 +54,8 @@ class Client {
   void Crash();
   void SetClock(const ClockFault& fault) { clocks_.Set(site_.now(), fault); }
   void SetNastiness(const ClientNastiness& nastiness) { nastiness_ = nastiness; }
+  // The namespace of the requests that go through Send.
+  void SetNamespace(std::string name) { name_space_ = std::move(name); }
 
   std::uint64_t operations() const { return operations_; }
 
@@ -99,6 +102,7 @@ class Client {
 
   ClientLog& log_;
   ClientNastiness nastiness_;
+  std::string name_space_ = "default";
   std::map<client::AttemptId, Sent> sent_;
   int life_ = 0;
   BootTime paused_until_{};

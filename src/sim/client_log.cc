@@ -141,10 +141,24 @@ void ClientLog::Ended(std::size_t number, const std::variant<client::Reply, clie
   }
 }
 
-std::string ClientLog::Judge(std::uint64_t& undecided) const {
+check::ClientCheckOptions ClientLog::CheckOptions() {
   check::ClientCheckOptions options;
   options.rate_error_ppm = kRateErrorPpm;
-  const check::ClientVerdict verdict = check::JudgeClientHistory(ops_, options);
+  return options;
+}
+
+std::vector<ClientOp> ClientLog::Attempts(bool of_domain) const {
+  std::vector<ClientOp> attempts;
+  for (std::size_t i = 0; i < ops_.size(); ++i) {
+    if (ops_[i].answer == ClientAnswer::kNone || by_domain_.contains(i) == of_domain) {
+      attempts.push_back(ops_[i]);
+    }
+  }
+  return attempts;
+}
+
+std::string ClientLog::Judge(std::uint64_t& undecided) const {
+  const check::ClientVerdict verdict = check::JudgeClientHistory(ops_, CheckOptions());
   undecided += verdict.undecided.size();
   return verdict.First();
 }

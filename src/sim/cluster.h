@@ -76,6 +76,9 @@ class Cluster : public Site {
   // What is checked begins anew: the store holds another log now. The history is checked only if
   // it is there from its beginning.
   void BeginAnotherLog(bool from_its_beginning);
+  // A recovery has begun a new log from the state after entry `index`. The history checker goes
+  // back to that entry. Needs `keeps_entries`, and all nodes must be down.
+  void RewindTo(std::uint64_t index);
   void Pause(int node, Duration duration) override;
   // Nothing passes between the node and etcd.
   void CutOff(int node, Duration duration);
@@ -129,6 +132,7 @@ class Cluster : public Site {
   std::uint64_t store_bytes = 0;          // how large etcd says that it is
   std::uint64_t store_file_bytes = 0;     // and its file, if that is larger
   std::size_t etcd_bytes_max = 0;         // of a value that it takes; 0: any
+  bool keeps_entries = false;             // also those that are trimmed, for RewindTo
 
  private:
   friend class Node;
@@ -152,6 +156,7 @@ class Cluster : public Site {
   void Arrive(int etcd_member, BootTime at, const std::function<void()>& run);
   etcd::TxnResult Execute(const etcd::Txn& txn);
   void NoteWrites(const etcd::Txn& txn);
+  void KeepEntry(const etcd::KeyValue& slot);
   void NoteBeat(const etcd::NodeRecord& record, Beats& beats);
   void CheckTrim(const etcd::Put& record);
   void PushChanges(Node& node);
@@ -177,6 +182,7 @@ class Cluster : public Site {
 
   std::map<std::uint64_t, std::uint64_t> traces_;  // of each batch that anybody applied
   std::set<std::string> slots_;
+  std::map<std::uint64_t, journal::Entry> entries_;  // by index, with `keeps_entries`
   std::map<std::string, Beats> beats_;
   std::map<std::pair<int, int>, BootTime> pairs_cut_until_;
 };

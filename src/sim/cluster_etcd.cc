@@ -6,7 +6,9 @@
 
 #include <fmt/core.h>
 
+#include "base/check.h"
 #include "base/id.h"
+#include "engine/recovery.h"
 #include "journal/etcd_layout.h"
 #include "sim/cluster.h"
 #include "sim/node.h"
@@ -172,6 +174,7 @@ void Cluster::NoteWrites(const etcd::Txn& txn) {
       if (!slots_.insert(put->key).second) {
         Violated("one writer: a slot was written twice: " + put->key);
       }
+      KeepEntry({put->key, put->value, 0, 0});
     } else if (put->key.starts_with(Names().Nodes())) {
       const auto record = etcd::DecodeRecord<etcd::NodeRecord>({put->key, put->value, 0, 0});
       if (record.ok()) {
@@ -179,6 +182,41 @@ void Cluster::NoteWrites(const etcd::Txn& txn) {
       }
     } else if (put->key == Names().Trim()) {
       CheckTrim(*put);
+    }
+  }
+}
+
+void Cluster::KeepEntry(const etcd::KeyValue& slot) {
+  if (!keeps_entries) {
+    return;
+  }
+  if (Result<journal::Entry> entry = etcd::DecodeEntry(Names(), slot); entry.ok()) {
+    entries_.emplace(entry->index, std::move(*entry));
+  }
+}
+
+void Cluster::RewindTo(std::uint64_t index) {
+  HF_CHECK(keeps_entries, "the entries of the old log were kept");
+  const std::uint64_t observed = applied();
+  BeginAnotherLog(true);
+  entries_.erase(entries_.upper_bound(index), entries_.end());
+  core::Machine replica(first_feature_level);
+  engine::Replayer replayer(replica);
+  for (const auto& [number, entry] : entries_) {
+    const Status fed = replayer.Feed(entry);
+    HF_CHECK(fed.ok(), "the old log replays");
+    if (!replayer.completed()) {
+      continue;
+    }
+    if (number > observed) {  // It was committed, and no node lived to apply it.
+      Observe(replayer.last_batch(), replayer.last_applied(), replica);
+    } else if (checker_.has_value()) {
+      checker_->Observe(replayer.last_batch(), replayer.last_applied(), replica.HasBacklog());
+    }
+  }
+  for (const auto& [key, slot] : store_.pairs()) {
+    if (key.starts_with(Names().Slots())) {
+      KeepEntry(slot);
     }
   }
 }

@@ -19,7 +19,6 @@ Globe::Globe(std::uint64_t seed, int regions, int nodes) : dice_(Dice(seed).Spli
     Cluster& cluster = *regions_.emplace_back(std::make_unique<Cluster>(
         dice_.Next(), nodes, Nastiness{}, Site::PartOf{whole, NameOf(number) + ": "}));
     cluster.options.engine.regional = true;
-    cluster.BeginAnotherLog(false);  // its rules know neither domains nor tokens that jump
     cluster.make_annex = [this, number](Node& node) {
       region::Options own = options;
       own.name = names.contains(number) ? names.at(number) : NameOf(number);
@@ -30,6 +29,10 @@ Globe::Globe(std::uint64_t seed, int regions, int nodes) : dice_(Dice(seed).Spli
         return std::holds_alternative<core::ReleaseDomain>(command.body);
       };
       for (const core::Event& event : applied.events) {
+        if (event.kind == core::EventKind::kEnded && (event.cause == core::Cause::kSessionClosed ||
+                                                      event.cause == core::Cause::kCancelled)) {
+          rules_.OnLetGo(event.capability);
+        }
         if (event.kind != core::DomainMessages::kBegun &&
             event.kind != core::DomainMessages::kEnded) {
           continue;
@@ -78,7 +81,7 @@ void Globe::LoseLog(int number) {
     cluster.LoseDisk(node);
   }
   cluster.PutEtcdBack(journal::etcd::FakeEtcd(), true);
-  cluster.BeginAnotherLog(false);
+  cluster.BeginAnotherLog(true);
 }
 
 void Globe::Cut(int from, int to, Duration duration) {

@@ -132,6 +132,14 @@ void KeyLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) 
   }
 }
 
+// A restored key may have had successors, which the new log does not know.
+void KeyLoad::OnStateLost() {
+  newest_.clear();
+  for (Locker& locker : lockers_) {
+    locker.newest_when_sent = 0;
+  }
+}
+
 void KeyLoad::CheckAtEnd() {
   const std::size_t before = granted_.size();
   if (!site_.RunUntil([&] { return granted_.size() > before; }, Seconds(30))) {

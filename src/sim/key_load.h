@@ -18,6 +18,7 @@ class KeyLoad final : public Load {
   std::vector<Client*> clients() override { return {}; }  // they live in the nodes' fronts
   void Prepare() override;
   void OnApplied(const core::Batch& batch, const core::Applied& applied) override;
+  void OnStateLost() override;
   void CheckAtEnd() override;
 
  private:

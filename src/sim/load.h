@@ -26,6 +26,8 @@ class Load {
   virtual void Prepare() = 0;
   // A batch of the log, in its order, each once.
   virtual void OnApplied(const core::Batch& batch, const core::Applied& applied) = 0;
+  // A restore or recovery has dropped the latest batches. The next batch begins the new log.
+  virtual void OnStateLost() {}
   // When all clients have come to their end and every node has the whole log. Lets time run.
   virtual void CheckAtEnd() = 0;
 };

@@ -19,6 +19,7 @@
 #include "sim/agents_life.h"
 #include "sim/globe_life.h"
 #include "sim/gossip_life.h"
+#include "sim/mixed_run.h"
 #include "sim/planted_bugs.h"
 #include "sim/run.h"
 
@@ -28,7 +29,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 constexpr std::size_t kTimelineLines = 120;
-constexpr std::array kFlags{"", " --regions", " --agents"};  // by Lives
+constexpr std::array kFlags{"", " --regions", " --agents", " --mixed"};  // by Lives
 
 struct Options {
   std::uint64_t first = 1;
@@ -276,6 +277,7 @@ int Report(const Options& options, const Total& total, double seconds) {
   bool missing = false;
   for (const std::string& event : options.lives == Lives::kRegions  ? RareEventsOfRegions()
                                   : options.lives == Lives::kAgents ? RareEventsOfAgents()
+                                  : options.lives == Lives::kMixed  ? RareEventsOfMixedRuns()
                                                                     : RareEvents()) {
     if (!total.counts.contains(event)) {
       fmt::print("never happened: {}\n", event);
@@ -321,6 +323,9 @@ int Main(int argc, char** argv) {
   app.add_flag_callback(
       "--agents", [&] { options.lives = Lives::kAgents; },
       "Lives of processes behind agents, and of gossip");
+  app.add_flag_callback(
+      "--mixed", [&] { options.lives = Lives::kMixed; },
+      "Runs that combine features with restores, failovers, upgrades and policy changes");
   app.add_option("--members", options.members, "Only measure the gossip of so many members")
       ->check(CLI::Range(20, 5000));
   app.add_flag("--trace", options.trace, "Only print the trace of each seed: equal in every build");

@@ -1,5 +1,6 @@
 #include "sim/quota_load.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -18,9 +19,11 @@ constexpr std::uint64_t kDemand = 100;  // requests of an agent in a second, at 
 
 }  // namespace
 
-QuotaLoad::QuotaLoad(Site& site, const Dice& dice) : site_(site), dice_(dice) {
+QuotaLoad::QuotaLoad(Site& site, const Dice& dice, Reserve reserve)
+    : site_(site), dice_(dice), reserve_(reserve) {
   pools_["strict"].spec = AnySpec();
-  pools_["reserved"].spec = AnySpec();
+  core::PoolSpec& reserved = pools_["reserved"].spec = AnySpec();
+  reserved.reserve = reserve == Reserve::kAlways ? reserved.limit.burst / 10 : 0;
   for (const auto& [id, region] : std::vector<std::pair<std::string, std::string>>{
            {"a1", "a"}, {"a2", "a"}, {"b1", "b"}, {"c1", "c"}}) {
     agents_.push_back(std::make_unique<QuotaAgent>(
@@ -82,9 +85,27 @@ void QuotaLoad::OnApplied(const core::Batch& batch, const core::Applied& applied
     const auto* set = std::get_if<core::SetPool>(&batch.commands[i].body);
     const auto* is = std::get_if<core::PoolSet>(&applied.outcomes[i]);
     if (set != nullptr && is != nullptr && is->accepted) {
-      pools_[set->pool].meter.SetInForce(site_.now(), is->in_force);
+      OnPoolSet(pools_[set->pool], is->in_force);
       prepared_ = true;
     }
+    if (const auto* offered = std::get_if<core::QuotaOffered>(&applied.outcomes[i]);
+        offered != nullptr && !offered->offers.empty()) {
+      pools_[offered->offers.front().offer.pool].awaits_offer = false;
+    }
+  }
+}
+
+void QuotaLoad::OnPoolSet(Pool& pool, const QuotaSize& in_force) {
+  pool.largest = {std::max(pool.largest.rate, in_force.rate),
+                  std::max(pool.largest.burst, in_force.burst)};
+  pool.meter.SetInForce(site_.now(), pool.awaits_offer ? pool.largest : in_force);
+}
+
+void QuotaLoad::OnStateLost() {
+  epoch_ = 0;
+  for (auto& [name, pool] : pools_) {
+    pool.awaits_offer = true;
+    pool.meter.SetInForce(site_.now(), pool.largest);
   }
 }
 
@@ -93,7 +114,7 @@ void QuotaLoad::Operate() {
     if (!ending_ && dice_.OneIn(10)) {
       pool.spec = AnySpec();
       pool.spec.funded = dice_.OneIn(2);
-      pool.spec.reserve = name == "reserved" ? pool.spec.limit.burst / 10 : 0;
+      pool.spec.reserve = name == "reserved" && reserve_ != Reserve::kNever ? pool.spec.limit.burst / 10 : 0;
       site_.Count("quota changed");
     }
     if (site_.IsUp(node_) && !site_.IsPaused(node_)) {

@@ -17,11 +17,15 @@ namespace holdfast::sim {
 
 class QuotaLoad final : public Load {
  public:
-  QuotaLoad(Site& site, const Dice& dice);
+  // When one of the two pools has a reserve.
+  enum class Reserve { kAfterFirstChange, kAlways, kNever };
+
+  QuotaLoad(Site& site, const Dice& dice, Reserve reserve = Reserve::kAfterFirstChange);
 
   std::vector<Client*> clients() override;
   void Prepare() override;
   void OnApplied(const core::Batch& batch, const core::Applied& applied) override;
+  void OnStateLost() override;
   // Agents that want more than there is get what there is.
   void CheckAtEnd() override;
 
@@ -29,6 +33,10 @@ class QuotaLoad final : public Load {
   struct Pool {
     core::PoolSpec spec;
     QuotaMeter meter;
+    QuotaSize largest;  // that has ever been in force
+    // After a restore, agents may spend lost leases while the pool has a size from the backup. The
+    // largest size counts until the pool has been leased and set again.
+    bool awaits_offer = false;
   };
 
   void Do(const core::CommandBody& body);
@@ -38,10 +46,12 @@ class QuotaLoad final : public Load {
   void Coordinate();
   void Decide(const core::PoolView& pool);
   core::PoolSpec AnySpec();
+  void OnPoolSet(Pool& pool, const QuotaSize& in_force);
   void Admit(const std::string& pool, MilliTokens cost);
 
   Site& site_;
   Dice dice_;
+  const Reserve reserve_;
   ClientLog log_;  // of requests that agents do not make
   std::vector<std::unique_ptr<QuotaAgent>> agents_;
   std::map<std::string, Pool> pools_;

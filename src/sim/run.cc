@@ -15,6 +15,7 @@
 #include "sim/faults.h"
 #include "sim/globe_life.h"
 #include "sim/load.h"
+#include "sim/mixed_run.h"
 #include "sim/server.h"
 
 namespace holdfast::sim {
@@ -235,6 +236,7 @@ RunResult Run(const RunOptions& options) {
   try {
     return options.lives == Lives::kRegions  ? RunGlobe(options)
            : options.lives == Lives::kAgents ? RunAgents(options)
+           : options.lives == Lives::kMixed  ? RunMixed(options)
                                              : Life(options).Run();
   } catch (const std::exception& error) {
     RunResult result;

@@ -15,7 +15,8 @@
 
 namespace holdfast::sim {
 
-enum class Lives { kClusters, kRegions, kAgents };  // run.cc, globe_life.h, agents_life.h
+// See run.cc, globe_life.h, agents_life.h and mixed_run.h.
+enum class Lives { kClusters, kRegions, kAgents, kMixed };
 
 struct RunOptions {
   std::uint64_t seed = 1;

@@ -15,8 +15,6 @@ struct Overloaded : Ts... {
 template <typename... Ts>
 Overloaded(Ts...) -> Overloaded<Ts...>;
 
-const std::string kNamespace = "default";
-
 Id128 IdOf(const std::string& hex) {
   return ParseId(hex).value_or(Id128{});
 }
@@ -58,8 +56,8 @@ client::Failure FailureOf(const Error& error) {
   const bool nothing_done = error.code == ErrorCode::kUnavailable ||
                             error.code == ErrorCode::kOverloaded ||
                             error.code == ErrorCode::kDiskFull;
-  const bool refused =
-      error.code == ErrorCode::kInvalidArgument || error.code == ErrorCode::kUnsupported;
+  const bool refused = error.code == ErrorCode::kInvalidArgument ||
+                       error.code == ErrorCode::kUnsupported || error.code == ErrorCode::kNotFound;
   return {nothing_done ? client::FailureKind::kNothingDone
           : refused    ? client::FailureKind::kFinal
                        : client::FailureKind::kUnknown,
@@ -125,7 +123,8 @@ struct Answer {
 
 }  // namespace
 
-core::Command CommandOf(const client::Request& request, const std::string& principal) {
+core::Command CommandOf(const client::Request& request, const std::string& principal,
+                        const std::string& name_space) {
   core::CommandBody body = std::visit(
       Overloaded{
           [](const client::AcquireRequest& r) -> core::CommandBody { return AcquireFrom(r); },
@@ -157,7 +156,7 @@ core::Command CommandOf(const client::Request& request, const std::string& princ
             return core::Renew{};
           }},
       request);
-  return core::Command{principal, kNamespace, std::move(body)};
+  return core::Command{principal, name_space, std::move(body)};
 }
 
 std::variant<client::Reply, client::Failure> ReplyOf(const client::Request& request,
@@ -179,6 +178,9 @@ std::variant<client::Reply, client::Failure> ReplyOf(const client::Request& requ
              request);
   const auto* outcome = std::get_if<core::Outcome>(&reply.answer);
   HF_CHECK(outcome != nullptr, "commands have outcomes");
+  if (std::holds_alternative<core::NoSuchNamespace>(*outcome)) {
+    return FailureOf(Error{ErrorCode::kNotFound, "the namespace does not exist", {}, {}});
+  }
   std::optional<client::Reply> answer = std::visit(Answer{resource, request_id}, *outcome);
   HF_CHECK(answer.has_value(), "an outcome of what simulated clients ask");
   return std::move(*answer);

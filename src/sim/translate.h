@@ -14,7 +14,8 @@
 namespace holdfast::sim {
 
 // Of a request that the simulated clients make.
-core::Command CommandOf(const client::Request& request, const std::string& principal);
+core::Command CommandOf(const client::Request& request, const std::string& principal,
+                        const std::string& name_space);
 
 // The answer to `request`, or the failure as the client's transport would report it.
 std::variant<client::Reply, client::Failure> ReplyOf(const client::Request& request,

@@ -88,6 +88,11 @@ void Worker::Finish() {
   });
 }
 
+void Worker::Resume() {
+  finishing_ = false;
+  Deliver([] {});
+}
+
 void Worker::Forget() {
   // Locks before the sessions that they are on.
   std::erase_if(jobs_, [](const auto& job) { return !job->is_session(); });
@@ -157,7 +162,7 @@ void Worker::Wish() {
       session = other->session;
     }
   }
-  if (!session && dice_.OneIn(8)) {
+  if (options_.sessions && !session && dice_.OneIn(8)) {
     client::SessionGoal goal;
     goal.open.ttl = ttl;
     goal.open.owner = name_;
@@ -236,13 +241,16 @@ void Worker::Work(Job& job) {
   if (state == LockState::kHeld && !job.works) {
     job.works = true;
     job.write_at = now;
-    job.release_at = job.forgets ? job.release_at : now + dice_.UpTo(Seconds(4));
+    job.release_at = job.forgets ? job.release_at : now + dice_.UpTo(options_.work_max);
   }
   if (job.write_at <= now && job.lock->EnsureHeld(now)) {
     job.write_at = now + kWriteEvery;
     ++operations_;
     // What is sent now may arrive much later: then the resource has to refuse it.
     const std::uint64_t token = job.lock->current().grant->fencing_token;
+    if (on_write) {
+      on_write(job.resource, token);
+    }
     const Duration late = dice_.OneIn(30) ? dice_.UpTo(Seconds(20)) : dice_.UpTo(Millis(5));
     site_.scheduler().In(late, [this, resource = job.resource, token] {
       if (!resources_.Write(resource, token)) {

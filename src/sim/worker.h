@@ -38,6 +38,8 @@ class Worker : public Client {
     int wishes_max = 3;  // at once
     Duration ttl_min = Seconds(2);
     Duration ttl_max = Seconds(8);
+    bool sessions = true;
+    Duration work_max = Seconds(4);  // under one lock
   };
 
   Worker(Site& site, Resources& resources, ClientLog& log, int number, const Dice& dice,
@@ -45,6 +47,8 @@ class Worker : public Client {
 
   void Start() override;
   void Finish() override;
+  // Asks for locks again after Finish.
+  void Resume();
   bool Idle() const override { return jobs_.empty(); }
   std::string Describe() const override;
 
@@ -53,6 +57,8 @@ class Worker : public Client {
   std::uint64_t BelievesToHold(const std::string& resource);
   // What was acknowledged must have been applied: asks whether this lease was granted.
   std::function<bool(const std::string& lease_id, std::uint64_t token)> was_granted;
+  // Optional. Runs whenever this client writes to a resource under a lock that it has just checked.
+  std::function<void(const std::string& resource, std::uint64_t token)> on_write;
 
  private:
   struct Job {

@@ -1,0 +1,46 @@
+// The rules of locks in the log of a region. There the global tier sets the policies of domains,
+// and a domain's locks, sessions and request ids end when the domain goes to another region.
+#include "check/lock_rules.h"
+
+namespace holdfast::check {
+
+void LockRules::NoteWorld(const core::World& world) {
+  const std::pair position(world.era, world.revision);
+  if (position < world_seen_) {
+    return;  // The log ignores a late response of the global tier.
+  }
+  world_seen_ = position;
+  for (const core::Domain& domain : world.domains) {
+    for (const core::DomainNamespace& entry : domain.namespaces) {
+      if (!policies_.contains(entry.name) || PolicyOf(entry.name) != entry.policy) {
+        NotePolicy(entry.name, entry.policy);
+      }
+    }
+  }
+}
+
+// An alias replaces the local namespace of its name.
+void LockRules::NoteAlias(const core::SetAlias& command, const core::Outcome& outcome) {
+  if (core::Succeeded(outcome) && !command.target.empty()) {
+    ForgetNamespace(command.name);
+    NotePolicy(command.name, core::Policy{});
+  }
+}
+
+bool LockRules::EndsWithDomain(const core::Event& event) const {
+  return event.cause == core::Cause::kNamespaceDeleted &&
+         asked_.ended_domains.contains(core::DomainOf(event.name_space));
+}
+
+void LockRules::ForgetEndedDomains() {
+  if (asked_.ended_domains.empty()) {
+    return;
+  }
+  for (const auto& [name, policy] : policies_) {
+    if (asked_.ended_domains.contains(core::DomainOf(name))) {
+      ForgetNamespace(name);
+    }
+  }
+}
+
+}  // namespace holdfast::check
