@@ -16,6 +16,7 @@ const std::vector<Row>& Table() {
              QuotaTable(),
              RegionTable(),
              GossipTable(),
+             RecoveryTable(),
          }) {
       rows.insert(rows.end(), std::make_move_iterator(part.begin()),
                   std::make_move_iterator(part.end()));

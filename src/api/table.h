@@ -64,5 +64,6 @@ std::vector<Row> AdminTable();
 std::vector<Row> QuotaTable();
 std::vector<Row> RegionTable();
 std::vector<Row> GossipTable();
+std::vector<Row> RecoveryTable();
 
 }  // namespace holdfast::api

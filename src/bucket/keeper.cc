@@ -155,10 +155,25 @@ void Keeper::Take(const Answer& answer, BootTime now) {
     validity_.EndLeases();
     return;
   }
-  if (unanswered_ && answer.seq == unanswered_->seq) {
+  const bool renewed = unanswered_ && answer.seq == unanswered_->seq;
+  if (renewed) {
     Renewed(answer.valid_for, now);
   }
   Apply(answer.offers, now);
+  if (renewed && answer.seq == 1) {
+    DropUnconfirmedReserves(now);
+  }
+}
+
+// The response to the first renewal of a start offers every reserve that the coordinator counts.
+// After a restore it may not know one, and renewals must not keep that one alive.
+void Keeper::DropUnconfirmedReserves(BootTime now) {
+  for (auto& [pool, lease] : leases_) {
+    if (lease.applied.epoch == 0 && lease.applied.reserve > 0) {
+      lease.applied.reserve = 0;
+      lease.bucket->Resize(lease.applied, now);
+    }
+  }
 }
 
 void Keeper::Take(const Offers& offers, BootTime now) {

@@ -82,6 +82,7 @@ class Keeper {
   Renew NextRenewal();
   void Renewed(Duration valid_for, BootTime now);
   void Apply(const std::vector<Offer>& offers, BootTime now);
+  void DropUnconfirmedReserves(BootTime now);
   void SendNextAt(BootTime time);
   // When to renew before it is time; never, if nobody is in a hurry.
   BootTime SendEarlyAt() const;

@@ -67,6 +67,12 @@ std::string LockRules::Observe(const core::Batch& batch, const core::Applied& ap
   ForgetEndedDomains();
   CheckOrder();
   CheckEnd(backlog);
+  blocks_.EndBatch(batch);
+  for (const core::Outcome& outcome : applied.outcomes) {
+    if (const auto* set = std::get_if<core::FeatureLevelSet>(&outcome); set != nullptr) {
+      feature_level_ = set->level;
+    }
+  }
   previous_ = now_;
   return violation_;
 }
@@ -89,6 +95,7 @@ void LockRules::Begin(const core::Batch& batch, const core::Applied& applied) {
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     NoteCommand(batch.commands[i], applied.outcomes[i]);
   }
+  blocks_.BeginBatch(batch, applied);
   requests_.BeginBatch(applied.resolutions, now_);
 }
 
@@ -145,7 +152,16 @@ void LockRules::NoteNamespace(const core::ChangeNamespace& command, const core::
   }
   NotePolicy(command.name, changed->policy);
   if (command.verb == core::NamespaceVerb::kDelete) {
+    CheckNoDelay(command.name);
     ForgetNamespace(command.name);
+  }
+}
+
+void LockRules::CheckNoDelay(const std::string& name) {
+  for (const auto& [key, until] : delayed_until_) {
+    if (key.first == name && now_ <= until && feature_level_ >= core::kStrictRulesLevel) {
+      Fail("the lock-delay of " + Named(key) + " ends early, with its namespace");
+    }
   }
 }
 
@@ -209,7 +225,7 @@ void LockRules::OnKeepAlive(const core::Command& command, const core::Outcome& o
   const auto found = sessions_.find(id);
   if (kept == nullptr || !kept->alive) {
     if (found != sessions_.end() && found->second.name_space == command.name_space &&
-        !found->second.over && found->second.promised >= previous_) {
+        !found->second.over && !found->second.recovered && found->second.promised >= previous_) {
       Fail("I7: a keepalive is refused before the session's promise is over");
     }
     return;
@@ -218,6 +234,9 @@ void LockRules::OnKeepAlive(const core::Command& command, const core::Outcome& o
     return Fail("I4: a session that is over is kept alive");
   }
   Session& session = found->second;
+  if (session.recovered) {
+    Fail("I4: a session from before a recovery is kept alive");
+  }
   if (Latest(session.deadline, session.renewed_at, session.ttl) < previous_) {
     Fail("I7: a session is revived after its deadline");
   }
@@ -241,7 +260,8 @@ void LockRules::OnRenew(const core::Command& command, const core::Outcome& outco
           !IsZero(lease->session) && !lease->provisional && !lease->revoking &&
           sessions_.at(lease->session).promised >= now_ && !sessions_.at(lease->session).over;
       const bool promised = IsZero(lease->session) ? lease->promised >= now_ : on_live_session;
-      if (!reason && promised && refused->remaining == Duration{}) {
+      if (!reason && promised && refused->remaining == Duration{} &&
+          !IsOnRecoveredSession(*lease)) {
         Fail("I7: a renewal of " + Named(key) + " is refused before its promise is over");
       }
     }
@@ -256,6 +276,9 @@ void LockRules::OnRenew(const core::Command& command, const core::Outcome& outco
   }
   if (Latest(*lease) < previous_) {
     Fail("I4: a lease of " + Named(key) + " is revived after its deadline");
+  }
+  if (IsOnRecoveredSession(*lease)) {
+    Fail("I4: " + Named(key) + " is renewed on a session from before a recovery");
   }
   if (lease->revoking) {
     Fail("I7: a lease of " + Named(key) + " is renewed while it is revoked");
@@ -322,7 +345,7 @@ void LockRules::OnGranted(const core::Event& event) {
   if (past_.count(event.capability) != 0) {
     Fail("I4: a lease id of " + Named(key) + " is used again");
   }
-  if (now_ <= blocked_until_) {
+  if (now_ <= blocked_until_ || blocks_.Left(key.first, now_).locks > Duration{}) {
     Fail("I2: " + Named(key) + " is granted while a recovery blocks grants");
   }
   if (const auto delay = delayed_until_.find(key);
@@ -446,6 +469,8 @@ void LockRules::OnOutcome(const core::Command& command, const core::Outcome& out
     highest_token_ = std::max(highest_token_, recover->token_floor);
     blocked_until_ = std::max(blocked_until_, now_ + recover->block);
     world_seen_ = {};
+  } else if (const auto* begin = std::get_if<core::BeginRecovery>(&command.body)) {
+    OnRecovery(*begin);
   } else if (const auto* detach = std::get_if<core::Detach>(&command.body); detach != nullptr) {
     const auto found = waiters_.find(detach->waiter);
     if (found != waiters_.end() && found->second.attachment == detach->attachment) {
@@ -459,9 +484,12 @@ void LockRules::OnAcquire(const core::Command& command, const core::Outcome& out
   const auto lookup = [&](const Id128& id) {
     const auto past = past_.find(id);
     const auto at = lease_at_.find(id);
+    const Lease* lease = at == lease_at_.end() ? nullptr : &current_[at->second];
+    const bool recovered = lease != nullptr && IsOnRecoveredSession(*lease);
     return RequestChecker::LeaseState{
-        new_leases_.count(id) != 0, at != lease_at_.end() && current_[at->second].promised >= now_,
-        past != past_.end() && past->second.index < index_};
+        new_leases_.count(id) != 0, lease != nullptr && lease->promised >= now_ && !recovered,
+        recovered || (past != past_.end() && past->second.index < index_),
+        blocks_.Left(command.name_space, now_).locks > Duration{}};
   };
   const Duration memory = PolicyOf(command.name_space).request_memory;
   if (std::string wrong = requests_.OnAcquire(command, outcome, memory, lookup); !wrong.empty()) {

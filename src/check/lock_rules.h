@@ -19,6 +19,7 @@
 
 #include "base/id.h"
 #include "base/time.h"
+#include "check/recovery_blocks.h"
 #include "check/request_checker.h"
 #include "check/rules.h"
 #include "core/command.h"
@@ -46,6 +47,7 @@ class LockRules final : public Rules {
     Duration ttl{};
     bool over = false;
     bool closed = false;
+    bool recovered = false;  // It is from before a recovery, which has ended it for its client.
   };
   struct Lease {
     Id128 id{};
@@ -99,6 +101,7 @@ class LockRules final : public Rules {
   void NoteNamespace(const core::ChangeNamespace& command, const core::Outcome& outcome);
   void NoteSession(const std::string& name_space, const core::SessionOpened& opened);
   void NotePolicy(const std::string& name, const core::Policy& policy);
+  void CheckNoDelay(const std::string& name);
   void ForgetNamespace(const std::string& name);
 
   // lock_rules_domains.cc
@@ -124,6 +127,8 @@ class LockRules final : public Rules {
   void NoteKeys(const core::Command& command, const core::Outcome& outcome);
   void OnKeysChanged(const core::Command& command);
   void OnAllotted(core::Token token);
+  void OnRecovery(const core::BeginRecovery& command);
+  bool IsOnRecoveredSession(const Lease& lease) const;
   void CheckOrder();
   void CheckEnd(bool backlog);
 
@@ -140,6 +145,8 @@ class LockRules final : public Rules {
   Asked asked_;
   core::Token highest_token_ = 0;
   Timestamp blocked_until_ = Timestamp::min();
+  RecoveryBlocks blocks_;
+  std::uint32_t feature_level_ = 1;  // when the batch began
   std::optional<Timestamp> last_epoch_;
   Duration longest_grace_{};
   std::map<std::string, core::Policy> policies_;

@@ -1,8 +1,24 @@
-// The rules of locks in the log of a region. There the global tier sets the policies of domains,
-// and a domain's locks, sessions and request ids end when the domain goes to another region.
+// The rules of locks where a log does not simply continue: after a recovery, and in a region. There
+// the global tier sets the policies of domains, and a domain's locks, sessions and request ids end
+// when the domain goes to another region.
+#include <algorithm>
+
 #include "check/lock_rules.h"
 
 namespace holdfast::check {
+
+void LockRules::OnRecovery(const core::BeginRecovery& command) {
+  highest_token_ = std::max(highest_token_, command.token_floor);
+  world_seen_ = {};
+  for (auto& [id, session] : sessions_) {
+    session.recovered = true;
+  }
+}
+
+bool LockRules::IsOnRecoveredSession(const Lease& lease) const {
+  const auto session = sessions_.find(lease.session);
+  return session != sessions_.end() && session->second.recovered;
+}
 
 void LockRules::NoteWorld(const core::World& world) {
   const std::pair position(world.era, world.revision);
@@ -22,6 +38,7 @@ void LockRules::NoteWorld(const core::World& world) {
 // An alias replaces the local namespace of its name.
 void LockRules::NoteAlias(const core::SetAlias& command, const core::Outcome& outcome) {
   if (core::Succeeded(outcome) && !command.target.empty()) {
+    CheckNoDelay(command.name);
     ForgetNamespace(command.name);
     NotePolicy(command.name, core::Policy{});
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "core/quota/limits.h"
 
@@ -50,6 +51,7 @@ std::string QuotaRules::Observe(const core::Batch& batch, const core::Applied& a
                                 bool /*backlog*/) {
   index_ = batch.index;
   now_ = batch.time;
+  blocks_.BeginBatch(batch, applied);
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     if (const auto* renewed = std::get_if<core::QuotaRenewed>(&applied.outcomes[i])) {
       const core::Command& command = batch.commands[i];
@@ -78,6 +80,7 @@ std::string QuotaRules::Observe(const core::Batch& batch, const core::Applied& a
     OnOther(batch.commands[i], applied.outcomes[i]);
   }
   free(true);
+  blocks_.EndBatch(batch);
   return violation_;
 }
 
@@ -86,6 +89,8 @@ void QuotaRules::OnOther(const core::Command& command, const core::Outcome& outc
     OnOffered(command, *offered);
   } else if (const auto* leave = std::get_if<core::LeaveQuota>(&command.body)) {
     OnLeave(command, *leave);
+  } else if (std::holds_alternative<core::BeginRecovery>(command.body)) {
+    OnRecovery();
   } else if (!core::Succeeded(outcome)) {
     return;
   } else if (const auto* set = std::get_if<core::SetPool>(&command.body)) {
@@ -98,13 +103,23 @@ void QuotaRules::OnOther(const core::Command& command, const core::Outcome& outc
   }
 }
 
+void QuotaRules::OnRecovery() {
+  for (auto& [key, pool] : pools_) {
+    pool.pot = 0;
+  }
+  for (auto& [key, agent] : agents_) {
+    agent.voided = true;
+  }
+}
+
 void QuotaRules::OnSetPool(const core::Command& command, const core::SetPool& set) {
   const auto [at, is_new] = pools_.try_emplace(Key(command.name_space, set.pool));
   Pool& pool = at->second;
   // A pool that was dropped and is gone begins anew; one that still counts goes on.
   const bool begins = is_new || (pool.spec.limit == QuotaSize{} && pool.leases.empty());
   pool.spec = set.spec;
-  AddTokens(pool, begins ? BurstOf(set.spec) : 0);
+  const bool blocked = blocks_.Left(command.name_space, now_).quota > Duration{};
+  AddTokens(pool, begins && !blocked ? BurstOf(set.spec) : 0);
 }
 
 void QuotaRules::OnOffered(const core::Command& command, const core::QuotaOffered& offered) {
@@ -125,6 +140,9 @@ void QuotaRules::OnOffered(const core::Command& command, const core::QuotaOffere
     lease.offered = offer.lease;
     lease.epoch = offer.epoch;
     const core::QuotaLease after = Counted(pool);
+    if (blocks_.Left(command.name_space, now_).quota > Duration{} && after != before) {
+      Fail("a lease of " + offer.pool + " grows while a recovery blocks its namespace");
+    }
     if (after.size.rate > before.size.rate && after.size.rate > pool.spec.limit.rate) {
       Fail("rates of " + offer.pool + " add up to more than R");
     }
@@ -146,12 +164,16 @@ void QuotaRules::OnRenewed(const core::Command& command, const core::RenewQuota&
   if (renew.start < agent.start && !agent.left && agent.counts_until > now_) {
     Fail("an older start of " + renew.agent + " is renewed");
   }
+  const bool voided = std::exchange(agent.voided, false);
+  if (voided && !renew.first) {
+    Fail("the leases of " + renew.agent + " from before a recovery are renewed");
+  }
   // An agent that is over may be forgotten, and begin again with any start.
   if (renew.start != agent.start || agent.left) {
     agent.start = renew.start;
     agent.counts_until = agent.left ? Timestamp{} : agent.counts_until;
     agent.left = false;
-    StartAnew(command, renew);
+    StartAnew(command, renew, voided);
   }
   for (const core::QuotaReceipt& receipt : renew.receipts) {
     OnReceipt(command, renew.agent, receipt);
@@ -166,11 +188,13 @@ void QuotaRules::OnRenewed(const core::Command& command, const core::RenewQuota&
 }
 
 // It goes on at the sizes that were offered last, and has to acknowledge them.
-void QuotaRules::StartAnew(const core::Command& command, const core::RenewQuota& renew) {
+void QuotaRules::StartAnew(const core::Command& command, const core::RenewQuota& renew,
+                           bool voided) {
   for (auto& [key, pool] : pools_) {
     const auto lease = pool.leases.find(renew.agent);
     if (key.first == command.name_space && lease != pool.leases.end()) {
       core::QuotaLease size = lease->second.offered.value_or(lease->second.size);
+      size.size = voided ? QuotaSize{} : size.size;
       size.reserve = Counted(lease->second).reserve;
       lease->second = Lease{size, size, 0, false};
       AddTokens(pool, 0);

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/time.h"
+#include "check/recovery_blocks.h"
 #include "check/rules.h"
 
 namespace holdfast::check {
@@ -37,6 +38,7 @@ class QuotaRules final : public Rules {
     std::uint64_t start = 0;
     Timestamp counts_until{};
     bool left = false;                            // with a farewell
+    bool voided = false;                          // by a recovery, until it starts again
     std::map<std::string, std::uint64_t> epochs;  // of the last offers, by pool
   };
   using Key = std::pair<std::string, std::string>;  // namespace, and pool or agent
@@ -49,11 +51,12 @@ class QuotaRules final : public Rules {
   static void AddTokens(Pool& pool, MilliTokens tokens);
 
   void OnOther(const core::Command& command, const core::Outcome& outcome);
+  void OnRecovery();
   void OnSetPool(const core::Command& command, const core::SetPool& set);
   void OnOffered(const core::Command& command, const core::QuotaOffered& offered);
   void OnRenewed(const core::Command& command, const core::RenewQuota& renew,
                  const core::QuotaRenewed& renewed);
-  void StartAnew(const core::Command& command, const core::RenewQuota& renew);
+  void StartAnew(const core::Command& command, const core::RenewQuota& renew, bool voided);
   void OnReceipt(const core::Command& command, const std::string& agent,
                  const core::QuotaReceipt& receipt);
   void OnLeave(const core::Command& command, const core::LeaveQuota& leave);
@@ -62,6 +65,7 @@ class QuotaRules final : public Rules {
   std::string violation_;
   std::uint64_t index_ = 0;
   Timestamp now_{};
+  RecoveryBlocks blocks_;
   std::map<Key, Pool> pools_;
   std::map<Key, Agent> agents_;
 };

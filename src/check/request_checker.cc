@@ -194,6 +194,10 @@ std::string RequestChecker::SameAnswer(const std::string& id, Request& request,
         return same ? std::string()
                     : "I6: request " + id + " is granted a second lease, or one that is over";
       }
+      if (refused != nullptr && refused->code == core::RefusalCode::kGrantsBlocked &&
+          lookup(request.id).blocked) {
+        return {};
+      }
       if (lookup(request.id).current) {
         return "I6: request " + id + " holds, but is not told so when it asks again";
       }

@@ -26,6 +26,7 @@ class RequestChecker {
     bool is_new = false;   // it was granted in this batch
     bool current = false;  // at the end of the batch it is in force, and a promise of it runs
     bool over = false;     // it had ended before the batch
+    bool blocked = false;  // a recovery blocks its namespace, and may withhold it from a retry
   };
   using LeaseLookup = std::function<LeaseState(const Id128&)>;
 

@@ -21,7 +21,7 @@ holdfast_module(region_stage
 
 holdfast_module(cli
   SOURCES agent_grpc.cc agent_parts.cc agent_verb.cc answers.cc audit_verb.cc bench_program.cc cluster_tools.cc
-          completion_verb.cc demo.cc members_verb.cc
+          block_verbs.cc completion_verb.cc demo.cc members_verb.cc
           demo_run.cc demo_verb.cc doctor_verb.cc election_verbs.cc feature_level.cc fence_verbs.cc redlock_verb.cc
           holding_command.cc journal_rows.cc journal_verbs.cc lock_verbs.cc look_verbs.cc
           lossy_proxy.cc namespace_transfer.cc namespace_verbs.cc pool_options.cc quota_answers.cc

@@ -56,7 +56,9 @@ void AddFeatureLevelVerb(CommandLine& line) {
                  "Let the service begin what came with a later release. Do it when all nodes run "
                  "that release: there is no way back, and an older program refuses the data from "
                  "then on. `holdfast status` shows the present level.")
-      .Number("LEVEL", *level, "2: quotas; 3: Redis locks, and tokens for Redlock; 4: regions")
+      .Number("LEVEL", *level,
+              "2: quotas; 3: Redis locks, and tokens for Redlock; 4: regions; "
+              "5: the rules that came after release 98848d7")
       .Required()
       .Example("holdfast feature-level 2")
       .Exits({kOutcomeUnknown, kNotAcquired})

@@ -23,6 +23,7 @@ int main(int argc, char** argv) {
   AddTopVerb(line);
   AddNamespaceVerbs(line);
   AddNamespaceTransfer(line);
+  AddBlockVerbs(line);
   AddQuotaVerbs(line);
   AddQuotaLookVerbs(line);
   AddQuotaDemoVerb(line);

@@ -11,6 +11,7 @@ void AddAuditVerb(CommandLine& line);
 void AddClusterVerbs(CommandLine& line);
 void AddCompletionVerb(CommandLine& line);
 void AddDoctorVerb(CommandLine& line);
+void AddBlockVerbs(CommandLine& line);
 void AddFeatureLevelVerb(CommandLine& line);
 void AddFenceVerbs(CommandLine& line);
 void AddMembersVerb(CommandLine& line);

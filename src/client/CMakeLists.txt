@@ -4,7 +4,7 @@ holdfast_module(client
           lease_keeper.cc lease_messages.cc leases.cc lock_flow.cc names.cc observe.cc offer_listener.cc
           process_agent.cc quota.cc renewal.cc retry.cc runner.cc session.cc session_flow.cc tally.cc
           redis_master.cc redis_wire.cc redlock.cc redlock_flow.cc transport.cc watermark.cc wire_members.cc
-          wire_regions.cc
+          wire_recovery.cc wire_regions.cc
   DEPS base bucket proto
   TESTS call_test.cc deadline_test.cc lease_keeper_test.cc lease_messages_test.cc lock_flow_test.cc
         observe_test.cc redlock_test.cc session_flow_test.cc tally_test.cc wire_test.cc)

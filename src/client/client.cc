@@ -345,6 +345,15 @@ Result<NamespaceResult> Client::DeleteNamespace(const std::string& name) {
   return impl_->Ask<NamespaceResult>(Repeat::kOnce, EncodeDeleteNamespace(name), DecodeNamespace);
 }
 
+Result<Blocks> Client::ListBlocks() {
+  return impl_->Ask<Blocks>(Repeat::kRead, EncodeListBlocks(), DecodeBlocks);
+}
+
+Result<Block> Client::LiftBlock(const std::optional<std::string>& name_space,
+                                const std::string& reason) {
+  return impl_->Ask<Block>(Repeat::kOnce, EncodeLiftBlock(name_space, reason), DecodeLiftedBlock);
+}
+
 Result<FeatureLevelResult> Client::SetFeatureLevel(std::uint32_t level) {
   return impl_->Ask<FeatureLevelResult>(Repeat::kIdempotent, EncodeSetFeatureLevel(level),
                                         DecodeFeatureLevel);

@@ -11,6 +11,7 @@
 #include "client/machine.h"
 #include "holdfast/members.h"
 #include "holdfast/pools.h"
+#include "holdfast/recovery.h"
 #include "holdfast/regions.h"
 #include "holdfast/result.h"
 #include "holdfast/types.h"
@@ -48,6 +49,8 @@ RawRequest EncodeListPools(const std::string& namespace_name, const std::string&
                            const std::string& page_token);
 RawRequest EncodeDescribeRegions();
 RawRequest EncodeListMembers();
+RawRequest EncodeListBlocks();
+RawRequest EncodeLiftBlock(const std::optional<std::string>& name_space, const std::string& reason);
 RawRequest EncodeSteerRegions(const SteerRequest& request);
 RawRequest EncodeAliasNamespace(const std::string& name, const std::string& target);
 
@@ -82,6 +85,8 @@ Result<Pool> DecodeDescribePool(std::string_view body);
 Result<PoolPage> DecodeListPools(std::string_view body);
 Result<RegionsStatus> DecodeRegions(std::string_view body);
 Result<Members> DecodeMembers(std::string_view body);
+Result<Blocks> DecodeBlocks(std::string_view body);
+Result<Block> DecodeLiftedBlock(std::string_view body);
 Result<SteerResult> DecodeSteerRegions(std::string_view body);
 
 // The answer to `request`, which tells its type.

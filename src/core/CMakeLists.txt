@@ -7,10 +7,11 @@ holdfast_module(core
           log/messages.cc
           namespaces/messages.cc namespaces/namespaces.cc namespaces/policy.cc
           quota/agents.cc quota/messages.cc quota/quota.cc quota/snapshot.cc
+          recovery/messages.cc recovery/promises.cc recovery/recovery.cc
           requests/requests.cc requests/snapshot.cc
           sessions/messages.cc sessions/sessions.cc
   DEPS base
   LIBS absl::btree absl::flat_hash_map absl::flat_hash_set
   TESTS domains/domains_test.cc grace_test.cc hash_test.cc machine_test.cc quota/quota_test.cc
-        requests_test.cc slab_test.cc slot_index_test.cc
+        recovery/recovery_test.cc requests_test.cc slab_test.cc slot_index_test.cc
         snapshot_test.cc timers_test.cc validate_test.cc)

@@ -22,7 +22,7 @@ struct Context {
   const EpochFloors& floors;
   Applied& out;
   std::size_t due_left = 0;     // how much more may be expired, drained and forgotten in this batch
-  bool grants_blocked = false;  // after a recovery with lost state
+  bool grants_blocked = false;  // by a RecoverState
   // The feature level at the start of the batch. A changed effect of a released command depends on
   // it, so that existing logs replay as they were written.
   std::uint32_t feature_level = 0;

@@ -24,4 +24,5 @@
 #include "core/log/fields.h"
 #include "core/namespaces/fields.h"
 #include "core/quota/fields.h"
+#include "core/recovery/fields.h"
 #include "core/sessions/fields.h"

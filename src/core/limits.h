@@ -57,6 +57,10 @@ inline constexpr Duration kGrantsBlockedMax = Seconds(172'800);
 // far.
 inline constexpr std::size_t kEpochStartsKept = 64;
 
+// From this feature level on, a namespace cannot be deleted while a lock-delay runs in it, and the
+// id of a quota agent belongs to one principal. Below it only admission checks these rules.
+inline constexpr std::uint32_t kStrictRulesLevel = 5;
+
 // What this build can apply. A log that asks for more is not opened.
 inline constexpr std::uint32_t kFeatureLevelMax = 5;
 

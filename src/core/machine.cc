@@ -7,6 +7,7 @@
 #include "core/hash.h"
 #include "core/limits.h"
 #include "core/parts.h"
+#include "core/recovery/promises.h"
 #include "core/timers.h"
 #include "core/validate.h"
 
@@ -141,8 +142,9 @@ Outcome Machine::Run(Context& context, const Command& command) {
   }
   return std::visit(
       [&](const auto& body) {
-        return Parts::Give(
-            parts(), [&](auto&... part) { return RunBy(context, from, body, *this, part...); });
+        return Parts::Give(parts(), [&](auto&... part) {
+          return RunBy(context, from, body, *this, parts().recovery, part...);
+        });
       },
       command.body);
 }
@@ -157,8 +159,9 @@ View Machine::Answer(const Query& query, Timestamp as_of) const {
             return NoSuchNamespace{};
           }
         }
-        return Parts::Give(
-            parts(), [&](const auto&... part) { return AnswerBy(look, any, *this, part...); });
+        return Parts::Give(parts(), [&](const auto&... part) {
+          return AnswerBy(look, any, *this, parts().recovery, part...);
+        });
       },
       query);
 }
@@ -176,6 +179,15 @@ FeatureLevelSet Machine::Run(Context& /*context*/, const Origin& /*from*/,
 
 Done Machine::Run(Context& context, const Origin& from, const RecoverState& command) {
   parts().locks.Run(context, from, command);
+  if (feature_level_ >= Domains::kFirstLevel) {
+    parts().domains.OnRecovery(context);
+  }
+  return {};
+}
+
+Done Machine::Run(Context& context, const Origin& /*from*/, const BeginRecovery& command) {
+  parts().recovery.Begin(context.now, command);
+  parts().locks.RaiseTokens(command.token_floor);
   Parts::ForEach(parts(), feature_level_, [&](Part& part) { part.OnRecovery(context); });
   return {};
 }
@@ -192,8 +204,10 @@ CountsView Machine::Answer(const Look& look, const GetCounts& /*query*/) const {
   counts.time = now_;
   counts.feature_level = feature_level_;
   counts.expiry_lag = std::max(now_ - timers_->First(now_), Duration{});
+  counts.grants_blocked_for = parts().recovery.LongestLeft(look.as_of);
   if (locks.GrantsBlocked(look.as_of)) {
-    counts.grants_blocked_for = locks.blocked_until() - look.as_of;
+    counts.grants_blocked_for =
+        std::max(counts.grants_blocked_for, locks.blocked_until() - look.as_of);
   }
   return counts;
 }
@@ -224,25 +238,28 @@ Status Machine::Admit(const Command& command) const {
       return NoNamespace(command.name_space);
     }
   }
+  const Look look{floors_, now_, id};
   return std::visit(
       [&](const auto& body) {
         Status admitted;
         const auto ask = [&](const auto& part) {
           if constexpr (requires { part.Admit(id, body); }) {
             admitted = part.Admit(id, body);
+          } else if constexpr (requires { part.Admit(look, command.principal, body); }) {
+            admitted = part.Admit(look, command.principal, body);
           }
         };
+        ask(parts().recovery);
         Parts::Give(parts(), [&](const auto&... part) { (ask(part), ...); });
         return admitted;
       },
       command.body);
 }
 
-Duration Machine::LongestPromise() const {
-  Duration longest{};
-  Parts::ForEach(parts(), feature_level_,
-                 [&](const Part& part) { longest = std::max(longest, part.LongestTtl()); });
-  return parts().namespaces.LongestPromise(longest);
+BeginRecovery Machine::PlanRecovery(const RecoverySettings& settings) const {
+  Promises promises;
+  Parts::ForEach(parts(), feature_level_, [&](const Part& part) { part.AddPromises(promises); });
+  return promises.Plan(settings);
 }
 
 Duration Machine::TimeLeft(const Command& command) const {

@@ -27,6 +27,7 @@ class Domains;
 struct Look;
 struct Origin;
 struct Parts;
+struct RecoverySettings;
 class Timers;
 
 class Machine {
@@ -53,9 +54,9 @@ class Machine {
   // For a renewal or keepalive: how long it can wait until its lease is over; zero if there is
   // none. `command` is one.
   Duration TimeLeft(const Command& command) const;
-  // The longest time for which a lease that this state has never heard of, or a renewal, could
-  // still be promised to somebody. Without the failover grace. Slow: for a recovery.
-  Duration LongestPromise() const;
+  // The command that begins a recovery from this state. Each namespace is blocked for the longest
+  // time for which a client could still rely on a promise that this state does not know. Slow.
+  BeginRecovery PlanRecovery(const RecoverySettings& settings) const;
 
   Timestamp now() const { return now_; }
   WallTime wall() const { return wall_; }
@@ -94,6 +95,7 @@ class Machine {
   static Done Run(Context& context, const Origin& from, const EpochStart& command);
   FeatureLevelSet Run(Context& context, const Origin& from, const SetFeatureLevel& command);
   Done Run(Context& context, const Origin& from, const RecoverState& command);
+  Done Run(Context& context, const Origin& from, const BeginRecovery& command);
   CountsView Answer(const Look& look, const GetCounts& query) const;
   void Trace(const Applied& out);
 

@@ -9,13 +9,23 @@ namespace holdfast::core {
 namespace {
 
 constexpr std::uint32_t kStateFormat = 1;
+// The same, followed by the section of a recovery that is in progress.
+constexpr std::uint32_t kStateFormatWithRecovery = 2;
 
 }  // namespace
 
 void Machine::Save(const Saver::Sink& sink) const {
   Saver saver(sink);
-  saver(kStateFormat, feature_level_, now_, wall_, index_, epoch_, trace_, floors_.starts());
+  const bool recovering = parts().recovery.IsInProgress(now_);
+  saver(recovering ? kStateFormatWithRecovery : kStateFormat, feature_level_, now_, wall_, index_,
+        epoch_, trace_, floors_.starts());
   Parts::ForEach(parts(), feature_level_, [&](const Part& part) { part.Save(saver); });
+  if (feature_level_ >= kStrictRulesLevel) {
+    parts().quota.SaveOwners(saver);
+  }
+  if (recovering) {
+    parts().recovery.Save(saver);
+  }
   saver.Flush();
 }
 
@@ -26,10 +36,11 @@ Result<std::unique_ptr<Machine>> Machine::Load(std::string_view bytes) {
   std::uint32_t format = 0;
   std::vector<EpochFloors::Start> starts;
   reader(format, machine->feature_level_);
-  if (in.ok() && (format != kStateFormat || machine->feature_level_ > kFeatureLevelMax)) {
+  if (in.ok() && (format < kStateFormat || format > kStateFormatWithRecovery ||
+                  machine->feature_level_ > kFeatureLevelMax)) {
     return Error{ErrorCode::kUnsupported,
                  "the snapshot has format " + std::to_string(format) + " and feature level " +
-                     std::to_string(machine->feature_level_) + ", this build knows 1 and " +
+                     std::to_string(machine->feature_level_) + ", this build knows up to 2 and " +
                      std::to_string(kFeatureLevelMax),
                  {},
                  {}};
@@ -38,6 +49,12 @@ Result<std::unique_ptr<Machine>> Machine::Load(std::string_view bytes) {
   machine->floors_.Restore(std::move(starts));
   Parts::ForEach(machine->parts(), machine->feature_level_,
                  [&](Part& part) { part.Load(reader, *machine->timers_); });
+  if (machine->feature_level_ >= kStrictRulesLevel) {
+    machine->parts().quota.LoadOwners(reader);
+  }
+  if (format == kStateFormatWithRecovery) {
+    machine->parts().recovery.Load(reader);
+  }
   if (!in.ok() || !in.AtEnd()) {
     return Error{ErrorCode::kCorrupt, "the snapshot does not decode", {}, {}};
   }

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "core/limits.h"
+#include "core/recovery/promises.h"
 
 namespace holdfast::core {
 namespace {
@@ -231,7 +232,8 @@ TEST_F(MachineTest, WhatWasAdmittedIsAppliedWithinThePolicy) {
 // What a recovery with lost state must wait for: also leases and sessions with a ttl that the
 // policy would not give any more, since they may have been renewed in what was lost.
 TEST_F(MachineTest, TheLongestPromiseCountsWhatIsHeldUnderAnOlderPolicy) {
-  EXPECT_EQ(machine_.LongestPromise(), Policy{}.ttl_max + Policy{}.lock_delay);
+  const auto longest = [&] { return machine_.PlanRecovery({}).namespaces.at(0).times.locks; };
+  EXPECT_EQ(longest(), Policy{}.ttl_max + Policy{}.lock_delay);
   Acquire acquire = AcquireOf("a", "r");
   acquire.ttl = Seconds(500);
   OpenSession open;
@@ -244,9 +246,9 @@ TEST_F(MachineTest, TheLongestPromiseCountsWhatIsHeldUnderAnOlderPolicy) {
   patch.lock_delay = Seconds(3);
   Apply({Of(std::move(acquire)), Of(std::move(open)),
          Of(ChangeNamespace{NamespaceVerb::kSet, "default", patch})});
-  EXPECT_EQ(machine_.LongestPromise(), Seconds(603));
+  EXPECT_EQ(longest(), Seconds(603));
   Apply({Of(CloseSession{session})});
-  EXPECT_EQ(machine_.LongestPromise(), Seconds(503));
+  EXPECT_EQ(longest(), Seconds(503));
 }
 
 TEST_F(MachineTest, TimeLeftOrdersRenewals) {

@@ -9,6 +9,7 @@
 #include "core/log/messages.h"
 #include "core/namespaces/messages.h"
 #include "core/quota/messages.h"
+#include "core/recovery/messages.h"
 #include "core/sessions/messages.h"
 
 namespace holdfast::core {
@@ -45,6 +46,6 @@ struct AllOf {
 
 // A new part goes to the end.
 using Messages = AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages,
-                       KeyMessages, DomainMessages>;
+                       KeyMessages, DomainMessages, RecoveryMessages>;
 
 }  // namespace holdfast::core

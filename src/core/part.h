@@ -10,7 +10,8 @@
 // how long the renewal can wait until the promise is over; zero if there is none. What the state
 // must allow before a command is journaled is checked by
 //   Status Admit(NamespaceId, const SomeCommand&) const,
-// if there is one.
+// if there is one, or by
+//   Status Admit(const Look&, const std::string& principal, const SomeCommand&) const.
 #pragma once
 
 #include <string>
@@ -19,6 +20,8 @@
 #include "core/saver.h"
 
 namespace holdfast::core {
+
+class Promises;
 
 class Part {
  public:
@@ -29,15 +32,20 @@ class Part {
 
   // A new epoch has no connections, and its floors are set.
   virtual void OnEpochStart(Context& /*context*/) {}
-  // The log goes on from a state that may be old (RecoverState).
-  virtual void OnRecovery(Context& /*context*/) {}
   // False if the timer is of another part.
   virtual bool OnTimer(Context& /*context*/, const Timer& /*timer*/) { return false; }
   // After what was due, and after the commands: work that was left over, within the budget.
   virtual void Drain(Context& /*context*/) {}
   virtual bool HasToDrain() const { return false; }
-  // Of everything that is promised today, which may be more than a policy would give.
-  virtual Duration LongestTtl() const { return {}; }
+
+  // After a restore or recovery the log continues from a state that may be old. Clients may believe
+  // in things that were created after it, and things in it may have ended since. Every part has to
+  // decide what it does about both, and to add a row to the table in docs/OPERATIONS.md.
+  //
+  // Adds how long clients may rely on what this part has told them. Slow.
+  virtual void AddPromises(Promises& promises) const = 0;
+  // Ends whatever could confirm to a client a belief that this state does not share.
+  virtual void OnRecovery(Context& context) = 0;
 
   // The section of the snapshot, which begins to exist with the part's first feature level.
   virtual void Save(Saver& saver) const = 0;

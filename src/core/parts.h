@@ -9,6 +9,7 @@
 #include "core/locks/locks.h"
 #include "core/namespaces/namespaces.h"
 #include "core/quota/quota.h"
+#include "core/recovery/recovery.h"
 #include "core/requests/requests.h"
 #include "core/sessions/sessions.h"
 
@@ -16,10 +17,11 @@ namespace holdfast::core {
 
 struct Parts {
   Namespaces namespaces;
+  Recovery recovery{namespaces};
   Requests requests{namespaces};
-  Sessions sessions{namespaces, requests};
-  Locks locks{namespaces, sessions, requests};
-  Quota quota{namespaces};
+  Sessions sessions{namespaces, requests, recovery};
+  Locks locks{namespaces, sessions, requests, recovery};
+  Quota quota{namespaces, recovery};
   Keys keys{namespaces, requests, locks};
   Domains domains{namespaces, sessions, locks};
 

@@ -200,7 +200,7 @@ TEST(Snapshot, ANewerFormatOrLevelIsUnsupported) {
   ASSERT_EQ(bytes[0], 1);
   ASSERT_EQ(bytes[1], 1) << "the level of a new log";
   std::string format = bytes;
-  format[0] = 2;
+  format[0] = 3;
   EXPECT_EQ(Machine::Load(format).error().code, ErrorCode::kUnsupported);
   std::string level = bytes;
   level[1] = static_cast<char>(kFeatureLevelMax + 1);

@@ -11,6 +11,7 @@
 #include <fmt/core.h>
 
 #include "core/machine.h"
+#include "core/recovery/promises.h"
 #include "engine/engine.h"
 #include "engine/log_memory.h"
 #include "engine/node_directory.h"
@@ -316,10 +317,13 @@ class Recovery {
       return InvalidArgument("block", "at least the longest ttl and lock-delay of any namespace",
                              "nothing of the state is left to tell how long its promises last");
     }
-    const Duration left = all_lost ? Duration::zero() : machine_->LongestPromise();
-    report_.block = source_is_current_
-                        ? Duration::zero()
-                        : std::max(options_.block, left) + EngineOptions{}.failover_grace;
+    if (!source_is_current_) {
+      const core::RecoverySettings settings{report_.token_floor, options_.block,
+                                            EngineOptions{}.failover_grace};
+      // The default policy of an empty state says nothing about the lost one.
+      loss_ = all_lost ? core::Promises().Plan(settings) : machine_->PlanRecovery(settings);
+      report_.block = loss_->Longest();
+    }
     report_.state_index = end_.last.index;
     report_.log_id = source_is_current_ ? options_.source->log_id : RandomId();
     return {};
@@ -384,11 +388,7 @@ class Recovery {
     EngineOptions engine_options;
     engine_options.epoch = mine_.epoch;
     engine_options.log_time = end_.time;
-    std::optional<core::RecoverState> loss;
-    if (!source_is_current_) {
-      loss = core::RecoverState{report_.token_floor, report_.block};
-    }
-    Engine engine(std::move(machine_), end_.last, engine_options, loss);
+    Engine engine(std::move(machine_), end_.last, engine_options, loss_);
     report_.epoch = mine_.epoch;
     etcd::EpochRecord vacant = mine_;
     vacant.vacant = true;
@@ -435,6 +435,7 @@ class Recovery {
   journal::ChainEnd end_;  // where the state is
   etcd::EpochRecord mine_;
   etcd::Revision epoch_revision_ = 0;
+  std::optional<core::BeginRecovery> loss_;  // A migration loses nothing.
   ClusterRecoveryReport report_;
 };
 

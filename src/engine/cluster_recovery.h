@@ -49,7 +49,7 @@ struct ClusterRecoveryReport {
   std::uint64_t state_index = 0;      // what is kept: the state after this entry; 0: nothing
   std::uint64_t entries_dropped = 0;  // that do not continue it
   std::uint64_t token_floor = 0;
-  Duration block{};
+  Duration block{};  // the longest of any namespace
 };
 
 using Pause = std::function<void(Duration)>;

@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 #include "base/log.h"
+#include "core/recovery/promises.h"
 
 namespace holdfast::engine {
 namespace {
@@ -36,16 +37,15 @@ Status EmbeddedRunner::Open(storage::FileSystem& files) {
     return recovered.error();
   }
   journal_ = std::move(recovered->journal);
-  std::optional<core::RecoverState> recovery;
+  std::optional<core::BeginRecovery> recovery;
   if (journal_->Recovered()) {
-    const Duration promised =
-        std::max<Duration>(recovered->machine->LongestPromise(), journal_->Block());
-    recovery =
-        core::RecoverState{journal_->TokenFloor(), promised + options_.engine.failover_grace};
+    recovery = recovered->machine->PlanRecovery(
+        {journal_->TokenFloor(), journal_->Block(), options_.engine.failover_grace});
     recovery_pending_ = true;
     log::Warning(
-        "after a recovery with lost state nothing is granted for {} s; tokens go on above {}",
-        ToMillis(recovery->block) / 1000, recovery->token_floor);
+        "after a recovery with lost state nothing is granted for up to {} s (`holdfast namespace "
+        "blocks`); tokens go on above {}",
+        ToMillis(recovery->Longest()) / 1000, recovery->token_floor);
   }
   watches_.StartAt(recovered->machine->index());
   engine_ = std::make_unique<Engine>(std::move(recovered->machine), journal_->Last(),

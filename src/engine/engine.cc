@@ -37,13 +37,13 @@ Error NoRegions(const Request& request) {
 }  // namespace
 
 Engine::Engine(std::unique_ptr<core::Machine> machine, const journal::Position& last,
-               const EngineOptions& options, std::optional<core::RecoverState> recovery)
+               const EngineOptions& options, std::optional<core::BeginRecovery> recovery)
     : machine_(std::move(machine)),
       options_(options),
       timer_(std::max(machine_->now(), options.log_time)),
       last_(last),
       epoch_(options.epoch != 0 ? options.epoch : std::max(last.epoch, machine_->epoch()) + 1),
-      recovery_(recovery),
+      recovery_(std::move(recovery)),
       admission_(options.admission) {
   timer_.StartEpoch(std::max(machine_->now(), options.log_time));
 }

@@ -70,7 +70,7 @@ class Engine {
   // `last` is where the log stands and what `machine` has applied; the engine begins its epoch with
   // its first batch. `recovery`, if given, is journaled in that batch too.
   Engine(std::unique_ptr<core::Machine> machine, const journal::Position& last,
-         const EngineOptions& options, std::optional<core::RecoverState> recovery);
+         const EngineOptions& options, std::optional<core::BeginRecovery> recovery);
 
   // Takes one input. What is invalid or does not fit is answered at once.
   void Accept(EngineInput&& input, EngineOutput& output);
@@ -151,7 +151,7 @@ class Engine {
   journal::Position last_;
   std::uint64_t epoch_;
   bool epoch_pending_ = true;  // EpochStart is not in the log yet
-  std::optional<core::RecoverState> recovery_;
+  std::optional<core::BeginRecovery> recovery_;
   std::optional<BootTime> early_stamp_;  // only of a planted bug
 
   Admission admission_;

@@ -52,7 +52,7 @@ void Coordinator::Report(const std::string& name_space, const std::string& agent
     demand.last = report;
     demand.estimate.Report(report.rate, now - std::exchange(demand.reported_at, now),
                            kMilliTokensMax);
-    if (!same) {
+    if (!same || unsettled_.contains(Key(name_space, report.pool))) {
       changed_.emplace(name_space, report.pool);
     }
   };
@@ -178,6 +178,7 @@ std::vector<core::PoolLeaseView> Coordinator::WithThoseWhoAsk(
 std::optional<core::OfferQuota> Coordinator::Decide(const std::string& name_space,
                                                     const core::PoolView& view, Timestamp now) {
   const Key key(name_space, view.pool);
+  unsettled_.erase(key);
   if (!view.exists) {
     const auto asked_by = demands_.extract(key);
     for (const auto& known : asked_by.empty() ? Demands() : asked_by.mapped()) {
@@ -235,7 +236,11 @@ std::optional<core::OfferQuota> Coordinator::Decide(const std::string& name_spac
       offer.wishes.push_back({of_agent[i]->agent, wanted, reserve});
     }
   }
-  return offer.wishes.empty() ? std::nullopt : std::optional(std::move(offer));
+  if (offer.wishes.empty()) {
+    return std::nullopt;
+  }
+  unsettled_.insert(key);
+  return offer;
 }
 
 }  // namespace holdfast::quota

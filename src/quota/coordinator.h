@@ -114,6 +114,9 @@ class Coordinator {
   std::map<Key, std::set<std::string>> asked_;  // by agent: the pools of its last report
   std::map<Key, Vain> vain_;                    // by agent
   std::set<Key> changed_;
+  // Pools whose last decision was an offer. It has no effect during the block after a recovery, so
+  // the next report has them decided again even if the demand is the same.
+  std::set<Key> unsettled_;
   Allocator allocator_;
 };
 

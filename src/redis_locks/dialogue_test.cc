@@ -10,6 +10,7 @@
 #include "base/planted.h"
 #include "check/checked_machine.h"
 #include "core/checks.h"
+#include "core/recovery/promises.h"
 
 namespace holdfast::redis_locks {
 namespace {
@@ -156,9 +157,10 @@ TEST_F(RedisLocks, ARecoveryWaitsForTheLongestExpiry) {
   Say({"SET", "k", "v", "NX", "EX", "7200"});
   Say({"DEL", "k"});
   checked.ReplaceBySnapshot();
-  EXPECT_GE(checked.machine().LongestPromise(), Seconds(7200));
   Take("restored");
-  Native(core::RecoverState{100, Seconds(1)});
+  const core::BeginRecovery recovery = checked.machine().PlanRecovery({.token_floor = 100});
+  EXPECT_GE(recovery.namespaces.at(0).times.locks, Seconds(7200));
+  Native(recovery);
   EXPECT_EQ(Say({"PEXPIRE", "restored", "500"}), "0");
   EXPECT_THAT(Take("k"), HasSubstr("GRANTS_BLOCKED"));
   EXPECT_FALSE(core::Succeeded(Native(core::AllotToken{"k"})));

@@ -14,8 +14,6 @@ namespace {
 constexpr Duration kAdminStepEvery = Seconds(1);
 constexpr Duration kSetUpWithin = Seconds(60);
 constexpr std::uint32_t kPreviousLevel = core::kFeatureLevelMax - 1;
-// The leases of a quota agent last at most so long in a mixed run.
-constexpr Duration kQuotaLeaseMax = Seconds(10);
 
 }  // namespace
 
@@ -166,6 +164,9 @@ void MixedAdmin::Step() {
   if (region_needs_recovery_) {
     RecoverRegion();
   }
+  if (now >= lift_at_) {
+    LiftBlock();
+  }
   Reconcile();
 }
 
@@ -244,7 +245,7 @@ StateLoss::Arguments MixedAdmin::ArgumentsFor(StateLoss::Kind kind) const {
     arguments.block = kMixedTtlMax + kMixedLockDelayMax;
   }
   if (knows_nothing && plan_.reserves) {
-    arguments.block = core::CountedFor(kQuotaLeaseMax + core::kReserveTime);
+    arguments.block = core::CountedFor(core::kLengthWithoutPools + core::kReserveTime);
   }
   return arguments;
 }
@@ -252,6 +253,19 @@ StateLoss::Arguments MixedAdmin::ArgumentsFor(StateLoss::Kind kind) const {
 void MixedAdmin::OnStateLost() {
   region_needs_recovery_ = plan_.regions;
   logged_promises_.clear();
+  // The block includes a failover grace, which an administrator need not wait for.
+  const bool lifts = dice_.OneIn(3) && !plan_.reserves;
+  lift_at_ = lifts ? deployment_.site().now() + kMixedTtlMax + kMixedLockDelayMax : BootTime::max();
+}
+
+void MixedAdmin::LiftBlock() {
+  lift_at_ = BootTime::max();
+  const core::LiftBlock lift{dice_.OneIn(2) && !plan_.aliases ? "" : kLocalNamespace, "simulated"};
+  deployment_.Send(0, core::Command{"admin", {}, lift}, [this](engine::Reply&& reply) {
+    if (region::OutcomeIn<core::BlockLifted>(reply) != nullptr) {
+      deployment_.site().Count("block lifted");
+    }
+  });
 }
 
 void MixedAdmin::RecoverRegion() {

@@ -46,6 +46,7 @@ class MixedAdmin {
   void StepAlias();
   void StepUpgrade();
   void RecoverRegion();
+  void LiftBlock();
 
   Deployment& deployment_;
   MixedLocks& locks_;
@@ -64,6 +65,7 @@ class MixedAdmin {
   BootTime alias_removed_at_{};
   BootTime upgrade_at_{};
   int upgrade_step_ = 0;
+  BootTime lift_at_ = BootTime::max();
   bool region_needs_recovery_ = false;
 };
 

@@ -49,8 +49,8 @@ MixedLocks::MixedLocks(Deployment& deployment, engine::WatchHub& hub, const Mixe
     sidecar::Options options;
     options.session_ttl = kMixedTtlMax;
     options.grace = Seconds(20);
-    AgentSite& agent = *agents_.emplace_back(std::make_unique<AgentSite>(
-        home, hub, "agent" + std::to_string(i), dice_.Next(), options));
+    AgentSite& agent = *agents_.emplace_back(
+        std::make_unique<AgentSite>(home, hub, "agent" + std::to_string(i), dice_.Next(), options));
     AddWorker(agent, 0, kLocalNamespace, plan.sessions);
     if (plan.regions && i == 0) {
       AddWorker(agent, 0, kAdvisoryDomainNamespace, plan.sessions);
@@ -75,9 +75,9 @@ void MixedLocks::AddWorker(Site& site, int region, const std::string& name_space
                                 .wishes_max = 2,
                                 .sessions = sessions,
                                 .work_max = dice_.OneIn(4) ? Seconds(60) : Seconds(4)};
-  auto worker = std::make_unique<Worker>(
-      site, resources_[name_space], logs_[name_space], static_cast<int>(number),
-      dice_.Split(10 + number), options);
+  auto worker =
+      std::make_unique<Worker>(site, resources_[name_space], logs_[name_space],
+                               static_cast<int>(number), dice_.Split(10 + number), options);
   worker->SetNamespace(name_space);
   // Behind an agent a client does not see the lease id of the log.
   worker->was_granted = [this](const std::string& /*lease*/, core::Token token) {

@@ -23,11 +23,10 @@ constexpr Duration kIdleWithin = Seconds(120);
 // The fault classes of single clusters that a mixed run leaves out. They are about etcd and
 // snapshots, and the features above the log see them only as a failover.
 std::set<std::string> FaultsLeftOut(const RunOptions& options, const MixedPlan& plan) {
-  const std::set<std::string> of_failover{"node killed",        "power cut",
-                                          "node paused",        "node clock rate",
-                                          "wall clock stepped", "etcd reply lost",
-                                          "link broken",        "node cut from etcd",
-                                          "hand-over",          "node cut from peers"};
+  const std::set<std::string> of_failover{
+      "node killed",        "power cut",          "node paused", "node clock rate",
+      "wall clock stepped", "etcd reply lost",    "link broken", "node cut from etcd",
+      "hand-over",          "node cut from peers"};
   std::set<std::string> left_out = options.without;
   for (const std::string& name : FaultClasses()) {
     const bool kept = name.starts_with("client") || name == "lock broken" ||
@@ -301,6 +300,7 @@ const std::vector<std::string>& RareEventsOfMixedRuns() {
                                                   "recovered without a loss",
                                                   "recovered from nothing",
                                                   "region recovered",
+                                                  "block lifted",
                                                   "alias created",
                                                   "alias removed",
                                                   "feature level raised",

@@ -64,6 +64,9 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"grace-from-receipt", Bug::kGraceFromReceipt, Lives::kAgents},
       {"promise-beyond-session", Bug::kPromisesBeyondSession, Lives::kAgents},
       {"old-incarnation-believed", Bug::kOldIncarnationBelieved, Lives::kAgents},
+      {"recovery-keeps-sessions", Bug::kRecoveryKeepsSessions, Lives::kMixed},
+      {"recovery-keeps-quota-leases", Bug::kRecoveryKeepsQuotaLeases, Lives::kMixed},
+      {"recovery-forgets-aliases", Bug::kRecoveryForgetsAliases, Lives::kMixed},
   };
   return bugs;
 }

@@ -114,7 +114,8 @@ void QuotaLoad::Operate() {
     if (!ending_ && dice_.OneIn(10)) {
       pool.spec = AnySpec();
       pool.spec.funded = dice_.OneIn(2);
-      pool.spec.reserve = name == "reserved" && reserve_ != Reserve::kNever ? pool.spec.limit.burst / 10 : 0;
+      pool.spec.reserve =
+          name == "reserved" && reserve_ != Reserve::kNever ? pool.spec.limit.burst / 10 : 0;
       site_.Count("quota changed");
     }
     if (site_.IsUp(node_) && !site_.IsPaused(node_)) {

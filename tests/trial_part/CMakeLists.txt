@@ -22,11 +22,11 @@ with_line(messages.h "#include \"core/sessions/messages.h\"\n"
           "#include \"core/sessions/messages.h\"\n#include \"tests/trial_part/messages.h\"\n")
 with_line(fields.h "#include \"core/sessions/fields.h\"\n"
           "#include \"core/sessions/fields.h\"\n#include \"tests/trial_part/fields.h\"\n")
-with_line(messages.h " DomainMessages>" " DomainMessages, TallyMessages>")
+with_line(messages.h " RecoveryMessages>" " RecoveryMessages, TallyMessages>")
 with_line(parts.h "#include \"core/sessions/sessions.h\"\n"
           "#include \"core/sessions/sessions.h\"\n#include \"tests/trial_part/tallies.h\"\n")
-with_line(parts.h "  Quota quota{namespaces};\n"
-          "  Quota quota{namespaces};\n  Tallies tallies;\n")
+with_line(parts.h "  Quota quota{namespaces, recovery};\n"
+          "  Quota quota{namespaces, recovery};\n  Tallies tallies;\n")
 with_line(parts.h "self.domains)" "self.domains, self.tallies)")
 with_line(limits.h "kFeatureLevelMax = 5" "kFeatureLevelMax = 6")
 foreach(file IN ITEMS messages.h fields.h parts.h limits.h)

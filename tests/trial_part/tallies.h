@@ -19,6 +19,9 @@ class Tallies final : public Part {
   Done Run(Context& context, const Origin& from, const DropTally& command);
   TallyView Answer(const Look& look, const ReadTally& query) const;
 
+  // A tally promises nothing to anybody, so an old one does no harm.
+  void AddPromises(Promises& /*promises*/) const override {}
+  void OnRecovery(Context& /*context*/) override {}
   bool OnTimer(Context& context, const Timer& timer) override;
   void Save(Saver& saver) const override;
   void Load(ArchiveReader& reader, Timers& timers) override;

@@ -209,7 +209,7 @@ NamespaceChanged Domains::Run(Context& context, const Origin& /*from*/, const Se
     return {NamespaceResult::kNotEmpty, {}};
   }
   if (const NamespaceId id = namespaces_.Find(command.name); id != 0) {
-    if (!namespaces_.IsEmpty(id, context.now)) {
+    if (!namespaces_.IsEmpty(context, id)) {
       return {NamespaceResult::kNotEmpty, namespaces_.At(id).policy};
     }
     namespaces_.Close(id);

@@ -46,6 +46,8 @@ class Domains final : public Part {
   RegionsView Answer(const Look& look, const DescribeRegions& query) const;
 
   // The state may be old: this log knows nothing of the tier any more (G12).
+  // The global tier knows the promises of each domain, and blocks the domain when it begins again.
+  void AddPromises(Promises& /*promises*/) const override {}
   void OnRecovery(Context& context) override;
   // Raises the tokens, and goes through the namespaces of domains that drain or have ended.
   void Drain(Context& context) override;

@@ -4,6 +4,7 @@
 #include "core/checks.h"
 #include "core/keys/fields.h"
 #include "core/limits.h"
+#include "core/recovery/promises.h"
 
 namespace holdfast::core {
 namespace {
@@ -117,6 +118,10 @@ Outcome Keys::Decide(Context& context, NamespaceId id, Slot tenant, const Change
     }
   }
   return KeysChanged{.done = true};
+}
+
+void Keys::AddPromises(Promises& promises) const {
+  promises.AddRedisExpiry(std::max(longest_[0], longest_[1]));
 }
 
 void Keys::NoteTtl(Timestamp now, Duration ttl) {

@@ -25,7 +25,10 @@ class Keys final : public Part {
   ScriptView Answer(const Look& look, const FindScript& query) const;
 
   // No policy bounds the ttl of a key, so a recovery goes by what was asked for lately.
-  Duration LongestTtl() const override { return std::max(longest_[0], longest_[1]); }
+  void AddPromises(Promises& promises) const override;
+  // Restored keys cannot be extended during the block (Locks::ViewKey), and expire within it. A
+  // client whose script is missing gets NOSCRIPT and loads it again.
+  void OnRecovery(Context& /*context*/) override {}
 
   void Save(Saver& saver) const override;
   void Load(ArchiveReader& reader, Timers& timers) override;

@@ -68,8 +68,9 @@ Outcome Locks::Decide(Context& context, NamespaceId id, const Acquire& command, 
   Slot session = kNoSlot;
   if (!IsZero(command.session)) {
     session = sessions_.Find(id, command.session);
-    const bool usable = session != kNoSlot && sessions_.At(session).tenant == tenant &&
-                        !Sessions::IsOver(context.floors, sessions_.At(session), context.now);
+    const bool usable =
+        session != kNoSlot && sessions_.At(session).tenant == tenant &&
+        !sessions_.IsOverForClient(context.floors, sessions_.At(session), context.now);
     if (!usable) {
       return Refuse(context, RefusalCode::kSessionEnded, kNoSlot, record);
     }
@@ -271,7 +272,7 @@ Outcome Locks::Repeat(Context& context, NamespaceId id, const Acquire& command, 
   if (kind == RecordKind::kGranted) {
     if (slot != kNoSlot && resources_[slot].held &&
         resources_[slot].lease.id == requests_.At(record).capability) {
-      return GrantOf(context, resources_[slot]);
+      return RepeatGrant(context, resources_[slot], requests_.At(record));
     }
     Refused ended;
     ended.code = RefusalCode::kEnded;
@@ -288,7 +289,31 @@ Outcome Locks::Repeat(Context& context, NamespaceId id, const Acquire& command, 
       RefusalCode::kNone) {  // only where a planted bug forgets refusals
     return Decide(context, id, command, requests_.At(record).tenant, record);
   }
-  return Refuse(context, requests_.At(record).code, slot, kNoSlot);
+  Refused refused = Refuse(context, requests_.At(record).code, slot, kNoSlot);
+  if (const Duration block = RecoveryBlock(id, context.now);
+      refused.code == RefusalCode::kGrantsBlocked && block > Duration{}) {
+    refused.retry_after = block;
+  }
+  return refused;
+}
+
+// A client that retries an acquire may never have heard of its grant. If that lease has expired in
+// the lost part of the log, a successor may be at work, and the client must not begin beside it.
+// This cannot happen to a lease that lasts for as long as its request may be retried.
+Outcome Locks::RepeatGrant(Context& context, const Resource& resource, const Record& record) const {
+  Refused refused;
+  if (OnRecoveredSession(resource.lease)) {
+    refused.code = RefusalCode::kEnded;
+    refused.cause = Cause::kSessionExpired;
+    return refused;
+  }
+  if (const Duration block = RecoveryBlock(resource.name_space, context.now);
+      block > Duration{} && resource.lease.deadline < record.expires_at) {
+    refused.code = RefusalCode::kGrantsBlocked;
+    refused.retry_after = block;
+    return refused;
+  }
+  return GrantOf(context, resource);
 }
 
 Outcome Locks::Reattach(Context& context, Slot waiter_slot) {

@@ -27,7 +27,8 @@ KeyState Locks::ViewKey(const Look& look, const std::string& name) const {
   const Duration hold_max = PolicyOf(resource).hold_max;
   // After a recovery the key may be one that was released, and some libraries take a lock again by
   // extending it.
-  const bool ending = GrantsBlocked(look.as_of) || lease.revoking ||
+  const bool ending = GrantsBlocked(look.as_of) ||
+                      RecoveryBlock(look.name_space, look.as_of) > Duration{} || lease.revoking ||
                       (hold_max > Duration{} && lease.granted_at + hold_max < look.as_of);
   return {.use = ending ? KeyUse::kEnding : KeyUse::kHeld,
           .stamp = {lease.token, lease.deadline},

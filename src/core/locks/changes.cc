@@ -43,6 +43,9 @@ Outcome Locks::Run(Context& context, const Origin& from, const Renew& command) {
   }
   Resource& resource = resources_[slot];
   Lease& lease = resource.lease;
+  if (OnRecoveredSession(lease) && !OnEndedSession(lease)) {
+    return NotRenewed{Cause::kSessionExpired, {}, {}};
+  }
   const LeaseEnd end = EndOf(context.floors, resource);
   // A renewal does not extend the session that the lease may be on: its keepalives came before.
   const bool session_over =
@@ -110,6 +113,9 @@ Proclaimed Locks::Run(Context& context, const Origin& from, const Proclaim& comm
     return Proclaimed{false, NotCurrent(id, command.resource, command.lease_id).cause};
   }
   Resource& resource = resources_[slot];
+  if (OnRecoveredSession(resource.lease)) {
+    return Proclaimed{false, Cause::kSessionExpired};
+  }
   resource.value = command.value;
   Emit(context, resource, EventKind::kProclaimed, Cause::kNone, resource.lease.tenant,
        resource.lease.owner);

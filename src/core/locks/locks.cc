@@ -197,6 +197,7 @@ void Locks::EndAndHandOver(Context& context, Slot slot, const LeaseEnd& end, boo
   End(context, slot, end);
   if (delay && until.has_value()) {
     resource.delayed = true;
+    ++namespaces_.At(resource.name_space).delays;
     resource.delay_until = *until;
     if (Tenure& tenure = namespaces_.At(resource.name_space).tenure; tenure.epoch != 0) {
       tenure.delayed_until = std::max(tenure.delayed_until, *until);
@@ -211,6 +212,7 @@ void Locks::ClearDelay(Context& context, Slot slot) {
   Resource& resource = resources_[slot];
   context.timers.Cancel(resource.delay_until, TimerKind::kDelay, resource.last_token);
   resource.delayed = false;
+  --namespaces_.At(resource.name_space).delays;
 }
 
 bool Locks::BelowHoldLimit(Slot tenant) const {
@@ -363,11 +365,15 @@ Done Locks::Run(Context& context, const Origin& /*from*/, const RecoverState& co
   last_token_ = std::max(last_token_, command.token_floor);
   blocked_until_ = std::max(blocked_until_, context.now + command.block);
   context.grants_blocked = GrantsBlocked(context.now);
+  OnRecovery(context);
+  return {};
+}
+
+void Locks::OnRecovery(Context& context) {
   // Who waited in the state that was lost or copied asks again when grants are possible.
   while (!waiter_by_id_.empty()) {
     Leave(context, waiter_by_id_.begin()->second, RefusalCode::kGrantsBlocked, Cause::kNone);
   }
-  return {};
 }
 
 bool Locks::OnTimer(Context& context, const Timer& timer) {

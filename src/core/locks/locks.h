@@ -33,8 +33,8 @@ class Locks final : public Part {
  public:
   static constexpr std::uint32_t kFirstLevel = LockMessages::kFirstLevel;
 
-  Locks(Namespaces& namespaces, Sessions& sessions, Requests& requests)
-      : namespaces_(namespaces), sessions_(sessions), requests_(requests) {}
+  Locks(Namespaces& namespaces, Sessions& sessions, Requests& requests, const Recovery& recovery)
+      : namespaces_(namespaces), sessions_(sessions), requests_(requests), recovery_(recovery) {}
 
   Outcome Run(Context& context, const Origin& from, const Acquire& command);
   // Valid if the deadline had not passed at the previous batch.
@@ -52,7 +52,9 @@ class Locks final : public Part {
   bool OnTimer(Context& context, const Timer& timer) override;
   // Ends what hangs on sessions that are over.
   void Drain(Context& context) override;
-  Duration LongestTtl() const override;
+  void AddPromises(Promises& promises) const override;
+  // Every waiter leaves. Leases stay: one that is renewed in time cannot have had a successor.
+  void OnRecovery(Context& context) override;
 
   ResourceView Answer(const Look& look, const Describe& query) const;
   ListView Answer(const Look& look, const List& query) const;
@@ -145,6 +147,16 @@ class Locks final : public Part {
   static Timestamp OwnEnd(const EpochFloors& floors, const Lease& lease) {
     return floors.Effective(lease.deadline, lease.renewed_at, lease.promise);
   }
+  // Its holder is told that it is over, while it stays until its session's promise has run out.
+  bool OnRecoveredSession(const Lease& lease) const {
+    return lease.session != kNoSlot &&
+           recovery_.HasEndedSession(sessions_.At(lease.session).number);
+  }
+  // What is left of the block after a recovery.
+  Duration RecoveryBlock(NamespaceId id, Timestamp now) const {
+    return recovery_.IsBlocking(now) ? recovery_.Left(namespaces_.At(id).name, now).locks
+                                     : Duration{};
+  }
   // Marked as over, not drained yet.
   bool OnEndedSession(const Lease& lease) const {
     return lease.session != kNoSlot && sessions_.At(lease.session).ended != Cause::kNone;
@@ -171,6 +183,7 @@ class Locks final : public Part {
   Outcome Decide(Context& context, NamespaceId id, const core::Acquire& command, Slot tenant,
                  Slot record);
   Outcome Repeat(Context& context, NamespaceId id, const core::Acquire& command, Slot record);
+  Outcome RepeatGrant(Context& context, const Resource& resource, const Record& record) const;
   Outcome Reattach(Context& context, Slot waiter);
   Outcome RefuseOrQueue(Context& context, const core::Acquire& command, Slot resource, Slot tenant,
                         Slot session, Slot record);
@@ -195,7 +208,8 @@ class Locks final : public Part {
   // It is renewed no more, and ends when its promise does.
   void Revoke(Context& context, Slot slot, const std::string& reason);
 
-  // of_domains.cc. For about how long a namespace of a domain cannot grant so many tokens.
+  // of_domains.cc. For about how long a recovery or a domain keeps a namespace from granting so
+  // many tokens.
   std::optional<Duration> BarredFor(Timestamp now, NamespaceId id, std::size_t tokens) const;
   std::optional<Refused> WhyBarred(Context& context, NamespaceId id, std::size_t tokens,
                                    Slot record);
@@ -224,6 +238,7 @@ class Locks final : public Part {
   Namespaces& namespaces_;
   Sessions& sessions_;
   Requests& requests_;
+  const Recovery& recovery_;
   Slab<Resource> resources_;
   SlotIndex<Resource> index_{resources_};                // look-up
   absl::btree_map<ResourceKey, Slot, LessKey> ordered_;  // lists and snapshots

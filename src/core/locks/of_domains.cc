@@ -18,7 +18,8 @@ std::optional<Duration> Locks::BarredFor(Timestamp now, NamespaceId id, std::siz
     return entry.tenure.blocked_until - now;
   }
   if (entry.tenure.epoch == 0) {
-    return std::nullopt;
+    const Duration block = RecoveryBlock(id, now);
+    return block > Duration{} ? std::optional(block) : std::nullopt;
   }
   const bool above = last_token_ + tokens > ceiling_ && !Planted(Bug::kTokensAboveCeiling);
   return entry.deleted || entry.tenure.draining || above ? std::optional(kAskAgainAfter)

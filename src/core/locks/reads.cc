@@ -3,6 +3,7 @@
 
 #include "core/limits.h"
 #include "core/locks/locks.h"
+#include "core/recovery/promises.h"
 
 namespace holdfast::core {
 
@@ -141,14 +142,10 @@ LeaderView Locks::Answer(const Look& look, const Leader& query) const {
   return view;
 }
 
-Duration Locks::LongestTtl() const {
-  Duration longest{};
-  for (const auto& [key, slot] : ordered_) {
-    if (resources_[slot].held) {
-      longest = std::max(longest, resources_[slot].lease.ttl);
-    }
+void Locks::AddPromises(Promises& promises) const {
+  for (const auto& [name, id] : namespaces_.by_name()) {
+    promises.AddTtl(id, LongestTtlIn(id));
   }
-  return longest;
 }
 
 Duration Locks::TimeLeft(const Look& look, const Renew& command) const {

@@ -117,6 +117,7 @@ Slot Locks::LoadResource(ArchiveReader& reader, Timers& timers) {
     LoadLease(reader, timers, slot);
   }
   if (resource.delayed) {
+    ++namespaces_.At(resource.name_space).delays;
     timers.Set(Timer{resource.delay_until, TimerKind::kDelay, resource.last_token, slot});
   }
   LoadWaiters(reader, timers, slot);

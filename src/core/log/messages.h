@@ -31,8 +31,8 @@ struct SetFeatureLevel {
   const std::string* Scope() const { return nullptr; }
 };
 
-// After a recovery with lost state: tokens go on above the floor, and nothing is granted for
-// `block`.
+// What releases up to 98848d7 wrote after a recovery: tokens go on above the floor, and nothing is
+// granted for `block`. It is only replayed now; BeginRecovery has taken its place.
 struct RecoverState {
   static constexpr CommandFacts kFacts{
       .name = "recover", .in_namespace = false, .engine_only = true};

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "base/planted.h"
 #include "core/limits.h"
+#include "core/recovery/promises.h"
 
 namespace holdfast::core {
 
@@ -22,7 +24,21 @@ NamespaceId Namespaces::Find(std::string_view name) const {
 
 Status Namespaces::Admit(NamespaceId /*id*/, const ChangeNamespace& command) const {
   const NamespaceId id = Find(command.name);
-  return ValidatePolicy(Patched(id == 0 ? Policy{} : At(id).policy, command.patch));
+  Status valid = ValidatePolicy(Patched(id == 0 ? Policy{} : At(id).policy, command.patch));
+  return valid.ok() && command.verb == NamespaceVerb::kDelete ? AdmitClosing(command.name) : valid;
+}
+
+// Below kStrictRulesLevel the command itself ignores lock-delays, so it must not reach the log. A
+// client retries UNAVAILABLE, and so waits for a short delay by itself.
+Status Namespaces::AdmitClosing(const std::string& name) const {
+  const NamespaceId id = Find(name);
+  if (id == 0 || At(id).delays == 0 || At(id).holds > 0 || Planted(Bug::kDeleteEndsLockDelay)) {
+    return {};
+  }
+  return Error{ErrorCode::kUnavailable,
+               "a lock-delay is still running in namespace " + name + "; nothing was done",
+               "namespace",
+               {}};
 }
 
 NamespaceChanged Namespaces::Run(Context& context, const Origin& /*from*/,
@@ -48,7 +64,7 @@ NamespaceChanged Namespaces::Run(Context& context, const Origin& /*from*/,
       return NamespaceChanged{NamespaceResult::kOk, entry.policy};
     }
     case NamespaceVerb::kDelete:
-      return id == 0 ? NamespaceChanged{NamespaceResult::kNotFound, {}} : Delete(id, context.now);
+      return id == 0 ? NamespaceChanged{NamespaceResult::kNotFound, {}} : Delete(context, id);
   }
   return {};
 }
@@ -75,15 +91,17 @@ void Namespaces::Open(const std::string& name, const Policy& policy, const Tenur
 }
 
 // A block stands for holds that another region has promised.
-bool Namespaces::IsEmpty(NamespaceId id, Timestamp now) const {
+bool Namespaces::IsEmpty(const Context& context, NamespaceId id) const {
   const Namespace& entry = At(id);
+  const bool delayed = entry.delays > 0 && context.feature_level >= kStrictRulesLevel &&
+                       !Planted(Bug::kDeleteEndsLockDelay);
   return entry.holds == 0 && entry.waiters == 0 && entry.sessions == 0 && entry.others == 0 &&
-         entry.tenure.blocked_until < now;
+         !delayed && entry.tenure.blocked_until < context.now;
 }
 
-NamespaceChanged Namespaces::Delete(NamespaceId id, Timestamp now) {
+NamespaceChanged Namespaces::Delete(const Context& context, NamespaceId id) {
   const Policy policy = At(id).policy;
-  if (!IsEmpty(id, now) || At(id).name == "default") {
+  if (!IsEmpty(context, id) || At(id).name == "default") {
     return NamespaceChanged{NamespaceResult::kNotEmpty, policy};
   }
   Close(id);
@@ -138,14 +156,16 @@ NamespacesView Namespaces::Answer(const Look& /*look*/, const ListNamespaces& /*
   return view;
 }
 
-Duration Namespaces::LongestPromise(Duration longest_ttl_in_use) const {
-  Duration longest_ttl = longest_ttl_in_use;
-  Duration longest_delay{};
-  for (const auto& [id, entry] : table_) {
-    longest_ttl = std::max(longest_ttl, entry->policy.ttl_max);
-    longest_delay = std::max(longest_delay, entry->policy.lock_delay);
+void Namespaces::AddPromises(Promises& promises) const {
+  for (const auto& [name, id] : by_name_) {
+    if (const Policy& policy = At(id).policy; DomainOf(name).empty()) {
+      promises.AddNamespace(id, name, policy.ttl_max, policy.lock_delay);
+    }
   }
-  return longest_ttl + longest_delay;
+  if (aliases_.contains("default")) {
+    // Removing this alias opens the namespace with the default policy, and no operator is involved.
+    promises.AddUnlisted(Policy{}.ttl_max + Policy{}.lock_delay);
+  }
 }
 
 Slot Namespaces::TenantOf(NamespaceId id, std::string_view principal) {

@@ -35,6 +35,7 @@ struct Namespace {
   std::uint64_t holds = 0;
   std::uint64_t waiters = 0;
   std::uint64_t sessions = 0;
+  std::uint64_t delays = 0;     // resources whose lock-delay runs
   std::uint64_t others = 0;     // what else must be gone before it is deleted, such as pools
   std::uint64_t leftovers = 0;  // resources, remembered requests, clients, ended sessions
 };
@@ -62,7 +63,7 @@ class Namespaces final : public Part {
   Namespace& At(NamespaceId id) { return *Entry(id); }
   const Namespace& At(NamespaceId id) const { return *Entry(id); }
   NamespaceChanged Run(Context& context, const Origin& from, const ChangeNamespace& command);
-  // Whether the policy that the change would make is one.
+  // Refuses an invalid policy, and a deletion that would cut a lock-delay short.
   Status Admit(NamespaceId id, const ChangeNamespace& command) const;
   NamespaceView Answer(const Look& look, const GetNamespace& query) const;
   NamespacesView Answer(const Look& look, const ListNamespaces& query) const;
@@ -72,7 +73,9 @@ class Namespaces final : public Part {
   void Open(const std::string& name, const Policy& policy, const Tenure& tenure);
   // Its name is free at once, whatever is left in it.
   void Close(NamespaceId id);
-  bool IsEmpty(NamespaceId id, Timestamp now) const;
+  bool IsEmpty(const Context& context, NamespaceId id) const;
+  // Refuses to close the namespace of this name, if there is one, while a lock-delay runs in it.
+  Status AdmitClosing(const std::string& name) const;
   std::vector<NamespaceId> OfDomain(std::string_view domain) const;
   Aliases& aliases() { return aliases_; }
   const Aliases& aliases() const { return aliases_; }
@@ -86,8 +89,11 @@ class Namespaces final : public Part {
   void Keep(NamespaceId id) { ++At(id).leftovers; }
   void Drop(NamespaceId id);
 
-  // The longest ttl, of the policies or in use, together with the longest lock-delay.
-  Duration LongestPromise(Duration longest_ttl_in_use) const;
+  const absl::btree_map<std::string, NamespaceId, std::less<>>& by_name() const { return by_name_; }
+
+  void AddPromises(Promises& promises) const override;
+  // Namespaces and policies stay as they were. Changes made since have to be made again.
+  void OnRecovery(Context& /*context*/) override {}
 
   // Finds or makes; kNoSlot when the table of tenants is full.
   Slot TenantOf(NamespaceId id, std::string_view principal);
@@ -111,7 +117,7 @@ class Namespaces final : public Part {
   using TenantKey = std::pair<NamespaceId, std::string>;
 
   NamespaceChanged Create(const ChangeNamespace& command);
-  NamespaceChanged Delete(NamespaceId id, Timestamp now);
+  NamespaceChanged Delete(const Context& context, NamespaceId id);
   void Erase(NamespaceId id);
   Namespace* Entry(NamespaceId id) const {
     if (id != recent_.id) {

@@ -2,19 +2,39 @@
 #include <algorithm>
 
 #include "base/planted.h"
+#include "core/limits.h"
 #include "core/quota/limits.h"
 #include "core/quota/quota.h"
 
 namespace holdfast::core {
-namespace {
-
-constexpr Duration kLengthWithoutPools = Seconds(10);
-
-}  // namespace
 
 Slot Quota::FindAgent(NamespaceId id, const std::string& name) const {
   const auto found = agent_by_id_.find(Key(id, name));
   return found == agent_by_id_.end() ? kNoSlot : found->second;
+}
+
+Status Quota::CheckOwner(NamespaceId id, const std::string& principal,
+                         const std::string& agent) const {
+  const Slot slot = FindAgent(id, agent);
+  if (slot == kNoSlot || agents_[slot].last_principal.empty() ||
+      agents_[slot].last_principal == principal) {
+    return {};
+  }
+  return Error{ErrorCode::kPermissionDenied,
+               "the agent id " + agent + " belongs to another identity until its leases have ended",
+               "agent",
+               {}};
+}
+
+Status Quota::Admit(const Look& look, const std::string& principal,
+                    const RenewQuota& command) const {
+  const Status local = CheckLocal(look.name_space);
+  return local.ok() ? CheckOwner(look.name_space, principal, command.agent) : local;
+}
+
+Status Quota::Admit(const Look& look, const std::string& principal,
+                    const LeaveQuota& command) const {
+  return CheckOwner(look.name_space, principal, command.agent);
 }
 
 Outcome Quota::Run(Context& context, const Origin& from, const RenewQuota& command) {
@@ -34,8 +54,8 @@ Outcome Quota::Run(Context& context, const Origin& from, const RenewQuota& comma
     agent_by_number_.emplace(agents_[slot].number, slot);
     ++namespaces_.At(from.name_space).others;
   }
-  const Agent& agent = agents_[slot];
-  if (command.start < agent.start) {
+  Agent& agent = agents_[slot];
+  if (command.start < agent.start || (!agent.owner.empty() && agent.owner != from.principal)) {
     return QuotaRefused{QuotaRefusal::kOlderStart};
   }
   if (command.start > agent.start) {
@@ -43,8 +63,13 @@ Outcome Quota::Run(Context& context, const Origin& from, const RenewQuota& comma
       return QuotaRefused{QuotaRefusal::kOver};
     }
     StartAnew(context, slot, command);
-  } else if (agent.ended || agent.counts_until < context.previous) {
+  } else if (agent.ended || agent.counts_until < context.previous ||
+             recovery_.HasVoidedAgent(agent.number)) {
     return QuotaRefused{QuotaRefusal::kOver};
+  }
+  agent.last_principal = from.principal;
+  if (context.feature_level >= kStrictRulesLevel) {
+    agent.owner = from.principal;
   }
   for (const QuotaReceipt& receipt : command.receipts) {
     Acknowledge(slot, receipt);
@@ -63,7 +88,8 @@ Outcome Quota::Run(Context& context, const Origin& from, const RenewQuota& comma
 }
 
 // The older starts are over, with all that they had in their buckets; the sizes go on (Q7). A
-// reserve may still be spent by the process that had it, so the larger one counts (Q8).
+// reserve may still be spent by the process that had it, so the larger one counts (Q8). Sizes from
+// before a recovery do not go on, since the lost log may have leased them to others.
 void Quota::StartAnew(Context& context, Slot slot, const RenewQuota& command) {
   Agent& agent = agents_[slot];
   agent.start = command.start;
@@ -72,11 +98,14 @@ void Quota::StartAnew(Context& context, Slot slot, const RenewQuota& command) {
   agent.reserves_end = false;
   ended_.erase(agent.number);
   SetTimer(context.timers, slot, context.now);
+  const bool voided = recovery_.HasVoidedAgent(agent.number);
+  recovery_.OnAgentGone(agent.number);
   const auto pools = agent.pools;
   for (const auto& [number, pool_slot] : pools) {
     Pool& pool = pools_[pool_slot];
     Lease& lease = *FindLease(pool, slot);
     QuotaLease size = lease.offered.value_or(lease.size);
+    size.size = voided ? QuotaSize{} : size.size;
     size.reserve = Counted(lease).reserve;
     Resize(pool, lease, size, std::nullopt);
     Offer(pool_slot, slot, size, 0);
@@ -200,6 +229,7 @@ void Quota::Forget(Context& context, Slot slot) {
   --namespaces_.At(agent.name_space).others;
   agent_by_id_.erase(Key(agent.name_space, agent.id));
   agent_by_number_.erase(agent.number);
+  recovery_.OnAgentGone(agent.number);
   ended_.erase(agent.number);
   agents_.Free(slot);
 }
@@ -207,7 +237,8 @@ void Quota::Forget(Context& context, Slot slot) {
 Done Quota::Run(Context& context, const Origin& from, const LeaveQuota& command) {
   const Slot slot = FindAgent(from.name_space, command.agent);
   const bool counts = slot != kNoSlot && agents_[slot].start == command.start &&
-                      !agents_[slot].ended && agents_[slot].counts_until >= context.now;
+                      !agents_[slot].ended && agents_[slot].counts_until >= context.now &&
+                      (agents_[slot].owner.empty() || agents_[slot].owner == from.principal);
   if (!counts && !(slot != kNoSlot && Planted(Bug::kLateFarewellCounts))) {
     return {};  // too late: it ends by itself
   }

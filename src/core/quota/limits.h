@@ -15,6 +15,10 @@ inline constexpr std::size_t kQuotaAgentsMax = 4096;
 inline constexpr std::size_t kOffersPerAnswer = 1000;
 inline constexpr std::size_t kReceiptsMax = 10'000;  // of one renewal
 
+inline constexpr Duration kQuotaLeaseMax = Seconds(60);
+// The length of an agent's leases until it is offered its first one.
+inline constexpr Duration kLengthWithoutPools = Seconds(10);
+
 // How much longer a reserve lasts than the leases (F of docs/QUOTA.md).
 inline constexpr Duration kReserveTime = Seconds(60);
 

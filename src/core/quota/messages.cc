@@ -65,7 +65,7 @@ Status Check(const SetPool& command) {
   if (Status valid = First(
           {ValidateResource(command.pool), CheckRange(spec.limit.rate, 1, kMilliTokensMax, "rate"),
            CheckRange(spec.limit.burst, kOneToken, kMilliTokensMax, "burst"),
-           CheckRange(spec.lease, Seconds(1), Seconds(60), "lease"),
+           CheckRange(spec.lease, Seconds(1), kQuotaLeaseMax, "lease"),
            CheckRange(spec.reserve, 0, kMilliTokensMax, "reserve"), CheckRegions(spec)});
       !valid.ok()) {
     return valid;

@@ -5,6 +5,7 @@
 
 #include "base/planted.h"
 #include "core/quota/limits.h"
+#include "core/recovery/promises.h"
 
 namespace holdfast::core {
 namespace {
@@ -83,11 +84,36 @@ Status Quota::Admit(NamespaceId id, const SetPool& /*command*/) const {
   return CheckLocal(id);
 }
 
-Status Quota::Admit(NamespaceId id, const RenewQuota& /*command*/) const {
-  return CheckLocal(id);
+bool Quota::IsBlocked(const Context& context, NamespaceId id) const {
+  return recovery_.Left(namespaces_.At(id).name, context.now).quota > Duration{};
 }
 
-PoolSet Quota::Run(Context& /*context*/, const Origin& from, const SetPool& command) {
+void Quota::AddPromises(Promises& promises) const {
+  for (const auto& [key, slot] : pool_by_name_) {
+    const Pool& pool = pools_[slot];
+    Duration length = std::max(pool.spec.lease, kLengthWithoutPools);
+    for (const Lease& lease : pool.leases) {
+      length = std::max(length, agents_[lease.agent].length);  // The pool had longer leases before.
+    }
+    const bool has_reserve = pool.spec.reserve > 0 || pool.counted.reserve > 0;
+    promises.AddQuota(pool.name_space,
+                      CountedFor(length + (has_reserve ? kReserveTime : Duration{})));
+  }
+}
+
+void Quota::OnRecovery(Context& /*context*/) {
+  if (Planted(Bug::kRecoveryKeepsQuotaLeases)) {
+    return;
+  }
+  for (const auto& [key, slot] : pool_by_name_) {
+    pools_[slot].pot = 0;
+  }
+  for (const auto& [number, slot] : agent_by_number_) {
+    recovery_.VoidAgent(number);
+  }
+}
+
+PoolSet Quota::Run(Context& context, const Origin& from, const SetPool& command) {
   Slot slot = FindPool(from.name_space, command.pool);
   if (slot == kNoSlot) {
     if (pool_by_name_.size() >= kPoolsMax) {
@@ -101,7 +127,8 @@ PoolSet Quota::Run(Context& /*context*/, const Origin& from, const SetPool& comm
     made.spec = command.spec;
     pool_by_name_.emplace(Key(from.name_space, command.pool), slot);
     ++namespaces_.At(from.name_space).others;
-    AddTokens(made, BurstOf(made.spec));  // once (Q5)
+    // Once (Q5). During a block the pool may be one of the lost state, which has had its tokens.
+    AddTokens(made, IsBlocked(context, from.name_space) ? 0 : BurstOf(made.spec));
   }
   Pool& pool = pools_[slot];
   pool.spec = command.spec;
@@ -142,9 +169,11 @@ QuotaOffered Quota::Run(Context& context, const Origin& from, const OfferQuota& 
   if (slot == kNoSlot) {
     return offered;
   }
+  const bool blocked = context.grants_blocked || IsBlocked(context, from.name_space);
   for (const QuotaWish& wish : command.wishes) {
     const Slot agent = FindAgent(from.name_space, wish.agent);
-    if (agent == kNoSlot || agents_[agent].ended) {
+    if (agent == kNoSlot || agents_[agent].ended ||
+        recovery_.HasVoidedAgent(agents_[agent].number)) {
       continue;
     }
     Pool& pool = pools_[slot];
@@ -154,7 +183,7 @@ QuotaOffered Quota::Run(Context& context, const Origin& from, const OfferQuota& 
       continue;  // one offer at a time
     }
     const QuotaLease now = known == nullptr ? QuotaLease{} : known->size;
-    const QuotaLease next = Affordable(pool, now, wish, !context.grants_blocked && !pool.dropped);
+    const QuotaLease next = Affordable(pool, now, wish, !blocked && !pool.dropped);
     if (next.size == now.size && next.reserve == now.reserve &&
         (next.shadow == now.shadow || known == nullptr)) {
       continue;

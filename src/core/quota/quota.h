@@ -19,6 +19,7 @@
 #include "core/namespaces/namespaces.h"
 #include "core/part.h"
 #include "core/quota/messages.h"
+#include "core/recovery/recovery.h"
 #include "core/slab.h"
 
 namespace holdfast::core {
@@ -27,7 +28,8 @@ class Quota final : public Part {
  public:
   static constexpr std::uint32_t kFirstLevel = QuotaMessages::kFirstLevel;
 
-  explicit Quota(Namespaces& namespaces) : namespaces_(namespaces) {}
+  Quota(Namespaces& namespaces, Recovery& recovery)
+      : namespaces_(namespaces), recovery_(recovery) {}
 
   PoolSet Run(Context& context, const Origin& from, const SetPool& command);
   PoolDropped Run(Context& context, const Origin& from, const DropPool& command);
@@ -37,13 +39,19 @@ class Quota final : public Part {
   Done Run(Context& context, const Origin& from, const LeaveQuota& command);
   // A promotion would forget what is leased (I11), so a namespace of a domain has no pools.
   Status Admit(NamespaceId id, const SetPool& command) const;
-  Status Admit(NamespaceId id, const RenewQuota& command) const;
+  // The id of an agent belongs to the principal that has renewed under it.
+  Status Admit(const Look& look, const std::string& principal, const RenewQuota& command) const;
+  Status Admit(const Look& look, const std::string& principal, const LeaveQuota& command) const;
 
   PoolView Answer(const Look& look, const DescribePool& query) const;
   PoolsView Answer(const Look& look, const ListPools& query) const;
   Duration TimeLeft(const Look& look, const RenewQuota& command) const;
 
   void OnEpochStart(Context& context) override;
+  void AddPromises(Promises& promises) const override;
+  // Empties the pots, and makes every agent start again from nothing: it may have other sizes than
+  // this state knows. What it was leased counts until its last renewal has run out.
+  void OnRecovery(Context& context) override;
   bool OnTimer(Context& context, const Timer& timer) override;
   // Frees what ended agents had.
   void Drain(Context& context) override;
@@ -51,6 +59,9 @@ class Quota final : public Part {
 
   void Save(Saver& saver) const override;
   void Load(ArchiveReader& reader, Timers& timers) override;
+  // The owners of the agents' ids, which a snapshot has from kStrictRulesLevel on.
+  void SaveOwners(Saver& saver) const;
+  void LoadOwners(ArchiveReader& reader);
   std::string FindInconsistency(const Timers& timers, const EpochFloors& floors) const override;
 
  private:
@@ -79,6 +90,10 @@ class Quota final : public Part {
     NamespaceId name_space = 0;
     std::string id;
     std::string region;
+    // The principal of its last renewal. Only admission may use it: no snapshot has it, so nodes
+    // can differ.
+    std::string last_principal;
+    std::string owner;  // The same as replicated state, from kStrictRulesLevel on.
     std::uint64_t start = 0;
     Duration length{};         // of its leases: the shortest that its pools ask for; 0: no pool yet
     Timestamp counts_until{};  // Q2
@@ -99,6 +114,8 @@ class Quota final : public Part {
 
   Slot FindPool(NamespaceId id, const std::string& name) const;
   Status CheckLocal(NamespaceId id) const;
+  Status CheckOwner(NamespaceId id, const std::string& principal, const std::string& agent) const;
+  bool IsBlocked(const Context& context, NamespaceId id) const;
   Slot FindAgent(NamespaceId id, const std::string& name) const;
   Lease* FindLease(Pool& pool, Slot agent) const;
 
@@ -129,6 +146,7 @@ class Quota final : public Part {
   std::string FindInconsistency(const Pool& pool) const;
 
   Namespaces& namespaces_;
+  Recovery& recovery_;
   Slab<Pool> pools_;
   absl::btree_map<Key, Slot> pool_by_name_;
   Slab<Agent> agents_;

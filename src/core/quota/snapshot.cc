@@ -37,6 +37,19 @@ void Quota::Load(ArchiveReader& reader, Timers& timers) {
   }
 }
 
+void Quota::SaveOwners(Saver& saver) const {
+  for (const auto& [number, slot] : agent_by_number_) {
+    saver(agents_[slot].owner);
+  }
+}
+
+void Quota::LoadOwners(ArchiveReader& reader) {
+  for (const auto& [number, slot] : agent_by_number_) {
+    reader(agents_[slot].owner);
+    agents_[slot].last_principal = agents_[slot].owner;
+  }
+}
+
 void Quota::LoadAgent(ArchiveReader& reader, Timers& timers) {
   const Slot slot = agents_.Add();
   Agent& agent = agents_[slot];

@@ -79,6 +79,10 @@ class Requests final : public Part {
   // The retention begins anew: call it when a waiting request has been decided.
   void Touch(Context& context, Slot slot);
 
+  // Remembered responses stay, and later requests are forgotten. Locks and Sessions decide whether
+  // a repeated request may still be told of its grant.
+  void AddPromises(Promises& /*promises*/) const override {}
+  void OnRecovery(Context& /*context*/) override {}
   bool OnTimer(Context& context, const Timer& timer) override;
   // What is due, within the context's budget.
   void OnForgetRequests(Context& context, NamespaceId id);

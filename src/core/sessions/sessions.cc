@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "base/planted.h"
 #include "core/checks.h"
 #include "core/limits.h"
+#include "core/recovery/promises.h"
 
 namespace holdfast::core {
 
@@ -28,7 +30,8 @@ Outcome Sessions::Repeat(const Context& context, const Record& record,
                           {}};
   }
   const auto found = by_id_.find(record.capability);
-  if (found == by_id_.end() || IsOver(context.floors, sessions_[found->second], context.now)) {
+  if (found == by_id_.end() ||
+      IsOverForClient(context.floors, sessions_[found->second], context.now)) {
     return SessionRefused{SessionRefusal::kEnded, {}};
   }
   const Session& session = sessions_[found->second];
@@ -67,7 +70,8 @@ Outcome Sessions::Run(Context& context, const Origin& from, const OpenSession& c
   Record& record = requests_.At(record_slot);
   record.fingerprint = fingerprint;
   record.kind = RecordKind::kRefused;
-  if (context.grants_blocked) {
+  if (context.grants_blocked ||
+      recovery_.Left(namespaces_.At(id).name, context.now).locks > Duration{}) {
     record.code = RefusalCode::kGrantsBlocked;
     return SessionRefused{SessionRefusal::kGrantsBlocked, {}};
   }
@@ -126,7 +130,7 @@ SessionKept Sessions::Run(Context& context, const Origin& from, const KeepAlive&
     return SessionKept{false, {}, Cause::kNeverHeld, 0};
   }
   Session& session = sessions_[slot];
-  if (IsOver(context.floors, session, context.previous)) {
+  if (IsOverForClient(context.floors, session, context.previous)) {
     return SessionKept{false, {}, EndCause(session), session.revocations};
   }
   // Never shortens: an epoch's floor may reach further than now + ttl.
@@ -159,6 +163,7 @@ void Sessions::Finish(Context& context, Slot slot, Cause cause, Timestamp at) {
   --namespaces_.TenantAt(session.tenant).sessions;
   --namespaces_.At(tenant.name_space).sessions;
   --live_;
+  recovery_.OnSessionGone(session.number);
   draining_.push_back(slot);
   context.out.events.push_back(Event{EventKind::kSessionEnded,
                                      cause,
@@ -223,7 +228,7 @@ SessionView Sessions::Answer(const Look& look, const DescribeSession& query) con
     return view;
   }
   const Session& session = sessions_[slot];
-  view.alive = !IsOver(look.floors, session, look.as_of);
+  view.alive = !IsOverForClient(look.floors, session, look.as_of);
   view.owner = session.owner;
   view.ttl = session.ttl;
   view.remaining = view.alive ? End(look.floors, session) - look.as_of : Duration{};
@@ -241,14 +246,18 @@ Duration Sessions::TimeLeft(const Look& look, const KeepAlive& command) const {
   return End(look.floors, sessions_[slot]) - look.as_of;
 }
 
-Duration Sessions::LongestTtl() const {
-  Duration longest{};
+void Sessions::AddPromises(Promises& promises) const {
   for (const auto& [number, slot] : by_number_) {
-    if (sessions_[slot].ended == Cause::kNone) {
-      longest = std::max(longest, sessions_[slot].ttl);
+    if (const Session& session = sessions_[slot]; session.ended == Cause::kNone) {
+      promises.AddTtl(namespaces_.TenantAt(session.tenant).name_space, session.ttl);
     }
   }
-  return longest;
+}
+
+void Sessions::OnRecovery(Context& /*context*/) {
+  if (!Planted(Bug::kRecoveryKeepsSessions)) {
+    recovery_.EndSessions(last_number_, live_);
+  }
 }
 
 bool Sessions::EndAll(Context& context, NamespaceId id, std::uint64_t& next) {

@@ -12,6 +12,7 @@
 #include "core/context.h"
 #include "core/namespaces/namespaces.h"
 #include "core/part.h"
+#include "core/recovery/recovery.h"
 #include "core/requests/requests.h"
 
 namespace holdfast::core {
@@ -37,8 +38,8 @@ class Sessions final : public Part {
  public:
   static constexpr std::uint32_t kFirstLevel = SessionMessages::kFirstLevel;
 
-  Sessions(Namespaces& namespaces, Requests& requests)
-      : namespaces_(namespaces), requests_(requests) {}
+  Sessions(Namespaces& namespaces, Requests& requests, Recovery& recovery)
+      : namespaces_(namespaces), requests_(requests), recovery_(recovery) {}
 
   Outcome Run(Context& context, const Origin& from, const OpenSession& command);
   // Valid if the deadline had not passed at the previous batch.
@@ -60,6 +61,11 @@ class Sessions final : public Part {
   static bool IsOver(const EpochFloors& floors, const Session& session, Timestamp at) {
     return session.ended != Cause::kNone || End(floors, session) < at;
   }
+  // Whether its client is told that it is over. A recovery ends a session for its client at once,
+  // but its holds stay until its last promise has run out.
+  bool IsOverForClient(const EpochFloors& floors, const Session& session, Timestamp at) const {
+    return IsOver(floors, session, at) || recovery_.HasEndedSession(session.number);
+  }
   static Cause EndCause(const Session& session) {
     return session.ended != Cause::kNone ? session.ended : Cause::kSessionExpired;
   }
@@ -70,7 +76,11 @@ class Sessions final : public Part {
   bool HasToDrain() const override { return !draining_.empty(); }
 
   std::size_t size() const { return live_; }
-  Duration LongestTtl() const override;
+
+  void AddPromises(Promises& promises) const override;
+  // Ends every session. A keepalive stands for all holds that its client believes to have, and the
+  // recovered state may lack some, or the session may have expired and lost them to others.
+  void OnRecovery(Context& context) override;
 
   // For the part Domains. EndAll goes on at the session number `next` as far as the batch may, and
   // says whether it is through.
@@ -95,6 +105,7 @@ class Sessions final : public Part {
 
   Namespaces& namespaces_;
   Requests& requests_;
+  Recovery& recovery_;
   Slab<Session> sessions_;
   absl::flat_hash_map<Id128, Slot> by_id_;
   absl::btree_map<std::uint64_t, Slot> by_number_;

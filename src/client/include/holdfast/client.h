@@ -31,6 +31,7 @@
 #include "holdfast/metrics.h"
 #include "holdfast/pools.h"
 #include "holdfast/quota.h"
+#include "holdfast/recovery.h"
 #include "holdfast/redlock.h"
 #include "holdfast/regions.h"
 #include "holdfast/result.h"
@@ -140,6 +141,10 @@ class HOLDFAST_API Client {
   Result<NamespaceResult> GetNamespace(const std::string& name);
   Result<std::vector<NamespaceResult>> ListNamespaces();
   Result<NamespaceResult> DeleteNamespace(const std::string& name);
+  Result<Blocks> ListBlocks();
+  // Ends the block after a restore early, and returns what was left of it. Without a namespace it
+  // ends all blocks. NOT_FOUND if no block is left at all.
+  Result<Block> LiftBlock(const std::optional<std::string>& name_space, const std::string& reason);
   Result<FeatureLevelResult> SetFeatureLevel(std::uint32_t level);
   Result<ServiceStatus> GetStatus();
   // The node that answers lets another one lead; false if it does not lead.
