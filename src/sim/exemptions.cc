@@ -21,8 +21,9 @@ bool Straddles(const check::ClientViolation& violation, const std::vector<check:
   if (violation.rule == ClientRule::kLinearizable) {
     return last >= discontinuity.from;  // The search names only the place where it got stuck.
   }
-  if (violation.ops.size() == 1) {
-    first -= kMixedTtlMax;  // It contradicts a promise that was given at most so long before.
+  if (violation.rule == ClientRule::kI7) {
+    // The promise may not be among the operations, or an agent may have passed on an earlier one.
+    first -= kMixedTtlMax;
   }
   return first <= discontinuity.until && last >= discontinuity.from;
 }

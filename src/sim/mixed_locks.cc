@@ -1,6 +1,7 @@
 #include "sim/mixed_locks.h"
 
 #include <algorithm>
+#include <array>
 #include <limits>
 
 #include <fmt/core.h>
@@ -32,6 +33,25 @@ std::vector<check::ClientOp> HistoryBefore(const std::vector<check::ClientOp>& h
     }
   }
   return before;
+}
+
+// A history is judged long after its events, so the end of the timeline would not show them.
+void TellOperationsAround(Site& site, const check::ClientViolation& violation,
+                          const std::vector<check::ClientOp>& history) {
+  for (std::size_t i = 0; i < history.size() && site.violation().empty(); ++i) {
+    const check::ClientOp& op = history[i];
+    const bool named = std::count(violation.ops.begin(), violation.ops.end(), i) > 0;
+    const bool near = op.invoked <= violation.at && op.invoked + Seconds(10) >= violation.at;
+    if (named || (near && op.resource == violation.resource)) {
+      constexpr std::array kAnswers{"no response", "not done", "yes", "no"};
+      site.Tell(fmt::format("{}at {} ms {} {} {:.6}: {} {} {} token {} after {} ms",
+                            named ? "* " : "", ToMillis(op.invoked - violation.at), op.client,
+                            ClientOpKindName(op.kind), op.lease,
+                            kAnswers.at(static_cast<std::size_t>(op.answer)),
+                            core::RefusalName(op.refusal), core::CauseName(op.cause), op.token,
+                            ToMillis(op.answered.value_or(op.invoked) - op.invoked)));
+    }
+  }
 }
 
 }  // namespace
@@ -253,10 +273,10 @@ void MixedLocks::CheckHistory(const std::string& name_space,
               ExemptionFor(violation, ops, discontinuities, name_space == kFencedDomainNamespace)) {
         ++site.counts()[exemption];
       } else {
-        site.Violated(fmt::format("clients' history of {}/{}: {}: {} ({}, {} ms before the end)",
-                                  name_space, violation.resource, ClientRuleName(violation.rule),
-                                  violation.text, ops[violation.ops.front()].client,
-                                  ToMillis(site.now() - violation.at)));
+        TellOperationsAround(site, violation, ops);
+        site.Violated(fmt::format("clients' history of {}/{}: {}: {}", name_space,
+                                  violation.resource, ClientRuleName(violation.rule),
+                                  violation.text));
       }
     }
   };
