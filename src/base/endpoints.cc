@@ -57,6 +57,7 @@ Result<Endpoints> ParseEndpoints(std::string_view text, int default_port,
     std::string_view rest = word;
     endpoints.https = TakePrefix(rest, "https://") || endpoints.https;
     TakePrefix(rest, "http://");
+    TakePrefix(rest, "grpc://");
     while (rest.ends_with('/')) {
       rest.remove_suffix(1);
     }

@@ -20,6 +20,7 @@ TEST(ParseEndpoints, TakesWhatPeopleWrite) {
   EXPECT_THAT(Of(" a:1 , b:2\r\n"), ElementsAre("a:1", "b:2"));
   EXPECT_THAT(Of("a:1 b:2,"), ElementsAre("a:1", "b:2"));
   EXPECT_THAT(Of("http://a:1/"), ElementsAre("a:1"));
+  EXPECT_THAT(Of("grpc://a:1, grpc://b"), ElementsAre("a:1", "b:7420"));
   EXPECT_THAT(Of("a"), ElementsAre("a:7420"));
   EXPECT_THAT(Of("[::1]:1,[::1]"), ElementsAre("[::1]:1", "[::1]:7420"));
   EXPECT_THAT(Of("unix:/run/holdfast"), ElementsAre("unix:/run/holdfast"));

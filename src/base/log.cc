@@ -3,6 +3,8 @@
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 
+#include "base/escape.h"
+
 namespace holdfast::log {
 namespace {
 
@@ -42,7 +44,7 @@ bool Enabled(Level level) {
 }
 
 void Write(Level level, std::string_view line) {
-  Logger().log(Translate(level), line);
+  Logger().log(Translate(level), EscapeLine(line));
 }
 
 }  // namespace holdfast::log
