@@ -84,7 +84,7 @@ void AddGrpcOptions(Verb& verb, GrpcOptions& options) {
   verb.Text("--grpc", options.listen,
             "HOST:PORT of the gRPC listener, for the same processes and for Envoy (off; with "
             "--rules 127.0.0.1:8081)")
-      .Text("--rules", options.rules,
+      .Path("--rules", options.rules,
             "Which pools Envoy's descriptors spend: a configuration file of envoyproxy/ratelimit, "
             "or a folder of them")
       .Flag("--check-rules", options.check_rules,

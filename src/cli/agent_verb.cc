@@ -54,7 +54,7 @@ int RunAgent(const Invocation& invocation, const AgentSettings& settings) {
 void AddSessionOptions(Verb& verb, AgentSettings& settings) {
   verb.Flag("--sessions", settings.sessions,
             "Serve locks, elections and sessions, on one session to the service")
-      .Text("--socket", settings.socket,
+      .Path("--socket", settings.socket,
             "PATH of the socket for them, which speaks gRPC, HTTP and RESP; clients use unix:PATH. "
             "Not needed if systemd hands one over")
       .Text("--socket-mode", settings.socket_mode,
@@ -71,7 +71,7 @@ void AddGossipOptions(Verb& verb, gossiper::Options& gossip) {
   verb.Text("--gossip", gossip.listen, "HOST:PORT on which it gossips, over UDP (off)")
       .Text("--gossip-address", gossip.address, "HOST:PORT at which others reach that (--gossip)")
       .Text("--gossip-join", gossip.join, "HOST:PORT,... of the gossip of some nodes")
-      .Text("--gossip-key-file", gossip.key_file,
+      .Path("--gossip-key-file", gossip.key_file,
             "The shared keys, one in each line; the first one signs. Read again every second");
 }
 
@@ -95,7 +95,7 @@ void AddAgentVerb(CommandLine& line) {
       .Names("--make-pools", settings->pool_regions,
              "Make the pools of new keys of CL.THROTTLE, for these regions; needs an "
              "administrator's token")
-      .Text("--state-dir", settings->state_directory,
+      .Path("--state-dir", settings->state_directory,
             "Where it remembers who it is. Without it each start is another agent, and the quota "
             "of the one before is free only when its lease has ended; sessions are then kept "
             "beside the socket")

@@ -85,7 +85,7 @@ void AddAuditVerb(CommandLine& line) {
           "audit merge", "Data directory",
           "Make one audit log of those of all nodes, in the order in which things happened. What "
           "a node was down for is in the logs of the others.")
-      .Texts("FILE", *files, "The audit logs")
+      .Paths("FILE", *files, "The audit logs")
       .Required()
       .Example("holdfast audit merge n0/audit.log n1/audit.log n2/audit.log")
       .Exits({})

@@ -145,7 +145,7 @@ void AddLocksBench(CommandLine& line) {
       .Number("--holds", options->holds, "Further leases held and renewed over the run (0)")
       .Number("--seed", options->seed, "Of --choice random (1)")
       .Number("--server-pid", options->server_pid, "Report the CPU of this local server too")
-      .Text("--json", options->json, "Write the report to this file as JSON")
+      .Path("--json", options->json, "Write the report to this file as JSON")
       .Flag("--quiet", options->quiet, "No progress on standard error")
       .Example("holdfast bench locks --mode shared --duration 30s --json locks.json")
       .Exits({})
@@ -217,16 +217,16 @@ void AddPeersBench(CommandLine& line) {
       .Number("--repetitions", options->repetitions, "Of the whole set (3)")
       .Time("--warm-up", options->warm_up, "Of each measurement (1s)")
       .Time("--duration", options->duration, "Of each measurement (3s)")
-      .Text("--redis", options->bench.redis, "Program; '' leaves it out (redis-server)")
-      .Text("--etcd", options->bench.etcd, "Program; '' leaves it out (etcd)")
-      .Text("--postgres", options->bench.postgres,
+      .Path("--redis", options->bench.redis, "Program; '' leaves it out (redis-server)")
+      .Path("--etcd", options->bench.etcd, "Program; '' leaves it out (etcd)")
+      .Path("--postgres", options->bench.postgres,
             "Directory of its programs; '' leaves it out (/usr/lib/postgresql/15/bin)")
-      .Text("--zookeeper", options->bench.zookeeper,
+      .Path("--zookeeper", options->bench.zookeeper,
             "ZooKeeper's jar, such as Debian's /usr/share/java/zookeeper.jar: its lock recipe on "
             "three servers ('')")
       .Time("--zookeeper-warm-up", options->zookeeper_warm_up,
             "Load on ZooKeeper's servers before their first measurement (15s)")
-      .Text(
+      .Path(
           "--redlock", options->bench.redlock,
           "Program, such as redis-server: Redlock over five of them, with appendfsync always ('')")
       .Number("--running-etcd", options->running_etcd,
@@ -234,8 +234,8 @@ void AddPeersBench(CommandLine& line) {
       .Number("--running-holdfast", options->running_holdfast,
               "gRPC port of a Holdfast that runs already, such as a cluster's leader")
       .Number("--running-resp", options->running_resp, "Its RESP port")
-      .Text("--work-dir", options->bench.work_dir, "Where servers keep data: a disk (.)")
-      .Text("--json", options->json, "Write the report to this file as JSON")
+      .Path("--work-dir", options->bench.work_dir, "Where servers keep data: a disk (.)")
+      .Path("--json", options->json, "Write the report to this file as JSON")
       .Flag("--quiet", options->quiet, "No progress on standard error")
       .Example("holdfast bench peers --repetitions 5 --json peers.json")
       .Exits({})
@@ -292,15 +292,15 @@ void AddCapacityBench(CommandLine& line) {
       .Number("--holds", options->holds,
               "Leases held over the run, renewed at the rate; one lasts 10s to 10m (20000)")
       .Time("--warm-up", options->warm_up, "Not measured (25s)")
-      .Text("--etcd", options->bench.etcd, "Program (etcd)")
-      .Text("--work-dir", options->bench.work_dir, "Where servers keep data: a disk (.)")
+      .Path("--etcd", options->bench.etcd, "Program (etcd)")
+      .Path("--work-dir", options->bench.work_dir, "Where servers keep data: a disk (.)")
       .Flag("--until-it-breaks", options->bench.until_it_breaks,
             "Then raise the rate by half each 20s until it is not carried, and say what bounds it")
       .Flag("--shared", options->bench.shared,
             "One connection for all clients, not one for each: their operations share frames")
       .Flag("--no-fault", options->no_fault, "Leave etcd alone")
-      .Text("--json", options->json, "Write the report to this file as JSON")
-      .Text("--plot", options->plot, "Write latency over time to this file as SVG")
+      .Path("--json", options->json, "Write the report to this file as JSON")
+      .Path("--plot", options->plot, "Write latency over time to this file as SVG")
       .Flag("--quiet", options->quiet, "No progress on standard error")
       .Example("holdfast bench capacity --json capacity.json --plot capacity.svg")
       .Exits({kFailed})

@@ -219,6 +219,28 @@ Verb& Verb::Texts(const char* names, std::vector<std::string>& out, const char* 
   return *this;
 }
 
+Verb& Verb::Path(const char* names, std::string& out, const char* help) {
+  return Text(names, out, help).MarkAsPath();
+}
+
+Verb& Verb::Path(const char* names, std::optional<std::string>& out, const char* help) {
+  return Text(names, out, help).MarkAsPath();
+}
+
+Verb& Verb::Paths(const char* names, std::vector<std::string>& out, const char* help) {
+  return Texts(names, out, help).MarkAsPath();
+}
+
+Verb& Verb::MarkAsPath() {
+  last_->type_name("PATH");
+  return AnyBytes();
+}
+
+Verb& Verb::AnyBytes() {
+  line_->paths_.insert(last_);
+  return *this;
+}
+
 Verb& Verb::Names(const char* names, std::vector<std::string>& out, const char* help) {
   last_ = app_->add_option(names, out, help)->type_name("NAME,...")->delimiter(',');
   last_->allow_extra_args(false);
@@ -420,6 +442,10 @@ Verb CommandLine::OnService(const char* path, const char* chapter, const char* p
   Verb verb = Local(path, chapter, purpose);
   verb.connection_ = std::make_shared<Connection>();
   AddConnection(*verb.app_, *verb.connection_);
+  // An endpoint may be unix:PATH.
+  for (const char* name : {"--endpoints", "--token-file", "--ca", "--cert", "--key"}) {
+    paths_.insert(verb.app_->get_option(name));
+  }
   return verb;
 }
 
@@ -459,9 +485,7 @@ int CommandLine::Run(int argc, const char* const* argv) {
     return kDone;
   }
   std::vector<std::string> words = AsOptions(*root_, WithoutCommand(invocation_.words));
-  if (const Status readable = CheckUtf8(words); !readable.ok()) {
-    return Refuse(readable.error());
-  }
+  RequireUtf8(*root_, words, paths_);
   try {
     root_->parse(std::vector<std::string>(words.rbegin(), words.rend()));  // as CLI11 wants them
   } catch (const CLI::CallForHelp&) {

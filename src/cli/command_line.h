@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -60,6 +61,12 @@ class Verb {
   // Tells an empty text from none.
   Verb& Text(const char* names, std::optional<std::string>& out, const char* help);
   Verb& Texts(const char* names, std::vector<std::string>& out, const char* help);
+  // As Text and Texts, which must be UTF-8, but for a path, which may have any bytes.
+  Verb& Path(const char* names, std::string& out, const char* help);
+  Verb& Path(const char* names, std::optional<std::string>& out, const char* help);
+  Verb& Paths(const char* names, std::vector<std::string>& out, const char* help);
+  // The option that was added last takes any bytes, because a part of its value may be a path.
+  Verb& AnyBytes();
   // Parted by commas.
   Verb& Names(const char* names, std::vector<std::string>& out, const char* help);
   // A number with a unit, such as 30s, 500ms, 1m30s or 2h.
@@ -97,6 +104,7 @@ class Verb {
  private:
   friend class CommandLine;
   Verb(CommandLine& line, CLI::App& app) : line_(&line), app_(&app) {}
+  Verb& MarkAsPath();
 
   CommandLine* line_;
   CLI::App* app_;
@@ -134,6 +142,7 @@ class CommandLine {
   Invocation invocation_;
   std::optional<std::string> format_;
   std::map<const CLI::App*, std::vector<std::string>*> commands_;  // by verb
+  std::set<const CLI::Option*> paths_;  // Their values need not be UTF-8.
   Action chosen_;
 };
 

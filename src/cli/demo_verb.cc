@@ -69,7 +69,7 @@ void AddDemoVerb(CommandLine& line) {
           "server of its own on loopback and removes it afterwards; with --endpoints it "
           "runs there, in a namespace of its own, and kills nothing. HOLDFAST_ENDPOINTS does not "
           "count here.")
-      .Text("--json", options->json, "Write the timeline to this file as JSON")
+      .Path("--json", options->json, "Write the timeline to this file as JSON")
       .Example("holdfast demo")
       .Exits({kFailed})
       .Run([options](const Invocation& invocation) { return RunDemo(invocation, *options); });

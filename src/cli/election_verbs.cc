@@ -27,7 +27,7 @@ struct ElectOptions {
   std::optional<Duration> ttl;
   std::optional<Duration> wait;
   std::optional<Duration> stop_time;
-  std::string owner;
+  std::optional<std::string> owner;
   bool leave_daemons = false;
   std::vector<std::string> command;
 };
@@ -158,7 +158,7 @@ client::LockGoal GoalOf(const ElectOptions& options) {
   return {.acquire = {.namespace_name = {},
                       .resource = options.resource,
                       .request_id = client::NewRequestId(),
-                      .owner = options.owner.empty() ? DefaultOwner() : options.owner,
+                      .owner = options.owner.value_or(DefaultOwner()),
                       .ttl = options.ttl,
                       .session_id = {},
                       .wait = {},

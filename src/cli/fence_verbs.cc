@@ -50,14 +50,23 @@ std::error_code BecomeCommand(std::vector<std::string> command, int lock) {
   return {errno, std::generic_category()};
 }
 
+// With a command, standard output is the command's, as it is with `holdfast lock`.
+int FailFenceCheck(const Invocation& invocation, const FenceWords& words, const Error& error) {
+  if (words.command.empty()) {
+    return Fail(invocation, error);
+  }
+  PrintErrorNotice(invocation.format, error);
+  return ExitCodeOf(error);
+}
+
 int CheckFence(const Invocation& invocation, const FenceWords& words) {
   const char* inherited =
       std::getenv("HOLDFAST_FENCE");  // NOLINT(concurrency-mt-unsafe): one thread
   const std::string fence = words.fence.value_or(inherited == nullptr ? "" : inherited);
   const std::string file = words.file.substr(0, words.file.find_last_not_of('/') + 1);
   if (file.empty()) {
-    return Fail(invocation,
-                InvalidArgument("file", "a file or folder", "there is nothing to guard"));
+    return FailFenceCheck(invocation, words,
+                          InvalidArgument("file", "a file or folder", "there is nothing to guard"));
   }
   std::error_code cannot_run;
   const FencedWrite write = FencedFile(file).Guard(Trim(fence), [&](int lock) {
@@ -65,33 +74,34 @@ int CheckFence(const Invocation& invocation, const FenceWords& words) {
     return cannot_run;
   });
   if (cannot_run) {
-    PrintError(invocation.format,
-               {ErrorCode::kIo,
-                "cannot run " + words.command.front() + ": " + cannot_run.message(),
-                {},
-                {}});
+    PrintErrorNotice(invocation.format,
+                     {ErrorCode::kIo,
+                      "cannot run " + words.command.front() + ": " + cannot_run.message(),
+                      {},
+                      {}});
     return cannot_run == std::errc::no_such_file_or_directory ? 127 : 126;
   }
   if (write.error) {
     const bool damaged = write.error == std::errc::bad_message;
-    return Fail(invocation,
-                {damaged ? ErrorCode::kCorrupt : ErrorCode::kIo,
-                 file + ".token: " +
-                     (damaged ? "it is not one line TOKEN@LOCK in UTF-8" : write.error.message()),
-                 {},
-                 {}});
+    return FailFenceCheck(
+        invocation, words,
+        {damaged ? ErrorCode::kCorrupt : ErrorCode::kIo,
+         file + ".token: " +
+             (damaged ? "it is not one line TOKEN@LOCK in UTF-8" : write.error.message()),
+         {},
+         {}});
   }
   const FenceCheck& check = write.check;
-  if (write.written() || invocation.format == Format::kJson) {
-    Print(invocation.format,
-          {{"verdict", FenceVerdictName(check.verdict)},
-           {"detail", check.Explanation()},
-           {"fencing_token", Token(check.offered.token)},
-           {"highest_token", Token(write.written() ? check.offered.token : check.highest.token)}});
+  const Object verdict = {
+      {"verdict", FenceVerdictName(check.verdict)},
+      {"detail", check.Explanation()},
+      {"fencing_token", Token(check.offered.token)},
+      {"highest_token", Token(write.written() ? check.offered.token : check.highest.token)}};
+  if (words.command.empty() && (write.written() || invocation.format == Format::kJson)) {
+    Print(invocation.format, verdict);
   } else {
-    PrintError(
-        Format::kText,
-        InvalidArgument("", "", FenceVerdictName(check.verdict) + (": " + check.Explanation())));
+    PrintNotice(invocation.format, FenceVerdictName(check.verdict) + (": " + check.Explanation()),
+                verdict);
   }
   return write.written() ? kDone : check.verdict == FenceVerdict::kStale ? kOwnershipLost : kUsage;
 }
@@ -113,7 +123,7 @@ void AddFenceVerbs(CommandLine& line) {
       .Text("--listen", guard->guard.listen, "HOST:PORT (127.0.0.1:7460)")
       .Text("--control", guard->guard.control,
             "HOST:PORT for /metrics, /healthz, and /check for nginx (none)")
-      .Text("--data-dir", guard->guard.data_directory, "Keeps the highest tokens (holdfast-guard)")
+      .Path("--data-dir", guard->guard.data_directory, "Keeps the highest tokens (holdfast-guard)")
       .Text("--header", guard->guard.header, "Has the fence (Holdfast-Fence)")
       .Number("--max-connections", guard->connections, "Of each listener; more are closed (1024)")
       .Number("--max-locks", guard->locks, "Writes under further locks are refused (10000000)")
@@ -128,7 +138,7 @@ void AddFenceVerbs(CommandLine& line) {
              "Refuse a fence below the highest that FILE has seen, which FILE.token keeps. With a "
              "command, check and command are one step: other writers wait until it has ended. "
              "Without, a newer holder may write before the script goes on.")
-      .Text("FILE", check->file, "What is guarded; it need not exist")
+      .Path("FILE", check->file, "What is guarded; it need not exist")
       .Required()
       .Command(check->command, " [-- COMMAND [ARGUMENT]...]")
       .Text("--fence", check->fence, "TOKEN@LOCK (HOLDFAST_FENCE, which `holdfast lock` sets)")

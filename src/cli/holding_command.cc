@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <csignal>
-#include <cstdio>
 #include <cstring>
 #include <memory>
 #include <system_error>
@@ -26,9 +25,7 @@ constexpr std::uint64_t kHighestExitCode = 255;
 
 // For people the sentence, for programs the object.
 void Say(const Invocation& invocation, const std::string& sentence, const Object& object) {
-  const std::string text =
-      invocation.format == Format::kJson ? ToJson(object) + "\n" : "holdfast: " + sentence + "\n";
-  std::fwrite(text.data(), 1, text.size(), stderr);
+  PrintNotice(invocation.format, sentence, object);
 }
 
 int SayError(const Invocation& invocation, const Error& error) {
@@ -40,11 +37,7 @@ int SayError(const Invocation& invocation, const Error& error) {
   if (unknown) {
     sentence += "; nothing was run, and the same command may be given again";
   }
-  Say(invocation, sentence,
-      {{"error", Object{{"code", ErrorCodeName(error.code)},
-                        {"message", error.message},
-                        {"field", error.field},
-                        {"limit", error.limit}}}});
+  Say(invocation, sentence, ErrorAnswer(error));
   return ExitCodeOf(error);
 }
 
@@ -201,14 +194,14 @@ exec::Notices NoticesOf(const Invocation& invocation, const HoldingCommand& hold
     object.push_back({"processes", static_cast<std::uint64_t>(count)});
     Say(invocation, fmt::format("{} processes of the command cannot be killed", count), object);
   };
-  notices.leftovers = [&](const std::string& names) {
-    Object object = {{"outcome", "LEFTOVERS_STOPPED"},
-                     {"resource", holding.goal.acquire.resource},
-                     {"names", names}};
+  notices.leftovers = [&](const exec::Leftovers& leftovers) {
+    Object object = EndOf(holding, "LEFTOVERS_STOPPED", leftovers.exit_code);
+    object.push_back({"processes", static_cast<std::uint64_t>(leftovers.count)});
+    object.push_back({"names", leftovers.names});
     Say(invocation,
         fmt::format("the command has ended, and what it left running is stopped before {} is given "
                     "back: {} (--leave-daemons spares it)",
-                    holding.goal.acquire.resource, names),
+                    holding.goal.acquire.resource, leftovers.names),
         object);
   };
   notices.suspended = [&](int signal) {

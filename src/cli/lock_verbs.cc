@@ -23,7 +23,7 @@ struct AcquireOptions {
   std::string resource;
   std::optional<Duration> ttl;
   std::optional<Duration> wait;
-  std::string owner;
+  std::optional<std::string> owner;
   std::string request_id;
   std::string session;
   std::map<std::string, std::string> metadata;
@@ -97,7 +97,7 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
       .namespace_name = {},
       .resource = options.resource,
       .request_id = options.request_id.empty() ? client::NewRequestId() : options.request_id,
-      .owner = options.owner.empty() ? DefaultOwner() : options.owner,
+      .owner = options.owner.value_or(DefaultOwner()),
       .ttl = options.ttl,
       .session_id = options.session,
       .wait = options.wait.value_or(Duration::zero()),
@@ -216,17 +216,16 @@ void AddRenewAndRelease(CommandLine& line) {
 struct CancelOptions {
   std::string resource;
   std::string request_id;
-  std::string owner;
+  std::optional<std::string> owner;
 };
 
 int Cancel(const Invocation& invocation, const CancelOptions& options) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto result =
-        client.Cancel({.namespace_name = {},
-                       .resource = options.resource,
-                       .request_id = options.request_id,
-                       .owner = options.owner.empty() ? DefaultOwner() : options.owner,
-                       .context = {}});
+    const auto result = client.Cancel({.namespace_name = {},
+                                       .resource = options.resource,
+                                       .request_id = options.request_id,
+                                       .owner = options.owner.value_or(DefaultOwner()),
+                                       .context = {}});
     if (!result.ok()) {
       return Fail(invocation, result.error(),
                   {.request_id = options.request_id, .look_first = {}, .instead = {}});
@@ -304,7 +303,7 @@ struct LockOptions {
   std::optional<Duration> ttl;
   std::optional<Duration> wait;
   std::optional<Duration> stop_time;
-  std::string owner;
+  std::optional<std::string> owner;
   std::map<std::string, std::string> metadata;
   std::optional<std::uint64_t> conflict_exit_code;
   bool leave_daemons = false;
@@ -312,24 +311,23 @@ struct LockOptions {
 };
 
 int Lock(const Invocation& invocation, const LockOptions& options) {
-  return RunHolding(
-      invocation,
-      {.goal = {.acquire = {.namespace_name = {},
-                            .resource = options.resource,
-                            .request_id = {},
-                            .owner = options.owner.empty() ? DefaultOwner() : options.owner,
-                            .ttl = options.ttl,
-                            .session_id = {},
-                            .wait = {},
-                            .metadata = options.metadata,
-                            .context = {}},
-                .value = {},
-                .stop_time = {}},
-       .wait = options.wait.value_or(Duration::zero()),
-       .stop_time = options.stop_time,
-       .conflict_exit_code = options.conflict_exit_code,
-       .leave_daemons = options.leave_daemons,
-       .command = options.command});
+  return RunHolding(invocation,
+                    {.goal = {.acquire = {.namespace_name = {},
+                                          .resource = options.resource,
+                                          .request_id = {},
+                                          .owner = options.owner.value_or(DefaultOwner()),
+                                          .ttl = options.ttl,
+                                          .session_id = {},
+                                          .wait = {},
+                                          .metadata = options.metadata,
+                                          .context = {}},
+                              .value = {},
+                              .stop_time = {}},
+                     .wait = options.wait.value_or(Duration::zero()),
+                     .stop_time = options.stop_time,
+                     .conflict_exit_code = options.conflict_exit_code,
+                     .leave_daemons = options.leave_daemons,
+                     .command = options.command});
 }
 
 void AddLock(CommandLine& line) {

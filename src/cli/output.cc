@@ -13,6 +13,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "base/overloaded.h"
 #include "cli/quota_text.h"
 
@@ -52,20 +53,6 @@ Json JsonOf(const Object& object) {  // NOLINT(misc-no-recursion)
   return json;
 }
 
-// Text that others wrote must not move the cursor of a terminal or begin a line.
-std::string Printable(std::string_view text) {
-  std::string clean;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte < 0x20 || byte == 0x7f) {
-      clean += fmt::format("\\x{:02x}", byte);
-    } else {
-      clean += c;
-    }
-  }
-  return clean;
-}
-
 bool Counts(const Field& field, std::string_view unit) {
   return field.key.size() > unit.size() && field.key.ends_with(unit) &&
          (std::holds_alternative<std::int64_t>(field.value.data) ||
@@ -76,7 +63,7 @@ std::string Label(const Field& field) {
   const std::size_t unit = Counts(field, kMillis)        ? kMillis.size()
                            : Counts(field, kThousandths) ? kThousandths.size()
                                                          : 0;
-  return field.key.substr(0, field.key.size() - unit);
+  return EscapeLine(field.key.substr(0, field.key.size() - unit));  // Users name metadata keys.
 }
 
 template <typename Number>
@@ -99,7 +86,7 @@ std::string TextOf(const Field& field) {  // NOLINT(misc-no-recursion)
                         [&](std::int64_t number) { return ShowNumber(field, number); },
                         [&](std::uint64_t number) { return ShowNumber(field, number); },
                         [](double number) { return fmt::format("{:.1f}", number); },
-                        [](const std::string& text) { return Printable(text); },
+                        [](const std::string& text) { return EscapeLine(text); },
                         [](const Object& object) { return LineOf(object); },
                         [](const std::vector<Object>& list) { return std::to_string(list.size()); },
                     },
@@ -226,7 +213,7 @@ Value& Value::operator=(Value&& other) noexcept = default;
 Value::~Value() = default;
 
 std::string ToJson(const Object& object) {
-  return JsonOf(object).dump(-1, ' ', false, Json::error_handler_t::replace);
+  return EscapeDocument(JsonOf(object).dump(-1, ' ', false, Json::error_handler_t::replace));
 }
 
 std::string ToLine(const Object& object) {
@@ -273,8 +260,24 @@ std::string ShowTime(WallTime time) {
 }
 
 void PrintRaw(const std::string& text) {
-  std::fwrite(text.data(), 1, text.size(), stdout);
+  const std::string escaped = EscapeDocument(text);
+  std::fwrite(escaped.data(), 1, escaped.size(), stdout);
   std::fflush(stdout);
+}
+
+void ClearScreen() {
+  std::fputs("\x1b[H\x1b[2J", stdout);
+}
+
+void PrintNotice(Format format, const std::string& sentence, const Object& object) {
+  const std::string line = format == Format::kJson
+                               ? ToJson(object)
+                               : std::string(program_name) + ": " + EscapeLine(sentence);
+  std::fputs((line + "\n").c_str(), stderr);
+}
+
+void PrintNotice(const std::string& sentence) {
+  PrintNotice(Format::kText, sentence, {});
 }
 
 void Print(Format format, const Object& answer) {
@@ -289,19 +292,31 @@ void NameProgram(const char* name) {
   program_name = name;
 }
 
+Object ErrorAnswer(const Error& error) {
+  return {{"error", Object{{"code", ErrorCodeName(error.code)},
+                           {"message", error.message},
+                           {"field", error.field},
+                           {"limit", error.limit}}}};
+}
+
+void PrintErrorNotice(Format format, const Error& error) {
+  if (format == Format::kJson) {
+    PrintNotice(format, {}, ErrorAnswer(error));
+  } else {
+    PrintError(format, error);
+  }
+}
+
 void PrintError(Format format, const Error& error, const Object& more) {
   if (format == Format::kJson) {
-    Object answer = {{"error", Object{{"code", ErrorCodeName(error.code)},
-                                      {"message", error.message},
-                                      {"field", error.field},
-                                      {"limit", error.limit}}}};
+    Object answer = ErrorAnswer(error);
     answer.insert(answer.end(), more.begin(), more.end());
     Print(format, answer);
     return;
   }
-  std::string text = std::string(program_name) + ": " + Printable(error.message);
+  std::string text = std::string(program_name) + ": " + EscapeLine(error.message);
   if (!error.field.empty()) {
-    text += fmt::format(" (field={}, limit={})", Printable(error.field), Printable(error.limit));
+    text += fmt::format(" (field={}, limit={})", EscapeLine(error.field), EscapeLine(error.limit));
   }
   text += "\n" + RowsOf(more, "");
   std::fwrite(text.data(), 1, text.size(), stderr);

@@ -1,7 +1,8 @@
 // What the program prints. A verb builds its answer once, as an Object; `-o json` prints it as one
 // line of JSON, `-o text` the same fields for people. The schema of each verb: docs/CLI.md.
 //
-// Only one thread may print at a time.
+// All functions escape what could mislead a terminal or a reader of lines (base/escape.h), so print
+// through them. Only one thread may print at a time.
 #pragma once
 
 #include <cstdint>
@@ -53,14 +54,24 @@ struct Field {
 void Print(Format format, const Object& answer);
 // One of many: JSON, or ToLine.
 void PrintLine(Format format, const Object& item);
-// As it is, for what has a form of its own (reports, help).
+// For what has a form of its own (reports, help).
 void PrintRaw(const std::string& text);
+// Erases the terminal, together with the next output.
+void ClearScreen();
+
+// One line on standard error: `holdfast: sentence`, or `object` as JSON.
+void PrintNotice(Format format, const std::string& sentence, const Object& object);
+void PrintNotice(const std::string& sentence);
 
 // What errors begin with instead of `holdfast`. A constant.
 void NameProgram(const char* name);
 // Text: `holdfast: message (field=..., limit=...)` on standard error, and the fields of `more` in
 // lines of their own. JSON: {"error": {...}, more...} on standard output.
 void PrintError(Format format, const Error& error, const Object& more = {});
+// The same on standard error in both formats, for when standard output belongs to a child command.
+void PrintErrorNotice(Format format, const Error& error);
+// {"error": {...}}
+Object ErrorAnswer(const Error& error);
 
 std::string ToJson(const Object& object);
 // The first two values, then key=value; what says nothing is left out.

@@ -39,9 +39,9 @@ void AddQuotaDemoVerb(CommandLine& line) {
              "and holds while a region is cut off, the server is killed and the limit gets "
              "smaller. Starts a server and agents of its own on loopback and removes them "
              "afterwards.")
-      .Text("--json", options->json,
+      .Path("--json", options->json,
             "Write the timeline and what was measured to this file as JSON")
-      .Text("--plot", options->plot,
+      .Path("--plot", options->plot,
             "Write what was asked for, admitted and leased in each region to this file as SVG")
       .Example("holdfast quota demo --plot quota.svg")
       .Exits({kFailed})

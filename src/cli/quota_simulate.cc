@@ -232,12 +232,12 @@ void AddQuotaSimulate(CommandLine& line) {
                          "Try a pool with a recorded demand, to size it before it is made: who "
                          "would be refused how much, and which rate would be enough. Needs no "
                          "service.");
-  verb.Text("FILE", options->file,
+  verb.Path("FILE", options->file,
             "CSV with a second, a region and a number of requests in each row")
       .Required();
   AddPoolOptions(verb, options->pool, true);
-  verb.Text("--plot", options->plot, "Write what was offered, admitted and leased as SVG")
-      .Text("--json", options->json,
+  verb.Path("--plot", options->plot, "Write what was offered, admitted and leased as SVG")
+      .Path("--json", options->json,
             "Write the answer to this file as JSON, with the plot's points")
       .Example("holdfast quota simulate demand.csv --rate 30000/min --burst 6000 --regions eu,us")
       .Exits({})

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 #include <system_error>
 
 #include <fmt/format.h>
@@ -89,10 +88,8 @@ void TellIfNobodyListens(const std::vector<std::string>& endpoints, Duration tri
   if (isatty(STDERR_FILENO) == 0 || !std::all_of(endpoints.begin(), endpoints.end(), refused)) {
     return;
   }
-  const std::string text =
-      fmt::format("holdfast: nobody listens at {}; trying for {} (is `holdfast server` running?)\n",
-                  fmt::join(endpoints, ", "), ShowDuration(tries_for));
-  std::fwrite(text.data(), 1, text.size(), stderr);
+  PrintNotice(fmt::format("nobody listens at {}; trying for {} (is `holdfast server` running?)",
+                          fmt::join(endpoints, ", "), ShowDuration(tries_for)));
 }
 
 }  // namespace holdfast::cli

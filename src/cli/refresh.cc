@@ -25,7 +25,7 @@ int Refresh(const Invocation& invocation, SignalWatch& signals, client::Client& 
     if (!answer.ok()) {
       return Fail(invocation, answer.error());
     }
-    PrintRaw("\x1b[H\x1b[2J");  // the cursor home, and nothing on the screen
+    ClearScreen();
     Print(invocation.format, *answer);
     std::unique_lock lock(mutex);
     never.wait_for(lock, stop.get_token(), interval, [] { return false; });

@@ -252,8 +252,8 @@ void AddRegionDemoVerb(CommandLine& line) {
           "Show in about a minute how two regions keep one leader for each asset, while the cable "
           "between them breaks, one goes dark and comes back with its old leaders. Starts nodes "
           "and etcd members of its own on loopback and removes them afterwards; needs etcd.")
-      .Text("--json", files->json, "Write the timeline and what was measured to this file as JSON")
-      .Text("--plot", files->plot, "Write latency and ownership over time to this file as SVG")
+      .Path("--json", files->json, "Write the timeline and what was measured to this file as JSON")
+      .Path("--plot", files->plot, "Write latency and ownership over time to this file as SVG")
       .Example("holdfast region demo --plot regions.svg")
       .Exits({kFailed})
       .Run([files](const Invocation& invocation) { return RunRegionDemo(invocation, *files); });

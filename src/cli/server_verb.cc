@@ -2,7 +2,9 @@
 #include <string>
 #include <vector>
 
+#include "base/utf8.h"
 #include "cli/verbs.h"
+#include "cli/words.h"
 #include "server/check_start.h"
 #include "server/config.h"
 #include "server/server.h"
@@ -60,6 +62,12 @@ int Serve(const Invocation& invocation, const ServerOptions& options) {
     PrintError(invocation.format, error);
     return static_cast<int>(ExitCodeOf(error));
   };
+  for (const std::string& setting : options.settings) {
+    const std::string key = setting.substr(0, setting.find('='));
+    if (!IsPathSetting(key) && !IsUtf8(setting)) {
+      return refuse(InvalidArgument("", "", NotUtf8("--set " + key)));
+    }
+  }
   const auto config = server::LoadConfig(options.config, OverridesOf(options));
   if (!config.ok()) {
     return refuse(config.error());
@@ -93,7 +101,7 @@ void AddServerVerb(CommandLine& line) {
              "after a crash or kill -9 start it again on the same directory. SIGTERM and SIGINT "
              "stop it gracefully, SIGHUP opens the audit log anew and reads tokens and "
              "certificates again. Logs go to standard error.")
-      .Text("--data-dir", options->data_dir, "Where the journal and its snapshots are")
+      .Path("--data-dir", options->data_dir, "Where the journal and its snapshots are")
       .Text("--listen", options->listen, "HOST:PORT of the gRPC listener (127.0.0.1:7420)")
       .Text("--resp", options->resp,
             "HOST:PORT of the RESP (Redis protocol) listener, the fast path (none)")
@@ -105,12 +113,13 @@ void AddServerVerb(CommandLine& line) {
       .Text("--zone", options->zone, "Zone of a replicated node: what fails together (none)")
       .Text("--region", options->region, "Name of the region that its cluster is (none)")
       .Text("--global", options->global, "HOST:PORT,... of the etcd that the regions share (none)")
-      .Text("--config", options->config, "TOML file with options; flags override it")
-      .Text("--audit-log", options->audit_log, "One JSON line per change of ownership goes here")
+      .Path("--config", options->config, "TOML file with options; flags override it")
+      .Path("--audit-log", options->audit_log, "One JSON line per change of ownership goes here")
       .Text("--log-level", options->log_level, "debug, info, warning or error (info)")
       .Flag("--insecure", options->insecure,
             "Let other machines in without TLS and without identities")
       .Texts("--set", options->settings, "KEY=VALUE for any option of --print-config; repeatable")
+      .AnyBytes()
       .Flag("--print-config", options->print_config,
             "Print every option with value, meaning and range, and exit")
       .Flag("--check-config", options->check_config,

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <cstdlib>
 #include <thread>
 #include <utility>
@@ -96,8 +95,7 @@ bool Patience::GoesOn(const Error& error) {
     return false;
   }
   if (!std::exchange(told_, true)) {
-    const std::string text = "holdfast: " + error.message + "; waiting for it\n";
-    std::fwrite(text.data(), 1, text.size(), stderr);
+    PrintNotice(error.message + "; waiting for it");
   }
   std::this_thread::sleep_for(kPatiencePause);
   return true;

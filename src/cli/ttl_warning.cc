@@ -1,7 +1,5 @@
 #include "cli/ttl_warning.h"
 
-#include <cstdio>
-
 #include <fmt/format.h>
 
 #include "cli/output.h"
@@ -35,8 +33,7 @@ Result<std::optional<std::string>> ShortTtlWarning(client::Client& client,
 void WarnOfShortTtl(client::Client& client, std::optional<Duration> ttl) {
   const auto warning = ShortTtlWarning(client, ttl);
   if (warning.ok() && warning->has_value()) {
-    const std::string text = "holdfast: warning: " + **warning + "\n";
-    std::fwrite(text.data(), 1, text.size(), stderr);
+    PrintNotice("warning: " + **warning);
   }
 }
 

@@ -68,7 +68,8 @@ bool TakesNext(const CLI::App& verb, const std::string& word) {
     return false;
   }
   const CLI::Option* option = FindOption(verb, word);
-  return option != nullptr && option->get_type_size_max() > 0;
+  // The type of a flag has a size of 1 too; only the number of expected items is 0.
+  return option != nullptr && option->get_items_expected_max() > 0;
 }
 
 // Of several that are as near the last one: the options of a verb stand behind those of all verbs.
@@ -162,6 +163,9 @@ std::string Explain(const CLI::App& root, const std::vector<std::string>& words,
       }
       at += TakesNext(*chosen.verb, word) ? 1 : 0;
     } else if (const auto verbs = NamesOf(VerbsOf(*chosen.verb)); !verbs.empty()) {
+      if (!IsUtf8(word)) {
+        return NotUtf8("the verb");
+      }
       return fmt::format("there is no verb {}{}{}", word, DidYouMean(Nearest(word, verbs)), see);
     }
   }
@@ -179,17 +183,29 @@ bool WantsJson(const std::vector<std::string>& words) {
   return false;
 }
 
-Status CheckUtf8(const std::vector<std::string>& words) {
-  for (std::size_t i = 0; i < words.size(); ++i) {
-    if (!IsUtf8(words[i])) {
-      return InvalidArgument(
-          "", "",
-          fmt::format("word {} is not UTF-8: is the terminal, or the file that it comes "
-                      "from, in another encoding?",
-                      i + 1));
+void RequireUtf8(CLI::App& root, const std::vector<std::string>& words,
+                 const std::set<const CLI::Option*>& paths) {
+  CLI::App* verb = &root;
+  for (std::size_t i = 0, depth = ChosenBy(root, words).words; i < depth; ++i) {
+    verb = verb->get_subcommand(words[i]);
+  }
+  for (CLI::Option* option : verb->get_options()) {
+    if (!paths.contains(option)) {
+      option->check(
+          [](const std::string& value) { return IsUtf8(value) ? "" : NotUtf8("the value"); });
     }
   }
-  return {};
+}
+
+std::string NotUtf8(const std::string& what) {
+  return what +
+         " is not UTF-8: is the terminal, or the file that it comes from, in another encoding?";
+}
+
+bool IsPathSetting(std::string_view name) {
+  const std::string_view last = name.substr(name.find_last_of("-._") + 1);
+  return last == "dir" || last == "file" || last == "log" || last == "ca" || last == "cert" ||
+         last == "key";
 }
 
 std::string Completions(const CLI::App& root, const std::string& line) {

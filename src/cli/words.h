@@ -2,13 +2,14 @@
 // that does not exist, and what a shell could complete.
 #pragma once
 
+#include <set>
 #include <string>
+#include <string_view>
 #include <vector>
-
-#include "holdfast/result.h"
 
 namespace CLI {  // NOLINT(readability-identifier-naming)
 class App;
+class Option;
 }  // namespace CLI
 
 namespace holdfast::cli {
@@ -28,8 +29,14 @@ std::string Explain(const CLI::App& root, const std::vector<std::string>& words,
 // For errors of words that are not parsed, or not yet: they have to be JSON all the same.
 bool WantsJson(const std::vector<std::string>& words);
 
-// kInvalidArgument for a word that is not UTF-8, which no request could carry.
-Status CheckUtf8(const std::vector<std::string>& words);
+// Makes the parser refuse values that are not UTF-8, which no request could carry, for the verb
+// that `words` begin with. The options in `paths` take any bytes.
+void RequireUtf8(CLI::App& root, const std::vector<std::string>& words,
+                 const std::set<const CLI::Option*>& paths);
+// The message of such a refusal.
+std::string NotUtf8(const std::string& what);
+// Whether a setting such as `tls.cert` or `--data-dir` holds a path, by the last part of its name.
+bool IsPathSetting(std::string_view name);
 
 // What may stand in place of the last word of `line`, one below the other.
 std::string Completions(const CLI::App& root, const std::string& line);

@@ -31,8 +31,11 @@ Result<Connection> Connect(const ClientOptions& options) {
     clean.endpoints.insert(clean.endpoints.end(), parsed->addresses.begin(),
                            parsed->addresses.end());
   }
+  const auto usable = [&](const std::string& endpoint) {
+    return endpoint.starts_with("unix:") || printable(endpoint);  // A path may have any bytes.
+  };
   if (clean.endpoints.empty() ||
-      !std::all_of(clean.endpoints.begin(), clean.endpoints.end(), printable)) {
+      !std::all_of(clean.endpoints.begin(), clean.endpoints.end(), usable)) {
     return bad("endpoints", "at least one HOST:PORT");
   }
   if (!printable(options.token)) {

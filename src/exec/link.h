@@ -41,12 +41,12 @@ struct ToWrapper {
   static constexpr std::size_t kNamesSize = 256;
 
   Kind kind = Kind::kEnded;
-  std::size_t stragglers = 0;
+  std::size_t stragglers = 0;  // kLeftovers, kStragglers
   int signal = 0;
   char names[kNamesSize] = {};  // with a 0 behind them
   // kEnded
-  int wait_status = 0;
-  int exec_error = 0;  // of execve; 0: the command ran
+  int wait_status = 0;  // kLeftovers too
+  int exec_error = 0;   // of execve; 0: the command ran
   bool started = false;
   StopReason reason = StopReason::kNone;
 };

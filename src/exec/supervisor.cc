@@ -282,6 +282,8 @@ bool Supervisor::Perform(const std::vector<Step>& steps) {
         break;
       case Step::Kind::kLeftovers:
         report.kind = ToWrapper::Kind::kLeftovers;
+        report.stragglers = CountDescendants(getpid());
+        report.wait_status = end_.wait_status;
         DescribeDescendants(getpid(), ToWrapper::kNamesSize - 1)
             .copy(report.names, ToWrapper::kNamesSize - 1);
         Send(link_.number(), report);

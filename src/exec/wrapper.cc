@@ -255,7 +255,9 @@ class Wrapper::Holding {
           suspended_by_ = 0;
           break;
         case ToWrapper::Kind::kLeftovers:
-          notices_.leftovers(message.names);
+          notices_.leftovers({.count = message.stragglers,
+                              .names = message.names,
+                              .exit_code = ExitCodeOfStatus(message.wait_status)});
           break;
         case ToWrapper::Kind::kStragglers:
           reported_ = true;

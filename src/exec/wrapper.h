@@ -42,11 +42,18 @@ struct RunEnd {
   bool released = false;
 };
 
+// Processes that the command left running when it ended.
+struct Leftovers {
+  std::size_t count = 0;
+  std::string names;  // For people; a long list is cut.
+  int exit_code = 0;  // The command's.
+};
+
 // What happens on the way, for people. Called by the thread of Run.
 struct Notices {
-  std::function<void(std::size_t)> stragglers;        // so many were killed, and are still there
-  std::function<void(const std::string&)> leftovers;  // these are stopped: the command has ended
-  std::function<void(int signal)> suspended;          // the command is, and keeps the lock
+  std::function<void(std::size_t)> stragglers;      // so many were killed, and are still there
+  std::function<void(const Leftovers&)> leftovers;  // these are stopped: the command has ended
+  std::function<void(int signal)> suspended;        // the command is, and keeps the lock
 };
 
 // Ends this process as `signal` does, without a core dump.

@@ -259,10 +259,10 @@ void AddBenchVerb(cli::CommandLine& line) {
       .Number("--clients", options->clients, "Each with a connection and one order at a time (64)")
       .Time("--duration", options->time, "Of each row (5s)")
       .Names("--only", options->only, "Of embedded, faults, dynamodb, conflicts, postgres (all)")
-      .Text("--postgres", options->postgres,
+      .Path("--postgres", options->postgres,
             "Directory of its programs (/usr/lib/postgresql/15/bin)")
-      .Text("--work-dir", options->work_dir, "Where servers keep data: a disk (.)")
-      .Text("--json", options->json, "Write the rows to this file")
+      .Path("--work-dir", options->work_dir, "Where servers keep data: a disk (.)")
+      .Path("--json", options->json, "Write the rows to this file")
       .Example("holdfast-orders bench --only embedded,postgres")
       .Exits({cli::kDamaged})
       .Run([options](const cli::Invocation& invocation) -> int {

@@ -326,9 +326,9 @@ void AddDemoVerb(cli::CommandLine& line) {
       .Number("--seed", options->seed, "Of the callers' choices (1)")
       .Choice("--store", options->store, {"embedded", "dynamodb"},
               "dynamodb: a holdfast-dynamodb that it starts, never AWS (embedded)")
-      .Text("--plot", options->plot,
+      .Path("--plot", options->plot,
             "Write the picture to this file; '' for none (orders-demo.svg)")
-      .Text("--json", options->json, "Write timeline and books to this file")
+      .Path("--json", options->json, "Write timeline and books to this file")
       .Example("holdfast-orders demo --operations 100000")
       .Exits({cli::kFailed})
       .Run([options](const cli::Invocation& invocation) { return RunDemo(invocation, *options); });

@@ -5,6 +5,7 @@
 #include <fmt/core.h>
 
 #include "base/text_file.h"
+#include "cli/words.h"
 #include "orders/books.h"
 #include "orders/mirror.h"
 #include "orders_api/api.h"
@@ -143,12 +144,21 @@ int RunRepair(const cli::Invocation& invocation, const ServiceOptions& options, 
 }  // namespace
 
 void SettingFlags::AddTo(cli::Verb& verb, std::initializer_list<Setting::Of> groups) {
-  verb.Text("--config", file_, "TOML file with these options, and with [[identity]] tables");
+  verb.Path("--config", file_, "TOML file with these options, and with [[identity]] tables");
   for (const Setting& setting : AllSettings()) {
-    if (std::find(groups.begin(), groups.end(), setting.of) != groups.end()) {
-      std::string_view(setting.flag) == "--insecure"
-          ? verb.Flag(setting.flag, insecure_, setting.help)
-          : verb.Text(setting.flag, flags_[setting.flag], setting.help);
+    const std::string_view flag = setting.flag;
+    if (std::find(groups.begin(), groups.end(), setting.of) == groups.end()) {
+      continue;
+    }
+    if (flag == "--insecure") {
+      verb.Flag(setting.flag, insecure_, setting.help);
+    } else if (cli::IsPathSetting(flag)) {
+      verb.Path(setting.flag, flags_[setting.flag], setting.help);
+    } else {
+      verb.Text(setting.flag, flags_[setting.flag], setting.help);
+    }
+    if (flag == "--events" || flag == "--holdfast") {
+      verb.AnyBytes();  // A URL or a file; endpoints, which may be unix:PATH.
     }
   }
 }
@@ -188,7 +198,7 @@ void AddServiceVerbs(cli::CommandLine& line) {
       "Apply the events of a service to a store in another region. It is the webhook for them at "
       "/v1/events, and answers reads.",
       {Of::kStore, Of::kListener}, RunFollow)
-      .Text("--from", options->from,
+      .Path("--from", options->from,
             "Apply this file of events instead, and end; - is standard input")
       .Example("holdfast-orders follow --data-dir mirror")
       .Exits({cli::kDamaged, cli::kNotAcquired});

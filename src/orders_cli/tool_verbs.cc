@@ -178,10 +178,10 @@ int RunCompare(const cli::Invocation& invocation, const ToolOptions& options) {
 
 cli::Verb& WithAccess(cli::Verb& verb, Remote& service) {
   return verb
-      .Text("--token-file", service.token_file, "File with the bearer token (HOLDFAST_TOKEN_FILE)")
-      .Text("--ca", service.trust.ca, "Trust these certificates (PEM)")
-      .Text("--cert", service.trust.certificate, "Client certificate (PEM), with --key")
-      .Text("--key", service.trust.key, "Private key of --cert (PEM)");
+      .Path("--token-file", service.token_file, "File with the bearer token (HOLDFAST_TOKEN_FILE)")
+      .Path("--ca", service.trust.ca, "Trust these certificates (PEM)")
+      .Path("--cert", service.trust.certificate, "Client certificate (PEM), with --key")
+      .Path("--key", service.trust.key, "Private key of --cert (PEM)");
 }
 
 }  // namespace
@@ -257,10 +257,10 @@ void AddToolVerbs(cli::CommandLine& line) {
   cli::Verb compare = line.Local("compare", kChapter,
                                  "Report what is missing, doubled or different in another region.");
   WithAccess(compare, options->service)
-      .Text("--mirror-token-file", options->mirror_token_file, "If the mirror wants another token")
-      .Text("HOME", options->subject, "URL of a service, a data directory, or a --config file")
+      .Path("--mirror-token-file", options->mirror_token_file, "If the mirror wants another token")
+      .Path("HOME", options->subject, "URL of a service, a data directory, or a --config file")
       .Required()
-      .Text("MIRROR", options->mirror, "The same, of `follow`")
+      .Path("MIRROR", options->mirror, "The same, of `follow`")
       .Required()
       .Example("holdfast-orders compare http://127.0.0.1:7450 http://127.0.0.1:7451")
       .Exits({cli::kFailed})

@@ -24,7 +24,8 @@ Status CheckFolder(const char* option, std::filesystem::path at) {
     at = at.parent_path();
   }
   if (!std::filesystem::is_directory(at, error)) {
-    return Error{ErrorCode::kIo, fmt::format("{}: {} is no folder", option, at.string()), {}, {}};
+    return InvalidArgument(option, "a folder",
+                           fmt::format("{}: {} is no folder", option, at.string()));
   }
   if (access(at.c_str(), W_OK) != 0) {
     return Error{ErrorCode::kPermissionDenied,
@@ -42,13 +43,11 @@ Status CheckAuditLog(const std::string& path) {
   std::error_code error;
   const std::filesystem::path folder = std::filesystem::absolute(path, error).parent_path();
   if (std::filesystem::is_directory(path, error) || !std::filesystem::exists(folder, error)) {
-    return Error{ErrorCode::kIo,
-                 fmt::format("audit_log: {} {}", path,
-                             std::filesystem::is_directory(path, error)
-                                 ? "is a folder"
-                                 : "is in a folder that does not exist"),
-                 {},
-                 {}};
+    return InvalidArgument("audit_log", "a file in a folder that exists",
+                           fmt::format("audit_log: {} {}", path,
+                                       std::filesystem::is_directory(path, error)
+                                           ? "is a folder"
+                                           : "is in a folder that does not exist"));
   }
   return std::filesystem::exists(path, error) ? Status() : CheckFolder("audit_log", folder);
 }

@@ -146,8 +146,9 @@ class Leftovers(TerminalCase):
         self.assertEqual(self.left("sleep"), [])
         self.assertTrue(self.is_free())
 
-        answer = self.call(f"holdfast lock x --stop-time 200ms -o json -- {self.START}")
+        answer = self.call(f"holdfast lock x --stop-time 200ms -o json -- {self.START[:-1]}; exit 3'")
         self.assertEqual(harness.json.loads(answer.err), {"outcome": "LEFTOVERS_STOPPED", "resource": "x",
+                                                          "exit_code": 3, "processes": 1,
                                                           "names": f"sleep ({answer.out.strip()})"})
 
     def test_may_be_left_alone(self) -> None:
