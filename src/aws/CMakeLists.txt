@@ -1,4 +1,4 @@
 holdfast_module(aws
-  SOURCES command.cc credentials.cc profile.cc
+  SOURCES command.cc credentials.cc profile.cc unsupported.cc
   DEPS base dynamodb fetch net
   LIBS absl::time fmt::fmt)

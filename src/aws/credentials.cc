@@ -8,6 +8,7 @@
 
 #include "aws/command.h"
 #include "aws/profile.h"
+#include "aws/unsupported.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "base/text_file.h"
@@ -75,15 +76,6 @@ Result<Credentials> OfDocument(const Result<std::string>& text, const char* toke
 
 Result<Credentials> OfProfile(Profile&& profile, const std::stop_token& stop) {
   const std::string source = "the profile " + profile.name;
-  // The AWS tools would prefer these to any keys beside them, and so be somebody else.
-  for (const char* setting : {"role_arn", "sso_session", "sso_start_url"}) {
-    if (!profile.Setting(setting).empty()) {
-      return NoKeys(fmt::format(
-          "{} has {}, which only the AWS tools follow; use another one with `credential_process = "
-          "aws configure export-credentials --profile {} --format process`",
-          source, setting, profile.name));
-    }
-  }
   const bool in_credentials = profile.of_credentials.contains("aws_access_key_id");
   if (const std::string command = profile.Setting("credential_process");
       !in_credentials && !command.empty()) {
@@ -93,7 +85,7 @@ Result<Credentials> OfProfile(Profile&& profile, const std::stop_token& stop) {
   Profile::Section& keys = in_credentials ? profile.of_credentials : profile.of_config;
   if (!keys.contains("aws_access_key_id")) {
     return NoKeys("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, give " + source +
-                  " keys, or on EC2, ECS and EKS say --credentials instance");
+                  " keys, or on EC2, on ECS and with EKS Pod Identity say --credentials instance");
   }
   const char* token =
       keys.contains("aws_security_token") ? "aws_security_token" : "aws_session_token";
@@ -178,6 +170,9 @@ Result<Credentials> FindCredentials(const Search& search, const std::stop_token&
   Result<Profile> profile = ReadProfile(search.profile);
   if (!profile.ok()) {
     return profile.error();
+  }
+  if (const std::string source = FindUnsupportedSource(search, *profile); !source.empty()) {
+    return NoKeys(source);
   }
   if (!search.instance) {
     return OfProfile(std::move(*profile), stop);

@@ -133,6 +133,17 @@ Result<Profile> ReadProfile(const std::string& name) {
   return Profile{chosen, (*credentials)[chosen], (*config)[heading]};
 }
 
+std::string FindBotoConfigWithKeys() {
+  for (const char* usual : {"/etc/boto.cfg", "~/.boto"}) {
+    std::string path = PathOf("BOTO_CONFIG", usual);
+    Result<Sections> sections = ReadSections(path);
+    if (sections.ok() && (*sections)["Credentials"].contains("aws_access_key_id")) {
+      return path;
+    }
+  }
+  return "";
+}
+
 Result<Place> FindDynamoDb(const Profile& profile, const std::string& region,
                            const std::string& endpoint) {
   Place place;

@@ -24,6 +24,10 @@ struct Profile {
 // `name` empty: AWS_PROFILE, else the default one, which need not exist.
 Result<Profile> ReadProfile(const std::string& name);
 
+// Returns the configuration file of boto 2 that has keys: BOTO_CONFIG, else /etc/boto.cfg or
+// ~/.boto. Empty if none has any.
+std::string FindBotoConfigWithKeys();
+
 struct Place {
   std::string region;
   std::string endpoint;

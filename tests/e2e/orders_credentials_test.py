@@ -290,6 +290,42 @@ class Machines(Case):
         self.assertNotIn(SECRET, reply.text + service.log())
 
 
+class UnsupportedSources(Case):
+    def setUp(self):
+        super().setUp()
+        self.pod = {"AWS_ROLE_ARN": "arn:aws:iam::123456789012:role/orders",
+                    "AWS_WEB_IDENTITY_TOKEN_FILE": self.write("web-token", SECRET)}
+
+    def test_web_identity_is_not_passed_over(self):
+        self.write("credentials", "[default]\n" + keys("FILE"))
+        for words in ((), INSTANCE, (*INSTANCE, "--profile", "default")):
+            for env in (self.pod, self.pod | NO_CONTAINER):
+                self.assert_refused("web identity is not supported", *words, env=env)
+        self.assertEqual([], self.metadata.asked)
+
+    def test_keys_that_botocore_prefers_to_web_identity(self):
+        self.write("config", "[profile exported]\n" + self.process(document("PROCESS")))
+        self.assertEqual("A", self.signer(env=self.pod | variables("A"))[0])
+        self.assertEqual("PROCESS", self.signer("--profile", "exported", env=self.pod)[0])
+        self.assertEqual("ROLE", self.signer(*INSTANCE, env=self.pod | {"AWS_WEB_IDENTITY_TOKEN_FILE": ""})[0])
+
+    def test_settings_of_a_profile(self):
+        for setting in ("web_identity_token_file", "role_arn", "sso_account_id", "sso_role_name"):
+            self.write("config", f"[default]\n{keys('A')}{setting} = something\n")
+            for words in ((), INSTANCE):
+                self.assert_refused(setting, *words)
+        self.assertEqual([], self.metadata.asked)
+
+    def test_legacy_files_come_before_the_machine(self):
+        legacy = self.write("legacy", "[Credentials]\n" + keys("BOTO"))
+        self.assert_refused("AWS_CREDENTIAL_FILE", *INSTANCE, env={"AWS_CREDENTIAL_FILE": legacy})
+        self.assert_refused(legacy, *INSTANCE, env={"BOTO_CONFIG": legacy})
+        self.assert_refused(self.write(".boto", "[Credentials]\n" + keys("BOTO")), *INSTANCE)
+        self.assertEqual([], self.metadata.asked)
+        self.write(".boto", "[Boto]\ndebug = 0\n")
+        self.assertEqual("ROLE", self.signer(*INSTANCE)[0])
+
+
 class Rejections(Case):
     STORE = ("--access-key", f"OLD:{secret_of('OLD')}", "--access-key", f"NEW:{secret_of('NEW')}",
              "--access-key", "WRONG:another")
