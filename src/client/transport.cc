@@ -2,15 +2,15 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <fstream>
 #include <map>
 #include <mutex>
-#include <sstream>
 #include <utility>
 
 #include <grpcpp/alarm.h>
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
+
+#include "client/tls_credentials.h"
 
 namespace holdfast::client {
 namespace {
@@ -41,39 +41,6 @@ std::string ToString(const grpc::ByteBuffer& buffer) {
     }
   }
   return bytes;
-}
-
-Result<std::string> ReadPem(const std::string& path, const std::string& field) {
-  std::ifstream file(path, std::ios::binary);
-  std::ostringstream text;
-  text << file.rdbuf();
-  if (!file || text.str().empty()) {
-    return InvalidArgument(field, "a readable PEM file", "cannot read " + path);
-  }
-  return text.str();
-}
-
-Result<std::shared_ptr<grpc::ChannelCredentials>> MakeCredentials(const TransportOptions& options) {
-  if (!options.tls) {
-    return grpc::InsecureChannelCredentials();
-  }
-  grpc::SslCredentialsOptions ssl;
-  const std::pair<const std::string&, std::string&> files[] = {
-      {options.tls_ca_file, ssl.pem_root_certs},
-      {options.tls_cert_file, ssl.pem_cert_chain},
-      {options.tls_key_file, ssl.pem_private_key}};
-  const char* fields[] = {"tls_ca_file", "tls_cert_file", "tls_key_file"};
-  for (std::size_t i = 0; i < 3; ++i) {
-    if (files[i].first.empty()) {
-      continue;
-    }
-    auto pem = ReadPem(files[i].first, fields[i]);
-    if (!pem.ok()) {
-      return pem.error();
-    }
-    files[i].second = std::move(*pem);
-  }
-  return grpc::SslCredentials(ssl);
 }
 
 grpc::ChannelArguments MakeArguments(Duration connect_timeout) {
@@ -130,9 +97,9 @@ std::string InWords(const std::string& message) {
 
 class Transport::Impl {
  public:
-  Impl(const TransportOptions& options, std::shared_ptr<grpc::ChannelCredentials> credentials)
+  Impl(const TransportOptions& options, std::optional<TlsCredentials> tls)
       : options_(options),
-        credentials_(std::move(credentials)),
+        tls_(std::move(tls)),
         endpoints_(options.endpoints),
         channels_(options.endpoints.size()) {}
 
@@ -503,8 +470,10 @@ class Transport::Impl {
     // take a new one.
     if (channel == nullptr ||
         channel->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_TRANSIENT_FAILURE) {
-      channel = grpc::CreateCustomChannel(endpoints_[endpoint], credentials_,
-                                          MakeArguments(options_.connect_timeout));
+      channel = grpc::CreateCustomChannel(
+          endpoints_[endpoint],
+          tls_.has_value() ? tls_->Reload() : grpc::InsecureChannelCredentials(),
+          MakeArguments(options_.connect_timeout));
     }
     return channel;
   }
@@ -516,7 +485,7 @@ class Transport::Impl {
   }
 
   const TransportOptions options_;
-  const std::shared_ptr<grpc::ChannelCredentials> credentials_;
+  std::optional<TlsCredentials> tls_;  // none: plain text
   grpc::CompletionQueue queue_;
   std::vector<std::string> endpoints_;  // those of the options, then those that were learned
   std::size_t learned_ = 0;
@@ -537,12 +506,16 @@ class Transport::Impl {
 };
 
 Result<std::unique_ptr<Transport>> Transport::Create(const TransportOptions& options) {
-  auto credentials = MakeCredentials(options);
-  if (!credentials.ok()) {
-    return credentials.error();
+  std::optional<TlsCredentials> tls;
+  if (options.tls) {
+    auto loaded =
+        TlsCredentials::Load({options.tls_ca_file, options.tls_cert_file, options.tls_key_file});
+    if (!loaded.ok()) {
+      return loaded.error();
+    }
+    tls = std::move(*loaded);
   }
-  return std::unique_ptr<Transport>(
-      new Transport(std::make_unique<Impl>(options, std::move(*credentials))));
+  return std::unique_ptr<Transport>(new Transport(std::make_unique<Impl>(options, std::move(tls))));
 }
 
 Transport::Transport(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

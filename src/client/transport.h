@@ -48,7 +48,7 @@ class Transport {
     std::string home = {};  // with kReply: DOMAIN@REGION, of an answer about a domain
   };
 
-  // Reads the certificate files; connects to nobody yet.
+  // Reads the certificate files, as each new connection does again; connects to nobody yet.
   static Result<std::unique_ptr<Transport>> Create(const TransportOptions& options);
   // Cancels what is on its way. No other call may be running.
   ~Transport();

@@ -16,6 +16,7 @@ namespace holdfast::fetch {
 namespace {
 
 constexpr long kConnectionsToAHost = 256;
+constexpr long kCaCacheSeconds = 1;
 
 void StartCurl() {
   static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
@@ -84,6 +85,10 @@ Transfer::Transfer(Request&& request) : request_(std::move(request)) {
   static const bool has_bundle = HasBundle(handle_);
   if (has_bundle || !request_.trust.ca.empty()) {
     curl_easy_setopt(handle_, CURLOPT_CAPATH, nullptr);
+  }
+  if (!request_.trust.ca.empty()) {
+    // By default libcurl keeps what it has read for a day, and would miss a replaced CA.
+    curl_easy_setopt(handle_, CURLOPT_CA_CACHE_TIMEOUT, kCaCacheSeconds);
   }
   SetUnlessEmpty(CURLOPT_CAINFO, request_.trust.ca);
   SetUnlessEmpty(CURLOPT_SSLCERT, request_.trust.certificate);
