@@ -5,7 +5,7 @@ holdfast_grpc_stubs(etcd_stubs OF etcd_proto SERVICES etcdserverpb/rpc.proto)
 holdfast_grpc_stubs(etcd_lock_stubs OF etcd_proto SERVICES etcdserverpb/lease.proto etcdserverpb/lock.proto)
 
 holdfast_module(etcd
-  SOURCES client.cc convert.cc versions.cc
+  SOURCES channel.cc client.cc convert.cc health.cc login.cc versions.cc
   DEPS base journal rpc etcd_stubs
   LIBS fmt::fmt
-  TESTS convert_test.cc versions_test.cc)
+  TESTS convert_test.cc login_test.cc versions_test.cc)

@@ -9,12 +9,13 @@
 #include <utility>
 
 #include <fmt/core.h>
-#include <grpcpp/create_channel.h>
 #include <grpcpp/grpcpp.h>
 
 #include "base/log.h"
+#include "etcd/channel.h"
 #include "etcd/convert.h"
-#include "etcd/versions.h"
+#include "etcd/health.h"
+#include "etcd/login.h"
 #include "etcdserverpb/rpc.grpc.pb.h"
 #include "rpc/open_calls.h"
 
@@ -23,33 +24,7 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-// etcd ends connections that ping more often than every 5 s.
-constexpr int kKeepaliveMs = 10'000;
-constexpr int kKeepaliveTimeoutMs = 3'000;
-constexpr int kConnectTimeoutMs = 1'000;
-constexpr int kWideConnectTimeoutMs = 3'000;
-constexpr int kReconnectMaxMs = 2'000;
 constexpr std::size_t kEndpointsMax = 64;  // GrpcClient::failed_ has a bit for each
-
-std::shared_ptr<grpc::Channel> MakeChannel(const std::string& endpoint,
-                                           const std::shared_ptr<grpc::ChannelCredentials>& how,
-                                           bool wide_area) {
-  grpc::ChannelArguments arguments;
-  arguments.SetMaxReceiveMessageSize(-1);  // a list or a watch may bring many entries at once
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveTimeoutMs);
-  arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);  // no limit
-  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
-  // gRPC takes this for the time that a connection may need, too.
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS,
-                   wide_area ? kWideConnectTimeoutMs : kConnectTimeoutMs);
-  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kReconnectMaxMs);
-  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);  // only the journal knows what may be sent again
-  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  // A proxy for the web, named in the environment, is none for etcd.
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  return grpc::CreateCustomChannel(endpoint, how, arguments);
-}
 
 std::chrono::system_clock::time_point DeadlineAfter(Duration timeout) {
   return std::chrono::system_clock::now() +
@@ -119,7 +94,8 @@ struct WatchCall : Tag {
   pb::WatchRequest request;
   pb::WatchResponse response;
   grpc::Status status;
-  std::string why;  // the server cancelled it
+  std::string why;         // the server cancelled it
+  bool confirmed = false;  // etcd has sent a message; only the thread of the queue
   std::unique_ptr<grpc::ClientAsyncReaderWriter<pb::WatchRequest, pb::WatchResponse>> stream;
   bool Done(bool ok) override;
 
@@ -141,6 +117,7 @@ class GrpcClient : public Client {
       watch_channels_.push_back(MakeChannel(endpoint, how, options_.wide_area));
     }
     const std::lock_guard lock(mutex_);
+    session_.SetPassword(options_.password);
     LogIn();
   }
 
@@ -242,7 +219,7 @@ class GrpcClient : public Client {
       const auto asked = std::chrono::steady_clock::now();
       const grpc::Status status = StatusOf(i, timeout, response);
       took.push_back(std::chrono::steady_clock::now() - asked);
-      all.push_back(HealthOf(i, Explained(status), response));
+      all.push_back(HealthOf(options_, i, Explained(status), response));
       if (all.back().leads && response.header().raft_term() >= leader_term_) {
         leader_term_ = response.header().raft_term();
         leader = i;
@@ -273,6 +250,7 @@ class GrpcClient : public Client {
   }
 
   void OnWatchMessage(WatchCall& call) {
+    call.confirmed = true;
     if (!call.response.events().empty()) {
       handlers_.on_news(call.id, ChangesOf(std::move(call.response)));
     }
@@ -282,6 +260,9 @@ class GrpcClient : public Client {
   void OnWatchEnd(WatchCall& call) {
     if (WasRunning(call)) {
       Failed(call.endpoint);
+      if (!call.confirmed && !call.why.empty()) {
+        RefreshLogin();  // etcd 3.4 cancels a watch with a stale token as "permission denied".
+      }
       const std::string why = call.why.empty() ? call.status.error_message() : call.why;
       handlers_.on_news(call.id,
                         wire::WatchEnd{Error{ErrorCode::kUnavailable, "etcd: " + why, {}, {}}});
@@ -294,22 +275,44 @@ class GrpcClient : public Client {
       const std::lock_guard lock(mutex_);
       login_ = nullptr;
       login_ended_.notify_all();
+      const bool wrong_password = call.status.error_code() == grpc::StatusCode::INVALID_ARGUMENT;
       if (call.status.ok()) {
-        token_ = call.response.token();
-        login_problem_.clear();
+        OnLoginAccepted(call.response.token());
+      } else if (!wrong_password) {
+        session_.OnOtherFailure();
+        OnLoginFailed(call);
+      } else if (session_.OnWrongPassword()) {
+        log::Warning("etcd rejects the new password, trying the previous one user={}",
+                     options_.user);
+        LogIn();
       } else {
-        const std::string why =
-            "etcd does not take the login of " + options_.user + ": " + call.status.error_message();
-        if (std::exchange(login_problem_, why) != why) {
-          log::Warning("{}", why);
-        }
-        Failed(call.endpoint);  // the next call that fails tries again, elsewhere
+        OnLoginFailed(call);
       }
     }
     open_calls_.Remove();  // from here on the client may be gone
   }
 
  private:
+  // Under mutex_.
+  void OnLoginAccepted(const std::string& token) {
+    if (watch_ != nullptr && !watch_->confirmed) {
+      // It has no deadline, and etcd may be holding it for its old token. Its owner starts another.
+      watch_->context.TryCancel();
+    }
+    session_.OnAccepted(token);
+    login_problem_.clear();
+  }
+
+  // Under mutex_.
+  void OnLoginFailed(const LoginCall& call) {
+    const std::string why =
+        "etcd does not take the login of " + options_.user + ": " + call.status.error_message();
+    if (std::exchange(login_problem_, why) != why) {
+      log::Warning("{}", why);
+    }
+    Failed(call.endpoint);  // the next call that fails tries again, elsewhere
+  }
+
   bool Closing() {
     const std::lock_guard lock(mutex_);
     return closing_;
@@ -367,6 +370,7 @@ class GrpcClient : public Client {
         break;
       }
       const std::lock_guard lock(mutex_);
+      session_.DropToken();
       LogIn();
     }
     if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
@@ -374,52 +378,19 @@ class GrpcClient : public Client {
       grpc::ClientContext context;
       context.set_deadline(DeadlineAfter(timeout));
       const grpc::Status why = AskForStatus(endpoint, context, response);
-      status = why.error_code() == grpc::StatusCode::UNAVAILABLE ? why : status;
+      if (why.error_code() == grpc::StatusCode::UNAVAILABLE) {
+        status = why;
+      } else if (why.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED) {
+        RefreshLogin();  // The member answers a call without the token.
+      }
     }
     return status;
   }
 
-  wire::EndpointHealth HealthOf(std::size_t endpoint, const grpc::Status& status,
-                                const pb::StatusResponse& response) const {
-    const Usage usage{!options_.user.empty(), options_.endpoints.size() == 1};
-    wire::EndpointHealth health;
-    health.endpoint = options_.endpoints[endpoint];
-    health.may_not_ask = status.error_code() == grpc::StatusCode::PERMISSION_DENIED;
-    if (health.may_not_ask) {
-      health.answers = true;
-      health.advice =
-          "etcd does not tell this user how it is, so neither its version nor its space is watched";
-      return health;
-    }
-    if (!status.ok()) {
-      health.problem = InWords(status, options_.tls, !options_.files.certificate.empty());
-      return health;
-    }
-    health.answers = true;
-    health.problem = WhyRefused(response.version(), usage);
-    health.version = response.version();
-    health.advice = AdviceOn(response.version(), usage);
-    health.db_bytes = static_cast<std::uint64_t>(response.dbsize());
-    health.db_bytes_in_use = static_cast<std::uint64_t>(response.dbsizeinuse());
-    health.quota_bytes =
-        static_cast<std::uint64_t>(std::max<std::int64_t>(response.dbsizequota(), 0));
-    const auto applied = static_cast<std::int64_t>(response.raftappliedindex());
-    const auto known = std::max(applied, static_cast<std::int64_t>(response.raftindex()));
-    health.revision = response.header().revision();
-    health.spare_entries = applied - health.revision;
-    health.spare_entries_known = known - health.revision;
-    health.leads = response.leader() == response.header().member_id();
-    health.reports.assign(response.errors().begin(), response.errors().end());
-    health.no_space = std::any_of(
-        health.reports.begin(), health.reports.end(),
-        [](const std::string& report) { return report.find("NOSPACE") != std::string::npos; });
-    return health;
-  }
-
   // Under mutex_.
   void Authorize(grpc::ClientContext& context) const {
-    if (!token_.empty()) {
-      context.AddMetadata("token", token_);
+    if (!session_.token().empty()) {
+      context.AddMetadata("token", session_.token());
     }
   }
 
@@ -428,7 +399,7 @@ class GrpcClient : public Client {
     if (options_.user.empty() || login_ != nullptr || closing_) {
       return;
     }
-    token_.clear();
+    ReloadPassword();
     auto* call = new LoginCall;
     login_ = call;
     open_calls_.Add();
@@ -438,11 +409,32 @@ class GrpcClient : public Client {
     call->context.set_wait_for_ready(true);
     pb::AuthenticateRequest request;
     request.set_name(options_.user);
-    request.set_password(options_.password);
+    request.set_password(session_.Begin(std::chrono::steady_clock::now()));
     call->reader = pb::Auth::NewStub(channels_[call->endpoint])
                        ->PrepareAsyncAuthenticate(&call->context, request, queue_);
     call->reader->StartCall();
     call->reader->Finish(&call->response, &call->status, call->tag());
+  }
+
+  // Under mutex_.
+  void ReloadPassword() {
+    const Result<std::string> password =
+        options_.read_password ? options_.read_password() : options_.password;
+    if (password.ok()) {
+      session_.SetPassword(*password);
+    }
+    if (!std::exchange(password_unreadable_, !password.ok()) && !password.ok()) {
+      log::Error("the password for etcd cannot be read again, the old one stays error=\"{}\"",
+                 password.error().message);
+    }
+  }
+
+  // For a token that may be stale, although etcd has not said so.
+  void RefreshLogin() {
+    const std::lock_guard lock(mutex_);
+    if (session_.MayRefresh(std::chrono::steady_clock::now())) {
+      LogIn();
+    }
   }
 
   // Any other member only passes on what it is sent. Not over a link that is worse than the one in
@@ -473,8 +465,12 @@ class GrpcClient : public Client {
   // Of a transaction: the login may have ended.
   void Failed(std::size_t endpoint, const grpc::Status& status) {
     Failed(endpoint);
+    if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
+      RefreshLogin();
+    }
     const std::lock_guard lock(mutex_);
-    if (token_.empty() || IsLoginGone(status)) {
+    if (session_.token().empty() || IsLoginGone(status)) {
+      session_.DropToken();
       LogIn();
     }
   }
@@ -509,7 +505,8 @@ class GrpcClient : public Client {
   LoginCall* login_ = nullptr;
   std::condition_variable login_ended_;
   std::string login_problem_;  // of the last login; empty: it was taken
-  std::string token_;
+  Login session_;
+  bool password_unreadable_ = false;
   bool closing_ = false;
 
   rpc::OpenCalls open_calls_;

@@ -24,6 +24,8 @@ struct ClientOptions {
   std::string prefix;                  // what the watch is about, such as "/holdfast/"
   std::string user;                    // empty: no authentication
   std::string password;
+  // Called before each login, so that the password can be replaced. Must not block. May be empty.
+  std::function<Result<std::string>()> read_password = {};
   bool tls = false;
   rpc::TlsFiles files;  // without a CA: the system's
   // Its members stand in several sites. The nearest that is sound is asked then, and not the

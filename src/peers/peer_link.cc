@@ -49,8 +49,11 @@ Result<engine::SnapshotChunk> ChunkOf(pb::SnapshotChunk& chunk) {
 class GrpcPeerPort : public engine::PeerPort {
  public:
   GrpcPeerPort(engine::LinkSink& sink, rpc::Queue& queue, const PeerTls& tls,
-               std::string from_region)
-      : sink_(sink), queue_(queue), from_region_(std::move(from_region)) {
+               std::string from_region, LinkEndHandler on_end)
+      : sink_(sink),
+        queue_(queue),
+        from_region_(std::move(from_region)),
+        on_end_(std::move(on_end)) {
     credentials_ = tls.files.certificate.empty() ? grpc::InsecureChannelCredentials()
                                                  : rpc::ChannelCredentialsOf(tls.files);
   }
@@ -74,7 +77,13 @@ class GrpcPeerPort : public engine::PeerPort {
             .on_frame = [this,
                          link](std::string frame) { sink_.OnPeerFrame(link, std::move(frame)); },
             .on_broken = [this, link] { sink_.OnPeerBroken(link); },
-            .on_finished = [this](const grpc::Status& status) { TellOfRefusal(status); }});
+            .on_finished =
+                [this, link](const grpc::Status& status) {
+                  TellOfRefusal(status);
+                  if (on_end_) {
+                    on_end_(link, status.error_message());
+                  }
+                }});
     made->Start();
     const std::lock_guard lock(mutex_);
     link_ = std::move(made);
@@ -190,6 +199,7 @@ class GrpcPeerPort : public engine::PeerPort {
   engine::LinkSink& sink_;
   rpc::Queue& queue_;
   const std::string from_region_;
+  const LinkEndHandler on_end_;
   std::shared_ptr<grpc::ChannelCredentials> credentials_;
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;  // of the cluster's nodes
@@ -204,8 +214,9 @@ class GrpcPeerPort : public engine::PeerPort {
 }  // namespace
 
 std::unique_ptr<engine::PeerPort> MakePeerLink(engine::LinkSink& sink, rpc::Queue& queue,
-                                               const PeerTls& tls, const std::string& from_region) {
-  return std::make_unique<GrpcPeerPort>(sink, queue, tls, from_region);
+                                               const PeerTls& tls, const std::string& from_region,
+                                               LinkEndHandler on_end) {
+  return std::make_unique<GrpcPeerPort>(sink, queue, tls, from_region, std::move(on_end));
 }
 
 }  // namespace holdfast::peers

@@ -1,6 +1,8 @@
 // The connections of a node to its peers: requests on their way to the leader, and snapshots.
 #pragma once
 
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -20,9 +22,13 @@ struct PeerTls {
 // The metadata of a link that comes from another region: the name of that.
 inline constexpr const char* kFromRegion = "holdfast-region";
 
+// Called by the thread of the queue after OnPeerBroken, with the reason that gRPC gives.
+using LinkEndHandler = std::function<void(std::uint64_t link, const std::string& reason)>;
+
 // Links run on `queue`, which must outlive the port. `from_region`: the own one, if they go abroad.
 std::unique_ptr<engine::PeerPort> MakePeerLink(engine::LinkSink& sink, rpc::Queue& queue,
                                                const PeerTls& tls,
-                                               const std::string& from_region = {});
+                                               const std::string& from_region = {},
+                                               LinkEndHandler on_end = {});
 
 }  // namespace holdfast::peers

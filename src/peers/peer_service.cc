@@ -3,6 +3,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <deque>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <thread>
@@ -206,6 +207,7 @@ class GrpcPeerServer : public PeerServer {
   GrpcPeerServer(engine::ReplicatedRunner& runner, rpc::Queue& queue, const std::string& listen,
                  const PeerTls& tls, rpc::Pems pems)
       : tls_(tls.files),
+        gate_(tls.names),
         keys_(pems.certificate.empty() ? nullptr
                                        : std::make_unique<rpc::ListenerKeys>(std::move(pems))),
         links_{runner, Service(runner), queue.get(), nullptr, {}} {
@@ -216,8 +218,9 @@ class GrpcPeerServer : public PeerServer {
     builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS, 2000);
     builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 1000);
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
-    builder.AddListeningPort(listen, rpc::ServerCredentialsOf(keys_.get(), MakePeerGate(tls.names)),
-                             &port_);
+    builder.AddListeningPort(
+        listen, rpc::ServerCredentialsOf(keys_.get(), std::bind_front(&PeerGate::Check, &gate_)),
+        &port_);
     builder.RegisterService(&links_.service);
     builder.SetSyncServerOption(grpc::ServerBuilder::NUM_CQS, 1);
     links_.news = builder.AddCompletionQueue();
@@ -248,6 +251,10 @@ class GrpcPeerServer : public PeerServer {
     }
     keys_->Replace(std::move(*pems));
     return {};
+  }
+
+  Status SetPeerNames(std::vector<std::string> names) override {
+    return gate_.SetNames(std::move(names));
   }
 
   void Stop() override {
@@ -282,6 +289,7 @@ class GrpcPeerServer : public PeerServer {
   }
 
   const rpc::TlsFiles tls_;
+  PeerGate gate_;
   const std::unique_ptr<rpc::ListenerKeys> keys_;  // null: in plain text
   Links links_;
   int port_ = 0;

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "engine/replicated_runner.h"
 #include "holdfast/result.h"
@@ -22,6 +23,8 @@ class PeerServer {
   virtual ~PeerServer() = default;
   // Reads the certificate again, for links that come. After an error the old one stays.
   virtual Status ReloadTls() = 0;
+  // See PeerGate::SetNames. Links that are open stay open.
+  virtual Status SetPeerNames(std::vector<std::string> names) = 0;
   // Ends every link. Idempotent.
   virtual void Stop() = 0;
 };

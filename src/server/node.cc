@@ -1,6 +1,7 @@
 #include "server/node.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <fstream>
 #include <functional>
 #include <iterator>
@@ -57,6 +58,16 @@ struct EtcdSettings {
   rpc::TlsFiles files;
 };
 
+Result<std::string> ReadPassword(const std::string& table, const std::string& path) {
+  const Result<std::string> text = ReadTextFile(path);
+  const std::vector<std::string> lines = LinesOf(text.ok() ? *text : "");
+  if (lines.empty()) {
+    return InvalidArgument(table + ".password_file", "a readable file with a password",
+                           text.ok() ? path + " has no password" : text.error().message);
+  }
+  return lines.front();
+}
+
 Result<etcd::ClientOptions> ClientOptionsOf(const EtcdSettings& settings) {
   etcd::ClientOptions options;
   const Result<Endpoints> endpoints =
@@ -77,14 +88,16 @@ Result<etcd::ClientOptions> ClientOptionsOf(const EtcdSettings& settings) {
     return sound.error();
   }
   if (!settings.password_file.empty()) {
-    const Result<std::string> text = ReadTextFile(settings.password_file);
-    const std::vector<std::string> lines = LinesOf(text.ok() ? *text : "");
-    if (lines.empty()) {
-      return InvalidArgument(
-          settings.table + ".password_file", "a readable file with a password",
-          text.ok() ? settings.password_file + " has no password" : text.error().message);
+    const auto read = std::bind_front(ReadPassword, settings.table, settings.password_file);
+    const Result<std::string> password = read();
+    if (!password.ok()) {
+      return password.error();
     }
-    options.password = lines.front();
+    options.password = *password;
+    // A pipe can be read only once.
+    if (std::error_code error; std::filesystem::is_regular_file(settings.password_file, error)) {
+      options.read_password = read;
+    }
   }
   return options;
 }
@@ -137,17 +150,19 @@ Result<RegionSetup> RegionSetupOf(const Config& config) {
   return read.ok() ? Result<RegionSetup>(std::move(setup)) : read.error();
 }
 
+std::vector<std::string> PeerNamesOf(const Config& config) {
+  std::string names = config.node_peers;
+  std::replace(names.begin(), names.end(), ',', '\n');
+  return LinesOf(names);
+}
+
 Result<peers::PeerTls> PeerTlsOf(const Config& config) {
   if (const Status sound =
           rpc::CheckTlsFiles({config.node_cert, config.node_key, config.node_ca}, "node");
       !sound.ok()) {
     return sound.error();
   }
-  peers::PeerTls tls{{config.node_cert, config.node_key, config.node_ca}, {}};
-  std::string names = config.node_peers;
-  std::replace(names.begin(), names.end(), ',', '\n');
-  tls.names = LinesOf(names);
-  return tls;
+  return peers::PeerTls{{config.node_cert, config.node_key, config.node_ca}, PeerNamesOf(config)};
 }
 
 // Whether any of the endpoints says that it must not be used.
@@ -217,6 +232,22 @@ Status CheckNodeFiles(const Config& config) {
     }
   }
   return rpc::CheckTlsFiles({config.node_cert, config.node_key, config.node_ca}, "node");
+}
+
+ConfigSource MakeConfigSource(const std::string& path, const std::vector<std::string>& overrides) {
+  std::error_code error;
+  return std::filesystem::is_regular_file(path, error)
+             ? ConfigSource(std::bind_front(LoadConfig, path, overrides))
+             : ConfigSource();
+}
+
+Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers) {
+  if (!source) {
+    return {};
+  }
+  const Result<Config> config = source();
+  return config.ok() ? peers.SetPeerNames(PeerNamesOf(*config))
+                     : config.error().WithContext("node.peers");
 }
 
 Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, engine::Clock& clock,

@@ -1,7 +1,10 @@
 // A replicated node in one object: its runner over etcd, and what it does for its peers.
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "engine/clock.h"
 #include "engine/cluster_recovery.h"
@@ -21,6 +24,13 @@ struct Node {
 
 // Whether the files and addresses of a node's configuration can be used.
 Status CheckNodeFiles(const Config& config);
+
+// Loads the configuration again, as it was loaded at the start.
+using ConfigSource = std::function<Result<Config>()>;
+// The source is empty if `path` is no regular file: a pipe can be read only once.
+ConfigSource MakeConfigSource(const std::string& path, const std::vector<std::string>& overrides);
+// Applies the current `node.peers` to a running node. After an error the old names stay.
+Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers);
 
 // Errors: kInvalidArgument of the configuration, kUnsupported for a version of etcd that loses
 // entries, kUnavailable when it cannot listen. An etcd that does not answer yet is waited for in
