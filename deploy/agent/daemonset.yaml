@@ -43,10 +43,17 @@ spec:
             - --state-dir=/var/lib/holdfast
             - --endpoints=holdfast-client:7420
             - --ca=/etc/holdfast/tls/ca.crt
-            # Only metrics: other machines reach this address.
+            # Only metrics and /healthz: other machines reach this address.
             - --http=0.0.0.0:7440
           ports:
             - {name: metrics, containerPort: 7440}
+          readinessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 5
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 10
+            failureThreshold: 6
           resources:
             requests: {cpu: 100m, memory: 128Mi}
           securityContext:

@@ -29,6 +29,19 @@ spec:
             - --endpoints=holdfast-client:7420
             - --ca=/etc/holdfast/tls/ca.crt
             - --token-file=/etc/holdfast/token/token
+            # Only metrics and /healthz: other machines reach this address.
+            - --http=0.0.0.0:7440
+          ports:
+            - {name: metrics, containerPort: 7440}
+          # The worker starts when this has succeeded.
+          startupProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 1
+            failureThreshold: 60
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 10
+            failureThreshold: 6
           volumeMounts:
             - {name: socket, mountPath: /run/holdfast}
             - {name: tls, mountPath: /etc/holdfast/tls, readOnly: true}

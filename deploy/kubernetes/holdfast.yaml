@@ -53,6 +53,8 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           command: [holdfast, server]
           args:
             - --config=/etc/holdfast/holdfast.toml
@@ -60,8 +62,9 @@ spec:
             - --node=$(POD_NAME)
             # Each node is in a zone of its own (podAntiAffinity).
             - --zone=$(POD_NAME)
-            - --set=node.address=$(POD_NAME).holdfast:7430
-            - --set=node.client_address=$(POD_NAME).holdfast:7420
+            # gRPC rejects a wildcard certificate with only one label after the star.
+            - --set=node.address=$(POD_NAME).holdfast.$(POD_NAMESPACE).svc:7430
+            - --set=node.client_address=$(POD_NAME).holdfast.$(POD_NAMESPACE).svc:7420
           ports:
             - {name: grpc, containerPort: 7420}
             - {name: http, containerPort: 7422}

@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import tomllib
+import urllib.request
 
 import agents
 import harness
@@ -18,6 +19,14 @@ API = {"Namespace": "v1", "Service": "v1", "StatefulSet": "apps/v1", "PodDisrupt
 CONTAINER = {"name", "image", "env", "command", "args", "ports", "readinessProbe", "livenessProbe",
              "resources", "securityContext", "volumeMounts"}
 POD = {"terminationGracePeriodSeconds", "securityContext", "affinity", "containers", "volumes"}
+# Connects to an address, and verifies its certificate as that of another host name.
+CHECK_NAME = """
+import grpc, sys
+address, ca, host = sys.argv[1:]
+channel = grpc.secure_channel(address, grpc.ssl_channel_credentials(open(ca, "rb").read()),
+                              [("grpc.ssl_target_name_override", host), ("grpc.enable_http_proxy", 0)])
+channel.unary_unary("/grpc.health.v1.Health/Check")(b"", timeout=30)
+"""
 
 
 def documents(path):
@@ -115,7 +124,7 @@ class Kubernetes(Case):
 
     def arguments(self) -> list[str]:
         pod = self.of_kind("StatefulSet")["holdfast"]["spec"]["template"]["spec"]
-        return [argument.replace("$(POD_NAME)", "holdfast-0").replace(
+        return [argument.replace("$(POD_NAME)", "holdfast-0").replace("$(POD_NAMESPACE)", "holdfast").replace(
             "/etc/holdfast/holdfast.toml", os.path.join(KUBERNETES, "holdfast.toml"))
             for argument in pod["containers"][0]["args"]]
 
@@ -126,7 +135,22 @@ class Kubernetes(Case):
     def test_the_server_takes_the_command(self):
         answer = harness.run("server", *self.arguments(), "--print-config")
         self.assertEqual(0, answer.code, answer)
-        self.assertIn('address = "holdfast-0.holdfast:7430"', answer.out)
+        self.assertIn('address = "holdfast-0.holdfast.holdfast.svc:7430"', answer.out)
+
+    def test_grpc_accepts_the_documented_certificate_for_the_addresses_of_a_node(self) -> None:
+        with open(os.path.join(KUBERNETES, "kustomization.yaml"), encoding="utf-8") as file:
+            names = re.findall(r"^#   (\S+)  ", file.read(), re.M)
+        cert, key = self.path("tls.crt"), self.path("tls.key")
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                        "-keyout", key, "-out", cert, "-subj", "/CN=holdfast", "-addext",
+                        "subjectAltName=" + ",".join("DNS:" + name for name in names)], check=True, capture_output=True)
+        server = self.server("--set", "tls.cert=" + cert, "--set", "tls.key=" + key)
+        hosts = re.findall(r"address=(\S+):", " ".join(self.arguments()))
+        self.assertEqual(2, len(hosts))
+        for host in {*hosts, "holdfast-client"}:
+            done = subprocess.run(["/usr/bin/python3", "-c", CHECK_NAME, server.address, cert, host], text=True,
+                                  capture_output=True, check=False)
+            self.assertEqual(0, done.returncode, f"{host}: {done.stderr}")
 
 
 class Agents(agents.TestCase):
@@ -142,11 +166,18 @@ class Agents(agents.TestCase):
             for path in (value for value in options.values() if value.startswith("/")):
                 self.assertTrue(path in mounts or os.path.dirname(path) in mounts, path)
             own = {"--state-dir": self.path(name), "--token-file": self.write("token", "a-token-of-a-worker"),
-                   "--http": "127.0.0.1:0"}
+                   "--http": f"127.0.0.1:{harness.free_port()}"}
             self.assertLessEqual(set(options), flags_of("agent"))
             words = [f"{option}={own.get(option, value)}" for option, value in options.items()
                      if option not in ("--sessions", "--socket", "--endpoints", "--ca")]
             self.agent(service.address, *words, name=name).json("acquire", name)
+            ports = {port["name"]: port["containerPort"] for port in containers["agent"]["ports"]}
+            probes = [value["httpGet"] for key, value in containers["agent"].items() if key.endswith("Probe")]
+            self.assertTrue(probes, name)
+            for probe in probes:
+                self.assertEqual(f"0.0.0.0:{ports[probe['port']]}", options["--http"])
+                with urllib.request.urlopen(f"http://{own['--http']}{probe['path']}", timeout=30) as reply:
+                    self.assertEqual(200, reply.status)
 
     def test_the_units_are_verified(self) -> None:
         for name in ("holdfast-agent.service", "holdfast-agent.socket"):
