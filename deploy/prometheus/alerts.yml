@@ -286,3 +286,61 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The agent {{ $labels.instance }} lives on the reserve of {{ $labels.pool }}."
+
+      # Jeopardy can begin and end between two scrapes, so this reads the counter and not the gauge.
+      - alert: HoldfastAgentInJeopardy
+        expr: increase(holdfast_agent_jeopardies_total[10m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "The agent {{ $labels.instance }} could not renew a session in time."
+
+      - alert: HoldfastAgentSessionExpired
+        expr: increase(holdfast_agent_expiries_total[10m]) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "A session of the agent {{ $labels.instance }} has expired, and its locks are lost."
+
+      # Every member reports the same dead ones, for an hour.
+      - alert: HoldfastGossipMemberDead
+        expr: max by (cluster, namespace) (holdfast_gossip_members{state="dead"}) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Gossip has lost members that did not leave: holdfast members."
+
+      # A member counts itself as alive.
+      - alert: HoldfastGossipIsolated
+        expr: holdfast_gossip_members{state="alive"} < 2
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no other member by gossip."
+
+      - alert: HoldfastGossipRefused
+        expr: rate(holdfast_gossip_refused_total[5m]) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} receives gossip that it cannot verify or read."
+
+      - alert: HoldfastGossipUnhealthy
+        expr: holdfast_gossip_health >= 4
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} misses the replies to its gossip probes."
+
+      # Lower both thresholds if your certificates are issued for less than a month.
+      - alert: HoldfastCertificateExpiresSoon
+        expr: holdfast_certificate_left_seconds < 14 * 86400
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The certificate {{ $labels.option }} of {{ $labels.instance }} expires in less than 14 days."
+
+      - alert: HoldfastCertificateExpiring
+        expr: holdfast_certificate_left_seconds < 86400
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "The certificate {{ $labels.option }} of {{ $labels.instance }} expires within a day or has expired."

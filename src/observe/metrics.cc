@@ -6,8 +6,8 @@
 
 #include "holdfast/v1/admin.pb.h"
 #include "observe/telemetry.h"
+#include "rpc/certificate_metrics.h"
 #include "rpc/metric_families.h"
-#include "rpc/tls_context.h"
 
 namespace holdfast::observe {
 namespace {
@@ -183,23 +183,6 @@ void AddFronts(Families& families, std::size_t watchers, const std::vector<Front
            &FrontCounters::requests);
 }
 
-// Only where there are any.
-void AddCertificates(Families& families,
-                     const std::vector<std::pair<std::string, std::string>>& certificates) {
-  bool opened = false;
-  for (const auto& [option, path] : certificates) {
-    const auto left = path.empty() ? std::nullopt : rpc::LifeLeft(path);
-    if (!left.has_value()) {
-      continue;
-    }
-    if (!std::exchange(opened, true)) {
-      families.Open("holdfast_certificate_left_seconds", MetricType::Gauge,
-                    "How long a certificate of this server is still valid.");
-    }
-    families.Add({{"option", option}}, static_cast<double>(left->count()) * 1e-9);
-  }
-}
-
 void AddRequests(Families& families, const std::vector<FrontLoad>& fronts) {
   std::vector<const RequestMeter*> meters;
   for (const FrontLoad& load : fronts) {
@@ -276,7 +259,7 @@ void AddLeases(Families& families, const Telemetry& telemetry) {
   families.Gauge("holdfast_recommended_ttl_min_seconds",
                  "The recommended minimum of a ttl, from the ttl options.",
                  static_cast<double>(telemetry.recommended_ttl_min().count()) * 1e-9);
-  AddCertificates(families, telemetry.options().certificates);
+  rpc::AddCertificateMetrics(families, telemetry.options().certificates);
 }
 
 }  // namespace

@@ -82,7 +82,8 @@ class Page(MetricsCase):
                            self.scrape().value("holdfast_snapshots_total") > 0, "a snapshot")
         scrape = self.scrape()
         page = {name: row for name, row in documented().items()
-                if not name.startswith(("holdfast_agent_", "holdfast_gossip_", "holdfast_region_"))}
+                if not name.startswith(("holdfast_agent_", "holdfast_certificate_", "holdfast_gossip_",
+                                        "holdfast_region_"))}
         self.assertEqual(set(page), set(scrape.types))
         for name, (kind, labels) in page.items():
             self.assertEqual(kind, scrape.types[name], name)
