@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "sim/client_log.h"
 #include "sim/mixed_plan.h"
 
 namespace holdfast::sim {
@@ -19,7 +20,7 @@ bool Straddles(const check::ClientViolation& violation, const std::vector<check:
     last = std::max(last, history[number].answered.value_or(history[number].invoked));
   }
   if (violation.rule == ClientRule::kLinearizable) {
-    return last >= discontinuity.from;  // The search names only the place where it got stuck.
+    return true;  // The search names only the place where it got stuck, which may be anywhere.
   }
   if (violation.rule == ClientRule::kI7) {
     // The promise may not be among the operations, or an agent may have passed on an earlier one.
@@ -34,19 +35,46 @@ bool IsAboutForgottenState(const check::ClientViolation& violation, const check:
          (violation.rule == ClientRule::kI4 && op.kind == check::ClientOpKind::kRelease);
 }
 
+// Whether one order explains the responses about the resource once we leave out what agents have
+// said about the ends of leases.
+bool IsExplainedByAgents(const std::string& resource, std::vector<check::ClientOp> history,
+                         const std::set<std::string>& behind_agents) {
+  std::erase_if(history, [&](const check::ClientOp& op) {
+    return !op.resource.empty() && op.resource != resource;
+  });
+  for (check::ClientOp& op : history) {
+    const bool says_ended =
+        op.answer == check::ClientAnswer::kNo &&
+        (op.kind != check::ClientOpKind::kAcquire || op.refusal == core::RefusalCode::kEnded ||
+         op.refusal == core::RefusalCode::kDelayed);
+    if (says_ended && behind_agents.contains(op.client.substr(0, op.client.find('.')))) {
+      op.answer = check::ClientAnswer::kNone;
+      op.answered.reset();
+    }
+  }
+  const check::ClientVerdict verdict = JudgeClientHistory(history, ClientLog::CheckOptions());
+  return verdict.of(ClientRule::kLinearizable).violated == 0;
+}
+
 }  // namespace
 
 const char* ExemptionFor(const check::ClientViolation& violation,
                          const std::vector<check::ClientOp>& history,
-                         const std::vector<Discontinuity>& discontinuities, bool fenced_domain) {
-  if (std::none_of(discontinuities.begin(), discontinuities.end(),
-                   [&](const Discontinuity& one) { return Straddles(violation, history, one); })) {
-    return nullptr;
-  }
-  if (IsAboutForgottenState(violation, history[violation.ops.front()])) {
+                         const Circumstances& circumstances) {
+  const bool straddles =
+      std::any_of(circumstances.discontinuities.begin(), circumstances.discontinuities.end(),
+                  [&](const Discontinuity& one) { return Straddles(violation, history, one); });
+  if (straddles && IsAboutForgottenState(violation, history[violation.ops.front()])) {
     return kForgottenState;
   }
-  return fenced_domain && violation.rule == ClientRule::kI7 ? kFencedOverlap : nullptr;
+  if (straddles && circumstances.fenced_domain && violation.rule == ClientRule::kI7) {
+    return kFencedOverlap;
+  }
+  if (violation.rule == ClientRule::kLinearizable &&
+      IsExplainedByAgents(violation.resource, history, circumstances.behind_agents)) {
+    return kAgentEndsFirst;
+  }
+  return nullptr;
 }
 
 }  // namespace holdfast::sim

@@ -2,6 +2,7 @@
 // of them, and docs/SIMULATOR.md has the same list. A run counts how often it uses each.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,15 +20,26 @@ inline constexpr const char* kForgottenState = "exempt: forgotten requests, leas
 // previous holder's lease still runs.
 inline constexpr const char* kFencedOverlap = "exempt: overlap in a fenced namespace of a domain";
 
+// docs/AGENT.md: an agent tells its process that a lease has ended before it has released the lease
+// at the service. Until then other clients still find the lock held.
+inline constexpr const char* kAgentEndsFirst = "exempt: an agent ends a lease before the service";
+
 // A period at whose end a namespace continued from another state than the one that it had before.
 struct Discontinuity {
   BootTime from{};
   BootTime until{};
 };
 
-// The exemption that covers a violation in the history of one namespace, or null if there is none.
+// What may excuse a violation in the history of one namespace.
+struct Circumstances {
+  std::vector<Discontinuity> discontinuities;
+  bool fenced_domain = false;
+  std::set<std::string> behind_agents;  // The names of clients, without the number of their start.
+};
+
+// The exemption that covers the violation, or null if there is none.
 const char* ExemptionFor(const check::ClientViolation& violation,
                          const std::vector<check::ClientOp>& history,
-                         const std::vector<Discontinuity>& discontinuities, bool fenced_domain);
+                         const Circumstances& circumstances);
 
 }  // namespace holdfast::sim

@@ -99,6 +99,9 @@ void MixedLocks::AddWorker(Site& site, int region, const std::string& name_space
       std::make_unique<Worker>(site, resources_[name_space], logs_[name_space],
                                static_cast<int>(number), dice_.Split(10 + number), options);
   worker->SetNamespace(name_space);
+  if (&site != &deployment_.region(region)) {
+    behind_agents_.insert("worker" + std::to_string(number));
+  }
   // Behind an agent a client does not see the lease id of the log.
   worker->was_granted = [this](const std::string& /*lease*/, core::Token token) {
     return granted_.contains(token);
@@ -263,14 +266,15 @@ void MixedLocks::CheckHistories() {
 void MixedLocks::CheckHistory(const std::string& name_space,
                               const std::vector<check::ClientOp>& history) {
   Site& site = deployment_.site();
-  const std::vector<Discontinuity>& discontinuities =
-      core::DomainOf(name_space).empty() ? local_discontinuities_ : domain_discontinuities_;
+  Circumstances circumstances{
+      core::DomainOf(name_space).empty() ? local_discontinuities_ : domain_discontinuities_,
+      name_space == kFencedDomainNamespace, behind_agents_};
   check::ClientCheckOptions options = ClientLog::CheckOptions();
   options.violations_max = std::numeric_limits<std::size_t>::max();
   const auto judge = [&](const std::vector<check::ClientOp>& ops) {
     for (const check::ClientViolation& violation : JudgeClientHistory(ops, options).violations) {
       if (const char* exemption =
-              ExemptionFor(violation, ops, discontinuities, name_space == kFencedDomainNamespace)) {
+              ExemptionFor(violation, ops, circumstances)) {
         ++site.counts()[exemption];
       } else {
         TellOperationsAround(site, violation, ops);
@@ -281,8 +285,10 @@ void MixedLocks::CheckHistory(const std::string& name_space,
     }
   };
   judge(history);
-  if (!discontinuities.empty()) {
-    judge(HistoryBefore(history, discontinuities.front().from));
+  if (!circumstances.discontinuities.empty()) {
+    const BootTime first = circumstances.discontinuities.front().from;
+    circumstances.discontinuities.clear();
+    judge(HistoryBefore(history, first));
   }
 }
 

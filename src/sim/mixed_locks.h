@@ -62,6 +62,7 @@ class MixedLocks {
   std::map<std::string, Resources> resources_;  // by namespace
   std::map<std::string, ClientLog> logs_;       // by namespace
   std::vector<Placed> workers_;
+  std::set<std::string> behind_agents_;
 
   bool alias_in_force_ = false;
   std::uint64_t published_ = 0;
