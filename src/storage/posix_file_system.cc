@@ -164,21 +164,27 @@ class PosixFile final : public File {
 
 class PosixDirectoryLock final : public DirectoryLock {
  public:
-  explicit PosixDirectoryLock(Descriptor descriptor) : descriptor_(std::move(descriptor)) {}
+  PosixDirectoryLock(Descriptor descriptor, std::shared_ptr<const void> directory)
+      : descriptor_(std::move(descriptor)), directory_(std::move(directory)) {}
 
  private:
   Descriptor descriptor_;  // closing it releases the lock
+  std::shared_ptr<const void> directory_;
 };
+
+Status SyncOpenDirectory(const Descriptor& directory, const std::string& path) {
+  if (Retrying([&] { return fsync(directory.number()); }) != 0) {
+    return ErrnoError(errno, "syncing directory", path);
+  }
+  return {};
+}
 
 Status SyncDirectoryOf(const std::string& path) {
   const Descriptor directory = OpenDescriptor(path, O_RDONLY | O_DIRECTORY);
   if (!directory.ok()) {
     return ErrnoError(errno, "opening directory", path);
   }
-  if (Retrying([&] { return fsync(directory.number()); }) != 0) {
-    return ErrnoError(errno, "syncing directory", path);
-  }
-  return {};
+  return SyncOpenDirectory(directory, path);
 }
 
 std::string ParentOf(const std::string& path) {
@@ -204,6 +210,11 @@ Status CreateOneDirectory(const std::string& path) {
 }
 
 }  // namespace
+
+class PosixFileSystem::OpenDirectory : public Descriptor {
+ public:
+  explicit OpenDirectory(Descriptor descriptor) : Descriptor(std::move(descriptor)) {}
+};
 
 Status PosixFileSystem::CreateDirectory(const std::string& path) {
   for (std::size_t slash = path.find('/', 1); slash != std::string::npos;
@@ -238,8 +249,15 @@ Result<std::unique_ptr<DirectoryLock>> PosixFileSystem::LockDirectory(const std:
   if (ftruncate(descriptor.number(), 0) == 0) {
     [[maybe_unused]] const ssize_t ignored = pwrite(descriptor.number(), pid.data(), pid.size(), 0);
   }
+  Descriptor opened = OpenDescriptor(path, O_RDONLY | O_DIRECTORY);
+  if (!opened.ok()) {
+    return ErrnoError(errno, "opening directory", path);
+  }
+  auto directory = std::make_shared<const OpenDirectory>(std::move(opened));
+  const std::lock_guard lock(mutex_);
+  locked_[path] = directory;
   return std::unique_ptr<DirectoryLock>(
-      std::make_unique<PosixDirectoryLock>(std::move(descriptor)));
+      std::make_unique<PosixDirectoryLock>(std::move(descriptor), std::move(directory)));
 }
 
 Result<std::vector<std::string>> PosixFileSystem::List(const std::string& path) {
@@ -305,7 +323,14 @@ Status PosixFileSystem::Remove(const std::string& path) {
 }
 
 Status PosixFileSystem::SyncDirectory(const std::string& path) {
-  return SyncDirectoryOf(path);
+  std::shared_ptr<const OpenDirectory> directory;
+  {
+    const std::lock_guard lock(mutex_);
+    if (const auto found = locked_.find(path); found != locked_.end()) {
+      directory = found->second.lock();
+    }
+  }
+  return directory != nullptr ? SyncOpenDirectory(*directory, path) : SyncDirectoryOf(path);
 }
 
 Result<FileIdentity> PosixFileSystem::Identity(const std::string& path) {

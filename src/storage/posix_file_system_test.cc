@@ -162,5 +162,20 @@ TEST_F(PosixFileSystemTest, NoSpaceIsDiskFull) {
   EXPECT_NE(written.error().message.find("/dev/full"), std::string::npos);
 }
 
+TEST_F(PosixFileSystemTest, SyncsALockedDirectoryWithoutAFreeDescriptor) {
+  PosixFileSystem files;
+  const auto lock = files.LockDirectory(root_);
+  ASSERT_TRUE(lock.ok());
+  rlimit original{};
+  ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &original), 0);
+  const rlimit none{0, original.rlim_max};
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &none), 0);
+  const bool created = files.Create(root_ + "/file").ok();
+  const bool synced = files.SyncDirectory(root_).ok();
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &original), 0);
+  EXPECT_FALSE(created);
+  EXPECT_TRUE(synced);
+}
+
 }  // namespace
 }  // namespace holdfast::storage
