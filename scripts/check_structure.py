@@ -41,12 +41,12 @@ ARROWS = {
     "sidecar": {"auth", "base", "codec", "core", "engine", "relay"},  # auth only for one name
     "gossip": {"base"},
     "gossiper": {"base", "gossip", "net", "proto", "rpc"},
-    "peers": {"base", "codec", "core", "engine", "proto", "rpc"},
+    "peers": {"base", "codec", "core", "engine", "net", "proto", "rpc"},
     "server": BELOW_ENGINE | {"engine", "net", "rpc", "etcd", "observe", "quota", "api", "front", "grpc_front", "http",
                               "resp", "peers", "auth", "region", "gossip", "gossiper"},
     "region": BELOW_ENGINE | {"engine"},
     "client": {"base", "bucket", "proto"},
-    "bench": {"base", "plot", "proto"},
+    "bench": {"base", "net", "plot", "proto"},
     "exec": {"base", "client"},
     **dict.fromkeys(("bucket", "plot"), {"base"}),
     "check": {"base", "core"},
@@ -74,7 +74,7 @@ ARROWS |= {
     "aws": {"base", "dynamodb", "fetch", "net"},  # dynamodb only for its JSON, as in orders
     "orders": {"base", "dynamodb", "values"},
     "orders_store": {"base", "dynamodb", "items", "orders"},
-    "orders_api": {"auth", "base", "httpd", "orders", "rpc"},
+    "orders_api": {"auth", "base", "httpd", "net", "orders", "rpc"},
     "orders_sim": {"base", "cli", "keyspace", "orders", "orders_store", "values"},
     "orders_server": {"auth", "aws", "base", "client", "fetch", "httpd", "keyspace", "net", "orders",
                       "orders_api", "orders_store", "rpc"},

@@ -12,6 +12,7 @@
 
 #include "api/convert.h"
 #include "grpc/health/v1/health.pb.h"
+#include "net/grpc_listener.h"
 #include "net/listen.h"
 
 namespace holdfast::agent {
@@ -21,6 +22,8 @@ namespace {
 constexpr int kRequestBytesMax = 256 * 1024;
 // Of one connection. More wait at the client.
 constexpr int kCallsMax = 1000;
+// A connection that is quiet for this long is pinged, which finds clients that have hung.
+constexpr int kKeepaliveMillis = 60'000;
 constexpr const char* kCheck = "/grpc.health.v1.Health/Check";
 
 using grpc::health::v1::HealthCheckRequest;
@@ -121,6 +124,7 @@ class GrpcFront::Impl {
   }
   ~Impl() {
     if (thread_.joinable()) {
+      listener_.Stop();
       server_->Shutdown(std::chrono::system_clock::now());  // returns when there is no call left
       shared_.queue->Shutdown();
       thread_.join();
@@ -135,31 +139,31 @@ class GrpcFront::Impl {
     }
     grpc::ServerBuilder builder;
     builder.SetMaxReceiveMessageSize(kRequestBytesMax);
-    // Two agents must not share a port by accident.
-    builder.AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
+    builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMillis);
+    builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
     builder.AddChannelArgument(GRPC_ARG_MAX_CONCURRENT_STREAMS, kCallsMax);
     // A proxy that is idle may look each second whether the connection is still there.
     builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 1000);
-    int port = 0;
-    builder.AddListeningPort(listen, grpc::InsecureServerCredentials(), &port);
+    const Result<int> port = listener_.Listen(listen, builder, grpc::InsecureServerCredentials());
+    if (!port.ok()) {
+      return port.error();
+    }
     builder.RegisterAsyncGenericService(&shared_.service);
     shared_.queue = builder.AddCompletionQueue();
     server_ = builder.BuildAndStart();
     if (server_ == nullptr) {
       shared_.queue->Shutdown();
       Serve();
-      return Error{ErrorCode::kUnavailable,
-                   "cannot listen on " + listen + ": in use, or not an address of this machine",
-                   {},
-                   {}};
+      return Error{ErrorCode::kUnavailable, "cannot start gRPC on " + listen, {}, {}};
     }
-    address_ = net::WithPort(listen, port);
+    address_ = net::WithPort(listen, *port);
     new Call(shared_);
     thread_ = std::thread([this] {
       pthread_setname_np(pthread_self(), "agent grpc");
       Serve();
     });
+    listener_.Start();
     return {};
   }
 
@@ -176,6 +180,7 @@ class GrpcFront::Impl {
 
   Shared shared_;
   std::unique_ptr<grpc::Server> server_;
+  net::GrpcListener listener_{{.name = "grpc"}};
   std::string address_;
   std::thread thread_;
 };

@@ -34,8 +34,9 @@ constexpr std::chrono::seconds kLingerTime{1};
 // Lives as long as one of its operations is on its way.
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
-  Connection(const HttpFront::Answer& answer, tcp::socket&& socket, Listener::Place place)
-      : place_(std::move(place)), answer_(answer), stream_(std::move(socket)) {}
+  Connection(const HttpFront::Answer& answer, const net::ConnectionLimiter& limiter,
+             tcp::socket&& socket, Listener::Place place)
+      : place_(std::move(place)), answer_(answer), limiter_(limiter), stream_(std::move(socket)) {}
 
   void Read() {
     parser_.emplace();
@@ -51,6 +52,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
  private:
   void OnRead(const error_code& error) {
+    if (error == beast::error::timeout && parser_->got_some()) {
+      return limiter_.RecordTimeout("a request");
+    }
     if (error == beast::http::error::body_limit) {
       return Write(Closing(InvalidArgument("body", "4096 bytes", "the body is too long"), 413));
     }
@@ -103,6 +107,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
                         if (!error) {
                           return close ? self->Linger() : self->Read();
                         }
+                        if (error == beast::error::timeout) {
+                          self->limiter_.RecordTimeout("the client to read");
+                        }
                       });
   }
 
@@ -127,6 +134,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   const Listener::Place place_;
   const HttpFront::Answer& answer_;
+  const net::ConnectionLimiter& limiter_;
   beast::tcp_stream stream_;
   beast::flat_buffer buffer_{kHeaderBytes + kBodyBytes};
   std::optional<beast::http::request_parser<beast::http::string_body>> parser_;
@@ -155,10 +163,12 @@ class HttpFront::Impl {
 
  private:
   const Answer answer_;  // before the listener, whose connections use it
-  Listener listener_{
-      "http", [this](TcpSocket&& socket, Listener::Place place) {
-        std::make_shared<Connection>(answer_, std::move(socket), std::move(place))->Read();
-      }};
+  Listener listener_{"http", net::Priority::kHigh, http::ConnectionRefusal,
+                     [this](TcpSocket&& socket, Listener::Place place) {
+                       std::make_shared<Connection>(answer_, listener_.limiter(), std::move(socket),
+                                                    std::move(place))
+                           ->Read();
+                     }};
 };
 
 Result<std::unique_ptr<HttpFront>> HttpFront::Start(const std::string& listen, Answer answer) {

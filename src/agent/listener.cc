@@ -1,31 +1,26 @@
 #include "agent/listener.h"
 
-#include <chrono>
 #include <thread>
 #include <utility>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <pthread.h>
 
-#include "base/log.h"
 #include "net/listen.h"
 
 namespace holdfast::agent {
-namespace {
-
-using boost::asio::ip::tcp;
-using ErrorOf = boost::system::error_code;
-
-// While the process has no file descriptors left, or enough connections.
-constexpr std::chrono::milliseconds kAcceptPause{100};
-
-}  // namespace
 
 class Listener::Impl {
  public:
-  Impl(const char* name, Serve serve) : name_(name), serve_(std::move(serve)) {}
+  Impl(const char* name, net::Priority priority, Refusal refusal, Serve serve)
+      : name_(name),
+        serve_(std::move(serve)),
+        limiter_({.listener = name,
+                  .priority = priority,
+                  .max_connections = kConnectionsMax,
+                  .count_open = [this] { return connections_; },
+                  .refusal = refusal}) {}
   ~Impl() {
     io_.stop();
     if (thread_.joinable()) {
@@ -39,13 +34,11 @@ class Listener::Impl {
     if (listen.find(':') == std::string::npos) {
       return InvalidArgument(name_, "HOST:PORT", listen + " is no address to listen on");
     }
-    const Result<net::ListeningSocket> socket = net::Listen(listen);
-    if (!socket.ok()) {
-      return socket.error();
+    const Result<int> port = acceptor_.Listen(listen);
+    if (!port.ok()) {
+      return port.error();
     }
-    acceptor_.assign(socket->is_ipv6 ? tcp::v6() : tcp::v4(), socket->descriptor);
-    address_ = net::WithPort(listen, socket->port);
-    Accept();
+    address_ = net::WithPort(listen, *port);
     thread_ = std::thread([this] {
       pthread_setname_np(pthread_self(), (std::string("agent ") + name_).c_str());
       io_.run();
@@ -54,45 +47,29 @@ class Listener::Impl {
   }
 
   const std::string& address() const { return address_; }
+  const net::ConnectionLimiter& limiter() const { return limiter_; }
 
  private:
-  void Accept() {
-    acceptor_.async_accept([this](const ErrorOf& error, tcp::socket socket) {
-      if (!error) {
-        ErrorOf ignored;
-        socket.set_option(tcp::no_delay(true), ignored);
-        ++connections_;
-        serve_(std::move(socket), Place(this, [](Impl* impl) { --impl->connections_; }));
-      }
-      if (!error && connections_ < kConnectionsMax) {
-        return Accept();
-      }
-      if (error) {
-        log::Warning("agent cannot accept front={} error=\"{}\"", name_, error.message());
-      }
-      AcceptLater();
-    });
-  }
-
-  void AcceptLater() {
-    pause_.expires_after(kAcceptPause);
-    pause_.async_wait([this](const ErrorOf& /*error*/) {
-      return connections_ < kConnectionsMax ? Accept() : AcceptLater();
-    });
+  void OnConnection(TcpSocket&& socket) {
+    boost::system::error_code ignored;
+    socket.set_option(boost::asio::ip::tcp::no_delay(true), ignored);
+    ++connections_;
+    serve_(std::move(socket), Place(this, [](Impl* impl) { --impl->connections_; }));
   }
 
   const char* const name_;
   const Serve serve_;
+  const net::ConnectionLimiter limiter_;
   std::size_t connections_ = 0;  // before the context, whose handlers hold connections
   boost::asio::io_context io_{1};
-  tcp::acceptor acceptor_{io_};
-  boost::asio::steady_timer pause_{io_};
+  net::Acceptor acceptor_{io_, limiter_,
+                          [this](TcpSocket&& socket) { OnConnection(std::move(socket)); }};
   std::string address_;
   std::thread thread_;
 };
 
-Listener::Listener(const char* name, Serve serve)
-    : impl_(std::make_unique<Impl>(name, std::move(serve))) {}
+Listener::Listener(const char* name, net::Priority priority, Refusal refusal, Serve serve)
+    : impl_(std::make_unique<Impl>(name, priority, refusal, std::move(serve))) {}
 Listener::~Listener() = default;
 
 Status Listener::Listen(const std::string& listen) {
@@ -101,6 +78,10 @@ Status Listener::Listen(const std::string& listen) {
 
 const std::string& Listener::address() const {
   return impl_->address();
+}
+
+const net::ConnectionLimiter& Listener::limiter() const {
+  return impl_->limiter();
 }
 
 }  // namespace holdfast::agent

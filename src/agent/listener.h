@@ -7,33 +7,25 @@
 #include <string>
 
 #include "holdfast/result.h"
-
-namespace boost::asio {
-class any_io_executor;
-class io_context;
-template <typename Protocol, typename Executor>
-class basic_stream_socket;
-namespace ip {
-class tcp;
-}
-}  // namespace boost::asio
+#include "net/acceptor.h"
 
 namespace holdfast::agent {
 
-// boost::asio::ip::tcp::socket
-using TcpSocket =
-    boost::asio::basic_stream_socket<boost::asio::ip::tcp, boost::asio::any_io_executor>;
+using net::TcpSocket;
 
 class Listener {
  public:
-  static constexpr std::size_t kConnectionsMax = 4096;  // beyond that they wait to be taken
+  static constexpr std::size_t kConnectionsMax = 4096;  // further ones are refused
 
   // Keeps the place of a connection until it is gone.
   using Place = std::shared_ptr<void>;
   using Serve = std::function<void(TcpSocket&&, Place)>;
 
+  // Returns the bytes that give a refused client the reason.
+  using Refusal = std::string (*)(const std::string& reason);
+
   // `name`: of the front and of its thread. `serve` runs on that thread.
-  Listener(const char* name, Serve serve);
+  Listener(const char* name, net::Priority priority, Refusal refusal, Serve serve);
   // Cuts the connections: the handlers that hold them are destroyed.
   ~Listener();
   Listener(const Listener&) = delete;
@@ -43,6 +35,7 @@ class Listener {
   Status Listen(const std::string& listen);
   // HOST:PORT with the port that it has.
   const std::string& address() const;
+  const net::ConnectionLimiter& limiter() const;
 
  private:
   class Impl;

@@ -124,8 +124,11 @@ HttpResponse AnswerQuestion(const Question& question, const Decide& decide,
   if (path == "/metrics") {
     return question.method == "GET" ? Text(metrics()) : WrongMethod("/metrics", "GET");
   }
+  if (path == "/healthz") {
+    return question.method == "GET" ? Text("ok\n") : WrongMethod("/healthz", "GET");
+  }
   return ProblemResponse(
-      {ErrorCode::kNotFound, "an agent has /v1/allow, /v1/check and /metrics", {}, {}});
+      {ErrorCode::kNotFound, "an agent has /v1/allow, /v1/check, /healthz and /metrics", {}, {}});
 }
 
 }  // namespace holdfast::agent

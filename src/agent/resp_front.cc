@@ -28,6 +28,7 @@ constexpr std::size_t kInputBytesMax = std::size_t{64} << 10U;
 constexpr std::chrono::milliseconds kRetryEach{10};
 constexpr Duration kHurryEach = Millis(50);
 constexpr std::chrono::seconds kRespLingerTime{1};
+constexpr Duration kStallCheckInterval = Seconds(1);
 constexpr Duration kCallTime = ThrottlePools::kPatience;
 
 // What the service has said, on its way from the thread of the agent to that of the front.
@@ -128,15 +129,45 @@ class Clerk {
 // is not read from. Lives as long as one of its operations is on its way.
 class RespConnection : public std::enable_shared_from_this<RespConnection> {
  public:
-  RespConnection(Clerk& clerk, std::uint64_t id, tcp::socket&& socket, Listener::Place place)
+  RespConnection(Clerk& clerk, const net::ConnectionLimiter& limiter, std::uint64_t id,
+                 tcp::socket&& socket, Listener::Place place)
       : place_(std::move(place)),
         clerk_(clerk),
+        limiter_(limiter),
         talk_(clerk.desk(), id),
         socket_(std::move(socket)),
-        retry_(socket_.get_executor()) {
+        retry_(socket_.get_executor()),
+        stall_check_(socket_.get_executor()) {
     ErrorOf ignored;
     socket_.set_option(boost::asio::socket_base::keep_alive(true), ignored);
     input_.resize(kFirstInputBytes);
+  }
+
+  void Start() {
+    ScheduleStallCheck();
+    Read();
+  }
+
+ private:
+  // A periodic check costs requests nothing, unlike a timer for each read and write.
+  void ScheduleStallCheck() {
+    stall_check_.expires_after(kStallCheckInterval);
+    stall_check_.async_wait([weak = weak_from_this()](const ErrorOf& error) {
+      if (const auto self = weak.lock(); self != nullptr && !error) {
+        self->CheckForStall();
+      }
+    });
+  }
+
+  void CheckForStall() {
+    const bool waits_for_client = writing_ || (filled_ > 0 && !talk_.waits());
+    stalled_for_ = waits_for_client ? stalled_for_ + kStallCheckInterval : Duration::zero();
+    if (stalled_for_ <= net::kSlowClientTimeout) {
+      return ScheduleStallCheck();
+    }
+    limiter_.RecordTimeout(writing_ ? "the client to read" : "a request");
+    ErrorOf ignored;
+    socket_.close(ignored);
   }
 
   void Read() {
@@ -156,9 +187,9 @@ class RespConnection : public std::enable_shared_from_this<RespConnection> {
                             });
   }
 
- private:
   void TakeCommands(BootTime now) {
     const std::size_t taken = talk_.Read({input_.data(), filled_}, now);
+    stalled_for_ = taken > 0 ? Duration::zero() : stalled_for_;
     filled_ -= taken;
     std::memmove(input_.data(), input_.data() + taken, filled_);
   }
@@ -185,9 +216,11 @@ class RespConnection : public std::enable_shared_from_this<RespConnection> {
     if (out_.empty()) {
       return is_last ? Linger() : Read();
     }
+    writing_ = true;
     boost::asio::async_write(
         socket_, boost::asio::buffer(out_),
         [self = shared_from_this(), is_last](const ErrorOf& error, std::size_t /*bytes*/) {
+          self->writing_ = false;
           if (!error) {
             return is_last ? self->Linger() : self->Read();
           }
@@ -221,13 +254,21 @@ class RespConnection : public std::enable_shared_from_this<RespConnection> {
 
   const Listener::Place place_;
   Clerk& clerk_;
+  const net::ConnectionLimiter& limiter_;
   RespTalk talk_;
   tcp::socket socket_;
   boost::asio::steady_timer retry_;
+  boost::asio::steady_timer stall_check_;
+  Duration stalled_for_{};  // since the last complete command, while the client owes something
+  bool writing_ = false;
   std::string input_;       // its size is the room for reading
   std::size_t filled_ = 0;  // of it
   std::string out_;
 };
+
+std::string RespRefusal(const std::string& reason) {
+  return "-ERR " + reason + "\r\n";
+}
 
 class QuotaGuest final : public resp::Guest {
  public:
@@ -272,10 +313,11 @@ class RespFront::Impl {
  private:
   Clerk clerk_;  // before the listener, whose connections use it
   std::uint64_t connections_ = 0;
-  Listener listener_{"resp", [this](TcpSocket&& socket, Listener::Place place) {
-                       std::make_shared<RespConnection>(clerk_, ++connections_, std::move(socket),
-                                                        std::move(place))
-                           ->Read();
+  Listener listener_{"resp", net::Priority::kLow, RespRefusal,
+                     [this](TcpSocket&& socket, Listener::Place place) {
+                       std::make_shared<RespConnection>(clerk_, listener_.limiter(), ++connections_,
+                                                        std::move(socket), std::move(place))
+                           ->Start();
                      }};
 };
 

@@ -1,7 +1,9 @@
 #include "agent_host/door.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
+#include <vector>
 
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -18,13 +20,37 @@
 namespace holdfast::agent_host {
 namespace {
 
-constexpr std::size_t kSniffBytes = 4096;
-constexpr int kAcceptsInATurn = 64;
-constexpr int kPauseMillis = 100;  // while there are no descriptors left
+// A first line without an end after so many bytes is too long for an inline command of RESP, and
+// after so many for HTTP. The front then tells the client.
+constexpr std::size_t kInlineCommandBytes = 4096;
+constexpr std::size_t kSniffBytes = std::size_t{32} << 10U;
+constexpr Duration kDoorCheckInterval = Millis(500);
+// While descriptors are short, a new connection has this long to show its protocol.
+constexpr Duration kShortageTimeout = Seconds(1);
 // gRPC names a connection by its descriptor, and the system would give that number to the very next
 // one, while calls of the old one are still on their way. So these go round.
 constexpr int kRoundFrom = 1024;
 constexpr int kRoundOf = 4096;
+
+// Whether the text begins with a method and a path, as "GET /" does.
+bool BeginsLikeHttp(std::string_view text) {
+  const std::size_t end = text.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+  return end != 0 && end != std::string_view::npos && text.substr(end).starts_with(" /");
+}
+
+// Returns a second descriptor below `ceiling` for the connection, or an invalid one.
+Descriptor DuplicateForGrpc(const Descriptor& descriptor, engine::ConnectionId connection,
+                            int ceiling) {
+  const int first = std::min(kRoundFrom, ceiling / 2);
+  const auto count = static_cast<engine::ConnectionId>(std::clamp(ceiling - first, 1, kRoundOf));
+  for (const int from : {first + static_cast<int>(connection % count), 0}) {
+    Descriptor duplicate(fcntl(descriptor.get(), F_DUPFD_CLOEXEC, from));
+    if (duplicate.ok() && duplicate.get() < ceiling) {
+      return duplicate;
+    }
+  }
+  return {};
+}
 
 }  // namespace
 
@@ -34,6 +60,9 @@ std::optional<Protocol> ProtocolOf(std::string_view first) {
   }
   const std::size_t end = first.find('\n');
   if (end == std::string_view::npos) {
+    if (first.size() >= kInlineCommandBytes && !BeginsLikeHttp(first)) {
+      return Protocol::kResp;
+    }
     return first.size() < kSniffBytes ? std::nullopt : std::optional(Protocol::kHttp);
   }
   const std::string_view line = first.substr(0, end);
@@ -50,7 +79,34 @@ Door::Door(Hooks hooks)
   HF_CHECK(epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, stop_.get(), &event) == 0, "an epoll");
 }
 
-void Door::Listen(Descriptor listener, std::optional<Protocol> protocol) {
+void Door::Listen(AgentSocket socket) {
+  socket_ = std::move(socket);
+  WatchSocket(std::move(socket_.listener));
+}
+
+void Door::WatchSocket(Descriptor listener) {
+  socket_listener_ = listener.get();
+  Watch({Watched::Is::kListener, std::move(listener)}, EPOLLIN);
+}
+
+void Door::RestoreSocket() {
+  if (IsReachable(socket_)) {
+    return;
+  }
+  Result<Descriptor> listener = RecreateSocket(socket_);
+  if (!listener.ok()) {
+    if (socket_log_.Allow()) {
+      log::Error("the socket file is gone and cannot be created again path={} error=\"{}\"",
+                 socket_.path, listener.error().message);
+    }
+    return;
+  }
+  log::Warning("the socket file was deleted and has been created again path={}", socket_.path);
+  Unwatch(socket_listener_);
+  WatchSocket(std::move(*listener));
+}
+
+void Door::Listen(Descriptor listener, Protocol protocol) {
   fcntl(listener.get(), F_SETFL, O_NONBLOCK);
   Watch({Watched::Is::kListener, std::move(listener), protocol}, EPOLLIN);
 }
@@ -85,14 +141,20 @@ void Door::Watch(Watched watched, std::uint32_t events) {
 
 Descriptor Door::Unwatch(int descriptor) {
   epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, descriptor, nullptr);
+  deadlines_.erase(descriptor);
   return std::move(watched_.extract(descriptor).mapped().descriptor);
 }
 
 // One event at a time: what is done for one may close the descriptor of the next.
 void Door::Run() {
-  for (;;) {
+  for (Clock::time_point next_check = Clock::now();;) {
+    if (Clock::now() >= next_check) {
+      next_check = Clock::now() + kDoorCheckInterval;
+      CloseLateConnections();
+      RestoreSocket();
+    }
     epoll_event event{};
-    if (epoll_wait(epoll_.get(), &event, 1, -1) != 1) {
+    if (epoll_wait(epoll_.get(), &event, 1, static_cast<int>(ToMillis(kDoorCheckInterval))) != 1) {
       continue;
     }
     const int descriptor = event.data.fd;
@@ -112,25 +174,38 @@ void Door::Run() {
 }
 
 void Door::Accept(const Watched& listener) {
-  for (int i = 0; i < kAcceptsInATurn; ++i) {
-    Descriptor taken(
-        accept4(listener.descriptor.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
-    if (!taken.ok()) {
-      if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) {
-        log::Warning("{}", Cannot("take a connection").message);
-        pollfd stop{stop_.get(), POLLIN, 0};
-        poll(&stop, 1, kPauseMillis);
-      }
-      return;
+  const net::ConnectionLimiter::Accepted accepted = limiter_.Accept(listener.descriptor.get());
+  if (accepted.retry_later) {
+    pollfd stop{stop_.get(), POLLIN, 0};
+    poll(&stop, 1, static_cast<int>(ToMillis(net::kAcceptRetryDelay)));
+  }
+  Descriptor taken(accepted.descriptor);
+  if (!taken.ok()) {
+    return;
+  }
+  if (listener.protocol.has_value()) {
+    const int on = 1;
+    setsockopt(taken.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    return HandOver(std::move(taken), *listener.protocol, /*on_socket=*/false);
+  }
+  if (taken.get() >= net::ConnectionLimiter::DescriptorCeiling(net::Priority::kLow)) {
+    deadlines_.emplace(taken.get(), Clock::now() + kShortageTimeout);
+  }
+  // By the edge, since what has come stays where it is.
+  Watch({Watched::Is::kSilent, std::move(taken)}, EPOLLIN | EPOLLRDHUP | EPOLLET);
+}
+
+void Door::CloseLateConnections() {
+  const Clock::time_point now = Clock::now();
+  std::vector<int> late;
+  for (const auto& [descriptor, deadline] : deadlines_) {
+    if (now >= deadline) {
+      late.push_back(descriptor);
     }
-    if (listener.protocol.has_value()) {
-      const int on = 1;
-      setsockopt(taken.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-      HandOver(std::move(taken), *listener.protocol, /*on_socket=*/false);
-    } else {
-      // By the edge, since what has come stays where it is.
-      Watch({Watched::Is::kSilent, std::move(taken)}, EPOLLIN | EPOLLRDHUP | EPOLLET);
-    }
+  }
+  for (const int descriptor : late) {
+    limiter_.RecordTimeout("a request");
+    Unwatch(descriptor);
   }
 }
 
@@ -144,6 +219,8 @@ void Door::Sniff(int descriptor) {
     HandOver(Unwatch(descriptor), *protocol, /*on_socket=*/true);
   } else if (poll(&gone, 1, 0) != 0) {
     Unwatch(descriptor);
+  } else if (got > 0) {
+    deadlines_.emplace(descriptor, Clock::now() + net::kSlowClientTimeout);
   }
 }
 
@@ -153,13 +230,14 @@ void Door::HandOver(Descriptor descriptor, Protocol protocol, bool on_socket) {
     arrival.descriptor = descriptor.Release();
     return hooks_.arrived(protocol, arrival);
   }
-  const int from = kRoundFrom + static_cast<int>(connections_ % kRoundOf);
-  arrival.descriptor = fcntl(descriptor.get(), F_DUPFD_CLOEXEC, from);
-  if (arrival.descriptor < 0) {
-    arrival.descriptor = fcntl(descriptor.get(), F_DUPFD_CLOEXEC, 0);
+  descriptor = Descriptor(grpc_limiter_.Admit(descriptor.Release()));
+  if (!descriptor.ok()) {
+    return;
   }
+  const int ceiling = net::ConnectionLimiter::DescriptorCeiling(net::Priority::kNormal);
+  arrival.descriptor = DuplicateForGrpc(descriptor, arrival.connection, ceiling).Release();
   if (arrival.descriptor < 0) {
-    return log::Warning("{}", Cannot("take a connection").message);
+    return grpc_limiter_.Refuse(descriptor.Release(), "a gRPC connection needs two descriptors");
   }
   {
     const std::lock_guard lock(mutex_);

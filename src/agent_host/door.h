@@ -2,6 +2,7 @@
 // socket the first bytes tell which protocol it speaks.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <mutex>
@@ -11,7 +12,10 @@
 #include <unordered_map>
 
 #include "agent_host/descriptor.h"
+#include "agent_host/socket_path.h"
+#include "base/log_throttle.h"
 #include "front/agency.h"
+#include "net/connection_limiter.h"
 
 namespace holdfast::agent_host {
 
@@ -34,8 +38,9 @@ class Door {
   Door(const Door&) = delete;
   Door& operator=(const Door&) = delete;
 
-  // Before Start. Without a protocol it is the socket.
-  void Listen(Descriptor listener, std::optional<Protocol> protocol);
+  // Both before Start. The file of the socket is created again whenever it is deleted.
+  void Listen(AgentSocket socket);
+  void Listen(Descriptor listener, Protocol protocol);
   void Start();
   // No hook runs afterwards. Idempotent.
   void Stop();
@@ -44,6 +49,8 @@ class Door {
   front::Arrival ArrivalOf(int descriptor) const;
 
  private:
+  using Clock = std::chrono::steady_clock;
+
   struct Watched {
     enum class Is : std::uint8_t { kListener, kSilent, kTwin };
     Is is = Is::kListener;
@@ -57,12 +64,25 @@ class Door {
   Descriptor Unwatch(int descriptor);
   void Accept(const Watched& listener);
   void Sniff(int descriptor);
+  void CloseLateConnections();
+  void WatchSocket(Descriptor listener);
+  void RestoreSocket();
   void HandOver(Descriptor descriptor, Protocol protocol, bool on_socket);
 
   const Hooks hooks_;
   const Descriptor epoll_;
   const Descriptor stop_;
+  // This only bounds the connections that have not reached their front. The limiter of the front
+  // has a lower priority, and refuses in the protocol of the client.
+  const net::ConnectionLimiter limiter_{{.listener = "agent", .priority = net::Priority::kHighest}};
+  const net::ConnectionLimiter grpc_limiter_{
+      {.listener = "grpc", .priority = net::Priority::kNormal}};
+  AgentSocket socket_;
+  int socket_listener_ = -1;  // owned by watched_
+  log::Throttle socket_log_;
   std::unordered_map<int, Watched> watched_;
+  // When connections are closed unless they have shown their protocol. They hold nothing yet.
+  std::unordered_map<int, Clock::time_point> deadlines_;
   engine::ConnectionId connections_ = 0;
   mutable std::mutex mutex_;
   std::unordered_map<int, front::Arrival> of_grpc_;  // under it, by descriptor

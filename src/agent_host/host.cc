@@ -20,10 +20,8 @@ Host::Host()
              .closed = std::bind_front(&Host::Closed, this)}) {}
 
 Result<std::unique_ptr<Host>> Host::Open(AgentSocket socket, HostOptions options) {
-  net::AllowManyFiles();
   std::unique_ptr<Host> host(new Host());
-  host->lock_ = std::move(socket.lock);
-  host->door_.Listen(std::move(socket.listener), std::nullopt);
+  host->door_.Listen(std::move(socket));
   Status status = host->Listen(Protocol::kGrpc, options.grpc);
   status = status.ok() ? host->Listen(Protocol::kHttp, options.http) : status;
   status = status.ok() ? host->Listen(Protocol::kResp, options.resp) : status;

@@ -67,7 +67,6 @@ class Host final : private front::Agency {
     return runner_->WatchesOf(sender, name_space);
   }
 
-  Descriptor lock_;
   engine::SystemClock clock_;
   std::unique_ptr<api::Authenticator> authenticator_;
   // Fronts want them. They stay empty: what they would answer, the service does not let through.

@@ -10,6 +10,7 @@
 #include "agent_host/socket_path.h"
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include "base/log.h"
 #include "base/text_file.h"
 
 namespace holdfast::agent_host {
@@ -18,6 +19,11 @@ namespace {
 constexpr std::string_view kFormat = "holdfast agent sessions 1\n";
 constexpr std::size_t kSlackBytes = std::size_t{1} << 20U;
 constexpr std::size_t kFrameBytes = 32;  // about, beside the record
+constexpr std::chrono::seconds kFileCheckInterval{1};
+
+std::string InUseMessage(const std::string& path) {
+  return "another agent keeps its sessions in " + path;
+}
 
 // The length has a checksum of its own, so that damage is told from the end of a write that was
 // cut short.
@@ -51,7 +57,7 @@ std::string BootId() {
 }
 
 Result<SavedFile> SavedFile::Open(const std::string& path, std::string boot, std::string& note) {
-  Result<Descriptor> lock = LockFile(path + ".lock", "another agent keeps its sessions in " + path);
+  Result<Descriptor> lock = LockFile(path + ".lock", InUseMessage(path));
   if (!lock.ok()) {
     return lock.error();
   }
@@ -62,7 +68,7 @@ Result<SavedFile> SavedFile::Open(const std::string& path, std::string boot, std
            : bytes.ok()                                         ? file.Read(*bytes)
                                                                 : bytes.error().message;
   }
-  if (const Status written = note.empty() ? file.Rewrite() : file.Clear(); !written.ok()) {
+  if (const Status written = note.empty() ? file.RewriteAtStart() : file.Clear(); !written.ok()) {
     return written.error();
   }
   return file;
@@ -117,19 +123,62 @@ Status SavedFile::Write(std::vector<std::pair<Id128, std::string>>&& changes) {
     Apply(key, std::move(record));
   }
   file_bytes_ += bytes.size();
-  if (file_bytes_ > 4 * live_bytes_ + kSlackBytes) {
-    return Rewrite();
+  const auto now = std::chrono::steady_clock::now();
+  const bool checks = now >= next_check_;
+  next_check_ = checks ? now + kFileCheckInterval : next_check_;
+  Status written;
+  if ((checks && !IsFileAt(file_, path_)) ||
+      (is_saved() && file_bytes_ > 4 * live_bytes_ + kSlackBytes)) {
+    written = Rewrite();
+  } else if (is_saved() && !WriteAll(file_, bytes)) {
+    written = Cannot("write " + path_);
   }
-  return WriteAll(file_, bytes) ? Status() : Cannot("write " + path_);
+  if (written.ok() || is_saved()) {
+    return written.ok() ? written : Discard(written.error());
+  }
+  LogFailure(written.error());
+  return {};
+}
+
+Status SavedFile::Discard(const Error& failure) {
+  // A path that no longer names this file may belong to another agent.
+  const bool owns_path = !file_.ok() || IsFileAt(file_, path_);
+  const bool emptied = file_.ok() && ftruncate(file_.get(), 0) == 0;
+  const bool removed = owns_path && (unlink(path_.c_str()) == 0 || errno == ENOENT);
+  if (!emptied && !removed) {
+    return failure;
+  }
+  file_ = Descriptor();
+  LogFailure(failure);
+  return {};
+}
+
+void SavedFile::LogFailure(const Error& failure) {
+  if (failure_log_->Allow()) {
+    failure_was_logged_ = true;
+    log::Error(
+        "sessions are kept in memory only, and would not survive a restart of the agent "
+        "error=\"{}\"",
+        failure.message);
+  }
+}
+
+Status SavedFile::RewriteAtStart() {
+  Status written = Rewrite();
+  return !written.ok() && written.error().code == ErrorCode::kDiskFull ? Discard(written.error())
+                                                                       : written;
 }
 
 Status SavedFile::Clear() {
   records_.clear();
   live_bytes_ = 0;
-  return Rewrite();
+  return RewriteAtStart();
 }
 
 Status SavedFile::Rewrite() {
+  if (Status locked = RefreshLock(lock_, path_ + ".lock", InUseMessage(path_)); !locked.ok()) {
+    return locked;
+  }
   std::string bytes = std::string(kFormat) + boot_ + "\n";
   for (const auto& [key, record] : records_) {
     Frame(key, record, bytes);
@@ -138,7 +187,14 @@ Status SavedFile::Rewrite() {
   unlink(fresh.c_str());
   Descriptor file(open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (!file.ok() || !WriteAll(file, bytes) || std::rename(fresh.c_str(), path_.c_str()) != 0) {
-    return Cannot("write " + path_);
+    const bool is_full = errno == ENOSPC || errno == EDQUOT;
+    Error error = Cannot("write " + path_);
+    error.code = is_full ? ErrorCode::kDiskFull : error.code;
+    unlink(fresh.c_str());
+    return error;
+  }
+  if (std::exchange(failure_was_logged_, false)) {
+    log::Info("sessions are saved again file={}", path_);
   }
   file_ = std::move(file);
   file_bytes_ = bytes.size();

@@ -87,6 +87,11 @@ TEST(Door, TellsProtocolsByTheirFirstLine) {
   EXPECT_EQ(ProtocolOf("GET /a/key\r\n"), Protocol::kResp);
   EXPECT_EQ(ProtocolOf("*"), Protocol::kResp);
   EXPECT_EQ(ProtocolOf("PRI * HT"), std::nullopt);
+  const std::string filler(9000, 'x');
+  EXPECT_EQ(ProtocolOf("SET key " + filler), Protocol::kResp);
+  EXPECT_EQ(ProtocolOf("GET /" + filler), std::nullopt);
+  EXPECT_EQ(ProtocolOf("GET /" + filler + "\r\n"), Protocol::kResp);
+  EXPECT_EQ(ProtocolOf("GET /" + filler + " HTTP/1.1\r\n"), Protocol::kHttp);
 }
 
 }  // namespace

@@ -22,6 +22,12 @@ std::string_view Variable(const char* name) {
   return value != nullptr ? value : "";
 }
 
+// Returns 0 if there is no such file.
+ino_t InodeAt(const std::string& path) {
+  struct stat info {};
+  return stat(path.c_str(), &info) == 0 ? info.st_ino : 0;
+}
+
 Result<AgentSocket> TakeActivated(const std::string& wanted) {
   sockaddr_un address{};
   socklen_t size = sizeof address - 1;
@@ -39,6 +45,7 @@ Result<AgentSocket> TakeActivated(const std::string& wanted) {
   if (!wanted.empty() && !std::filesystem::equivalent(wanted, socket.path, ignored)) {
     return InvalidArgument("socket", socket.path, "systemd has handed over another socket");
   }
+  socket.inode = InodeAt(socket.path);
   fcntl(kFirstActivated, F_SETFD, FD_CLOEXEC);
   fcntl(kFirstActivated, F_SETFL, O_NONBLOCK);
   return socket;
@@ -60,7 +67,58 @@ Status Clear(const std::string& path, const sockaddr_un& address) {
   return errno == ECONNREFUSED && unlink(path.c_str()) == 0 ? Status() : Cannot("replace " + path);
 }
 
+// Locks the path, creates the socket file, and returns the listener.
+Result<Descriptor> BindSocket(AgentSocket& agent, mode_t mode) {
+  const std::string& path = agent.path;
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  std::memcpy(&address.sun_path[0], path.data(), path.size());
+  const Status locked = RefreshLock(agent.lock, path + ".lock", "another agent serves " + path);
+  if (const Status cleared = locked.ok() ? Clear(path, address) : locked; !cleared.ok()) {
+    return cleared.error();
+  }
+  Descriptor listener(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  // Nobody can connect before it listens, so the mode is in time.
+  if (!listener.ok() ||
+      bind(listener.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
+      chmod(path.c_str(), mode) != 0 || listen(listener.get(), SOMAXCONN) != 0) {
+    return Cannot("listen on " + path);
+  }
+  agent.inode = InodeAt(path);
+  return listener;
+}
+
 }  // namespace
+
+bool IsFileAt(const Descriptor& file, const std::string& path) {
+  struct stat info {};
+  return file.ok() && fstat(file.get(), &info) == 0 && info.st_ino == InodeAt(path);
+}
+
+Status RefreshLock(Descriptor& lock, const std::string& path, const std::string& if_taken) {
+  if (IsFileAt(lock, path)) {
+    return {};
+  }
+  Result<Descriptor> taken = LockFile(path, if_taken);
+  if (!taken.ok()) {
+    return taken.error();
+  }
+  lock = std::move(*taken);
+  return {};
+}
+
+bool IsReachable(const AgentSocket& socket) {
+  return socket.inode != 0 && InodeAt(socket.path) == socket.inode;
+}
+
+Result<Descriptor> RecreateSocket(AgentSocket& socket) {
+  if (!socket.mode.has_value()) {
+    // A socket that the agent created would hide systemd's from every later start.
+    return Error{
+        ErrorCode::kUnavailable, "systemd created the socket; restart its socket unit", {}, {}};
+  }
+  return BindSocket(socket, *socket.mode);
+}
 
 Result<Descriptor> LockFile(const std::string& path, const std::string& if_taken) {
   Descriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
@@ -79,23 +137,13 @@ Result<AgentSocket> OpenSocket(const std::string& path, mode_t mode) {
                            "a path of at most " + std::to_string(kPathBytesMax) + " bytes",
                            path.empty() ? "--sessions needs --socket" : "the path is too long");
   }
-  Result<Descriptor> lock = LockFile(path + ".lock", "another agent serves " + path);
-  if (!lock.ok()) {
-    return lock.error();
+  AgentSocket socket{path, {}, {}, mode};
+  Result<Descriptor> listener = BindSocket(socket, mode);
+  if (!listener.ok()) {
+    return listener.error();
   }
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  std::memcpy(&address.sun_path[0], path.data(), path.size());
-  if (const Status cleared = Clear(path, address); !cleared.ok()) {
-    return cleared.error();
-  }
-  Descriptor listener(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  // Nobody can connect before it listens, so the mode is in time.
-  if (bind(listener.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
-      chmod(path.c_str(), mode) != 0 || listen(listener.get(), SOMAXCONN) != 0) {
-    return Cannot("listen on " + path);
-  }
-  return AgentSocket{path, std::move(listener), std::move(*lock)};
+  socket.listener = std::move(*listener);
+  return socket;
 }
 
 }  // namespace holdfast::agent_host

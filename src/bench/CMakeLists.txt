@@ -1,5 +1,5 @@
 # Also for the demonstration of `holdfast`, which needs no load generators.
-holdfast_module(local_server SOURCES free_port.cc local_server.cc DEPS base LIBS fmt::fmt)
+holdfast_module(local_server SOURCES free_port.cc local_server.cc DEPS base net LIBS fmt::fmt)
 
 if(HOLDFAST_SERVER_ONLY)
   return()
@@ -20,7 +20,7 @@ holdfast_module(bench
           peers_report.cc postgres_load.cc
           redlock_load.cc resp_load.cc resp_wire.cc requests.cc schedule.cc stream_link.cc unary_link.cc zookeeper_load.cc
           zookeeper_server.cc zookeeper_wire.cc
-  DEPS base bench_stubs etcd_lock_stubs load local_server plot proto
+  DEPS base bench_stubs etcd_lock_stubs load local_server net plot proto
   LIBS fmt::fmt nlohmann_json::nlohmann_json PkgConfig::libpq
   TESTS capacity_report_test.cc client_ids_test.cc fake_service.cc free_port_test.cc histogram_test.cc
         locks_bench_test.cc metrics_text_test.cc zookeeper_wire_test.cc

@@ -17,6 +17,7 @@
 #include "bench/local_server.h"
 #include "bench/requests.h"
 #include "holdfast/v1/admin.grpc.pb.h"
+#include "net/descriptors.h"
 
 namespace holdfast::bench {
 namespace {
@@ -294,6 +295,12 @@ class Bench {
 Result<CapacityReport> RunCapacityBench(const CapacityOptions& options) {
   if (Status valid = Validate(options); !valid.ok()) {
     return valid.error();
+  }
+  const int connections = options.shared ? 2
+                                         : UncontendedLoad(options, options.rate).concurrency +
+                                               ContendedLoad(options, options.rate).concurrency;
+  if (Status fits = net::RequireDescriptors(static_cast<std::size_t>(connections)); !fits.ok()) {
+    return fits.error();
   }
   const Result<std::unique_ptr<ClusterServers>> cluster =
       ClusterServers::Start({.holdfast = options.holdfast,

@@ -19,9 +19,12 @@
 #include <linux/magic.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "net/descriptors.h"
 
 namespace holdfast::bench {
 namespace {
@@ -72,8 +75,8 @@ Error FailureOf(const LocalServer::Options& options, const char* how) {
 }
 
 // In the child. Only async-signal-safe calls: the parent may have threads.
-[[noreturn]] void Execute(char* const* arguments, int log, pid_t parent,
-                          const Credentials* run_as) {
+[[noreturn]] void Execute(char* const* arguments, int log, pid_t parent, const Credentials* run_as,
+                          const rlimit& files) {
   if (run_as != nullptr && (setgroups(0, nullptr) != 0 || setgid(run_as->group) != 0 ||
                             setuid(run_as->user) != 0 || chdir("/") != 0)) {
     _exit(126);
@@ -87,6 +90,7 @@ Error FailureOf(const LocalServer::Options& options, const char* how) {
   dup2(null, STDIN_FILENO);
   dup2(log, STDOUT_FILENO);
   dup2(log, STDERR_FILENO);
+  setrlimit(RLIMIT_NOFILE, &files);
   execvp(arguments[0], arguments);
   _exit(127);
 }
@@ -102,10 +106,13 @@ Result<pid_t> Spawn(LocalServer::Options& options) {
   }
   arguments.push_back(nullptr);
   const Credentials* run_as = options.run_as.has_value() ? &*options.run_as : nullptr;
+  rlimit files{};
+  getrlimit(RLIMIT_NOFILE, &files);
+  files.rlim_cur = net::InitialDescriptorLimit();
   const pid_t parent = getpid();
   const pid_t pid = fork();
   if (pid == 0) {
-    Execute(arguments.data(), log, parent, run_as);
+    Execute(arguments.data(), log, parent, run_as, files);
   }
   close(log);
   if (pid < 0) {

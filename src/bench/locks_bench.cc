@@ -12,6 +12,7 @@
 #include "bench/pacer.h"
 #include "bench/pair_runner.h"
 #include "bench/schedule.h"
+#include "net/descriptors.h"
 
 namespace holdfast::bench {
 namespace {
@@ -270,6 +271,10 @@ const char* LoadModeName(LoadMode mode) {
 Result<BenchReport> RunLocksBench(const LocksBenchOptions& options) {
   if (Status valid = Validate(options); !valid.ok()) {
     return valid.error();
+  }
+  const int connections = options.mode == LoadMode::kShared ? 1 : options.concurrency;
+  if (Status fits = net::RequireDescriptors(static_cast<std::size_t>(connections)); !fits.ok()) {
+    return fits.error();
   }
   Load load(options);
   if (Status connected = load.Connect(); !connected.ok()) {

@@ -14,6 +14,7 @@
 #include "bench/peer_load.h"
 #include "bench/peer_servers.h"
 #include "bench/postgres_server.h"
+#include "net/descriptors.h"
 
 namespace holdfast::bench {
 namespace {
@@ -300,6 +301,12 @@ class PeersRun {
 Result<PeersReport> RunPeersBench(const PeersBenchOptions& options) {
   if (Status valid = Validate(options); !valid.ok()) {
     return valid.error();
+  }
+  for (const int clients : options.concurrency) {
+    const int connections = clients * (options.redlock.empty() ? 1 : kRedlockServers);
+    if (Status fits = net::RequireDescriptors(static_cast<std::size_t>(connections)); !fits.ok()) {
+      return fits.error();
+    }
   }
   return PeersRun(options).Run();
 }

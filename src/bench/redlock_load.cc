@@ -10,12 +10,12 @@
 #include <vector>
 
 #include <fmt/core.h>
-#include <sys/resource.h>
 
 #include "base/id.h"
 #include "bench/load_loop.h"
 #include "bench/peer_load.h"
 #include "bench/resp_wire.h"
+#include "net/descriptors.h"
 
 namespace holdfast::bench {
 namespace {
@@ -25,15 +25,6 @@ constexpr int kMajority = kRedlockServers / 2 + 1;
 // The part of the TTL that clocks may differ by, as the algorithm's description has it.
 Duration Drift(Duration ttl) {
   return ttl / 100 + Millis(2);
-}
-
-// A client has as many sockets as there are servers.
-void RaiseFileLimit() {
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
-  }
 }
 
 // Who takes one lock and gives it back, again and again.
@@ -263,7 +254,7 @@ Result<LoadResult> RunRedlockLoad(const PeerLoadOptions& options) {
     return InvalidArgument("ports", fmt::format("{} of them", kRedlockServers),
                            "bad number of servers");
   }
-  RaiseFileLimit();
+  net::RaiseDescriptorLimit();  // A client has a socket for each server.
   LoadLoop loop;
   std::vector<std::unique_ptr<Client>> clients;
   if (Status connected = Connect(options, loop, clients); !connected.ok()) {

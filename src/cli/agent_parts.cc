@@ -6,6 +6,8 @@
 #include "base/log.h"
 #include "cli/service.h"
 #include "core/checks.h"
+#include "net/connection_limiter.h"
+#include "net/descriptors.h"
 #include "net/listen.h"
 
 namespace holdfast::cli {
@@ -14,6 +16,8 @@ namespace {
 using agent_host::Protocol;
 
 constexpr const char* kQuotaHttp = "127.0.0.1:7440";
+// For the agent's files and its links to the service, of which there is one for each token.
+constexpr std::size_t kAgentDescriptorReserve = 512;
 
 Status Needs(bool is_given, const char* option, bool is_there, const std::string& other) {
   return !is_given || is_there ? Status()
@@ -106,6 +110,9 @@ Status AgentParts::Open(std::optional<envoy::Rules> rules) {
     return service.error();
   }
   service_ = std::move(*service);
+  if (Status reserved = net::ReserveDescriptors(kAgentDescriptorReserve); !reserved.ok()) {
+    return reserved;
+  }
   auto socket = settings_.sessions ? agent_host::OpenSocket(settings_.socket, *mode)
                                    : agent_host::AgentSocket();
   if (!socket.ok()) {
@@ -294,7 +301,7 @@ http::HttpResponse AgentParts::Answer(const agent::Question& question) const {
     std::string text = quota_ != nullptr ? quota_->Metrics() : "";
     text += host_ != nullptr ? host_->runner().Metrics() : "";
     WithGossiper([&](gossiper::Gossiper& gossiper) { text += gossiper.Metrics(); });
-    return text;
+    return text + net::ConnectionLimiter::Metrics("holdfast_agent_");
   });
 }
 

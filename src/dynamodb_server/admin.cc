@@ -248,6 +248,7 @@ bool IsAllowed(const Task& task) {
     task.Refuse(403, "from other machines it needs an access key: start with --access-key");
     return false;
   }
+  task.exchange->MarkAuthenticated();
   return true;
 }
 

@@ -17,6 +17,7 @@
 #include "dynamodb_server/admin.h"
 #include "dynamodb_server/fault_reply.h"
 #include "dynamodb_server/protocol.h"
+#include "net/connection_limiter.h"
 
 namespace holdfast::dynamodb_server {
 namespace {
@@ -73,6 +74,7 @@ void Front::OnRequest(std::shared_ptr<httpd::Exchange> exchange) {
     return;
   }
   auto& call = std::get<dynamodb::Call>(received);
+  visit.exchange->MarkAuthenticated();
   visit.operation = call.operation;
   if (!faults_.empty()) {
     const Subject subject = SubjectOf(call, backend_.about(call));
@@ -167,7 +169,7 @@ bool Front::Commit() {
   const Clock::time_point begin = Clock::now();
   const Status committed = backend_.commit();
   meter_.CountCommit(committed.ok(), Clock::now() - begin);
-  if (!committed.ok()) {
+  if (!committed.ok() && commit_failure_log_.Allow()) {
     log::Error("the writes of a turn may be lost error=\"{}\"", committed.error().message);
   }
   return committed.ok();
@@ -228,6 +230,11 @@ void Front::OnStop() {
   DropHeld();
 }
 
+httpd::HttpAnswer Front::TooManyConnections(const std::string& reason) const {
+  dynamodb::Reply reply = dynamodb::ErrorReply(503, "ServiceUnavailable", reason);
+  return AnswerOf(httpd::HttpRequest(), reply);
+}
+
 void Front::DropHeld() {
   for (auto& [id, visit] : std::exchange(held_, {})) {
     visit.exchange->Drop();
@@ -237,7 +244,8 @@ void Front::DropHeld() {
 std::string Front::Metrics() const {
   return meter_.Text({.connections = server_.connections(),
                       .held = held_.size(),
-                      .disk_bytes = backend_.disk_bytes()});
+                      .disk_bytes = backend_.disk_bytes()}) +
+         net::ConnectionLimiter::Metrics("holdfast_dynamodb_");
 }
 
 std::vector<Front::Held> Front::held() const {

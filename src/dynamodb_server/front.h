@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "base/log_throttle.h"
 #include "base/time.h"
 #include "dynamodb_server/backend.h"
 #include "dynamodb_server/faults.h"
@@ -42,6 +43,8 @@ class Front final : public httpd::RequestHandler {
   void OnRequest(std::shared_ptr<httpd::Exchange> exchange) override;
   void OnTurnEnd() override;
   void OnStop() override;
+  httpd::HttpAnswer TooManyConnections(const std::string& reason) const override;
+  bool requires_authentication() const override { return signatures_.has_keys(); }
 
   // ---- For administrators. On the thread of the loop.
 
@@ -97,6 +100,7 @@ class Front final : public httpd::RequestHandler {
   Faults faults_;
   const Options options_;
   Meter meter_;
+  log::Throttle commit_failure_log_;
   std::string log_;  // lines of this turn
 
   std::vector<Visit> visits_;  // of this turn, decided

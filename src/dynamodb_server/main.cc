@@ -17,13 +17,16 @@
 #include "items/store.h"
 #include "keyspace/memory_keyspace.h"
 #include "keyspace/rocks_keyspace.h"
-#include "net/listen.h"
+#include "net/descriptors.h"
 
 namespace holdfast::dynamodb_server {
 namespace {
 
 // As those of `holdfast`.
 enum ExitCode : int { kDone = 0, kUsage = 64, kDamaged = 65, kUnavailable = 69 };
+
+// Half of these are for the tables that RocksDB keeps open.
+constexpr std::size_t kDescriptorReserve = 512;
 
 int Fail(const Error& error) {
   fmt::print(stderr, "holdfast-dynamodb: {}\n", error.message);
@@ -36,7 +39,8 @@ Result<std::unique_ptr<keyspace::Keyspace>> OpenKeyspace(const ProgramOptions& o
   return options.data_directory.empty()
              ? keyspace::MakeMemoryKeyspace()
              : keyspace::OpenRocksKeyspace(options.data_directory,
-                                           {.cache_bytes = options.cache_bytes});
+                                           {.cache_bytes = options.cache_bytes,
+                                            .open_files_max = net::ReservedDescriptors() / 2});
 }
 
 int Check(const keyspace::Keyspace& keyspace) {
@@ -70,7 +74,9 @@ Backend BackendOf(keyspace::Keyspace& keyspace, items::Store& store, dynamodb::S
 }
 
 int Serve(ProgramOptions&& options) {
-  net::AllowManyFiles();
+  if (const Status reserved = net::ReserveDescriptors(kDescriptorReserve); !reserved.ok()) {
+    return Fail(reserved.error());
+  }
   if (options.check && !std::filesystem::exists(options.data_directory)) {
     return Fail(
         InvalidArgument("data-dir", "a data directory", "there is no " + options.data_directory));

@@ -2,9 +2,10 @@
 
 #include <fmt/core.h>
 
+#include "base/check.h"
 #include "base/crc32c.h"
+#include "base/log.h"
 #include "base/text.h"
-#include "storage/replace_file.h"
 
 namespace holdfast::fence {
 namespace {
@@ -98,21 +99,58 @@ Status FenceLog::Rewrite(const Tokens& tokens, Duration unanswered) {
     text += '\t' + Fence{token, lock}.Text();
   }
   text = std::string(kHeading) + LineOf(text) + LineOf(unanswered);
+  // These are the steps of storage::ReplaceFile, which does not tell a failed sync from the rest.
+  const std::string temporary = path_ + ".new";
+  const auto remove_temporary = [&] {
+    return files_.Exists(temporary) ? files_.Remove(temporary) : Status();
+  };
+  Status done = remove_temporary();
+  auto file = done.ok() ? files_.Create(temporary) : done.error();
+  done = file.ok() ? (*file)->WriteAt(0, text) : file.error();
+  done = done.ok() ? CheckSync((*file)->Sync()) : done;
+  done = done.ok() ? files_.Rename(temporary, path_) : done;
+  if (!done.ok()) {
+    [[maybe_unused]] const Status removed = remove_temporary();  // It would only take space.
+    return done;
+  }
+  // It is opened again only so that errors name the right path.
+  auto renamed = files_.Open(path_, /*read_only=*/false);
+  file_ = std::move(renamed.ok() ? *renamed : *file);
   size_ = text.size();
   rewrite_at_ = 2 * size_ + kSlackBytes;
-  const Status replaced = storage::ReplaceFile(files_, directory_, path_, path_ + ".new",
-                                               [&] { return std::move(text); });
-  auto file = replaced.ok() ? files_.Open(path_, /*read_only=*/false) : replaced.error();
-  if (!file.ok()) {
-    return file.error();
-  }
-  file_ = std::move(*file);
-  return {};
+  return CheckSync(files_.SyncDirectory(directory_));
+}
+
+Status FenceLog::CheckSync(Status synced) {
+  is_broken_ = is_broken_ || !synced.ok();
+  return synced;
 }
 
 Status FenceLog::Append(const std::string& line) {
-  const Status written = file_->WriteAt(std::exchange(size_, size_ + line.size()), line);
-  return written.ok() ? file_->Sync() : written;
+  HF_CHECK(!is_broken_, "nothing is written after a failed sync");
+  // A crash could mix two different lines at one offset into one that looks damaged, not torn.
+  HF_CHECK(unwritten_.empty() || unwritten_ == line, "a failed write is repeated unchanged");
+  if (Status written = file_->WriteAt(size_, line); !written.ok()) {
+    unwritten_ = line;
+    return written;
+  }
+  unwritten_.clear();
+  size_ += line.size();
+  return CheckSync(file_->Sync());
+}
+
+// A lack of space or descriptors only postpones this, because the old file is complete.
+Status FenceLog::Compact() {
+  const Result<Remembered> all = Read();
+  Status compacted = all.ok() ? Rewrite(all->tokens, all->unanswered) : all.error();
+  is_broken_ = is_broken_ || (!all.ok() && all.error().code == ErrorCode::kCorrupt);
+  if (compacted.ok() || is_broken_) {
+    return compacted;
+  }
+  log::Warning("cannot compact the file of tokens, will retry error=\"{}\"",
+               compacted.error().message);
+  rewrite_at_ = size_ + kSlackBytes;
+  return {};
 }
 
 Status FenceLog::Add(const std::vector<Fence>& fences) {
@@ -123,8 +161,7 @@ Status FenceLog::Add(const std::vector<Fence>& fences) {
   if (Status appended = Append(LineOf(fields)); !appended.ok() || size_ < rewrite_at_) {
     return appended;
   }
-  const Result<Remembered> all = Read();
-  return all.ok() ? Rewrite(all->tokens, all->unanswered) : all.error();
+  return Compact();
 }
 
 Status FenceLog::Close(Duration unanswered) {

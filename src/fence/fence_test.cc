@@ -145,6 +145,37 @@ TEST(FenceLog, StaysSmallAndRefusesDamage) {
   EXPECT_EQ(FenceLog(disk, "guard").Open(Seconds(1)).error().code, ErrorCode::kCorrupt);
 }
 
+TEST(FenceLog, SurvivesAFullDiskButNotAFailedSync) {
+  storage::SimulatedFileSystem disk;
+  FenceLog log(disk, "guard");
+  ASSERT_TRUE(log.Open(Seconds(1)).ok());
+  disk.SetBytesLeft(5);
+  EXPECT_EQ(log.Add({{1, "a"}}).error().code, ErrorCode::kDiskFull);
+  EXPECT_FALSE(log.is_broken());
+  disk.SetBytesLeft(std::nullopt);
+  ASSERT_TRUE(log.Add({{1, "a"}}).ok() && log.Add({{2, "b"}}).ok());
+  storage::SimulatedFileSystem copy(disk);
+  EXPECT_EQ(FenceLog(copy, "guard").Open(Seconds(1))->tokens, (Tokens{{"a", 1}, {"b", 2}}));
+  disk.FailNextSync();
+  EXPECT_FALSE(log.Add({{3, "a"}}).ok());
+  EXPECT_TRUE(log.is_broken());
+}
+
+TEST(FenceLog, PostponesACompactionThatDoesNotFit) {
+  storage::SimulatedFileSystem disk;
+  FenceLog log(disk, "guard");
+  ASSERT_TRUE(log.Open(Seconds(1)).ok());
+  const Fence fence{1, std::string(250, 'x')};
+  const std::vector<Fence> above_the_slack(5000, fence);
+  disk.SetBytesLeft(above_the_slack.size() * (fence.Text().size() + 1) + 20);
+  EXPECT_TRUE(log.Add(above_the_slack).ok());
+  EXPECT_FALSE(disk.Exists("guard/fences.new"));
+  EXPECT_GT(*(*disk.Open("guard/fences", true))->Size(), 1'000'000U);
+  disk.SetBytesLeft(std::nullopt);
+  EXPECT_TRUE(log.Add(above_the_slack).ok());
+  EXPECT_LT(*(*disk.Open("guard/fences", true))->Size(), 1000U);
+}
+
 class FencedFiles : public ::testing::Test {
  public:
   ~FencedFiles() override { std::filesystem::remove_all(folder); }

@@ -4,10 +4,14 @@
 
 #include "base/lock_name.h"
 #include "base/log.h"
+#include "base/log_throttle.h"
 #include "base/text.h"
 #include "fence/fence_log.h"
 #include "fence/passage.h"
+#include "fence/required_lock.h"
 #include "fence/routes.h"
+#include "net/descriptors.h"
+#include "net/listen.h"
 #include "rpc/metric_families.h"
 #include "storage/posix_file_system.h"
 
@@ -17,6 +21,8 @@ namespace {
 constexpr Duration kSweepEvery = Millis(20);
 constexpr Duration kLookEvery = Seconds(1);
 constexpr Duration kStopWithin = Seconds(5);
+constexpr Duration kStoreRetryDelay = Millis(250);
+constexpr std::size_t kGuardDescriptorReserve = 64;
 
 Result<Upstream> UpstreamOf(const GuardOptions& options) {
   const std::string url = Lower(Trim(options.upstream));
@@ -63,6 +69,17 @@ Status CheckOptions(const GuardOptions& options) {
   return {};
 }
 
+// The response to a request for which RequiredLock has failed.
+Problem ProblemOfPaths(const Error& error) {
+  if (error.code == ErrorCode::kNotFound) {
+    return {403, "NO_ROUTE", error.message};
+  }
+  if (error.code == ErrorCode::kPermissionDenied) {
+    return {403, "MULTIPLE_LOCKS", error.message};
+  }
+  return {400, "BAD_REQUEST", error.message};
+}
+
 class Guard final : public Keeper {
  public:
   Guard(const GuardOptions& options, Routes routes, FenceLog& log, Remembered remembered)
@@ -94,6 +111,9 @@ class Guard final : public Keeper {
   Task<> Sweep(const std::stop_token& stop);
   Task<> Store();
   void CarryOut();
+  void RecordStoreFailure(const Error& error);
+  // Why writes are answered with 503 at present, or `otherwise`.
+  std::string WhyUnavailable(const char* otherwise) const;
   Admission Refusal(Problem problem);
   Admission Refusal(const FenceCheck& check);
 
@@ -106,7 +126,11 @@ class Guard final : public Keeper {
   std::vector<Fence> to_store_;
   bool storing_ = false;
   bool stopping_ = false;
-  Status disk_;
+  Status disk_;  // an error ends the guard
+  // Why tokens cannot be stored at present; empty while they can.
+  std::string store_failure_;
+  std::uint64_t store_failures_ = 0;
+  log::Throttle store_failure_log_;
   std::map<std::string, std::uint64_t> writes_ = {{"ACCEPTED", 0},
                                                   {"FENCE_STALE", 0},
                                                   {"FENCE_MISSING", 0},
@@ -115,34 +139,48 @@ class Guard final : public Keeper {
   std::uint64_t unanswered_ = 0;
   std::uint64_t turned_away_ = 0;
   BootTime warn_from_{};
+  std::list<net::ConnectionLimiter> limiters_;
   const std::unique_ptr<EventLoop> loop_ = EventLoop::Make();
   std::array<std::list<Passage>, 2> passages_;  // of each listener
   TaskGroup tasks_;
 };
 
 Result<std::string> Guard::Listen(const std::string& address, const Upstream* upstream) {
-  const Result<net::ListeningSocket> socket = net::Listen(address);
-  if (!socket.ok()) {
-    return socket.error();
-  }
-  tasks_.Add(loop_->Accept(*socket, [this, upstream](std::unique_ptr<Wire> wire) {
-    std::list<Passage>& passages = passages_.at(upstream == nullptr ? 1 : 0);
-    if (passages.size() >= options_.connections_max &&
-        passages.remove_if(std::mem_fn(&Passage::done)) == 0) {
-      ++turned_away_;
-    } else {
-      passages.emplace_back(*loop_, *this, upstream, std::move(wire));
-    }
-  }));
-  return net::WithPort(address, socket->port);
+  const bool is_proxy = upstream != nullptr;
+  std::list<Passage>& passages = passages_.at(is_proxy ? 0 : 1);
+  const net::ConnectionLimiter& limiter = limiters_.emplace_back(net::ConnectionLimiter::Options{
+      .listener = is_proxy ? "proxy" : "control",
+      .priority = is_proxy ? net::Priority::kLow : net::Priority::kHigh,
+      .max_connections = options_.connections_max,
+      .descriptors_per_connection = is_proxy ? 2U : 1U,
+      .count_open = [&passages] { return passages.size(); },
+      .close_idle = [&passages] { return passages.remove_if(std::mem_fn(&Passage::done)) > 0; },
+      .refusal =
+          [this](const std::string& reason) {
+            ++turned_away_;
+            return ConnectionRefusal(reason);
+          }});
+  const Result<int> port = loop_->Listen(
+      address, limiter, [this, upstream, &passages, &limiter](std::unique_ptr<Wire> wire) {
+        passages.emplace_back(*loop_, *this, upstream, limiter, std::move(wire));
+      });
+  return port.ok() ? Result<std::string>(net::WithPort(address, *port)) : port.error();
 }
 
 Status Guard::Run(const std::stop_token& stop) {
   loop_->Run(Sweep(stop));
   // If writes are still under way the file says so already.
-  return !disk_.ok() || storing_ || gate_.running() > 0
-             ? disk_
-             : log_.Close(std::max(gate_.quiet_at() - EventLoop::Now(), Duration{}));
+  if (!disk_.ok() || storing_ || gate_.running() > 0) {
+    return disk_;
+  }
+  Status closed = log_.Close(std::max(gate_.quiet_at() - EventLoop::Now(), Duration{}));
+  if (closed.ok() || log_.is_broken()) {
+    return closed;
+  }
+  log::Warning(
+      "cannot record the clean stop, so the next start waits as after a crash error=\"{}\"",
+      closed.error().message);
+  return {};
 }
 
 Task<> Guard::Sweep(const std::stop_token& stop) {
@@ -153,7 +191,8 @@ Task<> Guard::Sweep(const std::stop_token& stop) {
       end = now + kStopWithin;
     }
     SendAwayWaiters(now);
-    if (now >= end || (stopping_ && gate_.running() == 0 && !storing_)) {
+    if (now >= end ||
+        (stopping_ && gate_.running() == 0 && (!storing_ || !store_failure_.empty()))) {
       break;
     }
     gate_.Advance(now);
@@ -175,7 +214,7 @@ void Guard::SendAwayWaiters(BootTime now) {
     Waiter& waiter = at->second;
     const bool looks = now >= waiter.look_at;
     waiter.look_at = looks ? now + kLookEvery : waiter.look_at;
-    if (stopping_ || (looks && waiter.client->HasGone())) {
+    if (stopping_ || !store_failure_.empty() || (looks && waiter.client->HasGone())) {
       gate_.Withdraw(at->first, waiter.lock);
       sent_away.push_back(waiter.fate);
       at = waiting_.erase(at);
@@ -191,20 +230,49 @@ void Guard::SendAwayWaiters(BootTime now) {
 // What comes during one sync shares the next.
 Task<> Guard::Store() {
   storing_ = true;
-  while (!to_store_.empty()) {
-    const std::vector<Fence> fences = std::exchange(to_store_, {});
+  std::vector<Fence> fences;
+  while (!fences.empty() || !to_store_.empty()) {
+    if (fences.empty()) {  // Otherwise this is a retry, which must have the same fences.
+      fences.swap(to_store_);
+    }
     const Task<Status> writing = loop_->Aside([this, fences] { return log_.Add(fences); });
-    disk_ = co_await writing;
-    if (!disk_.ok()) {
+    const Status stored = co_await writing;
+    if (log_.is_broken()) {
+      disk_ = stored;
       co_return Done();
+    }
+    if (!stored.ok()) {
+      RecordStoreFailure(stored.error());
+      co_await loop_->Pause(kStoreRetryDelay);
+      continue;
+    }
+    if (!std::exchange(store_failure_, "").empty()) {
+      log::Info("tokens can be stored again");
     }
     for (const Fence& fence : fences) {
       gate_.Stored(fence, EventLoop::Now());
     }
+    fences.clear();
     CarryOut();
   }
   storing_ = false;
   co_return Done();
+}
+
+void Guard::RecordStoreFailure(const Error& error) {
+  store_failure_ = error.message;
+  ++store_failures_;
+  if (store_failure_log_.Allow()) {
+    log::Error("tokens cannot be stored; refusing new ones until they can error=\"{}\"",
+               error.message);
+  }
+}
+
+std::string Guard::WhyUnavailable(const char* otherwise) const {
+  if (stopping_) {
+    return "the guard is stopping";
+  }
+  return store_failure_.empty() ? otherwise : "a new token cannot be stored: " + store_failure_;
 }
 
 void Guard::CarryOut() {
@@ -222,14 +290,9 @@ void Guard::CarryOut() {
 
 Task<Admission> Guard::Admit(const std::string& method, const std::string& target, const Head& head,
                              Wire& client) {
-  if (method == "GET" || method == "HEAD" || method == "OPTIONS") {
-    co_return Admission();
-  }
-  Result<std::string> lock = routes_.LockOf(target);
+  Result<std::string> lock = RequiredLock(routes_, method, target, head);
   if (!lock.ok()) {
-    const bool unrouted = lock.error().code == ErrorCode::kNotFound;
-    co_return Refusal(
-        Problem{unrouted ? 403 : 400, unrouted ? "NO_ROUTE" : "BAD_REQUEST", lock.error().message});
+    co_return Refusal(ProblemOfPaths(lock.error()));
   }
   if (lock->empty()) {
     co_return Admission();
@@ -238,10 +301,10 @@ Task<Admission> Guard::Admit(const std::string& method, const std::string& targe
   if (check.verdict != FenceVerdict::kAccepted) {
     co_return Refusal(check);
   }
-  if (stopping_ || (check.highest.token == 0 && gate_.locks() >= options_.locks_max)) {
-    co_return Refusal(Problem{
-        503, "UNAVAILABLE",
-        stopping_ ? "the guard is stopping" : "the guard remembers --max-locks locks already"});
+  if (stopping_ || (!store_failure_.empty() && check.offered.token > check.highest.token) ||
+      (check.highest.token == 0 && gate_.locks() >= options_.locks_max)) {
+    co_return Refusal(Problem{503, "UNAVAILABLE",
+                              WhyUnavailable("the guard remembers --max-locks locks already")});
   }
   if (!gate_.Enter(++tickets_, check.offered, EventLoop::Now())) {
     waiting_[tickets_] = {{}, *lock, &client, EventLoop::Now() + kLookEvery};
@@ -250,8 +313,7 @@ Task<Admission> Guard::Admit(const std::string& method, const std::string& targe
     const Fate fate = co_await deciding;
     if (fate == Fate::kSentAway) {
       co_return Refusal(
-          Problem{503, "UNAVAILABLE",
-                  stopping_ ? "the guard is stopping" : "the client has closed while it waited"});
+          Problem{503, "UNAVAILABLE", WhyUnavailable("the client has closed while it waited")});
     }
     if (fate == Fate::kOvertaken) {
       check.verdict = FenceVerdict::kStale;
@@ -301,19 +363,22 @@ std::string Guard::Metrics() const {
   }
   families.Counter("holdfast_guard_unanswered_total",
                    "Writes of which the upstream has not said that they are over.", unanswered_);
-  families.Counter("holdfast_guard_turned_away_total", "Connections beyond --max-connections.",
+  families.Counter("holdfast_guard_turned_away_total", "Connections that were refused.",
                    turned_away_);
+  families.Counter("holdfast_guard_store_failures_total",
+                   "Attempts to store tokens that failed, as on a full disk.", store_failures_);
   families.Gauge("holdfast_guard_running", "Writes that are with the upstream.", gate_.running());
   families.Gauge("holdfast_guard_waiting", "Writes with a newer token that have not passed yet.",
                  waiting_.size());
   families.Gauge("holdfast_guard_locks", "Locks whose highest token is remembered.", gate_.locks());
-  return families.Text();
+  return families.Text() + net::ConnectionLimiter::Metrics("holdfast_guard_");
 }
 
 }  // namespace
 
 Status RunGuard(const GuardOptions& options, const std::stop_token& stop) {
-  const Status valid = CheckOptions(options);
+  Status valid = CheckOptions(options);
+  valid = valid.ok() ? net::ReserveDescriptors(kGuardDescriptorReserve) : valid;
   const Result<Upstream> upstream = !valid.ok()                ? valid.error()
                                     : options.upstream.empty() ? Upstream()
                                                                : UpstreamOf(options);
@@ -326,7 +391,6 @@ Status RunGuard(const GuardOptions& options, const std::stop_token& stop) {
   }
   const Duration unanswered = remembered->unanswered;
   const std::size_t locks = remembered->tokens.size();
-  net::AllowManyFiles();
   Guard guard(options, std::move(*routes), fences, std::move(*remembered));
   const Result<std::string> off = std::string("off");
   const auto listen = options.upstream.empty() ? off : guard.Listen(options.listen, &*upstream);

@@ -22,7 +22,7 @@ struct GuardOptions {
   std::size_t locks_max = 10'000'000;
 };
 
-// Until `stop`, or until a token cannot be stored.
+// Until `stop`, or until a sync of the tokens fails.
 Status RunGuard(const GuardOptions& options, const std::stop_token& stop);
 
 }  // namespace holdfast::fence

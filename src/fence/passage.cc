@@ -64,13 +64,41 @@ const char* EndOfHead(bool goes_on) {
   return goes_on ? "\r\n" : "Connection: close\r\n\r\n";
 }
 
+std::string ProblemFields(const Problem& problem) {
+  return "Content-Type: application/problem+json\r\nHoldfast-Refusal: " + problem.code + "\r\n";
+}
+
+std::string ProblemBody(const Problem& problem) {
+  nlohmann::ordered_json json = {{"type", "about:blank"},
+                                 {"title", TitleOf(problem.status)},
+                                 {"status", problem.status},
+                                 {"code", problem.code},
+                                 {"detail", problem.detail}};
+  if (!problem.check.highest.lock.empty()) {
+    json["lock"] = problem.check.highest.lock;
+  }
+  if (problem.check.verdict == FenceVerdict::kStale) {
+    json["fencing_token"] = std::to_string(problem.check.offered.token);
+    json["highest_token"] = std::to_string(problem.check.highest.token);
+  }
+  return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + '\n';
+}
+
 }  // namespace
 
+std::string ConnectionRefusal(const std::string& reason) {
+  const Problem problem{503, "UNAVAILABLE", reason};
+  const std::string body = ProblemBody(problem);
+  return fmt::format("HTTP/1.1 503 {}\r\n{}Content-Length: {}\r\n{}{}", TitleOf(503),
+                     ProblemFields(problem), body.size(), EndOfHead(false), body);
+}
+
 Passage::Passage(EventLoop& loop, Keeper& keeper, const Upstream* upstream,
-                 std::unique_ptr<Wire> client)
+                 const net::ConnectionLimiter& limiter, std::unique_ptr<Wire> client)
     : loop_(loop),
       keeper_(keeper),
       upstream_(upstream),
+      limiter_(limiter),
       client_(std::move(client)),
       peer_(client_->Peer()),
       task_(Serve()) {}
@@ -81,12 +109,18 @@ Passage::~Passage() {
   }
 }
 
+bool Passage::IsWaitingForHead() const {
+  return !request_->has_head() && !client_->in.empty();
+}
+
 void Passage::Sweep(BootTime now) {
   // A holder that sends or reads slowly must not keep its successor out for ever.
   if (now < deadline_ && (lock_.empty() || keeper_.WantedSince(lock_) > now - upstream_->limit)) {
     return;
   }
-  timed_out_ = true;
+  if (!std::exchange(timed_out_, true) && IsWaitingForHead()) {
+    limiter_.RecordTimeout("a request");
+  }
   if (!awaits_upstream_) {  // else it is told
     client_->Cut();
   }
@@ -279,22 +313,7 @@ void Passage::Leave(bool answered) {
 }
 
 Task<bool> Passage::Refuse(const Problem& problem) {
-  nlohmann::ordered_json json = {{"type", "about:blank"},
-                                 {"title", TitleOf(problem.status)},
-                                 {"status", problem.status},
-                                 {"code", problem.code},
-                                 {"detail", problem.detail}};
-  if (!problem.check.highest.lock.empty()) {
-    json["lock"] = problem.check.highest.lock;
-  }
-  if (problem.check.verdict == FenceVerdict::kStale) {
-    json["fencing_token"] = std::to_string(problem.check.offered.token);
-    json["highest_token"] = std::to_string(problem.check.highest.token);
-  }
-  return Answer(
-      problem.status,
-      "Content-Type: application/problem+json\r\nHoldfast-Refusal: " + problem.code + "\r\n",
-      json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + '\n');
+  return Answer(problem.status, ProblemFields(problem), ProblemBody(problem));
 }
 
 Task<bool> Passage::Answer(int status, std::string fields, std::string body) {

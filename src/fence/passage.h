@@ -15,6 +15,9 @@ struct Problem {
   FenceCheck check = {};
 };
 
+// The complete 503 response for a connection that is refused.
+std::string ConnectionRefusal(const std::string& reason);
+
 // Without a problem it may pass; with a lock, Leave follows.
 struct Admission {
   std::optional<Problem> problem = {};
@@ -41,7 +44,8 @@ struct Upstream {
 class Passage {
  public:
   // Without an upstream it is of the control listener.
-  Passage(EventLoop& loop, Keeper& keeper, const Upstream* upstream, std::unique_ptr<Wire> client);
+  Passage(EventLoop& loop, Keeper& keeper, const Upstream* upstream,
+          const net::ConnectionLimiter& limiter, std::unique_ptr<Wire> client);
 
   ~Passage();
   Passage(const Passage&) = delete;
@@ -63,10 +67,13 @@ class Passage {
   Task<bool> Upload();
   Task<bool> Download(Message& response);
   void Leave(bool answered);
+  // Whether the client has sent a part of a header field or of the request line.
+  bool IsWaitingForHead() const;
 
   EventLoop& loop_;
   Keeper& keeper_;
   const Upstream* const upstream_;
+  const net::ConnectionLimiter& limiter_;
   const std::unique_ptr<Wire> client_;
   const std::string peer_;
   std::unique_ptr<Wire> server_;

@@ -19,6 +19,12 @@ class Routes {
   // take the path for another one.
   Result<std::string> LockOf(std::string_view target) const;
 
+  // Whether a route gives a path below the target another lock than the target's own. LockOf must
+  // have succeeded for it.
+  bool HasOtherLocksBelow(std::string_view target) const;
+
+  bool empty() const { return routes_.empty(); }
+
  private:
   struct Route {
     std::vector<std::string> path;

@@ -1,12 +1,16 @@
 // Operations only wait until a socket is ready, so none holds a buffer of a task that has ended.
 #include "fence/wire.h"
 
+#include <list>
+
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <poll.h>
+
+#include "net/acceptor.h"
 
 namespace holdfast::fence {
 namespace {
@@ -122,19 +126,12 @@ class AsioLoop final : public EventLoop {
  public:
   std::unique_ptr<Wire> NewWire() override { return std::make_unique<TcpWire>(tcp::socket(io_)); }
 
-  Task<> Accept(net::ListeningSocket socket,
-                std::function<void(std::unique_ptr<Wire>)> take) override {
-    tcp::acceptor acceptor(io_, socket.is_ipv6 ? tcp::v6() : tcp::v4(), socket.descriptor);
-    acceptor.non_blocking(true);
-    for (;;) {
-      Trouble trouble = co_await Ready(acceptor, tcp::acceptor::wait_read);
-      tcp::socket accepted = acceptor.accept(trouble);
-      if (!trouble) {
-        take(std::make_unique<TcpWire>(std::move(accepted)));
-      } else if (trouble != asio::error::would_block) {
-        co_await Pause(Millis(100));  // out of descriptors
-      }
-    }
+  Result<int> Listen(const std::string& address, const net::ConnectionLimiter& limiter,
+                     std::function<void(std::unique_ptr<Wire>)> take) override {
+    const auto wrap = [take = std::move(take)](tcp::socket&& socket) {
+      take(std::make_unique<TcpWire>(std::move(socket)));
+    };
+    return acceptors_.emplace_back(io_, limiter, wrap).Listen(address);
   }
 
   Task<> Pause(Duration time) override {
@@ -161,6 +158,7 @@ class AsioLoop final : public EventLoop {
 
  private:
   asio::io_context io_{1};
+  std::list<net::Acceptor> acceptors_;
   asio::thread_pool second_{1};
 };
 

@@ -8,7 +8,8 @@
 
 #include "base/task.h"
 #include "base/time.h"
-#include "net/listen.h"
+#include "holdfast/result.h"
+#include "net/connection_limiter.h"
 
 namespace holdfast::fence {
 
@@ -40,9 +41,9 @@ class EventLoop {
 
   static BootTime Now();
   virtual std::unique_ptr<Wire> NewWire() = 0;
-  // Never ends.
-  virtual Task<> Accept(net::ListeningSocket socket,
-                        std::function<void(std::unique_ptr<Wire>)> take) = 0;
+  // Returns the port. While Run runs, `take` gets each connection that `limiter` admits.
+  virtual Result<int> Listen(const std::string& address, const net::ConnectionLimiter& limiter,
+                             std::function<void(std::unique_ptr<Wire>)> take) = 0;
   virtual Task<> Pause(Duration time) = 0;
   // On a second thread, one after the other. It may outlive the task, until Run returns.
   virtual Task<Status> Aside(std::function<Status()> work) = 0;

@@ -15,6 +15,7 @@
 #include <grpcpp/server_posix.h>
 
 #include "base/log.h"
+#include "grpc_front/grpc_loop.h"
 #include "grpc_front/services.h"
 #include "rpc/tls_context.h"
 
@@ -37,8 +38,6 @@ void SetArguments(const GrpcFrontOptions& options, grpc::ServerBuilder& builder)
   builder.SetMaxReceiveMessageSize(kRequestBytesMax);
   builder.AddChannelArgument(GRPC_ARG_MAX_CONCURRENT_STREAMS,
                              static_cast<int>(options.max_streams));
-  // Two servers must not share a port by accident.
-  builder.AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
   // Pings find connections whose other end is gone without a word, also while no call is open. At
   // an agent the kernel tells, and a process that stands still must not seem to have hung up.
   builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS,
@@ -77,9 +76,10 @@ class GrpcFront::Impl {
       tls_ = options.tls;
       keys_ = std::make_unique<rpc::ListenerKeys>(std::move(*pems));
     }
-    const bool listens = options.loop.agency == nullptr;
-    if (listens) {
-      builder.AddListeningPort(options.listen, rpc::ServerCredentialsOf(keys_.get()), &port_);
+    if (options.loop.agency == nullptr) {
+      if (Status listening = OpenListener(options, builder); !listening.ok()) {
+        return listening;
+      }
     }
     SetArguments(options, builder);
     // Only reflection is served by threads of gRPC, one for each stream.
@@ -87,11 +87,8 @@ class GrpcFront::Impl {
     builder.SetResourceQuota(grpc::ResourceQuota("front").SetMaxThreads(kReflectionThreadsMax));
     services_.Register(builder);
     server_ = builder.BuildAndStart();
-    if (server_ == nullptr || (listens && port_ == 0)) {
-      return Error{ErrorCode::kUnavailable,
-                   "cannot listen on " + options.listen +
-                       ": in use, not an address of this machine, or bad TLS files",
-                   "", ""};
+    if (server_ == nullptr) {
+      return Error{ErrorCode::kUnavailable, "cannot start gRPC on " + options.listen, "", ""};
     }
     serves_ = true;
     queue_.Run([this] {
@@ -99,12 +96,18 @@ class GrpcFront::Impl {
       services_.Listen(loop_, *queue_.get());
       queue_.SetTurnEnd([this] { EndTurn(); });
     });
+    if (loop_.listener().has_value()) {
+      loop_.listener()->Start();
+    }
     return {};
   }
 
   void Stop(Duration grace) {
     if (!std::exchange(serves_, false)) {
       return;
+    }
+    if (loop_.listener().has_value()) {
+      loop_.listener()->Stop();
     }
     mailbox_->PostStop();
     server_->Shutdown(std::chrono::system_clock::now() + grace);
@@ -132,6 +135,23 @@ class GrpcFront::Impl {
   const observe::RequestMeter& meter() const { return loop_.meter(); }
 
  private:
+  Status OpenListener(const GrpcFrontOptions& options, grpc::ServerBuilder& builder) {
+    // With client certificates, a completed handshake is the authentication.
+    const bool needs_token = !loop_.authenticator().IsOpen() && options.tls.ca.empty();
+    net::GrpcListener& listener = loop_.listener().emplace(
+        net::GrpcListener::Options{.name = "grpc",
+                                   .send_timeout = options.keepalive_timeout,
+                                   .handshake_timeout = options.auth_timeout,
+                                   .requires_authentication = needs_token});
+    const Result<int> port =
+        listener.Listen(options.listen, builder, rpc::ServerCredentialsOf(keys_.get()));
+    if (!port.ok()) {
+      return port.error();
+    }
+    port_ = *port;
+    return {};
+  }
+
   // Any thread, under the mailbox's mutex.
   void Ring() { alarm_.Set(queue_.get(), gpr_time_0(GPR_CLOCK_REALTIME), rung_.tag()); }
   void OnRung(bool /*ok*/) { mailbox_->OnRung(); }
@@ -154,7 +174,7 @@ class GrpcFront::Impl {
   std::unique_ptr<rpc::ListenerKeys> keys_;  // null: in plain text
   std::unique_ptr<grpc::Server> server_;
   grpc::Alarm alarm_;
-  front::Loop loop_;
+  GrpcLoop loop_;
   int port_ = 0;
   bool serves_ = false;
   bool told_ = false;        // only the queue's thread

@@ -14,6 +14,7 @@
 #include "front/loop.h"
 #include "grpc_front/plain_call.h"
 #include "holdfast/result.h"
+#include "net/connection_limiter.h"
 #include "rpc/queue.h"
 #include "rpc/tls_files.h"
 
@@ -29,6 +30,8 @@ struct GrpcFrontOptions {
   rpc::TlsFiles tls;
   Duration keepalive_time = Seconds(10);
   Duration keepalive_timeout = Seconds(5);
+  // The time for the handshake and, where tokens are required, for the first authenticated call.
+  Duration auth_timeout = net::kAuthenticationTimeout;
   std::size_t max_streams = 10'000;  // open calls of one connection
   front::LoopOptions loop;
   PlainMethods others;  // at an agent

@@ -10,6 +10,7 @@
 #include <grpcpp/support/status.h>
 
 #include "api/convert.h"
+#include "grpc_front/grpc_loop.h"
 
 namespace holdfast::grpc_front {
 namespace {
@@ -87,6 +88,9 @@ Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop, front::Cal
   if (!caller.ok()) {
     loop.AuditDenial("", verb, "", caller.error());
     loop.Leave();
+  } else if (auto& listener = static_cast<GrpcLoop&>(loop).listener();
+             listener.has_value() && listener->has_unauthenticated()) {
+    listener->MarkAuthenticated(context.peer());
   }
   return caller;
 }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "holdfast/v1/admin.pb.h"
+#include "net/connection_limiter.h"
 #include "net/listen.h"
 #include "observe/metrics.h"
 #include "quota/desk.h"
@@ -39,6 +40,7 @@ class MetricsVerb final : public HttpVerb {
                                  .fronts = loads,
                                  .telemetry = *loop.telemetry()}) +
            loop.surroundings().quota.Metrics(loop.clock().Boot()) +
+           net::ConnectionLimiter::Metrics("holdfast_") +
            (options_.more_metrics ? options_.more_metrics() : std::string());
   }
 
@@ -125,6 +127,7 @@ Status HttpCall::Welcome(const HttpRequest& request) {
     return caller.error();
   }
   caller_ = std::move(*caller);
+  has_authenticated_ = true;
   return loop().agency() != nullptr ? NameSender(request) : Status();
 }
 

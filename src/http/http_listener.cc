@@ -19,10 +19,10 @@
 #include <boost/beast/http/string_body.hpp>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "auth/client_certificate.h"
-#include "base/log.h"
-#include "net/listen.h"
+#include "net/acceptor.h"
 
 namespace holdfast::http {
 namespace {
@@ -42,8 +42,6 @@ constexpr Duration kLingerTime = Seconds(1);
 constexpr Duration kStoppingTime = Seconds(1);
 // A quiet stream of events sends a comment, so that proxies keep it open.
 constexpr Duration kStreamPulse = Seconds(15);
-// While the process has no file descriptors left.
-constexpr Duration kAcceptPause = Millis(100);
 
 // A connection, whatever its stream.
 class Peer : public HttpCall {
@@ -58,6 +56,7 @@ struct Room {
   front::Loop& loop;
   const HttpCallOptions& calls;
   const HttpLimits& limits;
+  const net::ConnectionLimiter& limiter;
   std::unordered_set<Peer*> peers;
 };
 
@@ -111,6 +110,9 @@ class Connection final : public Peer {
   ~Connection() override { room_.peers.erase(this); }
 
   void Start() {
+    if (!loop().authenticator().IsOpen() && loop().agency() == nullptr) {
+      authenticate_by_ = loop().clock().Boot() + room_.limits.auth_timeout;
+    }
     if constexpr (kTls) {
       SetDeadline(room_.limits.request_timeout);
       stream_.async_handshake(asio::ssl::stream_base::server, Then(handshake_step_));
@@ -120,7 +122,16 @@ class Connection final : public Peer {
   }
 
   void Pulse(BootTime now) override {
-    if (now > deadline_) {
+    if (state_ == State::kClosed) {
+      return;
+    }
+    if (now > authenticate_by_ && !has_authenticated() && state_ != State::kWriting) {
+      room_.limiter.RecordTimeout("authentication");
+      Close();
+    } else if (now > deadline_ && !MustStayOpen()) {
+      if (state_ != State::kIdle && state_ != State::kLingering) {
+        room_.limiter.RecordTimeout(out_.empty() ? "a request" : "the client to read");
+      }
       Close();
     } else if (state_ == State::kStreaming && now - sent_at_ > kStreamPulse) {
       SendComment();
@@ -197,6 +208,12 @@ class Connection final : public Peer {
   void SetDeadline(Duration time) { deadline_ = loop().clock().Boot() + time; }
   void SetNoDeadline() { deadline_ = BootTime::max(); }
 
+  // Closing a bound connection releases its locks, and its process may only be paused in the middle
+  // of a request or a response.
+  bool MustStayOpen() const {
+    return is_bound() && state_ != State::kLingering && !loop().stopping();
+  }
+
   void OnGone(bool /*ok*/) { Close(); }
 
   void OnHandshake(bool ok) {
@@ -205,6 +222,9 @@ class Connection final : public Peer {
     }
     if constexpr (kTls) {
       certificate_ = auth::CertificateOf(stream_.native_handle());
+      if (!certificate_.certificate_name.empty() || !certificate_.certificate_uris.empty()) {
+        authenticate_by_ = BootTime::max();
+      }
     }
     WaitForRequest();
   }
@@ -215,9 +235,6 @@ class Connection final : public Peer {
     }
     state_ = State::kIdle;
     SetDeadline(room_.limits.idle_timeout);
-    if (is_bound()) {
-      SetNoDeadline();
-    }
     if (buffer_.size() > 0) {
       ReadHeader();
     } else {
@@ -402,6 +419,7 @@ class Connection final : public Peer {
   std::size_t bytes_ = 0;
   State state_ = State::kHandshake;
   BootTime deadline_ = BootTime::max();
+  BootTime authenticate_by_ = BootTime::max();
   BootTime sent_at_{};
   std::size_t lingered_ = 0;
   bool reading_ = false;  // a ReadAhead is in flight
@@ -423,30 +441,39 @@ class HttpListener::Impl {
  public:
   Impl(asio::io_context& io, front::Loop& loop, const HttpCallOptions& calls,
        const HttpLimits& limits, asio::ssl::context* tls)
-      : limits_(limits), room_{loop, calls, limits_, {}}, tls_(tls), acceptor_(io) {}
+      : io_(io),
+        limits_(limits),
+        limiter_({.listener = "http",
+                  .priority = net::Priority::kHigh,
+                  .max_connections = limits.max_connections,
+                  .count_open = [this] { return connections(); },
+                  .refusal = [this](const std::string& reason) { return Refusal(reason); }}),
+        room_{loop, calls, limits_, limiter_, {}},
+        tls_(tls),
+        acceptor_(io, limiter_, [this](tcp::socket&& socket) { Welcome(std::move(socket)); }) {}
 
   Status Listen(const std::string& address) {
-    const Result<net::ListeningSocket> socket = net::Listen(address);
-    if (!socket.ok()) {
-      return socket.error();
+    const Result<int> port = acceptor_.Listen(address);
+    if (!port.ok()) {
+      return port.error();
     }
-    acceptor_.assign(socket->is_ipv6 ? tcp::v6() : tcp::v4(), socket->descriptor);
-    Accept();
+    port_ = *port;
     return {};
   }
 
-  int port() const {
-    error_code ignored;
-    return acceptor_.local_endpoint(ignored).port();
-  }
+  int port() const { return port_; }
 
-  void Adopt(const front::Arrival& arrival) {
-    // The protocol matters only to those who ask for an address.
-    tcp::socket socket(acceptor_.get_executor(), tcp::v4(), arrival.descriptor);
-    if (room_.peers.size() >= limits_.max_connections || room_.loop.stopping()) {
-      room_.loop.NoteClosed(arrival.connection);
-      return TurnAway(std::move(socket));
+  void Adopt(front::Arrival arrival) {
+    if (room_.loop.stopping()) {
+      close(std::exchange(arrival.descriptor, -1));
+    } else {
+      arrival.descriptor = limiter_.Admit(arrival.descriptor);
     }
+    if (arrival.descriptor < 0) {
+      return room_.loop.NoteClosed(arrival.connection);
+    }
+    // The protocol matters only to those who ask for an address.
+    tcp::socket socket(io_, tcp::v4(), arrival.descriptor);
     auto* connection = new Connection<tcp::socket>(room_, std::move(socket));
     connection->ComesFrom(arrival);
     connection->Start();
@@ -454,10 +481,7 @@ class HttpListener::Impl {
 
   void UseTls(asio::ssl::context* tls) { tls_ = tls; }
 
-  void StopListening() {
-    error_code ignored;
-    acceptor_.close(ignored);
-  }
+  void StopListening() { acceptor_.Close(); }
 
   void CutAll() {
     for (Peer* peer : std::vector<Peer*>(room_.peers.begin(), room_.peers.end())) {
@@ -469,37 +493,12 @@ class HttpListener::Impl {
     for (Peer* peer : std::vector<Peer*>(room_.peers.begin(), room_.peers.end())) {
       peer->Pulse(now);
     }
-    if (paused_until_.has_value() && now > *paused_until_ && acceptor_.is_open()) {
-      paused_until_.reset();
-      Accept();
-    }
   }
 
   std::size_t connections() const { return room_.peers.size(); }
 
  private:
-  void Accept() {
-    acceptor_.async_accept([this](const error_code& error, tcp::socket socket) {
-      if (!acceptor_.is_open()) {
-        return;
-      }
-      if (error == asio::error::no_descriptors || error == asio::error::no_buffer_space ||
-          error == asio::error::no_memory) {
-        log::Warning("http cannot accept: {}", error.message());
-        paused_until_ = room_.loop.clock().Boot() + kAcceptPause;
-        return;
-      }
-      if (!error) {
-        Welcome(std::move(socket));
-      }
-      Accept();
-    });
-  }
-
   void Welcome(tcp::socket&& socket) {
-    if (room_.peers.size() >= limits_.max_connections) {
-      return TurnAway(std::move(socket));
-    }
     SetProbes(socket, limits_);
     if (tls_ == nullptr) {
       (new Connection<tcp::socket>(room_, std::move(socket)))->Start();
@@ -508,26 +507,18 @@ class HttpListener::Impl {
     }
   }
 
-  // Says so as far as that goes without waiting.
-  void TurnAway(tcp::socket&& socket) {
-    if (tls_ != nullptr) {
-      return;
-    }
-    HttpResponse response = ProblemResponse(
-        {ErrorCode::kUnavailable,
-         "too many connections, the limit is " + std::to_string(limits_.max_connections), "", ""});
-    response.close = true;
-    error_code ignored;
-    socket.non_blocking(true, ignored);
-    socket.write_some(asio::buffer(Serialize(response)), ignored);
-    socket.shutdown(tcp::socket::shutdown_send, ignored);
+  // A TLS client gets no reason, because that would take a handshake.
+  std::string Refusal(const std::string& reason) const {
+    return tls_ == nullptr ? ConnectionRefusal(reason) : std::string();
   }
 
+  asio::io_context& io_;
   const HttpLimits limits_;
+  const net::ConnectionLimiter limiter_;
   Room room_;
   asio::ssl::context* tls_;
-  tcp::acceptor acceptor_;
-  std::optional<BootTime> paused_until_;
+  net::Acceptor acceptor_;
+  int port_ = 0;
 };
 
 HttpListener::HttpListener(asio::io_context& io, front::Loop& loop, const HttpCallOptions& calls,

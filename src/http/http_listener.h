@@ -10,6 +10,7 @@
 #include "front/loop.h"
 #include "holdfast/result.h"
 #include "http/http_call.h"
+#include "net/connection_limiter.h"
 #include "rpc/tls_context.h"
 
 namespace boost::asio {
@@ -24,6 +25,8 @@ struct HttpLimits {
   std::size_t body_bytes = std::size_t{64} * 1024;
   Duration idle_timeout = Seconds(60);     // of a connection without a request
   Duration request_timeout = Seconds(10);  // to send a whole request, and to take a piece of answer
+  // Where identities are required, the time until the first authenticated request.
+  Duration auth_timeout = net::kAuthenticationTimeout;
   // A peer that is gone without a word is noticed by TCP probes.
   Duration keepalive_time = Seconds(10);
   Duration keepalive_timeout = Seconds(5);

@@ -198,4 +198,10 @@ bool IsJson(std::string_view content_type) {
   });
 }
 
+std::string ConnectionRefusal(const std::string& reason) {
+  HttpResponse response = ProblemResponse({ErrorCode::kUnavailable, reason, "", ""});
+  response.close = true;
+  return Serialize(response);
+}
+
 }  // namespace holdfast::http

@@ -57,4 +57,7 @@ Result<std::string> QueryToJson(std::string_view target);
 // Whether the content type is JSON, whatever its parameters.
 bool IsJson(std::string_view content_type);
 
+// The complete 503 response for a connection that is refused.
+std::string ConnectionRefusal(const std::string& reason);
+
 }  // namespace holdfast::http

@@ -27,19 +27,8 @@ using boost::system::error_code;
 constexpr std::uint64_t kIdleTicks = 300;
 constexpr std::uint64_t kTransferTicks = 60;  // for a whole request or answer
 constexpr std::uint64_t kLingerTicks = 5;
+constexpr std::uint64_t kAuthenticationTicks = net::kAuthenticationTimeout / Seconds(1);
 constexpr std::uint64_t kNever = std::numeric_limits<std::uint64_t>::max();
-
-std::string HeadOf(const HttpAnswer& answer, const std::string& date, bool close) {
-  std::string head;
-  head.reserve(320);
-  const auto reason =
-      boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(answer.status));
-  fmt::format_to(std::back_inserter(head),
-                 "HTTP/1.1 {} {}\r\n{}Content-Length: {}\r\nDate: {}\r\nConnection: {}\r\n\r\n",
-                 answer.status, std::string_view(reason.data(), reason.size()), answer.fields,
-                 answer.body.size(), date, close ? "close" : "keep-alive");
-  return head;
-}
 
 class TcpConnection final : public Connection, public std::enable_shared_from_this<TcpConnection> {
  public:
@@ -49,6 +38,8 @@ class TcpConnection final : public Connection, public std::enable_shared_from_th
         socket_(std::move(socket)),
         tls_(tls == nullptr ? nullptr : std::make_unique<TlsStream>(socket_, *tls)),
         from_this_machine_(from_this_machine),
+        authenticate_by_(
+            host.handler().requires_authentication() ? host.tick() + kAuthenticationTicks : kNever),
         reader_(host.handler().body_max()) {
     error_code ignored;
     socket_.set_option(tcp::no_delay(true), ignored);
@@ -58,11 +49,13 @@ class TcpConnection final : public Connection, public std::enable_shared_from_th
   void Start() override;
   void Close() override;
   bool is_idle() const override { return phase_ == Phase::kIdle; }
-  std::uint64_t deadline() const override { return deadline_; }
+  std::uint64_t deadline() const override;
+  const char* waiting_for() const override;
 
   HttpRequest& request() override { return request_; }
   bool from_this_machine() const override { return from_this_machine_; }
   const ssl_st* tls() override { return tls_ == nullptr ? nullptr : tls_->native_handle(); }
+  void MarkAuthenticated() override { authenticate_by_ = kNever; }
   void Answer(HttpAnswer&& answer) override;
   void Drop() override { Close(); }
 
@@ -87,6 +80,7 @@ class TcpConnection final : public Connection, public std::enable_shared_from_th
   const bool from_this_machine_;
   Phase phase_ = Phase::kIdle;
   std::uint64_t deadline_ = 0;
+  std::uint64_t authenticate_by_;
 
   std::unique_ptr<char[]> input_{new char[kInputBytes]};  // not touched before it is used
   std::size_t begin_ = 0;                                 // of what is not parsed yet
@@ -108,6 +102,23 @@ void TcpConnection::Start() {
                         [self = shared_from_this()](const error_code& error) {
                           error ? self->Close() : self->Read();
                         });
+}
+
+std::uint64_t TcpConnection::deadline() const {
+  // A signature covers the body, so a request that began in time may take its full time.
+  const bool began_in_time =
+      phase_ == Phase::kReceiving && deadline_ - kTransferTicks <= authenticate_by_;
+  return began_in_time ? deadline_ : std::min(deadline_, authenticate_by_);
+}
+
+const char* TcpConnection::waiting_for() const {
+  if (deadline() < deadline_) {
+    return "authentication";
+  }
+  if (phase_ == Phase::kReceiving) {
+    return "a request";
+  }
+  return phase_ == Phase::kSending ? "the client to read" : nullptr;
 }
 
 void TcpConnection::Close() {
@@ -265,6 +276,18 @@ void TcpConnection::Drain() {
 }
 
 }  // namespace
+
+std::string HeadOf(const HttpAnswer& answer, const std::string& date, bool close) {
+  std::string head;
+  head.reserve(320);
+  const auto reason =
+      boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(answer.status));
+  fmt::format_to(std::back_inserter(head),
+                 "HTTP/1.1 {} {}\r\n{}Content-Length: {}\r\nDate: {}\r\nConnection: {}\r\n\r\n",
+                 answer.status, std::string_view(reason.data(), reason.size()), answer.fields,
+                 answer.body.size(), date, close ? "close" : "keep-alive");
+  return head;
+}
 
 std::shared_ptr<Connection> MakeConnection(ConnectionHost& host, TcpSocket&& socket,
                                            bool from_this_machine, asio::ssl::context* tls) {

@@ -6,21 +6,11 @@
 #include <string>
 
 #include "httpd/http_server.h"
-
-namespace boost::asio {
-class any_io_executor;
-template <typename Protocol, typename Executor>
-class basic_stream_socket;
-namespace ip {
-class tcp;
-}
-}  // namespace boost::asio
+#include "net/acceptor.h"
 
 namespace holdfast::httpd {
 
-// boost::asio::ip::tcp::socket
-using TcpSocket =
-    boost::asio::basic_stream_socket<boost::asio::ip::tcp, boost::asio::any_io_executor>;
+using net::TcpSocket;
 
 class Connection : public Exchange {
  public:
@@ -30,6 +20,8 @@ class Connection : public Exchange {
   virtual bool is_idle() const = 0;
   // The tick after which it takes longer than it may.
   virtual std::uint64_t deadline() const = 0;
+  // What a connection past its deadline was waiting for; null if it was merely idle.
+  virtual const char* waiting_for() const = 0;
 };
 
 // What a connection sees of the server, which outlives it.
@@ -42,6 +34,9 @@ class ConnectionHost {
   virtual std::uint64_t tick() const = 0;  // in seconds
   virtual const std::string& date() const = 0;
 };
+
+// The status line and the header fields of a response, with the empty line.
+std::string HeadOf(const HttpAnswer& answer, const std::string& date, bool close);
 
 // In plain text if `tls` is null.
 std::shared_ptr<Connection> MakeConnection(ConnectionHost& host, TcpSocket&& socket,

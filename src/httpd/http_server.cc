@@ -18,8 +18,8 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include "base/log.h"
 #include "httpd/http_connection.h"
+#include "net/acceptor.h"
 #include "net/listen.h"
 
 namespace holdfast::httpd {
@@ -30,8 +30,6 @@ using asio::ip::tcp;
 using boost::system::error_code;
 
 constexpr std::size_t kConnectionsMax = 4096;
-// While there is no room for another connection.
-constexpr std::chrono::milliseconds kAcceptPause{100};
 constexpr std::chrono::seconds kTick{1};
 constexpr std::uint64_t kStopTicks = 10;
 // However many clients there are, an answer does not wait for more than these.
@@ -48,12 +46,11 @@ bool IsLoopback(const asio::ip::address& address) {
 class HttpServer::Impl final : public ConnectionHost {
  public:
   Status Listen(const std::string& address) {
-    const Result<net::ListeningSocket> socket = net::Listen(address);
-    if (!socket.ok()) {
-      return socket.error();
+    const Result<int> port = acceptor_.Listen(address);
+    if (!port.ok()) {
+      return port.error();
     }
-    acceptor_.assign(socket->is_ipv6 ? tcp::v6() : tcp::v4(), socket->descriptor);
-    address_ = net::WithPort(address, socket->port);
+    address_ = net::WithPort(address, *port);
     return {};
   }
   const std::string& address() const { return address_; }
@@ -62,7 +59,6 @@ class HttpServer::Impl final : public ConnectionHost {
   void Run(RequestHandler& handler) {
     handler_ = &handler;
     Tick();
-    Accept();
     while (!has_stopped()) {
       Turn();
       handler.OnTurnEnd();
@@ -103,8 +99,7 @@ class HttpServer::Impl final : public ConnectionHost {
     }
     stopping_ = true;
     stop_by_ = tick_ + kStopTicks;
-    error_code ignored;
-    acceptor_.close(ignored);
+    acceptor_.Close();
     handler_->OnStop();
     CloseAll([](const Connection& connection) { return connection.is_idle(); });
   }
@@ -125,7 +120,13 @@ class HttpServer::Impl final : public ConnectionHost {
   void Tick() {
     ++tick_;
     date_ = fmt::format("{:%a, %d %b %Y %H:%M:%S GMT}", fmt::gmtime(std::time(nullptr)));
-    CloseAll([this](const Connection& connection) { return connection.deadline() < tick_; });
+    CloseAll([this](const Connection& connection) {
+      const bool is_late = connection.deadline() < tick_;
+      if (is_late && connection.waiting_for() != nullptr) {
+        limiter_.RecordTimeout(connection.waiting_for());
+      }
+      return is_late;
+    });
     ticker_.expires_after(kTick);
     ticker_.async_wait([this](const error_code& error) {
       if (!error) {
@@ -144,31 +145,25 @@ class HttpServer::Impl final : public ConnectionHost {
     }
   }
 
-  void Accept() {
-    acceptor_.async_accept(peer_, [this](const error_code& error, tcp::socket socket) {
-      if (error == asio::error::operation_aborted || stopping_) {
-        return;
-      }
-      if (error) {
-        log::Warning("cannot accept a connection error=\"{}\"", error.message());
-        MakeRoom();
-        return AcceptLater();
-      }
-      const auto connection =
-          MakeConnection(*this, std::move(socket), IsLoopback(peer_.address()), tls_.get());
-      connections_.insert(connection);
-      connection->Start();
-      connections_.size() < kConnectionsMax || MakeRoom() ? Accept() : AcceptLater();
-    });
+  void OnConnection(tcp::socket&& socket) {
+    error_code gone;
+    const tcp::endpoint peer = socket.remote_endpoint(gone);
+    if (gone) {
+      return;
+    }
+    const auto connection =
+        MakeConnection(*this, std::move(socket), IsLoopback(peer.address()), tls_.get());
+    connections_.insert(connection);
+    connection->Start();
   }
 
-  void AcceptLater() {
-    pause_.expires_after(kAcceptPause);
-    pause_.async_wait([this](const error_code& /*error*/) {
-      if (!stopping_) {
-        connections_.size() < kConnectionsMax || MakeRoom() ? Accept() : AcceptLater();
-      }
-    });
+  // A TLS client gets no reason, because that would take a handshake.
+  std::string Refusal(const std::string& reason) const {
+    if (tls_ != nullptr) {
+      return {};
+    }
+    const HttpAnswer answer = handler_->TooManyConnections(reason);
+    return HeadOf(answer, date_, /*close=*/true) + answer.body;
   }
 
   // Ends the connection that has been idle for the longest time. False: all are busy.
@@ -187,9 +182,14 @@ class HttpServer::Impl final : public ConnectionHost {
   asio::io_context io_{1};  // before all that belongs to it
   // Another thread may post a task when there is nothing else to wait for.
   asio::executor_work_guard<asio::io_context::executor_type> busy_{io_.get_executor()};
-  tcp::acceptor acceptor_{io_};
-  tcp::endpoint peer_;
-  asio::steady_timer pause_{io_};
+  const net::ConnectionLimiter limiter_{
+      {.listener = "http",
+       .max_connections = kConnectionsMax,
+       .count_open = [this] { return connections(); },
+       .close_idle = [this] { return MakeRoom(); },
+       .refusal = [this](const std::string& reason) { return Refusal(reason); }}};
+  net::Acceptor acceptor_{io_, limiter_,
+                          [this](tcp::socket&& socket) { OnConnection(std::move(socket)); }};
   asio::steady_timer ticker_{io_};
   asio::signal_set signals_{io_};
   asio::signal_set hang_ups_{io_};

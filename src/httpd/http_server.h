@@ -33,6 +33,8 @@ class Exchange {
   virtual HttpRequest& request() = 0;
   virtual bool from_this_machine() const = 0;
   virtual const ssl_st* tls() = 0;  // null: in plain text
+  // Records that the client has proved an identity, so that its connection may stay open.
+  virtual void MarkAuthenticated() = 0;
   // One of them, once.
   virtual void Answer(HttpAnswer&& answer) = 0;
   virtual void Drop() = 0;  // closes the connection without a word
@@ -50,6 +52,10 @@ class RequestHandler {
   virtual std::size_t body_max() const { return RequestReader::kBodyMax; }
   // For what cannot be read: 400 if it is not HTTP, 413 if its body is longer than that.
   virtual HttpAnswer Refusal(int status) const { return {status, {}, {}}; }
+  // The response for a connection that is refused because there are too many.
+  virtual HttpAnswer TooManyConnections(const std::string& reason) const = 0;
+  // If true, a connection is closed unless MarkAuthenticated is called for it in time.
+  virtual bool requires_authentication() const = 0;
 };
 
 class HttpServer {
@@ -59,7 +65,7 @@ class HttpServer {
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
 
-  // HOST:PORT; port 0 takes a free one.
+  // HOST:PORT; port 0 takes a free one. Run must follow before any Turn.
   Status Listen(const std::string& address);
   // With the port that it has.
   const std::string& address() const;

@@ -99,7 +99,7 @@ rocksdb::Options DatabaseOptions(const RocksOptions& tuning) {
     options.compaction_options_universal.max_size_amplification_percent = 1000;
   }
   options.max_background_jobs = 2;
-  options.max_open_files = 256;
+  options.max_open_files = static_cast<int>(tuning.open_files_max);
   // Files reach the disk bit by bit, so that the sync of a write does not wait behind a large one.
   options.bytes_per_sync = kMiB;
 

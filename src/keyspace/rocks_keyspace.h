@@ -16,6 +16,8 @@ struct RocksOptions {
   // which takes a fraction of the processor's time, and now and then as much free space as they
   // fill.
   bool mostly_grows = false;
+  // The most files that the database keeps open. RocksDB raises values below 20.
+  std::size_t open_files_max = 256;
 };
 
 // Makes the folder if there is none. kBusy: another process has it open.

@@ -3,6 +3,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "holdfast/result.h"
 
@@ -27,12 +28,13 @@ bool HasPort(const std::string& address);
 // `address`: HOST:PORT, an IPv6 host in brackets; port 0 is a free one. kUnavailable says why not.
 Result<ListeningSocket> Listen(const std::string& address);
 
+// Listens on every address that the host resolves to, all with one port, and succeeds if any of
+// them can be used. A wildcard address covers both IPv4 and IPv6.
+Result<std::vector<ListeningSocket>> ListenOnAll(const std::string& address);
+
 // The address with the port that it has, for one that asked for any.
 inline std::string WithPort(const std::string& address, int port) {
   return address.substr(0, address.rfind(':') + 1) + std::to_string(port);
 }
-
-// Each connection is a file, and so is each table of a data directory; shells allow few by habit.
-void AllowManyFiles();
 
 }  // namespace holdfast::net

@@ -1,4 +1,5 @@
 // docs/ORDERS_OPERATIONS.md has the table.
+#include "net/connection_limiter.h"
 #include "orders/survey.h"
 #include "orders_api/routes.h"
 #include "rpc/metric_families.h"
@@ -123,7 +124,8 @@ Reply GetMetrics(Call& call) {
   }
   AddOperations(call.shop.meter, out);
   AddStore(call.shop.meter, out);
-  co_return Document(200, "text/plain; version=0.0.4; charset=utf-8", out.Text());
+  co_return Document(200, "text/plain; version=0.0.4; charset=utf-8",
+                     out.Text() + net::ConnectionLimiter::Metrics("holdfast_orders_"));
 }
 
 Reply GetStatus(Call& call) {

@@ -10,7 +10,7 @@
 #include "aws/profile.h"
 #include "base/utf8.h"
 #include "keyspace/rocks_keyspace.h"
-#include "net/listen.h"
+#include "net/descriptors.h"
 
 namespace holdfast::orders {
 namespace {
@@ -121,7 +121,9 @@ Result<std::unique_ptr<Backend>> OpenOnDisk(Loop& loop, const Config& config, bo
     return InvalidArgument("data-dir", "the folder of a store",
                            "there is no store in " + config.data_dir);
   }
-  auto keyspace = keyspace::OpenRocksKeyspace(config.data_dir, {.mostly_grows = true});
+  auto keyspace = keyspace::OpenRocksKeyspace(
+      config.data_dir,
+      {.mostly_grows = true, .open_files_max = net::ReservedDescriptors() * 2 / 5});
   auto items = keyspace.ok() ? items::Store::Open(**keyspace) : keyspace.error();
   if (!items.ok()) {
     return items.error();
@@ -133,7 +135,11 @@ Result<std::unique_ptr<Backend>> OpenOnDisk(Loop& loop, const Config& config, bo
 }  // namespace
 
 Result<std::unique_ptr<Backend>> OpenBackend(Loop& loop, Config& config, bool make) {
-  net::AllowManyFiles();
+  // For the tables of RocksDB, or for up to 512 connections to DynamoDB and the sink of events.
+  constexpr std::size_t kReserve = 640;
+  if (const Status reserved = net::ReserveDescriptors(kReserve); !reserved.ok()) {
+    return reserved.error();
+  }
   if (config.store == "embedded") {
     config.shop.region = config.region.empty() ? config.shop.region : config.region;
     return OpenOnDisk(loop, config, make);

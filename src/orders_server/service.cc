@@ -55,6 +55,7 @@ class Door final : public httpd::RequestHandler {
     if (!caller.ok()) {
       return exchange->Answer(ProblemOf(caller.error()));
     }
+    exchange->MarkAuthenticated();
     open_.shop().tasks.Add(Attend(open_.shop(), std::move(exchange), *caller));
   }
   void OnTurnEnd() override { open_.loop().EndTurn(); }
@@ -69,6 +70,11 @@ class Door final : public httpd::RequestHandler {
                                            "this is not HTTP/1.1, or its head is too long"),
                      status);
   }
+
+  httpd::HttpAnswer TooManyConnections(const std::string& reason) const override {
+    return ProblemOf(Error{ErrorCode::kUnavailable, reason, {}, {}});
+  }
+  bool requires_authentication() const override { return !authenticator_.IsOpen(); }
 
   Status UseCertificate() {
     if (tls_.certificate.empty()) {

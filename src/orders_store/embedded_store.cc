@@ -3,6 +3,7 @@
 #include <limits>
 
 #include "base/log.h"
+#include "base/log_throttle.h"
 #include "orders/records.h"
 
 namespace holdfast::orders {
@@ -173,7 +174,8 @@ Status EmbeddedStore::Commit() {
 
 // Refusals wait and fail with the others: they have seen the writes before them.
 void EmbeddedStore::Settle(Batch& batch, const Status& committed) {
-  if (!committed.ok()) {
+  static log::Throttle failure_log;
+  if (!committed.ok() && failure_log.Allow()) {
     log::Error("writes may be lost count={} error={}", batch.answers.size(),
                Quoted(committed.error().message));
   }

@@ -1,6 +1,6 @@
 holdfast_module(resp
   SOURCES poller.cc redis_client.cc resp_at_agent.cc resp_connection.cc resp_front.cc resp_parser.cc
-          resp_replies.cc resp_session.cc resp_verbs.cc resp_watches.cc
+          resp_replies.cc resp_session.cc resp_timeouts.cc resp_verbs.cc resp_watches.cc
   DEPS base api core engine front net observe redis_locks rpc
   LIBS fmt::fmt
   TESTS resp_parser_test.cc resp_verbs_test.cc

@@ -7,9 +7,11 @@
 namespace holdfast::resp {
 
 RespConnection::RespConnection(front::Loop& loop, redis_locks::Desk& desk, Poller& poller,
-                               const front::Arrival& arrival, const AgentExtras& extras)
+                               TimeoutMonitor& timeouts, const front::Arrival& arrival,
+                               const AgentExtras& extras)
     : front::Call(loop),
       poller_(poller),
+      timeouts_(timeouts),
       guest_(extras.make_guest ? extras.make_guest() : nullptr),
       on_socket_(arrival.on_socket),
       socket_(poller, arrival.descriptor, Owed(gone_step_)) {
@@ -21,6 +23,7 @@ RespConnection::RespConnection(front::Loop& loop, redis_locks::Desk& desk, Polle
   if (loop.authenticator().IsOpen() || loop.agency() != nullptr) {
     session_.caller = *loop.authenticator().Authenticate({});
   }
+  SetWaiting(waits_.authentication, session_.caller == nullptr);
   NameSender();
   loop.AddWaiting(*this);
   wake_ = loop.AddWakeable(*this);
@@ -28,6 +31,7 @@ RespConnection::RespConnection(front::Loop& loop, redis_locks::Desk& desk, Polle
 }
 
 RespConnection::~RespConnection() {
+  timeouts_.Forget(*this);
   for (const auto& [id, watch] : watches_) {
     Unsubscribe(watch);
   }
@@ -73,7 +77,7 @@ void RespConnection::TakeCommands() {
   while (MayRead()) {
     switch (parser_.Parse({input_.data() + input_begin_, input_end_ - input_begin_})) {
       case RespParser::Result::kNeedMore:
-        return;
+        return SetWaiting(waits_.command, input_begin_ < input_end_);
       case RespParser::Result::kBroken:
         Answer([&](RespWriter& writer) {
           writer.Error("ERR", std::string("Protocol error: ") + parser_.error());
@@ -81,6 +85,8 @@ void RespConnection::TakeCommands() {
         closing_ = true;
         return;
       case RespParser::Result::kCommand:
+        waits_.command.reset();
+        may_hold_locks_ = loop().agency() != nullptr;
         stalled_ = MustWait(parser_.arguments());
         if (stalled_) {
           return;
@@ -92,6 +98,25 @@ void RespConnection::TakeCommands() {
         break;
     }
   }
+  waits_.command.reset();  // The server has stopped reading, so the client is not the slow one.
+}
+
+void RespConnection::SetWaiting(std::optional<BootTime>& since, bool is_waiting) {
+  if (!is_waiting) {
+    since.reset();
+  } else if (!since.has_value()) {
+    since = loop().clock().Boot();
+    timeouts_.Watch(*this);
+  }
+}
+
+void RespConnection::Disconnect(const char* code, const char* message) {
+  if (slots_.empty() && unsent() == 0) {
+    std::string reply;
+    RespWriter(reply, session_.version).Error(code, message);
+    socket_.WriteSome(reply);
+  }
+  Drop();
 }
 
 void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
@@ -111,6 +136,7 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
       verb == nullptr && AnswerSessionCommand(service, arguments, session_, answer)) {
     Answer([&](RespWriter& writer) { writer.Raw(answer); });
     closing_ = closing_ || session_.quit;
+    SetWaiting(waits_.authentication, session_.caller == nullptr);
     NameSender();
     return;
   }
@@ -253,6 +279,7 @@ void RespConnection::Send() {
     } else {
       sending_ = std::exchange(out_, {}).substr(*sent);
       writing_ = true;
+      SetWaiting(waits_.reading, true);
       socket_.WriteAll(sending_, Owed(written_step_));
       return;
     }
@@ -269,6 +296,7 @@ void RespConnection::Send() {
 
 void RespConnection::OnWritten(bool ok) {
   writing_ = false;
+  waits_.reading.reset();
   sending_.clear();
   if (!ok || dropped_) {
     return Drop();

@@ -10,21 +10,36 @@
 #include "resp/redis_client.h"
 #include "resp/resp_parser.h"
 #include "resp/resp_session.h"
+#include "resp/resp_timeouts.h"
 #include "resp/resp_verbs.h"
 
 namespace holdfast::resp {
 
 class RespConnection final : public front::Call {
  public:
+  // Since when the connection has been waiting for each thing that its client owes.
+  struct Waits {
+    std::optional<BootTime> authentication;
+    std::optional<BootTime> command;  // the rest of one that has begun
+    std::optional<BootTime> reading;  // of replies that did not fit into the socket
+  };
+
   // Owns itself (front/call.h). The loop has admitted it.
   RespConnection(front::Loop& loop, redis_locks::Desk& desk, Poller& poller,
-                 const front::Arrival& arrival, const AgentExtras& extras);
+                 TimeoutMonitor& timeouts, const front::Arrival& arrival,
+                 const AgentExtras& extras);
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override;
   void OnTurnEnd() override { Send(); }
   void OnStop() override;
   void OnClose() override { Drop(); }
   void OnWake() override;
+
+  // Empty if the connection must not time out. At an agent that holds from the first command on:
+  // closing would release the locks of a process that may only be paused.
+  Waits waits() const { return dropped_ || may_hold_locks_ ? Waits() : waits_; }
+  // Closes the connection. The client gets the error unless other replies are still due.
+  void Disconnect(const char* code, const char* message);
 
  private:
   static constexpr std::size_t kFirstInputBytes = std::size_t{4} << 10U;
@@ -72,6 +87,7 @@ class RespConnection final : public front::Call {
   void OnRead(bool ok);
   void OnWritten(bool ok);
   void TakeCommands();
+  void SetWaiting(std::optional<BootTime>& since, bool is_waiting);
   void Execute(const std::vector<std::string_view>& arguments);
   bool MustWait(const std::vector<std::string_view>& arguments) const;
   void ExecuteRedis(const std::vector<std::string_view>& arguments);
@@ -121,6 +137,9 @@ class RespConnection final : public front::Call {
   RespSession session_;
   std::shared_ptr<RedisClient> redis_;
   Poller& poller_;
+  TimeoutMonitor& timeouts_;
+  Waits waits_;
+  bool may_hold_locks_ = false;
   std::unique_ptr<Guest> guest_;                 // may be null
   std::optional<Duration> linger_ = Duration{};  // at an agent
   const bool on_socket_;

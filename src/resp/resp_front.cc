@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/log.h"
+#include "net/connection_limiter.h"
 #include "net/listen.h"
 #include "observe/audit.h"
 #include "redis_locks/exchange.h"
@@ -19,9 +19,6 @@
 
 namespace holdfast::resp {
 namespace {
-
-// Out of descriptors: connections are taken on again after this long.
-constexpr auto kAcceptPause = std::chrono::milliseconds(100);
 
 // Finds clients that are gone without a word: after 10 s of silence it asks, and gives up after 15
 // s.
@@ -38,19 +35,26 @@ void SetSocketOptions(int socket) {
   }
 }
 
-void Refuse(int socket, const Error& error) {
+std::string RefusalReply(ErrorCode code, const std::string& reason) {
   std::string text;
   RespWriter writer(text, 2);
-  WriteError(error, writer);
-  send(socket, text.data(), text.size(), MSG_NOSIGNAL);
-  close(socket);
+  WriteError({code, reason, "", ""}, writer);
+  return text;
 }
 
 class RespFront final : public front::FrontHandle {
  public:
-  RespFront(const front::FrontContext& context, AgentExtras extras)
+  RespFront(const front::FrontContext& context, AgentExtras extras, const RespTimeouts& timeouts)
       : context_(context),
         extras_(std::move(extras)),
+        limiter_({.listener = "resp",
+                  .refusal =
+                      [this](const std::string& reason) {
+                        return RefusalReply(
+                            loop_.stopping() ? ErrorCode::kUnavailable : ErrorCode::kOverloaded,
+                            reason);
+                      }}),
+        timeouts_(timeouts, context.clock, poller_, limiter_),
         mailbox_(std::make_shared<front::Mailbox>([this] { poller_.Wake(); })),
         loop_(context.runner, context.clock, context.authenticator, context.audit, mailbox_,
               {.max_calls = context.max_calls,
@@ -107,12 +111,10 @@ class RespFront final : public front::FrontHandle {
   void OnWoken(bool /*ok*/) {
     mailbox_->OnRung();
     const std::lock_guard lock(arrivals_mutex_);
-    for (const front::Arrival& arrival : std::exchange(arrivals_, {})) {
-      if (const Status admitted = loop_.Admit(); !admitted.ok()) {
-        Refuse(arrival.descriptor, admitted.error());
+    for (front::Arrival& arrival : std::exchange(arrivals_, {})) {
+      arrival.descriptor = limiter_.Admit(arrival.descriptor);
+      if (arrival.descriptor < 0 || !Serve(arrival)) {
         loop_.NoteClosed(arrival.connection);
-      } else {
-        new RespConnection(loop_, desk_, poller_, arrival, extras_);
       }
     }
   }
@@ -122,22 +124,25 @@ class RespFront final : public front::FrontHandle {
     if (!ok || listener_->descriptor() < 0) {
       return;
     }
-    const int socket =
-        accept4(listener_->descriptor(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    if (socket < 0 && errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) {
-      log::Warning("cannot accept a connection front=resp error=\"{}\"",
-                   std::generic_category().message(errno));
-      return poller_.After(kAcceptPause, acceptable_);
+    const net::ConnectionLimiter::Accepted accepted = limiter_.Accept(listener_->descriptor());
+    if (accepted.retry_later) {
+      return poller_.After(net::kAcceptRetryDelay, acceptable_);
     }
     listener_->Read({}, acceptable_);
-    if (socket < 0) {
-      return;
+    if (accepted.descriptor >= 0) {
+      SetSocketOptions(accepted.descriptor);
+      Serve({accepted.descriptor, ++connections_});
     }
+  }
+
+  // A connection counts as one open call. Returns false if it is refused for that.
+  bool Serve(const front::Arrival& arrival) {
     if (const Status admitted = loop_.Admit(); !admitted.ok()) {
-      return Refuse(socket, admitted.error());
+      limiter_.Refuse(arrival.descriptor, admitted.error().message);
+      return false;
     }
-    SetSocketOptions(socket);
-    new RespConnection(loop_, desk_, poller_, {socket, ++connections_}, extras_);
+    new RespConnection(loop_, desk_, poller_, timeouts_, arrival, extras_);
+    return true;
   }
 
   void Run() {
@@ -167,6 +172,8 @@ class RespFront final : public front::FrontHandle {
   rpc::Event<RespFront> acceptable_{*this, &RespFront::Accept};
   rpc::Event<RespFront> grace_over_{*this, &RespFront::OnGraceOver};
   Poller poller_{woken_};
+  const net::ConnectionLimiter limiter_;
+  TimeoutMonitor timeouts_;
   std::optional<RespSocket> listener_;
   Duration grace_{};  // read after the mailbox has told of the stop
   std::shared_ptr<front::Mailbox> mailbox_;
@@ -180,8 +187,9 @@ class RespFront final : public front::FrontHandle {
 }  // namespace
 
 Result<std::unique_ptr<front::FrontHandle>> StartRespFront(const front::FrontContext& context,
-                                                           const std::string& listen) {
-  auto front = std::make_unique<RespFront>(context, AgentExtras());
+                                                           const std::string& listen,
+                                                           const RespTimeouts& timeouts) {
+  auto front = std::make_unique<RespFront>(context, AgentExtras(), timeouts);
   if (const Status listening = front->Listen(listen); !listening.ok()) {
     return listening.error();
   }
@@ -190,7 +198,7 @@ Result<std::unique_ptr<front::FrontHandle>> StartRespFront(const front::FrontCon
 
 std::unique_ptr<front::FrontHandle> StartRespFront(const front::FrontContext& context,
                                                    AgentExtras extras) {
-  auto front = std::make_unique<RespFront>(context, std::move(extras));
+  auto front = std::make_unique<RespFront>(context, std::move(extras), RespTimeouts());
   front->Start();
   return front;
 }

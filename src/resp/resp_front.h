@@ -9,13 +9,15 @@
 #include "front/front_handle.h"
 #include "holdfast/result.h"
 #include "resp/guest.h"
+#include "resp/resp_timeouts.h"
 
 namespace holdfast::resp {
 
 // kUnavailable when it cannot listen. Plain TCP: whoever calls has made sure that other machines
 // may reach the address.
 Result<std::unique_ptr<front::FrontHandle>> StartRespFront(const front::FrontContext& context,
-                                                           const std::string& listen);
+                                                           const std::string& listen,
+                                                           const RespTimeouts& timeouts);
 
 // Of an agent: it does not listen, and is given its connections.
 std::unique_ptr<front::FrontHandle> StartRespFront(const front::FrontContext& context,

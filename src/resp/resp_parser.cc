@@ -28,7 +28,8 @@ RespParser::Result RespParser::Parse(std::string_view input) {
 RespParser::Result RespParser::ParseInline(std::string_view input) {
   const std::size_t end = input.substr(0, kInlineBytesMax).find('\n');
   if (end == std::string_view::npos) {
-    return input.size() < kInlineBytesMax ? Result::kNeedMore : Break("too big inline request");
+    return input.size() < kInlineBytesMax ? Result::kNeedMore
+                                          : Break("too big inline request, the limit is 4 KiB");
   }
   consumed_ = end + 1;
   std::string_view line = input.substr(0, end);
@@ -52,7 +53,7 @@ RespParser::Result RespParser::ParseInline(std::string_view input) {
 }
 
 RespParser::Result RespParser::ParseNumber(std::string_view input, std::size_t& offset,
-                                           std::size_t max, long& number) {
+                                           std::size_t max, const char* too_large, long& number) {
   const std::string_view rest = input.substr(offset);
   // The line is a few bytes long, for which `find` with its calls of memchr and memcmp is slow.
   const std::string_view head = rest.substr(0, kNumberBytesMax);
@@ -60,12 +61,14 @@ RespParser::Result RespParser::ParseNumber(std::string_view input, std::size_t& 
   const auto end = static_cast<std::size_t>(
       std::adjacent_find(head.begin(), head.end(), ends_line) - head.begin());
   if (end == head.size()) {
-    return rest.size() < kNumberBytesMax ? Result::kNeedMore : Break("invalid length");
+    return rest.size() < kNumberBytesMax ? Result::kNeedMore : Break(too_large);
   }
   const auto [stopped, failed] = std::from_chars(rest.data() + 1, rest.data() + end, number);
-  if (failed != std::errc() || stopped != rest.data() + end || number < 0 ||
-      static_cast<std::size_t>(number) > max) {
-    return Break("invalid length");
+  if (failed != std::errc() || stopped != rest.data() + end || number < 0) {
+    return Break("invalid length: it is not a number from 0 up");
+  }
+  if (static_cast<std::size_t>(number) > max) {
+    return Break(too_large);
   }
   offset += end + 2;
   return Result::kCommand;
@@ -74,7 +77,8 @@ RespParser::Result RespParser::ParseNumber(std::string_view input, std::size_t& 
 RespParser::Result RespParser::ParseArray(std::string_view input) {
   std::size_t offset = 0;
   long count = 0;
-  if (const Result read = ParseNumber(input, offset, kArgumentsMax, count);
+  if (const Result read = ParseNumber(input, offset, kArgumentsMax,
+                                      "invalid length: the limit is 1024 arguments", count);
       read != Result::kCommand) {
     return read;
   }
@@ -86,7 +90,9 @@ RespParser::Result RespParser::ParseArray(std::string_view input) {
       return Break("expected '$'");
     }
     long size = 0;
-    if (const Result read = ParseNumber(input, offset, kArgumentBytesMax, size);
+    if (const Result read =
+            ParseNumber(input, offset, kArgumentBytesMax,
+                        "invalid length: the limit is 64 KiB for an argument", size);
         read != Result::kCommand) {
       return read;
     }

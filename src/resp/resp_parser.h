@@ -34,8 +34,10 @@ class RespParser {
   Result ParseInline(std::string_view input);
   Result ParseArray(std::string_view input);
   Result Break(const char* why);
-  // Reads "<kind><number>\r\n" at `offset` and moves behind it.
-  Result ParseNumber(std::string_view input, std::size_t& offset, std::size_t max, long& number);
+  // Reads "<kind><number>\r\n" at `offset` and moves behind it. `too_large` is the error for a
+  // number above `max`.
+  Result ParseNumber(std::string_view input, std::size_t& offset, std::size_t max,
+                     const char* too_large, long& number);
 
   std::vector<std::string_view> arguments_;
   std::size_t consumed_ = 0;

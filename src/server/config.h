@@ -27,6 +27,8 @@ struct Config {
   Duration tick = Millis(200);
   Duration failover_grace = Seconds(10);
   Duration stop_timeout = Seconds(5);
+  Duration auth_timeout = Seconds(10);
+  Duration resp_request_timeout = Seconds(30);
   std::uint64_t segment_bytes = std::uint64_t{32} << 20U;
   std::uint64_t snapshot_bytes = std::uint64_t{256} << 20U;
   std::uint64_t batch_bytes = std::uint64_t{1} << 20U;

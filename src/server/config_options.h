@@ -31,7 +31,7 @@ inline constexpr std::uint64_t kGiB = kKiB * kKiB * kKiB;
 
 // In the order in which they are printed: options of a table (with a dot) come after all plain
 // ones.
-inline constexpr std::array<Option, 66> kOptions{{
+inline constexpr std::array<Option, 68> kOptions{{
     {"data_dir",
      "Folder of the journal and its snapshots; made with mode 0700 if it is not there. Required.",
      Kind::kText, &Config::data_dir},
@@ -62,6 +62,13 @@ inline constexpr std::array<Option, 66> kOptions{{
      Kind::kDuration, &Config::failover_grace, 0, 60 * kSecond},
     {"stop_timeout", "How long a graceful stop waits for calls before it cuts them off.",
      Kind::kDuration, &Config::stop_timeout, 0, 300 * kSecond},
+    {"auth_timeout",
+     "Where identities are required, a connection that has not authenticated within this time is "
+     "closed. Also limits the handshake of gRPC.",
+     Kind::kDuration, &Config::auth_timeout, 100 * kMillisecond, 3600 * kSecond},
+    {"resp_request_timeout",
+     "A RESP client that takes longer to finish a command or to read its replies is disconnected.",
+     Kind::kDuration, &Config::resp_request_timeout, 100 * kMillisecond, 3600 * kSecond},
     {"segment_bytes", "Size of one journal file.", Kind::kBytes, &Config::segment_bytes, 64 * kKiB,
      kGiB},
     {"snapshot_bytes",
@@ -71,7 +78,9 @@ inline constexpr std::array<Option, 66> kOptions{{
      Kind::kBytes, &Config::batch_bytes, 64 * kKiB, 1024 * kKiB},
     {"queue_max", "Operations that may wait for the journal; more are answered OVERLOADED.",
      Kind::kCount, &Config::queue_max, 64, 10'000'000},
-    {"max_calls", "Calls that may be open at once, waiting acquires, watches and streams included.",
+    {"max_calls",
+     "Calls that may be open at once, waiting acquires, watches and streams included. A RESP "
+     "connection counts as one; the limit on file descriptors may allow fewer.",
      Kind::kCount, &Config::max_calls, 1, 10'000'000},
     {"max_streams", "Calls that may be open at once on one connection.", Kind::kCount,
      &Config::max_streams, 1, 1'000'000},

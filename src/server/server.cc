@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "net/descriptors.h"
 #include "net/listen.h"
 #include "resp/resp_front.h"
 #include "server/check_start.h"
@@ -29,6 +30,14 @@ engine::RunnerOptions RunnerOptionsOf(const Config& config) {
   options.tick = config.tick;
   options.snapshot_bytes = config.snapshot_bytes;
   return options;
+}
+
+// For snapshots, the audit log, credentials, and connections to etcd and other nodes. An embedded
+// journal also keeps each segment open, back to the older of two snapshots.
+std::size_t DescriptorReserveOf(const Config& config) {
+  constexpr std::size_t kBase = 256;
+  return kBase +
+         (config.etcd_endpoints.empty() ? 2 * config.snapshot_bytes / config.segment_bytes : 0);
 }
 
 sigset_t HandledSignals() {
@@ -63,6 +72,9 @@ Status Server::Open() {
   log::SetLevel(LogLevelOf(config_));
   for (const std::string& note : *notes) {
     log::Warning("{}", note);
+  }
+  if (Status reserved = net::ReserveDescriptors(DescriptorReserveOf(config_)); !reserved.ok()) {
+    return reserved;
   }
   auto authenticator = MakeAuthenticator(config_.listen);
   auto for_http = MakeAuthenticator(config_.http_listen);
@@ -173,6 +185,7 @@ Status Server::OpenFronts() {
   options.tls = {config_.tls_cert, config_.tls_key, config_.tls_client_ca};
   options.keepalive_time = config_.keepalive_time;
   options.keepalive_timeout = config_.keepalive_timeout;
+  options.auth_timeout = config_.auth_timeout;
   options.max_streams = config_.max_streams;
   options.loop.max_calls = config_.max_calls;
   options.loop.telemetry = telemetry_.get();
@@ -210,6 +223,7 @@ Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
                     .body_bytes = config_.http_body_bytes,
                     .idle_timeout = config_.http_idle_timeout,
                     .request_timeout = config_.http_request_timeout,
+                    .auth_timeout = config_.auth_timeout,
                     .keepalive_time = config_.keepalive_time,
                     .keepalive_timeout = config_.keepalive_timeout};
   auto http = http::HttpFront::Start(*runner_, clock_, *http_authenticator_, audit_.get(), options);
@@ -222,14 +236,16 @@ Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
 }
 
 Status Server::OpenResp() {
-  auto front = resp::StartRespFront({.runner = *runner_,
-                                     .clock = clock_,
-                                     .authenticator = *resp_authenticator_,
-                                     .audit = audit_.get(),
-                                     .telemetry = telemetry_.get(),
-                                     .quota = &quota_,
-                                     .max_calls = config_.max_calls},
-                                    config_.resp_listen);
+  auto front = resp::StartRespFront(
+      {.runner = *runner_,
+       .clock = clock_,
+       .authenticator = *resp_authenticator_,
+       .audit = audit_.get(),
+       .telemetry = telemetry_.get(),
+       .quota = &quota_,
+       .max_calls = config_.max_calls},
+      config_.resp_listen,
+      {.authentication = config_.auth_timeout, .request = config_.resp_request_timeout});
   if (!front.ok()) {
     return front.error();
   }

@@ -188,7 +188,7 @@ class Decisions(AgentTest):
         harness.wait_until(lambda: agent.allow(cost=4).status == 429, "a refusal")
 
         scrape = metrics_test.Scrape(agent.peer.call("GET", "/metrics").text)
-        page = metrics_test.documented("## Quota of an agent")
+        page = metrics_test.documented("## Quota of an agent", "## Connections of an agent")
         self.assertEqual({name: kind for name, (kind, _) in page.items()}, scrape.types)
         for name, (_, labels) in page.items():
             self.assertEqual(set(labels), scrape.labels[name], name)

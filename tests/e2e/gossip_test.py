@@ -94,7 +94,7 @@ class Members(Case):
         self.assertEqual(self.a.metric("holdfast_gossip_refused_total"), 0)
 
     def test_the_page_of_metrics_names_what_there_is(self) -> None:
-        documented = metrics_test.documented("## Sessions of an agent", "## Gossip")
+        documented = metrics_test.documented("## Sessions of an agent", "## Connections of an agent", "## Gossip")
         self.assertEqual({line.split()[2] for line in self.a.scrape().splitlines() if line.startswith("# TYPE")},
                          set(documented))
 

@@ -17,6 +17,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import harness
+import shortages
 
 NGINX_CONF = pathlib.Path(__file__).resolve().parents[2] / "guards" / "nginx.conf"
 LIMIT = 0.6
@@ -180,6 +181,25 @@ class Verdicts(GuardTest):
             self.assertEqual(self.put("1@a", path=path).verdict(), (400, "BAD_REQUEST"), path)
         self.assert_nothing_arrived()
 
+    def test_a_second_target_needs_its_fence(self):
+        self.start("--route", "/docs/{id}=docs/{id}", "--route", "/=")
+        self.passes("42@docs/1", "/docs/1")
+        onto = f"Destination: http://127.0.0.1:{self.port}/docs/1"
+        for line, fence, field, verdict in (
+                ("MOVE /spool/a", "41@docs/1", onto, (409, "FENCE_STALE")),
+                ("COPY /spool/a", "", onto, (428, "FENCE_MISSING")),
+                ("COPY /docs/2", "3@docs/2", onto, (403, "FENCE_OTHER_LOCK")),
+                ("MOVE /docs/2", "42@docs/1", onto, (403, "MULTIPLE_LOCKS")),
+                ("DELETE /docs/", "", "Depth: infinity", (403, "MULTIPLE_LOCKS")),
+                ("GET /docs/1", "41@docs/1", "X-HTTP-Method-Override: PUT", (409, "FENCE_STALE")),
+                ("PUT /spool/a", "41@docs/1", "X-Rewrite-URL: /docs/1", (409, "FENCE_STALE")),
+                ("PUT http://shop/docs/1", "42@docs/1", "Host: shop", (400, "BAD_REQUEST"))):
+            self.assertEqual(self.ask(f"{line} HTTP/1.1", f"Holdfast-Fence: {fence}", field).verdict(), verdict, line)
+        self.assert_nothing_arrived()
+        self.ask("MOVE /spool/a HTTP/1.1", "Holdfast-Fence: 43@docs/1", onto)
+        self.arrival("43@docs/1")
+        self.assert_stale(self.put("42@docs/1", path="/docs/1"))
+
     def test_another_header(self):
         self.start(header="X-Fence")
         self.assertIn(b"X-Fence", self.put("1@a").head().body())
@@ -204,7 +224,7 @@ class Verdicts(GuardTest):
     def test_most_connections(self):
         self.start(max_connections=4)
         clients = [self.put("").head() for _ in range(4)]
-        self.assertRaises(ConnectionError, lambda: self.put("").head())
+        self.assertEqual(self.put("").verdict(), (503, "UNAVAILABLE"))
         self.wait_metrics(turned_away_total=1)
         clients[0].socket.shutdown(socket.SHUT_WR)
         clients[0].file.read()
@@ -247,6 +267,9 @@ class Verdicts(GuardTest):
         self.passes("42@a")  # while 41 is at work: the gap that the docs name
         for fence, code in (("41@a", "FENCE_STALE"), ("", "FENCE_MISSING"), ("43@b", "FENCE_OTHER_LOCK")):
             self.assertEqual(self.put(fence, "X-Original-Method: GET", "X-Original-URI: /b").verdict(), (403, code))
+        for line, field in (("COPY /b", "Destination: http://shop/a"), ("GET /a", "X-HTTP-Method-Override: PUT")):
+            late = self.ask(f"{line} HTTP/1.1", "Host: shop", "Holdfast-Fence: 41@a", field)
+            self.assertEqual(late.verdict(), (403, "FENCE_STALE"), line)
         self.ask("GET /a HTTP/1.1", "Host: shop")
         self.arrival().answer()
         self.kill()
@@ -528,18 +551,66 @@ class Files(GuardTest):
         self.start()
         self.passes("43@a")
 
-    def test_it_ends_when_it_cannot_store_a_token(self):
+    def test_a_token_that_was_stored_by_half_is_dropped(self):
         self.put("1@b", f"Content-Length: {len(MIB)}", path="/b", body=MIB)
         unread = self.arrival("1@b")
         self.passes("42@a")
         resource.prlimit(self.guard.pid, resource.RLIMIT_FSIZE, (self.file.stat().st_size + 5,) * 2)
-        self.put("43@a")
-        self.assertGreater(self.guard.wait(harness.DEADLINE), 0)
+        self.assertEqual(self.put("43@a").verdict(), (503, "UNAVAILABLE"))
+        self.kill()
         self.assert_nothing_arrived()
         self.start()
         self.passes("42@a")
         with self.assertRaises(ConnectionError, msg="the kernel goes on sending for a guard that has ended"):
             unread.body()
+
+
+class Shortages(GuardTest):
+    def test_a_full_disk_refuses_only_new_tokens_and_only_for_a_time(self):
+        disk = shortages.small_disk(self)
+        self.start(data_dir=disk + "/guard")
+        self.passes("42@a")
+        name = "x" * 250
+
+        def is_refused(fence, path):
+            """Otherwise the write has passed."""
+            client = self.put(fence, path=path)
+            if client.socket in select.select([client.socket, self.service], [], [], harness.DEADLINE)[0]:
+                self.assertEqual(client.verdict(), (503, "UNAVAILABLE"))
+                self.assertIn(b"No space left", client.body())
+                return True
+            self.arrival(fence).answer()
+            self.assertEqual(client.status(), 200)
+            return False
+
+        with shortages.full(disk):
+            token = next(token for token in range(1, 1000) if is_refused(f"{token}@{name}", "/" + name))
+            self.assertTrue(is_refused("43@a", "/a"))
+            self.passes("42@a")
+            self.assert_stale(self.put("41@a"))
+            self.assertGreater(self.metrics()["store_failures_total"], 0)
+        harness.wait_until(lambda: not is_refused("43@a", "/a"), self.log.read_text)
+        self.stop()
+        self.start(data_dir=disk + "/guard")
+        self.assert_stale(self.put("42@a"))
+        self.assert_stale(self.put(f"{token - 1}@{name}", path="/" + name))
+
+    def test_every_client_that_gets_in_has_a_descriptor_for_the_upstream(self):
+        self.start()
+        shortages.limit_descriptors(self.guard)
+        clients = [self.enterContext(self.dial()) for _ in range(shortages.LIMIT)]
+        self.assertEqual(clients[-1].verdict(), (503, "UNAVAILABLE"))
+        admitted = clients[:len(clients) - int(self.metrics()["turned_away_total"])]
+        self.assertGreater(len(admitted), 10)
+        for client in admitted:
+            client.say("PUT /a HTTP/1.1", "Holdfast-Fence: 1@a")
+        for work in [self.arrival("1@a") for _ in admitted]:
+            work.answer()
+        self.assertEqual({client.status() for client in admitted}, {200})
+        for client in clients:
+            client.close()
+        harness.wait_until(lambda: b" 428 " in shortages.first_reply(
+            self, f"127.0.0.1:{self.port}", b"PUT /a HTTP/1.1\r\n\r\n"), "a new connection")
 
 
 if __name__ == "__main__":
