@@ -1,5 +1,6 @@
 #include "observe/audit.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <ctime>
 #include <iterator>
@@ -12,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/utf8.h"
 #include "core/event.h"
 #include "core/fields.h"
 #include "core/released_names.h"
@@ -19,19 +21,44 @@
 namespace holdfast::observe {
 namespace {
 
+// `sequence` is one well-formed UTF-8 sequence.
+std::uint32_t CodePointOf(std::string_view sequence) {
+  const std::uint32_t lead = static_cast<unsigned char>(sequence.front());
+  std::uint32_t point = sequence.size() == 1 ? lead : lead & (0x7fU >> sequence.size());
+  for (const char c : sequence.substr(1)) {
+    point = (point << 6U) | (static_cast<unsigned char>(c) & 0x3fU);
+  }
+  return point;
+}
+
+// JSON allows most of these unescaped, but they would let a client's text break the line or
+// reorder its fields in a terminal or log viewer.
+bool NeedsUnicodeEscape(std::uint32_t point) {
+  const bool is_control = point < 0x20 || (point >= 0x7f && point <= 0x9f);
+  const bool breaks_line = point == 0x2028 || point == 0x2029;
+  const bool sets_direction = point == 0x61c || point == 0x200e || point == 0x200f ||
+                              (point >= 0x202a && point <= 0x202e) ||
+                              (point >= 0x2066 && point <= 0x2069);
+  return is_control || breaks_line || sets_direction;
+}
+
 void AppendText(std::string& line, const char* key, std::string_view text) {
   if (text.empty()) {
     return;
   }
   line.append(",\"").append(key).append("\":\"");
-  for (const char c : text) {
-    if (c == '"' || c == '\\') {
-      line.append({'\\', c});
-    } else if (static_cast<unsigned char>(c) < 0x20) {
-      fmt::format_to(std::back_inserter(line), "\\u{:04x}", static_cast<unsigned>(c));
+  while (!text.empty()) {
+    const std::string_view sequence = text.substr(0, Utf8Length(text));
+    if (sequence.empty()) {
+      line.append("\\ufffd");  // a byte that is not UTF-8
+    } else if (const std::uint32_t point = CodePointOf(sequence); NeedsUnicodeEscape(point)) {
+      fmt::format_to(std::back_inserter(line), "\\u{:04x}", point);
+    } else if (point == '"' || point == '\\') {
+      line.append({'\\', sequence.front()});
     } else {
-      line.push_back(c);
+      line.append(sequence);
     }
+    text.remove_prefix(std::max<std::size_t>(sequence.size(), 1));
   }
   line.push_back('"');
 }

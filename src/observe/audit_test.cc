@@ -201,6 +201,18 @@ TEST_F(AuditTest, WritesDenials) {
   EXPECT_EQ(lines[0]["reason"], "no\n\"admin\"");
 }
 
+TEST(AuditLineTest, EscapesWhatWouldBreakOrReorderALine) {
+  const std::string escaped =
+      R"("a\u007f\u0085\u009b\u061c\u200e\u200f\u2028\u2029\u202a\u202e\u2066\u2069z")";
+  AuditRecord record;
+  record.owner = nlohmann::json::parse(escaped).get<std::string>();
+  record.reason = "\u00e4\u20ac\U0001f512 \xff";
+  const std::string line = AuditLine(record);
+  EXPECT_NE(line.find(escaped), std::string::npos) << line;
+  EXPECT_NE(line.find("\u00e4\u20ac\U0001f512 \\ufffd"), std::string::npos) << line;
+  EXPECT_EQ(nlohmann::json::parse(line)["owner"], record.owner);
+}
+
 TEST_F(AuditTest, CountsWhatDidNotFit) {
   Open(false, 3);
   core::Batch batch;
