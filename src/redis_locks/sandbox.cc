@@ -26,8 +26,12 @@ constexpr int kGarbageKibMax = 128;
 // them can take any time. Gives the globals that scripts see, and the table behind them.
 constexpr std::string_view kPrelude = R"(
 local call, quiet_call, try, spend = ...
-local function missing(_, name) error("'" .. tostring(name) .. "' is not available to lock scripts", 2) end
-local function fixed(_, name) error("'" .. tostring(name) .. "' cannot be set; use a local variable", 2) end
+local function quoted(name)  -- the text of a table or function is its address
+  local kind = type(name)
+  return (kind == "table" or kind == "function") and "a key that is a " .. kind or "'" .. tostring(name) .. "'"
+end
+local function missing(_, name) error(quoted(name) .. " is not available to lock scripts", 2) end
+local function fixed(_, name) error(quoted(name) .. " cannot be set; use a local variable", 2) end
 local function sealed(inner)
   return setmetatable({}, {__index = setmetatable(inner, {__index = missing}), __newindex = fixed})
 end
