@@ -10,7 +10,8 @@ constexpr const char* kNoResp = "administration goes over gRPC and HTTP";
 }  // namespace
 
 bool IsAboutNode(std::string_view verb) {
-  return verb == kStepDown.name || verb == kRemoveNode.name || verb == kListHotResources.name;
+  return verb == kStepDown.name || verb == kRemoveNode.name || verb == kListHotResources.name ||
+         verb == "Listen";
 }
 
 std::vector<Row> AdminTable() {

@@ -1,34 +1,36 @@
-// What a caller may do. Who it is, auth/authenticator.h finds out.
+// The names of module `auth` that the API uses, and how the audit log names a denied request.
+// auth/authenticator.h finds out who calls, and auth/rights.h decides what the caller may do.
 #pragma once
 
-#include <cstdint>
-#include <optional>
+#include <string>
 #include <string_view>
 
 #include "auth/authenticator.h"
+#include "auth/rights.h"
 #include "engine/front.h"
 #include "holdfast/result.h"
 
 namespace holdfast::api {
 
+using auth::Access;
+using auth::AccessOf;
 using auth::Authenticator;
 using auth::AuthenticatorOptions;
+using auth::Authorize;
 using auth::Caller;
+using auth::CheckResource;
 using auth::Credentials;
 using auth::Identity;
+using auth::MayUse;
+using auth::NamespaceOf;
 using auth::Right;
 using auth::Role;
 
-// What a verb needs.
-enum class Access : std::uint8_t { kUser, kAdmin };
-
-// The namespace that a request is about; nothing for those about the whole service.
-std::optional<std::string_view> NamespaceOf(const engine::Request& request);
-
-// kPermissionDenied unless `caller` may do this.
-Status Authorize(const Caller& caller, Access access, const engine::Request& request);
-bool MayUse(const Caller& caller, std::string_view name_space);
-// kPermissionDenied unless its rights cover the resource, or all that begin with it.
-Status CheckResource(const Caller& caller, std::string_view resource, bool changes);
+// Returns the method of the API under which the audit log records a denial of this request. The
+// name follows from the request, so it is the same on every front and through an agent.
+//
+// Some methods, such as StepDown, send only a general query to the engine. For those it returns
+// `called`, the method that the client called, unless that is empty.
+std::string AuditedMethodOf(const engine::Request& request, std::string_view called);
 
 }  // namespace holdfast::api

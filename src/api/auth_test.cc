@@ -239,6 +239,31 @@ TEST(AuthTest, RightsAreAboutPrefixes) {
   EXPECT_TRUE(May(caller, core::Command{"p", "default", core::OpenSession{}}));
 }
 
+TEST(AuthTest, ARequestSaysItselfWhetherItNeedsAnAdministrator) {
+  const Caller user{"u", Role::kUser, {}, {}};
+  EXPECT_FALSE(May(user, Do<core::Break>("a")));
+  EXPECT_FALSE(May(user, core::Command{"p", "", core::ChangeNamespace{}}));
+  EXPECT_FALSE(May(user, core::Command{"p", "default", core::SetPool{}}));
+  EXPECT_FALSE(May(user, core::Command{"p", "", core::NoPromote{}}));
+}
+
+TEST(AuthTest, ScriptsAreARight) {
+  Caller caller{"c", Role::kAdmin, {}, {}};
+  for (const bool scripts : {true, false}) {
+    caller.scripts = scripts;
+    EXPECT_EQ(May(caller, core::Query(core::FindScript{})), scripts);
+    EXPECT_EQ(May(caller, core::Command{"p", "", core::KeepScript{}}), scripts);
+  }
+}
+
+TEST(AuthTest, AQuotaAgentNeedsTheRightToLockSomething) {
+  for (const bool locks : {true, false}) {
+    const Caller caller{"c", Role::kUser, {}, {{"stock/", locks}}};
+    EXPECT_EQ(May(caller, core::Command{"p", "default", core::RenewQuota{}}), locks);
+    EXPECT_EQ(May(caller, core::Command{"p", "default", core::LeaveQuota{}}), locks);
+  }
+}
+
 TEST(AuthTest, FindsTheNamespaceOfARequest) {
   using Request = std::variant<core::Command, core::Query>;
   EXPECT_EQ(NamespaceOf(Request(core::Query(core::Describe{"n", "r"}))), "n");

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <variant>
 
 #include "api/auth.h"
@@ -148,6 +149,9 @@ struct Surroundings {
   quota::Desk& quota;
   const MemberList& members;  // empty: it does not gossip
   bool is_agent = false;
+  // Writes an audit line for a part of a request that the caller had no right to.
+  std::function<void(const Caller&, const char* verb, std::string_view name_space, const Error&)>
+      audit_denial = {};
 };
 // Verbs whose answer is more than the state: `response` has what the state knows.
 void Complete(const Surroundings& server, const Caller& caller,

@@ -255,6 +255,42 @@ void WriteUsage(const std::vector<quota::Usage>& usage, v1::PoolDescription& poo
   }
 }
 
+bool MayLease(const Caller& caller, const std::string& pool) {
+  return CheckResource(caller, pool, /*changes=*/true).ok();
+}
+
+// Any client of a quota agent can name any pool, so a forbidden pool must not fail the renewal of
+// the others. The agent is told that such a pool does not exist, and is offered nothing of it.
+//
+// It may still have a lease from before its rights were narrowed. In that case it is told to start
+// again, which empties its buckets and makes the service repeat all offers.
+void RefuseForbiddenPools(const Surroundings& server, const Caller& caller,
+                          const v1::RenewQuotaRequest& request, v1::RenewQuotaResponse& response) {
+  v1::RenewQuotaResponse::Renewed& renewed = *response.mutable_renewed();
+  for (v1::RenewQuotaResponse::Offer& offer : *renewed.mutable_offers()) {
+    if (!MayLease(caller, offer.pool())) {
+      WriteLease({}, *offer.mutable_lease());
+      offer.clear_credit();
+    }
+  }
+  bool audited = false;
+  bool has_tokens = false;
+  for (const v1::QuotaDemand& demand : request.demand()) {
+    const Status allowed = CheckResource(caller, demand.pool(), /*changes=*/true);
+    if (allowed.ok() || !core::ValidateResource(demand.pool()).ok()) {
+      continue;
+    }
+    renewed.add_unknown_pools(demand.pool());
+    has_tokens = has_tokens || demand.balance() > 0;
+    if (!std::exchange(audited, true)) {
+      server.audit_denial(caller, kRenewQuota.name, request.namespace_(), allowed.error());
+    }
+  }
+  if (has_tokens && !request.first()) {
+    response.set_refused(static_cast<v1::RenewQuotaResponse::Refusal>(core::QuotaRefusal::kOver));
+  }
+}
+
 }  // namespace
 
 void Complete(const Surroundings& server, const Caller& /*caller*/,
@@ -269,19 +305,24 @@ void Complete(const Surroundings& server, const Caller& /*caller*/,
   }
 }
 
-void Complete(const Surroundings& server, const Caller& /*caller*/,
+void Complete(const Surroundings& server, const Caller& caller,
               const v1::RenewQuotaRequest& request, v1::RenewQuotaResponse& response) {
   if (!response.has_renewed()) {
     return;
   }
   for (const auto& [pool, exists] : server.quota.VainFor(request.namespace_(), request.agent())) {
     v1::RenewQuotaResponse::Renewed& renewed = *response.mutable_renewed();
-    *(exists ? renewed.add_pools_elsewhere() : renewed.add_unknown_pools()) = pool;
+    if (MayLease(caller, pool)) {
+      *(exists ? renewed.add_pools_elsewhere() : renewed.add_unknown_pools()) = pool;
+    }
   }
   std::vector<quota::DemandReport> reports;
   for (const v1::QuotaDemand& demand : request.demand()) {
-    reports.push_back(ReadDemand(demand));
+    if (MayLease(caller, demand.pool())) {
+      reports.push_back(ReadDemand(demand));
+    }
   }
+  RefuseForbiddenPools(server, caller, request, response);
   if (Duration counted{}; request.has_clock()) {
     FieldReader().ReadDuration("clock", request.clock(), counted);
     server.quota.HearClock(request.namespace_(), request.agent(), request.start(), counted,

@@ -36,7 +36,7 @@ void Complete(const Surroundings& server, const Caller& caller,
               const v1::DescribePoolRequest& request, v1::PoolDescription& response);
 void Complete(const Surroundings& server, const Caller& caller, const v1::ListPoolsRequest& request,
               v1::ListPoolsResponse& response);
-// Tells the coordinator of the demand.
+// Tells the coordinator of the demand for those pools that the caller may lease.
 void Complete(const Surroundings& server, const Caller& caller,
               const v1::RenewQuotaRequest& request, v1::RenewQuotaResponse& response);
 

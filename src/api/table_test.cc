@@ -78,6 +78,24 @@ TEST(ApiTable, EveryCommandAndQueryHasAVerb) {
   }
 }
 
+// The link of an agent carries requests without their methods. It decides and audits like a front
+// only if the request alone gives the access and the name of the table.
+TEST(ApiTable, ARequestImpliesTheAccessAndTheNameOfItsMethod) {
+  for (const Row& row : Table()) {
+    const std::unique_ptr<Message> message(row.verb.request().New());
+    Fill(*message);
+    const Result<EngineRequest> request = row.verb.read(*message, "tester");
+    ASSERT_TRUE(request.ok()) << row.rpc;
+    const std::string_view name = row.verb.name;
+    EXPECT_EQ(AuditedMethodOf(*request, name), name == "Resign" ? "Release" : name)
+        << "see kIrregularMethods in api/auth.cc";
+    if (!IsAboutNode(name)) {
+      EXPECT_EQ(AccessOf(*request), row.verb.access)
+          << row.rpc << ": see UserCommands in auth/rights.cc";
+    }
+  }
+}
+
 TEST(ApiTable, EveryFrontHasEveryVerbOrSaysWhyNot) {
   std::set<std::string> paths;
   std::set<std::string> calls;

@@ -215,6 +215,19 @@ void Loop::Forget(Call& call) {
   }
 }
 
+api::Surroundings Loop::surroundings() {
+  return {.runner = runner_,
+          .clock = clock_,
+          .telemetry = *options_.telemetry,
+          .quota = *options_.quota,
+          .members = options_.members,
+          .is_agent = options_.agency != nullptr,
+          .audit_denial = [this](const api::Caller& caller, const char* verb,
+                                 std::string_view name_space, const Error& error) {
+            AuditDenial(caller.principal, verb, name_space, error);
+          }};
+}
+
 Status Loop::Permit(const api::Caller& caller, api::Access access, const char* verb,
                     const engine::Request& request) {
   if (options_.agency != nullptr && api::IsAboutNode(verb)) {
@@ -223,7 +236,8 @@ Status Loop::Permit(const api::Caller& caller, api::Access access, const char* v
   }
   Status status = api::Authorize(caller, access, request);
   if (!status.ok()) {
-    AuditDenial(caller.principal, verb, api::NamespaceOf(request).value_or(""), status.error());
+    AuditDenial(caller.principal, api::AuditedMethodOf(request, verb).c_str(),
+                api::NamespaceOf(request).value_or(""), status.error());
   }
   return status;
 }

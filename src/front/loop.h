@@ -104,14 +104,17 @@ class Loop : public engine::Front {
   engine::Clock& clock() { return clock_; }
   const api::Authenticator& authenticator() const { return authenticator_; }
   const observe::Telemetry* telemetry() const { return options_.telemetry; }
-  api::Surroundings surroundings() const {
-    return {runner_,         clock_,           *options_.telemetry,
-            *options_.quota, options_.members, options_.agency != nullptr};
-  }
+  api::Surroundings surroundings();
   Agency* agency() const { return options_.agency; }
-  // Authorize, and a line in the audit log if that says no.
+  // Decides whether the caller may make the request, and writes a denial to the audit log. Every
+  // request of a client passes through here, whichever front or agent it came from.
+  Status Permit(const api::Caller& caller, const engine::Request& request) {
+    return Permit(caller, api::Access::kUser, "", request);
+  }
+  // The same for a method of the API, which may need more than its request shows.
   Status Permit(const api::Caller& caller, api::Access access, const char* verb,
                 const engine::Request& request);
+  // Counts a denial and writes its audit line. Fronts call it for credentials that they refuse.
   void AuditDenial(std::string_view principal, const char* verb, std::string_view name_space,
                    const Error& error);
 

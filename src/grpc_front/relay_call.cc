@@ -54,20 +54,10 @@ class RelayCall final : public LastingCall {
   }
 
   relay::ServiceEnd::Setting Setting() {
-    return {.principal = caller().principal,
+    return {.caller = caller(),
             .cluster = [this] { return ClusterOf(loop().runner().Stats()); },
-            .scripts = caller().scripts,
             .permit =
-                [this](bool administers, const engine::Request& request) {
-                  return loop().Permit(caller(),
-                                       administers ? api::Access::kAdmin : api::Access::kUser,
-                                       Name(), request);
-                },
-            .may_use = [this](const std::string& name) { return api::MayUse(caller(), name); },
-            .may_see =
-                [this](const std::string& resource) {
-                  return api::CheckResource(caller(), resource, /*changes=*/false).ok();
-                },
+                [this](const engine::Request& request) { return loop().Permit(caller(), request); },
             .hub = &loop().runner().watches(),
             .wake = loop().AddWakeable(*this)};
   }

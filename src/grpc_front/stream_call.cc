@@ -132,7 +132,7 @@ class StreamCall final : public LastingCall {
     if (!request.ok()) {
       return AddProblem(operation, request.error());
     }
-    const Status permitted = loop().Permit(caller(), api::Access::kUser, Name(), *request);
+    const Status permitted = loop().Permit(caller(), *request);
     if (!permitted.ok()) {
       return AddProblem(operation, permitted.error());
     }

@@ -1,5 +1,6 @@
 #include "grpc_front/watch_call.h"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -293,7 +294,17 @@ class OffersCall final : public FeedCall<v1::ListenRequest, v1::OfferWaits> {
   }
 
   void Pump() override {
-    if (CanWrite() && !TakeItems(engine::WatchHub::kBufferMax + 1).empty()) {
+    if (!CanWrite()) {
+      return;
+    }
+    // The owner of such an event is the pool of the offer. A gap may hide any offer.
+    const auto may_know = [this](const engine::WatchItem& item) {
+      const auto* offer = std::get_if<engine::WatchedEvent>(&item);
+      return offer == nullptr ||
+             api::CheckResource(caller(), offer->event->owner, /*changes=*/false).ok();
+    };
+    const std::vector<engine::WatchItem> items = TakeItems(engine::WatchHub::kBufferMax + 1);
+    if (std::any_of(items.begin(), items.end(), may_know)) {
       Write({});
     }
   }

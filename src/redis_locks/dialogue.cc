@@ -59,8 +59,8 @@ bool Dialogue::MustWait(Words words) const {
          });
 }
 
-std::variant<Value, Job> Dialogue::Take(Words words, Asker asker, bool may_run_scripts) {
-  std::variant<Value, Job> taken = Decide(words, may_run_scripts);
+std::variant<Value, Job> Dialogue::Take(Words words, Asker asker) {
+  std::variant<Value, Job> taken = Decide(words);
   if (Job* job = std::get_if<Job>(&taken)) {
     job->database = database_;
     job->asker = std::move(asker);
@@ -83,10 +83,12 @@ void Dialogue::Finished(const Exchange& exchange) {
   if (job.is == Job::Is::kWatch) {
     watched_.insert(job.watched.begin(), job.watched.end());
     watch_failed_ = watch_failed_ || exchange.answer().failed();
+  } else if (job.is == Job::Is::kQueuedScript) {
+    spoiled_ = spoiled_ || exchange.answer().failed();
   }
 }
 
-std::variant<Value, Job> Dialogue::Decide(Words words, bool may_run_scripts) {
+std::variant<Value, Job> Dialogue::Decide(Words words) {
   const Command* command = FindCommand(words[0]);
   const Verb* verb = command == nullptr ? FindVerb(words[0]) : nullptr;
   if (auto wrong = CheckArity(command != nullptr ? command->arity
@@ -95,17 +97,19 @@ std::variant<Value, Job> Dialogue::Decide(Words words, bool may_run_scripts) {
                               words)) {
     return *wrong;
   }
-  if (command != nullptr && command->keys == Command::Keys::kOfScript && !may_run_scripts) {
-    return Value::Error("NOPERM this identity has scripts = false");
-  }
   const std::string_view name = verb == nullptr ? "" : verb->name;
   if (name == "EXEC" || name == "DISCARD") {
     return EndTransaction(name == "EXEC");
   }
-  if (queued_.has_value()) {
-    return Enqueue(command, words);
-  }
   Job job;
+  job.uses_scripts = command != nullptr && command->keys == Command::Keys::kOfScript;
+  if (queued_.has_value()) {
+    if (Value queued = Enqueue(command, words); queued.failed() || !job.uses_scripts) {
+      return queued;
+    }
+    job.is = Job::Is::kQueuedScript;
+    return job;
+  }
   if (command != nullptr) {
     job.lines.emplace_back(*command, words);
     return job;

@@ -24,12 +24,12 @@ class Dialogue {
   // Commands about different keys run side by side, and share a commit. Others wait their turn.
   bool MustWait(Words words) const;
   // The answer, or what an exchange has to find out; then Finished follows.
-  std::variant<Value, Job> Take(Words words, Asker asker, bool may_run_scripts);
+  std::variant<Value, Job> Take(Words words, Asker asker);
   void Finished(const Exchange& exchange);
   bool subscribed() const { return !channels_.empty(); }
 
  private:
-  std::variant<Value, Job> Decide(Words words, bool may_run_scripts);
+  std::variant<Value, Job> Decide(Words words);
   std::variant<Value, Job> EndTransaction(bool run);
   Value Enqueue(const Command* command, Words words);
   Value Select(std::string_view word);

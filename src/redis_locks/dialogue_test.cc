@@ -64,7 +64,7 @@ class RedisLocks : public ::testing::Test {
 
   std::string Say(std::initializer_list<std::string_view> words, const char* from = "here") {
     Dialogue& dialogue = dialogues[from];
-    auto taken = dialogue.Take({words.begin(), words.size()}, {"p", from}, true);
+    auto taken = dialogue.Take({words.begin(), words.size()}, {"p", from});
     if (Job* job = std::get_if<Job>(&taken)) {
       Exchange exchange(desk, std::move(*job));
       BootTime now;
@@ -177,6 +177,38 @@ TEST_F(RedisLocks, ScriptsEndAndLeaveNothingBehind) {
   EXPECT_EQ(Say({"EVAL", "return redis.call('set', 'k', 3000 / 2, 'nx') and redis.call('get', 'k')",
                  "0"}),
             "1500");
+}
+
+TEST_F(RedisLocks, AnErrorOfAScriptShowsNoAddress) {
+  for (const char* script : {"return redis[{}]", "redis[{}] = 1", "return math[pcall]",
+                             "return ('')[{}]", "return _ENV[function() end]",
+                             "error(select(2, pcall(function() return table[{}] end)))"}) {
+    const std::string answer = Say({"EVAL", script, "0"});
+    EXPECT_THAT(answer, HasSubstr("a key that is a ")) << script;
+    EXPECT_THAT(answer, ::testing::Not(HasSubstr("0x"))) << script;
+  }
+  EXPECT_THAT(Say({"EVAL", "return redis.sha1hex", "0"}), HasSubstr("'sha1hex' is not available"));
+}
+
+// This is what an alias of a deleted namespace looks like: it exists, and yet is not found.
+TEST_F(RedisLocks, ANamespaceThatStaysMissingIsCreatedOnlyOnce) {
+  const std::vector<std::string_view> words{"SET", "k", "v", "NX"};
+  Exchange exchange(desk, std::get<Job>(dialogues["here"].Take(words, {"p", "here"})));
+  int creations = 0;
+  for (auto next = exchange.Begin(); next != Exchange::Next::kAnswer;) {
+    const engine::Request question = exchange.Question();
+    const auto* command = std::get_if<core::Command>(&question);
+    engine::Reply reply{0, core::View(core::NoSuchNamespace{})};
+    if (command != nullptr && std::holds_alternative<core::ChangeKeys>(command->body)) {
+      reply.answer = Error{ErrorCode::kNotFound, "there is no namespace eu.books", "namespace", ""};
+    } else if (command != nullptr) {
+      ++creations;
+      reply.answer = core::Outcome(core::NamespaceChanged{core::NamespaceResult::kExists, {}});
+    }
+    next = exchange.OnReply(reply, {});
+  }
+  EXPECT_EQ(creations, 1);
+  EXPECT_THAT(exchange.answer().text, StartsWith("NOTFOUND "));
 }
 
 TEST_F(RedisLocks, AllRunsOfOneCommandShareABudget) {

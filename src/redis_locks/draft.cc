@@ -94,10 +94,12 @@ core::KeyStamp Draft::StampOf(Key key) {
 // it, as far as can be told.
 bool Draft::MayChange(Key key) const {
   const core::KeyState& state = entries_[key].state;
+  // An agent removes the owner from the keys of an identity that has `any_address`.
+  const bool address_fits =
+      state.owner == asker_.owner || asker_.any_address || state.owner.empty();
   return state.use == KeyUse::kFree ||
          (state.use < KeyUse::kNative &&
-          (entries_[key].compared || (state.principal == asker_.principal &&
-                                      (state.owner == asker_.owner || asker_.any_address))));
+          (entries_[key].compared || (state.principal == asker_.principal && address_fits)));
 }
 
 bool Draft::Put(Key key, std::string_view value, Duration ttl) {

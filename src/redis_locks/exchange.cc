@@ -22,6 +22,15 @@ Value ErrorOf(const core::Refused& refused) {
   return Value::Error(fmt::format("ERR {}: {}", core::RefusalName(refused.code), why));
 }
 
+const char* PrefixOfFailure(ErrorCode code) {
+  return code == ErrorCode::kUnavailable || code == ErrorCode::kUnknownOutcome ? "LOADING"
+         : code == ErrorCode::kOverloaded                                      ? "TRYAGAIN"
+         : code == ErrorCode::kUnauthenticated                                 ? "NOAUTH"
+         : code == ErrorCode::kPermissionDenied                                ? "NOPERM"
+         : code == ErrorCode::kNotFound                                        ? "NOTFOUND"
+                                                                               : "ERR";
+}
+
 }  // namespace
 
 Line::Line(const Command& command, Words words)
@@ -52,6 +61,13 @@ Exchange::Exchange(Desk& desk, Job job)
       glances_(!desk.alone) {}
 
 Exchange::Next Exchange::Begin() {
+  return job_.uses_scripts ? Ask(Asks::kScriptRight) : Start();
+}
+
+Exchange::Next Exchange::Start() {
+  if (job_.is == Job::Is::kQueuedScript) {
+    return Answer({Value::Is::kStatus, 0, "QUEUED"});
+  }
   for (const Line& line : job_.lines) {
     line.Foresee(draft_);
   }
@@ -100,8 +116,8 @@ Exchange::Next Exchange::Evaluate() {
   if (draft_.incomplete()) {
     return Ask(Asks::kKeys);
   }
-  if (scripts_.to_find() || scripts_.to_keep()) {
-    return Ask(scripts_.to_find() ? Asks::kFindScript : Asks::kKeepScript);
+  if (!scripts_.to_find().empty() || scripts_.to_keep()) {
+    return Ask(scripts_.to_find().empty() ? Asks::kKeepScript : Asks::kFindScript);
   }
   if (draft_.changes() > 0) {
     desk_.undecided.erase(std::exchange(sequence_, ++desk_.last_sequence));
@@ -119,7 +135,9 @@ Exchange::Next Exchange::Evaluate() {
 
 Exchange::Next Exchange::Ask(Asks what) {
   asks_ = what;
-  return ++questions_ <= kQuestionsMax
+  // Each script is looked up and stored at most once, so these questions cannot repeat.
+  const bool about_script = what == Asks::kFindScript || what == Asks::kKeepScript;
+  return about_script || ++questions_ <= kQuestionsMax
              ? Next::kAsk
              : Answer(Value::Error("TRYAGAIN the keys keep changing; nothing was done"));
 }
@@ -134,6 +152,8 @@ engine::Request Exchange::Question() const {
   const std::string name_space =
       job_.database == 0 ? "default" : "redis-" + std::to_string(job_.database);
   switch (asks_) {
+    case Asks::kScriptRight:
+      return core::Query(core::FindScript{});
     case Asks::kKeys:
       return core::Query(core::ReadKeys{name_space, draft_.Resources(), glances_});
     case Asks::kChange:
@@ -142,7 +162,7 @@ engine::Request Exchange::Question() const {
           core::ChangeKeys{
               draft_.Steps(), asker.owner, {desk_.id, sequence_, *desk_.undecided.begin()}}};
     case Asks::kFindScript:
-      return core::Query(*scripts_.to_find());
+      return core::Query(core::FindScript{*scripts_.to_find().begin()});
     case Asks::kKeepScript:
       return core::Command{asker.principal, "", *scripts_.to_keep()};
     case Asks::kLevel:
@@ -164,9 +184,15 @@ Exchange::Next Exchange::OnReply(engine::Reply& reply, BootTime now) {
   if (const auto* outcome = std::get_if<core::Outcome>(&reply.answer)) {
     return OnOutcome(*outcome);
   }
+  if (checks_script_right()) {
+    return OnScriptsAllowed();
+  }
   auto& view = std::get<core::View>(reply.answer);
   if (const auto* script = std::get_if<core::ScriptView>(&view)) {
     scripts_.Found(*script);
+    if (!scripts_.to_find().empty()) {
+      return Ask(Asks::kFindScript);
+    }
   } else if (auto* keys = std::get_if<core::KeysView>(&view)) {
     draft_.Learn(std::move(keys->keys));
   } else {
@@ -189,7 +215,10 @@ Exchange::Next Exchange::OnOutcome(const core::Outcome& outcome) {
   }
   if (asks_ == Asks::kKeepScript) {
     scripts_.Kept();
+  } else if (asks_ == Asks::kNamespace) {
+    tried_namespace_ = true;
   } else if (asks_ == Asks::kLevel) {
+    tried_level_ = true;
     log::Warning(
         "a Redis client locks: the feature level is 3 now, and older programs refuse the data");
   }
@@ -201,12 +230,15 @@ Exchange::Next Exchange::OnError(const Error& error, BootTime now) {
   may_be_done_ = may_be_done_ || (unknown && asks_ == Asks::kChange);
   if (unknown || error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kOverloaded) {
     troubled_since_ = troubled_since_.value_or(now - job_.waited);
+    // Through an agent the namespace may be created only on the link that found it missing.
+    asks_ = asks_ == Asks::kNamespace ? Asks::kChange : asks_;
     return now - *troubled_since_ < kPatience ? Next::kPauseAndAsk : Fail(error);
   }
-  if (asks_ == Asks::kChange && error.code == ErrorCode::kNotFound) {
+  if (asks_ == Asks::kChange && error.code == ErrorCode::kNotFound && !tried_namespace_) {
     return Ask(Asks::kNamespace);
   }
-  if (asks_ == Asks::kChange && error.code == ErrorCode::kUnsupported && desk_.alone) {
+  if (asks_ == Asks::kChange && error.code == ErrorCode::kUnsupported && desk_.alone &&
+      !tried_level_) {
     return Ask(Asks::kLevel);
   }
   return Fail(error);
@@ -226,12 +258,7 @@ Exchange::Next Exchange::Fail(const Error& error) {
         Value::Error("ERR Redis locks need feature level 3; when all nodes run this release, type "
                      "`holdfast feature-level 3`"));
   }
-  const char* code =
-      error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kUnknownOutcome ? "LOADING"
-      : error.code == ErrorCode::kOverloaded                                            ? "TRYAGAIN"
-      : error.code == ErrorCode::kPermissionDenied                                      ? "NOPERM"
-                                                                                        : "ERR";
-  return Answer(Value::Error(fmt::format("{} {}{}{}", code, error.message,
+  return Answer(Value::Error(fmt::format("{} {}{}{}", PrefixOfFailure(error.code), error.message,
                                          error.limit.empty() ? "" : "; limit: ", error.limit)));
 }
 

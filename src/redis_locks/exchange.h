@@ -49,13 +49,15 @@ class Line {
 using Watched = std::map<std::string, core::KeyStamp>;
 
 struct Job {
-  enum class Is : std::uint8_t { kCommand, kWatch, kTransaction };
+  // kQueuedScript runs nothing. It checks the right to a script that was queued after MULTI.
+  enum class Is : std::uint8_t { kCommand, kWatch, kTransaction, kQueuedScript };
   Is is = Is::kCommand;
   std::int64_t database = 0;
   Asker asker = {};
   std::vector<Line> lines = {};
-  Watched watched = {};  // kWatch fills in the stamps, kTransaction depends on them
-  Duration waited{};     // behind earlier commands, which counts against its patience
+  Watched watched = {};       // kWatch fills in the stamps, kTransaction depends on them
+  Duration waited{};          // behind earlier commands, which counts against its patience
+  bool uses_scripts = false;  // the right to use scripts is checked before anything else
 };
 
 class Exchange {
@@ -75,6 +77,10 @@ class Exchange {
   // The question prepares the service for a change that the asker had the right to propose, and
   // needs no right itself.
   bool prepares() const { return asks_ == Asks::kLevel || asks_ == Asks::kNamespace; }
+  // The question only checks the right to use scripts. A driver that has checked this right itself
+  // can call OnScriptsAllowed instead of sending it.
+  bool checks_script_right() const { return asks_ == Asks::kScriptRight; }
+  Next OnScriptsAllowed() { return Start(); }
   Next OnReply(engine::Reply& reply, BootTime now);
   // Instead of asking.
   Next Fail(const Error& error);
@@ -83,8 +89,17 @@ class Exchange {
   const Job& job() const { return job_; }
 
  private:
-  enum class Asks : std::uint8_t { kKeys, kChange, kFindScript, kKeepScript, kLevel, kNamespace };
+  enum class Asks : std::uint8_t {
+    kScriptRight,
+    kKeys,
+    kChange,
+    kFindScript,
+    kKeepScript,
+    kLevel,
+    kNamespace
+  };
 
+  Next Start();
   Next Evaluate();
   Value RunJob();
   Next OnOutcome(const core::Outcome& outcome);
@@ -101,6 +116,9 @@ class Exchange {
   bool glances_;
   std::uint64_t sequence_ = 0;  // of the change that is proposed
   bool may_be_done_ = false;
+  // Each preparation is tried once. If the change still fails, the client gets that error.
+  bool tried_level_ = false;
+  bool tried_namespace_ = false;
   int questions_ = 0;
   std::optional<BootTime> troubled_since_;
 };

@@ -45,7 +45,7 @@ const Script* ScriptUse::OfSha1(std::string_view sha1) {
   const std::string lower = Lower(sha1);
   const Script* script = cache_.OfSha1(lower);
   if (script == nullptr && shared_ && lower.size() == kSha1Digits && !in_log_.contains(lower)) {
-    to_find_ = {lower};
+    to_find_.insert(lower);
   }
   return script;
 }
@@ -55,7 +55,7 @@ Result<const Script*> ScriptUse::Load(std::string_view text) {
   if (script.ok() && shared_) {
     // Some libraries load before each lock, which must not cost the log a copy each time.
     if (const auto asked = in_log_.find((*script)->sha1); asked == in_log_.end()) {
-      to_find_ = {(*script)->sha1};
+      to_find_.insert((*script)->sha1);
     } else if (!asked->second) {
       to_keep_ = {(*script)->sha1, (*script)->text};
     }
@@ -64,8 +64,8 @@ Result<const Script*> ScriptUse::Load(std::string_view text) {
 }
 
 void ScriptUse::Found(const core::ScriptView& view) {
-  in_log_[to_find_->sha1] = view.text.has_value() && cache_.OfText(*view.text).ok();
-  to_find_.reset();
+  in_log_[*to_find_.begin()] = view.text.has_value() && cache_.OfText(*view.text).ok();
+  to_find_.erase(to_find_.begin());
 }
 
 void ScriptUse::Kept() {

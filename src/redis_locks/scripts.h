@@ -3,6 +3,7 @@
 
 #include <list>
 #include <map>
+#include <set>
 #include <string>
 #include <unordered_map>
 
@@ -49,7 +50,8 @@ class ScriptUse {
   // For all nodes.
   Result<const Script*> Load(std::string_view text);
 
-  const std::optional<core::FindScript>& to_find() const { return to_find_; }
+  // The digests to look up in the log. Found takes the response for the first one.
+  const std::set<std::string>& to_find() const { return to_find_; }
   const std::optional<core::KeepScript>& to_keep() const { return to_keep_; }
   void Found(const core::ScriptView& view);
   void Kept();
@@ -59,7 +61,7 @@ class ScriptUse {
   const bool shared_;
   std::int64_t steps_ = 40'000;  // for all scripts of the command, however often they are run
   std::map<std::string, bool> in_log_;  // of those that were asked for
-  std::optional<core::FindScript> to_find_;
+  std::set<std::string> to_find_;
   std::optional<core::KeepScript> to_keep_;
 };
 

@@ -1,5 +1,5 @@
 holdfast_module(relay
   SOURCES messages.cc service_end.cc
-  DEPS base codec core engine
+  DEPS auth base codec core engine
   LIBS fmt::fmt
   TESTS service_end_test.cc)

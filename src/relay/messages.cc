@@ -24,6 +24,25 @@ void Archive(A& a, Event& event) {
 
 }  // namespace core
 
+namespace auth {
+
+constexpr bool EnumInRange(Role role) {
+  return role <= Role::kAdmin;
+}
+
+template <typename A>
+void Archive(A& a, Right& right) {
+  a(right.prefix, right.locks);
+}
+
+template <typename A>
+void Archive(A& a, Caller& caller) {
+  a(caller.principal, caller.role, caller.namespaces, caller.allow, caller.scripts,
+    caller.any_address);
+}
+
+}  // namespace auth
+
 namespace engine {
 
 template <typename A>
@@ -87,6 +106,9 @@ std::string Encode(const Down& down) {
   ByteWriter out;
   ArchiveWriter writer(out);
   writer(down.turned_away, down.welcome, down.fed, down.answers);
+  if (down.welcome.has_value()) {
+    writer.Later(down.welcome->rights);  // older agents ignore the rest of a frame
+  }
   return out.Take();
 }
 
@@ -108,6 +130,9 @@ Result<Down> DecodeDown(std::string_view frame) {
   reader(down.turned_away);
   if (!down.turned_away.has_value()) {
     reader(down.welcome, down.fed, down.answers);
+  }
+  if (down.welcome.has_value()) {
+    reader.Later(down.welcome->rights);
   }
   return in.ok() ? Result<Down>(std::move(down)) : Garbled();
 }

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "auth/authenticator.h"
 #include "base/time.h"
 #include "core/event.h"
 #include "engine/front.h"
@@ -53,6 +54,8 @@ struct Up {
 struct Welcome {
   std::string principal;
   std::string cluster;  // engine::ClusterOf
+  // The rights of the principal. Nodes of release 98848d7 do not send them.
+  std::optional<auth::Caller> rights = std::nullopt;
 };
 
 // Of one namespace, in the order of the log.

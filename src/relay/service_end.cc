@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include "auth/rights.h"
 #include "base/sha1.h"
 #include "core/validate.h"
 
@@ -19,30 +20,29 @@ bool IsOneOf(const engine::Request& request) {
   return ((Asked<Body>(request) != nullptr) || ...);
 }
 
-// What the first use of a database of Redis does, and needs no administrator for.
-bool MakesDatabase(const engine::Request& request) {
-  constexpr std::string_view kPrefix = "redis-";
-  const auto* change = Asked<core::ChangeNamespace>(request);
-  return change != nullptr && change->verb == core::NamespaceVerb::kCreate &&
-         change->name.starts_with(kPrefix) && change->name.size() <= kPrefix.size() + 2 &&
-         change->name.find_first_not_of("0123456789", kPrefix.size()) == std::string::npos &&
-         core::Patched({}, change->patch) == core::Policy{};
+template <typename... Body>
+bool IsOneOf(const engine::Request& request, core::Types<Body...> /*bodies*/) {
+  return IsOneOf<Body...>(request);
 }
 
-// Whether it takes an administrator. Nothing: it does not go through an agent. A new kind of
-// request is that until somebody has thought about its rights.
-std::optional<bool> Administers(const engine::Request& request) {
-  if (IsOneOf<core::Acquire, core::Renew, core::Release, core::Cancel, core::Proclaim,
-              core::OpenSession, core::KeepAlive, core::CloseSession, core::ChangeKeys,
-              core::KeepScript, core::AllotToken, core::Describe, core::List, core::CheckToken,
-              core::Leader, core::DescribeSession, core::GetNamespace, core::ListNamespaces,
-              core::GetCounts, core::ReadKeys, core::FindScript>(request) ||
-      MakesDatabase(request)) {
-    return false;
+// Quota and regions need the node that the client talks to, so agents do not pass them on.
+bool GoesThroughAgents(const engine::Request& request) {
+  using NeedsNode = core::Joined<core::QuotaMessages::Commands, core::QuotaMessages::Queries,
+                                 core::DomainMessages::Commands, core::DomainMessages::Queries>;
+  const auto* command = std::get_if<core::Command>(&request);
+  return (command == nullptr || !core::FactsOf(*command).engine_only) &&
+         !IsOneOf(request, NeedsNode{});
+}
+
+// Whether the namespace is that of one of the Redis databases 0 to 15.
+bool IsRedisDatabase(std::string_view name) {
+  constexpr std::string_view kPrefix = "redis-";
+  if (!name.starts_with(kPrefix)) {
+    return name == "default";
   }
-  return IsOneOf<core::Break, core::ChangeNamespace, core::SetFeatureLevel>(request)
-             ? std::optional(true)
-             : std::nullopt;
+  const std::string_view number = name.substr(kPrefix.size());
+  return number.size() == 1 ? number >= "1" && number <= "9"
+                            : number.size() == 2 && number >= "10" && number <= "15";
 }
 
 void Veil(const std::unique_ptr<core::HolderView>& holder) {
@@ -147,7 +147,7 @@ void ServiceEnd::Greet(const engine::Reply& counts) {
                          {}};
   } else {
     welcome_ = true;
-    down_.welcome = {setting_.principal, setting_.cluster()};
+    down_.welcome = {setting_.caller.principal, setting_.cluster(), setting_.caller};
   }
 }
 
@@ -164,13 +164,15 @@ Status ServiceEnd::Take(const Ask& ask, BootTime now) {
   } else {
     if (IsOneOf<core::List>(*request)) {
       lists_.insert(ask.id);
+    } else if (IsOneOf<core::ChangeKeys>(*request)) {
+      open_[ask.id].database = std::get<core::Command>(*request).name_space;
     }
     proposals_.push_back({ask.id, std::move(*request)});
   }
   return {};
 }
 
-Result<engine::Request> ServiceEnd::Admit(const Ask& ask) const {
+Result<engine::Request> ServiceEnd::Admit(const Ask& ask) {
   if (open_.size() > kOpenMax) {
     return Error{ErrorCode::kOverloaded, "too many requests of one agent are open", {}, {}};
   }
@@ -178,19 +180,15 @@ Result<engine::Request> ServiceEnd::Admit(const Ask& ask) const {
   if (!request.ok()) {
     return request;
   }
-  const std::optional<bool> administers = Administers(*request);
-  if (!administers.has_value()) {
+  if (!GoesThroughAgents(*request)) {
     return Error{ErrorCode::kUnsupported,
                  "an agent does not pass this on: ask a node of the service",
                  "endpoints",
                  {}};
   }
   if (auto* command = std::get_if<core::Command>(&*request)) {
-    command->principal = setting_.principal;
+    command->principal = setting_.caller.principal;
     command->domain_epoch = 0;
-  }
-  if (!setting_.scripts && IsOneOf<core::KeepScript, core::FindScript>(*request)) {
-    return Error{ErrorCode::kPermissionDenied, setting_.principal + " may not use scripts", {}, {}};
   }
   if (const auto* keep = Asked<core::KeepScript>(*request);
       keep != nullptr && keep->sha1 != Sha1Hex(keep->text)) {
@@ -200,8 +198,29 @@ Result<engine::Request> ServiceEnd::Admit(const Ask& ask) const {
     return Error{ErrorCode::kOverloaded, "too many lists of one agent are on their way", {}, {}};
   }
   Status status = std::visit([](const auto& any) { return core::Validate(any); }, *request);
-  status = status.ok() ? setting_.permit(*administers, *request) : status;
+  if (status.ok() && !CreatesMissingDatabase(*request)) {
+    status = setting_.permit(*request);
+  }
   return status.ok() ? std::move(request) : status.error();
+}
+
+// The first lock in a Redis database creates its namespace, without an administrator. At a server
+// the front does that when a permitted change of keys finds the namespace missing. An agent may do
+// it once for each such change, and only with the default policy.
+bool ServiceEnd::CreatesMissingDatabase(const engine::Request& request) {
+  const auto* change = Asked<core::ChangeNamespace>(request);
+  if (change == nullptr || change->verb != core::NamespaceVerb::kCreate ||
+      core::Patched({}, change->patch) != core::Policy{}) {
+    return false;
+  }
+  const auto missing = missing_databases_.find(change->name);
+  if (missing == missing_databases_.end()) {
+    return false;
+  }
+  if (--missing->second == 0) {
+    missing_databases_.erase(missing);
+  }
+  return true;
 }
 
 void ServiceEnd::Hold(AskId id, core::Command&& keep_alive, Duration hold, BootTime now) {
@@ -225,7 +244,7 @@ void ServiceEnd::ListenForRevocations() {
       const auto* seen = std::get_if<engine::WatchedEvent>(&item);
       if (seen == nullptr) {
         revocations.news = true;
-      } else if (seen->event->principal == setting_.principal) {
+      } else if (seen->event->principal == setting_.caller.principal) {
         revocations.news = true;
         if (revocations.tokens.size() < kTakeAll) {
           revocations.tokens.push_back(seen->event->token);
@@ -274,9 +293,17 @@ void ServiceEnd::OnReply(AskId id, engine::Reply&& reply) {
   if (id == kOfHello) {
     return Greet(reply);
   }
+  if (const auto* error = std::get_if<Error>(&reply.answer);
+      error != nullptr && error->code == ErrorCode::kNotFound) {
+    if (const auto open = open_.find(id);
+        open != open_.end() && IsRedisDatabase(open->second.database)) {
+      ++missing_databases_[open->second.database];
+    }
+  }
   VeilHolders(reply);
   if (auto* all = View<core::NamespacesView>(reply)) {
-    std::erase_if(all->namespaces, [&](const auto& one) { return !setting_.may_use(one.name); });
+    std::erase_if(all->namespaces,
+                  [&](const auto& one) { return !auth::MayUse(setting_.caller, one.name); });
   }
   Tell(id, reply);
 }
@@ -296,9 +323,9 @@ void ServiceEnd::Tell(AskId id, const engine::Reply& reply) {
 void ServiceEnd::BeginFeed(const Follow& follow) {
   EndFeed(follow.name_space);
   engine::WatchHub::Subscription watch;
-  if (!setting_.may_use(follow.name_space)) {
+  if (!auth::MayUse(setting_.caller, follow.name_space)) {
     watch.refusal = {ErrorCode::kPermissionDenied,
-                     setting_.principal + " may not use the namespace " + follow.name_space,
+                     setting_.caller.principal + " may not use the namespace " + follow.name_space,
                      "namespace",
                      {}};
   } else if (feeds_.size() >= kNamespacesMax) {
@@ -335,7 +362,7 @@ void ServiceEnd::Feed(const std::string& name_space, const engine::WatchItem& it
     return;
   }
   const auto& seen = std::get<engine::WatchedEvent>(item);
-  if (!setting_.may_see(seen.event->resource)) {
+  if (!auth::CheckResource(setting_.caller, seen.event->resource, /*changes=*/false).ok()) {
     return;
   }
   const Fed* last = down_.fed.empty() ? nullptr : &down_.fed.back();

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "auth/authenticator.h"
 #include "engine/front.h"
 #include "engine/watch_hub.h"
 #include "relay/messages.h"
@@ -30,12 +31,10 @@ class ServiceEnd {
   static constexpr std::size_t kListsMax = 64;  // until their answers, which may be large, are sent
 
   struct Setting {
-    std::string principal;
+    auth::Caller caller;  // the identity that the link was opened with
     std::function<std::string()> cluster;
-    bool scripts = true;  // as in auth::Caller
-    std::function<Status(bool administers, const engine::Request&)> permit;
-    std::function<bool(const std::string& name_space)> may_use;
-    std::function<bool(const std::string& resource)> may_see;
+    // Decides whether `caller` may make the request, and audits a denial.
+    std::function<Status(const engine::Request&)> permit;
     engine::WatchHub* hub = nullptr;  // outlives it
     std::function<void()> wake;       // the hub has something: Advance and TakeFrame are due
   };
@@ -71,6 +70,7 @@ class ServiceEnd {
   struct Open {
     Duration held{};
     std::vector<core::Token> revoked;
+    std::string database = {};  // of a change of Redis keys: its namespace
   };
   struct Revocations {
     engine::WatchId watch = 0;
@@ -81,7 +81,8 @@ class ServiceEnd {
   void OnHello(const Hello& hello);
   void Greet(const engine::Reply& counts);
   Status Take(const Ask& ask, BootTime now);
-  Result<engine::Request> Admit(const Ask& ask) const;
+  Result<engine::Request> Admit(const Ask& ask);
+  bool CreatesMissingDatabase(const engine::Request& request);
   void Hold(AskId id, core::Command&& keep_alive, Duration hold, BootTime now);
   void ListenForRevocations();
   void BeginFeed(const Follow& follow);
@@ -95,6 +96,8 @@ class ServiceEnd {
   std::unordered_map<AskId, Open> open_;
   std::map<AskId, Held> held_;
   std::set<AskId> lists_;
+  // For each Redis database, how many permitted changes of keys have found its namespace missing.
+  std::map<std::string, std::size_t> missing_databases_;
   std::map<std::string, Revocations> revocations_;  // by namespace
   std::map<std::string, engine::WatchId> feeds_;
   std::vector<engine::Proposal> proposals_;

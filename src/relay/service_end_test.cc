@@ -6,6 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "auth/rights.h"
 #include "core/limits.h"
 #include "core/validate.h"
 
@@ -20,6 +21,10 @@ constexpr BootTime kStart{Seconds(100)};
 
 core::Command Of(core::CommandBody body) {
   return {"as it says", "default", std::move(body), /*domain_epoch=*/7};
+}
+
+core::Command CreateNamespace(const std::string& name) {
+  return {"", "", core::ChangeNamespace{core::NamespaceVerb::kCreate, name, {}}};
 }
 
 Id128 IdOf(std::uint8_t byte) {
@@ -69,19 +74,29 @@ class ServiceEndTest : public ::testing::Test {
     hub_.Publish(index_, {}, events);
   }
 
+  void LockInMissingNamespace(const std::string& name) {
+    const core::ChangeKeys change{
+        {{.resource = "r", .verb = core::KeyVerb::kGrant}}, "owner", {"front", 1, 1}};
+    ASSERT_TRUE(Send(core::Command{"", name, change}).ok());
+    ASSERT_EQ(end_.TakeProposals().size(), 1U);
+    end_.OnReply(id_, {.answer = Error{ErrorCode::kNotFound, {}, "namespace", {}}});
+    Told();
+  }
+
+  const auth::Caller caller_{
+      .principal = "app",
+      .namespaces = {"default", "redis-2", "redis-15", "redis-77", "redis-x"},
+      .allow = {{"r", true}},
+      .scripts = false};
   engine::WatchHub hub_;
-  ServiceEnd end_{
-      {.principal = "app",
-       .cluster = [] { return "c"; },
-       .scripts = false,
-       .permit =
-           [](bool administers, const engine::Request& /*request*/) {
-             return administers ? Error{ErrorCode::kPermissionDenied, {}, {}, {}} : Status();
-           },
-       .may_use = [](const std::string& name) { return name == "default"; },
-       .may_see = [](const std::string& resource) { return resource != "secret"; },
-       .hub = &hub_,
-       .wake = [] {}}};
+  ServiceEnd end_{{.caller = caller_,
+                   .cluster = [] { return "c"; },
+                   .permit =
+                       [this](const engine::Request& request) {
+                         return auth::Authorize(caller_, auth::Access::kUser, request);
+                       },
+                   .hub = &hub_,
+                   .wake = [] {}}};
   AskId id_ = 0;
   std::uint64_t index_ = 0;
 };
@@ -116,13 +131,52 @@ TEST_F(ServiceEndTest, GivesNoMoreRightsThanAnyFront) {
   EXPECT_EQ(Refusal(Of(core::Release{"Not a name", IdOf(1)})), ErrorCode::kInvalidArgument);
   EXPECT_EQ(Refusal(core::Query(core::FindScript{std::string(40, 'a')})),
             ErrorCode::kPermissionDenied);
-  core::ChangeNamespace create{core::NamespaceVerb::kCreate, "redis-x", {}};
-  EXPECT_EQ(Refusal(core::Command{"", "", create}), ErrorCode::kPermissionDenied);
-  create.name = "redis-2";
-  ASSERT_TRUE(Send(core::Command{"", "", create}).ok());
-  EXPECT_EQ(end_.TakeProposals().size(), 1U);
-  create.patch.strict = true;
-  EXPECT_EQ(Refusal(core::Command{"", "", create}), ErrorCode::kPermissionDenied);
+  for (const char* name : {"redis-x", "redis-2", "redis-77"}) {
+    EXPECT_EQ(Refusal(CreateNamespace(name)), ErrorCode::kPermissionDenied) << name;
+  }
+}
+
+TEST_F(ServiceEndTest, CreatesARedisDatabaseOnceForEachLockThatFoundItMissing) {
+  Greet();
+  LockInMissingNamespace("redis-15");
+  LockInMissingNamespace("redis-15");
+  core::Command strict = CreateNamespace("redis-15");
+  std::get<core::ChangeNamespace>(strict.body).patch.strict = true;
+  EXPECT_EQ(Refusal(strict), ErrorCode::kPermissionDenied);
+  EXPECT_EQ(Refusal(CreateNamespace("redis-2")), ErrorCode::kPermissionDenied);
+  for (int i = 0; i < 2; ++i) {
+    ASSERT_TRUE(Send(CreateNamespace("redis-15")).ok());
+    EXPECT_EQ(end_.TakeProposals().size(), 1U);
+  }
+  EXPECT_EQ(Refusal(CreateNamespace("redis-15")), ErrorCode::kPermissionDenied);
+}
+
+TEST_F(ServiceEndTest, CreatesNoOtherNamespaceForALock) {
+  Greet();
+  for (const char* name : {"redis-x", "redis-77"}) {
+    LockInMissingNamespace(name);
+    EXPECT_EQ(Refusal(CreateNamespace(name)), ErrorCode::kPermissionDenied) << name;
+  }
+}
+
+TEST_F(ServiceEndTest, TellsTheAgentTheRightsOfItsCaller) {
+  const auth::Caller rights =
+      Hello({.level = core::kFeatureLevelMax}, 1).welcome.value().rights.value();
+  EXPECT_EQ(rights.role, caller_.role);
+  EXPECT_EQ(rights.namespaces, caller_.namespaces);
+  EXPECT_EQ(rights.allow, caller_.allow);
+  EXPECT_FALSE(rights.scripts);
+}
+
+TEST(RelayMessages, AWelcomeOfAnOlderNodeHasNoRights) {
+  Down down;
+  down.welcome = {"app", "c"};
+  std::string frame = Encode(down);
+  frame.pop_back();  // the byte that says whether rights follow
+  const Result<Down> decoded = DecodeDown(frame);
+  ASSERT_TRUE(decoded.ok());
+  EXPECT_EQ(decoded->welcome.value().principal, "app");
+  EXPECT_FALSE(decoded->welcome.value().rights.has_value());
 }
 
 TEST_F(ServiceEndTest, ShowsFingerprintsAndNoCapabilities) {

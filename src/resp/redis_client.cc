@@ -41,9 +41,11 @@ class RedisClient::Running final : public front::Call {
       return true;
     } else if (next == Next::kAsk) {
       engine::Request question = exchange_.Question();
-      const Status may = exchange_.prepares()
-                             ? Status()
-                             : loop().Permit(*caller_, api::Access::kUser, "REDIS", question);
+      const Status may = exchange_.prepares() ? Status() : loop().Permit(*caller_, question);
+      // An agent permits everything here, so its check has to go on to the sidecar.
+      if (may.ok() && exchange_.checks_script_right() && loop().agency() == nullptr) {
+        return Proceed(exchange_.OnScriptsAllowed());
+      }
       if (may.ok()) {
         loop().Propose(*this, 0, std::move(question));
         return true;
@@ -64,8 +66,7 @@ class RedisClient::Running final : public front::Call {
 
 void RedisClient::Run(redis_locks::Words words, const Caller& caller, std::uint32_t cookie,
                       BootTime arrived) {
-  auto taken =
-      dialogue_.Take(words, {caller->principal, owner_, caller->any_address}, caller->scripts);
+  auto taken = dialogue_.Take(words, {caller->principal, owner_, caller->any_address});
   if (auto* job = std::get_if<redis_locks::Job>(&taken)) {
     job->waited = loop_.clock().Boot() - arrived;
     new Running(*this, caller, cookie, std::move(*job));

@@ -44,6 +44,7 @@ bool Authenticate(const Answering& a, std::string_view token) {
   credentials.authorization = header;
   auto caller = a.service.authenticator->Authenticate(credentials);
   if (!caller.ok()) {
+    a.session.refused_token = caller.error();
     a.writer().Error("WRONGPASS", "the token is not one of a configured identity");
     return false;
   }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,7 +34,8 @@ struct RespSession {
   std::string name;                           // CLIENT SETNAME
   std::shared_ptr<const api::Caller> caller;  // null: must authenticate first, if anybody must
   bool subscribed = false;
-  bool quit = false;  // close when everything is answered
+  bool quit = false;                   // close when everything is answered
+  std::optional<Error> refused_token;  // set by a failed AUTH or HELLO, for the audit log
 };
 
 // Answers a command of the connection. False if it is none; then nothing was written.

@@ -35,11 +35,11 @@ bool RespConnection::ExecuteWatch(const std::vector<std::string_view>& arguments
 
 // First whether the namespace exists and may be used; the subscription follows.
 void RespConnection::ProposeWatch(WatchCall&& watch, bool observe) {
+  const engine::WatchFilter& filter = watch.filter;
   api::EngineRequest exists =
-      core::Query(core::GetNamespace{watch.filter.name_space, watch.filter.prefix});
-  if (const Status may =
-          loop().Permit(*session_.caller, api::Access::kUser, "HOLDFAST.WATCH", exists);
-      !may.ok()) {
+      observe ? core::Query(core::Leader{filter.name_space, filter.prefix})
+              : core::Query(core::GetNamespace{filter.name_space, filter.prefix});
+  if (const Status may = loop().Permit(*session_.caller, exists); !may.ok()) {
     return AnswerError(may.error());
   }
   Slot& slot = NewSlot();
@@ -54,7 +54,9 @@ void RespConnection::Subscribe(Slot& slot, engine::Reply& reply, RespWriter& wri
   }
   const auto* view = std::get_if<core::View>(&reply.answer);
   const auto* found = view == nullptr ? nullptr : std::get_if<core::NamespaceView>(view);
-  if (found == nullptr || found->result != core::NamespaceResult::kOk) {
+  const bool exists = found != nullptr ? found->result == core::NamespaceResult::kOk
+                                       : std::get_if<core::LeaderView>(view) != nullptr;
+  if (!exists) {
     return WriteError({ErrorCode::kNotFound, "there is no such namespace", "namespace", ""},
                       writer);
   }

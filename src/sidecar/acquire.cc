@@ -65,14 +65,14 @@ bool Sidecar::Begin(const Asker& asker, const core::Acquire& command, LocalSessi
   if (tenant == nullptr) {
     return PassAcquire(asker, command);
   }
-  if (!tenant->IsSafe() || !asker.identity.up) {
+  if (!tenant->IsSafe() || !asker.identity.up || WaitsForPolicy(tenant)) {
     return false;
   }
   const core::Policy& policy = *tenant->policy;
   const Duration ttl = session != nullptr          ? session->ttl
                        : command.ttl == Duration{} ? policy.ttl_default
                                                    : command.ttl;
-  if (session == nullptr && (ttl < policy.ttl_min || ttl > tenant->LongestTtl())) {
+  if (session == nullptr && !tenant->KeepsLocally(ttl)) {
     return PassAcquire(asker, command);
   }
   Hold& hold = NewHold(tenant, command);
@@ -86,7 +86,8 @@ bool Sidecar::Begin(const Asker& asker, const core::Acquire& command, LocalSessi
       policy.request_memory > 2 * tenant->ttl + options_.grace + policy.detach_grace &&
       tenant->claimed.insert(command.resource).second;
   hold.asked.session = on_session ? tenant->session : Id128{};
-  hold.asked.ttl = on_session ? Duration{} : tenant->ttl;
+  hold.asked.ttl =
+      on_session ? Duration{} : std::clamp(tenant->ttl, policy.ttl_min, policy.ttl_max);
   // The watermark of the process may pass an acquire whose end the agent has yet to learn.
   if (!command.client.client_id.empty()) {
     undecided_.insert(++last_sequence_);
@@ -198,6 +199,9 @@ void Sidecar::NoteGrant(Hold& hold, const core::Granted& granted, const Timing& 
   hold.guarantee = granted.guarantee;
   hold.provisional = granted.provisional;
   hold.promised = PromisedUntil(timing, granted.remaining);
+  hold.granted_at = now_;
+  hold.needs_grant_time = hold.may_be_done;
+  hold.hold_max = hold.tenant->HoldMax();
   if (hold.asked.client.client_id == client_id_) {
     undecided_.erase(hold.asked.client.sequence);
   }

@@ -2,9 +2,17 @@
 
 #include <algorithm>
 
+#include "auth/rights.h"
+
 namespace holdfast::sidecar {
 
 void Feeds::Ask(Identity& identity, const std::string& name_space, Feed& feed) {
+  // The query that begins a watch is denied and audited. A feed that the service had ended would
+  // refuse later watches at the agent, before they send that query.
+  if (feed.index == 0 && identity.rights.has_value() &&
+      !auth::MayUse(*identity.rights, name_space)) {
+    return;
+  }
   // One for which there is no room is asked for with its next Follow.
   if (identity.up && identity.unsent.follows.size() < kFollowsInAFrame &&
       !std::exchange(feed.asked, true)) {

@@ -26,7 +26,7 @@ core::Cause WhyItIsOver(const Hold& hold) {
 BootTime RenewsAt(const Hold& hold) {
   const bool renews = hold.IsGranted() && !hold.IsOnSession() && !hold.provisional &&
                       hold.frozen == core::Cause::kNone;
-  return renews ? hold.promised - hold.tenant->ttl * 3 / 5 : kNever;
+  return renews ? hold.promised - hold.asked.ttl * 3 / 5 : kNever;
 }
 
 }  // namespace
@@ -78,18 +78,20 @@ bool Sidecar::Decide(const Asker& asker, const core::Renew& command) {
   if (hold->HasEnded()) {
     return IsSeenEnded(*hold) && AnswerSaving(asker, core::NotRenewed{hold->ended, {}, {}});
   }
-  if (!IsPromised(*hold)) {
+  if (!IsPromised(*hold) || WaitsForPolicy(hold->tenant)) {
     return false;
   }
-  if (hold->frozen == core::Cause::kNone && IsZero(hold->local_session) &&
+  QueryGrantTime(*hold);
+  const core::Cause refusal = hold->WhyNotRenewed(now_);
+  if (refusal == core::Cause::kNone && IsZero(hold->local_session) &&
       processes_.Tie(hold->handle, *asker.call.sender)) {
     hold->until = now_ + hold->ttl;  // its timer finds that out
     hold->let_go = false;
   }
   const Duration left = hold->let_go ? Duration{} : LeftOf(*hold, UntilOf(*hold) - now_);
-  return hold->frozen == core::Cause::kNone
+  return refusal == core::Cause::kNone
              ? AnswerSaving(asker, core::Renewed{hold->ttl, left})
-             : AnswerSaving(asker, core::NotRenewed{hold->frozen, left, hold->reason});
+             : AnswerSaving(asker, core::NotRenewed{refusal, left, hold->reason});
 }
 
 // Answered when the service has done it; the agent sees to that also if it cannot answer.
@@ -142,7 +144,12 @@ void Sidecar::Tend(Hold& hold) {
       Ask(hold, *identity, core::Renew{hold.asked.resource, hold.lease}, {}, &Sidecar::OnRenewed);
     }
   }
-  WakeAt(hold.handle, hold.HasEnded() ? ask_at : std::min(ask_at, hold.until));
+  if (hold.HasEnded()) {
+    return WakeAt(hold.handle, ask_at);
+  }
+  const BootTime limit_at = EnforceHoldMax(hold);
+  // If it expires, its lock-delay comes from the policy.
+  WakeAt(hold.handle, std::min({ask_at, limit_at, RefreshPolicyBefore(hold.tenant, hold.until)}));
 }
 
 void Sidecar::Ask(Hold& hold, Identity& identity, core::CommandBody body, Duration waits,
@@ -170,6 +177,7 @@ void Sidecar::OnRenewed(Hold& hold, Heard& heard) {
     hold.revocations = hold.asked_at_revocations;
     hold.checks = hold.IsOnSession() && hold.revocations != hold.tenant->revocations;
     if (std::exchange(hold.provisional, false)) {
+      hold.hold_max = hold.tenant->HoldMax();
       hold.until = hold.let_go ? hold.until : IsZero(hold.local_session) ? now_ + hold.ttl : kNever;
       out_.saves.emplace_back(hold.handle, RecordOf(hold));
     }
@@ -216,7 +224,18 @@ void Sidecar::OnLeft(Hold& hold, Heard& heard) {
   const auto* cancelled = relay::Outcome<core::Cancelled>(heard.reply);
   const auto* released = relay::Outcome<core::Released>(heard.reply);
   const CallId call = std::exchange(hold.call, 0);
-  if (std::holds_alternative<Error>(heard.reply.answer) ||
+  const auto* error = std::get_if<Error>(&heard.reply.answer);
+  if (error != nullptr && error->code == ErrorCode::kPermissionDenied) {
+    // The identity has lost its right to the lock, which would stay on the session for ever. The
+    // only way to free it is to let that session expire.
+    if (hold.IsOnSession()) {
+      hold.tenant->lease.OnGone();
+      WakeAt(hold.tenant->key, now_);
+    }
+    Answer(call, std::move(heard.reply));
+    return Finish(hold, hold.ended);
+  }
+  if (error != nullptr ||
       (cancelled != nullptr && cancelled->result == core::CancelResult::kMemoryFull)) {
     hold.ask_at = now_ + kPauseToAskAgain;
   } else if (cancelled != nullptr && cancelled->result == core::CancelResult::kStillGranted) {

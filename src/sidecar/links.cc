@@ -124,6 +124,7 @@ void Links::OnWelcome(Identity& identity, const relay::Welcome& welcome, BootTim
   }
   cluster_ = welcome.cluster;
   identity.principal = welcome.principal;
+  identity.rights = welcome.rights;
   identity.up = true;
   identity.trouble.reset();
   hooks_.on_change(identity);

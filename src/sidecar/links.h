@@ -38,6 +38,9 @@ struct Routes {
 struct Identity {
   std::string authorization;
   std::string principal;  // as the service has last said; empty: it never has
+  // As the service has last said; absent if it is too old to say. The agent never denies a request
+  // itself. It uses them to avoid answering one that the service would deny.
+  std::optional<auth::Caller> rights;
   bool up = false;
   std::optional<Error> trouble;  // why it is not
   // The service will not have it: to ask again at once is of no use.

@@ -23,19 +23,22 @@ bool Sidecar::Decide(const Asker& asker, const core::OpenSession& command) {
   }
   if (session == nullptr) {
     const std::shared_ptr<Tenant> tenant = TenantOf(asker);
-    if (tenant != nullptr && !tenant->IsSafe()) {
+    if (tenant != nullptr && (!tenant->IsSafe() || WaitsForPolicy(tenant))) {
       return false;
     }
     const Duration ttl =
         command.ttl == Duration{} && tenant != nullptr ? tenant->policy->ttl_default : command.ttl;
-    if (tenant == nullptr || ttl < tenant->policy->ttl_min || ttl > tenant->LongestTtl()) {
+    if (tenant == nullptr || !tenant->KeepsLocally(ttl)) {
       return PassOn(asker, asker.call.request);
     }
-    if (sessions_.size() >= kSessionsMax + kRememberedMax ||
-        tenant->sessions.size() >= tenant->policy->sessions_per_tenant) {
-      return Answer(asker,
-                    core::SessionRefused{core::SessionRefusal::kLimit,
-                                         "sessions=" + std::to_string(tenant->sessions.size())});
+    const std::uint32_t limit = tenant->policy->sessions_per_tenant;
+    if (tenant->sessions.size() >= limit) {
+      return Answer(asker, core::SessionRefused{core::SessionRefusal::kLimit,
+                                                "sessions_per_tenant=" + std::to_string(limit)});
+    }
+    if (sessions_.size() >= kSessionsMax + kRememberedMax) {
+      return Answer(asker, core::SessionRefused{core::SessionRefusal::kLimit,
+                                                "sessions=" + std::to_string(kSessionsMax)});
     }
     const Id128 id = clock_.NewId();
     session = &sessions_[id];
@@ -45,7 +48,7 @@ bool Sidecar::Decide(const Asker& asker, const core::OpenSession& command) {
     tenant->sessions.insert(id);
     requests_[KeyOf(*tenant, command.request_id)] = id;
     out_.saves.emplace_back(id, RecordOf(*session));
-    WakeAt(id, session->until);
+    Tend(*session);
   }
   if (session->ended != core::Cause::kNone) {
     return Answer(asker, core::SessionRefused{core::SessionRefusal::kEnded, {}});
@@ -78,7 +81,7 @@ std::optional<Duration> Sidecar::Prolong(const Asker& asker, LocalSession& sessi
   }
   session.until = now_ + session.ttl;
   session.let_go = false;
-  WakeAt(session.id, session.until);
+  Tend(session);
   return remaining;
 }
 
@@ -131,7 +134,8 @@ bool Sidecar::Decide(const Asker& asker, const core::DescribeSession& query) {
 
 void Sidecar::Tend(LocalSession& session) {
   if (now_ < session.until) {
-    return WakeAt(session.id, session.until);
+    // If it expires, the lock-delay of its holds comes from the policy.
+    return WakeAt(session.id, RefreshPolicyBefore(session.tenant, session.until));
   }
   End(session, session.let_go ? core::Cause::kSessionClosed : core::Cause::kSessionExpired);
 }

@@ -7,12 +7,17 @@
 namespace holdfast::sidecar {
 namespace {
 
-// The front compares the holder of a key with its caller, whom it knows under one name only.
-void NameOwnKeys(engine::Reply& reply, const std::string& principal) {
+// The front compares the holder of a key with its caller, of whom it knows neither the name nor the
+// rights. It takes a key without an owner for one that may be changed from any address.
+void MarkOwnKeys(engine::Reply& reply, const Identity& identity) {
   if (auto* view = relay::View<core::KeysView>(reply)) {
     for (core::KeyState& key : view->keys) {
-      if (key.principal == principal) {
-        key.principal = auth::kBehindAgent;
+      if (key.principal != identity.principal) {
+        continue;
+      }
+      key.principal = auth::kBehindAgent;
+      if (identity.rights.has_value() && identity.rights->any_address) {
+        key.owner.clear();
       }
     }
   }
@@ -27,7 +32,7 @@ bool Sidecar::PassOn(const Asker& asker, const engine::Request& request) {
   asker.call.asking = links_.Ask(
       asker.identity, request, asker.call.waits,
       [this, id = asker.call.id, &identity = asker.identity](Heard& heard) {
-        NameOwnKeys(heard.reply, identity.principal);
+        MarkOwnKeys(heard.reply, identity);
         if (const auto call = calls_.find(id); call != calls_.end()) {
           NotePassed(call->second, heard.reply);
         }

@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include "auth/rights.h"
 #include "base/planted.h"
 
 namespace holdfast::sidecar {
@@ -173,17 +174,36 @@ bool Sidecar::Decide(Call& call) {
   const std::string* scope =
       std::visit([](const auto& any) { return core::ScopeOf(any); }, call.request);
   const std::string name_space = scope != nullptr ? *scope : std::string();
-  const auto decide = [&](const auto& body) { return Decide({call, *identity, name_space}, body); };
-  const auto* command = std::get_if<core::Command>(&call.request);
   if (!identity->principal.empty() && !identity->IsRefused() &&
-      (command != nullptr ? std::visit(decide, command->body)
-                          : std::visit(decide, std::get<core::Query>(call.request)))) {
+      Dispatch({call, *identity, name_space})) {
     return true;
   }
   // After so long it is no failover, and whoever asks had better hear why before its time is over.
   const bool is_hopeless = identity->trouble.has_value() && !identity->IsRefused() &&
                            now_ >= identity->down_since + kPatience;
   return is_hopeless && fail(*identity->trouble);
+}
+
+// A request that the identity has no right to goes to the service unchanged, so that it is denied
+// and audited there like the request of any other client.
+bool Sidecar::Dispatch(const Asker& asker) {
+  const engine::Request& request = asker.call.request;
+  if (const std::optional<auth::Caller>& rights = asker.identity.rights;
+      rights.has_value() && !auth::Authorize(*rights, auth::Access::kUser, request).ok()) {
+    return PassOn(asker, request);
+  }
+  const auto decide = [&](const auto& body) { return Decide(asker, body); };
+  const auto* command = std::get_if<core::Command>(&request);
+  return command != nullptr ? std::visit(decide, command->body)
+                            : std::visit(decide, std::get<core::Query>(request));
+}
+
+// Before it runs a script, the RESP front sends this query without a digest to check the right to
+// use scripts. Dispatch has made that check if the rights are known.
+bool Sidecar::Decide(const Asker& asker, const core::FindScript& query) {
+  return query.sha1.empty() && asker.identity.rights.has_value()
+             ? Answer(asker.call.id, {.answer = core::View(core::ScriptView{})})
+             : PassOn(asker, asker.call.request);
 }
 
 bool Sidecar::Decide(const Asker& asker, const core::GetNamespace& query) {
@@ -320,6 +340,10 @@ Output Sidecar::Advance() {
     Error late{ErrorCode::kUnavailable, "the session of the agent is not safe", {}, {}};
     Answer(call.id, {.answer = identity != nullptr ? identity->trouble.value_or(late) : late});
   }
+  if (now_ >= policy_timeout_) {
+    policy_timeout_ = kNever;
+    stirred_ = true;
+  }
   while (std::exchange(stirred_, false)) {
     DecideParked();
     TendDue();
@@ -330,7 +354,7 @@ Output Sidecar::Advance() {
 }
 
 BootTime Sidecar::NextWake() const {
-  BootTime wake = std::min(now_ + kPulse, links_.NextWake());
+  BootTime wake = std::min({now_ + kPulse, links_.NextWake(), policy_timeout_});
   if (!timers_.empty()) {
     wake = std::min(wake, timers_.begin()->first);
   }

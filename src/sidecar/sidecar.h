@@ -128,12 +128,14 @@ class Sidecar {
   void Tend(const Id128& id);
   void WakeAt(const Id128& id, BootTime at);
   bool Decide(Call& call);
+  bool Dispatch(const Asker& asker);
   template <typename Body>
   bool Decide(const Asker& asker, const Body& /*body*/) {
     return PassOn(asker, asker.call.request);
   }
   bool Decide(const Asker& asker, const core::GetNamespace& query);
   bool Decide(const Asker& asker, const core::Leader& query);
+  bool Decide(const Asker& asker, const core::FindScript& query);
   void DecideParked();
   void Unpark(Call& call);
   bool Answer(CallId id, engine::Reply&& reply);
@@ -161,6 +163,17 @@ class Sidecar {
   void KeepAlive(const std::shared_ptr<Tenant>& tenant, Identity& identity);
   void OnKept(Tenant& tenant, const core::SessionKept& kept, const Heard& heard);
   void Forget(Tenant& tenant);
+
+  // policies.cc
+  // Reads the tenant's policy again, unless that was done a moment ago.
+  void RefreshPolicy(const std::shared_ptr<Tenant>& tenant);
+  // The same for a request that depends on the policy. Returns true if it has to be parked.
+  bool WaitsForPolicy(const std::shared_ptr<Tenant>& tenant);
+  // The same for a timer that depends on the policy. Returns the time to set that timer to.
+  BootTime RefreshPolicyBefore(const std::shared_ptr<Tenant>& tenant, BootTime deadline);
+  // Freezes a hold on a local session at its hold_max. Returns when to call it again.
+  BootTime EnforceHoldMax(Hold& hold);
+  void QueryGrantTime(Hold& hold);
 
   // local_sessions.cc
   bool Decide(const Asker& asker, const core::OpenSession& command);
@@ -223,6 +236,7 @@ class Sidecar {
   std::set<CallId> parked_;
   std::map<ConnectionId, std::size_t> parked_of_;  // what follows them waits, too
   bool stirred_ = false;                           // what is parked may be decidable
+  BootTime policy_timeout_ = kNever;               // when a parked call stops waiting for a policy
 
   std::map<std::pair<std::string, std::string>, std::shared_ptr<Tenant>> tenants_by_name_;
   std::map<Id128, std::shared_ptr<Tenant>> tenants_;

@@ -1,8 +1,10 @@
 #include "sidecar/state.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/archive.h"
+#include "base/planted.h"
 #include "core/locks/fields.h"
 
 namespace holdfast::sidecar {
@@ -38,6 +40,31 @@ std::string Record(std::uint32_t kind, const Tenant& tenant, const Fields& field
 }
 
 }  // namespace
+
+bool Tenant::KeepsLocally(Duration wanted) const {
+  return wanted >= policy->ttl_min && wanted <= std::min(policy->ttl_max, LongestTtl());
+}
+
+Duration Tenant::HoldMax() const {
+  return Planted(Bug::kAgentIgnoresHoldMax) ? Duration{} : policy->hold_max;
+}
+
+bool Tenant::RecordPolicy(const Heard& heard) {
+  const auto* view = relay::View<core::NamespaceView>(heard.reply);
+  if (view == nullptr || view->result != core::NamespaceResult::kOk) {
+    return false;
+  }
+  policy = view->policy;
+  policy_read_at = heard.timing.sent;
+  policy_queried_at = std::max(policy_queried_at, heard.timing.sent);
+  return true;
+}
+
+core::Cause Hold::WhyNotRenewed(BootTime now) const {
+  const Duration limit = tenant->HoldMax();
+  const bool is_past_limit = limit > Duration{} && now >= granted_at + limit;
+  return frozen == core::Cause::kNone && is_past_limit ? core::Cause::kHoldLimit : frozen;
+}
 
 std::string RecordOf(const Tenant& tenant) {
   return Record(kTenant, tenant, [&](ArchiveWriter& writer) { TenantFields(writer, tenant); });

@@ -30,6 +30,10 @@ struct Tenant {
   Duration ttl{};
   std::optional<core::Policy> policy;
 
+  BootTime policy_read_at{};     // when the query was sent that returned `policy`
+  BootTime policy_queried_at{};  // when the latest query was sent
+  bool policy_query_open = false;
+
   SessionLease lease;
   std::uint64_t revocations = 0;
   AskId asking = 0;  // for its policy, its opening or a keepalive
@@ -44,6 +48,13 @@ struct Tenant {
   bool IsSafe() const { return lease.standing() == Standing::kSafe; }
   // Between two keepalives the session has about so much left.
   Duration LongestTtl() const { return ttl * 2 / 3; }
+  // Whether the agent keeps a lease or session with this ttl itself. Any other ttl is left to the
+  // service, which also refuses those that the policy forbids.
+  bool KeepsLocally(Duration wanted) const;
+  // The hold_max of the policy; zero means no limit.
+  Duration HoldMax() const;
+  // Takes the policy from the response to a GetNamespace. Returns false if it has none.
+  bool RecordPolicy(const Heard& heard);
 };
 
 // A session of a process. The service never hears of it.
@@ -94,6 +105,9 @@ struct Hold {
   std::uint64_t revocations = 0;  // as long as the tenant has this number, keepalives renew it
   std::uint64_t asked_at_revocations = 0;  // what it will be if the renewal on its way succeeds
   bool checks = false;                     // a renewal is wanted
+  BootTime granted_at{};                   // never earlier than the real grant
+  bool needs_grant_time = false;           // `granted_at` may be much too late
+  Duration hold_max{};                     // the limit in force at its grant or confirmation
   core::Cause frozen = core::Cause::kNone;
   std::string reason;
   bool may_be_done = false;  // the service may have acted on `asked`
@@ -108,6 +122,8 @@ struct Hold {
   bool IsGranted() const { return !IsZero(lease); }
   bool IsOnSession() const { return !IsZero(asked.session); }
   bool HasEnded() const { return ended != core::Cause::kNone; }
+  // Returns why a renewal at `now` is refused, or kNone.
+  core::Cause WhyNotRenewed(BootTime now) const;
 };
 
 // A lease or session that a process has from the service itself, since its ttl is too long.

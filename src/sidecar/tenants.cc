@@ -18,11 +18,6 @@ bool IsPassing(const engine::Reply& reply) {
           error->code == ErrorCode::kOverloaded);
 }
 
-const core::Policy* PolicyIn(const engine::Reply& reply) {
-  const auto* view = relay::View<core::NamespaceView>(reply);
-  return view != nullptr && view->result == core::NamespaceResult::kOk ? &view->policy : nullptr;
-}
-
 }  // namespace
 
 // No time was saved: whatever was promised before ends within a ttl from now (A2).
@@ -55,6 +50,9 @@ void Sidecar::TakeUp(Restored&& restored) {
     hold.until = by_session ? kNever : now_ + left;
     AskAfterDelay(hold);
     hold.may_be_done = true;
+    hold.granted_at = now_;
+    hold.needs_grant_time = true;
+    hold.hold_max = tenant.HoldMax();
     hold.checks = hold.IsGranted() && !hold.provisional;
     tenant.holds.insert(handle);
     if (hold.IsOnSession()) {
@@ -150,14 +148,12 @@ void Sidecar::OnOpening(const std::shared_ptr<Tenant>& tenant, const Heard& hear
   if (!tenants_.contains(tenant->key)) {
     return;
   }
-  if (const core::Policy* policy = PolicyIn(heard.reply)) {
-    tenant->policy = *policy;
-  } else if (const auto* opened = relay::Outcome<core::SessionOpened>(heard.reply)) {
+  if (const auto* opened = relay::Outcome<core::SessionOpened>(heard.reply)) {
     tenant->session = opened->session_id;
     tenant->ttl = opened->ttl;
     tenant->lease.OnKept(heard.timing, opened->remaining);
     out_.saves.emplace_back(tenant->key, RecordOf(*tenant));
-  } else {
+  } else if (!tenant->RecordPolicy(heard)) {
     tenant->refused = !IsPassing(heard.reply);
     tenant->ask_at = now_ + (tenant->refused ? kRefusedFor : kPauseAfterError);
     stirred_ = stirred_ || tenant->refused;
@@ -187,14 +183,7 @@ void Sidecar::KeepAlive(const std::shared_ptr<Tenant>& tenant, Identity& identit
         Tend(tenant);
       },
       now_);
-  links_.Ask(
-      identity, core::Query(core::GetNamespace{tenant->name_space}), {},
-      [tenant](Heard& heard) {
-        if (const core::Policy* policy = PolicyIn(heard.reply)) {
-          tenant->policy = *policy;
-        }
-      },
-      now_);
+  RefreshPolicy(tenant);
 }
 
 void Sidecar::OnKept(Tenant& tenant, const core::SessionKept& kept, const Heard& heard) {

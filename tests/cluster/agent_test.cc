@@ -6,6 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/planted.h"
 #include "sim/agent_site.h"
 
 namespace holdfast::sim {
@@ -440,6 +441,198 @@ TEST_F(BehindAgent, AnAgentThatIsOlderThanTheServiceServesNothing) {
   EXPECT_EQ(error.code, ErrorCode::kUnsupported);
   EXPECT_THAT(error.message, HasSubstr("the agent is older than the service"));
   EXPECT_EQ(Holder(), "nobody");
+}
+
+// The policy of a namespace binds a process behind an agent as it binds a client of a node.
+class PolicyBehindAgent : public BehindAgent {
+ protected:
+  template <typename Field, typename Value>
+  void SetPolicy(Field core::PolicyPatch::*field, Value value) {
+    core::ChangeNamespace change{core::NamespaceVerb::kSet, "default", {}};
+    change.patch.*field = value;
+    EXPECT_TRUE(Get<core::NamespaceChanged>("direct", change).Succeeded());
+    cluster_.RunFor(Millis(900));  // an agent's copy of the policy is up to a second old
+  }
+  void SetHoldMax(Duration limit) { SetPolicy(&core::PolicyPatch::hold_max, limit); }
+  // Makes the agent open its session and read the policy before the test changes it.
+  void UseAgent() { Get<core::Released>("a", core::Release{"r", Lock("a").lease_id}); }
+
+  // Renews once a second. Returns how many renewals succeed before HOLD_LIMIT, at most 30.
+  int RenewUntilHoldLimit(const std::string& process, const core::Granted& granted) {
+    int renewals = 0;
+    for (; renewals < 30; ++renewals) {
+      cluster_.RunFor(Millis(900));
+      engine::Reply reply = Await(Send(process, Renew(granted)));
+      if (const auto* refused = Outcome<core::NotRenewed>(reply)) {
+        EXPECT_EQ(refused->cause, Cause::kHoldLimit);
+        break;
+      }
+    }
+    return renewals;
+  }
+  // Sends a keepalive once a second. Returns how many report no revocation, at most 30.
+  int KeepUntilRevocation(const std::string& process, const Id128& session) {
+    int keepalives = 0;
+    for (; keepalives < 30; ++keepalives) {
+      cluster_.RunFor(Millis(900));
+      if (Get<core::SessionKept>(process, core::KeepAlive{session}).revocations > 0) {
+        break;
+      }
+    }
+    return keepalives;
+  }
+  void AwaitFree() {
+    cluster_.RunFor(Seconds(21));  // the ttl and the lock-delay
+    EXPECT_EQ(Describe().state, core::ResourceState::kFree);
+  }
+};
+
+TEST_F(PolicyBehindAgent, HoldMaxEndsRenewals) {
+  SetHoldMax(Millis(4500));
+  for (const std::string process : {"direct", "a"}) {
+    EXPECT_EQ(RenewUntilHoldLimit(process, Lock(process)), 4) << process;
+    AwaitFree();
+  }
+}
+
+#ifdef HOLDFAST_PLANTED_BUGS
+TEST_F(PolicyBehindAgent, AnAgentThatIgnoresHoldMaxRenewsTooLong) {
+  const PlantBug bug(Bug::kAgentIgnoresHoldMax);
+  SetHoldMax(Millis(4500));
+  EXPECT_GT(RenewUntilHoldLimit("a", Lock("a")), 10);
+}
+#endif
+
+TEST_F(PolicyBehindAgent, HoldMaxAppliesToALockThatIsAlreadyHeld) {
+  for (const std::string process : {"direct", "a"}) {
+    SetHoldMax({});
+    const core::Granted granted = Lock(process);
+    KeepFor(process, granted, 6);
+    SetHoldMax(Millis(4500));
+    EXPECT_EQ(RenewUntilHoldLimit(process, granted), 0) << process;
+    AwaitFree();
+  }
+}
+
+TEST_F(PolicyBehindAgent, ARaisedHoldMaxAppliesToo) {
+  for (const std::string process : {"direct", "a"}) {
+    SetHoldMax(Millis(4500));
+    const core::Granted granted = Lock(process);
+    SetHoldMax(Millis(7500));
+    EXPECT_EQ(RenewUntilHoldLimit(process, granted), 6) << process;
+    AwaitFree();
+  }
+}
+
+TEST_F(PolicyBehindAgent, HoldMaxFreezesAHoldOnASession) {
+  SetHoldMax(Millis(4500));
+  for (const std::string process : {"direct", "a"}) {
+    const Id128 session = Open(process);
+    const core::Granted granted = LockOn(process, session);
+    EXPECT_EQ(KeepUntilRevocation(process, session), 4) << process;
+    EXPECT_EQ(Get<core::NotRenewed>(process, Renew(granted)).cause, Cause::kHoldLimit);
+    for (int i = 0; i < 20; ++i) {
+      cluster_.RunFor(Millis(900));
+      EXPECT_TRUE(Get<core::SessionKept>(process, core::KeepAlive{session}).alive);
+    }
+    EXPECT_EQ(Describe().state, core::ResourceState::kFree) << process;
+  }
+}
+
+TEST_F(PolicyBehindAgent, AHoldOnASessionThatBeganWithoutALimitGetsNone) {
+  for (const std::string process : {"direct", "a"}) {
+    SetHoldMax({});
+    const Id128 session = Open(process);
+    LockOn(process, session);
+    SetHoldMax(Millis(4500));
+    EXPECT_EQ(KeepUntilRevocation(process, session), 30) << process;
+    AwaitFree();
+  }
+}
+
+TEST_F(PolicyBehindAgent, HoldMaxCountsFromTheGrantAfterARestart) {
+  SetHoldMax(Millis(9500));
+  const core::Granted granted = Lock("a");
+  KeepFor("a", granted, 6);
+  agent_->Kill(0);
+  agent_->Start(0);
+  EXPECT_EQ(RenewUntilHoldLimit("a", granted), 3);
+}
+
+TEST_F(PolicyBehindAgent, HoldMaxHoldsWhileTheServiceIsAway) {
+  SetHoldMax(Millis(4500));
+  const core::Granted granted = Lock("a");
+  agent_->CutOff(Seconds(20));
+  EXPECT_LE(RenewUntilHoldLimit("a", granted), 4);
+}
+
+TEST_F(PolicyBehindAgent, ChangedTtlsApply) {
+  UseAgent();
+  SetPolicy(&core::PolicyPatch::ttl_default, Seconds(4));
+  SetPolicy(&core::PolicyPatch::ttl_max, Seconds(5));
+  SetPolicy(&core::PolicyPatch::ttl_min, Seconds(3));
+  for (const Duration ttl : {Duration(Seconds(2)), Duration(Seconds(6))}) {
+    EXPECT_EQ(Get<Error>("a", Wish("a", ttl)).field, "ttl");
+    EXPECT_EQ(Get<Error>("a", core::OpenSession{"open", "a", ttl, {}}).field, "ttl");
+  }
+  const core::Granted granted = Lock("a", {});
+  EXPECT_EQ(granted.ttl, Seconds(4));
+  // A second claim is a lease of its own, whose ttl has to fit the policy as well.
+  const Answer waiting = Send("b", Wish("b", Seconds(5), Seconds(60)));
+  Get<core::Released>("a", core::Release{"r", granted.lease_id});
+  engine::Reply reply = Await(waiting);
+  ASSERT_NE(Outcome<core::Granted>(reply), nullptr);
+  const std::size_t before = commands_;
+  KeepFor("b", *Outcome<core::Granted>(reply), 20);
+  EXPECT_LT(commands_ - before, 20U);
+}
+
+TEST_F(PolicyBehindAgent, AChangedLockDelayApplies) {
+  Lock("a", Seconds(3));
+  SetPolicy(&core::PolicyPatch::lock_delay, Seconds(20));
+  cluster_.RunFor(Seconds(21));
+  EXPECT_EQ(Get<core::Refused>("b", Wish("b")).code, RefusalCode::kDelayed);
+  cluster_.RunFor(Seconds(1));
+  EXPECT_EQ(Holder(), "nobody");
+}
+
+TEST_F(PolicyBehindAgent, ChangedLimitsApply) {
+  Lock("a", Seconds(30));
+  const auto wait = [&] { return Wish("b", Seconds(10), Seconds(60)); };
+  SetPolicy(&core::PolicyPatch::holds_per_tenant, 1U);
+  core::Acquire second = Wish("b");
+  second.resource = "other";
+  EXPECT_EQ(Get<core::Refused>("b", second).limit, "holds_per_tenant=1");
+  SetPolicy(&core::PolicyPatch::waiters_per_tenant, 0U);
+  EXPECT_EQ(Get<core::Refused>("b", wait()).limit, "waiters_per_tenant=0");
+  SetPolicy(&core::PolicyPatch::waiters_per_resource, 0U);
+  EXPECT_EQ(Get<core::Refused>("b", wait()).limit, "waiters_per_resource=0");
+  SetPolicy(&core::PolicyPatch::wait_max, Seconds(1));
+  EXPECT_EQ(Get<Error>("b", wait()).field, "wait");
+  SetPolicy(&core::PolicyPatch::sessions_per_tenant, 1U);
+  Open("b");
+  EXPECT_EQ(Get<core::SessionRefused>("b", core::OpenSession{"open", "b", Seconds(10), {}}).limit,
+            "sessions_per_tenant=1");
+}
+
+TEST_F(PolicyBehindAgent, AChangedProtectionApplies) {
+  UseAgent();
+  SetPolicy(&core::PolicyPatch::strict, true);
+  EXPECT_EQ(Get<core::Refused>("a", Wish("a")).code, RefusalCode::kFencingRequired);
+  SetPolicy(&core::PolicyPatch::protection, core::Guarantee::kFenced);
+  EXPECT_EQ(Lock("a").guarantee, core::Guarantee::kFenced);
+}
+
+TEST_F(PolicyBehindAgent, AChangedDetachGraceApplies) {
+  Lock("a", Seconds(30));
+  SetPolicy(&core::PolicyPatch::detach_grace, Seconds(2));
+  const std::uint64_t waiting = agent_->ServeFor(
+      "b", RequestOf(Wish("b", Seconds(10), Seconds(60))), [](engine::Reply&& /*reply*/) {});
+  cluster_.RunFor(Millis(200));
+  agent_->Abandon(0, waiting);
+  EXPECT_EQ(Describe().queue_length, 1U);
+  cluster_.RunFor(Seconds(3));
+  EXPECT_EQ(Describe().queue_length, 0U);
 }
 
 }  // namespace
