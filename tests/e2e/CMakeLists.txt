@@ -7,10 +7,16 @@ target_link_libraries(hiredis_client PRIVATE PkgConfig::hiredis holdfast_warning
 # Thousands of sessions of the client library.
 add_executable(session_herd session_herd.cc)
 target_link_libraries(session_herd PRIVATE holdfast_client holdfast_warnings)
-set_target_properties(hiredis_client session_herd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
+
+# Prints the tables of the API.
+add_executable(api_table api_table.cc)
+target_link_libraries(api_table PRIVATE holdfast_api holdfast_http holdfast_redis_locks nlohmann_json::nlohmann_json
+                                        holdfast_warnings)
+set_target_properties(api_table hiredis_client session_herd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 
 set(needed_by_resp_clients hiredis_client)
 set(needed_by_cluster_sessions session_herd)
+set(needed_by_rights_paths api_table)
 
 file(GLOB programs RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" CONFIGURE_DEPENDS "*_test.py")
 foreach(program IN LISTS programs)
