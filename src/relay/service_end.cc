@@ -67,6 +67,16 @@ void VeilHolders(engine::Reply& reply) {
   }
 }
 
+// The fronts of a server filter such a list themselves, but those of an agent do not know the
+// caller. Any view that has a list called `namespaces` is filtered.
+template <typename AnyView>
+void HideOtherNamespaces(const auth::Caller& caller, AnyView& view) {
+  if constexpr (requires { view.namespaces; }) {
+    std::erase_if(view.namespaces,
+                  [&](const auto& one) { return !auth::MayUse(caller, one.name); });
+  }
+}
+
 }  // namespace
 
 ServiceEnd::~ServiceEnd() {
@@ -301,9 +311,8 @@ void ServiceEnd::OnReply(AskId id, engine::Reply&& reply) {
     }
   }
   VeilHolders(reply);
-  if (auto* all = View<core::NamespacesView>(reply)) {
-    std::erase_if(all->namespaces,
-                  [&](const auto& one) { return !auth::MayUse(setting_.caller, one.name); });
+  if (auto* view = std::get_if<core::View>(&reply.answer)) {
+    std::visit([this](auto& any) { HideOtherNamespaces(setting_.caller, any); }, *view);
   }
   Tell(id, reply);
 }

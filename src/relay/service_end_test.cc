@@ -159,6 +159,19 @@ TEST_F(ServiceEndTest, CreatesNoOtherNamespaceForALock) {
   }
 }
 
+TEST_F(ServiceEndTest, ListsOnlyTheNamespacesOfItsCaller) {
+  Greet();
+  ASSERT_TRUE(Send(core::Query(core::ListNamespaces{})).ok());
+  core::NamespacesView all;
+  for (const char* name : {"default", "foreign"}) {
+    all.namespaces.emplace_back().name = name;
+  }
+  end_.OnReply(id_, {.answer = core::View(std::move(all))});
+  const auto reply = ReplyOf(Told().answers.at(0));
+  EXPECT_THAT(View<core::NamespacesView>(*reply)->namespaces,
+              ElementsAre(::testing::Field(&core::NamespaceView::name, "default")));
+}
+
 TEST_F(ServiceEndTest, TellsTheAgentTheRightsOfItsCaller) {
   const auth::Caller rights =
       Hello({.level = core::kFeatureLevelMax}, 1).welcome.value().rights.value();
