@@ -22,7 +22,7 @@ ARROWS = {
     "storage": {"base"},
     "journal": {"base", "storage"},
     "net": {"base"},
-    "auth": {"base", "core", "net"},  # core only for the rules of names
+    "auth": {"base", "core", "net"},
     "httpd": {"base", "net"},
     "rpc": {"base"},
     "etcd": {"base", "journal", "rpc"},
@@ -37,8 +37,8 @@ ARROWS = {
                     {"auth", "base", "core", "engine", "net", "rpc", "observe", "quota", "api", "front", "proto"}),
     "redis_locks": {"base", "check", "core", "engine"},  # engine only for its requests, check for tests
     "fence": {"base", "net", "rpc", "storage"},
-    "relay": {"base", "codec", "core", "engine"},  # engine only for its requests and its hub
-    "sidecar": {"auth", "base", "codec", "core", "engine", "relay"},  # auth only for one name
+    "relay": {"auth", "base", "codec", "core", "engine"},  # engine only for its requests and its hub
+    "sidecar": {"auth", "base", "codec", "core", "engine", "relay"},
     "gossip": {"base"},
     "gossiper": {"base", "gossip", "net", "proto", "rpc"},
     "peers": {"base", "codec", "core", "engine", "net", "proto", "rpc"},

@@ -37,9 +37,7 @@ void SidecarRunner::Drive(const Input& input) {
     }
     input();
     output = sidecar_.Advance();
-    if (const Status saved =
-            output.saves.empty() ? Status() : saved_.Write(std::move(output.saves));
-        !saved.ok()) {
+    if (const Status saved = saved_.Write(std::move(output.saves)); !saved.ok()) {
       stopped_ = true;
       return hooks_.on_fatal(saved.error());
     }
@@ -230,6 +228,7 @@ engine::RunnerStats SidecarRunner::Stats() const {
 std::string SidecarRunner::Metrics() const {
   std::unique_lock lock(mutex_);
   const sidecar::Counts counts = sidecar_.Count();
+  const bool is_saved = saved_.is_saved();
   lock.unlock();
   rpc::MetricFamilies families;
   families.Gauge("holdfast_agent_processes", "Connections of processes.", counts.processes);
@@ -237,6 +236,9 @@ std::string SidecarRunner::Metrics() const {
                  counts.local_sessions);
   families.Gauge("holdfast_agent_holds", "Locks that are held, waited for, or being released.",
                  counts.holds);
+  families.Gauge("holdfast_agent_sessions_saved",
+                 "1 if a restart would find the sessions; 0 while their file cannot be written.",
+                 is_saved);
   families.Gauge("holdfast_agent_links", "Links to the service that are up.", counts.links);
   families.Open("holdfast_agent_sessions", rpc::MetricFamilies::Type::Gauge,
                 "Sessions of the agent to the service.");

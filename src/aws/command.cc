@@ -9,12 +9,16 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "net/descriptors.h"
+
 namespace holdfast::aws {
 namespace {
 
 // 0: it could not be started.
 pid_t Spawn(const std::string& command, int output) {
-  std::array<std::string, 3> words = {"sh", "-c", "exec " + command};
+  // The command must not inherit the raised limit on descriptors, and posix_spawn cannot set one.
+  const std::string limit = "ulimit -S -n " + std::to_string(net::InitialDescriptorLimit());
+  std::array<std::string, 3> words = {"sh", "-c", limit + "; exec " + command};
   const std::array<char*, 4> arguments = {words[0].data(), words[1].data(), words[2].data(),
                                           nullptr};
   posix_spawn_file_actions_t actions;

@@ -9,6 +9,7 @@
 #include "net/connection_limiter.h"
 #include "net/descriptors.h"
 #include "net/listen.h"
+#include "rpc/certificate_metrics.h"
 
 namespace holdfast::cli {
 namespace {
@@ -301,7 +302,9 @@ http::HttpResponse AgentParts::Answer(const agent::Question& question) const {
     std::string text = quota_ != nullptr ? quota_->Metrics() : "";
     text += host_ != nullptr ? host_->runner().Metrics() : "";
     WithGossiper([&](gossiper::Gossiper& gossiper) { text += gossiper.Metrics(); });
-    return text + net::ConnectionLimiter::Metrics("holdfast_agent_");
+    rpc::MetricFamilies certificates;
+    rpc::AddCertificateMetrics(certificates, {{"cert", service_.tls_cert_file}});
+    return text + certificates.Text() + net::ConnectionLimiter::Metrics("holdfast_agent_");
   });
 }
 

@@ -148,12 +148,12 @@ void AddClusterVerbs(CommandLine& line) {
              "Move a server with a log of its own to a cluster over etcd: namespaces, locks, "
              "request ids and tokens go on as after a restart. Stop the server first; its old "
              "directory refuses to be served afterwards.")
-      .Text("FROM", migrate->from, "Its data directory")
+      .Path("FROM", migrate->from, "Its data directory")
       .Required()
-      .Text("DIR", migrate->to, "The new data directory of the first node")
+      .Path("DIR", migrate->to, "The new data directory of the first node")
       .Required()
       .Text("--etcd", migrate->cluster.etcd, kEtcdHelp)
-      .Text("--config", migrate->cluster.config, kConfigHelp)
+      .Path("--config", migrate->cluster.config, kConfigHelp)
       .Example("holdfast migrate data data-n0 --etcd e0:2379,e1:2379,e2:2379")
       .Exits({kDamaged})
       .Run([migrate](const Invocation& invocation) { return Migrate(invocation, *migrate); });

@@ -157,7 +157,7 @@ void AddInspectAndVerify(CommandLine& line) {
              "Print the batches of a log and the commands in them, then a summary. Works on "
              "damaged directories and beside a running server, and changes nothing. Request, "
              "lease and session ids appear only as fingerprints.")
-      .Text(kDirectoryNames, options->directory, "The data directory")
+      .Path(kDirectoryNames, options->directory, "The data directory")
       .Required()
       .Number("--from", options->from, "First log position to print")
       .Number("--to", options->to, "Last log position to print")
@@ -170,7 +170,7 @@ void AddInspectAndVerify(CommandLine& line) {
              "Check every byte of a log and its snapshots: checksums, order, the hash chain, that "
              "each batch decodes, and that this is the directory that was written. A torn append "
              "at the very end is sound: it was never answered, and the next start cuts it.")
-      .Text(kDirectoryNames, *directory, "The data directory")
+      .Path(kDirectoryNames, *directory, "The data directory")
       .Required()
       .Example("holdfast journal verify data")
       .Exits({kDamaged})
@@ -266,12 +266,12 @@ void AddBackupAndRestore(CommandLine& line) {
              "Write one file that holds everything a data directory knows: newest snapshot and "
              "the log behind it. Works beside a running server; what that had answered before is "
              "in it.")
-      .Text(kDirectoryNames, backup->from, "The data directory")
+      .Path(kDirectoryNames, backup->from, "The data directory")
       .Required()
-      .Text("FILE,--to", backup->to, "The new file")
+      .Path("FILE,--to", backup->to, "The new file")
       .Required()
       .Text("--etcd", backup->cluster.etcd, kEtcdHelp)
-      .Text("--config", backup->cluster.config, kConfigHelp)
+      .Path("--config", backup->cluster.config, kConfigHelp)
       .Example("holdfast backup data holdfast.backup")
       .Exits({kDamaged})
       .Run([backup](const Invocation& invocation) { return Backup(invocation, *backup); });
@@ -282,13 +282,13 @@ void AddBackupAndRestore(CommandLine& line) {
              "backup are unknown to it: with --token-floor, at least the highest token that "
              "anybody may have seen, the directory can be served; without it a server refuses "
              "until `holdfast recover`.")
-      .Text("FILE,--from", restore->from, "The backup")
+      .Path("FILE,--from", restore->from, "The backup")
       .Required()
-      .Text(kDirectoryNames, restore->to, "The new or empty data directory")
+      .Path(kDirectoryNames, restore->to, "The new or empty data directory")
       .Required()
       .Number("--token-floor", restore->token_floor, "Every later token is above this")
       .Text("--etcd", restore->cluster.etcd, kEtcdHelp)
-      .Text("--config", restore->cluster.config, kConfigHelp)
+      .Path("--config", restore->cluster.config, kConfigHelp)
       .Time("--block", restore->block, kBlockHelp)
       .Example("holdfast restore holdfast.backup data --token-floor 1000000")
       .Exits({kDamaged})
@@ -353,11 +353,11 @@ void AddRecover(CommandLine& line) {
              "after that. With --etcd it begins a new log for a replicated cluster that has lost "
              "the disks of all nodes, or whose etcd was restored; stop all nodes first. A data "
              "directory of a node is then the state to go on with.")
-      .Text(kDirectoryNames, options->directory, "The data directory")
+      .Path(kDirectoryNames, options->directory, "The data directory")
       .Number("--token-floor", options->token_floor,
               "Every later token is above this; needed unless etcd has kept one")
       .Text("--etcd", options->cluster.etcd, kEtcdHelp)
-      .Text("--config", options->cluster.config, kConfigHelp)
+      .Path("--config", options->cluster.config, kConfigHelp)
       .Time("--block", options->block, kBlockHelp)
       .Flag("--accept-damage", options->accept_damage,
             "Go on with what is whole before the damage; damaged files are put aside. With --etcd: "

@@ -186,7 +186,7 @@ void AddNamespaceTransfer(CommandLine& line) {
   auto out = std::make_shared<TransferOptions>();
   line.OnService("namespace export", "",
                  "Write all namespaces that you may use, with their policies, as JSON.")
-      .Text("FILE", out->file, "Where to (standard output)")
+      .Path("FILE", out->file, "Where to (standard output)")
       .Example("holdfast namespace export namespaces.json")
       .Exits({})
       .Run([out](const Invocation& invocation) { return Export(invocation, *out); });
@@ -194,7 +194,7 @@ void AddNamespaceTransfer(CommandLine& line) {
   line.OnService("namespace import", "",
                  "Create or change the namespaces of such a file. Others stay as they are. Safe to "
                  "repeat.")
-      .Text("FILE", in->file, "What `namespace export` or `namespace list -o json` wrote")
+      .Path("FILE", in->file, "What `namespace export` or `namespace list -o json` wrote")
       .Required()
       .Flag("--dry-run", in->dry_run, "Only read the file")
       .Example("holdfast namespace import namespaces.json")

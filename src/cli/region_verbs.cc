@@ -125,7 +125,7 @@ int Steer(const Invocation& invocation, const SteerOptions& options) {
                                                                                : kNotAcquired);
       }
       if (invocation.format == Format::kText && std::exchange(told, result->message) != told) {
-        fmt::print(stderr, "holdfast: {}\n", told);
+        PrintNotice(told);
       }
       std::this_thread::sleep_for(kAskEvery);
     }

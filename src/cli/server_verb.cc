@@ -88,7 +88,8 @@ int Serve(const Invocation& invocation, const ServerOptions& options) {
     Print(invocation.format, {{"sound", true}, {"notes", std::move(rows)}});
     return kDone;
   }
-  const Status status = server::RunServer(*config);
+  const Status status =
+      server::RunServer(*config, server::MakeConfigSource(options.config, OverridesOf(options)));
   return status.ok() ? static_cast<int>(kDone) : refuse(status.error());
 }
 
@@ -99,8 +100,8 @@ void AddServerVerb(CommandLine& line) {
   line.Local("server", "Service",
              "Serve locks from a data directory. Everything is durable before it is answered; "
              "after a crash or kill -9 start it again on the same directory. SIGTERM and SIGINT "
-             "stop it gracefully, SIGHUP opens the audit log anew and reads tokens and "
-             "certificates again. Logs go to standard error.")
+             "stop it gracefully, SIGHUP opens the audit log anew and reads tokens, "
+             "certificates and node.peers again. Logs go to standard error.")
       .Path("--data-dir", options->data_dir, "Where the journal and its snapshots are")
       .Text("--listen", options->listen, "HOST:PORT of the gRPC listener (127.0.0.1:7420)")
       .Text("--resp", options->resp,

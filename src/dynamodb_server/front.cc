@@ -13,6 +13,7 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "base/escape.h"
 #include "base/log.h"
 #include "dynamodb_server/admin.h"
 #include "dynamodb_server/fault_reply.h"
@@ -212,7 +213,9 @@ void Front::Finish(Visit&& visit) {
 }
 
 void Front::Log(const Visit& visit, Duration took) {
-  const auto or_dash = [](const std::string& text) { return text.empty() ? "-" : text.c_str(); };
+  const auto or_dash = [](const std::string& text) {
+    return text.empty() ? "-" : EscapeLine(text);
+  };
   const dynamodb::Reply& reply = visit.reply;
   const auto millis = std::chrono::floor<std::chrono::milliseconds>(now().time_since_epoch());
   fmt::format_to(std::back_inserter(log_), "{:%Y-%m-%dT%H:%M:%S}.{:03}Z {} {} {} {} {} {:.2f} ms\n",

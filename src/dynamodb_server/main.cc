@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "base/escape.h"
 #include "dynamodb/service.h"
 #include "dynamodb_server/backend.h"
 #include "dynamodb_server/front.h"
@@ -29,7 +30,7 @@ enum ExitCode : int { kDone = 0, kUsage = 64, kDamaged = 65, kUnavailable = 69 }
 constexpr std::size_t kDescriptorReserve = 512;
 
 int Fail(const Error& error) {
-  fmt::print(stderr, "holdfast-dynamodb: {}\n", error.message);
+  fmt::print(stderr, "holdfast-dynamodb: {}\n", EscapeLine(error.message));
   const bool wrong =
       error.code == ErrorCode::kInvalidArgument || error.code == ErrorCode::kUnsupported;
   return wrong ? kUsage : error.code == ErrorCode::kCorrupt ? kDamaged : kUnavailable;
@@ -49,7 +50,7 @@ int Check(const keyspace::Keyspace& keyspace) {
     return Fail(checked.error());
   }
   for (const std::string& finding : checked->findings) {
-    fmt::print("{}\n", finding);
+    fmt::print("{}\n", EscapeLine(finding));
   }
   fmt::print("{} tables, {} items, {} entries of indexes: {}\n", checked->tables, checked->items,
              checked->entries,

@@ -527,6 +527,10 @@ void ReplicatedRunner::Publish() {
       stats_.region = annex_->Stats();
     }
     follows_ = !stats_.member->leader_client_address.empty();
+    if (MemberStatus& member = *stats_.member; options_.check_leader) {
+      const bool forwards = member.role == Role::kStandby && member.problem.empty();
+      member.problem += options_.check_leader(forwards ? member.leader_address : "");
+    }
     stats_.accepting_writes = stats_.member->problem.empty();
     stats_.journal_first_index = stats_.member->first_index;
     stats_.journal.appends = stats_.member->appends;

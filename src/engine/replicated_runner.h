@@ -47,6 +47,9 @@ struct ReplicatedOptions {
   std::string data_directory;
   MemberOptions member;
   Duration hand_over_timeout = Seconds(2);  // of Stop
+  // Returns why a standby cannot forward to the leader at this address, or an empty string. It is
+  // called regularly, with an empty address while there is no such leader, and must not block.
+  std::function<std::string(const std::string& address)> check_leader;
   // Of a node in a region; goes together with EngineOptions::regional.
   std::function<Result<std::unique_ptr<Annex>>(const AnnexSite&)> make_annex;
 };

@@ -102,9 +102,12 @@ void HttpCall::Answer(const HttpRequest& request) {
     if (loop().stopping()) {
       return Fail(kStopping);
     }
-    return loop().runner().Stats().accepting_writes
-               ? Reply(TextResponse("ready\n"))
-               : Fail({ErrorCode::kUnavailable, "the log cannot be written", "", ""});
+    // This route has no authentication, so the details are left to the status.
+    const char* why = loop().runner().Replicated()
+                          ? "this node cannot serve; `holdfast status` says why"
+                          : "the log cannot be written";
+    return loop().runner().Stats().accepting_writes ? Reply(TextResponse("ready\n"))
+                                                    : Fail({ErrorCode::kUnavailable, why, "", ""});
   }
   const Status welcome = Welcome(request);
   if (!welcome.ok()) {

@@ -17,6 +17,7 @@
 #include "engine/forwarder.h"
 #include "engine/snapshot_transfer.h"
 #include "holdfast/internal/v1/peer.grpc.pb.h"
+#include "net/grpc_listener.h"
 #include "peers/peer_gate.h"
 #include "rpc/completion.h"
 #include "rpc/open_calls.h"
@@ -213,24 +214,25 @@ class GrpcPeerServer : public PeerServer {
         links_{runner, Service(runner), queue.get(), nullptr, {}} {
     grpc::ServerBuilder builder;
     builder.SetMaxReceiveMessageSize(kFrameBytesMax);
-    builder.AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 1000);
     builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS, 2000);
     builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 1000);
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
-    builder.AddListeningPort(
-        listen, rpc::ServerCredentialsOf(keys_.get(), std::bind_front(&PeerGate::Check, &gate_)),
-        &port_);
+    const Result<int> port = listener_.Listen(
+        listen, builder,
+        rpc::ServerCredentialsOf(keys_.get(), std::bind_front(&PeerGate::Check, &gate_)));
+    port_ = port.ok() ? *port : 0;
     builder.RegisterService(&links_.service);
     builder.SetSyncServerOption(grpc::ServerBuilder::NUM_CQS, 1);
     links_.news = builder.AddCompletionQueue();
-    server_ = builder.BuildAndStart();
+    server_ = port.ok() ? builder.BuildAndStart() : nullptr;
     if (listens()) {
       new ForwardCall(links_);
       thread_ = std::thread([this] {
         pthread_setname_np(pthread_self(), "peers");
         LookForLinks();
       });
+      listener_.Start();
     }
   }
   ~GrpcPeerServer() override {
@@ -261,6 +263,7 @@ class GrpcPeerServer : public PeerServer {
     if (!thread_.joinable()) {
       return;
     }
+    listener_.Stop();
     server_->Shutdown(std::chrono::system_clock::now());
     links_.open.WaitForNone();
     {
@@ -294,6 +297,8 @@ class GrpcPeerServer : public PeerServer {
   Links links_;
   int port_ = 0;
   std::unique_ptr<grpc::Server> server_;
+  net::GrpcListener listener_{
+      {.name = "peers", .priority = net::Priority::kHighest, .send_timeout = Seconds(1)}};
   std::mutex mutex_;
   std::condition_variable changed_;
   bool stopping_ = false;  // under mutex_

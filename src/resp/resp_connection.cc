@@ -135,12 +135,16 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
   if (std::string answer;
       verb == nullptr && AnswerSessionCommand(service, arguments, session_, answer)) {
     Answer([&](RespWriter& writer) { writer.Raw(answer); });
+    if (const auto refused = std::exchange(session_.refused_token, std::nullopt)) {
+      loop().AuditDenial("", "AUTH", "", *refused);
+    }
     closing_ = closing_ || session_.quit;
     SetWaiting(waits_.authentication, session_.caller == nullptr);
     NameSender();
     return;
   }
   if (session_.caller == nullptr) {
+    loop().AuditDenial("", "AUTH", "", {ErrorCode::kUnauthenticated, "no token", "", ""});
     Answer([](RespWriter& writer) { writer.Error("NOAUTH", "authentication required"); });
     return;
   }

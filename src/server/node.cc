@@ -15,6 +15,7 @@
 #include "base/text_file.h"
 #include "core/checks.h"
 #include "etcd/client.h"
+#include "peers/leader_probe.h"
 #include "peers/peer_link.h"
 #include "rpc/tls_context.h"
 #include "server/region_shell.h"
@@ -282,6 +283,7 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, engine::Cl
     return ports;
   };
   engine::ReplicatedOptions options = OptionsOf(config, engine);
+  options.check_leader = peers::MakeLeaderCheck(queue, clock, *tls);
   if (!config.global_etcd.empty()) {
     Result<RegionSetup> region = RegionSetupOf(config);
     if (!region.ok()) {

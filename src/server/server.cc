@@ -310,6 +310,7 @@ void Server::Refresh() {
   note(front_->ReloadTls());
   note(http_ != nullptr ? http_->ReloadTls() : Status());
   note(peers_ != nullptr ? peers_->ReloadTls() : Status());
+  note(peers_ != nullptr ? ReloadPeerNames(config_source_, *peers_) : Status());
   if (problem != std::exchange(refresh_problem_, problem) && !problem.empty()) {
     log::Error("credentials cannot be read again, the old ones stay error=\"{}\"", problem);
   }
@@ -339,7 +340,7 @@ void RunUntilSignal(Server& server) {
   }
 }
 
-Status RunServer(const Config& config) {
+Status RunServer(const Config& config, ConfigSource source) {
   BlockSignals();
   auto server = Server::Start(config);
   if (!server.ok()) {
@@ -348,6 +349,7 @@ Status RunServer(const Config& config) {
   const std::string& http = (*server)->http_address();
   log::Info("holdfast is ready listen={} http={} data_dir={}", (*server)->address(),
             http.empty() ? "none" : http, config.data_dir);
+  (*server)->SetConfigSource(std::move(source));
   RunUntilSignal(**server);
   return {};
 }

@@ -51,8 +51,10 @@ class Server {
   void Stop();
   // Opens the audit log anew, after a rotation, and does what Refresh does.
   void Reopen();
-  // Reads tokens and certificates again. By one thread.
+  // Reads tokens, certificates and node.peers again. By one thread.
   void Refresh();
+  // Where Refresh finds node.peers. Without a source they stay. By the thread of Refresh.
+  void SetConfigSource(ConfigSource source) { config_source_ = std::move(source); }
 
  private:
   explicit Server(const Config& config) : config_(config) {}
@@ -83,6 +85,7 @@ class Server {
   std::unique_ptr<http::HttpFront> http_;     // null without one
   std::string address_;
   std::string http_address_;
+  ConfigSource config_source_;
   std::string refresh_problem_;
   bool stopped_ = false;
 };
@@ -97,6 +100,6 @@ void BlockSignals();
 void RunUntilSignal(Server& server);
 
 // BlockSignals, Start, a log line when ready, RunUntilSignal.
-Status RunServer(const Config& config);
+Status RunServer(const Config& config, ConfigSource source = {});
 
 }  // namespace holdfast::server

@@ -203,11 +203,10 @@ void AgentSite::Dial(const sidecar::Dial& dial) {
   link->node_life = cluster_.LifeOf(link->node);
   link->life = life_;
   link->end = std::make_unique<relay::ServiceEnd>(relay::ServiceEnd::Setting{
-      .principal = dial.authorization.empty() ? "agent" : dial.authorization,
+      .caller =
+          {dial.authorization.empty() ? "agent" : dial.authorization, auth::Role::kAdmin, {}, {}},
       .cluster = [] { return "cluster"; },
-      .permit = [](bool /*administers*/, const engine::Request& /*request*/) { return Status(); },
-      .may_use = [](const std::string& /*name_space*/) { return true; },
-      .may_see = [](const std::string& /*resource*/) { return true; },
+      .permit = [](const engine::Request& /*request*/) { return Status(); },
       .hub = &hub_,
       .wake = [this, weak = std::weak_ptr(link)] { AtNode(weak.lock(), [] {}); }});
   links_[dial.link] = link;
