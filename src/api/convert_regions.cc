@@ -11,7 +11,7 @@ namespace {
 
 Result<EngineRequest> ReadRegions(v1::DescribeRegionsRequest& /*request*/,
                                   const std::string& /*principal*/) {
-  return EngineRequest(core::Query(core::DescribeRegions{}));
+  return EngineRequest(core::Query(core::DescribeRegions{{}, false, /*detailed=*/true}));
 }
 
 v1::DomainStatus::State StateOf(const core::Domain& domain, const core::RegionsView& view,
@@ -47,6 +47,25 @@ void WriteDomain(const core::Domain& domain, const core::RegionsView& view, v1::
   }
 }
 
+void WriteRegionsDetails(const core::RegionsDetails& details, v1::DescribeRegionsResponse& out) {
+  for (const core::AlarmView& alarm : details.alarms) {
+    v1::RegionAlarm& row = *out.add_alarm_details();
+    row.set_code(alarm.code);
+    row.set_subject(alarm.subject);
+    row.set_message(alarm.message);
+    WriteTime(alarm.since, *row.mutable_since());
+  }
+  for (const core::DomainMove& move : details.moves) {
+    v1::DomainMove& row = *out.add_moves();
+    row.set_domain(move.domain);
+    row.set_epoch(move.epoch);
+    row.set_cause(move.cause);
+    row.set_from_region(move.from);
+    row.set_to_region(move.to);
+    WriteTime(move.at, *row.mutable_at());
+  }
+}
+
 Status WriteRegions(const v1::DescribeRegionsRequest& /*request*/, engine::Reply& reply,
                     v1::DescribeRegionsResponse& response) {
   const auto found = ViewOf<core::RegionsView>(reply, "", "DescribeRegions");
@@ -76,6 +95,9 @@ Status WriteRegions(const v1::DescribeRegionsRequest& /*request*/, engine::Reply
   }
   for (const core::AliasView& alias : view.aliases) {
     (*response.mutable_aliases())[alias.name] = alias.target;
+  }
+  if (view.details.has_value()) {
+    WriteRegionsDetails(*view.details, response);
   }
   return {};
 }

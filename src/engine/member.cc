@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/id.h"
 #include "base/log.h"
+#include "core/domains/domains.h"
 
 namespace holdfast::engine {
 namespace {
@@ -90,7 +91,22 @@ std::string Member::WhyNowhere() const {
   if (refusing_) {
     return "etcd does not commit (" + last_failure_ + "); nothing was done";
   }
+  if (LacksRegionSettings()) {
+    return "no node leads, and " + ExplainRegionSettings() + "; nothing was done";
+  }
   return "no node leads; nothing was done";
+}
+
+// Such a leader would not renew in the global tier, so the region would lose its domains.
+bool Member::LacksRegionSettings() const {
+  return !options_.engine.regional && machine().domains().IsRegion();
+}
+
+std::string Member::ExplainRegionSettings() const {
+  return fmt::format(
+      "this node does not lead because its log is that of region {} and it has no [global] "
+      "settings: restart it with global.region and global.etcd",
+      machine().domains().region());
 }
 
 std::string Member::WhyNotServing() const {
@@ -104,6 +120,9 @@ std::string Member::WhyNotServing() const {
              : IsZero(log_id_) ? "it has not read the log in etcd yet" + etcd
                                : "it reads the log" + etcd;
     case Role::kStandby:
+      if (LacksRegionSettings()) {
+        return ExplainRegionSettings();
+      }
       if (RouteOf() == Route::kNowhere) {
         return "no node leads" + etcd;
       }
@@ -276,6 +295,12 @@ void Member::Advance() {
 }
 
 void Member::ConsiderTakeover() {
+  if (LacksRegionSettings()) {
+    if (!std::exchange(region_settings_logged_, true)) {
+      log::Error("{}", ExplainRegionSettings());
+    }
+    return;
+  }
   const bool silent = known_.epoch.vacant || detector_.Suspects(now_);
   const bool too_early = now_ < takeover_pace_.not_before || !comparison_.done;
   counters_.takeovers_held_back += silent && too_early && !takeover_pace_.held_back ? 1 : 0;

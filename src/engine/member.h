@@ -218,6 +218,9 @@ class Member {
   void ExcuseLeader(bool answered);
   void OnProbe(const etcd::Answer& answer);
   void ConsiderTakeover();
+  // Whether the log is that of a region, and this node was started without a global tier.
+  bool LacksRegionSettings() const;
+  std::string ExplainRegionSettings() const;
   void TakeOver();
   void OnTakeover(const etcd::Answer& answer);
   void OnTail(const etcd::TxnResult& result);
@@ -343,6 +346,7 @@ class Member {
   CallId next_call_ = 1;
   EtcdWatchId next_watch_ = 1;
   bool leaving_ = false;  // it does not take over any more
+  bool region_settings_logged_ = false;
   Beats beats_;
   EngineStats idle_stats_;  // while it does not lead
   MemberCounters counters_;

@@ -30,7 +30,8 @@ void Member::Lead() {
   options.log_time = follower_.time();
   replayer_.reset();
   leading_.emplace(std::move(machine_), follower_.last(), options, now_);
-  leading_->stepping_down = leaving_;
+  // The tail of the log may be what has told this node that the cluster is a region.
+  leading_->stepping_down = leaving_ || LacksRegionSettings();
   BeginAppends(follower_.last_revision());
   BecomeRole(Role::kLeading);
   for (EngineInput& input : std::exchange(pending_, {})) {

@@ -49,6 +49,11 @@ void Router::Take(EngineInput&& input, bool from_peer, EngineOutput& output) {
                                      {}},
                                0});
       } else {
+        if (auto* regions = std::get_if<core::DescribeRegions>(
+                std::get_if<core::Query>(&input.proposal.request))) {
+          regions->detailed =
+              regions->detailed && member_.LeaderKnows(core::DescribeRegions::kDetailsLevel);
+        }
         forwarder_.Accept(std::move(input), output);
       }
       return;
@@ -59,19 +64,25 @@ void Router::Take(EngineInput&& input, bool from_peer, EngineOutput& output) {
 }
 
 void Router::Flush(EngineOutput& output) {
-  if (link_ != 0 && (member_.RouteOf() != Route::kLeader || address_ != member_.leader_address())) {
+  // State time advances for as long as there is a leader to forward to.
+  const Duration now = member_.machine().now().time_since_epoch();
+  if (link_ != 0 && (member_.RouteOf() != Route::kLeader || address_ != member_.leader_address() ||
+                     handshake_.TimedOut(now))) {
     Break(output);
   }
-  std::string frame = forwarder_.TakeFrame();
-  if (frame.empty()) {
-    return;
-  }
-  if (link_ == 0) {
+  if (link_ == 0 && forwarder_.open() > 0) {
     link_ = next_link_++;
     address_ = member_.leader_address();
     peers_.Connect(link_, address_);
+    peers_.Send(link_, handshake_.Begin(now));
   }
-  peers_.Send(link_, std::move(frame));
+  if (link_ != 0 && handshake_.pending()) {
+    return;
+  }
+  // Without a link, the frame has only requests that were abandoned already.
+  if (std::string frame = forwarder_.TakeFrame(); link_ != 0 && !frame.empty()) {
+    peers_.Send(link_, std::move(frame));
+  }
 }
 
 void Router::Break(EngineOutput& output) {
@@ -81,7 +92,7 @@ void Router::Break(EngineOutput& output) {
 }
 
 void Router::OnFrame(std::uint64_t link, const std::string& frame, EngineOutput& output) {
-  if (link == link_ && !forwarder_.OnFrame(frame, output).ok()) {
+  if (link == link_ && !handshake_.TakeAnswer() && !forwarder_.OnFrame(frame, output).ok()) {
     log::Error("the leader's answers do not decode leader={}", address_);
     Break(output);
   }

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "engine/forwarder.h"
+#include "engine/link_handshake.h"
 #include "engine/member.h"
 #include "engine/ports.h"
 
@@ -31,6 +32,7 @@ class Router {
   Member& member_;
   LeaderPort& peers_;
   Forwarder forwarder_;
+  LinkHandshake handshake_;
   std::uint64_t link_ = 0;  // 0: none
   std::uint64_t next_link_ = 1;
   std::string address_;

@@ -38,18 +38,24 @@ void Abroad::Withdraw(const engine::EngineInput& input, engine::EngineOutput& ou
   }
 }
 
-void Abroad::Flush() {
+void Abroad::Flush(BootTime now, engine::EngineOutput& output) {
   for (auto& [region, way] : ways_) {
-    std::string frame = way.forwarder.TakeFrame();
-    if (frame.empty()) {
-      continue;
+    if (way.handshake.TimedOut(now.time_since_epoch())) {
+      Break(region, output);
     }
-    if (way.link == 0) {
+    if (way.link == 0 && way.forwarder.open() > 0) {
       way.link = ++last_link_;
       port_.Connect(region, way.link,
                     way.addresses[(spread_ + way.tries++) % way.addresses.size()]);
+      port_.Send(region, way.link, way.handshake.Begin(now.time_since_epoch()));
     }
-    port_.Send(region, way.link, std::move(frame));
+    if (way.link != 0 && way.handshake.pending()) {
+      continue;
+    }
+    // Without a link, the frame has only requests that were abandoned already.
+    if (std::string frame = way.forwarder.TakeFrame(); way.link != 0 && !frame.empty()) {
+      port_.Send(region, way.link, std::move(frame));
+    }
   }
 }
 
@@ -68,7 +74,7 @@ Abroad::Ways::iterator Abroad::FindLink(std::uint64_t link) {
 void Abroad::OnFrame(std::uint64_t link, const std::string& frame, BootTime now,
                      engine::EngineOutput& output) {
   const auto found = FindLink(link);
-  if (found == ways_.end()) {
+  if (found == ways_.end() || found->second.handshake.TakeAnswer()) {
     return;
   }
   Way& way = found->second;

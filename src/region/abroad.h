@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "engine/forwarder.h"
+#include "engine/link_handshake.h"
 #include "region/ports.h"
 
 namespace holdfast::region {
@@ -22,7 +23,7 @@ class Abroad {
   // Of a request that was abandoned, or a front that is gone.
   void Withdraw(const engine::EngineInput& input, engine::EngineOutput& output);
   // After every turn.
-  void Flush();
+  void Flush(BootTime now, engine::EngineOutput& output);
   // Ends the link; the next one goes to another node.
   void Break(const std::string& region, engine::EngineOutput& output);
 
@@ -33,6 +34,7 @@ class Abroad {
  private:
   struct Way {
     engine::Forwarder forwarder;
+    engine::LinkHandshake handshake;
     std::vector<std::string> addresses;
     std::size_t tries = 0;
     std::uint64_t link = 0;  // 0: none

@@ -8,6 +8,8 @@
 
 #include "core/hash.h"
 #include "core/validate.h"
+#include "region/alias_state.h"
+#include "region/lost_leases.h"
 
 namespace holdfast::region {
 namespace {
@@ -136,6 +138,11 @@ void Border::Take(EngineInput&& input, Source source, engine::EngineOutput& outp
   }
   const engine::Request& request = input.proposal.request;
   if (!std::visit([](const auto& any) { return core::NeedsRegions(any); }, request)) {
+    if (AliasStateOf(log()) != AliasState::kSettled) {
+      if (const std::string why = WhyNotLocal(request); !why.empty()) {
+        return Refuse(input, AskAgain(why));
+      }
+    }
     return router_.Take(std::move(input), source == Source::kSibling, output);
   }
   if (const std::string* name_space = NamespaceOf(request); name_space != nullptr) {
@@ -147,6 +154,24 @@ void Border::Take(EngineInput&& input, Source source, engine::EngineOutput& outp
     return;
   }
   TakeForRegions(std::move(input), source);
+}
+
+// G13: a name that the log takes for local may have been an alias in state that was lost. The
+// leader decides; a standby forwards. Returns an empty string if the request may go on.
+std::string Border::WhyNotLocal(const engine::Request& request) const {
+  const std::string* name = NamespaceOf(request);
+  if (name == nullptr || member_.RouteOf() != engine::Route::kHere || !IsAboutLocks(request)) {
+    return {};
+  }
+  if (steward_.has_value() && steward_->alias_restorer().has_read_tier()) {
+    return steward_->alias_restorer().WhyNotLocal(*name, clock_.Boot());
+  }
+  // A cluster that is joining for the first time keeps the locks that it has granted.
+  if (!ShowsLostState(log()) && !CanGrant(request)) {
+    return {};
+  }
+  return fmt::format("region {} has not heard from the global tier yet whether {} is an alias",
+                     options_.name, *name);
 }
 
 // False if that has answered it. `replaced`: the name that the request had, if it has another now.
@@ -167,11 +192,33 @@ bool Border::ResolveAlias(EngineInput& input, Source source, std::string& replac
   }
   if (change != nullptr && change->verb == core::NamespaceVerb::kDelete) {
     std::get<core::Command>(request).body = core::SetAlias{{}, alias->first, {}, 0};
+  } else if (const std::string why = WhyAliasesAreNotUsed(); !why.empty()) {
+    Refuse(input, AskAgain(fmt::format("the alias {} may be out of date: {}", *name, why)));
+    return false;
   } else {
     replaced = alias->first;
     const_cast<std::string&>(*name) = alias->second;  // NOLINT: it is a field of `request`
   }
   return true;
+}
+
+// G13. A node that is joining may have loaded a backup, and not yet the entry that says so.
+std::string Border::WhyAliasesAreNotUsed() const {
+  const engine::Role role = member_.role();
+  if ((role == engine::Role::kJoining || role == engine::Role::kFailed) &&
+      !Planted(Bug::kRecoveryForgetsAliases)) {
+    return "this node has not read the log";
+  }
+  switch (AliasStateOf(log())) {
+    case AliasState::kNotJoined:
+      return "this region has lost state: run `holdfast region recover`";
+    case AliasState::kUnconfirmed:
+      return AliasRestorer::kConfirmationAdvice;
+    case AliasState::kRestoring:
+    case AliasState::kSettled:
+      break;
+  }
+  return {};
 }
 
 void Border::TakeForDomain(EngineInput&& input, Source source, std::string_view domain) {
@@ -287,7 +334,7 @@ void Border::Advance() {
   if (steward_.has_value() && steward_->Advance(now)) {
     may_have_lapsed_ = true;
   }
-  abroad_.Flush();
+  abroad_.Flush(now, own_);
 }
 
 // A log that stands still cannot say that a domain has gone, or an alias.
@@ -397,6 +444,9 @@ void Border::Judge(const Open& open, engine::Reply& reply, BootTime now) {
   }
   if (steward_.has_value() && steward_->Serves(home.domain, home.epoch, now)) {
     reply.index += IndexBase(home.epoch);
+    if (auto* outcome = std::get_if<core::Outcome>(&reply.answer)) {
+      ExplainLostLease(member_.machine(), steward_->tier(), home.domain, *outcome);
+    }
     return;
   }
   ++ledger_.counts.answers_withheld;

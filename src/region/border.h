@@ -61,6 +61,8 @@ class Border : public engine::Annex {
   void Follow();
   void ShowWatchers() const;
   bool ResolveAlias(engine::EngineInput& input, engine::Source source, std::string& replaced);
+  std::string WhyNotLocal(const engine::Request& request) const;
+  std::string WhyAliasesAreNotUsed() const;
   bool IsStillAlias(const std::string& name, const engine::Home& home, BootTime now) const;
   void TakeForDomain(engine::EngineInput&& input, engine::Source source, std::string_view domain);
   void TakeForUnknownDomain(engine::EngineInput&& input, engine::Source source,

@@ -48,11 +48,17 @@ void Neighbours::Hail(const core::World& world, BootTime now) {
 void Neighbours::OnHail(const std::string& region, const core::World& world, engine::Reply& reply,
                         BootTime sent, BootTime now) {
   constexpr int kValiditiesCompared = 10;
+  constexpr int kFailuresMax = 1000;
   Neighbour& neighbour = neighbours_[region];
   const core::RegionsView* view = RegionsIn(reply);
   neighbour.hailing = false;
   neighbour.answers = view != nullptr && view->region == region && view->world.id == world.id;
-  neighbour.silent = std::exchange(neighbour.failed, !neighbour.answers) && !neighbour.answers;
+  const core::NeighbourView* us = view != nullptr && neighbour.answers
+                                      ? core::FindNamed(view->steward.neighbours, own_)
+                                      : nullptr;
+  neighbour.failures = neighbour.answers ? 0 : std::min(neighbour.failures + 1, kFailuresMax);
+  neighbour.reverse_failures =
+      us == nullptr || us->answers ? 0 : std::min(neighbour.reverse_failures + 1, kFailuresMax);
   if (view == nullptr || !neighbour.answers) {
     return;
   }

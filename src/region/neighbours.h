@@ -35,8 +35,8 @@ class Neighbours {
  public:
   struct Neighbour {
     bool answers = false;
-    bool silent = false;  // twice in a row, which a change of its leaders does not explain
-    bool failed = false;
+    int failures = 0;          // hails in a row that it has not answered
+    int reverse_failures = 0;  // answers in a row which said that it cannot reach this region
     Duration round_trip{};
     ClockComparison clock;
     std::pair<Id128, std::uint64_t> leader;  // whose clock that is: its log and epoch

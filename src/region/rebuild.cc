@@ -102,6 +102,7 @@ void Rebuild(const Survey& survey, const Tier& tier, Duration validity, Draft& d
     if (!complete || !IsWithItsOwner(survey, newest)) {
       BeginEpochAfterLoss(domain, highest);
       domain.epoch += complete ? 0 : kEpochsOfTheUnknown;
+      draft.RecordMove(name, core::move_cause::kRecovery, domain.owner);
     }
   }
 }

@@ -94,9 +94,14 @@ bool Steward::Advance(BootTime now) {
     trouble_ = fmt::format("global.region is {} at this node, and its log is that of region {}",
                            options_.name, log().region());
   }
-  Draft draft(fresh_);
+  Draft draft(fresh_, options_.name, member_.machine().wall());
   RunErrands(draft, now);
-  TellAlarms(now);
+  alarms_.Update(Alarms(now), member_.machine().wall(), trouble_);
+  // Local names wait for the first answer of the tier (G13), so that must not wait for the level.
+  if (AliasStateOf(log()) == AliasState::kNotJoined && condition_ == Condition::kUnread &&
+      call_.id == 0 && now >= not_before_) {
+    Send(draft, now);
+  }
   // A region whose log does not commit serves nothing, and must not keep others from it.
   if (!RaiseLevel(now) || now - committed_at_ > V() / 2) {
     return true;
@@ -106,6 +111,9 @@ bool Steward::Advance(BootTime now) {
     return true;
   }
   neighbours_.Hail(log().world(), now);
+  if (condition_ == Condition::kSound) {
+    alias_restorer_.Advance(now);
+  }
   if (call_.id != 0 || learning_ || now < not_before_) {
     return true;
   }
@@ -142,7 +150,7 @@ void Steward::Sign(Draft& draft) {
   RegionRecord& own = draft.EditRegion(options_.name);
   own.leader_epoch = leader_epoch_;
   own.beat = beat_;
-  own.seen = world.era == fresh_.roll.record.era ? world.revision : 0;
+  own.seen = world.era == fresh_.roll.record.era ? std::max<etcd::Revision>(world.revision, 0) : 0;
   own.region.log_id = member_.log_id();
   for (const core::Region& region : world.regions) {
     own.region.roll = std::max(own.region.roll, region.number);
@@ -185,7 +193,8 @@ void Steward::Send(Draft& draft, BootTime now) {
   renew_at_ = now + V() / 4;
   const bool patient = now - call_.first_sent >= V() && call_.attempts % 3 == 0;
   port_.Send(call_.id,
-             draft.empty() || overtaken ? Probe(options_.prefix) : draft.Finish(options_.prefix),
+             draft.empty() || overtaken ? Probe(options_.prefix, options_.name)
+                                        : draft.Finish(options_.prefix),
              patient ? V() / 2 : std::clamp<Duration>(2 * commit_time_, V() / 6, V() / 2));
 }
 
@@ -213,8 +222,13 @@ void Steward::OnAnswer(std::uint64_t call, const etcd::Answer& answer, BootTime 
     condition_ = Condition::kForeign;
     trouble_ = "the global tier cannot be read: " + tier.error().message;
   }
+  alias_restorer_.OnTierRead(read_, read_.FindRegion(options_.name),
+                             condition_ != Condition::kLost && condition_ != Condition::kForeign);
   const Call done = std::exchange(call_, {});
   const std::uint64_t beat = beat_++;
+  if (condition_ == Condition::kRemoved && log().IsRegion()) {
+    LogWorld(std::nullopt, now);  // from then on, nodes without [global] may lead this cluster
+  }
   if (condition_ != Condition::kSound) {
     steady_since_.reset();
     return;
@@ -226,8 +240,19 @@ void Steward::OnAnswer(std::uint64_t call, const etcd::Answer& answer, BootTime 
     sent = result->succeeded || Planted(Bug::kValidityFromRetry) ? done.sent : done.first_sent;
   }
   renew_at_ = sent.has_value() ? *sent + V() / 4 : now;
+  LogWorld(sent, now);
+}
+
+// Logs the tier's last answer unless the log has it already, and then counts it.
+void Steward::LogWorld(std::optional<BootTime> sent, BootTime now) {
   core::World world = read_.ToWorld();
-  if (world.SaysTheSame(log().world())) {
+  if (!alias_restorer_.MarkWorld(world, now)) {
+    renew_at_ = now + kPauseAfterFailure;
+    return;
+  }
+  const bool same_alias_state = std::min<etcd::Revision>(world.revision, 0) ==
+                                std::min<etcd::Revision>(log().world().revision, 0);
+  if (world.SaysTheSame(log().world()) && same_alias_state) {
     Count(world, sent, now);
     return;
   }
@@ -458,54 +483,52 @@ std::string Steward::WhyNotSound() const {
   return trouble_;
 }
 
-// Their words do not change while their cause lasts.
-std::vector<std::string> Steward::Alarms(BootTime now) const {
-  std::vector<std::string> alarms;
-  const bool passing = condition_ == Condition::kSound || condition_ == Condition::kUnread ||
-                       condition_ == Condition::kNew;
-  if (!passing) {
-    alarms.push_back(WhyNotSound());
-  } else if (!IsRenewed(now) && now - began_at_ >= V() / 2) {
-    alarms.push_back(member_.machine().feature_level() < core::DomainMessages::kFirstLevel
-                         ? WhyNotSound()
-                         : "the global tier does not answer");
+// Null if the condition is normal, or passes by itself.
+const char* Steward::AlarmCodeOfCondition() const {
+  switch (condition_) {
+    case Condition::kNameTaken:
+      return "NAME_TAKEN";
+    case Condition::kRemoved:
+      return "REGION_REMOVED";
+    case Condition::kLost:
+      return "TIER_LOST_STATE";
+    case Condition::kForeign:
+      return "TIER_UNUSABLE";
+    case Condition::kDeposed:
+      return "LEADER_DEPOSED";
+    case Condition::kUnread:
+    case Condition::kNew:
+    case Condition::kSound:
+      break;
   }
-  if (V() != options_.validity) {
-    alarms.push_back(fmt::format("global.validity is {} at this node; the tier's {} holds",
-                                 FormatDuration(options_.validity), FormatDuration(V())));
-  }
-  for (const etcd::EndpointHealth& voter : ledger_.voters) {
-    if (!voter.answers) {
-      alarms.push_back(
-          fmt::format("voter {} of the global tier does not answer: no region may be lost now",
-                      voter.endpoint));
-    } else if (!voter.problem.empty()) {
-      alarms.push_back(fmt::format("voter {}: {}", voter.endpoint, voter.problem));
-    }
-  }
-  for (const core::Region& region : log().world().regions) {
-    const Neighbours::Neighbour* neighbour = neighbours_.Find(region.name);
-    if (neighbour != nullptr && neighbour->silent) {
-      alarms.push_back("region " + region.name + " does not answer: there is no failsafe now");
-    }
-    if (neighbour != nullptr && neighbour->clock.differs()) {
-      alarms.push_back("the clocks here and in region " + region.name +
-                       " differ by more than 2 %: its domains are not taken over by themselves");
-    }
-  }
-  return alarms;
+  return nullptr;
 }
 
-void Steward::TellAlarms(BootTime now) {
-  const std::vector<std::string> before = std::exchange(alarms_told_, Alarms(now));
-  for (const std::string& alarm : alarms_told_) {
-    if (std::find(before.begin(), before.end(), alarm) == before.end()) {
-      log::Error("{} error=\"{}\"", alarm, trouble_ == alarm ? "" : trouble_);
+// Their words do not change while their cause lasts.
+AlarmList Steward::Alarms(BootTime now) const {
+  AlarmList alarms;
+  if (const char* code = AlarmCodeOfCondition(); code != nullptr) {
+    alarms.push_back({code, {}, WhyNotSound()});
+  } else if (!IsRenewed(now) && now - began_at_ >= V() / 2) {
+    alarms.push_back(
+        member_.machine().feature_level() < core::DomainMessages::kFirstLevel
+            ? core::AlarmView{"FEATURE_LEVEL_TOO_LOW", {}, WhyNotSound()}
+            : core::AlarmView{"TIER_UNREACHABLE", {}, "the global tier does not answer"});
+  }
+  if (V() != options_.validity) {
+    alarms.push_back({"VALIDITY_MISMATCH",
+                      {},
+                      fmt::format("global.validity is {} at this node; the tier's {} holds",
+                                  FormatDuration(options_.validity), FormatDuration(V()))});
+  }
+  AddVoterAlarms(ledger_.voters, alarms);
+  for (const core::Region& region : log().world().regions) {
+    if (const Neighbours::Neighbour* neighbour = neighbours_.Find(region.name)) {
+      AddNeighbourAlarms(region.name, *neighbour, IsAlive(region.name, now), alarms);
     }
   }
-  if (!before.empty() && alarms_told_.empty()) {
-    log::Info("this region has no alarm any more");
-  }
+  AddAliasAlarms(alias_restorer_, now, alarms);
+  return alarms;
 }
 
 void Steward::Complete(core::RegionsView& view, BootTime now) const {
@@ -517,7 +540,14 @@ void Steward::Complete(core::RegionsView& view, BootTime now) const {
                   .era = progress.first,
                   .revision = progress.second,
                   .renewed = IsRenewed(now) && condition_ == Condition::kSound,
-                  .alarms = Alarms(now)};
+                  .alarms = {}};
+  AlarmList alarms = alarms_.WithStartTimes(Alarms(now), member_.machine().wall());
+  for (const core::AlarmView& alarm : alarms) {
+    view.steward.alarms.push_back(alarm.message);
+  }
+  if (view.details.has_value()) {
+    view.details = {std::move(alarms), read_.RecentMoves()};
+  }
   for (core::AdoptedView& adopted : view.adopted) {
     if (const auto validity = validity_.find(adopted.name);
         validity != validity_.end() && validity->second.epoch == adopted.epoch) {
@@ -525,7 +555,8 @@ void Steward::Complete(core::RegionsView& view, BootTime now) const {
       adopted.by_promises = now >= validity->second.renewed_until && now < validity->second.until();
     }
   }
-  for (const core::Region& region : view.world.regions) {
+  // Also in the answer to a hail, which tells the other region whether this one reaches it.
+  for (const core::Region& region : log().world().regions) {
     if (const Neighbours::Neighbour* neighbour = neighbours_.Find(region.name)) {
       view.steward.neighbours.push_back({region.name, neighbour->answers, neighbour->round_trip,
                                          StillFor(RegionSighting(region.name), now)});
@@ -534,7 +565,7 @@ void Steward::Complete(core::RegionsView& view, BootTime now) const {
 }
 
 void Steward::Complete(engine::RegionStats& stats, BootTime now) const {
-  stats.alarms = alarms_told_.size();
+  stats.alarms = alarms_.size();
   if (renewed_at_.has_value()) {
     stats.validity_left = std::max(*renewed_at_ + core::Shrunk(V()) - kMargin - now, Duration{});
   }

@@ -1,6 +1,6 @@
 // A region's affairs with the global tier, for as long as one node leads it: renewals and the
 // validity that they earn, both gates, planned moves, the failsafe, and what operators ask.
-// docs/REGIONS.md has the rules, G1 to G12.
+// docs/REGIONS.md has the rules, G1 to G13.
 //
 // One transaction is on its way at a time. Each is a renewal, with whatever else is due, and reads
 // everything; what it shows is in the log before any of it counts:
@@ -22,6 +22,9 @@
 #include "core/domains/domains.h"
 #include "engine/annex.h"
 #include "engine/member.h"
+#include "region/alarms.h"
+#include "region/alias_recorder.h"
+#include "region/alias_restorer.h"
 #include "region/courier.h"
 #include "region/neighbours.h"
 #include "region/ports.h"
@@ -69,6 +72,9 @@ class Steward {
   void Wake() { wake_at_ = BootTime{}; }
 
   std::uint64_t leader_epoch() const { return leader_epoch_; }
+  // The tier's last answer.
+  const Tier& tier() const { return read_; }
+  const AliasRestorer& alias_restorer() const { return alias_restorer_; }
   // Adds what the log does not know.
   void Complete(core::RegionsView& view, BootTime now) const;
   void Complete(engine::RegionStats& stats, BootTime now) const;
@@ -115,7 +121,9 @@ class Steward {
     bool acted = false;    // something was sent or logged for it: it may have been done
     bool waiting = false;  // for the answer to that, which may leave `answer`
     bool logged = false;   // the log has done its part
+    bool audited = false;  // the log has a command that names who asked for it
     std::optional<Answer> answer = {};
+    std::optional<Answer> alias_answer = {};  // of the log; held back until the tier has the result
   };
 
   const core::Domains& log() const { return member_.machine().domains(); }
@@ -131,13 +139,14 @@ class Steward {
   Condition JudgeOwnRecord(const Tier& tier) const;
   bool HasLostState(const Tier& tier) const;
   void Adopt(Tier tier, BootTime now);
+  void LogWorld(std::optional<BootTime> sent, BootTime now);
   void NoteSightings(BootTime now);
   void Count(const core::World& world, std::optional<BootTime> sent, BootTime now);
   void KeepValid(BootTime now);
   Validity& ValidityOf(const core::DomainEpoch& domain);
   std::vector<core::DomainEpoch> Adopted() const;
-  std::vector<std::string> Alarms(BootTime now) const;
-  void TellAlarms(BootTime now);
+  const char* AlarmCodeOfCondition() const;
+  AlarmList Alarms(BootTime now) const;
 
   // steward_gates.cc
   void Plan(Draft& draft, BootTime now);
@@ -153,12 +162,15 @@ class Steward {
 
   // steward_namespaces.cc
   void TidyNamespaces(Draft& draft, const core::Domain& domain, BootTime now);
-  std::optional<Answer> Run(Errand& errand, const core::ChangeNamespace& change, Draft& draft);
+  std::optional<Answer> Run(Errand& errand, const core::ChangeNamespace& change, Draft& draft,
+                            BootTime now);
+  std::optional<Answer> Audit(Errand& errand, const core::ChangeNamespace& change, BootTime now);
   std::optional<Answer> Create(const Errand& errand, const core::ChangeNamespace& change,
                                Draft& draft) const;
   std::optional<Answer> Set(const core::ChangeNamespace& change, Draft& draft) const;
   std::optional<Answer> Delete(Errand& errand);
   std::optional<Answer> Run(Errand& errand, core::SetAlias& alias, Draft& draft, BootTime now);
+  bool RaiseTargetFloor(Errand& errand, core::SetAlias& alias, Draft& draft, BootTime now);
   const core::DomainNamespace* FindLogged(const std::string& name_space) const;
   // Whether the log knows it already.
   bool RaiseFloor(Draft& draft, const std::string& domain, core::Token floor) const;
@@ -180,6 +192,7 @@ class Steward {
 
   // steward_recover.cc
   std::optional<core::Steered> Recover(const core::SteerRegions& steer, Draft& draft, BootTime now);
+  core::Steered FinishRecovery(bool confirms_aliases, BootTime now);
   std::optional<core::Steered> Reclaim(Draft& draft, BootTime now) const;
   std::optional<core::Steered> RebuildTier(const core::SteerRegions& steer, Draft& draft,
                                            BootTime now);
@@ -233,7 +246,9 @@ class Steward {
   Survey survey_;
   std::map<std::string, bool> surveyed_;  // whether the answer, or its failure, is there
   BootTime survey_at_{};
-  std::vector<std::string> alarms_told_;
+  ActiveAlarms alarms_;
+  AliasRecorder alias_recorder_{member_, courier_, read_};
+  AliasRestorer alias_restorer_{member_, courier_};
 };
 
 // The keys of Steward::sightings_.

@@ -89,6 +89,7 @@ void Steward::RunErrands(Draft& draft, BootTime now) {
     }
     courier_.Answer(errand.from, {0, std::move(*answer)});
     errands_.pop_front();
+    alias_recorder_.Cancel();
   }
 }
 
@@ -110,7 +111,7 @@ std::optional<Steward::Answer> Steward::Run(Errand& errand, Draft& draft, BootTi
   if (auto* alias = std::get_if<core::SetAlias>(&errand.command.body); alias != nullptr) {
     return Run(errand, *alias, draft, now);
   }
-  return Run(errand, std::get<core::ChangeNamespace>(errand.command.body), draft);
+  return Run(errand, std::get<core::ChangeNamespace>(errand.command.body), draft, now);
 }
 
 std::optional<core::Steered> Steward::Steer(Errand& errand, const core::SteerRegions& steer,

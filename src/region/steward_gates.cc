@@ -30,6 +30,9 @@ void Steward::Plan(Draft& draft, BootTime now) {
   if (condition_ != Condition::kSound) {
     return;
   }
+  if (AliasStateOf(log()) == AliasState::kSettled) {
+    alias_recorder_.Plan(draft, now);
+  }
   const bool tidies = now >= tidy_at_;
   tidy_at_ = tidies ? now + V() / 4 : tidy_at_;
   const bool welcome = IsWelcome(options_.name);
@@ -74,6 +77,7 @@ void Steward::Join(Draft& draft) {
   own.region.reborn = own.removed;
   own.region.number = ++roll.last_number;
   own.removed = false;
+  own.aliases_recorded = own.aliases_recorded || alias_restorer_.has_record();
 }
 
 // G11: whoever asks for promises asks this region too. Those that joined later have seen it.
@@ -126,6 +130,9 @@ void Steward::PassGateOne(Draft& draft, const core::Domain& domain) const {
   BeginEpochAfterLoss(taken, domain.released || owner == nullptr ? 0 : owner->region.ceiling);
   taken.owner = options_.name;
   taken.promoted = !domain.released;
+  draft.RecordMove(domain.name,
+                   domain.released ? core::move_cause::kPlannedMove : core::move_cause::kPromotion,
+                   domain.owner);
   if (domain.released) {
     for (core::DomainNamespace& entry : taken.namespaces) {
       entry.block = {};

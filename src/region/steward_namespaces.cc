@@ -53,7 +53,7 @@ void Steward::TidyNamespaces(Draft& draft, const core::Domain& domain, BootTime 
 }
 
 std::optional<Steward::Answer> Steward::Run(Errand& errand, const core::ChangeNamespace& change,
-                                            Draft& draft) {
+                                            Draft& draft, BootTime now) {
   const core::Domain* domain = fresh_.FindDomain(DomainName(change.name));
   if (domain != nullptr && (domain->owner != options_.name || domain->released)) {
     return Undone(errand, "domain " + domain->name + " is not with this region any more");
@@ -67,6 +67,10 @@ std::optional<Steward::Answer> Steward::Run(Errand& errand, const core::ChangeNa
     tidy_at_ = BootTime{};
     return std::nullopt;  // the tier is
   }
+  if (!errand.audited &&
+      (change.verb != core::NamespaceVerb::kDelete || FindLogged(change.name) == nullptr)) {
+    return Audit(errand, change, now);
+  }
   switch (change.verb) {
     case core::NamespaceVerb::kCreate:
       return Create(errand, change, draft);
@@ -76,6 +80,39 @@ std::optional<Steward::Answer> Steward::Run(Errand& errand, const core::ChangeNa
       break;
   }
   return Delete(errand);
+}
+
+// A change of the tier reaches the log in a LearnWorld, which names nobody. So the command itself
+// is logged first, where it changes nothing, and no change can be missing from the audit log.
+std::optional<Steward::Answer> Steward::Audit(Errand& errand, const core::ChangeNamespace& change,
+                                              BootTime now) {
+  if (change.verb != core::NamespaceVerb::kDelete) {
+    Draft unused(fresh_, options_.name, {});
+    std::optional<Answer> answer = change.verb == core::NamespaceVerb::kCreate
+                                       ? Create(errand, change, unused)
+                                       : Set(change, unused);
+    if (!answer.has_value() && !IsRenewed(now)) {
+      return std::nullopt;  // the tier would not take the change
+    }
+    const auto* changed =
+        answer.has_value()
+            ? std::get_if<core::NamespaceChanged>(std::get_if<core::Outcome>(&*answer))
+            : nullptr;
+    if (answer.has_value() &&
+        (changed == nullptr || changed->result == core::NamespaceResult::kLimit)) {
+      return answer;  // the log cannot tell that the change is refused, and would record a success
+    }
+  }
+  courier_.Log({errand.command.principal, {}, change},
+               Await(errand, [this](Errand& asked, engine::Reply& reply) {
+                 asked.acted = false;
+                 asked.audited = true;
+                 if (const auto* error = std::get_if<Error>(&reply.answer)) {
+                   asked.answer =
+                       Undone(asked, "its log has not taken the command (" + error->message + ")");
+                 }
+               }));
+  return std::nullopt;
 }
 
 // The first namespace of a domain makes the domain.
@@ -103,6 +140,7 @@ std::optional<Steward::Answer> Steward::Create(const Errand& errand,
   if (present == nullptr) {
     domain.epoch = 1;
     domain.owner = options_.name;
+    draft.RecordMove(domain.name, core::move_cause::kCreated, {});
     draft.EditRoll();  // so that two regions cannot both make the last one that fits
     // A tier that was rebuilt without some region may have forgotten a domain of this name.
     for (const auto& [name, stored] : fresh_.regions) {
@@ -150,6 +188,7 @@ std::optional<Steward::Answer> Steward::Delete(Errand& errand) {
   if (FindLogged(name) == nullptr) {
     return Changed(errand.logged ? core::NamespaceResult::kOk : core::NamespaceResult::kNotFound);
   }
+  errand.audited = true;
   core::Command command = errand.command;
   command.name_space = name;
   command.domain_epoch = log().Find(DomainName(name))->epoch;
@@ -177,44 +216,81 @@ bool Steward::RaiseFloor(Draft& draft, const std::string& domain, core::Token fl
 }
 
 // Resources have seen the tokens of the local namespace, so those of the domain are put above them
-// first, with room for what this region grants meanwhile.
+// first, with room for what this region grants meanwhile. Returns whether that is done.
+bool Steward::RaiseTargetFloor(Errand& errand, core::SetAlias& alias, Draft& draft, BootTime now) {
+  constexpr core::Token kRoom = core::Token{1} << 22U;
+  if (errand.logged) {
+    return true;
+  }
+  const core::Domain* domain = core::FindNamed(log().world().domains, core::DomainOf(alias.target));
+  alias.floor = alias.floor != 0 ? alias.floor : member_.machine().last_token() + kRoom;
+  const core::Region* home = core::FindNamed(log().world().regions, domain->owner);
+  if (home == nullptr || home->name == options_.name) {
+    return RaiseFloor(draft, domain->name, alias.floor);
+  }
+  core::SteerRegions raise;
+  raise.verb = core::SteerVerb::kRaiseFloor;
+  raise.domain = domain->name;
+  raise.floor = alias.floor;
+  courier_.Send(*home, core::Command{errand.command.principal, {}, raise}, now + V(),
+                Await(errand, [this](Errand& asked, engine::Reply& reply) {
+                  const auto* steered = OutcomeIn<core::Steered>(reply);
+                  asked.acted = false;
+                  asked.logged = steered != nullptr && steered->result == core::SteerResult::kDone;
+                  if (!asked.logged) {
+                    asked.answer = Undone(asked, "the region of the domain has not agreed");
+                  }
+                }));
+  return false;
+}
+
+// G13: the tier hears of a change before the log applies it, and has the result before the answer.
 std::optional<Steward::Answer> Steward::Run(Errand& errand, core::SetAlias& alias, Draft& draft,
                                             BootTime now) {
-  constexpr core::Token kRoom = core::Token{1} << 22U;
-  if (alias.target.empty() && renewed_at_.value_or(BootTime{}) < errand.arrived) {
+  const AliasState state = AliasStateOf(log());
+  const bool recorded = state == AliasState::kSettled;
+  if (errand.alias_answer.has_value()) {
+    if (recorded && !alias_recorder_.IsRecorded(alias.name)) {
+      return std::nullopt;
+    }
+    return std::move(errand.alias_answer);
+  }
+  if (state == AliasState::kRestoring && !alias_restorer_.NeedsConfirmation()) {
+    return Undone(errand,
+                  "its aliases are still being restored, as `holdfast region status` shows");
+  }
+  if (state == AliasState::kNotJoined || alias_recorder_.IsBusy()) {
+    return std::nullopt;
+  }
+  const bool removes = alias.target.empty();
+  if (removes && renewed_at_.value_or(BootTime{}) < errand.arrived) {
     renew_at_ = now;  // local tokens are to go on above all ceilings, as those are now
     return std::nullopt;
   }
-  const core::Domain* domain = core::FindNamed(log().world().domains, core::DomainOf(alias.target));
-  if (!errand.logged && !alias.target.empty() && FindLogged(alias.target) != nullptr) {
-    alias.floor = alias.floor != 0 ? alias.floor : member_.machine().last_token() + kRoom;
-    const core::Region* home = core::FindNamed(log().world().regions, domain->owner);
-    if (home != nullptr && home->name != options_.name) {
-      core::SteerRegions raise;
-      raise.verb = core::SteerVerb::kRaiseFloor;
-      raise.domain = domain->name;
-      raise.floor = alias.floor;
-      courier_.Send(*home, core::Command{errand.command.principal, {}, raise}, now + V(),
-                    Await(errand, [this](Errand& asked, engine::Reply& reply) {
-                      const auto* steered = OutcomeIn<core::Steered>(reply);
-                      asked.acted = false;
-                      asked.logged =
-                          steered != nullptr && steered->result == core::SteerResult::kDone;
-                      if (!asked.logged) {
-                        asked.answer = Undone(asked, "the region of the domain has not agreed");
-                      }
-                    }));
-      return std::nullopt;
-    }
-    if (!RaiseFloor(draft, domain->name, alias.floor)) {
-      return std::nullopt;
-    }
-    // The floor has raised this log's own tokens: they are the domain's.
-    alias.floor = core::kTokenMax;
+  const bool has_target = !removes && FindLogged(alias.target) != nullptr;
+  if (has_target && !RaiseTargetFloor(errand, alias, draft, now)) {
+    return std::nullopt;
   }
-  courier_.Log(errand.command, Await(errand, [](Errand& asked, engine::Reply& reply) {
-                 asked.answer = std::move(reply.answer);
-               }));
+  if (recorded && (log().aliases().contains(alias.name) ? removes : has_target)) {
+    if (!removes && read_.aliases.record.entries.size() >= AliasRecorder::kEntriesMax &&
+        !errand.acted) {
+      return Changed(core::NamespaceResult::kLimit);
+    }
+    errand.acted = true;
+    if (!alias_recorder_.Announce(alias, renewed_at_.value_or(BootTime{}), now)) {
+      renew_at_ = now;
+      return std::nullopt;
+    }
+  }
+  core::Command command = errand.command;
+  if (has_target && !errand.logged) {
+    // The domain is this region's, so its floor has raised this log's own tokens.
+    std::get<core::SetAlias>(command.body).floor = core::kTokenMax;
+  }
+  alias_recorder_.Log(std::move(command), Await(errand, [](Errand& asked, engine::Reply& reply) {
+                        const bool failed = std::holds_alternative<Error>(reply.answer);
+                        (failed ? asked.answer : asked.alias_answer) = std::move(reply.answer);
+                      }));
   return std::nullopt;
 }
 

@@ -21,8 +21,7 @@ std::optional<core::Steered> Steward::Recover(const core::SteerRegions& steer, D
       if (!IsRenewed(now) || !trouble_.empty()) {
         return std::nullopt;  // what it was, it may be no longer
       }
-      return core::Steered{core::SteerResult::kDone,
-                           "region " + options_.name + " renews in a sound global tier"};
+      return FinishRecovery(steer.force, now);
     case Condition::kUnread:
     case Condition::kNew:
     case Condition::kForeign:
@@ -30,6 +29,27 @@ std::optional<core::Steered> Steward::Recover(const core::SteerRegions& steer, D
       break;
   }
   return core::Steered{core::SteerResult::kRefused, WhyNotSound()};
+}
+
+// Aliases that have to wait do not hold up the answer; their alarms last until they are restored.
+core::Steered Steward::FinishRecovery(bool confirms_aliases, BootTime now) {
+  if (confirms_aliases) {
+    alias_restorer_.Confirm();
+  }
+  if (alias_restorer_.HasWorkDue(now)) {
+    renew_at_ = now;
+    return {core::SteerResult::kPending, "the aliases are being restored"};
+  }
+  std::string message = "region " + options_.name + " renews in a sound global tier";
+  AlarmList alarms;
+  AddAliasAlarms(alias_restorer_, now, alarms);
+  if (!alarms.empty()) {
+    message += "; " + alarms.front().message;
+  }
+  if (alarms.size() > 1) {
+    message += fmt::format("; `holdfast region status` lists {} more names", alarms.size() - 1);
+  }
+  return {core::SteerResult::kDone, std::move(message)};
 }
 
 // This log takes the place of the one that had its name, as another region would take its domains.
@@ -47,6 +67,7 @@ std::optional<core::Steered> Steward::Reclaim(Draft& draft, BootTime now) const 
   for (const auto& [name, stored] : fresh_.domains) {
     if (stored.record.owner == options_.name && !stored.record.released) {
       BeginEpochAfterLoss(draft.EditDomain(name), own.region.ceiling);
+      draft.RecordMove(name, core::move_cause::kRecovery, options_.name);
     }
   }
   return std::nullopt;

@@ -1,7 +1,9 @@
 #include "region/tier.h"
 
+#include <algorithm>
 #include <set>
 
+#include "base/check.h"
 #include "core/domains/messages.h"
 #include "journal/etcd_layout.h"
 
@@ -20,13 +22,17 @@ std::string DomainKey(const std::string& prefix, const std::string& name) {
   return prefix + "/domain/" + name;
 }
 
-// Only these three kinds: the prefix may be that of a region's log as well.
-std::vector<etcd::Operation> ReadAll(const std::string& prefix) {
+std::string AliasKey(const std::string& prefix, const std::string& region) {
+  return prefix + "/aliases/" + region;
+}
+
+// Only these kinds: the prefix may be that of a region's log as well.
+std::vector<etcd::Operation> ReadAll(const std::string& prefix, const std::string& region) {
   const auto all = [](const std::string& begin) {
     return etcd::Get{.key = begin, .end = etcd::PrefixEnd(begin)};
   };
   return {etcd::Get{.key = RollKey(prefix), .end = {}}, all(RegionKey(prefix, "")),
-          all(DomainKey(prefix, ""))};
+          all(DomainKey(prefix, "")), etcd::Get{.key = AliasKey(prefix, region), .end = {}}};
 }
 
 template <typename Record>
@@ -56,7 +62,9 @@ Result<Tier> Tier::Read(const std::string& prefix, const etcd::TxnResult& result
   tier.revision = result.revision;
   for (const std::vector<etcd::KeyValue>& found : result.gets) {
     for (const etcd::KeyValue& pair : found) {
-      if (const Status taken = tier.Take(prefix, pair); !taken.ok()) {
+      const Status taken = pair.key.starts_with(AliasKey(prefix, "")) ? Decode(pair, tier.aliases)
+                                                                      : tier.Take(prefix, pair);
+      if (!taken.ok()) {
         return taken.error();
       }
     }
@@ -79,7 +87,15 @@ Status Tier::Take(const std::string& prefix, const etcd::KeyValue& pair) {
     return Decode(pair, regions[pair.key.substr(begin.size())]);
   }
   if (const std::string begin = DomainKey(prefix, ""); pair.key.starts_with(begin)) {
-    return Decode(pair, domains[pair.key.substr(begin.size())]);
+    Result<DomainRecord> record = etcd::DecodeRecord<DomainRecord>(pair);
+    if (!record.ok()) {
+      return record.error();
+    }
+    const std::string name = pair.key.substr(begin.size());
+    if (pair.mod_revision > domains[name].revision) {
+      domains[name] = {std::move(record->domain), pair.mod_revision};
+      moves[name] = std::move(record->moves);
+    }
   }
   return {};
 }
@@ -107,11 +123,21 @@ core::World Tier::ToWorld() const {
   return world;
 }
 
-etcd::Txn Probe(const std::string& prefix) {
+std::vector<core::DomainMove> Tier::RecentMoves() const {
+  std::vector<core::DomainMove> all;
+  for (const auto& [name, of_domain] : moves) {
+    all.insert(all.end(), of_domain.begin(), of_domain.end());
+  }
+  std::stable_sort(all.begin(), all.end(),
+                   [](const auto& left, const auto& right) { return left.at < right.at; });
+  return all;
+}
+
+etcd::Txn Probe(const std::string& prefix, const std::string& region) {
   const std::string never = prefix + "/never";
   return {.guards = {{never, etcd::Guard::Of::kModified, -1}},
           .then = {etcd::Put{never, {}}},
-          .otherwise = ReadAll(prefix)};
+          .otherwise = ReadAll(prefix, region)};
 }
 
 RollRecord& Draft::EditRoll() {
@@ -137,6 +163,31 @@ core::Domain& Draft::EditDomain(const std::string& name) {
   return at->second;
 }
 
+void Draft::RecordMove(const std::string& domain, const char* cause, const std::string& from) {
+  const auto edited = domains_.find(domain);
+  HF_CHECK(edited != domains_.end(), "a move is recorded for a domain that the draft writes");
+  moves_[domain] = {domain, edited->second.epoch, cause, from, edited->second.owner, wall_};
+}
+
+void Draft::RecordAliases(AliasRecord aliases) {
+  EditRegion(region_).aliases_recorded = true;
+  aliases_ = std::move(aliases);
+}
+
+DomainRecord Draft::RecordOf(const core::Domain& domain) const {
+  DomainRecord record{.domain = domain};
+  if (const auto earlier = tier_.moves.find(domain.name); earlier != tier_.moves.end()) {
+    record.moves = earlier->second;
+  }
+  if (const auto move = moves_.find(domain.name); move != moves_.end()) {
+    record.moves.push_back(move->second);
+  }
+  while (record.moves.size() > DomainRecord::kMovesMax) {
+    record.moves.erase(record.moves.begin());
+  }
+  return record;
+}
+
 etcd::Txn Draft::Finish(const std::string& prefix) const {
   etcd::Txn txn;
   const auto guard = [&](const std::string& key, etcd::Revision revision) {
@@ -156,9 +207,12 @@ etcd::Txn Draft::Finish(const std::string& prefix) const {
   }
   for (const auto& [name, record] : domains_) {
     guard(DomainKey(prefix, name), RevisionIn(tier_.domains, name));
-    txn.then.emplace_back(etcd::Put{DomainKey(prefix, name), etcd::EncodeRecord(record)});
+    txn.then.emplace_back(etcd::Put{DomainKey(prefix, name), etcd::EncodeRecord(RecordOf(record))});
   }
-  txn.otherwise = ReadAll(prefix);
+  if (aliases_.has_value()) {
+    txn.then.emplace_back(etcd::Put{AliasKey(prefix, region_), etcd::EncodeRecord(*aliases_)});
+  }
+  txn.otherwise = ReadAll(prefix, region_);
   txn.then.insert(txn.then.end(), txn.otherwise.begin(), txn.otherwise.end());
   return txn;
 }

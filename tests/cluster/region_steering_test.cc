@@ -22,6 +22,10 @@ class RegionSteering : public RegionsTest {
 
 TEST_F(RegionSteering, AnyNodeAnswersForAnyDomainAndSaysWhereItIs) {
   Begin();
+  for (const int node : {0, 1}) {  // the first request of a node waits for the link's handshake
+    globe().region(kB).Serve(node, Lock("eu.fenced"), [](const engine::Reply& /*reply*/) {});
+  }
+  RunFor(Seconds(1));
   for (int i = 0; i < 8; ++i) {
     const BootTime asked = Now();
     const engine::Reply reply = globe().Await(kB, Lock("eu.fenced"));

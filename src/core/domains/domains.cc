@@ -53,24 +53,44 @@ Done Domains::Run(Context& context, const Origin& /*from*/, const LearnWorld& co
   // A tier that was rebuilt without this region may lack some.
   for (const Domain& domain : before.domains) {
     if (FindNamed(world_.domains, domain.name) == nullptr) {
-      End(context, domain.name, standings_[domain.name]);
+      End(context, standings_[domain.name], {domain.name, 0, move_cause::kRecovery, region_});
       standings_.erase(domain.name);
     }
   }
   return {};
 }
 
+// The log may have missed an answer of the tier, so this relies on `before` as little as it can.
+DomainMove Domains::DescribeMove(const Domain& domain, const Domain* before,
+                                 bool released_here) const {
+  DomainMove move{.domain = domain.name, .epoch = domain.epoch, .to = domain.owner};
+  const bool follows = before != nullptr && before->epoch + 1 == domain.epoch;
+  const bool same_owner = before == nullptr || before->owner == domain.owner;
+  if (domain.epoch == 1) {
+    move.cause = move_cause::kCreated;
+  } else if (!domain.promoted && same_owner && !released_here &&
+             (before == nullptr || !before->released)) {
+    move.cause = move_cause::kRecovery;
+    move.from = domain.owner;
+  } else {
+    move.cause = domain.promoted ? move_cause::kPromotion : move_cause::kPlannedMove;
+    move.from = follows ? before->owner : "";
+  }
+  return move;
+}
+
 void Domains::Learn(Context& context, const Domain& domain, const Domain* before) {
   Standing& standing = standings_[domain.name];
   if (domain.epoch != standing.epoch) {
-    End(context, domain.name, standing);
+    const DomainMove move = DescribeMove(domain, before, standing.released);
+    End(context, standing, move);
     standing = {.epoch = domain.epoch,
                 .since = context.now,
                 .adopted = domain.owner == region_ && !domain.released};
     before = nullptr;
     if (standing.adopted) {
       standing.quiet_until = Planted(Bug::kGateTwoSkipped) ? Timestamp::min() : promised_until_;
-      Tell(context, DomainMessages::kBegun, domain.name, domain.epoch);
+      Tell(context, DomainMessages::kBegun, domain.epoch, move);
     }
   }
   if (!standing.adopted) {
@@ -92,26 +112,28 @@ void Domains::Learn(Context& context, const Domain& domain, const Domain* before
   CloseForMove(domain, standing);
 }
 
-void Domains::End(Context& context, const std::string& domain, Standing& standing) {
+void Domains::End(Context& context, Standing& standing, const DomainMove& move) {
   if (!std::exchange(standing.adopted, false)) {
     return;
   }
-  for (const NamespaceId id : namespaces_.OfDomain(domain)) {
+  for (const NamespaceId id : namespaces_.OfDomain(move.domain)) {
     BeginSweep(id, {});
     namespaces_.Close(id);
   }
   changed_at_ = context.index;
-  Tell(context, DomainMessages::kEnded, domain, standing.epoch);
+  Tell(context, DomainMessages::kEnded, standing.epoch, move);
 }
 
-void Domains::Tell(Context& context, EventKind kind, const std::string& domain,
-                   std::uint64_t epoch) const {
+void Domains::Tell(Context& context, EventKind kind, std::uint64_t epoch,
+                   const DomainMove& move) const {
   Event& event = context.out.events.emplace_back();
   event.kind = kind;
-  event.name_space = domain;
+  event.name_space = move.domain;
   event.owner = region_;
   event.value = std::to_string(epoch);
-  event.reason = "epoch " + event.value;
+  event.reason = "epoch " + event.value + " cause=" + move.cause;
+  event.reason += move.from.empty() ? "" : " from=" + move.from;
+  event.reason += move.to.empty() ? "" : " to=" + move.to;
 }
 
 Promised Domains::Run(Context& context, const Origin& /*from*/, const NoPromote& command) {
@@ -172,7 +194,8 @@ bool Domains::IsDrained(std::string_view domain, Timestamp now) const {
 Done Domains::Run(Context& context, const Origin& /*from*/, const ReleaseDomain& command) {
   Standing* standing = FindAdopted(command.domain);
   if (standing != nullptr && IsDrained(command.domain.name, context.now)) {
-    End(context, command.domain.name, *standing);
+    End(context, *standing,
+        {command.domain.name, 0, move_cause::kPlannedMove, region_, standing->successor});
     standing->released = true;
   }
   return {};
@@ -218,6 +241,15 @@ NamespaceChanged Domains::Run(Context& context, const Origin& /*from*/, const Se
   return {NamespaceResult::kOk, target->policy};
 }
 
+bool Domains::IsUnused(std::string_view name, Timestamp now) const {
+  const auto former = namespaces_.former_aliases().find(name);
+  if (former != namespaces_.former_aliases().end() && !(former->second < now)) {
+    return false;
+  }
+  const NamespaceId id = namespaces_.Find(name);
+  return id == 0 || namespaces_.IsEmpty(id, now);
+}
+
 // A local namespace may get the name again: its resources have seen the tokens of the domain, and
 // a node whose log is behind passes on what the domain grants for up to a validity.
 NamespaceChanged Domains::RemoveAlias(const std::string& name, Timestamp now) {
@@ -245,7 +277,7 @@ Steered Domains::Run(Context& /*context*/, const Origin& /*from*/,
 
 void Domains::OnRecovery(Context& context) {
   for (auto& [name, standing] : standings_) {
-    End(context, name, standing);
+    End(context, standing, {name, 0, move_cause::kRecovery, region_});
   }
   standings_.clear();
   region_.clear();
@@ -297,6 +329,9 @@ Duration Domains::LongestRunning(std::string_view name, Timestamp now) const {
 
 RegionsView Domains::Answer(const Look& look, const DescribeRegions& query) const {
   RegionsView view{.region = region_};
+  if (query.detailed) {
+    view.details.emplace();  // the leader fills it in
+  }
   if (query.brief) {
     view.world = {.id = world_.id, .era = world_.era, .revision = world_.revision};
     return view;

@@ -54,6 +54,8 @@ class Domains final : public Part {
   const std::string& region() const { return region_; }
   const World& world() const { return world_; }
   bool KnowsWorld() const { return !IsZero(world_.id); }
+  // Whether the global tier listed this cluster as a region when the log last heard from it.
+  bool IsRegion() const { return FindNamed(world_.regions, region_) != nullptr; }
   const Aliases& aliases() const { return namespaces_.aliases(); }
   // Null: the log has not heard of it.
   const Standing* Find(std::string_view domain) const;
@@ -61,6 +63,8 @@ class Domains final : public Part {
   std::uint64_t changed_at() const { return changed_at_; }
 
   bool HasNamespace(std::string_view name) const { return namespaces_.Find(name) != 0; }
+  // Whether nothing runs under this local name that would keep it from becoming an alias.
+  bool IsUnused(std::string_view name, Timestamp now) const;
   // Whether nothing runs in an adopted domain that its next owner would have to wait for.
   bool IsDrained(std::string_view domain, Timestamp now) const;
   // The longest time for which somebody can be promised something in this namespace, or is kept
@@ -87,10 +91,11 @@ class Domains final : public Part {
 
   Standing* FindAdopted(const DomainEpoch& domain);
   void Learn(Context& context, const Domain& domain, const Domain* before);
-  void End(Context& context, const std::string& domain, Standing& standing);
+  DomainMove DescribeMove(const Domain& domain, const Domain* before, bool released_here) const;
+  void End(Context& context, Standing& standing, const DomainMove& move);
   void CloseForMove(const Domain& domain, const Standing& standing);
   void BeginSweep(NamespaceId id, std::string reason);
-  void Tell(Context& context, EventKind kind, const std::string& domain, std::uint64_t epoch) const;
+  void Tell(Context& context, EventKind kind, std::uint64_t epoch, const DomainMove& move) const;
   NamespaceChanged RemoveAlias(const std::string& name, Timestamp now);
 
   Namespaces& namespaces_;

@@ -133,6 +133,9 @@ void Show(S& s, const Steered& o) {
 template <typename A>
 void Archive(A& a, DescribeRegions& q) {
   a(q.brief);
+  if (A::kReading || q.detailed) {
+    a.Later(q.detailed);
+  }
 }
 
 template <typename A>
@@ -152,8 +155,20 @@ void Archive(A& a, StewardView& v) {
   a(v.log_id, v.leader_epoch, v.boot, v.era, v.revision, v.renewed, v.neighbours, v.alarms);
 }
 template <typename A>
+void Archive(A& a, AlarmView& v) {
+  a(v.code, v.subject, v.message, v.since);
+}
+template <typename A>
+void Archive(A& a, RegionsDetails& v) {
+  a(v.alarms, v.moves);
+}
+// Released builds refuse trailing bytes, so a view without details must end where it did.
+template <typename A>
 void Archive(A& a, RegionsView& v) {
   a(v.region, v.world, v.adopted, v.aliases, v.steward);
+  if (A::kReading || v.details.has_value()) {
+    a.Later(v.details);
+  }
 }
 template <typename S>
 void Show(S& s, const RegionsView& v) {

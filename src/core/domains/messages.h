@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -96,7 +97,7 @@ struct SteerRegions : AboutRegions {
   SteerVerb verb = SteerVerb::kMove;
   std::string domain;
   std::string region;  // where it is to go, or that is to be removed
-  bool force = false;
+  bool force = false;  // kPromote: without the wait. kRecover: the aliases are confirmed
   std::vector<std::string> without;  // kRecover: regions that are known to be gone
   Token floor = 0;                   // kRaiseFloor
 };
@@ -129,6 +130,10 @@ struct Steered {
 struct DescribeRegions : AboutRegions {
   static constexpr QueryFacts kFacts{.name = "describe_regions", .in_namespace = false};
   bool brief = false;  // without regions, domains and aliases: as leaders hail each other
+  // Asks for RegionsView::details. A build below kDetailsLevel can decode neither this flag nor the
+  // details, so a node clears the flag before it forwards the query to such a leader.
+  bool detailed = false;
+  static constexpr std::uint32_t kDetailsLevel = 5;
 };
 
 // A domain that this region's log has begun and not ended.
@@ -167,12 +172,25 @@ struct StewardView {
   std::vector<std::string> alarms = {};
 };
 
+struct AlarmView {
+  std::string code = {};     // stable; docs/REGIONS.md lists them
+  std::string subject = {};  // the region, voter or alias that it is about; may be empty
+  std::string message = {};  // as in StewardView::alarms
+  WallTime since{};          // when the present leader raised it
+};
+
+struct RegionsDetails {
+  std::vector<AlarmView> alarms = {};
+  std::vector<DomainMove> moves = {};  // the latest of each domain, oldest first
+};
+
 struct RegionsView {
   std::string region = {};
   World world = {};
   std::vector<AdoptedView> adopted = {};
   std::vector<AliasView> aliases = {};
   StewardView steward = {};
+  std::optional<RegionsDetails> details = {};  // only if the query asked for them
 };
 
 Status CheckWorld(const World& world);

@@ -78,6 +78,25 @@ struct Domain {
   bool operator==(const Domain&) const = default;
 };
 
+// Why a domain began a new epoch. These words are stored in the global tier, and shown in the API
+// and the audit log.
+namespace move_cause {
+inline constexpr const char* kCreated = "CREATED";
+inline constexpr const char* kPlannedMove = "PLANNED_MOVE";
+inline constexpr const char* kPromotion = "PROMOTION";
+inline constexpr const char* kRecovery = "RECOVERY";  // a log or the global tier had lost state
+}  // namespace move_cause
+
+// The beginning of one epoch of a domain.
+struct DomainMove {
+  std::string domain = {};
+  std::uint64_t epoch = 0;
+  std::string cause = {};
+  std::string from = {};  // empty: the domain is new, or its previous owner is not known
+  std::string to = {};
+  WallTime at{};  // for display only
+};
+
 // One answer of the tier, without what changes with each renewal.
 struct World {
   Id128 id{};                 // zero: nothing is known
@@ -110,6 +129,10 @@ template <typename A>
 void Archive(A& a, Domain& d) {
   a(d.name, d.epoch, d.version, d.owner, d.floor, d.promoted, d.released, d.successor, d.frozen,
     d.namespaces);
+}
+template <typename A>
+void Archive(A& a, DomainMove& m) {
+  a(m.domain, m.epoch, m.cause, m.from, m.to, m.at);
 }
 template <typename A>
 void Archive(A& a, World& w) {

@@ -1,0 +1,316 @@
+// Aliases when a region's log, the global tier, or both lose state (G13). Region a has the aliases,
+// and their targets are in the domain us of region b.
+#include <map>
+
+#include "base/planted.h"
+#include "engine/cluster_recovery.h"
+#include "journal/etcd_layout.h"
+#include "tests/cluster/region_steps.h"
+
+namespace holdfast::sim {
+namespace {
+
+class RegionAliases : public RegionsTest {
+ protected:
+  using AliasMap = std::map<std::string, std::string>;
+  static constexpr Duration kRecoveryBlock = kTtl + Seconds(15);
+
+  // Short policies keep the block after a recovery short.
+  void BeginWithTargets() {
+    Begin();
+    ASSERT_EQ(Change(kA, NamespaceOf(core::NamespaceVerb::kSet, "default", false, kTtl)),
+              NamespaceResult::kOk);
+    ASSERT_EQ(Create(kB, "us.advisory"), NamespaceResult::kOk);
+    ASSERT_EQ(Create(kA, "local"), NamespaceResult::kOk);
+    RunFor(Seconds(2));
+  }
+  static core::Command SetAliasCommand(const std::string& name, const std::string& target) {
+    if (target.empty()) {
+      return {"operator", {}, core::ChangeNamespace{core::NamespaceVerb::kDelete, name, {}}};
+    }
+    return {"operator", {}, core::SetAlias{{}, name, target, 0}};
+  }
+  // An empty target removes the alias.
+  void SetAlias(const std::string& name, const std::string& target) {
+    ASSERT_EQ(Change(kA, SetAliasCommand(name, target)), NamespaceResult::kOk) << name;
+  }
+  AliasMap Aliases() {
+    AliasMap aliases;
+    for (const core::AliasView& alias : View(kA).aliases) {
+      aliases[alias.name] = alias.target;
+    }
+    return aliases;
+  }
+
+  void BackUp() { backup_ = globe().region(kA).store(); }
+  // As `holdfast restore` does it. The nodes run again, and `region recover` has not been run.
+  void Restore() {
+    globe().Kill(kA);
+    Cluster& cluster = globe().region(kA);
+    RunFor(Seconds(1));
+    for (int node = 0; node < cluster.size(); ++node) {
+      cluster.LoseDisk(node);
+    }
+    cluster.PutEtcdBack(backup_, false);
+    engine::ClusterRecoveryOptions options;
+    options.prefix = cluster.options.prefix;
+    options.token_floor = core::Token{1} << 34U;
+    storage::SimulatedFileSystem no_disk;
+    const auto report = engine::RecoverCluster(
+        no_disk, cluster.clock(0),
+        [&](const etcd::Txn& txn) { return etcd::Answer(cluster.store().Run(txn)); },
+        [&](Duration duration) { RunFor(duration); }, options);
+    ASSERT_TRUE(report.ok()) << report.error().message;
+    cluster.BeginAnotherLog(false);
+    globe().Start(kA);
+  }
+  core::Steered Recover(bool confirm_aliases = false) {
+    core::Command command = SteerOf(SteerVerb::kRecover);
+    std::get<core::SteerRegions>(command.body).force = confirm_aliases;
+    core::Steered steered = Steer(kA, command);
+    EXPECT_EQ(steered.result, SteerResult::kDone) << steered.message;
+    return steered;
+  }
+
+  // Where the locks under a name at region a are granted during `duration`: "local", a domain, or
+  // several of these joined by "+". Empty if none is granted.
+  std::string GrantedIn(const std::string& name, Duration duration = Seconds(2)) {
+    std::string places;
+    for (const BootTime end = Now() + duration; Now() < end; RunFor(Millis(500))) {
+      engine::Reply reply = globe().Await(kA, Lock(name));
+      const std::string place = reply.home == nullptr ? "local" : reply.home->domain;
+      if (region::OutcomeIn<core::Granted>(reply) != nullptr && !places.ends_with(place)) {
+        places += (places.empty() ? "" : "+") + place;
+      }
+    }
+    return places;
+  }
+
+  // Leaves the tier as a released leader of region a does, which knows no record of aliases.
+  void WriteAsReleasedBuild() {
+    const std::string key = globe().options.prefix + "/region/a";
+    const auto record = etcd::DecodeRecord<region::RegionRecord>(globe().tier().pairs().at(key));
+    ASSERT_TRUE(record.ok());
+    ByteWriter bytes;
+    ArchiveWriter writer(bytes);
+    writer(record->region, record->leader_epoch, record->beat, record->seen, record->removed);
+    globe().tier().Run({{},
+                        {etcd::Put{key, etcd::Seal(bytes.Take())},
+                         etcd::Delete{globe().options.prefix + "/aliases/a", {}}},
+                        {}});
+  }
+
+  etcd::FakeEtcd backup_;
+};
+
+TEST_F(RegionAliases, AliasCreatedAfterTheBackupComesBack) {
+  BeginWithTargets();
+  BackUp();
+  SetAlias("default", "us.advisory");
+  Restore();
+  EXPECT_EQ(GrantedIn("default", kRecoveryBlock + Seconds(5)), "");
+  EXPECT_EQ(GrantedIn("local"), "local");
+  EXPECT_TRUE(HasAlarm(kA, "the name default was an alias"));
+  Recover();
+  ASSERT_GT(TokenOf(kB, "us.advisory", "x"), 0U);
+  EXPECT_EQ(GrantedIn("default"), "us");
+  EXPECT_EQ(TokenOf(kA, "default", "x"), 0U);
+  EXPECT_TRUE(View(kA).steward.alarms.empty());
+}
+
+TEST_F(RegionAliases, PlantedBugGrantsTheNameOfALostAliasLocally) {
+  const PlantBug bug(Bug::kRecoveryForgetsAliases);
+  BeginWithTargets();
+  BackUp();
+  SetAlias("default", "us.advisory");
+  Restore();
+  Recover();
+  EXPECT_EQ(GrantedIn("default", kRecoveryBlock), "local");
+}
+
+TEST_F(RegionAliases, PlantedBugForwardsAnAliasThatWasRemoved) {
+  const PlantBug bug(Bug::kRecoveryForgetsAliases);
+  BeginWithTargets();
+  SetAlias("old", "us.fenced");
+  BackUp();
+  SetAlias("old", "");
+  Restore();
+  Recover();
+  EXPECT_EQ(GrantedIn("old"), "us");
+}
+
+TEST_F(RegionAliases, RemovedAliasStaysAwayAndARetargetedOneHasItsNewTarget) {
+  BeginWithTargets();
+  SetAlias("removed", "us.fenced");
+  SetAlias("retargeted", "us.fenced");
+  SetAlias("kept", "us.fenced");
+  BackUp();
+  SetAlias("removed", "");
+  SetAlias("retargeted", "");
+  SetAlias("retargeted", "eu.fenced");
+  ASSERT_EQ(Steer(kA, SteerOf(SteerVerb::kMove, "eu", "b")).result, SteerResult::kDone);
+  Restore();
+  globe().region(kA).StopEtcd(Seconds(3));
+  EXPECT_EQ(GrantedIn("removed", Seconds(8)), "");
+  Recover();
+  EXPECT_EQ(Aliases(), (AliasMap{{"kept", "us.fenced"}, {"retargeted", "eu.fenced"}}));
+  EXPECT_EQ(GrantedIn("removed"), "");
+  EXPECT_EQ(GrantedIn("retargeted"), "eu");
+  EXPECT_EQ(GrantedIn("kept"), "us");
+}
+
+TEST_F(RegionAliases, NameOfARecentlyRemovedAliasWaitsForTheHoldersInTheDomain) {
+  BeginWithTargets();
+  ASSERT_EQ(Change(kB, NamespaceOf(core::NamespaceVerb::kSet, "us.advisory", false, 3 * kTtl)),
+            NamespaceResult::kOk);
+  BackUp();
+  SetAlias("default", "us.advisory");
+  ASSERT_EQ(GrantedIn("default"), "us");
+  SetAlias("default", "");
+  Restore();
+  Recover();
+  EXPECT_EQ(GrantedIn("default", 3 * kTtl), "");
+  EXPECT_EQ(GrantedIn("default", Seconds(20)), "local");
+}
+
+TEST_F(RegionAliases, EmptyLogGrantsNothingBeforeItHasReadTheTier) {
+  BeginWithTargets();
+  SetAlias("default", "us.fenced");
+  globe().Kill(kA);
+  globe().LoseLog(kA);
+  CutFromTier(kA, Seconds(10));
+  globe().Start(kA);
+  EXPECT_EQ(GrantedIn("default", Seconds(15)), "");
+  Recover();
+  EXPECT_EQ(GrantedIn("default"), "us");
+}
+
+TEST_F(RegionAliases, NewLeaderGoesOnWithAnAliasThatWaitsForRestoredLocks) {
+  BeginWithTargets();
+  const auto held = Do<core::Granted>(kA, Lock("default", "x"));
+  ASSERT_TRUE(held.has_value());
+  BackUp();
+  ASSERT_TRUE(Do<core::Released>(kA, {"p", "default", core::Release{"x", held->lease_id}}));
+  SetAlias("default", "us.fenced");
+  Restore();
+  EXPECT_NE(Recover().message.find("the name default was an alias"), std::string::npos);
+  const core::Command renew{"p", "default", core::Renew{"x", held->lease_id}};
+  EXPECT_EQ(ErrorOf(kA, renew).code, ErrorCode::kUnavailable);
+  CutFromTier(kA, kRecoveryBlock + Seconds(5));
+  globe().region(kA).Kill(globe().region(kA).Leader());
+  EXPECT_EQ(GrantedIn("default", kRecoveryBlock + Seconds(10)), "us");
+}
+
+TEST_F(RegionAliases, SettledRegionServesLocalNamesUnderANewLeaderWithoutTheTier) {
+  BeginWithTargets();
+  SetAlias("old", "us.fenced");
+  globe().StopTier(kForEver);
+  globe().region(kA).Kill(globe().region(kA).Leader());
+  EXPECT_EQ(GrantedIn("local", Seconds(5)), "local");
+}
+
+// The state is lost at each step of a creation or a removal.
+TEST_F(RegionAliases, ChangeThatIsCutShortNeverGivesANameTwoMeanings) {
+  for (int step = 0; step < 12; ++step) {
+    const bool removes = step >= 7;
+    globe_ = nullptr;
+    BeginWithTargets();
+    if (removes) {
+      SetAlias("local", "us.fenced");
+    }
+    BackUp();
+    globe().Ask(kA, SetAliasCommand("local", removes ? "" : "us.fenced"),
+                [](const engine::Reply& /*reply*/) {});
+    RunFor((step % 7) * Millis(110));
+    Cluster& cluster = globe().region(kA);
+    const bool was_alias =
+        cluster.member(cluster.Leader()).machine().domains().aliases().contains("local");
+    Restore();
+    Recover();
+    if (was_alias) {
+      EXPECT_EQ(GrantedIn("local", kRecoveryBlock).find("local"), std::string::npos) << step;
+    } else {
+      EXPECT_EQ(GrantedIn("local", kTtl).find("us"), std::string::npos) << step;
+    }
+    ASSERT_EQ(globe().site().violation(), "") << step;
+  }
+}
+
+TEST_F(RegionAliases, AliasesOfAReleasedBuildAreRecordedAfterTheUpgrade) {
+  BeginWithTargets();
+  BackUp();
+  SetAlias("default", "us.fenced");
+  globe().Kill(kA);
+  RunFor(Millis(500));
+  WriteAsReleasedBuild();
+  globe().Start(kA);
+  RunFor(Seconds(4));
+  Restore();
+  Recover();
+  EXPECT_EQ(Aliases(), (AliasMap{{"default", "us.fenced"}}));
+}
+
+TEST_F(RegionAliases, AfterAReleasedLeaderAnOperatorConfirmsTheAliases) {
+  BeginWithTargets();
+  SetAlias("stale", "us.fenced");
+  BackUp();
+  globe().Kill(kA);
+  RunFor(Millis(500));
+  WriteAsReleasedBuild();
+  Restore();
+  EXPECT_NE(Recover().message.find("--confirm-aliases"), std::string::npos);
+  EXPECT_EQ(GrantedIn("default", kRecoveryBlock), "");
+  EXPECT_EQ(GrantedIn("stale"), "");
+  EXPECT_EQ(GrantedIn("us.fenced"), "us");
+  SetAlias("stale", "");
+  SetAlias("default", "us.fenced");
+  Recover(/*confirm_aliases=*/true);
+  EXPECT_EQ(GrantedIn("default"), "us");
+  EXPECT_EQ(GrantedIn("local"), "local");
+  EXPECT_TRUE(View(kA).steward.alarms.empty());
+}
+
+TEST_F(RegionAliases, RebuiltTierGetsTheAliasesAgain) {
+  BeginWithTargets();
+  BackUp();
+  SetAlias("default", "us.fenced");
+  globe().ReplaceTier(etcd::FakeEtcd(7));
+  RunFor(Seconds(3));
+  ASSERT_EQ(Steer(kB, SteerOf(SteerVerb::kRecover)).result, SteerResult::kDone);
+  RunFor(Seconds(3));
+  Restore();
+  Recover();
+  EXPECT_EQ(Aliases(), (AliasMap{{"default", "us.fenced"}}));
+}
+
+TEST_F(RegionAliases, TierAndLogLostTogetherNeedAConfirmation) {
+  BeginWithTargets();
+  BackUp();
+  SetAlias("default", "us.fenced");
+  globe().Kill(kA);
+  globe().ReplaceTier(etcd::FakeEtcd(7));
+  Restore();
+  core::Command rebuild = SteerOf(SteerVerb::kRecover);
+  std::get<core::SteerRegions>(rebuild.body).without = {"a"};
+  ASSERT_EQ(Steer(kB, rebuild).result, SteerResult::kDone);
+  RunFor(Seconds(2));
+  Recover();
+  EXPECT_EQ(GrantedIn("default", kRecoveryBlock), "");
+  EXPECT_TRUE(HasAlarm(kA, "--confirm-aliases"));
+}
+
+TEST_F(RegionAliases, ConfirmationDropsOnlyAnAliasWhoseTargetIsGone) {
+  BeginWithTargets();
+  BackUp();
+  SetAlias("dangling", "us.advisory");
+  SetAlias("intact", "us.fenced");
+  ASSERT_EQ(Change(kB, SetAliasCommand("us.advisory", "")), NamespaceResult::kOk);
+  Restore();
+  EXPECT_NE(Recover().message.find("its target is gone"), std::string::npos);
+  Recover(/*confirm_aliases=*/true);
+  EXPECT_EQ(Aliases(), (AliasMap{{"intact", "us.fenced"}}));
+  EXPECT_TRUE(View(kA).steward.alarms.empty());
+}
+
+}  // namespace
+}  // namespace holdfast::sim

@@ -1,0 +1,232 @@
+// What a region tells its operators and clients: alarms, the history of domains, and exact errors.
+#include <vector>
+
+#include "codec/forward_codec.h"
+#include "journal/etcd_layout.h"
+#include "tests/cluster/region_steps.h"
+
+namespace holdfast::sim {
+namespace {
+
+class RegionOperating : public RegionsTest {
+ protected:
+  core::RegionsDetails Details(int region) {
+    engine::Reply reply =
+        globe().Await(region, core::Query(core::DescribeRegions{{}, false, true}));
+    const core::RegionsView* view = region::RegionsIn(reply);
+    EXPECT_TRUE(view != nullptr && view->details.has_value());
+    return view == nullptr ? core::RegionsDetails{}
+                           : view->details.value_or(core::RegionsDetails{});
+  }
+  std::string AlarmCodes(int region) {
+    std::string codes;
+    for (const core::AlarmView& alarm : Details(region).alarms) {
+      codes += alarm.code + "(" + alarm.subject + ")";
+    }
+    return codes;
+  }
+  std::vector<std::string> MovesOf(int region, const std::string& domain) {
+    std::vector<std::string> moves;
+    for (const core::DomainMove& move : Details(region).moves) {
+      if (move.domain == domain) {
+        moves.push_back(std::to_string(move.epoch) + " " + move.cause + " " + move.from + ">" +
+                        move.to);
+      }
+    }
+    return moves;
+  }
+  engine::Reply AskNode(int region, int node, EngineRequest request) {
+    std::optional<engine::Reply> reply;
+    globe().region(region).Serve(node, std::move(request),
+                                 [&reply](engine::Reply&& given) { reply = std::move(given); });
+    EXPECT_TRUE(globe().site().RunUntil([&] { return reply.has_value(); }, Seconds(20)));
+    return std::move(reply).value_or(engine::Reply{});
+  }
+  ErrorCode CodeAt(int region, int node, EngineRequest request) {
+    const engine::Reply reply = AskNode(region, node, std::move(request));
+    const auto* error = std::get_if<Error>(&reply.answer);
+    return error == nullptr ? ErrorCode::kInternal : error->code;
+  }
+  int Standby(int region) { return 1 - globe().region(region).Leader(); }
+  void RestartWithoutGlobalSettings(int region, int node) {
+    Cluster& cluster = globe().region(region);
+    cluster.Kill(node);
+    auto make_annex = std::exchange(cluster.make_annex, {});
+    cluster.options.engine.regional = false;
+    cluster.Start(node);
+    cluster.options.engine.regional = true;
+    cluster.make_annex = std::move(make_annex);
+    RunFor(Seconds(2));
+  }
+};
+
+TEST_F(RegionOperating, AlarmHasACodeAndKeepsItsStartTime) {
+  Begin();
+  EXPECT_EQ(AlarmCodes(kA), "");
+  const WallTime before = globe().region(kA).clock(0).Wall();
+  globe().StopTier(Seconds(20));
+  RunFor(Seconds(5));
+  ASSERT_EQ(AlarmCodes(kA), "TIER_UNREACHABLE()");
+  const core::AlarmView first = Details(kA).alarms.at(0);
+  EXPECT_EQ(View(kA).steward.alarms, std::vector<std::string>{first.message});
+  EXPECT_GT(first.since, before);
+  RunFor(Seconds(10));
+  EXPECT_EQ(Details(kA).alarms.at(0).since, first.since);
+  RunFor(Seconds(10));
+  EXPECT_EQ(AlarmCodes(kA), "");
+}
+
+TEST_F(RegionOperating, RegionThatRenewsAndCannotBeReachedIsToldFromOneThatIsDown) {
+  Begin();
+  globe().Cut(kB, kA, Seconds(30));
+  RunFor(Seconds(25));
+  EXPECT_EQ(AlarmCodes(kB), "REGION_UNREACHABLE(a)OUTBOUND_LINK_FAILS(a)");
+  RunFor(Seconds(15));
+  EXPECT_EQ(AlarmCodes(kB), "");
+  globe().Kill(kA);
+  RunFor(Seconds(10));
+  EXPECT_EQ(AlarmCodes(kB), "REGION_UNREACHABLE(a)");
+}
+
+TEST_F(RegionOperating, RegionHearsThatAnotherOneCannotReachIt) {
+  Begin();
+  globe().Kill(kA);
+  globe().options.addresses = {"node1"};  // a node that stays down
+  globe().region(kA).Start(0);
+  RunFor(Seconds(15));
+  EXPECT_EQ(AlarmCodes(kA), "INBOUND_LINK_FAILS(b)");
+}
+
+TEST_F(RegionOperating, ReleasedBuildsCanDecodeWhatTheyAreSent) {
+  Begin();
+  Cluster& cluster = globe().region(kA);
+  const int leader = cluster.Leader();
+  cluster.Kill(1 - leader);
+  cluster.Kill(leader);
+  cluster.options.feature_level_max = core::DomainMessages::kFirstLevel;
+  cluster.Start(leader);
+  RunFor(Seconds(3));
+  cluster.options.feature_level_max = core::kFeatureLevelMax;
+  cluster.Start(1 - leader);
+  RunFor(Seconds(3));
+  ASSERT_EQ(cluster.Leader(), leader);
+  engine::Reply reply =
+      AskNode(kA, 1 - leader, core::Query(core::DescribeRegions{{}, false, true}));
+  const core::RegionsView* view = region::RegionsIn(reply);
+  ASSERT_NE(view, nullptr);
+  EXPECT_FALSE(view->details.has_value());
+
+  ByteWriter query;
+  codec::EncodeRequest(core::Query(core::DescribeRegions{}), query);
+  EXPECT_EQ(query.Take(), std::string("\x02\x81\x06\x00", 4));
+  const auto domain = etcd::DecodeRecord<core::Domain>(
+      globe().tier().pairs().at(globe().options.prefix + "/domain/us"));
+  ASSERT_TRUE(domain.ok());
+  EXPECT_EQ(domain->owner, "b");
+}
+
+TEST_F(RegionOperating, HistoryAndEventsSayWhyADomainMovedAndBetweenWhichRegions) {
+  Begin();
+  std::vector<std::string> events;
+  Cluster& cluster = globe().region(kB);
+  const auto checks = cluster.on_applied;
+  cluster.on_applied = [&](const core::Batch& batch, const core::Applied& applied) {
+    checks(batch, applied);
+    for (const core::Event& event : applied.events) {
+      if (event.name_space == "eu") {
+        events.push_back(std::string(EventKindName(event.kind)) + " " + event.reason);
+      }
+    }
+  };
+  ASSERT_EQ(Steer(kA, SteerOf(SteerVerb::kMove, "eu", "b")).result, SteerResult::kDone);
+  ASSERT_EQ(Steer(kB, SteerOf(SteerVerb::kMove, "eu", "a")).result, SteerResult::kDone);
+  globe().Kill(kA);
+  UntilHome("eu", kB);
+  cluster.on_applied = checks;
+  EXPECT_EQ(events, (std::vector<std::string>{"DOMAIN_BEGUN epoch 2 cause=PLANNED_MOVE from=a to=b",
+                                              "DOMAIN_ENDED epoch 2 cause=PLANNED_MOVE from=b to=a",
+                                              "DOMAIN_BEGUN epoch 4 cause=PROMOTION from=a to=b"}));
+  globe().Kill(kB);
+  globe().LoseLog(kB);
+  globe().Start(kB);
+  ASSERT_EQ(Steer(kB, SteerOf(SteerVerb::kRecover)).result, SteerResult::kDone);
+  EXPECT_EQ(MovesOf(kB, "eu"),
+            (std::vector<std::string>{"1 CREATED >a", "2 PLANNED_MOVE a>b", "3 PLANNED_MOVE b>a",
+                                      "4 PROMOTION a>b", "5 RECOVERY b>b"}));
+}
+
+TEST_F(RegionOperating, HistoryKeepsTheLatestMovesOnly) {
+  Begin();
+  for (int turn = 0; turn < 10; ++turn) {
+    ASSERT_EQ(Steer(kA, SteerOf(SteerVerb::kMove, "eu", turn % 2 == 0 ? "b" : "a")).result,
+              SteerResult::kDone);
+  }
+  const std::vector<std::string> moves = MovesOf(kA, "eu");
+  ASSERT_EQ(moves.size(), region::DomainRecord::kMovesMax);
+  EXPECT_EQ(moves.back(), "11 PLANNED_MOVE b>a");
+}
+
+TEST_F(RegionOperating, HolderHearsThatItsDomainMoved) {
+  Begin();
+  const auto held = Do<core::Granted>(kA, Lock("eu.fenced", "x"));
+  ASSERT_TRUE(held.has_value());
+  const core::Command renew{"p", "eu.fenced", core::Renew{"x", held->lease_id}};
+  ASSERT_EQ(Steer(kA, SteerOf(SteerVerb::kMove, "eu", "b")).result, SteerResult::kDone);
+  RunFor(Seconds(1));
+  const auto told = Do<core::NotRenewed>(kA, renew);
+  ASSERT_TRUE(told.has_value());
+  EXPECT_EQ(told->cause, core::Cause::kBroken);
+  EXPECT_TRUE(told->reason.starts_with("domain eu moved from region a to region b"))
+      << told->reason;
+  const auto released =
+      Do<core::Released>(kB, {"p", "eu.fenced", core::Release{"x", held->lease_id}});
+  EXPECT_EQ(released.value_or(core::Released{}).cause, core::Cause::kBroken);
+  RunFor(kTtl + Seconds(60));
+  EXPECT_EQ(Do<core::NotRenewed>(kA, renew).value_or(core::NotRenewed{}).cause,
+            core::Cause::kNeverHeld);
+}
+
+TEST_F(RegionOperating, RequestForARegionThatIsDownIsUnavailable) {
+  Begin();
+  ASSERT_EQ(Steer(kA, SteerOf(SteerVerb::kFreeze, "eu")).result, SteerResult::kDone);
+  globe().Kill(kA);
+  RunFor(Seconds(3));
+  for (const int node : {0, 1}) {
+    EXPECT_EQ(CodeAt(kB, node, Lock("eu.fenced")), ErrorCode::kUnavailable) << node;
+  }
+}
+
+TEST_F(RegionOperating, RequestForALeaderThatCannotBeReachedIsUnavailable) {
+  Begin();
+  const int standby = Standby(kA);
+  globe().region(kA).CutPeers(standby, kForEver);
+  CodeAt(kA, standby, core::Query(core::ListNamespaces{}));  // ends a link that was open
+  EXPECT_EQ(CodeAt(kA, standby, Lock("default")), ErrorCode::kUnavailable);
+}
+
+TEST_F(RegionOperating, NodeWithoutGlobalSettingsNeverLeadsARegion) {
+  Begin();
+  Cluster& cluster = globe().region(kA);
+  const int leader = cluster.Leader();
+  RestartWithoutGlobalSettings(kA, 1 - leader);
+  EXPECT_NE(cluster.member(1 - leader).WhyNotServing().find("no [global] settings"),
+            std::string::npos);
+  cluster.Kill(leader);
+  EXPECT_FALSE(globe().site().RunUntil([&] { return cluster.Leader() >= 0; }, Seconds(2)));
+  cluster.Start(leader);
+  RunFor(Seconds(10));
+  EXPECT_EQ(globe().ServedEpoch(kA, "eu"), 1U);
+}
+
+TEST_F(RegionOperating, RemovedRegionCanGoOnAsAPlainCluster) {
+  BeginWithThree();
+  ASSERT_EQ(Steer(kA, SteerOf(SteerVerb::kRemove, {}, "c")).result, SteerResult::kDone);
+  RunFor(Seconds(3));
+  RestartWithoutGlobalSettings(kC, 0);
+  RestartWithoutGlobalSettings(kC, 1);
+  RunFor(Seconds(5));
+  EXPECT_GT(TokenOf(kC, "default"), 0U);
+}
+
+}  // namespace
+}  // namespace holdfast::sim
