@@ -10,6 +10,7 @@
 
 #include "cli/answers.h"
 #include "cli/reach.h"
+#include "cli/region_answers.h"
 #include "cli/service.h"
 #include "cli/verbs.h"
 
@@ -83,6 +84,44 @@ void CheckNode(const client::DetailedStatus& status, const std::string& endpoint
   }
 }
 
+// An agent passes the status request on to its service. It refuses this one by itself, at once.
+bool IsAgent(client::Client& client) {
+  const auto answer = client.ListHotResources({}, 1);
+  return !answer.ok() && answer.error().code == ErrorCode::kUnsupported &&
+         answer.error().field == "endpoints";
+}
+
+Check CheckFailedStatus(client::Client& client, const std::string& endpoint, const Error& error) {
+  Check check = CheckService(endpoint, error);
+  if (check.what == "protocol" && IsAgent(client)) {
+    check.what = "service";
+    check.found = "the agent answers, but does not reach its service: " + error.message;
+    check.next = "run `holdfast doctor` with the endpoints that the agent was started with";
+  }
+  return check;
+}
+
+void CheckRegion(const Connection& connection, const std::string& endpoint,
+                 std::vector<Check>& checks) {
+  const auto regions = ProbeRegion(connection);
+  if (!regions.ok()) {
+    if (regions.error().code != ErrorCode::kUnsupported) {
+      checks.push_back({endpoint, "region", false, regions.error().message,
+                        "only the leader knows the region's alarms: run this at the leader"});
+    }
+    return;
+  }
+  const client::RegionsStatus& status = regions->status;
+  checks.push_back(
+      {endpoint, "region", status.renewed,
+       status.region + (status.renewed ? " renews" : " does not renew") + " in the global tier",
+       status.renewed ? "" : "look at the etcd of global.etcd, and at the alarms"});
+  for (const client::RegionAlarm& alarm : regions->alarms) {
+    checks.push_back({endpoint, alarm.code.empty() ? "alarm" : "alarm " + alarm.code, false,
+                      alarm.message, "see the table of alarms in docs/REGIONS.md"});
+  }
+}
+
 // To close a session that never was changes nothing, needs what a lock needs, and is about no
 // resource.
 Check CheckRights(client::Client& client, const std::string& endpoint) {
@@ -93,7 +132,10 @@ Check CheckRights(client::Client& client, const std::string& endpoint) {
   }
   Check check = CheckService(endpoint, closed.error());
   check.what = "rights";
-  if (closed.error().field == "namespace") {
+  if (closed.error().field == "namespace" && closed.error().code == ErrorCode::kUnavailable) {
+    check.what = "namespace";
+    check.next = "the region does not serve this namespace now: look at its alarms";
+  } else if (closed.error().field == "namespace") {
     check.next = "give --namespace of one that you may use";
   }
   return check;
@@ -115,7 +157,7 @@ void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
   }
   const auto status = (*client)->GetDetailedStatus();
   if (!status.ok()) {
-    checks.push_back(CheckService(endpoint, status.error()));
+    checks.push_back(CheckFailedStatus(**client, endpoint, status.error()));
     return;
   }
   checks.push_back({endpoint, "version", true, status->status.version + " " + status->build, {}});
@@ -129,6 +171,9 @@ void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
   }
   if (status->problem.empty()) {
     checks.push_back(CheckRights(**client, endpoint));
+  }
+  if (status->problem.empty() && status->status.node.has_value()) {
+    CheckRegion(connection, endpoint, checks);
   }
 }
 
@@ -155,8 +200,9 @@ int Doctor(const Invocation& invocation) {
 
 void AddDoctorVerb(CommandLine& line) {
   line.OnService("doctor", "Look",
-                 "Find out why it does not work: looks at address, TLS, token, rights, clock and "
-                 "etcd from this machine, for each endpoint, and names the next step. Changes "
+                 "Find out why it does not work: looks at address, TLS, token, rights, clock, "
+                 "etcd and the region's alarms from this machine, for each endpoint, and names the "
+                 "next step. Changes "
                  "nothing.")
       .Example("holdfast doctor")
       .Exits({})

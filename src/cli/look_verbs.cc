@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cli/answers.h"
+#include "cli/region_answers.h"
 #include "cli/service.h"
 #include "cli/signals.h"
 #include "cli/verbs.h"
@@ -161,14 +162,33 @@ void AddCheckToken(CommandLine& line) {
       .Run([options](const Invocation& invocation) { return CheckToken(invocation, *options); });
 }
 
-int ShowStatus(const Invocation& invocation) {
+// Adds nothing if the service is not a region. Returns whether the global tier is down.
+bool AppendRegion(const Invocation& invocation, Object& answer) {
+  const auto regions = ProbeRegion(invocation.connection);
+  if (regions.ok()) {
+    answer.push_back({"region", regions->status.region});
+    answer.push_back({"region_renewed", regions->status.renewed});
+    answer.push_back({"alarms", AlarmRows(*regions)});
+  } else if (regions.error().code != ErrorCode::kUnsupported) {
+    answer.push_back({"region_unknown", regions.error().message});
+  }
+  return regions.ok() && IsTierDown(*regions);
+}
+
+int ShowStatus(const Invocation& invocation, bool node_only) {
+  constexpr std::uint32_t kLevelOfRegions = 4;
   return WithClient(invocation, [&](client::Client& client) {
     const auto result = client.GetDetailedStatus();
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }
-    Print(invocation.format, StatusAnswer(*result));
-    return static_cast<int>(kDone);
+    Object answer = StatusAnswer(*result);
+    const bool asks_region = !node_only && result->status.node.has_value() &&
+                             result->problem.empty() &&
+                             result->status.feature_level >= kLevelOfRegions;
+    const bool tier_down = asks_region && AppendRegion(invocation, answer);
+    Print(invocation.format, answer);
+    return static_cast<int>(tier_down ? kUnavailable : kDone);
   });
 }
 
@@ -194,12 +214,17 @@ void AddStepDown(CommandLine& line) {
 }
 
 void AddStatus(CommandLine& line) {
+  auto node_only = std::make_shared<bool>(false);
   line.OnService("status", kChapter,
                  "Show the state of the service: its place in the log, the newest fencing token, "
-                 "how much it holds, whether it accepts writes, how far expiry lags.")
+                 "how much it holds, whether it accepts writes, how far expiry lags. In a region "
+                 "it also shows the alarms, and fails while the global tier is down.")
+      .Flag("--node-only", *node_only,
+            "Leave the region out, as a health check of this node should")
       .Example("holdfast status -o json")
       .Exits({})
-      .Run(ShowStatus);
+      .Run(
+          [node_only](const Invocation& invocation) { return ShowStatus(invocation, *node_only); });
 }
 
 }  // namespace

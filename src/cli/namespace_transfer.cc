@@ -1,6 +1,7 @@
 // `holdfast namespace export` and `import`: policies as a file, to keep, to review, or to give to
 // another service.
 #include <algorithm>
+#include <iterator>
 #include <limits>
 #include <memory>
 #include <string>
@@ -12,8 +13,10 @@
 
 #include "base/text_file.h"
 #include "cli/answers.h"
+#include "cli/region_answers.h"
 #include "cli/service.h"
 #include "cli/verbs.h"
+#include "core/namespaces/policy.h"
 
 namespace holdfast::cli {
 namespace {
@@ -123,11 +126,12 @@ Result<std::vector<Named>> ReadNamespaces(const std::string& path) {
 
 int Export(const Invocation& invocation, const TransferOptions& options) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto result = client.ListNamespaces();
+    const auto result = ListNamespacesAnswer(client);
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }
-    const std::string text = Json::parse(ToJson(NamespacesAnswer(*result))).dump(2) + "\n";
+    const Json json = Json::parse(ToJson(*result));
+    const std::string text = json.dump(2) + "\n";
     if (options.file.empty()) {
       PrintRaw(text);
       return static_cast<int>(kDone);
@@ -136,7 +140,10 @@ int Export(const Invocation& invocation, const TransferOptions& options) {
     if (!written.ok()) {
       return Fail(invocation, written.error());
     }
-    Print(invocation.format, {{"exported", options.file}, {"count", result->size()}});
+    Object answer{{"exported", options.file}, {"count", json.at("namespaces").size()}};
+    std::copy_if(result->begin(), result->end(), std::back_inserter(answer),
+                 [](const Field& field) { return field.key != "namespaces"; });
+    Print(invocation.format, answer);
     return static_cast<int>(kDone);
   });
 }
@@ -157,18 +164,82 @@ Result<const char*> Put(client::Client& client, const Named& named) {
                                                           : "CHANGED";
 }
 
+// A change of the protection also sets the lock-delay, unless the file names one.
+client::Policy WithImpliedFields(client::Policy wanted, const client::Policy& present) {
+  if (wanted.protection != client::Guarantee::kUnspecified &&
+      wanted.protection != present.protection && !wanted.lock_delay.has_value()) {
+    wanted.lock_delay =
+        wanted.protection == client::Guarantee::kFenced ? Duration{} : core::Policy{}.lock_delay;
+  }
+  return wanted;
+}
+
+// Appends a row for each field that the import would set, and returns what it would do.
+Result<const char*> Compare(client::Client& client, const Named& named,
+                            std::vector<Object>& changes) {
+  const auto found = client.GetNamespace(named.name);
+  if (!found.ok() && found.error().code != ErrorCode::kNotFound) {
+    return found.error();
+  }
+  const bool exists = found.ok() && found->outcome == client::NamespaceOutcome::kOk;
+  const Json present = Json::parse(ToJson(exists ? PolicyAnswer(found->policy) : Object{}));
+  const Json wanted = Json::parse(
+      ToJson(PolicyAnswer(exists ? WithImpliedFields(named.policy, found->policy) : named.policy)));
+  const auto text = [](const Json& value) {
+    return value.is_string() ? value.get<std::string>() : value.dump();
+  };
+  const std::size_t before = changes.size();
+  for (const auto& [key, value] : wanted.items()) {
+    if (!present.contains(key) || present.at(key) != value) {
+      changes.push_back({{"namespace", named.name},
+                         {"field", key},
+                         {"from", present.contains(key) ? text(present.at(key)) : ""},
+                         {"to", text(value)}});
+    }
+  }
+  return !exists ? "CREATE" : changes.size() > before ? "CHANGE" : "KEEP";
+}
+
+// A dry run also serves to check a file without a service, so it succeeds if it cannot compare.
+int DryRun(const Invocation& invocation, client::Client& client, const std::string& file,
+           const std::vector<Named>& all) {
+  std::vector<Object> rows;
+  std::vector<Object> changes;
+  bool reachable = true;
+  std::string problem;
+  for (const Named& named : all) {
+    const char* action = "UNKNOWN";
+    if (reachable) {
+      const Result<const char*> compared = Compare(client, named, changes);
+      if (compared.ok()) {
+        action = *compared;
+      } else {
+        problem = named.name + ": " + compared.error().message;
+        reachable = !compared.error().field.empty();  // else the others would time out too
+      }
+    }
+    rows.push_back({{"namespace", named.name}, {"outcome", "READ"}, {"would", action}});
+  }
+  Object answer{
+      {"imported", file}, {"namespaces", std::move(rows)}, {"changes", std::move(changes)}};
+  if (!problem.empty()) {
+    answer.push_back({"not_compared", problem});
+  }
+  Print(invocation.format, answer);
+  return static_cast<int>(kDone);
+}
+
 int Import(const Invocation& invocation, const TransferOptions& options) {
   const auto all = ReadNamespaces(options.file);
   if (!all.ok()) {
     return Fail(invocation, all.error());
   }
   return WithClient(invocation, [&](client::Client& client) {
+    if (options.dry_run) {
+      return DryRun(invocation, client, options.file, *all);
+    }
     std::vector<Object> rows;
     for (const Named& named : *all) {
-      if (options.dry_run) {
-        rows.push_back({{"namespace", named.name}, {"outcome", "READ"}});
-        continue;
-      }
       const auto outcome = Put(client, named);
       if (!outcome.ok()) {
         return Fail(invocation, outcome.error().WithContext(named.name));
@@ -196,7 +267,7 @@ void AddNamespaceTransfer(CommandLine& line) {
                  "repeat.")
       .Text("FILE", in->file, "What `namespace export` or `namespace list -o json` wrote")
       .Required()
-      .Flag("--dry-run", in->dry_run, "Only read the file")
+      .Flag("--dry-run", in->dry_run, "Change nothing, and show what would change")
       .Example("holdfast namespace import namespaces.json")
       .Exits({kOutcomeUnknown})
       .Run([in](const Invocation& invocation) { return Import(invocation, *in); });

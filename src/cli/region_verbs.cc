@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/region_answers.h"
 #include "cli/service.h"
 #include "cli/verbs.h"
 
@@ -38,10 +39,11 @@ std::vector<Object> DomainRows(const client::RegionsStatus& status) {
 
 int ShowRegionStatus(const Invocation& invocation) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto status = client.DescribeRegions();
-    if (!status.ok()) {
-      return Fail(invocation, status.error());
+    const auto detailed = client.DescribeRegionsInDetail();
+    if (!detailed.ok()) {
+      return Fail(invocation, detailed.error());
     }
+    const client::RegionsStatus* status = &detailed->status;
     std::vector<Object> regions;
     for (const client::RegionStatus& region : status->regions) {
       regions.push_back(
@@ -52,16 +54,12 @@ int ShowRegionStatus(const Invocation& invocation) {
            {"token_ceiling", Token(region.token_ceiling)},
            {"endpoints", fmt::format("{}", fmt::join(region.client_addresses, ","))}});
     }
-    std::vector<Object> alarms;
-    for (const std::string& alarm : status->alarms) {
-      alarms.push_back({{"alarm", alarm}});
-    }
     Print(invocation.format, {{"region", status->region},
                               {"renewed", status->renewed},
                               {"validity_ms", ToMillis(status->validity)},
                               {"regions", std::move(regions)},
                               {"domains", DomainRows(*status)},
-                              {"alarms", std::move(alarms)}});
+                              {"alarms", AlarmRows(*detailed)}});
     return static_cast<int>(kDone);
   });
 }
@@ -92,6 +90,26 @@ int ListDomains(const Invocation& invocation) {
   });
 }
 
+int ShowDomainMoves(const Invocation& invocation) {
+  return WithClient(invocation, [&](client::Client& client) {
+    const auto detailed = client.DescribeRegionsInDetail();
+    if (!detailed.ok()) {
+      return Fail(invocation, detailed.error());
+    }
+    std::vector<Object> moves;
+    for (const client::DomainMove& move : detailed->moves) {
+      moves.push_back({{"at", ShowTime(move.at)},
+                       {"domain", move.domain},
+                       {"epoch", move.epoch},
+                       {"cause", move.cause},
+                       {"from", move.from},
+                       {"to", move.to}});
+    }
+    Print(invocation.format, {{"moves", std::move(moves)}});
+    return static_cast<int>(kDone);
+  });
+}
+
 struct SteerOptions {
   client::SteerRequest request;
   std::optional<Duration> wait;
@@ -117,7 +135,8 @@ int Steer(const Invocation& invocation, const SteerOptions& options) {
       if (result->outcome != client::SteerOutcome::kPending ||
           std::chrono::steady_clock::now() >= end) {
         Object answer{{"outcome", Name(result->outcome)}, {"message", result->message}};
-        if (request.force && result->outcome != client::SteerOutcome::kRefused) {
+        if (request.force && request.verb == client::SteerVerb::kPromote &&
+            result->outcome != client::SteerOutcome::kRefused) {
           answer.push_back({"risk", kRiskOfForce});
         }
         Print(invocation.format, answer);
@@ -187,7 +206,10 @@ void AddRepairVerbs(CommandLine& line) {
            "holdfast region recover", [](Verb& verb, SteerOptions& options) {
              verb.Names("--without", options.request.without,
                         "Regions that are gone, and the old tier with them; then every domain "
-                        "begins empty");
+                        "begins empty")
+                 .Flag(
+                     "--confirm-aliases", options.request.force,
+                     "The aliases in `region list` are right, where the tier cannot restore them");
            });
   AddSteer(line, SteerVerb::kRemove, "region remove",
            "Forget a region that owns nothing: the failsafe needs its promise no more.",
@@ -214,6 +236,11 @@ void AddRegionVerbs(CommandLine& line) {
       .Example("holdfast region list")
       .Exits({})
       .Run(ListDomains);
+  line.OnService("region history", "",
+                 "List the last 8 moves of each domain, with their cause and both regions.")
+      .Example("holdfast region history")
+      .Exits({})
+      .Run(ShowDomainMoves);
   AddOwnershipVerbs(line);
   AddRepairVerbs(line);
 }

@@ -388,6 +388,11 @@ Result<RegionsStatus> Client::DescribeRegions() {
   return impl_->Ask<RegionsStatus>(Repeat::kRead, EncodeDescribeRegions(), DecodeRegions);
 }
 
+Result<DetailedRegionsStatus> Client::DescribeRegionsInDetail() {
+  return impl_->Ask<DetailedRegionsStatus>(Repeat::kRead, EncodeDescribeRegions(),
+                                           DecodeDetailedRegions);
+}
+
 Result<SteerResult> Client::SteerRegions(const SteerRequest& request) {
   return impl_->Ask<SteerResult>(Repeat::kIdempotent, EncodeSteerRegions(request),
                                  DecodeSteerRegions);

@@ -81,6 +81,7 @@ Result<bool> DecodeDropPool(std::string_view body);
 Result<Pool> DecodeDescribePool(std::string_view body);
 Result<PoolPage> DecodeListPools(std::string_view body);
 Result<RegionsStatus> DecodeRegions(std::string_view body);
+Result<DetailedRegionsStatus> DecodeDetailedRegions(std::string_view body);
 Result<Members> DecodeMembers(std::string_view body);
 Result<SteerResult> DecodeSteerRegions(std::string_view body);
 

@@ -13,6 +13,13 @@ Enum Known(int number, Enum last) {
   return number >= 0 && number <= static_cast<int>(last) ? static_cast<Enum>(number) : Enum{};
 }
 
+WallTime TimeOf(const google::protobuf::Timestamp& from) {
+  google::protobuf::Duration since_epoch;
+  since_epoch.set_seconds(from.seconds());
+  since_epoch.set_nanos(from.nanos());
+  return WallTime(DurationOf(since_epoch));
+}
+
 DomainStatus DomainFrom(const v1::DomainStatus& from) {
   DomainStatus to{.name = from.name(),
                   .region = from.region(),
@@ -26,6 +33,28 @@ DomainStatus DomainFrom(const v1::DomainStatus& from) {
   for (const v1::DomainNamespaceStatus& entry : from.namespaces()) {
     to.namespaces.push_back({entry.name(), Known(entry.protection(), Guarantee::kFenced),
                              DurationOf(entry.promotion_blocks())});
+  }
+  return to;
+}
+
+RegionsStatus RegionsFrom(const v1::DescribeRegionsResponse& from) {
+  RegionsStatus to{.region = from.region(),
+                   .renewed = from.renewed(),
+                   .validity = DurationOf(from.validity()),
+                   .alarms = {from.alarms().begin(), from.alarms().end()},
+                   .regions = {},
+                   .domains = {},
+                   .aliases = {from.aliases().begin(), from.aliases().end()}};
+  for (const v1::RegionStatus& region : from.regions()) {
+    to.regions.push_back({region.name(),
+                          {region.client_addresses().begin(), region.client_addresses().end()},
+                          region.token_ceiling(),
+                          region.answers(),
+                          DurationOf(region.round_trip()),
+                          DurationOf(region.renewed_ago())});
+  }
+  for (const v1::DomainStatus& domain : from.domains()) {
+    to.domains.push_back(DomainFrom(domain));
   }
   return to;
 }
@@ -69,23 +98,26 @@ Result<RegionsStatus> DecodeRegions(std::string_view body) {
   if (!Parse(body, from)) {
     return Unreadable("DescribeRegions");
   }
-  RegionsStatus to{.region = from.region(),
-                   .renewed = from.renewed(),
-                   .validity = DurationOf(from.validity()),
-                   .alarms = {from.alarms().begin(), from.alarms().end()},
-                   .regions = {},
-                   .domains = {},
-                   .aliases = {from.aliases().begin(), from.aliases().end()}};
-  for (const v1::RegionStatus& region : from.regions()) {
-    to.regions.push_back({region.name(),
-                          {region.client_addresses().begin(), region.client_addresses().end()},
-                          region.token_ceiling(),
-                          region.answers(),
-                          DurationOf(region.round_trip()),
-                          DurationOf(region.renewed_ago())});
+  return RegionsFrom(from);
+}
+
+Result<DetailedRegionsStatus> DecodeDetailedRegions(std::string_view body) {
+  v1::DescribeRegionsResponse from;
+  if (!Parse(body, from)) {
+    return Unreadable("DescribeRegions");
   }
-  for (const v1::DomainStatus& domain : from.domains()) {
-    to.domains.push_back(DomainFrom(domain));
+  DetailedRegionsStatus to{RegionsFrom(from), {}, {}};
+  for (const v1::RegionAlarm& alarm : from.alarm_details()) {
+    to.alarms.push_back({alarm.code(), alarm.subject(), alarm.message(), TimeOf(alarm.since())});
+  }
+  if (to.alarms.empty()) {
+    for (const std::string& message : from.alarms()) {
+      to.alarms.push_back({{}, {}, message, {}});
+    }
+  }
+  for (const v1::DomainMove& move : from.moves()) {
+    to.moves.push_back({move.domain(), move.epoch(), move.cause(), move.from_region(),
+                        move.to_region(), TimeOf(move.at())});
   }
   return to;
 }

@@ -64,7 +64,7 @@ class CommandLine(harness.TestCase):
     def setUpClass(cls):
         cls.verbs = all_verbs()
         cls.page = text_of("docs/CLI.md")
-        cls.service = {option for option in Help(("status",)).options if option not in COMMON}
+        cls.service = {option for option in Help(("doctor",)).options if option not in COMMON}
 
     def row_of(self, verb):
         found = self.verbs[verb]
@@ -93,7 +93,7 @@ class CommandLine(harness.TestCase):
         rows = table(self.page, "## What all verbs have in common")
         described = {name for row in rows for name in re.findall(r"--[a-z][a-z-]*", row[0])}
         self.assertEqual(described, self.service)
-        help_text = Help(("status",)).text
+        help_text = Help(("doctor",)).text
         for row in rows:
             for variable in quoted(row[1]) if len(row) > 1 else ():
                 if variable.startswith("HOLDFAST_"):

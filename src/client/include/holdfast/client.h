@@ -157,6 +157,8 @@ class HOLDFAST_API Client {
 
   // --- regions; kUnsupported from a service without a global tier ---
   Result<RegionsStatus> DescribeRegions();
+  // The same, with the codes of the alarms and the recent moves of domains.
+  Result<DetailedRegionsStatus> DescribeRegionsInDetail();
   // May be repeated, and is to be while it is pending.
   Result<SteerResult> SteerRegions(const SteerRequest& request);
   // In the region that is asked. DeleteNamespace removes it.

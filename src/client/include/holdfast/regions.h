@@ -68,13 +68,38 @@ struct RegionsStatus {
   std::map<std::string, std::string> aliases;
 };
 
+struct RegionAlarm {
+  std::string code;     // stable, such as "TIER_UNREACHABLE"; empty from an older service
+  std::string subject;  // the region, voter or alias that it is about; may be empty
+  std::string message;
+  WallTime since{};  // zero from an older service
+};
+
+// The beginning of one epoch of a domain.
+struct DomainMove {
+  std::string domain;
+  std::uint64_t epoch = 0;
+  std::string cause;  // "CREATED", "PLANNED_MOVE", "PROMOTION" or "RECOVERY"
+  std::string from;
+  std::string to;
+  WallTime at{};
+};
+
+struct DetailedRegionsStatus {
+  RegionsStatus status;
+  std::vector<RegionAlarm> alarms;  // one for each of status.alarms
+  std::vector<DomainMove> moves;    // the latest of each domain, oldest first
+};
+
 enum class SteerVerb { kUnspecified, kMove, kPromote, kFreeze, kThaw, kRecover, kRemove };
 
 struct SteerRequest {
   SteerVerb verb = SteerVerb::kUnspecified;
   std::string domain = {};
   std::string region = {};  // where the domain is to go, or that is to be removed
-  bool force = false;       // kPromote: without waiting for the end of the owner's validity
+  // kPromote: without waiting for the end of the owner's validity. kRecover: confirms that the
+  // region's aliases are right where the global tier cannot restore them.
+  bool force = false;
   std::vector<std::string> without = {};  // kRecover: regions that are known to be gone
 };
 

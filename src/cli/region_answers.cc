@@ -1,0 +1,77 @@
+#include "cli/region_answers.h"
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "cli/answers.h"
+#include "cli/service.h"
+
+namespace holdfast::cli {
+
+std::vector<Object> AlarmRows(const client::DetailedRegionsStatus& regions) {
+  std::vector<Object> rows;
+  for (const client::RegionAlarm& alarm : regions.alarms) {
+    rows.push_back({{"code", alarm.code},
+                    {"subject", alarm.subject},
+                    {"since", alarm.since == WallTime{} ? "" : ShowTime(alarm.since)},
+                    {"alarm", alarm.message}});
+  }
+  return rows;
+}
+
+// An older leader sends no codes. Any alarm of a region that does not renew counts then.
+bool IsTierDown(const client::DetailedRegionsStatus& regions) {
+  return !regions.status.renewed &&
+         std::any_of(regions.alarms.begin(), regions.alarms.end(), [](const auto& alarm) {
+           return alarm.code.empty() || alarm.code.starts_with("TIER_");
+         });
+}
+
+Result<client::DetailedRegionsStatus> ProbeRegion(Connection connection) {
+  constexpr Duration kTimeout = Seconds(2);
+  connection.timeout = std::min(connection.timeout.value_or(kTimeout), kTimeout);
+  const auto client = Connect(connection);
+  if (!client.ok()) {
+    return client.error();
+  }
+  return (*client)->DescribeRegionsInDetail();
+}
+
+Result<Object> ListNamespacesAnswer(client::Client& client) {
+  const auto listed = client.ListNamespaces();
+  if (!listed.ok()) {
+    return listed.error();
+  }
+  Object answer = NamespacesAnswer(*listed);
+  const auto regions = client.DescribeRegions();
+  if (!regions.ok()) {
+    if (regions.error().code != ErrorCode::kUnsupported) {
+      answer.push_back({"omitted_unknown", regions.error().message});
+    }
+    return answer;
+  }
+  std::set<std::string> names;
+  for (const client::NamespaceResult& item : *listed) {
+    names.insert(item.name);
+  }
+  std::vector<Object> omitted;
+  for (const client::DomainStatus& domain : regions->domains) {
+    for (const client::DomainNamespaceStatus& entry : domain.namespaces) {
+      if (!names.contains(entry.name)) {
+        omitted.push_back(
+            {{"namespace", entry.name}, {"reason", "its domain is in region " + domain.region}});
+      }
+    }
+  }
+  for (const auto& [name, target] : regions->aliases) {
+    omitted.push_back({{"namespace", name}, {"reason", "it is an alias of " + target}});
+  }
+  if (!omitted.empty()) {
+    answer.push_back({"omitted", std::move(omitted)});
+  }
+  return answer;
+}
+
+}  // namespace holdfast::cli
