@@ -150,7 +150,9 @@ void LockRules::NoteNamespace(const core::ChangeNamespace& command, const core::
   if (changed == nullptr || changed->result != core::NamespaceResult::kOk) {
     return;
   }
-  NotePolicy(command.name, changed->policy);
+  if (core::DomainOf(command.name).empty()) {  // The global tier has the policies of domains.
+    NotePolicy(command.name, changed->policy);
+  }
   if (command.verb == core::NamespaceVerb::kDelete) {
     CheckNoDelay(command.name);
     ForgetNamespace(command.name);

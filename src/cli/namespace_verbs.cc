@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "cli/answers.h"
+#include "cli/region_answers.h"
 #include "cli/service.h"
 #include "cli/verbs.h"
 
@@ -126,11 +127,11 @@ int Delete(const Invocation& invocation, const std::string& name) {
 
 int List(const Invocation& invocation) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto result = client.ListNamespaces();
+    const auto result = ListNamespacesAnswer(client);
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }
-    Print(invocation.format, NamespacesAnswer(*result));
+    Print(invocation.format, *result);
     return static_cast<int>(kDone);
   });
 }

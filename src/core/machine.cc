@@ -243,6 +243,9 @@ Status Machine::Admit(const Command& command) const {
       [&](const auto& body) {
         Status admitted;
         const auto ask = [&](const auto& part) {
+          if (!admitted.ok()) {
+            return;
+          }
           if constexpr (requires { part.Admit(id, body); }) {
             admitted = part.Admit(id, body);
           } else if constexpr (requires { part.Admit(look, command.principal, body); }) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -30,11 +31,17 @@ struct Sender {
   std::optional<Duration> linger;
 };
 
+// Decides the rights for a request again after its namespace has turned out to be an alias, and
+// audits a denial. It is called by whichever thread drives the engine.
+using AliasAuthorizer = std::function<Status(const Request& resolved)>;
+
 // One request of a front. Commands must have passed core::Validate.
 struct Proposal {
   std::uint64_t tag = 0;  // the front's own; unique among its requests without a reply
   Request request;
   std::shared_ptr<const Sender> sender = nullptr;  // only at an agent
+  // Only for an administrative request of an administrator who is limited to some namespaces.
+  std::shared_ptr<const AliasAuthorizer> alias_authorizer = nullptr;
 };
 
 // Where a request about a namespace of a domain has gone.

@@ -176,8 +176,35 @@ std::uint64_t Loop::Propose(Call& call, std::uint32_t cookie, engine::Request&& 
   const std::uint64_t tag =
       requests_.Add({&call, cookie, observe::MeterVerbOf(request), proposing_since_});
   ++call.requests_;
-  proposals_.push_back({tag, std::move(request), call.sender_});
+  auto authorizer = limited_admins_.empty() ? nullptr : AliasAuthorizerFor(request);
+  proposals_.push_back({tag, std::move(request), call.sender_, std::move(authorizer)});
   return tag;
+}
+
+// An alias lets a user lock in its target, but gives an administrator no rights over the target or
+// over the alias itself. Only the engine knows whether a name is an alias.
+std::shared_ptr<const engine::AliasAuthorizer> Loop::AliasAuthorizerFor(
+    const engine::Request& request) const {
+  const auto* command = std::get_if<core::Command>(&request);
+  const auto admin =
+      command == nullptr ? limited_admins_.end() : limited_admins_.find(command->principal);
+  if (admin == limited_admins_.end() || api::AccessOf(request) != api::Access::kAdmin) {
+    return nullptr;
+  }
+  return std::make_shared<const engine::AliasAuthorizer>(
+      [caller = admin->second, audit = audit_, method = api::AuditedMethodOf(request, ""),
+       alias = std::string(api::NamespaceOf(request).value_or(""))](
+          const engine::Request& resolved) -> Status {
+        const Status status = api::Authorize(caller, api::Access::kAdmin, resolved);
+        if (status.ok()) {
+          return {};
+        }
+        const Error denial = status.error().WithContext(alias + " is an alias");
+        if (audit != nullptr) {
+          audit->Denied(caller.principal, method.c_str(), alias, denial);
+        }
+        return denial;
+      });
 }
 
 void Loop::Abandon(std::uint64_t tag) {
@@ -233,6 +260,12 @@ Status Loop::Permit(const api::Caller& caller, api::Access access, const char* v
   if (options_.agency != nullptr && api::IsAboutNode(verb)) {
     return Error{
         ErrorCode::kUnsupported, "this is an agent: ask a node of the service", "endpoints", {}};
+  }
+  if (caller.role == api::Role::kAdmin && api::AccessOf(request) == api::Access::kAdmin) {
+    limited_admins_.erase(caller.principal);
+    if (!caller.namespaces.empty()) {
+      limited_admins_.emplace(caller.principal, caller);
+    }
   }
   Status status = api::Authorize(caller, access, request);
   if (!status.ok()) {

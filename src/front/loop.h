@@ -121,6 +121,8 @@ class Loop : public engine::Front {
  private:
   friend class Call;
   void Forget(Call& call);
+  std::shared_ptr<const engine::AliasAuthorizer> AliasAuthorizerFor(
+      const engine::Request& request) const;
   void Deliver(std::vector<engine::Reply>&& replies);
   void Flush();
   void HandleLetters(Mailbox::Letters&& letters);
@@ -139,6 +141,8 @@ class Loop : public engine::Front {
   BootTime proposing_since_{};  // when the first of them arrived
   std::vector<std::uint64_t> abandoned_;
   std::vector<engine::ConnectionId> closed_connections_;
+  // By principal: the administrators of some namespaces only, as Permit has last seen them.
+  std::map<std::string, api::Caller> limited_admins_;
   RequestTable requests_;
   observe::RequestMeter meter_;
   std::vector<Call*> flushes_;

@@ -199,6 +199,12 @@ bool Border::ResolveAlias(EngineInput& input, Source source, std::string& replac
     replaced = alias->first;
     const_cast<std::string&>(*name) = alias->second;  // NOLINT: it is a field of `request`
   }
+  if (input.proposal.alias_authorizer != nullptr) {
+    if (const Status allowed = (*input.proposal.alias_authorizer)(request); !allowed.ok()) {
+      Refuse(input, allowed.error());
+      return false;
+    }
+  }
   return true;
 }
 

@@ -291,6 +291,9 @@ void Sidecar::AskAfterDelay(Hold& hold) {
 // The service has nothing of it any more, or nothing that will stay.
 void Sidecar::Finish(Hold& hold, core::Cause cause) {
   End(hold, cause);
+  if (hold.ended == core::Cause::kReleased) {
+    hold.ended = cause;  // If it ended otherwise first, a repeated release must not claim success.
+  }
   links_.Abandon(std::exchange(hold.asking, 0));
   Answer(std::exchange(hold.call, 0), {.answer = core::Outcome(core::Released{false, cause})});
   hold.gone = true;

@@ -127,7 +127,8 @@ void MixedAdmin::OnApplied(const core::Batch& batch, const core::Applied& applie
     if (changed == nullptr || !changed->Succeeded()) {
       continue;
     }
-    if (const auto* change = std::get_if<core::ChangeNamespace>(&body)) {
+    if (const auto* change = std::get_if<core::ChangeNamespace>(&body);
+        change != nullptr && core::DomainOf(change->name).empty()) {
       const Duration promise = changed->policy.ttl_max + changed->policy.lock_delay;
       const Duration before = std::exchange(logged_promises_[change->name], promise);
       promises_grew_ =

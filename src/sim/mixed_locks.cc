@@ -273,8 +273,7 @@ void MixedLocks::CheckHistory(const std::string& name_space,
   options.violations_max = std::numeric_limits<std::size_t>::max();
   const auto judge = [&](const std::vector<check::ClientOp>& ops) {
     for (const check::ClientViolation& violation : JudgeClientHistory(ops, options).violations) {
-      if (const char* exemption =
-              ExemptionFor(violation, ops, circumstances)) {
+      if (const char* exemption = ExemptionFor(violation, ops, circumstances)) {
         ++site.counts()[exemption];
       } else {
         TellOperationsAround(site, violation, ops);

@@ -232,7 +232,7 @@ NamespaceChanged Domains::Run(Context& context, const Origin& /*from*/, const Se
     return {NamespaceResult::kNotEmpty, {}};
   }
   if (const NamespaceId id = namespaces_.Find(command.name); id != 0) {
-    if (!namespaces_.IsEmpty(context, id)) {
+    if (!namespaces_.MayClose(context, id)) {
       return {NamespaceResult::kNotEmpty, namespaces_.At(id).policy};
     }
     namespaces_.Close(id);

@@ -28,6 +28,10 @@ Status Namespaces::Admit(NamespaceId /*id*/, const ChangeNamespace& command) con
   return valid.ok() && command.verb == NamespaceVerb::kDelete ? AdmitClosing(command.name) : valid;
 }
 
+Status Namespaces::Admit(NamespaceId /*id*/, const SetAlias& command) const {
+  return command.target.empty() ? Status() : AdmitClosing(command.name);
+}
+
 // Below kStrictRulesLevel the command itself ignores lock-delays, so it must not reach the log. A
 // client retries UNAVAILABLE, and so waits for a short delay by itself.
 Status Namespaces::AdmitClosing(const std::string& name) const {
@@ -45,7 +49,12 @@ NamespaceChanged Namespaces::Run(Context& context, const Origin& /*from*/,
                                  const ChangeNamespace& command) {
   const NamespaceId id = Find(command.name);
   if (command.verb != NamespaceVerb::kDelete && !DomainOf(command.name).empty()) {
-    return NamespaceChanged{NamespaceResult::kLimit, {}};  // its policy comes from the global tier
+    // Its policy comes from the global tier. The command is logged before the tier is written, so
+    // that the audit log names who asked; it changes nothing here.
+    if (command.verb == NamespaceVerb::kCreate) {
+      return NamespaceChanged{id == 0 ? NamespaceResult::kOk : NamespaceResult::kExists, {}};
+    }
+    return NamespaceChanged{id == 0 ? NamespaceResult::kNotFound : NamespaceResult::kOk, {}};
   }
   switch (command.verb) {
     case NamespaceVerb::kCreate:
@@ -91,17 +100,21 @@ void Namespaces::Open(const std::string& name, const Policy& policy, const Tenur
 }
 
 // A block stands for holds that another region has promised.
-bool Namespaces::IsEmpty(const Context& context, NamespaceId id) const {
+bool Namespaces::IsEmpty(NamespaceId id, Timestamp now) const {
   const Namespace& entry = At(id);
-  const bool delayed = entry.delays > 0 && context.feature_level >= kStrictRulesLevel &&
-                       !Planted(Bug::kDeleteEndsLockDelay);
   return entry.holds == 0 && entry.waiters == 0 && entry.sessions == 0 && entry.others == 0 &&
-         !delayed && entry.tenure.blocked_until < context.now;
+         entry.tenure.blocked_until < now;
+}
+
+bool Namespaces::MayClose(const Context& context, NamespaceId id) const {
+  const bool delayed = At(id).delays > 0 && context.feature_level >= kStrictRulesLevel &&
+                       !Planted(Bug::kDeleteEndsLockDelay);
+  return IsEmpty(id, context.now) && !delayed;
 }
 
 NamespaceChanged Namespaces::Delete(const Context& context, NamespaceId id) {
   const Policy policy = At(id).policy;
-  if (!IsEmpty(context, id) || At(id).name == "default") {
+  if (!MayClose(context, id) || At(id).name == "default") {
     return NamespaceChanged{NamespaceResult::kNotEmpty, policy};
   }
   Close(id);

@@ -65,6 +65,7 @@ class Namespaces final : public Part {
   NamespaceChanged Run(Context& context, const Origin& from, const ChangeNamespace& command);
   // Refuses an invalid policy, and a deletion that would cut a lock-delay short.
   Status Admit(NamespaceId id, const ChangeNamespace& command) const;
+  Status Admit(NamespaceId id, const SetAlias& command) const;
   NamespaceView Answer(const Look& look, const GetNamespace& query) const;
   NamespacesView Answer(const Look& look, const ListNamespaces& query) const;
 
@@ -73,9 +74,9 @@ class Namespaces final : public Part {
   void Open(const std::string& name, const Policy& policy, const Tenure& tenure);
   // Its name is free at once, whatever is left in it.
   void Close(NamespaceId id);
-  bool IsEmpty(const Context& context, NamespaceId id) const;
-  // Refuses to close the namespace of this name, if there is one, while a lock-delay runs in it.
-  Status AdmitClosing(const std::string& name) const;
+  bool IsEmpty(NamespaceId id, Timestamp now) const;
+  // Whether a command may close it: it is empty and, from kStrictRulesLevel on, has no lock-delay.
+  bool MayClose(const Context& context, NamespaceId id) const;
   std::vector<NamespaceId> OfDomain(std::string_view domain) const;
   Aliases& aliases() { return aliases_; }
   const Aliases& aliases() const { return aliases_; }
@@ -116,6 +117,8 @@ class Namespaces final : public Part {
  private:
   using TenantKey = std::pair<NamespaceId, std::string>;
 
+  // Refuses to close the namespace of this name, if there is one, while a lock-delay runs in it.
+  Status AdmitClosing(const std::string& name) const;
   NamespaceChanged Create(const ChangeNamespace& command);
   NamespaceChanged Delete(const Context& context, NamespaceId id);
   void Erase(NamespaceId id);

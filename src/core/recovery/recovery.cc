@@ -56,6 +56,20 @@ Status Recovery::Admit(const Look& look, const std::string& /*principal*/,
                {}};
 }
 
+// A command without a principal restores an alias of the lost state, which had no local holders.
+Status Recovery::Admit(const Look& look, const std::string& principal,
+                       const SetAlias& command) const {
+  if (principal.empty() || command.target.empty() || namespaces_.aliases().contains(command.name) ||
+      Left(command.name, look.as_of).locks == Duration{}) {
+    return {};
+  }
+  return Error{ErrorCode::kUnavailable,
+               "a restore still blocks the name " + command.name +
+                   ", as `holdfast namespace blocks` shows; nothing was done",
+               "namespace",
+               {}};
+}
+
 Outcome Recovery::Run(Context& context, const Origin& /*from*/, const LiftBlock& command) {
   if (!command.name.empty() && namespaces_.Find(command.name) == 0) {
     return NoSuchNamespace{};

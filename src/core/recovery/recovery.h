@@ -29,6 +29,8 @@ class Recovery {
   // A lift is journaled only while a block runs. So no log gets this command unless it has a
   // BeginRecovery already, and a released program can still read every other log.
   Status Admit(const Look& look, const std::string& principal, const LiftBlock& command) const;
+  // An alias would pass a name's requests to a domain, which knows nothing of the name's block.
+  Status Admit(const Look& look, const std::string& principal, const SetAlias& command) const;
   BlocksView Answer(const Look& look, const ListBlocks& query) const;
 
   bool IsBlocking(Timestamp now) const { return now < last_end_; }

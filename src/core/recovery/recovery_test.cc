@@ -208,11 +208,25 @@ TEST_P(RecoveryTest, ANamespaceIsNotDeletedWhileALockDelayRunsInIt) {
   const Command deletion{"admin", "", ChangeNamespace{NamespaceVerb::kDelete, "slow", {}}};
   EXPECT_EQ(machine_->Admit(deletion).error().code, ErrorCode::kUnavailable);
   if (GetParam() >= kStrictRulesLevel) {
+    EXPECT_FALSE(machine_->Admit({"admin", "", SetAlias{{}, "slow", "eu.books", 0}}).ok());
     EXPECT_EQ(std::get<NamespaceChanged>(Apply(deletion.body)).result, NamespaceResult::kNotEmpty);
   }
   Pass(Seconds(30));
   EXPECT_TRUE(machine_->Admit(deletion).ok());
   EXPECT_TRUE(Succeeded(Apply(deletion.body)));
+}
+
+class AliasRecoveryTest : public RecoveryTest {};
+
+INSTANTIATE_TEST_SUITE_P(AtLevel, AliasRecoveryTest, testing::Values(4));
+
+TEST_P(AliasRecoveryTest, ABlockedNameDoesNotBecomeANewAlias) {
+  Recover();
+  const SetAlias alias{{}, "default", "eu.books", 0};
+  EXPECT_EQ(machine_->Admit({"admin", "", alias}).error().code, ErrorCode::kUnavailable);
+  EXPECT_TRUE(machine_->Admit({"", "", alias}).ok()) << "the region restores it from the tier";
+  Pass(Seconds(20));
+  EXPECT_TRUE(machine_->Admit({"admin", "", alias}).ok());
 }
 
 class QuotaRecoveryTest : public RecoveryTest {
