@@ -27,6 +27,6 @@ RUN apt-get update \
 USER holdfast
 VOLUME /var/lib/holdfast
 EXPOSE 7420 7421 7422
-HEALTHCHECK --interval=5s --timeout=3s --start-period=30s CMD ["holdfast", "status", "--node-only", "--timeout", "2s"]
+HEALTHCHECK --interval=5s --timeout=3s --start-period=30s CMD ["holdfast", "status", "--timeout", "2s"]
 ENTRYPOINT ["holdfast", "server"]
 CMD ["--config", "/etc/holdfast/holdfast.toml"]

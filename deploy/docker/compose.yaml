@@ -20,7 +20,7 @@ services:
     volumes:
       - data:/var/lib/holdfast
     healthcheck:
-      test: [CMD, holdfast, status, --node-only, --timeout, 2s]
+      test: [CMD, holdfast, status, --timeout, 2s]
       interval: 5s
       timeout: 3s
       start_period: 30s

@@ -300,6 +300,22 @@ groups:
         annotations:
           summary: "A session of the agent {{ $labels.instance }} has expired, and its locks are lost."
 
+      - alert: HoldfastAgentCannotSave
+        expr: holdfast_agent_sessions_saved == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The agent {{ $labels.instance }} cannot write its file of sessions."
+
+      - alert: HoldfastConnectionsRefused
+        expr: >-
+          sum by (cluster, namespace, instance) (
+            increase(holdfast_connections_refused_total[10m])
+            or increase(holdfast_agent_connections_refused_total[10m])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} refuses connections."
+
       # Every member reports the same dead ones, for an hour.
       - alert: HoldfastGossipMemberDead
         expr: max by (cluster, namespace) (holdfast_gossip_members{state="dead"}) > 0

@@ -313,6 +313,19 @@ TEST_F(KeeperTest, TheReserveOutlivesANewStart) {
   EXPECT_FALSE(Take(Tokens(6)).admitted);
 }
 
+TEST_F(KeeperTest, AReserveThatANewStartIsNotOfferedAgainIsDropped) {
+  Offer offer = KeeperOffer(1, {Tokens(100), Tokens(50)});
+  offer.reserve = Tokens(10);
+  Renewed({offer});
+  for (int i = 0; i < 5; ++i) {
+    Renewed();
+  }
+  keeper.Begin(2, clock.time);
+  Renewed();  // The service was restored from a backup that does not have this agent.
+  clock.time += kValidFor;
+  EXPECT_FALSE(Take(Tokens(1)).admitted);
+}
+
 TEST_F(KeeperTest, TheFarewellHasTheBalancesAndEndsEverything) {
   Offer offer = KeeperOffer(1, {Tokens(10), Tokens(50)}, Tokens(50));
   offer.reserve = Tokens(10);

@@ -37,12 +37,13 @@ core::Acquire AcquireOf(const std::string& resource, std::uint32_t lease, Durati
 
 class PlantedTest : public testing::Test {
  protected:
-  void Run(std::vector<core::CommandBody> bodies, Duration step = {}) {
+  void Run(std::vector<core::CommandBody> bodies, Duration step = {},
+           const std::string& name_space = "default") {
     core::Batch batch;
     batch.index = ++index_;
     batch.time = machine_->now() + step;
     for (core::CommandBody& body : bodies) {
-      batch.commands.push_back(core::Command{"p", "default", std::move(body)});
+      batch.commands.push_back(core::Command{"p", name_space, std::move(body)});
     }
     machine_->Apply(batch, applied_);
     violation_ = history_.Observe(batch, applied_, machine_->HasBacklog());
@@ -130,6 +131,16 @@ TEST_F(PlantedTest, LateCancelEndsLease) {
   ExpectCaught(Bug::kLateCancelEndsLease, "I7", [&] {
     Run({AcquireOf("a", 1)});
     Run({core::Cancel{"a", "r1", "o", {}}});
+  });
+}
+
+TEST_F(PlantedTest, DeleteEndsLockDelay) {
+  ExpectCaught(Bug::kDeleteEndsLockDelay, "the lock-delay", [&] {
+    Run({core::SetFeatureLevel{core::kStrictRulesLevel},
+         core::ChangeNamespace{core::NamespaceVerb::kCreate, "other", {}}});
+    Run({AcquireOf("a", 1)}, {}, "other");
+    Advance(12);
+    Run({core::ChangeNamespace{core::NamespaceVerb::kDelete, "other", {}}});
   });
 }
 

@@ -162,8 +162,9 @@ void AddCheckToken(CommandLine& line) {
       .Run([options](const Invocation& invocation) { return CheckToken(invocation, *options); });
 }
 
-// Adds nothing if the service is not a region. Returns whether the global tier is down.
-bool AppendRegion(const Invocation& invocation, Object& answer) {
+// Adds nothing if the service is not a region. Alarms do not change the exit code, because
+// health checks use it, and a region keeps serving without its global tier.
+void AppendRegion(const Invocation& invocation, Object& answer) {
   const auto regions = ProbeRegion(invocation.connection);
   if (regions.ok()) {
     answer.push_back({"region", regions->status.region});
@@ -172,10 +173,9 @@ bool AppendRegion(const Invocation& invocation, Object& answer) {
   } else if (regions.error().code != ErrorCode::kUnsupported) {
     answer.push_back({"region_unknown", regions.error().message});
   }
-  return regions.ok() && IsTierDown(*regions);
 }
 
-int ShowStatus(const Invocation& invocation, bool node_only) {
+int ShowStatus(const Invocation& invocation) {
   constexpr std::uint32_t kLevelOfRegions = 4;
   return WithClient(invocation, [&](client::Client& client) {
     const auto result = client.GetDetailedStatus();
@@ -183,12 +183,12 @@ int ShowStatus(const Invocation& invocation, bool node_only) {
       return Fail(invocation, result.error());
     }
     Object answer = StatusAnswer(*result);
-    const bool asks_region = !node_only && result->status.node.has_value() &&
-                             result->problem.empty() &&
-                             result->status.feature_level >= kLevelOfRegions;
-    const bool tier_down = asks_region && AppendRegion(invocation, answer);
+    if (result->status.node.has_value() && result->problem.empty() &&
+        result->status.feature_level >= kLevelOfRegions) {
+      AppendRegion(invocation, answer);
+    }
     Print(invocation.format, answer);
-    return static_cast<int>(tier_down ? kUnavailable : kDone);
+    return static_cast<int>(kDone);
   });
 }
 
@@ -214,17 +214,13 @@ void AddStepDown(CommandLine& line) {
 }
 
 void AddStatus(CommandLine& line) {
-  auto node_only = std::make_shared<bool>(false);
   line.OnService("status", kChapter,
                  "Show the state of the service: its place in the log, the newest fencing token, "
                  "how much it holds, whether it accepts writes, how far expiry lags. In a region "
-                 "it also shows the alarms, and fails while the global tier is down.")
-      .Flag("--node-only", *node_only,
-            "Leave the region out, as a health check of this node should")
+                 "it also shows the alarms.")
       .Example("holdfast status -o json")
       .Exits({})
-      .Run(
-          [node_only](const Invocation& invocation) { return ShowStatus(invocation, *node_only); });
+      .Run(ShowStatus);
 }
 
 }  // namespace

@@ -21,14 +21,6 @@ std::vector<Object> AlarmRows(const client::DetailedRegionsStatus& regions) {
   return rows;
 }
 
-// An older leader sends no codes. Any alarm of a region that does not renew counts then.
-bool IsTierDown(const client::DetailedRegionsStatus& regions) {
-  return !regions.status.renewed &&
-         std::any_of(regions.alarms.begin(), regions.alarms.end(), [](const auto& alarm) {
-           return alarm.code.empty() || alarm.code.starts_with("TIER_");
-         });
-}
-
 Result<client::DetailedRegionsStatus> ProbeRegion(Connection connection) {
   constexpr Duration kTimeout = Seconds(2);
   connection.timeout = std::min(connection.timeout.value_or(kTimeout), kTimeout);

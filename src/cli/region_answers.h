@@ -12,10 +12,6 @@ namespace holdfast::cli {
 // One row for each alarm: its message, code, subject and start time.
 std::vector<Object> AlarmRows(const client::DetailedRegionsStatus& regions);
 
-// Whether the region cannot renew because the global tier is unreachable, unusable or has lost
-// state.
-bool IsTierDown(const client::DetailedRegionsStatus& regions);
-
 // Asks for the region with a short timeout, because only a leader can answer, and commands that
 // diagnose a node must work without one. kUnsupported: the service is not a region.
 Result<client::DetailedRegionsStatus> ProbeRegion(Connection connection);

@@ -51,6 +51,15 @@ TEST_F(CoordinatorTest, FreeRateIsOfferedWhenNoBurstIsFree) {
   EXPECT_EQ(RateOf("b"), 5'000U);
 }
 
+TEST_F(CoordinatorTest, AnOfferWithoutEffectIsRepeatedAlthoughTheDemandIsTheSame) {
+  view_.free = {10'000, 10'000};
+  for (int report = 0; report < 3; ++report) {
+    Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
+    ASSERT_EQ(coordinator_.Ask(10).size(), 1U) << report;
+    EXPECT_TRUE(RateOf("a").has_value());
+  }
+}
+
 TEST_F(CoordinatorTest, NothingIsKeptForAnAgentThatIsGone) {
   Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
   Report("b", {{.pool = "p", .rate = 50'000, .denied = true}});

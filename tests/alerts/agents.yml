@@ -70,3 +70,22 @@ tests:
       - eval_time: 25m
         alertname: HoldfastGossipUnhealthy
         exp_alerts: [{exp_labels: {severity: ticket, cluster: b, instance: b1}, exp_annotations: {summary: b1 misses the replies to its gossip probes.}}]
+
+  - interval: 1m
+    name: an agent's disk is full for a while, and a server and an agent each refuse connections once
+    input_series:
+      - {series: 'holdfast_agent_sessions_saved{instance="web-7"}', values: '1x9 0x9 1x19'}
+      - {series: 'holdfast_connections_refused_total{instance="n0",listener="resp",reason="limit"}', values: '0x9 40x29'}
+      - {series: 'holdfast_agent_connections_refused_total{instance="web-7",listener="socket",reason="descriptors"}', values: '0x29 3x9'}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: HoldfastAgentCannotSave, exp_alerts: []}
+      - eval_time: 18m
+        alertname: HoldfastAgentCannotSave
+        exp_alerts: [{exp_labels: {severity: ticket, instance: web-7}, exp_annotations: {summary: The agent web-7 cannot write its file of sessions.}}]
+      - eval_time: 12m
+        alertname: HoldfastConnectionsRefused
+        exp_alerts: [{exp_labels: {severity: ticket, instance: n0}, exp_annotations: {summary: n0 refuses connections.}}]
+      - {eval_time: 25m, alertname: HoldfastConnectionsRefused, exp_alerts: []}
+      - eval_time: 32m
+        alertname: HoldfastConnectionsRefused
+        exp_alerts: [{exp_labels: {severity: ticket, instance: web-7}, exp_annotations: {summary: web-7 refuses connections.}}]

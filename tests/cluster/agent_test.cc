@@ -382,6 +382,17 @@ TEST_F(BehindAgent, TheGraceOnlyDelaysTheEnd) {
   EXPECT_GT(Lock("a").token, granted.token) << "on a new session";
 }
 
+TEST_F(BehindAgent, AReleaseThatCameAfterTheSessionEndedIsNeverReportedAsDone) {
+  const core::Granted granted = Lock("a", Seconds(30));
+  agent_->CutOff(Seconds(120));
+  KeepFor("a", granted, 40);
+  cluster_.RunFor(Seconds(10));
+  ASSERT_EQ(Holder(), "nobody");
+  Send("a", core::Release{"r", granted.lease_id});
+  cluster_.RunFor(Seconds(80));
+  EXPECT_FALSE(Get<core::Released>("a", core::Release{"r", granted.lease_id}).released);
+}
+
 TEST_F(BehindAgent, AnIdleSessionIsClosed) {
   Get<core::Released>("a", core::Release{"r", Lock("a").lease_id});
   cluster_.RunFor(Seconds(62));

@@ -78,18 +78,17 @@ class RightsAndAudit(RegionCase):
 
 
 class Diagnosis(RegionCase):
-    def test_doctor_and_status_fail_when_the_global_tier_is_dead(self):
+    def test_doctor_fails_and_status_warns_when_the_global_tier_is_dead(self):
         tier = self.etcd("tier")
         node = self.region("a", self.etcd("store"), tier, "--set", "global.validity=4s")
         self.until_done(node, "namespace", "create", "eu.books")
         self.until_done(node, "doctor")
         self.assertEqual(node.json("status")["region"], "a")
         tier.processes[0].kill()
-        harness.wait_until(lambda: node.run("status").code == 69, "status fails")
-        alarm = node.json("status", code=69)["alarms"][0]
+        alarm = harness.wait_until(lambda: [one for one in node.json("status").get("alarms", [])
+                                            if one["code"] == "TIER_UNREACHABLE"], "the alarm")[0]
         self.assertEqual((alarm["code"], alarm["alarm"]), ("TIER_UNREACHABLE", "the global tier does not answer"))
         self.assertEqual(node.json("region", "status")["alarms"][0]["since"], alarm["since"])
-        self.assertNotIn("alarms", node.json("status", "--node-only"))
         failed = [check["check"] for check in node.json("doctor", code=69)["checks"] if not check["sound"]]
         self.assertIn("alarm TIER_UNREACHABLE", failed)
 
