@@ -1,4 +1,4 @@
-// The verbs about the block after a restore or recovery.
+// The API methods about the block after a restore or recovery.
 #include <algorithm>
 #include <utility>
 

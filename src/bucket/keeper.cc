@@ -15,6 +15,9 @@ constexpr Duration kLookEach = Millis(500);
 constexpr Duration kUrgentEach = Seconds(1);
 constexpr Duration kPromptEach = Millis(100);
 constexpr Duration kSendEachAtLeast = Millis(10);
+// The coordinator sends at most so many offers at once (core::kOffersPerAnswer), so more may
+// follow.
+constexpr std::size_t kFullResponse = 1000;
 
 }  // namespace
 
@@ -160,13 +163,13 @@ void Keeper::Take(const Answer& answer, BootTime now) {
     Renewed(answer.valid_for, now);
   }
   Apply(answer.offers, now);
-  if (renewed && answer.seq == 1) {
+  if (renewed && answer.offers.size() < kFullResponse) {
     DropUnconfirmedReserves(now);
   }
 }
 
-// The response to the first renewal of a start offers every reserve that the coordinator counts.
-// After a restore it may not know one, and renewals must not keep that one alive.
+// The first responses of a start offer every reserve that the coordinator counts. After a restore
+// it may not know one, and renewals must not keep that one alive.
 void Keeper::DropUnconfirmedReserves(BootTime now) {
   for (auto& [pool, lease] : leases_) {
     if (lease.applied.epoch == 0 && lease.applied.reserve > 0) {

@@ -58,7 +58,7 @@ void AddFeatureLevelVerb(CommandLine& line) {
                  "then on. `holdfast status` shows the present level.")
       .Number("LEVEL", *level,
               "2: quotas; 3: Redis locks, and tokens for Redlock; 4: regions; "
-              "5: the rules that came after release 98848d7")
+              "5: stricter rules for deleting namespaces and for the ids of quota agents")
       .Required()
       .Example("holdfast feature-level 2")
       .Exits({kOutcomeUnknown, kNotAcquired})

@@ -11,6 +11,7 @@
 #include <fmt/core.h>
 
 #include "core/machine.h"
+#include "core/quota/limits.h"
 #include "core/recovery/promises.h"
 #include "engine/engine.h"
 #include "engine/log_memory.h"
@@ -322,7 +323,10 @@ class Recovery {
                                             EngineOptions{}.failover_grace};
       // The default policy of an empty state says nothing about the lost one.
       loss_ = all_lost ? core::Promises().Plan(settings) : machine_->PlanRecovery(settings);
-      report_.block = loss_->Longest();
+      if (all_lost) {
+        loss_->others.quota = core::CountedFor(core::kQuotaLeaseMax + core::kReserveTime);
+      }
+      report_.block = loss_->others.locks;  // No namespace has a longer one.
     }
     report_.state_index = end_.last.index;
     report_.log_id = source_is_current_ ? options_.source->log_id : RandomId();

@@ -15,6 +15,18 @@ void Refuse(const EngineInput& input, std::string why, EngineOutput& output) {
   }
 }
 
+// The feature level that a node must know in order to decode the request. Those about blocks work
+// at every level of the log, but came with the release of level 5.
+std::uint32_t LevelToDecode(const Request& request) {
+  constexpr std::uint32_t kLevelOfBlocks = 5;
+  if (const auto* command = std::get_if<core::Command>(&request)) {
+    return std::holds_alternative<core::LiftBlock>(command->body) ? kLevelOfBlocks
+                                                                  : core::LevelOf(*command);
+  }
+  const auto& query = std::get<core::Query>(request);
+  return std::holds_alternative<core::ListBlocks>(query) ? kLevelOfBlocks : core::LevelOf(query);
+}
+
 }  // namespace
 
 void Router::Take(EngineInput&& input, bool from_peer, EngineOutput& output) {
@@ -38,8 +50,7 @@ void Router::Take(EngineInput&& input, bool from_peer, EngineOutput& output) {
     case Route::kLeader:
       if (from_peer) {
         Refuse(input, "this node does not lead; nothing was done", output);
-      } else if (!member_.LeaderKnows(std::visit([](const auto& any) { return core::LevelOf(any); },
-                                                 input.proposal.request))) {
+      } else if (!member_.LeaderKnows(LevelToDecode(input.proposal.request))) {
         // It would break the link, with the requests of all others on it.
         output.replies.emplace_back(
             input.front, Reply{input.proposal.tag,

@@ -555,7 +555,7 @@ void Steward::Complete(core::RegionsView& view, BootTime now) const {
       adopted.by_promises = now >= validity->second.renewed_until && now < validity->second.until();
     }
   }
-  // Also in the answer to a hail, which tells the other region whether this one reaches it.
+  // Also in the response to a probe, which tells the other region whether this one reaches it.
   for (const core::Region& region : log().world().regions) {
     if (const Neighbours::Neighbour* neighbour = neighbours_.Find(region.name)) {
       view.steward.neighbours.push_back({region.name, neighbour->answers, neighbour->round_trip,

@@ -17,8 +17,8 @@ bool IsLetGo(core::Cause cause) {
 core::Cause WhyItIsOver(const Hold& hold) {
   return !hold.IsGranted()                       ? core::Cause::kCancelled
          : hold.let_go                           ? core::Cause::kReleased
-         : hold.provisional                      ? core::Cause::kUnconfirmed
          : hold.frozen == core::Cause::kRevoking ? core::Cause::kBroken
+         : hold.provisional                      ? core::Cause::kUnconfirmed
                                                  : core::Cause::kExpired;
 }
 
@@ -55,7 +55,7 @@ bool Sidecar::IsSeenEnded(const Hold& hold) const {
 // Whether anything may be promised of it now. If not, the service is asked.
 bool Sidecar::IsPromised(Hold& hold) {
   const bool known =
-      !hold.provisional && (now_ < hold.promised || hold.frozen != core::Cause::kNone);
+      hold.frozen != core::Cause::kNone || (!hold.provisional && now_ < hold.promised);
   if (!known) {
     hold.checks = true;
     WakeAt(hold.handle, now_);
@@ -188,9 +188,7 @@ void Sidecar::OnRenewed(Hold& hold, Heard& heard) {
   if (cause != core::Cause::kRevoking && cause != core::Cause::kHoldLimit) {
     return Finish(hold, cause);
   }
-  if (hold.provisional) {
-    return End(hold, core::Cause::kUnconfirmed);
-  }
+  // Also a provisional grant keeps what it was promised (A2).
   hold.promised = std::max(hold.promised, PromisedUntil(heard.timing, refused->remaining));
   hold.until = UntilOf(hold);
   hold.frozen = cause;
@@ -258,7 +256,7 @@ void Sidecar::End(Hold& hold, core::Cause cause) {
     return;
   }
   hold.ended = cause;
-  const bool was_in_use = hold.IsGranted() && !hold.provisional;
+  const bool was_in_use = hold.IsGranted() && (!hold.provisional || cause == core::Cause::kBroken);
   hold.delay = was_in_use && !IsLetGo(cause) ? hold.tenant->policy->lock_delay : Duration{};
   AskAfterDelay(hold);
   links_.Abandon(std::exchange(hold.asking, 0));

@@ -24,6 +24,11 @@ inline constexpr const char* kFencedOverlap = "exempt: overlap in a fenced names
 // at the service. Until then other clients still find the lock held.
 inline constexpr const char* kAgentEndsFirst = "exempt: an agent ends a lease before the service";
 
+// docs/OPERATIONS.md: a restore puts back the limits that pools had at the backup, while agents may
+// still spend lost leases of a larger limit. QuotaLoad allows the largest limit until the block
+// ends.
+inline constexpr const char* kRestoredLimit = "exempt: quota leases of a lost, larger limit";
+
 // A period at whose end a namespace continued from another state than the one that it had before.
 struct Discontinuity {
   BootTime from{};

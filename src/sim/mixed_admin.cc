@@ -5,7 +5,6 @@
 
 #include "core/domains/domains.h"
 #include "core/limits.h"
-#include "core/quota/limits.h"
 #include "sim/trader.h"
 
 namespace holdfast::sim {
@@ -244,9 +243,6 @@ StateLoss::Arguments MixedAdmin::ArgumentsFor(StateLoss::Kind kind) const {
   const bool knows_nothing = kind == StateLoss::Kind::kRecoverFromNothing;
   if (knows_nothing || (promises_grew_ && kind != StateLoss::Kind::kRecoverCurrent)) {
     arguments.block = kMixedTtlMax + kMixedLockDelayMax;
-  }
-  if (knows_nothing && plan_.reserves) {
-    arguments.block = core::CountedFor(core::kLengthWithoutPools + core::kReserveTime);
   }
   return arguments;
 }

@@ -13,9 +13,18 @@ namespace {
 
 constexpr std::uint64_t kMixedResources = 3;
 constexpr int kMixedAgents = 2;
-// Enough for the longest block after a recovery, and for a promotion after it.
-constexpr Duration kAvailableWithin = Seconds(240);
+// Enough for the longest wait: 10 min 10 s for an alias that was being changed at a loss of state.
+constexpr Duration kAvailableWithin = Seconds(800);
 constexpr Duration kProbeEvery = Millis(500);
+
+// Copies of a request arrive at most so much later than the request.
+constexpr Duration kLateRequests = Seconds(15);
+
+void ForgetResponse(check::ClientOp& op) {
+  op.answer = check::ClientAnswer::kNone;
+  op.answered.reset();
+  op.cancel.reset();
+}
 
 // The history as it was at `end`: later responses have not arrived yet.
 std::vector<check::ClientOp> HistoryBefore(const std::vector<check::ClientOp>& history,
@@ -27,17 +36,46 @@ std::vector<check::ClientOp> HistoryBefore(const std::vector<check::ClientOp>& h
     }
     check::ClientOp& copy = before.emplace_back(op);
     if (op.answered.value_or(end) >= end) {
-      copy.answer = check::ClientAnswer::kNone;
-      copy.answered.reset();
-      copy.cancel.reset();
+      ForgetResponse(copy);
     }
   }
   return before;
 }
 
+// The history from `start` on, as if the namespace had begun then. Earlier acquires may still take
+// effect. Until its first new grant a lock may have a restored holder, whom this history lacks.
+std::vector<check::ClientOp> HistoryAfter(const std::vector<check::ClientOp>& history,
+                                          BootTime start) {
+  std::map<std::string, BootTime> first_grants;
+  for (const check::ClientOp& op : history) {
+    if (op.invoked >= start && op.kind == check::ClientOpKind::kAcquire &&
+        op.answer == check::ClientAnswer::kYes) {
+      BootTime& first = first_grants.try_emplace(op.resource, BootTime::max()).first->second;
+      first = std::min(first, op.answered.value_or(first));
+    }
+  }
+  std::vector<check::ClientOp> after;
+  for (const check::ClientOp& op : history) {
+    const bool acquires = op.kind == check::ClientOpKind::kAcquire;
+    const auto first = first_grants.find(op.resource);
+    const bool before_first_grant = first == first_grants.end() || op.invoked < first->second;
+    if (op.invoked < start && !acquires) {
+      continue;
+    }
+    check::ClientOp& copy = after.emplace_back(op);
+    if (op.invoked < start ||
+        (acquires && op.answer == check::ClientAnswer::kNo && before_first_grant)) {
+      ForgetResponse(copy);
+    }
+  }
+  std::erase_if(after,
+                [&](const check::ClientOp& op) { return op.invoked + kLateRequests < start; });
+  return after;
+}
+
 // A history is judged long after its events, so the end of the timeline would not show them.
-void TellOperationsAround(Site& site, const check::ClientViolation& violation,
-                          const std::vector<check::ClientOp>& history) {
+void AddOperationsToTimeline(Site& site, const check::ClientViolation& violation,
+                             const std::vector<check::ClientOp>& history) {
   for (std::size_t i = 0; i < history.size() && site.violation().empty(); ++i) {
     const check::ClientOp& op = history[i];
     const bool named = std::count(violation.ops.begin(), violation.ops.end(), i) > 0;
@@ -261,8 +299,8 @@ void MixedLocks::CheckHistories() {
   }
 }
 
-// The part before the first discontinuity is checked by itself too, since the search for one order
-// stops at the first response that it cannot explain.
+// The search for one order stops at the first response that it cannot explain. So the parts before
+// the first and after the last discontinuity are also checked by themselves, where none excuses.
 void MixedLocks::CheckHistory(const std::string& name_space,
                               const std::vector<check::ClientOp>& history) {
   Site& site = deployment_.site();
@@ -276,7 +314,7 @@ void MixedLocks::CheckHistory(const std::string& name_space,
       if (const char* exemption = ExemptionFor(violation, ops, circumstances)) {
         ++site.counts()[exemption];
       } else {
-        TellOperationsAround(site, violation, ops);
+        AddOperationsToTimeline(site, violation, ops);
         site.Violated(fmt::format("clients' history of {}/{}: {}: {}", name_space,
                                   violation.resource, ClientRuleName(violation.rule),
                                   violation.text));
@@ -286,8 +324,10 @@ void MixedLocks::CheckHistory(const std::string& name_space,
   judge(history);
   if (!circumstances.discontinuities.empty()) {
     const BootTime first = circumstances.discontinuities.front().from;
+    const BootTime last = circumstances.discontinuities.back().until;
     circumstances.discontinuities.clear();
     judge(HistoryBefore(history, first));
+    judge(HistoryAfter(history, last + kMixedTtlMax));
   }
 }
 

@@ -18,7 +18,7 @@ constexpr Duration kMixedStep = Millis(250);
 // Clients work on for so long after a recovery, which is well beyond the block of their locks.
 constexpr Duration kWorkAfterLoss = Seconds(35);
 constexpr Duration kLongestFault = Seconds(15);
-constexpr Duration kIdleWithin = Seconds(120);
+constexpr Duration kIdleWithin = Seconds(150);
 
 // The fault classes of single clusters that a mixed run leaves out. They are about etcd and
 // snapshots, and the features above the log see them only as a failover.

@@ -6,6 +6,8 @@
 
 #include <fmt/core.h>
 
+#include "sim/exemptions.h"
+
 namespace holdfast::sim {
 namespace {
 
@@ -103,6 +105,7 @@ void QuotaLoad::OnPoolSet(Pool& pool, const QuotaSize& in_force) {
 
 void QuotaLoad::OnStateLost() {
   epoch_ = 0;
+  site_.Count(kRestoredLimit);
   for (auto& [name, pool] : pools_) {
     pool.awaits_offer = true;
     pool.meter.SetInForce(site_.now(), pool.largest);

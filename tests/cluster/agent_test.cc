@@ -393,6 +393,23 @@ TEST_F(BehindAgent, AReleaseThatCameAfterTheSessionEndedIsNeverReportedAsDone) {
   EXPECT_FALSE(Get<core::Released>("a", core::Release{"r", granted.lease_id}).released);
 }
 
+TEST_F(BehindAgent, AGrantThatIsBrokenBeforeItsConfirmationKeepsItsPromise) {
+  const core::Granted first = Lock("direct");
+  const Answer waiting = Send("a", Wish("a", Seconds(10), Seconds(10)));
+  Get<core::Released>("direct", core::Release{"r", first.lease_id});
+  engine::Reply reply = Await(waiting);
+  ASSERT_NE(Outcome<core::Granted>(reply), nullptr);
+  core::Break request;
+  request.resource = "r";
+  request.reason = "test";
+  Get<core::Broken>("direct", request);
+  const auto refused = Get<core::NotRenewed>("a", Renew(*Outcome<core::Granted>(reply)));
+  EXPECT_EQ(refused.cause, Cause::kRevoking);
+  EXPECT_GT(refused.remaining, Seconds(3));
+  cluster_.RunFor(Seconds(3));
+  EXPECT_EQ(Holder(), "a");
+}
+
 TEST_F(BehindAgent, AnIdleSessionIsClosed) {
   Get<core::Released>("a", core::Release{"r", Lock("a").lease_id});
   cluster_.RunFor(Seconds(62));

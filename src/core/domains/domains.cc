@@ -276,6 +276,12 @@ Steered Domains::Run(Context& /*context*/, const Origin& /*from*/,
 }
 
 void Domains::OnRecovery(Context& context) {
+  if (KnowsWorld()) {
+    ForgetWorld(context);
+  }
+}
+
+void Domains::ForgetWorld(Context& context) {
   for (auto& [name, standing] : standings_) {
     End(context, standing, {name, 0, move_cause::kRecovery, region_});
   }

@@ -45,10 +45,12 @@ class Domains final : public Part {
   static Steered Run(Context& context, const Origin& from, const SteerRegions& command);
   RegionsView Answer(const Look& look, const DescribeRegions& query) const;
 
-  // The state may be old: this log knows nothing of the tier any more (G12).
   // The global tier knows the promises of each domain, and blocks the domain when it begins again.
   void AddPromises(Promises& /*promises*/) const override {}
+  // Calls ForgetWorld, unless this log has never been that of a region.
   void OnRecovery(Context& context) override;
+  // The state may be old: this log knows nothing of the tier any more (G12).
+  void ForgetWorld(Context& context);
   // Raises the tokens, and goes through the namespaces of domains that drain or have ended.
   void Drain(Context& context) override;
   bool HasToDrain() const override { return !sweeps_.empty(); }

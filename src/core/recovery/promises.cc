@@ -41,7 +41,7 @@ void Promises::AddUnlisted(Duration promise) {
 
 BeginRecovery Promises::Plan(const RecoverySettings& settings) const {
   const auto with_settings = [&](Duration locks, Duration quota) {
-    const Duration asked = std::min(settings.block, CountedFor(kQuotaLeaseMax + kReserveTime));
+    const Duration asked = CountedFor(std::min(settings.block, kQuotaLeaseMax + kReserveTime));
     // An agent's first renewal has this length even if all of its pools have shorter leases.
     return BlockTimes{std::max(locks, settings.block) + settings.failover_grace,
                       std::max({quota, asked, CountedFor(kLengthWithoutPools)})};

@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/domains/domains.h"
 #include "core/limits.h"
 #include "core/machine.h"
 #include "core/quota/limits.h"
@@ -227,6 +228,11 @@ TEST_P(AliasRecoveryTest, ABlockedNameDoesNotBecomeANewAlias) {
   EXPECT_TRUE(machine_->Admit({"", "", alias}).ok()) << "the region restores it from the tier";
   Pass(Seconds(20));
   EXPECT_TRUE(machine_->Admit({"admin", "", alias}).ok());
+}
+
+TEST_P(AliasRecoveryTest, AClusterThatWasNeverARegionDoesNotLookLikeOneThatLostItsAliases) {
+  Recover();
+  EXPECT_EQ(machine_->domains().changed_at(), 0U);
 }
 
 class QuotaRecoveryTest : public RecoveryTest {
