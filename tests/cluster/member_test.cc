@@ -207,6 +207,26 @@ TEST(Member, ANewerStandbyDoesNotForwardWhatAnOlderLeaderCannotDecode) {
   EXPECT_EQ(ErrorOf(reply), ErrorCode::kUnsupported);
 }
 
+// These work at every feature level, but a program that supports at most level 4 does not know
+// them.
+TEST(Member, BlocksAreNotListedOrLiftedThroughALeaderOfAnOlderRelease) {
+  sim::Cluster cluster(16, 2);
+  cluster.options.feature_level_max = 4;
+  StartAll(cluster, 1);
+  cluster.options.feature_level_max = 5;
+  cluster.Start(1);
+  ASSERT_TRUE(
+      cluster.RunUntil([&] { return cluster.member(1).RouteOf() == Route::kLeader; }, Seconds(5)));
+  std::optional<Reply> listed;
+  std::optional<Reply> lifted;
+  cluster.Serve(1, core::Query(core::ListBlocks{}), [&](Reply&& any) { listed = std::move(any); });
+  cluster.Serve(1, core::Command{"p", "", core::LiftBlock{"default", "test"}},
+                [&](Reply&& any) { lifted = std::move(any); });
+  cluster.RunFor(Seconds(1));
+  EXPECT_EQ(ErrorOf(listed), ErrorCode::kUnsupported);
+  EXPECT_EQ(ErrorOf(lifted), ErrorCode::kUnsupported);
+}
+
 TEST(Member, ALeaderThatHasJustStartedDoesNotRaiseTheLevelAboveNodesThatItHasNotSeenYet) {
   sim::Cluster cluster(22, 2);
   cluster.first_feature_level = 0;
