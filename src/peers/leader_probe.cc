@@ -59,7 +59,7 @@ class GrpcLeaderProbe final : public engine::LinkSink {
 std::string LeaderProbe::Check(const std::string& address, BootTime now) {
   if (address != address_) {
     address_ = address;
-    failure_.clear();
+    ClearFailure();
     state_ = State::kClosed;
     port_.Close();
     if (!address_.empty()) {
@@ -72,7 +72,24 @@ std::string LeaderProbe::Check(const std::string& address, BootTime now) {
   if (!address_.empty() && state_ == State::kClosed && now - connected_at_ >= kRetryInterval) {
     Connect(now);
   }
-  return failure_.empty() ? "" : "it cannot forward to the leader at " + address_ + ": " + failure_;
+  if (failure_.empty()) {
+    return {};
+  }
+  failing_since_ = failing_since_.value_or(now);
+  if (has_reached_a_leader_ && now - *failing_since_ < kFailoverGrace) {
+    return {};
+  }
+  if (!std::exchange(is_reported_, true)) {
+    log::Warning("this node cannot forward to the leader leader={} error=\"{}\"", address_,
+                 failure_);
+  }
+  return "it cannot forward to the leader at " + address_ + ": " + failure_;
+}
+
+void LeaderProbe::ClearFailure() {
+  failure_.clear();
+  failing_since_.reset();
+  is_reported_ = false;
 }
 
 void LeaderProbe::Connect(BootTime now) {
@@ -86,9 +103,11 @@ void LeaderProbe::Connect(BootTime now) {
 void LeaderProbe::OnReply(std::uint64_t link) {
   if (link == link_ && state_ == State::kAwaitingReply) {
     state_ = State::kConfirmed;
-    if (!std::exchange(failure_, {}).empty()) {
+    has_reached_a_leader_ = true;
+    if (is_reported_) {
       log::Info("the leader is reachable again leader={}", address_);
     }
+    ClearFailure();
   }
 }
 
@@ -100,10 +119,7 @@ void LeaderProbe::OnLinkEnded(std::uint64_t link, const std::string& reason) {
   if (std::exchange(state_, State::kClosed) == State::kConfirmed) {
     return;
   }
-  if (std::exchange(failure_, reason.empty() ? "the link was closed" : reason).empty()) {
-    log::Warning("this node cannot forward to the leader leader={} error=\"{}\"", address_,
-                 failure_);
-  }
+  failure_ = reason.empty() ? "the link was closed" : reason;
 }
 
 std::function<std::string(const std::string&)> MakeLeaderCheck(rpc::Queue& queue,

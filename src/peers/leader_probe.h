@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "base/time.h"
@@ -23,13 +24,18 @@ class LeaderProbe {
  public:
   static constexpr Duration kReplyTimeout = Seconds(5);
   static constexpr Duration kRetryInterval = Seconds(1);
+  // Longer than a failover. When a leader dies, all of its standbys lose it together, and a load
+  // balancer would eject the whole cluster if they reported that.
+  static constexpr Duration kFailoverGrace = Seconds(5);
 
   // `port` must outlive the probe.
   explicit LeaderProbe(engine::LeaderPort& port) : port_(port) {}
 
   // Returns why the leader at `address` cannot be reached, or an empty string. A new leader counts
-  // as reachable until an attempt fails. Call it regularly, with an empty address while this node
-  // forwards to nobody.
+  // as reachable until an attempt fails. Once any leader has replied, a failure is reported only
+  // after kFailoverGrace. Before that it is reported at once: the node has just started, so no load
+  // balancer depends on it, and a wrong configuration should stop a rollout. Call it regularly,
+  // with an empty address while this node forwards to nobody.
   std::string Check(const std::string& address, BootTime now);
 
   // Events of earlier links are ignored.
@@ -40,6 +46,7 @@ class LeaderProbe {
   enum class State : std::uint8_t { kClosed, kAwaitingReply, kConfirmed };
 
   void Connect(BootTime now);
+  void ClearFailure();
 
   engine::LeaderPort& port_;
   std::string address_;
@@ -47,6 +54,9 @@ class LeaderProbe {
   std::uint64_t link_ = 0;
   BootTime connected_at_{};
   std::string failure_;  // Of the last attempt that ended; it stays until a reply arrives.
+  std::optional<BootTime> failing_since_;
+  bool is_reported_ = false;
+  bool has_reached_a_leader_ = false;
 };
 
 // Returns a thread-safe LeaderProbe::Check with a connection of its own, which never blocks.

@@ -56,13 +56,28 @@ TEST_F(LeaderProbeTest, SilenceIsAFailure) {
   EXPECT_THAT(CheckAfter(LeaderProbe::kReplyTimeout), HasSubstr("does not reply"));
 }
 
-TEST_F(LeaderProbeTest, ALinkThatWorkedIsTriedOnceMore) {
+TEST_F(LeaderProbeTest, ALeaderThatRepliedIsReportedOnlyAfterTheGrace) {
   CheckAfter({});
   probe.OnReply(link);
   probe.OnLinkEnded(link, "reset");
   EXPECT_EQ(CheckAfter(LeaderProbe::kRetryInterval), "");
   probe.OnLinkEnded(link, "refused");
-  EXPECT_THAT(CheckAfter({}), HasSubstr("refused"));
+  EXPECT_EQ(CheckAfter({}), "");
+  EXPECT_EQ(CheckAfter(LeaderProbe::kFailoverGrace - Millis(1)), "");
+  probe.OnLinkEnded(link, "refused");
+  EXPECT_THAT(CheckAfter(Millis(1)), HasSubstr("refused"));
+}
+
+TEST_F(LeaderProbeTest, ANewLeaderThatDiesAtOnceGetsTheGraceToo) {
+  CheckAfter({});
+  probe.OnReply(link);
+  CheckAfter(Seconds(60), "b:1");
+  probe.OnLinkEnded(link, "refused");
+  EXPECT_EQ(CheckAfter({}, "b:1"), "");
+  EXPECT_EQ(CheckAfter(LeaderProbe::kFailoverGrace - Millis(1), "c:1"), "");
+  probe.OnLinkEnded(link, "refused");
+  EXPECT_EQ(CheckAfter(Millis(1), "c:1"), "");
+  EXPECT_THAT(CheckAfter(LeaderProbe::kFailoverGrace, "c:1"), HasSubstr("c:1: refused"));
 }
 
 TEST_F(LeaderProbeTest, AnotherLeaderOrNoneClearsTheFailure) {
