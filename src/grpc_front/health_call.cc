@@ -62,6 +62,7 @@ class CheckCall final : public front::Call {
           Expect(finish_step_));
       return;
     }
+    KeepConnection(loop(), context_);
     HealthResponse response;
     response.set_status(StatusNow(loop()));
     writer_.Finish(response, grpc::Status::OK, Expect(finish_step_));
@@ -107,6 +108,7 @@ class WatchHealthCall final : public front::Call {
       return;
     }
     admitted_ = true;
+    KeepConnection(loop(), context_);
     loop().AddWaiting(*this);
     Look();
   }

@@ -72,6 +72,13 @@ Result<std::shared_ptr<const api::Caller>> CallerOf(const front::Loop& loop,
                                 : authenticator.Authenticate(CredentialsOf(context));
 }
 
+void KeepConnection(front::Loop& loop, const grpc::ServerContext& context) {
+  auto& listener = static_cast<GrpcLoop&>(loop).listener();
+  if (listener.has_value() && listener->has_unauthenticated()) {
+    listener->MarkAuthenticated(context.peer());
+  }
+}
+
 Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop, front::Call& call,
                                                    const grpc::ServerContext& context,
                                                    const char* verb) {
@@ -88,9 +95,8 @@ Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop, front::Cal
   if (!caller.ok()) {
     loop.AuditDenial("", verb, "", caller.error());
     loop.Leave();
-  } else if (auto& listener = static_cast<GrpcLoop&>(loop).listener();
-             listener.has_value() && listener->has_unauthenticated()) {
-    listener->MarkAuthenticated(context.peer());
+  } else {
+    KeepConnection(loop, context);
   }
   return caller;
 }

@@ -17,6 +17,9 @@ namespace holdfast::grpc_front {
 // With a Problem in the details.
 grpc::Status RpcStatusOf(const Error& error);
 
+// Exempts the connection of a call from the authentication timeout.
+void KeepConnection(front::Loop& loop, const grpc::ServerContext& context);
+
 // Admits a call that has just arrived and finds out whose it is. `Loop::Leave` must follow unless
 // this fails; a failed authentication is audited.
 Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop, front::Call& call,

@@ -96,9 +96,11 @@ void HttpCall::Answer(const HttpRequest& request) {
     return Reply(WrongMethod(*route_));
   }
   if (route_->kind == HttpRoute::Kind::kHealth) {
+    is_accepted_ = true;
     return Reply(TextResponse("ok\n"));
   }
   if (route_->kind == HttpRoute::Kind::kReady) {
+    is_accepted_ = true;
     if (loop().stopping()) {
       return Fail(kStopping);
     }
@@ -130,7 +132,7 @@ Status HttpCall::Welcome(const HttpRequest& request) {
     return caller.error();
   }
   caller_ = std::move(*caller);
-  has_authenticated_ = true;
+  is_accepted_ = true;
   return loop().agency() != nullptr ? NameSender(request) : Status();
 }
 

@@ -53,8 +53,9 @@ class HttpCall : public front::Call {
 
   // At an agent: to close it may release what its client has.
   bool is_bound() const { return is_bound_; }
-  // Whether any request on this connection has proved an identity.
-  bool has_authenticated() const { return has_authenticated_; }
+  // Whether any request on this connection has proved an identity or was a health check, which
+  // needs none. The authentication timeout does not apply after that.
+  bool is_accepted() const { return is_accepted_; }
 
   // What the connection's handshake proved; valid as long as the connection.
   virtual const api::Credentials& Certificate() const = 0;
@@ -80,7 +81,7 @@ class HttpCall : public front::Call {
   const HttpCallOptions& options_;
   front::Arrival arrival_;
   bool is_bound_ = false;
-  bool has_authenticated_ = false;
+  bool is_accepted_ = false;
   const HttpRoute* route_ = nullptr;           // of the request that is being answered
   std::shared_ptr<const api::Caller> caller_;  // null: no request is admitted
   std::unique_ptr<HttpVerb> verb_;

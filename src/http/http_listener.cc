@@ -125,7 +125,7 @@ class Connection final : public Peer {
     if (state_ == State::kClosed) {
       return;
     }
-    if (now > authenticate_by_ && !has_authenticated() && state_ != State::kWriting) {
+    if (now > authenticate_by_ && !is_accepted() && state_ != State::kWriting) {
       room_.limiter.RecordTimeout("authentication");
       Close();
     } else if (now > deadline_ && !MustStayOpen()) {

@@ -58,13 +58,15 @@ std::string PeerOfUri(std::string_view uri) {
   return address.substr(1, address.find_first_of("%]") - 1) + address.substr(address.rfind(':'));
 }
 
+bool IsSameSocket(int descriptor, dev_t device, ino_t inode) {
+  struct stat info {};
+  return fstat(descriptor, &info) == 0 && info.st_dev == device && info.st_ino == inode;
+}
+
 // Shuts a socket down if `descriptor` still refers to it. The check is made on a duplicate, which
 // gRPC cannot close between the check and the shutdown.
 bool ShutDownIfSame(int descriptor, dev_t device, ino_t inode) {
-  const auto is_same = [&](int number) {
-    struct stat info {};
-    return fstat(number, &info) == 0 && info.st_dev == device && info.st_ino == inode;
-  };
+  const auto is_same = [&](int number) { return IsSameSocket(number, device, inode); };
   const int duplicate = is_same(descriptor) ? fcntl(descriptor, F_DUPFD_CLOEXEC, 0) : -1;
   if (duplicate < 0) {
     return false;
@@ -190,10 +192,13 @@ void GrpcListener::CloseUnauthenticated() {
   {
     const std::lock_guard lock(mutex_);
     for (auto at = unauthenticated_.begin(); at != unauthenticated_.end();) {
-      if (now < at->second.deadline) {
+      const Unauthenticated& connection = at->second;
+      if (!IsSameSocket(connection.descriptor, connection.device, connection.inode)) {
+        at = unauthenticated_.erase(at);  // gRPC has closed it.
+      } else if (now < connection.deadline) {
         ++at;
       } else {
-        expired.push_back(at->second);
+        expired.push_back(connection);
         at = unauthenticated_.erase(at);
       }
     }

@@ -62,7 +62,8 @@ class GrpcListener {
   // Closes the listening sockets. This must precede the server's shutdown. Idempotent.
   void Stop();
 
-  // Records that a call has proved an identity. `peer` is ServerContext::peer(). Thread-safe.
+  // Records that a call has proved an identity, or is a health check, which needs none. `peer` is
+  // ServerContext::peer(). Thread-safe.
   void MarkAuthenticated(std::string_view peer);
 
   // False if MarkAuthenticated would have no effect, which lets calls skip it. Thread-safe.

@@ -64,7 +64,7 @@ inline constexpr std::array<Option, 68> kOptions{{
      Kind::kDuration, &Config::stop_timeout, 0, 300 * kSecond},
     {"auth_timeout",
      "Where identities are required, a connection that has not authenticated within this time is "
-     "closed. Also limits the handshake of gRPC.",
+     "closed, unless it has made a health check. Also limits the handshake of gRPC.",
      Kind::kDuration, &Config::auth_timeout, 100 * kMillisecond, 3600 * kSecond},
     {"resp_request_timeout",
      "A RESP client that takes longer to finish a command or to read its replies is disconnected.",

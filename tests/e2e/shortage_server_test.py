@@ -5,6 +5,7 @@ import hashlib
 import pathlib
 import re
 import resource
+import socket
 import subprocess
 
 import agent_test
@@ -16,6 +17,8 @@ from shortages import connect, flood, read_until_closed
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 TOKEN = "a-token-that-is-long-enough-for-the-server"
+GET_STATUS = "/holdfast.v1.Admin/GetStatus"
+HEALTH = "/grpc.health.v1.Health/"
 
 
 def run_limited(limit: str, *words: str) -> subprocess.CompletedProcess[str]:
@@ -138,18 +141,22 @@ class SlowClients(Case):
         config = pathlib.Path(self.path("config.toml"))
         digest = hashlib.sha256(TOKEN.encode()).hexdigest()
         config.write_text(f"[[identity]]\nname = 'root'\nrole = 'admin'\ntoken_sha256 = '{digest}'\n")
-        pathlib.Path(self.path("token")).write_text(TOKEN)
-        self.token_env = {"HOLDFAST_TOKEN_FILE": self.path("token")}
-        self.start("--config", str(config), "--set", "auth_timeout=3s", *words)
+        self.start("--config", str(config), "--set", "auth_timeout=4s",
+                   "--set", "keepalive.time=60s", *words)
 
     def test_only_connections_that_do_not_authenticate_are_closed(self) -> None:
         self.start_with_identity()
-        redis, web = self.redis(), agent_test.Peer(self.http)
-        self.addCleanup(web.close)
+        redis = self.redis()
         self.assertEqual(redis.call("AUTH", TOKEN), "OK")
-        self.assertEqual(web.call("GET", "/v1/status", headers={"Authorization": f"Bearer {TOKEN}"}).status, 200)
-        watch = self.background(self.node, "leader", "boss", "--follow", env=self.token_env)
-        watch.wait_line(bool, "the first answer")
+        web = []
+        for path, headers in (("/v1/status", {"Authorization": f"Bearer {TOKEN}"}), ("/healthz", {}), ("/readyz", {})):
+            web.append(agent_test.Peer(self.http))
+            self.addCleanup(web[-1].close)
+            self.assertEqual(web[-1].call("GET", path, headers=headers).status, 200)
+        checkers = []
+        for method in ("Check", "Watch"):
+            checkers.append(shortages.GrpcConnection(self, self.node.address))
+            self.assertTrue(checkers[-1].call(HEALTH + method))
         resp = connect(self, self.resp, b"AUTH wrong\r\n")
         http = connect(self, self.http, b"GET /v1/status HTTP/1.1\r\n\r\n")
         grpc = [connect(self, self.node.address, hello) for hello in (shortages.HTTP2_HELLO, b"")]
@@ -158,23 +165,36 @@ class SlowClients(Case):
         for connection in grpc:
             read_until_closed(connection)
         self.assertEqual(redis.call("PING"), "PONG")
-        self.assertEqual(web.call("GET", "/healthz").status, 200)
-        for listener in ("resp", "http"):
-            self.assertEqual(self.metric(f'timed_out_total{{listener="{listener}"}}', TOKEN), 1)
+        for peer in web:
+            self.assertEqual(peer.call("GET", "/healthz").status, 200)
+            self.assertEqual(peer.call("GET", "/v1/status").status, 401)
+        for checker in checkers:
+            self.assertTrue(checker.call(HEALTH + "Check"))
+            self.assertFalse(checker.call(GET_STATUS))
+        for listener in ("resp", "http", "grpc"):
+            harness.wait_until(lambda name=listener: self.metric(f'timed_out_total{{listener="{name}"}}', TOKEN),
+                               f"a timeout of {listener} is counted")
 
-    def test_an_authenticated_grpc_connection_stays_open_on_each_kind_of_address(self) -> None:
-        for listen, client in (("127.0.0.1", "127.0.0.1"), ("[::1]", "[::1]"), ("[::ffff:127.0.0.1]", "127.0.0.1")):
-            with self.subTest(listen):
-                port = harness.free_port()
-                self.start_with_identity("--insecure", "--set", f"listen={listen}:{port}", "--set", "auth_timeout=2s")
-                self.node.address = f"{client}:{port}"
-                watch = self.background(self.node, "leader", "boss", "--follow", env=self.token_env)
-                watch.wait_line(bool, "the first answer")
-                read_until_closed(connect(self, self.node.address, shortages.HTTP2_HELLO))
-                timeouts = harness.wait_until(lambda: self.metric('timed_out_total{listener="grpc"}', TOKEN), "a count")
-                self.assertEqual(timeouts, 1)
-                watch.close()
-                self.node.kill()
+    def check_authenticated_grpc_stays_open(self, listen: str, client: str) -> None:
+        port = harness.free_port()
+        self.start_with_identity("--insecure", "--set", f"listen={listen}:{port}")
+        authenticated = shortages.GrpcConnection(self, f"{client}:{port}")
+        self.assertTrue(authenticated.call(GET_STATUS, TOKEN))
+        # This connection is younger, so the timeout of the first has passed when it is closed.
+        read_until_closed(connect(self, f"{client}:{port}", shortages.HTTP2_HELLO))
+        self.assertTrue(authenticated.call(GET_STATUS, TOKEN))
+        self.node.kill()
+
+    def test_an_authenticated_grpc_connection_stays_open_over_ipv4(self) -> None:
+        self.check_authenticated_grpc_stays_open("127.0.0.1", "127.0.0.1")
+
+    def test_an_authenticated_grpc_connection_stays_open_on_an_ipv6_socket(self) -> None:
+        try:
+            socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+        except OSError as error:
+            self.skipTest(f"there is no IPv6 loopback address: {error}")
+        self.check_authenticated_grpc_stays_open("[::1]", "[::1]")
+        self.check_authenticated_grpc_stays_open("[::ffff:127.0.0.1]", "127.0.0.1")
 
     def test_resp_closes_slow_connections_but_not_idle_ones(self) -> None:
         self.start("--set", "resp_request_timeout=1s")
