@@ -125,7 +125,7 @@ void AddFenceVerbs(CommandLine& line) {
             "HOST:PORT for /metrics, /healthz, and /check for nginx (none)")
       .Path("--data-dir", guard->guard.data_directory, "Keeps the highest tokens (holdfast-guard)")
       .Text("--header", guard->guard.header, "Has the fence (Holdfast-Fence)")
-      .Number("--max-connections", guard->connections, "Of each listener; more are closed (1024)")
+      .Number("--max-connections", guard->connections, "Of each listener; more get 503 (1024)")
       .Number("--max-locks", guard->locks, "Writes under further locks are refused (10000000)")
       .Example(
           "holdfast guard --upstream http://127.0.0.1:8080 --route '/v1/orders/{id}=orders/{id}'")

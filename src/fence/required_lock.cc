@@ -120,6 +120,17 @@ Status AddLocksOf(const Routes& routes, const WrittenPath& written, std::set<std
   return added.ok() || added.error().code == ErrorCode::kNotFound ? Status() : added;
 }
 
+// Like AddLocksOf, for a header that may have nothing to do with what the service writes. Its value
+// counts only if it is a path that a route guards.
+Status AddRoutedLocksOf(const Routes& routes, const WrittenPath& written,
+                        std::set<std::string>& locks) {
+  if (routes.empty()) {
+    return {};
+  }
+  const Status added = AddLocksOf(routes, written, locks);
+  return added.ok() || added.error().code == ErrorCode::kPermissionDenied ? added : Status();
+}
+
 }  // namespace
 
 Result<std::string> RequiredLock(const Routes& routes, const std::string& method,
@@ -133,21 +144,26 @@ Result<std::string> RequiredLock(const Routes& routes, const std::string& method
                            "the guard cannot tell which path a rename removes; copy and delete");
   }
   std::set<std::string> locks;
+  const bool has_destination = methods.contains("copy") || methods.contains("move");
   for (const std::string& url : HeaderValues(head, {"destination"})) {
     // Whatever is at the destination is deleted first (RFC 4918, 9.8.4 and 9.9.3).
-    if (const Status added = AddLocksOf(routes, {PathOfUrl(url), true}, locks); !added.ok()) {
+    const WrittenPath written{PathOfUrl(url), true};
+    const Status added = has_destination ? AddLocksOf(routes, written, locks)
+                                         : AddRoutedLocksOf(routes, written, locks);
+    if (!added.ok()) {
       return added.error().WithContext("Destination");
     }
   }
   // COPY only reads its source, so the fence is that of the destination if a lock guards that.
   std::set<std::string> source_locks;
   const bool only_reads_source = methods == std::set<std::string>{"copy"} && !locks.empty();
-  std::vector<std::string> sources = HeaderValues(head, {"x-original-url", "x-rewrite-url"});
-  std::transform(sources.begin(), sources.end(), sources.begin(), PathOfUrl);
-  sources.push_back(target);
-  for (const std::string& source : sources) {
-    const Status added = AddLocksOf(routes, {source, IsRecursive(methods, head)},
-                                    only_reads_source ? source_locks : locks);
+  std::set<std::string>& target_locks = only_reads_source ? source_locks : locks;
+  const bool is_recursive = IsRecursive(methods, head);
+  if (const Status added = AddLocksOf(routes, {target, is_recursive}, target_locks); !added.ok()) {
+    return added.error();
+  }
+  for (const std::string& url : HeaderValues(head, {"x-original-url", "x-rewrite-url"})) {
+    const Status added = AddRoutedLocksOf(routes, {PathOfUrl(url), is_recursive}, target_locks);
     if (!added.ok()) {
       return added.error();
     }

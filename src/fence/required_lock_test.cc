@@ -80,6 +80,21 @@ TEST(RequiredLock, CoversEveryPathThatTheServiceMightUse) {
   EXPECT_EQ(LockFor("PUT", "/spool/a", {{"x-amz-rename-source", "1"}}), "INVALID_ARGUMENT");
 }
 
+TEST(RequiredLock, IgnoresHeadersThatNameNoGuardedPath) {
+  const Result<Routes> no_routes = Routes::Parse({});
+  for (const char* name : {"Destination", "X-Original-URL", "X-Rewrite-URL"}) {
+    for (const char* value : {"warehouse-3", "/api/docs/1", "https://any/hook", "/spool/a"}) {
+      EXPECT_EQ(LockFor("POST", "/docs/1", {{name, value}}), "docs/1") << name << ": " << value;
+      Head head;
+      head.fields.emplace_back(name, value);
+      const Result<std::string> lock = RequiredLock(*no_routes, "POST", "/docs/1", head);
+      EXPECT_EQ(lock.ok() ? *lock : lock.error().message, "docs/1") << name << ": " << value;
+    }
+    EXPECT_EQ(LockFor("POST", "/docs/1", {{name, "/docs/2"}}), "PERMISSION_DENIED") << name;
+  }
+  EXPECT_EQ(LockFor("POST", "/docs/1?_method=MOVE", {{"Destination", "2"}}), "INVALID_ARGUMENT");
+}
+
 TEST(RequiredLock, IgnoresPathsThatAreOnlyRead) {
   EXPECT_EQ(LockFor("PUT", "/docs/1",
                     {{"x-amz-copy-source", "/docs/2"},
