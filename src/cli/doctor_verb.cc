@@ -101,9 +101,10 @@ Check CheckFailedStatus(client::Client& client, const std::string& endpoint, con
   return check;
 }
 
-void CheckRegion(const Connection& connection, const std::string& endpoint,
+void CheckRegion(client::Client& client, const Connection& connection, const std::string& endpoint,
                  std::vector<Check>& checks) {
-  const auto regions = ProbeRegion(connection);
+  // Each check of the doctor has the whole timeout.
+  const auto regions = ProbeRegion(client, connection, std::chrono::steady_clock::now());
   if (!regions.ok()) {
     if (regions.error().code != ErrorCode::kUnsupported) {
       checks.push_back({endpoint, "region", false, regions.error().message,
@@ -173,7 +174,7 @@ void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
     checks.push_back(CheckRights(**client, endpoint));
   }
   if (status->problem.empty() && status->status.node.has_value()) {
-    CheckRegion(connection, endpoint, checks);
+    CheckRegion(**client, connection, endpoint, checks);
   }
 }
 

@@ -164,8 +164,7 @@ void AddCheckToken(CommandLine& line) {
 
 // Adds nothing if the service is not a region. Alarms do not change the exit code, because
 // health checks use it, and a region keeps serving without its global tier.
-void AppendRegion(const Invocation& invocation, Object& answer) {
-  const auto regions = ProbeRegion(invocation.connection);
+void AppendRegion(const Result<client::DetailedRegionsStatus>& regions, Object& answer) {
   if (regions.ok()) {
     answer.push_back({"region", regions->status.region});
     answer.push_back({"region_renewed", regions->status.renewed});
@@ -178,6 +177,7 @@ void AppendRegion(const Invocation& invocation, Object& answer) {
 int ShowStatus(const Invocation& invocation) {
   constexpr std::uint32_t kLevelOfRegions = 4;
   return WithClient(invocation, [&](client::Client& client) {
+    const auto started = std::chrono::steady_clock::now();
     const auto result = client.GetDetailedStatus();
     if (!result.ok()) {
       return Fail(invocation, result.error());
@@ -185,7 +185,7 @@ int ShowStatus(const Invocation& invocation) {
     Object answer = StatusAnswer(*result);
     if (result->status.node.has_value() && result->problem.empty() &&
         result->status.feature_level >= kLevelOfRegions) {
-      AppendRegion(invocation, answer);
+      AppendRegion(ProbeRegion(client, invocation.connection, started), answer);
     }
     Print(invocation.format, answer);
     return static_cast<int>(kDone);

@@ -126,7 +126,7 @@ Result<std::vector<Named>> ReadNamespaces(const std::string& path) {
 
 int Export(const Invocation& invocation, const TransferOptions& options) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto result = ListNamespacesAnswer(client);
+    const auto result = ListNamespacesAnswer(client, invocation.connection);
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }

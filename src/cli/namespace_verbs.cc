@@ -127,7 +127,7 @@ int Delete(const Invocation& invocation, const std::string& name) {
 
 int List(const Invocation& invocation) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto result = ListNamespacesAnswer(client);
+    const auto result = ListNamespacesAnswer(client, invocation.connection);
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }

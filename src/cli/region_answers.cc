@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "cli/answers.h"
-#include "cli/service.h"
 
 namespace holdfast::cli {
 
@@ -21,23 +20,23 @@ std::vector<Object> AlarmRows(const client::DetailedRegionsStatus& regions) {
   return rows;
 }
 
-Result<client::DetailedRegionsStatus> ProbeRegion(Connection connection) {
-  constexpr Duration kTimeout = Seconds(2);
-  connection.timeout = std::min(connection.timeout.value_or(kTimeout), kTimeout);
-  const auto client = Connect(connection);
-  if (!client.ok()) {
-    return client.error();
-  }
-  return (*client)->DescribeRegionsInDetail();
+Result<client::DetailedRegionsStatus> ProbeRegion(client::Client& client,
+                                                  const Connection& connection,
+                                                  std::chrono::steady_clock::time_point started) {
+  constexpr Duration kProbeTimeout = Seconds(2);
+  const Duration elapsed = std::chrono::steady_clock::now() - started;
+  const Duration left = connection.timeout.value_or(client::ClientOptions().timeout) - elapsed;
+  return client.DescribeRegionsInDetail(std::clamp(left, Duration::zero(), kProbeTimeout));
 }
 
-Result<Object> ListNamespacesAnswer(client::Client& client) {
+Result<Object> ListNamespacesAnswer(client::Client& client, const Connection& connection) {
+  const auto started = std::chrono::steady_clock::now();
   const auto listed = client.ListNamespaces();
   if (!listed.ok()) {
     return listed.error();
   }
   Object answer = NamespacesAnswer(*listed);
-  const auto regions = client.DescribeRegions();
+  const auto regions = ProbeRegion(client, connection, started);
   if (!regions.ok()) {
     if (regions.error().code != ErrorCode::kUnsupported) {
       answer.push_back({"omitted_unknown", regions.error().message});
@@ -49,7 +48,7 @@ Result<Object> ListNamespacesAnswer(client::Client& client) {
     names.insert(item.name);
   }
   std::vector<Object> omitted;
-  for (const client::DomainStatus& domain : regions->domains) {
+  for (const client::DomainStatus& domain : regions->status.domains) {
     for (const client::DomainNamespaceStatus& entry : domain.namespaces) {
       if (!names.contains(entry.name)) {
         omitted.push_back(
@@ -57,7 +56,7 @@ Result<Object> ListNamespacesAnswer(client::Client& client) {
       }
     }
   }
-  for (const auto& [name, target] : regions->aliases) {
+  for (const auto& [name, target] : regions->status.aliases) {
     omitted.push_back({{"namespace", name}, {"reason", "it is an alias of " + target}});
   }
   if (!omitted.empty()) {

@@ -30,14 +30,14 @@ class Client::Impl {
   using AtEnd = std::function<void(const Result<SingleCall::Answer>&, BootTime now)>;
 
   Result<SingleCall::Answer> Wait(Repeat repeat, Duration wait, const Make& make,
-                                  const AtEnd& at_end) {
+                                  const AtEnd& at_end, Duration timeout = Duration::max()) {
     const auto promise = std::make_shared<std::promise<Result<SingleCall::Answer>>>();
     auto answer = promise->get_future();
     runner.Post([&, promise] {
       const BootTime now = runner.Now();
       const CallOptions call{.repeat = repeat,
                              .attempt_timeout = wait + options.attempt_timeout,
-                             .deadline = now + wait + options.timeout};
+                             .deadline = now + wait + std::min(timeout, options.timeout)};
       const RawRequest request = make(now);
       runner.Add(std::make_shared<SingleCall>(
           runner.shared(), request, call,
@@ -71,8 +71,11 @@ class Client::Impl {
   }
 
   template <typename T>
-  Result<T> Ask(Repeat repeat, const RawRequest& request, Result<T> (*decode)(std::string_view)) {
-    return Decode(Wait(repeat, {}, [&](BootTime) { return request; }, {}), decode);
+  Result<T> Ask(Repeat repeat, const RawRequest& request, Result<T> (*decode)(std::string_view),
+                Duration timeout = Duration::max()) {
+    return Decode(Wait(
+                      repeat, {}, [&](BootTime) { return request; }, {}, timeout),
+                  decode);
   }
 
   // A verb with a request id. Ids that the client made are under its watermark; so is one that
@@ -398,8 +401,12 @@ Result<RegionsStatus> Client::DescribeRegions() {
 }
 
 Result<DetailedRegionsStatus> Client::DescribeRegionsInDetail() {
+  return DescribeRegionsInDetail(Duration::max());
+}
+
+Result<DetailedRegionsStatus> Client::DescribeRegionsInDetail(Duration timeout) {
   return impl_->Ask<DetailedRegionsStatus>(Repeat::kRead, EncodeDescribeRegions(),
-                                           DecodeDetailedRegions);
+                                           DecodeDetailedRegions, timeout);
 }
 
 Result<SteerResult> Client::SteerRegions(const SteerRequest& request) {

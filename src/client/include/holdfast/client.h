@@ -164,6 +164,8 @@ class HOLDFAST_API Client {
   Result<RegionsStatus> DescribeRegions();
   // The same, with the codes of the alarms and the recent moves of domains.
   Result<DetailedRegionsStatus> DescribeRegionsInDetail();
+  // The same, but it gives up after `timeout` if that is shorter than the client's own.
+  Result<DetailedRegionsStatus> DescribeRegionsInDetail(Duration timeout);
   // May be repeated, and is to be while it is pending.
   Result<SteerResult> SteerRegions(const SteerRequest& request);
   // In the region that is asked. DeleteNamespace removes it.
