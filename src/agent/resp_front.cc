@@ -15,6 +15,7 @@
 #include "agent/resp_talk.h"
 #include "bucket/clock.h"
 #include "client/wire.h"
+#include "resp/resp_front.h"
 
 namespace holdfast::agent {
 namespace {
@@ -266,10 +267,6 @@ class RespConnection : public std::enable_shared_from_this<RespConnection> {
   std::string out_;
 };
 
-std::string RespRefusal(const std::string& reason) {
-  return "-ERR " + reason + "\r\n";
-}
-
 class QuotaGuest final : public resp::Guest {
  public:
   explicit QuotaGuest(std::shared_ptr<Clerk> clerk)
@@ -313,7 +310,8 @@ class RespFront::Impl {
  private:
   Clerk clerk_;  // before the listener, whose connections use it
   std::uint64_t connections_ = 0;
-  Listener listener_{"resp", net::Priority::kLow, RespRefusal,
+  Listener listener_{"resp", net::Priority::kLow,
+                     [](const std::string& reason) { return resp::ConnectionRefusal(reason); },
                      [this](TcpSocket&& socket, Listener::Place place) {
                        std::make_shared<RespConnection>(clerk_, listener_.limiter(), ++connections_,
                                                         std::move(socket), std::move(place))

@@ -6,6 +6,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "storage/replace_file.h"
 
 namespace holdfast::fence {
 namespace {
@@ -99,26 +100,25 @@ Status FenceLog::Rewrite(const Tokens& tokens, Duration unanswered) {
     text += '\t' + Fence{token, lock}.Text();
   }
   text = std::string(kHeading) + LineOf(text) + LineOf(unanswered);
-  // These are the steps of storage::ReplaceFile, which does not tell a failed sync from the rest.
   const std::string temporary = path_ + ".new";
-  const auto remove_temporary = [&] {
-    return files_.Exists(temporary) ? files_.Remove(temporary) : Status();
-  };
-  Status done = remove_temporary();
-  auto file = done.ok() ? files_.Create(temporary) : done.error();
-  done = file.ok() ? (*file)->WriteAt(0, text) : file.error();
-  done = done.ok() ? CheckSync((*file)->Sync()) : done;
-  done = done.ok() ? files_.Rename(temporary, path_) : done;
-  if (!done.ok()) {
-    [[maybe_unused]] const Status removed = remove_temporary();  // It would only take space.
-    return done;
+  storage::ReplaceProgress progress;
+  Status replaced = storage::ReplaceFile(
+      files_, directory_, path_, temporary, [&]() -> Result<std::string> { return text; },
+      &progress);
+  is_broken_ = is_broken_ || progress.sync_failed;
+  if (progress.file == nullptr) {
+    if (files_.Exists(temporary)) {
+      [[maybe_unused]] const Status removed =
+          files_.Remove(temporary);  // It would only take space.
+    }
+    return replaced;
   }
   // It is opened again only so that errors name the right path.
   auto renamed = files_.Open(path_, /*read_only=*/false);
-  file_ = std::move(renamed.ok() ? *renamed : *file);
+  file_ = std::move(renamed.ok() ? *renamed : progress.file);
   size_ = text.size();
   rewrite_at_ = 2 * size_ + kSlackBytes;
-  return CheckSync(files_.SyncDirectory(directory_));
+  return replaced;
 }
 
 Status FenceLog::CheckSync(Status synced) {

@@ -12,8 +12,8 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "base/log.h"
-#include "base/utf8.h"
 #include "core/event.h"
 #include "core/fields.h"
 #include "core/released_names.h"
@@ -21,46 +21,22 @@
 namespace holdfast::observe {
 namespace {
 
-// `sequence` is one well-formed UTF-8 sequence.
-std::uint32_t CodePointOf(std::string_view sequence) {
-  const std::uint32_t lead = static_cast<unsigned char>(sequence.front());
-  std::uint32_t point = sequence.size() == 1 ? lead : lead & (0x7fU >> sequence.size());
-  for (const char c : sequence.substr(1)) {
-    point = (point << 6U) | (static_cast<unsigned char>(c) & 0x3fU);
-  }
-  return point;
-}
-
-// JSON allows most of these unescaped, but they would let a client's text break the line or
-// reorder its fields in a terminal or log viewer.
-bool NeedsUnicodeEscape(std::uint32_t point) {
-  const bool is_control = point < 0x20 || (point >= 0x7f && point <= 0x9f);
-  const bool breaks_line = point == 0x2028 || point == 0x2029;
-  const bool sets_direction = point == 0x61c || point == 0x200e || point == 0x200f ||
-                              (point >= 0x202a && point <= 0x202e) ||
-                              (point >= 0x2066 && point <= 0x2069);
-  return is_control || breaks_line || sets_direction;
-}
-
 void AppendText(std::string& line, const char* key, std::string_view text) {
   if (text.empty()) {
     return;
   }
-  line.append(",\"").append(key).append("\":\"");
-  while (!text.empty()) {
-    const std::string_view sequence = text.substr(0, Utf8Length(text));
-    if (sequence.empty()) {
-      line.append("\\ufffd");  // a byte that is not UTF-8
-    } else if (const std::uint32_t point = CodePointOf(sequence); NeedsUnicodeEscape(point)) {
-      fmt::format_to(std::back_inserter(line), "\\u{:04x}", point);
-    } else if (point == '"' || point == '\\') {
-      line.append({'\\', sequence.front()});
+  // EscapeDocument keeps these four characters, which a JSON string cannot contain.
+  std::string quoted;
+  for (const char c : text) {
+    if (c == '\n' || c == '\t') {
+      quoted.append(c == '\n' ? "\\u000a" : "\\u0009");
+    } else if (c == '"' || c == '\\') {
+      quoted.append({'\\', c});
     } else {
-      line.append(sequence);
+      quoted.push_back(c);
     }
-    text.remove_prefix(std::max<std::size_t>(sequence.size(), 1));
   }
-  line.push_back('"');
+  line.append(",\"").append(key).append("\":\"").append(EscapeDocument(quoted)).push_back('"');
 }
 
 void AppendTime(std::string& line, WallTime at) {

@@ -35,13 +35,6 @@ void SetSocketOptions(int socket) {
   }
 }
 
-std::string RefusalReply(ErrorCode code, const std::string& reason) {
-  std::string text;
-  RespWriter writer(text, 2);
-  WriteError({code, reason, "", ""}, writer);
-  return text;
-}
-
 class RespFront final : public front::FrontHandle {
  public:
   RespFront(const front::FrontContext& context, AgentExtras extras, const RespTimeouts& timeouts)
@@ -50,9 +43,8 @@ class RespFront final : public front::FrontHandle {
         limiter_({.listener = "resp",
                   .refusal =
                       [this](const std::string& reason) {
-                        return RefusalReply(
-                            loop_.stopping() ? ErrorCode::kUnavailable : ErrorCode::kOverloaded,
-                            reason);
+                        return ConnectionRefusal(reason, loop_.stopping() ? ErrorCode::kUnavailable
+                                                                          : ErrorCode::kOverloaded);
                       }}),
         timeouts_(timeouts, context.clock, poller_, limiter_),
         mailbox_(std::make_shared<front::Mailbox>([this] { poller_.Wake(); })),
@@ -201,6 +193,13 @@ std::unique_ptr<front::FrontHandle> StartRespFront(const front::FrontContext& co
   auto front = std::make_unique<RespFront>(context, std::move(extras), RespTimeouts());
   front->Start();
   return front;
+}
+
+std::string ConnectionRefusal(const std::string& reason, ErrorCode code) {
+  std::string text;
+  RespWriter writer(text, 2);
+  WriteError({code, reason, "", ""}, writer);
+  return text;
 }
 
 }  // namespace holdfast::resp

@@ -127,7 +127,7 @@ class Quota(agent_test.AgentTest):
         agent = self.start()
         shortages.limit_descriptors(agent.process)
         for name, address, request, refusal, served in (
-                ("resp", self.resp, b"PING\r\n", rb"^-ERR too many connections", b"+PONG"),
+                ("resp", self.resp, b"PING\r\n", rb"^-OVERLOADED too many connections", b"+PONG"),
                 ("grpc", self.grpc, shortages.HTTP2_HELLO, rb"^$", b"\0\0"),
                 ("http", agent.http, b"GET /healthz HTTP/1.1\r\n\r\n", rb"^HTTP/1.1 503 ", b"HTTP/1.1 200")):
             with flood(self, address) as refused:
