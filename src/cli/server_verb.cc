@@ -89,7 +89,7 @@ int Serve(const Invocation& invocation, const ServerOptions& options) {
     return kDone;
   }
   const Status status =
-      server::RunServer(*config, server::MakeConfigSource(options.config, OverridesOf(options)));
+      server::RunServer(*config, server::CreateConfigSource(options.config, OverridesOf(options)));
   return status.ok() ? static_cast<int>(kDone) : refuse(status.error());
 }
 

@@ -61,7 +61,7 @@ bool ArePemFilesUsable(const PemFiles& contents) {
   return usable;
 }
 
-std::shared_ptr<grpc::ChannelCredentials> MakeSslCredentials(const PemFiles& contents) {
+std::shared_ptr<grpc::ChannelCredentials> CreateSslCredentials(const PemFiles& contents) {
   return grpc::SslCredentials({.pem_root_certs = contents.ca,
                                .pem_private_key = contents.key,
                                .pem_cert_chain = contents.certificate});
@@ -80,7 +80,7 @@ Result<TlsCredentials> TlsCredentials::Load(const Files& paths) {
 TlsCredentials::TlsCredentials(Files paths, Files contents)
     : paths_(std::move(paths)),
       contents_(std::move(contents)),
-      credentials_(MakeSslCredentials(contents_)) {}
+      credentials_(CreateSslCredentials(contents_)) {}
 
 std::shared_ptr<grpc::ChannelCredentials> TlsCredentials::Reload() {
   // A pipe, as in `--key <(command)`, can be read only once, and opening it again may block.
@@ -92,7 +92,7 @@ std::shared_ptr<grpc::ChannelCredentials> TlsCredentials::Reload() {
   Result<Files> contents = ReadPemFiles(paths_);
   if (contents.ok() && *contents != contents_ && ArePemFilesUsable(*contents)) {
     contents_ = std::move(*contents);
-    credentials_ = MakeSslCredentials(contents_);
+    credentials_ = CreateSslCredentials(contents_);
   }
   return credentials_;
 }

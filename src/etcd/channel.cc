@@ -14,9 +14,9 @@ constexpr int kReconnectMaxMs = 2'000;
 
 }  // namespace
 
-std::shared_ptr<grpc::Channel> MakeChannel(const std::string& endpoint,
-                                           const std::shared_ptr<grpc::ChannelCredentials>& how,
-                                           bool wide_area) {
+std::shared_ptr<grpc::Channel> CreateEtcdChannel(
+    const std::string& endpoint, const std::shared_ptr<grpc::ChannelCredentials>& how,
+    bool wide_area) {
   grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(-1);  // a list or a watch may bring many entries at once
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);

@@ -12,8 +12,8 @@ class ChannelCredentials;
 namespace holdfast::etcd {
 
 // Each channel has a connection of its own. `wide_area` allows more time to connect.
-std::shared_ptr<grpc::Channel> MakeChannel(const std::string& endpoint,
-                                           const std::shared_ptr<grpc::ChannelCredentials>& how,
-                                           bool wide_area);
+std::shared_ptr<grpc::Channel> CreateEtcdChannel(
+    const std::string& endpoint, const std::shared_ptr<grpc::ChannelCredentials>& how,
+    bool wide_area);
 
 }  // namespace holdfast::etcd

@@ -113,8 +113,8 @@ class GrpcClient : public Client {
     }
     for (const std::string& endpoint : options_.endpoints) {
       // The watch has a connection of its own: much that it brings must not hold up appends.
-      channels_.push_back(MakeChannel(endpoint, how, options_.wide_area));
-      watch_channels_.push_back(MakeChannel(endpoint, how, options_.wide_area));
+      channels_.push_back(CreateEtcdChannel(endpoint, how, options_.wide_area));
+      watch_channels_.push_back(CreateEtcdChannel(endpoint, how, options_.wide_area));
     }
     const std::lock_guard lock(mutex_);
     session_.SetPassword(options_.password);

@@ -61,8 +61,8 @@ class LeaderProbe {
 
 // Returns a thread-safe LeaderProbe::Check with a connection of its own, which never blocks.
 // `queue` and `clock` must outlive it.
-std::function<std::string(const std::string& address)> MakeLeaderCheck(rpc::Queue& queue,
-                                                                       engine::Clock& clock,
-                                                                       const PeerTls& tls);
+std::function<std::string(const std::string& address)> CreateLeaderCheck(rpc::Queue& queue,
+                                                                         engine::Clock& clock,
+                                                                         const PeerTls& tls);
 
 }  // namespace holdfast::peers

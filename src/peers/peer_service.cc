@@ -221,7 +221,9 @@ class GrpcPeerServer : public PeerServer {
     const Result<int> port = listener_.Listen(
         listen, builder,
         rpc::ServerCredentialsOf(keys_.get(), std::bind_front(&PeerGate::Check, &gate_)));
-    port_ = port.ok() ? *port : 0;
+    if (!port.ok()) {
+      listen_error_ = port.error().message;
+    }
     builder.RegisterService(&links_.service);
     builder.SetSyncServerOption(grpc::ServerBuilder::NUM_CQS, 1);
     links_.news = builder.AddCompletionQueue();
@@ -241,7 +243,9 @@ class GrpcPeerServer : public PeerServer {
     TakeNews();
   }
 
-  bool listens() const { return server_ != nullptr && port_ != 0; }
+  bool listens() const { return server_ != nullptr; }
+  // Empty if the address was not the reason why it does not listen.
+  const std::string& listen_error() const { return listen_error_; }
 
   Status ReloadTls() override {
     if (keys_ == nullptr) {
@@ -295,7 +299,7 @@ class GrpcPeerServer : public PeerServer {
   PeerGate gate_;
   const std::unique_ptr<rpc::ListenerKeys> keys_;  // null: in plain text
   Links links_;
-  int port_ = 0;
+  std::string listen_error_;
   std::unique_ptr<grpc::Server> server_;
   net::GrpcListener listener_{
       {.name = "peers", .priority = net::Priority::kHighest, .send_timeout = Seconds(1)}};
@@ -316,11 +320,9 @@ Result<std::unique_ptr<PeerServer>> PeerServer::Start(engine::ReplicatedRunner& 
   }
   auto server = std::make_unique<GrpcPeerServer>(runner, queue, listen, tls, std::move(*pems));
   if (!server->listens()) {
-    return Error{ErrorCode::kUnavailable,
-                 "cannot listen for peers on " + listen +
-                     ": in use, not an address of this machine, or bad TLS files",
-                 {},
-                 {}};
+    const std::string reason =
+        server->listen_error().empty() ? "cannot start gRPC on " + listen : server->listen_error();
+    return Error{ErrorCode::kUnavailable, "the listener for peers: " + reason, {}, {}};
   }
   return std::unique_ptr<PeerServer>(std::move(server));
 }

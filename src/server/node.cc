@@ -235,7 +235,8 @@ Status CheckNodeFiles(const Config& config) {
   return rpc::CheckTlsFiles({config.node_cert, config.node_key, config.node_ca}, "node");
 }
 
-ConfigSource MakeConfigSource(const std::string& path, const std::vector<std::string>& overrides) {
+ConfigSource CreateConfigSource(const std::string& path,
+                                const std::vector<std::string>& overrides) {
   std::error_code error;
   return std::filesystem::is_regular_file(path, error)
              ? ConfigSource(std::bind_front(LoadConfig, path, overrides))
@@ -283,7 +284,7 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, engine::Cl
     return ports;
   };
   engine::ReplicatedOptions options = OptionsOf(config, engine);
-  options.check_leader = peers::MakeLeaderCheck(queue, clock, *tls);
+  options.check_leader = peers::CreateLeaderCheck(queue, clock, *tls);
   if (!config.global_etcd.empty()) {
     Result<RegionSetup> region = RegionSetupOf(config);
     if (!region.ok()) {

@@ -28,7 +28,7 @@ Status CheckNodeFiles(const Config& config);
 // Loads the configuration again, as it was loaded at the start.
 using ConfigSource = std::function<Result<Config>()>;
 // The source is empty if `path` is no regular file: a pipe can be read only once.
-ConfigSource MakeConfigSource(const std::string& path, const std::vector<std::string>& overrides);
+ConfigSource CreateConfigSource(const std::string& path, const std::vector<std::string>& overrides);
 // Applies the current `node.peers` to a running node. After an error the old names stay.
 Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers);
 
