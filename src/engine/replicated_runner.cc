@@ -27,6 +27,7 @@ constexpr std::size_t kNewsBytesMax = std::size_t{64} << 20U;
 // to its own work.
 constexpr int kTurnsMax = 8;
 constexpr Duration kMemorySyncedEvery = Seconds(1);
+constexpr Duration kLogIdRetryInterval = Seconds(5);
 constexpr Duration kStopLooks = Millis(50);
 
 }  // namespace
@@ -199,6 +200,9 @@ void ReplicatedRunner::Turn() {
     const std::lock_guard lock(fronts_mutex_);
     fronts_.Deliver(output_);
   }
+  if (save_log_id_at_.has_value() && clock_.Boot() >= *save_log_id_at_) {
+    SaveLogId();
+  }
   Publish();
 }
 
@@ -305,12 +309,20 @@ void ReplicatedRunner::OnRole(Role role) {
   joined_ = joined_ || role == Role::kStandby;
   if (!log_id_known_ && !IsZero(member_->log_id())) {
     log_id_known_ = true;
-    Chore([this, id = member_->log_id()] {
-      if (const Status set = directory_->SetLogId(id); !set.ok()) {
-        log::Error("the name of the log is not kept error=\"{}\"", set.error().message);
-      }
-    });
+    SaveLogId();
   }
+}
+
+// The id keeps a restarted node from using its snapshots with another log, so a failed write, for
+// example on a full disk, is retried.
+void ReplicatedRunner::SaveLogId() {
+  save_log_id_at_.reset();
+  Chore([this, id = member_->log_id()] {
+    if (const Status set = directory_->SetLogId(id); !set.ok()) {
+      log::Error("cannot save the id of the log, will retry error=\"{}\"", set.error().message);
+      Post([this] { save_log_id_at_ = clock_.Boot() + kLogIdRetryInterval; });
+    }
+  });
 }
 
 // The engine never waits for a disk: what comes while it syncs, some milliseconds each second, is

@@ -112,6 +112,7 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   void Take(EngineInput&& input);
   std::optional<Source> SourceOf(FrontId front);
   void Publish();
+  void SaveLogId();
   void Chores();
   bool ChoresStop();
   void Chore(std::function<void()> work);
@@ -145,8 +146,9 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   std::vector<std::function<void()>> taken_tasks_;
   BootTime published_at_{};
   bool log_id_known_ = false;
-  bool rebuilds_ = true;  // the state, for a snapshot as the leader
-  bool joined_ = false;   // it has been at the end of the log once
+  std::optional<BootTime> save_log_id_at_;  // Set after a failed attempt.
+  bool rebuilds_ = true;                    // the state, for a snapshot as the leader
+  bool joined_ = false;                     // it has been at the end of the log once
   BootTime memory_synced_at_{};
   bool memory_fails_ = false;
 

@@ -5,6 +5,7 @@ import hashlib
 import pathlib
 import re
 import resource
+import signal
 import socket
 import subprocess
 
@@ -214,6 +215,21 @@ class SlowClients(Case):
 
 
 class Replicated(Case):
+    def test_a_failed_write_of_the_log_id_is_retried(self) -> None:
+        etcd = cluster.Etcd(self.folder, size=1)
+        self.addCleanup(etcd.close)
+        etcd.processes[0].send_signal(signal.SIGSTOP)  # The node cannot learn the id yet.
+        try:
+            self.start("--etcd", etcd.clients[0], "--node", "n0", "--node-listen", f"127.0.0.1:{harness.free_port()}")
+            obstacle = pathlib.Path(self.node.data_dir, "log-id.tmp", "obstacle")
+            obstacle.mkdir(parents=True)
+        finally:
+            etcd.processes[0].send_signal(signal.SIGCONT)
+        harness.wait_until(lambda: "cannot save the id of the log" in self.node.logged(), self.node.logged)
+        obstacle.rmdir()
+        obstacle.parent.rmdir()
+        harness.wait_until(pathlib.Path(self.node.data_dir, "log-id").exists, self.node.logged)
+
     def test_a_node_serves_through_floods_and_a_full_disk(self) -> None:
         etcd = cluster.Etcd(self.folder, size=1)
         self.addCleanup(etcd.close)
