@@ -1,5 +1,6 @@
 // Verbs that change nothing.
 #include <algorithm>
+#include <chrono>
 #include <optional>
 #include <string>
 #include <vector>

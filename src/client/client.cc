@@ -1,5 +1,6 @@
 #include "holdfast/client.h"
 
+#include <algorithm>
 #include <future>
 #include <utility>
 
