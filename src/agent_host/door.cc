@@ -91,9 +91,11 @@ void Door::WatchSocket(Descriptor listener) {
 
 void Door::RestoreSocket() {
   if (IsReachable(socket_)) {
+    socket_is_lost_ = false;
     return;
   }
   Result<Descriptor> listener = RecreateSocket(socket_);
+  socket_is_lost_ = !listener.ok();
   if (!listener.ok()) {
     if (socket_log_.Allow()) {
       log::Error("the socket file is gone and cannot be created again path={} error=\"{}\"",
@@ -104,6 +106,13 @@ void Door::RestoreSocket() {
   log::Warning("the socket file was deleted and has been created again path={}", socket_.path);
   Unwatch(socket_listener_);
   WatchSocket(std::move(*listener));
+}
+
+Status Door::CheckSocket() const {
+  if (socket_is_lost_) {
+    return Error{ErrorCode::kUnavailable, "the agent's socket is gone; its log says why", {}, {}};
+  }
+  return {};
 }
 
 void Door::Listen(Descriptor listener, Protocol protocol) {

@@ -2,6 +2,7 @@
 // socket the first bytes tell which protocol it speaks.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -45,6 +46,9 @@ class Door {
   // No hook runs afterwards. Idempotent.
   void Stop();
 
+  // Fails while the socket file is gone and cannot be created again. Thread-safe.
+  Status CheckSocket() const;
+
   // As front::Agency has it. Any thread.
   front::Arrival ArrivalOf(int descriptor) const;
 
@@ -80,6 +84,7 @@ class Door {
   AgentSocket socket_;
   int socket_listener_ = -1;  // owned by watched_
   log::Throttle socket_log_;
+  std::atomic<bool> socket_is_lost_{false};
   std::unordered_map<int, Watched> watched_;
   // When connections are closed unless they have shown their protocol. They hold nothing yet.
   std::unordered_map<int, Clock::time_point> deadlines_;

@@ -103,7 +103,15 @@ Status Host::StartFronts(HostOptions& options) {
   http::HttpFrontOptions http;
   http.loop = loop;
   http.calls.other_loads = [] { return std::vector<observe::FrontLoad>(); };
-  http.calls.other_routes = std::move(options.other_routes);
+  http.calls.other_routes =
+      [this, others = std::move(options.other_routes)](
+          const http::HttpRequest& request) -> std::optional<http::HttpResponse> {
+    if (const Status socket = CheckSocket();
+        !socket.ok() && http::PathOf(request.target) == "/healthz") {
+      return http::ProblemResponse(socket.error());
+    }
+    return others ? others(request) : std::nullopt;
+  };
   http.calls.check_host = true;
   http.limits.max_connections = kConnectionsMax;
   auto http_front = http::HttpFront::Start(*runner_, clock_, *authenticator_, nullptr, http);

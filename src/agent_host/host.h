@@ -47,6 +47,8 @@ class Host final : private front::Agency {
   Host& operator=(const Host&) = delete;
 
   void Serve() { door_.Start(); }
+  // Fails while clients cannot reach the socket. Thread-safe.
+  Status CheckSocket() const { return door_.CheckSocket(); }
   SidecarRunner& runner() { return *runner_; }
   // HOST:PORT with the port that it has; empty: none.
   const std::string& address(Protocol protocol) const {

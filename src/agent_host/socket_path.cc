@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <unistd.h>
 
 namespace holdfast::agent_host {
 namespace {
@@ -67,6 +68,30 @@ Status Clear(const std::string& path, const sockaddr_un& address) {
   return errno == ECONNREFUSED && unlink(path.c_str()) == 0 ? Status() : Cannot("replace " + path);
 }
 
+std::string FolderOfSocket(const std::string& path) {
+  const std::string folder = std::filesystem::path(path).parent_path().string();
+  return folder.empty() ? "." : folder;
+}
+
+// The folder decides who can reach the socket, so it gets its old mode and group or is not created.
+// Folders above it are not created, because their permissions are unknown.
+Status RecreateFolder(const AgentSocket& socket) {
+  const std::string folder = FolderOfSocket(socket.path);
+  if (InodeAt(folder) != 0) {
+    return {};
+  }
+  if (mkdir(folder.c_str(), S_IRWXU) != 0) {
+    return Cannot("create " + folder);
+  }
+  if (chown(folder.c_str(), static_cast<uid_t>(-1), socket.folder_group) != 0 ||
+      chmod(folder.c_str(), socket.folder_mode) != 0) {
+    Error error = Cannot("restore the permissions of " + folder);
+    rmdir(folder.c_str());
+    return error;
+  }
+  return {};
+}
+
 // Locks the path, creates the socket file, and returns the listener.
 Result<Descriptor> BindSocket(AgentSocket& agent, mode_t mode) {
   const std::string& path = agent.path;
@@ -117,6 +142,9 @@ Result<Descriptor> RecreateSocket(AgentSocket& socket) {
     return Error{
         ErrorCode::kUnavailable, "systemd created the socket; restart its socket unit", {}, {}};
   }
+  if (const Status created = RecreateFolder(socket); !created.ok()) {
+    return created.error();
+  }
   return BindSocket(socket, *socket.mode);
 }
 
@@ -142,6 +170,12 @@ Result<AgentSocket> OpenSocket(const std::string& path, mode_t mode) {
   if (!listener.ok()) {
     return listener.error();
   }
+  struct stat folder {};
+  if (stat(FolderOfSocket(path).c_str(), &folder) != 0) {
+    return Cannot("read the permissions of " + FolderOfSocket(path));
+  }
+  socket.folder_mode = folder.st_mode & ALLPERMS;
+  socket.folder_group = folder.st_gid;
   socket.listener = std::move(*listener);
   return socket;
 }

@@ -19,6 +19,9 @@ struct AgentSocket {
   std::optional<mode_t> mode = {};
   // The inode of the file at `path` when the socket was opened.
   ino_t inode = 0;
+  // The mode and the group that the socket's folder had at the start.
+  mode_t folder_mode = 0;
+  gid_t folder_group = 0;
 };
 
 // That of socket activation (sd_listen_fds(3)) if there is one; then `path` may be empty. What a
@@ -29,8 +32,9 @@ Result<AgentSocket> OpenSocket(const std::string& path, mode_t mode);
 // Whether clients still reach the socket at its path.
 bool IsReachable(const AgentSocket& socket);
 
-// Creates the socket file again after it was deleted, and returns its new listener. The rules of
-// OpenSocket apply, so it never takes the path from another agent.
+// Creates the socket file again after it was deleted, with its folder if that is gone too, and
+// returns its new listener. The rules of OpenSocket apply, so it never takes the path from another
+// agent.
 Result<Descriptor> RecreateSocket(AgentSocket& socket);
 
 // Whether `path` names the open file, which it does not after that was deleted or replaced.

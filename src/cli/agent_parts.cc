@@ -291,6 +291,11 @@ Status AgentParts::StartQuotaListeners() {
 }
 
 http::HttpResponse AgentParts::Answer(const agent::Question& question) const {
+  if (host_ != nullptr && http::PathOf(question.target) == "/healthz") {
+    if (const Status socket = host_->CheckSocket(); !socket.ok()) {
+      return http::ProblemResponse(socket.error());
+    }
+  }
   if (quota_ != nullptr && http::PathOf(question.target) != "/metrics") {
     return quota_answers_(question);
   }

@@ -96,12 +96,28 @@ class Sessions(agents.TestCase):
         agent.start()
         agent.json("renew", "b", "--lease-id", lease)
 
+    def test_a_deleted_folder_is_created_again(self) -> None:
+        folder = self.path("run")
+        os.mkdir(folder)
+        os.chmod(folder, 0o750)
+        agent = self.agent(self.service.address, name="run/agent")
+        os.rename(folder, self.path("gone"))
+        agent.log = self.path("gone/agent.sock.log")
+        harness.wait_until(lambda: "has been created again" in agent.logged(), agent.logged)
+        self.assertEqual(stat.S_IMODE(os.stat(folder).st_mode), 0o750)
+        agent.json("acquire", "a")
+
     def test_what_has_replaced_the_socket_is_left_alone(self) -> None:
-        agent = self.agent(self.service.address)
+        http = f"127.0.0.1:{harness.free_port()}"
+        agent = self.agent(self.service.address, "--http", http)
+        checker = agent_test.Peer(http)
+        self.addCleanup(checker.close)
         self.write("agent.sock", "somebody else's")
         harness.wait_until(lambda: "cannot be created again" in agent.logged(), agent.logged)
         self.assertTrue(os.path.isfile(agent.path))
+        self.assertEqual(checker.call("GET", "/healthz").status, 503)
         os.remove(agent.path)
+        harness.wait_until(lambda: checker.call("GET", "/healthz").status == 200, agent.logged)
         harness.wait_until(lambda: agent.run("acquire", "a", "--timeout", "2s").code == 0, agent.logged)
 
 
