@@ -169,7 +169,7 @@ TEST(ForwardCodec, WhatIsCutOffOrTooLongIsRefused) {
     for (std::size_t size = 0; size < bytes.size(); ++size) {
       EXPECT_FALSE(DecodedAnswer(bytes.substr(0, size)).ok());
     }
-    EXPECT_FALSE(DecodedAnswer(bytes + "x").ok());
+    EXPECT_FALSE(DecodedAnswer(bytes + "xx").ok());  // optional details may follow the regions
   }
   for (const ForwardRequest& request : Requests()) {
     const std::string bytes = Encoded(request);

@@ -259,7 +259,7 @@ class Recovery {
     mine_.epoch = std::max(
         {mine_.epoch, (records_.epoch ? records_.epoch->epoch : 0) + 1, end_.last.epoch + 1});
     mine_.node = etcd::kRecoveryNode;
-    mine_.attempt = RandomId();
+    mine_.attempt = clock_.NewId();
     fenced_by_ = mine_.attempt;
     mine_.spare_entries = KeepsFloor() ? before_->spare_entries : etcd::kNoSpareEntries;
     etcd::Takeover takeover(layout_, mine_, records_.epoch_revision);
@@ -329,7 +329,7 @@ class Recovery {
       report_.block = loss_->others.locks;  // No namespace has a longer one.
     }
     report_.state_index = end_.last.index;
-    report_.log_id = source_is_current_ ? options_.source->log_id : RandomId();
+    report_.log_id = source_is_current_ ? options_.source->log_id : clock_.NewId();
     return {};
   }
 

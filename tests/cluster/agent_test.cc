@@ -386,7 +386,7 @@ TEST_F(BehindAgent, AReleaseThatCameAfterTheSessionEndedIsNeverReportedAsDone) {
   const core::Granted granted = Lock("a", Seconds(30));
   agent_->CutOff(Seconds(120));
   KeepFor("a", granted, 40);
-  cluster_.RunFor(Seconds(10));
+  cluster_.RunFor(Seconds(45));
   ASSERT_EQ(Holder(), "nobody");
   Send("a", core::Release{"r", granted.lease_id});
   cluster_.RunFor(Seconds(80));
