@@ -384,12 +384,12 @@ TEST_F(BehindAgent, TheGraceOnlyDelaysTheEnd) {
 
 TEST_F(BehindAgent, AReleaseThatCameAfterTheSessionEndedIsNeverReportedAsDone) {
   const core::Granted granted = Lock("a", Seconds(30));
-  agent_->CutOff(Seconds(120));
-  KeepFor("a", granted, 40);
-  cluster_.RunFor(Seconds(45));
-  ASSERT_EQ(Holder(), "nobody");
+  agent_->CutOff(Seconds(70));
+  // The agent accepts the release in time, but cannot deliver it before the session has expired.
   Send("a", core::Release{"r", granted.lease_id});
-  cluster_.RunFor(Seconds(80));
+  cluster_.RunFor(Seconds(65));
+  ASSERT_EQ(Holder(), "nobody");
+  cluster_.RunFor(Seconds(10));
   EXPECT_FALSE(Get<core::Released>("a", core::Release{"r", granted.lease_id}).released);
 }
 
