@@ -153,19 +153,28 @@ void Keeper::Take(const Answer& answer, BootTime now) {
   if (state_ != State::kServing || answer.start != start_) {
     return;
   }
-  if (answer.over) {
+  const bool is_awaited = unanswered_ && answer.seq == unanswered_->seq;
+  if (answer.over || (is_awaited && MayBeForgotten(now))) {
     state_ = State::kOver;
     validity_.EndLeases();
     return;
   }
-  const bool renewed = unanswered_ && answer.seq == unanswered_->seq;
-  if (renewed) {
-    Renewed(answer.valid_for, now);
+  if (!is_awaited) {
+    return;  // Its offers may be from before this agent was forgotten. Open ones come again.
   }
+  Renewed(answer.valid_for, now);
   Apply(answer.offers, now);
-  if (renewed && answer.offers.size() < kFullResponse) {
+  if (answer.offers.size() < kFullResponse) {
     DropUnconfirmedReserves(now);
   }
+}
+
+// Once the leases have run out, the coordinator may forget this agent and lease its sizes to
+// others. A late copy of the first renewal then registers the same start again, without them, so a
+// successful renewal no longer proves that they are counted.
+bool Keeper::MayBeForgotten(BootTime now) const {
+  return now >= validity_.LeasesUntil() &&
+         std::ranges::any_of(leases_, [](const auto& any) { return any.second.applied.epoch > 0; });
 }
 
 // The first responses of a start offer every reserve that the coordinator counts. After a restore

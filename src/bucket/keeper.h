@@ -36,7 +36,8 @@ class Keeper {
   // A new start, with a higher number than any before: leases are asked for anew. Of what an older
   // start in this process had only the reserves stay.
   void Begin(std::uint64_t start, BootTime now);
-  // The coordinator has said that this start is over. Nothing is sent until another one begins.
+  // The coordinator has said that this start is over, or has responded only after its leases ran
+  // out. Nothing is sent until another one begins.
   bool over() const { return state_ == State::kOver; }
 
   // The bucket of a pool, which lives as long as the keeper. A new one gets a lease when it is
@@ -80,6 +81,7 @@ class Keeper {
   Lease& LeaseOf(const std::string& pool);
   void Look(BootTime now);
   Renew NextRenewal();
+  bool MayBeForgotten(BootTime now) const;
   void Renewed(Duration valid_for, BootTime now);
   void Apply(const std::vector<Offer>& offers, BootTime now);
   void DropUnconfirmedReserves(BootTime now);

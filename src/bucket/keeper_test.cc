@@ -137,9 +137,26 @@ TEST_F(KeeperTest, BalancesAreVoidAfterAGap) {
   Renewed({KeeperOffer(1, {Tokens(10), Tokens(50)}, Tokens(50))});
   clock.time += Seconds(11);
   Renewed();
+  ASSERT_TRUE(keeper.over()) << "the coordinator may have forgotten the lease";
+  EXPECT_EQ(Take(1).verdict, Verdict::kNoLease);
+  keeper.Begin(2, clock.time);
+  Renewed({KeeperOffer(2, {Tokens(10), Tokens(50)})});
   EXPECT_EQ(Take(0).left, 0);
   clock.time += Seconds(1);
   EXPECT_EQ(Take(0).left, 9'990);
+}
+
+TEST_F(KeeperTest, AGapWithoutLeasesNeedsNoNewStart) {
+  Renewed();
+  clock.time += Seconds(11);
+  Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
+  EXPECT_TRUE(Take(Tokens(1)).admitted);
+}
+
+TEST_F(KeeperTest, OffersInTheResponseToAnEarlierCopyAreIgnored) {
+  const Renew first = Renewed();
+  Answer(first, {KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
+  EXPECT_EQ(Take(1).verdict, Verdict::kNoLease);
 }
 
 TEST_F(KeeperTest, AnOfferIsAppliedOnceAndAcknowledgedUntilThatIsHeard) {
