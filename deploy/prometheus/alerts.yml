@@ -309,7 +309,7 @@ groups:
 
       - alert: HoldfastConnectionsRefused
         expr: >-
-          sum by (cluster, namespace, instance) (
+          sum without (listener, reason) (
             increase(holdfast_connections_refused_total[10m])
             or increase(holdfast_agent_connections_refused_total[10m])) > 0
         labels: {severity: ticket}

@@ -28,7 +28,17 @@ bool StateLoss::TakeBackup() {
   if (leader < 0) {
     return false;
   }
-  auto disk = std::make_unique<storage::SimulatedFileSystem>(cluster_.disk(leader));
+  // A node whose snapshot is older than the log refuses, and tells the operator to use another one.
+  for (int i = 0; i < cluster_.size(); ++i) {
+    if (TakeBackupAt((leader + i) % cluster_.size())) {
+      return true;
+    }
+  }
+  return false;
+}
+
+bool StateLoss::TakeBackupAt(int node) {
+  auto disk = std::make_unique<storage::SimulatedFileSystem>(cluster_.disk(node));
   disk->CrashProcess();  // The copy has no open files and no locks.
   backup_file_ = fmt::format("{}/backup-{}", kDataDirectory, cluster_.scheduler().events());
   if (!engine::BackupCluster(*disk, cluster_.options.prefix, kDataDirectory, DirectCallTo(cluster_),

@@ -39,6 +39,7 @@ class StateLoss {
   void StartNodes();
 
  private:
+  bool TakeBackupAt(int node);
   void ReplaceStorage(Kind kind);
   Result<engine::ClusterRecoveryReport> RunCommand(Kind kind, const Arguments& arguments);
 

@@ -64,7 +64,7 @@ class Alerts(harness.TestCase):
         for alert, text in expressions().items():
             for behind in AGGREGATION.findall(text):
                 self.assertRegex(behind, r"^ (by \(cluster, namespace\)|"
-                                         r"without \((verb|cause|outcome|verdict|, )+\)) ", alert)
+                                         r"without \((verb|cause|outcome|verdict|listener|reason|, )+\)) ", alert)
 
 
 if __name__ == "__main__":

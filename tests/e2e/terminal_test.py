@@ -266,6 +266,8 @@ class Jobs(TerminalCase):
         self.assertIn("Stopped", shell.prompt())
         self.assertEqual(shell.run("echo $HOLDFAST_RESOURCE"), "x\n")
         shell.start("fg")
+        shell.type("again\n")
+        shell.expect("again\r\nagain")  # Only now is it certain that Ctrl-C goes to cat.
         shell.type(CTRL_C)
         shell.prompt()
         self.assertEqual(self.describe()["state"], "TAKEN")
