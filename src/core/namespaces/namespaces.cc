@@ -7,6 +7,13 @@
 #include "core/recovery/promises.h"
 
 namespace holdfast::core {
+namespace {
+
+bool IsInUse(const Namespace& entry) {
+  return entry.holds > 0 || entry.waiters > 0 || entry.sessions > 0 || entry.others > 0;
+}
+
+}  // namespace
 
 Namespaces::Namespaces() {
   ChangeNamespace command;
@@ -36,8 +43,11 @@ Status Namespaces::Admit(NamespaceId /*id*/, const SetAlias& command) const {
 // client retries UNAVAILABLE, and so waits for a short delay by itself.
 Status Namespaces::AdmitClosing(const std::string& name) const {
   const NamespaceId id = Find(name);
-  if (id == 0 || At(id).delays == 0 || At(id).holds > 0 || Planted(Bug::kDeleteEndsLockDelay)) {
+  if (id == 0 || At(id).delays == 0 || Planted(Bug::kDeleteEndsLockDelay)) {
     return {};
+  }
+  if (IsInUse(At(id))) {
+    return {};  // The command itself responds that the namespace is not empty.
   }
   return Error{ErrorCode::kUnavailable,
                "a lock-delay is still running in namespace " + name + "; nothing was done",
@@ -102,8 +112,7 @@ void Namespaces::Open(const std::string& name, const Policy& policy, const Tenur
 // A block stands for holds that another region has promised.
 bool Namespaces::IsEmpty(NamespaceId id, Timestamp now) const {
   const Namespace& entry = At(id);
-  return entry.holds == 0 && entry.waiters == 0 && entry.sessions == 0 && entry.others == 0 &&
-         entry.tenure.blocked_until < now;
+  return !IsInUse(entry) && entry.tenure.blocked_until < now;
 }
 
 bool Namespaces::MayClose(const Context& context, NamespaceId id) const {

@@ -217,6 +217,16 @@ TEST_P(RecoveryTest, ANamespaceIsNotDeletedWhileALockDelayRunsInIt) {
   EXPECT_TRUE(Succeeded(Apply(deletion.body)));
 }
 
+TEST_P(RecoveryTest, ANamespaceInUseIsReportedAsNotEmptyDuringALockDelayToo) {
+  SetPolicy(NamespaceVerb::kSet, "slow", Seconds(100), Seconds(30));
+  Apply(AcquireOf("a", Seconds(1)), "slow");
+  Pass(Seconds(2));
+  Apply(OpenSession{"open", "owner", Seconds(60), {}}, "slow");
+  const Command deletion{"admin", "", ChangeNamespace{NamespaceVerb::kDelete, "slow", {}}};
+  EXPECT_TRUE(machine_->Admit(deletion).ok());
+  EXPECT_EQ(std::get<NamespaceChanged>(Apply(deletion.body)).result, NamespaceResult::kNotEmpty);
+}
+
 class AliasRecoveryTest : public RecoveryTest {};
 
 INSTANTIATE_TEST_SUITE_P(AtLevel, AliasRecoveryTest, testing::Values(4));
