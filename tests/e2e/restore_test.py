@@ -46,7 +46,8 @@ class Sessions(Case):
         agent = self.agent(self.service.address)
         agent.json("acquire", "opens-the-session", "--ttl", "1s")
         self.backup()
-        holder = self.behind(agent, "lock", "job", "--ttl", "6s", "--", "sh", "-c", "echo running; exec tail -f /dev/null")
+        holder = self.behind(agent, "lock", "job", "--ttl", "6s", "--",
+                             "sh", "-c", "echo running; exec tail -f /dev/null")
         holder.wait_line(lambda line: line == "running", "the command")
         self.restore()
         harness.wait_until(lambda: self.service.run("acquire", "job").code == 0, "the block is over")
