@@ -262,8 +262,7 @@ void LockRules::OnRenew(const core::Command& command, const core::Outcome& outco
           !IsZero(lease->session) && !lease->provisional && !lease->revoking &&
           sessions_.at(lease->session).promised >= now_ && !sessions_.at(lease->session).over;
       const bool promised = IsZero(lease->session) ? lease->promised >= now_ : on_live_session;
-      if (!reason && promised && refused->remaining == Duration{} &&
-          !IsOnRecoveredSession(*lease)) {
+      if (!reason && promised && refused->remaining == Duration{} && !IsVoided(key, *lease)) {
         Fail("I7: a renewal of " + Named(key) + " is refused before its promise is over");
       }
     }
@@ -279,8 +278,8 @@ void LockRules::OnRenew(const core::Command& command, const core::Outcome& outco
   if (Latest(*lease) < previous_) {
     Fail("I4: a lease of " + Named(key) + " is revived after its deadline");
   }
-  if (IsOnRecoveredSession(*lease)) {
-    Fail("I4: " + Named(key) + " is renewed on a session from before a recovery");
+  if (IsVoided(key, *lease)) {
+    Fail("I4: a lease of " + Named(key) + " is renewed although a recovery has ended it");
   }
   if (lease->revoking) {
     Fail("I7: a lease of " + Named(key) + " is renewed while it is revoked");
@@ -321,7 +320,7 @@ void LockRules::OnEvent(const core::Event& event) {
           lease->deadline = session.deadline;
           lease->renewed_at = session.renewed_at;
           lease->promise = session.ttl;
-          lease->promised = std::max(lease->promised, session.promised);
+          lease->promised = PromiseOnSession(*lease);
         }
       }
       return;
@@ -377,6 +376,13 @@ void LockRules::OnGranted(const core::Event& event) {
   new_leases_.insert(lease.id);
 }
 
+// Once the maximum hold has passed, the session's keepalives may not count any more.
+Timestamp LockRules::PromiseOnSession(const Lease& lease) const {
+  const bool limited =
+      lease.shortest_limit > Duration{} && lease.granted_at + lease.shortest_limit < now_;
+  return limited ? lease.promised : std::max(lease.promised, sessions_.at(lease.session).promised);
+}
+
 void LockRules::OnEnded(const core::Event& event) {
   const Key key(event.name_space, event.resource);
   const auto found = current_.find(key);
@@ -390,10 +396,7 @@ void LockRules::OnEnded(const core::Event& event) {
   asked_.ended.insert(lease.token);
   Timestamp promised = lease.promised;
   if (!IsZero(lease.session) && !lease.provisional && !lease.revoking) {
-    // Once the maximum has passed, the session's keepalives may not count any more.
-    const bool limited =
-        lease.shortest_limit > Duration{} && lease.granted_at + lease.shortest_limit < now_;
-    promised = limited ? promised : std::max(promised, sessions_.at(lease.session).promised);
+    promised = PromiseOnSession(lease);
   }
   const bool over = promised < now_;
   if (event.cause == core::Cause::kReleased) {

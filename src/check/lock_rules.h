@@ -128,7 +128,9 @@ class LockRules final : public Rules {
   void OnKeysChanged(const core::Command& command);
   void OnAllotted(core::Token token);
   void OnRecovery(const core::BeginRecovery& command);
+  Timestamp PromiseOnSession(const Lease& lease) const;
   bool IsOnRecoveredSession(const Lease& lease) const;
+  bool IsVoided(const Key& key, const Lease& lease) const;
   void CheckOrder();
   void CheckEnd(bool backlog);
 

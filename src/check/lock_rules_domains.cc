@@ -20,6 +20,12 @@ bool LockRules::IsOnRecoveredSession(const Lease& lease) const {
   return session != sessions_.end() && session->second.recovered;
 }
 
+// Whether a recovery forbids renewals of the lease.
+bool LockRules::IsVoided(const Key& key, const Lease& lease) const {
+  return IsOnRecoveredSession(lease) ||
+         (lease.provisional && blocks_.Left(key.first, now_).locks > Duration{});
+}
+
 void LockRules::NoteWorld(const core::World& world) {
   const std::pair position(world.era, world.revision);
   if (position < world_seen_) {

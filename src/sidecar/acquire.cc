@@ -251,6 +251,7 @@ bool Sidecar::Decide(const Asker& asker, const core::Cancel& command) {
   // The service may have forgotten its request id by now, so it is released.
   hold->cancelled_by = hold->HasEnded() ? hold->cancelled_by : asker.call.id;
   End(*hold, core::Cause::kCancelled);
+  asker.call.has_effect = hold->ended == core::Cause::kCancelled;
   return IsSeenEnded(*hold) && Answer(asker, core::Cancelled{hold->cancelled_by == asker.call.id
                                                                  ? Result::kProvisionalReleased
                                                                  : Result::kAlreadyOver});

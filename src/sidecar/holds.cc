@@ -101,6 +101,7 @@ bool Sidecar::Decide(const Asker& asker, const core::Release& command) {
     return PassOn(asker, asker.call.request);
   }
   End(*hold, core::Cause::kReleased);
+  asker.call.has_effect = hold->ended == core::Cause::kReleased;
   if (hold->ended != core::Cause::kReleased || hold->gone) {
     return IsSeenEnded(*hold) &&
            Answer(asker, core::Released{hold->ended == core::Cause::kReleased, hold->ended});

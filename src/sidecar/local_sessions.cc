@@ -107,6 +107,7 @@ bool Sidecar::Decide(const Asker& asker, const core::CloseSession& command) {
   }
   End(*session, core::Cause::kSessionClosed);
   const bool closed = session->ended == core::Cause::kSessionClosed;
+  asker.call.has_effect = closed;
   return (!closed || session->leaving == 0) &&
          AnswerSaving(asker, core::SessionClosed{closed, session->ended});
 }

@@ -266,6 +266,14 @@ bool Sidecar::Answer(CallId id, engine::Reply&& reply) {
     if (const auto* command = std::get_if<core::Command>(&call.request)) {
       feeds_.Invalidate(*command);
     }
+    if (auto* error = std::get_if<Error>(&reply.answer);
+        error != nullptr && call.has_effect &&
+        (error->code == ErrorCode::kUnavailable || error->code == ErrorCode::kOverloaded)) {
+      *error = Error{ErrorCode::kUnknownOutcome,
+                     "the agent has accepted this and will pass it on: " + error->message,
+                     {},
+                     {}};
+    }
     reply.tag = call.to.tag;
     out_.answers.replies.emplace_back(call.to.front, std::move(reply));
     Drop(call);

@@ -110,6 +110,8 @@ class Sidecar {
     BootTime arrived{};
     Duration waits{};
     bool parked = false;
+    // It has ended a hold or session here, so an error can no longer say that nothing was done.
+    bool has_effect = false;
     AskId asking = 0;  // it was passed on as it is
     Id128 hold{};      // or waits for what this one has asked
   };

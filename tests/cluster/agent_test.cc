@@ -382,6 +382,20 @@ TEST_F(BehindAgent, TheGraceOnlyDelaysTheEnd) {
   EXPECT_GT(Lock("a").token, granted.token) << "on a new session";
 }
 
+TEST_F(BehindAgent, WhatItWillPassOnLaterHasAnUnknownOutcome) {
+  const core::Granted granted = Lock("a", Seconds(30));
+  const Id128 session = Open("b");
+  core::Acquire on_session = Wish("b", {});
+  on_session.resource = "other";
+  on_session.session = session;
+  Get<core::Granted>("b", on_session);
+  agent_->CutOff(Seconds(10));
+  EXPECT_EQ(Get<Error>("a", core::Release{"r", granted.lease_id}).code, ErrorCode::kUnknownOutcome);
+  EXPECT_EQ(Get<Error>("b", core::CloseSession{session}).code, ErrorCode::kUnknownOutcome);
+  cluster_.RunFor(Seconds(12));
+  EXPECT_EQ(Holder(), "nobody");
+}
+
 TEST_F(BehindAgent, AReleaseThatCameAfterTheSessionEndedIsNeverReportedAsDone) {
   const core::Granted granted = Lock("a", Seconds(30));
   agent_->CutOff(Seconds(70));

@@ -54,6 +54,11 @@ Outcome Locks::Run(Context& context, const Origin& from, const Renew& command) {
   if ((end.at < context.previous || session_over) && !Planted(Bug::kExpiredRenews)) {
     return NotRenewed{end.cause, {}, {}};  // over, and about to be processed
   }
+  if (lease.provisional && RecoveryBlock(id, context.now) > Duration{}) {
+    // It is from before the recovery. The lost log may have passed it on, and its client has no
+    // deadline that would tell it so.
+    return NotRenewed{Cause::kUnconfirmed, {}, {}};
+  }
   const Duration left = std::max(end.at - context.now, Duration{});
   if (lease.revoking) {
     return NotRenewed{Cause::kRevoking, left, lease.reason};

@@ -158,6 +158,18 @@ TEST_P(RecoveryTest, ALeaseCanBeRenewedButARetryIsNotToldOfAGrantThatMayHaveExpi
   EXPECT_TRUE(Succeeded(Apply(Renew{"a", shorter.lease_id})));
 }
 
+TEST_P(RecoveryTest, AProvisionalGrantCannotBeConfirmed) {
+  const Acquire first = AcquireOf("a", Seconds(10));
+  Acquire waiter = AcquireOf("a", Seconds(10));
+  waiter.wait = Seconds(10);
+  Apply(first);
+  Apply(waiter);
+  Apply(Release{"a", first.lease_id});
+  ASSERT_TRUE(Ask<ResourceView>(Describe{"default", "a"}).holder->provisional);
+  Recover();
+  EXPECT_EQ(std::get<NotRenewed>(Apply(Renew{"a", waiter.lease_id})).cause, Cause::kUnconfirmed);
+}
+
 TEST_P(RecoveryTest, AnAdministratorLiftsOneBlockOrAll) {
   EXPECT_EQ(machine_->Admit({"admin", "", LiftBlock{"slow", "why"}}).error().code,
             ErrorCode::kNotFound);
