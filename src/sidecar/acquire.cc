@@ -161,6 +161,9 @@ void Sidecar::OnAcquired(Hold& hold, Heard& heard) {
       hold.until = now_ + (hold.provisional ? remaining : hold.ttl);
     }
     remaining = std::min(remaining, UntilOf(hold) - now_);
+    if (!hold.IsOnSession()) {  // A lease of its own also ends here with the agent's session (A1).
+      remaining = std::min(remaining, std::max(hold.tenant->lease.deadline() - now_, Duration{}));
+    }
     *granted = GrantOf(hold, remaining);
   } else if (error != nullptr && (error->code == ErrorCode::kUnknownOutcome || hold.may_be_done)) {
     hold.may_be_done = true;

@@ -46,7 +46,8 @@ bool IsExplainedByAgents(const std::string& resource, std::vector<check::ClientO
     const bool says_ended =
         op.answer == check::ClientAnswer::kNo &&
         (op.kind != check::ClientOpKind::kAcquire || op.refusal == core::RefusalCode::kEnded ||
-         op.refusal == core::RefusalCode::kDelayed);
+         op.refusal == core::RefusalCode::kDelayed ||
+         op.refusal == core::RefusalCode::kSessionEnded);
     if (says_ended && behind_agents.contains(op.client.substr(0, op.client.find('.')))) {
       op.answer = check::ClientAnswer::kNone;
       op.answered.reset();
