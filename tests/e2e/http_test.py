@@ -236,7 +236,7 @@ class Verbs(HttpCase):
         self.assertEqual(len(both("/v1/namespaces/list")["namespaces"]), 2)
         self.assertEqual(post("/v1/namespaces/delete", name="jobs")["outcome"], "NAMESPACE_NOT_EMPTY")
         self.assertEqual(both("/v1/namespaces/blocks")["blocks"], [])
-        self.assertIs(post("/v1/namespaces/unblock", name="jobs", reason="test")["lifted"], False)
+        self.assertIn("no block", post("/v1/namespaces/unblock", 404, name="jobs", reason="test")["detail"])
         self.assertIs(post("/v1/feature-level/set", level=1)["accepted"], True)
         self.check_quotas(post, both)
         post("/v1/feature-level/set", level=3)

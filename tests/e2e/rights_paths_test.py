@@ -35,7 +35,7 @@ AUDITED_AS = {"Elections.Resign": "Release", "Elections.Observe": "Leader"}
 # Requests are filled in by the names of their fields (`Batch.request`). These methods need other values.
 SAMPLES = {
     "Admin.SetFeatureLevel": {"level": 1},
-    "Admin.LiftBlock": {"reason": "test"},
+    "Admin.LiftBlock": {"name": "default"},  # a namespace of a domain has no such block
     "Admin.RemoveNode": {"name": "nobody"},
     "Quota.SetPool": {"spec": {"limit": {"rate": 1000, "burst": 1000}, "regions": [{"name": "a"}]}},
     "Quota.Renew": {"first": True},
