@@ -134,16 +134,19 @@ struct RatioColumn {
 };
 
 std::vector<RatioColumn> RatioColumns(const std::vector<PeerSummary>& summary) {
-  std::vector<RatioColumn> columns = {{"to redis", &PeerSummary::to_redis},
-                                      {"to etcd", &PeerSummary::to_etcd},
-                                      {"to zookeeper", &PeerSummary::to_zookeeper},
-                                      {"to redlock", &PeerSummary::to_redlock}};
-  const auto unused = [&summary](const RatioColumn& column) {
-    return std::all_of(summary.begin(), summary.end(), [&column](const PeerSummary& row) {
-      return (row.*column.ratio).median == 0;
-    });
-  };
-  columns.erase(std::remove_if(columns.begin(), columns.end(), unused), columns.end());
+  const RatioColumn all[] = {{"to redis", &PeerSummary::to_redis},
+                             {"to etcd", &PeerSummary::to_etcd},
+                             {"to zookeeper", &PeerSummary::to_zookeeper},
+                             {"to redlock", &PeerSummary::to_redlock}};
+  std::vector<RatioColumn> columns;
+  for (const RatioColumn& column : all) {
+    const auto measured = [&column](const PeerSummary& row) {
+      return (row.*column.ratio).median != 0;
+    };
+    if (std::any_of(summary.begin(), summary.end(), measured)) {
+      columns.push_back(column);
+    }
+  }
   return columns;
 }
 
