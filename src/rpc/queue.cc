@@ -48,15 +48,21 @@ Queue::~Queue() {
 void Queue::Run(const std::function<void()>& task) {
   auto* made = new Task(task);
   const std::future<void> done = made->done.get_future();
+  tasks_posted_.fetch_add(1, std::memory_order_release);
   made->alarm.Set(queue_.get(), gpr_time_0(GPR_CLOCK_REALTIME), made->tag());
   done.wait();
+}
+
+void Queue::Complete(void* tag, bool ok) {
+  static_cast<void>(tasks_posted_.load(std::memory_order_acquire));
+  static_cast<Completion*>(tag)->OnCompletion(ok);
 }
 
 void Queue::Serve() {
   void* tag = nullptr;
   bool ok = false;
   while (queue_->Next(&tag, &ok)) {
-    static_cast<Completion*>(tag)->OnCompletion(ok);
+    Complete(tag, ok);
     for (int events = 1, empty = 0; events < kTurnEventsMax && empty < empty_polls_;) {
       if (queue_->AsyncNext(&tag, &ok, gpr_time_0(GPR_CLOCK_REALTIME)) !=
           grpc::CompletionQueue::GOT_EVENT) {
@@ -65,7 +71,7 @@ void Queue::Serve() {
       }
       empty = 0;
       ++events;
-      static_cast<Completion*>(tag)->OnCompletion(ok);
+      Complete(tag, ok);
     }
     if (turn_end_) {
       turn_end_();

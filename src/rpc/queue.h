@@ -5,6 +5,7 @@
 // clients and, as a replicated node, for etcd and its peers.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <thread>
@@ -43,12 +44,16 @@ class Queue {
   void SetTurnEnd(std::function<void()> turn_end) { turn_end_ = std::move(turn_end); }
 
  private:
+  void Complete(void* tag, bool ok);
   void Serve();
 
   const int empty_polls_;
   const std::unique_ptr<grpc::ServerBuilder> builder_;
   const std::unique_ptr<grpc::ServerCompletionQueue> queue_;
   std::function<void()> turn_end_;  // only the thread
+  // gRPC orders the creation of a task before its completion, but ThreadSanitizer cannot see into
+  // gRPC. This counter repeats that order where it can see it; the value is not used.
+  std::atomic<unsigned> tasks_posted_{0};
   std::thread thread_;
 };
 
