@@ -22,8 +22,7 @@ void Node::StartProcess(const engine::MemberOptions& options) {
     cluster.Violated("I5: a node's directory does not open: " + opened.error().message);
     return;
   }
-  directory = std::move(*opened);
-  auto state = directory->Load();
+  auto state = (*opened)->Load();
   if (!state.ok()) {
     cluster.Violated("I5: a node's directory does not load: " + state.error().message);
     return;
@@ -33,6 +32,9 @@ void Node::StartProcess(const engine::MemberOptions& options) {
     cluster.Violated("I2: what a node remembers does not open: " + remembered.error().message);
     return;
   }
+  // A start that fails must keep no file open, because the disk of a node that is down can be
+  // replaced.
+  directory = std::move(*opened);
   memory = std::move(*remembered);
   if (state->header.index == 0) {
     state->machine = std::make_unique<core::Machine>(cluster.first_feature_level);
