@@ -113,7 +113,9 @@ bool Bucket::PayFromBlock(Lane& lane, const Terms& terms, TokenNumber made, Mill
   const TokenNumber first = terms.SpentBy(soon, taken);
   const TokenNumber end = first + cost + LeftOfBlock(first + cost);
   TokenNumber old = lane.taken.load(std::memory_order_relaxed);
-  const bool done = Positive(made - first) >= kPlenty && LeftOfBlock(old) < cost &&
+  // A lane can describe only one block, so a request that spans two is paid from the balance.
+  const bool in_one_block = end - first <= kBlock;
+  const bool done = in_one_block && Positive(made - first) >= kPlenty && LeftOfBlock(old) < cost &&
                     taken_.compare_exchange_strong(taken, end, std::memory_order_acq_rel);
   if (done) {
     // What is left of the old block pays first. Others may use it up meanwhile, but only this
@@ -123,8 +125,6 @@ bool Bucket::PayFromBlock(Lane& lane, const Terms& terms, TokenNumber made, Mill
       const std::uint64_t rest = terms.Counts(old, made) ? LeftOfBlock(old) : 0;
       payment.first = rest > 0 ? old : first;
       next = first + cost - rest;
-      // A multiple of the size would say that nothing is left.
-      next += next != end && LeftOfBlock(next) == 0 ? 1 : 0;
     } while (!lane.taken.compare_exchange_weak(old, next, std::memory_order_acq_rel));
   }
   lane.refilling.store(false, std::memory_order_release);

@@ -270,6 +270,24 @@ TEST_F(BucketTest, WhatAThreadTookForLaterIsNeitherLostNorThereTwice) {
   }
 }
 
+TEST_F(BucketTest, NoBlockIsLostWhereverTheBalanceBegins) {
+  // The large request is paid from the balance, and so moves its beginning through a whole block.
+  for (MilliTokens large = WholeTokens(70); large < WholeTokens(140); large += 250) {
+    const MilliTokens all = WholeTokens(5'000);
+    Resize({0, all}, all);
+    bucket.Crowd();
+    ASSERT_TRUE(Take(WholeTokens(1)).admitted);
+    ASSERT_TRUE(Take(large).admitted);
+    MilliTokens taken = WholeTokens(1) + large;
+    while (Take(WholeTokens(1)).admitted) {
+      taken += WholeTokens(1);
+    }
+    EXPECT_LE(taken, all) << large;
+    EXPECT_GT(taken + WholeTokens(2), all) << large;
+    Resize({}, 0);
+  }
+}
+
 TEST_F(BucketTest, WhatAThreadTookForLaterOverflowsAndIsVoidLikeTheRest) {
   const QuotaSize size{WholeTokens(10'000), WholeTokens(10'000)};
   Resize(size, size.burst);
