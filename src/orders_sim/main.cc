@@ -53,6 +53,12 @@ bool LiveThrough(std::uint64_t first, std::uint64_t seeds) {
   return failed == 0;
 }
 
+void PrintTraces(std::uint64_t first, std::uint64_t seeds) {
+  for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
+    fmt::print("{} {}\n", seed, Live(seed).digest);
+  }
+}
+
 bool IsFound(const Plant& plant, std::uint64_t first, std::uint64_t seeds) {
 #ifdef HOLDFAST_PLANTED_BUGS
   const PlantBug planted(plant.bug);
@@ -72,6 +78,7 @@ int Main(std::vector<const char*> words) {
   std::optional<std::uint64_t> seeds;
   std::optional<std::string> planted;
   bool logs = false;
+  bool trace = false;
   std::vector<std::string> names = {"all"};
   for (const Plant& plant : kPlants) {
     names.emplace_back(plant.name);
@@ -81,10 +88,15 @@ int Main(std::vector<const char*> words) {
       .Number("--seed", seed, "The first seed (1); alone, the only one")
       .Number("--seeds", seeds, "How many (1000)")
       .Choice("--planted", planted, names, "With this bug, until a checker finds it")
+      .Flag("--trace", trace, "Only print the trace of each seed: equal in every build")
       .Flag("--log", logs, "What the services log")
       .Run([&](const cli::Invocation& /*invocation*/) {
         log::SetLevel(logs ? log::Level::kDebug : log::Level::kNone);
         const std::uint64_t count = seeds.value_or(seed.has_value() ? 1 : 1000);
+        if (trace) {
+          PrintTraces(seed.value_or(1), count);
+          return cli::kDone;
+        }
         bool passed = planted.has_value() || LiveThrough(seed.value_or(1), count);
         for (const Plant& plant : kPlants) {
           if (planted == "all" || planted == plant.name) {

@@ -2,10 +2,13 @@
 #include <algorithm>
 #include <cstdlib>
 #include <string>
+#include <vector>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "base/planted.h"
+#include "core/hash.h"
 #include "rehearsal/test_pool.h"
 
 namespace holdfast::rehearsal {
@@ -40,8 +43,13 @@ TEST(Chaos, LossyLinksBreakNoRuleAndCostLittle) {
   RecordProperty("least_percent", static_cast<int>(100 * least));
 }
 
-// Everything at once. Returns the first rule that was broken.
-std::string LiveThrough(std::uint64_t seed) {
+struct ChaosResult {
+  std::string violation;    // The first rule that was broken, or empty.
+  std::uint64_t trace = 0;  // A hash of the tokens and shares after each step.
+};
+
+// Injects every kind of fault in one run.
+ChaosResult LiveThrough(std::uint64_t seed) {
   Options options = LossyLinks(seed);
   std::mt19937_64 random(seed);
   const auto one_in = [&](std::uint64_t many) { return random() % many == 0; };
@@ -52,10 +60,12 @@ std::string LiveThrough(std::uint64_t seed) {
   options.spec.reserve = Tokens(random() % 3 * 200);
   options.spec.funded = one_in(2);
   Rehearsal run(options);
+  std::uint64_t trace = 0;
   for (int step = 0; step < 300; ++step) {
     const std::size_t region = random() % 3;
     if (one_in(4)) {
-      run.agent(region).SetLoad(Tokens(random() % 1000), Tokens(1 + random() % 20));
+      const MilliTokens cost = Tokens(1 + random() % 20);
+      run.agent(region).SetLoad(Tokens(random() % 1000), cost);
     }
     if (one_in(10)) {
       run.link(region).cut = !run.link(region).cut;
@@ -73,14 +83,31 @@ std::string LiveThrough(std::uint64_t seed) {
       run.Lead();
     }
     run.Run(Millis(static_cast<std::int64_t>(random() % 4000)));
+    for (const std::uint64_t value :
+         {run.total().admitted, run.tokens(), run.size(region).rate, run.offers()}) {
+      trace = core::Mix64(trace ^ value);
+    }
   }
-  return run.violation();
+  return {.violation = run.violation(), .trace = trace};
 }
 
 TEST(Chaos, EverythingAtOnceBreaksNoRule) {
   for (std::uint64_t seed = 1; seed <= Seeds(); ++seed) {
-    ASSERT_EQ(LiveThrough(seed), "") << "seed " << seed;
+    ASSERT_EQ(LiveThrough(seed).violation, "") << "seed " << seed;
   }
+}
+
+// A refactoring must leave these unchanged. After a change of behaviour, take the new values from
+// the output of this test.
+TEST(Chaos, TracesAreTheRecordedOnes) {
+  std::vector<std::uint64_t> traces;
+  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+    traces.push_back(LiveThrough(seed).trace);
+  }
+  EXPECT_THAT(traces, testing::ElementsAre(4530450442825542215U, 4297653712167393401U,
+                                           5783483427520646872U, 3003493049861973018U,
+                                           17550045579093312542U, 9399936370225592118U,
+                                           5699751242847269282U, 16077565450662966838U));
 }
 
 #ifdef HOLDFAST_PLANTED_BUGS
@@ -92,7 +119,7 @@ TEST(Chaos, PlantedBugsAreNoticed) {
         Bug::kChangeRefillsPool, Bug::kForgetsLeasesAtFailover, Bug::kTransferKeepsBurst}) {
     const PlantBug bug(planted);
     std::uint64_t seed = 1;
-    while (seed <= 200 && LiveThrough(seed).empty()) {
+    while (seed <= 200 && LiveThrough(seed).violation.empty()) {
       ++seed;
     }
     RecordProperty("seeds_" + std::to_string(static_cast<int>(planted)), static_cast<int>(seed));

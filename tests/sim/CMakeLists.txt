@@ -26,8 +26,17 @@ if(HOLDFAST_PLANTED_BUGS)
   simulation_test(orders_planted holdfast-orders-sim --planted all)
 endif()
 
-# The same seed gives the same run in every build. After a change of behaviour:
+# The same seed gives the same run in every build, so a refactoring must leave these files unchanged.
+# After a change of behaviour, write a file again with the command of its test:
 #   holdfast-sim --trace --seeds 12 > tests/sim/traces.txt
-holdfast_command_test(sim.traces
-  COMMAND bash -c "\"$<TARGET_FILE:holdfast-sim>\" --trace --seeds 12 | diff tests/sim/traces.txt -"
-  NEEDS holdfast-sim)
+function(trace_test name file program options)
+  holdfast_command_test(sim.${name}
+    COMMAND bash -c "\"$<TARGET_FILE:${program}>\" --trace ${options} | diff tests/sim/${file} -"
+    NEEDS ${program})
+endfunction()
+
+trace_test(traces traces.txt holdfast-sim "--seeds 12")
+trace_test(regions_traces traces_regions.txt holdfast-sim "--regions --seeds 20")
+trace_test(agents_traces traces_agents.txt holdfast-sim "--agents --seeds 20")
+trace_test(mixed_traces traces_mixed.txt holdfast-sim "--mixed --seeds 20")
+trace_test(orders_traces traces_orders.txt holdfast-orders-sim "--seeds 40")
