@@ -7,9 +7,8 @@
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
 
+#include "base/names.h"
 #include "base/text_file.h"
-#include "core/limits.h"
-#include "core/validate.h"
 
 namespace holdfast::auth {
 namespace {
@@ -48,7 +47,7 @@ std::optional<Digest> ParseDigest(const std::string& text) {
 
 // Names appear in logs, views and audit lines.
 bool IsPrincipal(std::string_view name) {
-  return !name.empty() && name.size() <= core::kPrincipalBytesMax &&
+  return !name.empty() && name.size() <= names::kPrincipalBytesMax &&
          std::all_of(name.begin(), name.end(), [](char c) { return c > ' ' && c <= '~'; });
 }
 
@@ -85,7 +84,7 @@ Status CheckIdentity(const Identity& identity) {
     return BadIdentity(identity, "1 .. 255 characters [!-~], not \"anonymous\"", "not a name");
   }
   for (const std::string& name : identity.namespaces) {
-    const Status status = core::ValidateNamespace(name);
+    const Status status = names::ValidateNamespace(name);
     if (!status.ok()) {
       return BadIdentity(identity, status.error().limit, "namespaces has \"" + name + "\"");
     }

@@ -26,7 +26,7 @@ holdfast_module(cli
           holding_command.cc journal_rows.cc journal_verbs.cc lock_verbs.cc look_verbs.cc
           lossy_proxy.cc namespace_transfer.cc namespace_verbs.cc pool_options.cc quota_answers.cc
           quota_demo.cc quota_demo_verb.cc quota_explain.cc quota_look_verbs.cc quota_simulate.cc
-          quota_verbs.cc reach.cc refresh.cc region_answers.cc region_demo.cc region_verbs.cc server_verb.cc service.cc
+          quota_verbs.cc reach.cc refresh.cc region_answers.cc region_demo.cc region_demo_verb.cc region_verbs.cc server_verb.cc service.cc
           session_verbs.cc signals.cc top_verb.cc ttl_warning.cc verify_verb.cc
   DEPS agent agent_host base client codec command_line core envoy exec fence gossiper journal local_server
        quota_watch region_stage rehearsal server storage verify

@@ -1,4 +1,5 @@
-// `holdfast region demo`: the scenes, and what is asserted in them.
+#include "cli/region_demo.h"
+
 #include <algorithm>
 #include <functional>
 #include <memory>
@@ -9,7 +10,6 @@
 
 #include "cli/demo_run.h"
 #include "cli/traders.h"
-#include "cli/verbs.h"
 
 namespace holdfast::cli {
 namespace {
@@ -219,6 +219,8 @@ class RegionDemo {
   Traders traders_{stage_, record_, report_.begin()};
 };
 
+}  // namespace
+
 int RunRegionDemo(const Invocation& invocation, const DemoFiles& files) {
   ExchangeHistory history;  // up to the end of the last scene: the traders end one by one
   const auto show = [&](DemoReport& report, const std::stop_token& stop) -> Status {
@@ -241,22 +243,6 @@ int RunRegionDemo(const Invocation& invocation, const DemoFiles& files) {
   return RunDemoWithFiles(
       invocation, files,
       {.show = show, .measured = [&] { return history.ToObject(); }, .picture = picture});
-}
-
-}  // namespace
-
-void AddRegionDemoVerb(CommandLine& line) {
-  auto files = std::make_shared<DemoFiles>();
-  line.Local(
-          "region demo", "",
-          "Show in about a minute how two regions keep one leader for each asset, while the cable "
-          "between them breaks, one goes dark and comes back with its old leaders. Starts nodes "
-          "and etcd members of its own on loopback and removes them afterwards; needs etcd.")
-      .Path("--json", files->json, "Write the timeline and what was measured to this file as JSON")
-      .Path("--plot", files->plot, "Write latency and ownership over time to this file as SVG")
-      .Example("holdfast region demo --plot regions.svg")
-      .Exits({kFailed})
-      .Run([files](const Invocation& invocation) { return RunRegionDemo(invocation, *files); });
 }
 
 }  // namespace holdfast::cli

@@ -9,10 +9,6 @@
 namespace holdfast::core {
 namespace {
 
-bool IsLowerOrDigit(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
-}
-
 Status CheckGraphic(std::string_view text, std::size_t max, const char* field) {
   const bool graphic =
       std::all_of(text.begin(), text.end(), [](char c) { return c >= '!' && c <= '~'; });
@@ -28,72 +24,7 @@ std::string Text(Duration duration) {
   return millis % 1000 == 0 ? std::to_string(millis / 1000) + "s" : std::to_string(millis) + "ms";
 }
 
-// Of a character that a name may not have.
-std::string NameOfCharacter(char c) {
-  if (c >= 'A' && c <= 'Z') {
-    return std::string("a capital letter, ") + c;
-  }
-  if (c == ' ') {
-    return "a blank";
-  }
-  const auto byte = static_cast<unsigned char>(c);
-  return byte < 0x20 || byte == 0x7f ? "a control character"
-         : byte >= 0x80              ? "a character beyond ASCII"
-                                     : std::string("the character ") + c;
-}
-
-// In words that follow the name; empty: it is one.
-std::string WhyNoResource(std::string_view resource) {
-  if (resource.empty() || resource.size() > kResourceBytesMax) {
-    return resource.empty() ? "is empty" : "is too long";
-  }
-  for (const char c : resource) {
-    if (!IsLowerOrDigit(c) && std::string_view("._:-/").find(c) == std::string_view::npos) {
-      return "has " + NameOfCharacter(c);
-    }
-  }
-  if (!IsLowerOrDigit(resource.front())) {
-    return "begins with " + NameOfCharacter(resource.front());
-  }
-  if (resource.back() == '/') {
-    return "ends with a slash";
-  }
-  for (std::size_t start = 0; start <= resource.size();) {
-    const std::size_t end = std::min(resource.find('/', start), resource.size());
-    const std::string_view segment = resource.substr(start, end - start);
-    if (segment.empty()) {
-      return "has two slashes together";
-    }
-    if (segment == "." || segment == "..") {
-      return "has the segment " + std::string(segment);
-    }
-    start = end + 1;
-  }
-  return {};
-}
-
-constexpr const char* kLabelLimit = "1 to 63 small letters, digits and - (a letter or digit first)";
-
-// The same of a name without a dot.
-std::string WhyNoLabel(std::string_view name) {
-  const auto* const bad =
-      std::find_if(name.begin(), name.end(), [](char c) { return !IsLowerOrDigit(c) && c != '-'; });
-  return name.empty()                       ? "is empty"
-         : name.size() > kNamespaceBytesMax ? "is too long"
-         : bad != name.end()                ? "has " + NameOfCharacter(*bad)
-         : !IsLowerOrDigit(name.front())    ? "begins with " + NameOfCharacter(name.front())
-                                            : "";
-}
-
 }  // namespace
-
-std::string Quoted(std::string_view text) {
-  std::string quoted = "\"";
-  for (const char c : text.substr(0, 64)) {
-    quoted.push_back(c >= ' ' && c <= '~' && c != '"' ? c : '?');
-  }
-  return quoted + (text.size() > 64 ? "...\"" : "\"");
-}
 
 Status First(std::initializer_list<Status> checks) {
   for (const Status& check : checks) {
@@ -170,45 +101,11 @@ Status CheckClient(const ClientContext& client) {
   return CheckGraphic(client.client_id, kClientIdBytesMax, "client.client_id");
 }
 
-Status ValidateResource(std::string_view resource) {
-  const std::string why = WhyNoResource(resource);
-  if (why.empty()) {
-    return {};
-  }
-  return InvalidArgument("resource",
-                         "1 to 255 small letters, digits and . _ : - / (a letter or digit first)",
-                         "resource " + Quoted(resource) + " " + why);
-}
-
 Status ValidateLockName(std::string_view resource) {
   const bool of_key = resource.size() <= kResourceBytesMax &&
                       resource.find('%') != std::string_view::npos &&
                       LockNameOfKey(KeyOfLockName(resource)) == resource;
   return of_key ? Status() : ValidateResource(resource);
-}
-
-Status ValidateLabel(std::string_view name, const char* field) {
-  const std::string why = WhyNoLabel(name);
-  return why.empty() ? Status()
-                     : InvalidArgument(field, kLabelLimit,
-                                       std::string(field) + " " + Quoted(name) + " " + why);
-}
-
-Status ValidateNamespace(std::string_view name) {
-  const std::string_view domain = DomainOf(name);
-  if (domain.empty() || name.size() > kNamespaceBytesMax) {
-    return ValidateLabel(name, "namespace");
-  }
-  std::string why = WhyNoLabel(domain);
-  if (why.empty()) {
-    why = WhyNoLabel(name.substr(domain.size() + 1));
-  }
-  if (why.empty()) {
-    return {};
-  }
-  std::string limit = "DOMAIN.NAME, each ";
-  limit += kLabelLimit;
-  return InvalidArgument("namespace", limit, "a part of namespace " + Quoted(name) + " " + why);
 }
 
 Status ValidateRequestId(std::string_view request_id) {

@@ -8,20 +8,20 @@
 #include <string>
 #include <string_view>
 
+#include "base/names.h"
 #include "base/time.h"
 #include "core/terms.h"
 #include "holdfast/result.h"
 
 namespace holdfast::core {
 
-// Names of resources; docs/SEMANTICS.md gives their form.
-Status ValidateResource(std::string_view resource);
-// The same, or what base/lock_name.h makes of a key.
+using names::Quoted;
+using names::ValidateLabel;
+using names::ValidateNamespace;
+using names::ValidateResource;
+
+// Accepts the name of a resource, or what base/lock_name.h makes of a key.
 Status ValidateLockName(std::string_view resource);
-// NAME, or DOMAIN.NAME.
-Status ValidateNamespace(std::string_view name);
-// One without a dot, as regions, domains and agents have.
-Status ValidateLabel(std::string_view name, const char* field);
 Status ValidateRequestId(std::string_view request_id);
 
 // The first that failed.
@@ -35,9 +35,5 @@ Status CheckRange(std::uint64_t value, std::uint64_t low, std::uint64_t high, co
 Status CheckNotNegative(Duration value, const char* field);
 Status CheckTokenRange(Token token, const char* field);
 Status CheckClient(const ClientContext& client);
-
-// For a message: control bytes and anything beyond ASCII must not reach a terminal or a log as they
-// are.
-std::string Quoted(std::string_view text);
 
 }  // namespace holdfast::core

@@ -5,17 +5,18 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "base/names.h"
 #include "base/time.h"
 
 namespace holdfast::core {
 
 // Identifiers and texts, in bytes.
-inline constexpr std::size_t kResourceBytesMax = 255;
-inline constexpr std::size_t kNamespaceBytesMax = 63;
+using names::kNamespaceBytesMax;
+using names::kResourceBytesMax;
 inline constexpr std::size_t kRequestIdBytesMax = 64;
 inline constexpr std::size_t kClientIdBytesMax = 64;
 inline constexpr std::size_t kOwnerBytesMax = 128;
-inline constexpr std::size_t kPrincipalBytesMax = 255;
+using names::kPrincipalBytesMax;
 inline constexpr std::size_t kMetadataBytesMax = 1024;
 inline constexpr std::size_t kMetadataEntriesMax = 16;
 inline constexpr std::size_t kValueBytesMax = 1024;

@@ -5,17 +5,15 @@
 #include <string>
 #include <string_view>
 
+#include "base/names.h"
+
 namespace holdfast::core {
 
 using Token = std::uint64_t;
 using WaiterId = std::uint64_t;     // unique over the log
 using NamespaceId = std::uint32_t;  // never reused within a log; 0: none
 
-// "eu" of the namespace "eu.equities"; empty of one that is local.
-inline std::string_view DomainOf(std::string_view name_space) {
-  const std::size_t dot = name_space.find('.');
-  return name_space.substr(0, dot == std::string_view::npos ? 0 : dot);
-}
+using names::DomainOf;
 
 // Frees remembered request ids early. No client id: they stay for the namespace's request memory.
 struct ClientContext {

@@ -7,24 +7,12 @@
 
 #include "base/time.h"
 #include "engine/engine.h"
+#include "engine/status.h"
 
 namespace holdfast::engine {
 
 // Whose request it is: a client's at this node, or one that another node has passed on.
 enum class Source : std::uint8_t { kClient, kSibling, kAbroad };
-
-// What is said of the tier and of validity is the leader's; on a standby it is zero.
-struct RegionStats {
-  std::uint64_t domains_owned = 0;
-  std::uint64_t domains_served = 0;
-  std::uint64_t domains_in_failsafe = 0;
-  std::uint64_t alarms = 0;
-  Duration validity_left{};
-  std::uint64_t renewals = 0;
-  std::uint64_t promotions = 0;
-  std::uint64_t sent_abroad = 0;
-  std::uint64_t answers_withheld = 0;  // since they had committed too late
-};
 
 class Annex {
  public:

@@ -26,22 +26,6 @@ constexpr Duration kFailureLoggedFor = Seconds(600);
 
 }  // namespace
 
-const char* RoleName(Role role) {
-  switch (role) {
-    case Role::kJoining:
-      return "JOINING";
-    case Role::kStandby:
-      return "STANDBY";
-    case Role::kTakingOver:
-      return "TAKING_OVER";
-    case Role::kLeading:
-      return "LEADING";
-    case Role::kFailed:
-      return "FAILED";
-  }
-  return "UNKNOWN";
-}
-
 Member::Member(MemberHost& host, Clock& clock, const MemberOptions& options,
                NodeDirectory::State start, const Id128& log_id, const LogMemory& memory)
     : host_(host),

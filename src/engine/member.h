@@ -30,6 +30,7 @@
 #include "engine/node_directory.h"
 #include "engine/recovery.h"
 #include "engine/state_traces.h"
+#include "engine/status.h"
 #include "engine/trim_plan.h"
 #include "journal/etcd_append.h"
 #include "journal/etcd_layout.h"
@@ -37,9 +38,6 @@
 #include "journal/snapshot_store.h"
 
 namespace holdfast::engine {
-
-enum class Role : std::uint8_t { kJoining, kStandby, kTakingOver, kLeading, kFailed };
-const char* RoleName(Role role);  // "STANDBY"
 
 struct MemberOptions {
   std::string name;            // of this node, unique in the cluster
@@ -99,33 +97,6 @@ class MemberHost {
   // Gets a snapshot of at least `index` from one of the addresses, and calls OnSnapshotInstalled or
   // OnSnapshotFailed.
   virtual void FetchSnapshot(std::uint64_t index, const std::vector<std::string>& addresses) = 0;
-};
-
-struct MemberStatus {
-  std::string name;
-  Id128 log_id{};
-  Role role = Role::kJoining;
-  std::string leader;  // its name; empty: nobody, as far as this node knows
-  std::string leader_address;
-  std::string leader_client_address;  // empty: this node, nobody, or not known yet
-  std::uint64_t epoch = 0;
-  std::uint64_t index = 0;
-  double phi = 0;  // of a standby
-  std::uint64_t first_index = 0;
-  std::uint64_t snapshot_index = 0;
-  std::uint64_t takeovers = 0;  // won by this node
-  std::uint64_t takeovers_held_back =
-      0;                      // silences of a leader in which the rate limit forbade one
-  std::uint64_t appends = 0;  // by this node
-  std::uint64_t appended_bytes = 0;
-  std::uint64_t unknown_appends = 0;  // answers that left open whether an append was done
-  std::uint64_t relists = 0;          // the watch had to be begun anew
-  bool etcd_answers = true;
-  std::string problem;                      // why it does not serve, in words; empty: it does
-  std::vector<etcd::EndpointHealth> store;  // the endpoints, a moment ago
-  std::uint64_t store_quota_bytes = 0;
-  bool store_full = false;  // nothing new is granted, before its quota is reached
-  std::vector<PeerState> peers;
 };
 
 enum class StepDownFor : std::uint8_t {

@@ -9,12 +9,11 @@
 
 #include "base/histogram.h"
 #include "base/time.h"
-#include "engine/annex.h"
 #include "engine/engine.h"
 #include "engine/front.h"
-#include "engine/member.h"
 #include "engine/observer.h"
 #include "engine/shadow.h"
+#include "engine/status.h"
 #include "engine/watch_hub.h"
 #include "journal/file_journal.h"
 

@@ -11,16 +11,10 @@
 #include <vector>
 
 #include "base/time.h"
+#include "engine/status.h"
 #include "journal/etcd_layout.h"
 
 namespace holdfast::engine {
-
-struct PeerState {
-  std::string name;
-  journal::etcd::NodeRecord record;
-  BootTime seen_at{};  // when its record last changed
-  bool alive = false;
-};
 
 struct TrimPlan {
   std::uint64_t first_index = 0;  // entries below it go

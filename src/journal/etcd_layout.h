@@ -19,6 +19,7 @@
 #include "base/archive.h"
 #include "base/id.h"
 #include "base/time.h"
+#include "engine/status.h"
 #include "holdfast/result.h"
 #include "journal/etcd_wire.h"
 #include "journal/journal.h"
@@ -88,21 +89,6 @@ struct TrimRecord {
 // node has lost its disk, and the part of the log that is trimmed with it.
 struct FloorRecord {
   std::uint64_t token_floor = 0;
-};
-
-struct NodeRecord {
-  std::string address;
-  std::string zone;
-  std::uint64_t applied = 0;
-  std::uint64_t snapshot_index = 0;  // synced on its disk
-  Id128 snapshot_hash{};             // EntryHash of that entry
-  std::uint64_t beat = 0;            // changes with each write: the node is alive
-  std::uint64_t incarnation = 0;     // of its process
-  std::uint32_t feature_level_max = 0;
-  std::string client_address;  // where clients reach it
-  // A state that it had, by the entry that completed it: equal on every node (I10).
-  std::uint64_t state_index = 0;
-  std::uint64_t state_trace = 0;
 };
 
 template <typename A>

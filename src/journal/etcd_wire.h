@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "engine/status.h"
 #include "holdfast/result.h"
 
 namespace holdfast::journal::etcd {
@@ -102,31 +103,6 @@ struct WatchEnd {
 };
 
 using WatchNews = std::variant<WatchChanges, WatchEnd>;
-
-// How an endpoint was when it was asked.
-struct EndpointHealth {
-  std::string endpoint;
-  bool answers = false;
-  std::string version;
-  // Its user has no right to ask; it may be sound.
-  bool may_not_ask = false;
-  std::uint64_t db_bytes = 0;  // of its file: what the space quota is about
-  std::uint64_t db_bytes_in_use = 0;
-  std::uint64_t quota_bytes = 0;  // 0: it does not say (before 3.6)
-  // How many entries etcd's own log has beyond the revisions of its store. It never falls in the
-  // life of a cluster, since an entry makes one revision at most. `etcdctl snapshot restore` keeps
-  // the revisions and begins that log anew: then it is far below what it was.
-  std::int64_t spare_entries = 0;
-  // With those that it knows and has not applied: a member that was sent a snapshot has the
-  // revisions before it counts the entries.
-  std::int64_t spare_entries_known = 0;
-  std::int64_t revision = 0;
-  bool leads = false;
-  bool no_space = false;             // its alarm stands: it refuses every write
-  std::vector<std::string> reports;  // what it says of itself: alarms, no leader
-  std::string problem;               // why it does not answer, or must not be used
-  std::string advice;                // about its version
-};
 
 // The end of the range of all keys that begin with `prefix`, which does not end in 0xff.
 inline std::string PrefixEnd(std::string prefix) {
