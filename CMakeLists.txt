@@ -33,8 +33,8 @@ include(HoldfastModule)
 include(HoldfastProto)
 
 if(HOLDFAST_CLIENT_ONLY)
-  foreach(folder IN ITEMS base bucket proto client)
-    add_subdirectory(src/${folder})
+  foreach(folder IN ITEMS src/common/base src/client/bucket proto src/client/library)
+    add_subdirectory(${folder})
   endforeach()
   include(HoldfastClientLibrary)
   return()
@@ -42,19 +42,41 @@ endif()
 
 enable_testing()
 
-# Lower layers first; scripts/check_structure.py holds the table of who may use whom.
-foreach(folder IN ITEMS base bucket plot core check codec storage journal net auth rpc etcd proto engine region quota
-                        rehearsal redis_locks relay sidecar gossip gossiper fence observe api front grpc_front http resp
-                        peers server client agent envoy agent_host exec sim bench verify cli)
-  add_subdirectory(src/${folder})
-endforeach()
+# Each folder is one library. docs/REPOSITORY.md is the map, and scripts/structure_rules.py says which
+# folder may use which.
+function(add_folders parent)
+  foreach(folder IN LISTS ARGN)
+    add_subdirectory(src/${parent}/${folder})
+  endforeach()
+endfunction()
+
+# What the program `holdfast` needs.
+add_subdirectory(proto)
+add_subdirectory(src/guard)
+add_folders(common base storage auth plot net tls grpc metrics http cmdline process)
+add_folders(gossip protocol transport)
+add_folders(client bucket library exec connect)
+add_folders(service core codec journal engine replication replication/etcd replication/peers rights region quota
+                    redis_locks relay observe api front front/grpc front/http front/resp server)
+add_folders(agent quota envoy sessions daemon)
+add_folders(tools check verify quota_sim demo demo/locks demo/quota demo/regions)
+add_folders(programs holdfast)
 if(HOLDFAST_SERVER_ONLY)
   return()
 endif()
-foreach(folder IN ITEMS values expression keyspace items dynamodb httpd dynamodb_server
-                        fetch aws orders orders_store orders_api orders_sim orders_server orders_cli)
-  add_subdirectory(src/${folder})
-endforeach()
+
+# The other programs.
+add_folders(common json fetch)
+add_folders(dynamodb values expression keyspace items protocol server)
+add_folders(orders core store aws api server admin)
+add_folders(tools load bench orders_bench demo/orders)
+add_folders(programs bench dynamodb orders)
+
+# Test doubles and simulators, which no installed program links.
+add_folders(common storage/testing)
+add_folders(service journal/testing replication/testing)
+add_folders(tools check/testing sim orders_sim)
+
 include(HoldfastClientLibrary)
 if(HOLDFAST_TESTS)
   add_subdirectory(tests)

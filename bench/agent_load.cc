@@ -14,12 +14,12 @@
 #include <fmt/format.h>
 #include <grpcpp/grpcpp.h>
 
-#include "bench/channel.h"
-#include "bench/grpc_link.h"
-#include "bench/histogram.h"
-#include "bench/pacer.h"
-#include "bench/schedule.h"
 #include "envoy/service/ratelimit/v3/rls.grpc.pb.h"
+#include "tools/bench/channel.h"
+#include "tools/bench/grpc_link.h"
+#include "tools/bench/pacer.h"
+#include "tools/bench/schedule.h"
+#include "tools/load/histogram.h"
 
 namespace holdfast::bench {
 namespace {

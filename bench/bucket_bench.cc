@@ -7,8 +7,8 @@
 
 #include <benchmark/benchmark.h>
 
-#include "base/check.h"
-#include "bucket/bucket.h"
+#include "client/bucket/bucket.h"
+#include "common/base/check.h"
 
 namespace holdfast::bench {
 namespace {

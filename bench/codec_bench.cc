@@ -4,9 +4,9 @@
 
 #include <benchmark/benchmark.h>
 
-#include "base/check.h"
-#include "codec/batch_codec.h"
+#include "common/base/check.h"
 #include "core_load.h"
+#include "service/codec/batch_codec.h"
 
 namespace holdfast::bench {
 namespace {

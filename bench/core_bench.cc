@@ -7,9 +7,9 @@
 #include <benchmark/benchmark.h>
 #include <time.h>
 
-#include "base/check.h"
-#include "core/machine.h"
+#include "common/base/check.h"
 #include "core_load.h"
+#include "service/core/machine.h"
 
 namespace holdfast::bench {
 namespace {

@@ -5,8 +5,8 @@
 
 #include <fmt/core.h>
 
-#include "base/check.h"
-#include "base/id.h"
+#include "common/base/check.h"
+#include "common/base/id.h"
 
 namespace holdfast::bench {
 namespace {

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "core/command.h"
-#include "core/event.h"
-#include "core/machine.h"
+#include "service/core/command.h"
+#include "service/core/event.h"
+#include "service/core/machine.h"
 
 namespace holdfast::bench {
 

@@ -13,11 +13,11 @@
 
 #include <sys/types.h>
 
-#include "base/time.h"
-#include "bench/load_loop.h"
-#include "bench/recorder.h"
-#include "bench/wires.h"
+#include "common/base/time.h"
 #include "holdfast/result.h"
+#include "tools/load/load_loop.h"
+#include "tools/load/recorder.h"
+#include "tools/load/wires.h"
 
 namespace holdfast::bench {
 

@@ -10,14 +10,14 @@
 #include <fmt/core.h>
 
 #include "absl/synchronization/mutex.h"
-#include "base/text_file.h"
-#include "bench/cluster_servers.h"
-#include "bench/free_port.h"
-#include "bench/peer_load.h"
-#include "bench/peer_servers.h"
-#include "bench/postgres_session.h"
-#include "bench/resp_wire.h"
+#include "common/base/text_file.h"
+#include "common/process/free_port.h"
 #include "holdfast/client.h"
+#include "tools/bench/cluster_servers.h"
+#include "tools/bench/peer_load.h"
+#include "tools/bench/peer_servers.h"
+#include "tools/bench/resp_wire.h"
+#include "tools/load/postgres_session.h"
 
 namespace holdfast::bench {
 namespace {

@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
-#include "bench/load_loop.h"
-#include "bench/local_server.h"
+#include "common/process/local_server.h"
 #include "exchange_load.h"
 #include "holdfast/result.h"
+#include "tools/load/load_loop.h"
 
 namespace holdfast::bench {
 

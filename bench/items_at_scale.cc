@@ -12,11 +12,11 @@
 #include <CLI/CLI.hpp>
 #include <fmt/core.h>
 
-#include "bench/cpu_usage.h"
-#include "bench/free_port.h"
-#include "bench/local_server.h"
+#include "common/process/free_port.h"
+#include "common/process/local_server.h"
 #include "exchange_load.h"
 #include "item_store.h"
+#include "tools/load/cpu_usage.h"
 
 namespace holdfast::bench {
 namespace {

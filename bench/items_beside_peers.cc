@@ -15,12 +15,12 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
-#include "bench/free_port.h"
-#include "bench/local_server.h"
-#include "bench/postgres_server.h"
+#include "common/process/free_port.h"
+#include "common/process/local_server.h"
 #include "exchange_load.h"
 #include "item_store.h"
 #include "postgres_rows.h"
+#include "tools/load/postgres_server.h"
 
 namespace holdfast::bench {
 namespace {

@@ -12,9 +12,9 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "base/check.h"
-#include "keyspace/memory_keyspace.h"
-#include "keyspace/rocks_keyspace.h"
+#include "common/base/check.h"
+#include "dynamodb/keyspace/memory_keyspace.h"
+#include "dynamodb/keyspace/rocks_keyspace.h"
 
 namespace holdfast::bench {
 namespace {

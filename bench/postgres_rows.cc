@@ -10,8 +10,8 @@
 #include <libpq-fe.h>
 #include <unistd.h>
 
-#include "bench/cpu_usage.h"
-#include "bench/postgres_session.h"
+#include "tools/load/cpu_usage.h"
+#include "tools/load/postgres_session.h"
 
 namespace holdfast::bench {
 namespace {

@@ -6,9 +6,9 @@
 
 #include <sys/types.h>
 
-#include "bench/recorder.h"
 #include "exchange_load.h"
 #include "holdfast/result.h"
+#include "tools/load/recorder.h"
 
 namespace holdfast::bench {
 

@@ -5,8 +5,8 @@
 
 #include <benchmark/benchmark.h>
 
-#include "base/check.h"
-#include "quota/allocator.h"
+#include "common/base/check.h"
+#include "service/quota/allocator.h"
 
 namespace holdfast::bench {
 namespace {

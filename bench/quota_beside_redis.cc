@@ -13,12 +13,12 @@
 
 #include <fmt/core.h>
 
-#include "bench/free_port.h"
-#include "bench/load_loop.h"
-#include "bench/local_server.h"
-#include "bench/peer_load.h"
-#include "bench/resp_wire.h"
-#include "bucket/bucket.h"
+#include "client/bucket/bucket.h"
+#include "common/process/free_port.h"
+#include "common/process/local_server.h"
+#include "tools/bench/peer_load.h"
+#include "tools/bench/resp_wire.h"
+#include "tools/load/load_loop.h"
 
 namespace holdfast::bench {
 namespace {

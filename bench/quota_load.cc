@@ -22,11 +22,11 @@
 #include <grpcpp/grpcpp.h>
 #include <unistd.h>
 
-#include "bench/channel.h"
-#include "bench/cpu_usage.h"
-#include "bench/histogram.h"
 #include "holdfast/v1/admin.grpc.pb.h"
 #include "holdfast/v1/quota.grpc.pb.h"
+#include "tools/bench/channel.h"
+#include "tools/load/cpu_usage.h"
+#include "tools/load/histogram.h"
 
 namespace holdfast::bench {
 namespace {

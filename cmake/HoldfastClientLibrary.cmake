@@ -4,7 +4,7 @@
 # Within another project it is static and is not installed, unless that project asks for shared
 # libraries with BUILD_SHARED_LIBS.
 
-set(header_folders base bucket client)
+set(header_folders common/base client/bucket client/library)
 list(TRANSFORM header_folders REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1/include")
 
 if(PROJECT_IS_TOP_LEVEL OR BUILD_SHARED_LIBS)

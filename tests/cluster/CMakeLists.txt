@@ -2,7 +2,7 @@
 holdfast_test(holdfast_cluster_test
   SOURCES agent_test.cc cluster_recovery_test.cc company_test.cc member_etcd_test.cc member_test.cc
           region_aliases_test.cc region_faults_test.cc region_operating_test.cc region_steering_test.cc went_back_test.cc
-  DEPS engine check region sim
+  DEPS check region replication sim
   LABELS model)
 if(TARGET holdfast_cluster_test)
   target_include_directories(holdfast_cluster_test PRIVATE "${PROJECT_SOURCE_DIR}")

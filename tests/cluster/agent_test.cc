@@ -6,8 +6,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/planted.h"
-#include "sim/agent_site.h"
+#include "common/base/planted.h"
+#include "tools/sim/agent_site.h"
 
 namespace holdfast::sim {
 namespace {

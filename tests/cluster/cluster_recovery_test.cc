@@ -1,16 +1,16 @@
 // `holdfast recover --etcd`: a new log after the loss of every disk, or of etcd.
-#include "engine/cluster_recovery.h"
+#include "service/replication/cluster_recovery.h"
 
 #include <functional>
 #include <utility>
 
 #include <gtest/gtest.h>
 
-#include "engine/node_directory.h"
-#include "journal/etcd_layout.h"
-#include "sim/cluster.h"
-#include "sim/node.h"
-#include "storage/simulated_file_system.h"
+#include "common/storage/testing/simulated_file_system.h"
+#include "service/replication/etcd_layout.h"
+#include "service/replication/node_directory.h"
+#include "tools/sim/cluster.h"
+#include "tools/sim/node.h"
 
 namespace holdfast::engine {
 namespace {

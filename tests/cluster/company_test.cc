@@ -1,10 +1,10 @@
 // Members that gossip, in single situations and virtual time.
-#include "sim/company.h"
+#include "tools/sim/company.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "sim/gossip_life.h"
+#include "tools/sim/gossip_life.h"
 
 namespace holdfast::sim {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <gtest/gtest.h>
 
-#include "engine/member.h"
-#include "sim/cluster.h"
+#include "service/replication/member.h"
 #include "tests/cluster/cluster_steps.h"
+#include "tools/sim/cluster.h"
 
 namespace holdfast::engine {
 namespace {

@@ -1,14 +1,14 @@
 // Who of the nodes leads, and what its clients and the others see of that.
-#include "engine/member.h"
+#include "service/replication/member.h"
 
 #include <algorithm>
 #include <vector>
 
 #include <gtest/gtest.h>
 
-#include "base/planted.h"
-#include "sim/cluster.h"
+#include "common/base/planted.h"
 #include "tests/cluster/cluster_steps.h"
+#include "tools/sim/cluster.h"
 
 namespace holdfast::engine {
 namespace {

@@ -2,9 +2,9 @@
 // and their targets are in the domain us of region b.
 #include <map>
 
-#include "base/planted.h"
-#include "engine/cluster_recovery.h"
-#include "journal/etcd_layout.h"
+#include "common/base/planted.h"
+#include "service/replication/cluster_recovery.h"
+#include "service/replication/etcd_layout.h"
 #include "tests/cluster/region_steps.h"
 
 namespace holdfast::sim {

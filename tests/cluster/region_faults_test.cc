@@ -1,5 +1,5 @@
 // One fault of regions at a time, and its right outcome: the table of docs/REGIONS.md.
-#include "core/domains/domains.h"
+#include "service/core/domains/domains.h"
 #include "tests/cluster/region_steps.h"
 
 namespace holdfast::sim {

@@ -1,8 +1,8 @@
 // What a region tells its operators and clients: alarms, the history of domains, and exact errors.
 #include <vector>
 
-#include "codec/forward_codec.h"
-#include "journal/etcd_layout.h"
+#include "service/codec/forward_codec.h"
+#include "service/replication/etcd_layout.h"
 #include "tests/cluster/region_steps.h"
 
 namespace holdfast::sim {

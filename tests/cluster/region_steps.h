@@ -9,8 +9,8 @@
 
 #include <gtest/gtest.h>
 
-#include "base/log.h"
-#include "sim/trader.h"
+#include "common/base/log.h"
+#include "tools/sim/trader.h"
 
 namespace holdfast::sim {
 

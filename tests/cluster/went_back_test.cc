@@ -4,8 +4,8 @@
 
 #include <gtest/gtest.h>
 
-#include "engine/member.h"
-#include "sim/cluster.h"
+#include "service/replication/member.h"
+#include "tools/sim/cluster.h"
 
 namespace holdfast::engine {
 namespace {

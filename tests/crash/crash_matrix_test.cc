@@ -11,13 +11,13 @@
 #include <gtest/gtest.h>
 #include <malloc.h>
 
-#include "base/log.h"
-#include "base/planted.h"
-#include "journal/file_journal.h"
-#include "journal/recover.h"
-#include "journal/snapshot_store.h"
-#include "journal/test_journal.h"
-#include "storage/simulated_file_system.h"
+#include "common/base/log.h"
+#include "common/base/planted.h"
+#include "common/storage/testing/simulated_file_system.h"
+#include "service/journal/file_journal.h"
+#include "service/journal/recover.h"
+#include "service/journal/snapshot_store.h"
+#include "service/journal/test_journal.h"
 
 namespace holdfast::journal {
 namespace {

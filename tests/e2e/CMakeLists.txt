@@ -10,7 +10,7 @@ target_link_libraries(session_herd PRIVATE holdfast_client holdfast_warnings)
 
 # Prints the tables of the API.
 add_executable(api_table api_table.cc)
-target_link_libraries(api_table PRIVATE holdfast_api holdfast_http holdfast_redis_locks nlohmann_json::nlohmann_json
+target_link_libraries(api_table PRIVATE holdfast_api holdfast_http_front holdfast_redis_locks nlohmann_json::nlohmann_json
                                         holdfast_warnings)
 set_target_properties(api_table hiredis_client session_herd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 

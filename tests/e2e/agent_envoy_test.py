@@ -40,7 +40,7 @@ class EnvoyTest(agent_test.AgentTest):
     def setUpClass(cls) -> None:
         cls.messages = {
             name.rpartition(".")[2]: message
-            for root, file in (("src/envoy/proto", "envoy/service/ratelimit/v3/rls.proto"),
+            for root, file in (("src/agent/envoy/proto", "envoy/service/ratelimit/v3/rls.proto"),
                                ("proto", "holdfast/v1/agent.proto"), ("proto", "grpc/health/v1/health.proto"))
             for name, message in rpc_classes.messages_of(root, file).items()}
 

@@ -5,9 +5,9 @@
 
 #include <nlohmann/json.hpp>
 
-#include "api/table.h"
-#include "http/http_routes.h"
-#include "redis_locks/commands.h"
+#include "service/api/table.h"
+#include "service/front/http/http_routes.h"
+#include "service/redis_locks/commands.h"
 
 int main() {
   namespace api = holdfast::api;

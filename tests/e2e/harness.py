@@ -65,7 +65,7 @@ def undone_if_it_fails(undo):
 
 def free_port():
     """Below the range that the kernel gives to clients. No other test gets it, also before its server
-    listens and while that is down: a port is claimed as in src/bench/free_port.h."""
+    listens and while that is down: a port is claimed as in src/common/process/free_port.h."""
     while True:
         port = random.randint(20000, 32000)
         claim = socket.socket(socket.AF_UNIX)

@@ -29,7 +29,7 @@ def at_once(call, count):
 class Documents(openapi.TestCase):
     def test_the_routes_are_those_of_the_file(self):
         routes = re.findall(r'{"([A-Z]+)",\s+"(/[^"]*)",\s+For::\w+,\s+\w+(?:,\s+"([^"]*)")?',
-                            openapi.source("src/orders_api/api.cc"))
+                            openapi.source("src/orders/api/api.cc"))
         routes.append(("GET", "/healthz", ""))  # answered before anybody is asked who they are
         self.assertEqual({(method, path): set(query.split()) for method, path, query in routes},
                          {route: {one["name"] for one in operation["parameters"] if one["in"] == "query"}

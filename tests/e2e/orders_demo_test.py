@@ -51,7 +51,7 @@ class Demo(orders.TestCase):
     def test_each_fault_has_its_scenario(self):
         table = read(orders.REPOSITORY, "docs/ORDERS.md").partition("## What happens when")[2].partition("\n## ")[0]
         named = set(re.findall(r"`(\w+)` \|$", table, re.M))
-        cases = re.findall(r"TEST_F\(Scenario, (\w+)\)", read(orders.REPOSITORY, "src/orders_sim/scenario_test.cc"))
+        cases = re.findall(r"TEST_F\(Scenario, (\w+)\)", read(orders.REPOSITORY, "src/tools/orders_sim/scenario_test.cc"))
         self.assertGreater(len(named), 10)
         self.assertEqual(set(), named - set(cases))
 

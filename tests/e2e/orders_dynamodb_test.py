@@ -144,7 +144,7 @@ class Requests(OnDynamoDb):
         self.assertTrue(self.tool("check", *self.options)["balanced"])
         self.assertEqual({"receive", "adjust", "buy", "cancel", "reserve", "confirm", "release", "expire", "gather"},
                          {entry["kind"] for entry in service.get("/v1/ledger").json["entries"]})
-        source = "".join(path.read_text("utf-8") for path in REPOSITORY.glob("src/orders_store/*.cc")
+        source = "".join(path.read_text("utf-8") for path in REPOSITORY.glob("src/orders/store/*.cc")
                          if not path.name.endswith("_test.cc"))
         self.assertEqual({name for name in dynamodb_model.model()["operations"] if f'"{name}"' in source},
                          {exchange.operation for exchange in self.proxy.exchanges})

@@ -132,7 +132,7 @@ class Errors(unittest.TestCase):
 
     def test_error_codes(self):
         rows = {next(iter(quoted(row[0]))): row for row in table(self.page, "## Error codes")}
-        names = set(re.findall(r'return "(\w+)";', text_of("src/base/result.cc")))
+        names = set(re.findall(r'return "(\w+)";', text_of("src/common/base/result.cc")))
         self.assertEqual(set(rows), names)
         on_the_wire = self.enum(self.types, "Code")
         self.assertLessEqual(on_the_wire - {"FAILED_PRECONDITION"}, names)
@@ -192,10 +192,10 @@ class RespPage(resp_test.RespTest):
 
     def test_error_codes(self):
         described = {name for row in table(self.page, "## Answers") for name in quoted(row[0]) if name.isupper()}
-        replies = text_of("src/resp/resp_replies.cc").partition("PrefixOf(ErrorCode code)")[2]
+        replies = text_of("src/service/front/resp/resp_replies.cc").partition("PrefixOf(ErrorCode code)")[2]
         codes = set(re.findall(r'return "([A-Z]+)";', replies.partition("\n}\n")[0]))
-        for name in os.listdir(os.path.join(REPOSITORY, "src/resp")):
-            codes |= set(re.findall(r'Error\("([A-Z]+)"', text_of("src/resp/" + name)))
+        for name in os.listdir(os.path.join(REPOSITORY, "src/service/front/resp")):
+            codes |= set(re.findall(r'Error\("([A-Z]+)"', text_of("src/service/front/resp/" + name)))
         self.assertEqual(described, codes)
 
 

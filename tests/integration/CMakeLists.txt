@@ -22,5 +22,5 @@ holdfast_test(holdfast_integration_library_test
   LABELS integration threaded)
 holdfast_test(holdfast_integration_etcd_test
   SOURCES etcd_contract_test.cc
-  DEPS etcd journal bench
+  DEPS bench etcd replication_testing
   LABELS integration)

@@ -8,10 +8,10 @@
 
 #include <gtest/gtest.h>
 
-#include "bench/peer_servers.h"
-#include "etcd/client.h"
-#include "journal/etcd_append.h"
-#include "journal/fake_etcd.h"
+#include "service/replication/etcd/client.h"
+#include "service/replication/etcd_append.h"
+#include "service/replication/testing/fake_etcd.h"
+#include "tools/bench/peer_servers.h"
 
 namespace holdfast::journal::etcd {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "server/server.h"
+#include "service/server/server.h"
 
 namespace grpc {
 class Channel;

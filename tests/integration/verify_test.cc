@@ -8,8 +8,8 @@
 #include "holdfast/v1/locks.pb.h"
 #include "tests/integration/server_fixture.h"
 #include "tests/support/wait_until.h"
-#include "verify/report.h"
-#include "verify/workload.h"
+#include "tools/verify/report.h"
+#include "tools/verify/workload.h"
 
 namespace holdfast::verify {
 namespace {

@@ -1,6 +1,6 @@
 holdfast_test(holdfast_model_test
   SOURCES generate.cc model_test.cc reference.cc reference_commands.cc
-  DEPS base core check
+  DEPS base core check check_testing
   LIBS rapidcheck
   LABELS model)
 if(TARGET holdfast_model_test)

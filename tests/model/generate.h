@@ -12,8 +12,8 @@
 
 #include <rapidcheck.h>
 
-#include "core/command.h"
-#include "core/event.h"
+#include "service/core/command.h"
+#include "service/core/event.h"
 
 namespace holdfast::model {
 

@@ -8,12 +8,12 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "base/planted.h"
-#include "check/checked_machine.h"
-#include "check/text.h"
-#include "core/machine.h"
+#include "common/base/planted.h"
+#include "service/core/machine.h"
 #include "tests/model/generate.h"
 #include "tests/model/reference.h"
+#include "tools/check/testing/checked_machine.h"
+#include "tools/check/text.h"
 
 namespace holdfast::model {
 namespace {

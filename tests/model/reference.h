@@ -13,10 +13,10 @@
 #include <utility>
 #include <vector>
 
-#include "core/command.h"
-#include "core/event.h"
-#include "core/outcome.h"
-#include "core/view.h"
+#include "service/core/command.h"
+#include "service/core/event.h"
+#include "service/core/outcome.h"
+#include "service/core/view.h"
 
 namespace holdfast::model {
 

@@ -1,7 +1,7 @@
 // What each command does, in the naive model.
 #include <algorithm>
 
-#include "base/overloaded.h"
+#include "common/base/overloaded.h"
 #include "tests/model/reference.h"
 
 namespace holdfast::model {

@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/time.h"
-#include "check/checked_machine.h"
-#include "check/text.h"
-#include "core/command.h"
+#include "common/base/time.h"
+#include "service/core/command.h"
+#include "tools/check/testing/checked_machine.h"
+#include "tools/check/text.h"
 
 namespace holdfast::scenario {
 

@@ -4,34 +4,34 @@ if(NOT HOLDFAST_TESTS)
   return()
 endif()
 
-set(core "${PROJECT_SOURCE_DIR}/src/core")
+set(core "${PROJECT_SOURCE_DIR}/src/service/core")
 
 function(with_line file before line)
   file(READ "${core}/${file}" text)
-  if(EXISTS "${CMAKE_CURRENT_BINARY_DIR}/core/${file}.next")
-    file(READ "${CMAKE_CURRENT_BINARY_DIR}/core/${file}.next" text)
+  if(EXISTS "${CMAKE_CURRENT_BINARY_DIR}/service/core/${file}.next")
+    file(READ "${CMAKE_CURRENT_BINARY_DIR}/service/core/${file}.next" text)
   endif()
   string(REPLACE "${before}" "${line}" changed "${text}")
   if(changed STREQUAL text)
-    message(FATAL_ERROR "src/core/${file} has no \"${before}\" any more: see tests/trial_part")
+    message(FATAL_ERROR "src/service/core/${file} has no \"${before}\" any more: see tests/trial_part")
   endif()
-  file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/core/${file}.next" "${changed}")
+  file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/service/core/${file}.next" "${changed}")
 endfunction()
 
-with_line(messages.h "#include \"core/sessions/messages.h\"\n"
-          "#include \"core/sessions/messages.h\"\n#include \"tests/trial_part/messages.h\"\n")
-with_line(fields.h "#include \"core/sessions/fields.h\"\n"
-          "#include \"core/sessions/fields.h\"\n#include \"tests/trial_part/fields.h\"\n")
+with_line(messages.h "#include \"service/core/sessions/messages.h\"\n"
+          "#include \"service/core/sessions/messages.h\"\n#include \"tests/trial_part/messages.h\"\n")
+with_line(fields.h "#include \"service/core/sessions/fields.h\"\n"
+          "#include \"service/core/sessions/fields.h\"\n#include \"tests/trial_part/fields.h\"\n")
 with_line(messages.h " RecoveryMessages>" " RecoveryMessages, TallyMessages>")
-with_line(parts.h "#include \"core/sessions/sessions.h\"\n"
-          "#include \"core/sessions/sessions.h\"\n#include \"tests/trial_part/tallies.h\"\n")
+with_line(parts.h "#include \"service/core/sessions/sessions.h\"\n"
+          "#include \"service/core/sessions/sessions.h\"\n#include \"tests/trial_part/tallies.h\"\n")
 with_line(parts.h "  Quota quota{namespaces, recovery};\n"
           "  Quota quota{namespaces, recovery};\n  Tallies tallies;\n")
 with_line(parts.h "self.domains)" "self.domains, self.tallies)")
 with_line(limits.h "kFeatureLevelMax = 5" "kFeatureLevelMax = 6")
 foreach(file IN ITEMS messages.h fields.h parts.h limits.h)
-  set(next "${CMAKE_CURRENT_BINARY_DIR}/core/${file}.next")
-  configure_file("${next}" "${CMAKE_CURRENT_BINARY_DIR}/core/${file}" COPYONLY)
+  set(next "${CMAKE_CURRENT_BINARY_DIR}/service/core/${file}.next")
+  configure_file("${next}" "${CMAKE_CURRENT_BINARY_DIR}/service/core/${file}" COPYONLY)
   file(REMOVE "${next}")
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${core}/${file}")
 endforeach()
@@ -43,7 +43,7 @@ endif()
 get_target_property(sources holdfast_core SOURCES)
 list(TRANSFORM sources PREPEND "${core}/")
 holdfast_test(holdfast_trial_part_test
-  SOURCES tallies.cc trial_part_test.cc ${sources} "${PROJECT_SOURCE_DIR}/src/codec/batch_codec.cc"
+  SOURCES tallies.cc trial_part_test.cc ${sources} "${PROJECT_SOURCE_DIR}/src/service/codec/batch_codec.cc"
   DEPS base
   LIBS absl::btree absl::flat_hash_map absl::flat_hash_set)
 target_include_directories(holdfast_trial_part_test BEFORE PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")

@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <string>
 
-#include "base/time.h"
-#include "core/facts.h"
-#include "core/terms.h"
+#include "common/base/time.h"
 #include "holdfast/result.h"
+#include "service/core/facts.h"
+#include "service/core/terms.h"
 
 namespace holdfast::core {
 

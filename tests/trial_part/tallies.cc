@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/checks.h"
+#include "service/core/checks.h"
 
 namespace holdfast::core {
 

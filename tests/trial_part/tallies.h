@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "core/part.h"
+#include "service/core/part.h"
 #include "tests/trial_part/messages.h"
 
 namespace holdfast::core {

@@ -5,8 +5,8 @@
 
 #include <gtest/gtest.h>
 
-#include "codec/batch_codec.h"
-#include "core/machine.h"
+#include "service/codec/batch_codec.h"
+#include "service/core/machine.h"
 #include "tests/trial_part/fields.h"
 
 namespace holdfast::core {

@@ -1,0 +1,11 @@
+# Far fewer fields than Envoy's own files, which need those of others.
+holdfast_proto_module(envoy_proto
+  ROOT "${CMAKE_CURRENT_SOURCE_DIR}/proto"
+  PROTOS envoy/service/ratelimit/v3/rls.proto)
+holdfast_grpc_stubs(envoy_stubs OF envoy_proto SERVICES envoy/service/ratelimit/v3/rls.proto)
+
+holdfast_module(envoy
+  SOURCES answer.cc pool_name.cc rules.cc rules_file.cc should_rate_limit.cc
+  DEPS agent_quota base core envoy_proto
+  LIBS fmt::fmt yaml-cpp
+  TESTS answer_test.cc rules_file_test.cc)

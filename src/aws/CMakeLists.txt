@@ -1,4 +1,0 @@
-holdfast_module(aws
-  SOURCES command.cc credentials.cc profile.cc unsupported.cc
-  DEPS base dynamodb fetch net
-  LIBS absl::time fmt::fmt)

@@ -1,0 +1,453 @@
+#include "client/bucket/bucket.h"
+
+#include <optional>
+
+#include <gtest/gtest.h>
+
+#include "client/bucket/charge.h"
+#include "client/bucket/keeper.h"
+#include "client/bucket/test_clock.h"
+#include "common/base/planted.h"
+
+namespace holdfast::bucket {
+namespace {
+
+constexpr MilliTokens WholeTokens(std::uint64_t tokens) {
+  return tokens * kOneToken;
+}
+
+class BucketTest : public testing::Test {
+ protected:
+  // Leases that count for ten seconds.
+  BucketTest() { Renew(Seconds(10)); }
+
+  void Renew(Duration valid_for) { validity.Extend(clock.time + valid_for, Seconds(60)); }
+
+  MilliTokens Resize(QuotaSize size, MilliTokens credit = 0, MilliTokens reserve = 0) {
+    offer.epoch++;
+    offer.size = size;
+    offer.credit = credit;
+    offer.reserve = reserve;
+    return bucket.Resize(offer, clock.time);
+  }
+  // As the keeper does it, and with leases that do not end.
+  void Pass(Duration time) {
+    for (const BootTime end = clock.time + time; clock.time < end;) {
+      clock.time = std::min(end, clock.time + Millis(500));
+      Renew(Seconds(10));
+      bucket.Tend(clock.time);
+    }
+  }
+  Decision Take(MilliTokens cost) { return bucket.TryTake(cost, clock); }
+  MilliTokens Left() { return Take(0).left; }
+
+  TestClock clock;
+  Validity validity;
+  Bucket bucket{validity};
+  Offer offer;
+};
+
+TEST_F(BucketTest, NothingIsAdmittedWithoutALease) {
+  const Decision decision = Take(WholeTokens(1));
+  EXPECT_FALSE(decision.admitted);
+  EXPECT_EQ(decision.verdict, Verdict::kNoLease);
+  EXPECT_EQ(decision.retry_after, Seconds(1));
+  EXPECT_FALSE(Take(WholeTokens(1)).admitted);
+}
+
+TEST_F(BucketTest, BeginsEmptyAndFillsAtItsRate) {
+  Resize({WholeTokens(100), WholeTokens(50)});
+  EXPECT_EQ(Take(1).verdict, Verdict::kEmpty);
+  clock.time += Millis(100);
+  EXPECT_EQ(Left(), 9'990);  // 0.1 % low
+  EXPECT_TRUE(Take(WholeTokens(9)).admitted);
+  EXPECT_EQ(Left(), 990);
+}
+
+TEST_F(BucketTest, FillsUpToItsBurst) {
+  Resize({WholeTokens(100), WholeTokens(50)});
+  clock.time += Seconds(9);
+  EXPECT_EQ(Left(), WholeTokens(50));
+  EXPECT_TRUE(Take(WholeTokens(50)).admitted);
+  EXPECT_FALSE(Take(1).admitted);
+}
+
+// A fixed window lets twice its limit through around its edge.
+TEST_F(BucketTest, NoIntervalHasMoreThanRateAndBurst) {
+  Resize({WholeTokens(10), WholeTokens(60)}, WholeTokens(60));
+  MilliTokens admitted = 0;
+  for (int i = 0; i < 200; ++i) {
+    admitted += Take(WholeTokens(1)).admitted ? WholeTokens(1) : 0;
+    clock.time += Millis(10);
+  }
+  EXPECT_EQ(admitted, WholeTokens(60 + 19));
+}
+
+TEST_F(BucketTest, AMillionASecondIsExact) {
+  Resize({WholeTokens(1'000'000), WholeTokens(1'000'000)});
+  clock.time += std::chrono::microseconds(1);
+  EXPECT_EQ(Left(), 999);
+  clock.time += std::chrono::microseconds(999);
+  EXPECT_EQ(Left(), 999'000);
+}
+
+TEST_F(BucketTest, TheSlowestRateAndTheFastestWork) {
+  Resize({1, WholeTokens(1)});
+  Pass(Seconds(10'011));
+  EXPECT_EQ(Left(), WholeTokens(1));
+  Resize({kMilliTokensMax, kMilliTokensMax});
+  Pass(Seconds(2));
+  EXPECT_TRUE(Take(kMilliTokensMax).admitted);
+  EXPECT_FALSE(Take(kMilliTokensMax).admitted);
+}
+
+TEST_F(BucketTest, HalfADayWithoutARequestOverflowsNothing) {
+  for (const MilliTokens rate : {WholeTokens(500), kMilliTokensMax}) {
+    Resize({rate, rate});
+    Pass(Seconds(12 * 3600));
+    EXPECT_EQ(Left(), rate);
+    EXPECT_TRUE(Take(rate).admitted);
+    EXPECT_FALSE(Take(rate).admitted);
+  }
+}
+
+TEST_F(BucketTest, AClockThatStepsBackNeitherGivesNorTakes) {
+  Resize({WholeTokens(100), WholeTokens(50)}, WholeTokens(50));
+  clock.time -= Seconds(5);
+  EXPECT_EQ(Left(), WholeTokens(50));
+  EXPECT_TRUE(Take(WholeTokens(50)).admitted);
+  const Decision refused = Take(WholeTokens(1));
+  EXPECT_FALSE(refused.admitted);
+  EXPECT_LT(refused.retry_after, Millis(11));
+  clock.time += Seconds(5);
+  EXPECT_EQ(Left(), 0);
+}
+
+TEST_F(BucketTest, ACostOfZeroOnlyLooks) {
+  Resize({WholeTokens(1), WholeTokens(5)}, WholeTokens(3));
+  for (int i = 0; i < 3; ++i) {
+    const Decision look = Take(0);
+    EXPECT_TRUE(look.admitted);
+    EXPECT_EQ(look.left, WholeTokens(3));
+  }
+  clock.time += Seconds(10);
+  EXPECT_EQ(Take(0).verdict, Verdict::kNoLease);
+}
+
+TEST_F(BucketTest, ACostAboveTheBurstIsRefusedAndRemembered) {
+  Resize({WholeTokens(100), WholeTokens(50)}, WholeTokens(50));
+  const Decision decision = Take(WholeTokens(51));
+  EXPECT_FALSE(decision.admitted);
+  EXPECT_EQ(decision.verdict, Verdict::kAboveBurst);
+  EXPECT_GT(decision.retry_after, Duration{});
+  EXPECT_EQ(Left(), WholeTokens(50));
+  EXPECT_EQ(bucket.Tend(clock.time).largest, WholeTokens(51));
+  EXPECT_EQ(bucket.Tend(clock.time).largest, 0);
+}
+
+TEST_F(BucketTest, ACostAboveThePoolTakesNothingAndNeverHelpsToRepeat) {
+  offer.pool_burst = WholeTokens(6'000);
+  Resize({WholeTokens(100), WholeTokens(50)}, WholeTokens(50));
+  for (const MilliTokens cost : {WholeTokens(6'001), kMilliTokensMax + 1, ~MilliTokens{0}}) {
+    const Decision decision = Take(cost);
+    EXPECT_EQ(decision.verdict, Verdict::kAbovePool);
+    EXPECT_FALSE(decision.admitted);
+    EXPECT_EQ(decision.retry_after, Duration{});
+  }
+  EXPECT_EQ(Take(WholeTokens(6'000)).verdict, Verdict::kAboveBurst);
+  EXPECT_EQ(Left(), WholeTokens(50));
+  EXPECT_EQ(bucket.Tend(clock.time).asked, WholeTokens(6'000));
+}
+
+TEST_F(BucketTest, WhoWaitsAsLongAsHeIsToldIsAdmitted) {
+  for (const MilliTokens rate :
+       {MilliTokens{7}, WholeTokens(3), WholeTokens(166), WholeTokens(1'000'000)}) {
+    Resize({rate, WholeTokens(60)}, WholeTokens(1));
+    Take(Left());
+    const MilliTokens cost = std::min(rate * 20, WholeTokens(50));
+    const Decision refused = Take(cost);
+    ASSERT_EQ(refused.verdict, Verdict::kEmpty);
+    Renew(Seconds(600));
+    clock.time += refused.retry_after - Duration(3);
+    EXPECT_FALSE(Take(cost).admitted) << rate;
+    clock.time += Duration(3);
+    EXPECT_TRUE(Take(cost).admitted) << rate;
+  }
+}
+
+TEST_F(BucketTest, WithoutARateTheAdviceToWaitIsBounded) {
+  Resize({0, WholeTokens(50)}, WholeTokens(1));
+  EXPECT_TRUE(Take(WholeTokens(1)).admitted);
+  EXPECT_EQ(Take(WholeTokens(1)).retry_after, kRetryMax);
+}
+
+TEST_F(BucketTest, WhenTheLeaseHasEndedTheAdviceIsTheNextRenewal) {
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
+  clock.time += Seconds(10);
+  validity.ExpectRenewal(clock.time + Seconds(2));
+  const Decision decision = Take(WholeTokens(5));
+  EXPECT_EQ(decision.verdict, Verdict::kNoLease);
+  EXPECT_NEAR(static_cast<double>(decision.retry_after.count()), 2.5e9, 1e6);
+}
+
+TEST_F(BucketTest, TokensThatAreTakenAfterTheEndAreRefusedAndGone) {
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
+  clock.StopBefore(2, [this] { clock.time += Seconds(10); });
+  EXPECT_EQ(Take(WholeTokens(20)).verdict, Verdict::kNoLease);
+  Renew(Seconds(10));  // as if it had been renewed in time
+  EXPECT_EQ(Left(), WholeTokens(50));
+  clock.StopBefore(2, [this] { clock.time += Seconds(10); });
+  bucket.Tend(clock.time);
+  EXPECT_FALSE(Take(WholeTokens(50)).admitted);
+  clock.time -= Seconds(10);
+  EXPECT_EQ(Left(), 0);
+}
+
+TEST_F(BucketTest, AThreadThatWasStoppedPaysWithTokensThatStillCount) {
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
+  // Its token overflows while it is stopped: without another one, 51 would be admitted at once.
+  clock.StopBefore(2, [this] { clock.time += Seconds(5); });
+  EXPECT_TRUE(Take(WholeTokens(1)).admitted);
+  EXPECT_FALSE(Take(WholeTokens(50)).admitted);
+  EXPECT_TRUE(Take(WholeTokens(49)).admitted);
+}
+
+TEST_F(BucketTest, AnotherRateBringsNoTokensAndRefusesNobody) {
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(20));
+  clock.time += Seconds(1);
+  Resize({WholeTokens(1'000), WholeTokens(50)});
+  EXPECT_EQ(Left(), WholeTokens(20) + 9'990);
+  Resize({WholeTokens(1), WholeTokens(50)});
+  EXPECT_EQ(Left(), WholeTokens(20) + 9'990);
+  EXPECT_TRUE(Take(WholeTokens(29)).admitted);
+}
+
+TEST_F(BucketTest, ASmallerBurstCutsWhatDoesNotFitOnce) {
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(30));
+  clock.time += Seconds(1);
+  EXPECT_EQ(Resize({WholeTokens(10), WholeTokens(25)}), WholeTokens(5) + 9'990);
+  EXPECT_EQ(Left(), WholeTokens(25));
+  EXPECT_EQ(Resize({WholeTokens(10), WholeTokens(25)}), 0);
+  EXPECT_EQ(Resize({WholeTokens(10), 0}), WholeTokens(25));
+  EXPECT_FALSE(Take(1).admitted);
+}
+
+TEST_F(BucketTest, ALargerBurstBringsTheCreditAndNothingElse) {
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
+  clock.time += Seconds(5);  // 50 tokens have overflowed, and stay away
+  Resize({WholeTokens(10), WholeTokens(100)}, WholeTokens(20));
+  EXPECT_EQ(Left(), WholeTokens(70));
+}
+
+TEST_F(BucketTest, AStoppedThreadDoesNotTakeWhatWasCut) {
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
+  MilliTokens cut = 0;
+  clock.StopBefore(2, [&] { cut = Resize({WholeTokens(10), 0}); });
+  const Decision decision = Take(WholeTokens(30));
+  EXPECT_FALSE(decision.admitted);
+  EXPECT_EQ(cut, WholeTokens(20));
+}
+
+TEST_F(BucketTest, WhatAThreadTookForLaterIsNeitherLostNorThereTwice) {
+  for (const MilliTokens cost :
+       {MilliTokens{99}, MilliTokens{777}, WholeTokens(1), WholeTokens(3), WholeTokens(16)}) {
+    const MilliTokens all = WholeTokens(10'000);
+    Resize({0, all}, all);
+    MilliTokens taken = 0;
+    do {
+      bucket.Crowd();
+    } while (Take(cost).admitted && (taken += cost) < WholeTokens(9'000));
+    // Less than a block is with the thread, and is there for it.
+    EXPECT_LE(Left(), all - taken);
+    EXPECT_GT(Left() + WholeTokens(66), all - taken);
+    while (Take(cost).admitted) {
+      taken += cost;
+    }
+    EXPECT_LE(taken, all);
+    // What is left with the thread and in the balance are each less than a cost.
+    EXPECT_GE(taken + 2 * cost, all);
+    Resize({}, 0);
+  }
+}
+
+TEST_F(BucketTest, NoBlockIsLostWhereverTheBalanceBegins) {
+  // The large request is paid from the balance, and so moves its beginning through a whole block.
+  for (MilliTokens large = WholeTokens(70); large < WholeTokens(140); large += 250) {
+    const MilliTokens all = WholeTokens(5'000);
+    Resize({0, all}, all);
+    bucket.Crowd();
+    ASSERT_TRUE(Take(WholeTokens(1)).admitted);
+    ASSERT_TRUE(Take(large).admitted);
+    MilliTokens taken = WholeTokens(1) + large;
+    while (Take(WholeTokens(1)).admitted) {
+      taken += WholeTokens(1);
+    }
+    EXPECT_LE(taken, all) << large;
+    EXPECT_GT(taken + WholeTokens(2), all) << large;
+    Resize({}, 0);
+  }
+}
+
+TEST_F(BucketTest, WhatAThreadTookForLaterOverflowsAndIsVoidLikeTheRest) {
+  const QuotaSize size{WholeTokens(10'000), WholeTokens(10'000)};
+  Resize(size, size.burst);
+  bucket.Crowd();
+  Take(WholeTokens(1));
+  clock.time += Seconds(2);
+  std::uint64_t admitted = 0;
+  while (Take(WholeTokens(1)).admitted) {
+    ++admitted;
+  }
+  EXPECT_LE(admitted, 10'000);
+  EXPECT_GT(admitted, 9'990);
+
+  // Nor does a larger burst bring it back.
+  Resize(size, size.burst);
+  bucket.Crowd();
+  Take(WholeTokens(1));
+  clock.time += Seconds(2);
+  Resize({0, WholeTokens(40'000)});
+  for (admitted = 0; Take(WholeTokens(1)).admitted;) {
+    ++admitted;
+  }
+  EXPECT_LE(admitted, 10'000);
+
+  Resize(size, size.burst);
+  bucket.Crowd();
+  Take(WholeTokens(1));
+  bucket.Void(clock.time);
+  EXPECT_FALSE(Take(1).admitted);
+}
+
+TEST_F(BucketTest, WhatWasLeftBeforeAGapIsVoid) {
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
+  clock.time += Seconds(11);
+  bucket.Void(clock.time);
+  Renew(Seconds(10));
+  EXPECT_EQ(Left(), 0);
+  clock.time += Seconds(1);
+  EXPECT_EQ(Left(), 9'990);
+}
+
+TEST_F(BucketTest, AThreadThatIsStoppedOverAGapHasNothingLeft) {
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
+  clock.StopBefore(2, [this] {
+    clock.time += Seconds(11);
+    bucket.Void(clock.time);
+    Renew(Seconds(10));
+  });
+  EXPECT_FALSE(Take(WholeTokens(30)).admitted);
+  EXPECT_EQ(Left(), 0);
+}
+
+TEST_F(BucketTest, TheFarewellTakesAllThatIsLeft) {
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
+  Take(WholeTokens(8));
+  EXPECT_EQ(bucket.TakeAll(clock.time), WholeTokens(42));
+  EXPECT_EQ(bucket.TakeAll(clock.time), 0);
+  EXPECT_FALSE(Take(1).admitted);
+}
+
+TEST_F(BucketTest, TheReserveFillsWithATenthOfTheRefill) {
+  Resize({WholeTokens(100), WholeTokens(1'000)}, 0, WholeTokens(20));
+  Pass(Seconds(1));
+  EXPECT_NEAR(static_cast<double>(Left()), 90e3, 200);
+  clock.time += Seconds(10);
+  EXPECT_NEAR(static_cast<double>(Left()), 5e3, 100);  // half a second of filling was not seen yet
+}
+
+TEST_F(BucketTest, TheReserveIsSpentOnceAfterTheEndAndForAMinute) {
+  Resize({WholeTokens(100), WholeTokens(50)}, 0, WholeTokens(20));
+  Pass(Seconds(5));
+  EXPECT_TRUE(Take(WholeTokens(50)).admitted);
+  EXPECT_EQ(Take(WholeTokens(5)).verdict, Verdict::kEmpty);  // not while there is a lease
+  clock.time += Seconds(10);
+  EXPECT_EQ(Take(WholeTokens(15)).verdict, Verdict::kPaidByReserve);
+  EXPECT_EQ(Take(WholeTokens(6)).verdict, Verdict::kNoLease);
+  EXPECT_TRUE(Take(WholeTokens(4)).admitted);
+  clock.time += Seconds(60);
+  EXPECT_FALSE(Take(1).admitted);
+}
+
+TEST_F(BucketTest, ASecondGapFindsTheReserveAsFullAsItHasBecomeAgain) {
+  Resize({WholeTokens(100), WholeTokens(50)}, 0, WholeTokens(20));
+  Pass(Seconds(5));
+  clock.time += Seconds(10);
+  EXPECT_TRUE(Take(WholeTokens(20)).admitted);
+  bucket.Void(clock.time);
+  Renew(Seconds(10));
+  clock.time += Seconds(10);
+  EXPECT_FALSE(Take(1).admitted);
+  bucket.Void(clock.time);
+  Pass(Millis(1'500));
+  clock.time += Seconds(10);
+  EXPECT_NEAR(static_cast<double>(Left()), 10e3, 100);
+}
+
+TEST_F(BucketTest, ASmallerReserveIsCutWithTheBurst) {
+  Resize({WholeTokens(100), WholeTokens(50)}, 0, WholeTokens(20));
+  Pass(Seconds(5));
+  EXPECT_EQ(Resize({WholeTokens(100), WholeTokens(45)}, 0, WholeTokens(12)), WholeTokens(5 + 8));
+}
+
+TEST_F(BucketTest, ShadowLetsThroughCountsAndTakesNothingMore) {
+  offer.shadow = true;
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
+  EXPECT_EQ(Take(WholeTokens(45)).verdict, Verdict::kPaid);
+  const Decision decision = Take(WholeTokens(10));
+  EXPECT_TRUE(decision.admitted);
+  EXPECT_EQ(decision.verdict, Verdict::kEmpty);
+  EXPECT_EQ(decision.retry_after, Duration{});
+  EXPECT_EQ(Left(), WholeTokens(5));
+  EXPECT_EQ(bucket.Tend(clock.time).refused, WholeTokens(10));
+  clock.time += Seconds(20);
+  EXPECT_TRUE(Take(WholeTokens(1)).admitted);
+  offer.shadow = false;
+  Resize({WholeTokens(10), WholeTokens(50)});
+  EXPECT_FALSE(Take(WholeTokens(10)).admitted);
+}
+
+TEST_F(BucketTest, ARefusedRequestChargesNoneOfItsPools) {
+  Bucket broad(validity);
+  offer.size = {WholeTokens(10), WholeTokens(50)};
+  offer.credit = WholeTokens(50);
+  broad.Resize(offer, clock.time);
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(3));
+  std::array<Charge, 2> charges{Charge{.bucket = &broad, .cost = WholeTokens(4)},
+                                Charge{.bucket = &bucket, .cost = WholeTokens(4)}};
+  EXPECT_EQ(TryTakeAll(charges, clock), &charges[1]);
+  EXPECT_EQ(charges[1].decision.verdict, Verdict::kEmpty);
+  EXPECT_EQ(broad.TryTake(0, clock).left, WholeTokens(50));
+
+  charges = {Charge{.bucket = &broad, .cost = WholeTokens(7)},
+             Charge{.bucket = &bucket, .cost = WholeTokens(3)}};
+  EXPECT_EQ(TryTakeAll(charges, clock), nullptr);
+  EXPECT_EQ(broad.TryTake(0, clock).left, WholeTokens(43));
+  EXPECT_EQ(Left(), 0);
+}
+
+TEST(FirstLease, IsAskedForAgainSoon) {
+  TestClock clock;
+  Keeper keeper({});
+  keeper.Begin(1, clock.time);
+  const auto renew = [&] {
+    const std::optional<Renew> sent = keeper.Poll(clock.time);
+    if (sent.has_value()) {
+      keeper.Take({.start = 1, .seq = sent->seq, .valid_for = Seconds(10), .offers = {}},
+                  clock.time);
+    }
+    clock.time += Seconds(1);
+    return sent;
+  };
+  ASSERT_TRUE(renew().has_value());
+  EXPECT_FALSE(keeper.Add("api").TryTake(kOneToken, clock).admitted);
+  const std::optional<Renew> asks = renew();
+  ASSERT_TRUE(asks.has_value());
+  ASSERT_EQ(asks->demand.size(), 1U);
+  EXPECT_EQ(asks->demand[0].largest, kOneToken);
+  EXPECT_TRUE(renew().has_value()) << "what it is given comes with the next answer";
+  EXPECT_FALSE(renew().has_value()) << "a pool that does not exist would never give peace";
+}
+
+}  // namespace
+}  // namespace holdfast::bucket

@@ -1,0 +1,512 @@
+// Agents and a coordinator over a network that loses, repeats and delays, in virtual time, with
+// clocks that are as wrong as they may be. The coordinator keeps its book as simply as the rules
+// allow and leases at random, so any allocator is among what it does. The checker knows nothing of
+// the book: it looks at what the agents admit, and at what they would. Agents have our bucket, or
+// one of their own that keeps the contract of ForeignBucket.
+#include <algorithm>
+#include <array>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "client/bucket/keeper.h"
+#include "client/bucket/test_bucket.h"
+#include "client/bucket/test_clock.h"
+#include "common/base/planted.h"
+
+namespace holdfast::bucket {
+namespace {
+
+constexpr MilliTokens kRate = 20'000 * kOneToken;
+constexpr MilliTokens kBurst = 60'000 * kOneToken;
+constexpr MilliTokens kReserve = 4'000 * kOneToken;
+constexpr Duration kValidFor = Seconds(10);
+constexpr Duration kReserveLonger = Seconds(60);
+constexpr Duration kStep = Millis(20);
+constexpr std::size_t kAgents = 3;
+
+// How much longer the coordinator counts: both clocks may be wrong by 2.5 %.
+constexpr Duration Guarded(Duration duration) {
+  return duration * 1025 / 975 + Duration(1);
+}
+
+class Random {
+ public:
+  explicit Random(std::uint64_t seed) : state_(seed) {}
+  // Below `limit`.
+  std::uint64_t Below(std::uint64_t limit) {
+    std::uint64_t bits = (state_ += 0x9e3779b97f4a7c15U);
+    bits = (bits ^ (bits >> 30U)) * 0xbf58476d1ce4e5b9U;
+    bits = (bits ^ (bits >> 27U)) * 0x94d049bb133111ebU;
+    return (bits ^ (bits >> 31U)) % limit;
+  }
+  std::uint64_t UpTo(std::uint64_t most) { return Below(most + 1); }
+  bool OneIn(std::uint64_t n) { return Below(n) == 0; }
+
+ private:
+  std::uint64_t state_;
+};
+
+struct Size {
+  MilliTokens rate = 0;
+  MilliTokens burst = 0;
+  MilliTokens reserve = 0;
+};
+
+// The coordinator's book of one pool.
+class Coordinator {
+ public:
+  explicit Coordinator(Random& random) : random_(random) {}
+
+  Duration time{};  // state time
+
+  Answer Take(std::size_t agent, const Renew& renew) {
+    Lease& lease = leases_[agent];
+    Answer answer{.start = renew.start, .seq = renew.seq, .valid_for = kValidFor, .offers = {}};
+    if (renew.start < lease.start || (renew.start == lease.start && !lease.known)) {
+      answer.over = true;
+      return answer;
+    }
+    if (renew.start > lease.start) {
+      const MilliTokens reserve = std::max(lease.held.reserve, lease.next.reserve);
+      lease.start = renew.start;
+      lease.known = true;
+      lease.next.reserve = reserve;
+      lease.held = lease.next;
+      lease.epoch = 1;
+      lease.offered = true;
+      lease.credit = 0;
+    }
+    lease.until = time + Guarded(kValidFor);
+    for (const Acknowledged& acknowledged : renew.acknowledged) {
+      if (lease.offered && acknowledged.epoch == lease.epoch) {
+        lease.offered = false;
+        lease.held = lease.next;
+        pot_ += acknowledged.cut;
+      }
+    }
+    Fit();
+    answer.offers = OffersFor(agent);
+    return answer;
+  }
+
+  void Take(std::size_t agent, const Farewell& farewell) {
+    Lease& lease = leases_[agent];
+    if (farewell.start != lease.start || !lease.known) {
+      return;
+    }
+    for (const Balance& balance : farewell.balances) {
+      pot_ += balance.tokens;
+    }
+    End(lease);
+    lease.held.reserve = lease.next.reserve = 0;
+    Fit();
+  }
+
+  // Leases that are surely over, and sometimes another size for one.
+  void Step() {
+    for (Lease& lease : leases_) {
+      if (lease.known && time >= lease.until) {
+        End(lease);
+      }
+      if (!lease.known && time >= lease.until + Guarded(kReserveLonger)) {
+        lease.held.reserve = lease.next.reserve = 0;
+      }
+    }
+    Lease& lease = leases_[random_.Below(kAgents)];
+    if (lease.known && !lease.offered && random_.OneIn(10)) {
+      Resize(lease);
+    }
+    Fit();
+  }
+
+  std::vector<Offer> OffersFor(std::size_t agent) const {
+    const Lease& lease = leases_[agent];
+    if (!lease.offered) {
+      return {};
+    }
+    Offer offer;
+    offer.pool = "api";
+    offer.epoch = lease.epoch;
+    offer.size = {lease.next.rate, lease.next.burst};
+    offer.reserve = lease.next.reserve;
+    offer.credit = lease.credit;
+    offer.pool_burst = kBurst;
+    return {offer};
+  }
+  std::uint64_t StartOf(std::size_t agent) const { return leases_[agent].start; }
+
+ private:
+  struct Lease {
+    std::uint64_t start = 0;
+    bool known = false;
+    Duration until{};
+    Size held;  // as acknowledged
+    Size next;  // as offered
+    bool offered = false;
+    std::uint64_t epoch = 0;
+    MilliTokens credit = 0;
+  };
+
+  // Without its tokens, and the reserve lives on.
+  static void End(Lease& lease) {
+    lease.known = false;
+    lease.offered = false;
+    lease.held = {0, 0, std::max(lease.held.reserve, lease.next.reserve)};
+    lease.next = lease.held;
+  }
+
+  Size Free() const {
+    Size counted;
+    for (const Lease& lease : leases_) {
+      counted.rate += std::max(lease.held.rate, lease.next.rate);
+      counted.burst += std::max(lease.held.burst, lease.next.burst) +
+                       std::max(lease.held.reserve, lease.next.reserve);
+    }
+    EXPECT_LE(counted.rate, kRate);
+    EXPECT_LE(counted.burst, kBurst);
+    return {kRate - counted.rate, kBurst - counted.burst, 0};
+  }
+
+  void Resize(Lease& lease) {
+    const Size free = Free();
+    const bool grows = random_.OneIn(2);
+    lease.next.rate = grows ? lease.held.rate + free.rate : random_.UpTo(lease.held.rate);
+    lease.next.burst = grows ? lease.held.burst + free.burst : random_.UpTo(lease.held.burst);
+    if (grows && free.burst >= kReserve && lease.held.reserve == 0) {
+      lease.next.burst -= kReserve;
+      lease.next.reserve = kReserve;
+    } else if (random_.OneIn(8)) {
+      lease.next.reserve = 0;
+    }
+    const MilliTokens grown = lease.next.burst - std::min(lease.next.burst, lease.held.burst);
+    lease.credit = std::min(pot_, grown);
+    pot_ -= lease.credit;
+    lease.epoch++;
+    lease.offered = true;
+  }
+
+  void Fit() { pot_ = std::min(pot_, Free().burst); }
+
+  Random& random_;
+  std::array<Lease, kAgents> leases_;
+  MilliTokens pot_ = kBurst;
+};
+
+enum class Link { kGood, kSlow, kCut };
+enum class Kind { kOurBucket, kForeignBucket };
+
+// A process of a region, which may die and come back.
+struct Agent {
+  std::unique_ptr<Keeper> keeper;
+  TestClock clock;                 // set from true time, at its own speed
+  std::int64_t speed = 1'000'000;  // millionths
+  std::uint64_t start = 0;
+  Duration away_until{};  // the process is stopped, or there is none
+  Link link = Link::kGood;
+  bool in_decision = false;
+  int greed = 0;  // 0: asks for nothing, 1: for less than comes in, 2: for all
+};
+
+class World {
+ public:
+  World(std::uint64_t seed, Kind kind) : random_(seed), kind_(kind), coordinator_(random_) {
+    for (Agent& agent : agents_) {
+      // Slow by up to 2.5 %, fast by up to 0.1 %.
+      agent.speed = 975'000 + static_cast<std::int64_t>(random_.UpTo(26'000));
+      Begin(agent);
+    }
+    coordinator_speed_ = 975'000 + static_cast<std::int64_t>(random_.UpTo(50'000));
+  }
+
+  void Run(Duration time) {
+    for (const Duration end = now_ + time; now_ < end && wrong_.empty();) {
+      Pass(kStep);
+      Deliver();
+      if (now_ >= stalled_until_) {
+        coordinator_.Step();
+      }
+      for (std::size_t i = 0; i < kAgents; ++i) {
+        Step(i);
+      }
+      CheckSizes();
+    }
+  }
+
+  // What rule was broken first; empty if none was.
+  const std::string& wrong() const { return wrong_; }
+  MilliTokens admitted() const { return admitted_; }
+  MilliTokens from_reserves() const { return from_reserves_; }
+
+ private:
+  struct Message {
+    Duration at;
+    std::function<void()> deliver;
+  };
+
+  void Begin(Agent& agent) {
+    agent.keeper = std::make_unique<Keeper>(
+        KeeperOptions{.reserve_longer = kReserveLonger, .seed = random_.Below(1U << 30U)});
+    agent.keeper->Begin(++agent.start, agent.clock.time);
+    if (kind_ == Kind::kForeignBucket) {
+      agent.keeper->Adopt("api", std::make_shared<TestBucket>(agent.clock), agent.clock.time);
+    }
+  }
+
+  void Pass(Duration time) {
+    // Only leases that count bring tokens.
+    const auto refill = InUse().rate * static_cast<std::uint64_t>(ToMillis(time));
+    spent_ -= std::min(spent_, refill);
+    now_ += time;
+    if (now_ >= stalled_until_) {
+      coordinator_.time += time * coordinator_speed_ / 1'000'000;
+    }
+    for (Agent& agent : agents_) {
+      agent.clock.time = BootTime(Seconds(5000) + now_ * agent.speed / 1'000'000);
+    }
+  }
+
+  // Late by milliseconds or, sometimes, by more than leases live; again; or never.
+  void Send(const Agent& agent, const std::function<void()>& deliver) {
+    if (agent.link == Link::kCut) {
+      return;
+    }
+    const bool slow = agent.link == Link::kSlow || random_.OneIn(10);
+    for (std::uint64_t copies = random_.OneIn(5) ? random_.Below(3) : 1; copies > 0; --copies) {
+      const std::uint64_t most = slow ? 15'000 : 200;
+      messages_.push_back({now_ + Millis(static_cast<std::int64_t>(random_.UpTo(most))), deliver});
+    }
+  }
+  void Deliver() {
+    for (std::size_t i = 0; i < messages_.size();) {
+      if (messages_[i].at > now_) {
+        ++i;
+        continue;
+      }
+      const auto deliver = std::move(messages_[i].deliver);
+      messages_[i] = std::move(messages_.back());
+      messages_.pop_back();
+      deliver();
+    }
+  }
+
+  template <typename Text>
+  void ToCoordinator(std::size_t i, const Text& message) {
+    Send(agents_[i], [this, i, message] {
+      if (now_ < stalled_until_) {
+        return;
+      }
+      if constexpr (std::is_same_v<Text, Renew>) {
+        ToAgent(i, coordinator_.Take(i, message));
+      } else {
+        coordinator_.Take(i, message);
+      }
+    });
+  }
+  template <typename Text>
+  void ToAgent(std::size_t i, const Text& message) {
+    Send(agents_[i], [this, i, message] {
+      Agent& agent = agents_[i];
+      if (agent.keeper != nullptr && now_ >= agent.away_until) {
+        agent.keeper->Take(message, agent.clock.time);
+      }
+    });
+  }
+
+  void Step(std::size_t i) {
+    Agent& agent = agents_[i];
+    if (now_ < agent.away_until) {
+      return;
+    }
+    if (agent.keeper == nullptr) {
+      Begin(agent);
+    }
+    if (agent.keeper->over()) {
+      agent.keeper->Begin(++agent.start, agent.clock.time);
+    }
+    if (const auto renew = agent.keeper->Poll(agent.clock.time)) {
+      ToCoordinator(i, *renew);
+    }
+    if (random_.OneIn(20)) {
+      ToAgent(i, Offers{coordinator_.StartOf(i), coordinator_.OffersFor(i)});
+    }
+    if (random_.OneIn(200)) {
+      agent.greed = static_cast<int>(std::min<std::uint64_t>(random_.Below(4), 2));
+    }
+    if (random_.OneIn(500)) {
+      constexpr std::array kLinks{Link::kGood, Link::kGood, Link::kSlow, Link::kCut};
+      agent.link = kLinks[random_.Below(kLinks.size())];
+    }
+    if (!agent.in_decision) {
+      Ask(agent);
+      Disturb(i);
+    }
+  }
+
+  void Disturb(std::size_t i) {
+    Agent& agent = agents_[i];
+    const auto some_time = [this] {
+      return now_ +
+             Millis(static_cast<std::int64_t>(random_.UpTo(random_.OneIn(3) ? 90'000 : 5'000)));
+    };
+    if (random_.OneIn(4'000)) {
+      agent.away_until = some_time();  // stopped, and goes on
+    } else if (random_.OneIn(4'000)) {
+      if (random_.OneIn(2)) {
+        ToCoordinator(i, agent.keeper->End(agent.clock.time));
+      }
+      agent.keeper.reset();
+      agent.away_until = some_time();
+    } else if (random_.OneIn(8'000)) {
+      stalled_until_ = some_time();
+    }
+  }
+
+  void Ask(Agent& agent) {
+    if (kind_ == Kind::kOurBucket) {
+      Bucket& ours = agent.keeper->Add("api");
+      if (random_.OneIn(2)) {
+        ours.Crowd();
+      }
+    }
+    AnyBucket& bucket = *agent.keeper->Find("api");
+    for (int i = 0; agent.greed > 0 && i < 10; ++i) {
+      Take(agent, bucket, random_.UpTo(15 * kOneToken));
+    }
+    for (int i = 0; agent.greed == 2 && i < 3; ++i) {
+      const MilliTokens left = bucket.TryTake(0, agent.clock).left;
+      Take(agent, bucket, i == 0 ? random_.UpTo(left) : left);
+    }
+  }
+
+  void Take(Agent& agent, AnyBucket& bucket, MilliTokens cost) {
+    if (depth_ == 0 && random_.OneIn(2'000)) {
+      // This thread is stopped before its last look at the clock, sometimes with the whole process.
+      agent.clock.StopBefore(2, [this, &agent] {
+        const Duration time = Millis(static_cast<std::int64_t>(random_.UpTo(20'000)));
+        agent.away_until = random_.OneIn(2) ? now_ + time : now_;
+        Run(time);
+      });
+    }
+    ++depth_;
+    agent.in_decision = true;
+    const Decision decision = bucket.TryTake(cost, agent.clock);
+    agent.in_decision = false;
+    --depth_;
+    agent.clock.Go();
+    if (!decision.admitted) {
+      return;
+    }
+    const bool by_reserve = decision.verdict == Verdict::kPaidByReserve;
+    const Validity& validity = agent.keeper->validity();
+    if (agent.clock.time >= (by_reserve ? validity.ReservesUntil() : validity.LeasesUntil())) {
+      wrong_ = "admitted after the end";
+    }
+    admitted_ += cost;
+    from_reserves_ += by_reserve ? cost : 0;
+    spent_ += cost * 1000;
+    if (spent_ > kBurst * 1000) {
+      wrong_ = "admitted more than R t + B";
+    }
+  }
+
+  // What the agents would admit now.
+  Size InUse() const {
+    Size sum;
+    for (const Agent& agent : agents_) {
+      const Offer* offer = agent.keeper == nullptr ? nullptr : agent.keeper->Applied("api");
+      if (offer == nullptr) {
+        continue;
+      }
+      if (agent.clock.time < agent.keeper->validity().LeasesUntil()) {
+        sum.rate += offer->size.rate;
+        sum.burst += offer->size.burst;
+      }
+      if (agent.clock.time < agent.keeper->validity().ReservesUntil()) {
+        sum.reserve += offer->reserve;
+      }
+    }
+    return sum;
+  }
+
+  void CheckSizes() {
+    const Size sum = InUse();
+    if (sum.rate > kRate) {
+      wrong_ = "rates add up to more than R";
+    }
+    if (sum.burst + sum.reserve > kBurst) {
+      wrong_ = "bursts and reserves add up to more than B";
+    }
+  }
+
+  Random random_;
+  const Kind kind_;
+  Coordinator coordinator_;
+  std::int64_t coordinator_speed_ = 1'000'000;
+  std::array<Agent, kAgents> agents_;
+  std::vector<Message> messages_;
+  Duration now_{};
+  Duration stalled_until_{};
+  int depth_ = 0;
+  // The most that any interval that ends now has admitted beyond what was refilled in it, which is
+  // at most R t. In thousandths.
+  std::uint64_t spent_ = 0;
+  MilliTokens admitted_ = 0;
+  MilliTokens from_reserves_ = 0;
+  std::string wrong_;
+};
+
+constexpr Duration kLife = Seconds(600);
+
+class RandomTest : public testing::TestWithParam<Kind> {};
+
+TEST_P(RandomTest, NoIntervalAdmitsMoreThanRateAndBurst) {
+  constexpr std::uint64_t kSeeds = 100;
+  MilliTokens admitted = 0;
+  MilliTokens from_reserves = 0;
+  for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
+    World world(seed, GetParam());
+    world.Run(kLife);
+    ASSERT_EQ(world.wrong(), "") << "seed " << seed;
+    admitted += world.admitted();
+    from_reserves += world.from_reserves();
+  }
+  // Otherwise these lives would say little.
+  EXPECT_GT(admitted, kSeeds * 600 * kRate / 10);
+  EXPECT_GT(from_reserves, kSeeds * kReserve / 2);
+}
+
+#ifdef HOLDFAST_PLANTED_BUGS
+std::string FirstWrong(Bug bug, Kind kind) {
+  PlantBug planted(bug);
+  for (std::uint64_t seed = 1; seed <= 100; ++seed) {
+    World world(seed, kind);
+    world.Run(kLife);
+    if (!world.wrong().empty()) {
+      return world.wrong();
+    }
+  }
+  return "";
+}
+
+TEST_P(RandomTest, PlantedBugsAreFound) {
+  EXPECT_EQ(FirstWrong(Bug::kRenewalRefills, GetParam()), "admitted more than R t + B");
+  EXPECT_EQ(FirstWrong(Bug::kGrowthBringsTokens, GetParam()), "admitted more than R t + B");
+  EXPECT_EQ(FirstWrong(Bug::kLooksAtClockFirst, GetParam()), "admitted after the end");
+  EXPECT_NE(FirstWrong(Bug::kLeasesFromReceipt, GetParam()), "");
+}
+#endif
+
+INSTANTIATE_TEST_SUITE_P(Buckets, RandomTest,
+                         testing::Values(Kind::kOurBucket, Kind::kForeignBucket),
+                         [](const testing::TestParamInfo<Kind>& which) {
+                           return which.param == Kind::kOurBucket ? "Ours" : "Foreign";
+                         });
+
+}  // namespace
+}  // namespace holdfast::bucket

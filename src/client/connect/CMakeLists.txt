@@ -1,0 +1,4 @@
+holdfast_module(connect
+  SOURCES reach.cc service.cc
+  DEPS base client cmdline
+  LIBS fmt::fmt)

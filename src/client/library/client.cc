@@ -1,0 +1,460 @@
+#include "holdfast/client.h"
+
+#include <algorithm>
+#include <future>
+#include <utility>
+
+#include "client/library/acquire_all.h"
+#include "client/library/connect.h"
+#include "client/library/follow_stream.h"
+#include "client/library/hold_impl.h"
+#include "client/library/observe.h"
+#include "client/library/quota_impl.h"
+#include "client/library/runner.h"
+#include "client/library/single_call.h"
+#include "client/library/wire.h"
+
+namespace holdfast::client {
+
+std::string NewRequestId() {
+  return ToHex(RandomId());
+}
+
+class Client::Impl {
+ public:
+  Impl(const ClientOptions& client_options, std::unique_ptr<Transport> transport)
+      : options(client_options),
+        runner(std::move(transport), client_options.endpoints, client_options.metrics) {}
+
+  // What makes the request and what looks at its end, both on the background thread.
+  using Make = std::function<RawRequest(BootTime now)>;
+  using AtEnd = std::function<void(const Result<SingleCall::Answer>&, BootTime now)>;
+
+  Result<SingleCall::Answer> Wait(Repeat repeat, Duration wait, const Make& make,
+                                  const AtEnd& at_end, Duration timeout = Duration::max()) {
+    const auto promise = std::make_shared<std::promise<Result<SingleCall::Answer>>>();
+    auto answer = promise->get_future();
+    runner.Post([&, promise] {
+      const BootTime now = runner.Now();
+      const CallOptions call{.repeat = repeat,
+                             .attempt_timeout = wait + options.attempt_timeout,
+                             .deadline = now + wait + std::min(timeout, options.timeout)};
+      const RawRequest request = make(now);
+      runner.Add(std::make_shared<SingleCall>(
+          runner.shared(), request, call,
+          [&, promise, verb = VerbOf(request.method)](Result<SingleCall::Answer> result) {
+            if (!result.ok() && result.error().code == ErrorCode::kUnknownOutcome) {
+              runner.CountUnknown(verb);
+            }
+            if (at_end) {
+              at_end(result, runner.Now());
+            }
+            promise->set_value(std::move(result));
+          },
+          now));
+    });
+    return answer.get();
+  }
+
+  template <typename T>
+  Result<T> Decode(const Result<SingleCall::Answer>& answer,
+                   Result<T> (*decode)(std::string_view)) {
+    if (!answer.ok()) {
+      return answer.error();
+    }
+    Result<T> decoded = decode(answer->body);
+    if constexpr (requires(T value) { value.sent_at; }) {
+      if (decoded.ok()) {
+        decoded->sent_at = answer->timing.sent;
+      }
+    }
+    return decoded;
+  }
+
+  template <typename T>
+  Result<T> Ask(Repeat repeat, const RawRequest& request, Result<T> (*decode)(std::string_view),
+                Duration timeout = Duration::max()) {
+    return Decode(Wait(
+                      repeat, {}, [&](BootTime) { return request; }, {}, timeout),
+                  decode);
+  }
+
+  // A verb with a request id. Ids that the client made are under its watermark; so is one that
+  // stayed unresolved and is asked again.
+  template <typename T, typename Encoded>
+  Result<T> AskOnce(std::string& request_id, std::optional<ClientContext>& context, Duration wait,
+                    const Encoded& encoded, Result<T> (*decode)(std::string_view)) {
+    const bool made = request_id.empty();
+    if (made) {
+      request_id = NewRequestId();
+    }
+    std::uint64_t sequence = 0;
+    ClientIdentity& identity = runner.shared().identity;
+    const Make make = [&](BootTime now) {
+      if (made || identity.IsUnresolved(request_id)) {
+        sequence = identity.Begin(request_id, now);
+        context = identity.Context(sequence);
+      }
+      return encoded();
+    };
+    const AtEnd at_end = [&](const Result<SingleCall::Answer>& result, BootTime now) {
+      if (sequence == 0) {
+        return;
+      }
+      if (!result.ok() && result.error().code == ErrorCode::kUnknownOutcome) {
+        identity.Unresolved(sequence, request_id, now);
+      } else {
+        identity.Answered(sequence);
+      }
+    };
+    Result<T> result = Decode(Wait(Repeat::kIdempotent, BoundedWait(wait), make, at_end), decode);
+    if (!result.ok() && result.error().code == ErrorCode::kUnknownOutcome) {
+      return result.error().WithContext("request " + request_id);
+    }
+    return result;
+  }
+
+  Status Stream(const std::function<RawRequest()>& make,
+                const std::function<Result<bool>(const std::string&)>& on_message,
+                const std::stop_token& stop);
+
+  std::string NamespaceOr(const std::string& name) const {
+    return name.empty() ? options.namespace_name : name;
+  }
+  FlowOptions flow_options() const {
+    return FlowOptions{.timeout = options.timeout, .attempt_timeout = options.attempt_timeout};
+  }
+
+  const ClientOptions options;
+  Runner runner;
+};
+
+Status Client::Impl::Stream(const std::function<RawRequest()>& make,
+                            const std::function<Result<bool>(const std::string&)>& on_message,
+                            const std::stop_token& stop) {
+  return FollowStream(runner, make, on_message, options.timeout, stop);
+}
+
+Result<std::unique_ptr<Client>> Client::Create(const ClientOptions& options) {
+  auto connection = Connect(options);
+  if (!connection.ok()) {
+    return connection.error();
+  }
+  return std::unique_ptr<Client>(
+      new Client(std::make_unique<Impl>(connection->options, std::move(connection->transport))));
+}
+
+Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Client::~Client() = default;
+
+Result<AcquireResult> Client::Acquire(const AcquireRequest& request) {
+  AcquireRequest copy = request;
+  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
+  return impl_->AskOnce<AcquireResult>(
+      copy.request_id, copy.context, request.wait, [&] { return Encode(copy); }, DecodeAcquire);
+}
+
+Result<AcquireResult> Client::Campaign(const CampaignRequest& request) {
+  CampaignRequest copy = request;
+  copy.acquire.namespace_name = impl_->NamespaceOr(request.acquire.namespace_name);
+  return impl_->AskOnce<AcquireResult>(
+      copy.acquire.request_id, copy.acquire.context, request.acquire.wait,
+      [&] { return Encode(copy); }, DecodeAcquire);
+}
+
+Result<RenewResult> Client::Renew(const RenewRequest& request) {
+  RenewRequest copy = request;
+  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
+  return impl_->Ask<RenewResult>(Repeat::kIdempotent, Encode(copy), DecodeRenew);
+}
+
+Result<ReleaseResult> Client::Release(const ReleaseRequest& request) {
+  ReleaseRequest copy = request;
+  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
+  return impl_->Ask<ReleaseResult>(Repeat::kIdempotent, Encode(copy), DecodeRelease);
+}
+
+Result<ReleaseResult> Client::Resign(const ReleaseRequest& request) {
+  ReleaseRequest copy = request;
+  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
+  return impl_->Ask<ReleaseResult>(Repeat::kIdempotent, EncodeResign(copy), DecodeRelease);
+}
+
+Result<CancelResult> Client::Cancel(const CancelRequest& request) {
+  CancelRequest copy = request;
+  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
+  return impl_->Ask<CancelResult>(Repeat::kIdempotent, Encode(copy), DecodeCancel);
+}
+
+Result<DescribeResult> Client::Describe(const std::string& resource,
+                                        const std::string& namespace_name) {
+  return impl_->Ask<DescribeResult>(
+      Repeat::kRead, EncodeDescribe(impl_->NamespaceOr(namespace_name), resource), DecodeDescribe);
+}
+
+Result<ListResult> Client::List(const ListRequest& request) {
+  ListRequest copy = request;
+  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
+  return impl_->Ask<ListResult>(Repeat::kRead, EncodeList(copy), DecodeList);
+}
+
+Result<CheckTokenResult> Client::CheckToken(const std::string& resource,
+                                            std::uint64_t fencing_token,
+                                            const std::string& namespace_name) {
+  return impl_->Ask<CheckTokenResult>(
+      Repeat::kRead, EncodeCheckToken(impl_->NamespaceOr(namespace_name), resource, fencing_token),
+      DecodeCheckToken);
+}
+
+Result<AllotResult> Client::AllotToken(const std::string& resource,
+                                       const std::string& namespace_name) {
+  return impl_->Ask<AllotResult>(Repeat::kRead,
+                                 EncodeAllotToken(impl_->NamespaceOr(namespace_name), resource),
+                                 DecodeAllotToken);
+}
+
+Result<std::unique_ptr<Redlock>> Client::UseRedlock(const RedlockOptions& options) {
+  return StartRedlock(impl_->runner, options, impl_->flow_options(), impl_->options.namespace_name);
+}
+
+Result<BreakResult> Client::Break(const BreakRequest& request) {
+  BreakRequest copy = request;
+  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
+  // Repeated blindly it could break the next holder.
+  return impl_->Ask<BreakResult>(request.dry_run ? Repeat::kRead : Repeat::kOnce, EncodeBreak(copy),
+                                 DecodeBreak);
+}
+
+Status Client::Watch(const WatchRequest& request,
+                     const std::function<bool(const WatchItem&)>& on_item,
+                     const std::stop_token& stop) {
+  WatchCursor cursor(request.after_index);
+  const auto make = [&] {
+    WatchRequest resumed = request;
+    resumed.namespace_name = impl_->NamespaceOr(request.namespace_name);
+    resumed.after_index = cursor.after_index();
+    cursor.Restart();
+    return EncodeWatch(resumed);
+  };
+  const auto on_message = [&](const std::string& body) -> Result<bool> {
+    const Result<WatchItem> item = DecodeWatch(body);
+    if (!item.ok()) {
+      return item.error();
+    }
+    return !cursor.Accept(*item) || on_item(*item);
+  };
+  return impl_->Stream(make, on_message, stop);
+}
+
+std::unique_ptr<Hold> Client::Lock(const LockGoal& goal, LockCallback on_update) {
+  LockGoal copy = goal;
+  copy.acquire.namespace_name = impl_->NamespaceOr(goal.acquire.namespace_name);
+  return StartLock(impl_->runner, copy, impl_->flow_options(), std::move(on_update));
+}
+
+LockUpdate Client::RunWhileHeld(const LockGoal& goal, const std::function<void(Work&)>& work) {
+  const std::unique_ptr<Hold> hold = Lock(goal);
+  hold->WaitUntilAcquired();
+  if (auto begun = hold->BeginWork(); begun.has_value()) {
+    work(*begun);
+  }
+  hold->Release();
+  return hold->WaitUntilOver();
+}
+
+AcquireAllResult Client::AcquireAll(const AcquireAllGoal& goal) {
+  return AcquireInOrder(
+      goal, [this] { return impl_->runner.Now(); },
+      [this](const LockGoal& one) { return Lock(one); });
+}
+
+Result<OpenSessionResult> Client::OpenSession(const OpenSessionRequest& request) {
+  OpenSessionRequest copy = request;
+  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
+  return impl_->AskOnce<OpenSessionResult>(
+      copy.request_id, copy.context, {}, [&] { return Encode(copy); }, DecodeOpenSession);
+}
+
+Result<KeepAliveResult> Client::KeepAlive(const KeepAliveRequest& request) {
+  KeepAliveRequest copy = request;
+  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
+  return impl_->Ask<KeepAliveResult>(Repeat::kIdempotent, Encode(copy), DecodeKeepAlive);
+}
+
+Result<CloseSessionResult> Client::CloseSession(const CloseSessionRequest& request) {
+  CloseSessionRequest copy = request;
+  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
+  return impl_->Ask<CloseSessionResult>(Repeat::kIdempotent, Encode(copy), DecodeCloseSession);
+}
+
+Result<SessionDescription> Client::DescribeSession(const std::string& session_id,
+                                                   const std::string& namespace_name) {
+  return impl_->Ask<SessionDescription>(
+      Repeat::kRead, EncodeDescribeSession(impl_->NamespaceOr(namespace_name), session_id),
+      DecodeDescribeSession);
+}
+
+std::unique_ptr<Session> Client::KeepSession(const SessionGoal& goal, SessionCallback on_update) {
+  SessionGoal copy = goal;
+  copy.open.namespace_name = impl_->NamespaceOr(goal.open.namespace_name);
+  return StartSession(impl_->runner, copy, impl_->flow_options(), std::move(on_update));
+}
+
+Result<ProclaimResult> Client::Proclaim(const ProclaimRequest& request) {
+  ProclaimRequest copy = request;
+  copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
+  return impl_->Ask<ProclaimResult>(Repeat::kIdempotent, EncodeProclaim(copy), DecodeProclaim);
+}
+
+Result<LeaderInfo> Client::Leader(const std::string& resource, const std::string& namespace_name) {
+  return impl_->Ask<LeaderInfo>(
+      Repeat::kRead, EncodeLeader(impl_->NamespaceOr(namespace_name), resource), DecodeLeader);
+}
+
+Status Client::Observe(const std::string& resource, const std::string& namespace_name,
+                       const std::function<bool(const LeaderInfo&)>& on_leader,
+                       const std::stop_token& stop) {
+  LeaderObserver observer;
+  RawRequest request = EncodeObserve(impl_->NamespaceOr(namespace_name), resource);
+  const auto on_message = [&](const std::string& body) -> Result<bool> {
+    const Result<LeaderInfo> leader = DecodeLeader(body);
+    if (!leader.ok()) {
+      return leader.error();
+    }
+    return !observer.Accept(*leader) || on_leader(*leader);
+  };
+  return impl_->Stream([&]() -> RawRequest { return request; }, on_message, stop);
+}
+
+Result<NamespaceResult> Client::CreateNamespace(const std::string& name, const Policy& policy) {
+  return impl_->Ask<NamespaceResult>(Repeat::kOnce, EncodeCreateNamespace(name, policy),
+                                     DecodeNamespace);
+}
+
+Result<NamespaceResult> Client::SetNamespace(const std::string& name, const Policy& policy) {
+  return impl_->Ask<NamespaceResult>(Repeat::kIdempotent, EncodeSetNamespace(name, policy),
+                                     DecodeNamespace);
+}
+
+Result<NamespaceResult> Client::GetNamespace(const std::string& name) {
+  return impl_->Ask<NamespaceResult>(Repeat::kRead, EncodeGetNamespace(name), DecodeNamespace);
+}
+
+Result<std::vector<NamespaceResult>> Client::ListNamespaces() {
+  return impl_->Ask<std::vector<NamespaceResult>>(Repeat::kRead, EncodeListNamespaces(),
+                                                  DecodeNamespaces);
+}
+
+Result<NamespaceResult> Client::DeleteNamespace(const std::string& name) {
+  return impl_->Ask<NamespaceResult>(Repeat::kOnce, EncodeDeleteNamespace(name), DecodeNamespace);
+}
+
+Result<Blocks> Client::ListBlocks() {
+  return impl_->Ask<Blocks>(Repeat::kRead, EncodeListBlocks(), DecodeBlocks);
+}
+
+Result<Block> Client::LiftBlock(const std::optional<std::string>& name_space,
+                                const std::string& reason) {
+  return impl_->Ask<Block>(Repeat::kOnce, EncodeLiftBlock(name_space, reason), DecodeLiftedBlock);
+}
+
+Result<FeatureLevelResult> Client::SetFeatureLevel(std::uint32_t level) {
+  return impl_->Ask<FeatureLevelResult>(Repeat::kIdempotent, EncodeSetFeatureLevel(level),
+                                        DecodeFeatureLevel);
+}
+
+Result<bool> Client::StepDown() {
+  return impl_->Ask<bool>(Repeat::kOnce, EncodeStepDown(), DecodeStepDown);
+}
+
+Result<std::string> Client::RemoveNode(const std::string& name) {
+  return impl_->Ask<std::string>(Repeat::kIdempotent, EncodeRemoveNode(name), DecodeRemoveNode);
+}
+
+Result<DetailedStatus> Client::GetDetailedStatus() {
+  return impl_->Ask<DetailedStatus>(Repeat::kRead, EncodeGetStatus(), DecodeDetailedStatus);
+}
+
+void Client::SetTokenSource(std::function<std::string()> source) {
+  impl_->runner.SetTokenSource(std::move(source));
+}
+
+void Client::SetLinger(std::optional<Duration> linger) {
+  impl_->runner.SetLinger(linger);
+}
+
+Result<Members> Client::ListMembers() {
+  return impl_->Ask<Members>(Repeat::kRead, EncodeListMembers(), DecodeMembers);
+}
+
+Result<ServiceStatus> Client::GetStatus() {
+  return impl_->Ask<ServiceStatus>(Repeat::kRead, EncodeGetStatus(), DecodeStatus);
+}
+
+Result<HotResources> Client::ListHotResources(const std::string& namespace_name,
+                                              std::uint32_t limit) {
+  return impl_->Ask<HotResources>(Repeat::kRead, EncodeListHotResources(namespace_name, limit),
+                                  DecodeHotResources);
+}
+
+Result<RegionsStatus> Client::DescribeRegions() {
+  return impl_->Ask<RegionsStatus>(Repeat::kRead, EncodeDescribeRegions(), DecodeRegions);
+}
+
+Result<DetailedRegionsStatus> Client::DescribeRegionsInDetail() {
+  return DescribeRegionsInDetail(Duration::max());
+}
+
+Result<DetailedRegionsStatus> Client::DescribeRegionsInDetail(Duration timeout) {
+  return impl_->Ask<DetailedRegionsStatus>(Repeat::kRead, EncodeDescribeRegions(),
+                                           DecodeDetailedRegions, timeout);
+}
+
+Result<SteerResult> Client::SteerRegions(const SteerRequest& request) {
+  return impl_->Ask<SteerResult>(Repeat::kIdempotent, EncodeSteerRegions(request),
+                                 DecodeSteerRegions);
+}
+
+Result<NamespaceResult> Client::AliasNamespace(const std::string& name, const std::string& target) {
+  return impl_->Ask<NamespaceResult>(Repeat::kIdempotent, EncodeAliasNamespace(name, target),
+                                     DecodeNamespace);
+}
+
+std::optional<Home> Client::LastHome() const {
+  const std::string home = impl_->runner.LastHome();
+  const std::size_t at = home.find('@');
+  return at == std::string::npos ? std::nullopt
+                                 : std::optional(Home{home.substr(0, at), home.substr(at + 1)});
+}
+
+std::unique_ptr<Quota> Client::KeepQuota(const QuotaGoal& goal) {
+  return StartQuota(impl_->runner, {goal.region, impl_->NamespaceOr(goal.namespace_name)});
+}
+
+Result<SetPoolResult> Client::SetPool(const std::string& pool, const PoolSpec& spec,
+                                      const std::string& namespace_name) {
+  return impl_->Ask<SetPoolResult>(Repeat::kIdempotent,
+                                   EncodeSetPool(impl_->NamespaceOr(namespace_name), pool, spec),
+                                   DecodeSetPool);
+}
+
+Result<bool> Client::DropPool(const std::string& pool, const std::string& namespace_name) {
+  // Repeated blindly it could drop one that somebody has just made anew.
+  return impl_->Ask<bool>(Repeat::kOnce, EncodeDropPool(impl_->NamespaceOr(namespace_name), pool),
+                          DecodeDropPool);
+}
+
+Result<Pool> Client::DescribePool(const std::string& pool, const std::string& namespace_name) {
+  return impl_->Ask<Pool>(Repeat::kRead,
+                          EncodeDescribePool(impl_->NamespaceOr(namespace_name), pool),
+                          DecodeDescribePool);
+}
+
+Result<PoolPage> Client::ListPools(const std::string& prefix, const std::string& page_token,
+                                   const std::string& namespace_name) {
+  return impl_->Ask<PoolPage>(
+      Repeat::kRead, EncodeListPools(impl_->NamespaceOr(namespace_name), prefix, page_token),
+      DecodeListPools);
+}
+
+}  // namespace holdfast::client

@@ -1,0 +1,63 @@
+#include "client/library/connect.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "common/base/endpoints.h"
+
+namespace holdfast::client {
+namespace {
+
+constexpr int kDefaultPort = 7420;
+
+}  // namespace
+
+Result<Connection> Connect(const ClientOptions& options) {
+  const auto bad = [](const char* field, const char* limit) {
+    return InvalidArgument(field, limit, std::string(field) + " must be " + limit);
+  };
+  const auto printable = [](const std::string& text) {
+    return std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c <= '~'; });
+  };
+  ClientOptions clean = options;
+  clean.endpoints.clear();
+  for (const std::string& endpoint : options.endpoints) {
+    const auto parsed = ParseEndpoints(endpoint, kDefaultPort, "endpoints");
+    if (!parsed.ok()) {
+      return parsed.error();
+    }
+    clean.tls = clean.tls || parsed->https;
+    clean.endpoints.insert(clean.endpoints.end(), parsed->addresses.begin(),
+                           parsed->addresses.end());
+  }
+  const auto usable = [&](const std::string& endpoint) {
+    return endpoint.starts_with("unix:") || printable(endpoint);  // A path may have any bytes.
+  };
+  if (clean.endpoints.empty() ||
+      !std::all_of(clean.endpoints.begin(), clean.endpoints.end(), usable)) {
+    return bad("endpoints", "at least one HOST:PORT");
+  }
+  if (!printable(options.token)) {
+    return bad("token", "printable ASCII without spaces");
+  }
+  if (options.tls_cert_file.empty() != options.tls_key_file.empty()) {
+    return bad("tls_cert_file", "given together with tls_key_file");
+  }
+  if (options.timeout <= Duration::zero() || options.attempt_timeout <= Duration::zero()) {
+    return bad("timeout", "above 0");
+  }
+  auto transport = Transport::Create(TransportOptions{.endpoints = clean.endpoints,
+                                                      .token = options.token,
+                                                      .tls = clean.tls,
+                                                      .tls_ca_file = options.tls_ca_file,
+                                                      .tls_cert_file = options.tls_cert_file,
+                                                      .tls_key_file = options.tls_key_file,
+                                                      .connect_timeout = options.attempt_timeout});
+  if (!transport.ok()) {
+    return transport.error();
+  }
+  return Connection{std::move(clean), std::move(*transport)};
+}
+
+}  // namespace holdfast::client

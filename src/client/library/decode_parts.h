@@ -1,0 +1,38 @@
+// What several sources need that read answers of the service, or write requests.
+#pragma once
+
+#include <algorithm>
+#include <string_view>
+
+#include "client/library/machine.h"
+#include "holdfast/result.h"
+#include "holdfast/time.h"
+
+namespace google::protobuf {
+class Duration;
+}  // namespace google::protobuf
+
+namespace holdfast::client {
+
+// Saturates: no answer of a broken service may overflow.
+Duration DurationOf(const google::protobuf::Duration& from);
+void WriteDuration(Duration from, google::protobuf::Duration& to);
+
+Error Unreadable(const char* what);
+
+template <typename Message>
+bool Parse(std::string_view body, Message& message) {
+  return message.ParseFromArray(body.data(), static_cast<int>(body.size()));
+}
+
+// Protobuf checks texts when it reads them, not when it writes them.
+template <typename Message>
+RawRequest Raw(const char* method, const Message& message) {
+  RawRequest request{method, message.SerializeAsString()};
+  const bool ascii = std::all_of(request.body.begin(), request.body.end(),
+                                 [](char c) { return static_cast<unsigned char>(c) < 0x80; });
+  request.is_text = ascii || Message().ParseFromString(request.body);
+  return request;
+}
+
+}  // namespace holdfast::client

@@ -1,0 +1,87 @@
+#include "client/library/follow_stream.h"
+
+#include <future>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "client/library/observe.h"
+#include "client/library/wire.h"
+
+namespace holdfast::client {
+namespace {
+
+std::optional<Transport::Event> TakeEvent(StreamInbox& inbox, const std::stop_token& stop) {
+  std::unique_lock lock(inbox.mutex);
+  if (!inbox.changed.wait(lock, stop, [&] { return !inbox.events.empty(); })) {
+    return std::nullopt;
+  }
+  Transport::Event event = std::move(inbox.events.front());
+  inbox.events.pop_front();
+  return event;
+}
+
+// Runs `task` on the background thread and waits for it.
+template <typename Task>
+auto OnThread(Runner& runner, const Task& task) {
+  const auto packaged = std::make_shared<std::packaged_task<decltype(task())()>>(task);
+  auto result = packaged->get_future();
+  runner.Post([packaged] { (*packaged)(); });
+  return result.get();
+}
+
+}  // namespace
+
+Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
+                    const std::function<Result<bool>(const std::string&)>& on_message,
+                    Duration timeout, const std::stop_token& stop) {
+  const auto inbox = std::make_shared<StreamInbox>();
+  StreamRetry retry(runner.shared());  // used on the background thread only
+  const BootTime started = runner.Now();
+  bool worked = false;
+  while (true) {
+    const RawRequest request = make();
+    std::size_t endpoint = 0;
+    const AttemptId stream = OnThread(runner, [&] {
+      endpoint = retry.endpoint();
+      return runner.OpenStream(retry.home().empty() ? endpoint : runner.Learn(retry.home()),
+                               request, inbox);
+    });
+    auto event = TakeEvent(*inbox, stop);
+    while (event.has_value() && event->kind == Transport::Event::Kind::kMessage) {
+      worked = true;
+      const Result<bool> more = on_message(event->body);
+      if (!more.ok() || !*more) {
+        OnThread(runner, [&] { runner.CloseStream(stream); });
+        return more.ok() ? Status() : Status(more.error());
+      }
+      OnThread(runner, [&] {
+        retry.OnMessage();
+        runner.ReadStream(stream);
+      });
+      event = TakeEvent(*inbox, stop);
+    }
+    if (!event.has_value()) {
+      OnThread(runner, [&] { runner.CloseStream(stream); });
+      return {};
+    }
+    const Failure failure = Classify(event->failure);
+    const auto next =
+        OnThread(runner, [&] { return retry.OnEnd(endpoint, failure, runner.Now()); });
+    if (!next.has_value() || (!worked && *next - started >= timeout)) {
+      Error error = failure.error;
+      if (error.code == ErrorCode::kUnknownOutcome) {
+        error.code = ErrorCode::kUnavailable;  // a stream only reads
+      }
+      return error;
+    }
+    std::unique_lock lock(inbox->mutex);
+    inbox->changed.wait_for(lock, stop, *next - runner.Now(), [] { return false; });
+    if (stop.stop_requested()) {
+      return {};
+    }
+  }
+}
+
+}  // namespace holdfast::client

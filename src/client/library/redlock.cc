@@ -1,0 +1,137 @@
+#include "holdfast/redlock.h"
+
+#include "client/library/hold_impl.h"
+#include "client/library/redis_master.h"
+
+namespace holdfast::client {
+
+struct Redlock::Impl {
+  Runner& runner;
+  RedlockFlow::Options options;
+  std::string namespace_name;
+  std::shared_ptr<std::deque<RedisMaster>> masters = std::make_shared<std::deque<RedisMaster>>();
+};
+
+namespace {
+
+// Brings the votes of one round to the background thread. To wake that costs more than a vote, so
+// a yes waits for a majority, and what comes after the decision is dropped.
+class BallotBox : public std::enable_shared_from_this<BallotBox> {
+ public:
+  BallotBox(Runner& runner, std::weak_ptr<RedlockFlow> flow, std::uint64_t round,
+            std::size_t majority)
+      : runner_(runner), flow_(std::move(flow)), round_(round), wanted_(majority) {}
+
+  void Cast(const Vote& vote) {
+    std::unique_lock lock(mutex_);
+    votes_.push_back(vote);
+    if ((votes_.size() >= wanted_ || !vote.yes) && std::exchange(wakes_, false)) {
+      lock.unlock();
+      runner_.Post(std::bind_front(&BallotBox::Count, shared_from_this()));
+    }
+  }
+
+ private:
+  void Count() {
+    for (const auto flow = flow_.lock(); flow != nullptr && flow->IsOpen(round_);) {
+      std::unique_lock lock(mutex_);
+      const std::vector<Vote> votes = std::exchange(votes_, {});
+      wanted_ = 1;
+      wakes_ = votes.empty();
+      if (wakes_) {
+        return;
+      }
+      lock.unlock();
+      for (const Vote& vote : votes) {
+        flow->OnVote(round_, vote);
+      }
+      runner_.Touch(*flow);
+    }
+  }
+
+  Runner& runner_;
+  const std::weak_ptr<RedlockFlow> flow_;
+  const std::uint64_t round_;
+  std::mutex mutex_;
+  std::size_t wanted_;
+  std::vector<Vote> votes_;
+  bool wakes_ = true;
+};
+
+// On the background thread.
+void StartRedlockFlow(Redlock::Impl redlock, const std::shared_ptr<Hold::Impl>& hold,
+                      const LockGoal& goal) {
+  Runner& runner = redlock.runner;
+  const auto self = std::make_shared<std::weak_ptr<RedlockFlow>>();
+  redlock.options.ask = [&runner, self, masters = redlock.masters](const Ballot& ballot) {
+    const std::string command = RedisCommand(ballot);
+    const auto box =
+        std::make_shared<BallotBox>(runner, *self, ballot.round, masters->size() / 2 + 1);
+    for (RedisMaster& master : *masters) {
+      master.Ask(command, std::bind_front(&BallotBox::Cast, box));
+    }
+  };
+  auto flow = std::make_shared<RedlockFlow>(
+      runner.shared(), goal, std::move(redlock.options),
+      [hold](const LockUpdate& update) { hold->Publish(update); }, runner.Now());
+  *self = flow;
+  hold->flow = flow;
+  hold->published.Publish(flow->current());
+  runner.Add(std::move(flow));
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Redlock>> StartRedlock(Runner& runner, const RedlockOptions& options,
+                                              const FlowOptions& service,
+                                              const std::string& namespace_name) {
+  if (options.masters.empty() || options.masters.size() > 15) {
+    return InvalidArgument(
+        "masters", "1 to 15 URLs",
+        "there are " + std::to_string(options.masters.size()) + " Redis masters");
+  }
+  if (options.longest_ttl < Millis(100) || options.longest_ttl > Seconds(86'400)) {
+    return InvalidArgument("longest_ttl", "100ms to 24h", "the longest ttl is out of range");
+  }
+  if (options.master_timeout < Millis(1) || options.master_timeout > Seconds(60)) {
+    return InvalidArgument("master_timeout", "1ms to 1m",
+                           "the time for the masters is out of range");
+  }
+  auto impl = std::make_unique<Redlock::Impl>(
+      Redlock::Impl{runner, {options, service, {}}, namespace_name});
+  std::set<std::string> addresses;
+  for (const std::string& text : options.masters) {
+    const Result<RedisUrl> url = ParseRedisUrl(text);
+    if (!url.ok()) {
+      return url.error().WithContext("Redis master " + std::to_string(impl->masters->size() + 1));
+    }
+    if (const std::string address = url->host + ":" + url->port;
+        !addresses.insert(address).second) {
+      return InvalidArgument("masters", "independent masters",
+                             address + " is the same Redis as another of the masters");
+    }
+    impl->masters->emplace_back(*url, options.master_timeout + Seconds(1));
+  }
+  return std::make_unique<Redlock>(std::move(impl));
+}
+
+Redlock::Redlock(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+
+Redlock::~Redlock() {
+  for (RedisMaster& master : *impl_->masters) {
+    master.Stop();
+  }
+}
+
+std::unique_ptr<Hold> Redlock::Lock(const LockGoal& goal, LockCallback on_update) {
+  LockGoal named = goal;
+  if (named.acquire.namespace_name.empty()) {
+    named.acquire.namespace_name = impl_->namespace_name;
+  }
+  auto hold =
+      std::make_shared<Hold::Impl>(impl_->runner, goal.acquire.resource, std::move(on_update));
+  impl_->runner.Post([redlock = *impl_, hold, named] { StartRedlockFlow(redlock, hold, named); });
+  return std::make_unique<Hold>(std::move(hold));
+}
+
+}  // namespace holdfast::client

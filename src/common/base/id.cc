@@ -1,0 +1,116 @@
+#include "common/base/id.h"
+
+#include <openssl/evp.h>
+#include <openssl/sha.h>
+#include <sys/random.h>
+
+#include "common/base/check.h"
+
+namespace holdfast {
+namespace {
+
+constexpr char kHexDigits[] = "0123456789abcdef";
+// A veiled id is this and the bytes of the fingerprint.
+constexpr std::string_view kVeil = "veiled-id:";
+
+template <std::size_t N>
+std::string HexOf(const std::array<std::uint8_t, N>& bytes, std::size_t count) {
+  std::string text(2 * count, '0');
+  char* digit = text.data();
+  for (std::size_t i = 0; i < count; ++i) {
+    *digit++ = kHexDigits[bytes[i] >> 4U];
+    *digit++ = kHexDigits[bytes[i] & 15U];
+  }
+  return text;
+}
+
+int HexValue(char digit) {
+  if (digit >= '0' && digit <= '9') {
+    return digit - '0';
+  }
+  if (digit >= 'a' && digit <= 'f') {
+    return digit - 'a' + 10;
+  }
+  return -1;
+}
+
+std::array<std::uint8_t, SHA256_DIGEST_LENGTH> Sha256(std::string_view bytes) {
+  std::array<std::uint8_t, SHA256_DIGEST_LENGTH> digest{};
+#if OPENSSL_VERSION_NUMBER >= 0x30000000L
+  // SHA256() looks for it by name each time, which takes longer than to hash a small batch.
+  static const EVP_MD* const algorithm = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+#else
+  const EVP_MD* const algorithm = EVP_sha256();
+#endif
+  const int done =
+      EVP_Digest(bytes.data(), bytes.size(), digest.data(), nullptr, algorithm, nullptr);
+  HF_CHECK(done == 1, "OpenSSL has SHA-256");
+  return digest;
+}
+
+}  // namespace
+
+std::string ToHex(const Id128& id) {
+  return HexOf(id, id.size());
+}
+
+std::optional<Id128> ParseId(std::string_view text) {
+  Id128 id{};
+  if (text.size() != 2 * id.size()) {
+    return std::nullopt;
+  }
+  for (std::size_t i = 0; i < id.size(); ++i) {
+    const int high = HexValue(text[2 * i]);
+    const int low = HexValue(text[2 * i + 1]);
+    if (high < 0 || low < 0) {
+      return std::nullopt;
+    }
+    id[i] = static_cast<std::uint8_t>(high * 16 + low);
+  }
+  return id;
+}
+
+std::string Fingerprint(std::string_view capability) {
+  return HexOf(Sha256(capability), 6);
+}
+
+std::string Fingerprint(const Id128& id) {
+  if (std::memcmp(id.data(), kVeil.data(), kVeil.size()) == 0) {
+    return ToHex(id).substr(2 * kVeil.size());
+  }
+  return Fingerprint(ToHex(id));
+}
+
+Id128 Veiled(const Id128& id) {
+  Id128 veiled{};
+  if (!IsZero(id)) {
+    std::memcpy(veiled.data(), kVeil.data(), kVeil.size());
+    std::memcpy(&veiled[kVeil.size()], Sha256(ToHex(id)).data(), veiled.size() - kVeil.size());
+  }
+  return veiled;
+}
+
+Id128 Hash128(std::string_view bytes) {
+  const auto digest = Sha256(bytes);
+  Id128 hash{};
+  std::memcpy(hash.data(), digest.data(), hash.size());
+  return hash;
+}
+
+Id128 RandomId() {
+  // One system call for many ids. 256 bytes are never interrupted or short (getrandom(2)).
+  thread_local std::array<std::uint8_t, 256> pool;
+  thread_local std::size_t used = pool.size();
+  if (used == pool.size()) {
+    HF_CHECK(getrandom(pool.data(), pool.size(), 0) == static_cast<ssize_t>(pool.size()),
+             "getrandom failed");
+    used = 0;
+  }
+  Id128 id{};
+  std::memcpy(id.data(), pool.data() + used, id.size());
+  std::memset(pool.data() + used, 0, id.size());
+  used += id.size();
+  return id;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,516 @@
+#include "common/cmdline/command_line.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstdio>
+#include <cstdlib>
+#include <utility>
+
+#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+
+#include "common/base/endpoints.h"
+#include "common/base/value_text.h"
+#include "common/cmdline/quota_text.h"
+#include "common/cmdline/words.h"
+
+namespace holdfast::cli {
+namespace {
+
+constexpr const char* kPurpose =
+    "Holdfast hands out bounded, fenced ownership: exclusive locks and leaderships that end by "
+    "themselves (a lease), carry a number that only grows (a fencing token), and can be asked for "
+    "again without harm (a request id).";
+
+constexpr const char* kRootFooter =
+    "First steps:\n"
+    "  holdfast demo                                     watch what it guarantees\n"
+    "  holdfast server --data-dir data &                 a server on 127.0.0.1:7420\n"
+    "  holdfast acquire orders/7 --ttl 30s -o json       take a lock\n"
+    "  holdfast lock backup -- ./backup.sh               run a command under a lock\n"
+    "`holdfast VERB --help` explains each verb; docs/CLI.md has the schema of `-o json`.";
+
+constexpr int kPort = 7420;
+constexpr std::size_t kHelpWidth = 88;
+constexpr std::size_t kHelpColumn = 32;
+
+// Breaks lines between words; every line but the first is indented.
+std::string Wrapped(const std::string& text, std::size_t indent, std::size_t begin) {
+  std::string wrapped;
+  std::size_t column = begin;
+  for (std::size_t at = 0; at < text.size();) {
+    const std::size_t end = std::min(text.find(' ', at), text.size());
+    if (column > indent && column + (end - at) > kHelpWidth) {
+      wrapped += "\n" + std::string(indent, ' ');
+      column = indent;
+    } else if (at > 0) {
+      wrapped += " ";
+      ++column;
+    }
+    wrapped += text.substr(at, end - at);
+    column += end - at;
+    at = end + 1;
+  }
+  return wrapped;
+}
+
+class HelpFormat : public CLI::Formatter {
+ public:
+  explicit HelpFormat(std::string usage_tail = {}) : usage_tail_(std::move(usage_tail)) {
+    column_width(kHelpColumn);
+  }
+
+  std::string make_description(const CLI::App* app) const override {
+    return Wrapped(app->get_description(), 0, 0) + "\n\n";
+  }
+  std::string make_usage(const CLI::App* app, std::string name) const override {
+    for (const CLI::App* parent = app->get_parent(); parent != nullptr;
+         parent = parent->get_parent()) {
+      name = parent->get_name() + " " + name;
+    }
+    std::string usage = CLI::Formatter::make_usage(app, name);
+    usage.insert(usage.find_last_not_of('\n') + 1, usage_tail_);
+    return usage;
+  }
+  // In a list of verbs the first sentence is enough.
+  std::string make_subcommand(const CLI::App* app) const override {
+    const std::string purpose = app->get_description();
+    const std::size_t end = purpose.find_first_of(".;:");
+    return Row("  " + app->get_name(), purpose.substr(0, end));
+  }
+  // A name that says no is shown as it is typed.
+  std::string make_option_name(const CLI::Option* option, bool positional) const override {
+    constexpr std::string_view kNo = "{false}";
+    std::string name = CLI::Formatter::make_option_name(option, positional);
+    const std::size_t at = name.find(kNo);
+    return at == std::string::npos ? name : name.erase(at, kNo.size());
+  }
+  std::string make_option(const CLI::Option* option, bool positional) const override {
+    return Row("  " + make_option_name(option, positional) + make_option_opts(option),
+               make_option_desc(option));
+  }
+
+ private:
+  static std::string Row(const std::string& left, const std::string& right) {
+    const bool fits = left.size() + 2 <= kHelpColumn;
+    const std::string start = fits ? left + std::string(kHelpColumn - left.size(), ' ')
+                                   : left + "\n" + std::string(kHelpColumn, ' ');
+    return start + Wrapped(right, kHelpColumn, kHelpColumn) + "\n";
+  }
+
+  const std::string usage_tail_;
+};
+
+// An option's value cannot be used. Thrown through CLI11, which knows only its own errors.
+struct BadValue {
+  Error error;
+};
+
+std::string NameOf(const std::string& names) {
+  const std::size_t dashes = names.find("--");
+  std::string name = names.substr(dashes == std::string::npos ? 0 : dashes + 2);
+  name = name.substr(0, name.find(','));
+  std::transform(name.begin(), name.end(), name.begin(), [](char c) {
+    return c == '-' ? '_' : static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  });
+  return name;
+}
+
+[[noreturn]] void Reject(const std::string& names, const std::string& limit,
+                         const std::string& message) {
+  throw BadValue{InvalidArgument(NameOf(names), limit, NameOf(names) + " " + message)};
+}
+
+MilliTokens Accepted(const Result<MilliTokens>& amount) {
+  if (!amount.ok()) {
+    throw BadValue{amount.error()};
+  }
+  return *amount;
+}
+
+Duration ReadTime(const std::string& names, const std::string& text) {
+  constexpr const char* kLimit = "a number with a unit: ms, s, m, h or d";
+  const bool digits = !text.empty() && std::all_of(text.begin(), text.end(),
+                                                   [](char c) { return c >= '0' && c <= '9'; });
+  if (digits) {
+    Reject(names, kLimit, fmt::format("\"{0}\" has no unit: write {0}s or {0}ms", text));
+  }
+  const auto duration = ParseDuration(text);
+  if (!duration.has_value()) {
+    Reject(names, kLimit,
+           fmt::format("\"{}\" is not a duration such as 30s, 500ms, 1m30s or 2h", text));
+  }
+  return *duration;
+}
+
+template <typename T>
+T ReadNumber(const std::string& names, const std::string& text, const char* limit) {
+  T number{};
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc() || end != text.data() + text.size()) {
+    Reject(names, limit, fmt::format("\"{}\" is not {}", text, limit));
+  }
+  return number;
+}
+
+// As scripts expect that put their own options behind those of a variable.
+constexpr auto kLastCounts = CLI::MultiOptionPolicy::TakeLast;
+
+void AddConnection(CLI::App& app, Connection& connection) {
+  const auto add = [&](CLI::Option* option) { option->group("Service"); };
+  add(app.add_option("--endpoints", connection.endpoints,
+                     "Servers to try, in this order (127.0.0.1:7420)")
+          ->delimiter(',')
+          ->envname("HOLDFAST_ENDPOINTS")
+          ->type_name("HOST:PORT,...")
+          ->allow_extra_args(false));
+  add(app.add_option("-n,--namespace", connection.name_space, "Namespace (default: default)")
+          ->envname("HOLDFAST_NAMESPACE")
+          ->multi_option_policy(kLastCounts)
+          ->type_name("NS"));
+  add(app.add_option("--token-file", connection.token_file, "File with the bearer token")
+          ->envname("HOLDFAST_TOKEN_FILE")
+          ->multi_option_policy(kLastCounts)
+          ->type_name("FILE"));
+  add(app.add_flag("--tls", connection.tls, "Use TLS with the system's root certificates"));
+  add(app.add_option("--ca", connection.ca, "Use TLS and trust these certificates (PEM)")
+          ->type_name("FILE"));
+  add(app.add_option("--cert", connection.cert, "Client certificate (PEM), with --key")
+          ->type_name("FILE"));
+  add(app.add_option("--key", connection.key, "Private key of --cert (PEM)")->type_name("FILE"));
+  add(app.add_option_function<std::string>(
+             "--timeout",
+             [&connection](const std::string& text) {
+               connection.timeout = ReadTime("--timeout", text);
+             },
+             "Give up after this long, retries included; an acquire's wait comes on top (10s)")
+          ->type_name("TIME")
+          ->multi_option_policy(kLastCounts));
+}
+
+// What the environment or a file holds may have blanks, a line's end or http:// in it.
+void CleanEndpoints(Connection& connection) {
+  const auto parsed =
+      ParseEndpoints(fmt::format("{}", fmt::join(connection.endpoints, ",")), kPort, "endpoints");
+  if (!parsed.ok()) {
+    throw BadValue{parsed.error()};
+  }
+  connection.endpoints = parsed->addresses.empty() ? Connection{}.endpoints : parsed->addresses;
+  connection.tls = connection.tls || parsed->https;
+}
+
+}  // namespace
+
+Verb& Verb::Text(const char* names, std::string& out, const char* help) {
+  last_ = app_->add_option(names, out, help)->type_name("TEXT")->multi_option_policy(kLastCounts);
+  return *this;
+}
+
+Verb& Verb::Text(const char* names, std::optional<std::string>& out, const char* help) {
+  last_ = app_->add_option_function<std::string>(
+      names, [&out](const std::string& text) { out = text; }, help);
+  last_->type_name("TEXT")->multi_option_policy(kLastCounts);
+  return *this;
+}
+
+Verb& Verb::Texts(const char* names, std::vector<std::string>& out, const char* help) {
+  last_ = app_->add_option(names, out, help)->type_name("TEXT");
+  last_->allow_extra_args(last_->get_positional());
+  return *this;
+}
+
+Verb& Verb::Path(const char* names, std::string& out, const char* help) {
+  return Text(names, out, help).MarkAsPath();
+}
+
+Verb& Verb::Path(const char* names, std::optional<std::string>& out, const char* help) {
+  return Text(names, out, help).MarkAsPath();
+}
+
+Verb& Verb::Paths(const char* names, std::vector<std::string>& out, const char* help) {
+  return Texts(names, out, help).MarkAsPath();
+}
+
+Verb& Verb::MarkAsPath() {
+  last_->type_name("PATH");
+  return AnyBytes();
+}
+
+Verb& Verb::AnyBytes() {
+  line_->paths_.insert(last_);
+  return *this;
+}
+
+Verb& Verb::Names(const char* names, std::vector<std::string>& out, const char* help) {
+  last_ = app_->add_option(names, out, help)->type_name("NAME,...")->delimiter(',');
+  last_->allow_extra_args(false);
+  return *this;
+}
+
+Verb& Verb::Time(const char* names, std::optional<Duration>& out, const char* help) {
+  last_ = app_->add_option_function<std::string>(
+      names, [&out, names](const std::string& text) { out = ReadTime(names, text); }, help);
+  last_->type_name("TIME")->multi_option_policy(kLastCounts);
+  return *this;
+}
+
+Verb& Verb::Number(const char* names, std::optional<std::uint64_t>& out, const char* help) {
+  last_ = app_->add_option_function<std::string>(
+      names,
+      [&out, names](const std::string& text) {
+        out = ReadNumber<std::uint64_t>(names, text, "a whole number from 0");
+      },
+      help);
+  last_->type_name("NUMBER")->multi_option_policy(kLastCounts);
+  return *this;
+}
+
+Verb& Verb::Numbers(const char* names, std::vector<std::uint64_t>& out, const char* help) {
+  last_ = app_->add_option_function<std::vector<std::string>>(
+      names,
+      [&out, names](const std::vector<std::string>& texts) {
+        for (const std::string& text : texts) {
+          out.push_back(ReadNumber<std::uint64_t>(names, text, "a whole number from 0"));
+        }
+      },
+      help);
+  last_->type_name("NUMBER,...")->delimiter(',')->allow_extra_args(false);
+  return *this;
+}
+
+Verb& Verb::Decimal(const char* names, std::optional<double>& out, const char* help) {
+  last_ = app_->add_option_function<std::string>(
+      names,
+      [&out, names](const std::string& text) { out = ReadNumber<double>(names, text, "a number"); },
+      help);
+  last_->type_name("NUMBER")->multi_option_policy(kLastCounts);
+  return *this;
+}
+
+Verb& Verb::Flag(const char* names, bool& out, const char* help) {
+  last_ = app_->add_flag(names, out, help);
+  return *this;
+}
+
+Verb& Verb::Flag(const char* names, std::optional<bool>& out, const char* help) {
+  last_ = app_->add_flag_function(
+      names, [&out](std::int64_t sum) { out = sum > 0; }, help);
+  return *this;
+}
+
+Verb& Verb::Rate(const char* names, std::optional<MilliTokens>& out, MilliTokens least,
+                 const char* help) {
+  last_ = app_->add_option_function<std::string>(
+      names,
+      [&out, names, least](const std::string& text) {
+        out = Accepted(ParseRate(NameOf(names), text, least));
+      },
+      help);
+  last_->type_name("RATE")->multi_option_policy(kLastCounts);
+  return *this;
+}
+
+Verb& Verb::Tokens(const char* names, std::optional<MilliTokens>& out, MilliTokens least,
+                   const char* help) {
+  last_ = app_->add_option_function<std::string>(
+      names,
+      [&out, names, least](const std::string& text) {
+        out = Accepted(ParseTokens(NameOf(names), text, least));
+      },
+      help);
+  last_->type_name("TOKENS")->multi_option_policy(kLastCounts);
+  return *this;
+}
+
+Verb& Verb::Choice(const char* names, std::optional<std::string>& out,
+                   const std::vector<std::string>& words, const char* help) {
+  const std::string limit = fmt::format("{}", fmt::join(words, " or "));
+  last_ = app_->add_option_function<std::string>(
+      names,
+      [&out, names, words, limit](const std::string& text) {
+        if (std::find(words.begin(), words.end(), text) == words.end()) {
+          Reject(names, limit, fmt::format("\"{}\" is not {}", text, limit));
+        }
+        out = text;
+      },
+      help);
+  last_->type_name(fmt::format("{}", fmt::join(words, "|")));
+  return *this;
+}
+
+Verb& Verb::Pairs(const char* names, std::map<std::string, std::string>& out, const char* help) {
+  last_ = app_->add_option_function<std::vector<std::string>>(
+      names,
+      [&out, names](const std::vector<std::string>& pairs) {
+        for (const std::string& pair : pairs) {
+          const std::size_t equals = pair.find('=');
+          if (equals == std::string::npos) {
+            Reject(names, "KEY=VALUE", fmt::format("\"{}\" is not KEY=VALUE", pair));
+          }
+          out[pair.substr(0, equals)] = pair.substr(equals + 1);
+        }
+      },
+      help);
+  last_->type_name("KEY=VALUE")->allow_extra_args(false);
+  return *this;
+}
+
+Verb& Verb::Command(std::vector<std::string>& out, const char* usage) {
+  line_->commands_[app_] = &out;
+  app_->formatter(std::make_shared<HelpFormat>(usage));
+  return *this;
+}
+
+Verb& Verb::Required() {
+  last_->required();
+  return *this;
+}
+
+Verb& Verb::Example(const std::string& text) {
+  app_->footer("Example:\n  " + text + "\n" + app_->get_footer());
+  return *this;
+}
+
+Verb& Verb::Exits(const std::vector<ExitCode>& codes) {
+  std::vector<ExitCode> all = {kDone, kUsage, kUnavailable, kNotPermitted};
+  all.insert(all.end(), codes.begin(), codes.end());
+  std::sort(all.begin(), all.end());
+  std::string text = app_->get_footer() + "\nExit codes:\n";
+  for (const ExitCode code : all) {
+    text += fmt::format("  {:<3} {}\n", static_cast<int>(code), Meaning(code));
+  }
+  app_->footer(text);
+  return *this;
+}
+
+Verb& Verb::Note(const std::string& text) {
+  app_->footer(app_->get_footer() + text);
+  return *this;
+}
+
+void Verb::Run(Action action) {
+  CommandLine& line = *line_;
+  app_->callback([&line, connection = connection_, action = std::move(action)] {
+    line.chosen_ = action;
+    if (connection != nullptr) {
+      CleanEndpoints(*connection);
+      line.invocation_.connection = *connection;
+    }
+  });
+}
+
+CommandLine::CommandLine() : CommandLine("holdfast", kPurpose, kRootFooter) {}
+
+CommandLine::CommandLine(const char* program, const char* purpose, const char* footer)
+    : root_(std::make_unique<CLI::App>(purpose, program)) {
+  NameProgram(program);
+  root_->require_subcommand(1);
+  root_->footer(footer);
+  root_->set_help_flag("-h,--help", "Explain and exit");
+  root_->set_version_flag("--version", HOLDFAST_VERSION);
+  root_->formatter(std::make_shared<HelpFormat>());
+}
+
+CommandLine::~CommandLine() = default;
+
+CLI::App& CommandLine::Make(const std::string& path, const char* chapter, const char* purpose) {
+  CLI::App* app = root_.get();
+  const std::size_t space = path.find(' ');
+  if (space != std::string::npos) {
+    app = root_->get_subcommand(path.substr(0, space));
+  }
+  CLI::App* made =
+      app->add_subcommand(path.substr(space == std::string::npos ? 0 : space + 1), purpose);
+  made->group(space == std::string::npos ? chapter : "Verbs");
+  made->footer("");
+  made->set_help_flag("-h,--help", "Explain this and exit");
+  return *made;
+}
+
+void CommandLine::DescribeGroup(const char* name, const char* chapter, const char* purpose) {
+  Make(name, chapter, purpose).require_subcommand(1);
+}
+
+Verb CommandLine::Local(const char* path, const char* chapter, const char* purpose) {
+  CLI::App& app = Make(path, chapter, purpose);
+  Verb verb(*this, app);
+  verb.Choice("-o,--output", format_, {"text", "json"}, "Form of the answer (text)");
+  return verb;
+}
+
+Verb CommandLine::OnService(const char* path, const char* chapter, const char* purpose) {
+  Verb verb = Local(path, chapter, purpose);
+  verb.connection_ = std::make_shared<Connection>();
+  AddConnection(*verb.app_, *verb.connection_);
+  // An endpoint may be unix:PATH.
+  for (const char* name : {"--endpoints", "--token-file", "--ca", "--cert", "--key"}) {
+    paths_.insert(verb.app_->get_option(name));
+  }
+  return verb;
+}
+
+int CommandLine::Refuse(const Error& error) const {
+  PrintError(WantsJson(invocation_.words) ? Format::kJson : Format::kText, error);
+  return ExitCodeOf(error);
+}
+
+// Takes the command away from the words of a verb that runs one.
+std::vector<std::string> CommandLine::WithoutCommand(std::vector<std::string> words) {
+  const CLI::App* verb = root_.get();
+  auto at = words.begin();
+  for (; at != words.end() && !commands_.contains(verb); ++at) {
+    const auto named =
+        verb->get_subcommands([&](const CLI::App* app) { return app->get_name() == *at; });
+    if (named.empty()) {
+      return words;
+    }
+    verb = named.front();
+  }
+  const auto command = commands_.find(verb);
+  if (command == commands_.end()) {
+    return words;
+  }
+  at += static_cast<std::ptrdiff_t>(BeginOfCommand(*verb, {at, words.end()}));
+  const bool dashes = at != words.end() && *at == "--";
+  command->second->assign(at + (dashes ? 1 : 0), words.end());
+  words.erase(at, words.end());
+  return words;
+}
+
+int CommandLine::Run(int argc, const char* const* argv) {
+  invocation_.words.assign(argv + std::min(argc, 1), argv + argc);
+  if (!invocation_.words.empty() && invocation_.words.front() == "__complete") {
+    const char* line = std::getenv("COMP_LINE");  // NOLINT(concurrency-mt-unsafe): one thread yet
+    PrintRaw(Completions(*root_, line == nullptr ? "" : line));
+    return kDone;
+  }
+  std::vector<std::string> words = AsOptions(*root_, WithoutCommand(invocation_.words));
+  RequireUtf8(*root_, words, paths_);
+  try {
+    root_->parse(std::vector<std::string>(words.rbegin(), words.rend()));  // as CLI11 wants them
+  } catch (const CLI::CallForHelp&) {
+    const CLI::App* app = root_.get();
+    while (!app->get_subcommands().empty()) {
+      app = app->get_subcommands().front();
+    }
+    PrintRaw(app->help());
+    return kDone;
+  } catch (const CLI::CallForVersion&) {
+    PrintRaw(root_->get_name() + " " + HOLDFAST_VERSION + "\n");
+    return kDone;
+  } catch (const CLI::ParseError& error) {
+    return Refuse(InvalidArgument("", "", Explain(*root_, words, error.what())));
+  } catch (const BadValue& bad) {
+    return Refuse(bad.error);
+  }
+  invocation_.format = format_ == "json" ? Format::kJson : Format::kText;
+  const int code = chosen_(invocation_);
+  if (std::ferror(stdout) == 0) {
+    return code;
+  }
+  // Who does not read the answer does not know what was done.
+  PrintError(Format::kText, Error{ErrorCode::kIo, "the answer cannot be written", {}, {}});
+  return code == kDone ? static_cast<int>(kOutcomeUnknown) : code;
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,234 @@
+#include "common/fetch/fetch.h"
+
+#include <array>
+#include <mutex>
+#include <thread>
+#include <utility>
+
+#include <curl/curl.h>
+#include <unistd.h>
+
+#include "common/base/check.h"
+#include "common/base/text.h"
+#include "common/net/listen.h"
+
+namespace holdfast::fetch {
+namespace {
+
+constexpr long kConnectionsToAHost = 256;
+constexpr long kCaCacheSeconds = 1;
+
+void StartCurl() {
+  static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
+  HF_CHECK(started == CURLE_OK, "libcurl starts");
+}
+
+bool HasBundle(CURL* handle) {
+  const char* path = nullptr;
+  return curl_easy_getinfo(handle, CURLINFO_CAINFO, &path) == CURLE_OK && path != nullptr &&
+         access(path, R_OK) == 0;
+}
+
+class Transfer {
+ public:
+  explicit Transfer(Request&& request);
+  ~Transfer() {
+    curl_easy_cleanup(handle_);
+    curl_slist_free_all(fields_);
+  }
+  Transfer(const Transfer&) = delete;
+  Transfer& operator=(const Transfer&) = delete;
+
+  CURL* handle() const { return handle_; }
+  Response Finish(CURLcode code);
+
+ private:
+  static std::size_t OnBody(char* bytes, std::size_t /*one*/, std::size_t size, void* self);
+  void SetUnlessEmpty(CURLoption option, const std::string& text) {
+    if (!text.empty()) {
+      curl_easy_setopt(handle_, option, text.c_str());
+    }
+  }
+
+  const Request request_;
+  CURL* const handle_ = curl_easy_init();
+  curl_slist* fields_ = nullptr;
+  std::array<char, CURL_ERROR_SIZE> error_{};
+  std::string body_;
+};
+
+Transfer::Transfer(Request&& request) : request_(std::move(request)) {
+  HF_CHECK(handle_ != nullptr, "memory for a transfer");
+  for (const std::string& field : request_.fields) {
+    fields_ = curl_slist_append(fields_, field.substr(0, field.find_first_of("\r\n")).c_str());
+  }
+  curl_easy_setopt(handle_, CURLOPT_URL, request_.url.c_str());
+  curl_easy_setopt(handle_, CURLOPT_PROTOCOLS_STR, "http,https");
+  curl_easy_setopt(handle_, CURLOPT_HTTPHEADER, fields_);
+  curl_easy_setopt(handle_, CURLOPT_USERAGENT, "holdfast/" HOLDFAST_VERSION);
+  curl_easy_setopt(handle_, CURLOPT_NOSIGNAL, 1L);
+  curl_easy_setopt(handle_, CURLOPT_QUICK_EXIT, 1L);  // or a slow name server stops all transfers
+  curl_easy_setopt(handle_, CURLOPT_TIMEOUT_MS, ToMillis(request_.timeout));
+  curl_easy_setopt(handle_, CURLOPT_ERRORBUFFER, error_.data());
+  curl_easy_setopt(handle_, CURLOPT_WRITEFUNCTION, OnBody);
+  curl_easy_setopt(handle_, CURLOPT_WRITEDATA, this);
+  if (request_.method != "GET") {
+    curl_easy_setopt(handle_, CURLOPT_CUSTOMREQUEST, request_.method.c_str());
+    curl_easy_setopt(handle_, CURLOPT_POSTFIELDSIZE, static_cast<long>(request_.body.size()));
+    curl_easy_setopt(handle_, CURLOPT_POSTFIELDS, request_.body.c_str());
+  }
+  const Result<std::string> host = HostOf(request_.url, "url");
+  if (request_.direct || (host.ok() && net::IsLoopback(*host + ":0"))) {
+    curl_easy_setopt(handle_, CURLOPT_NOPROXY, "*");
+  }
+  // Beside a folder of roots, libcurl parses the whole bundle anew for each connection.
+  static const bool has_bundle = HasBundle(handle_);
+  if (has_bundle || !request_.trust.ca.empty()) {
+    curl_easy_setopt(handle_, CURLOPT_CAPATH, nullptr);
+  }
+  if (!request_.trust.ca.empty()) {
+    // By default libcurl keeps what it has read for a day, and would miss a replaced CA.
+    curl_easy_setopt(handle_, CURLOPT_CA_CACHE_TIMEOUT, kCaCacheSeconds);
+  }
+  SetUnlessEmpty(CURLOPT_CAINFO, request_.trust.ca);
+  SetUnlessEmpty(CURLOPT_SSLCERT, request_.trust.certificate);
+  SetUnlessEmpty(CURLOPT_SSLKEY, request_.trust.key);
+  if (!request_.signature.scope.empty()) {
+    SetUnlessEmpty(CURLOPT_AWS_SIGV4, "aws:amz:" + request_.signature.scope);
+    SetUnlessEmpty(CURLOPT_USERNAME, request_.signature.key_id);
+    SetUnlessEmpty(CURLOPT_PASSWORD, request_.signature.secret);
+  }
+}
+
+std::size_t Transfer::OnBody(char* bytes, std::size_t /*one*/, std::size_t size, void* self) {
+  auto& transfer = *static_cast<Transfer*>(self);
+  transfer.body_.append(bytes, size);
+  return transfer.body_.size() <= transfer.request_.answer_bytes_max ? size : 0;
+}
+
+Response Transfer::Finish(CURLcode code) {
+  if (code == CURLE_WRITE_ERROR && !request_.may_cut) {
+    return {0, "the answer is longer than " + std::to_string(request_.answer_bytes_max) + " bytes"};
+  }
+  if (code != CURLE_OK && code != CURLE_WRITE_ERROR) {
+    long sent = 0;
+    curl_easy_getinfo(handle_, CURLINFO_REQUEST_SIZE, &sent);
+    return {0, error_[0] != '\0' ? error_.data() : curl_easy_strerror(code), {}, sent > 0};
+  }
+  long status = 0;
+  curl_easy_getinfo(handle_, CURLINFO_RESPONSE_CODE, &status);
+  Response response{static_cast<int>(status), std::move(body_)};
+  for (curl_header* field = nullptr;
+       (field = curl_easy_nextheader(handle_, CURLH_HEADER, -1, field)) != nullptr;) {
+    response.fields[Lower(field->name)] = field->value;
+  }
+  return response;
+}
+
+}  // namespace
+
+class Fetcher::Transfers {
+ public:
+  struct Job {
+    std::unique_ptr<Transfer> transfer;
+    std::function<void(Response)> then;
+  };
+
+  Transfers() {
+    StartCurl();
+    multi_ = curl_multi_init();
+    curl_multi_setopt(multi_, CURLMOPT_MAX_HOST_CONNECTIONS, kConnectionsToAHost);
+    curl_multi_setopt(multi_, CURLMOPT_MAXCONNECTS, 2 * kConnectionsToAHost);
+    thread_ = std::jthread([this](const std::stop_token& stop) { Run(stop); });
+  }
+  ~Transfers() {
+    thread_.request_stop();
+    curl_multi_wakeup(multi_);
+    thread_.join();
+    for (const auto& [handle, job] : running_) {
+      curl_multi_remove_handle(multi_, handle);
+    }
+    running_.clear();
+    curl_multi_cleanup(multi_);
+  }
+  Transfers(const Transfers&) = delete;
+  Transfers& operator=(const Transfers&) = delete;
+
+  void Add(Job&& job) {
+    const std::lock_guard lock(mutex_);
+    arrived_.push_back(std::move(job));
+    if (arrived_.size() == 1) {
+      curl_multi_wakeup(multi_);
+    }
+  }
+
+ private:
+  std::vector<Job> TakeArrived() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(arrived_, {});
+  }
+
+  void Run(const std::stop_token& stop) {
+    while (!stop.stop_requested()) {
+      for (Job& job : TakeArrived()) {
+        CURL* handle = job.transfer->handle();
+        curl_multi_add_handle(multi_, handle);
+        running_.emplace(handle, std::move(job));
+      }
+      int count = 0;
+      curl_multi_perform(multi_, &count);
+      while (const CURLMsg* message = curl_multi_info_read(multi_, &count)) {
+        const auto ended = running_.extract(message->easy_handle);
+        Response response = ended.mapped().transfer->Finish(message->data.result);
+        curl_multi_remove_handle(multi_, ended.key());
+        ended.mapped().then(std::move(response));
+      }
+      curl_multi_poll(multi_, nullptr, 0, 1000, nullptr);
+    }
+  }
+
+  CURLM* multi_ = nullptr;
+  std::map<CURL*, Job> running_;  // of the thread
+  std::mutex mutex_;
+  std::vector<Job> arrived_;
+  std::jthread thread_;
+};
+
+Fetcher::Fetcher() : transfers_(std::make_unique<Transfers>()) {}
+Fetcher::~Fetcher() = default;
+
+void Fetcher::Fetch(Request request, std::function<void(Response)> then) {
+  transfers_->Add({std::make_unique<Transfer>(std::move(request)), std::move(then)});
+}
+
+Response FetchNow(Request request) {
+  StartCurl();
+  Transfer transfer(std::move(request));
+  return transfer.Finish(curl_easy_perform(transfer.handle()));
+}
+
+bool LooksLikeUrl(const std::string& text) {
+  return text.find("://") != std::string::npos;
+}
+
+Result<std::string> HostOf(const std::string& url, const std::string& field) {
+  const std::unique_ptr<CURLU, void (*)(CURLU*)> parts(curl_url(), curl_url_cleanup);
+  const std::string scheme = Lower(url.substr(0, url.find("://")));
+  char* host = nullptr;
+  if ((scheme != "http" && scheme != "https") ||
+      curl_url_set(parts.get(), CURLUPART_URL, url.c_str(), 0) != CURLUE_OK ||
+      curl_url_get(parts.get(), CURLUPART_HOST, &host, 0) != CURLUE_OK) {
+    return InvalidArgument(field, "http://HOST:PORT or https://HOST:PORT",
+                           field + " \"" + url + "\" is not a URL of http or https");
+  }
+  const std::unique_ptr<char, void (*)(void*)> owned(host, curl_free);
+  return Lower(host);
+}
+
+std::string Escaped(const std::string& text) {
+  const std::unique_ptr<char, void (*)(void*)> escaped(
+      curl_easy_escape(nullptr, text.c_str(), static_cast<int>(text.size())), curl_free);
+  return escaped.get();
+}
+
+}  // namespace holdfast::fetch

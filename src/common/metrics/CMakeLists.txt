@@ -1,0 +1,4 @@
+holdfast_module(metrics
+  SOURCES metric_families.cc
+  DEPS base
+  LIBS PkgConfig::prometheus)

@@ -1,0 +1,184 @@
+#include "common/net/connection_limiter.h"
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <cerrno>
+#include <map>
+#include <mutex>
+#include <system_error>
+#include <utility>
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "common/base/check.h"
+#include "common/base/log.h"
+#include "common/base/log_throttle.h"
+#include "common/net/descriptors.h"
+
+namespace holdfast::net {
+namespace {
+
+// What a program has open before its first client: standard streams, event loops, listeners.
+constexpr std::size_t kStartupDescriptors = 16;
+
+// Gives the connection a number below `ceiling` if one is free.
+bool MoveBelow(int ceiling, int& descriptor) {
+  if (descriptor < ceiling) {
+    return true;
+  }
+  const int lowest = fcntl(descriptor, F_DUPFD_CLOEXEC, 0);
+  if (lowest >= 0) {
+    close(std::max(lowest, descriptor));
+    descriptor = std::min(lowest, descriptor);
+  }
+  return descriptor < ceiling;
+}
+
+}  // namespace
+
+struct ConnectionLimiter::Counters {
+  std::atomic<std::uint64_t> over_limit{0};
+  std::atomic<std::uint64_t> out_of_descriptors{0};
+  std::atomic<std::uint64_t> timed_out{0};
+  log::Throttle refusal_log;
+  log::Throttle timeout_log;
+};
+
+struct ConnectionLimiter::Registry {
+  static Registry& Get() {
+    // Never destroyed, because threads may still accept while the process exits.
+    static auto* const registry = new Registry();
+    return *registry;
+  }
+
+  Counters& Find(const std::string& listener) {
+    const std::lock_guard lock(mutex);
+    return by_listener[listener];
+  }
+
+  std::mutex mutex;
+  std::map<std::string, Counters> by_listener;
+};
+
+ConnectionLimiter::ConnectionLimiter(Options options)
+    : options_(std::move(options)), counters_(Registry::Get().Find(options_.listener)) {
+  HF_CHECK(options_.descriptors_per_connection >= 1, "a connection has a descriptor");
+  HF_CHECK(options_.count_open || MaxConnections() == std::numeric_limits<std::size_t>::max(),
+           "a limit on connections needs their count");
+}
+
+ConnectionLimiter::Accepted ConnectionLimiter::Accept(int listening_socket) const {
+  const int descriptor = accept4(listening_socket, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+  if (descriptor >= 0) {
+    return {.descriptor = Admit(descriptor)};
+  }
+  const int error = errno;
+  if (error == EAGAIN || error == EINTR || error == ECONNABORTED) {
+    return {};
+  }
+  ++counters_.out_of_descriptors;
+  if (counters_.refusal_log.Allow()) {
+    log::Warning("cannot accept connections, will retry listener={} error=\"{}\"",
+                 options_.listener, std::generic_category().message(error));
+  }
+  CloseIdle();
+  return {.retry_later = true};
+}
+
+int ConnectionLimiter::Admit(int descriptor) const {
+  if (IsFull() && (!CloseIdle() || IsFull())) {
+    Refuse(descriptor, fmt::format("too many connections, the limit is {}", MaxConnections()));
+    return -1;
+  }
+  const int ceiling = DescriptorCeiling(options_.priority);
+  if (MoveBelow(ceiling, descriptor) || (CloseIdle() && MoveBelow(ceiling, descriptor))) {
+    return descriptor;
+  }
+  ++counters_.out_of_descriptors;
+  SendRefusal(descriptor,
+              fmt::format("too many connections, the process is limited to {} file descriptors",
+                          DescriptorLimit()));
+  return -1;
+}
+
+void ConnectionLimiter::Refuse(int descriptor, const std::string& reason) const {
+  ++counters_.over_limit;
+  SendRefusal(descriptor, reason);
+}
+
+void ConnectionLimiter::RecordTimeout(const char* waiting_for) const {
+  const std::uint64_t total = ++counters_.timed_out;
+  if (counters_.timeout_log.Allow()) {
+    log::Warning("closed a connection that timed out listener={} waiting_for=\"{}\" total={}",
+                 options_.listener, waiting_for, total);
+  }
+}
+
+int ConnectionLimiter::DescriptorCeiling(Priority priority) {
+  const std::size_t reserve = ReservedDescriptors();
+  return static_cast<int>(DescriptorLimit() - reserve +
+                          reserve * static_cast<std::size_t>(priority) / 8);
+}
+
+std::size_t ConnectionLimiter::MaxConnections() const {
+  if (options_.descriptors_per_connection == 1) {
+    return options_.max_connections;  // The ceiling on descriptor numbers does the rest.
+  }
+  const auto ceiling = static_cast<std::size_t>(DescriptorCeiling(options_.priority));
+  const std::size_t available = ceiling - std::min(ceiling, kStartupDescriptors);
+  return std::min(options_.max_connections, available / options_.descriptors_per_connection);
+}
+
+bool ConnectionLimiter::IsFull() const {
+  return options_.count_open && options_.count_open() >= MaxConnections();
+}
+
+bool ConnectionLimiter::CloseIdle() const {
+  return options_.close_idle && options_.close_idle();
+}
+
+void ConnectionLimiter::SendRefusal(int descriptor, const std::string& reason) const {
+  if (counters_.refusal_log.Allow()) {
+    log::Warning("refused a connection listener={} reason=\"{}\" total={}", options_.listener,
+                 reason, counters_.over_limit + counters_.out_of_descriptors);
+  }
+  const std::string bytes = options_.refusal ? options_.refusal(reason) : std::string();
+  if (!bytes.empty()) {
+    send(descriptor, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+    shutdown(descriptor, SHUT_WR);
+    // Closing a socket with unread bytes resets it, and the client might then lose the refusal.
+    std::array<char, std::size_t{16} << 10U> request{};
+    recv(descriptor, request.data(), request.size(), MSG_DONTWAIT);
+  }
+  close(descriptor);
+}
+
+std::string ConnectionLimiter::Metrics(std::string_view prefix) {
+  const std::string refused = fmt::format("{}connections_refused_total", prefix);
+  const std::string timed_out = fmt::format("{}connections_timed_out_total", prefix);
+  std::string refusals = fmt::format(
+      "# HELP {0} Connections refused at a configured limit or for lack of descriptors.\n"
+      "# TYPE {0} counter\n",
+      refused);
+  std::string timeouts = fmt::format(
+      "# HELP {0} Connections closed because they were too slow or did not authenticate.\n"
+      "# TYPE {0} counter\n",
+      timed_out);
+  Registry& registry = Registry::Get();
+  const std::lock_guard lock(registry.mutex);
+  for (const auto& [listener, counters] : registry.by_listener) {
+    refusals += fmt::format(
+        "{0}{{listener=\"{1}\",reason=\"limit\"}} {2}\n"
+        "{0}{{listener=\"{1}\",reason=\"descriptors\"}} {3}\n",
+        refused, listener, counters.over_limit.load(), counters.out_of_descriptors.load());
+    timeouts +=
+        fmt::format("{}{{listener=\"{}\"}} {}\n", timed_out, listener, counters.timed_out.load());
+  }
+  return refusals + timeouts;
+}
+
+}  // namespace holdfast::net

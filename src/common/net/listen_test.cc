@@ -1,0 +1,19 @@
+#include "common/net/listen.h"
+
+#include <gtest/gtest.h>
+
+namespace holdfast::net {
+namespace {
+
+TEST(Listen, KnowsLoopback) {
+  for (const char* loopback : {"127.0.0.1:1", "127.3.2.1:0", "localhost:7420", "[::1]:7420"}) {
+    EXPECT_TRUE(IsLoopback(loopback)) << loopback;
+  }
+  for (const char* reachable : {"0.0.0.0:1", "[::]:1", "10.0.0.1:1", "127.example.com:1",
+                                "127.0.0.1.example.com:1", "localhost.example.com:1", "*:1"}) {
+    EXPECT_FALSE(IsLoopback(reachable)) << reachable;
+  }
+}
+
+}  // namespace
+}  // namespace holdfast::net

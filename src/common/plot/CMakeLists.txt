@@ -1,0 +1,4 @@
+holdfast_module(plot
+  SOURCES svg.cc
+  LIBS fmt::fmt
+  TESTS svg_test.cc)

@@ -1,0 +1,105 @@
+#include "common/process/free_port.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <mutex>
+#include <random>
+#include <string>
+
+#include <arpa/inet.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+namespace holdfast::bench {
+namespace {
+
+constexpr std::size_t kClaimsMax = 256;
+
+// The descriptor; -1 if the address is taken.
+template <typename Address>
+int BoundTo(int family, const Address& address, std::size_t size) {
+  const int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (fd >= 0 &&
+      bind(fd, reinterpret_cast<const sockaddr*>(&address), static_cast<socklen_t>(size)) != 0) {
+    close(fd);
+    return -1;
+  }
+  return fd;
+}
+
+int Claim(int port) {
+  const std::string name = "holdfast-port-" + std::to_string(port);
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  name.copy(&address.sun_path[1], name.size());  // behind a zero: abstract, see unix(7)
+  return BoundTo(AF_UNIX, address, offsetof(sockaddr_un, sun_path) + 1 + name.size());
+}
+
+sockaddr_in OnLoopback(int port) {
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(static_cast<std::uint16_t>(port));
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  return address;
+}
+
+bool CanBind(int port) {
+  const sockaddr_in address = OnLoopback(port);
+  const int fd = BoundTo(AF_INET, address, sizeof address);
+  return fd >= 0 && close(fd) == 0;
+}
+
+void Keep(int claim) {
+  static std::mutex mutex;
+  static std::deque<int> claims;
+  const std::lock_guard lock(mutex);
+  claims.push_back(claim);
+  if (claims.size() > kClaimsMax) {
+    close(claims.front());
+    claims.pop_front();
+  }
+}
+
+}  // namespace
+
+Result<int> FreePort() {
+  std::random_device seed;
+  std::uniform_int_distribution<int> any(20'000, 32'000);
+  for (int attempt = 0; attempt < 200; ++attempt) {
+    const int port = any(seed);
+    if (const int claim = Claim(port); claim >= 0) {
+      if (CanBind(port)) {
+        Keep(claim);
+        return port;
+      }
+      close(claim);
+    }
+  }
+  return Error{ErrorCode::kUnavailable, "no free port between 20000 and 32000", {}, {}};
+}
+
+Result<std::vector<int>> FreePorts(int count) {
+  std::vector<int> ports;
+  while (static_cast<int>(ports.size()) < count) {
+    const Result<int> port = FreePort();
+    if (!port.ok()) {
+      return port.error();
+    }
+    ports.push_back(*port);
+  }
+  return ports;
+}
+
+bool Listens(int port) {
+  const sockaddr_in address = OnLoopback(port);
+  const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const bool accepted =
+      connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
+  close(fd);
+  return accepted;
+}
+
+}  // namespace holdfast::bench

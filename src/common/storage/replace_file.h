@@ -1,0 +1,26 @@
+// Small files that always have one whole text, also when the machine fails while it changes.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "common/storage/file_system.h"
+
+namespace holdfast::storage {
+
+// How far ReplaceFile got, for a caller that continues after a failure.
+struct ReplaceProgress {
+  // The new file, still open. It is set once it has taken the place of the old one.
+  std::unique_ptr<File> file;
+  // Whether the error is that of a sync, after which the content of the disk is unknown.
+  bool sync_failed = false;
+};
+
+// `path`, in `directory`, has the new text when this returns. It is written to the file `temporary`
+// first; `text` is asked when that exists. A `temporary` that an earlier process left is removed.
+Status ReplaceFile(FileSystem& files, const std::string& directory, const std::string& path,
+                   const std::string& temporary, const std::function<Result<std::string>()>& text,
+                   ReplaceProgress* progress = nullptr);
+
+}  // namespace holdfast::storage

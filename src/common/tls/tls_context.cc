@@ -1,0 +1,146 @@
+#include "common/tls/tls_context.h"
+
+#include <utility>
+
+#include <boost/asio/buffer.hpp>
+#include <boost/asio/ssl/context.hpp>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+
+#include "common/base/text_file.h"
+
+namespace holdfast::rpc {
+namespace {
+
+namespace ssl = boost::asio::ssl;
+using boost::system::error_code;
+
+Error BadPem(const std::string& option, const std::string& path, const error_code& error) {
+  return InvalidArgument(option, "a PEM file that OpenSSL takes",
+                         option + ": " + path + ": " + error.message());
+}
+
+void Restrict(ssl::context& context) {
+  error_code error;
+  context.set_options(ssl::context::default_workarounds | ssl::context::no_sslv2 |
+                          ssl::context::no_sslv3 | ssl::context::no_tlsv1 |
+                          ssl::context::no_tlsv1_1,
+                      error);
+}
+
+// Whoever connects must have a certificate of this CA.
+void RequireClients(ssl::context& context) {
+  error_code error;
+  context.set_verify_mode(ssl::verify_peer | ssl::verify_fail_if_no_peer_cert, error);
+  // Sessions of TLS are not resumed, so that each handshake verifies.
+  SSL_CTX_set_session_cache_mode(context.native_handle(), SSL_SESS_CACHE_OFF);
+  SSL_CTX_set_options(context.native_handle(), SSL_OP_NO_TICKET);
+}
+
+}  // namespace
+
+void TlsContextDeleter::operator()(ssl::context* context) const {
+  delete context;
+}
+
+namespace {
+
+Status ReadPem(const std::string& option, const std::string& path, std::string& text) {
+  if (path.empty()) {
+    return {};
+  }
+  Result<std::string> read = ReadTextFile(path);
+  if (!read.ok() || read->find("-----BEGIN ") == std::string::npos) {
+    return InvalidArgument(
+        option, "a readable PEM file",
+        option + ": " + (read.ok() ? path + " is not a PEM file" : read.error().message));
+  }
+  text = std::move(*read);
+  return {};
+}
+
+// Whether they fit each other is seen when they are used.
+Result<TlsContext> UsePems(const rpc::Pems& pems, const rpc::TlsFiles& files,
+                           const std::string& section, const std::string& ca_name) {
+  TlsContext context(new ssl::context(ssl::context::tls));
+  Restrict(*context);
+  error_code error;
+  if (!pems.certificate.empty()) {
+    context->use_certificate_chain(boost::asio::buffer(pems.certificate), error);
+    if (error) {
+      return BadPem(section + ".cert", files.certificate, error);
+    }
+    context->use_private_key(boost::asio::buffer(pems.key), ssl::context::pem, error);
+    if (error) {  // also if it is that of another certificate
+      return BadPem(section + ".key", files.key, error);
+    }
+  }
+  if (!pems.ca.empty()) {
+    context->add_certificate_authority(boost::asio::buffer(pems.ca), error);
+    if (error) {
+      return BadPem(section + "." + ca_name, files.ca, error);
+    }
+    RequireClients(*context);
+  }
+  return context;
+}
+
+Result<rpc::Pems> ReadPems(const rpc::TlsFiles& files, const std::string& section,
+                           const std::string& ca_name) {
+  rpc::Pems pems;
+  for (const Status& read : {ReadPem(section + ".cert", files.certificate, pems.certificate),
+                             ReadPem(section + ".key", files.key, pems.key),
+                             ReadPem(section + "." + ca_name, files.ca, pems.ca)}) {
+    if (!read.ok()) {
+      return read.error();
+    }
+  }
+  return pems;
+}
+
+}  // namespace
+
+Result<TlsContext> MakeTlsContext(const rpc::TlsFiles& files, const std::string& section,
+                                  const std::string& ca_name) {
+  const Result<rpc::Pems> pems = ReadPems(files, section, ca_name);
+  return pems.ok() ? UsePems(*pems, files, section, ca_name) : Result<TlsContext>(pems.error());
+}
+
+Result<rpc::Pems> ReadTlsFiles(const rpc::TlsFiles& files, const std::string& section,
+                               const std::string& ca_name) {
+  Result<rpc::Pems> pems = ReadPems(files, section, ca_name);
+  if (pems.ok()) {
+    const Result<TlsContext> used = UsePems(*pems, files, section, ca_name);
+    if (!used.ok()) {
+      return used.error();
+    }
+  }
+  return pems;
+}
+
+Status CheckTlsFiles(const rpc::TlsFiles& files, const std::string& section,
+                     const std::string& ca_name) {
+  const Result<rpc::Pems> read = ReadTlsFiles(files, section, ca_name);
+  return read.ok() ? Status() : Status(read.error());
+}
+
+std::optional<Duration> LifeLeft(const std::string& certificate_path) {
+  std::string pem;
+  if (!ReadPem("", certificate_path, pem).ok() || pem.empty()) {
+    return std::nullopt;
+  }
+  BIO* memory = BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size()));
+  X509* certificate = PEM_read_bio_X509(memory, nullptr, nullptr, nullptr);
+  BIO_free(memory);
+  if (certificate == nullptr) {
+    return std::nullopt;
+  }
+  int days = 0;
+  int seconds = 0;
+  const bool known = ASN1_TIME_diff(&days, &seconds, nullptr, X509_get0_notAfter(certificate)) == 1;
+  X509_free(certificate);
+  constexpr std::int64_t kDay = 86'400;
+  return known ? std::optional<Duration>(Seconds(days * kDay + seconds)) : std::nullopt;
+}
+
+}  // namespace holdfast::rpc

@@ -1,0 +1,36 @@
+// TLS files as OpenSSL sees them: the context of the HTTP listener, whether files fit together, and
+// when a certificate ends.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "common/base/time.h"
+#include "common/tls/listener_keys.h"
+#include "common/tls/tls_files.h"
+#include "holdfast/result.h"
+
+namespace boost::asio::ssl {
+class context;
+}
+namespace holdfast::rpc {
+
+struct TlsContextDeleter {
+  void operator()(boost::asio::ssl::context* context) const;
+};
+using TlsContext = std::unique_ptr<boost::asio::ssl::context, TlsContextDeleter>;
+
+// With a CA, clients must have a certificate that it signed. kInvalidArgument names the option
+// whose file cannot be used: `section` and "cert", "key" or `ca_name`.
+Result<TlsContext> MakeTlsContext(const rpc::TlsFiles& files, const std::string& section = "tls",
+                                  const std::string& ca_name = "client_ca");
+// The same check, for the listeners of gRPC. All empty without a certificate.
+Result<rpc::Pems> ReadTlsFiles(const rpc::TlsFiles& files, const std::string& section = "tls",
+                               const std::string& ca_name = "client_ca");
+Status CheckTlsFiles(const rpc::TlsFiles& files, const std::string& section,
+                     const std::string& ca_name = "ca");
+// From now on, of the first certificate in the file; nothing: it cannot be read.
+std::optional<Duration> LifeLeft(const std::string& certificate_path);
+
+}  // namespace holdfast::rpc

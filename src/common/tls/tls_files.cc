@@ -1,0 +1,40 @@
+#include "common/tls/tls_files.h"
+
+#include <grpcpp/security/credentials.h>
+#include <grpcpp/security/tls_certificate_provider.h>
+#include <grpcpp/security/tls_credentials_options.h>
+
+namespace holdfast::rpc {
+namespace {
+
+using grpc::experimental::FileWatcherCertificateProvider;
+
+constexpr unsigned kLookEvery = 10;  // seconds
+
+std::shared_ptr<FileWatcherCertificateProvider> Watch(const TlsFiles& files) {
+  return std::make_shared<FileWatcherCertificateProvider>(files.key, files.certificate, files.ca,
+                                                          kLookEvery);
+}
+
+void WatchWhatIsThere(const TlsFiles& files, grpc::experimental::TlsCredentialsOptions& options) {
+  if (!files.certificate.empty()) {
+    options.watch_identity_key_cert_pairs();
+  }
+  if (!files.ca.empty()) {
+    options.watch_root_certs();
+  }
+}
+
+}  // namespace
+
+std::shared_ptr<grpc::ChannelCredentials> ChannelCredentialsOf(const TlsFiles& files) {
+  if (files.certificate.empty() && files.ca.empty()) {
+    return grpc::SslCredentials({});
+  }
+  grpc::experimental::TlsChannelCredentialsOptions options;
+  options.set_certificate_provider(Watch(files));
+  WatchWhatIsThere(files, options);
+  return grpc::experimental::TlsCredentials(options);
+}
+
+}  // namespace holdfast::rpc

@@ -1,0 +1,149 @@
+#include "dynamodb/items/check.h"
+
+#include <memory>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "dynamodb/items/derived.h"
+#include "dynamodb/items/keys.h"
+#include "dynamodb/items/layout.h"
+#include "dynamodb/items/tables.h"
+#include "dynamodb/values/codec.h"
+
+namespace holdfast::items {
+namespace {
+
+class Checker {
+ public:
+  Checker(const keyspace::View& view, std::size_t findings_max)
+      : view_(view), findings_max_(findings_max) {}
+
+  Result<Checked> Run() {
+    const std::string mark(1, kTableMark);
+    const std::unique_ptr<keyspace::Cursor> cursor = view_.NewCursor();
+    for (cursor->SeekAtLeast(mark); cursor->valid() && cursor->key().substr(0, 1) == mark;
+         cursor->Next()) {
+      const Result<Table> table = DecodeTable(cursor->value());
+      if (!table.ok()) {
+        return table.error();
+      }
+      ++checked_.tables;
+      CheckTable(*table);
+    }
+    if (!cursor->status().ok()) {
+      return cursor->status().error();
+    }
+    return std::move(checked_);
+  }
+
+ private:
+  void CheckTable(const Table& table) {
+    Sizes found;
+    std::int64_t ends = 0;
+    const std::string base = ItemsOf(table.id);
+    const std::unique_ptr<keyspace::Cursor> cursor = view_.NewCursor();
+    for (cursor->SeekAtLeast(base); cursor->valid() && cursor->key().substr(0, base.size()) == base;
+         cursor->Next()) {
+      ++checked_.items;
+      const std::optional<values::Map> item = values::Decode(cursor->value());
+      if (!item.has_value()) {
+        Report("{}: an item is damaged", table.name);
+        continue;
+      }
+      if (std::holds_alternative<Fault>(PlaceOfItem(table, *item)) ||
+          PlaceOfStored(table, *item) != cursor->key()) {
+        Report("{}: an item lies under the key of another one", table.name);
+        continue;
+      }
+      Add(found[0], *item);
+      for (const Index& index : table.indexes) {
+        if (index.state == State::kActive) {
+          CheckEntry(table, index, *item, found[index.id]);
+        }
+      }
+      if (!table.expiry_attribute.empty() && ExpiryOf(table, *item).has_value()) {
+        ++ends;
+        if (table.expiry_filled) {
+          Expect(ExpiryKey(table, *ExpiryOf(table, *item), *item), {}, table.name, "time to live");
+        }
+      }
+    }
+    CheckSizes(table, found);
+    if (table.expiry_filled && !table.expiry_attribute.empty() &&
+        CountOf(ExpiriesOf(table.id, table.expiry_id)) != ends) {
+      Report("{}: there are times to live without an item", table.name);
+    }
+  }
+
+  static void Add(Size& size, const values::Map& item) {
+    ++size.count;
+    size.bytes += static_cast<std::int64_t>(values::SizeOf(item));
+  }
+
+  void CheckEntry(const Table& table, const Index& index, const values::Map& item, Size& size) {
+    if (!IsIn(index, item)) {
+      return;
+    }
+    ++checked_.entries;
+    const values::Map projection = ProjectionOf(table, index, item);
+    Add(size, projection);
+    Expect(PlaceOfEntry(table, index, item), values::Encode(projection), table.name, index.name);
+  }
+
+  void Expect(const std::string& key, const std::string& value, const std::string& table,
+              const std::string& where) {
+    const Result<std::optional<std::string>> stored = view_.Get(key);
+    if (!stored.ok() || *stored != value) {
+      Report("{}: an item is not as it is in {}", table, where);
+    }
+  }
+
+  void CheckSizes(const Table& table, const Sizes& found) {
+    const Result<std::optional<std::string>> bytes = view_.Get(CountsKey(table.id));
+    Sizes stored = bytes.ok() && bytes->has_value() ? DecodeSizes(**bytes) : Sizes();
+    for (const auto& [id, size] : found) {
+      if (stored[id].count != size.count || stored[id].bytes != size.bytes) {
+        Report("{}: {} items of {} bytes are counted as {} of {}", table.name, size.count,
+               size.bytes, stored[id].count, stored[id].bytes);
+      }
+    }
+    for (const Index& index : table.indexes) {
+      const auto size = found.find(index.id);
+      const std::int64_t expected = size == found.end() ? 0 : size->second.count;
+      if (index.state == State::kActive && CountOf(EntriesOf(table.id, index.id)) != expected) {
+        Report("{}: index {} has entries without an item", table.name, index.name);
+      }
+    }
+  }
+
+  std::int64_t CountOf(const std::string& base) const {
+    std::int64_t count = 0;
+    const std::unique_ptr<keyspace::Cursor> cursor = view_.NewCursor();
+    for (cursor->SeekAtLeast(base); cursor->valid() && cursor->key().substr(0, base.size()) == base;
+         cursor->Next()) {
+      ++count;
+    }
+    return count;
+  }
+
+  template <typename... T>
+  void Report(fmt::format_string<T...> text, T&&... arguments) {
+    if (checked_.findings.size() < findings_max_) {
+      checked_.findings.push_back(fmt::format(text, std::forward<T>(arguments)...));
+    }
+  }
+
+  const keyspace::View& view_;
+  const std::size_t findings_max_;
+  Checked checked_;
+};
+
+}  // namespace
+
+Result<Checked> CheckAll(const keyspace::Keyspace& keyspace, std::size_t findings_max) {
+  const std::unique_ptr<keyspace::View> view = keyspace.Look();
+  return Checker(*view, findings_max).Run();
+}
+
+}  // namespace holdfast::items

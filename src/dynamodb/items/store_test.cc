@@ -1,0 +1,166 @@
+#include "dynamodb/items/store.h"
+
+#include <string>
+#include <vector>
+
+#include "dynamodb/items/test_store.h"
+
+namespace holdfast::items {
+namespace {
+
+using values::Map;
+using values::Number;
+using values::String;
+
+class Writes : public StoreTest {
+ protected:
+  Writes() { Make(TableWith("t")); }
+};
+
+TEST_F(Writes, WhatIsCommittedIsThereAfterACrash) {
+  PutItem("t", {{"p", String("a")}, {"x", Number(1)}});
+  Commit();
+  PutItem("t", {{"p", String("b")}});
+  Reopen();
+  EXPECT_EQ(GetItem("t", {{"p", String("a")}}), (Map{{"p", String("a")}, {"x", Number(1)}}));
+  EXPECT_EQ(GetItem("t", {{"p", String("b")}}), std::nullopt);
+}
+
+TEST_F(Writes, RequestsOfOneTurnSeeEachOther) {
+  const Update increment{
+      "t", {{"p", String("a")}}, ParsedUpdate("ADD x :one", {{":one", Number(1)}}), {}};
+  for (int i = 0; i < 10; ++i) {
+    Good(store_->Write(increment));
+  }
+  EXPECT_EQ(GetItem("t", {{"p", String("a")}}), std::nullopt);  // readers do not
+  Commit();
+  EXPECT_EQ(GetItem("t", {{"p", String("a")}}), (Map{{"p", String("a")}, {"x", Number(10)}}));
+}
+
+TEST_F(Writes, AFailedConditionShowsTheItem) {
+  PutItem("t", {{"p", String("a")}, {"x", Number(1)}});
+  const Refused refused =
+      Bad(store_->Write(Delete{"t", {{"p", String("a")}}, Parsed("x = :v", {{":v", Number(2)}})}));
+  EXPECT_EQ(refused.why, Refusal::kConditionFailed);
+  EXPECT_EQ(refused.message, "The conditional request failed");
+  EXPECT_EQ(refused.item, (Map{{"p", String("a")}, {"x", Number(1)}}));
+}
+
+TEST_F(Writes, RemovingFromNothingMakesNothing) {
+  Good(store_->Write(Update{"t", {{"p", String("a")}}, ParsedUpdate("REMOVE x"), {}}));
+  Commit();
+  EXPECT_EQ(GetItem("t", {{"p", String("a")}}), std::nullopt);
+  Good(store_->Write(Update{"t", {{"p", String("a")}}, {}, {}}));
+  Commit();
+  EXPECT_EQ(GetItem("t", {{"p", String("a")}}), (Map{{"p", String("a")}}));
+}
+
+TEST_F(Writes, KeysThatDoNotFitAreRefused) {
+  const auto message = [this](const Action& action) { return Bad(store_->Write(action)).message; };
+  EXPECT_EQ(message(Put{"t", {{"x", Number(1)}}, {}}),
+            "One or more parameter values were invalid: Missing the key p in the item");
+  EXPECT_EQ(
+      message(Put{"t", {{"p", Number(1)}}, {}}),
+      "One or more parameter values were invalid: Type mismatch for key p expected: S actual: N");
+  EXPECT_EQ(message(Put{"t", {{"p", String("")}}, {}}),
+            "One or more parameter values are not valid. The AttributeValue for a key attribute "
+            "cannot contain an "
+            "empty string value. Key: p");
+  EXPECT_EQ(message(Delete{"t", {{"q", String("a")}}, {}}),
+            "The provided key element does not match the schema");
+  EXPECT_EQ(message(Update{"t", {{"p", String("a")}}, ParsedUpdate("REMOVE p"), {}}),
+            "One or more parameter values were invalid: Cannot update attribute p. This attribute "
+            "is part of the key");
+  EXPECT_EQ(message(Put{"t", {{"p", String("a")}, {"x", String(std::string(409'600, 'x'))}}, {}}),
+            "Item size has exceeded the maximum allowed size");
+  EXPECT_EQ(Bad(store_->Write(Put{"u", {{"p", String("a")}}, {}})).why, Refusal::kNotFound);
+}
+
+TEST_F(Writes, CapacityIsByBegunKilobytes) {
+  const auto units = [this](const Action& action) {
+    return Good(store_->Write(action)).consumed.total() / 2;
+  };
+  const Map big{{"p", String("a")}, {"x", String(std::string(3000, 'x'))}};
+  EXPECT_EQ(units(Put{"t", big, {}}), 3);
+  EXPECT_EQ(units(Put{"t", {{"p", String("a")}}, {}}), 3);  // the larger of before and after
+  EXPECT_EQ(units(Delete{"t", {{"p", String("a")}}, {}}), 1);
+  EXPECT_EQ(units(Delete{"t", {{"p", String("a")}}, {}}), 1);
+}
+
+TEST_F(Writes, AllIsAsNewAfterClear) {
+  PutItem("t", {{"p", String("a")}});
+  Commit();
+  ASSERT_TRUE(store_->Clear().ok());
+  EXPECT_TRUE(store_->Read().TableNames().empty());
+  Make(TableWith("t"));
+  EXPECT_EQ(GetItem("t", {{"p", String("a")}}), std::nullopt);
+}
+
+TEST_F(Writes, TablesKnowTheirSize) {
+  PutItem("t", {{"p", String("a")}, {"x", String("1234")}});
+  PutItem("t", {{"p", String("b")}});
+  PutItem("t", {{"p", String("b")}});
+  Commit();
+  Reopen();
+  EXPECT_EQ(store_->Read().FindTable("t")->count, 2);
+  EXPECT_EQ(store_->Read().FindTable("t")->bytes, 2 + 5 + 2);
+  Good(store_->DeleteTable("t"));
+  Commit();
+  DoChores();
+  Make(TableWith("t"));
+  EXPECT_EQ(store_->Read().FindTable("t")->count, 0);
+  EXPECT_EQ(GetItem("t", {{"p", String("a")}}), std::nullopt);
+}
+
+// ---- Time to live
+
+TEST_F(Writes, ItemsEndWhenTheirTimeIsOver) {
+  PutItem("t", {{"p", String("old")}, {"end", Number(1'800'000'010)}});
+  Commit();
+  Good(store_->ChangeTable({.table = "t", .expiry_attribute = "end"}));
+  PutItem("t", {{"p", String("new")}, {"end", Number(1'800'000'020)}});
+  PutItem("t", {{"p", String("moved")}, {"end", Number(1'800'000'010)}});
+  PutItem("t", {{"p", String("moved")}, {"end", Number(1'800'000'099)}});
+  PutItem("t", {{"p", String("text")}, {"end", String("1")}});
+  PutItem("t", {{"p", String("mistake")}, {"end", Number(12)}});  // of 1970
+  Commit();
+  const auto left = [this](std::int64_t seconds) {
+    DoChores(kNoon + Seconds(seconds));
+    std::vector<std::string> names;
+    for (const char* name : {"old", "new", "moved", "text", "mistake"}) {
+      if (GetItem("t", {{"p", String(name)}}).has_value()) {
+        names.emplace_back(name);
+      }
+    }
+    return names;
+  };
+  using Names = std::vector<std::string>;
+  EXPECT_EQ(left(5), (Names{"old", "new", "moved", "text", "mistake"}));
+  EXPECT_EQ(left(15), (Names{"new", "moved", "text", "mistake"}));
+  EXPECT_EQ(left(25), (Names{"moved", "text", "mistake"}));
+  Good(store_->ChangeTable({.table = "t", .expiry_attribute = ""}));
+  Commit();
+  EXPECT_EQ(left(200), (Names{"moved", "text", "mistake"}));
+  EXPECT_EQ(store_->Read().FindTable("t")->count, 3);
+}
+
+TEST_F(Writes, ItemsThatAreHeldEndLater) {
+  Good(store_->ChangeTable({.table = "t", .expiry_attribute = "end"}));
+  Transaction transaction;
+  for (int i = 0; i < 20; ++i) {
+    const Map key{{"p", String("held" + std::to_string(i))}};
+    PutItem("t", {{"p", *key.Find("p")}, {"end", Number(1'800'000'010)}});
+    transaction.actions.push_back(Delete{"t", key, {}});
+  }
+  PutItem("t", {{"p", String("other")}, {"end", Number(1'800'000'020)}});
+  Commit();
+  const std::uint64_t held = Good(store_->Hold(transaction, kNoon));
+  DoChores(kNoon + Seconds(60));
+  EXPECT_EQ(store_->Read().FindTable("t")->count, 20);
+  Good(store_->Release(held, kNoon));
+  Commit();
+  EXPECT_EQ(store_->Read().FindTable("t")->count, 0);
+}
+
+}  // namespace
+}  // namespace holdfast::items

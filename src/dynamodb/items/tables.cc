@@ -1,0 +1,254 @@
+#include "dynamodb/items/tables.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/archive.h"
+#include "dynamodb/items/layout.h"
+
+namespace holdfast::items {
+namespace {
+
+Refused NoTable() {
+  return {.why = Refusal::kNotFound, .message = "Requested resource not found"};
+}
+
+std::string EncodeFormat(std::uint32_t next_id) {
+  ByteWriter out;
+  out.PutVarint(kFormatVersion);
+  out.PutVarint(next_id);
+  return out.Take();
+}
+
+std::string EncodeSizes(const Sizes& sizes) {
+  ByteWriter out;
+  for (const auto& [index, size] : sizes) {
+    out.PutVarint(index);
+    out.PutSigned(size.count);
+    out.PutSigned(size.bytes);
+  }
+  return out.Take();
+}
+
+void DropEntries(const Table& table, std::uint32_t index, Draft& draft) {
+  draft.Put(DebrisKey(EntriesOf(table.id, index)), {});
+}
+
+void SetPair(std::vector<std::pair<std::string, std::string>>& pairs,
+             const std::pair<std::string, std::string>& pair) {
+  const auto found = std::find_if(pairs.begin(), pairs.end(),
+                                  [&pair](const auto& one) { return one.first == pair.first; });
+  if (found == pairs.end()) {
+    pairs.push_back(pair);
+  } else {
+    found->second = pair.second;
+  }
+}
+
+void ChangeExpiry(Table& table, const std::string& attribute, Draft& draft) {
+  if (table.expiry_attribute == attribute) {
+    return;
+  }
+  if (!table.expiry_attribute.empty()) {
+    draft.Put(DebrisKey(ExpiriesOf(table.id, table.expiry_id)), {});
+  }
+  table.expiry_attribute = attribute;
+  table.expiry_id = attribute.empty() ? 0 : table.next_index++;
+  table.expiry_filled = attribute.empty();
+}
+
+std::optional<Refused> ChangeIndexes(Table& table, const TableChange& change, Draft& draft) {
+  if (!change.remove.empty()) {
+    const Index* gone = table.FindIndex(change.remove);
+    if (gone == nullptr) {
+      return NoTable();
+    }
+    DropEntries(table, gone->id, draft);
+    table.indexes.erase(table.indexes.begin() + (gone - table.indexes.data()));
+  }
+  if (change.add.has_value()) {
+    Index added = *change.add;
+    if (table.FindIndex(added.name) != nullptr) {
+      return Refused{.message = "Attempting to create an index which already exists"};
+    }
+    added.id = table.next_index++;
+    added.state = State::kCreating;
+    table.indexes.push_back(std::move(added));
+  }
+  for (const auto& [name, throughput] : change.of_indexes) {
+    const auto found = std::find_if(table.indexes.begin(), table.indexes.end(),
+                                    [&name = name](const Index& one) { return one.name == name; });
+    if (found == table.indexes.end()) {
+      return NoTable();
+    }
+    found->throughput = throughput;
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+Status Tables::Load(keyspace::Keyspace& keyspace) {
+  by_name_.clear();
+  sizes_.clear();
+  next_id_ = 1;
+  const Result<std::optional<std::string>> format = keyspace.Get(FormatKey());
+  if (!format.ok()) {
+    return format.error();
+  }
+  if (!format->has_value()) {
+    return keyspace.Write({{FormatKey(), EncodeFormat(next_id_)}});
+  }
+  ByteReader in(**format);
+  if (in.Varint() != kFormatVersion) {
+    return Error{ErrorCode::kUnsupported, "the items were written by a newer build", {}, {}};
+  }
+  next_id_ = static_cast<std::uint32_t>(in.Varint());
+  if (!in.ok()) {
+    return Error{ErrorCode::kCorrupt, "the record of the format is damaged", {}, {}};
+  }
+  const std::unique_ptr<keyspace::View> view = keyspace.Look();
+  const std::unique_ptr<keyspace::Cursor> cursor = view->NewCursor();
+  const std::string mark(1, kTableMark);
+  for (cursor->SeekAtLeast(mark); cursor->valid() && cursor->key().substr(0, 1) == mark;
+       cursor->Next()) {
+    Result<Table> table = DecodeTable(cursor->value());
+    if (!table.ok()) {
+      return table.error();
+    }
+    if (const Status loaded = LoadSizes(keyspace, *table); !loaded.ok()) {
+      return loaded;
+    }
+    std::string name = table->name;
+    by_name_[std::move(name)] = std::make_shared<const Table>(std::move(*table));
+  }
+  return cursor->status();
+}
+
+Status Tables::LoadSizes(keyspace::Keyspace& keyspace, const Table& table) {
+  const Result<std::optional<std::string>> bytes = keyspace.Get(CountsKey(table.id));
+  if (!bytes.ok()) {
+    return bytes.error();
+  }
+  sizes_[table.id] = bytes->has_value() ? DecodeSizes(**bytes) : Sizes();
+  return {};
+}
+
+const Table* Tables::Find(std::string_view name) const {
+  const auto found = by_name_.find(name);
+  return found == by_name_.end() ? nullptr : found->second.get();
+}
+
+Answer<Table> Tables::Create(Table&& table, WallTime now, Draft& draft) {
+  if (Find(table.name) != nullptr) {
+    return Refused{.why = Refusal::kInUse, .message = "Table already exists: " + table.name};
+  }
+  table.id = next_id_++;
+  table.created = now;
+  for (Index& index : table.indexes) {
+    index.id = table.next_index++;
+    index.state = State::kActive;
+  }
+  draft.Put(FormatKey(), EncodeFormat(next_id_));
+  sizes_[table.id] = {};
+  Table copy = table;
+  Replace(std::move(table), draft);
+  return copy;
+}
+
+Answer<Table> Tables::Delete(const std::string& name, Draft& draft) {
+  const Table* found = Find(name);
+  if (found == nullptr) {
+    return Refused{.why = Refusal::kNotFound,
+                   .message = "Requested resource not found: Table: " + name + " not found"};
+  }
+  if (found->deletion_protected) {
+    return Refused{.message =
+                       "Resource cannot be deleted as it is currently protected against "
+                       "deletion. Disable deletion protection first."};
+  }
+  Table table = WithSizes(*found, sizes_[found->id]);
+  draft.Erase(TableKey(table.id));
+  draft.Erase(CountsKey(table.id));
+  for (const std::string& range : RangesOf(table.id)) {
+    draft.Put(DebrisKey(range), {});
+  }
+  sizes_.erase(table.id);
+  by_name_.erase(name);
+  return table;
+}
+
+Answer<Table> Tables::Change(const TableChange& change, Draft& draft) {
+  const Table* found = Find(change.table);
+  if (found == nullptr) {
+    return Refused{
+        .why = Refusal::kNotFound,
+        .message = "Requested resource not found: Table: " + change.table + " not found"};
+  }
+  Table table = *found;
+  table.pays_per_request = change.pays_per_request.value_or(table.pays_per_request);
+  table.throughput = change.throughput.value_or(table.throughput);
+  table.deletion_protected = change.deletion_protected.value_or(table.deletion_protected);
+  table.tags = change.tags.value_or(table.tags);
+  for (const auto& pair : change.remembered) {
+    SetPair(table.remembered, pair);
+  }
+  if (change.expiry_attribute.has_value()) {
+    ChangeExpiry(table, *change.expiry_attribute, draft);
+  }
+  if (std::optional<Refused> refused = ChangeIndexes(table, change, draft)) {
+    return std::move(*refused);
+  }
+  Table described = WithSizes(table, sizes_[table.id]);
+  Replace(std::move(table), draft);
+  return described;
+}
+
+void Tables::Replace(Table&& table, Draft& draft) {
+  draft.Put(TableKey(table.id), EncodeTable(table));
+  std::string name = table.name;
+  by_name_[std::move(name)] = std::make_shared<const Table>(std::move(table));
+}
+
+void Tables::Grow(const std::map<std::uint32_t, Sizes>& growth, Draft& draft) {
+  for (const auto& [id, grown] : growth) {
+    const auto table = sizes_.find(id);
+    if (table == sizes_.end()) {
+      continue;  // deleted in the same turn
+    }
+    for (const auto& [index, size] : grown) {
+      Size& sum = table->second[index];
+      sum.count += size.count;
+      sum.bytes += size.bytes;
+    }
+    draft.Put(CountsKey(id), EncodeSizes(table->second));
+  }
+}
+
+Sizes DecodeSizes(std::string_view bytes) {
+  Sizes sizes;
+  ByteReader in(bytes);
+  while (!in.AtEnd()) {
+    Size& size = sizes[static_cast<std::uint32_t>(in.Varint())];
+    size.count = in.Signed();
+    size.bytes = in.Signed();
+  }
+  return sizes;
+}
+
+Table WithSizes(const Table& table, const Sizes& sizes) {
+  Table copy = table;
+  const auto size_of = [&sizes](std::uint32_t index) {
+    const auto found = sizes.find(index);
+    return found == sizes.end() ? Size() : found->second;
+  };
+  copy.count = size_of(0).count;
+  copy.bytes = size_of(0).bytes;
+  for (Index& index : copy.indexes) {
+    index.count = size_of(index.id).count;
+    index.bytes = size_of(index.id).bytes;
+  }
+  return copy;
+}
+
+}  // namespace holdfast::items

@@ -1,0 +1,282 @@
+#include "dynamodb/keyspace/rocks_keyspace.h"
+
+#include <filesystem>
+#include <mutex>
+#include <system_error>
+
+#include <rocksdb/convenience.h>
+#include <rocksdb/db.h>
+#include <rocksdb/perf_level.h>
+#include <rocksdb/utilities/checkpoint.h>
+#include <rocksdb/write_batch.h>
+
+#include "dynamodb/keyspace/rocks_database.h"
+
+namespace holdfast::keyspace {
+namespace {
+
+rocksdb::Slice SliceOf(std::string_view text) {
+  return {text.data(), text.size()};
+}
+std::string_view TextOf(const rocksdb::Slice& slice) {
+  return {slice.data(), slice.size()};
+}
+
+Result<std::optional<std::string>> Find(rocksdb::DB& database, const rocksdb::Snapshot* snapshot,
+                                        std::string_view key) {
+  rocksdb::ReadOptions options;
+  options.snapshot = snapshot;
+  std::string value;
+  const rocksdb::Status status = database.Get(options, SliceOf(key), &value);
+  if (status.IsNotFound()) {
+    return std::optional<std::string>();
+  }
+  if (!status.ok()) {
+    return StatusOf(status).error();
+  }
+  return std::optional(std::move(value));
+}
+
+// Whoever reads keeps the database open. Null: it could not be opened again after an error.
+using Database = std::shared_ptr<rocksdb::DB>;
+
+Error NotOpen() {
+  return {ErrorCode::kUnavailable, "the data cannot be read since the disk failed", {}, {}};
+}
+
+class RocksCursor final : public Cursor {
+ public:
+  RocksCursor(Database database, const rocksdb::Snapshot* snapshot, std::string_view end = {})
+      : database_(std::move(database)), end_(end), bound_(end_) {
+    rocksdb::ReadOptions options;
+    options.iterate_upper_bound = end_.empty() ? nullptr : &bound_;
+    options.snapshot = snapshot;
+    iterator_.reset(database_->NewIterator(options));
+  }
+
+  void SeekAtLeast(std::string_view key) override { iterator_->Seek(SliceOf(key)); }
+  void SeekBelow(std::string_view key) override {
+    iterator_->SeekForPrev(SliceOf(key));
+    if (iterator_->Valid() && TextOf(iterator_->key()) == key) {
+      iterator_->Prev();
+    }
+  }
+  void Next() override { iterator_->Next(); }
+  void Previous() override { iterator_->Prev(); }
+  bool valid() const override { return iterator_->Valid(); }
+  std::string_view key() const override { return TextOf(iterator_->key()); }
+  std::string_view value() const override { return TextOf(iterator_->value()); }
+  Status status() const override { return StatusOf(iterator_->status()); }
+
+ private:
+  const Database database_;
+  const std::string end_;
+  const rocksdb::Slice bound_;
+  std::unique_ptr<rocksdb::Iterator> iterator_;
+};
+
+class RocksView final : public View {
+ public:
+  explicit RocksView(Database database)
+      : database_(std::move(database)), snapshot_(database_->GetSnapshot()) {}
+  ~RocksView() override { database_->ReleaseSnapshot(snapshot_); }
+  RocksView(const RocksView&) = delete;
+  RocksView& operator=(const RocksView&) = delete;
+
+  Result<std::optional<std::string>> Get(std::string_view key) const override {
+    return Find(*database_, snapshot_, key);
+  }
+  std::unique_ptr<Cursor> NewCursor() const override {
+    return std::make_unique<RocksCursor>(database_, snapshot_);
+  }
+  std::unique_ptr<Cursor> NewCursorBelow(std::string_view end) const override {
+    return std::make_unique<RocksCursor>(database_, snapshot_, end);
+  }
+
+ private:
+  const Database database_;
+  const rocksdb::Snapshot* const snapshot_;
+};
+
+class ClosedCursor final : public Cursor {
+ public:
+  void SeekAtLeast(std::string_view /*key*/) override {}
+  void SeekBelow(std::string_view /*key*/) override {}
+  void Next() override {}
+  void Previous() override {}
+  bool valid() const override { return false; }
+  std::string_view key() const override { return {}; }
+  std::string_view value() const override { return {}; }
+  Status status() const override { return NotOpen(); }
+};
+
+class ClosedView final : public View {
+ public:
+  Result<std::optional<std::string>> Get(std::string_view /*key*/) const override {
+    return NotOpen();
+  }
+  std::unique_ptr<Cursor> NewCursor() const override { return std::make_unique<ClosedCursor>(); }
+};
+
+class RocksKeyspace final : public Keyspace {
+ public:
+  RocksKeyspace(std::string folder, const RocksOptions& tuning, Database database)
+      : folder_(std::move(folder)), tuning_(tuning), database_(std::move(database)) {}
+
+  Result<std::optional<std::string>> Get(std::string_view key) const override {
+    const Database database = Current();
+    return database == nullptr ? NotOpen() : Find(*database, nullptr, key);
+  }
+  std::unique_ptr<View> Look() const override {
+    const Database database = Current();
+    if (database == nullptr) {
+      return std::make_unique<ClosedView>();
+    }
+    return std::make_unique<RocksView>(database);
+  }
+
+  Status Write(const std::vector<Change>& changes) override {
+    std::size_t bytes = 16;
+    for (const Change& change : changes) {
+      bytes += change.key.size() + (change.value ? change.value->size() : 0) + 8;
+    }
+    rocksdb::WriteBatch batch(bytes);
+    for (const Change& change : changes) {
+      // Neither fails: they only append to the batch.
+      if (change.value) {
+        batch.Put(SliceOf(change.key), SliceOf(*change.value));
+      } else {
+        batch.Delete(SliceOf(change.key));
+      }
+    }
+    return changes.empty() ? health_ : Apply(batch);
+  }
+
+  // A mark in place of the keys. Reads skip what lies below it, but not what is beside it in
+  // memory: hence the flush, which goes on by itself.
+  Status Remove(std::string_view begin, std::string_view end) override {
+    if (begin >= end) {
+      return health_;
+    }
+    rocksdb::WriteBatch batch;
+    batch.DeleteRange(SliceOf(begin), SliceOf(end));
+    const Status removed = Apply(batch);
+    if (removed) {
+      DropFiles(begin, end);
+      rocksdb::FlushOptions flush;
+      flush.wait = false;
+      flush.allow_write_stall = true;  // else it may wait before it begins
+      database_->Flush(flush).PermitUncheckedError();
+    }
+    return removed;
+  }
+
+  // Opens the database anew. RocksDB can also resume in place, but then it sometimes waits for ever
+  // for a flush that it does not begin.
+  Status Recover() override {
+    if (health_) {
+      return health_;
+    }
+    std::error_code ignored;
+    if (std::filesystem::space(folder_, ignored).available < kRoomToOpen) {
+      return Error{ErrorCode::kDiskFull, folder_ + ": no space", {}, {}};
+    }
+    {
+      const std::lock_guard lock(mutex_);
+      if (database_.use_count() > 1) {
+        return Error{ErrorCode::kBusy, "reads from before the failure are under way", {}, {}};
+      }
+      database_ = nullptr;
+    }
+    Result<Database> opened = OpenDatabase(folder_, tuning_);
+    if (!opened) {
+      return opened.error();
+    }
+    const std::lock_guard lock(mutex_);
+    database_ = std::move(*opened);
+    health_ = {};
+    return {};
+  }
+
+  Status CopyTo(const std::string& folder) const override {
+    std::error_code failed;
+    const auto target = std::filesystem::absolute(folder, failed);
+    if (std::filesystem::exists(target, failed)) {
+      return Error{ErrorCode::kAlreadyExists, folder + " exists", {}, {}};
+    }
+    const Database database = Current();
+    if (database == nullptr) {
+      return NotOpen();
+    }
+    rocksdb::Checkpoint* checkpoint = nullptr;
+    rocksdb::Status status = rocksdb::Checkpoint::Create(database.get(), &checkpoint);
+    const std::unique_ptr<rocksdb::Checkpoint> owner(checkpoint);
+    if (status.ok()) {
+      // It works in a folder beside, which it syncs and then renames.
+      status = checkpoint->CreateCheckpoint(target.string());
+    }
+    return status.ok() ? SyncFolder(target.parent_path()) : StatusOf(status);
+  }
+
+  std::uint64_t DiskBytes() const override {
+    std::uint64_t files = 0;
+    std::uint64_t log = 0;  // about as large as what it protects
+    if (const Database database = Current()) {
+      database->GetIntProperty(rocksdb::DB::Properties::kTotalSstFilesSize, &files);
+      database->GetIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &log);
+    }
+    return files + log;
+  }
+
+ private:
+  static constexpr std::uintmax_t kRoomToOpen = std::uintmax_t{4} << 20U;
+
+  Database Current() const {
+    const std::lock_guard lock(mutex_);
+    return database_;
+  }
+
+  // Gives back the disk space of a range that was just removed: files that hold nothing else go at
+  // once. A view from before would miss them; then the space comes back with later compactions.
+  void DropFiles(std::string_view begin, std::string_view end) {
+    std::uint64_t oldest_view = 0;  // 0: there is none
+    database_->GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest_view);
+    if (oldest_view == 0 || oldest_view >= database_->GetLatestSequenceNumber()) {
+      const rocksdb::Slice from = SliceOf(begin);
+      const rocksdb::Slice to = SliceOf(end);
+      rocksdb::DeleteFilesInRange(database_.get(), database_->DefaultColumnFamily(), &from, &to,
+                                  false)
+          .PermitUncheckedError();
+    }
+  }
+
+  Status Apply(rocksdb::WriteBatch& batch) {
+    if (health_) {
+      rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);  // as for the thread that opened it
+      rocksdb::WriteOptions options;
+      options.sync = true;
+      health_ = StatusOf(database_->Write(options, &batch));
+    }
+    return health_;
+  }
+
+  const std::string folder_;
+  const RocksOptions tuning_;
+  mutable std::mutex mutex_;  // of the pointer, which only the writer changes
+  Database database_;
+  Status health_;  // the error of the last write
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Keyspace>> OpenRocksKeyspace(const std::string& folder,
+                                                    const RocksOptions& options) {
+  Result<Database> opened = OpenDatabase(folder, options);
+  if (!opened) {
+    return opened.error();
+  }
+  return std::unique_ptr<Keyspace>(
+      std::make_unique<RocksKeyspace>(folder, options, std::move(*opened)));
+}
+
+}  // namespace holdfast::keyspace

@@ -1,0 +1,359 @@
+// What only a keyspace on disk can get wrong: crashes, torn files, a full disk, a second process.
+#include "dynamodb/keyspace/rocks_keyspace.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <functional>
+#include <random>
+#include <thread>
+
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <poll.h>
+#include <spawn.h>
+#include <sys/mount.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "dynamodb/keyspace/test_keyspace.h"
+
+namespace holdfast::keyspace {
+namespace {
+
+namespace fs = std::filesystem;
+
+std::unique_ptr<Keyspace> Open(const std::string& folder) {
+  auto opened = OpenRocksKeyspace(folder, {kSmallCache});
+  EXPECT_TRUE(opened.ok()) << opened.error().message;
+  return opened ? std::move(*opened) : nullptr;
+}
+
+void WriteNumbers(Keyspace& keyspace, int first, int last) {
+  for (int number = first; number <= last; ++number) {
+    ASSERT_TRUE(keyspace.Write(Numbered(number)).ok());
+  }
+}
+
+// Bytes that do not become fewer when they are compressed.
+std::string Noise(std::size_t size) {
+  static std::minstd_rand random;
+  std::string noise(size, '\0');
+  std::generate(noise.begin(), noise.end(), [] { return static_cast<char>(random() >> 8U); });
+  return noise;
+}
+
+// The newest file whose name has this ending and beginning.
+fs::path NewestFile(const std::string& folder, const std::string& extension,
+                    const std::string& beginning = "") {
+  fs::path newest;
+  for (const auto& entry : fs::directory_iterator(folder)) {
+    if (entry.path().extension() == extension &&
+        entry.path().filename().string().starts_with(beginning)) {
+      newest = std::max(newest, entry.path());
+    }
+  }
+  EXPECT_FALSE(newest.empty());
+  return newest;
+}
+
+void EditFile(const fs::path& path, const std::function<void(std::string&)>& edit) {
+  std::ifstream in(path, std::ios::binary);
+  std::string bytes{std::istreambuf_iterator<char>(in), {}};
+  edit(bytes);
+  std::ofstream(path, std::ios::binary) << bytes;
+}
+
+TEST(RocksKeyspaceTest, EverythingIsThereAfterReopening) {
+  const TestFolder folder;
+  const std::string data = folder / "new/folders/data";
+  for (int last : {50, 120, 121}) {
+    const auto keyspace = Open(data);
+    const int before = LastNumber(*keyspace);
+    WriteNumbers(*keyspace, before + 1, last);
+    EXPECT_EQ(LastNumber(*keyspace), last);
+    EXPECT_GT(keyspace->DiskBytes(), 0U);
+  }
+  EXPECT_EQ(LastNumber(*Open(data)), 121);
+}
+
+TEST(RocksKeyspaceTest, ARemovalGivesSpaceBackUnlessAViewNeedsIt) {
+  constexpr std::size_t kSize = 500'000;
+  constexpr int kCount = 24;
+  const TestFolder folder;
+  const auto keyspace = Open(folder / "data");
+  for (int i = 0; i < kCount; ++i) {
+    ASSERT_TRUE(keyspace->Write({{"item" + std::to_string(i), Noise(kSize)}}).ok());
+  }
+  auto view = keyspace->Look();
+  ASSERT_TRUE(keyspace->Remove("item", "item~").ok());
+  EXPECT_TRUE(All(*keyspace->Look()).empty());
+  EXPECT_EQ(All(*view).size(), kCount);
+  EXPECT_GT(keyspace->DiskBytes(), kCount * kSize / 2);
+
+  view.reset();
+  ASSERT_TRUE(keyspace->Remove("item", "item~").ok());
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+  while (keyspace->DiskBytes() > kCount * kSize / 2) {
+    ASSERT_LT(std::chrono::steady_clock::now(), deadline);
+    std::this_thread::yield();
+  }
+}
+
+// ---- A process that is killed while it writes.
+
+constexpr const char* kChildFolder = "HOLDFAST_KEYSPACE_TEST_FOLDER";
+constexpr int kAcknowledgements = 3;  // the file that the child tells them to
+
+[[noreturn]] void WriteUntilKilled(const std::string& folder) {
+  const auto keyspace = Open(folder);
+  for (int number = LastNumber(*keyspace) + 1; keyspace->Write(Numbered(number)).ok(); ++number) {
+    if (write(kAcknowledgements, &number, sizeof(number)) != sizeof(number)) {
+      break;
+    }
+  }
+  _exit(1);
+}
+
+// Runs this test again in a new process, which then writes. RocksDB does not bear a fork alone.
+pid_t SpawnWriter(const std::string& folder, int acknowledgements) {
+  posix_spawn_file_actions_t actions;
+  posix_spawn_file_actions_init(&actions);
+  posix_spawn_file_actions_adddup2(&actions, acknowledgements, kAcknowledgements);
+  posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+  std::string program = "/proc/self/exe";
+  std::string filter = "--gtest_filter=RocksKeyspaceTest.AcknowledgedWritesSurviveAKill";
+  std::string variable = std::string(kChildFolder) + "=" + folder;
+  char* const arguments[] = {program.data(), filter.data(), nullptr};
+  char* const environment[] = {variable.data(), nullptr};
+  pid_t child = -1;
+  EXPECT_EQ(posix_spawn(&child, program.c_str(), &actions, nullptr, arguments, environment), 0);
+  posix_spawn_file_actions_destroy(&actions);
+  return child;
+}
+
+// The last number that the child acknowledged until a moment after the first, and until its death.
+int KillWriterAfter(const std::string& folder, std::chrono::microseconds moment) {
+  int ends[2];
+  EXPECT_EQ(pipe2(ends, O_CLOEXEC), 0);
+  const pid_t child = SpawnWriter(folder, ends[1]);
+  close(ends[1]);
+  int last = 0;
+  EXPECT_EQ(read(ends[0], &last, sizeof(last)), ssize_t{sizeof(last)});
+  const auto deadline = std::chrono::steady_clock::now() + moment;
+  while (std::chrono::steady_clock::now() < deadline) {
+    pollfd readable{ends[0], POLLIN, 0};
+    if (poll(&readable, 1, 0) == 1) {
+      EXPECT_EQ(read(ends[0], &last, sizeof(last)), ssize_t{sizeof(last)});
+    }
+  }
+  kill(child, SIGKILL);
+  int status = 0;
+  EXPECT_EQ(waitpid(child, &status, 0), child);
+  EXPECT_TRUE(WIFSIGNALED(status));
+  while (read(ends[0], &last, sizeof(last)) == sizeof(last)) {
+  }
+  close(ends[0]);
+  return last;
+}
+
+TEST(RocksKeyspaceTest, AcknowledgedWritesSurviveAKill) {
+  const char* child = std::getenv(kChildFolder);  // NOLINT(concurrency-mt-unsafe): one thread yet
+  if (child != nullptr) {
+    WriteUntilKilled(child);
+  }
+  const TestFolder folder;
+  std::minstd_rand random(std::random_device{}());
+  for (int round = 0; round < 6; ++round) {
+    const auto moment = std::chrono::microseconds(random() % 100'000);
+    const int acknowledged = KillWriterAfter(folder / "data", moment);
+    const int there = LastNumber(*Open(folder / "data"));
+    EXPECT_GE(there, acknowledged);
+    EXPECT_LE(there, acknowledged + 1);
+  }
+}
+
+// ---- A power cut: the end of the log is not what was written.
+
+struct Tear {
+  const char* name;
+  int lost;  // writes
+  std::function<void(std::string&)> edit;
+};
+
+void Overwrite(std::string& log, std::size_t from_end, std::size_t size, char byte) {
+  log.replace(log.size() - from_end, size, size, byte);
+}
+
+TEST(RocksKeyspaceTest, ATornLogLosesOnlyTheWriteThatWasTorn) {
+  const Tear tears[] = {
+      {"nothing", 0, [](std::string&) {}},
+      {"cut by a byte", 1, [](std::string& log) { log.pop_back(); }},
+      {"cut in the middle", 1, [](std::string& log) { log.resize(log.size() - 100); }},
+      {"zeros at the end", 1, [](std::string& log) { Overwrite(log, 100, 100, '\0'); }},
+      {"a hole", 1, [](std::string& log) { Overwrite(log, 100, 50, '\0'); }},
+      {"garbage", 1, [](std::string& log) { Overwrite(log, 100, 100, '\x5a'); }},
+      {"zeros behind", 0, [](std::string& log) { log.append(5000, '\0'); }},
+      {"garbage behind", 0, [](std::string& log) { log.append(5000, '\x5a'); }},
+  };
+  constexpr int kWrites = 120;
+  const TestFolder folder;
+  const auto keyspace = Open(folder / "data");
+  WriteNumbers(*keyspace, 1, kWrites);
+  for (const Tear& tear : tears) {
+    SCOPED_TRACE(tear.name);
+    const std::string torn = folder / tear.name;
+    const std::string again = torn + " again";
+    fs::copy(folder / "data", torn);
+    EditFile(NewestFile(torn, ".log"), tear.edit);
+    const auto opened = Open(torn);
+    ASSERT_NE(opened, nullptr);
+    const int last = LastNumber(*opened);
+    EXPECT_EQ(last, kWrites - tear.lost);
+    // And what is written from then on is not behind the damage.
+    WriteNumbers(*opened, last + 1, last + 3);
+    fs::copy(torn, again);
+    EXPECT_EQ(LastNumber(*Open(again)), last + 3);
+  }
+}
+
+// Its pages may reach the disk in any order.
+TEST(RocksKeyspaceTest, ATornLargeWriteIsGoneAsAWhole) {
+  const TestFolder folder;
+  const auto keyspace = Open(folder / "data");
+  WriteNumbers(*keyspace, 1, 2);
+  ASSERT_TRUE(keyspace->Write({{"a", "1"}, {"large", Noise(200'000)}, {"z", "1"}}).ok());
+  for (const std::size_t hole : {196'608U, 100'000U, 4096U}) {
+    const std::string torn = folder / std::to_string(hole);
+    fs::copy(folder / "data", torn);
+    EditFile(NewestFile(torn, ".log"), [&](std::string& log) { Overwrite(log, hole, 4096, '\0'); });
+    EXPECT_EQ(LastNumber(*Open(torn)), 2);
+  }
+}
+
+// ---- What Open refuses.
+
+TEST(RocksKeyspaceTest, AFolderIsOfOneProcess) {
+  const TestFolder folder;
+  const std::string data = folder / "data";
+  auto keyspace = Open(data);
+  EXPECT_EQ(OpenRocksKeyspace(data, {}).error().code, ErrorCode::kBusy);
+  keyspace.reset();
+
+  int ready[2];
+  ASSERT_EQ(pipe2(ready, O_CLOEXEC), 0);
+  const pid_t other = fork();
+  if (other == 0) {
+    const int file = open((data + "/LOCK").c_str(), O_RDWR);
+    struct flock lock {};
+    lock.l_type = F_WRLCK;
+    const char locked = fcntl(file, F_SETLK, &lock) == 0 ? 1 : 0;
+    _exit(write(ready[1], &locked, 1) == 1 ? pause() : 1);
+  }
+  char locked = 0;
+  EXPECT_EQ(read(ready[0], &locked, 1), 1);
+  EXPECT_EQ(locked, 1);
+  const auto opened = OpenRocksKeyspace(data, {});
+  kill(other, SIGKILL);
+  waitpid(other, nullptr, 0);
+  close(ready[0]);
+  close(ready[1]);
+  ASSERT_FALSE(opened.ok());
+  EXPECT_EQ(opened.error().code, ErrorCode::kBusy) << opened.error().message;
+  EXPECT_NE(Open(data), nullptr);
+}
+
+TEST(RocksKeyspaceTest, DamageIsToldWithTheFile) {
+  const TestFolder folder;
+  const std::string data = folder / "data";  // all is in the log
+  const std::string copy = folder / "copy";  // all is in a table
+  const auto keyspace = Open(data);
+  for (int i = 0; i < 10; ++i) {
+    ASSERT_TRUE(keyspace->Write({{"key0", Noise(20'000)}}).ok());
+    ASSERT_TRUE(i != 4 || keyspace->CopyTo(copy).ok());
+  }
+  for (const fs::path& file :
+       {NewestFile(copy, "", "MANIFEST"), NewestFile(copy, ".sst"), NewestFile(data, ".log")}) {
+    SCOPED_TRACE(file);
+    const std::string damaged = folder / file.filename().string();
+    fs::copy(file.parent_path(), damaged);
+    EditFile(damaged / file.filename(), [](std::string& bytes) {
+      for (std::size_t i = 0; i < std::min<std::size_t>(bytes.size(), 5000); i += 10) {
+        bytes[i] = static_cast<char>(bytes[i] ^ 1);
+      }
+    });
+    const auto opened = OpenRocksKeyspace(damaged, {kSmallCache});
+    ASSERT_TRUE(!opened || !(*opened)->Get("key0"));
+    const Error error = opened ? (*opened)->Get("key0").error() : opened.error();
+    EXPECT_EQ(error.code, ErrorCode::kCorrupt);
+    EXPECT_NE(error.message.find(damaged), std::string::npos) << error.message;
+  }
+}
+
+// ---- A disk of its own, to fill it.
+
+class SmallDisk {
+ public:
+  explicit SmallDisk(std::string folder) : folder_(std::move(folder)) {
+    fs::create_directory(folder_);
+    mounted_ = mount("tmpfs", folder_.c_str(), "tmpfs", 0, "size=16m") == 0;
+  }
+  ~SmallDisk() {
+    if (mounted_) {
+      umount2(folder_.c_str(), MNT_DETACH);
+    }
+  }
+  SmallDisk(const SmallDisk&) = delete;
+  SmallDisk& operator=(const SmallDisk&) = delete;
+
+  bool mounted() const { return mounted_; }
+
+ private:
+  std::string folder_;
+  bool mounted_ = false;
+};
+
+TEST(RocksKeyspaceTest, AFullDiskIsAnErrorUntilThereIsRoomAgain) {
+  const TestFolder folder;
+  const SmallDisk disk(folder / "disk");
+  if (!disk.mounted()) {
+    GTEST_SKIP() << "cannot mount: only root may mount a small disk";
+  }
+  const std::string data = folder / "disk/data";
+  const std::string ballast = folder / "disk/ballast";
+  std::ofstream(ballast) << std::string(std::size_t{8} << 20U, 'x');
+  auto keyspace = Open(data);
+  int last = 0;
+  for (int round = 0; round < 2; ++round) {
+    Status written;
+    while (written.ok() && last < 10'000) {
+      auto changes = Numbered(last + 1);
+      changes.push_back({"large" + std::to_string(last), Noise(20'000)});
+      written = keyspace->Write(changes);
+      last += written.ok() ? 1 : 0;
+    }
+    ASSERT_FALSE(written.ok());
+    EXPECT_EQ(written.error().code, ErrorCode::kDiskFull) << written.error().message;
+    EXPECT_EQ(keyspace->Write({{"a", "1"}}).error().code, ErrorCode::kDiskFull);
+    EXPECT_EQ(keyspace->Get("key0").value(), std::to_string(last));
+
+    const Status too_early = keyspace->Recover();
+    EXPECT_TRUE(too_early.ok() || too_early.error().code == ErrorCode::kDiskFull);
+    fs::resize_file(ballast, round == 0 ? std::size_t{4} << 20U : 0);
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
+    while (!keyspace->Recover()) {  // a flush that had failed before may still be told
+      ASSERT_LT(std::chrono::steady_clock::now(), deadline);
+    }
+    ASSERT_TRUE(keyspace->Write(Numbered(++last)).ok());
+    ASSERT_TRUE(keyspace->Remove("large", "large~").ok());
+    EXPECT_EQ(LastNumber(*keyspace), last);
+    keyspace.reset();
+    keyspace = Open(data);
+    EXPECT_EQ(LastNumber(*keyspace), last);
+  }
+}
+
+}  // namespace
+}  // namespace holdfast::keyspace

@@ -1,0 +1,236 @@
+#include "dynamodb/protocol/table_description.h"
+
+#include <algorithm>
+
+#include "dynamodb/protocol/table_schema.h"
+
+namespace holdfast::dynamodb {
+namespace {
+
+void WriteText(std::string_view name, std::string_view text, JsonWriter& out) {
+  out.Name(name);
+  out.Text(text);
+}
+
+void WriteInteger(std::string_view name, std::int64_t number, JsonWriter& out) {
+  out.Name(name);
+  out.Integer(number);
+}
+
+void WriteRemembered(const items::Table& table, std::string_view name, JsonWriter& out) {
+  if (const std::string_view value = Remembered(table, name); !value.empty()) {
+    out.Name(name);
+    out.Raw(value);
+  }
+}
+
+void WriteKey(const items::KeySchema& key, JsonWriter& out) {
+  out.Name("KeySchema");
+  out.BeginArray();
+  const auto element = [&out](const items::KeyPart& part, std::string_view type) {
+    out.BeginObject();
+    WriteText("AttributeName", part.name, out);
+    WriteText("KeyType", type, out);
+    out.EndObject();
+  };
+  element(key.partition, "HASH");
+  if (key.sort.has_value()) {
+    element(*key.sort, "RANGE");
+  }
+  out.EndArray();
+}
+
+void WriteDefinitions(const items::Table& table, JsonWriter& out) {
+  out.Name("AttributeDefinitions");
+  out.BeginArray();
+  for (const items::KeyPart& part : UsedDefinitions(table)) {
+    out.BeginObject();
+    WriteText("AttributeName", part.name, out);
+    WriteText("AttributeType", values::TypeName(part.type), out);
+    out.EndObject();
+  }
+  out.EndArray();
+}
+
+void WriteThroughput(const items::Throughput& throughput, JsonWriter& out) {
+  out.Name("ProvisionedThroughput");
+  out.BeginObject();
+  WriteInteger("NumberOfDecreasesToday", 0, out);
+  WriteInteger("ReadCapacityUnits", throughput.read, out);
+  WriteInteger("WriteCapacityUnits", throughput.write, out);
+  out.EndObject();
+}
+
+void WriteWarmThroughput(const items::Table& table, const items::Throughput& provisioned,
+                         std::string_view remembered, std::string_view status, JsonWriter& out) {
+  out.Name(kWarmThroughput);
+  out.BeginObject();
+  if (!remembered.empty()) {
+    // Without its braces: the status follows.
+    out.Raw(remembered.substr(1, remembered.size() - 2));
+  } else {
+    const items::Throughput& warm = table.pays_per_request ? kWarmOnDemand : provisioned;
+    WriteInteger("ReadUnitsPerSecond", warm.read, out);
+    WriteInteger("WriteUnitsPerSecond", warm.write, out);
+  }
+  WriteText("Status", status, out);
+  out.EndObject();
+}
+
+void WriteProjection(const items::Index& index, JsonWriter& out) {
+  out.Name("Projection");
+  out.BeginObject();
+  WriteText("ProjectionType",
+            index.projected == items::Projected::kAll        ? "ALL"
+            : index.projected == items::Projected::kKeysOnly ? "KEYS_ONLY"
+                                                             : "INCLUDE",
+            out);
+  if (index.projected == items::Projected::kInclude) {
+    out.Name("NonKeyAttributes");
+    out.BeginArray();
+    for (const std::string& name : index.included) {
+      out.Text(name);
+    }
+    out.EndArray();
+  }
+  out.EndObject();
+}
+
+std::string_view IndexStatusOf(const items::Index& index) {
+  switch (index.state) {
+    case items::State::kCreating:
+      return "CREATING";
+    case items::State::kActive:
+      return "ACTIVE";
+    case items::State::kDeleting:
+      return "DELETING";
+  }
+  return "ACTIVE";
+}
+
+void WriteIndex(const items::Table& table, const items::Index& index, const std::string& table_arn,
+                std::string_view table_status, JsonWriter& out) {
+  out.BeginObject();
+  WriteText("IndexName", index.name, out);
+  WriteKey(index.key, out);
+  WriteProjection(index, out);
+  if (!index.local) {
+    const std::string_view status =
+        table_status == "CREATING" ? table_status : IndexStatusOf(index);
+    WriteText("IndexStatus", status, out);
+    if (index.state == items::State::kCreating) {
+      out.Name("Backfilling");
+      out.Bool(true);
+    }
+    WriteThroughput(index.throughput, out);
+    if (const std::string_view limits =
+            Remembered(table, NameOfIndexSetting(index.name, kOnDemandThroughput));
+        !limits.empty()) {
+      out.Name(kOnDemandThroughput);
+      out.Raw(limits);
+    }
+    WriteWarmThroughput(table, index.throughput,
+                        Remembered(table, NameOfIndexSetting(index.name, kWarmThroughput)), status,
+                        out);
+  }
+  WriteInteger("IndexSizeBytes", index.bytes, out);
+  WriteInteger("ItemCount", index.count, out);
+  WriteText("IndexArn", table_arn + "/index/" + index.name, out);
+  out.EndObject();
+}
+
+void DescribeIndexes(const items::Table& table, const std::string& table_arn, bool local,
+                     std::string_view table_status, JsonWriter& out) {
+  const auto wanted = [local](const items::Index& index) { return index.local == local; };
+  if (std::none_of(table.indexes.begin(), table.indexes.end(), wanted)) {
+    return;
+  }
+  out.Name(local ? "LocalSecondaryIndexes" : "GlobalSecondaryIndexes");
+  out.BeginArray();
+  for (const items::Index& index : table.indexes) {
+    if (wanted(index)) {
+      WriteIndex(table, index, table_arn, table_status, out);
+    }
+  }
+  out.EndArray();
+}
+
+// A table that was always provisioned has none.
+void WriteBilling(const items::Table& table, JsonWriter& out) {
+  if (Remembered(table, kBilledByRequestSince).empty()) {
+    return;
+  }
+  out.Name("BillingModeSummary");
+  out.BeginObject();
+  WriteText("BillingMode", table.pays_per_request ? "PAY_PER_REQUEST" : "PROVISIONED", out);
+  WriteRemembered(table, kBilledByRequestSince, out);
+  out.EndObject();
+}
+
+// What the descriptions of tables that are there and that are gone share.
+void WriteCommon(const items::Table& table, const std::string& arn, std::string_view status,
+                 JsonWriter& out) {
+  WriteText("TableName", table.name, out);
+  WriteText("TableStatus", status, out);
+  WriteText("TableArn", arn, out);
+  WriteText("TableId", table.uuid, out);
+  WriteInteger("TableSizeBytes", table.bytes, out);
+  WriteInteger("ItemCount", table.count, out);
+  WriteThroughput(table.throughput, out);
+  WriteBilling(table, out);
+  WriteRemembered(table, kTableClassSummary, out);
+  out.Name("DeletionProtectionEnabled");
+  out.Bool(table.deletion_protected);
+}
+
+}  // namespace
+
+std::string NameOfIndexSetting(std::string_view index, std::string_view setting) {
+  return std::string(index) + "/" + std::string(setting);
+}
+
+std::string SecondsOf(WallTime time) {
+  JsonWriter out;
+  out.Seconds(ToMillis(time.time_since_epoch()));
+  return out.Take();
+}
+
+std::string_view Remembered(const items::Table& table, std::string_view name) {
+  const auto found = std::find_if(table.remembered.begin(), table.remembered.end(),
+                                  [name](const auto& setting) { return setting.first == name; });
+  return found == table.remembered.end() || found->second == "null" ? std::string_view()
+                                                                    : found->second;
+}
+
+std::string_view StatusOf(const items::Table& table) {
+  const bool changing =
+      std::any_of(table.indexes.begin(), table.indexes.end(),
+                  [](const items::Index& index) { return index.state != items::State::kActive; });
+  return changing ? "UPDATING" : "ACTIVE";
+}
+
+void WriteTable(const items::Table& table, const Context& context, std::string_view status,
+                JsonWriter& out) {
+  const std::string arn = TableArn(context, table.name);
+  out.BeginObject();
+  WriteDefinitions(table, out);
+  WriteKey(table.key, out);
+  WriteCommon(table, arn, status, out);
+  out.Name("CreationDateTime");
+  out.Raw(SecondsOf(table.created));
+  DescribeIndexes(table, arn, true, status, out);
+  DescribeIndexes(table, arn, false, status, out);
+  WriteRemembered(table, kOnDemandThroughput, out);
+  WriteWarmThroughput(table, table.throughput, Remembered(table, kWarmThroughput), status, out);
+  WriteRemembered(table, kSseDescription, out);
+  WriteRemembered(table, kStreamSpecification, out);
+  out.EndObject();
+}
+
+void WriteDeletedTable(const items::Table& table, const Context& context, JsonWriter& out) {
+  out.BeginObject();
+  WriteCommon(table, TableArn(context, table.name), "DELETING", out);
+  out.EndObject();
+}
+
+}  // namespace holdfast::dynamodb

@@ -1,0 +1,19 @@
+// Tags of tables, as requests bring them.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "dynamodb/items/requests.h"
+#include "dynamodb/protocol/request_members.h"
+
+namespace holdfast::dynamodb {
+
+using Tags = std::vector<std::pair<std::string, std::string>>;
+
+Tags ReadTags(const Members& request);
+std::optional<items::Refused> CheckTags(const Tags& tags);
+
+}  // namespace holdfast::dynamodb

@@ -1,0 +1,259 @@
+#include "dynamodb/server/faults.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "common/base/text.h"
+#include "common/base/value_text.h"
+
+namespace holdfast::dynamodb_server {
+namespace {
+
+struct KindRow {
+  std::string_view name;
+  FaultKind kind;
+  std::string_view operations;  // that it can happen to; empty: all
+};
+constexpr std::array<KindRow, 11> kKinds = {{
+    {"conflict", FaultKind::kConflict,
+     "PutItem UpdateItem DeleteItem TransactWriteItems TransactGetItems"},
+    {"in-progress", FaultKind::kInProgress, "TransactWriteItems"},
+    {"throttle", FaultKind::kThrottle, ""},
+    {"error", FaultKind::kError, ""},
+    {"error-before", FaultKind::kError, ""},
+    {"error-after", FaultKind::kErrorAfter, ""},
+    {"drop", FaultKind::kDrop, ""},
+    {"drop-before", FaultKind::kDrop, ""},
+    {"drop-after", FaultKind::kDropAfter, ""},
+    {"delay", FaultKind::kDelay, ""},
+    {"hold", FaultKind::kHold, "TransactWriteItems"},
+}};
+constexpr std::array<std::string_view, 7> kConditions = {"op",  "table", "key",  "token",
+                                                         "nth", "times", "every"};
+
+Error Wrong(const std::string& message) {
+  return InvalidArgument("fault", "KIND [op=OPERATION] [table=NAME] [key=NAME=VALUE] [nth=N] ...",
+                         message);
+}
+
+// ", did you mean X?" for a slip of the fingers, else all that there are.
+template <typename Names>
+std::string Suggestion(std::string_view word, const Names& names) {
+  constexpr std::size_t kSlips = 2;
+  const auto nearest = std::min_element(names.begin(), names.end(), [&](auto a, auto b) {
+    return EditDistance(word, a) < EditDistance(word, b);
+  });
+  return EditDistance(word, *nearest) <= kSlips
+             ? fmt::format(": did you mean {}?", *nearest)
+             : fmt::format(": there are {}", fmt::join(names, ", "));
+}
+
+// Splits at the separator, but not within double quotes.
+std::vector<std::string_view> Split(std::string_view text, char separator) {
+  std::vector<std::string_view> parts;
+  bool quoted = false;
+  std::size_t begin = 0;
+  for (std::size_t i = 0; i <= text.size(); ++i) {
+    if (i == text.size() || (text[i] == separator && !quoted)) {
+      if (i > begin) {
+        parts.push_back(text.substr(begin, i - begin));
+      }
+      begin = i + 1;
+    } else if (text[i] == '"' && (i == 0 || text[i - 1] != '\\')) {
+      quoted = !quoted;
+    }
+  }
+  return parts;
+}
+
+std::string_view WithoutQuotes(std::string_view text) {
+  const bool quoted = text.size() >= 2 && text.front() == '"' && text.back() == '"';
+  return quoted ? text.substr(1, text.size() - 2) : text;
+}
+
+// `wanted`: NAME=VALUE or only VALUE, with quotes or without, since a shell takes them away.
+bool IsAttribute(std::string_view wanted, std::string_view attribute) {
+  std::string_view value = attribute;
+  const std::string_view name = CutAt(value, '=');
+  if (wanted == attribute || wanted == value || wanted == WithoutQuotes(value)) {
+    return true;
+  }
+  return wanted.size() > name.size() && wanted.starts_with(name) && wanted[name.size()] == '=' &&
+         wanted.substr(name.size() + 1) == WithoutQuotes(value);
+}
+
+bool IsKey(std::string_view wanted, std::string_view key) {
+  const std::vector<std::string_view> attributes = Split(key, ',');
+  const std::vector<std::string_view> parts = Split(wanted, ',');
+  return std::all_of(parts.begin(), parts.end(), [&](std::string_view part) {
+    return std::any_of(attributes.begin(), attributes.end(),
+                       [part](std::string_view attribute) { return IsAttribute(part, attribute); });
+  });
+}
+
+bool CanHappenTo(FaultKind kind, std::string_view operation) {
+  const auto* row = std::find_if(kKinds.begin(), kKinds.end(),
+                                 [kind](const KindRow& known) { return known.kind == kind; });
+  const auto operations = Split(row->operations, ' ');
+  return operations.empty() ||
+         std::find(operations.begin(), operations.end(), operation) != operations.end();
+}
+
+// Which target meets the conditions; nothing: none, or others are not met.
+std::optional<std::size_t> Match(const FaultRule& rule, const Subject& subject) {
+  if (!(rule.operation.empty() || rule.operation == subject.operation) ||
+      !(rule.token.empty() || rule.token == subject.token) ||
+      !CanHappenTo(rule.fault.kind, subject.operation)) {
+    return std::nullopt;
+  }
+  if (rule.table.empty() && rule.key.empty()) {
+    return 0;
+  }
+  const auto found =
+      std::find_if(subject.targets.begin(), subject.targets.end(), [&](const auto& target) {
+        return (rule.table.empty() || rule.table == target.table) &&
+               (rule.key.empty() || IsKey(rule.key, target.key));
+      });
+  return found == subject.targets.end()
+             ? std::nullopt
+             : std::optional<std::size_t>(found - subject.targets.begin());
+}
+
+bool IsDue(const FaultRule& rule) {
+  if (rule.nth > 0) {
+    return rule.seen >= rule.nth && rule.acted < std::max<std::uint64_t>(rule.times, 1);
+  }
+  return (rule.times == 0 || rule.acted < rule.times) &&
+         (rule.every == 0 || rule.seen % rule.every == 0);
+}
+
+Status ReadKind(std::string_view word, FaultRule& rule) {
+  std::string_view value = word;
+  const std::string_view name = CutAt(value, '=');
+  const auto* row = std::find_if(kKinds.begin(), kKinds.end(),
+                                 [name](const KindRow& known) { return known.name == name; });
+  if (row == kKinds.end()) {
+    std::vector<std::string_view> names;
+    std::transform(kKinds.begin(), kKinds.end(), std::back_inserter(names),
+                   [](const KindRow& known) { return known.name; });
+    return Wrong(fmt::format("there is no fault \"{}\"{}", name, Suggestion(name, names)));
+  }
+  rule.fault.kind = row->kind;
+  if (row->kind == FaultKind::kDelay || (row->kind == FaultKind::kHold && name != word)) {
+    const std::optional<Duration> delay = ParseDuration(value);
+    if (!delay.has_value() || value.empty()) {
+      return Wrong("say how long: " + std::string(row->name) + "=200ms");
+    }
+    rule.fault.delay = *delay;
+  } else if (name != word) {
+    return Wrong(fmt::format("{} takes no value, but \"{}\" has one", name, word));
+  }
+  return {};
+}
+
+// As they are named in requests; a rule may write them in any letter case.
+constexpr std::array<std::string_view, 19> kOperations = {
+    "PutItem",     "GetItem",       "UpdateItem",       "DeleteItem",         "Query",
+    "Scan",        "BatchGetItem",  "BatchWriteItem",   "TransactWriteItems", "TransactGetItems",
+    "CreateTable", "UpdateTable",   "DeleteTable",      "DescribeTable",      "ListTables",
+    "TagResource", "UntagResource", "UpdateTimeToLive", "DescribeTimeToLive"};
+
+Status ReadOperation(std::string_view value, FaultRule& rule) {
+  const auto* found =
+      std::find_if(kOperations.begin(), kOperations.end(),
+                   [value](std::string_view known) { return Lower(known) == Lower(value); });
+  if (found == kOperations.end()) {
+    return Wrong(
+        fmt::format("op takes one operation, not \"{}\"{}", value, Suggestion(value, kOperations)));
+  }
+  rule.operation = *found;
+  return {};
+}
+
+Status ReadCondition(std::string_view word, FaultRule& rule) {
+  std::string_view value = word;
+  const std::string_view name = CutAt(value, '=');
+  if (std::find(kConditions.begin(), kConditions.end(), name) == kConditions.end()) {
+    return Wrong(
+        fmt::format("there is no condition \"{}\"{}", name, Suggestion(name, kConditions)));
+  }
+  if (value.empty()) {
+    return Wrong(fmt::format("{0} needs a value: {0}=...", name));
+  }
+  for (const auto& [text_name, text] :
+       {std::pair("op", &rule.operation), std::pair("table", &rule.table),
+        std::pair("key", &rule.key), std::pair("token", &rule.token)}) {
+    if (name == text_name) {
+      if (!text->empty()) {
+        return Wrong(fmt::format("{} is there twice: add a rule for each", name));
+      }
+      if (name == "op") {
+        return ReadOperation(WithoutQuotes(value), rule);
+      }
+      *text = name == "key" ? value : WithoutQuotes(value);
+      return {};
+    }
+  }
+  const std::optional<std::uint64_t> count = ParseCount(value);
+  if (!count.has_value() || *count == 0) {
+    return Wrong(fmt::format("{} is a whole number from 1, not \"{}\"", name, value));
+  }
+  (name == "nth" ? rule.nth : name == "times" ? rule.times : rule.every) = *count;
+  return {};
+}
+
+}  // namespace
+
+Result<std::uint64_t> Faults::Add(std::string_view text) {
+  const std::vector<std::string_view> words = Split(text, ' ');
+  if (words.empty()) {
+    return Wrong("a rule begins with what happens, such as conflict");
+  }
+  FaultRule rule;
+  Status read = ReadKind(words.front(), rule);
+  for (std::size_t i = 1; read.ok() && i < words.size(); ++i) {
+    read = ReadCondition(words[i], rule);
+  }
+  if (!read.ok()) {
+    return read.error();
+  }
+  if (rule.nth > 0 && rule.every > 0) {
+    return Wrong("nth means one request and every means many: give one of them");
+  }
+  if (!rule.key.empty() && (rule.operation == "Query" || rule.operation == "Scan")) {
+    return Wrong(fmt::format("{} has no key of one item: use table=NAME", rule.operation));
+  }
+  if (!rule.operation.empty() && !CanHappenTo(rule.fault.kind, rule.operation)) {
+    return Wrong(fmt::format("{} cannot happen to {}", words.front(), rule.operation));
+  }
+  rule.id = ++last_id_;
+  rule.text = text;
+  rules_.push_back(std::move(rule));
+  return last_id_;
+}
+
+bool Faults::Remove(std::uint64_t id) {
+  return std::erase_if(rules_, [id](const FaultRule& rule) { return rule.id == id; }) > 0;
+}
+
+std::optional<Fault> Faults::Meet(const Subject& subject) {
+  std::optional<Fault> met;
+  for (FaultRule& rule : rules_) {
+    const std::optional<std::size_t> target = Match(rule, subject);
+    if (!target.has_value()) {
+      continue;
+    }
+    ++rule.seen;
+    if (!met.has_value() && IsDue(rule)) {
+      ++rule.acted;
+      met = rule.fault;
+      met->target = *target;
+    }
+  }
+  return met;
+}
+
+}  // namespace holdfast::dynamodb_server

@@ -1,0 +1,388 @@
+#include "dynamodb/server/front.h"
+
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <future>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <arpa/inet.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+namespace holdfast::dynamodb_server {
+namespace {
+
+using testing::AllOf;
+using testing::EndsWith;
+using testing::HasSubstr;
+
+// Stores the bodies of PutItem in their order, and answers GetItem with what is committed. Scan
+// waits until it may go on.
+class FakeStore {
+ public:
+  Backend backend() {
+    Backend backend;
+    backend.answer = [this](const dynamodb::Call& call, WallTime, bool hold) {
+      return Answer(call, hold);
+    };
+    backend.finish = [this](std::uint64_t, WallTime) {
+      return Answer({.operation = "PutItem", .body = {}, .account = {}, .region = {}, .host = {}},
+                    false);
+    };
+    backend.reads_much = [](const std::string& operation) { return operation == "Scan"; };
+    backend.about = [](const dynamodb::Call& call) {
+      return dynamodb::About{{"t"}, {"p=\"" + call.body + "\""}};
+    };
+    backend.has_changes = [this] { return !changes_.empty(); };
+    backend.commit = [this] { return Commit(); };
+    backend.do_chores = [this](WallTime now, int) {
+      chores_until = now;
+      return ++chores % 3 != 0;
+    };
+    backend.clear = [this] {
+      stored = 0;
+      return Status();
+    };
+    backend.copy_to = [](const std::string& folder) {
+      return folder == "/full" ? Status(Error{ErrorCode::kDiskFull, "no space", {}, {}}) : Status();
+    };
+    backend.disk_bytes = [] { return std::uint64_t{7}; };
+    return backend;
+  }
+
+  std::atomic<std::size_t> stored = 0;
+  std::atomic<int> commits = 0;
+  std::atomic<bool> fails = false;
+  std::promise<void> scans_may_end;  // for one
+  std::atomic<int> chores = 0;
+  std::atomic<WallTime> chores_until = WallTime{};
+
+ private:
+  dynamodb::Reply Answer(const dynamodb::Call& call, bool hold) {
+    dynamodb::Reply reply;
+    reply.body = "{}";
+    if (call.operation == "Scan") {
+      scans_may_end.get_future().wait();
+    } else if (call.operation == "GetItem") {
+      reply.body = std::to_string(stored);
+    } else if (hold) {
+      reply.held = 1;
+    } else {
+      changes_.push_back(call.body);
+    }
+    return reply;
+  }
+  Status Commit() {
+    ++commits;
+    const std::size_t count = std::exchange(changes_, {}).size();
+    if (fails) {
+      return Error{ErrorCode::kIo, "the disk is gone", {}, {}};
+    }
+    stored += count;
+    return {};
+  }
+
+  std::vector<std::string> changes_;
+};
+
+// A server on a free port, as long as it lives.
+class Running {
+ public:
+  explicit Running(Front::Options options = {}, std::vector<AccessKey> keys = {}) {
+    EXPECT_TRUE(server_.Listen("127.0.0.1:0").ok());
+    front_.emplace(server_, store.backend(), Signatures(std::move(keys)), Faults(), options);
+    thread_ = std::thread([this] { server_.Run(*front_); });
+  }
+  ~Running() { Stop(); }
+  Running(const Running&) = delete;
+  Running& operator=(const Running&) = delete;
+
+  void Stop() {
+    if (thread_.joinable()) {
+      server_.Stop();
+      thread_.join();
+    }
+  }
+  int port() const { return std::stoi(server_.address().substr(server_.address().rfind(':') + 1)); }
+
+  FakeStore store;
+
+ private:
+  httpd::HttpServer server_;
+  std::optional<Front> front_;
+  std::thread thread_;
+};
+
+class Client {
+ public:
+  explicit Client(const Running& running) : socket_(socket(AF_INET, SOCK_STREAM, 0)) {
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    address.sin_port = htons(static_cast<std::uint16_t>(running.port()));
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    EXPECT_EQ(connect(socket_, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
+    const timeval most{30, 0};
+    setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &most, sizeof most);
+  }
+  ~Client() { close(socket_); }
+  Client(const Client&) = delete;
+  Client& operator=(const Client&) = delete;
+
+  void Send(const std::string& text) {
+    ASSERT_EQ(send(socket_, text.data(), text.size(), MSG_NOSIGNAL),
+              static_cast<ssize_t>(text.size()));
+  }
+  // Head and body of the next answer; empty when the connection has ended.
+  std::string Receive() {
+    for (;;) {
+      const std::size_t head = in_.find("\r\n\r\n");
+      if (head != std::string::npos) {
+        const std::size_t field = in_.find("Content-Length: ");
+        const std::size_t length = field > head ? 0 : std::stoul(in_.substr(field + 16));
+        if (in_.size() >= head + 4 + length) {
+          const std::string answer = in_.substr(0, head + 4 + length);
+          in_.erase(0, answer.size());
+          return answer;
+        }
+      }
+      std::array<char, 4096> bytes{};
+      const ssize_t got = recv(socket_, bytes.data(), bytes.size(), 0);
+      if (got <= 0) {
+        return {};
+      }
+      in_.append(bytes.data(), static_cast<std::size_t>(got));
+    }
+  }
+  std::string Ask(const std::string& text) {
+    Send(text);
+    return Receive();
+  }
+
+ private:
+  const int socket_;
+  std::string in_;
+};
+
+std::string Request(const std::string& operation, const std::string& body = "{}") {
+  return "POST / HTTP/1.1\r\nHost: h\r\nContent-Type: application/x-amz-json-1.0\r\n"
+         "X-Amz-Target: DynamoDB_20120810." +
+         operation +
+         "\r\nX-Amz-Date: 20261222T110000Z\r\n"
+         "Authorization: AWS4-HMAC-SHA256 Credential=a/b/c/d/e, SignedHeaders=host, Signature=f\r\n"
+         "Content-Length: " +
+         std::to_string(body.size()) + "\r\n\r\n" + body;
+}
+std::string Admin(const std::string& method, const std::string& path, const std::string& body = {},
+                  const std::string& fields = {}) {
+  return method + " /admin/" + path + " HTTP/1.1\r\nHost: h\r\n" + fields +
+         (body.empty() ? "" : "Content-Type: application/json\r\n") +
+         "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
+}
+
+MATCHER_P(HasStatus, status, "") {
+  return arg.starts_with("HTTP/1.1 " + std::to_string(status) + " ");
+}
+
+TEST(Front, AnswersWhenTheWriteIsDurable) {
+  Running running;
+  Client client(running);
+  EXPECT_THAT(client.Ask(Request("PutItem")), AllOf(HasStatus(200), EndsWith("\r\n\r\n{}")));
+  EXPECT_EQ(running.store.stored, 1U);
+  EXPECT_THAT(client.Ask(Request("GetItem")), EndsWith("\r\n\r\n1"));
+  EXPECT_EQ(running.store.commits, 1);
+}
+
+TEST(Front, AnswersOnOneConnectionAreInOrder) {
+  Running running;
+  Client client(running);
+  std::string requests;
+  for (int i = 0; i < 100; ++i) {
+    requests += Request("PutItem") + Request("GetItem");
+  }
+  client.Send(requests);
+  for (int i = 1; i <= 100; ++i) {
+    EXPECT_THAT(client.Receive(), EndsWith("{}"));
+    EXPECT_THAT(client.Receive(), EndsWith("\r\n\r\n" + std::to_string(i)));
+  }
+}
+
+TEST(Front, ManyClientsShareCommits) {
+  Running running;
+  constexpr int kClients = 64;
+  constexpr int kRounds = 50;
+  std::vector<std::unique_ptr<Client>> clients;
+  for (int i = 0; i < kClients; ++i) {
+    clients.push_back(std::make_unique<Client>(running));
+  }
+  for (int round = 0; round < kRounds; ++round) {
+    for (const auto& client : clients) {
+      client->Send(Request("PutItem"));
+    }
+    for (const auto& client : clients) {
+      ASSERT_THAT(client->Receive(), HasStatus(200));
+    }
+  }
+  EXPECT_EQ(running.store.stored, kClients * kRounds);
+  EXPECT_LE(running.store.commits, kClients * kRounds);
+}
+
+TEST(Front, AFailedCommitFailsTheWritesAndNothingElse) {
+  Running running;
+  running.store.fails = true;
+  Client client(running);
+  EXPECT_THAT(client.Ask(Request("PutItem")),
+              AllOf(HasStatus(500), HasSubstr("InternalServerError")));
+  EXPECT_THAT(client.Ask(Request("GetItem")), HasStatus(200));
+  running.store.fails = false;
+  EXPECT_THAT(client.Ask(Request("PutItem")), HasStatus(200));
+}
+
+TEST(Front, LongReadsDelayNobodyElse) {
+  Running running;
+  Client reader(running);
+  Client writer(running);
+  reader.Send(Request("Scan") + Request("PutItem"));
+  EXPECT_THAT(writer.Ask(Request("PutItem")), HasStatus(200));
+  EXPECT_EQ(running.store.stored, 1U);  // what comes behind the scan waits for it
+  running.store.scans_may_end.set_value();
+  EXPECT_THAT(reader.Receive(), HasStatus(200));
+  EXPECT_THAT(reader.Receive(), HasStatus(200));
+}
+
+TEST(Front, ServesOnAfterBadRequests) {
+  Running running;
+  const std::string too_long = std::to_string(httpd::RequestReader::kBodyMax + 1);
+  const std::vector<std::pair<std::string, int>> cases = {
+      {"nonsense\r\n\r\n", 400},
+      {"GET /" + std::string(20'000, 'x') + " HTTP/1.1\r\n\r\n", 400},
+      {"POST / HTTP/1.1\r\nContent-Length: " + too_long + "\r\n\r\n", 413},
+      {"PUT / HTTP/1.1\r\n\r\n", 404},
+  };
+  for (const auto& [request, status] : cases) {
+    Client client(running);
+    EXPECT_THAT(client.Ask(request), HasStatus(status)) << request.substr(0, 50);
+  }
+  Client client(running);
+  client.Send("POST / HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
+  EXPECT_THAT(client.Receive(), HasStatus(100));
+  EXPECT_THAT(client.Ask("{}"), HasStatus(404));
+}
+
+TEST(Front, FaultsHappenAsTheRulesSay) {
+  Running running;
+  Client admin(running);
+  const auto after = [&](const std::string& rule, const std::string& operation) {
+    EXPECT_THAT(admin.Ask(Admin("DELETE", "faults")), HasStatus(200));
+    EXPECT_THAT(admin.Ask(Admin("POST", "faults", R"({"rule":")" + rule + R"("})")),
+                HasStatus(200));
+    return Client(running).Ask(Request(operation, R"({"TransactItems":[1,2]})"));
+  };
+  EXPECT_THAT(after("conflict", "PutItem"), HasSubstr("TransactionConflictException"));
+  EXPECT_THAT(after("conflict", "TransactWriteItems"),
+              AllOf(HasSubstr("specific reasons [TransactionConflict, None]"),
+                    HasSubstr(R"({"Code":"None"}])")));
+  EXPECT_THAT(after("in-progress", "TransactWriteItems"),
+              HasSubstr("TransactionInProgressException"));
+  EXPECT_THAT(after("throttle", "GetItem"), HasSubstr("ProvisionedThroughputExceededException"));
+  EXPECT_THAT(after("delay=1ms", "GetItem"), HasStatus(200));
+  EXPECT_EQ(after("drop", "PutItem"), "");
+  EXPECT_THAT(after("error", "PutItem"), HasStatus(500));
+  EXPECT_EQ(running.store.stored, 0U);
+  EXPECT_EQ(after("drop-after", "PutItem"), "");
+  EXPECT_THAT(after("error-after", "PutItem"), HasStatus(500));
+  EXPECT_EQ(running.store.stored, 2U);
+  EXPECT_THAT(admin.Ask(Admin("GET", "faults")),
+              HasSubstr(R"("rule":"error-after","seen":1,"acted":1)"));
+  EXPECT_THAT(admin.Ask(Admin("POST", "faults", R"({"rule":"drp"})")),
+              AllOf(HasStatus(400), HasSubstr("did you mean drop?")));
+  EXPECT_THAT(admin.Ask(Admin("DELETE", "faults/77")), HasStatus(404));
+}
+
+TEST(Front, AHeldTransactionWaitsForItsRelease) {
+  Running running;
+  Client admin(running);
+  ASSERT_THAT(admin.Ask(Admin("POST", "faults", R"({"rule":"hold times=1"})")), HasStatus(200));
+  Client client(running);
+  client.Send(Request("TransactWriteItems"));
+  std::string held;
+  for (int i = 0; i < 10'000 && held.find(R"({"id":1,)") == std::string::npos; ++i) {
+    held = admin.Ask(Admin("GET", "held"));
+  }
+  EXPECT_THAT(held, HasSubstr(R"({"id":1,)"));
+  EXPECT_EQ(running.store.stored, 0U);
+  EXPECT_THAT(admin.Ask(Admin("POST", "held/release", R"({"id":2})")), HasStatus(404));
+  EXPECT_THAT(admin.Ask(Admin("POST", "held/release")), HasSubstr(R"({"released":1})"));
+  EXPECT_THAT(client.Receive(), HasStatus(200));
+  EXPECT_EQ(running.store.stored, 1U);
+}
+
+TEST(Front, TheClockMovesAndTheWorkIsDone) {
+  Running running;
+  Client admin(running);
+  EXPECT_THAT(admin.Ask(Admin("POST", "clock", R"({"advance":"soon"})")), HasStatus(400));
+  const int before = running.store.chores;
+  const WallTime until = running.store.chores_until;
+  EXPECT_THAT(admin.Ask(Admin("POST", "clock", R"({"advance":"48h"})")), HasStatus(200));
+  EXPECT_GT(running.store.chores, before);
+  EXPECT_GE(running.store.chores_until.load() - until, std::chrono::hours(48));
+}
+
+TEST(Front, AdministratorsHaveToBeAllowed) {
+  Running running({.may_reset = true}, {{"id", "secret"}});
+  Client admin(running);
+  EXPECT_THAT(admin.Ask(Admin("GET", "status")), HasStatus(401));
+  EXPECT_THAT(admin.Ask(Admin("GET", "status", "", "Authorization: Bearer wrong\r\n")),
+              HasStatus(401));
+  const std::string key = "Authorization: Bearer secret\r\n";
+  EXPECT_THAT(admin.Ask(Admin("GET", "status", "", key)), HasStatus(200));
+  EXPECT_THAT(admin.Ask(Admin("POST", "reset", "", key + "Origin: http://h\r\n")), HasStatus(403));
+  EXPECT_THAT(admin.Ask(Admin("POST", "reset", "", key)), HasStatus(200));
+  EXPECT_THAT(admin.Ask(Admin("GET", "reset", "", key)), HasStatus(405));
+  EXPECT_THAT(admin.Ask(Admin("GET", "other", "", key)), HasStatus(404));
+  EXPECT_THAT(admin.Ask("POST /admin/faults HTTP/1.1\r\n" + key + "Content-Length: 2\r\n\r\n{}"),
+              HasStatus(415));
+}
+
+TEST(Front, BacksUpAndCountsAndDoesNotResetUnasked) {
+  Running running;
+  Client client(running);
+  EXPECT_THAT(client.Ask(Admin("POST", "backup", R"({"folder":"/copy"})")),
+              AllOf(HasStatus(200), HasSubstr(R"({"folder":"/copy"})")));
+  EXPECT_THAT(client.Ask(Admin("POST", "backup", R"({"folder":"/full"})")),
+              AllOf(HasStatus(409), HasSubstr("no space")));
+  EXPECT_THAT(client.Ask(Admin("POST", "backup")), HasStatus(400));
+  EXPECT_THAT(client.Ask(Admin("POST", "reset")), AllOf(HasStatus(403), HasSubstr("--memory")));
+  client.Ask(Request("PutItem"));
+  EXPECT_THAT(client.Ask(Admin("GET", "metrics")),
+              AllOf(HasSubstr("requests_total{operation=\"PutItem\",error=\"\"} 1\n"),
+                    HasSubstr("commit_seconds_count 1\n"), HasSubstr("connections 1\n"),
+                    HasSubstr("disk_bytes 7\n")));
+}
+
+TEST(Front, StopsWhenOpenRequestsAreAnswered) {
+  Running running;
+  Client idle(running);
+  Client reader(running);
+  EXPECT_THAT(idle.Ask(Request("GetItem")), HasStatus(200));
+  reader.Send(Request("Scan"));
+  EXPECT_THAT(Client(running).Ask(Request("PutItem")), HasStatus(200));
+  std::thread stop([&] { running.Stop(); });
+  EXPECT_EQ(idle.Receive(), "");
+  running.store.scans_may_end.set_value();
+  EXPECT_THAT(reader.Receive(), AllOf(HasStatus(200), HasSubstr("Connection: close")));
+  EXPECT_EQ(reader.Receive(), "");
+  stop.join();
+}
+
+}  // namespace
+}  // namespace holdfast::dynamodb_server

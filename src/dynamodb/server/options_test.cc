@@ -1,0 +1,70 @@
+#include "dynamodb/server/options.h"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace holdfast::dynamodb_server {
+namespace {
+
+using testing::HasSubstr;
+using Words = std::vector<std::string>;
+
+TEST(Options, DefaultsSuitTheirUse) {
+  const auto memory = ReadOptions({"--memory"});
+  ASSERT_TRUE(memory.ok());
+  EXPECT_EQ(memory->listen, "127.0.0.1:0");
+  EXPECT_TRUE(memory->may_reset);
+  const auto disk = ReadOptions({"--data-dir", "data"});
+  ASSERT_TRUE(disk.ok());
+  EXPECT_EQ(disk->listen, "127.0.0.1:8000");
+  EXPECT_FALSE(disk->may_reset);
+  EXPECT_EQ(disk->cache_bytes, std::size_t{256} << 20U);
+}
+
+TEST(Options, AllAreRead) {
+  const auto options =
+      ReadOptions({"--data-dir=d", "--listen", "0.0.0.0:80", "--cache", "1GiB", "--log", "requests",
+                   "--fault", "throttle nth=2", "--fault", "drop", "--ignore-streams",
+                   "--access-key", "a:b", "--access-key", "c:d", "--allow-reset"});
+  ASSERT_TRUE(options.ok()) << options.error().message;
+  EXPECT_EQ(options->data_directory, "d");
+  EXPECT_EQ(options->cache_bytes, std::size_t{1} << 30U);
+  EXPECT_TRUE(options->log_requests && options->ignore_streams && options->may_reset);
+  EXPECT_EQ(options->faults.rules().size(), 2U);
+  ASSERT_EQ(options->keys.size(), 2U);
+  EXPECT_EQ(options->keys[1].secret, "d");
+}
+
+TEST(Options, HelpAndVersionAreText) {
+  EXPECT_THAT(ReadOptions({"--help"})->help, HasSubstr("--data-dir DIR"));
+  EXPECT_THAT(ReadOptions({"--version"})->help, HasSubstr("holdfast-dynamodb "));
+}
+
+TEST(Options, MistakesAreExplained) {
+  const std::vector<std::pair<Words, std::string>> mistakes = {
+      {{}, "--data-dir DIR, or --memory"},
+      {{"--memory", "--data-dir", "d"}, "give one of them"},
+      {{"--memry"}, "did you mean --memory?"},
+      {{"--memory", "--port=80"}, "there is no option --port"},
+      {{"--memory", "--data"}, "did you mean --data-dir?"},
+      {{"--memory", "--log", "all"}, "only --log requests"},
+      {{"--memory", "--cache", "lots"}, "such as 256MiB"},
+      {{"--memory", "--fault", "conflct"}, "did you mean conflict?"},
+      {{"--memory", "--access-key", "x"}, "ID:SECRET"},
+      {{"--memory", "--access-keys", "/nowhere/keys"}, "/nowhere/keys"},
+      {{"--memory", "--listen", "0.0.0.0:8000"}, "--allow-anyone"},
+  };
+  for (const auto& [words, message] : mistakes) {
+    const auto options = ReadOptions(words);
+    ASSERT_FALSE(options.ok()) << message;
+    EXPECT_THAT(options.error().message, HasSubstr(message));
+  }
+  EXPECT_TRUE(ReadOptions({"--memory", "--listen", "0.0.0.0:8000", "--allow-anyone"}).ok());
+}
+
+}  // namespace
+}  // namespace holdfast::dynamodb_server

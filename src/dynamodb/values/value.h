@@ -1,0 +1,160 @@
+// The ten types of DynamoDB. A value is always in canonical form, so that == compares what the user
+// means: numbers by value, sets and maps whatever the order in which they were sent.
+#pragma once
+
+#include <algorithm>
+#include <compare>
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "dynamodb/values/decimal.h"
+
+namespace holdfast::values {
+
+// In the order of the alternatives of Value::data.
+enum class Type : std::uint8_t {
+  kString,
+  kNumber,
+  kBinary,
+  kBool,
+  kNull,
+  kMap,
+  kList,
+  kStringSet,
+  kNumberSet,
+  kBinarySet,
+};
+// "S", "N", "B", "BOOL", "NULL", "M", "L", "SS", "NS", "BS".
+const char* TypeName(Type type);
+std::optional<Type> TypeNamed(std::string_view name);
+
+class Value;
+struct Attribute;
+
+struct Binary {
+  std::string bytes;
+  friend bool operator==(const Binary&, const Binary&) = default;
+};
+struct Null {
+  friend bool operator==(const Null&, const Null&) = default;
+};
+using List = std::vector<Value>;
+
+// Attributes by name, in the order of the names' bytes. An item is one.
+class Map {
+ public:
+  Map() = default;
+  Map(std::initializer_list<Attribute> attributes);
+
+  const Value* Find(std::string_view name) const;
+  Value* Find(std::string_view name);
+  // Replaces a value that is there.
+  Value& Set(std::string_view name, Value value);
+  // Room for the value of a new name behind all others; null if it does not belong there.
+  Value* Append(std::string_view name);
+  bool Erase(std::string_view name);
+  void Reserve(std::size_t attributes);
+
+  std::size_t size() const;
+  bool empty() const;
+  const Attribute* begin() const;
+  const Attribute* end() const;
+
+  friend bool operator==(const Map& a, const Map& b);
+
+ private:
+  std::vector<Attribute> attributes_;
+};
+
+// Members ascending (strings and binaries by their bytes), each once, at least one. MakeSet puts
+// them into that form.
+struct StringSet {
+  std::vector<std::string> members;
+  friend bool operator==(const StringSet&, const StringSet&) = default;
+};
+struct NumberSet {
+  std::vector<Decimal> members;
+  friend bool operator==(const NumberSet&, const NumberSet&) = default;
+};
+struct BinarySet {
+  std::vector<std::string> members;
+  friend bool operator==(const BinarySet&, const BinarySet&) = default;
+};
+
+class Value {
+ public:
+  std::variant<std::string, Decimal, Binary, bool, Null, Map, List, StringSet, NumberSet, BinarySet>
+      data;
+
+  Type type() const { return static_cast<Type>(data.index()); }
+  template <typename T>
+  const T* As() const {
+    return std::get_if<T>(&data);
+  }
+  template <typename T>
+  T* As() {
+    return std::get_if<T>(&data);
+  }
+
+  friend bool operator==(const Value& a, const Value& b) { return a.data == b.data; }
+};
+
+struct Attribute {
+  std::string name;
+  Value value;
+  friend bool operator==(const Attribute&, const Attribute&) = default;
+};
+
+inline void Map::Reserve(std::size_t attributes) {
+  attributes_.reserve(attributes);
+}
+inline std::size_t Map::size() const {
+  return attributes_.size();
+}
+inline bool Map::empty() const {
+  return attributes_.empty();
+}
+inline const Attribute* Map::begin() const {
+  return attributes_.data();
+}
+inline const Attribute* Map::end() const {
+  return attributes_.data() + attributes_.size();
+}
+inline bool operator==(const Map& a, const Map& b) {
+  return a.attributes_ == b.attributes_;
+}
+
+inline Value String(std::string text) {
+  return Value{std::move(text)};
+}
+inline Value Number(std::int64_t number) {
+  return Value{Decimal(number)};
+}
+
+// Sorts the members. False: one comes twice, or there is none.
+template <typename T>
+bool SortMembers(std::vector<T>& members) {
+  std::sort(members.begin(), members.end());
+  return !members.empty() && std::adjacent_find(members.begin(), members.end()) == members.end();
+}
+
+// Nothing unless both are strings, both numbers or both binaries: others have no order.
+std::optional<std::strong_ordering> Compare(const Value& a, const Value& b);
+
+// As DynamoDB counts it against the limits of an item: names and values.
+std::size_t SizeOf(const Value& value);
+std::size_t SizeOf(const Map& item);
+
+// How many maps and lists lie around the innermost value; 0 for a scalar.
+int DepthOf(const Value& value);
+constexpr int kDepthMax = 31;
+constexpr std::size_t kItemBytesMax = 409'600;
+
+}  // namespace holdfast::values

@@ -1,9 +1,0 @@
-holdfast_module(expression
-  SOURCES build_condition.cc build_update.cc condition.cc key_condition.cc lexer.cc parse.cc path.cc
-          references.cc reserved_words.cc script.cc substitutions.cc update.cc
-  DEPS base values
-  LIBS fmt::fmt
-  TESTS condition_test.cc key_condition_test.cc parse_condition_test.cc parse_update_test.cc
-        path_test.cc update_test.cc
-  TEST_LIBS rapidcheck)
-holdfast_fuzzer(expression_fuzz SOURCES expression_fuzz.cc DEPS expression)

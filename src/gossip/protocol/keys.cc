@@ -1,0 +1,75 @@
+#include "gossip/protocol/keys.h"
+
+#include <algorithm>
+#include <array>
+
+#include <fmt/core.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+
+#include "common/base/check.h"
+#include "common/base/id.h"
+#include "common/base/text_file.h"
+
+namespace holdfast::gossip {
+namespace {
+
+constexpr std::size_t kSignatureBytes = 16;
+
+std::string SignatureOf(const std::string& key, std::string_view message) {
+  std::array<unsigned char, EVP_MAX_MD_SIZE> mac{};
+  const unsigned char* done = HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
+                                   reinterpret_cast<const unsigned char*>(message.data()),
+                                   message.size(), mac.data(), nullptr);
+  HF_CHECK(done != nullptr, "OpenSSL has HMAC-SHA-256");
+  return {mac.begin(), mac.begin() + kSignatureBytes};
+}
+
+}  // namespace
+
+Result<Keys> Keys::Parse(std::string_view text) {
+  const auto bad = [](std::string why) {
+    return InvalidArgument("key_file",
+                           fmt::format("1 to {} lines of at least {} characters, as `openssl rand "
+                                       "-base64 32` prints them",
+                                       kMost, kShortest),
+                           std::move(why));
+  };
+  std::vector<std::string> keys = TokensOf(text);
+  for (const std::string& key : keys) {
+    if (!std::all_of(key.begin(), key.end(), [](char c) { return c > ' ' && c <= '~'; })) {
+      return bad("a key has blanks, or is not saved as ASCII or UTF-8");
+    }
+    if (key.size() < kShortest) {
+      return bad(fmt::format("a key has only {} characters", key.size()));
+    }
+  }
+  if (keys.empty() || keys.size() > kMost) {
+    return bad(fmt::format("there are {} keys", keys.size()));
+  }
+  return Keys(std::move(keys));
+}
+
+std::string Keys::Sign(std::string message) const {
+  message += SignatureOf(keys_.front(), message);
+  return message;
+}
+
+std::optional<std::string_view> Keys::Verify(std::string_view datagram) const {
+  if (datagram.size() < kSignatureBytes) {
+    return std::nullopt;
+  }
+  const std::string_view message = datagram.substr(0, datagram.size() - kSignatureBytes);
+  const bool is_ours = std::any_of(keys_.begin(), keys_.end(), [&](const std::string& key) {
+    return CRYPTO_memcmp(SignatureOf(key, message).data(), &datagram[message.size()],
+                         kSignatureBytes) == 0;
+  });
+  return is_ours ? std::optional(message) : std::nullopt;
+}
+
+std::string Keys::fingerprint() const {
+  return Fingerprint(keys_.front());
+}
+
+}  // namespace holdfast::gossip

@@ -1,6 +1,0 @@
-holdfast_module(grpc_front
-  SOURCES grpc_front.cc health_call.cc lasting_call.cc plain_call.cc relay_call.cc rpc.cc services.cc
-          stream_call.cc watch_call.cc
-  DEPS base api engine front grpc_listener observe proto relay rpc server_stubs
-  LIBS gRPC::grpc++ gRPC::grpc++_reflection
-  TESTS read_pace_test.cc)

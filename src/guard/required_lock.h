@@ -1,0 +1,19 @@
+// Finds the lock that a request to the guard needs. Besides its request line, a request can name
+// another method or a second path in a header (docs/FENCING.md has the list). No I/O.
+#pragma once
+
+#include <string>
+
+#include "guard/message.h"
+#include "guard/routes.h"
+#include "holdfast/result.h"
+
+namespace holdfast::fence {
+
+// Returns an empty name if the request only reads, or if no lock guards what it writes. The errors
+// are those of Routes::LockOf, and kPermissionDenied if the request can change the paths of more
+// than one lock, which one fence cannot cover.
+Result<std::string> RequiredLock(const Routes& routes, const std::string& method,
+                                 const std::string& target, const Head& head);
+
+}  // namespace holdfast::fence

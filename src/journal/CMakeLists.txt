@@ -1,9 +1,0 @@
-holdfast_module(journal
-  SOURCES backup.cc chain.cc chunk_file.cc etcd_append.cc etcd_layout.cc fake_etcd.cc file_journal.cc identity.cc inspect.cc journal.cc layout.cc log_walk.cc
-          memory_journal.cc recover.cc segment_builder.cc segment_format.cc segment_reader.cc segment_writer.cc
-          snapshot_store.cc startup.cc
-  DEPS base storage
-  LIBS fmt::fmt
-  TESTS faults_test.cc file_journal_test.cc memory_journal_test.cc segment_format_test.cc
-        snapshot_store_test.cc
-        tools_test.cc)

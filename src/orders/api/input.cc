@@ -1,0 +1,330 @@
+#include "orders/api/input.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include <fmt/format.h>
+
+#include "common/base/text.h"
+#include "common/base/utf8.h"
+
+namespace holdfast::orders {
+namespace {
+
+constexpr std::size_t kKeyBytesMax = 255;
+constexpr std::size_t kProseBytesMax = 256;
+constexpr std::int64_t kHoldSecondsMax = std::int64_t{30} * 86'400;
+
+// Numbers beyond 64 bits fail the whole text in the parser. As floats they reach their field, which
+// refuses them by name.
+std::string WithoutHugeNumbers(std::string_view text) {
+  std::string tame;
+  for (bool quoted = false; !text.empty();) {
+    const bool number = !quoted && text[0] >= '0' && text[0] <= '9';
+    const std::string_view piece = text.substr(0, number ? text.find_first_not_of("0123456789.eE+")
+                                                  : text[0] == '\\' ? 2
+                                                                    : 1);
+    tame +=
+        number && (piece.size() > 18 || piece.find_first_of("eE") != piece.npos) ? "1e99" : piece;
+    quoted = quoted != (piece == "\"");
+    text.remove_prefix(piece.size());
+  }
+  return tame;
+}
+
+void ParseLines(const JsonArray& lines, Request& request, Status& status) {
+  std::int64_t total = 0;
+  std::map<std::string, std::int64_t> units;
+  for (std::size_t i = 0; i < lines.size() && status.ok(); ++i) {
+    Members members(lines[i], fmt::format("lines[{}]", i),
+                    {"item", "quantity", "unit_price", "currency"}, status);
+    Line line{members.Name("item"), members.Whole("quantity", Members::kRequired, 1, kQuantityMax),
+              members.Whole("unit_price", Members::kRequired, 0, kAmountMax)};
+    const std::string currency = members.Currency("currency", Members::kOptional);
+    if (!currency.empty() && currency != request.currency) {
+      members.Refuse("currency", request.currency,
+                     fmt::format("is {}, but the order is in {}", currency, request.currency));
+    }
+    if ((units[line.item] += line.quantity) > kQuantityMax) {
+      members.Refuse("quantity", fmt::format("{} of one item", kQuantityMax),
+                     "is too large together with the other lines of its item");
+    }
+    if (status.ok() && line.unit_price > (kAmountMax - total) / line.quantity) {
+      members.Refuse("unit_price", fmt::format("a total of {}", kAmountMax),
+                     "makes the total too large");
+    }
+    total += status.ok() ? line.quantity * line.unit_price : 0;
+    request.lines.push_back(std::move(line));
+  }
+}
+
+Members MembersOf(Kind kind, const Json& json, Status& status) {
+  if (kind == Kind::kBuy) {
+    return {json, "", {"customer", "currency", "lines", "note"}, status};
+  }
+  if (kind == Kind::kReserve) {
+    return {json, "", {"customer", "currency", "lines", "hold_seconds", "note"}, status};
+  }
+  if (kind == Kind::kReceive) {
+    return {json, "", {"quantity", "currency", "shards", "note"}, status};
+  }
+  if (kind == Kind::kAdjust) {
+    return {json, "", {"quantity", "note"}, status};
+  }
+  return {json, "", {"note"}, status};
+}
+
+}  // namespace
+
+Result<Json> ParseBody(std::string_view body) {
+  body.remove_prefix(body.starts_with("\xef\xbb\xbf") ? 3 : 0);
+  Result<Json> json = dynamodb::ParseJson(body.empty() ? "{}" : body);
+  if (json.ok()) {
+    return json;
+  }
+  if (!IsUtf8(body) || body.find('\0') != body.npos) {
+    return InvalidArgument("body", "JSON in UTF-8", "the body has another encoding than UTF-8");
+  }
+  Result<Json> tame = dynamodb::ParseJson(WithoutHugeNumbers(body));
+  return tame.ok() ? std::move(tame) : json.error().WithContext("the body is not JSON");
+}
+
+Members::Members(const Json& json, std::string path, std::initializer_list<std::string_view> known,
+                 Status& status)
+    : object_(json.As<JsonObject>()), path_(std::move(path)), status_(status) {
+  if (object_ == nullptr) {
+    Refuse("", "a JSON object", "must be a JSON object");
+    return;
+  }
+  for (auto member = object_->members.begin(); member != object_->members.end() && status_.ok();
+       ++member) {
+    if (std::find(known.begin(), known.end(), member->name) == known.end()) {
+      const std::string names = fmt::format("{}", fmt::join(known, ", "));
+      Refuse(member->name, names, "is not known here; there are " + names);
+    } else if (object_->Find(member->name) != &member->value) {
+      Refuse(member->name, "each member once", "is there twice");
+    }
+  }
+}
+
+std::string Members::FieldOf(std::string_view name) const {
+  if (name.empty()) {
+    return path_.empty() ? "body" : path_;
+  }
+  return (path_.empty() ? "" : path_ + '.') + std::string(name);
+}
+
+void Members::Refuse(std::string_view name, const std::string& limit, const std::string& what) {
+  if (status_.ok()) {
+    status_ = InvalidArgument(FieldOf(name), limit, FieldOf(name) + ' ' + what);
+  }
+}
+
+template <typename T>
+const T* Members::Find(const char* name, Need need, const char* type) {
+  const Json* member = status_.ok() ? object_->Find(name) : nullptr;
+  if (member == nullptr || member->As<std::nullptr_t>() != nullptr) {
+    if (need == kRequired) {
+      Refuse(name, type, "is missing");
+    }
+    return nullptr;
+  }
+  if (member->As<T>() == nullptr) {
+    Refuse(name, type, std::string("must be ") + type);
+  }
+  return member->As<T>();
+}
+
+std::string Members::Name(const char* name) {
+  const auto* text = Find<std::string>(name, kRequired, "a string");
+  if (text == nullptr) {
+    return "";
+  }
+  status_ = CheckName(FieldOf(name), *text);
+  return *text;
+}
+
+std::string Members::Prose(const char* name, Need need) {
+  const auto* text = Find<std::string>(name, need, "a string");
+  if (text != nullptr &&
+      (text->size() > kProseBytesMax || (need == kRequired && Trim(*text).empty()))) {
+    Refuse(name, fmt::format("1 .. {} bytes", kProseBytesMax),
+           text->size() > kProseBytesMax ? "is too long" : "is empty");
+  }
+  return text == nullptr ? "" : *text;
+}
+
+std::string Members::Currency(const char* name, Need need) {
+  const auto* text = Find<std::string>(name, need, "a string");
+  std::string code = text == nullptr ? "" : Lower(Trim(*text));
+  if (text != nullptr &&
+      (code.size() != 3 || code.find_first_not_of("abcdefghijklmnopqrstuvwxyz") != code.npos)) {
+    Refuse(name, "three letters", "must be a code of three letters, such as EUR");
+  }
+  std::transform(code.begin(), code.end(), code.begin(),
+                 [](char c) { return static_cast<char>(c - 'a' + 'A'); });
+  return code;
+}
+
+std::int64_t Members::Whole(const char* name, Need need, std::int64_t least, std::int64_t most) {
+  const auto* json = Find<dynamodb::JsonNumber>(name, need, "a whole number, without quotes");
+  if (json == nullptr) {
+    return 0;
+  }
+  const std::string_view text = json->text;
+  std::int64_t number = 0;
+  const auto read = std::from_chars(text.begin(), text.end(), number);
+  if (read.ec == std::errc() && read.ptr == text.end() && number >= least && number <= most) {
+    return number;
+  }
+  // 19.00 is refused too: whoever writes that means 1900.
+  const char* hint = text.find('.') == text.npos ? ""
+                     : most == kAmountMax        ? ", in minor units: 1999 for 19.99"
+                                                 : ", without a point";
+  Refuse(name, fmt::format("{} .. {}", least, most),
+         fmt::format("must be a whole number from {} to {}{}", least, most, hint));
+  return 0;
+}
+
+bool Members::Flag(const char* name) {
+  const bool* flag = Find<bool>(name, kOptional, "true or false");
+  return flag != nullptr && *flag;
+}
+
+const JsonArray* Members::List(const char* name, std::size_t most) {
+  const auto* list = Find<JsonArray>(name, kRequired, "a list");
+  if (list != nullptr && (list->empty() || list->size() > most)) {
+    Refuse(name, fmt::format("1 .. {}", most),
+           fmt::format("has {} members, and must have 1 to {}", list->size(), most));
+  }
+  return list;
+}
+
+Result<Request> ParseRequest(Kind kind, const std::string& subject, std::string_view body) {
+  const Result<Json> json = ParseBody(body);
+  if (!json.ok()) {
+    return json.error();
+  }
+  Status status;
+  Members members = MembersOf(kind, *json, status);
+  Request request{.kind = kind, .note = members.Prose("note", Members::kOptional)};
+  if (kind == Kind::kBuy || kind == Kind::kReserve) {
+    request.customer = members.Name("customer");
+    request.currency = members.Currency("currency", Members::kRequired);
+    request.hold_seconds = members.Whole("hold_seconds", Members::kOptional, 1, kHoldSecondsMax);
+    if (const JsonArray* lines = members.List("lines", kLinesMax)) {
+      ParseLines(*lines, request, status);
+    }
+  } else if (kind == Kind::kReceive || kind == Kind::kAdjust) {
+    request.item = subject;
+    request.quantity = members.Whole("quantity", Members::kRequired,
+                                     kind == Kind::kAdjust ? -kQuantityMax : 1, kQuantityMax);
+    if (request.quantity == 0) {
+      members.Refuse("quantity", "not 0",
+                     "must be above 0 to add units, or below 0 to write them off");
+    }
+    request.currency = members.Currency("currency", Members::kOptional);
+    request.shards = members.Whole("shards", Members::kOptional, 1, kShardsMax);
+  } else {
+    request.order = subject;
+  }
+  if (!status.ok()) {
+    return status.error();
+  }
+  return request;
+}
+
+Status CheckName(const std::string& field, const std::string& name) {
+  const auto is_control = [](char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; };
+  const char* fault = name.empty()                  ? " is empty"
+                      : name.size() > kNameBytesMax ? " is too long"
+                      : !IsUtf8(name)               ? " is not UTF-8"
+                      : std::any_of(name.begin(), name.end(), is_control)
+                          ? " has a control character"
+                      : Trim(name) != name ? " begins or ends with a blank"
+                                           : nullptr;
+  return fault == nullptr
+             ? Status()
+             : InvalidArgument(field, fmt::format("1 .. {} bytes of UTF-8", kNameBytesMax),
+                               field + fault);
+}
+
+Result<std::string> ParseKey(const std::string& field, std::string_view text) {
+  std::string key(text);
+  if (text.size() >= 2 && text.front() == '"' && text.back() == '"') {
+    key.clear();
+    for (std::size_t i = 1; i + 1 < text.size(); ++i) {
+      i += text[i] == '\\' && (text[i + 1] == '\\' || text[i + 1] == '"') ? 1U : 0U;
+      key += text[i];
+    }
+  }
+  const bool plain =
+      std::all_of(key.begin(), key.end(), [](char c) { return c >= ' ' && c <= '~'; });
+  const char* fault =
+      key.empty()
+          ? " is missing: make one for each wish, such as a UUID, and keep it over all retries"
+      : key.size() > kKeyBytesMax ? " is too long"
+      : !plain                    ? " has other characters than the printable ones of ASCII"
+                                  : nullptr;
+  if (fault != nullptr) {
+    return InvalidArgument(field, fmt::format("1 .. {} characters of ASCII", kKeyBytesMax),
+                           field + fault);
+  }
+  return key;
+}
+
+std::string ParseTraceparent(std::string_view text) {
+  constexpr std::size_t kLength = 55;
+  std::string known = Lower(text.substr(0, kLength));  // later versions may have more behind it
+  for (std::size_t i = 0; i < known.size(); ++i) {
+    if (i == 2 || i == 35 || i == 52 ? known[i] != '-'
+                                     : std::isxdigit(static_cast<unsigned char>(known[i])) == 0) {
+      return "";
+    }
+  }
+  return known.size() == kLength ? known : "";
+}
+
+Result<std::string> Unescaped(const std::string& field, std::string_view text) {
+  std::string plain(text.substr(0, text.find('%')));
+  for (text.remove_prefix(plain.size()); !text.empty();) {
+    const std::string_view piece = text.substr(0, text.find('%', 1));
+    unsigned char byte = 0;
+    if (piece.size() < 3 ||
+        std::from_chars(piece.data() + 1, piece.data() + 3, byte, 16).ptr != piece.data() + 3) {
+      return InvalidArgument(field, "% and two hexadecimal digits",
+                             field + " has a bad escape; % itself is %25");
+    }
+    plain.append(1, static_cast<char>(byte)).append(piece.substr(3));
+    text.remove_prefix(piece.size());
+  }
+  return plain;
+}
+
+Result<std::map<std::string, std::string>> ParseQuery(std::string_view target,
+                                                      std::string_view known) {
+  std::map<std::string, std::string> query;
+  for (CutAt(target, '?'); !target.empty();) {
+    std::string_view pair = CutAt(target, '&');
+    if (pair.empty()) {
+      continue;
+    }
+    const std::string name(CutAt(pair, '='));
+    if (name.empty() || fmt::format(" {} ", known).find(' ' + name + ' ') == std::string::npos) {
+      return InvalidArgument("query", known.empty() ? "none" : std::string(known),
+                             "there is no parameter " + Quoted(name) + " here");
+    }
+    std::string escaped(pair);
+    std::replace(escaped.begin(), escaped.end(), '+', ' ');
+    Result<std::string> value = Unescaped(name, escaped);
+    if (!value.ok()) {
+      return value.error();
+    }
+    if (!query.emplace(name, std::move(*value)).second) {
+      return InvalidArgument(name, "once", name + " is there twice");
+    }
+  }
+  return query;
+}
+
+}  // namespace holdfast::orders

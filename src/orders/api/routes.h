@@ -1,0 +1,55 @@
+// A function for each route, and what they share.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "orders/api/api.h"
+#include "orders/core/json.h"
+#include "orders/core/operations.h"
+
+namespace holdfast::orders {
+
+struct Call {
+  Shop& shop;
+  const httpd::HttpRequest& request;
+  const auth::Caller& caller;
+  Kind kind;            // of a route that begins an operation
+  std::string subject;  // what stands in the path, checked
+  std::map<std::string, std::string> query;
+};
+using Reply = Task<Result<httpd::HttpAnswer>>;
+
+// changes.cc
+Reply PostOperation(Call& call);
+Reply PostResolve(Call& call);
+Reply PostResend(Call& call);
+Reply PostReconcile(Call& call);
+Reply PostEvent(Call& call);
+
+// reads.cc
+Reply GetOperation(Call& call);
+Reply GetOrder(Call& call);
+Reply GetOrders(Call& call);
+Reply GetItem(Call& call);
+Reply GetItems(Call& call);
+Reply GetEntry(Call& call);
+Reply GetLedger(Call& call);
+Reply GetList(Call& call);
+Reply GetBooks(Call& call);
+// With its history and its evidence.
+Reply ShowOperation(Shop& shop, const Operation& operation);
+
+// metrics.cc, page.cc
+Reply GetStatus(Call& call);
+Reply GetMetrics(Call& call);
+Reply GetPage(Call& call);
+
+inline httpd::HttpAnswer JsonAnswer(std::string body, int status = 200) {
+  return Document(status, "application/json", std::move(body));
+}
+// To which more members can be added.
+JsonOut BeginProblem(int status, const std::string& reason, const std::string& detail);
+httpd::HttpAnswer EndProblem(int status, JsonOut& problem);
+
+}  // namespace holdfast::orders

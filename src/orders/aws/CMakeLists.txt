@@ -1,0 +1,4 @@
+holdfast_module(aws
+  SOURCES command.cc credentials.cc profile.cc unsupported.cc
+  DEPS base fetch json net
+  LIBS absl::time fmt::fmt)

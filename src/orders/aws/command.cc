@@ -1,0 +1,82 @@
+#include "orders/aws/command.h"
+
+#include <array>
+#include <csignal>
+
+#include <fcntl.h>
+#include <poll.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/net/descriptors.h"
+
+namespace holdfast::aws {
+namespace {
+
+// 0: it could not be started.
+pid_t Spawn(const std::string& command, int output) {
+  // The command must not inherit the raised limit on descriptors, and posix_spawn cannot set one.
+  const std::string limit = "ulimit -S -n " + std::to_string(net::InitialDescriptorLimit());
+  std::array<std::string, 3> words = {"sh", "-c", limit + "; exec " + command};
+  const std::array<char*, 4> arguments = {words[0].data(), words[1].data(), words[2].data(),
+                                          nullptr};
+  posix_spawn_file_actions_t actions;
+  posix_spawn_file_actions_init(&actions);
+  posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+  posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);  // callers' connections
+  pid_t child = 0;
+  const bool started =
+      posix_spawn(&child, "/bin/sh", &actions, nullptr, arguments.data(), environ) == 0;
+  posix_spawn_file_actions_destroy(&actions);
+  return started ? child : 0;
+}
+
+}  // namespace
+
+Result<std::string> OutputOf(const std::string& command, std::size_t bytes_max, Duration time_max,
+                             const std::stop_token& stop) {
+  std::array<int, 2> ends{};
+  if (pipe2(ends.data(), O_CLOEXEC) != 0) {
+    return Error{ErrorCode::kUnavailable, "there is no pipe for the command", {}, {}};
+  }
+  const pid_t child = Spawn(command, ends[1]);
+  const auto deadline = std::chrono::steady_clock::now() + time_max;
+  std::string text;
+  int status = -1;
+  bool ended = child == 0;
+  while (text.size() <= bytes_max && !stop.stop_requested() &&
+         std::chrono::steady_clock::now() < deadline) {
+    ended = ended || waitpid(child, &status, WNOHANG) != 0;
+    std::array<char, 4096> piece{};
+    pollfd readable{ends[0], POLLIN, 0};
+    if (const ssize_t got =
+            poll(&readable, 1, 10) > 0 ? read(ends[0], piece.data(), piece.size()) : 0;
+        got > 0) {
+      text.append(piece.data(), static_cast<std::size_t>(got));
+    } else if (ended) {
+      break;
+    }
+  }
+  close(ends[0]);
+  close(ends[1]);
+  if (!ended) {
+    kill(child, SIGKILL);
+    waitpid(child, nullptr, 0);
+  }
+  if (text.size() > bytes_max) {
+    return Error{ErrorCode::kUnavailable,
+                 "the command prints more than " + std::to_string(bytes_max) + " bytes",
+                 {},
+                 {}};
+  }
+  if (status != 0) {
+    return Error{ErrorCode::kUnavailable,
+                 ended ? "the command has failed" : "the command did not end",
+                 {},
+                 {}};
+  }
+  return text;
+}
+
+}  // namespace holdfast::aws

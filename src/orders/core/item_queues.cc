@@ -1,0 +1,67 @@
+#include "orders/core/item_queues.h"
+
+#include "orders/core/records.h"
+
+namespace holdfast::orders {
+namespace {
+
+// A lock that changed hands after each transaction would cost as much as the transactions.
+constexpr int kTurnsOfALock = 16;
+
+}  // namespace
+
+ItemQueues::ItemQueues(const std::vector<std::string>& items, World& world, Peers* peers)
+    : world_(world), peers_(peers) {
+  for (const std::string& item : items) {
+    queues_[item];
+  }
+}
+
+std::set<std::string> ItemQueues::NeededFor(const Question& question) const {
+  std::set<std::string> items;
+  const auto* transaction = std::get_if<Transaction>(&question);
+  if (transaction == nullptr || queues_.empty()) {
+    return items;
+  }
+  for (const Write& write : *transaction) {
+    std::string item = SplitKey(write.key.id).first;
+    if (write.key.table == Table::kStock && queues_.contains(item)) {
+      items.insert(std::move(item));
+    }
+  }
+  return items;
+}
+
+Task<> ItemQueues::Enter(const std::string& item) {
+  Queue& queue = queues_.at(item);
+  if (std::exchange(queue.taken, true)) {
+    co_await queue.waiting.emplace_back().Wait();
+  }
+  if (queue.turns++ == 0 && peers_ != nullptr) {
+    queue.lock = co_await peers_->Lock(item);
+  }
+  co_return Done();
+}
+
+void ItemQueues::Leave(const std::string& item) {
+  Queue& queue = queues_.at(item);
+  queue.taken = !queue.waiting.empty();
+  if (!queue.taken || queue.turns >= kTurnsOfALock) {
+    queue.lock.reset();
+    queue.turns = 0;
+  }
+  if (queue.taken) {
+    world_.After(Duration(0), [next = queue.waiting.front()] { next.Keep(); });
+    queue.waiting.pop_front();
+  }
+}
+
+std::size_t ItemQueues::waiting() const {
+  std::size_t count = 0;
+  for (const auto& [item, queue] : queues_) {
+    count += queue.waiting.size();
+  }
+  return count;
+}
+
+}  // namespace holdfast::orders

@@ -1,0 +1,192 @@
+// Structs as JSON. Each names its members once, for both directions:
+//
+//   static void Fields(auto& self, auto& io) { io("id", self.id).Maybe("note", self.note); }
+//
+// Maybe is left out where it is empty or zero. An enum has its words in NamesOf.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <vector>
+
+#include "common/base/time.h"
+#include "common/json/json.h"
+
+namespace holdfast::orders {
+
+using dynamodb::Json;
+using dynamodb::JsonArray;
+using dynamodb::JsonObject;
+
+// JSON that is written and read as it is.
+struct Verbatim {
+  std::string text;
+  bool empty() const { return text.empty(); }
+};
+
+template <typename Enum>
+const char* NameOf(Enum value) {
+  return NamesOf(value)[static_cast<std::size_t>(value)];
+}
+template <typename Enum>
+std::optional<Enum> Named(std::string_view name) {
+  const auto names = NamesOf(Enum());
+  const auto found = std::find(names.begin(), names.end(), name);
+  return found == names.end() ? std::nullopt
+                              : std::optional(static_cast<Enum>(found - names.begin()));
+}
+
+// 2026-01-31T12:00:00.250Z
+std::string TimeText(WallTime time);
+// As a JSON string: how users' text stands in logs and messages.
+std::string Quoted(std::string_view text);
+
+// Writes one object.
+class JsonOut {
+ public:
+  JsonOut() { out_.BeginObject(); }
+
+  template <typename T>
+  JsonOut& operator()(std::string_view name, const T& value) {
+    out_.Name(name);
+    Put(value);
+    return *this;
+  }
+  template <typename T>
+  JsonOut& Maybe(std::string_view name, const T& value) {
+    if constexpr (requires { value.has_value(); }) {
+      return value.has_value() ? (*this)(name, *value) : *this;
+    } else if constexpr (requires { value.empty(); }) {
+      return value.empty() ? *this : (*this)(name, value);
+    } else {
+      return value == T() ? *this : (*this)(name, value);
+    }
+  }
+  std::string Take() {
+    out_.EndObject();
+    return out_.Take();
+  }
+  Verbatim Nested() { return {Take()}; }
+
+ private:
+  void Put(bool value) { out_.Bool(value); }
+  void Put(double value);
+  void Put(WallTime value) { out_.Text(TimeText(value)); }
+  void Put(const Verbatim& value) { out_.Raw(value.text); }
+  template <typename T>
+  void Put(const std::vector<T>& values) {
+    out_.BeginArray();
+    for (const T& value : values) {
+      Put(value);
+    }
+    out_.EndArray();
+  }
+  template <typename T>
+  void Put(const T& value) {
+    if constexpr (std::is_convertible_v<T, std::string_view>) {
+      out_.Text(value);
+    } else if constexpr (std::is_integral_v<T>) {
+      out_.Integer(static_cast<std::int64_t>(value));
+    } else if constexpr (std::is_enum_v<T>) {
+      out_.Text(NameOf(value));
+    } else {
+      out_.BeginObject();
+      T::Fields(value, *this);
+      out_.EndObject();
+    }
+  }
+
+  dynamodb::JsonWriter out_;
+};
+
+// Reads one object. Members that nobody asks for are passed over.
+class JsonIn {
+ public:
+  explicit JsonIn(const Json& json) : object_(json.As<JsonObject>()) {}
+
+  template <typename T>
+  JsonIn& operator()(std::string_view name, T& value) {
+    const Json* member = Find(name);
+    if (wrong_.empty() && (member == nullptr || !Get(*member, value))) {
+      wrong_ = std::string(name) + (wrong_.empty() ? "" : ".") + wrong_;
+    }
+    return *this;
+  }
+  template <typename T>
+  JsonIn& Maybe(std::string_view name, T& value) {
+    const Json* member = Find(name);
+    return member == nullptr || member->As<std::nullptr_t>() != nullptr ? *this
+                                                                        : (*this)(name, value);
+  }
+  // kInvalidArgument names the first member that is missing or of another type.
+  Status status() const;
+
+ private:
+  const Json* Find(std::string_view name) const {
+    return object_ == nullptr ? nullptr : object_->Find(name);
+  }
+  static bool Get(const Json& json, std::string& value);
+  static bool Get(const Json& json, std::int64_t& value);
+  static bool Get(const Json& json, double& value);
+  static bool Get(const Json& json, bool& value);
+  static bool Get(const Json& json, WallTime& value);
+  static bool Get(const Json& json, Verbatim& value);
+  static bool Get(const Json& json, const JsonObject*& value);  // lives as long as the JSON
+  template <typename T>
+  bool Get(const Json& json, std::optional<T>& value) {
+    value = T();
+    return Get(json, *value);
+  }
+  template <typename T>
+  bool Get(const Json& json, std::vector<T>& values) {
+    const auto* array = json.As<JsonArray>();
+    return array != nullptr && std::all_of(array->begin(), array->end(), [&](const Json& one) {
+             return this->Get(one, values.emplace_back());
+           });
+  }
+  template <typename T>
+  bool Get(const Json& json, T& value) {
+    if constexpr (std::is_enum_v<T>) {
+      const auto* name = json.As<std::string>();
+      const std::optional<T> named = name == nullptr ? std::nullopt : Named<T>(*name);
+      value = named.value_or(T());
+      return named.has_value();
+    } else {
+      JsonIn inner(json);
+      T::Fields(value, inner);
+      wrong_ = inner.wrong_;
+      return inner.object_ != nullptr && wrong_.empty();
+    }
+  }
+
+  const JsonObject* object_;
+  std::string wrong_;
+};
+
+template <typename T>
+std::string ToJson(const T& value) {
+  JsonOut out;
+  T::Fields(value, out);
+  return out.Take();
+}
+
+template <typename T>
+Result<T> FromJson(std::string_view text) {
+  const Result<Json> json = dynamodb::ParseJson(text);
+  if (!json.ok()) {
+    return json.error().WithContext("not JSON");
+  }
+  T value;
+  JsonIn in(*json);
+  T::Fields(value, in);
+  if (const Status read = in.status(); !read.ok()) {
+    return read.error();
+  }
+  return value;
+}
+
+}  // namespace holdfast::orders

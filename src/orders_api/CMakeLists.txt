@@ -1,7 +1,0 @@
-holdfast_module(orders_api
-  SOURCES api.cc changes.cc input.cc metrics.cc page.cc reads.cc
-  DEPS auth base httpd net orders rpc
-  LIBS absl::strings fmt::fmt)
-# Of the sources that it feeds: the modules around them would take minutes to build.
-holdfast_fuzzer(orders_input_fuzz SOURCES input_fuzz.cc input.cc ../orders/json.cc DEPS dynamodb
-                LIBS absl::time)

@@ -1,4 +1,0 @@
-holdfast_module(orders_store
-  SOURCES dynamo_answers.cc dynamo_requests.cc embedded_store.cc faulty_store.cc tables.cc
-  DEPS base dynamodb items keyspace orders
-  LIBS fmt::fmt)

@@ -1,0 +1,128 @@
+// `holdfast-dynamodb`: wires the store and its service to the server around them.
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "common/base/escape.h"
+#include "common/http/http_server.h"
+#include "common/net/descriptors.h"
+#include "dynamodb/items/check.h"
+#include "dynamodb/items/store.h"
+#include "dynamodb/keyspace/memory_keyspace.h"
+#include "dynamodb/keyspace/rocks_keyspace.h"
+#include "dynamodb/protocol/service.h"
+#include "dynamodb/server/backend.h"
+#include "dynamodb/server/front.h"
+#include "dynamodb/server/options.h"
+
+namespace holdfast::dynamodb_server {
+namespace {
+
+// As those of `holdfast`.
+enum ExitCode : int { kDone = 0, kUsage = 64, kDamaged = 65, kUnavailable = 69 };
+
+// Half of these are for the tables that RocksDB keeps open.
+constexpr std::size_t kDescriptorReserve = 512;
+
+int Fail(const Error& error) {
+  fmt::print(stderr, "holdfast-dynamodb: {}\n", EscapeLine(error.message));
+  const bool wrong =
+      error.code == ErrorCode::kInvalidArgument || error.code == ErrorCode::kUnsupported;
+  return wrong ? kUsage : error.code == ErrorCode::kCorrupt ? kDamaged : kUnavailable;
+}
+
+Result<std::unique_ptr<keyspace::Keyspace>> OpenKeyspace(const ProgramOptions& options) {
+  return options.data_directory.empty()
+             ? keyspace::MakeMemoryKeyspace()
+             : keyspace::OpenRocksKeyspace(options.data_directory,
+                                           {.cache_bytes = options.cache_bytes,
+                                            .open_files_max = net::ReservedDescriptors() / 2});
+}
+
+int Check(const keyspace::Keyspace& keyspace) {
+  const Result<items::Checked> checked = items::CheckAll(keyspace);
+  if (!checked.ok()) {
+    return Fail(checked.error());
+  }
+  for (const std::string& finding : checked->findings) {
+    fmt::print("{}\n", EscapeLine(finding));
+  }
+  fmt::print("{} tables, {} items, {} entries of indexes: {}\n", checked->tables, checked->items,
+             checked->entries,
+             checked->findings.empty() ? "everything fits together" : "damaged, see above");
+  return checked->findings.empty() ? kDone : kDamaged;
+}
+
+Backend BackendOf(keyspace::Keyspace& keyspace, items::Store& store, dynamodb::Service& service) {
+  return {
+      .answer = [&](const dynamodb::Call& call, WallTime now,
+                    bool hold) { return service.Answer(call, now, hold); },
+      .finish = [&](std::uint64_t held, WallTime now) { return service.Finish(held, now); },
+      .reads_much = dynamodb::Service::ReadsMuch,
+      .about = [&](const dynamodb::Call& call) { return dynamodb::AboutOf(call, &store); },
+      .has_changes = [&] { return store.has_changes(); },
+      .commit = [&] { return store.Commit(); },
+      .do_chores = [&](WallTime now, int limit) { return store.DoChores(now, limit); },
+      .clear = [&] { return store.Clear(); },
+      .copy_to = [&](const std::string& folder) { return keyspace.CopyTo(folder); },
+      .disk_bytes = [&] { return keyspace.DiskBytes(); },
+  };
+}
+
+int Serve(ProgramOptions&& options) {
+  if (const Status reserved = net::ReserveDescriptors(kDescriptorReserve); !reserved.ok()) {
+    return Fail(reserved.error());
+  }
+  if (options.check && !std::filesystem::exists(options.data_directory)) {
+    return Fail(
+        InvalidArgument("data-dir", "a data directory", "there is no " + options.data_directory));
+  }
+  const auto keyspace = OpenKeyspace(options);
+  if (!keyspace.ok()) {
+    return Fail(keyspace.error());
+  }
+  if (options.check) {
+    return Check(**keyspace);
+  }
+  const auto store = items::Store::Open(**keyspace);
+  if (!store.ok()) {
+    return Fail(store.error());
+  }
+  dynamodb::Service service(**store, {.ignore_streams = options.ignore_streams});
+  httpd::HttpServer server;
+  if (const Status listening = server.Listen(options.listen); !listening.ok()) {
+    return Fail(listening.error());
+  }
+  server.StopOnSignals();
+  Front front(server, BackendOf(**keyspace, **store, service), Signatures(std::move(options.keys)),
+              std::move(options.faults),
+              {.log_requests = options.log_requests, .may_reset = options.may_reset});
+  fmt::print("holdfast-dynamodb listening on http://{}\n", server.address());
+  std::fflush(stdout);
+  server.Run(front);
+  return kDone;
+}
+
+int Main(int argc, char** argv) {
+  Result<ProgramOptions> options = ReadOptions({argv + std::min(argc, 1), argv + argc});
+  if (!options.ok()) {
+    return Fail(options.error());
+  }
+  if (!options->help.empty()) {
+    fmt::print("{}", options->help);
+    return kDone;
+  }
+  return Serve(std::move(*options));
+}
+
+}  // namespace
+}  // namespace holdfast::dynamodb_server
+
+int main(int argc, char** argv) {
+  return holdfast::dynamodb_server::Main(argc, argv);
+}

@@ -1,0 +1,48 @@
+// Answers of the service as what is printed, and the exit codes of refusals. Schema: docs/CLI.md.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "common/cmdline/exit_code.h"
+#include "common/cmdline/output.h"
+#include "holdfast/regions.h"
+#include "holdfast/states.h"
+#include "holdfast/types.h"
+
+namespace holdfast::cli {
+
+Object AcquireAnswer(const client::AcquireResult& result);
+// With domain and region, if the answer was about a namespace of a domain.
+Object WithHome(Object answer, const std::optional<client::Home>& home);
+// Why a lock was not had and what to do, in a sentence for people.
+std::string InWords(const std::string& resource, const client::Refusal& refusal);
+Object RenewAnswer(const client::RenewResult& result, const std::string& lease_id);
+Object ReleaseAnswer(const client::ReleaseResult& result, const std::string& lease_id);
+Object BreakAnswer(const client::BreakResult& result);
+Object DescribeAnswer(const client::DescribeResult& result);
+Object ListRow(const client::ListItem& item);
+Object WatchLine(const client::WatchItem& item);
+Object OpenSessionAnswer(const client::OpenSessionResult& result);
+Object SessionAnswer(const client::SessionDescription& session);
+Object LeaderAnswer(const std::string& resource, const client::LeaderInfo& leader);
+// The same for people: the second value is the leader's, or "vacant".
+Object LeaderRow(const std::string& resource, const client::LeaderInfo& leader);
+Object NamespaceAnswer(const client::NamespaceResult& result);
+// Only the fields that are there.
+Object PolicyAnswer(const client::Policy& policy);
+// What `namespace import` reads.
+Object NamespacesAnswer(const std::vector<client::NamespaceResult>& all);
+Object StatusAnswer(const client::DetailedStatus& detailed);
+
+// Of somebody who waits without an end: whether this end of one wait means to ask again. A service
+// that was there when an earlier wait began comes back.
+bool AsksAgain(const client::LockUpdate& end, bool asked_before);
+// Before that, after an error.
+constexpr Duration kPauseToAskAgain = Seconds(1);
+
+ExitCode ExitCodeOf(const client::Refusal& refusal);
+ExitCode ExitCodeOf(client::CancelOutcome outcome);
+ExitCode ExitCodeOf(client::SessionRefusal reason);
+
+}  // namespace holdfast::cli

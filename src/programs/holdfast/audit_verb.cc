@@ -1,0 +1,95 @@
+// `holdfast audit merge`: no node of a cluster sees the batches that are applied while it is down,
+// so the whole story is in the audit logs of all of them.
+#include <cstdint>
+#include <fstream>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "programs/holdfast/verbs.h"
+
+namespace holdfast::cli {
+namespace {
+
+using Json = nlohmann::json;
+
+// In the order of the log; clocks of nodes differ. What is in no log stays behind the line before
+// it in its own file.
+struct Place {
+  std::uint64_t index = 0;
+  std::string time;
+  auto operator<=>(const Place&) const = default;  // NOLINT(modernize-use-nullptr)
+};
+
+struct Merged {
+  std::map<Place, std::vector<std::string>> lines;
+  std::set<std::string> seen;
+};
+
+Status Take(const std::string& path, Merged& merged) {
+  std::ifstream file(path, std::ios::binary);
+  if (!file) {
+    return InvalidArgument("FILE", "a file that can be read", "cannot read " + path);
+  }
+  std::size_t number = 0;
+  std::uint64_t index = 0;
+  for (std::string line; std::getline(file, line);) {
+    ++number;
+    if (!line.empty() && line.back() == '\r') {
+      line.pop_back();
+    }
+    if (line.empty() || !merged.seen.insert(line).second) {
+      continue;  // another node has written the same about the same batch
+    }
+    const Json json = Json::parse(line, nullptr, /*allow_exceptions=*/false);
+    if (!json.is_object() || !json.contains("time") || !json["time"].is_string()) {
+      return InvalidArgument("FILE", "an audit log",
+                             path + ":" + std::to_string(number) + " is no line of an audit log");
+    }
+    if (json.contains("index") && json["index"].is_number_unsigned()) {
+      index = json["index"].get<std::uint64_t>();
+    }
+    const Place place{index, json["time"].get<std::string>()};
+    merged.lines[place].push_back(std::move(line));
+  }
+  return {};
+}
+
+int Merge(const Invocation& invocation, const std::vector<std::string>& files) {
+  Merged merged;
+  for (const std::string& path : files) {
+    if (const Status taken = Take(path, merged); !taken.ok()) {
+      PrintError(invocation.format, taken.error());
+      return ExitCodeOf(taken.error());
+    }
+  }
+  for (const auto& [place, lines] : merged.lines) {
+    for (const std::string& line : lines) {
+      PrintRaw(line + "\n");
+    }
+  }
+  return kDone;
+}
+
+}  // namespace
+
+void AddAuditVerb(CommandLine& line) {
+  line.DescribeGroup("audit", "Data directory", "The audit logs of servers.");
+  auto files = std::make_shared<std::vector<std::string>>();
+  line.Local(
+          "audit merge", "Data directory",
+          "Make one audit log of those of all nodes, in the order in which things happened. What "
+          "a node was down for is in the logs of the others.")
+      .Paths("FILE", *files, "The audit logs")
+      .Required()
+      .Example("holdfast audit merge n0/audit.log n1/audit.log n2/audit.log")
+      .Exits({})
+      .Run([files](const Invocation& invocation) { return Merge(invocation, *files); });
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,174 @@
+#include "programs/holdfast/cluster_tools.h"
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "client/connect/service.h"
+#include "common/base/log.h"
+#include "common/storage/posix_file_system.h"
+#include "programs/holdfast/verbs.h"
+#include "service/engine/clock.h"
+#include "service/replication/saved_state.h"
+#include "service/server/node.h"
+
+namespace holdfast::cli {
+namespace {
+
+int RefuseWith(const Invocation& invocation, const Error& error) {
+  PrintError(invocation.format, error);
+  return ExitCodeOf(error);
+}
+
+// The file is that of a node, or there is none: it does not matter here which node it is.
+Result<server::Config> ConfigOf(const ClusterOptions& options) {
+  std::vector<std::string> settings = {"node.name=recover", "node.listen=127.0.0.1:1"};
+  if (!options.etcd.empty()) {
+    settings.push_back("etcd.endpoints=" + options.etcd);
+  }
+  log::SetLevel(log::Level::kWarning);
+  return server::LoadConfig(options.config, settings);
+}
+
+int Begin(const Invocation& invocation, const ClusterOptions& cluster,
+          engine::ClusterRecoveryOptions options) {
+  const auto config = ConfigOf(cluster);
+  if (!config.ok()) {
+    return RefuseWith(invocation, config.error());
+  }
+  storage::PosixFileSystem files;
+  engine::SystemClock clock;
+  options.prefix = config->etcd_prefix;
+  const auto report = server::RecoverLog(files, clock, *config, options);
+  if (!report.ok()) {
+    return RefuseWith(invocation, report.error());
+  }
+  Print(invocation.format,
+        {{"recovered", config->etcd_prefix},
+         {"log_id", ToHex(report->log_id)},
+         {"epoch", report->epoch},
+         {"token_floor", Token(report->token_floor)},
+         {"state_index", report->state_index},
+         {"entries_dropped", report->entries_dropped},
+         {"blocked_ms", ToMillis(report->block)},
+         {"next", options.directory.empty() ? "start the nodes with empty data directories"
+                                            : "start the node of " + options.directory +
+                                                  ", and the others with empty data directories"}});
+  return kDone;
+}
+
+struct MigrateOptions {
+  std::string from;
+  std::string to;
+  ClusterOptions cluster;
+};
+
+// An embedded server becomes the first node of a cluster: holders keep their locks, tokens go on.
+int Migrate(const Invocation& invocation, const MigrateOptions& options) {
+  storage::PosixFileSystem files;
+  Result<engine::SavedState> state = engine::StateOfServer(files, options.from);
+  if (!state.ok()) {
+    return RefuseWith(invocation, state.error());
+  }
+  engine::ClusterRecoveryOptions begin;
+  begin.directory = options.to;
+  begin.source = &*state;
+  begin.before_begin = [&](const std::string& target) {
+    return engine::CloseServerDirectory(files, options.from, target);
+  };
+  const int code = Begin(invocation, options.cluster, begin);
+  if (code != kDone) {
+    return code;
+  }
+  const Status left = engine::LeaveServerDirectory(files, options.from);
+  return left.ok() ? static_cast<int>(kDone) : RefuseWith(invocation, left.error());
+}
+
+int RemoveNode(const Invocation& invocation, const std::string& name) {
+  return WithClient(invocation, [&](client::Client& client) {
+    const auto why_not = client.RemoveNode(name);
+    if (!why_not.ok()) {
+      return Fail(invocation, why_not.error());
+    }
+    Object answer = {{"removed", why_not->empty()}, {"node", name}};
+    if (!why_not->empty()) {
+      answer.push_back({"reason", *why_not});
+    }
+    Print(invocation.format, answer);
+    return static_cast<int>(why_not->empty() ? kDone : kNotAcquired);
+  });
+}
+
+}  // namespace
+
+Result<journal::BackupSummary> BackupOfCluster(storage::FileSystem& files,
+                                               const ClusterOptions& options,
+                                               const std::string& directory,
+                                               const std::string& output) {
+  const auto config = ConfigOf(options);
+  return config.ok() ? server::BackupLog(files, *config, directory, output)
+                     : Result<journal::BackupSummary>(config.error());
+}
+
+int RecoverCluster(const Invocation& invocation, const ClusterOptions& options,
+                   const ClusterLoss& loss) {
+  engine::ClusterRecoveryOptions begin;
+  begin.directory = loss.directory;
+  begin.token_floor = loss.token_floor;
+  begin.accept_damage = loss.accept_damage;
+  begin.block = loss.block;
+  return Begin(invocation, options, begin);
+}
+
+int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
+                   const std::string& backup, const std::string& directory,
+                   std::optional<std::uint64_t> token_floor, std::optional<Duration> block) {
+  if (!token_floor.has_value()) {
+    return RefuseWith(
+        invocation,
+        InvalidArgument("--token-floor", "at least the highest token that anybody has seen",
+                        "tokens that were granted after the backup may be out"));
+  }
+  storage::PosixFileSystem files;
+  Result<engine::SavedState> state = engine::StateOfBackup(files, backup);
+  if (!state.ok()) {
+    return RefuseWith(invocation, state.error());
+  }
+  engine::ClusterRecoveryOptions begin;
+  begin.directory = directory;
+  begin.source = &*state;
+  begin.token_floor = *token_floor;
+  begin.block = block.value_or(Duration::zero());
+  return Begin(invocation, options, begin);
+}
+
+void AddClusterVerbs(CommandLine& line) {
+  auto migrate = std::make_shared<MigrateOptions>();
+  line.Local("migrate", "Data directory",
+             "Move a server with a log of its own to a cluster over etcd: namespaces, locks, "
+             "request ids and tokens go on as after a restart. Stop the server first; its old "
+             "directory refuses to be served afterwards.")
+      .Path("FROM", migrate->from, "Its data directory")
+      .Required()
+      .Path("DIR", migrate->to, "The new data directory of the first node")
+      .Required()
+      .Text("--etcd", migrate->cluster.etcd, kEtcdHelp)
+      .Path("--config", migrate->cluster.config, kConfigHelp)
+      .Example("holdfast migrate data data-n0 --etcd e0:2379,e1:2379,e2:2379")
+      .Exits({kDamaged})
+      .Run([migrate](const Invocation& invocation) { return Migrate(invocation, *migrate); });
+
+  line.DescribeGroup("node", "Service", "The nodes of a replicated cluster.");
+  auto name = std::make_shared<std::string>();
+  line.OnService("node remove", "Service",
+                 "Forget a node that is gone for good: the log is no longer kept for it, and no "
+                 "alert misses it. Refused while it lives. If it comes back it belongs to the "
+                 "cluster again.")
+      .Text("NAME", *name, "Its name, as `holdfast status` shows it")
+      .Required()
+      .Example("holdfast node remove n2")
+      .Exits({kNotAcquired})
+      .Run([name](const Invocation& invocation) { return RemoveNode(invocation, *name); });
+}
+
+}  // namespace holdfast::cli

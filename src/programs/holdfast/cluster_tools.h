@@ -1,0 +1,43 @@
+// What the tools around data directories do when the log is in etcd.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "common/cmdline/command_line.h"
+#include "common/storage/file_system.h"
+#include "service/journal/backup.h"
+
+namespace holdfast::cli {
+
+inline constexpr const char* kEtcdHelp = "HOST:PORT,... of the etcd cluster that holds the log";
+inline constexpr const char* kConfigHelp = "A node's TOML file, for everything about etcd";
+
+struct ClusterOptions {
+  std::string etcd;
+  std::string config;
+  bool given() const { return !etcd.empty() || !config.empty(); }
+};
+
+// Beside a running node.
+Result<journal::BackupSummary> BackupOfCluster(storage::FileSystem& files,
+                                               const ClusterOptions& options,
+                                               const std::string& directory,
+                                               const std::string& output);
+
+struct ClusterLoss {
+  std::string directory;
+  std::uint64_t token_floor = 0;
+  bool accept_damage = false;
+  Duration block{};
+};
+// Begins a new log in etcd with what is left. Gives the exit code, as the two below.
+int RecoverCluster(const Invocation& invocation, const ClusterOptions& options,
+                   const ClusterLoss& loss);
+// Begins a new log in etcd from a backup, with `directory` for its first node.
+int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
+                   const std::string& backup, const std::string& directory,
+                   std::optional<std::uint64_t> token_floor, std::optional<Duration> block);
+
+}  // namespace holdfast::cli

@@ -1,0 +1,213 @@
+// `holdfast doctor`: why does it not work? Looks at each endpoint as a client of this machine
+// would, from the network up, and names the next step at the first thing that is wrong.
+#include <cerrno>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "client/connect/reach.h"
+#include "client/connect/service.h"
+#include "programs/holdfast/answers.h"
+#include "programs/holdfast/region_answers.h"
+#include "programs/holdfast/verbs.h"
+
+namespace holdfast::cli {
+namespace {
+
+constexpr Duration kProbeTimeout = Seconds(2);
+constexpr Duration kClocksApart = Seconds(5);  // more is worth a word; leases do not depend on it
+
+struct Check {
+  std::string endpoint;
+  std::string what;
+  bool sound = true;
+  std::string found;
+  std::string next;
+};
+
+Check CheckAddress(const std::string& endpoint) {
+  const Reach reach = ReachOf(endpoint, kProbeTimeout);
+  Check check{endpoint, "address", reach.stands(), "connected", {}};
+  if (!reach.resolver.empty()) {
+    check.found = reach.resolver;
+    check.next = "correct the name in --endpoints or HOLDFAST_ENDPOINTS, or ask who runs the DNS";
+  } else if (reach.error != 0) {
+    check.found = std::generic_category().message(reach.error);
+    check.next =
+        endpoint.starts_with("unix:")
+            ? "start `holdfast agent --sessions`, or correct the path and the rights of its socket"
+        : reach.error == ECONNREFUSED
+            ? "nobody listens there: start `holdfast server`, or correct the port"
+            : "look at firewalls and routes between here and there";
+  }
+  return check;
+}
+
+Check CheckService(const std::string& endpoint, const Error& error) {
+  Check check{endpoint, "service", false, error.message, "see docs/ERRORS.md"};
+  if (error.code == ErrorCode::kUnauthenticated) {
+    check.what = "token";
+    check.next = "give --token-file or --cert of an identity that this server knows";
+  } else if (error.code == ErrorCode::kPermissionDenied) {
+    check.what = "rights";
+    check.next = "ask whoever administers the [[identity]] tables for the right";
+  } else if (error.code == ErrorCode::kInvalidArgument) {
+    check.next = "correct " + (error.field.empty() ? "the call" : error.field);
+  } else if (error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kDeadlineExceeded) {
+    check.what = "protocol";
+    check.next = "is this the gRPC port (listen)? Does the server want TLS (--tls, --ca)?";
+  }
+  return check;
+}
+
+void CheckNode(const client::DetailedStatus& status, const std::string& endpoint,
+               std::vector<Check>& checks) {
+  checks.push_back({endpoint, "serves", status.problem.empty(),
+                    status.problem.empty() ? status.status.role : status.problem,
+                    status.problem.empty() ? "" : "its log says more; other endpoints may serve"});
+  if (!status.status.node.has_value()) {
+    return;
+  }
+  const client::NodeStatus& node = *status.status.node;
+  for (std::size_t i = 0; i < node.etcd.size(); ++i) {
+    const client::EtcdStatus& etcd = node.etcd[i];
+    const std::string advice = i < status.etcd_advice.size() ? status.etcd_advice[i] : "";
+    const bool sound = etcd.answers && etcd.problem.empty();
+    checks.push_back({endpoint, "etcd " + etcd.endpoint, sound,
+                      !sound           ? etcd.problem
+                      : advice.empty() ? "version " + etcd.version
+                                       : advice,
+                      sound ? "" : "start that member, or mend what the node says of it"});
+  }
+}
+
+// An agent passes the status request on to its service. It refuses this one by itself, at once.
+bool IsAgent(client::Client& client) {
+  const auto answer = client.ListHotResources({}, 1);
+  return !answer.ok() && answer.error().code == ErrorCode::kUnsupported &&
+         answer.error().field == "endpoints";
+}
+
+Check CheckFailedStatus(client::Client& client, const std::string& endpoint, const Error& error) {
+  Check check = CheckService(endpoint, error);
+  if (check.what == "protocol" && IsAgent(client)) {
+    check.what = "service";
+    check.found = "the agent answers, but does not reach its service: " + error.message;
+    check.next = "run `holdfast doctor` with the endpoints that the agent was started with";
+  }
+  return check;
+}
+
+void CheckRegion(client::Client& client, const Connection& connection, const std::string& endpoint,
+                 std::vector<Check>& checks) {
+  // Each check of the doctor has the whole timeout.
+  const auto regions = ProbeRegion(client, connection, std::chrono::steady_clock::now());
+  if (!regions.ok()) {
+    if (regions.error().code != ErrorCode::kUnsupported) {
+      checks.push_back({endpoint, "region", false, regions.error().message,
+                        "only the leader knows the region's alarms: run this at the leader"});
+    }
+    return;
+  }
+  const client::RegionsStatus& status = regions->status;
+  checks.push_back(
+      {endpoint, "region", status.renewed,
+       status.region + (status.renewed ? " renews" : " does not renew") + " in the global tier",
+       status.renewed ? "" : "look at the etcd of global.etcd, and at the alarms"});
+  for (const client::RegionAlarm& alarm : regions->alarms) {
+    checks.push_back({endpoint, alarm.code.empty() ? "alarm" : "alarm " + alarm.code, false,
+                      alarm.message, "see the table of alarms in docs/REGIONS.md"});
+  }
+}
+
+// To close a session that never was changes nothing, needs what a lock needs, and is about no
+// resource.
+Check CheckRights(client::Client& client, const std::string& endpoint) {
+  const auto closed =
+      client.CloseSession({.namespace_name = {}, .session_id = client::NewRequestId()});
+  if (closed.ok()) {
+    return {endpoint, "rights", true, "may lock in this namespace", {}};
+  }
+  Check check = CheckService(endpoint, closed.error());
+  check.what = "rights";
+  if (closed.error().field == "namespace" && closed.error().code == ErrorCode::kUnavailable) {
+    check.what = "namespace";
+    check.next = "the region does not serve this namespace now: look at its alarms";
+  } else if (closed.error().field == "namespace") {
+    check.next = "give --namespace of one that you may use";
+  }
+  return check;
+}
+
+void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
+                   std::vector<Check>& checks) {
+  checks.push_back(CheckAddress(endpoint));
+  if (!checks.back().sound) {
+    return;
+  }
+  Connection connection = invocation.connection;
+  connection.endpoints = {endpoint};
+  connection.timeout = connection.timeout.value_or(Seconds(3));
+  const auto client = Connect(connection);
+  if (!client.ok()) {
+    checks.push_back(CheckService(endpoint, client.error()));
+    return;
+  }
+  const auto status = (*client)->GetDetailedStatus();
+  if (!status.ok()) {
+    checks.push_back(CheckFailedStatus(**client, endpoint, status.error()));
+    return;
+  }
+  checks.push_back({endpoint, "version", true, status->status.version + " " + status->build, {}});
+  CheckNode(*status, endpoint, checks);
+  if (status->wall != WallTime{}) {
+    const Duration apart = std::chrono::abs(std::chrono::system_clock::now().time_since_epoch() -
+                                            status->wall.time_since_epoch());
+    const bool close = apart <= kClocksApart;
+    checks.push_back({endpoint, "clock", close, "apart by " + ShowDuration(apart),
+                      close ? "" : "leases do not mind, logs and certificates do: look at NTP"});
+  }
+  if (status->problem.empty()) {
+    checks.push_back(CheckRights(**client, endpoint));
+  }
+  if (status->problem.empty() && status->status.node.has_value()) {
+    CheckRegion(**client, connection, endpoint, checks);
+  }
+}
+
+int Doctor(const Invocation& invocation) {
+  std::vector<Check> checks;
+  for (const std::string& endpoint : invocation.connection.endpoints) {
+    CheckEndpoint(invocation, endpoint, checks);
+  }
+  std::vector<Object> rows;
+  bool sound = true;
+  for (const Check& check : checks) {
+    sound = sound && check.sound;
+    rows.push_back({{"endpoint", check.endpoint},
+                    {"check", check.what},
+                    {"sound", check.sound},
+                    {"found", check.found},
+                    {"next", check.next}});
+  }
+  Print(invocation.format, {{"sound", sound}, {"checks", std::move(rows)}});
+  return static_cast<int>(sound ? kDone : kUnavailable);
+}
+
+}  // namespace
+
+void AddDoctorVerb(CommandLine& line) {
+  line.OnService("doctor", "Look",
+                 "Find out why it does not work: looks at address, TLS, token, rights, clock, "
+                 "etcd and the region's alarms from this machine, for each endpoint, and names the "
+                 "next step. Changes "
+                 "nothing.")
+      .Example("holdfast doctor")
+      .Exits({})
+      .Run(Doctor);
+}
+
+}  // namespace holdfast::cli

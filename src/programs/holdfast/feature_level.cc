@@ -1,0 +1,68 @@
+#include "programs/holdfast/feature_level.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+
+#include <fmt/format.h>
+
+#include "client/connect/service.h"
+#include "programs/holdfast/verbs.h"
+
+namespace holdfast::cli {
+namespace {
+
+int SetLevel(const Invocation& invocation, std::uint64_t level) {
+  return WithClient(invocation, [&](client::Client& client) {
+    // A number that does not fit is above every level, and the service says which it knows.
+    const auto result = client.SetFeatureLevel(
+        static_cast<std::uint32_t>(std::min<std::uint64_t>(level, UINT32_MAX)));
+    if (!result.ok()) {
+      return Fail(invocation, result.error());
+    }
+    Print(invocation.format, {{"accepted", result->accepted}, {"feature_level", result->level}});
+    return static_cast<int>(result->accepted ? kDone : kNotAcquired);
+  });
+}
+
+}  // namespace
+
+bool NeedsLevel(const Error& error) {
+  return error.code == ErrorCode::kUnsupported && error.field == "level";
+}
+
+Status RaiseLevel(const Invocation& invocation, client::Client& client, std::uint32_t level,
+                  const Error& refusal) {
+  const auto status = client.GetStatus();
+  if (!status.ok()) {
+    return status.error();
+  }
+  if (status->node.has_value() && !status->node->nodes.empty()) {
+    Error error = refusal;
+    error.limit = fmt::format("{} or higher", level);
+    error.message += fmt::format(
+        "; when all nodes run this release, type `holdfast feature-level {}{}`, and then this "
+        "again",
+        level, SameService(invocation.connection));
+    return error;
+  }
+  const auto raised = client.SetFeatureLevel(level);
+  return raised.ok() ? Status() : Status(raised.error());
+}
+
+void AddFeatureLevelVerb(CommandLine& line) {
+  auto level = std::make_shared<std::optional<std::uint64_t>>();
+  line.OnService("feature-level", "Administration",
+                 "Let the service begin what came with a later release. Do it when all nodes run "
+                 "that release: there is no way back, and an older program refuses the data from "
+                 "then on. `holdfast status` shows the present level.")
+      .Number("LEVEL", *level,
+              "2: quotas; 3: Redis locks, and tokens for Redlock; 4: regions; "
+              "5: stricter rules for deleting namespaces and for the ids of quota agents")
+      .Required()
+      .Example("holdfast feature-level 2")
+      .Exits({kOutcomeUnknown, kNotAcquired})
+      .Run([level](const Invocation& invocation) { return SetLevel(invocation, **level); });
+}
+
+}  // namespace holdfast::cli

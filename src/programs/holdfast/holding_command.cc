@@ -1,0 +1,348 @@
+#include "programs/holdfast/holding_command.h"
+
+#include <algorithm>
+#include <csignal>
+#include <cstring>
+#include <memory>
+#include <system_error>
+#include <thread>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "client/connect/service.h"
+#include "client/exec/wrapper.h"
+#include "programs/holdfast/answers.h"
+#include "programs/holdfast/feature_level.h"
+#include "programs/holdfast/ttl_warning.h"
+#include "service/core/keys/messages.h"
+
+namespace holdfast::cli {
+namespace {
+
+constexpr Duration kLongestGrace = Seconds(5);
+constexpr std::uint64_t kHighestExitCode = 255;
+
+// For people the sentence, for programs the object.
+void Say(const Invocation& invocation, const std::string& sentence, const Object& object) {
+  PrintNotice(invocation.format, sentence, object);
+}
+
+int SayError(const Invocation& invocation, const Error& error) {
+  const bool unknown = error.code == ErrorCode::kUnknownOutcome;
+  std::string sentence = error.message;
+  if (!error.field.empty()) {
+    sentence += fmt::format(" (field={}, limit={})", error.field, error.limit);
+  }
+  if (unknown) {
+    sentence += "; nothing was run, and the same command may be given again";
+  }
+  Say(invocation, sentence, ErrorAnswer(error));
+  return ExitCodeOf(error);
+}
+
+Result<exec::StopTimes> StopTimesOf(const HoldingCommand& holding, Duration ttl) {
+  const exec::StopTimes times{
+      .grace = holding.stop_time.value_or(std::min<Duration>(kLongestGrace, ttl / 4)),
+      .kill = std::clamp<Duration>(ttl / 10, Millis(100), Seconds(1))};
+  if (times.Sum() > ttl / 2) {
+    const Duration longest = std::max<Duration>(ttl / 2 - times.kill, Duration::zero());
+    return InvalidArgument(
+        "stop_time",
+        fmt::format("0s to {}, for a ttl of {}", ShowDuration(longest), ShowDuration(ttl)),
+        fmt::format("stop_time {} leaves less than half of the lease for work",
+                    ShowDuration(times.grace)));
+  }
+  return times;
+}
+
+Object EndOf(const HoldingCommand& holding, const char* outcome, int exit_code) {
+  return {
+      {"outcome", outcome}, {"resource", holding.goal.acquire.resource}, {"exit_code", exit_code}};
+}
+
+int SayNotAcquired(const Invocation& invocation, const HoldingCommand& holding,
+                   const client::LockUpdate& lock, const std::optional<client::Home>& home) {
+  if (!lock.refusal.has_value()) {
+    return SayError(invocation,
+                    lock.error.value_or(Error{ErrorCode::kUnavailable, "not acquired", {}, {}}));
+  }
+  const client::Refusal& refusal = *lock.refusal;
+  ExitCode code = ExitCodeOf(refusal);
+  if (code == kNotAcquired && holding.conflict_exit_code.has_value()) {
+    code = static_cast<ExitCode>(*holding.conflict_exit_code);
+  }
+  const Object answer = AcquireAnswer({.resource = holding.goal.acquire.resource,
+                                       .request_id = lock.request_id,
+                                       .outcome = refusal,
+                                       .sent_at = {}});
+  Say(invocation,
+      fmt::format("not acquired ({}): {}{}", Name(refusal.code),
+                  InWords(holding.goal.acquire.resource, refusal),
+                  home ? " (domain " + home->domain + ", region " + home->region + ")" : ""),
+      WithHome(answer, home));
+  return code;
+}
+
+int SayLost(const Invocation& invocation, const HoldingCommand& holding, const exec::RunEnd& end) {
+  const client::LockUpdate& lock = end.lock;
+  // A deadline that the supervisor saw first is that of an expiry.
+  const char* cause =
+      Name(lock.cause == client::Cause::kUnspecified ? client::Cause::kExpired : lock.cause);
+  Object object = EndOf(holding, "OWNERSHIP_LOST", kOwnershipLost);
+  object.push_back({"cause", cause});
+  if (lock.grant.has_value()) {
+    object.push_back({"fencing_token", Token(lock.grant->fencing_token)});
+  }
+  if (!lock.reason.empty()) {
+    object.push_back({"reason", lock.reason});
+  }
+  if (lock.error.has_value()) {
+    object.push_back({"error", lock.error->message});
+  }
+  std::string sentence =
+      fmt::format("ownership of {} was lost ({}): the command was {}",
+                  holding.goal.acquire.resource, cause, end.started ? "stopped" : "not started");
+  for (const std::string& more : {lock.reason, lock.error ? lock.error->message : ""}) {
+    sentence += more.empty() ? "" : "; " + more;
+  }
+  Say(invocation, sentence, object);
+  return kOwnershipLost;
+}
+
+int SayEnd(const Invocation& invocation, const HoldingCommand& holding, const exec::RunEnd& end,
+           const client::Client& client) {
+  const std::string& resource = holding.goal.acquire.resource;
+  switch (end.kind) {
+    case exec::RunEnd::Kind::kNotAcquired:
+      return SayNotAcquired(invocation, holding, end.lock, client.LastHome());
+    case exec::RunEnd::Kind::kInterrupted: {
+      const int code = 128 + end.signal;
+      Say(invocation,
+          fmt::format("SIG{} before {} was held: nothing was run", sigabbrev_np(end.signal),
+                      resource),
+          EndOf(holding, "INTERRUPTED", code));
+      return code;
+    }
+    case exec::RunEnd::Kind::kOwnershipLost:
+      return SayLost(invocation, holding, end);
+    case exec::RunEnd::Kind::kCannotRun:
+      Say(invocation,
+          fmt::format("cannot run {}: {}", holding.command.front(),
+                      std::generic_category().message(end.exec_error)),
+          EndOf(holding, "CANNOT_RUN", end.exit_code));
+      break;
+    case exec::RunEnd::Kind::kUnsupervised:
+      Say(invocation, "the supervisor was killed, and the command with it",
+          EndOf(holding, "UNSUPERVISED", end.exit_code));
+      break;
+    case exec::RunEnd::Kind::kCommandEnded:
+      break;
+  }
+  if (!end.released) {
+    Say(invocation, fmt::format("{} could not be given back: it ends by itself", resource),
+        EndOf(holding, "NOT_RELEASED", end.exit_code));
+  }
+  return end.exit_code;
+}
+
+// What the namespace says where the command line says nothing.
+Status FillFromPolicy(const Invocation& invocation, const HoldingCommand& holding,
+                      exec::Wrapper& wrapper, client::Client& client, Patience& patience,
+                      client::LockGoal& goal) {
+  if (goal.acquire.ttl.has_value() && holding.wait.has_value()) {
+    return {};
+  }
+  const std::string& name = invocation.connection.name_space;
+  std::optional<Result<client::NamespaceResult>> answer;
+  do {
+    wrapper.Interruptible([&] { answer = client.GetNamespace(name.empty() ? "default" : name); });
+    if (!answer->ok() && !patience.GoesOn(answer->error())) {
+      return answer->error();
+    }
+  } while (!answer->ok());
+  const client::Policy& policy = (*answer)->policy;
+  if (!goal.acquire.ttl.has_value()) {
+    goal.acquire.ttl = policy.ttl_default.value_or(Seconds(30));
+  }
+  goal.acquire.wait =
+      holding.wait.has_value() ? patience.Left() : policy.wait_max.value_or(Duration::zero());
+  return {};
+}
+
+// Before anything is held: the command's time begins with the grant.
+Status WarnBefore(const Invocation& invocation, const HoldingCommand& holding,
+                  exec::Wrapper& wrapper, client::Client& client, Patience& patience) {
+  std::optional<Result<std::optional<std::string>>> warning;
+  do {
+    wrapper.Interruptible([&] { warning = ShortTtlWarning(client, holding.goal.acquire.ttl); });
+    if (!warning->ok() && !patience.GoesOn(warning->error())) {
+      return warning->error();
+    }
+  } while (!warning->ok());
+  if (warning->value().has_value()) {
+    const std::string& text = *warning->value();
+    Say(invocation, "warning: " + text, {{"warning", text}});
+  }
+  return {};
+}
+
+exec::Notices NoticesOf(const Invocation& invocation, const HoldingCommand& holding) {
+  exec::Notices notices;
+  notices.stragglers = [&](std::size_t count) {
+    Object object = EndOf(holding, "STRAGGLERS", kOwnershipLost);
+    object.push_back({"processes", static_cast<std::uint64_t>(count)});
+    Say(invocation, fmt::format("{} processes of the command cannot be killed", count), object);
+  };
+  notices.leftovers = [&](const exec::Leftovers& leftovers) {
+    Object object = EndOf(holding, "LEFTOVERS_STOPPED", leftovers.exit_code);
+    object.push_back({"processes", static_cast<std::uint64_t>(leftovers.count)});
+    object.push_back({"names", leftovers.names});
+    Say(invocation,
+        fmt::format("the command has ended, and what it left running is stopped before {} is given "
+                    "back: {} (--leave-daemons spares it)",
+                    holding.goal.acquire.resource, leftovers.names),
+        object);
+  };
+  notices.suspended = [&](int signal) {
+    Object object = {
+        {"outcome", "SUSPENDED"}, {"resource", holding.goal.acquire.resource}, {"signal", signal}};
+    Say(invocation,
+        fmt::format("the command is suspended (SIG{}), and {} stays locked until it goes on",
+                    sigabbrev_np(signal), holding.goal.acquire.resource),
+        object);
+  };
+  return notices;
+}
+
+// `typed_signal`: that was typed at the terminal and ended it, or 0.
+int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapper& wrapper,
+        client::Client& client, int& typed_signal) {
+  client::LockGoal goal = holding.goal;
+  goal.acquire.wait = holding.wait.value_or(Duration::zero());
+  Patience patience(holding.wait);
+  if (const Status filled = FillFromPolicy(invocation, holding, wrapper, client, patience, goal);
+      !filled.ok()) {
+    return SayError(invocation, filled.error());
+  }
+  const auto times = StopTimesOf(holding, *goal.acquire.ttl);
+  if (!times.ok()) {
+    return SayError(invocation, times.error());
+  }
+  if (const Status warned = WarnBefore(invocation, holding, wrapper, client, patience);
+      !warned.ok()) {
+    return SayError(invocation, warned.error());
+  }
+  goal.stop_time = times->Sum();
+  client.SetLinger(goal.stop_time);  // if this process is killed, its command is yet to be stopped
+  const exec::Notices notices = NoticesOf(invocation, holding);
+  for (;;) {
+    goal.acquire.request_id = client::NewRequestId();
+    const exec::RunEnd end =
+        wrapper.Run(std::bind_front(&client::Client::Lock, &client, goal), *times,
+                    invocation.connection.timeout.value_or(Seconds(10)), notices);
+    if (holding.wait.has_value() || end.kind != exec::RunEnd::Kind::kNotAcquired ||
+        !AsksAgain(end.lock, true)) {
+      typed_signal = end.typed_signal;
+      return SayEnd(invocation, holding, end, client);
+    }
+    if (end.lock.error.has_value()) {
+      wrapper.Interruptible([] { std::this_thread::sleep_for(kPauseToAskAgain); });
+    }
+  }
+}
+
+int RunByRedlock(const Invocation& invocation, const HoldingCommand& holding,
+                 exec::Wrapper& wrapper, client::Client& client, int& typed_signal) {
+  const auto redlock = client.UseRedlock(*holding.redlock);
+  const auto times =
+      redlock.ok() ? StopTimesOf(holding, *holding.goal.acquire.ttl) : redlock.error();
+  if (!times.ok()) {
+    return SayError(invocation, times.error());
+  }
+  client::LockGoal goal = holding.goal;
+  goal.acquire.wait = *holding.wait;
+  goal.stop_time = times->Sum();
+  const auto run = [&] {
+    return wrapper.Run(std::bind_front(&client::Redlock::Lock, redlock->get(), goal), *times,
+                       2 * holding.redlock->master_timeout, NoticesOf(invocation, holding));
+  };
+  exec::RunEnd end = run();
+  if (end.kind == exec::RunEnd::Kind::kNotAcquired && end.lock.error.has_value() &&
+      NeedsLevel(*end.lock.error)) {
+    Status raised;
+    wrapper.Interruptible([&] {
+      raised = RaiseLevel(invocation, client, core::KeyMessages::kFirstLevel, *end.lock.error);
+    });
+    if (!raised.ok()) {
+      return SayError(invocation,
+                      raised.error().WithContext("tokens for Redlock need feature level 3"));
+    }
+    Say(invocation, "the feature level is 3 now: older programs refuse the data of this server",
+        {{"feature_level_raised_to", core::KeyMessages::kFirstLevel}});
+    end = run();
+  }
+  typed_signal = end.typed_signal;
+  return SayEnd(invocation, holding, end, client);
+}
+
+// An agent releases the lock of a killed wrapper when its command must have stopped. The supervisor
+// knows when it has.
+std::function<void(const std::string&)> ReleaseAtAgent(Connection connection,
+                                                       const HoldingCommand& holding) {
+  constexpr Duration kTriedFor = Seconds(1);
+  if (holding.redlock.has_value() || connection.endpoints.empty() ||
+      !connection.endpoints.front().starts_with("unix:")) {
+    return {};
+  }
+  connection.timeout = kTriedFor;
+  return [connection, resource = holding.goal.acquire.resource](const std::string& lease_id) {
+    if (const auto client = Connect(connection); client.ok()) {
+      std::ignore =
+          (*client)->Release({.namespace_name = {}, .resource = resource, .lease_id = lease_id});
+    }
+  };
+}
+
+int RunSupervised(const Invocation& invocation, const HoldingCommand& holding, int& typed_signal) {
+  auto wrapper =
+      exec::Wrapper::Create({.words = holding.command,
+                             .resource = holding.goal.acquire.resource,
+                             .spares_leftovers = holding.leave_daemons,
+                             .when_orphaned = ReleaseAtAgent(invocation.connection, holding)});
+  if (!wrapper.ok()) {
+    return SayError(invocation, wrapper.error());
+  }
+  const auto client = Connect(invocation.connection);
+  const auto run = holding.redlock.has_value() ? RunByRedlock : Run;
+  return client.ok() ? run(invocation, holding, **wrapper, **client, typed_signal)
+                     : SayError(invocation, client.error());
+}
+
+}  // namespace
+
+const char* const kCommandExits =
+    "Else the exit code is the command's: 126 it cannot be run, 127 it was not found,\n"
+    "128 + n signal n ended it, or came before the lock was held. Ours are explained on\n"
+    "standard error.\n";
+
+int RunHolding(const Invocation& invocation, const HoldingCommand& holding) {
+  if (holding.command.empty()) {
+    return SayError(invocation, InvalidArgument("command", "a program behind --",
+                                                "there is no command: holdfast lock NAME -- "
+                                                "COMMAND"));
+  }
+  if (holding.conflict_exit_code.value_or(0) > kHighestExitCode) {
+    return SayError(invocation, InvalidArgument("conflict_exit_code", "0 to 255",
+                                                fmt::format("conflict_exit_code is {}",
+                                                            *holding.conflict_exit_code)));
+  }
+  int typed_signal = 0;
+  const int code = RunSupervised(invocation, holding, typed_signal);
+  if (typed_signal != 0) {
+    exec::DieOf(typed_signal);  // a shell that runs a script ends it then, as for any program
+  }
+  return code;
+}
+
+}  // namespace holdfast::cli

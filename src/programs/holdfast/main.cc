@@ -1,0 +1,44 @@
+// `holdfast`: the server, every verb of its clients, and the tools around both. Wiring only.
+#include "absl/synchronization/mutex.h"
+#include "common/cmdline/command_line.h"
+#include "programs/holdfast/bench_program.h"
+#include "programs/holdfast/verbs.h"
+
+int main(int argc, char** argv) {
+  using namespace holdfast::cli;  // NOLINT(google-build-using-namespace): this is the program
+  // Debian builds Abseil with its deadlock detector on; under gRPC it costs 5 % of the server's
+  // CPU.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  if (const auto failed = BecomeBench(argc, argv); failed.has_value()) {
+    return *failed;
+  }
+  CommandLine line;
+  AddLockVerbs(line);
+  AddRedlockVerb(line);
+  AddFenceVerbs(line);
+  AddElectionVerbs(line);
+  AddSessionVerbs(line);
+  AddLookVerbs(line);
+  AddDoctorVerb(line);
+  AddTopVerb(line);
+  AddNamespaceVerbs(line);
+  AddNamespaceTransfer(line);
+  AddBlockVerbs(line);
+  AddQuotaVerbs(line);
+  AddQuotaLookVerbs(line);
+  AddQuotaDemoVerb(line);
+  AddRegionVerbs(line);
+  AddRegionDemoVerb(line);
+  AddFeatureLevelVerb(line);
+  AddServerVerb(line);
+  AddAgentVerb(line);
+  AddMembersVerb(line);
+  AddDemoVerb(line);
+  AddVerifyVerb(line);
+  DescribeBench(line);
+  AddJournalVerbs(line);
+  AddClusterVerbs(line);
+  AddAuditVerb(line);
+  AddCompletionVerb(line);
+  return line.Run(argc, argv);
+}

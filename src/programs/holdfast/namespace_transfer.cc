@@ -1,0 +1,276 @@
+// `holdfast namespace export` and `import`: policies as a file, to keep, to review, or to give to
+// another service.
+#include <algorithm>
+#include <iterator>
+#include <limits>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "client/connect/service.h"
+#include "common/base/text_file.h"
+#include "programs/holdfast/answers.h"
+#include "programs/holdfast/region_answers.h"
+#include "programs/holdfast/verbs.h"
+#include "service/core/namespaces/policy.h"
+
+namespace holdfast::cli {
+namespace {
+
+using Json = nlohmann::json;
+
+struct TransferOptions {
+  std::string file;
+  bool dry_run = false;
+};
+
+struct Named {
+  std::string name;
+  client::Policy policy;
+};
+
+Error BadFile(const std::string& file, const std::string& what) {
+  return InvalidArgument("FILE", "what `holdfast namespace export` writes", file + ": " + what);
+}
+
+template <typename Number>
+bool TakeNumber(const Json& value, std::optional<Number>& out) {
+  if (!value.is_number_unsigned() ||
+      value.get<std::uint64_t>() > std::numeric_limits<Number>::max()) {
+    return false;
+  }
+  out = value.get<Number>();
+  return true;
+}
+
+bool TakeTime(const Json& value, std::optional<Duration>& out) {
+  constexpr std::int64_t kLongest = std::numeric_limits<std::int64_t>::max() / 1'000'000;
+  if (!value.is_number_integer() || value.get<std::int64_t>() < 0 ||
+      value.get<std::int64_t>() > kLongest) {
+    return false;
+  }
+  out = Millis(value.get<std::int64_t>());
+  return true;
+}
+
+// False: there is no such field, or it takes no such value.
+bool TakeField(const std::string& key, const Json& value, client::Policy& policy) {
+  if (key == "protection") {
+    const bool fenced = value == "FENCED";
+    policy.protection = fenced ? client::Guarantee::kFenced : client::Guarantee::kAdvisory;
+    return fenced || value == "ADVISORY";
+  }
+  if (key == "strict") {
+    policy.strict = value.is_boolean() && value.get<bool>();
+    return value.is_boolean();
+  }
+  const std::pair<const char*, std::optional<Duration>*> times[] = {
+      {"ttl_default_ms", &policy.ttl_default},
+      {"ttl_min_ms", &policy.ttl_min},
+      {"ttl_max_ms", &policy.ttl_max},
+      {"hold_max_ms", &policy.hold_max},
+      {"wait_max_ms", &policy.wait_max},
+      {"lock_delay_ms", &policy.lock_delay},
+      {"request_memory_ms", &policy.request_memory},
+      {"detach_grace_ms", &policy.detach_grace}};
+  for (const auto& [name, field] : times) {
+    if (key == name) {
+      return TakeTime(value, *field);
+    }
+  }
+  const std::pair<const char*, std::optional<std::uint32_t>*> numbers[] = {
+      {"waiters_per_resource", &policy.waiters_per_resource},
+      {"waiters_per_tenant", &policy.waiters_per_tenant},
+      {"holds_per_tenant", &policy.holds_per_tenant},
+      {"sessions_per_tenant", &policy.sessions_per_tenant}};
+  for (const auto& [name, field] : numbers) {
+    if (key == name) {
+      return TakeNumber(value, *field);
+    }
+  }
+  return key == "request_bytes_per_tenant" && TakeNumber(value, policy.request_bytes_per_tenant);
+}
+
+Result<std::vector<Named>> ReadNamespaces(const std::string& path) {
+  Result<std::string> read = ReadTextFile(path);
+  if (!read.ok()) {
+    return BadFile(path, read.error().message);
+  }
+  std::string text = std::move(*read);
+  if (text.starts_with("\xef\xbb\xbf")) {
+    text.erase(0, 3);
+  }
+  const Json json = Json::parse(text, nullptr, /*allow_exceptions=*/false);
+  if (!json.is_object() || !json.contains("namespaces") || !json["namespaces"].is_array()) {
+    return BadFile(path, "is no JSON object with a list of namespaces");
+  }
+  std::vector<Named> all;
+  for (const Json& item : json["namespaces"]) {
+    if (!item.is_object() || !item.contains("namespace") || !item["namespace"].is_string()) {
+      return BadFile(path, "a namespace without a name");
+    }
+    Named named{item["namespace"].get<std::string>(), {}};
+    for (const auto& [key, value] : item.items()) {
+      if (key != "namespace" && !TakeField(key, value, named.policy)) {
+        return BadFile(path, fmt::format("{}: {} cannot be {}", named.name, key, value.dump()));
+      }
+    }
+    all.push_back(std::move(named));
+  }
+  return all;
+}
+
+int Export(const Invocation& invocation, const TransferOptions& options) {
+  return WithClient(invocation, [&](client::Client& client) {
+    const auto result = ListNamespacesAnswer(client, invocation.connection);
+    if (!result.ok()) {
+      return Fail(invocation, result.error());
+    }
+    const Json json = Json::parse(ToJson(*result));
+    const std::string text = json.dump(2) + "\n";
+    if (options.file.empty()) {
+      PrintRaw(text);
+      return static_cast<int>(kDone);
+    }
+    const Status written = WriteFile(options.file, text);
+    if (!written.ok()) {
+      return Fail(invocation, written.error());
+    }
+    Object answer{{"exported", options.file}, {"count", json.at("namespaces").size()}};
+    std::copy_if(result->begin(), result->end(), std::back_inserter(answer),
+                 [](const Field& field) { return field.key != "namespaces"; });
+    Print(invocation.format, answer);
+    return static_cast<int>(kDone);
+  });
+}
+
+// Each is changed, or created if it is not there. What the file does not name stays as it is.
+Result<const char*> Put(client::Client& client, const Named& named) {
+  auto result = client.SetNamespace(named.name, named.policy);
+  const bool missing = result.ok() ? result->outcome == client::NamespaceOutcome::kNotFound
+                                   : result.error().code == ErrorCode::kNotFound;
+  if (missing) {
+    result = client.CreateNamespace(named.name, named.policy);
+  }
+  if (!result.ok()) {
+    return result.error();
+  }
+  return result->outcome != client::NamespaceOutcome::kOk ? Name(result->outcome)
+         : missing                                        ? "CREATED"
+                                                          : "CHANGED";
+}
+
+// A change of the protection also sets the lock-delay, unless the file names one.
+client::Policy WithImpliedFields(client::Policy wanted, const client::Policy& present) {
+  if (wanted.protection != client::Guarantee::kUnspecified &&
+      wanted.protection != present.protection && !wanted.lock_delay.has_value()) {
+    wanted.lock_delay =
+        wanted.protection == client::Guarantee::kFenced ? Duration{} : core::Policy{}.lock_delay;
+  }
+  return wanted;
+}
+
+// Appends a row for each field that the import would set, and returns what it would do.
+Result<const char*> Compare(client::Client& client, const Named& named,
+                            std::vector<Object>& changes) {
+  const auto found = client.GetNamespace(named.name);
+  if (!found.ok() && found.error().code != ErrorCode::kNotFound) {
+    return found.error();
+  }
+  const bool exists = found.ok() && found->outcome == client::NamespaceOutcome::kOk;
+  const Json present = Json::parse(ToJson(exists ? PolicyAnswer(found->policy) : Object{}));
+  const Json wanted = Json::parse(
+      ToJson(PolicyAnswer(exists ? WithImpliedFields(named.policy, found->policy) : named.policy)));
+  const auto text = [](const Json& value) {
+    return value.is_string() ? value.get<std::string>() : value.dump();
+  };
+  const std::size_t before = changes.size();
+  for (const auto& [key, value] : wanted.items()) {
+    if (!present.contains(key) || present.at(key) != value) {
+      changes.push_back({{"namespace", named.name},
+                         {"field", key},
+                         {"from", present.contains(key) ? text(present.at(key)) : ""},
+                         {"to", text(value)}});
+    }
+  }
+  return !exists ? "CREATE" : changes.size() > before ? "CHANGE" : "KEEP";
+}
+
+// A dry run also serves to check a file without a service, so it succeeds if it cannot compare.
+int DryRun(const Invocation& invocation, client::Client& client, const std::string& file,
+           const std::vector<Named>& all) {
+  std::vector<Object> rows;
+  std::vector<Object> changes;
+  bool reachable = true;
+  std::string problem;
+  for (const Named& named : all) {
+    const char* action = "UNKNOWN";
+    if (reachable) {
+      const Result<const char*> compared = Compare(client, named, changes);
+      if (compared.ok()) {
+        action = *compared;
+      } else {
+        problem = named.name + ": " + compared.error().message;
+        reachable = !compared.error().field.empty();  // else the others would time out too
+      }
+    }
+    rows.push_back({{"namespace", named.name}, {"outcome", "READ"}, {"would", action}});
+  }
+  Object answer{
+      {"imported", file}, {"namespaces", std::move(rows)}, {"changes", std::move(changes)}};
+  if (!problem.empty()) {
+    answer.push_back({"not_compared", problem});
+  }
+  Print(invocation.format, answer);
+  return static_cast<int>(kDone);
+}
+
+int Import(const Invocation& invocation, const TransferOptions& options) {
+  const auto all = ReadNamespaces(options.file);
+  if (!all.ok()) {
+    return Fail(invocation, all.error());
+  }
+  return WithClient(invocation, [&](client::Client& client) {
+    if (options.dry_run) {
+      return DryRun(invocation, client, options.file, *all);
+    }
+    std::vector<Object> rows;
+    for (const Named& named : *all) {
+      const auto outcome = Put(client, named);
+      if (!outcome.ok()) {
+        return Fail(invocation, outcome.error().WithContext(named.name));
+      }
+      rows.push_back({{"namespace", named.name}, {"outcome", *outcome}});
+    }
+    Print(invocation.format, {{"imported", options.file}, {"namespaces", std::move(rows)}});
+    return static_cast<int>(kDone);
+  });
+}
+
+}  // namespace
+
+void AddNamespaceTransfer(CommandLine& line) {
+  auto out = std::make_shared<TransferOptions>();
+  line.OnService("namespace export", "",
+                 "Write all namespaces that you may use, with their policies, as JSON.")
+      .Path("FILE", out->file, "Where to (standard output)")
+      .Example("holdfast namespace export namespaces.json")
+      .Exits({})
+      .Run([out](const Invocation& invocation) { return Export(invocation, *out); });
+  auto in = std::make_shared<TransferOptions>();
+  line.OnService("namespace import", "",
+                 "Create or change the namespaces of such a file. Others stay as they are. Safe to "
+                 "repeat.")
+      .Path("FILE", in->file, "What `namespace export` or `namespace list -o json` wrote")
+      .Required()
+      .Flag("--dry-run", in->dry_run, "Change nothing, and show what would change")
+      .Example("holdfast namespace import namespaces.json")
+      .Exits({kOutcomeUnknown})
+      .Run([in](const Invocation& invocation) { return Import(invocation, *in); });
+}
+
+}  // namespace holdfast::cli

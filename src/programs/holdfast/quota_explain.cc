@@ -1,0 +1,227 @@
+#include "programs/holdfast/quota_explain.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "common/cmdline/quota_text.h"
+
+namespace holdfast::cli {
+namespace {
+
+using client::PoolSize;
+using client::RefusalOfPool;
+
+const char* ReasonName(RefusalOfPool reason) {
+  switch (reason) {
+    case RefusalOfPool::kNone:
+      break;
+    case RefusalOfPool::kEmpty:
+      return "EMPTY";
+    case RefusalOfPool::kNoLease:
+      return "NO_LEASE";
+    case RefusalOfPool::kAboveBurst:
+      return "ABOVE_BURST";
+    case RefusalOfPool::kAbovePool:
+      return "ABOVE_POOL";
+  }
+  return "NONE";
+}
+
+// Measured ones have digits that nobody wants to read.
+std::string About(std::uint64_t rate) {
+  return fmt::format("{:.4g}/s", static_cast<double>(rate) / 1000);
+}
+
+// What the region has, and what everybody is asked for.
+struct Situation {
+  PoolSize leased;   // as acknowledged
+  PoolSize counted;  // the larger of acknowledged and offered
+  std::optional<PoolSize> offered;
+  std::uint64_t asked = 0;
+  std::uint64_t asked_of_all = 0;
+  const client::PoolUsage* refused = nullptr;  // the agent with the latest refusal
+  bool has_agent = false;
+};
+
+Situation Look(const client::Pool& pool, const std::string& region) {
+  Situation situation;
+  for (const client::PoolAgent& agent : pool.leases) {
+    if (agent.region != region) {
+      continue;
+    }
+    situation.has_agent = true;
+    const PoolSize& size = agent.lease.size;
+    const PoolSize next = agent.offered.has_value() ? agent.offered->size : size;
+    situation.leased.rate += size.rate;
+    situation.leased.burst += size.burst;
+    situation.counted.rate += std::max(size.rate, next.rate);
+    situation.counted.burst += std::max(size.burst, next.burst);
+    if (next != size) {
+      situation.offered = next;
+    }
+  }
+  for (const client::PoolUsage& usage : pool.usage) {
+    situation.asked_of_all += usage.asked;
+    if (usage.region != region) {
+      continue;
+    }
+    situation.has_agent = true;
+    situation.asked += usage.asked;
+    const bool refused = usage.last_refusal != RefusalOfPool::kNone;
+    if (refused &&
+        (situation.refused == nullptr || usage.refused_ago < situation.refused->refused_ago)) {
+      situation.refused = &usage;
+    }
+  }
+  return situation;
+}
+
+std::string WhyEmpty(const client::Pool& pool, const Situation& now) {
+  if (now.asked_of_all > pool.spec.limit.rate) {
+    return fmt::format(
+        "the tokens were spent: all regions together are asked for {}, and the pool "
+        "has {}",
+        About(now.asked_of_all), ShowRate(pool.spec.limit.rate));
+  }
+  if (now.asked > now.leased.rate) {
+    return fmt::format(
+        "the tokens were spent: the region is asked for {} and has {}, and gets more "
+        "within seconds, since the pool has it",
+        About(now.asked), About(now.leased.rate));
+  }
+  return fmt::format("the tokens were spent by more requests at once than the burst of {} pays for",
+                     ShowTokens(now.leased.burst));
+}
+
+std::string Why(const client::Pool& pool, const Situation& now) {
+  if (!now.has_agent) {
+    return "no agent of this region has asked for the pool lately";
+  }
+  if (now.refused == nullptr) {
+    return pool.usage.empty() ? "not known: ask the node that leads" : "nothing was refused";
+  }
+  switch (now.refused->last_refusal) {
+    case RefusalOfPool::kEmpty:
+      return WhyEmpty(pool, now);
+    case RefusalOfPool::kNoLease:
+      if (now.leased.burst > 0) {
+        return "the agent had no lease then: the pool was new to it, or the service was out of "
+               "reach "
+               "for longer than a lease lasts. It has one now";
+      }
+      return now.offered.has_value()
+                 ? "the agent has no lease yet, but one is on its way"
+                 : "the agent has no lease yet: others have to give something first";
+    case RefusalOfPool::kAboveBurst:
+      return "the request costs more than the agent can save up; it has asked for a larger burst";
+    case RefusalOfPool::kAbovePool:
+      return fmt::format("the request costs more than the pool can ever hold, {}",
+                         ShowTokens(pool.spec.limit.burst));
+    case RefusalOfPool::kNone:
+      break;
+  }
+  return "for a reason that this program is too old to know";
+}
+
+// Nothing if there is nothing to wait for.
+std::string Next(const Situation& now) {
+  if (now.offered.has_value()) {
+    return fmt::format("the agent takes {} and a burst of {} with its next renewal",
+                       About(now.offered->rate), ShowTokens(now.offered->burst));
+  }
+  if (now.refused == nullptr || now.refused->last_refusal != RefusalOfPool::kEmpty ||
+      now.leased.rate == 0) {
+    return {};
+  }
+  const std::uint64_t cost = now.refused->refused_cost;
+  const std::uint64_t missing = cost - std::min(cost, now.refused->balance);
+  return missing == 0 ? fmt::format("it would be admitted now: the balance is {}",
+                                    ShowTokens(now.refused->balance))
+                      : fmt::format("what is missing comes in within {}",
+                                    ShowDuration(Millis(static_cast<std::int64_t>(
+                                        missing * 1000 / now.leased.rate + 1))));
+}
+
+Object SizeOf(const PoolSize& size) {
+  return {{"rate_milli", size.rate}, {"burst_milli", size.burst}};
+}
+
+std::vector<Object> AgentsOf(const client::Pool& pool, const std::string& region) {
+  std::vector<Object> rows;
+  for (const client::PoolAgent& agent : pool.leases) {
+    if (agent.region != region) {
+      continue;
+    }
+    Object row = {{"agent", agent.agent},
+                  {"epoch", agent.epoch},
+                  {"rate_milli", agent.lease.size.rate},
+                  {"burst_milli", agent.lease.size.burst},
+                  {"left_ms", ToMillis(agent.left)}};
+    for (const client::PoolUsage& usage : pool.usage) {
+      if (usage.agent == agent.agent) {
+        row.push_back({"balance_milli", usage.balance});
+        row.push_back({"asked_rate_milli", usage.asked});
+        row.push_back({"refused_rate_milli", usage.refused});
+        row.push_back({"heard_ms", ToMillis(usage.ago)});
+      }
+    }
+    rows.push_back(std::move(row));
+  }
+  return rows;
+}
+
+}  // namespace
+
+Object ExplainRegion(Format format, const client::Pool& pool, const std::string& region) {
+  const Situation now = Look(pool, region);
+  Object answer = {{"pool", pool.name}, {"region", region}, {"why", Why(pool, now)}};
+  if (const std::string next = Next(now); !next.empty()) {
+    answer.push_back({"next", next});
+  }
+  if (now.refused != nullptr) {
+    answer.push_back({"reason", ReasonName(now.refused->last_refusal)});
+    answer.push_back({"refused_ago_ms", ToMillis(now.refused->refused_ago)});
+    answer.push_back({"cost_milli", now.refused->refused_cost});
+    answer.push_back({"balance_then_milli", now.refused->balance_then});
+  }
+  if (format == Format::kJson || now.has_agent) {
+    answer.push_back({"counted", SizeOf(now.counted)});
+    answer.push_back({"limit", SizeOf(pool.spec.limit)});
+    answer.push_back({"free", SizeOf(pool.free)});
+    answer.push_back({"agents", AgentsOf(pool, region)});
+  }
+  return answer;
+}
+
+std::uint64_t AskedOf(const client::Pool& pool) {
+  std::uint64_t asked = 0;
+  for (const client::PoolUsage& usage : pool.usage) {
+    asked += usage.asked;
+  }
+  return asked;
+}
+
+Object UsageRow(Format format, const client::Pool& pool) {
+  std::uint64_t refused = 0;
+  for (const client::PoolUsage& usage : pool.usage) {
+    refused += usage.refused;
+  }
+  const std::uint64_t limit = pool.spec.limit.rate;
+  const std::uint64_t leased = limit - std::min(limit, pool.free.rate);
+  if (format == Format::kJson) {
+    return {{"pool", pool.name},
+            {"asked_rate_milli", AskedOf(pool)},
+            {"refused_rate_milli", refused},
+            {"leased_rate_milli", leased},
+            {"rate_milli", limit},
+            {"agents", pool.usage.size()}};
+  }
+  return {{"asked", About(AskedOf(pool))}, {"refused", About(refused)},   {"leased", About(leased)},
+          {"limit", ShowRate(limit)},      {"agents", pool.usage.size()}, {"pool", pool.name}};
+}
+
+}  // namespace holdfast::cli

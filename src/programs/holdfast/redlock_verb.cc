@@ -1,0 +1,66 @@
+#include <cstdlib>
+
+#include "common/base/text.h"
+#include "programs/holdfast/holding_command.h"
+#include "programs/holdfast/verbs.h"
+
+namespace holdfast::cli {
+namespace {
+
+struct RedlockWords {
+  HoldingCommand holding;
+  std::vector<std::string> masters;
+  std::optional<Duration> longest_ttl, master_timeout;
+};
+
+int HoldByRedlock(const Invocation& invocation, RedlockWords words) {
+  client::RedlockOptions& options = words.holding.redlock.emplace();
+  options.masters = words.masters;
+  const char* inherited =
+      std::getenv("HOLDFAST_REDIS");  // NOLINT(concurrency-mt-unsafe): one thread
+  for (std::string_view rest = inherited != nullptr && words.masters.empty() ? inherited : "";
+       !Trim(rest).empty();) {
+    options.masters.emplace_back(CutAt(rest, ','));
+  }
+  options.longest_ttl = words.longest_ttl.value_or(options.longest_ttl);
+  options.master_timeout = words.master_timeout.value_or(options.master_timeout);
+  std::optional<Duration>& ttl = words.holding.goal.acquire.ttl;
+  ttl = ttl.value_or(std::min(Seconds(30), options.longest_ttl));
+  words.holding.wait = words.holding.wait.value_or(Duration::zero());
+  return RunHolding(invocation, words.holding);
+}
+
+}  // namespace
+
+void AddRedlockVerb(CommandLine& line) {
+  const auto words = std::make_shared<RedlockWords>();
+  HoldingCommand& holding = words->holding;
+  line.OnService(
+          "redlock", "Locks",
+          "As `lock`, but the lock is held on a majority of Redis masters, where other "
+          "Redlock clients see it. Holdfast gives the fencing token; without one the command "
+          "is not run.")
+      .Text("NAME", holding.goal.acquire.resource, "The key in Redis")
+      .Required()
+      .Command(holding.command)
+      .Names("--redis", words->masters,
+             "The masters: redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE] (HOLDFAST_REDIS, which "
+             "hides passwords from ps)")
+      .Time("--ttl", holding.goal.acquire.ttl, "Lifetime of the keys (30s)")
+      .Time("--longest-ttl", words->longest_ttl,
+            "Of any client of this lock; a master has no vote for so long after its start (1m)")
+      .Time("--redis-timeout", words->master_timeout, "For the answers of the masters (1s)")
+      .Time("--wait", holding.wait, "Try again for this long (0s: try once)")
+      .Time("--stop-time", holding.stop_time,
+            "From SIGTERM to SIGKILL (5s, or a quarter of the ttl)")
+      .Number("--conflict-exit-code", holding.conflict_exit_code,
+              "Exit with this instead of 75 if it is not acquired (0 to 255)")
+      .Flag("--leave-daemons", holding.leave_daemons,
+            "What the command leaves running when it ends goes on, without the lock")
+      .Example("holdfast redlock billing --redis redis://a,redis://b,redis://c -- ./bill")
+      .Exits({kNotAcquired, kOwnershipLost})
+      .Note(kCommandExits)
+      .Run([words](const Invocation& invocation) { return HoldByRedlock(invocation, *words); });
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,248 @@
+// `holdfast region ...`, but for the demonstration.
+#include <chrono>
+#include <cstdio>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "client/connect/service.h"
+#include "programs/holdfast/region_answers.h"
+#include "programs/holdfast/verbs.h"
+
+namespace holdfast::cli {
+namespace {
+
+constexpr std::chrono::milliseconds kAskEvery{100};
+constexpr Duration kWaitDefault = Seconds(900);  // a drain, with the default policies
+
+std::vector<Object> DomainRows(const client::RegionsStatus& status) {
+  std::vector<Object> rows;
+  rows.reserve(status.domains.size());
+  for (const client::DomainStatus& domain : status.domains) {
+    rows.push_back({{"domain", domain.name},
+                    {"region", domain.region},
+                    {"epoch", domain.epoch},
+                    {"state", Name(domain.state)},
+                    {"frozen", domain.frozen},
+                    {"successor", domain.successor},
+                    {"valid_for_ms", ToMillis(domain.valid_for)},
+                    {"blocked_for_ms", ToMillis(domain.blocked_for)}});
+  }
+  return rows;
+}
+
+int ShowRegionStatus(const Invocation& invocation) {
+  return WithClient(invocation, [&](client::Client& client) {
+    const auto detailed = client.DescribeRegionsInDetail();
+    if (!detailed.ok()) {
+      return Fail(invocation, detailed.error());
+    }
+    const client::RegionsStatus* status = &detailed->status;
+    std::vector<Object> regions;
+    for (const client::RegionStatus& region : status->regions) {
+      regions.push_back(
+          {{"region", region.name},
+           {"answers", region.answers},
+           {"round_trip_ms", ToMillis(region.round_trip)},
+           {"renewed_ago_ms", ToMillis(region.renewed_ago)},
+           {"token_ceiling", Token(region.token_ceiling)},
+           {"endpoints", fmt::format("{}", fmt::join(region.client_addresses, ","))}});
+    }
+    Print(invocation.format, {{"region", status->region},
+                              {"renewed", status->renewed},
+                              {"validity_ms", ToMillis(status->validity)},
+                              {"regions", std::move(regions)},
+                              {"domains", DomainRows(*status)},
+                              {"alarms", AlarmRows(*detailed)}});
+    return static_cast<int>(kDone);
+  });
+}
+
+int ListDomains(const Invocation& invocation) {
+  return WithClient(invocation, [&](client::Client& client) {
+    const auto status = client.DescribeRegions();
+    if (!status.ok()) {
+      return Fail(invocation, status.error());
+    }
+    std::vector<Object> namespaces;
+    for (const client::DomainStatus& domain : status->domains) {
+      for (const client::DomainNamespaceStatus& entry : domain.namespaces) {
+        namespaces.push_back({{"namespace", entry.name},
+                              {"region", domain.region},
+                              {"protection", Name(entry.protection)},
+                              {"promotion_blocks_ms", ToMillis(entry.promotion_blocks)}});
+      }
+    }
+    std::vector<Object> aliases;
+    for (const auto& [name, target] : status->aliases) {
+      aliases.push_back({{"alias", name}, {"namespace", target}});
+    }
+    Print(invocation.format, {{"domains", DomainRows(*status)},
+                              {"namespaces", std::move(namespaces)},
+                              {"aliases", std::move(aliases)}});
+    return static_cast<int>(kDone);
+  });
+}
+
+int ShowDomainMoves(const Invocation& invocation) {
+  return WithClient(invocation, [&](client::Client& client) {
+    const auto detailed = client.DescribeRegionsInDetail();
+    if (!detailed.ok()) {
+      return Fail(invocation, detailed.error());
+    }
+    std::vector<Object> moves;
+    for (const client::DomainMove& move : detailed->moves) {
+      moves.push_back({{"at", ShowTime(move.at)},
+                       {"domain", move.domain},
+                       {"epoch", move.epoch},
+                       {"cause", move.cause},
+                       {"from", move.from},
+                       {"to", move.to}});
+    }
+    Print(invocation.format, {{"moves", std::move(moves)}});
+    return static_cast<int>(kDone);
+  });
+}
+
+struct SteerOptions {
+  client::SteerRequest request;
+  std::optional<Duration> wait;
+  bool off = false;
+};
+
+constexpr const char* kRiskOfForce =
+    "if the old region lives, it answers for the domain until its validity ends: for some seconds "
+    "two regions grant. Resources that check tokens refuse the old one's holders; in advisory "
+    "namespaces the block may end that much too early";
+
+int Steer(const Invocation& invocation, const SteerOptions& options) {
+  client::SteerRequest request = options.request;
+  request.verb = options.off ? client::SteerVerb::kThaw : request.verb;
+  const auto end = std::chrono::steady_clock::now() + options.wait.value_or(kWaitDefault);
+  return WithClient(invocation, [&](client::Client& client) {
+    std::string told;
+    while (true) {
+      const auto result = client.SteerRegions(request);
+      if (!result.ok()) {
+        return Fail(invocation, result.error());
+      }
+      if (result->outcome != client::SteerOutcome::kPending ||
+          std::chrono::steady_clock::now() >= end) {
+        Object answer{{"outcome", Name(result->outcome)}, {"message", result->message}};
+        if (request.force && request.verb == client::SteerVerb::kPromote &&
+            result->outcome != client::SteerOutcome::kRefused) {
+          answer.push_back({"risk", kRiskOfForce});
+        }
+        Print(invocation.format, answer);
+        return static_cast<int>(result->outcome == client::SteerOutcome::kDone ? kDone
+                                                                               : kNotAcquired);
+      }
+      if (invocation.format == Format::kText && std::exchange(told, result->message) != told) {
+        PrintNotice(told);
+      }
+      std::this_thread::sleep_for(kAskEvery);
+    }
+  });
+}
+
+using AddOptions = std::function<void(Verb&, SteerOptions&)>;
+
+void AddSteer(CommandLine& line, client::SteerVerb verb, const char* path, const char* purpose,
+              const char* example, const AddOptions& add) {
+  auto options = std::make_shared<SteerOptions>();
+  options->request.verb = verb;
+  Verb made = line.OnService(path, "", purpose);
+  add(made, *options);
+  made.Time("--wait", options->wait,
+            "How long to ask again while it is pending (15m); a move goes on without")
+      .Example(example)
+      .Exits({kOutcomeUnknown, kNotAcquired})
+      .Run([options](const Invocation& invocation) { return Steer(invocation, *options); });
+}
+
+void AddOwnershipVerbs(CommandLine& line) {
+  using client::SteerVerb;
+  AddSteer(line, SteerVerb::kMove, "region move",
+           "Move a domain by plan. Holders in its advisory namespaces are told to let go, and are "
+           "waited for; then the other region serves at once. It begins empty there. A move to "
+           "where it is calls a move off.",
+           "holdfast region move eu --to virginia", [](Verb& verb, SteerOptions& options) {
+             verb.Text("DOMAIN", options.request.domain, "The domain")
+                 .Required()
+                 .Text("--to", options.request.region, "The region that gets it")
+                 .Required();
+           });
+  AddSteer(line, SteerVerb::kPromote, "region promote",
+           "Take a domain from a region that is silent, as soon as its validity is over: also one "
+           "that is frozen or advisory, or has just been promoted.",
+           "holdfast region promote eu", [](Verb& verb, SteerOptions& options) {
+             verb.Text("DOMAIN", options.request.domain, "The domain")
+                 .Required()
+                 .Text("--to", options.request.region, "The region (the one that is asked)")
+                 .Flag("--force", options.request.force, "Do not wait for the validity's end")
+                 .Note(std::string("The risk of --force: ") + kRiskOfForce + ".");
+           });
+  AddSteer(line, SteerVerb::kFreeze, "region freeze",
+           "Keep all regions from taking a domain over by themselves.", "holdfast region freeze eu",
+           [](Verb& verb, SteerOptions& options) {
+             verb.Text("DOMAIN", options.request.domain, "The domain")
+                 .Required()
+                 .Flag("--off", options.off, "Let them again");
+           });
+}
+
+void AddRepairVerbs(CommandLine& line) {
+  using client::SteerVerb;
+  AddSteer(line, SteerVerb::kRecover, "region recover",
+           "After the global tier has lost state: wait one validity, and write it anew from the "
+           "logs of the regions. After the region that is asked has lost its log: let the new log "
+           "take the place of the old one.",
+           "holdfast region recover", [](Verb& verb, SteerOptions& options) {
+             verb.Names("--without", options.request.without,
+                        "Regions that are gone, and the old tier with them; then every domain "
+                        "begins empty")
+                 .Flag(
+                     "--confirm-aliases", options.request.force,
+                     "The aliases in `region list` are right, where the tier cannot restore them");
+           });
+  AddSteer(line, SteerVerb::kRemove, "region remove",
+           "Forget a region that owns nothing: the failsafe needs its promise no more.",
+           "holdfast region remove tokyo", [](Verb& verb, SteerOptions& options) {
+             verb.Text("REGION", options.request.region, "The region").Required();
+           });
+}
+
+}  // namespace
+
+void AddRegionVerbs(CommandLine& line) {
+  line.DescribeGroup("region", "Administration",
+                     "Several regions: which one owns which domain, such as eu of eu.equities.");
+  line.OnService("region status", "",
+                 "Show how the region that is asked stands: its renewals in the global tier, the "
+                 "other regions, the domains, and what is alarming.")
+      .Example("holdfast region status")
+      .Exits({})
+      .Run(ShowRegionStatus);
+  line.OnService(
+          "region list", "",
+          "List the domains with their namespaces, for how long a promotion blocks each, and "
+          "the aliases of the region that is asked.")
+      .Example("holdfast region list")
+      .Exits({})
+      .Run(ListDomains);
+  line.OnService("region history", "",
+                 "List the last 8 moves of each domain, with their cause and both regions.")
+      .Example("holdfast region history")
+      .Exits({})
+      .Run(ShowDomainMoves);
+  AddOwnershipVerbs(line);
+  AddRepairVerbs(line);
+}
+
+}  // namespace holdfast::cli

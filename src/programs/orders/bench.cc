@@ -1,0 +1,286 @@
+// `holdfast-orders bench`: each row on new servers with an empty store.
+#include <filesystem>
+
+#include <fmt/core.h>
+
+#include "common/base/text_file.h"
+#include "orders/admin/desk.h"
+#include "orders/core/books.h"
+#include "programs/orders/verbs.h"
+#include "tools/load/postgres_server.h"
+#include "tools/orders_bench/bench_loads.h"
+
+namespace holdfast::orders {
+namespace {
+
+constexpr int kSpread = 1000;
+constexpr const char* kBenchFaults = "drop=1%,drop-after=1%,conflict=2%,throttle=1%";
+
+struct BenchOptions {
+  std::optional<std::uint64_t> clients;
+  std::optional<Duration> time;
+  std::vector<std::string> only;
+  std::string postgres = "/usr/lib/postgresql/15/bin";
+  std::string work_dir = ".";
+  std::string json;
+};
+
+struct Trial {
+  std::string group;
+  std::string name;
+  int items = kSpread;
+  Words options = {};  // of the services
+  bool alone = false;  // one client
+  int services = 1;
+  SqlForm form = SqlForm::kRoundTrips;
+};
+
+// A last option without its value gets it on the stage.
+std::vector<Trial> AllTrials() {
+  std::vector<Trial> trials = {
+      {"embedded", "spread"},
+      {"embedded", "hot", 1},
+      {"embedded", "one client", kSpread, {}, true},
+      {"embedded", "spread, events to a file", kSpread, {"--events"}},
+      {"faults", "spread", kSpread, {"--faults", kBenchFaults}},
+      {"faults", "hot", 1, {"--faults", kBenchFaults}},
+      {"dynamodb", "spread"},
+      {"conflicts", "hot", 1},
+      {"conflicts", "hot, 16 shards", 1, {"--shards", "16"}},
+      {"conflicts", "hot, queue", 1, {"--queue", "item-0"}},
+      {"conflicts", "hot, 4 services, a queue each", 1, {"--queue", "item-0"}, false, 4},
+      {"conflicts",
+       "hot, 4 services, Holdfast lock",
+       1,
+       {"--queue", "item-0", "--holdfast"},
+       false,
+       4},
+  };
+  for (std::size_t i = 0; i < 3; ++i) {
+    for (const SqlForm form : {SqlForm::kRoundTrips, SqlForm::kOneStatement}) {
+      const std::string name =
+          trials[i].name + (form == SqlForm::kRoundTrips ? ", round trips" : ", one statement");
+      trials.push_back({"postgres", name, trials[i].items, {}, trials[i].alone, 1, form});
+    }
+  }
+  return trials;
+}
+
+Result<std::vector<Process*>> StartServices(Stage& stage, const Trial& trial) {
+  Result<Words> store = Words{"--data-dir", stage.PathOf("orders")};
+  if (trial.group == "dynamodb" || trial.group == "conflicts") {
+    store = stage.StartDynamoDb(trial.group == "conflicts" ? Words{"hold=5ms"} : Words());
+  }
+  if (!store.ok()) {
+    return store.error();
+  }
+  Words words = Words{"serve", "--log-level", "error"} + *store + trial.options;
+  if (words.back() == "--events") {
+    words.push_back(stage.PathOf("events"));
+  } else if (words.back() == "--holdfast") {
+    const Result<Process*> holdfast =
+        stage.Start("holdfast", {"server", "--data-dir", stage.PathOf("holdfast")});
+    if (!holdfast.ok()) {
+      return holdfast.error();
+    }
+    words.push_back((*holdfast)->address());
+  }
+  std::vector<Process*> services;
+  while (std::ssize(services) < trial.services) {
+    const Result<Process*> service = stage.Start("", words);
+    if (!service.ok()) {
+      return service.error();
+    }
+    services.push_back(*service);
+  }
+  return services;
+}
+
+// Of all series of that metric.
+double SumOf(const std::vector<Process*>& services, const std::string& metric) {
+  double sum = 0;
+  for (const Process* service : services) {
+    for (const std::string& line :
+         LinesOf(fetch::FetchNow({.url = service->url() + "/metrics"}).body)) {
+      sum += line.starts_with("holdfast_orders_" + metric)
+                 ? std::strtod(&line[line.rfind(' ')], nullptr)
+                 : 0;
+    }
+  }
+  return sum;
+}
+
+struct Measured {
+  bench::LoadResult load;
+  double conflicts = 0;  // for each order
+  double lag_seconds = 0;
+};
+
+Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
+  const Load load{trial.alone ? 1 : static_cast<int>(*options.clients), trial.items, *options.time};
+  if (trial.group == "postgres") {
+    if (!bench::HasPostgres(options.postgres)) {
+      return Error{ErrorCode::kNotFound, "there is no PostgreSQL in " + options.postgres, {}, {}};
+    }
+    const auto result = OrderFromPostgres(options.postgres, options.work_dir, trial.form, load);
+    if (result.ok() && bench::Total(result->errors) > 0) {
+      return Error{ErrorCode::kUnavailable, "PostgreSQL has refused orders", {}, {}};
+    }
+    return result.ok() ? Result<Measured>({*result}) : result.error();
+  }
+  auto folder = bench::ScratchDirectory::Create(options.work_dir);
+  if (!folder.ok()) {
+    return folder.error();
+  }
+  Stage stage(std::move(*folder));
+  const auto services = StartServices(stage, trial);
+  const auto result = services.ok() ? OrderFrom(*services, load) : services.error();
+  if (!result.ok()) {
+    return result.error();
+  }
+  const double operations = SumOf(*services, "operations_total");
+  if (operations == 0) {
+    return Error{ErrorCode::kUnavailable, "the service does not show its metrics", {}, {}};
+  }
+  Measured measured{
+      *result, SumOf(*services, "conflicts_total") / operations,
+      trial.options == Words{"--events"} ? SumOf(*services, "outbox_lag_seconds") : 0};
+  const Result<Books> books = Desk({services->front()->url()}).Read<Books>("/v1/books");
+  if (books.ok() &&
+      (!books->balanced || books->orders < static_cast<std::int64_t>(result->operations))) {
+    return Error{
+        ErrorCode::kCorrupt,
+        "the books do not have what was measured: " + JsonOut()("flaws", books->flaws).Take(),
+        {},
+        {}};
+  }
+  return books.ok() ? Result<Measured>(measured) : books.error();
+}
+
+// Prints each row when it is measured.
+class BenchReport {
+ public:
+  BenchReport(bool live, const BenchOptions& options, Duration sync) : live_(live) {
+    all_("clients", *options.clients)("duration_ms", ToMillis(*options.time))(
+        "fdatasync_ms", bench::ToMillisExact(sync));
+    Say(
+        fmt::format("{} clients, {} for each row; an append with fdatasync takes {:.2f} "
+                    "ms\n\n{:<41}{:>9}{:>9}{:>9}{:>7}{:>10}{:>6}\n",
+                    *options.clients, cli::ShowDuration(*options.time), bench::ToMillisExact(sync),
+                    "", "orders/s", "p50 ms", "p99 ms", "other", "conflicts", "cpu %"));
+  }
+
+  void Add(const Trial& trial, const Result<Measured>& measured) {
+    JsonOut row;
+    row("group", trial.group)("name", trial.name);
+    Say(fmt::format("{:<10}{:<31}", trial.group, trial.name));
+    if (!measured.ok()) {
+      Say("left out: " + measured.error().message + '\n');
+      return rows_.push_back(row("left_out", measured.error().message).Nested());
+    }
+    const bench::LoadResult& load = measured->load;
+    double& ours = embedded_[trial.name.substr(
+        0, trial.group == "postgres" ? trial.name.find(',') : std::string::npos)];
+    ours = trial.group == "embedded" ? load.ops_per_s : ours;
+    const double ratio =
+        trial.group == "postgres" && load.operations > 0 ? ours / load.ops_per_s : 0;
+    row("orders_per_s", load.ops_per_s)("p50_ms", load.acquire.p50_ms)("p99_ms",
+                                                                       load.acquire.p99_ms);
+    row("other_answers", bench::Total(load.errors))("conflicts_per_order", measured->conflicts);
+    rows_.push_back(
+        row.Maybe("embedded_times", ratio).Maybe("outbox_lag_s", measured->lag_seconds).Nested());
+    Say(fmt::format(
+        "{:>9.0f}{:>9.2f}{:>9.1f}{:>7}{:>10.2f}{:>6.0f}{}{}\n", load.ops_per_s, load.acquire.p50_ms,
+        load.acquire.p99_ms, bench::Total(load.errors), measured->conflicts,
+        load.server_cpu_percent, ratio > 0 ? fmt::format("  embedded: {:.1f} times", ratio) : "",
+        measured->lag_seconds > 0 ? fmt::format("  lag {:.1f} s", measured->lag_seconds) : ""));
+  }
+
+  std::string Finish() {
+    Say(
+        fmt::format("\nspread: {} items; hot: one. other: answers that were no commit. conflicts: "
+                    "for each order.\n"
+                    "faults: embedded, with {}.\ndynamodb: holdfast-dynamodb over HTTP; conflicts: "
+                    "there, with items held for 5 ms by each transaction.\n",
+                    kSpread, kBenchFaults));
+    return all_("rows", rows_).Take() + '\n';
+  }
+
+ private:
+  void Say(const std::string& text) const { cli::PrintRaw(live_ ? text : ""); }
+
+  const bool live_;
+  JsonOut all_;
+  std::vector<Verbatim> rows_;
+  std::map<std::string, double> embedded_;
+};
+
+Result<std::string> RunTrials(const BenchOptions& options, bool live) {
+  const std::vector<Trial> trials = AllTrials();
+  for (const std::string& group : options.only) {
+    if (std::none_of(trials.begin(), trials.end(),
+                     [&](const Trial& trial) { return trial.group == group; })) {
+      return InvalidArgument("only", "embedded, faults, dynamodb, conflicts, postgres",
+                             "there are no rows " + Quoted(group));
+    }
+  }
+  if (*options.clients < 1 || *options.clients > 400 || *options.time < Millis(100)) {
+    return InvalidArgument("clients", "1 .. 400", "it takes 1 to 400 clients, and at least 100ms");
+  }
+  const Status on_disk = bench::CheckOnDisk(options.work_dir);
+  const auto folder =
+      on_disk.ok() ? bench::ScratchDirectory::Create(options.work_dir) : on_disk.error();
+  const Result<Duration> sync = folder.ok() ? TimeOfSync(folder->path() + "/sync") : folder.error();
+  if (!sync.ok()) {
+    return sync.error();
+  }
+  BenchReport report(live, options, *sync);
+  for (const Trial& trial : trials) {
+    if (options.only.empty() ||
+        std::count(options.only.begin(), options.only.end(), trial.group) > 0) {
+      const Result<Measured> measured =
+          Uninterrupted().ok() ? Measure(trial, options) : Uninterrupted().error();
+      if (!measured.ok() && measured.error().code != ErrorCode::kNotFound) {
+        return measured.error();
+      }
+      report.Add(trial, measured);
+    }
+  }
+  return report.Finish();
+}
+
+}  // namespace
+
+void AddBenchVerb(cli::CommandLine& line) {
+  const auto options = std::make_shared<BenchOptions>();
+  line.Local("bench", "See it work",
+             "Measure orders on hot and spread stock, with and without faults, beside PostgreSQL. "
+             "Starts its servers on loopback, and removes them.")
+      .Number("--clients", options->clients, "Each with a connection and one order at a time (64)")
+      .Time("--duration", options->time, "Of each row (5s)")
+      .Names("--only", options->only, "Of embedded, faults, dynamodb, conflicts, postgres (all)")
+      .Path("--postgres", options->postgres,
+            "Directory of its programs (/usr/lib/postgresql/15/bin)")
+      .Path("--work-dir", options->work_dir, "Where servers keep data: a disk (.)")
+      .Path("--json", options->json, "Write the rows to this file")
+      .Example("holdfast-orders bench --only embedded,postgres")
+      .Exits({cli::kDamaged})
+      .Run([options](const cli::Invocation& invocation) -> int {
+        std::error_code ignored;
+        options->work_dir = std::filesystem::absolute(options->work_dir, ignored);
+        options->clients = options->clients.value_or(64);
+        options->time = options->time.value_or(Seconds(5));
+        const bool live = invocation.format == cli::Format::kText;
+        const Result<std::string> json = RunTrials(*options, live);
+        const Status written = !json.ok()              ? json.error()
+                               : options->json.empty() ? Status()
+                                                       : cli::WriteFile(options->json, *json);
+        if (!written.ok()) {
+          return Fail(invocation, written.error());
+        }
+        cli::PrintRaw(live ? "" : *json);
+        return cli::kDone;
+      });
+}
+
+}  // namespace holdfast::orders

@@ -1,0 +1,220 @@
+// The verbs that have a store to themselves: serve, follow, setup, repair.
+#include <filesystem>
+#include <fstream>
+
+#include <fmt/core.h>
+
+#include "common/base/text_file.h"
+#include "common/cmdline/words.h"
+#include "orders/api/api.h"
+#include "orders/core/books.h"
+#include "orders/core/mirror.h"
+#include "orders/server/service.h"
+#include "programs/orders/verbs.h"
+
+namespace holdfast::orders {
+namespace {
+
+struct ServiceOptions {
+  SettingFlags settings;
+  std::string from;
+  bool cloudformation = false;
+  bool accept = false;
+  bool mirror = false;
+};
+using ServiceAction = int (*)(const cli::Invocation&, const ServiceOptions&, Config&);
+
+int RunServe(const cli::Invocation& invocation, const ServiceOptions& /*options*/, Config& config) {
+  if (config.listen.empty()) {
+    config.listen = config.shop.role == Role::kHome ? "127.0.0.1:7450" : "127.0.0.1:7451";
+  }
+  const Status served = Serve(config, [&](const std::string& url) {
+    cli::PrintRaw((invocation.format == cli::Format::kJson
+                       ? JsonOut()("url", url).Take()
+                       : "holdfast-orders listening on " + url) +
+                  '\n');
+  });
+  return served.ok() ? cli::kDone : Fail(invocation, served.error());
+}
+
+// Nothing: the line is empty, or is still being written.
+Result<std::optional<Applied>> ApplyLine(OpenShop& open, std::string_view line, bool unfinished) {
+  if (line.find('\0') != line.npos) {
+    return InvalidArgument("from", "UTF-8", "this seems to be UTF-16, and has to be UTF-8");
+  }
+  const std::vector<std::string> text = LinesOf(line);
+  if (!text.empty() && (text[0].starts_with('[') || text[0].find('\r') != line.npos)) {
+    return InvalidArgument(
+        "from", "JSON Lines",
+        "each event needs a line of its own that ends with LF, and no list around them");
+  }
+  const Result<Event> event = FromJson<Event>(text.empty() ? "" : text.front());
+  if (text.empty() ||
+      (unfinished && !event.ok() && line.starts_with('{') && line.find('\r') == line.npos)) {
+    return std::optional<Applied>();
+  }
+  const Result<Applied> applied =
+      event.ok() ? open.loop().Run(ApplyEvent(open.shop(), *event)) : event.error();
+  if (!applied.ok()) {
+    return applied.error();
+  }
+  return std::optional(*applied);
+}
+
+int RunFollow(const cli::Invocation& invocation, const ServiceOptions& options, Config& config) {
+  config.shop.role = Role::kMirror;
+  if (options.from.empty()) {
+    return RunServe(invocation, options, config);
+  }
+  const std::string path = options.from == "-" ? "/dev/stdin" : options.from;
+  std::ifstream file(path);
+  if (std::error_code ignored; !file || std::filesystem::is_directory(path, ignored)) {
+    return Fail(invocation, InvalidArgument("from", "a file of events", "cannot read " + path));
+  }
+  const auto open = OpenShop::Open(config, OpenShop::To::kServe);
+  if (!open.ok()) {
+    return Fail(invocation, open.error());
+  }
+  std::map<Applied, std::int64_t> counts;
+  std::string line(kBodyBytesMax, '\0');
+  bool unfinished = false;
+  for (std::int64_t number = 1; file.peek() != EOF; ++number) {
+    const bool fits = static_cast<bool>(file.getline(line.data(), std::ssize(line)));
+    const auto length = static_cast<std::size_t>(file.gcount() - (file.eof() ? 0 : 1));
+    const auto applied = fits ? ApplyLine(**open, {line.data(), length}, file.eof())
+                              : InvalidArgument("from", "an event in each line",
+                                                "this line is longer than any event");
+    if (!applied.ok()) {
+      return Fail(invocation, applied.error().WithContext(fmt::format("{}:{}", path, number)));
+    }
+    unfinished = !applied->has_value() && line[0] == '{';
+    counts[applied->value_or(Applied::kNow)] += applied->has_value() ? 1 : 0;
+  }
+  JsonOut out;
+  for (const Applied applied : {Applied::kNow, Applied::kBefore, Applied::kTooEarly}) {
+    out(NameOf(applied), counts[applied]);
+  }
+  return Show(invocation, out.Maybe("last_line_unfinished", unfinished).Take(),
+              counts[Applied::kTooEarly] > 0 || unfinished ? cli::kNotAcquired : cli::kDone);
+}
+
+int RunSetup(const cli::Invocation& invocation, const ServiceOptions& options, Config& config) {
+  if (options.cloudformation) {
+    cli::PrintRaw(CloudFormationOf(config.tables));
+    return cli::kDone;
+  }
+  Loop loop;
+  const auto backend = OpenBackend(loop, config, true);
+  if (!backend.ok()) {
+    return Fail(invocation, backend.error());
+  }
+  Tables tables((*backend)->wire(), loop, config.tables);
+  const Result<std::vector<std::string>> made = loop.Run(tables.Create());
+  if (!made.ok()) {
+    return Fail(invocation, made.error());
+  }
+  std::vector<Verbatim> rows;
+  for (const Table table : kTables) {
+    const std::string name = TableName(config.tables, table);
+    rows.push_back(
+        JsonOut()("table", name)("created", std::count(made->begin(), made->end(), name) > 0)
+            .Nested());
+  }
+  return Show(invocation, JsonOut()("tables", rows).Take());
+}
+
+int RunRepair(const cli::Invocation& invocation, const ServiceOptions& options, Config& config) {
+  config.shop.role = options.mirror ? Role::kMirror : Role::kHome;
+  const auto opened = OpenShop::Open(config, OpenShop::To::kLook);
+  if (!opened.ok()) {
+    return Fail(invocation, opened.error());
+  }
+  OpenShop& open = **opened;
+  const Result<Books> books = open.loop().Run(RepairBooks(open.shop()));
+  if (!books.ok()) {
+    return Fail(invocation, books.error());
+  }
+  if (!books->balanced && !options.accept) {
+    return Show(invocation, ToJson(*books), cli::kDamaged);
+  }
+  const Status sealed = open.loop().Run(open.tables().Seal(open.shop().settings.role));
+  return sealed.ok() ? Show(invocation, ToJson(*books)) : Fail(invocation, sealed.error());
+}
+
+}  // namespace
+
+void SettingFlags::AddTo(cli::Verb& verb, std::initializer_list<Setting::Of> groups) {
+  verb.Path("--config", file_, "TOML file with these options, and with [[identity]] tables");
+  for (const Setting& setting : AllSettings()) {
+    const std::string_view flag = setting.flag;
+    if (std::find(groups.begin(), groups.end(), setting.of) == groups.end()) {
+      continue;
+    }
+    if (flag == "--insecure") {
+      verb.Flag(setting.flag, insecure_, setting.help);
+    } else if (cli::IsPathSetting(flag)) {
+      verb.Path(setting.flag, flags_[setting.flag], setting.help);
+    } else {
+      verb.Text(setting.flag, flags_[setting.flag], setting.help);
+    }
+    if (flag == "--events" || flag == "--holdfast") {
+      verb.AnyBytes();  // A URL or a file; endpoints, which may be unix:PATH.
+    }
+  }
+}
+
+bool SettingFlags::any_given() const {
+  return !file_.empty() || std::any_of(flags_.begin(), flags_.end(),
+                                       [](const auto& flag) { return flag.second.has_value(); });
+}
+
+Result<Config> SettingFlags::Load() {
+  if (insecure_) {
+    flags_["--insecure"] = "true";
+  }
+  return LoadConfig(file_, flags_);
+}
+
+void AddServiceVerbs(cli::CommandLine& line) {
+  using Of = Setting::Of;
+  const auto options = std::make_shared<ServiceOptions>();
+  const auto add = [&](const char* name, const char* purpose, std::initializer_list<Of> groups,
+                       ServiceAction action) {
+    cli::Verb verb = line.Local(name, "Service", purpose);
+    options->settings.AddTo(verb, groups);
+    verb.Run([options, action](const cli::Invocation& invocation) {
+      Result<Config> config = options->settings.Load();
+      return config.ok() ? action(invocation, *options, *config) : Fail(invocation, config.error());
+    });
+    return verb;
+  };
+  add("serve",
+      "Take orders over HTTP, reconcile, and send events. Ends on SIGTERM or SIGINT; SIGHUP reads "
+      "tokens and certificates again.",
+      {Of::kStore, Of::kListener, Of::kReconciler, Of::kHome}, RunServe)
+      .Example("holdfast-orders serve --data-dir orders --events events.jsonl")
+      .Exits({cli::kDamaged});
+  add("follow",
+      "Apply the events of a service to a store in another region. It is the webhook for them at "
+      "/v1/events, and answers reads.",
+      {Of::kStore, Of::kListener}, RunFollow)
+      .Path("--from", options->from,
+            "Apply this file of events instead, and end; - is standard input")
+      .Example("holdfast-orders follow --data-dir mirror")
+      .Exits({cli::kDamaged, cli::kNotAcquired});
+  add("setup", "Create the tables that are missing.", {Of::kStore}, RunSetup)
+      .Flag("--cloudformation", options->cloudformation, "Print them as a template instead")
+      .Example("holdfast-orders setup --store dynamodb --region eu-west-1")
+      .Exits({});
+  add("repair",
+      "Complete tables that were restored from a backup, and count the stock anew. No service may "
+      "run on them meanwhile.",
+      {Of::kStore}, RunRepair)
+      .Flag("--accept-flaws", options->accept, "Let them serve although flaws remain")
+      .Flag("--mirror", options->mirror,
+            "They are those of `follow`, and their audit table is lost")
+      .Example("holdfast-orders repair --store dynamodb --tables restored")
+      .Exits({cli::kDamaged});
+}
+
+}  // namespace holdfast::orders

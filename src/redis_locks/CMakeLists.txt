@@ -1,7 +1,0 @@
-holdfast_module(redis_locks
-  SOURCES commands.cc dialogue.cc draft.cc exchange.cc sandbox.cc scripts.cc
-  DEPS base core
-  LIBS fmt::fmt PkgConfig::lua
-  TESTS dialogue_test.cc
-  TEST_DEPS check)
-holdfast_fuzzer(sandbox_fuzz SOURCES sandbox_fuzz.cc DEPS redis_locks)

@@ -1,5 +1,0 @@
-holdfast_module(relay
-  SOURCES messages.cc service_end.cc
-  DEPS auth base codec core engine
-  LIBS fmt::fmt
-  TESTS service_end_test.cc)

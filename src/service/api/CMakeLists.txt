@@ -1,0 +1,17 @@
+holdfast_module(api
+  SOURCES admin_table.cc arguments.cc auth.cc convert_admin.cc convert_locks.cc convert_quota.cc
+          convert_reads.cc convert_regions.cc convert_sessions.cc convert_stream.cc fields.cc gossip_table.cc
+          lock_table.cc problem.cc quota_table.cc recovery_table.cc region_table.cc resp_locks.cc
+          resp_sessions.cc session_table.cc table.cc
+  DEPS auth base core engine observe proto quota rights
+  LIBS fmt::fmt
+  TESTS auth_test.cc convert_test.cc table_test.cc
+  TEST_LABELS unit threaded)
+target_compile_definitions(holdfast_api PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
+# Of the last configuration: a commit alone does not build anything anew.
+execute_process(COMMAND git describe --always --dirty --exclude=*
+                WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}"
+                OUTPUT_VARIABLE HOLDFAST_BUILD OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
+target_sources(holdfast_api PRIVATE build_id.cc)
+set_source_files_properties(build_id.cc PROPERTIES COMPILE_DEFINITIONS
+                            "HOLDFAST_BUILD=\"${HOLDFAST_BUILD}\"")

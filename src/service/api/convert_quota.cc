@@ -1,0 +1,355 @@
+// Pools of quota, and what their agents say.
+#include <algorithm>
+#include <utility>
+
+#include "holdfast/v1/quota.pb.h"
+#include "service/api/fields.h"
+#include "service/api/quota.h"
+#include "service/core/checks.h"
+#include "service/quota/desk.h"
+
+namespace holdfast::api {
+namespace {
+
+QuotaSize ReadSize(const v1::QuotaSize& size) {
+  return {size.rate(), size.burst()};
+}
+
+void WriteSize(const QuotaSize& size, v1::QuotaSize& out) {
+  out.set_rate(size.rate);
+  out.set_burst(size.burst);
+}
+
+core::PoolSpec ReadSpec(FieldReader& reader, const v1::PoolSpec& spec) {
+  core::PoolSpec read;
+  read.limit = ReadSize(spec.limit());
+  for (const v1::PoolRegion& region : spec.regions()) {
+    read.regions.push_back(
+        {region.name(), region.weight() == 0 ? 1 : region.weight(), ReadSize(region.floor())});
+  }
+  std::sort(read.regions.begin(), read.regions.end(),
+            [](const core::PoolRegion& a, const core::PoolRegion& b) { return a.name < b.name; });
+  if (spec.has_lease()) {
+    reader.ReadPositiveDuration("lease", spec.lease(), read.lease);
+  }
+  read.reserve = spec.reserve();
+  read.funded = !spec.unfunded();
+  read.shadow = spec.shadow();
+  return read;
+}
+
+void WriteSpec(const core::PoolSpec& spec, v1::PoolSpec& out) {
+  WriteSize(spec.limit, *out.mutable_limit());
+  for (const core::PoolRegion& region : spec.regions) {
+    v1::PoolRegion& to = *out.add_regions();
+    to.set_name(region.name);
+    to.set_weight(region.weight);
+    WriteSize(region.floor, *to.mutable_floor());
+  }
+  WriteDuration(spec.lease, *out.mutable_lease());
+  out.set_reserve(spec.reserve);
+  out.set_unfunded(!spec.funded);
+  out.set_shadow(spec.shadow);
+}
+
+void WriteLease(const core::QuotaLease& lease, v1::QuotaLease& out) {
+  WriteSize(lease.size, *out.mutable_size());
+  out.set_reserve(lease.reserve);
+  out.set_shadow(lease.shadow);
+}
+
+Result<EngineRequest> ReadSetPool(v1::SetPoolRequest& request, const std::string& principal) {
+  SetDefaultNamespace(request);
+  FieldReader reader;
+  core::SetPool command{request.pool(), ReadSpec(reader, request.spec())};
+  return reader.Finish(core::Command{principal, request.namespace_(), std::move(command)});
+}
+
+Status WriteSetPool(const v1::SetPoolRequest& request, engine::Reply& reply,
+                    v1::SetPoolResponse& response) {
+  const auto set = OutcomeOf<core::PoolSet>(reply, request.namespace_(), "SetPool");
+  if (!set.ok()) {
+    return set.error();
+  }
+  response.set_accepted((*set)->accepted);
+  response.set_limit((*set)->limit);
+  WriteSize((*set)->in_force, *response.mutable_in_force());
+  return {};
+}
+
+Result<EngineRequest> ReadDropPool(v1::DropPoolRequest& request, const std::string& principal) {
+  SetDefaultNamespace(request);
+  return FieldReader().Finish(
+      core::Command{principal, request.namespace_(), core::DropPool{request.pool()}});
+}
+
+Status WriteDropPool(const v1::DropPoolRequest& request, engine::Reply& reply,
+                     v1::DropPoolResponse& response) {
+  const auto dropped = OutcomeOf<core::PoolDropped>(reply, request.namespace_(), "DropPool");
+  if (!dropped.ok()) {
+    return dropped.error();
+  }
+  response.set_existed((*dropped)->existed);
+  return {};
+}
+
+void WritePool(const core::PoolView& pool, v1::PoolDescription& out) {
+  out.set_exists(pool.exists);
+  out.set_pool(pool.pool);
+  if (!pool.exists) {
+    return;
+  }
+  WriteSpec(pool.spec, *out.mutable_spec());
+  WriteSize(pool.in_force, *out.mutable_in_force());
+  WriteSize(pool.free, *out.mutable_free());
+  out.set_pot(pool.pot);
+  for (const core::PoolLeaseView& lease : pool.leases) {
+    v1::PoolDescription::Lease& to = *out.add_leases();
+    to.set_agent(lease.agent);
+    to.set_region(lease.region);
+    to.set_epoch(lease.epoch);
+    WriteLease(lease.lease, *to.mutable_lease());
+    if (!lease.acknowledged) {
+      WriteLease(lease.offered, *to.mutable_offered());
+    }
+    WriteDuration(lease.left, *to.mutable_left());
+  }
+}
+
+Result<EngineRequest> ReadDescribePool(v1::DescribePoolRequest& request,
+                                       const std::string& /*principal*/) {
+  SetDefaultNamespace(request);
+  return FieldReader().Finish(
+      core::Query(core::DescribePool{request.namespace_(), request.pool()}));
+}
+
+Status WriteDescribePool(const v1::DescribePoolRequest& request, engine::Reply& reply,
+                         v1::PoolDescription& response) {
+  const auto pool = ViewOf<core::PoolView>(reply, request.namespace_(), "DescribePool");
+  if (!pool.ok()) {
+    return pool.error();
+  }
+  WritePool(**pool, response);
+  return {};
+}
+
+Result<EngineRequest> ReadListPools(v1::ListPoolsRequest& request,
+                                    const std::string& /*principal*/) {
+  SetDefaultNamespace(request);
+  return FieldReader().Finish(core::Query(core::ListPools{.name_space = request.namespace_(),
+                                                          .prefix = request.prefix(),
+                                                          .page_size = request.page_size(),
+                                                          .after = request.page_token()}));
+}
+
+Status WriteListPools(const v1::ListPoolsRequest& request, engine::Reply& reply,
+                      v1::ListPoolsResponse& response) {
+  const auto pools = ViewOf<core::PoolsView>(reply, request.namespace_(), "ListPools");
+  if (!pools.ok()) {
+    return pools.error();
+  }
+  for (const core::PoolView& pool : (*pools)->pools) {
+    WritePool(pool, *response.add_pools());
+  }
+  if ((*pools)->more) {
+    response.set_next_page_token((*pools)->last);
+  }
+  return {};
+}
+
+Result<EngineRequest> ReadRenewQuota(v1::RenewQuotaRequest& request, const std::string& principal) {
+  SetDefaultNamespace(request);
+  core::RenewQuota renew{.agent = request.agent(),
+                         .region = request.region(),
+                         .start = request.start(),
+                         .first = request.first(),
+                         .receipts = {}};
+  for (const v1::QuotaReceipt& receipt : request.receipts()) {
+    renew.receipts.push_back({receipt.pool(), receipt.epoch(), receipt.cut()});
+  }
+  return FieldReader().Finish(core::Command{principal, request.namespace_(), std::move(renew)});
+}
+
+Status WriteRenewQuota(const v1::RenewQuotaRequest& request, engine::Reply& reply,
+                       v1::RenewQuotaResponse& response) {
+  const auto outcome = OutcomeIn(reply, request.namespace_());
+  if (!outcome.ok()) {
+    return outcome.error();
+  }
+  if (const auto* refused = std::get_if<core::QuotaRefused>(*outcome)) {
+    response.set_refused(static_cast<v1::RenewQuotaResponse::Refusal>(refused->reason));
+    return {};
+  }
+  const auto* renewed = std::get_if<core::QuotaRenewed>(*outcome);
+  if (renewed == nullptr) {
+    return UnexpectedReply("Renew");
+  }
+  v1::RenewQuotaResponse::Renewed& out = *response.mutable_renewed();
+  WriteDuration(renewed->length, *out.mutable_length());
+  for (const core::QuotaOffer& offer : renewed->offers) {
+    v1::RenewQuotaResponse::Offer& to = *out.add_offers();
+    to.set_pool(offer.pool);
+    to.set_epoch(offer.epoch);
+    WriteLease(offer.lease, *to.mutable_lease());
+    to.set_credit(offer.credit);
+    to.set_pool_burst(offer.pool_burst);
+  }
+  return {};
+}
+
+Result<EngineRequest> ReadLeaveQuota(v1::LeaveQuotaRequest& request, const std::string& principal) {
+  SetDefaultNamespace(request);
+  core::LeaveQuota leave{.agent = request.agent(), .start = request.start(), .balances = {}};
+  for (const v1::LeaveQuotaRequest::Balance& balance : request.balances()) {
+    leave.balances.push_back({balance.pool(), balance.tokens()});
+  }
+  return FieldReader().Finish(core::Command{principal, request.namespace_(), std::move(leave)});
+}
+
+Status WriteLeaveQuota(const v1::LeaveQuotaRequest& request, engine::Reply& reply,
+                       v1::LeaveQuotaResponse& /*response*/) {
+  const auto done = OutcomeOf<core::Done>(reply, request.namespace_(), "Leave");
+  return done.ok() ? Status() : Status(done.error());
+}
+
+quota::DemandReport ReadDemand(const v1::QuotaDemand& demand) {
+  const auto tokens = [](std::uint64_t told) { return std::min(told, kMilliTokensMax); };
+  quota::DemandReport report{.pool = demand.pool(),
+                             .rate = tokens(demand.rate()),
+                             .peak = tokens(demand.peak()),
+                             .largest_cost = tokens(demand.largest_cost()),
+                             .balance = tokens(demand.balance()),
+                             .denied = demand.denied(),
+                             .refused = tokens(demand.refused()),
+                             .last_refusal = {}};
+  if (demand.has_last_refusal()) {
+    const v1::QuotaRefusal& refusal = demand.last_refusal();
+    report.last_refusal = {refusal.reason(), tokens(refusal.cost()), tokens(refusal.balance()), {}};
+    FieldReader().ReadDuration("ago", refusal.ago(), report.last_refusal.ago);
+  }
+  return report;
+}
+
+void WriteUsage(const std::vector<quota::Usage>& usage, v1::PoolDescription& pool) {
+  for (const quota::Usage& agent : usage) {
+    v1::PoolDescription::Usage& to = *pool.add_usage();
+    to.set_agent(agent.agent);
+    to.set_region(agent.region);
+    WriteDuration(agent.ago, *to.mutable_ago());
+    const quota::DemandReport& report = agent.report;
+    v1::QuotaDemand& demand = *to.mutable_demand();
+    demand.set_pool(report.pool);
+    demand.set_rate(report.rate);
+    demand.set_peak(report.peak);
+    demand.set_largest_cost(report.largest_cost);
+    demand.set_balance(report.balance);
+    demand.set_denied(report.denied);
+    demand.set_refused(report.refused);
+    if (report.last_refusal.reason != 0) {
+      v1::QuotaRefusal& refusal = *demand.mutable_last_refusal();
+      refusal.set_reason(static_cast<v1::QuotaRefusal::Reason>(report.last_refusal.reason));
+      refusal.set_cost(report.last_refusal.cost);
+      refusal.set_balance(report.last_refusal.balance);
+      WriteDuration(report.last_refusal.ago + agent.ago, *refusal.mutable_ago());
+    }
+  }
+}
+
+bool MayLease(const Caller& caller, const std::string& pool) {
+  return CheckResource(caller, pool, /*changes=*/true).ok();
+}
+
+// Any client of a quota agent can name any pool, so a forbidden pool must not fail the renewal of
+// the others. The agent is told that such a pool does not exist, and is offered nothing of it.
+//
+// It may still have a lease from before its rights were narrowed. In that case it is told to start
+// again, which empties its buckets and makes the service repeat all offers.
+void RefuseForbiddenPools(const Surroundings& server, const Caller& caller,
+                          const v1::RenewQuotaRequest& request, v1::RenewQuotaResponse& response) {
+  v1::RenewQuotaResponse::Renewed& renewed = *response.mutable_renewed();
+  for (v1::RenewQuotaResponse::Offer& offer : *renewed.mutable_offers()) {
+    if (!MayLease(caller, offer.pool())) {
+      WriteLease({}, *offer.mutable_lease());
+      offer.clear_credit();
+    }
+  }
+  bool audited = false;
+  bool has_tokens = false;
+  for (const v1::QuotaDemand& demand : request.demand()) {
+    const Status allowed = CheckResource(caller, demand.pool(), /*changes=*/true);
+    if (allowed.ok() || !core::ValidateResource(demand.pool()).ok()) {
+      continue;
+    }
+    renewed.add_unknown_pools(demand.pool());
+    has_tokens = has_tokens || demand.balance() > 0;
+    if (!std::exchange(audited, true)) {
+      server.audit_denial(caller, kRenewQuota.name, request.namespace_(), allowed.error());
+    }
+  }
+  if (has_tokens && !request.first()) {
+    response.set_refused(static_cast<v1::RenewQuotaResponse::Refusal>(core::QuotaRefusal::kOver));
+  }
+}
+
+}  // namespace
+
+void Complete(const Surroundings& server, const Caller& /*caller*/,
+              const v1::DescribePoolRequest& request, v1::PoolDescription& response) {
+  WriteUsage(server.quota.UsageOf(request.namespace_(), response.pool()), response);
+}
+
+void Complete(const Surroundings& server, const Caller& /*caller*/,
+              const v1::ListPoolsRequest& request, v1::ListPoolsResponse& response) {
+  for (v1::PoolDescription& pool : *response.mutable_pools()) {
+    WriteUsage(server.quota.UsageOf(request.namespace_(), pool.pool()), pool);
+  }
+}
+
+void Complete(const Surroundings& server, const Caller& caller,
+              const v1::RenewQuotaRequest& request, v1::RenewQuotaResponse& response) {
+  if (!response.has_renewed()) {
+    return;
+  }
+  for (const auto& [pool, exists] : server.quota.VainFor(request.namespace_(), request.agent())) {
+    v1::RenewQuotaResponse::Renewed& renewed = *response.mutable_renewed();
+    if (MayLease(caller, pool)) {
+      *(exists ? renewed.add_pools_elsewhere() : renewed.add_unknown_pools()) = pool;
+    }
+  }
+  std::vector<quota::DemandReport> reports;
+  for (const v1::QuotaDemand& demand : request.demand()) {
+    if (MayLease(caller, demand.pool())) {
+      reports.push_back(ReadDemand(demand));
+    }
+  }
+  RefuseForbiddenPools(server, caller, request, response);
+  if (Duration counted{}; request.has_clock()) {
+    FieldReader().ReadDuration("clock", request.clock(), counted);
+    server.quota.HearClock(request.namespace_(), request.agent(), request.start(), counted,
+                           server.clock.Boot());
+  }
+  server.quota.Report(request.namespace_(), request.agent(), request.region(), std::move(reports));
+}
+
+Result<EngineRequest> ReadListen(v1::ListenRequest& request) {
+  SetDefaultNamespace(request);
+  FieldReader reader;
+  reader.Require(core::ValidateLabel(request.agent(), "agent").ok(), "agent",
+                 "a name like that of a namespace", "that is not the id of an agent");
+  return reader.Finish(core::Query(core::GetNamespace{request.namespace_()}));
+}
+
+constinit const Verb<v1::SetPoolRequest, v1::SetPoolResponse> kSetPool{"SetPool", Access::kAdmin,
+                                                                       ReadSetPool, WriteSetPool};
+constinit const Verb<v1::DropPoolRequest, v1::DropPoolResponse> kDropPool{
+    "DropPool", Access::kAdmin, ReadDropPool, WriteDropPool};
+constinit const Verb<v1::DescribePoolRequest, v1::PoolDescription> kDescribePool{
+    "DescribePool", Access::kUser, ReadDescribePool, WriteDescribePool};
+constinit const Verb<v1::ListPoolsRequest, v1::ListPoolsResponse> kListPools{
+    "ListPools", Access::kUser, ReadListPools, WriteListPools};
+constinit const Verb<v1::RenewQuotaRequest, v1::RenewQuotaResponse> kRenewQuota{
+    "Renew", Access::kUser, ReadRenewQuota, WriteRenewQuota};
+constinit const Verb<v1::LeaveQuotaRequest, v1::LeaveQuotaResponse> kLeaveQuota{
+    "Leave", Access::kUser, ReadLeaveQuota, WriteLeaveQuota};
+
+}  // namespace holdfast::api

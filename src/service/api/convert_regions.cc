@@ -1,0 +1,178 @@
+// Regions, domains and aliases.
+#include <algorithm>
+#include <utility>
+
+#include "holdfast/v1/regions.pb.h"
+#include "service/api/fields.h"
+#include "service/api/regions.h"
+
+namespace holdfast::api {
+namespace {
+
+Result<EngineRequest> ReadRegions(v1::DescribeRegionsRequest& /*request*/,
+                                  const std::string& /*principal*/) {
+  return EngineRequest(core::Query(core::DescribeRegions{{}, false, /*detailed=*/true}));
+}
+
+v1::DomainStatus::State StateOf(const core::Domain& domain, const core::RegionsView& view,
+                                const core::AdoptedView* adopted) {
+  using State = v1::DomainStatus;
+  if (adopted == nullptr) {
+    return domain.released || domain.owner == view.region ? State::RELEASED : State::ELSEWHERE;
+  }
+  return adopted->valid_for == Duration{}  ? State::LAPSED
+         : adopted->quiet_for > Duration{} ? State::QUIET
+         : adopted->by_promises            ? State::FAILSAFE
+         : !adopted->successor.empty()     ? State::DRAINING
+                                           : State::SERVED;
+}
+
+void WriteDomain(const core::Domain& domain, const core::RegionsView& view, v1::DomainStatus& out) {
+  const core::AdoptedView* adopted = core::FindNamed(view.adopted, domain.name);
+  out.set_name(domain.name);
+  out.set_region(domain.owner);
+  out.set_epoch(domain.epoch);
+  out.set_state(StateOf(domain, view, adopted));
+  out.set_frozen(domain.frozen);
+  out.set_successor(adopted != nullptr ? adopted->successor : domain.successor);
+  if (adopted != nullptr) {
+    WriteDuration(adopted->valid_for, *out.mutable_valid_for());
+    WriteDuration(adopted->blocked_for, *out.mutable_blocked_for());
+  }
+  for (const core::DomainNamespace& entry : domain.namespaces) {
+    v1::DomainNamespaceStatus& row = *out.add_namespaces();
+    row.set_name(entry.name);
+    row.set_protection(static_cast<v1::Guarantee>(entry.policy.protection));
+    WriteDuration(entry.promise, *row.mutable_promotion_blocks());
+  }
+}
+
+void WriteRegionsDetails(const core::RegionsDetails& details, v1::DescribeRegionsResponse& out) {
+  for (const core::AlarmView& alarm : details.alarms) {
+    v1::RegionAlarm& row = *out.add_alarm_details();
+    row.set_code(alarm.code);
+    row.set_subject(alarm.subject);
+    row.set_message(alarm.message);
+    WriteTime(alarm.since, *row.mutable_since());
+  }
+  for (const core::DomainMove& move : details.moves) {
+    v1::DomainMove& row = *out.add_moves();
+    row.set_domain(move.domain);
+    row.set_epoch(move.epoch);
+    row.set_cause(move.cause);
+    row.set_from_region(move.from);
+    row.set_to_region(move.to);
+    WriteTime(move.at, *row.mutable_at());
+  }
+}
+
+Status WriteRegions(const v1::DescribeRegionsRequest& /*request*/, engine::Reply& reply,
+                    v1::DescribeRegionsResponse& response) {
+  const auto found = ViewOf<core::RegionsView>(reply, "", "DescribeRegions");
+  if (!found.ok()) {
+    return found.error();
+  }
+  const core::RegionsView& view = **found;
+  response.set_region(view.region);
+  response.set_renewed(view.steward.renewed);
+  WriteDuration(view.world.validity, *response.mutable_validity());
+  response.mutable_alarms()->Assign(view.steward.alarms.begin(), view.steward.alarms.end());
+  for (const core::Region& region : view.world.regions) {
+    v1::RegionStatus& row = *response.add_regions();
+    row.set_name(region.name);
+    row.mutable_client_addresses()->Assign(region.client_addresses.begin(),
+                                           region.client_addresses.end());
+    row.set_token_ceiling(region.ceiling);
+    row.set_answers(region.name == view.region);
+    if (const auto* neighbour = core::FindNamed(view.steward.neighbours, region.name)) {
+      row.set_answers(neighbour->answers);
+      WriteDuration(neighbour->round_trip, *row.mutable_round_trip());
+      WriteDuration(neighbour->renewed_ago, *row.mutable_renewed_ago());
+    }
+  }
+  for (const core::Domain& domain : view.world.domains) {
+    WriteDomain(domain, view, *response.add_domains());
+  }
+  for (const core::AliasView& alias : view.aliases) {
+    (*response.mutable_aliases())[alias.name] = alias.target;
+  }
+  if (view.details.has_value()) {
+    WriteRegionsDetails(*view.details, response);
+  }
+  return {};
+}
+
+Result<EngineRequest> ReadSteer(v1::SteerRegionsRequest& request, const std::string& principal) {
+  FieldReader reader;
+  const bool known = request.verb() != v1::SteerRegionsRequest::VERB_UNSPECIFIED &&
+                     v1::SteerRegionsRequest::Verb_IsValid(request.verb());
+  reader.Require(known, "verb", "MOVE, PROMOTE, FREEZE, THAW, RECOVER or REMOVE",
+                 "is none of these");
+  core::SteerRegions steer;
+  steer.verb = known ? static_cast<core::SteerVerb>(request.verb()) : steer.verb;
+  steer.domain = request.domain();
+  steer.region = request.region();
+  steer.force = request.force();
+  steer.without.assign(request.without().begin(), request.without().end());
+  return reader.Finish(core::Command{principal, "", std::move(steer)});
+}
+
+Status WriteSteer(const v1::SteerRegionsRequest& /*request*/, engine::Reply& reply,
+                  v1::SteerRegionsResponse& response) {
+  const auto steered = OutcomeOf<core::Steered>(reply, "", "SteerRegions");
+  if (!steered.ok()) {
+    return steered.error();
+  }
+  using Response = v1::SteerRegionsResponse;
+  const core::SteerResult result = (*steered)->result;
+  response.set_outcome(result == core::SteerResult::kDone      ? Response::DONE
+                       : result == core::SteerResult::kRefused ? Response::REFUSED
+                                                               : Response::PENDING);
+  response.set_message(std::move((*steered)->message));
+  return {};
+}
+
+Result<EngineRequest> ReadAlias(v1::AliasNamespaceRequest& request, const std::string& principal) {
+  FieldReader reader;
+  reader.Require(!request.target().empty(), "target", "DOMAIN.NAME", "is empty");
+  return reader.Finish(
+      core::Command{principal, "", core::SetAlias{{}, request.name(), request.target(), 0}});
+}
+
+Status WriteAlias(const v1::AliasNamespaceRequest& request, engine::Reply& reply,
+                  v1::NamespaceResponse& response) {
+  const auto changed = OutcomeOf<core::NamespaceChanged>(reply, request.name(), "AliasNamespace");
+  if (!changed.ok()) {
+    return changed.error();
+  }
+  const bool no_target = (*changed)->result == core::NamespaceResult::kNotFound;
+  WriteNamespace(no_target ? request.target() : request.name(), (*changed)->result,
+                 (*changed)->policy, response);
+  return {};
+}
+
+}  // namespace
+
+void Complete(const Surroundings& /*server*/, const Caller& caller,
+              const v1::DescribeRegionsRequest& /*request*/,
+              v1::DescribeRegionsResponse& response) {
+  for (v1::DomainStatus& domain : *response.mutable_domains()) {
+    auto& rows = *domain.mutable_namespaces();
+    rows.erase(std::remove_if(rows.begin(), rows.end(),
+                              [&](const auto& row) { return !MayUse(caller, row.name()); }),
+               rows.end());
+  }
+  auto& aliases = *response.mutable_aliases();
+  for (auto alias = aliases.begin(); alias != aliases.end();) {
+    alias = MayUse(caller, alias->first) ? std::next(alias) : aliases.erase(alias);
+  }
+}
+
+constinit const Verb<v1::DescribeRegionsRequest, v1::DescribeRegionsResponse> kDescribeRegions{
+    "DescribeRegions", Access::kUser, ReadRegions, WriteRegions};
+constinit const Verb<v1::SteerRegionsRequest, v1::SteerRegionsResponse> kSteerRegions{
+    "SteerRegions", Access::kAdmin, ReadSteer, WriteSteer};
+constinit const Verb<v1::AliasNamespaceRequest, v1::NamespaceResponse> kAliasNamespace{
+    "AliasNamespace", Access::kAdmin, ReadAlias, WriteAlias};
+
+}  // namespace holdfast::api

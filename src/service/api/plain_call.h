@@ -1,0 +1,23 @@
+// For the tables of RESP calls only.
+#pragma once
+
+#include <string>
+#include <utility>
+
+#include "service/api/resp_call.h"
+
+namespace holdfast::api {
+
+// A call without a request id, which never waits.
+template <Result<engine::Request> (*kRead)(ArgumentReader&, const std::string&)>
+Result<RespRequest> Plain(ArgumentReader& reader, const std::string& principal) {
+  auto request = kRead(reader, principal);
+  if (!request.ok()) {
+    return request.error();
+  }
+  RespRequest call;
+  call.request = std::move(*request);
+  return call;
+}
+
+}  // namespace holdfast::api

@@ -1,0 +1,24 @@
+// The verbs of regions, as convert.h has those of locks.
+#pragma once
+
+#include "service/api/convert.h"
+
+namespace holdfast::v1 {
+class AliasNamespaceRequest;
+class DescribeRegionsRequest;
+class DescribeRegionsResponse;
+class SteerRegionsRequest;
+class SteerRegionsResponse;
+}  // namespace holdfast::v1
+
+namespace holdfast::api {
+
+extern const Verb<v1::DescribeRegionsRequest, v1::DescribeRegionsResponse> kDescribeRegions;
+extern const Verb<v1::SteerRegionsRequest, v1::SteerRegionsResponse> kSteerRegions;
+extern const Verb<v1::AliasNamespaceRequest, v1::NamespaceResponse> kAliasNamespace;
+
+// Leaves only the namespaces and aliases that the caller may use.
+void Complete(const Surroundings& server, const Caller& caller,
+              const v1::DescribeRegionsRequest& request, v1::DescribeRegionsResponse& response);
+
+}  // namespace holdfast::api

@@ -1,0 +1,122 @@
+#include "service/codec/batch_codec.h"
+
+#include <utility>
+
+#include "common/base/archive.h"
+#include "service/codec/variant_archive.h"
+#include "service/core/fields.h"
+#include "service/core/limits.h"
+
+namespace holdfast::codec {
+namespace {
+
+// Flags before each command. A batch usually comes from few callers: what equals the command before
+// is not repeated.
+constexpr std::uint8_t kNewPrincipal = 1;
+constexpr std::uint8_t kNewNamespace = 2;
+constexpr std::uint8_t kDomainEpoch = 4;  // from feature level 4
+
+Error Corrupt(const char* what) {
+  return Error{ErrorCode::kCorrupt, std::string("a batch does not decode: ") + what, {}, {}};
+}
+
+// The entry's checksum is right, so it was written like this.
+Error NewerCommand() {
+  return Error{ErrorCode::kUnsupported,
+               "a batch has a command that this build does not know: a newer build wrote it",
+               {},
+               {}};
+}
+
+}  // namespace
+
+void EncodeBatch(const core::Batch& batch, std::uint32_t feature_level, ByteWriter& out) {
+  ArchiveWriter writer(out);
+  writer(kBatchFormat, feature_level, batch.epoch, batch.time, batch.wall);
+  out.PutVarint(batch.commands.size());
+  const std::string empty;
+  const std::string* principal = &empty;
+  const std::string* name_space = &empty;
+  for (const core::Command& command : batch.commands) {
+    std::uint8_t flags = 0;
+    if (command.principal != *principal) {
+      flags = kNewPrincipal;
+    }
+    if (command.name_space != *name_space) {
+      flags = static_cast<std::uint8_t>(flags | kNewNamespace);
+    }
+    if (command.domain_epoch != 0) {
+      flags = static_cast<std::uint8_t>(flags | kDomainEpoch);
+    }
+    writer(flags);
+    if ((flags & kNewPrincipal) != 0) {
+      writer(command.principal);
+      principal = &command.principal;
+    }
+    if ((flags & kNewNamespace) != 0) {
+      writer(command.name_space);
+      name_space = &command.name_space;
+    }
+    if ((flags & kDomainEpoch) != 0) {
+      writer(command.domain_epoch);
+    }
+    WriteVariant(writer, command.body, core::Messages::kCommandNumbers);
+  }
+}
+
+std::size_t EncodedSizeBound(const core::Command& command) {
+  ArchiveCounter counter;
+  counter(std::uint8_t{}, command.principal, command.name_space);
+  if (command.domain_epoch != 0) {
+    counter(command.domain_epoch);
+  }
+  WriteVariant(counter, command.body, core::Messages::kCommandNumbers);
+  return counter.bytes();
+}
+
+Result<DecodedBatch> DecodeBatch(std::string_view bytes) {
+  ByteReader in(bytes);
+  ArchiveReader reader(in);
+  DecodedBatch decoded;
+  core::Batch& batch = decoded.batch;
+  std::uint32_t format = 0;
+  reader(format, decoded.feature_level);
+  if (in.ok() && (format != kBatchFormat || decoded.feature_level > core::kFeatureLevelMax)) {
+    return Error{ErrorCode::kUnsupported,
+                 "a batch has format " + std::to_string(format) + " and feature level " +
+                     std::to_string(decoded.feature_level) + ", this build knows " +
+                     std::to_string(kBatchFormat) + " and " +
+                     std::to_string(core::kFeatureLevelMax),
+                 {},
+                 {}};
+  }
+  reader(batch.epoch, batch.time, batch.wall);
+  const std::uint64_t count = in.Varint();
+  std::string principal;
+  std::string name_space;
+  for (std::uint64_t i = 0; i < count && in.ok(); ++i) {
+    std::uint8_t flags = 0;
+    reader(flags);
+    if ((flags & kNewPrincipal) != 0) {
+      reader(principal);
+    }
+    if ((flags & kNewNamespace) != 0) {
+      reader(name_space);
+    }
+    core::Command command{principal, name_space, {}};
+    if ((flags & kDomainEpoch) != 0) {
+      reader(command.domain_epoch);
+    }
+    const VariantRead read = ReadVariant(reader, command.body, core::Messages::kCommandNumbers);
+    if (read != VariantRead::kOk) {
+      return read == VariantRead::kUnknown ? NewerCommand() : Corrupt("a damaged command");
+    }
+    batch.commands.push_back(std::move(command));
+  }
+  if (!in.ok() || !in.AtEnd()) {
+    return Corrupt("bytes are missing or left over");
+  }
+  return decoded;
+}
+
+}  // namespace holdfast::codec

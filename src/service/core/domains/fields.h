@@ -1,0 +1,180 @@
+// The fields of the messages of domains: how they are stored and sent (Archive: append only), and
+// how they are shown (Show: see service/core/fields.h).
+#pragma once
+
+#include "service/core/domains/messages.h"
+
+namespace holdfast::core {
+
+template <typename S>
+void Show(S& s, const Region& r) {
+  s("name", r.name);
+  s("ceiling", r.ceiling);
+}
+template <typename S>
+void Show(S& s, const Domain& d) {
+  s("name", d.name);
+  s("epoch", d.epoch);
+  s("region", d.owner);
+  s("floor", d.floor);
+  s.IfAny("released", d.released);
+  s.IfAny("frozen", d.frozen);
+}
+
+template <typename A>
+void Archive(A& a, LearnWorld& c) {
+  a(c.region, c.world);
+}
+template <typename S>
+void Show(S& s, const LearnWorld& c) {
+  s("region", c.region);
+  s("era", c.world.era);
+  s.List("regions", c.world.regions);
+  s.List("domains", c.world.domains);
+}
+
+template <typename A>
+void Archive(A& a, DomainEpoch& d) {
+  a(d.name, d.epoch);
+}
+template <typename S>
+void Show(S& s, const DomainEpoch& d) {
+  s("domain", d.name);
+  s("epoch", d.epoch);
+}
+
+template <typename A>
+void Archive(A& a, NoPromote& c) {
+  a(c.region, c.world, c.validity, c.domains);
+}
+template <typename S>
+void Show(S& s, const NoPromote& c) {
+  s.IfAny("owner", c.region);
+  s.List("domains", c.domains);
+}
+
+template <typename A>
+void Archive(A& a, DrainDomain& c) {
+  a(c.domain, c.successor);
+}
+template <typename S>
+void Show(S& s, const DrainDomain& c) {
+  Show(s, c.domain);
+  s.IfAny("successor", c.successor);
+}
+
+template <typename A>
+void Archive(A& a, ReleaseDomain& c) {
+  a(c.domain);
+}
+template <typename S>
+void Show(S& s, const ReleaseDomain& c) {
+  Show(s, c.domain);
+}
+
+template <typename A>
+void Archive(A& a, NoteLapse& c) {
+  a(c.domains);
+}
+template <typename S>
+void Show(S& s, const NoteLapse& c) {
+  std::string all;
+  for (const std::string& domain : c.domains) {
+    all += (all.empty() ? "" : ",") + domain;
+  }
+  s.IfAny("reason", all);
+}
+
+template <typename A>
+void Archive(A& a, SetAlias& c) {
+  a(c.name, c.target, c.floor);
+}
+template <typename S>
+void Show(S& s, const SetAlias& c) {
+  s.IfAny("reason", c.name + (c.target.empty() ? " is no alias" : " is " + c.target));
+}
+
+template <typename A>
+void Archive(A& a, SteerRegions& c) {
+  a(c.verb, c.domain, c.region, c.force, c.without, c.floor);
+}
+template <typename S>
+void Show(S& s, const SteerRegions& c) {
+  std::string words = SteerVerbName(c.verb);
+  for (const std::string& word : {c.domain, c.region, std::string(c.force ? "forced" : "")}) {
+    words += word.empty() ? "" : " " + word;
+  }
+  for (const std::string& region : c.without) {
+    words += " without " + region;
+  }
+  s.IfAny("reason", words);
+}
+
+template <typename A>
+void Archive(A& a, Promised& o) {
+  a(o.region, o.domains);
+}
+template <typename S>
+void Show(S& s, const Promised& o) {
+  s.Word("outcome", o.Succeeded() ? "PROMISED" : "REFUSED");
+  s.List("domains", o.domains);
+}
+
+template <typename A>
+void Archive(A& a, Steered& o) {
+  a(o.result, o.message);
+}
+template <typename S>
+void Show(S& s, const Steered& o) {
+  s.Word("outcome", SteerResultName(o.result));
+  s.IfAny("message", o.message);
+}
+
+template <typename A>
+void Archive(A& a, DescribeRegions& q) {
+  a(q.brief);
+  if (A::kReading || q.detailed) {
+    a.Later(q.detailed);
+  }
+}
+
+template <typename A>
+void Archive(A& a, AdoptedView& v) {
+  a(v.name, v.epoch, v.successor, v.quiet_for, v.blocked_for, v.valid_for, v.by_promises);
+}
+template <typename A>
+void Archive(A& a, AliasView& v) {
+  a(v.name, v.target);
+}
+template <typename A>
+void Archive(A& a, NeighbourView& v) {
+  a(v.name, v.answers, v.round_trip, v.renewed_ago);
+}
+template <typename A>
+void Archive(A& a, StewardView& v) {
+  a(v.log_id, v.leader_epoch, v.boot, v.era, v.revision, v.renewed, v.neighbours, v.alarms);
+}
+template <typename A>
+void Archive(A& a, AlarmView& v) {
+  a(v.code, v.subject, v.message, v.since);
+}
+template <typename A>
+void Archive(A& a, RegionsDetails& v) {
+  a(v.alarms, v.moves);
+}
+// Released builds refuse trailing bytes, so a view without details must end where it did.
+template <typename A>
+void Archive(A& a, RegionsView& v) {
+  a(v.region, v.world, v.adopted, v.aliases, v.steward);
+  if (A::kReading || v.details.has_value()) {
+    a.Later(v.details);
+  }
+}
+template <typename S>
+void Show(S& s, const RegionsView& v) {
+  s("region", v.region);
+  s.List("regions", v.world.regions);
+  s.List("domains", v.world.domains);
+}
+
+}  // namespace holdfast::core

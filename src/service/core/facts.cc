@@ -1,0 +1,110 @@
+#include <algorithm>
+#include <variant>
+
+#include "service/core/command.h"
+#include "service/core/outcome.h"
+#include "service/core/view.h"
+
+namespace holdfast::core {
+namespace {
+
+template <typename... Body>
+constexpr std::array<CommandFacts, sizeof...(Body)> FactsIn(Types<Body...> /*commands*/) {
+  return {Body::kFacts...};
+}
+
+// Of every command, by its place in CommandBody: the engine asks for each command several times.
+constexpr auto kFacts = FactsIn(Messages::Commands{});
+
+bool IsOfDomain(const std::string* name_space) {
+  return name_space != nullptr && !DomainOf(*name_space).empty();
+}
+
+}  // namespace
+
+const CommandFacts& FactsOf(const Command& command) {
+  return kFacts[command.body.index()];
+}
+
+const char* NameOf(const Command& command) {
+  return std::visit(
+      []<typename Body>(const Body& body) {
+        if constexpr (requires { body.Name(); }) {
+          return body.Name();
+        } else {
+          return Body::kFacts.name;
+        }
+      },
+      command.body);
+}
+
+std::uint32_t LevelOf(const Command& command) {
+  return std::max(Messages::kCommandLevels[command.body.index()], FactsOf(command).first_level);
+}
+
+std::uint32_t LevelOf(const Query& query) {
+  return Messages::kQueryLevels[query.index()];
+}
+
+bool TakesSpace(const Command& command) {
+  return std::visit(
+      []<typename Body>(const Body& body) {
+        if constexpr (requires { body.TakesSpace(); }) {
+          return body.TakesSpace();
+        } else {
+          return Body::kFacts.takes_space;
+        }
+      },
+      command.body);
+}
+
+const std::string* SubjectOf(const Command& command) {
+  return std::visit([](const auto& body) { return body.Subject(); }, command.body);
+}
+
+const std::string* ScopeOf(const Command& command) {
+  return std::visit(
+      [&]<typename Body>(const Body& body) -> const std::string* {
+        if constexpr (Body::kFacts.in_namespace) {
+          return &command.name_space;
+        } else {
+          return body.Scope();
+        }
+      },
+      command.body);
+}
+
+bool NeedsRegions(const Command& command) {
+  return Messages::kCommandNumbers[command.body.index()] >> 8U == DomainMessages::kPart ||
+         IsOfDomain(ScopeOf(command));
+}
+
+bool NeedsRegions(const Query& query) {
+  return std::holds_alternative<DescribeRegions>(query) || IsOfDomain(ScopeOf(query));
+}
+
+bool Succeeded(const Outcome& outcome) {
+  return std::visit([](const auto& any) { return any.Succeeded(); }, outcome);
+}
+
+const char* NameOf(const Query& query) {
+  return std::visit([]<typename Any>(const Any& /*query*/) { return Any::kFacts.name; }, query);
+}
+
+const std::string* SubjectOf(const Query& query) {
+  return std::visit([](const auto& any) { return any.Subject(); }, query);
+}
+
+const std::string* ScopeOf(const Query& query) {
+  return std::visit(
+      []<typename Any>(const Any& any) -> const std::string* {
+        if constexpr (Any::kFacts.in_namespace) {
+          return &any.name_space;
+        } else {
+          return any.Scope();
+        }
+      },
+      query);
+}
+
+}  // namespace holdfast::core

@@ -1,0 +1,104 @@
+// The fields of the messages of keys: how they are stored and sent (Archive: append only), and how
+// they are shown (Show: see service/core/fields.h). A value releases its lock, so it is never
+// shown.
+#pragma once
+
+#include "service/core/keys/messages.h"
+
+namespace holdfast::core {
+
+template <typename A>
+void Archive(A& a, KeyStep& step) {
+  a(step.resource, step.seen.token, step.seen.deadline, step.verb, step.value, step.ttl);
+}
+template <typename S>
+void Show(S& s, const KeyStep& step) {
+  s("resource", step.resource);
+  s.Word("step", KeyVerbName(step.verb));
+  s.Token("seen_token", step.seen.token);
+  s.IfAny("ttl", step.ttl);
+}
+
+template <typename A>
+void Archive(A& a, ChangeKeys& c) {
+  a(c.steps, c.owner, c.client, c.lease_id);
+}
+template <typename S>
+void Show(S& s, const ChangeKeys& c) {
+  s.IfAny("owner", c.owner);
+  s.List("steps", c.steps);
+}
+
+template <typename A>
+void Archive(A& a, KeepScript& c) {
+  a(c.sha1, c.text);
+}
+template <typename S>
+void Show(S& s, const KeepScript& c) {
+  s("sha1", c.sha1);
+}
+
+template <typename A>
+void Archive(A& a, AllotToken& c) {
+  a(c.resource);
+}
+template <typename S>
+void Show(S& /*s*/, const AllotToken& /*c*/) {}
+
+template <typename A>
+void Archive(A& a, KeysChanged& o) {
+  a(o.done, o.repeated);
+}
+template <typename S>
+void Show(S& s, const KeysChanged& o) {
+  s.Word("outcome", o.done ? "CHANGED" : "OUTDATED");
+  s.IfAny("repeated", o.repeated);
+}
+
+template <typename A>
+void Archive(A& a, TokenAllotted& o) {
+  a(o.token);
+}
+template <typename S>
+void Show(S& s, const TokenAllotted& o) {
+  s.Word("outcome", "ALLOTTED");
+  s.Token("fencing_token", o.token);
+}
+
+template <typename A>
+void Archive(A& a, ReadKeys& q) {
+  a(q.name_space, q.resources, q.glance);
+}
+template <typename A>
+void Archive(A& a, FindScript& q) {
+  a(q.sha1);
+}
+
+template <typename A>
+void Archive(A& a, KeyState& k) {
+  a(k.use, k.stamp.token, k.stamp.deadline, k.left, k.value, k.principal, k.owner);
+}
+template <typename S>
+void Show(S& s, const KeyState& k) {
+  s.Token("fencing_token", k.stamp.token);
+  s.IfAny("left", k.left);
+}
+template <typename A>
+void Archive(A& a, KeysView& v) {
+  a(v.keys);
+}
+template <typename S>
+void Show(S& s, const KeysView& v) {
+  s.List("keys", v.keys);
+}
+
+template <typename A>
+void Archive(A& a, ScriptView& v) {
+  a(v.text);
+}
+template <typename S>
+void Show(S& s, const ScriptView& v) {
+  s("known", v.text.has_value());
+}
+
+}  // namespace holdfast::core

@@ -1,0 +1,151 @@
+// What the part Keys does with leases and tokens.
+#include "common/base/lock_name.h"
+#include "common/base/planted.h"
+#include "service/core/checks.h"
+#include "service/core/limits.h"
+#include "service/core/locks/locks.h"
+
+namespace holdfast::core {
+
+KeyState Locks::ViewKey(const Look& look, const std::string& name) const {
+  const Slot slot = Find(look.name_space, name);
+  if (slot == kNoSlot || (!resources_[slot].held && !resources_[slot].delayed)) {
+    return {};
+  }
+  const Resource& resource = resources_[slot];
+  if (!resource.held || IsOver(look.floors, resource, look.as_of)) {
+    const ResourceView view = ViewShort(look.floors, resource, look.as_of);
+    return view.state == ResourceState::kFree
+               ? KeyState{}
+               : KeyState{KeyUse::kDelayed, {resource.last_token}, view.delay_left};
+  }
+  const Lease& lease = resource.lease;
+  const Duration left = EndOf(look.floors, resource).at - look.as_of;
+  if (resource.key_value == nullptr) {
+    return {KeyUse::kNative, {lease.token}, left};
+  }
+  const Duration hold_max = PolicyOf(resource).hold_max;
+  // After a recovery the key may be one that was released, and some libraries take a lock again by
+  // extending it.
+  const bool ending = GrantsBlocked(look.as_of) ||
+                      RecoveryBlock(look.name_space, look.as_of) > Duration{} || lease.revoking ||
+                      (hold_max > Duration{} && lease.granted_at + hold_max < look.as_of);
+  return {.use = ending ? KeyUse::kEnding : KeyUse::kHeld,
+          .stamp = {lease.token, lease.deadline},
+          .left = left,
+          .value = *resource.key_value,
+          .principal = namespaces_.TenantAt(lease.tenant).principal,
+          .owner = lease.owner};
+}
+
+KeyState Locks::SettleKey(Context& context, NamespaceId id, const std::string& name) {
+  if (const Slot slot = Find(id, name); slot != kNoSlot) {
+    Settle(context, slot);
+  }
+  return ViewKey({context.floors, context.now, id}, name);
+}
+
+std::optional<Refused> Locks::WhyNotGrant(Context& context, NamespaceId id, Slot tenant,
+                                          const Needs& needs) {
+  const Policy& policy = namespaces_.At(id).policy;
+  if (needs.tokens == 0) {
+    return std::nullopt;
+  }
+  if (policy.strict && policy.protection == Guarantee::kAdvisory) {
+    return Refuse(context, RefusalCode::kFencingRequired, kNoSlot, kNoSlot);
+  }
+  if (GrantsBlocked(context.now)) {
+    return Refuse(context, RefusalCode::kGrantsBlocked, kNoSlot, kNoSlot);
+  }
+  if (std::optional<Refused> barred = WhyBarred(context, id, needs.tokens, kNoSlot)) {
+    return barred;
+  }
+  if (last_token_ + needs.tokens > kTokenMax || resources_.size() + needs.holds > kResourcesMax) {
+    return Refuse(context, RefusalCode::kStateFull, kNoSlot, kNoSlot);
+  }
+  if (needs.holds > 0 &&
+      namespaces_.TenantAt(tenant).holds + needs.holds > policy.holds_per_tenant) {
+    Refused refused = Refuse(context, RefusalCode::kTenantLimit, kNoSlot, kNoSlot);
+    refused.limit = "holds_per_tenant=" + std::to_string(policy.holds_per_tenant);
+    return refused;
+  }
+  return std::nullopt;
+}
+
+void Locks::GrantKey(Context& context, Slot tenant, const KeyStep& step, const std::string& owner,
+                     const Id128& lease_id) {
+  const Slot slot = FindOrAdd(namespaces_.TenantAt(tenant).name_space, step.resource);
+  Resource& resource = resources_[slot];
+  // A holder that changes its value does not get around the hold limit.
+  const Timestamp since = resource.held ? resource.lease.granted_at : context.now;
+  if (resource.held) {
+    End(context, slot, {context.now, Cause::kReleased});
+  }
+  std::vector<MetadataEntry> metadata;
+  if (step.resource.find('%') != std::string::npos) {
+    if (std::string key = KeyOfLockName(step.resource);
+        CheckText(key, kResourceBytesMax, "key").ok()) {
+      metadata.push_back({"key", std::move(key)});
+    }
+  }
+  const std::string no_proclamation;
+  resource.key_value = std::make_unique<std::string>(step.value);
+  Begin(context, slot,
+        {lease_id, tenant, kNoSlot, step.Lifetime(), &owner, &metadata, &no_proclamation},
+        Cause::kAcquired);
+  resource.lease.granted_at = since;
+}
+
+void Locks::RetimeKey(Context& context, NamespaceId id, const KeyStep& step) {
+  const Slot slot = Find(id, step.resource);
+  Lease& lease = resources_[slot].lease;
+  lease.ttl = step.Lifetime();
+  lease.promise = lease.ttl;
+  lease.renewed_at = context.now;
+  lease.deadline = context.now + lease.ttl;
+  if (lease.deadline < lease.timer_at) {
+    CancelLeaseTimer(context, slot);
+    SetLeaseTimer(context, slot, lease.deadline);
+  }
+}
+
+void Locks::EndKey(Context& context, NamespaceId id, const std::string& name) {
+  EndAndHandOver(context, Find(id, name), {context.now, Cause::kReleased}, /*delay=*/false);
+}
+
+Outcome Locks::Allot(Context& context, NamespaceId id, const std::string& name) {
+  // The token would fence off a holder whose lease is good.
+  if (const KeyUse use = SettleKey(context, id, name).use; use != KeyUse::kFree) {
+    return Refuse(context, use == KeyUse::kDelayed ? RefusalCode::kDelayed : RefusalCode::kHeld,
+                  Find(id, name), kNoSlot);
+  }
+  if (std::optional<Refused> refused = WhyNotGrant(context, id, kNoSlot, {.tokens = 1})) {
+    return std::move(*refused);
+  }
+  return TokenAllotted{Planted(Bug::kAllottedTokenReused) ? last_token_ + 1 : ++last_token_};
+}
+
+void Locks::SaveKeyValues(Saver& saver) const {
+  for (const auto& [key, slot] : ordered_) {
+    if (const auto& value = resources_[slot].key_value; value != nullptr) {
+      saver(key.first, key.second, *value);
+    }
+  }
+  saver(NamespaceId{0});
+}
+
+void Locks::LoadKeyValues(ArchiveReader& reader) {
+  NamespaceId id = 0;
+  for (reader(id); id != 0 && reader.ok(); reader(id)) {
+    std::string name;
+    auto value = std::make_unique<std::string>();
+    reader(name, *value);
+    const Slot slot = Find(id, name);
+    if (slot == kNoSlot || !resources_[slot].held || resources_[slot].lease.session != kNoSlot) {
+      return reader.Fail();
+    }
+    resources_[slot].key_value = std::move(value);
+  }
+}
+
+}  // namespace holdfast::core

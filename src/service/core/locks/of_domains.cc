@@ -1,0 +1,101 @@
+// What the part Domains does with locks and tokens.
+#include <algorithm>
+
+#include "common/base/planted.h"
+#include "service/core/locks/locks.h"
+
+namespace holdfast::core {
+namespace {
+
+// A drain and a ceiling end when something has happened elsewhere, and not at a known time.
+constexpr Duration kAskAgainAfter = Millis(500);
+
+}  // namespace
+
+std::optional<Duration> Locks::BarredFor(Timestamp now, NamespaceId id, std::size_t tokens) const {
+  const Namespace& entry = namespaces_.At(id);
+  if (!(entry.tenure.blocked_until < now)) {
+    return entry.tenure.blocked_until - now;
+  }
+  if (entry.tenure.epoch == 0) {
+    const Duration block = RecoveryBlock(id, now);
+    return block > Duration{} ? std::optional(block) : std::nullopt;
+  }
+  const bool above = last_token_ + tokens > ceiling_ && !Planted(Bug::kTokensAboveCeiling);
+  return entry.deleted || entry.tenure.draining || above ? std::optional(kAskAgainAfter)
+                                                         : std::nullopt;
+}
+
+std::optional<Refused> Locks::WhyBarred(Context& context, NamespaceId id, std::size_t tokens,
+                                        Slot record) {
+  const std::optional<Duration> barred = BarredFor(context.now, id, tokens);
+  if (!barred.has_value()) {
+    return std::nullopt;
+  }
+  Refused refused = Refuse(context, RefusalCode::kGrantsBlocked, kNoSlot, record);
+  refused.retry_after = barred;
+  return refused;
+}
+
+template <typename Act>
+bool Locks::Sweep(Context& context, NamespaceId id, std::string& next, const Act& act) {
+  while (true) {
+    const auto at = ordered_.lower_bound(ResourceKeyView(id, next));
+    if (at == ordered_.end() || at->first.first != id) {
+      return true;
+    }
+    if (context.due_left == 0) {
+      return false;
+    }
+    --context.due_left;
+    const Resource& resource = resources_[at->second];
+    if (resource.queue != nullptr) {
+      Leave(context, resource.queue->all.first, RefusalCode::kGrantsBlocked, Cause::kNone);
+    } else {
+      next = resource.name + '\0';
+      act(at->second);
+    }
+  }
+}
+
+bool Locks::EndAll(Context& context, NamespaceId id, std::string& next) {
+  return Sweep(context, id, next, [&](Slot slot) {
+    if (resources_[slot].held) {
+      End(context, slot, {context.now, Cause::kNamespaceDeleted});
+    } else if (resources_[slot].delayed) {
+      ClearDelay(context, slot);
+    }
+    ForgetIfIdle(slot);
+  });
+}
+
+bool Locks::RevokeAll(Context& context, NamespaceId id, const std::string& reason,
+                      std::string& next) {
+  return Sweep(context, id, next, [&](Slot slot) {
+    const Resource& resource = resources_[slot];
+    if (resource.held && !resource.lease.revoking &&
+        !IsOver(context.floors, resource, context.now)) {
+      Revoke(context, slot, reason);
+    }
+  });
+}
+
+Duration Locks::LongestTtlIn(NamespaceId id) const {
+  Duration longest{};
+  const Namespace& entry = namespaces_.At(id);
+  if (entry.holds == 0 && entry.waiters == 0) {
+    return longest;
+  }
+  for (auto at = ordered_.lower_bound(ResourceKeyView(id, {}));
+       at != ordered_.end() && at->first.first == id; ++at) {
+    const Resource& resource = resources_[at->second];
+    longest = std::max(longest, resource.held ? resource.lease.ttl : Duration{});
+    for (Slot waiter = resource.queue == nullptr ? kNoSlot : resource.queue->all.first;
+         waiter != kNoSlot; waiter = waiters_[waiter].in_queue.next) {
+      longest = std::max(longest, waiters_[waiter].ttl);
+    }
+  }
+  return longest;
+}
+
+}  // namespace holdfast::core

@@ -1,0 +1,94 @@
+// What concerns the log as a whole: its epochs, its feature level, what happens after state was
+// lost, and how large the state is.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "common/base/time.h"
+#include "holdfast/result.h"
+#include "service/core/facts.h"
+#include "service/core/terms.h"
+
+namespace holdfast::core {
+
+// First command of the first batch of a leader or of a process start.
+struct EpochStart {
+  static constexpr CommandFacts kFacts{
+      .name = "epoch_start", .in_namespace = false, .engine_only = true};
+  std::uint64_t epoch = 0;
+  Duration grace{};  // the failover grace that leases and sessions get at most, 0 .. 1 min
+
+  const std::string* Subject() const { return nullptr; }
+  const std::string* Scope() const { return nullptr; }
+};
+
+struct SetFeatureLevel {
+  static constexpr CommandFacts kFacts{.name = "set_feature_level", .in_namespace = false};
+  std::uint32_t level = 0;
+
+  const std::string* Subject() const { return nullptr; }
+  const std::string* Scope() const { return nullptr; }
+};
+
+// What releases up to 98848d7 wrote after a recovery: tokens go on above the floor, and nothing is
+// granted for `block`. It is only replayed now; BeginRecovery has taken its place.
+struct RecoverState {
+  static constexpr CommandFacts kFacts{
+      .name = "recover", .in_namespace = false, .engine_only = true};
+  Token token_floor = 0;
+  Duration block{};
+
+  const std::string* Subject() const { return nullptr; }
+  const std::string* Scope() const { return nullptr; }
+};
+
+struct FeatureLevelSet {
+  bool accepted = false;
+  std::uint32_t level = 0;
+
+  bool Succeeded() const { return accepted; }
+};
+
+// The namespace of the command or query does not exist. Nothing was done.
+struct NoSuchNamespace {
+  bool Succeeded() const { return false; }
+};
+
+struct GetCounts {
+  static constexpr QueryFacts kFacts{.name = "get_status", .in_namespace = false};
+
+  const std::string* Subject() const { return nullptr; }
+  const std::string* Scope() const { return nullptr; }
+};
+
+// The size of the state, for status and metrics.
+struct CountsView {
+  std::uint64_t resources = 0;
+  std::uint64_t holds = 0;
+  std::uint64_t waiters = 0;
+  std::uint64_t sessions = 0;
+  std::uint64_t request_ids = 0;
+  Token last_token = 0;
+  Timestamp time{};
+  std::uint32_t feature_level = 0;
+  Duration expiry_lag{};          // age of the oldest due deadline that has not been processed
+  Duration grants_blocked_for{};  // after a recovery with lost state
+};
+
+Status Check(const EpochStart& command);
+Status Check(const SetFeatureLevel& command);
+Status Check(const RecoverState& command);
+Status Check(const GetCounts& query);
+
+struct LogMessages {
+  static constexpr std::uint32_t kPart = 0;
+  static constexpr std::uint32_t kFirstLevel = 0;
+  using Commands = Types<EpochStart, SetFeatureLevel, RecoverState>;
+  using Outcomes = Types<FeatureLevelSet, NoSuchNamespace>;
+  using Queries = Types<GetCounts>;
+  using Views = Types<CountsView, NoSuchNamespace>;
+  static const char* EventName(EventKind /*kind*/) { return nullptr; }
+};
+
+}  // namespace holdfast::core

@@ -1,0 +1,305 @@
+#include "service/core/machine.h"
+
+#include <algorithm>
+
+#include "common/base/check.h"
+#include "common/base/planted.h"
+#include "service/core/hash.h"
+#include "service/core/limits.h"
+#include "service/core/parts.h"
+#include "service/core/recovery/promises.h"
+#include "service/core/timers.h"
+#include "service/core/validate.h"
+
+namespace holdfast::core {
+namespace {
+
+Error NoNamespace(const std::string& name) {
+  return Error{ErrorCode::kNotFound, "namespace \"" + name + "\" does not exist", "namespace", {}};
+}
+
+}  // namespace
+
+// Each of these finds the part that takes a message, while the program is built. One that no part
+// takes does not compile.
+template <typename Body, typename First, typename... Rest>
+Outcome Machine::RunBy(Context& context, const Origin& from, const Body& body, First& first,
+                       Rest&... rest) {
+  if constexpr (requires { first.Run(context, from, body); }) {
+    return first.Run(context, from, body);
+  } else {
+    return RunBy(context, from, body, rest...);
+  }
+}
+
+template <typename Any, typename First, typename... Rest>
+View Machine::AnswerBy(const Look& look, const Any& query, const First& first,
+                       const Rest&... rest) {
+  if constexpr (requires { first.Answer(look, query); }) {
+    return first.Answer(look, query);
+  } else {
+    return AnswerBy(look, query, rest...);
+  }
+}
+
+template <typename Body, typename First, typename... Rest>
+Duration Machine::TimeLeftBy(const Look& look, const Body& body, const First& first,
+                             const Rest&... rest) {
+  if constexpr (requires { first.TimeLeft(look, body); }) {
+    return first.TimeLeft(look, body);
+  } else {
+    return TimeLeftBy(look, body, rest...);
+  }
+}
+
+Machine::Machine(std::uint32_t feature_level)
+    : feature_level_(feature_level),
+      timers_(std::make_unique<Timers>()),
+      parts_(std::make_unique<Parts>()) {}
+
+Machine::~Machine() = default;
+
+Token Machine::last_token() const {
+  return parts().locks.last_token();
+}
+
+const Domains& Machine::domains() const {
+  return parts().domains;
+}
+
+void Machine::Apply(const Batch& batch, Applied& out) {
+  HF_CHECK(batch.index > index_ && batch.epoch >= epoch_, "batches follow each other");
+  HF_CHECK(batch.time >= now_ && batch.time - now_ <= kTimeStepMax,
+           "state time moves by at most a second");
+  out.Clear();
+  out.outcomes.resize(batch.commands.size());
+  Context context{batch.time,
+                  now_,
+                  std::max(batch.wall, wall_),
+                  batch.index,
+                  *timers_,
+                  floors_,
+                  out,
+                  kDuePerBatchMax,
+                  parts().locks.GrantsBlocked(batch.time),
+                  feature_level_};
+  now_ = batch.time;
+  wall_ = context.wall;
+  index_ = batch.index;
+  epoch_ = batch.epoch;
+
+  if (!batch.commands.empty()) {
+    if (const auto* start = std::get_if<EpochStart>(&batch.commands.front().body);
+        start != nullptr) {
+      StartEpoch(context, *start);
+    }
+  }
+  const auto run = [&](Lane lane) {
+    for (std::size_t i = 0; i < batch.commands.size(); ++i) {
+      if (FactsOf(batch.commands[i]).lane == lane) {
+        out.outcomes[i] = Run(context, batch.commands[i]);
+      }
+    }
+  };
+  run(Lane::kSessionRenewal);
+  run(Lane::kRenewal);
+  RunDue(context);
+  run(Lane::kOther);
+  Parts::ForEach(parts(), feature_level_, [&](Part& part) { part.Drain(context); });
+  Trace(out);
+}
+
+void Machine::StartEpoch(Context& context, const EpochStart& command) {
+  floors_.Add(context.now, command.grace, timers_->First(context.now));
+  Parts::ForEach(parts(), feature_level_, [&](Part& part) { part.OnEpochStart(context); });
+  if (Planted(Bug::kForgetsRequestsAtFailover)) {
+    Context far = context;
+    far.now += Seconds(86'400);
+    parts().requests.OnForgetRequests(far, parts().namespaces.Find("default"));
+  }
+}
+
+void Machine::RunDue(Context& context) {
+  while (context.due_left > 0 && timers_->HasDue(now_)) {
+    --context.due_left;
+    const Timer timer = timers_->PopFirst();
+    bool taken = false;
+    Parts::ForEach(parts(), feature_level_,
+                   [&](Part& part) { taken = taken || part.OnTimer(context, timer); });
+    HF_CHECK(taken, "a timer is of some part");
+  }
+  Parts::ForEach(parts(), feature_level_, [&](Part& part) { part.Drain(context); });
+}
+
+Outcome Machine::Run(Context& context, const Command& command) {
+  Origin from{0, command.principal};
+  if (FactsOf(command).in_namespace || command.domain_epoch != 0) {
+    from.name_space = parts().namespaces.Find(command.name_space);
+    if (from.name_space == 0 ||
+        parts().namespaces.At(from.name_space).tenure.epoch != command.domain_epoch) {
+      return NoSuchNamespace{};
+    }
+  }
+  return std::visit(
+      [&](const auto& body) {
+        return Parts::Give(parts(), [&](auto&... part) {
+          return RunBy(context, from, body, *this, parts().recovery, part...);
+        });
+      },
+      command.body);
+}
+
+View Machine::Answer(const Query& query, Timestamp as_of) const {
+  return std::visit(
+      [&]<typename Any>(const Any& any) -> View {
+        Look look{floors_, as_of, 0};
+        if constexpr (Any::kFacts.in_namespace) {
+          look.name_space = parts().namespaces.Find(any.name_space);
+          if (look.name_space == 0) {
+            return NoSuchNamespace{};
+          }
+        }
+        return Parts::Give(parts(), [&](const auto&... part) {
+          return AnswerBy(look, any, *this, parts().recovery, part...);
+        });
+      },
+      query);
+}
+
+Done Machine::Run(Context& /*context*/, const Origin& /*from*/, const EpochStart& /*command*/) {
+  return {};  // its epoch has started before time moved
+}
+
+FeatureLevelSet Machine::Run(Context& /*context*/, const Origin& /*from*/,
+                             const SetFeatureLevel& command) {
+  const bool accepted = command.level >= feature_level_;
+  feature_level_ = std::max(feature_level_, command.level);
+  return FeatureLevelSet{accepted, feature_level_};
+}
+
+Done Machine::Run(Context& context, const Origin& from, const RecoverState& command) {
+  parts().locks.Run(context, from, command);
+  if (feature_level_ >= Domains::kFirstLevel) {
+    parts().domains.ForgetWorld(context);
+  }
+  return {};
+}
+
+Done Machine::Run(Context& context, const Origin& /*from*/, const BeginRecovery& command) {
+  parts().recovery.Begin(context.now, command);
+  parts().locks.RaiseTokens(command.token_floor);
+  Parts::ForEach(parts(), feature_level_, [&](Part& part) { part.OnRecovery(context); });
+  return {};
+}
+
+CountsView Machine::Answer(const Look& look, const GetCounts& /*query*/) const {
+  const Locks& locks = parts().locks;
+  CountsView counts;
+  counts.resources = locks.resources();
+  counts.holds = locks.holds();
+  counts.waiters = locks.waiters();
+  counts.sessions = parts().sessions.size();
+  counts.request_ids = parts().requests.size();
+  counts.last_token = locks.last_token();
+  counts.time = now_;
+  counts.feature_level = feature_level_;
+  counts.expiry_lag = std::max(now_ - timers_->First(now_), Duration{});
+  counts.grants_blocked_for = parts().recovery.LongestLeft(look.as_of);
+  if (locks.GrantsBlocked(look.as_of)) {
+    counts.grants_blocked_for =
+        std::max(counts.grants_blocked_for, locks.blocked_until() - look.as_of);
+  }
+  return counts;
+}
+
+bool Machine::HasBacklog() const {
+  bool left = timers_->HasDue(now_);
+  Parts::ForEach(parts(), feature_level_,
+                 [&](const Part& part) { left = left || part.HasToDrain(); });
+  return left;
+}
+
+Status Machine::Admit(const Command& command) const {
+  if (Status valid = Validate(command); !valid.ok()) {
+    return valid;
+  }
+  if (LevelOf(command) > feature_level_) {
+    return Error{ErrorCode::kUnsupported,
+                 std::string(NameOf(command)) + " needs feature level " +
+                     std::to_string(LevelOf(command)) + ", the service is at " +
+                     std::to_string(feature_level_),
+                 "level",
+                 {}};
+  }
+  NamespaceId id = 0;
+  if (FactsOf(command).in_namespace) {
+    id = parts().namespaces.Find(command.name_space);
+    if (id == 0) {
+      return NoNamespace(command.name_space);
+    }
+  }
+  const Look look{floors_, now_, id};
+  return std::visit(
+      [&](const auto& body) {
+        Status admitted;
+        const auto ask = [&](const auto& part) {
+          if (!admitted.ok()) {
+            return;
+          }
+          if constexpr (requires { part.Admit(id, body); }) {
+            admitted = part.Admit(id, body);
+          } else if constexpr (requires { part.Admit(look, command.principal, body); }) {
+            admitted = part.Admit(look, command.principal, body);
+          }
+        };
+        ask(parts().recovery);
+        Parts::Give(parts(), [&](const auto&... part) { (ask(part), ...); });
+        return admitted;
+      },
+      command.body);
+}
+
+BeginRecovery Machine::PlanRecovery(const RecoverySettings& settings) const {
+  Promises promises;
+  Parts::ForEach(parts(), feature_level_, [&](const Part& part) { part.AddPromises(promises); });
+  return promises.Plan(settings);
+}
+
+Duration Machine::TimeLeft(const Command& command) const {
+  const Look look{floors_, now_, parts().namespaces.Find(command.name_space)};
+  if (look.name_space == 0) {
+    return Duration{};
+  }
+  return std::visit(
+      [&]<typename Body>(const Body& body) {
+        if constexpr (Body::kFacts.lane == Lane::kOther) {
+          return Duration{};
+        } else {
+          return Parts::Give(parts(),
+                             [&](const auto&... part) { return TimeLeftBy(look, body, part...); });
+        }
+      },
+      command.body);
+}
+
+void Machine::Trace(const Applied& out) {
+  for (const Outcome& outcome : out.outcomes) {
+    trace_ = Mix64(trace_ ^ (Messages::kOutcomeNumbers[outcome.index()] - 1));
+  }
+  for (const Event& event : out.events) {
+    const std::uint64_t kinds =
+        static_cast<std::uint64_t>(event.kind) << 8U | static_cast<std::uint64_t>(event.cause);
+    trace_ = Hash64(event.resource, trace_ ^ (event.token << 16U) ^ kinds);
+  }
+  trace_ = Mix64(trace_ ^ index_ ^ static_cast<std::uint64_t>(now_.time_since_epoch().count()));
+}
+
+std::string Machine::FindInconsistency() const {
+  std::string wrong;
+  Parts::ForEach(parts(), feature_level_, [&](const Part& part) {
+    wrong = wrong.empty() ? part.FindInconsistency(*timers_, floors_) : wrong;
+  });
+  return wrong;
+}
+
+}  // namespace holdfast::core

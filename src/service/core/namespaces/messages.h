@@ -1,0 +1,95 @@
+// Everything that namespaces can be asked, and what they answer.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "holdfast/result.h"
+#include "service/core/facts.h"
+#include "service/core/namespaces/policy.h"
+#include "service/core/terms.h"
+
+namespace holdfast::core {
+
+enum class NamespaceVerb : std::uint8_t { kCreate = 1, kSet = 2, kDelete = 3 };
+constexpr bool EnumInRange(NamespaceVerb verb) {
+  return verb >= NamespaceVerb::kCreate && verb <= NamespaceVerb::kDelete;
+}
+
+struct ChangeNamespace {
+  static constexpr CommandFacts kFacts{.name = "change_namespace", .in_namespace = false};
+  NamespaceVerb verb = NamespaceVerb::kSet;
+  std::string name;
+  PolicyPatch patch;
+
+  const char* Name() const;  // "create_namespace"
+  const std::string* Subject() const { return nullptr; }
+  const std::string* Scope() const { return &name; }
+};
+
+enum class NamespaceResult : std::uint8_t {
+  kOk = 1,
+  kNotFound = 2,
+  kExists = 3,
+  kNotEmpty = 4,
+  kLimit = 5
+};
+constexpr bool EnumInRange(NamespaceResult result) {
+  return result >= NamespaceResult::kOk && result <= NamespaceResult::kLimit;
+}
+const char* NamespaceResultName(NamespaceResult result);  // "NAMESPACE_EXISTS"
+
+// kLimit: there are too many namespaces, or the change does not fit the policy as another change
+// has just left it.
+struct NamespaceChanged {
+  NamespaceResult result = NamespaceResult::kOk;
+  Policy policy;
+
+  bool Succeeded() const { return result == NamespaceResult::kOk; }
+};
+
+struct GetNamespace {
+  static constexpr QueryFacts kFacts{.name = "get_namespace", .in_namespace = false};
+  std::string name;
+  // What a watch that is about to begin is about: for the rights of whoever asks.
+  std::optional<std::string> watches = std::nullopt;
+
+  const std::string* Subject() const { return watches.has_value() ? &*watches : nullptr; }
+  const std::string* Scope() const { return &name; }
+};
+struct ListNamespaces {
+  static constexpr QueryFacts kFacts{.name = "list_namespaces", .in_namespace = false};
+
+  const std::string* Subject() const { return nullptr; }
+  const std::string* Scope() const { return nullptr; }
+};
+
+struct NamespaceView {
+  NamespaceResult result = NamespaceResult::kOk;
+  std::string name;
+  Policy policy;
+};
+
+struct NamespacesView {
+  std::vector<NamespaceView> namespaces;
+};
+
+Status Check(const ChangeNamespace& command);
+Status Check(const GetNamespace& query);
+Status Check(const ListNamespaces& query);
+// The whole policy, for example ttl_min <= ttl_default <= ttl_max.
+Status ValidatePolicy(const Policy& policy);
+
+struct NamespaceMessages {
+  static constexpr std::uint32_t kPart = 0;
+  static constexpr std::uint32_t kFirstLevel = 0;
+  using Commands = Types<ChangeNamespace>;
+  using Outcomes = Types<NamespaceChanged>;
+  using Queries = Types<GetNamespace, ListNamespaces>;
+  using Views = Types<NamespaceView, NamespacesView>;
+  static const char* EventName(EventKind /*kind*/) { return nullptr; }
+};
+
+}  // namespace holdfast::core

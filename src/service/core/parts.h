@@ -1,0 +1,48 @@
+// The list of the parts as far as state goes; messages.h has that of their data.
+#pragma once
+
+#include <cstdint>
+#include <utility>
+
+#include "service/core/domains/domains.h"
+#include "service/core/keys/keys.h"
+#include "service/core/locks/locks.h"
+#include "service/core/namespaces/namespaces.h"
+#include "service/core/quota/quota.h"
+#include "service/core/recovery/recovery.h"
+#include "service/core/requests/requests.h"
+#include "service/core/sessions/sessions.h"
+
+namespace holdfast::core {
+
+struct Parts {
+  Namespaces namespaces;
+  Recovery recovery{namespaces};
+  Requests requests{namespaces};
+  Sessions sessions{namespaces, requests, recovery};
+  Locks locks{namespaces, sessions, requests, recovery};
+  Quota quota{namespaces, recovery};
+  Keys keys{namespaces, requests, locks};
+  Domains domains{namespaces, sessions, locks};
+
+  // Calls `use` with all of them, in the order in which they refer to each other, which is that of
+  // the snapshot. A new part goes to the end.
+  template <typename Self, typename Use>
+  static decltype(auto) Give(Self& self, Use&& use) {
+    return std::forward<Use>(use)(self.namespaces, self.requests, self.sessions, self.locks,
+                                  self.quota, self.keys, self.domains);
+  }
+
+  // Calls `act` with each part that exists at this feature level.
+  template <typename Self, typename Act>
+  static void ForEach(Self& self, std::uint32_t level, Act&& act) {
+    const auto if_there = [&](auto& part) {
+      if (part.kFirstLevel <= level) {
+        act(part);
+      }
+    };
+    Give(self, [&](auto&... part) { (if_there(part), ...); });
+  }
+};
+
+}  // namespace holdfast::core

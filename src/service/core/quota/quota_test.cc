@@ -1,0 +1,219 @@
+// The rules of docs/QUOTA.md, as far as the coordinator keeps them.
+#include "service/core/quota/quota.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include <gtest/gtest.h>
+
+#include "service/core/machine.h"
+#include "service/core/quota/limits.h"
+
+namespace holdfast::core {
+namespace {
+
+constexpr MilliTokens kPerSecond = 1000;  // one token each second
+
+class QuotaTest : public testing::Test {
+ protected:
+  Outcome Apply(CommandBody&& body, Duration passed = Millis(10)) {
+    Batch batch;
+    batch.index = ++index_;
+    batch.epoch = 1;
+    batch.time = now_ += passed;
+    batch.commands.push_back({"tester", "default", std::move(body)});
+    machine_->Apply(batch, applied_);
+    EXPECT_EQ(machine_->FindInconsistency(), "");
+    return std::move(applied_.outcomes[0]);
+  }
+  void Pass(Duration duration) {
+    for (const Timestamp end = now_ + duration; now_ < end;) {
+      Apply(DropPool{"none"}, std::min<Duration>(end - now_, Seconds(1)));
+    }
+  }
+
+  bool Set(MilliTokens rate, MilliTokens burst, MilliTokens reserve = 0, bool funded = true) {
+    PoolSpec spec;
+    spec.limit = {rate, burst};
+    spec.regions = {{"a", 1, {}}, {"b", 1, {}}};
+    spec.reserve = reserve;
+    spec.funded = funded;
+    return std::get<PoolSet>(Apply(SetPool{"p", spec})).accepted;
+  }
+  Outcome Renew(const std::string& agent, std::uint64_t start = 1, bool first = false,
+                std::vector<QuotaReceipt> receipts = {}) {
+    return Apply(RenewQuota{agent, agent, start, first, std::move(receipts)});
+  }
+  // The offer that this wish led to; epoch 0: none.
+  QuotaOffer Wish(const std::string& agent, QuotaSize size, MilliTokens reserve = 0) {
+    const Outcome outcome = Apply(OfferQuota{"p", {{agent, size, reserve}}});
+    const auto& offers = std::get<QuotaOffered>(outcome).offers;
+    return offers.empty() ? QuotaOffer{} : offers[0].offer;
+  }
+  // Offers it, and the agent takes it.
+  QuotaOffer Lease(const std::string& agent, QuotaSize size, MilliTokens cut = 0) {
+    QuotaOffer offer = Wish(agent, size);
+    Renew(agent, 1, false, {{"p", offer.epoch, cut}});
+    return offer;
+  }
+  PoolView Look() const {
+    return std::get<PoolView>(machine_->Answer(DescribePool{"default", "p"}, now_));
+  }
+
+  std::unique_ptr<Machine> machine_ = std::make_unique<Machine>(Quota::kFirstLevel);
+  Applied applied_;
+  std::uint64_t index_ = 0;
+  Timestamp now_{};
+};
+
+TEST_F(QuotaTest, GrowthTakesOnlyWhatIsFree) {
+  Set(100 * kPerSecond, 60'000);
+  Renew("a", 1, true);
+  Renew("b", 1, true);
+  EXPECT_EQ(Wish("a", {70'000, 40'000}).lease.size, (QuotaSize{70'000, 40'000}));
+  EXPECT_EQ(Wish("b", {70'000, 40'000}).lease.size, (QuotaSize{30'000, 20'000}));
+  EXPECT_EQ(Look().free, QuotaSize{});
+}
+
+TEST_F(QuotaTest, TokensComeOutOfThePotOnce) {
+  Set(100'000, 60'000);
+  Renew("a", 1, true);
+  Renew("b", 1, true);
+  EXPECT_EQ(Lease("a", {50'000, 40'000}).credit, 40'000U);
+  EXPECT_EQ(Lease("b", {50'000, 20'000}).credit, 20'000U);
+  EXPECT_EQ(Look().pot, 0U);
+  // A transfer: cut here, credited there.
+  EXPECT_EQ(Lease("a", {50'000, 10'000}, 12'000).credit, 0U);
+  EXPECT_EQ(Look().pot, 12'000U);
+  EXPECT_EQ(Lease("b", {50'000, 50'000}).credit, 12'000U);
+}
+
+TEST_F(QuotaTest, ASmallerLeaseCountsUntilItsFirstReceipt) {
+  Set(100'000, 60'000);
+  Renew("a", 1, true);
+  Renew("b", 1, true);
+  Lease("a", {100'000, 60'000});
+  const QuotaOffer smaller = Wish("a", {40'000, 20'000});
+  EXPECT_EQ(Wish("b", {60'000, 40'000}).epoch, 0U) << "nothing is free yet";
+  Renew("a", 1, false, {{"p", smaller.epoch, 5'000}});
+  Renew("a", 1, false, {{"p", smaller.epoch, 5'000}});
+  EXPECT_EQ(Look().pot, 5'000U) << "a receipt counts once";
+  EXPECT_EQ(Wish("b", {60'000, 40'000}).credit, 5'000U);
+}
+
+TEST_F(QuotaTest, AReceiptCannotMakeTokens) {
+  Set(100'000, 60'000);
+  Renew("a", 1, true);
+  Lease("a", {100'000, 60'000});
+  const QuotaOffer smaller = Wish("a", {100'000, 50'000});
+  Renew("a", 1, false, {{"p", smaller.epoch, 60'000}});
+  EXPECT_EQ(Look().pot, 10'000U);
+}
+
+TEST_F(QuotaTest, AnAgentThatIsSilentCountsUntilItsTimeIsSurelyOver) {
+  Set(100'000, 60'000);
+  Renew("a", 1, true);
+  Renew("b", 1, true);
+  Lease("a", {100'000, 60'000});
+  for (int i = 0; i < 10; ++i) {
+    Pass(Seconds(1));
+    Renew("b");
+  }
+  EXPECT_EQ(Wish("b", {50'000, 30'000}).epoch, 0U) << "10 s are over, but not for every clock";
+  Pass(Seconds(1));
+  EXPECT_EQ(Look().free, (QuotaSize{100'000, 60'000}));
+  EXPECT_EQ(Look().pot, 0U) << "its tokens are lost";
+  EXPECT_EQ(std::get<QuotaRefused>(Renew("a")).reason, QuotaRefusal::kOver);
+}
+
+TEST_F(QuotaTest, ANewStartGoesOnAtItsSizeWithEmptyBuckets) {
+  Set(100'000, 60'000);
+  Renew("a", 1, true);
+  Lease("a", {100'000, 60'000});
+  const Outcome begun = Renew("a", 2, true);
+  ASSERT_EQ(std::get<QuotaRenewed>(begun).offers.size(), 1U);
+  const QuotaOffer offer = std::get<QuotaRenewed>(begun).offers[0];
+  EXPECT_EQ(offer.lease.size, (QuotaSize{100'000, 60'000}));
+  EXPECT_EQ(offer.credit, 0U);
+  EXPECT_EQ(std::get<QuotaRenewed>(Renew("a", 2, true)).offers[0].epoch, offer.epoch)
+      << "the same message again settles nothing";
+  EXPECT_EQ(std::get<QuotaRefused>(Renew("a", 1)).reason, QuotaRefusal::kOlderStart);
+}
+
+TEST_F(QuotaTest, AFarewellGivesTokensBackOnce) {
+  Set(100'000, 60'000);
+  Renew("a", 1, true);
+  Lease("a", {100'000, 60'000});
+  Apply(LeaveQuota{"a", 1, {{"p", 25'000}}});
+  Apply(LeaveQuota{"a", 1, {{"p", 25'000}}});
+  EXPECT_EQ(Look().pot, 25'000U);
+  EXPECT_EQ(Look().free, (QuotaSize{100'000, 60'000}));
+}
+
+TEST_F(QuotaTest, AReserveOutlivesTheLeases) {
+  Set(100'000, 60'000, 10'000);
+  Renew("a", 1, true);
+  const QuotaOffer offer = Wish("a", {100'000, 50'000}, 10'000);
+  EXPECT_EQ(offer.lease.reserve, 10'000U);
+  Renew("a", 1, false, {{"p", offer.epoch, 0}});
+  Pass(Seconds(11));
+  EXPECT_EQ(Look().free.burst, 50'000U);
+  Pass(CountedFor(kReserveTime));
+  EXPECT_EQ(Look().free.burst, 60'000U);
+}
+
+TEST_F(QuotaTest, AnUnfundedReserveIsAPoolWithMore) {
+  Set(100'000, 60'000, 10'000, /*funded=*/false);
+  EXPECT_EQ(Look().free.burst, 80'000U);
+}
+
+TEST_F(QuotaTest, ASmallerLimitIsInForceWhenNoMoreCounts) {
+  Set(100'000, 60'000);
+  Renew("a", 1, true);
+  Lease("a", {100'000, 60'000});
+  Set(50'000, 30'000);
+  EXPECT_EQ(Look().in_force, (QuotaSize{100'000, 60'000}));
+  Lease("a", {50'000, 30'000}, 30'000);
+  EXPECT_EQ(Look().in_force, (QuotaSize{50'000, 30'000}));
+  EXPECT_EQ(Look().pot, 0U);
+  Set(100'000, 90'000);
+  EXPECT_EQ(Look().pot, 0U) << "a larger burst brings no tokens";
+}
+
+TEST_F(QuotaTest, ADroppedPoolGoesWithItsLastLease) {
+  Set(100'000, 60'000);
+  Renew("a", 1, true);
+  Lease("a", {100'000, 60'000});
+  EXPECT_TRUE(std::get<PoolDropped>(Apply(DropPool{"p"})).existed);
+  EXPECT_TRUE(Look().exists) << "it still counts";
+  Lease("a", {});
+  EXPECT_FALSE(Look().exists);
+}
+
+TEST_F(QuotaTest, ASnapshotGoesOnInTheSameWay) {
+  Set(100'000, 60'000, 5'000);
+  Renew("a", 1, true);
+  Renew("b", 1, true);
+  Lease("a", {60'000, 30'000});
+  Wish("b", {40'000, 20'000}, 5'000);
+  std::string bytes;
+  machine_->Save([&](std::string_view piece) { bytes.append(piece); });
+  auto copy = Machine::Load(bytes);
+  ASSERT_TRUE(copy.ok()) << copy.error().message;
+  Applied out;
+  for (int second = 0; second < 80; ++second) {
+    Batch batch;
+    batch.index = ++index_;
+    batch.epoch = 1;
+    batch.time = now_ += Seconds(1);
+    machine_->Apply(batch, applied_);
+    (*copy)->Apply(batch, out);
+  }
+  EXPECT_EQ((*copy)->trace(), machine_->trace());
+  EXPECT_EQ((*copy)->Digest(), machine_->Digest());
+  EXPECT_EQ(Look().free.burst, 60'000U) << "all agents have ended meanwhile";
+}
+
+}  // namespace
+}  // namespace holdfast::core

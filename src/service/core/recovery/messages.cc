@@ -1,0 +1,53 @@
+#include "service/core/recovery/messages.h"
+
+#include <algorithm>
+
+#include "service/core/checks.h"
+#include "service/core/limits.h"
+
+namespace holdfast::core {
+namespace {
+
+Status CheckBlockTimes(const BlockTimes& times) {
+  // The longest failover grace comes on top of the longest block that an operator can ask for.
+  constexpr Duration kLongest = kGrantsBlockedMax + Seconds(60);
+  return First({CheckRange(times.locks, Duration{}, kLongest, "block"),
+                CheckRange(times.quota, Duration{}, kLongest, "block")});
+}
+
+}  // namespace
+
+Duration BeginRecovery::Longest() const {
+  Duration longest = std::max(others.locks, others.quota);
+  for (const NamespaceBlock& block : namespaces) {
+    longest = std::max({longest, block.times.locks, block.times.quota});
+  }
+  return longest;
+}
+
+Status Check(const BeginRecovery& command) {
+  for (const NamespaceBlock& block : command.namespaces) {
+    if (Status valid = First({ValidateNamespace(block.name), CheckBlockTimes(block.times)});
+        !valid.ok()) {
+      return valid;
+    }
+  }
+  return First({CheckTokenRange(command.token_floor, "token_floor"),
+                CheckRange(command.namespaces.size(), 0, kNamespacesMax, "namespaces"),
+                CheckBlockTimes(command.others)});
+}
+
+Status Check(const LiftBlock& command) {
+  if (command.reason.empty()) {
+    return InvalidArgument("reason", "1 to " + std::to_string(kReasonBytesMax) + " bytes",
+                           "the audit log needs a reason for lifting a block");
+  }
+  return First({command.name.empty() ? Status() : ValidateLabel(command.name, "namespace"),
+                CheckText(command.reason, kReasonBytesMax, "reason")});
+}
+
+Status Check(const ListBlocks& /*query*/) {
+  return {};
+}
+
+}  // namespace holdfast::core

@@ -1,0 +1,50 @@
+// How long clients may go on relying on a state after it was lost. Each part adds what it can have
+// promised (Part::AddPromises), and the result is the command that begins the recovery.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "absl/container/btree_map.h"
+#include "common/base/time.h"
+#include "service/core/recovery/messages.h"
+#include "service/core/terms.h"
+
+namespace holdfast::core {
+
+// What the operator and the configuration say about a recovery.
+struct RecoverySettings {
+  Token token_floor = 0;
+  Duration block{};  // `--block`: no block is shorter, unless no promise can be that long.
+  Duration failover_grace{};
+};
+
+class Promises {
+ public:
+  // Only namespaces that were added get a block of their own. Domains have the rules of regions.
+  void AddNamespace(NamespaceId id, const std::string& name, Duration ttl_max, Duration lock_delay);
+  // A lease or session with this ttl may have been renewed in the lost state, whatever the policy.
+  void AddTtl(NamespaceId id, Duration ttl);
+  // Redis clients have lately asked for this expiry, which no policy bounds.
+  void AddRedisExpiry(Duration expiry);
+  // A quota agent may spend from this namespace for so long after its last renewal.
+  void AddQuota(NamespaceId id, Duration length);
+  // A namespace that this state does not have may have existed with a promise of this length.
+  void AddUnlisted(Duration promise);
+
+  BeginRecovery Plan(const RecoverySettings& settings) const;
+
+ private:
+  struct OfNamespace {
+    std::string name;
+    Duration ttl{};
+    Duration lock_delay{};
+    Duration quota{};
+  };
+
+  absl::btree_map<NamespaceId, OfNamespace> namespaces_;
+  Duration redis_expiry_{};
+  Duration unlisted_{};
+};
+
+}  // namespace holdfast::core

@@ -1,0 +1,120 @@
+// Everything that sessions can be asked, and what they answer.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "common/base/id.h"
+#include "common/base/time.h"
+#include "holdfast/result.h"
+#include "service/core/facts.h"
+#include "service/core/terms.h"
+
+namespace holdfast::core {
+
+struct OpenSession {
+  static constexpr CommandFacts kFacts{.name = "open_session", .takes_space = true};
+  std::string request_id;
+  std::string owner;
+  Duration ttl{};  // 0: the namespace's default
+  ClientContext client;
+  Id128 session_id{};  // drawn by the engine
+
+  const std::string* Subject() const { return nullptr; }
+  Id128& DrawnId() { return session_id; }
+};
+
+struct KeepAlive {
+  static constexpr CommandFacts kFacts{.name = "keep_alive", .lane = Lane::kSessionRenewal};
+  Id128 session_id{};
+
+  const std::string* Subject() const { return nullptr; }
+};
+
+struct CloseSession {
+  static constexpr CommandFacts kFacts{.name = "close_session"};
+  Id128 session_id{};
+
+  const std::string* Subject() const { return nullptr; }
+};
+
+struct SessionOpened {
+  Id128 session_id{};
+  Duration ttl{};
+  Duration remaining{};
+
+  bool Succeeded() const { return true; }
+};
+
+enum class SessionRefusal : std::uint8_t {
+  kLimit = 1,
+  kRequestIdReused = 2,
+  kEnded = 3,
+  kGrantsBlocked = 4
+};
+constexpr bool EnumInRange(SessionRefusal reason) {
+  return reason >= SessionRefusal::kLimit && reason <= SessionRefusal::kGrantsBlocked;
+}
+const char* SessionRefusalName(SessionRefusal reason);  // "SESSION_LIMIT"
+
+struct SessionRefused {
+  SessionRefusal reason = SessionRefusal::kLimit;
+  std::string limit;
+
+  bool Succeeded() const { return false; }
+};
+
+struct SessionKept {
+  bool alive = false;
+  Duration remaining{};
+  Cause cause = Cause::kNone;
+  // Rises when a hold stops being renewed by the session's keepalives.
+  std::uint64_t revocations = 0;
+
+  bool Succeeded() const { return alive; }
+};
+
+struct SessionClosed {
+  bool closed = false;
+  Cause cause = Cause::kNone;
+
+  bool Succeeded() const { return closed; }
+};
+
+struct DescribeSession {
+  static constexpr QueryFacts kFacts{.name = "describe_session"};
+  std::string name_space;
+  Id128 session_id{};
+
+  const std::string* Subject() const { return nullptr; }
+};
+
+struct SessionView {
+  bool alive = false;
+  std::string owner;
+  Duration ttl{};
+  Duration remaining{};
+  std::uint32_t holds = 0;
+  std::uint32_t waits = 0;
+  Cause cause = Cause::kNone;
+};
+
+Status Check(const OpenSession& command);
+Status Check(const KeepAlive& command);
+Status Check(const CloseSession& command);
+Status Check(const DescribeSession& query);
+
+// Never 0. Equal for equal parameters of a request: one id is for one request (I6).
+std::uint64_t FingerprintOf(const OpenSession& command);
+
+struct SessionMessages {
+  static constexpr std::uint32_t kPart = 0;
+  static constexpr std::uint32_t kFirstLevel = 0;
+  using Commands = Types<OpenSession, KeepAlive, CloseSession>;
+  using Outcomes = Types<SessionOpened, SessionRefused, SessionKept, SessionClosed>;
+  using Queries = Types<DescribeSession>;
+  using Views = Types<SessionView>;
+  static const char* EventName(EventKind kind);
+};
+
+}  // namespace holdfast::core

@@ -1,0 +1,272 @@
+#include "service/engine/watch_hub.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace holdfast::engine {
+namespace {
+
+bool IsOfLocks(const core::Event& event) {
+  return !event.resource.empty() && event.kind < core::PartKind<core::EventKind>(1, 0);
+}
+
+bool IsRevocation(const core::Event& event) {
+  return event.cause == core::Cause::kBroken;
+}
+
+}  // namespace
+
+void WatchHub::StartAt(std::uint64_t index) {
+  const std::lock_guard lock(mutex_);
+  last_index_ = index;
+  history_from_ = index;
+}
+
+void WatchHub::Skip(std::uint64_t index) {
+  Watchers to_wake;
+  {
+    const std::lock_guard lock(mutex_);
+    history_.clear();
+    oldest_ = 0;
+    last_index_ = index;
+    history_from_ = index;
+    for (const auto& [id, watcher] : watchers_) {
+      if (watcher->ended) {
+        continue;
+      }
+      if (watcher->buffer.empty()) {
+        to_wake.push_back(watcher);
+      }
+      watcher->buffer.clear();
+      watcher->buffer.emplace_back(WatchGap{watcher->index_base + index});
+    }
+  }
+  for (const auto& watcher : to_wake) {
+    watcher->wake();
+  }
+}
+
+void WatchHub::End(const Error& why) {
+  Watchers to_wake;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [id, watcher] : watchers_) {
+      if (!std::exchange(watcher->ended, true)) {
+        watcher->buffer.emplace_back(
+            WatchGap{watcher->index_base + last_index_, std::make_shared<const Error>(why)});
+        to_wake.push_back(watcher);
+      }
+    }
+  }
+  for (const auto& watcher : to_wake) {
+    watcher->wake();
+  }
+}
+
+Result<std::uint64_t> WatchHub::Resolve(std::string& name_space) const {
+  if (const auto alias = domains_.aliases.find(name_space); alias != domains_.aliases.end()) {
+    name_space = alias->second;
+  }
+  const auto base = domains_.index_bases.find(core::DomainOf(name_space));
+  return base == domains_.index_bases.end() ? Result<std::uint64_t>(0) : base->second;
+}
+
+void WatchHub::Show(Domains domains) {
+  Watchers to_wake;
+  {
+    const std::lock_guard lock(mutex_);
+    domains_ = std::move(domains);
+    for (const auto& [id, watcher] : watchers_) {
+      std::string name_space = watcher->asked;
+      const Result<std::uint64_t> base = Resolve(name_space);
+      if (watcher->ended ||
+          (base.ok() && *base == watcher->index_base && name_space == watcher->filter.name_space)) {
+        continue;
+      }
+      const Error anew{ErrorCode::kUnavailable, "the namespace has begun anew", "namespace", {}};
+      watcher->ended = true;
+      watcher->buffer.clear();  // what came with the same batch may be too late to be true
+      watcher->buffer.emplace_back(
+          WatchGap{watcher->index_base + last_index_,
+                   std::make_shared<const Error>(base.ok() ? anew : base.error())});
+      to_wake.push_back(watcher);
+    }
+  }
+  for (const auto& watcher : to_wake) {
+    watcher->wake();
+  }
+}
+
+WatchHub::Subscription WatchHub::Subscribe(WatchFilter filter, std::uint64_t after_index,
+                                           std::function<void()> wake) {
+  const std::lock_guard lock(mutex_);
+  if (watchers_.size() >= kWatchersMax) {
+    return {.refusal = {ErrorCode::kOverloaded, "too many watches", {}, {}}};
+  }
+  auto watcher = std::make_shared<Watcher>();
+  watcher->asked = filter.name_space;
+  const Result<std::uint64_t> base = Resolve(filter.name_space);
+  if (!base.ok()) {
+    return {.refusal = base.error()};
+  }
+  const std::uint64_t started_at = after_index == 0 ? *base + last_index_ : after_index;
+  watcher->filter = std::move(filter);
+  watcher->index_base = *base;
+  watcher->wake = std::move(wake);
+  const bool of_another_log =
+      !domains_.index_bases.empty() && after_index >> kEpochShift != *base >> kEpochShift;
+  if (after_index != 0 && of_another_log) {
+    watcher->buffer.emplace_back(WatchGap{*base + last_index_});
+  } else if (after_index != 0) {
+    after_index -= *base;
+    watcher->after = after_index;
+    if (after_index < history_from_) {
+      watcher->buffer.emplace_back(WatchGap{*base + history_from_});
+    }
+    Watchers ignored;  // its owner has not asked for anything yet
+    for (std::size_t i = 0; i < history_.size(); ++i) {
+      const Past& past = history_[(oldest_ + i) % history_.size()];
+      if (past.index > after_index && Matches(watcher->filter, past.event)) {
+        Offer(watcher, {past.index, past.at, std::make_shared<const core::Event>(past.event)},
+              ignored);
+      }
+    }
+  }
+  if (watcher->filter.exact) {
+    exact_[Key(watcher->filter.name_space, watcher->filter.prefix)].push_back(watcher);
+  } else {
+    (watcher->filter.revocations ? of_revocations_ : prefix_).push_back(watcher);
+  }
+  Subscription subscription{next_id_++, started_at};
+  watchers_.emplace(subscription.id, std::move(watcher));
+  return subscription;
+}
+
+void WatchHub::Unsubscribe(WatchId id) {
+  const std::lock_guard lock(mutex_);
+  const auto found = watchers_.find(id);
+  if (found == watchers_.end()) {
+    return;
+  }
+  const std::shared_ptr<Watcher> watcher = found->second;
+  if (watcher->filter.exact) {
+    const auto named = exact_.find(Key(watcher->filter.name_space, watcher->filter.prefix));
+    std::erase(named->second, watcher);
+    if (named->second.empty()) {
+      exact_.erase(named);
+    }
+  } else {
+    std::erase(watcher->filter.revocations ? of_revocations_ : prefix_, watcher);
+  }
+  watchers_.erase(found);
+}
+
+std::vector<WatchItem> WatchHub::Take(WatchId id, std::size_t max) {
+  const std::lock_guard lock(mutex_);
+  std::vector<WatchItem> items;
+  const auto found = watchers_.find(id);
+  if (found == watchers_.end()) {
+    return items;
+  }
+  std::deque<WatchItem>& buffer = found->second->buffer;
+  while (!buffer.empty() && items.size() < max) {
+    items.push_back(std::move(buffer.front()));
+    buffer.pop_front();
+  }
+  return items;
+}
+
+bool WatchHub::Matches(const WatchFilter& filter, const core::Event& event) {
+  if (event.name_space != filter.name_space || (filter.revocations && !IsRevocation(event))) {
+    return false;
+  }
+  return filter.exact ? event.resource == filter.prefix
+                      : event.resource.compare(0, filter.prefix.size(), filter.prefix) == 0;
+}
+
+void WatchHub::Offer(const std::shared_ptr<Watcher>& watcher, const WatchedEvent& item,
+                     Watchers& to_wake) {
+  std::deque<WatchItem>& buffer = watcher->buffer;
+  if (item.index <= watcher->after || watcher->ended) {
+    return;
+  }
+  const std::uint64_t index = watcher->index_base + item.index;
+  if (buffer.empty()) {
+    to_wake.push_back(watcher);
+  } else if (buffer.size() >= kBufferMax) {
+    // Everything that waits is given up for one marker: the watcher has to read the state anyway.
+    buffer.clear();
+    buffer.emplace_back(WatchGap{index});
+    return;
+  } else if (const auto* gap = std::get_if<WatchGap>(&buffer.back());
+             gap != nullptr && index <= gap->index) {
+    return;  // part of the state that the watcher reads because of the gap
+  }
+  buffer.emplace_back(WatchedEvent{index, item.at, item.event});
+}
+
+void WatchHub::OfferToAll(std::uint64_t index, WallTime at, const core::Event& event,
+                          Watchers& to_wake) {
+  WatchedEvent item{index, at, nullptr};  // copied for the first that wants it
+  const auto offer = [&](const std::shared_ptr<Watcher>& watcher) {
+    if (item.event == nullptr) {
+      item.event = std::make_shared<const core::Event>(event);
+    }
+    Offer(watcher, item, to_wake);
+  };
+  if (!exact_.empty()) {
+    const auto named = exact_.find(Key(event.name_space, event.resource));
+    if (named != exact_.end()) {
+      std::for_each(named->second.begin(), named->second.end(), offer);
+    }
+  }
+  const auto offer_to_matching = [&](const Watchers& watchers) {
+    for (const auto& watcher : watchers) {
+      if (Matches(watcher->filter, event)) {
+        offer(watcher);
+      }
+    }
+  };
+  offer_to_matching(prefix_);
+  if (IsRevocation(event)) {
+    offer_to_matching(of_revocations_);
+  }
+}
+
+void WatchHub::Keep(std::uint64_t index, WallTime at, core::Event& event) {
+  if (history_.size() < kHistoryMax) {
+    history_.push_back({index, at, std::move(event)});
+    return;
+  }
+  Past& past = history_[oldest_];
+  oldest_ = (oldest_ + 1) % kHistoryMax;
+  history_from_ = past.index;
+  past.index = index;
+  past.at = at;
+  std::swap(past.event, event);
+}
+
+void WatchHub::Publish(std::uint64_t index, WallTime at, std::vector<core::Event>& events) {
+  Watchers to_wake;
+  {
+    const std::lock_guard lock(mutex_);
+    last_index_ = index;
+    for (core::Event& event : events) {
+      if (!IsOfLocks(event)) {
+        continue;
+      }
+      OfferToAll(index, at, event, to_wake);
+      Keep(index, at, event);
+    }
+  }
+  for (const auto& watcher : to_wake) {
+    watcher->wake();
+  }
+}
+
+std::size_t WatchHub::watchers() const {
+  const std::lock_guard lock(mutex_);
+  return watchers_.size();
+}
+
+}  // namespace holdfast::engine

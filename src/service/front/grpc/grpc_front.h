@@ -1,0 +1,76 @@
+// The gRPC front: holdfast.v1, health and reflection on one listener, served by the thread of the
+// process's completion queue (measured: more threads are slower, docs/decisions/0005). What its
+// loop does is in loop.h.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "common/base/time.h"
+#include "common/grpc/queue.h"
+#include "common/net/connection_limiter.h"
+#include "common/tls/tls_files.h"
+#include "holdfast/result.h"
+#include "service/api/auth.h"
+#include "service/engine/clock.h"
+#include "service/engine/runner.h"
+#include "service/front/grpc/plain_call.h"
+#include "service/front/loop.h"
+
+namespace holdfast::observe {
+class AuditLog;
+}  // namespace holdfast::observe
+
+namespace holdfast::grpc_front {
+
+struct GrpcFrontOptions {
+  std::string listen;  // HOST:PORT; port 0 takes a free one. Empty at an agent: see Adopt
+  // An empty certificate means no TLS, an empty CA no client certificates.
+  rpc::TlsFiles tls;
+  Duration keepalive_time = Seconds(10);
+  Duration keepalive_timeout = Seconds(5);
+  // The time for the handshake and, where tokens are required, for the first authenticated call.
+  Duration auth_timeout = net::kAuthenticationTimeout;
+  std::size_t max_streams = 10'000;  // open calls of one connection
+  front::LoopOptions loop;
+  PlainMethods others;  // at an agent
+};
+
+inline constexpr int kRequestBytesMax = 4 << 20;
+
+// Thread-safe.
+class GrpcFront {
+ public:
+  // `audit` may be null. All must outlive the front. kUnavailable when it cannot listen.
+  static Result<std::unique_ptr<GrpcFront>> Start(engine::Runner& runner, rpc::Queue& queue,
+                                                  engine::Clock& clock,
+                                                  const api::Authenticator& authenticator,
+                                                  observe::AuditLog* audit,
+                                                  const GrpcFrontOptions& options);
+  ~GrpcFront();
+  GrpcFront(const GrpcFront&) = delete;
+  GrpcFront& operator=(const GrpcFront&) = delete;
+
+  // Reads the certificate again, for connections that come. After an error the old one stays.
+  Status ReloadTls();
+
+  // Of an agent, before Stop.
+  void Adopt(const front::Arrival& arrival);
+
+  int port() const;
+  observe::FrontCounters counters() const;
+  const observe::RequestMeter& meter() const;  // lives as long as the front
+
+  // Refuses new calls, lets those finish that the engine answers at once, tells those that wait
+  // that the server stops, and after `grace` cuts off what is left. Returns when no call is open.
+  // Idempotent; not from two threads at once.
+  void Stop(Duration grace);
+
+ private:
+  class Impl;
+  explicit GrpcFront(std::unique_ptr<Impl> impl);
+  const std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace holdfast::grpc_front

@@ -1,0 +1,46 @@
+#include "service/front/grpc/read_pace.h"
+
+#include <gtest/gtest.h>
+
+namespace holdfast::grpc_front {
+namespace {
+
+// Of a client that waits for each answer, how many frames are read after the answer.
+int ReadAfterAnswer(ReadPace& pace, int frames) {
+  int after = 0;
+  for (int i = 0; i < frames; ++i) {
+    pace.OnFrame(1, 0);
+    after += pace.AfterAnswer() ? 1 : 0;
+  }
+  return after;
+}
+
+TEST(ReadPaceTest, AClientThatWaitsIsMostlyReadAfterTheAnswer) {
+  ReadPace pace;
+  EXPECT_GT(ReadAfterAnswer(pace, 10'000), 9'000);
+}
+
+TEST(ReadPaceTest, AClientThatSendsAheadIsReadAtOnce) {
+  ReadPace pace;
+  ReadAfterAnswer(pace, 10'000);
+  int before_it_shows = 0;
+  while (pace.AfterAnswer()) {
+    pace.OnFrame(1, 0);
+    ++before_it_shows;
+  }
+  EXPECT_LE(before_it_shows, 128);
+  pace.OnFrame(1, 3);
+  EXPECT_FALSE(pace.AfterAnswer());
+  EXPECT_EQ(ReadAfterAnswer(pace, 7), 0) << "it has to wait several times first";
+}
+
+TEST(ReadPaceTest, FramesOfManyOperationsAreReadAtOnce) {
+  ReadPace pace;
+  for (int i = 0; i < 100; ++i) {
+    pace.OnFrame(2, 0);
+    EXPECT_FALSE(pace.AfterAnswer());
+  }
+}
+
+}  // namespace
+}  // namespace holdfast::grpc_front

@@ -1,0 +1,68 @@
+// The HTTP front: the verbs of holdfast.v1 as JSON, watches as server-sent events, health and
+// metrics, on one listener with one thread (docs/HTTP.md). What its loop does is in loop.h, what a
+// connection does in http_call.h.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "common/base/time.h"
+#include "common/tls/tls_files.h"
+#include "holdfast/result.h"
+#include "service/api/auth.h"
+#include "service/engine/clock.h"
+#include "service/engine/runner.h"
+#include "service/front/http/http_call.h"
+#include "service/front/http/http_listener.h"
+#include "service/front/loop.h"
+
+namespace holdfast::observe {
+class AuditLog;
+}  // namespace holdfast::observe
+
+namespace holdfast::http {
+
+struct HttpFrontOptions {
+  std::string listen;  // HOST:PORT; port 0 takes a free one. Empty at an agent: see Adopt
+  // An empty certificate means no TLS, an empty CA no client certificates.
+  rpc::TlsFiles tls;
+  front::LoopOptions loop;
+  HttpCallOptions calls;
+  HttpLimits limits;
+};
+
+// Thread-safe.
+class HttpFront {
+ public:
+  // `audit` may be null. All must outlive the front. kUnavailable when it cannot listen,
+  // kInvalidArgument for bad TLS files.
+  static Result<std::unique_ptr<HttpFront>> Start(engine::Runner& runner, engine::Clock& clock,
+                                                  const api::Authenticator& authenticator,
+                                                  observe::AuditLog* audit,
+                                                  const HttpFrontOptions& options);
+  ~HttpFront();
+  HttpFront(const HttpFront&) = delete;
+  HttpFront& operator=(const HttpFront&) = delete;
+
+  // Reads the TLS files again, for connections from now on. After an error it goes on as before.
+  Status ReloadTls();
+
+  // Of an agent, before Stop.
+  void Adopt(const front::Arrival& arrival);
+
+  int port() const;
+  observe::FrontCounters counters() const;
+  const observe::RequestMeter& meter() const;  // lives as long as the front
+
+  // Takes no new connections and requests, answers those that wait that the server stops, and after
+  // `grace` cuts off what is left. Returns when no connection is open. Idempotent; not from two
+  // threads at once.
+  void Stop(Duration grace);
+
+ private:
+  class Impl;
+  explicit HttpFront(std::unique_ptr<Impl> impl);
+  const std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace holdfast::http

@@ -1,0 +1,103 @@
+#include "service/front/http/http_routes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <google/protobuf/message.h>
+
+#include "service/api/table.h"
+
+namespace holdfast::http {
+namespace {
+
+class JsonVerb final : public HttpVerb {
+ public:
+  explicit JsonVerb(const api::AnyVerb& verb) : verb_(verb), request_(verb.request().New()) {}
+
+  Result<api::EngineRequest> Read(const std::string& json, const std::string& principal) override {
+    const Status parsed = JsonToMessage(json, *request_);
+    if (!parsed.ok()) {
+      return parsed.error();
+    }
+    return verb_.read(*request_, principal);
+  }
+
+  bool MayWait() const override { return verb_.may_wait != nullptr && verb_.may_wait(*request_); }
+
+  Result<std::string> Write(front::Loop& loop, const api::Caller& caller,
+                            engine::Reply& reply) override {
+    const std::unique_ptr<google::protobuf::Message> response(verb_.response().New());
+    const Status status = verb_.write(*request_, reply, *response);
+    if (!status.ok()) {
+      return status.error();
+    }
+    if (verb_.complete != nullptr) {
+      verb_.complete(loop.surroundings(), caller, *request_, *response);
+    }
+    return MessageToJson(*response);
+  }
+
+ private:
+  const api::AnyVerb& verb_;
+  const std::unique_ptr<google::protobuf::Message> request_;
+};
+
+HttpRoute RouteOf(const api::Row& row) {
+  HttpRoute route;
+  route.path = row.path;
+  route.get = row.methods == api::Http::kGetOrPost;
+  route.post = true;
+  route.verb = row.verb.name;
+  route.access = row.verb.access;
+  route.make = [&row] { return std::make_unique<JsonVerb>(row.verb); };
+  return route;
+}
+
+HttpRoute FeedRoute(const char* path, const char* verb,
+                    std::unique_ptr<HttpFeed> (*make)(front::Call&, std::function<void()>)) {
+  HttpRoute route;
+  route.path = path;
+  route.get = true;
+  route.kind = HttpRoute::Kind::kFeed;
+  route.verb = verb;
+  route.make_feed = make;
+  return route;
+}
+
+HttpRoute ServiceRoute(const char* path, HttpRoute::Kind kind) {
+  HttpRoute route;
+  route.path = path;
+  route.get = true;
+  route.kind = kind;
+  route.verb = path;
+  return route;
+}
+
+std::vector<HttpRoute> MakeRoutes() {
+  std::vector<HttpRoute> routes;
+  for (const api::Row& row : api::Table()) {
+    routes.push_back(RouteOf(row));
+  }
+  routes.push_back(FeedRoute("/v1/locks/watch", "Watch", MakeWatchFeed));
+  routes.push_back(FeedRoute("/v1/elections/observe", "Observe", MakeObserveFeed));
+  routes.push_back(ServiceRoute("/metrics", HttpRoute::Kind::kMetrics));
+  routes.push_back(ServiceRoute("/healthz", HttpRoute::Kind::kHealth));
+  routes.push_back(ServiceRoute("/readyz", HttpRoute::Kind::kReady));
+  return routes;
+}
+
+}  // namespace
+
+const std::vector<HttpRoute>& HttpRoutes() {
+  static const std::vector<HttpRoute> routes = MakeRoutes();
+  return routes;
+}
+
+const HttpRoute* FindHttpRoute(std::string_view path) {
+  const auto& routes = HttpRoutes();
+  const auto found = std::find_if(routes.begin(), routes.end(),
+                                  [&](const HttpRoute& route) { return route.path == path; });
+  return found == routes.end() ? nullptr : &*found;
+}
+
+}  // namespace holdfast::http

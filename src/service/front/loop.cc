@@ -1,0 +1,286 @@
+#include "service/front/loop.h"
+
+#include <utility>
+
+#include "service/api/table.h"
+#include "service/observe/audit.h"
+
+namespace holdfast::front {
+
+Call::Call(Loop& loop) : loop_(loop) {
+  ++loop_.existing_;
+}
+
+Call::~Call() {
+  --loop_.existing_;
+  loop_.Forget(*this);
+}
+
+engine::WatchHub& Call::WatchesOf(const std::string& name_space) const {
+  return sender_ != nullptr ? loop_.agency()->WatchesOf(*sender_, name_space)
+                            : loop_.runner().watches();
+}
+
+void Call::Settle() {
+  if (owed_ == 0 && requests_ == 0 && !flushing_) {
+    delete this;
+  }
+}
+
+Loop::Loop(engine::Runner& runner, engine::Clock& clock, const api::Authenticator& authenticator,
+           observe::AuditLog* audit, std::shared_ptr<Mailbox> mailbox, const LoopOptions& options)
+    : runner_(runner),
+      clock_(clock),
+      authenticator_(authenticator),
+      audit_(audit),
+      mailbox_(std::move(mailbox)),
+      options_(options),
+      front_(runner.Attach(*this)) {}
+
+Loop::~Loop() {
+  runner_.Detach(front_);
+}
+
+void Loop::OnReplies(std::vector<engine::Reply>&& replies) {
+  if (std::this_thread::get_id() != thread_) {
+    mailbox_->PostReplies(std::move(replies));
+    return;
+  }
+  Deliver(std::move(replies));
+  Flush();
+}
+
+observe::FrontCounters Loop::counters() const {
+  return {.calls = calls_, .streams = streams_, .watches = watches_, .requests = open_requests_};
+}
+
+void Loop::Begin() {
+  thread_ = std::this_thread::get_id();
+  mailbox_->SetReader();
+}
+
+void Loop::EndTurn() {
+  if (closed_) {
+    Flush();
+    return;
+  }
+  for (;;) {
+    auto letters = mailbox_->Take();
+    const bool idle = letters.empty();
+    HandleLetters(std::move(letters));
+    Flush();
+    if (idle && flushes_.empty() && abandoned_.empty() && proposals_.empty() &&
+        closed_connections_.empty()) {
+      break;
+    }
+    // First the proposals: one of them may have been abandoned in the same turn, and its waiter
+    // must be found.
+    if (!proposals_.empty()) {
+      submitting_.swap(proposals_);  // replies come inside Submit, and calls propose the next
+      runner_.Submit(front_, std::move(submitting_));
+      submitting_.clear();  // its memory stays, if the runner has left it
+    }
+    if (!abandoned_.empty()) {
+      runner_.Abandon(front_, std::exchange(abandoned_, {}));
+    }
+    for (const engine::ConnectionId connection : std::exchange(closed_connections_, {})) {
+      options_.agency->Closed(connection);
+    }
+  }
+  open_requests_ = requests_.size();
+}
+
+void Loop::HandleLetters(Mailbox::Letters&& letters) {
+  Deliver(std::move(letters.replies));
+  for (const std::uint64_t key : letters.wakes) {
+    const auto found = wakeables_.find(key);
+    if (found != wakeables_.end()) {
+      Call& call = *found->second;
+      call.OnWake();
+      call.Settle();
+    }
+  }
+  if (letters.stop && !stopping_) {
+    stopping_ = true;
+    // A copy: calls take themselves out of the set when they end.
+    for (Call* call : std::vector<Call*>(waiting_.begin(), waiting_.end())) {
+      call->OnStop();
+      call->Settle();
+    }
+  }
+  close_wanted_ = close_wanted_ || letters.close;
+}
+
+void Loop::Deliver(std::vector<engine::Reply>&& replies) {
+  if (replies.empty()) {
+    return;
+  }
+  const BootTime now = clock_.Boot();
+  for (engine::Reply& reply : replies) {
+    const auto request = requests_.Remove(reply.tag);
+    if (request.has_value()) {
+      meter_.Record(request->verb, reply, now - request->arrived);
+      Call& call = *request->call;
+      --call.requests_;
+      call.OnReply(request->cookie, reply);
+      call.Settle();
+    }
+  }
+}
+
+void Loop::Flush() {
+  for (Call* call : std::exchange(flushes_, {})) {
+    call->flushing_ = false;
+    call->OnTurnEnd();
+    call->Settle();
+  }
+}
+
+void Loop::Close() {
+  closed_ = true;
+  stopping_ = true;
+  mailbox_->Close();
+  // The engine owes replies that nobody can send any more: the calls must not wait for them.
+  for (const std::uint64_t tag : requests_.Tags()) {
+    std::vector<engine::Reply> lost(1);
+    lost.front().tag = tag;
+    lost.front().answer = Error{ErrorCode::kUnknownOutcome, "the server has stopped", "", ""};
+    abandoned_.push_back(tag);
+    Deliver(std::move(lost));
+  }
+  Flush();
+  for (Call* call : std::vector<Call*>(waiting_.begin(), waiting_.end())) {
+    call->OnClose();
+    call->Settle();
+  }
+  runner_.Abandon(front_, std::exchange(abandoned_, {}));
+}
+
+Status Loop::Admit() {
+  if (stopping_) {
+    return Error{ErrorCode::kUnavailable, "the server is stopping", "", ""};
+  }
+  if (calls_ >= options_.max_calls) {
+    meter_.RecordTurnedAway();
+    return Error{ErrorCode::kOverloaded,
+                 "too many open calls, the limit is " + std::to_string(options_.max_calls), "", ""};
+  }
+  ++calls_;
+  return {};
+}
+
+std::uint64_t Loop::Propose(Call& call, std::uint32_t cookie, engine::Request&& request) {
+  if (proposals_.empty()) {
+    proposing_since_ = clock_.Boot();
+  }
+  const std::uint64_t tag =
+      requests_.Add({&call, cookie, observe::MeterVerbOf(request), proposing_since_});
+  ++call.requests_;
+  auto authorizer = limited_admins_.empty() ? nullptr : AliasAuthorizerFor(request);
+  proposals_.push_back({tag, std::move(request), call.sender_, std::move(authorizer)});
+  return tag;
+}
+
+// An alias lets a user lock in its target, but gives an administrator no rights over the target or
+// over the alias itself. Only the engine knows whether a name is an alias.
+std::shared_ptr<const engine::AliasAuthorizer> Loop::AliasAuthorizerFor(
+    const engine::Request& request) const {
+  const auto* command = std::get_if<core::Command>(&request);
+  const auto admin =
+      command == nullptr ? limited_admins_.end() : limited_admins_.find(command->principal);
+  if (admin == limited_admins_.end() || api::AccessOf(request) != api::Access::kAdmin) {
+    return nullptr;
+  }
+  return std::make_shared<const engine::AliasAuthorizer>(
+      [caller = admin->second, audit = audit_, method = api::AuditedMethodOf(request, ""),
+       alias = std::string(api::NamespaceOf(request).value_or(""))](
+          const engine::Request& resolved) -> Status {
+        const Status status = api::Authorize(caller, api::Access::kAdmin, resolved);
+        if (status.ok()) {
+          return {};
+        }
+        const Error denial = status.error().WithContext(alias + " is an alias");
+        if (audit != nullptr) {
+          audit->Denied(caller.principal, method.c_str(), alias, denial);
+        }
+        return denial;
+      });
+}
+
+void Loop::Abandon(std::uint64_t tag) {
+  const auto request = requests_.Remove(tag);
+  if (request.has_value()) {
+    --request->call->requests_;
+    abandoned_.push_back(tag);
+  }
+}
+
+void Loop::FlushLater(Call& call) {
+  if (!call.flushing_) {
+    call.flushing_ = true;
+    flushes_.push_back(&call);
+  }
+}
+
+void Loop::AddWaiting(Call& call) {
+  call.waiting_ = true;
+  waiting_.insert(&call);
+}
+
+std::function<void()> Loop::AddWakeable(Call& call) {
+  call.wake_key_ = next_wake_key_++;
+  wakeables_.emplace(call.wake_key_, &call);
+  return [mailbox = mailbox_, key = call.wake_key_] { mailbox->PostWake(key); };
+}
+
+void Loop::Forget(Call& call) {
+  if (call.waiting_) {
+    waiting_.erase(&call);
+  }
+  if (call.wake_key_ != 0) {
+    wakeables_.erase(call.wake_key_);
+  }
+}
+
+api::Surroundings Loop::surroundings() {
+  return {.runner = runner_,
+          .clock = clock_,
+          .telemetry = *options_.telemetry,
+          .quota = *options_.quota,
+          .members = options_.members,
+          .is_agent = options_.agency != nullptr,
+          .audit_denial = [this](const api::Caller& caller, const char* verb,
+                                 std::string_view name_space, const Error& error) {
+            AuditDenial(caller.principal, verb, name_space, error);
+          }};
+}
+
+Status Loop::Permit(const api::Caller& caller, api::Access access, const char* verb,
+                    const engine::Request& request) {
+  if (options_.agency != nullptr && api::IsAboutNode(verb)) {
+    return Error{
+        ErrorCode::kUnsupported, "this is an agent: ask a node of the service", "endpoints", {}};
+  }
+  if (caller.role == api::Role::kAdmin && api::AccessOf(request) == api::Access::kAdmin) {
+    limited_admins_.erase(caller.principal);
+    if (!caller.namespaces.empty()) {
+      limited_admins_.emplace(caller.principal, caller);
+    }
+  }
+  Status status = api::Authorize(caller, access, request);
+  if (!status.ok()) {
+    AuditDenial(caller.principal, api::AuditedMethodOf(request, verb).c_str(),
+                api::NamespaceOf(request).value_or(""), status.error());
+  }
+  return status;
+}
+
+void Loop::AuditDenial(std::string_view principal, const char* verb, std::string_view name_space,
+                       const Error& error) {
+  meter_.RecordDenied();
+  if (audit_ != nullptr) {
+    audit_->Denied(principal, verb, name_space, error);
+  }
+}
+
+}  // namespace holdfast::front

@@ -1,0 +1,164 @@
+// Loop: the part of the gRPC front that knows no gRPC. It gathers what one turn of the completion
+// queue brought, hands it to the engine as one vector, and gives replies to their calls.
+//
+// A turn: the front handles all events that are ready (calls propose and abandon), then EndTurn
+// submits, once. A submit usually drives the engine on this very thread, so that the replies come
+// back inside it and are sent at once; replies from another thread come through the mailbox and
+// wake the queue. Nothing here can grow without bound: calls are admitted up to a limit, and each
+// call limits what it has in the engine.
+//
+// Everything is for the loop's thread, except where said.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string_view>
+#include <thread>
+#include <unordered_set>
+#include <vector>
+
+#include "holdfast/result.h"
+#include "service/api/auth.h"
+#include "service/api/convert.h"
+#include "service/engine/clock.h"
+#include "service/engine/front.h"
+#include "service/engine/runner.h"
+#include "service/front/agency.h"
+#include "service/front/call.h"
+#include "service/front/mailbox.h"
+#include "service/front/request_table.h"
+#include "service/observe/front_load.h"
+
+namespace holdfast::observe {
+class AuditLog;
+class Telemetry;
+}  // namespace holdfast::observe
+
+namespace holdfast::quota {
+class Desk;
+}  // namespace holdfast::quota
+
+namespace holdfast::front {
+
+struct LoopOptions {
+  std::size_t max_calls = 100'000;
+  // Of the whole server; both outlive the loop.
+  observe::Telemetry* telemetry = nullptr;
+  quota::Desk* quota = nullptr;
+  api::MemberList members = {};
+  Agency* agency = nullptr;  // of an agent; outlives the loop
+};
+
+class Loop : public engine::Front {
+ public:
+  // `audit` may be null. All must outlive the loop.
+  Loop(engine::Runner& runner, engine::Clock& clock, const api::Authenticator& authenticator,
+       observe::AuditLog* audit, std::shared_ptr<Mailbox> mailbox, const LoopOptions& options);
+  // Detaches from the engine. No call may exist any more.
+  ~Loop() override;
+
+  // Any thread.
+  void OnReplies(std::vector<engine::Reply>&& replies) override;
+  observe::FrontCounters counters() const;
+  const observe::RequestMeter& meter() const { return meter_; }
+
+  // Makes the calling thread the loop's.
+  void Begin();
+  // Reads the mailbox, submits what the turn proposed, delivers replies, until there is nothing
+  // left to do.
+  void EndTurn();
+  // The mailbox asked for the end: the front calls Close.
+  bool close_wanted() const { return close_wanted_; }
+  // From now on no operation may be started on the completion queue; calls end as their events come
+  // back.
+  void Close();
+  bool closed() const { return closed_; }
+  // No call exists, not even one that waits to be opened.
+  bool empty() const { return existing_ == 0; }
+  // A graceful stop has begun: nothing new is taken on.
+  bool stopping() const { return stopping_; }
+
+  // For calls: admission of a new one, and its end. kUnavailable when stopping, kOverloaded when
+  // there are too many.
+  Status Admit();
+  void Leave() { --calls_; }
+  std::atomic<std::size_t>& streams() { return streams_; }
+  std::atomic<std::size_t>& watches() { return watches_; }
+
+  // Sends a request to the engine with this turn. The tag is for Abandon.
+  std::uint64_t Propose(Call& call, std::uint32_t cookie, engine::Request&& request);
+  // No reply is wanted any more; if it waits, it is detached.
+  void Abandon(std::uint64_t tag);
+  // Tells the agency at the end of the turn.
+  void NoteClosed(engine::ConnectionId connection) { closed_connections_.push_back(connection); }
+
+  void FlushLater(Call& call);
+  void AddWaiting(Call& call);
+  // A function for WatchHub::Subscribe that leads to OnWake of this call as long as it lives.
+  std::function<void()> AddWakeable(Call& call);
+
+  engine::Runner& runner() { return runner_; }
+  engine::Clock& clock() { return clock_; }
+  const api::Authenticator& authenticator() const { return authenticator_; }
+  const observe::Telemetry* telemetry() const { return options_.telemetry; }
+  api::Surroundings surroundings();
+  Agency* agency() const { return options_.agency; }
+  // Decides whether the caller may make the request, and writes a denial to the audit log. Every
+  // request of a client passes through here, whichever front or agent it came from.
+  Status Permit(const api::Caller& caller, const engine::Request& request) {
+    return Permit(caller, api::Access::kUser, "", request);
+  }
+  // The same for a method of the API, which may need more than its request shows.
+  Status Permit(const api::Caller& caller, api::Access access, const char* verb,
+                const engine::Request& request);
+  // Counts a denial and writes its audit line. Fronts call it for credentials that they refuse.
+  void AuditDenial(std::string_view principal, const char* verb, std::string_view name_space,
+                   const Error& error);
+
+ private:
+  friend class Call;
+  void Forget(Call& call);
+  std::shared_ptr<const engine::AliasAuthorizer> AliasAuthorizerFor(
+      const engine::Request& request) const;
+  void Deliver(std::vector<engine::Reply>&& replies);
+  void Flush();
+  void HandleLetters(Mailbox::Letters&& letters);
+
+  engine::Runner& runner_;
+  engine::Clock& clock_;
+  const api::Authenticator& authenticator_;
+  observe::AuditLog* const audit_;
+  const std::shared_ptr<Mailbox> mailbox_;
+  const LoopOptions options_;
+  engine::FrontId front_ = 0;
+  std::thread::id thread_;
+
+  std::vector<engine::Proposal> proposals_;
+  std::vector<engine::Proposal> submitting_;
+  BootTime proposing_since_{};  // when the first of them arrived
+  std::vector<std::uint64_t> abandoned_;
+  std::vector<engine::ConnectionId> closed_connections_;
+  // By principal: the administrators of some namespaces only, as Permit has last seen them.
+  std::map<std::string, api::Caller> limited_admins_;
+  RequestTable requests_;
+  observe::RequestMeter meter_;
+  std::vector<Call*> flushes_;
+  std::unordered_set<Call*> waiting_;
+  std::map<std::uint64_t, Call*> wakeables_;
+  std::uint64_t next_wake_key_ = 1;
+  std::size_t existing_ = 0;  // calls
+  bool stopping_ = false;
+  bool close_wanted_ = false;
+  bool closed_ = false;
+
+  // Written by the loop's thread, read by any.
+  std::atomic<std::size_t> calls_{0};
+  std::atomic<std::size_t> streams_{0};
+  std::atomic<std::size_t> watches_{0};
+  std::atomic<std::size_t> open_requests_{0};
+};
+
+}  // namespace holdfast::front

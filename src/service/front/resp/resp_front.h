@@ -1,0 +1,29 @@
+// The RESP front: native verbs over the Redis protocol, on one thread of its own. The fast path:
+// everything that one turn of its loop read goes to the engine as one batch, and what the batch
+// answered goes out with one write for each connection.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "holdfast/result.h"
+#include "service/front/front_handle.h"
+#include "service/front/resp/guest.h"
+#include "service/front/resp/resp_timeouts.h"
+
+namespace holdfast::resp {
+
+// kUnavailable when it cannot listen. Plain TCP: whoever calls has made sure that other machines
+// may reach the address.
+Result<std::unique_ptr<front::FrontHandle>> StartRespFront(const front::FrontContext& context,
+                                                           const std::string& listen,
+                                                           const RespTimeouts& timeouts);
+
+// Of an agent: it does not listen, and is given its connections.
+std::unique_ptr<front::FrontHandle> StartRespFront(const front::FrontContext& context,
+                                                   AgentExtras extras);
+
+// The complete error reply for a connection that is refused.
+std::string ConnectionRefusal(const std::string& reason, ErrorCode code = ErrorCode::kOverloaded);
+
+}  // namespace holdfast::resp

@@ -1,0 +1,58 @@
+// One file that holds a whole log: the newest snapshot, the entries behind it, and which log it is.
+// Format: docs/formats/snapshot.md, "Backup".
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "common/base/id.h"
+#include "common/storage/file_system.h"
+#include "holdfast/result.h"
+#include "service/journal/journal.h"
+#include "service/journal/snapshot_store.h"
+
+namespace holdfast::journal {
+
+struct BackupSummary {
+  Id128 log_id{};
+  SnapshotHeader snapshot;       // index 0: there was none
+  std::uint64_t entries = 0;     // behind the snapshot
+  std::uint64_t last_index = 0;  // the state up to here is in the backup
+  std::uint64_t token_floor = 0;
+};
+
+// Writes the backup of `directory` to the new file `output` (kAlreadyExists), which appears only
+// when it is complete and synced. Takes no lock and works beside a running server: what the server
+// had answered when this was called is in it. kCorrupt when the directory is damaged.
+Result<BackupSummary> Backup(storage::FileSystem& files, const std::string& directory,
+                             const std::string& output);
+
+// Calls with each entry; an error ends it.
+using EntrySink = std::function<Status(const Entry&)>;
+
+// The same of a log that is elsewhere: its newest snapshot, and `entries`, which hands over those
+// behind it in order. May be called again after kCorrupt or kNotFound.
+Result<BackupSummary> BackupLog(storage::FileSystem& files, const std::string& output,
+                                const Id128& log_id, const Snapshot& snapshot,
+                                const std::function<Status(const EntrySink&)>& entries);
+
+// Reads all of a backup and hands over the pieces of its snapshot, then the entries behind it.
+Result<BackupSummary> VisitBackup(storage::FileSystem& files, const std::string& backup,
+                                  const std::function<Status(std::string_view)>& payload,
+                                  const EntrySink& entry);
+
+// Reads all of a backup. kCorrupt names file and offset.
+Result<BackupSummary> VerifyBackup(storage::FileSystem& files, const std::string& backup);
+
+// Makes the new or empty `directory` from a backup, after verifying all of it. Tokens granted since
+// the backup are unknown here: with `token_floor` (at least the highest token ever seen) the
+// directory is as after `recover`; without it, it opens only after `recover`. `block`: as in
+// RecoverOptions. If this does not finish, the directory says so and cannot be used.
+Result<BackupSummary> Restore(storage::FileSystem& files, const std::string& backup,
+                              const std::string& directory,
+                              std::optional<std::uint64_t> token_floor, Duration block = {});
+
+}  // namespace holdfast::journal

@@ -1,0 +1,385 @@
+#include "service/observe/audit.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <ctime>
+#include <iterator>
+#include <optional>
+#include <system_error>
+#include <utility>
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "common/base/escape.h"
+#include "common/base/log.h"
+#include "service/core/event.h"
+#include "service/core/fields.h"
+#include "service/core/released_names.h"
+
+namespace holdfast::observe {
+namespace {
+
+void AppendText(std::string& line, const char* key, std::string_view text) {
+  if (text.empty()) {
+    return;
+  }
+  // EscapeDocument keeps these four characters, which a JSON string cannot contain.
+  std::string quoted;
+  for (const char c : text) {
+    if (c == '\n' || c == '\t') {
+      quoted.append(c == '\n' ? "\\u000a" : "\\u0009");
+    } else if (c == '"' || c == '\\') {
+      quoted.append({'\\', c});
+    } else {
+      quoted.push_back(c);
+    }
+  }
+  line.append(",\"").append(key).append("\":\"").append(EscapeDocument(quoted)).push_back('"');
+}
+
+void AppendTime(std::string& line, WallTime at) {
+  const auto since_epoch = at.time_since_epoch();
+  const auto seconds = std::chrono::floor<std::chrono::seconds>(since_epoch);
+  const std::time_t time = seconds.count();
+  std::tm parts{};
+  gmtime_r(&time, &parts);
+  fmt::format_to(std::back_inserter(line),
+                 "{{\"time\":\"{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z\"", parts.tm_year + 1900,
+                 parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec,
+                 ToMillis(since_epoch - seconds));
+}
+
+const char* KindName(AuditRecord::Kind kind) {
+  switch (kind) {
+    case AuditRecord::Kind::kCommand:
+      return "command";
+    case AuditRecord::Kind::kEvent:
+      return "event";
+    case AuditRecord::Kind::kDenied:
+      break;
+  }
+  return "denied";
+}
+
+// Takes what the log keeps from what a command or an outcome shows of itself
+// (service/core/fields.h).
+class AuditFields {
+ public:
+  explicit AuditFields(AuditRecord& record) : record_(record) {}
+
+  void Word(const char* /*key*/, const char* word) { record_.outcome = word; }
+  void IfAny(const char* key, const std::string& text) {
+    if (std::string_view(key) == "owner") {
+      record_.owner = text;
+    } else if (std::string_view(key) == "reason" && !outcome_) {
+      record_.reason = text;
+    }
+  }
+  void IfAny(const char* /*key*/, core::Cause cause) {
+    record_.cause = cause == core::Cause::kNone ? "" : core::CauseName(cause);
+  }
+  void Token(const char* /*key*/, core::Token token) { record_.token = token; }
+  void Id(std::string_view key, const Id128& id) {
+    (key == "session" ? record_.session : record_.lease) = id;
+  }
+  void Id(const char* /*key*/, const std::string& request_id) { record_.request_id = request_id; }
+
+  // Anything else is not about who had what.
+  template <typename T>
+  void operator()(const char* /*key*/, const T& /*value*/) {}
+  template <typename T>
+  void IfAny(const char* /*key*/, const T& /*value*/) {}
+  template <typename T>
+  void Drawn(const char* /*key*/, const T& /*value*/) {}
+  template <typename T>
+  void Texts(const char* /*key*/, const T& /*value*/) {}
+  template <typename T>
+  void Inner(const char* /*key*/, const T& /*value*/) {}
+  template <typename T>
+  void List(const char* /*key*/, const T& /*value*/) {}
+
+  void TakeOutcome() { outcome_ = true; }
+
+ private:
+  AuditRecord& record_;
+  bool outcome_ = false;
+};
+
+std::string InCapitals(std::string_view name) {
+  std::string capitals(name);
+  for (char& c : capitals) {
+    c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+  }
+  return capitals;
+}
+
+AuditRecord RecordOf(const core::Command& command, const core::Outcome& outcome) {
+  AuditRecord record;
+  record.principal = command.principal;
+  const std::string* scope = core::ScopeOf(command);
+  record.name_space = scope == nullptr ? std::string() : *scope;
+  const std::string* subject = core::SubjectOf(command);
+  record.resource = subject == nullptr ? std::string() : *subject;
+  record.verb = InCapitals(core::NameOf(command));
+  AuditFields fields(record);
+  std::visit([&](const auto& body) { Show(fields, body); }, command.body);
+  fields.TakeOutcome();
+  std::visit([&](const auto& any) { Show(fields, any); }, outcome);
+  record.outcome = core::NameIn(core::kAuditNames, record.outcome);
+  return record;
+}
+
+// Whether the event has no command of its own that tells the same.
+bool HasNoCommand(const core::Event& event) {
+  switch (event.kind) {
+    case core::EventKind::kGranted:
+      return event.cause == core::Cause::kHandedOver || event.of_key;
+    case core::EventKind::kEnded:
+      return event.cause != core::Cause::kReleased || event.of_key;
+    case core::EventKind::kWaiterLeft:
+      return event.cause != core::Cause::kCancelled;
+    case core::EventKind::kSessionEnded:
+      return event.cause != core::Cause::kSessionClosed;
+    case core::EventKind::kRevoking:
+    case core::EventKind::kWaiting:
+    case core::EventKind::kProclaimed:
+    case core::EventKind::kConfirmed:
+    case core::EventKind::kSessionOpened:
+      break;
+  }
+  return event.kind == core::DomainMessages::kBegun || event.kind == core::DomainMessages::kEnded;
+}
+
+AuditRecord RecordOf(const core::Event& event) {
+  AuditRecord record;
+  record.kind = AuditRecord::Kind::kEvent;
+  record.token = event.token;
+  record.principal = event.principal;
+  record.name_space = event.name_space;
+  record.resource = event.resource;
+  record.verb = core::EventKindName(event.kind);
+  record.cause = event.cause == core::Cause::kNone ? "" : core::CauseName(event.cause);
+  record.owner = event.owner;
+  record.reason = event.reason;
+  (event.kind == core::EventKind::kSessionEnded ? record.session : record.lease) = event.capability;
+  return record;
+}
+
+Result<int> OpenForAppend(const std::string& path) {
+  const int file = open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+  if (file < 0) {
+    return Error{
+        ErrorCode::kIo,
+        "cannot open the audit log " + path + ": " + std::generic_category().message(errno), "",
+        ""};
+  }
+  return file;
+}
+
+}  // namespace
+
+std::string AuditLine(const AuditRecord& record) {
+  std::string line;
+  line.reserve(384);
+  AppendTime(line, record.at);
+  AppendText(line, "kind", KindName(record.kind));
+  if (record.index != 0) {
+    fmt::format_to(std::back_inserter(line), ",\"index\":{}", record.index);
+  }
+  AppendText(line, "principal", record.principal);
+  AppendText(line, "namespace", record.name_space);
+  AppendText(line, "resource", record.resource);
+  AppendText(line, "verb", record.verb);
+  AppendText(line, "outcome", record.outcome);
+  AppendText(line, "cause", record.cause);
+  if (record.token != 0) {
+    fmt::format_to(std::back_inserter(line), ",\"token\":\"{}\"", record.token);
+  }
+  AppendText(line, "owner", record.owner);
+  AppendText(line, "reason", record.reason);
+  if (!IsZero(record.lease)) {
+    AppendText(line, "lease_fp", Fingerprint(record.lease));
+  }
+  if (!IsZero(record.session)) {
+    AppendText(line, "session_fp", Fingerprint(record.session));
+  }
+  if (!record.request_id.empty()) {
+    AppendText(line, "request_fp", Fingerprint(record.request_id));
+  }
+  return line.append("}\n");
+}
+
+Result<std::unique_ptr<AuditLog>> AuditLog::Open(engine::Clock& clock,
+                                                 const AuditOptions& options) {
+  const auto file = OpenForAppend(options.path);
+  if (!file.ok()) {
+    return file.error();
+  }
+  return std::unique_ptr<AuditLog>(new AuditLog(clock, options, *file));
+}
+
+AuditLog::AuditLog(engine::Clock& clock, AuditOptions options, int file)
+    : clock_(clock), options_(std::move(options)), file_(file), writer_([this] { WriteLoop(); }) {}
+
+AuditLog::~AuditLog() {
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    stop_ = true;
+  }
+  work_.notify_one();
+  writer_.join();
+  close(file_);
+}
+
+void AuditLog::OnApplied(const core::Batch& batch, const core::Applied& applied) {
+  std::vector<AuditRecord> records;
+  for (std::size_t i = 0; i < batch.commands.size(); ++i) {
+    const core::Command& command = batch.commands[i];
+    // What else a change of keys does, its events tell.
+    const bool only_extends = (core::FactsOf(command).lane != core::Lane::kOther &&
+                               core::Succeeded(applied.outcomes[i])) ||
+                              std::holds_alternative<core::KeysChanged>(applied.outcomes[i]);
+    // That a connection is gone was asked by nobody.
+    if (!std::holds_alternative<core::Detach>(command.body) &&
+        (!only_extends || options_.renewals)) {
+      records.push_back(RecordOf(command, applied.outcomes[i]));
+    }
+  }
+  for (const core::Event& event : applied.events) {
+    if (HasNoCommand(event)) {
+      records.push_back(RecordOf(event));
+    }
+  }
+  for (AuditRecord& record : records) {
+    record.at = batch.wall;
+    record.index = batch.index;
+  }
+  Append(std::move(records));
+}
+
+void AuditLog::Denied(std::string_view principal, const char* verb, std::string_view name_space,
+                      const Error& error) {
+  AuditRecord record;
+  record.kind = AuditRecord::Kind::kDenied;
+  record.at = clock_.Wall();
+  record.principal = principal;
+  record.name_space = name_space;
+  record.verb = verb;
+  record.outcome = ErrorCodeName(error.code);
+  record.reason = error.message;
+  std::vector<AuditRecord> records;
+  records.push_back(std::move(record));
+  Append(std::move(records));
+}
+
+void AuditLog::Append(std::vector<AuditRecord>&& records) {
+  if (records.empty()) {
+    return;
+  }
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (queue_.size() + records.size() > options_.queue_max) {
+      dropped_ += records.size();
+      return;
+    }
+    if (queue_.empty()) {
+      queue_.swap(records);
+    } else {
+      queue_.insert(queue_.end(), std::make_move_iterator(records.begin()),
+                    std::make_move_iterator(records.end()));
+    }
+  }
+  work_.notify_one();
+}
+
+void AuditLog::Reopen() {
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    reopen_ = true;
+  }
+  work_.notify_one();
+}
+
+void AuditLog::WriteLoop() {
+  std::vector<AuditRecord> records;
+  bool stop = false;
+  while (!stop) {
+    bool reopen = false;
+    std::uint64_t dropped = 0;
+    {
+      std::unique_lock<std::mutex> lock(mutex_);
+      work_.wait(lock, [this] { return !queue_.empty() || dropped_ > 0 || reopen_ || stop_; });
+      records.swap(queue_);
+      dropped = std::exchange(dropped_, 0);
+      reopen = std::exchange(reopen_, false);
+      stop = stop_;
+    }
+    WriteRecords(records, dropped);
+    records.clear();
+    if (reopen) {
+      ReopenFile();
+    }
+  }
+}
+
+void AuditLog::WriteRecords(const std::vector<AuditRecord>& records, std::uint64_t dropped) {
+  std::string text;
+  for (const AuditRecord& record : records) {
+    text += AuditLine(record);
+  }
+  // What was dropped came after what was queued.
+  if (dropped > 0) {
+    AppendTime(text, clock_.Wall());
+    fmt::format_to(std::back_inserter(text), ",\"kind\":\"gap\",\"dropped\":{}}}\n", dropped);
+  }
+  if (text.empty()) {
+    return;
+  }
+  std::string lead = torn_ ? "\n" : "";
+  if (unwritten_ > 0) {
+    AppendTime(lead, clock_.Wall());
+    fmt::format_to(std::back_inserter(lead), ",\"kind\":\"gap\",\"dropped\":{}}}\n", unwritten_);
+  }
+  if (WriteText(lead + text)) {
+    unwritten_ = 0;
+  } else {
+    unwritten_ += records.size() + dropped;
+  }
+}
+
+bool AuditLog::WriteText(const std::string& text) {
+  std::size_t done = 0;
+  while (done < text.size()) {
+    const ssize_t written = write(file_, text.data() + done, text.size() - done);
+    if (written < 0 && errno == EINTR) {
+      continue;
+    }
+    if (written <= 0) {
+      if (unwritten_ == 0) {  // once for a run of failures
+        log::Error("audit log cannot be written path={} error={}", options_.path,
+                   std::generic_category().message(errno));
+      }
+      torn_ = torn_ || done > 0;
+      return false;
+    }
+    done += static_cast<std::size_t>(written);
+  }
+  torn_ = false;
+  return true;
+}
+
+void AuditLog::ReopenFile() {
+  const auto file = OpenForAppend(options_.path);
+  if (!file.ok()) {
+    log::Error("{}; the old file stays in use", file.error().message);
+    return;
+  }
+  close(file_);
+  file_ = *file;
+  torn_ = false;
+  log::Info("audit log opened anew path={}", options_.path);
+}
+
+}  // namespace holdfast::observe

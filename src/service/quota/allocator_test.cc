@@ -1,0 +1,320 @@
+#include "service/quota/allocator.h"
+
+#include <algorithm>
+#include <random>
+#include <utility>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace holdfast::quota {
+namespace {
+
+constexpr QuotaSize kSize{500'000, 6'000'000};
+constexpr Region kRegion{1, {15'000, 300'000}};
+
+// The books as the coordinator keeps them. It holds every offer against what is free.
+class Book {
+ public:
+  explicit Book(QuotaSize size, std::vector<Region> regions)
+      : size_(size), in_force_(size), pot_(size.burst), regions_(std::move(regions)) {}
+
+  Agent& agent(std::size_t i) { return agents_[i]; }
+  std::size_t agents() const { return agents_.size(); }
+  MilliTokens pot() const { return pot_; }
+  QuotaSize size() const { return size_; }
+
+  Agent& Join(std::size_t region) {
+    credits_.push_back(0);
+    Agent& agent = agents_.emplace_back();
+    agent.region = region;
+    return agent;
+  }
+  void Expire(std::size_t i) {
+    agents_.erase(agents_.begin() + static_cast<std::ptrdiff_t>(i));
+    credits_.erase(credits_.begin() + static_cast<std::ptrdiff_t>(i));
+  }
+  void Resize(QuotaSize size) { size_ = size; }
+  void Demand(std::size_t i, MilliTokens per_second, bool denied) {
+    Agent& agent = agents_[i];
+    agent.demand.Report(per_second, Seconds(60), size_.rate);
+    agent.peak = per_second;
+    agent.denied = denied;
+    agent.balance = denied ? 0 : agent.balance;
+  }
+
+  QuotaSize Counted() const {
+    QuotaSize sum;
+    for (const Agent& agent : agents_) {
+      const QuotaSize offered = agent.offered.value_or(QuotaSize{});
+      sum.rate += std::max(agent.acknowledged.rate, offered.rate);
+      sum.burst += std::max(agent.acknowledged.burst, offered.burst);
+    }
+    return sum;
+  }
+
+  // How many offers there were.
+  std::size_t Propose() {
+    const QuotaSize counted = Counted();
+    Pool pool;
+    pool.size = size_;
+    if (counted.rate <= size_.rate && counted.burst <= size_.burst) {
+      in_force_ = size_;
+      pool.free = {size_.rate - counted.rate, size_.burst - counted.burst};
+    }
+    pot_ = std::min(pot_, in_force_.burst - counted.burst);
+    pool.pot = pot_;
+    pool.regions = regions_;
+    pool.agents = agents_;
+    const std::vector<Offer> offers = allocator_.Allocate(pool);
+    EXPECT_EQ(offers, Allocator().Allocate(pool)) << "it remembers nothing";
+    unfilled_ = 0;
+    for (const Offer& offer : offers) {
+      Check(offer, pool.free);
+      agents_[offer.agent].offered = offer.size;
+      credits_[offer.agent] = offer.credit;
+    }
+    EXPECT_TRUE(pot_ == 0 || unfilled_ == 0) << "what grows takes what is in the pot";
+    const QuotaSize after = Counted();
+    EXPECT_LE(after.rate, in_force_.rate);
+    EXPECT_LE(after.burst, in_force_.burst);
+    EXPECT_LE(pot_, in_force_.burst - after.burst);
+    return offers.size();
+  }
+
+  void Acknowledge(std::size_t i) {
+    Agent& agent = agents_[i];
+    if (agent.offered) {
+      agent.acknowledged = *std::exchange(agent.offered, std::nullopt);
+      const MilliTokens kept = std::min(agent.balance, agent.acknowledged.burst);
+      pot_ += agent.balance - kept;
+      agent.balance = kept + std::exchange(credits_[i], 0);
+    }
+  }
+
+  // Until nothing moves any more.
+  void Settle() {
+    for (int round = 0; round < 20; ++round) {
+      const std::size_t offers = Propose();
+      for (std::size_t i = 0; i < agents_.size(); ++i) {
+        Acknowledge(i);
+      }
+      if (offers == 0 && Propose() == 0) {
+        return;
+      }
+    }
+    ADD_FAILURE() << "steady demand, and leases that move on and on";
+  }
+
+  // Of one agent, if those of a region share equally.
+  QuotaSize Floor(std::size_t i) const {
+    const auto same = static_cast<MilliTokens>(
+        std::count_if(agents_.begin(), agents_.end(),
+                      [&](const Agent& agent) { return agent.region == agents_[i].region; }));
+    const QuotaSize floor = regions_[agents_[i].region].floor;
+    return {floor.rate / same, floor.burst / same};
+  }
+
+ private:
+  void Check(const Offer& offer, QuotaSize& free) {
+    const Agent& agent = agents_[offer.agent];
+    const auto grown = [](MilliTokens to, MilliTokens from) { return to > from ? to - from : 0; };
+    const MilliTokens rate = grown(offer.size.rate, agent.acknowledged.rate);
+    const MilliTokens burst = grown(offer.size.burst, agent.acknowledged.burst);
+    EXPECT_FALSE(agent.offered) << "one offer at a time";
+    EXPECT_NE(offer.size, agent.acknowledged);
+    ASSERT_LE(rate, free.rate);
+    ASSERT_LE(burst, free.burst);
+    free.rate -= rate;
+    free.burst -= burst;
+    ASSERT_LE(offer.credit, std::min(burst, pot_));
+    pot_ -= offer.credit;
+    unfilled_ += burst - offer.credit;
+    const QuotaSize floor = Floor(offer.agent);
+    EXPECT_GE(offer.size.rate, std::min(floor.rate, agent.acknowledged.rate));
+    EXPECT_GE(offer.size.burst, std::min(floor.burst, agent.acknowledged.burst));
+  }
+
+  QuotaSize size_;
+  QuotaSize in_force_;
+  MilliTokens pot_;
+  std::vector<Region> regions_;
+  std::vector<Agent> agents_;
+  std::vector<MilliTokens> credits_;
+  MilliTokens unfilled_ = 0;  // burst that grew without a token
+  Allocator allocator_;
+};
+
+class AllocatorTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    for (std::size_t region = 0; region < 3; ++region) {
+      book_.Join(region);
+    }
+  }
+  std::vector<MilliTokens> Rates() {
+    std::vector<MilliTokens> rates;
+    for (std::size_t i = 0; i < book_.agents(); ++i) {
+      rates.push_back(book_.agent(i).acknowledged.rate);
+    }
+    return rates;
+  }
+
+  Book book_{kSize, {kRegion, kRegion, kRegion}};
+};
+
+TEST_F(AllocatorTest, IdleRegionsShareAllOfIt) {
+  book_.Settle();
+  for (std::size_t i = 0; i < 3; ++i) {
+    EXPECT_EQ(book_.agent(i).acknowledged, (QuotaSize{166'666, 2'000'000}));
+    EXPECT_EQ(book_.agent(i).balance, 2'000'000u) << "the tokens that the pool began with";
+  }
+}
+
+TEST_F(AllocatorTest, AFloodTakesNobodysFairShare) {
+  book_.Demand(0, 400'000'000, true);
+  book_.Demand(1, 160'000, true);
+  book_.Demand(2, 40'000, true);
+  book_.Settle();
+  EXPECT_THAT(Rates(), testing::ElementsAre(300'000, 160'000, 40'000));
+}
+
+TEST_F(AllocatorTest, AgentsOfARegionShareEqually) {
+  book_.Join(0);
+  book_.Demand(0, 400'000, true);
+  book_.Demand(1, 400'000, true);
+  book_.Demand(2, 400'000, true);
+  book_.Settle();
+  EXPECT_THAT(Rates(), testing::ElementsAre(83'333, 166'666, 166'666, 83'333));
+}
+
+TEST_F(AllocatorTest, TheFloorOfAnAbsentRegionStaysFree) {
+  book_.Expire(2);
+  book_.Demand(0, 500'000, true);
+  book_.Demand(1, 500'000, true);
+  book_.Settle();
+  EXPECT_THAT(Rates(), testing::ElementsAre(242'500, 242'500));
+  book_.Join(2);
+  book_.Propose();
+  EXPECT_EQ(book_.agent(2).offered, kRegion.floor) << "before the others have given anything";
+}
+
+TEST_F(AllocatorTest, IdleTokensGoWhereARegionHasRunDry) {
+  book_.Settle();
+  book_.Demand(0, 500'000, true);
+  book_.Propose();
+  EXPECT_FALSE(book_.agent(0).offered) << "nothing is free yet";
+  EXPECT_EQ(book_.agent(1).offered, kRegion.floor);
+  book_.Acknowledge(1);
+  EXPECT_EQ(book_.pot(), 1'700'000u);
+  book_.Propose();
+  EXPECT_EQ(book_.agent(0).offered->burst, 3'700'000u);
+  EXPECT_EQ(book_.pot(), 0u);
+  book_.Acknowledge(0);
+  book_.Settle();
+  EXPECT_EQ(book_.agent(0).acknowledged, (QuotaSize{470'000, 5'400'000}));
+  EXPECT_EQ(book_.agent(0).balance, 3'400'000u);
+}
+
+TEST_F(AllocatorTest, LargeCostsGetTheBurstInTheirOrder) {
+  const auto waits = [&](std::size_t i, MilliTokens cost, Duration since) {
+    book_.agent(i).waiting.Report(cost, 0, Timestamp(since), Seconds(10));
+  };
+  waits(0, 4'000'000, Seconds(3));
+  waits(1, 4'000'000, Seconds(2));
+  waits(2, 1'000'000, Seconds(4));
+  book_.Settle();
+  EXPECT_LT(book_.agent(0).acknowledged.burst, 4'000'000u);
+  EXPECT_GE(book_.agent(1).acknowledged.burst, 4'000'000u);
+  EXPECT_GE(book_.agent(2).acknowledged.burst, 1'000'000u) << "it fits beside";
+  waits(1, 0, Seconds(5));
+  book_.Settle();
+  EXPECT_GE(book_.agent(0).acknowledged.burst, 4'000'000u);
+}
+
+TEST(LargestCost, LeavesTheFloorsOfTheOthers) {
+  const std::vector<Region> regions{{1, {0, 100}}, {1, {0, 200}}, {1, {0, 0}}};
+  Pool pool;
+  pool.size = {10, 1000};
+  pool.regions = regions;
+  EXPECT_EQ(LargestCost(pool, 0), 800u);
+  EXPECT_EQ(LargestCost(pool, 2), 700u);
+}
+
+class RandomBook : public testing::TestWithParam<std::uint64_t> {
+ protected:
+  MilliTokens Below(MilliTokens limit) { return random_() % limit; }
+  QuotaSize RandomSize() { return {1000 + Below(1'000'000), 1000 + Below(10'000'000)}; }
+
+  std::mt19937_64 random_{GetParam()};
+};
+
+// Offers, acknowledgements, ends of leases, new agents and other sizes, in any order. The book
+// checks each offer.
+TEST_P(RandomBook, NeverOffersMoreThanIsFree) {
+  const QuotaSize smallest{200'000, 2'000'000};
+  std::vector<Region> regions(1 + Below(5));
+  for (Region& region : regions) {
+    region.weight = static_cast<std::uint32_t>(1 + Below(3));
+    region.floor = {Below(smallest.rate / 25), Below(smallest.burst / 25)};
+  }
+  const auto other_size = [&] {
+    return QuotaSize{smallest.rate + Below(1'000'000), smallest.burst + Below(10'000'000)};
+  };
+  Book book(other_size(), regions);
+  for (int step = 0; step < 2000 && !HasFailure(); ++step) {
+    const std::size_t i = book.agents() == 0 ? 0 : Below(book.agents());
+    const MilliTokens event = Below(100);
+    if (book.agents() == 0 || (event < 3 && book.agents() < 8)) {
+      book.Join(Below(regions.size()));
+    } else if (event < 5) {
+      book.Expire(i);
+    } else if (event < 7) {
+      book.Resize(other_size());
+    } else if (event < 50) {
+      book.Acknowledge(i);
+    } else if (event < 55) {
+      book.agent(i).waiting.Report(Below(3'000'000), book.agent(i).acknowledged.burst,
+                                   Timestamp(Seconds(step)), Seconds(10));
+    } else {
+      book.Demand(i, Below(1'000'000), Below(2) == 0);
+    }
+    book.Propose();
+  }
+  book.Settle();
+  EXPECT_LE(book.Counted().rate, book.size().rate);
+  EXPECT_LE(book.Counted().burst, book.size().burst);
+  for (std::size_t i = 0; i < book.agents(); ++i) {
+    EXPECT_GE(book.agent(i).acknowledged.rate, book.Floor(i).rate);
+    EXPECT_GE(book.agent(i).acknowledged.burst, book.Floor(i).burst);
+  }
+}
+
+// Nobody has clearly less than another, unless that is all that it wants.
+TEST_P(RandomBook, IsFair) {
+  std::vector<Region> regions(2 + Below(6));
+  Book book(RandomSize(), regions);
+  std::vector<MilliTokens> demand;
+  MilliTokens wanted = 0;
+  for (std::size_t i = 0; i < regions.size(); ++i) {
+    book.Join(i);
+    book.Settle();
+    demand.push_back(Below(book.size().rate));
+    wanted += demand.back();
+  }
+  for (std::size_t i = 0; i < regions.size(); ++i) {
+    book.Demand(i, demand[i], wanted > book.size().rate);
+  }
+  book.Settle();
+  for (std::size_t i = 0; i < regions.size(); ++i) {
+    const MilliTokens rate = book.agent(i).acknowledged.rate;
+    for (std::size_t k = 0; k < regions.size() && rate < demand[i] * 94 / 100; ++k) {
+      EXPECT_LE(book.agent(k).acknowledged.rate * 9 / 10, rate) << "of " << demand[i];
+    }
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, RandomBook, testing::Range<std::uint64_t>(0, 50));
+
+}  // namespace
+}  // namespace holdfast::quota

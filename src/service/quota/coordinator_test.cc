@@ -1,0 +1,91 @@
+#include "service/quota/coordinator.h"
+
+#include <gtest/gtest.h>
+
+namespace holdfast::quota {
+namespace {
+
+constexpr Timestamp kNow{Seconds(1000)};
+
+core::PoolLeaseView LeaseOf(const std::string& agent, QuotaSize size) {
+  core::PoolLeaseView lease;
+  lease.agent = agent;
+  lease.region = agent;
+  lease.lease.size = lease.offered.size = size;
+  return lease;
+}
+
+class CoordinatorTest : public testing::Test {
+ protected:
+  CoordinatorTest() {
+    view_.pool = "p";
+    view_.exists = true;
+    view_.spec.limit = view_.in_force = {10'000, 10'000};
+    view_.spec.regions = {{"a", 1, {}}, {"b", 1, {}}};
+  }
+  void Report(const std::string& agent, std::vector<DemandReport> reports) {
+    coordinator_.Report("default", agent, agent, reports, kNow);
+  }
+  // The rate that the agent shall have now; nothing: what it has.
+  std::optional<MilliTokens> RateOf(const std::string& agent) {
+    const auto offer = coordinator_.Decide("default", view_, kNow);
+    if (offer.has_value()) {
+      for (const core::QuotaWish& wish : offer->wishes) {
+        if (wish.agent == agent) {
+          return wish.size.rate;
+        }
+      }
+    }
+    return std::nullopt;
+  }
+
+  Coordinator coordinator_;
+  core::PoolView view_;
+};
+
+TEST_F(CoordinatorTest, FreeRateIsOfferedWhenNoBurstIsFree) {
+  view_.leases = {LeaseOf("a", {5'000, 5'000}), LeaseOf("b", {0, 5'000})};
+  view_.free = {5'000, 0};
+  Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
+  Report("b", {{.pool = "p", .rate = 50'000, .denied = true}});
+  EXPECT_EQ(RateOf("b"), 5'000U);
+}
+
+TEST_F(CoordinatorTest, AnOfferWithoutEffectIsRepeatedAlthoughTheDemandIsTheSame) {
+  view_.free = {10'000, 10'000};
+  for (int report = 0; report < 3; ++report) {
+    Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
+    ASSERT_EQ(coordinator_.Ask(10).size(), 1U) << report;
+    EXPECT_TRUE(RateOf("a").has_value());
+  }
+}
+
+TEST_F(CoordinatorTest, NothingIsKeptForAnAgentThatIsGone) {
+  Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
+  Report("b", {{.pool = "p", .rate = 50'000, .denied = true}});
+  view_.leases = {LeaseOf("a", {5'000, 5'000})};
+  view_.free = {5'000, 5'000};
+  coordinator_.Hear({"default", "p", "b"});
+  EXPECT_EQ(RateOf("a"), 10'000U);
+}
+
+TEST_F(CoordinatorTest, ANewLeaderLeavesAgentsWhatTheyHaveUntilTheyReport) {
+  view_.leases = {LeaseOf("a", {5'000, 5'000}), LeaseOf("b", {5'000, 5'000})};
+  view_.free = {0, 0};
+  Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
+  EXPECT_EQ(RateOf("b"), std::nullopt);
+  Report("b", {});
+  EXPECT_EQ(RateOf("b"), 0U) << "it wants nothing, and says so";
+}
+
+TEST_F(CoordinatorTest, APoolThatIsNotNamedWasAskedForNothing) {
+  Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
+  EXPECT_EQ(coordinator_.Ask(9).size(), 1U);
+  Report("a", {});
+  EXPECT_EQ(coordinator_.Ask(9).size(), 1U) << "its demand is another one now";
+  Report("a", {});
+  EXPECT_EQ(coordinator_.Ask(9).size(), 0U);
+}
+
+}  // namespace
+}  // namespace holdfast::quota

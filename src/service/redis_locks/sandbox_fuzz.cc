@@ -1,0 +1,81 @@
+// Any script ends, proposes only what the core accepts, and leaves nothing for the next one.
+#include <array>
+
+#include "common/base/check.h"
+#include "service/redis_locks/commands.h"
+
+namespace holdfast::redis_locks {
+namespace {
+
+// Bytes above 127 stand for pieces of Lua, since few random texts would compile.
+std::string ScriptOf(std::string_view bytes) {
+  constexpr std::array kPieces = {"return ",
+                                  "while true do ",
+                                  "for i=1,99 do ",
+                                  " end ",
+                                  "if a then ",
+                                  "a=",
+                                  "a=a..a ",
+                                  "t={t,t} ",
+                                  "t[#t+1]=a ",
+                                  "f() ",
+                                  "f=function(...) ",
+                                  "pcall(f) ",
+                                  "unpack(t)",
+                                  "table.insert(t,1,a) ",
+                                  "table.concat(t)",
+                                  "string.format(a,a)",
+                                  "KEYS[1]",
+                                  "KEYS[2]",
+                                  "ARGV[1]",
+                                  "redis.call(",
+                                  "redis.pcall(",
+                                  "'set',",
+                                  "'get',",
+                                  "'del',",
+                                  "'pexpire',",
+                                  "'getrange',",
+                                  "'msetnx',",
+                                  ",'NX'",
+                                  ",'PX',",
+                                  "_ENV",
+                                  "redis.call=",
+                                  "a=redis.call('get',KEYS[1]) ",
+                                  "redis.call('set',a,a,'NX') ",
+                                  "redis.call('pexpire',KEYS[1],#t) ",
+                                  "error(t) "};
+  std::string text = "local a,t,f='a',{} ";
+  for (const char c : bytes) {
+    const auto byte = static_cast<unsigned char>(c);
+    text += byte < 128 ? std::string(1, c) : kPieces.at(byte % kPieces.size());
+  }
+  return text;
+}
+
+Value RunScript(std::string_view text) {
+  static ScriptCache cache;
+  ScriptUse scripts(cache, false);
+  Draft draft({});
+  draft.Find("held");
+  draft.Find("free");
+  draft.Learn({{core::KeyUse::kHeld, {1}, Seconds(1), "mine"}});
+  Scope scope{draft, scripts};
+  const std::array<std::string_view, 6> words = {"EVAL", text, "2", "held", "free", "mine"};
+  Value answer = Execute(*FindCommand("EVAL"), scope, words);
+  HF_CHECK(
+      draft.changes() == 0 ||
+          (!answer.failed() && core::Check(core::ChangeKeys{draft.Steps(), "", {"c", 1}}).ok()),
+      "a script proposes a valid change, or none");
+  return answer;
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  RunScript(ScriptOf({reinterpret_cast<const char*>(data), size}));
+  HF_CHECK(RunScript("return redis.call('get', KEYS[1]):upper()").text == "MINE",
+           "the next script runs");
+  return 0;
+}
+
+}  // namespace holdfast::redis_locks

@@ -1,0 +1,72 @@
+#include "service/region/lost_leases.h"
+
+#include <algorithm>
+
+#include <fmt/core.h>
+
+#include "service/core/domains/domains.h"
+
+namespace holdfast::region {
+namespace {
+
+// Returns null unless the outcome is that of a request which names a lease or a session.
+core::Cause* CauseOfHolderRequest(core::Outcome& outcome) {
+  if (auto* renewal = std::get_if<core::NotRenewed>(&outcome)) {
+    return &renewal->cause;
+  }
+  if (auto* release = std::get_if<core::Released>(&outcome)) {
+    return &release->cause;
+  }
+  if (auto* proclaimed = std::get_if<core::Proclaimed>(&outcome)) {
+    return &proclaimed->cause;
+  }
+  if (auto* kept = std::get_if<core::SessionKept>(&outcome)) {
+    return &kept->cause;
+  }
+  auto* closed = std::get_if<core::SessionClosed>(&outcome);
+  return closed == nullptr ? nullptr : &closed->cause;
+}
+
+std::string DescribeLastMove(const Tier& tier, const core::Domain& domain) {
+  const auto moves = tier.moves.find(domain.name);
+  if (moves == tier.moves.end() || moves->second.empty() ||
+      moves->second.back().epoch != domain.epoch) {
+    return fmt::format("domain {} began epoch {} in region {}", domain.name, domain.epoch,
+                       domain.owner);
+  }
+  const core::DomainMove& move = moves->second.back();
+  if (move.cause == core::move_cause::kRecovery) {
+    return fmt::format("domain {} was recovered in region {}", domain.name, move.to);
+  }
+  return fmt::format("domain {} {} from region {} to region {}", domain.name,
+                     move.cause == core::move_cause::kPromotion ? "failed over" : "moved",
+                     move.from, move.to);
+}
+
+}  // namespace
+
+void ExplainLostLease(const core::Machine& machine, const Tier& tier, const std::string& domain,
+                      core::Outcome& outcome) {
+  constexpr Duration kLongestGrace = Seconds(60);
+  core::Cause* cause = CauseOfHolderRequest(outcome);
+  if (cause == nullptr || *cause != core::Cause::kNeverHeld) {
+    return;
+  }
+  const core::Domain* known = core::FindNamed(machine.domains().world().domains, domain);
+  if (known == nullptr || known->epoch == 1) {
+    return;
+  }
+  Duration longest{};
+  for (const core::DomainNamespace& entry : known->namespaces) {
+    longest = std::max({longest, entry.policy.ttl_max, entry.promise});
+  }
+  if (machine.now() - machine.domains().Find(domain)->since > longest + kLongestGrace) {
+    return;
+  }
+  *cause = core::Cause::kBroken;
+  if (auto* renewal = std::get_if<core::NotRenewed>(&outcome)) {
+    renewal->reason = DescribeLastMove(tier, *known) + ", which ended all of its earlier leases";
+  }
+}
+
+}  // namespace holdfast::region

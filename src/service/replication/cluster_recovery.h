@@ -1,0 +1,63 @@
+// What `holdfast recover --etcd` does: begins a new log in etcd when the old one cannot go on,
+// because every node has lost its disk, or etcd was restored or replaced. It leads for exactly one
+// batch, which says that state was lost: tokens go on above the floor, and nothing is granted until
+// old promises are over. Semantics: docs/REPLICATION.md.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "common/base/id.h"
+#include "common/base/time.h"
+#include "common/storage/file_system.h"
+#include "holdfast/result.h"
+#include "service/engine/clock.h"
+#include "service/replication/etcd_wire.h"
+#include "service/replication/log_replay.h"
+#include "service/replication/saved_state.h"
+
+namespace holdfast::engine {
+
+struct ClusterRecoveryOptions {
+  std::string prefix = "/holdfast";
+  // A node's data directory, whose newest snapshot is the state to begin with; empty: the log in
+  // etcd, if it is there from its beginning, else nothing.
+  std::string directory;
+  // At least the highest token that anybody may have seen; 0: the floor that is kept in etcd, which
+  // is taken only if that etcd was surely not restored.
+  std::uint64_t token_floor = 0;
+  // To begin the log with, instead of what etcd and the directory have; then the directory must be
+  // new. Null: none. Is moved from.
+  SavedState* source = nullptr;
+  // The last thing before the log begins, with a name for where; an error ends it there.
+  std::function<Status(const std::string& target)> before_begin;
+  // As etcd says now (EndpointHealth); nothing: it did not say.
+  std::optional<std::int64_t> spare_entries;
+  // The directory is taken although entries between its snapshot and the log are gone from etcd:
+  // what they did is lost. Another node's directory may have it.
+  bool accept_damage = false;
+  // How long nothing is granted: at least the longest ttl and lock-delay of the lost state; zero:
+  // that of the state that is left.
+  Duration block{};
+};
+
+struct ClusterRecoveryReport {
+  Id128 log_id{};
+  std::uint64_t epoch = 0;
+  std::uint64_t state_index = 0;      // what is kept: the state after this entry; 0: nothing
+  std::uint64_t entries_dropped = 0;  // that do not continue it
+  std::uint64_t token_floor = 0;
+  Duration block{};  // the longest of any namespace
+};
+
+using Pause = std::function<void(Duration)>;
+
+// No node may run: kBusy if one is seen to, in about three seconds. kInvalidArgument names an
+// option that is needed because etcd cannot know it. May be run again if it did not finish.
+Result<ClusterRecoveryReport> RecoverCluster(storage::FileSystem& files, Clock& clock,
+                                             const EtcdCall& call, const Pause& pause,
+                                             const ClusterRecoveryOptions& options);
+
+}  // namespace holdfast::engine

@@ -1,0 +1,37 @@
+#include "service/replication/etcd/channel.h"
+
+#include <grpcpp/create_channel.h>
+
+namespace holdfast::etcd {
+namespace {
+
+// etcd ends connections that ping more often than every 5 s.
+constexpr int kKeepaliveMs = 10'000;
+constexpr int kKeepaliveTimeoutMs = 3'000;
+constexpr int kConnectTimeoutMs = 1'000;
+constexpr int kWideConnectTimeoutMs = 3'000;
+constexpr int kReconnectMaxMs = 2'000;
+
+}  // namespace
+
+std::shared_ptr<grpc::Channel> CreateEtcdChannel(
+    const std::string& endpoint, const std::shared_ptr<grpc::ChannelCredentials>& how,
+    bool wide_area) {
+  grpc::ChannelArguments arguments;
+  arguments.SetMaxReceiveMessageSize(-1);  // a list or a watch may bring many entries at once
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveTimeoutMs);
+  arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);  // no limit
+  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
+  // gRPC takes this for the time that a connection may need, too.
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS,
+                   wide_area ? kWideConnectTimeoutMs : kConnectTimeoutMs);
+  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kReconnectMaxMs);
+  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);  // only the journal knows what may be sent again
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  // A proxy for the web, named in the environment, is none for etcd.
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  return grpc::CreateCustomChannel(endpoint, how, arguments);
+}
+
+}  // namespace holdfast::etcd

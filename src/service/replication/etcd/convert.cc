@@ -1,0 +1,151 @@
+#include "service/replication/etcd/convert.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <grpcpp/support/status.h>
+
+#include "etcdserverpb/rpc.pb.h"
+
+namespace holdfast::etcd {
+namespace {
+
+void Fill(const wire::Operation& operation, etcdserverpb::RequestOp& out) {
+  if (const auto* put = std::get_if<wire::Put>(&operation); put != nullptr) {
+    out.mutable_request_put()->set_key(put->key);
+    out.mutable_request_put()->set_value(put->value);
+  } else if (const auto* get = std::get_if<wire::Get>(&operation); get != nullptr) {
+    etcdserverpb::RangeRequest& range = *out.mutable_request_range();
+    range.set_key(get->key);
+    range.set_range_end(get->end);
+    range.set_limit(get->limit);
+    range.set_keys_only(get->keys_only);
+  } else {
+    const auto& removed = std::get<wire::Delete>(operation);
+    out.mutable_request_delete_range()->set_key(removed.key);
+    out.mutable_request_delete_range()->set_range_end(removed.end);
+  }
+}
+
+wire::KeyValue PairOf(etcdserverpb::KeyValue& pair) {
+  return {std::move(*pair.mutable_key()), std::move(*pair.mutable_value()), pair.create_revision(),
+          pair.mod_revision()};
+}
+
+ErrorCode CodeOf(grpc::StatusCode code) {
+  if (code == grpc::StatusCode::UNAUTHENTICATED) {
+    return ErrorCode::kUnauthenticated;
+  }
+  if (code == grpc::StatusCode::PERMISSION_DENIED) {
+    return ErrorCode::kPermissionDenied;
+  }
+  return code == grpc::StatusCode::DEADLINE_EXCEEDED ? ErrorCode::kDeadlineExceeded
+                                                     : ErrorCode::kUnavailable;
+}
+
+bool RefusedBeforeProposal(const grpc::Status& status) {
+  constexpr std::array kRefusals{
+      grpc::StatusCode::INVALID_ARGUMENT, grpc::StatusCode::PERMISSION_DENIED,
+      grpc::StatusCode::UNAUTHENTICATED,  grpc::StatusCode::FAILED_PRECONDITION,
+      grpc::StatusCode::OUT_OF_RANGE,     grpc::StatusCode::UNIMPLEMENTED,
+  };
+  if (status.error_code() == grpc::StatusCode::RESOURCE_EXHAUSTED) {
+    return status.error_message().find("database space exceeded") == std::string::npos;
+  }
+  return std::find(kRefusals.begin(), kRefusals.end(), status.error_code()) != kRefusals.end();
+}
+
+}  // namespace
+
+etcdserverpb::TxnRequest RequestOf(const wire::Txn& txn) {
+  etcdserverpb::TxnRequest request;
+  for (const wire::Guard& guard : txn.guards) {
+    etcdserverpb::Compare& compare = *request.add_compare();
+    compare.set_result(etcdserverpb::Compare::EQUAL);
+    compare.set_key(guard.key);
+    if (guard.of == wire::Guard::Of::kCreated) {
+      compare.set_target(etcdserverpb::Compare::CREATE);
+      compare.set_create_revision(guard.revision);
+    } else {
+      compare.set_target(etcdserverpb::Compare::MOD);
+      compare.set_mod_revision(guard.revision);
+    }
+  }
+  for (const wire::Operation& operation : txn.then) {
+    Fill(operation, *request.add_success());
+  }
+  for (const wire::Operation& operation : txn.otherwise) {
+    Fill(operation, *request.add_failure());
+  }
+  return request;
+}
+
+wire::TxnResult ResultOf(etcdserverpb::TxnResponse&& response) {
+  wire::TxnResult result;
+  result.cluster_id = response.header().cluster_id();
+  result.revision = response.header().revision();
+  result.succeeded = response.succeeded();
+  for (etcdserverpb::ResponseOp& operation : *response.mutable_responses()) {
+    std::vector<wire::KeyValue>& pairs = result.gets.emplace_back();
+    if (operation.has_response_range()) {
+      for (etcdserverpb::KeyValue& pair : *operation.mutable_response_range()->mutable_kvs()) {
+        pairs.push_back(PairOf(pair));
+      }
+    }
+  }
+  return result;
+}
+
+wire::WatchChanges ChangesOf(etcdserverpb::WatchResponse&& response) {
+  wire::WatchChanges changes;
+  changes.cluster_id = response.header().cluster_id();
+  changes.revision = response.header().revision();
+  for (etcdserverpb::Event& event : *response.mutable_events()) {
+    changes.changes.push_back(
+        {event.type() == etcdserverpb::Event::DELETE, PairOf(*event.mutable_kv())});
+  }
+  return changes;
+}
+
+std::string InWords(const grpc::Status& status, bool tls, bool certificate) {
+  std::string text = status.error_message();
+  const auto says = [&](const char* part) { return text.find(part) != std::string::npos; };
+  if (says("permission denied")) {
+    text += " (give the user read and write on the prefix)";
+  } else if (says("user name is empty")) {
+    text += " (etcd wants a login: set etcd.user and etcd.password_file)";
+  } else if (says("certificate verify failed") || says("CERTIFICATE_VERIFY_FAILED")) {
+    text += " (etcd's certificate is not signed by etcd.ca, or is over)";
+  } else if (says("Peer name") || says("Hostname Verification")) {
+    text += " (etcd's certificate does not name the host of etcd.endpoints)";
+  } else if (says("WRONG_VERSION_NUMBER") || says("wrong version number")) {
+    text += " (etcd speaks plain text there: leave etcd.ca out)";
+  } else if (status.error_code() == grpc::StatusCode::UNAVAILABLE &&
+             (says("ocket closed") || says("onnection reset") || says("andshake") ||
+              says("ndpoint read failed"))) {
+    text += !tls          ? " (etcd may want TLS: set etcd.ca)"
+            : certificate ? " (etcd may not take the certificate etcd.cert)"
+                          : " (etcd may want a client's certificate: set etcd.cert and etcd.key)";
+  }
+  return text;
+}
+
+wire::Failure FailureOf(const grpc::Status& status, bool tls, bool certificate) {
+  if (status.error_code() == grpc::StatusCode::DATA_LOSS) {
+    return {wire::Certainty::kFatal,
+            Error{ErrorCode::kCorrupt, "etcd reports damage: " + status.error_message(), {}, {}}};
+  }
+  if (status.error_message().find("request is too large") != std::string::npos) {
+    return {wire::Certainty::kTooLarge,
+            Error{ErrorCode::kUnavailable,
+                  "etcd: " + status.error_message() +
+                      " (its --max-request-bytes is below the default of 1.5 MiB)",
+                  {},
+                  {}}};
+  }
+  return {RefusedBeforeProposal(status) ? wire::Certainty::kNothingDone : wire::Certainty::kUnknown,
+          Error{CodeOf(status.error_code()), "etcd: " + InWords(status, tls, certificate), {}, {}}};
+}
+
+}  // namespace holdfast::etcd

@@ -1,0 +1,104 @@
+#include "service/replication/etcd/versions.h"
+
+#include <array>
+#include <cstdint>
+#include <cstdio>
+#include <optional>
+
+#include <fmt/core.h>
+
+namespace holdfast::etcd {
+namespace {
+
+constexpr const char* kUse = "use 3.5.32, 3.6.12 or later";
+
+enum class When : std::uint8_t { kAlways, kWithAuthentication, kSingleMember };
+
+// Of 3.MINOR.FIRST up to the patch before FIXED. Numbers are those of etcd's issues; facts from its
+// change logs.
+struct Fault {
+  int minor;
+  int first;
+  int fixed;
+  bool refused;
+  When when;
+  const char* what;
+};
+
+constexpr std::array kFaults = {
+    Fault{5, 0, 3, true, When::kAlways, "a member that is killed loses committed entries (13766)"},
+    Fault{5, 0, 6, true, When::kAlways,
+          "members give different revisions after a crash while one defragments (14685)"},
+    Fault{4, 20, 22, true, When::kWithAuthentication,
+          "members can differ where authentication is on, since one that starts does not load it"},
+    Fault{4, 0, 21, false, When::kSingleMember,
+          "a single member that crashes can lose what it has acknowledged (14370)"},
+    Fault{4, 0, 32, false, When::kAlways,
+          "revisions can fall after a compaction and a restart (17780)"},
+    Fault{5, 0, 14, false, When::kAlways,
+          "revisions can fall after a compaction and a restart (17780)"},
+    Fault{4, 0, 38, false, When::kAlways,
+          "a member that defragments while it is sent a snapshot can be damaged"},
+    Fault{5, 0, 23, false, When::kAlways,
+          "a member that defragments while it is sent a snapshot can be damaged"},
+    Fault{6, 0, 5, false, When::kAlways,
+          "a member that defragments while it is sent a snapshot can be damaged"},
+    Fault{4, 0, 42, false, When::kAlways, "reads can be old after a pause (20418)"},
+    Fault{5, 0, 28, false, When::kAlways, "reads can be old after a pause (20418)"},
+    Fault{6, 0, 9, false, When::kAlways, "reads can be old after a pause (20418)"},
+    Fault{4, 42, 46, false, When::kWithAuthentication,
+          "only a user with the root role may ask how a member is"},
+    Fault{5, 28, 32, false, When::kWithAuthentication,
+          "only a user with the root role may ask how a member is"},
+    Fault{6, 0, 12, false, When::kWithAuthentication,
+          "only a user with the root role may ask how a member is"},
+};
+
+struct Version {
+  int major = 0;
+  int minor = 0;
+  int patch = 0;
+};
+
+std::optional<Version> Parse(const std::string& text) {
+  Version version;
+  return std::sscanf(text.c_str(), "%d.%d.%d", &version.major, &version.minor, &version.patch) >= 2
+             ? std::optional(version)
+             : std::nullopt;
+}
+
+// In words, joined; empty: none.
+std::string FaultsOf(const std::string& text, const Usage& usage, bool refused) {
+  const std::optional<Version> version = Parse(text);
+  std::string faults;
+  for (const Fault& fault : kFaults) {
+    const bool applies = fault.when == When::kAlways ||
+                         (fault.when == When::kWithAuthentication && usage.authentication) ||
+                         (fault.when == When::kSingleMember && usage.single_member);
+    if (version.has_value() && version->major == 3 && version->minor == fault.minor &&
+        version->patch >= fault.first && version->patch < fault.fixed && applies &&
+        fault.refused == refused) {
+      faults += (faults.empty() ? "" : "; ") + std::string(fault.what);
+    }
+  }
+  return faults;
+}
+
+}  // namespace
+
+std::string WhyRefused(const std::string& version, const Usage& usage) {
+  const std::optional<Version> parsed = Parse(version);
+  if (parsed.has_value() && (parsed->major < 3 || (parsed->major == 3 && parsed->minor < 4))) {
+    return fmt::format("etcd {} is too old; {}", version, kUse);
+  }
+  const std::string faults = FaultsOf(version, usage, true);
+  return faults.empty() ? "" : fmt::format("etcd {} is not safe: {}; {}", version, faults, kUse);
+}
+
+std::string AdviceOn(const std::string& version, const Usage& usage) {
+  const std::string faults = FaultsOf(version, usage, false);
+  return faults.empty() ? ""
+                        : fmt::format("etcd {} has known faults: {}; {}", version, faults, kUse);
+}
+
+}  // namespace holdfast::etcd

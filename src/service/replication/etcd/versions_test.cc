@@ -1,0 +1,40 @@
+#include "service/replication/etcd/versions.h"
+
+#include <gtest/gtest.h>
+
+namespace holdfast::etcd {
+namespace {
+
+constexpr Usage kPlain{};
+constexpr Usage kWithLogin{.authentication = true};
+constexpr Usage kAlone{.single_member = true};
+
+TEST(EtcdVersions, WhatTheLogCannotSurviveIsRefused) {
+  for (const char* version : {"3.5.0", "3.5.2", "3.5.3", "3.5.5", "3.3.27", "2.3.8"}) {
+    EXPECT_NE(WhyRefused(version, kPlain), "") << version;
+  }
+  for (const char* version : {"3.4.20", "3.4.21"}) {
+    EXPECT_NE(WhyRefused(version, kWithLogin), "") << version;
+    EXPECT_EQ(WhyRefused(version, kPlain), "") << version;
+  }
+  EXPECT_EQ(WhyRefused("3.4.22", kWithLogin), "");
+  EXPECT_EQ(WhyRefused("3.5.6", kWithLogin), "");
+}
+
+TEST(EtcdVersions, OtherFaultsAreNamed) {
+  const std::string debian = AdviceOn("3.4.23", kPlain);
+  EXPECT_EQ(WhyRefused("3.4.23", kPlain), "");
+  EXPECT_NE(debian.find("17780"), std::string::npos) << debian;
+  EXPECT_NE(debian.find("3.5.32"), std::string::npos) << debian;
+  EXPECT_EQ(debian.find("14370"), std::string::npos) << debian;
+  EXPECT_NE(AdviceOn("3.4.19", kAlone).find("14370"), std::string::npos);
+  EXPECT_NE(AdviceOn("3.5.30", kWithLogin).find("root role"), std::string::npos);
+  EXPECT_EQ(AdviceOn("3.5.30", kPlain), "");
+  for (const char* good : {"3.4.46", "3.5.32", "3.6.12", "3.7.0", "4.0.0", "of my own"}) {
+    EXPECT_EQ(WhyRefused(good, kWithLogin), "") << good;
+    EXPECT_EQ(AdviceOn(good, kWithLogin), "") << good;
+  }
+}
+
+}  // namespace
+}  // namespace holdfast::etcd

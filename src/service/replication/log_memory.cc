@@ -1,0 +1,107 @@
+#include "service/replication/log_memory.h"
+
+#include <optional>
+#include <utility>
+
+#include "common/base/bytes.h"
+#include "common/base/log.h"
+#include "service/journal/layout.h"
+#include "service/replication/etcd_layout.h"
+
+namespace holdfast::engine {
+namespace {
+
+constexpr std::string_view kFileName = "log-seen";
+// Each copy has a page of its own.
+constexpr std::uint64_t kCopyBytes = 4096;
+constexpr std::uint64_t kCopies = 3;
+
+struct Copy {
+  std::uint64_t number = 0;  // of the write: the newer one counts
+  LogMemory memory;
+};
+
+template <typename A>
+void Archive(A& a, Copy& c) {
+  a(c.number, c.memory);
+}
+
+std::string EncodeCopy(const Copy& copy) {
+  ByteWriter out;
+  out.PutString(journal::etcd::EncodeRecord(copy));
+  return out.Take();
+}
+
+std::optional<Copy> Decode(std::string_view bytes) {
+  ByteReader in(bytes);
+  const journal::etcd::KeyValue sealed{std::string(kFileName), std::string(in.String()), 0, 0};
+  const Result<Copy> copy = journal::etcd::DecodeRecord<Copy>(sealed);
+  return in.ok() && copy.ok() ? std::optional(*copy) : std::nullopt;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<LogMemoryFile>> LogMemoryFile::Open(storage::FileSystem& files,
+                                                           const std::string& directory) {
+  auto opened = std::make_unique<LogMemoryFile>();
+  const std::string path = journal::PathIn(directory, kFileName);
+  const bool there = files.Exists(path);
+  Result<std::unique_ptr<storage::File>> file =
+      there ? files.Open(path, false) : files.Create(path);
+  if (!file.ok()) {
+    return file.error();
+  }
+  opened->written_ = std::move(*file);
+  if (Result<std::unique_ptr<storage::File>> other = files.Open(path, false); other.ok()) {
+    opened->synced_ = std::move(*other);
+  } else {
+    return other.error();
+  }
+  if (!there) {
+    const Status synced = files.SyncDirectory(directory);
+    return synced.ok() ? Result<std::unique_ptr<LogMemoryFile>>(std::move(opened)) : synced.error();
+  }
+  bool any = false;
+  for (std::uint64_t at = 0; at < kCopies; ++at) {
+    const Result<std::string> bytes = opened->written_->ReadAt(at * kCopyBytes, kCopyBytes);
+    if (!bytes.ok()) {
+      return bytes.error();
+    }
+    const std::optional<Copy> copy = Decode(*bytes);
+    if (copy.has_value() && copy->number > opened->writes_) {
+      opened->loaded_ = copy->memory;
+      opened->writes_ = copy->number;
+      opened->copy_ = (at + 1) % kCopies;
+    }
+    any = any || copy.has_value();
+  }
+  // The next write goes over the oldest copy: the others must be on the disk by then.
+  if (const Status synced = opened->synced_->Sync(); !synced.ok()) {
+    return synced.error();
+  }
+  if (const Result<std::uint64_t> size = opened->written_->Size(); !any && size.ok() && *size > 0) {
+    log::Warning("what this node has seen of the log is damaged, and forgotten file={}", path);
+  }
+  return opened;
+}
+
+Status LogMemoryFile::Write(const LogMemory& memory) {
+  ++writes_;
+  return written_->WriteAt(copy_ * kCopyBytes, EncodeCopy({writes_, memory}));
+}
+
+bool LogMemoryFile::BeginSync() {
+  if (syncing_.exchange(true)) {
+    return false;
+  }
+  copy_ = (copy_ + 1) % kCopies;
+  return true;
+}
+
+Status LogMemoryFile::Sync() {
+  const Status synced = synced_->Sync();
+  syncing_ = false;
+  return synced;
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,557 @@
+#include "service/replication/member.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include "common/base/check.h"
+#include "common/base/id.h"
+#include "common/base/log.h"
+#include "service/core/domains/domains.h"
+
+namespace holdfast::engine {
+namespace {
+
+constexpr Duration kBackoffMin = Millis(20);
+constexpr Duration kBackoffMax = Millis(500);
+// Of an append: when etcd commits again, the standbys must hear the leader before they suspect it.
+constexpr Duration kAppendBackoffMax = Millis(100);
+constexpr Duration kStandbyLooks = Millis(25);
+// A standby that was not run for this long knows nothing about the leader's silence.
+constexpr Duration kOwnPause = Millis(250);
+constexpr std::size_t kPendingMax = 65'536;
+constexpr std::size_t kFailuresLogged = 32;
+constexpr Duration kFailureLoggedFor = Seconds(600);
+
+}  // namespace
+
+Member::Member(MemberHost& host, Clock& clock, const MemberOptions& options,
+               NodeDirectory::State start, const Id128& log_id, const LogMemory& memory)
+    : host_(host),
+      clock_(clock),
+      options_(options),
+      layout_(options.prefix),
+      log_id_(log_id),
+      now_(clock.Boot()),
+      advanced_at_(now_),
+      machine_(std::move(start.machine)),
+      follower_(layout_, {{start.header.index, start.header.epoch, start.header.entry_hash},
+                          start.header.time}),
+      snapshots_{.index = start.header.index, .hash = start.header.entry_hash},
+      memory_(memory),
+      entry_bytes_max_(options.engine.entry_bytes_max),
+      detector_(options.detector) {
+  store_.quota_bytes = options.store_quota_bytes;
+  replayer_.emplace(*machine_);
+}
+
+Route Member::RouteOf() const {
+  switch (role_) {
+    case Role::kLeading:
+      return refusing_ || leading_->stepping_down ? Route::kNowhere : Route::kHere;
+    case Role::kTakingOver:
+      return refusing_ ? Route::kNowhere : Route::kHere;
+    case Role::kStandby:
+      return known_.epoch.vacant || known_.epoch.node == options_.name ? Route::kNowhere
+                                                                       : Route::kLeader;
+    case Role::kJoining:
+    case Role::kFailed:
+      break;
+  }
+  return Route::kNowhere;
+}
+
+bool Member::LeaderKnows(std::uint32_t level) const {
+  const auto leader = level > 1 ? peers_.find(known_.epoch.node) : peers_.end();
+  return leader == peers_.end() || leader->second.record.feature_level_max >= level ||
+         machine().feature_level() >= level;
+}
+
+std::string Member::WhyNowhere() const {
+  if (role_ == Role::kFailed) {
+    return "this node cannot go on: " + error_.message + "; nothing was done";
+  }
+  if (refusing_) {
+    return "etcd does not commit (" + last_failure_ + "); nothing was done";
+  }
+  if (LacksRegionSettings()) {
+    return "no node leads, and " + ExplainRegionSettings() + "; nothing was done";
+  }
+  return "no node leads; nothing was done";
+}
+
+// Such a leader would not renew in the global tier, so the region would lose its domains.
+bool Member::LacksRegionSettings() const {
+  return !options_.engine.regional && machine().domains().IsRegion();
+}
+
+std::string Member::ExplainRegionSettings() const {
+  return fmt::format(
+      "this node does not lead because its log is that of region {} and it has no [global] "
+      "settings: restart it with global.region and global.etcd",
+      machine().domains().region());
+}
+
+std::string Member::WhyNotServing() const {
+  const std::string etcd = last_failure_.empty() ? "" : " (" + last_failure_ + ")";
+  switch (role_) {
+    case Role::kFailed:
+      return error_.message;
+    case Role::kJoining:
+      return joining_.fetches_snapshot
+                 ? "it gets a snapshot from another node, since the log is trimmed"
+             : IsZero(log_id_) ? "it has not read the log in etcd yet" + etcd
+                               : "it reads the log" + etcd;
+    case Role::kStandby:
+      if (LacksRegionSettings()) {
+        return ExplainRegionSettings();
+      }
+      if (RouteOf() == Route::kNowhere) {
+        return "no node leads" + etcd;
+      }
+      return now_ - silence_.heard_at >= options_.refuse_after
+                 ? "nothing comes from the leader" + etcd
+                 : "";
+    case Role::kTakingOver:
+    case Role::kLeading:
+      break;
+  }
+  return refusing_                             ? "etcd does not commit" + etcd
+         : leading_ && leading_->stepping_down ? "it hands over"
+                                               : "";
+}
+
+void Member::Accept(EngineInput&& input) {
+  if (role_ == Role::kLeading) {
+    if (std::optional<Error> why = WhyNot(input); why.has_value()) {
+      output_.replies.emplace_back(input.front, Reply{input.proposal.tag, std::move(*why), 0});
+      return;
+    }
+    if (!leading_->engine.AnswerGlance(input, clock_, output_)) {
+      leading_->engine.Accept(std::move(input), output_);
+    }
+    return;
+  }
+  HF_CHECK(role_ == Role::kTakingOver, "only a leader takes requests");
+  if (pending_.size() < kPendingMax || input.kind != EngineInput::Kind::kPropose) {
+    pending_.push_back(std::move(input));
+    return;
+  }
+  output_.replies.emplace_back(
+      input.front,
+      Reply{input.proposal.tag,
+            Error{ErrorCode::kOverloaded, "this node is about to lead; its queue is full", {}, {}},
+            0});
+}
+
+// What the log could take and the cluster should not.
+std::optional<Error> Member::WhyNot(const EngineInput& input) const {
+  const auto* command = std::get_if<core::Command>(&input.proposal.request);
+  if (command == nullptr || input.kind != EngineInput::Kind::kPropose) {
+    return std::nullopt;
+  }
+  if (store_.full && core::TakesSpace(*command)) {
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("etcd is nearly full: nothing new is granted beyond nine tenths of "
+                             "its quota of {} bytes",
+                             store_.quota_bytes),
+                 "etcd.quota_bytes",
+                 {}};
+  }
+  if (const std::string older = NodeBelow(input); !older.empty()) {
+    return Error{
+        ErrorCode::kUnsupported, "node " + older + " does not know that feature level", {}, {}};
+  }
+  return std::nullopt;
+}
+
+// The first live node that does not know the feature level that the command asks for.
+std::string Member::NodeBelow(const EngineInput& input) const {
+  const auto* command = std::get_if<core::Command>(&input.proposal.request);
+  const auto* set =
+      command != nullptr ? std::get_if<core::SetFeatureLevel>(&command->body) : nullptr;
+  if (set != nullptr) {
+    for (const auto& [name, peer] : peers_) {
+      if (peer.alive && peer.record.feature_level_max < set->level) {
+        return name;
+      }
+    }
+  }
+  return {};
+}
+
+void Member::OnAnswer(CallId id, const etcd::Answer& answer) {
+  now_ = clock_.Boot();
+  if (const auto* result = std::get_if<etcd::TxnResult>(&answer);
+      id == stop_.call && result != nullptr && !stop_.why.empty()) {
+    OnStopLog(*result);
+    return;
+  }
+  if (role_ == Role::kFailed || !CheckCluster(answer)) {
+    return;
+  }
+  if (id == main_.call) {
+    main_.call = 0;
+    OnStep(answer);
+  } else if (id == side_.call) {
+    side_.call = 0;
+    OnChore(answer);
+  }
+}
+
+bool Member::CheckCluster(const etcd::Answer& answer) {
+  const auto* result = std::get_if<etcd::TxnResult>(&answer);
+  if (result == nullptr || etcd_cluster_id_ == 0 || result->cluster_id == etcd_cluster_id_) {
+    return true;
+  }
+  FailCorrupt(
+      fmt::format("etcd has cluster id {:x}, this log began on {:x}: it was restored or replaced; "
+                  "run `holdfast recover` when its log is the right one",
+                  result->cluster_id, etcd_cluster_id_));
+  return false;
+}
+
+void Member::OnNews(EtcdWatchId id, const etcd::WatchNews& news) {
+  if (id != watch_ || role_ != Role::kStandby) {
+    return;
+  }
+  now_ = clock_.Boot();
+  if (const auto* changes = std::get_if<etcd::WatchChanges>(&news); changes != nullptr) {
+    if (CheckCluster(etcd::TxnResult{changes->cluster_id, changes->revision, true, {}})) {
+      OnChanges(*changes);
+    }
+    return;
+  }
+  log::Info("the watch has ended, the log is listed again error=\"{}\"",
+            std::get<etcd::WatchEnd>(news).error.message);
+  ListAgain();
+}
+
+void Member::Advance() {
+  now_ = clock_.Boot();
+  if (now_ > next_wake_ + kOwnPause && now_ > advanced_at_ + kOwnPause) {
+    detector_.Restart(now_);
+  }
+  advanced_at_ = now_;
+  next_wake_ = now_ + Seconds(1);
+  if (role_ == Role::kFailed) {
+    if (!stop_.why.empty() && now_ >= stop_.again_at) {
+      SendStopLog();
+    }
+    return;
+  }
+  if (main_.step != Step::kNone && main_.call == 0 && now_ >= main_.retry_at) {
+    SendStep();
+  }
+  switch (role_) {
+    case Role::kJoining:
+      if (main_.step != Step::kNone || joining_.fetches_snapshot) {
+        break;  // an answer or a snapshot goes on with it
+      }
+      if (now_ >= joining_.not_before) {
+        Begin(Step::kReadRecords);
+      } else {
+        WakeAt(joining_.not_before);
+      }
+      break;
+    case Role::kStandby:
+      WakeAt(now_ + kStandbyLooks);
+      if (main_.step == Step::kNone && !leaving_) {
+        ConsiderTakeover();
+      }
+      break;
+    case Role::kLeading:
+      RefuseIfSilent();
+      DriveLeader();
+      break;
+    case Role::kTakingOver:
+      RefuseIfSilent();
+      break;
+    case Role::kFailed:
+      break;
+  }
+  if (main_.step != Step::kNone && main_.call == 0) {
+    WakeAt(main_.retry_at);
+  }
+  Upkeep();
+  RememberLog();
+}
+
+void Member::ConsiderTakeover() {
+  if (LacksRegionSettings()) {
+    if (!std::exchange(region_settings_logged_, true)) {
+      log::Error("{}", ExplainRegionSettings());
+    }
+    return;
+  }
+  const bool silent = known_.epoch.vacant || detector_.Suspects(now_);
+  const bool too_early = now_ < takeover_pace_.not_before || !comparison_.done;
+  counters_.takeovers_held_back += silent && too_early && !takeover_pace_.held_back ? 1 : 0;
+  takeover_pace_.held_back = silent && too_early;
+  if (!silent || too_early) {
+    return;
+  }
+  if (known_.epoch.vacant) {
+    TakeOver();
+  } else {
+    Begin(Step::kProbe);
+  }
+}
+
+// The main lane: one call at a time, sent again until it is answered. What is sent is made from
+// what this node knows, so sending again is always right; appends and takeovers keep their bytes.
+void Member::Begin(Step step) {
+  main_ = {.step = step, .began_at = now_};
+  SendStep();
+}
+
+void Member::SendStep() {
+  main_.call = next_call_++;
+  list_limit_.sent = list_limit_.next;
+  // Every fourth try gets twice the time of the one four before it, for an etcd that is slow; the
+  // others are quick, for a message that was lost, and because a member that has no leader sits on
+  // what it is sent until the time is over. Each probe is a step of its own.
+  const int tries = main_.step == Step::kProbe ? silence_.failed_probes : main_.tries++;
+  const int doublings = main_.step == Step::kProbe ? (tries + 1) / 2
+                        : tries % 2 == 0           ? 0
+                                                   : (tries + 3) / 4;
+  // An etcd that has been slow of late gets more time at once.
+  const Duration first =
+      std::clamp(main_.step == Step::kAppend ? 4 * rhythm_.commit_time : Duration::zero(),
+                 options_.append_timeout, options_.call_timeout);
+  host_.Send(main_.call, TxnOf(main_.step),
+             std::min(first * (1 << std::min(doublings, 10)), options_.append_timeout_max));
+}
+
+// The limit counts entries, what matters are bytes: of small ones more are asked for, so that a
+// node far behind does not wait for a round trip with each 64 of them.
+void Member::PlanNextList(const std::vector<etcd::KeyValue>& slots) {
+  constexpr std::int64_t kSmallMax = 4 * ListLimit::kUsual;
+  constexpr std::size_t kBytes = std::size_t{1} << 20U;
+  std::size_t bytes = 0;
+  for (const etcd::KeyValue& slot : slots) {
+    bytes += slot.value.size();
+  }
+  const bool more = std::ssize(slots) == list_limit_.sent;
+  list_limit_.next = more && bytes < kBytes ? std::min(2 * list_limit_.sent, kSmallMax)
+                     : more                 ? std::min(list_limit_.sent, ListLimit::kUsual)
+                                            : ListLimit::kUsual;
+}
+
+void Member::Again() {
+  main_.backoff = std::clamp(main_.backoff * 2, kBackoffMin,
+                             main_.step == Step::kAppend ? kAppendBackoffMax : kBackoffMax);
+  main_.retry_at = now_ + main_.backoff;
+}
+
+void Member::OnStep(const etcd::Answer& answer) {
+  ExcuseLeader(std::holds_alternative<etcd::TxnResult>(answer));
+  if (const auto* result = std::get_if<etcd::TxnResult>(&answer); result != nullptr) {
+    last_failure_.clear();
+    if (std::exchange(refusing_, false)) {
+      log::Info("etcd commits again after_ms={}", ToMillis(now_ - main_.began_at));
+    }
+    if (!CheckRevision(result->revision, seen_revision_, TxnWrites(main_.step))) {
+      return;
+    }
+    if (result->revision < seen_revision_) {
+      Again();
+      return;
+    }
+    seen_revision_ = result->revision;
+  } else {
+    const auto& failure = std::get<etcd::Failure>(answer);
+    NoteFailure(failure.error);
+    if (failure.certainty == etcd::Certainty::kFatal) {
+      Fail(failure.error);
+      return;
+    }
+    if (main_.step == Step::kList || main_.step == Step::kTail) {
+      // Perhaps it was too much for the time.
+      list_limit_.next = std::max<std::int64_t>(list_limit_.next / 2, 1);
+    }
+  }
+  switch (main_.step) {
+    case Step::kProbe:
+      OnProbe(answer);
+      return;
+    case Step::kTakeover:
+      OnTakeover(answer);
+      return;
+    case Step::kAppend:
+      OnAppend(answer);
+      return;
+    case Step::kNone:
+    case Step::kReadRecords:
+    case Step::kBootstrap:
+    case Step::kList:
+    case Step::kTail:
+    case Step::kReserve:
+    case Step::kHandOver:
+      break;
+  }
+  if (std::holds_alternative<etcd::Failure>(answer)) {
+    Again();
+    return;
+  }
+  OnResult(std::exchange(main_, {}).step, std::get<etcd::TxnResult>(answer));
+}
+
+// The first of each kind is logged, again after a while: a login that is refused looks like a slow
+// etcd otherwise. That time was over says less than what was said before.
+void Member::NoteFailure(const Error& error) {
+  if (error.code != ErrorCode::kDeadlineExceeded || last_failure_.empty()) {
+    last_failure_ = error.message;
+  }
+  std::erase_if(failures_logged_,
+                [&](const auto& logged) { return now_ - logged.second >= kFailureLoggedFor; });
+  if (failures_logged_.size() < kFailuresLogged &&
+      failures_logged_.emplace(error.message, now_).second) {
+    log::Warning("etcd has not done what it was asked error=\"{}\"", error.message);
+  }
+}
+
+// A read may be old: etcd below 3.4.42 can answer from an old state after a pause (its issue
+// 20418). A transaction that could write goes through etcd's log: nothing that it saw can be
+// undone, unless somebody has put older files in etcd's place.
+bool Member::CheckRevision(etcd::Revision got, etcd::Revision seen, bool writes) {
+  if (got >= seen || !writes) {
+    return true;
+  }
+  StopLog(fmt::format("etcd went back from revision {} to {}: older files are in its place", seen,
+                      got));
+  return false;
+}
+
+bool Member::TxnWrites(Step step) {
+  switch (step) {
+    case Step::kReadRecords:
+    case Step::kBootstrap:
+    case Step::kProbe:
+    case Step::kTakeover:
+    case Step::kReserve:
+    case Step::kAppend:
+    case Step::kHandOver:
+      return true;
+    case Step::kNone:
+    case Step::kList:
+    case Step::kTail:
+      break;
+  }
+  return false;
+}
+
+void Member::OnResult(Step step, const etcd::TxnResult& result) {
+  switch (step) {
+    case Step::kReadRecords:
+      OnRecords(result);
+      return;
+    case Step::kBootstrap:
+      return;  // somebody has done it: the records are read again
+    case Step::kList:
+      OnList(result);
+      return;
+    case Step::kTail:
+      OnTail(result);
+      return;
+    case Step::kReserve:
+      OnReserve(result);
+      return;
+    case Step::kHandOver:
+      Resign("this node hands over");
+      return;
+    case Step::kNone:
+    case Step::kProbe:
+    case Step::kTakeover:
+    case Step::kAppend:
+      break;
+  }
+  HF_CHECK(false, "an answer without a step");
+}
+
+// What only the role before has needed ends here; Resign ends a leadership.
+void Member::BecomeRole(Role role) {
+  if (role_ == role) {
+    return;
+  }
+  if (role_ == Role::kStandby) {
+    EndWatch();
+  }
+  if (role_ == Role::kTakingOver && role != Role::kLeading) {
+    RefusePending();
+  }
+  log::Info("role={} epoch={} index={}", RoleName(role), known_.epoch.epoch,
+            follower_.last().index);
+  role_ = role;
+  host_.OnRole(role);
+}
+
+void Member::EndWatch() {
+  if (std::exchange(watch_, 0) != 0) {
+    host_.StopWatch();
+  }
+}
+
+void Member::RefusePending() {
+  for (const EngineInput& input : std::exchange(pending_, {})) {
+    if (input.kind == EngineInput::Kind::kPropose) {
+      output_.replies.emplace_back(
+          input.front,
+          Reply{input.proposal.tag,
+                Error{ErrorCode::kUnavailable, "this node does not lead; nothing was done", {}, {}},
+                0});
+    }
+  }
+}
+
+void Member::Fail(Error error) {
+  if (role_ == Role::kLeading) {
+    Resign("this node has failed");
+  }
+  error_ = std::move(error);
+  log::Error("this node cannot go on error=\"{}\"", error_.message);
+  main_ = {};
+  BecomeRole(Role::kFailed);
+}
+
+void Member::FailCorrupt(std::string what) {
+  Fail(Error{ErrorCode::kCorrupt, std::move(what), {}, {}});
+}
+
+MemberStatus Member::Look() const {
+  MemberStatus status;
+  status.name = options_.name;
+  status.log_id = log_id_;
+  status.role = role_;
+  if (!known_.epoch.vacant) {
+    status.leader = known_.epoch.node;
+    status.leader_address = known_.epoch.address;
+    if (const auto peer = peers_.find(known_.epoch.node);
+        role_ == Role::kStandby && peer != peers_.end()) {
+      status.leader_client_address = peer->second.record.client_address;
+    }
+  }
+  status.epoch = known_.epoch.epoch;
+  status.index = follower_.last().index;
+  status.phi = role_ == Role::kStandby ? detector_.Phi(now_) : 0;
+  status.first_index = known_.trim.first_index;
+  status.snapshot_index = snapshots_.index;
+  status.takeovers = counters_.takeovers;
+  status.takeovers_held_back = counters_.takeovers_held_back;
+  status.appends = counters_.appends;
+  status.appended_bytes = counters_.appended_bytes;
+  status.unknown_appends = counters_.unknown_appends;
+  status.relists = counters_.relists;
+  status.etcd_answers = !refusing_ && !IsZero(log_id_);
+  status.store = store_.endpoints;
+  status.problem = WhyNotServing();
+  status.store_quota_bytes = store_.quota_bytes;
+  status.store_full = store_.full;
+  for (const auto& [name, peer] : peers_) {
+    status.peers.push_back(peer);
+  }
+  return status;
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,326 @@
+// One node of a replicated Holdfast: follows the log in etcd as a standby, takes over when the
+// leader is gone, leads with an Engine of its own, and steps back when it is deposed.
+//
+// All of the logic and nothing else: inputs are requests, answers of etcd, news of a watch and
+// time; outputs go to a MemberHost. No I/O, threads or sockets, so tests and the simulator drive
+// the same code as the server. Not thread-safe.
+//
+//   joining -> standby -> taking over -> leading -> joining (deposed) -> ...
+//          \-> failed (this node must not go on: error() says why)
+//
+// What makes it safe is in service/replication/etcd_append.h; what this adds are order and time.
+// Protocol: docs/REPLICATION.md.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/core/limits.h"
+#include "service/core/machine.h"
+#include "service/engine/clock.h"
+#include "service/engine/engine.h"
+#include "service/engine/recovery.h"
+#include "service/engine/status.h"
+#include "service/journal/snapshot_store.h"
+#include "service/replication/detector.h"
+#include "service/replication/etcd_append.h"
+#include "service/replication/etcd_layout.h"
+#include "service/replication/etcd_wire.h"
+#include "service/replication/log_memory.h"
+#include "service/replication/member_state.h"
+#include "service/replication/node_directory.h"
+#include "service/replication/state_traces.h"
+#include "service/replication/trim_plan.h"
+
+namespace holdfast::engine {
+
+struct MemberOptions {
+  std::string name;            // of this node, unique in the cluster
+  std::string address;         // HOST:PORT where its peers reach it
+  std::string client_address;  // HOST:PORT where clients reach it
+  std::string zone;            // nodes of one zone fail together; may be empty
+  std::string prefix = "/holdfast";
+  std::uint64_t incarnation = 0;  // of this process: tells its beats from those of an earlier one
+  EngineOptions engine;
+  DetectorOptions detector;
+  Duration tick = Millis(200);
+  Duration hold_max = Millis(2);         // a batch waits for requests that are about to come
+  Duration crowd_hold_max = Millis(10);  // the same, if many clients work in step
+  // Of the first try of any call; then it goes to the next endpoint, with more time now and then.
+  // Short, because a member of etcd may sit on a request for as long as an election takes.
+  Duration append_timeout = Millis(200);
+  Duration append_timeout_max = Seconds(8);  // etcd itself gives a request up after 7 s
+  Duration call_timeout = Seconds(2);
+  Duration refuse_after = Seconds(2);  // of a leader without an answer from etcd
+  // The same, for those who wait for a lock: an election of etcd need not disturb them, and half of
+  // the default detach_grace is left to ask elsewhere.
+  Duration refuse_waiters_after = Seconds(5);
+  Duration beat = Seconds(2);        // between two writes of the node's record
+  Duration alive_for = Seconds(10);  // without a beat
+  Duration stand_back = Seconds(3);  // after it has stepped down: others go first
+  std::uint32_t feature_level_max = core::kFeatureLevelMax;  // lower only in tests
+  // Space quota of the etcd members. At nine tenths of it nothing new is granted; what is held is
+  // still renewed and released, and the log trimmed.
+  std::uint64_t store_quota_bytes = std::uint64_t{2} << 30U;
+  Duration store_checks = Seconds(5);
+  std::uint64_t snapshot_bytes = std::uint64_t{64} << 20U;  // of log between two snapshots
+  std::uint64_t log_bytes_max = std::uint64_t{512}
+                                << 20U;  // then trimming does not wait for slow standbys
+};
+
+class MemberHost {
+ public:
+  virtual ~MemberHost() = default;
+  // Exactly one OnAnswer follows; a Failure with kUnknown after `timeout` at the latest. An
+  // endpoint that failed is not asked again before the others were.
+  virtual void Send(CallId id, const etcd::Txn& txn, Duration timeout) = 0;
+  // Watches everything below the prefix, from `revision` on, in place of the watch before.
+  virtual void Watch(EtcdWatchId id, etcd::Revision revision) = 0;
+  virtual void StopWatch() = 0;
+  // A batch has been applied, as leader or as standby. The events may be moved out.
+  virtual void OnApplied(const core::Batch& batch, const core::Applied& applied,
+                         std::vector<core::Event>& events) = 0;
+  virtual void OnRole(Role role) = 0;
+  // To be kept on this node's disk, before any answer that comes out of this turn leaves it.
+  virtual void Remember(const LogMemory& memory) = 0;
+  // Serialises the state before it returns, writes it where it likes, and then calls
+  // OnSnapshotSaved.
+  virtual void SaveSnapshot(const journal::SnapshotHeader& header,
+                            const core::Machine& machine) = 0;
+  // Asks every endpoint how it is, and calls OnStoreHealth.
+  virtual void CheckStore() = 0;
+  // Gets a snapshot of at least `index` from one of the addresses, and calls OnSnapshotInstalled or
+  // OnSnapshotFailed.
+  virtual void FetchSnapshot(std::uint64_t index, const std::vector<std::string>& addresses) = 0;
+};
+
+enum class StepDownFor : std::uint8_t {
+  kNow,  // others go first
+  kGood  // this process does not take over any more
+};
+
+// Where a request goes.
+enum class Route : std::uint8_t {
+  kHere,    // Accept takes it
+  kLeader,  // leader_address() takes it
+  kNowhere  // there is no leader, or it cannot commit: refuse, nothing is done
+};
+
+class Member {
+ public:
+  // `start`: a state and the header of the snapshot it came from (all zero: the beginning of the
+  // log). `log_id`: of the log that this node has followed before, zero if none. `memory`: what it
+  // was last told to remember.
+  Member(MemberHost& host, Clock& clock, const MemberOptions& options, NodeDirectory::State start,
+         const Id128& log_id, const LogMemory& memory);
+
+  Route RouteOf() const;
+  const std::string& leader_address() const { return known_.epoch.address; }
+  // While RouteOf is kNowhere, for the client; nothing was done.
+  std::string WhyNowhere() const;
+  // False if it runs a build that cannot decode the messages of this feature level.
+  bool LeaderKnows(std::uint32_t level) const;
+  // Why a change that is asked for here would not be done now; empty: it would. More than RouteOf:
+  // a standby passes requests on until it is sure, here the leader's silence is enough.
+  std::string WhyNotServing() const;
+  // Of a front, while RouteOf is kHere.
+  void Accept(EngineInput&& input);
+  // Replies since the last call.
+  EngineOutput TakeOutput() { return std::exchange(output_, {}); }
+
+  void OnAnswer(CallId id, const etcd::Answer& answer);
+  void OnNews(EtcdWatchId id, const etcd::WatchNews& news);
+  void OnSnapshotSaved(const journal::SnapshotHeader& header, bool saved);
+  void OnSnapshotInstalled(const journal::SnapshotHeader& header,
+                           std::unique_ptr<core::Machine> machine);
+  void OnSnapshotFailed();
+  void OnStoreHealth(std::vector<etcd::EndpointHealth>&& store);
+
+  // Does what is due. To be called after every input, once for many of them, and at NextWake().
+  void Advance();
+  BootTime NextWake() const { return next_wake_; }
+
+  // Forgets a node that is gone for good. If it comes back it belongs to the cluster again.
+  void RemoveNode(const std::string& name);
+  // As leader: commits what is queued, then lets another node lead at once.
+  void StepDown(StepDownFor how);
+  bool SteppedDown() const {
+    return leaving_ && role_ != Role::kLeading && role_ != Role::kTakingOver &&
+           main_.step != Step::kTakeover;
+  }
+
+  // With fewer inputs Advance would do nothing before NextWake(), so they may as well wait: for the
+  // end of the batch that is on its way, or for the rest of those that the next one should have.
+  std::size_t InputsWanted() const;
+
+  Role role() const { return role_; }
+  // The newest that it knows: its own while it leads.
+  std::uint64_t epoch() const { return known_.epoch.epoch; }
+  const Error& error() const { return error_; }
+  const Id128& log_id() const { return log_id_; }
+  // As leader: when the last batch was sealed, and how large it was.
+  BootTime last_batch_at() const { return leading_->last_batch_at; }
+  std::size_t last_batch_bytes() const { return leading_->last_batch_bytes; }
+  const core::Machine& machine() const { return leading_ ? leading_->engine.machine() : *machine_; }
+  MemberStatus Look() const;
+  EngineStats Stats() const { return leading_ ? leading_->engine.Stats() : idle_stats_; }
+
+ private:
+  // Following: member_follow.cc
+  void OnRecords(const etcd::TxnResult& result);
+  void OnList(const etcd::TxnResult& result);
+  bool IsStillTheLog(const etcd::TxnResult& result);
+  bool CheckLast(const std::vector<etcd::KeyValue>& found);
+  bool TakeSlots(const std::vector<etcd::KeyValue>& slots);
+  bool Apply(const journal::Entry& entry);
+  bool CheckFeatureLevel();
+  void OnChanges(const etcd::WatchChanges& changes);
+  bool AdoptEpoch(const etcd::KeyValue& pair);
+  void NoteTakeover();
+  bool AdoptTrim(const etcd::KeyValue& pair);
+  bool AdoptFloor(const etcd::KeyValue& pair);
+  void Heard();
+  void ListAgain();
+  void ExcuseLeader(bool answered);
+  void OnProbe(const etcd::Answer& answer);
+  void ConsiderTakeover();
+  // Whether the log is that of a region, and this node was started without a global tier.
+  bool LacksRegionSettings() const;
+  std::string ExplainRegionSettings() const;
+  void TakeOver();
+  void OnTakeover(const etcd::Answer& answer);
+  void OnTail(const etcd::TxnResult& result);
+  void NeedSnapshot();
+
+  // A log that went back: member_memory.cc
+  void RememberLog();
+  bool CheckRevisionOfMemory(etcd::Revision revision);
+  bool CheckEntryOfMemory();
+  bool CheckEndOfMemory();
+  void CompareWithEpoch();
+  std::int64_t SpareEntriesForEpoch() const;
+  void StopLog(std::string why);
+  void SendStopLog();
+  void OnStopLog(const etcd::TxnResult& result);
+
+  // Leading: member_lead.cc
+  void Lead();
+  void DriveLeader();
+  bool ShouldSeal();
+  std::pair<std::size_t, Duration> WorthWaitingFor() const;
+  void BeginAppends(etcd::Revision last_revision);
+  void AppendNext();
+  void OnAppend(const etcd::Answer& answer);
+  void SplitFiner(const Error& refusal);
+  void OnReserve(const etcd::TxnResult& result);
+  void RefuseIfSilent();
+  void Resign(const char* why);
+
+  // Upkeep: member_upkeep.cc
+  void Upkeep();
+  void Beat();
+  void NotePeer(const etcd::KeyValue& pair);
+  void CompareStates();
+  void OnBeat(const etcd::TxnResult& result);
+  void ConsiderTrim();
+  void OnVerifyTrim(const etcd::TxnResult& result);
+  void FindTrimmed();
+  void DeleteTrimmed(const etcd::TxnResult& found);
+  void ConsiderSnapshot();
+  std::uint64_t SnapshotDelay() const;
+  void ConsiderStore();
+  void JudgeSpace();
+  etcd::NodeRecord MyRecord() const;
+
+  void Begin(Step step);
+  void SendStep();
+  etcd::Txn TxnOf(Step step) const;
+  etcd::Txn ThroughLog(std::vector<etcd::Operation> reads) const;
+  void SendChore(Chore chore, const etcd::Txn& txn);
+  void OnStep(const etcd::Answer& answer);
+  void OnResult(Step step, const etcd::TxnResult& result);
+  void OnChore(const etcd::Answer& answer);
+  void PlanNextList(const std::vector<etcd::KeyValue>& slots);
+  void Again();
+  void NoteFailure(const Error& error);
+  void BecomeRole(Role role);
+  void EndWatch();
+  void RefusePending();
+  void Fail(Error error);
+  static constexpr const char* kRecordGone = "a record of the log is gone from etcd";
+  void FailCorrupt(std::string what);
+  void MoveFirstIndex(std::uint64_t first_index);
+  bool CheckCluster(const etcd::Answer& answer);
+  bool CheckRevision(etcd::Revision got, etcd::Revision seen, bool writes);
+  static bool TxnWrites(Step step);
+  std::string NodeBelow(const EngineInput& input) const;
+  std::optional<Error> WhyNot(const EngineInput& input) const;
+  void WakeAt(BootTime at) { next_wake_ = std::min(next_wake_, at); }
+
+  MemberHost& host_;
+  Clock& clock_;
+  const MemberOptions options_;
+  const etcd::Layout layout_;
+
+  Role role_ = Role::kJoining;
+  Error error_;
+  Id128 log_id_{};
+  std::uint64_t etcd_cluster_id_ = 0;
+  BootTime now_{};  // of this Advance or input
+  BootTime advanced_at_{};
+  BootTime next_wake_{};
+  EngineOutput output_;
+
+  // What each role and activity needs. BecomeRole and Resign end them.
+  MainLane main_;
+  SideLane side_;
+  Joining joining_;
+  EtcdWatchId watch_ = 0;  // of a standby; 0: none is running
+  std::optional<Bid> bid_;
+  std::vector<EngineInput> pending_;  // while taking over
+  std::optional<Leading> leading_;
+  bool refusing_ = false;  // who won the epoch: etcd has been silent for too long
+  LogStop stop_;
+
+  // The log and its state stay with the node. While it leads the engine has the state.
+  std::unique_ptr<core::Machine> machine_;
+  std::optional<Replayer> replayer_;
+  StateTraces traces_;
+  etcd::Follower follower_;
+  bool last_checked_ = false;    // the entry that this node ends with is the one of the log
+  std::uint64_t log_bytes_ = 0;  // since the log's first entry, about
+  Snapshots snapshots_;
+  LogMemory memory_;  // what this node has seen committed, in an earlier life too
+
+  // What is known of etcd and of the other nodes is true in every role.
+  KnownRecords known_;
+  etcd::Revision seen_revision_ = 0;
+  ListLimit list_limit_;
+  std::size_t entry_bytes_max_;  // less than configured once etcd has refused one
+  std::string last_failure_;     // of a call, in etcd's words; empty: the last one was answered
+  std::map<std::string, BootTime> failures_logged_;
+  StoreState store_;
+  StoreCheck store_check_;
+  Comparison comparison_;
+  std::map<std::string, PeerState> peers_;
+  Detector detector_;
+  LeaderSilence silence_;
+  TakeoverPace takeover_pace_;
+  Rhythm rhythm_;
+
+  // Of the process. Ids are never used again, so that a late answer finds nobody.
+  CallId next_call_ = 1;
+  EtcdWatchId next_watch_ = 1;
+  bool leaving_ = false;  // it does not take over any more
+  bool region_settings_logged_ = false;
+  Beats beats_;
+  EngineStats idle_stats_;  // while it does not lead
+  MemberCounters counters_;
+};
+
+}  // namespace holdfast::engine

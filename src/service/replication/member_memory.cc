@@ -1,0 +1,158 @@
+// How a Member notices that the log under it has gone back: etcd restored from a backup, or its
+// files put back. It compares the log with what it has seen itself, in an earlier life too, and
+// etcd with what etcd was when somebody last took over. What neither shows nobody can know
+// (docs/FAULTS.md, "When the log goes back").
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include "common/base/log.h"
+#include "common/base/planted.h"
+#include "service/replication/member.h"
+
+namespace holdfast::engine {
+namespace {
+
+constexpr const char* kWhatToDo = "; run `holdfast recover --etcd ... --token-floor N`";
+// Two numbers of one answer are read one after the other, while etcd goes on.
+constexpr std::int64_t kSpareMargin = 1000;
+constexpr Duration kCompareAgain = Millis(250);
+constexpr int kCompareTries = 40;  // then etcd's answers are all that there will be
+
+}  // namespace
+
+// Once a turn, before its replies leave this node.
+void Member::RememberLog() {
+  const etcd::Revision revision = std::max(seen_revision_, follower_.last_revision());
+  if (role_ == Role::kJoining || role_ == Role::kFailed ||
+      follower_.last().index <= memory_.last.index) {
+    return;
+  }
+  memory_ = {log_id_, std::max(memory_.revision, revision), follower_.last(),
+             std::max(memory_.token, machine().last_token())};
+  host_.Remember(memory_);
+}
+
+// The log in etcd is the one that this node remembers, and etcd answers in the order of its log.
+bool Member::CheckRevisionOfMemory(etcd::Revision revision) {
+  if (memory_.log_id != log_id_) {
+    memory_ = {};  // of a log that was given up
+  }
+  if (revision >= memory_.revision || Planted(Bug::kForgetsTheLog)) {
+    return true;
+  }
+  StopLog(
+      fmt::format("etcd went back: it is at revision {}, this node has seen {}: it was "
+                  "restored from a backup, or older files are in its place{}",
+                  revision, memory_.revision, kWhatToDo));
+  return false;
+}
+
+bool Member::CheckEntryOfMemory() {
+  if (follower_.last().index != memory_.last.index || follower_.last().hash == memory_.last.hash ||
+      Planted(Bug::kForgetsTheLog)) {
+    return true;
+  }
+  StopLog(
+      fmt::format("the log went back and was continued: entry {} is not the one that this "
+                  "node has seen{}",
+                  memory_.last.index, kWhatToDo));
+  return false;
+}
+
+// At the end of the log.
+bool Member::CheckEndOfMemory() {
+  if (Planted(Bug::kForgetsTheLog)) {
+    return true;
+  }
+  if (follower_.last().index < memory_.last.index) {
+    StopLog(fmt::format("the log went back: it ends with entry {}, this node has seen {}{}",
+                        follower_.last().index, memory_.last.index, kWhatToDo));
+    return false;
+  }
+  if (machine_->last_token() < memory_.token) {
+    StopLog(
+        fmt::format("the log went back: its last fencing token is {}, this node has seen "
+                    "{}{}",
+                    machine_->last_token(), memory_.token, kWhatToDo));
+    return false;
+  }
+  return true;
+}
+
+// What etcd says of itself now, against the epoch record as it was when etcd was asked.
+void Member::CompareWithEpoch() {
+  std::optional<std::int64_t> spare;
+  std::int64_t known = std::numeric_limits<std::int64_t>::min();
+  bool silent = true;
+  for (const etcd::EndpointHealth& endpoint : store_.endpoints) {
+    // A member that catches up tells nothing of the cluster.
+    const bool behind = !endpoint.may_not_ask && endpoint.revision < store_check_.revision_wanted;
+    silent = silent && (!endpoint.answers || behind);
+    if (endpoint.answers && !endpoint.may_not_ask && !behind) {
+      spare = std::max(spare.value_or(endpoint.spare_entries), endpoint.spare_entries);
+      known = std::max(known, endpoint.spare_entries_known);
+    }
+  }
+  if (!spare.has_value()) {
+    comparison_.done = comparison_.done || !silent || ++comparison_.tries >= kCompareTries;
+    if (!comparison_.done) {
+      store_check_.at = now_ + kCompareAgain;
+    }
+    return;
+  }
+  comparison_.done = true;
+  comparison_.spare_entries = std::min(comparison_.spare_entries.value_or(*spare), *spare);
+  if (known < store_check_.spare_wanted && !Planted(Bug::kForgetsTheLog)) {
+    StopLog(
+        fmt::format("etcd was restored from a backup: its own log began anew, {} entries "
+                    "are gone from it{}",
+                    store_check_.spare_wanted - known, kWhatToDo));
+  }
+}
+
+// Others may not know it, and would grant tokens that are out: nobody may go on with this log. The
+// record of its name says so, and a new epoch ends the leader.
+void Member::StopLog(std::string why) {
+  stop_ = {.why = options_.name + ": " + why};
+  FailCorrupt(std::move(why));
+  SendStopLog();
+}
+
+void Member::SendStopLog() {
+  stop_.call = next_call_++;
+  stop_.again_at = now_ + options_.call_timeout;
+  etcd::Txn txn;
+  // Not the log that somebody has begun meanwhile. Where all of it was deleted, a new node must not
+  // begin one.
+  txn.guards = {{layout_.Cluster(), etcd::Guard::Of::kModified, known_.cluster_revision}};
+  txn.otherwise = {etcd::Get{layout_.Cluster(), {}}};
+  txn.then = {
+      etcd::Put{layout_.Cluster(),
+                etcd::EncodeRecord(etcd::ClusterRecord{etcd::kStoppedLog, log_id_, etcd_cluster_id_,
+                                                       stop_.why, memory_.token})},
+      etcd::Put{layout_.Epoch(), etcd::EncodeRecord(etcd::EpochRecord{
+                                     known_.epoch.epoch + 1, options_.name, options_.address,
+                                     clock_.NewId(), false, etcd::kNoSpareEntries})}};
+  host_.Send(stop_.call, txn, options_.call_timeout);
+}
+
+void Member::OnStopLog(const etcd::TxnResult& result) {
+  const bool gone = !result.succeeded && etcd::FirstOf(result, 0) == nullptr;
+  if (gone && std::exchange(known_.cluster_revision, 0) != 0) {
+    SendStopLog();
+    return;
+  }
+  stop_ = {};
+}
+
+std::int64_t Member::SpareEntriesForEpoch() const {
+  const std::int64_t required = etcd::RequiredSpareEntries(known_.epoch);
+  return comparison_.spare_entries.has_value()
+             ? std::max(*comparison_.spare_entries - kSpareMargin, required)
+             : required;
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,382 @@
+// What a Member does beside the log: it says that it lives, makes snapshots, and as the leader
+// trims the log. All of it on a lane of its own that appends never wait for.
+#include <algorithm>
+#include <iterator>
+#include <set>
+#include <utility>
+
+#include "common/base/log.h"
+#include "service/core/limits.h"
+#include "service/replication/member.h"
+
+namespace holdfast::engine {
+namespace {
+
+constexpr std::int64_t kDeletedAtOnce = 500;
+constexpr Duration kStoreAgain = Seconds(1);  // after a look before the log was known
+
+}  // namespace
+
+etcd::NodeRecord Member::MyRecord() const {
+  etcd::NodeRecord record;
+  record.address = options_.address;
+  record.zone = options_.zone;
+  record.applied =
+      role_ == Role::kLeading ? leading_->engine.machine().index() : follower_.last().index;
+  record.snapshot_index = snapshots_.index;
+  record.snapshot_hash = snapshots_.hash;
+  record.beat = beats_.count;
+  record.incarnation = options_.incarnation;
+  record.feature_level_max = options_.feature_level_max;
+  record.client_address = options_.client_address;
+  record.state_index = machine().index();
+  record.state_trace = machine().trace();
+  return record;
+}
+
+void Member::Upkeep() {
+  if (role_ == Role::kFailed) {
+    return;
+  }
+  ConsiderStore();  // also before it has read the log: why can it not?
+  if (IsZero(log_id_)) {
+    return;
+  }
+  ConsiderSnapshot();
+  if (side_.chore == Chore::kNone && now_ >= beats_.next_at) {
+    Beat();
+  }
+  if (side_.chore == Chore::kNone) {
+    WakeAt(beats_.next_at);
+  }
+}
+
+void Member::Beat() {
+  beats_.next_at = now_ + options_.beat;
+  ++beats_.count;
+  etcd::Txn txn;
+  txn.then = {etcd::Put{layout_.Node(options_.name), etcd::EncodeRecord(MyRecord())},
+              etcd::Get{layout_.Nodes(), etcd::PrefixEnd(layout_.Nodes())}};
+  SendChore(Chore::kBeat, txn);
+}
+
+void Member::SendChore(Chore chore, const etcd::Txn& txn) {
+  side_ = {chore, next_call_++, seen_revision_};
+  host_.Send(side_.call, txn, options_.call_timeout);
+}
+
+void Member::OnChore(const etcd::Answer& answer) {
+  const SideLane done = std::exchange(side_, {});
+  const auto* result = std::get_if<etcd::TxnResult>(&answer);
+  if (result == nullptr) {
+    if (const auto& failure = std::get<etcd::Failure>(answer);
+        failure.certainty == etcd::Certainty::kFatal) {
+      Fail(failure.error);
+    }
+    return;  // the next beat begins anew
+  }
+  const bool writes = done.chore != Chore::kVerifyTrim && done.chore != Chore::kFindTrimmed;
+  if (!CheckRevision(result->revision, done.seen_before, writes)) {
+    return;
+  }
+  if (done.chore == Chore::kBeat) {
+    OnBeat(*result);
+    return;
+  }
+  if (!result->succeeded) {
+    leading_->trim_plan.reset();
+    if (done.chore == Chore::kTrimRecord && !result->gets.empty() && !result->gets[0].empty()) {
+      AdoptTrim(result->gets[0].front());
+    }
+    return;
+  }
+  switch (done.chore) {
+    case Chore::kVerifyTrim:
+      OnVerifyTrim(*result);
+      break;
+    case Chore::kTrimRecord:
+      MoveFirstIndex(leading_->trim_plan->first_index);
+      known_.trim_revision = result->revision;
+      FindTrimmed();
+      break;
+    case Chore::kFindTrimmed:
+      DeleteTrimmed(*result);
+      break;
+    case Chore::kDeleteTrimmed:
+      FindTrimmed();
+      break;
+    case Chore::kNone:
+    case Chore::kBeat:
+      break;
+  }
+}
+
+// A node that is met for the first time lives until this node has seen it silent. Its record is
+// never needed for safety: one that does not decode is left out.
+void Member::NotePeer(const etcd::KeyValue& pair) {
+  Result<etcd::NodeRecord> record = etcd::DecodeRecord<etcd::NodeRecord>(pair);
+  if (!record.ok()) {
+    return;
+  }
+  const std::string name = pair.key.substr(layout_.Nodes().size());
+  const auto [found, is_new] = peers_.try_emplace(name);
+  PeerState& peer = found->second;
+  if (is_new || peer.record.beat != record->beat ||
+      peer.record.incarnation != record->incarnation) {
+    peer.name = name;
+    peer.seen_at = now_;
+    peer.alive = true;
+  }
+  peer.record = std::move(*record);
+}
+
+void Member::RemoveNode(const std::string& name) {
+  log::Info("a node is removed from the cluster node={}", name);
+  peers_.erase(name);
+  etcd::Txn txn;
+  txn.then = {etcd::Delete{layout_.Node(name), {}}};
+  host_.Send(next_call_++, txn, options_.call_timeout);  // its answer is of no interest
+}
+
+void Member::CompareStates() {
+  std::optional<StateTrace> leader;
+  std::vector<StateTrace> others;
+  for (const auto& [name, peer] : peers_) {
+    const StateTrace state{peer.record.state_index, peer.record.state_trace};
+    if (name == options_.name) {
+      continue;
+    }
+    if (name == known_.epoch.node) {
+      leader = state;
+    } else if (peer.alive) {
+      others.push_back(state);
+    }
+  }
+  if (traces_.Outvoted(leader, others)) {
+    FailCorrupt(
+        "the state of this node is not that of the others: empty its directory, and report this "
+        "as a bug if its memory is sound (I10)");
+  }
+}
+
+void Member::OnBeat(const etcd::TxnResult& result) {
+  std::set<std::string> known;
+  for (const etcd::KeyValue& pair : result.gets[1]) {
+    NotePeer(pair);
+    known.insert(pair.key.substr(layout_.Nodes().size()));
+  }
+  std::erase_if(peers_, [&](const auto& peer) { return !known.contains(peer.first); });
+  CompareStates();
+  if (role_ == Role::kFailed) {
+    return;
+  }
+  std::vector<PeerState> nodes;
+  for (auto& [name, peer] : peers_) {
+    peer.alive = now_ - peer.seen_at < options_.alive_for;
+    nodes.push_back(peer);
+  }
+  // The leader leaves snapshots to the others as long as they make enough to trim the log.
+  if (const auto plan = PlanTrim(nodes, snapshots_.covered_by_others, follower_.last().index, true,
+                                 options_.name);
+      plan.has_value()) {
+    snapshots_.covered_by_others = plan->first_index;
+    snapshots_.bytes_since = role_ == Role::kLeading ? 0 : snapshots_.bytes_since;
+  }
+  if (role_ == Role::kLeading) {
+    ConsiderTrim();
+  }
+}
+
+void Member::ConsiderTrim() {
+  std::vector<PeerState> nodes;
+  for (const auto& [name, peer] : peers_) {
+    nodes.push_back(peer);
+  }
+  leading_->trim_plan = PlanTrim(nodes, known_.trim.first_index, follower_.last().index,
+                                 log_bytes_ > options_.log_bytes_max);
+  if (!leading_->trim_plan.has_value()) {
+    return;
+  }
+  etcd::Txn txn;
+  for (const TrimPlan::Holder& holder : leading_->trim_plan->holders) {
+    txn.then.emplace_back(etcd::Get{layout_.Slot(holder.index + 1), {}});
+  }
+  SendChore(Chore::kVerifyTrim, txn);
+}
+
+// A snapshot counts only if it ends with the entry that the log has there.
+void Member::OnVerifyTrim(const etcd::TxnResult& result) {
+  for (std::size_t i = 0; i < leading_->trim_plan->holders.size(); ++i) {
+    const TrimPlan::Holder& holder = leading_->trim_plan->holders[i];
+    if (i >= result.gets.size() || result.gets[i].empty()) {
+      leading_->trim_plan.reset();  // it ends where the log ends: later
+      return;
+    }
+    const Result<journal::Entry> entry = etcd::DecodeEntry(layout_, result.gets[i].front());
+    if (!entry.ok() || entry->previous_hash != holder.hash) {
+      log::Error(
+          "the snapshot of a node is not of this log; the log is not trimmed node={} index={}",
+          holder.node, holder.index);
+      leading_->trim_plan.reset();
+      return;
+    }
+  }
+  // As with the floor, a send whose outcome was unknown must not lower it later.
+  etcd::Txn txn;
+  txn.guards = {leading_->appender->guard(),
+                {layout_.Trim(), etcd::Guard::Of::kModified, known_.trim_revision}};
+  txn.then = {etcd::Put{layout_.Trim(),
+                        etcd::EncodeRecord(etcd::TrimRecord{leading_->trim_plan->first_index})}};
+  txn.otherwise = {etcd::Get{layout_.Trim(), {}}};
+  SendChore(Chore::kTrimRecord, txn);
+}
+
+// What is left of the log has about its share of the bytes.
+void Member::MoveFirstIndex(std::uint64_t first_index) {
+  const std::uint64_t end = follower_.last().index + 1;
+  const auto entries = [end](std::uint64_t first) {
+    return static_cast<double>(end - std::min(first, end));
+  };
+  if (first_index > known_.trim.first_index) {
+    const double left = entries(first_index) / std::max(entries(known_.trim.first_index), 1.0);
+    log_bytes_ = static_cast<std::uint64_t>(static_cast<double>(log_bytes_) * left);
+  }
+  known_.trim.first_index = first_index;
+}
+
+// The record stands before anything is deleted; what a dead leader left behind is found here too.
+void Member::FindTrimmed() {
+  etcd::Txn txn;
+  txn.then = {
+      etcd::Get{layout_.Slot(0), layout_.Slot(known_.trim.first_index), kDeletedAtOnce, true}};
+  SendChore(Chore::kFindTrimmed, txn);
+}
+
+void Member::DeleteTrimmed(const etcd::TxnResult& found) {
+  if (found.gets.empty() || found.gets[0].empty()) {
+    log::Info("the log is trimmed first_index={}", known_.trim.first_index);
+    leading_->trim_plan.reset();
+    return;
+  }
+  etcd::Txn txn;
+  txn.guards = {leading_->appender->guard()};
+  txn.then = {etcd::Delete{layout_.Slot(0), found.gets[0].back().key + '\0'}};
+  SendChore(Chore::kDeleteTrimmed, txn);
+}
+
+// Standbys make the snapshots: saving holds up whoever does it. A leader that has no standby, or
+// only dead ones, makes them itself, but later.
+void Member::ConsiderSnapshot() {
+  if (snapshots_.saving || snapshots_.bytes_since < options_.snapshot_bytes + SnapshotDelay()) {
+    return;
+  }
+  if (role_ == Role::kLeading) {
+    bool others = false;
+    for (const auto& [name, peer] : peers_) {
+      others = others || (name != options_.name && peer.alive);
+    }
+    if (others && snapshots_.bytes_since < 4 * options_.snapshot_bytes) {
+      return;
+    }
+  } else if (role_ != Role::kStandby) {
+    return;
+  }
+  if (machine().index() != follower_.last().index) {
+    return;  // in the middle of a batch
+  }
+  journal::SnapshotHeader header;
+  header.index = follower_.last().index;
+  header.epoch = follower_.last().epoch;
+  header.entry_hash = follower_.last().hash;
+  header.time = machine().now();
+  snapshots_.saving = true;
+  host_.SaveSnapshot(header, machine());
+}
+
+// The first snapshot of each node comes at another moment, and so do all that follow: a standby
+// that makes one cannot take over meanwhile, and takes CPU from whoever shares its machine.
+std::uint64_t Member::SnapshotDelay() const {
+  if (snapshots_.made_one || peers_.empty()) {
+    return 0;
+  }
+  const auto rank = std::distance(peers_.begin(), peers_.find(options_.name));
+  return options_.snapshot_bytes * static_cast<std::uint64_t>(rank) / peers_.size();
+}
+
+void Member::ConsiderStore() {
+  const bool can_compare_now = !store_check_.compares && known_.epoch_revision != 0;
+  if (!store_check_.running && (now_ >= store_check_.at || can_compare_now)) {
+    store_check_.running = true;
+    store_check_.compares = known_.epoch_revision != 0;
+    store_check_.revision_wanted = known_.epoch_revision;
+    store_check_.spare_wanted = etcd::RequiredSpareEntries(known_.epoch);
+    host_.CheckStore();
+  }
+  if (!store_check_.running) {
+    WakeAt(store_check_.at);
+  }
+}
+
+// The members grow alike; the fullest of them is the first that stops all writes.
+void Member::OnStoreHealth(std::vector<etcd::EndpointHealth>&& store) {
+  now_ = clock_.Boot();
+  store_check_.running = false;
+  store_check_.at = now_ + options_.store_checks;
+  store_.endpoints = std::move(store);
+  JudgeSpace();
+  if (store_check_.compares) {
+    CompareWithEpoch();
+  } else {
+    store_check_.at = now_ + kStoreAgain;
+  }
+}
+
+// Free pages within the file are used again, so what counts is what is in use. The file itself only
+// grows; when it reaches the quota etcd refuses all writes, pages or not.
+void Member::JudgeSpace() {
+  bool no_space = false;
+  std::uint64_t in_use = 0;
+  std::uint64_t file = 0;
+  std::uint64_t quota = options_.store_quota_bytes;
+  for (const etcd::EndpointHealth& endpoint : store_.endpoints) {
+    in_use = std::max(in_use, endpoint.db_bytes_in_use);
+    file = std::max(file, endpoint.db_bytes);
+    no_space = no_space || endpoint.no_space;
+    quota = endpoint.quota_bytes > 0 ? endpoint.quota_bytes : quota;
+  }
+  store_.quota_bytes = quota;
+  const bool full = no_space || in_use >= quota / 10 * 9;
+  if (full != std::exchange(store_.full, full)) {
+    if (full) {
+      log::Error(
+          "etcd is nearly full, nothing new is granted bytes_in_use={} db_bytes={} quota_bytes={} "
+          "nospace={}",
+          in_use, file, quota, no_space);
+    } else {
+      log::Info("etcd has space again bytes_in_use={}", in_use);
+    }
+  }
+  const bool large = !full && file >= quota / 10 * 9;
+  if (large && !std::exchange(store_.file_large, large)) {
+    log::Warning(
+        "etcd's file is near its quota, though pages in it are free: defragment its members, one "
+        "after the other db_bytes={} bytes_in_use={} quota_bytes={}",
+        file, in_use, quota);
+  }
+  store_.file_large = large;
+}
+
+void Member::OnSnapshotSaved(const journal::SnapshotHeader& header, bool saved) {
+  snapshots_.saving = false;
+  if (!saved) {
+    snapshots_.bytes_since /= 2;  // again after some more log
+    return;
+  }
+  snapshots_.bytes_since = 0;
+  snapshots_.made_one = true;
+  snapshots_.index = header.index;
+  snapshots_.hash = header.entry_hash;
+  beats_.next_at = BootTime{};  // the leader waits for it
+}
+
+}  // namespace holdfast::engine

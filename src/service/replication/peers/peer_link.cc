@@ -1,0 +1,222 @@
+#include "service/replication/peers/peer_link.h"
+
+#include <algorithm>
+#include <atomic>
+#include <map>
+#include <mutex>
+#include <utility>
+
+#include <fmt/core.h>
+#include <grpcpp/create_channel.h>
+#include <grpcpp/grpcpp.h>
+
+#include "common/base/log.h"
+#include "common/grpc/frame_link.h"
+#include "common/grpc/open_calls.h"
+#include "holdfast/internal/v1/peer.grpc.pb.h"
+#include "service/replication/snapshot_transfer.h"
+
+namespace holdfast::peers {
+namespace {
+
+namespace pb = internal::v1;
+
+constexpr int kKeepaliveMs = 2'000;
+constexpr int kKeepaliveTimeoutMs = 1'000;
+// A snapshot that does not move for this long is asked for elsewhere.
+constexpr std::chrono::seconds kFetchPatience{60};
+
+// To a leader. What waits in it is bounded by the requests that the forwarder has open.
+using Link = rpc::FrameLink<pb::Frame>;
+
+Result<engine::SnapshotChunk> ChunkOf(pb::SnapshotChunk& chunk) {
+  engine::SnapshotChunk got;
+  const std::string& hash = chunk.entry_hash();
+  if (hash.size() != got.header.entry_hash.size()) {
+    return Error{ErrorCode::kCorrupt, "a chunk of a snapshot has no hash", {}, {}};
+  }
+  std::copy(hash.begin(), hash.end(), got.header.entry_hash.begin());
+  got.header.index = chunk.index();
+  got.header.epoch = chunk.epoch();
+  got.header.time = Timestamp(Duration(chunk.state_time_ns()));
+  got.header.payload_bytes = chunk.payload_bytes();
+  got.offset = chunk.offset();
+  got.data = std::move(*chunk.mutable_data());
+  got.crc32c = chunk.crc32c();
+  return got;
+}
+
+class GrpcPeerPort : public engine::PeerPort {
+ public:
+  GrpcPeerPort(engine::LinkSink& sink, rpc::Queue& queue, const PeerTls& tls,
+               std::string from_region, LinkEndHandler on_end)
+      : sink_(sink),
+        queue_(queue),
+        from_region_(std::move(from_region)),
+        on_end_(std::move(on_end)) {
+    credentials_ = tls.files.certificate.empty() ? grpc::InsecureChannelCredentials()
+                                                 : rpc::ChannelCredentialsOf(tls.files);
+  }
+  ~GrpcPeerPort() override {
+    Close();
+    open_links_.WaitForNone();
+  }
+
+  void Connect(std::uint64_t link, const std::string& address) override {
+    Close();
+    const std::shared_ptr<pb::Peer::Stub> stub = pb::Peer::NewStub(ChannelTo(address));
+    auto made = std::make_shared<Link>(
+        open_links_,
+        [this, stub](grpc::ClientContext& context) {
+          if (!from_region_.empty()) {
+            context.AddMetadata(kFromRegion, from_region_);
+          }
+          return stub->PrepareAsyncForward(&context, queue_.get());
+        },
+        Link::Hooks{
+            .on_frame = [this,
+                         link](std::string frame) { sink_.OnPeerFrame(link, std::move(frame)); },
+            .on_broken = [this, link] { sink_.OnPeerBroken(link); },
+            .on_finished =
+                [this, link](const grpc::Status& status) {
+                  TellOfRefusal(status);
+                  if (on_end_) {
+                    on_end_(link, status.error_message());
+                  }
+                }});
+    made->Start();
+    const std::lock_guard lock(mutex_);
+    link_ = std::move(made);
+    link_id_ = link;
+  }
+
+  void Send(std::uint64_t link, std::string frame) override {
+    std::shared_ptr<Link> to;
+    {
+      const std::lock_guard lock(mutex_);
+      to = link == link_id_ ? link_ : nullptr;
+    }
+    if (to != nullptr) {
+      to->Send(std::move(frame));
+    }
+  }
+
+  void Close() override {
+    std::shared_ptr<Link> closing;
+    {
+      const std::lock_guard lock(mutex_);
+      closing = std::exchange(link_, nullptr);
+      link_id_ = 0;
+      if (fetching_ != nullptr) {
+        fetching_->TryCancel();
+      }
+    }
+    if (closing != nullptr) {
+      closing->Close();
+    }
+  }
+
+  Result<journal::Snapshot> FetchSnapshot(const std::string& address,
+                                          std::uint64_t index) override {
+    if (receiver_.Complete(index)) {
+      return receiver_.Finish();  // all of it came, only the end of the stream did not
+    }
+    grpc::ClientContext context;
+    context.set_deadline(std::chrono::system_clock::now() + kFetchPatience);
+    const Fetching fetching(*this, context);
+    const engine::SnapshotRequest wanted = receiver_.Wanted(index);
+    pb::FetchSnapshotRequest request;
+    request.set_index_min(wanted.index_min);
+    request.set_index(wanted.index);
+    request.set_offset(wanted.offset);
+    const auto stub = pb::Peer::NewStub(ChannelTo(address));
+    const auto reader = stub->FetchSnapshot(&context, request);
+    pb::SnapshotChunk chunk;
+    while (reader->Read(&chunk)) {
+      const Result<engine::SnapshotChunk> got = ChunkOf(chunk);
+      if (const Status taken = got.ok() ? receiver_.Take(*got) : got.error(); !taken.ok()) {
+        context.TryCancel();
+        return taken.error();
+      }
+    }
+    const grpc::Status status = reader->Finish();
+    if (!receiver_.Complete(index)) {
+      return Error{ErrorCode::kUnavailable,
+                   fmt::format("a snapshot from {} broke off: {}", address, status.error_message()),
+                   {},
+                   {}};
+    }
+    return receiver_.Finish();
+  }
+
+ private:
+  // Lets Close cancel it.
+  class Fetching {
+   public:
+    Fetching(GrpcPeerPort& port, grpc::ClientContext& context) : port_(port) {
+      const std::lock_guard lock(port_.mutex_);
+      port_.fetching_ = &context;
+    }
+    ~Fetching() {
+      const std::lock_guard lock(port_.mutex_);
+      port_.fetching_ = nullptr;
+    }
+    Fetching(const Fetching&) = delete;
+    Fetching& operator=(const Fetching&) = delete;
+
+   private:
+    GrpcPeerPort& port_;
+  };
+
+  void TellOfRefusal(const grpc::Status& status) {
+    if (status.error_code() == grpc::StatusCode::PERMISSION_DENIED &&
+        !refusal_told_.exchange(true)) {
+      log::Warning("the leader takes no requests of this node error=\"{}\"",
+                   status.error_message());
+    }
+  }
+
+  std::shared_ptr<grpc::Channel> ChannelTo(const std::string& address) {
+    const std::lock_guard lock(mutex_);
+    std::shared_ptr<grpc::Channel>& channel = channels_[address];
+    if (channel == nullptr) {
+      grpc::ChannelArguments arguments;
+      arguments.SetMaxReceiveMessageSize(-1);
+      arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
+      arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveTimeoutMs);
+      arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);  // no limit
+      arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 50);
+      // gRPC takes this for the time that a connection may need, which is several round trips.
+      arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, from_region_.empty() ? 1000 : 3000);
+      arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
+      arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
+      arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+      channel = grpc::CreateCustomChannel(address, credentials_, arguments);
+    }
+    return channel;
+  }
+
+  engine::LinkSink& sink_;
+  rpc::Queue& queue_;
+  const std::string from_region_;
+  const LinkEndHandler on_end_;
+  std::shared_ptr<grpc::ChannelCredentials> credentials_;
+  std::mutex mutex_;
+  std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;  // of the cluster's nodes
+  std::shared_ptr<Link> link_;
+  std::uint64_t link_id_ = 0;
+  grpc::ClientContext* fetching_ = nullptr;
+  std::atomic<bool> refusal_told_{false};  // once is enough: links are made again and again
+  rpc::OpenCalls open_links_;              // they call the sink, so it must outlive them
+  engine::SnapshotReceiver receiver_;      // only FetchSnapshot
+};
+
+}  // namespace
+
+std::unique_ptr<engine::PeerPort> MakePeerLink(engine::LinkSink& sink, rpc::Queue& queue,
+                                               const PeerTls& tls, const std::string& from_region,
+                                               LinkEndHandler on_end) {
+  return std::make_unique<GrpcPeerPort>(sink, queue, tls, from_region, std::move(on_end));
+}
+
+}  // namespace holdfast::peers

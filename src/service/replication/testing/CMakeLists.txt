@@ -1,0 +1,4 @@
+holdfast_module(replication_testing
+  SOURCES fake_etcd.cc
+  DEPS replication
+  LIBS fmt::fmt)

@@ -1,0 +1,106 @@
+#include "service/server/check_start.h"
+
+#include <filesystem>
+#include <system_error>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "common/net/listen.h"
+#include "common/tls/tls_context.h"
+#include "service/api/auth.h"
+#include "service/server/node.h"
+
+namespace holdfast::server {
+namespace {
+
+constexpr Duration kSoon = std::chrono::hours(24 * 14);
+
+// Where a file or folder is, or would be made.
+Status CheckFolder(const char* option, std::filesystem::path at) {
+  std::error_code error;
+  at = std::filesystem::absolute(at, error);
+  while (!std::filesystem::exists(at, error) && at.has_parent_path() && at != at.parent_path()) {
+    at = at.parent_path();
+  }
+  if (!std::filesystem::is_directory(at, error)) {
+    return InvalidArgument(option, "a folder",
+                           fmt::format("{}: {} is no folder", option, at.string()));
+  }
+  if (access(at.c_str(), W_OK) != 0) {
+    return Error{ErrorCode::kPermissionDenied,
+                 fmt::format("{}: {} may not be written by this user", option, at.string()),
+                 {},
+                 {}};
+  }
+  return {};
+}
+
+Status CheckAuditLog(const std::string& path) {
+  if (path.empty()) {
+    return {};
+  }
+  std::error_code error;
+  const std::filesystem::path folder = std::filesystem::absolute(path, error).parent_path();
+  if (std::filesystem::is_directory(path, error) || !std::filesystem::exists(folder, error)) {
+    return InvalidArgument("audit_log", "a file in a folder that exists",
+                           fmt::format("audit_log: {} {}", path,
+                                       std::filesystem::is_directory(path, error)
+                                           ? "is a folder"
+                                           : "is in a folder that does not exist"));
+  }
+  return std::filesystem::exists(path, error) ? Status() : CheckFolder("audit_log", folder);
+}
+
+Status CheckIdentities(const Config& config) {
+  for (const std::string& listen : {config.listen, config.http_listen, config.resp_listen}) {
+    const auto made =
+        api::Authenticator::Create({.identities = config.identities,
+                                    .client_certificates = !config.tls_client_ca.empty(),
+                                    .loopback = net::IsLoopback(listen)});
+    if (!made.ok()) {
+      return made.error();
+    }
+  }
+  return {};
+}
+
+void NoteExpiry(const char* option, const std::string& path, std::vector<std::string>& notes) {
+  const std::optional<Duration> left = path.empty() ? std::nullopt : rpc::LifeLeft(path);
+  if (left.has_value() && *left < kSoon) {
+    notes.push_back(*left <= Duration::zero()
+                        ? fmt::format("{}: the certificate {} is over", option, path)
+                        : fmt::format("{}: the certificate {} ends in {} days", option, path,
+                                      *left / std::chrono::hours(24)));
+  }
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> CheckStart(const Config& config) {
+  if (config.data_dir.empty()) {
+    return InvalidArgument("data_dir", "a directory", "data_dir is required");
+  }
+  for (const Status& checked :
+       {CheckConfig(config), CheckIdentities(config),
+        rpc::CheckTlsFiles({config.tls_cert, config.tls_key, config.tls_client_ca}, "tls",
+                           "client_ca"),
+        config.etcd_endpoints.empty() ? Status() : CheckNodeFiles(config),
+        CheckFolder("data_dir", config.data_dir), CheckAuditLog(config.audit_log)}) {
+    if (!checked.ok()) {
+      return checked.error();
+    }
+  }
+  std::vector<std::string> notes;
+  NoteExpiry("tls.cert", config.tls_cert, notes);
+  NoteExpiry("node.cert", config.node_cert, notes);
+  NoteExpiry("etcd.cert", config.etcd_cert, notes);
+  NoteExpiry("global.cert", config.global_cert, notes);
+  if (!config.node_cert.empty() && config.node_peers.empty()) {
+    notes.emplace_back(
+        "node.peers is empty: any certificate of node.ca may act as a node, and read all leases");
+  }
+  return notes;
+}
+
+}  // namespace holdfast::server

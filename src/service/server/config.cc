@@ -1,0 +1,403 @@
+#include "service/server/config.h"
+
+#include <algorithm>
+#include <array>
+#include <limits>
+#include <map>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <variant>
+
+#include <fmt/format.h>
+
+#include "common/auth/settings_file.h"
+#include "common/base/value_text.h"
+#include "common/net/listen.h"
+#include "service/core/checks.h"
+#include "service/server/config_options.h"
+
+namespace holdfast::server {
+namespace {
+
+std::string FormatNumber(Kind kind, std::uint64_t value) {
+  switch (kind) {
+    case Kind::kDuration:
+      return FormatDuration(Duration(static_cast<std::int64_t>(value)));
+    case Kind::kBytes:
+      return FormatBytes(value);
+    case Kind::kText:
+    case Kind::kFlag:
+    case Kind::kCount:
+      break;
+  }
+  return std::to_string(value);
+}
+
+std::string LimitOf(const Option& option) {
+  if (option.kind == Kind::kFlag) {
+    return "true or false";
+  }
+  return FormatNumber(option.kind, option.min) + " .. " + FormatNumber(option.kind, option.max);
+}
+
+std::optional<std::uint64_t> ParseNumber(Kind kind, std::string_view text) {
+  switch (kind) {
+    case Kind::kDuration: {
+      const auto duration = ParseDuration(text);
+      return duration.has_value() ? std::optional(static_cast<std::uint64_t>(duration->count()))
+                                  : std::nullopt;
+    }
+    case Kind::kBytes:
+      return ParseBytes(text);
+    case Kind::kText:
+    case Kind::kFlag:
+    case Kind::kCount:
+      break;
+  }
+  return ParseCount(text);
+}
+
+Error BadValue(const Option& option, std::string_view text) {
+  return InvalidArgument(
+      std::string(option.key), LimitOf(option),
+      fmt::format("option {} is \"{}\", must be {}", option.key, text, LimitOf(option)));
+}
+
+Error UnknownKey(std::string_view key) {
+  const auto nearest =
+      std::min_element(kOptions.begin(), kOptions.end(), [&](const Option& a, const Option& b) {
+        return EditDistance(key, a.key) < EditDistance(key, b.key);
+      });
+  return InvalidArgument(std::string(key), "an option of --print-config",
+                         fmt::format("there is no option {}; did you mean {}?", key, nearest->key));
+}
+
+Status Assign(Config& config, const Option& option, std::string_view text) {
+  if (const auto* field = std::get_if<std::string Config::*>(&option.field)) {
+    config.*(*field) = text;
+    return {};
+  }
+  if (const auto* field = std::get_if<bool Config::*>(&option.field)) {
+    if (text != "true" && text != "false") {
+      return BadValue(option, text);
+    }
+    config.*(*field) = text == "true";
+    return {};
+  }
+  const auto number = ParseNumber(option.kind, text);
+  if (!number.has_value() || *number < option.min || *number > option.max) {
+    return BadValue(option, text);
+  }
+  if (const auto* field = std::get_if<Duration Config::*>(&option.field)) {
+    config.*(*field) = Duration(static_cast<std::int64_t>(*number));
+  } else if (const auto* count = std::get_if<std::uint64_t Config::*>(&option.field)) {
+    config.*(*count) = *number;
+  }
+  return {};
+}
+
+Status AssignKey(Config& config, std::string_view key, std::string_view text) {
+  const auto found = std::find_if(kOptions.begin(), kOptions.end(),
+                                  [&](const Option& option) { return option.key == key; });
+  return found == kOptions.end() ? UnknownKey(key) : Assign(config, *found, text);
+}
+
+Status ReadFile(const std::string& path, Config& config) {
+  return auth::ReadSettingsFile(path, config.identities,
+                                [&](const std::string& key, const std::string& text) {
+                                  return AssignKey(config, key, text);
+                                });
+}
+
+std::string Quote(std::string_view text) {
+  std::string quoted = "\"";
+  for (const char c : text) {
+    if (c == '"' || c == '\\') {
+      quoted.append({'\\', c});
+    } else if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) {
+      quoted += fmt::format("\\u{:04x}", static_cast<unsigned>(c));
+    } else {
+      quoted += c;
+    }
+  }
+  return quoted + '"';
+}
+
+std::string ValueOf(const Config& config, const Option& option) {
+  if (const auto* field = std::get_if<std::string Config::*>(&option.field)) {
+    return Quote(config.*(*field));
+  }
+  if (const auto* field = std::get_if<bool Config::*>(&option.field)) {
+    return config.*(*field) ? "true" : "false";
+  }
+  if (const auto* field = std::get_if<Duration Config::*>(&option.field)) {
+    return Quote(FormatDuration(config.*(*field)));
+  }
+  const std::uint64_t number = config.*std::get<std::uint64_t Config::*>(option.field);
+  return option.kind == Kind::kBytes ? Quote(FormatBytes(number)) : std::to_string(number);
+}
+
+std::string QuotedList(const std::vector<std::string>& texts) {
+  std::string list;
+  for (const std::string& text : texts) {
+    list += (list.empty() ? "" : ", ") + Quote(text);
+  }
+  return "[" + list + "]";
+}
+
+std::string PrintIdentity(const api::Identity& identity) {
+  std::string text = fmt::format("\n[[identity]]\nname = {}\nrole = \"{}\"\n", Quote(identity.name),
+                                 auth::NameOf(identity.role));
+  const auto add = [&text](const char* key, const std::vector<std::string>& texts) {
+    if (!texts.empty()) {
+      text += fmt::format("{} = {}\n", key,
+                          texts.size() == 1 ? Quote(texts.front()) : QuotedList(texts));
+    }
+  };
+  add("token_sha256", identity.token_sha256);
+  add("token_file", identity.token_file);
+  text += fmt::format("namespaces = {}\n", QuotedList(identity.namespaces));
+  text += identity.scripts ? "" : "scripts = false\n";
+  text += identity.any_address ? "any_address = true\n" : "";
+  std::string rights;
+  for (const api::Right& right : identity.allow) {
+    rights += fmt::format("{}{{ prefix = {}, verbs = \"{}\" }}", rights.empty() ? "" : ", ",
+                          Quote(right.prefix), right.locks ? "lock" : "look");
+  }
+  return rights.empty() ? text : text + fmt::format("allow = [{}]\n", rights);
+}
+
+Status CheckListener(const char* key, const std::string& address, const Config& config) {
+  return auth::CheckListener(key, address,
+                             {.tls = !config.tls_cert.empty(),
+                              .names = !config.identities.empty() || !config.tls_client_ca.empty(),
+                              .waived = config.insecure});
+}
+
+Status CheckRespListener(const Config& config) {
+  if (!net::IsLoopback(config.resp_listen) && !config.insecure) {
+    return InvalidArgument("resp_listen", "a loopback address, or insecure",
+                           "other machines reach " + config.resp_listen +
+                               ", and RESP has no TLS here: say insecure = true");
+  }
+  return CheckListener("resp_listen", config.resp_listen, config);
+}
+
+// Node names become keys of etcd and stand in logs.
+bool IsNodeName(std::string_view name) {
+  return !name.empty() && name.size() <= 63 && std::all_of(name.begin(), name.end(), [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '.';
+  });
+}
+
+Status CheckPrefix(const std::string& key, const std::string& prefix) {
+  return prefix.size() >= 2 && prefix.front() == '/' && prefix.back() != '/'
+             ? Status()
+             : InvalidArgument(key, "/NAME without a slash at the end",
+                               key + " is \"" + prefix + "\"");
+}
+
+// `table`: etcd or global.
+Status CheckClientCertificate(const std::string& table, const std::string& ca,
+                              const std::string& cert, const std::string& key) {
+  return cert.empty() == key.empty() && (cert.empty() || !ca.empty())
+             ? Status()
+             : InvalidArgument(
+                   table + ".cert",
+                   fmt::format("{0}.cert and {0}.key together, and with {0}.ca", table),
+                   fmt::format("{0}.cert and {0}.key come together, and with {0}.ca", table));
+}
+
+Status CheckRegion(const Config& config) {
+  if (config.global_etcd.empty()) {
+    return config.global_region.empty()
+               ? Status()
+               : InvalidArgument("global.etcd", "HOST:PORT,...",
+                                 "global.region is set, and a region needs the global tier");
+  }
+  if (config.etcd_endpoints.empty()) {
+    return InvalidArgument("etcd.endpoints", "HOST:PORT,...",
+                           "a region is a cluster over an etcd of its own, be it of one node");
+  }
+  return core::First(
+      {core::ValidateLabel(config.global_region, "global.region"),
+       CheckPrefix("global.prefix", config.global_prefix),
+       CheckClientCertificate("global", config.global_ca, config.global_cert, config.global_key)});
+}
+
+Status CheckNode(const Config& config) {
+  if (config.etcd_endpoints.empty()) {
+    return config.node_name.empty() && config.node_listen.empty()
+               ? Status()
+               : InvalidArgument("etcd.endpoints", "HOST:PORT,...",
+                                 "node.name and node.listen are for nodes over etcd");
+  }
+  if (!IsNodeName(config.node_name)) {
+    return InvalidArgument("node.name", "1 .. 63 characters [a-z0-9.-]",
+                           "node.name is \"" + config.node_name + "\"");
+  }
+  if (Status prefix = CheckPrefix("etcd.prefix", config.etcd_prefix); !prefix.ok()) {
+    return prefix;
+  }
+  const std::array<const std::string*, 3> pem{&config.node_ca, &config.node_cert, &config.node_key};
+  const auto given =
+      std::count_if(pem.begin(), pem.end(), [](const auto* path) { return !path->empty(); });
+  if (given != 0 && given != 3) {
+    return InvalidArgument("node.cert", "all or none of node.ca, node.cert, node.key",
+                           "node.ca, node.cert and node.key come together");
+  }
+  if (Status files =
+          CheckClientCertificate("etcd", config.etcd_ca, config.etcd_cert, config.etcd_key);
+      !files.ok()) {
+    return files;
+  }
+  const std::size_t colon = config.node_listen.rfind(':');
+  const auto port =
+      colon == std::string::npos ? std::nullopt : ParseCount(config.node_listen.substr(colon + 1));
+  if (colon == 0 || !port.has_value() || *port == 0 ||
+      *port > std::numeric_limits<std::uint16_t>::max()) {
+    return InvalidArgument("node.listen", "HOST:PORT",
+                           "node.listen is \"" + config.node_listen + "\", must be HOST:PORT");
+  }
+  if (!net::IsLoopback(config.node_listen) && config.node_cert.empty() && !config.insecure) {
+    return InvalidArgument("node.listen", "a loopback address, or node.cert, or insecure",
+                           "other machines reach " + config.node_listen +
+                               ": set up node.ca, node.cert and node.key, or say insecure = true");
+  }
+  return {};
+}
+
+constexpr std::string_view kIdentityHelp = R"(
+# Who may call, one table each. Without any (and without tls.client_ca) everybody is `anonymous`, which is an
+# administrator where the listener is on loopback.
+#   name          1 .. 255 characters [!-~]; for a client certificate its SAN URI or common name
+#   role          "user", "reader" (changes nothing) or "admin" (namespaces, break, feature level)
+#   token_sha256  SHA-256 of a bearer token (printf %s TOKEN | sha256sum), or a list of them
+#   token_file    file with a token in each line, 16 .. 4096 bytes, or a list of files. Any token will do; without
+#                 one it is by client certificate only. SIGHUP reads the files again
+#   namespaces    the only ones that it may use; empty: all
+#   allow         the only resources, by how their names begin: [{ prefix = "orders/", verbs = "lock" }], or
+#                 verbs = "look"; absent: all
+)";
+
+}  // namespace
+
+Result<Config> LoadConfig(const std::string& path, const std::vector<std::string>& overrides) {
+  Config config;
+  if (!path.empty()) {
+    const Status status = ReadFile(path, config);
+    if (!status.ok()) {
+      return status.error();
+    }
+  }
+  for (const std::string& text : overrides) {
+    const std::size_t equals = text.find('=');
+    if (equals == std::string::npos) {
+      return InvalidArgument(text, "KEY=VALUE", "\"" + text + "\" is not of the form KEY=VALUE");
+    }
+    const Status status = AssignKey(config, text.substr(0, equals), text.substr(equals + 1));
+    if (!status.ok()) {
+      return status.error();
+    }
+  }
+  const Status status = CheckConfig(config);
+  if (!status.ok()) {
+    return status.error();
+  }
+  return config;
+}
+
+// Port 0 is another one each time.
+Status CheckPortsApart(const Config& config) {
+  const std::pair<const char*, const std::string&> listeners[] = {
+      {"listen", config.listen},
+      {"http_listen", config.http_listen},
+      {"resp_listen", config.resp_listen},
+      {"node.listen", config.node_listen}};
+  std::map<std::string_view, const char*> seen;
+  for (const auto& [option, address] : listeners) {
+    const auto [at, fresh] = seen.emplace(address, option);
+    if (!fresh && !address.empty() && !address.ends_with(":0")) {
+      return InvalidArgument(option, "a port of its own",
+                             fmt::format("{} and {} are both {}", at->second, option, address));
+    }
+  }
+  return {};
+}
+
+Status CheckConfig(const Config& config) {
+  constexpr std::array<std::string_view, 4> kLevels{"debug", "info", "warning", "error"};
+  if (std::find(kLevels.begin(), kLevels.end(), config.log_level) == kLevels.end()) {
+    return InvalidArgument(
+        "log_level", "debug, info, warning or error",
+        "log_level is \"" + config.log_level + "\", must be debug, info, warning or error");
+  }
+  if (config.tls_cert.empty() != config.tls_key.empty()) {
+    return InvalidArgument(config.tls_cert.empty() ? "tls.cert" : "tls.key",
+                           "both or none of tls.cert, tls.key",
+                           "tls.cert and tls.key come together");
+  }
+  if (!config.tls_client_ca.empty() && config.tls_cert.empty()) {
+    return InvalidArgument("tls.client_ca", "only with tls.cert and tls.key",
+                           "tls.client_ca needs tls.cert");
+  }
+  if (Status listener = CheckListener("listen", config.listen, config); !listener.ok()) {
+    return listener;
+  }
+  if (Status apart = CheckPortsApart(config); !apart.ok()) {
+    return apart;
+  }
+  if (!config.http_listen.empty()) {
+    if (Status listener = CheckListener("http_listen", config.http_listen, config);
+        !listener.ok()) {
+      return listener;
+    }
+  }
+  if (!config.resp_listen.empty()) {
+    if (Status listener = CheckRespListener(config); !listener.ok()) {
+      return listener;
+    }
+  }
+  if (config.gossip_listen.empty() != config.gossip_key_file.empty() ||
+      (config.gossip_listen.empty() && !(config.gossip_address + config.gossip_join).empty())) {
+    return InvalidArgument(config.gossip_listen.empty() ? "gossip.listen" : "gossip.key_file",
+                           "both gossip.listen and gossip.key_file, or nothing of gossip",
+                           "gossip needs an address and a shared key");
+  }
+  return core::First({CheckNode(config), CheckRegion(config)});
+}
+
+std::string PrintConfig(const Config& config) {
+  std::string text = "# Holdfast server: every option, with its value, meaning and range.\n";
+  std::string_view section;
+  for (const Option& option : kOptions) {
+    const std::size_t dot = option.key.find('.');
+    const std::string_view table = dot == std::string_view::npos ? "" : option.key.substr(0, dot);
+    if (table != section) {
+      text += fmt::format("\n[{}]\n", table);
+      section = table;
+    }
+    const std::string range = option.kind == Kind::kText ? "" : " " + LimitOf(option) + ".";
+    text += fmt::format("# {}{}\n{} = {}\n", option.meaning, range,
+                        dot == std::string_view::npos ? option.key : option.key.substr(dot + 1),
+                        ValueOf(config, option));
+  }
+  text += kIdentityHelp;
+  for (const api::Identity& identity : config.identities) {
+    text += PrintIdentity(identity);
+  }
+  return text;
+}
+
+log::Level LogLevelOf(const Config& config) {
+  if (config.log_level == "debug") {
+    return log::Level::kDebug;
+  }
+  if (config.log_level == "warning") {
+    return log::Level::kWarning;
+  }
+  return config.log_level == "error" ? log::Level::kError : log::Level::kInfo;
+}
+
+}  // namespace holdfast::server

@@ -1,0 +1,52 @@
+// A replicated node in one object: its runner over etcd, and what it does for its peers.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "common/grpc/queue.h"
+#include "common/storage/file_system.h"
+#include "holdfast/result.h"
+#include "service/engine/clock.h"
+#include "service/replication/cluster_recovery.h"
+#include "service/replication/peers/peer_service.h"
+#include "service/replication/replicated_runner.h"
+#include "service/server/config.h"
+
+namespace holdfast::server {
+
+struct Node {
+  std::unique_ptr<engine::ReplicatedRunner> runner;
+  std::unique_ptr<peers::PeerServer> peers;  // before the runner in time of destruction
+};
+
+// Whether the files and addresses of a node's configuration can be used.
+Status CheckNodeFiles(const Config& config);
+
+// Loads the configuration again, as it was loaded at the start.
+using ConfigSource = std::function<Result<Config>()>;
+// The source is empty if `path` is no regular file: a pipe can be read only once.
+ConfigSource CreateConfigSource(const std::string& path, const std::vector<std::string>& overrides);
+// Applies the current `node.peers` to a running node. After an error the old names stay.
+Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers);
+
+// Errors: kInvalidArgument of the configuration, kUnsupported for a version of etcd that loses
+// entries, kUnavailable when it cannot listen. An etcd that does not answer yet is waited for in
+// the background. `queue` must outlive the node.
+Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, engine::Clock& clock,
+                       const Config& config, const engine::EngineOptions& engine);
+
+// Of the cluster whose etcd `config` names, from a node's directory: see
+// service/replication/saved_state.h.
+Result<journal::BackupSummary> BackupLog(storage::FileSystem& files, const Config& config,
+                                         const std::string& directory, const std::string& output);
+
+// Begins a new log in the etcd of `config`: see service/replication/cluster_recovery.h, whose
+// errors these are. Blocks.
+Result<engine::ClusterRecoveryReport> RecoverLog(storage::FileSystem& files, engine::Clock& clock,
+                                                 const Config& config,
+                                                 const engine::ClusterRecoveryOptions& options);
+
+}  // namespace holdfast::server

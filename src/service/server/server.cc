@@ -1,0 +1,357 @@
+#include "service/server/server.h"
+
+#include <csignal>
+#include <cstring>
+#include <functional>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "common/base/log.h"
+#include "common/net/descriptors.h"
+#include "common/net/listen.h"
+#include "common/storage/posix_file_system.h"
+#include "service/front/resp/resp_front.h"
+#include "service/server/check_start.h"
+#include "service/server/ttl_advice.h"
+
+namespace holdfast::server {
+namespace {
+
+constexpr timespec kRefreshEvery{10, 0};
+
+engine::RunnerOptions RunnerOptionsOf(const Config& config) {
+  engine::RunnerOptions options;
+  options.data_directory = config.data_dir;
+  options.engine.batch_bytes_max = config.batch_bytes;
+  options.engine.admission = {.renewals_max = config.queue_max, .others_max = config.queue_max};
+  options.engine.failover_grace = config.failover_grace;
+  options.journal.segment_bytes = config.segment_bytes;
+  options.tick = config.tick;
+  options.snapshot_bytes = config.snapshot_bytes;
+  return options;
+}
+
+// For snapshots, the audit log, credentials, and connections to etcd and other nodes. An embedded
+// journal also keeps each segment open, back to the older of two snapshots.
+std::size_t DescriptorReserveOf(const Config& config) {
+  constexpr std::size_t kBase = 256;
+  return kBase +
+         (config.etcd_endpoints.empty() ? 2 * config.snapshot_bytes / config.segment_bytes : 0);
+}
+
+sigset_t HandledSignals() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGTERM);
+  sigaddset(&signals, SIGINT);
+  sigaddset(&signals, SIGHUP);
+  return signals;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Server>> Server::Start(const Config& config) {
+  std::unique_ptr<Server> server(new Server(config));
+  if (const Status opened = server->Open(); !opened.ok()) {
+    return opened.error();
+  }
+  return server;
+}
+
+Server::~Server() {
+  Stop();
+  quota_.Stop();  // also if no front was ever there
+}
+
+Status Server::Open() {
+  const auto notes = CheckStart(config_);
+  if (!notes.ok()) {
+    return notes.error();
+  }
+  log::SetLevel(LogLevelOf(config_));
+  for (const std::string& note : *notes) {
+    log::Warning("{}", note);
+  }
+  if (Status reserved = net::ReserveDescriptors(DescriptorReserveOf(config_)); !reserved.ok()) {
+    return reserved;
+  }
+  auto authenticator = MakeAuthenticator(config_.listen);
+  auto for_http = MakeAuthenticator(config_.http_listen);
+  auto for_resp = MakeAuthenticator(config_.resp_listen);
+  for (const auto* made : {&authenticator, &for_http, &for_resp}) {
+    if (!made->ok()) {
+      return made->error();
+    }
+  }
+  authenticator_ = std::move(*authenticator);
+  http_authenticator_ = std::move(*for_http);
+  resp_authenticator_ = std::move(*for_resp);
+  files_ = std::make_unique<storage::PosixFileSystem>();
+  if (!config_.audit_log.empty()) {
+    auto audit = observe::AuditLog::Open(
+        clock_, {.path = config_.audit_log, .renewals = config_.audit_renewals});
+    if (!audit.ok()) {
+      return audit.error();
+    }
+    audit_ = std::move(*audit);
+  }
+  telemetry_ = std::make_unique<observe::Telemetry>(
+      observe::TelemetryOptions{.hot_resources = config_.hot_resources,
+                                .recommended_ttl_min = RecommendedTtlMin(config_),
+                                .certificates = {{"tls.cert", config_.tls_cert},
+                                                 {"node.cert", config_.node_cert},
+                                                 {"etcd.cert", config_.etcd_cert},
+                                                 {"global.cert", config_.global_cert}}});
+  if (const Status started = StartRunner(); !started.ok()) {
+    return started;
+  }
+  quota_.Start(*runner_);
+  const Status gossips = config_.gossip_listen.empty() ? Status() : StartGossip();
+  return gossips.ok() ? OpenFronts() : gossips;
+}
+
+Status Server::StartGossip() {
+  const std::string& for_clients =
+      config_.node_client_address.empty() ? config_.listen : config_.node_client_address;
+  const bool can_be_dialled = !for_clients.starts_with("0.0.0.0:") &&
+                              !for_clients.starts_with("[::]:") && !for_clients.ends_with(":0");
+  // Nodes of different regions may have one name.
+  const std::string& region = config_.global_region;
+  const std::string name = config_.node_name.empty() || region.empty()
+                               ? config_.node_name
+                               : region + "/" + config_.node_name;
+  auto started = gossiper::Gossiper::Start(
+      {.listen = config_.gossip_listen,
+       .address = config_.gossip_address,
+       .join = config_.gossip_join,
+       .key_file = config_.gossip_key_file,
+       .incarnation_file = config_.data_dir + "/incarnation",
+       .card = {name, true, region, {}, can_be_dialled ? for_clients : "", {}},
+       .cluster = [this] { return ClusterOf(runner_->Stats()); },
+       .on_ways = {}});
+  if (!started.ok()) {
+    Error error = started.error();
+    error.field = "gossip." + (error.field.empty() ? "listen" : error.field);
+    return error;
+  }
+  gossiper_ = std::move(*started);
+  return {};
+}
+
+Status Server::StartRunner() {
+  std::vector<engine::Observer*> observers = {telemetry_.get(), &quota_};
+  if (audit_ != nullptr) {
+    observers.push_back(audit_.get());
+  }
+  if (config_.etcd_endpoints.empty()) {
+    engine::RunnerOptions options = RunnerOptionsOf(config_);
+    options.journal.created = clock_.Wall();
+    options.observers = observers;
+    auto runner = engine::EmbeddedRunner::Start(*files_, clock_, options);
+    if (!runner.ok()) {
+      return runner.error();
+    }
+    runner_ = std::move(*runner);
+    return {};
+  }
+  Result<Node> node = StartNode(*files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine);
+  if (!node.ok()) {
+    return node.error();
+  }
+  runner_ = std::move(node->runner);
+  for (engine::Observer* observer : observers) {
+    runner_->AddObserver(*observer);
+  }
+  peers_ = std::move(node->peers);
+  return {};
+}
+
+Result<std::unique_ptr<api::Authenticator>> Server::MakeAuthenticator(
+    const std::string& listen) const {
+  auto authenticator =
+      api::Authenticator::Create({.identities = config_.identities,
+                                  .client_certificates = !config_.tls_client_ca.empty(),
+                                  .loopback = net::IsLoopback(listen)});
+  if (!authenticator.ok()) {
+    return authenticator.error();
+  }
+  return std::make_unique<api::Authenticator>(std::move(*authenticator));
+}
+
+Status Server::OpenFronts() {
+  grpc_front::GrpcFrontOptions options;
+  options.listen = config_.listen;
+  options.tls = {config_.tls_cert, config_.tls_key, config_.tls_client_ca};
+  options.keepalive_time = config_.keepalive_time;
+  options.keepalive_timeout = config_.keepalive_timeout;
+  options.auth_timeout = config_.auth_timeout;
+  options.max_streams = config_.max_streams;
+  options.loop.max_calls = config_.max_calls;
+  options.loop.telemetry = telemetry_.get();
+  options.loop.quota = &quota_;
+  if (gossiper_ != nullptr) {
+    options.loop.members = std::bind_front(&gossiper::Gossiper::List, gossiper_.get());
+  }
+  auto front = grpc_front::GrpcFront::Start(*runner_, queue_, clock_, *authenticator_, audit_.get(),
+                                            options);
+  if (!front.ok()) {
+    return front.error();
+  }
+  front_ = std::move(*front);
+  address_ = net::WithPort(config_.listen, front_->port());
+  if (const Status opened = config_.resp_listen.empty() ? Status() : OpenResp(); !opened.ok()) {
+    return opened;
+  }
+  // The last one: its metrics show the others.
+  return config_.http_listen.empty() ? Status() : OpenHttp(options);
+}
+
+Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
+  http::HttpFrontOptions options;
+  options.listen = config_.http_listen;
+  options.tls = grpc.tls;
+  options.loop = grpc.loop;
+  options.calls.other_loads = [this] { return loads(); };
+  if (gossiper_ != nullptr) {
+    options.calls.more_metrics = std::bind_front(&gossiper::Gossiper::Metrics, gossiper_.get());
+  }
+  options.calls.max_watches = config_.http_max_watches;
+  options.calls.check_host = http_authenticator_->IsOpen() && net::IsLoopback(config_.http_listen);
+  options.limits = {.max_connections = config_.http_max_connections,
+                    .header_bytes = config_.http_header_bytes,
+                    .body_bytes = config_.http_body_bytes,
+                    .idle_timeout = config_.http_idle_timeout,
+                    .request_timeout = config_.http_request_timeout,
+                    .auth_timeout = config_.auth_timeout,
+                    .keepalive_time = config_.keepalive_time,
+                    .keepalive_timeout = config_.keepalive_timeout};
+  auto http = http::HttpFront::Start(*runner_, clock_, *http_authenticator_, audit_.get(), options);
+  if (!http.ok()) {
+    return http.error();
+  }
+  http_ = std::move(*http);
+  http_address_ = net::WithPort(config_.http_listen, http_->port());
+  return {};
+}
+
+Status Server::OpenResp() {
+  auto front = resp::StartRespFront(
+      {.runner = *runner_,
+       .clock = clock_,
+       .authenticator = *resp_authenticator_,
+       .audit = audit_.get(),
+       .telemetry = telemetry_.get(),
+       .quota = &quota_,
+       .max_calls = config_.max_calls},
+      config_.resp_listen,
+      {.authentication = config_.auth_timeout, .request = config_.resp_request_timeout});
+  if (!front.ok()) {
+    return front.error();
+  }
+  resp_ = std::move(*front);
+  log::Info("listening front={} listen={}", resp_->name(), resp_->address());
+  return {};
+}
+
+observe::FrontCounters Server::http_counters() const {
+  return http_ == nullptr ? observe::FrontCounters{} : http_->counters();
+}
+
+std::vector<observe::FrontLoad> Server::loads() const {
+  std::vector<observe::FrontLoad> loads{{"grpc", front_->counters(), &front_->meter()}};
+  if (resp_ != nullptr) {
+    loads.push_back({resp_->name(), resp_->counters(), &resp_->meter()});
+  }
+  return loads;
+}
+
+void Server::Stop() {
+  if (stopped_ || front_ == nullptr) {
+    return;
+  }
+  stopped_ = true;
+  // Side by side, so that each has all of the time.
+  std::vector<std::thread> stops;
+  if (resp_ != nullptr) {
+    stops.emplace_back([this] { resp_->Stop(config_.stop_timeout); });
+  }
+  if (http_ != nullptr) {
+    stops.emplace_back([this] { http_->Stop(config_.stop_timeout); });
+  }
+  front_->Stop(config_.stop_timeout);
+  for (std::thread& stop : stops) {
+    stop.join();
+  }
+  gossiper_.reset();
+  quota_.Stop();
+  runner_->Stop();  // before the peers' links: a leader hands over first
+  if (peers_ != nullptr) {
+    peers_->Stop();
+  }
+}
+
+void Server::Reopen() {
+  if (audit_ != nullptr) {
+    audit_->Reopen();
+  }
+  Refresh();
+}
+
+void Server::Refresh() {
+  std::string problem;
+  const auto note = [&problem](const Status& read) {
+    problem = read.ok() ? problem : read.error().message;
+  };
+  for (api::Authenticator* authenticator :
+       {authenticator_.get(), http_authenticator_.get(), resp_authenticator_.get()}) {
+    note(authenticator->Reload());
+  }
+  note(front_->ReloadTls());
+  note(http_ != nullptr ? http_->ReloadTls() : Status());
+  note(peers_ != nullptr ? peers_->ReloadTls() : Status());
+  note(peers_ != nullptr ? ReloadPeerNames(config_source_, *peers_) : Status());
+  if (problem != std::exchange(refresh_problem_, problem) && !problem.empty()) {
+    log::Error("credentials cannot be read again, the old ones stay error=\"{}\"", problem);
+  }
+}
+
+void BlockSignals() {
+  const sigset_t signals = HandledSignals();
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+}
+
+void RunUntilSignal(Server& server) {
+  const sigset_t signals = HandledSignals();
+  for (;;) {
+    const int signal = sigtimedwait(&signals, nullptr, &kRefreshEvery);
+    if (signal < 0) {
+      server.Refresh();
+      continue;
+    }
+    if (signal == SIGHUP) {
+      server.Reopen();
+      continue;
+    }
+    log::Info("holdfast stops signal={}", signal == SIGTERM ? "SIGTERM" : "SIGINT");
+    server.Stop();
+    log::Info("holdfast has stopped");
+    return;
+  }
+}
+
+Status RunServer(const Config& config, ConfigSource source) {
+  BlockSignals();
+  auto server = Server::Start(config);
+  if (!server.ok()) {
+    return server.error();
+  }
+  const std::string& http = (*server)->http_address();
+  log::Info("holdfast is ready listen={} http={} data_dir={}", (*server)->address(),
+            http.empty() ? "none" : http, config.data_dir);
+  (*server)->SetConfigSource(std::move(source));
+  RunUntilSignal(**server);
+  return {};
+}
+
+}  // namespace holdfast::server

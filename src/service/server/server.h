@@ -1,0 +1,105 @@
+// A whole server in one object: disk, engine, audit log and fronts, wired from a Config.
+// `holdfast server` is RunServer.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "common/grpc/queue.h"
+#include "common/storage/file_system.h"
+#include "gossip/transport/gossiper.h"
+#include "holdfast/result.h"
+#include "service/api/auth.h"
+#include "service/engine/clock.h"
+#include "service/engine/embedded_runner.h"
+#include "service/engine/runner.h"
+#include "service/front/front_handle.h"
+#include "service/front/grpc/grpc_front.h"
+#include "service/front/http/http_front.h"
+#include "service/observe/audit.h"
+#include "service/observe/telemetry.h"
+#include "service/quota/desk.h"
+#include "service/server/config.h"
+#include "service/server/node.h"
+
+namespace holdfast::server {
+
+// Methods are thread-safe, except that Stop is for one thread at a time.
+class Server {
+ public:
+  // Recovers the data directory and listens. Errors: kInvalidArgument of the configuration, those
+  // of Runner::Start, kUnavailable when it cannot listen.
+  static Result<std::unique_ptr<Server>> Start(const Config& config);
+  ~Server();
+  Server(const Server&) = delete;
+  Server& operator=(const Server&) = delete;
+
+  // HOST:PORT with the real port.
+  const std::string& address() const { return address_; }
+  engine::Runner& runner() { return *runner_; }
+  // Empty without an HTTP listener.
+  const std::string& http_address() const { return http_address_; }
+  // Of the gRPC front, and of the HTTP front; zeros without one.
+  observe::FrontCounters counters() const { return front_->counters(); }
+  observe::FrontCounters http_counters() const;
+  // Of every front but HTTP.
+  std::vector<observe::FrontLoad> loads() const;
+
+  // Takes nothing new, finishes what is queued, answers those that wait with UNAVAILABLE, and
+  // closes the journal. Takes at most about stop_timeout. Idempotent.
+  void Stop();
+  // Opens the audit log anew, after a rotation, and does what Refresh does.
+  void Reopen();
+  // Reads tokens, certificates and node.peers again. By one thread.
+  void Refresh();
+  // Where Refresh finds node.peers. Without a source they stay. By the thread of Refresh.
+  void SetConfigSource(ConfigSource source) { config_source_ = std::move(source); }
+
+ private:
+  explicit Server(const Config& config) : config_(config) {}
+  Status Open();
+  Status StartRunner();
+  Result<std::unique_ptr<api::Authenticator>> MakeAuthenticator(const std::string& listen) const;
+  Status OpenFronts();
+  Status OpenHttp(const grpc_front::GrpcFrontOptions& grpc);
+  Status OpenResp();
+  Status StartGossip();
+
+  const Config config_;
+  engine::SystemClock clock_;
+  std::unique_ptr<storage::FileSystem> files_;
+  std::unique_ptr<api::Authenticator> authenticator_;
+  std::unique_ptr<api::Authenticator>
+      http_authenticator_;  // who is on loopback differs by listener
+  std::unique_ptr<api::Authenticator> resp_authenticator_;
+  std::unique_ptr<observe::AuditLog> audit_;  // null without one
+  std::unique_ptr<observe::Telemetry> telemetry_;
+  quota::Desk quota_;
+  rpc::Queue queue_;  // of the runner, its peers and the gRPC front, so it goes after them
+  std::unique_ptr<engine::Runner> runner_;
+  std::unique_ptr<peers::PeerServer> peers_;      // null when embedded
+  std::unique_ptr<gossiper::Gossiper> gossiper_;  // null without gossip
+  std::unique_ptr<grpc_front::GrpcFront> front_;
+  std::unique_ptr<front::FrontHandle> resp_;  // null without one
+  std::unique_ptr<http::HttpFront> http_;     // null without one
+  std::string address_;
+  std::string http_address_;
+  ConfigSource config_source_;
+  std::string refresh_problem_;
+  bool stopped_ = false;
+};
+
+// Blocks SIGTERM, SIGINT and SIGHUP in the calling thread and those that it starts: before the
+// first thread.
+void BlockSignals();
+
+// Waits in the calling thread: SIGHUP reopens the audit log and reads
+// credentials again, which also happens now and then, SIGTERM and SIGINT stop the server,
+// and then this returns. BlockSignals must have come first.
+void RunUntilSignal(Server& server);
+
+// BlockSignals, Start, a log line when ready, RunUntilSignal.
+Status RunServer(const Config& config, ConfigSource source = {});
+
+}  // namespace holdfast::server

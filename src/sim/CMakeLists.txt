@@ -1,9 +1,0 @@
-holdfast_module(sim
-  SOURCES agent_site.cc agents_life.cc client.cc client_log.cc cluster.cc cluster_etcd.cc company.cc disaster.cc
-          faults.cc globe.cc globe_life.cc globe_node.cc gossip_life.cc key_load.cc load.cc lock_load.cc lock_probe.cc
-          deployment.cc exemptions.cc mixed_admin.cc mixed_locks.cc mixed_plan.cc mixed_run.cc state_loss.cc node.cc
-          quota_agent.cc quota_load.cc quota_meter.cc run.cc server.cc trader.cc translate.cc worker.cc
-  DEPS engine client check gossip quota redis_locks region rehearsal relay sidecar bucket)
-
-holdfast_program(holdfast-sim SOURCES main.cc DEPS sim
-                 LIBS CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json)

@@ -1,5 +1,0 @@
-holdfast_module(storage
-  SOURCES posix_file_system.cc replace_file.cc simulated_file_system.cc
-  DEPS base
-  LIBS fmt::fmt
-  TESTS posix_file_system_test.cc simulated_file_system_test.cc)

@@ -1,0 +1,24 @@
+// Judges a history of batches, and what applying them answered, by the invariants of
+// docs/SEMANTICS.md. Each part of the core brings its own rules.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "tools/check/rules.h"
+
+namespace holdfast::check {
+
+class HistoryChecker {
+ public:
+  HistoryChecker();
+
+  // See Rules::Observe.
+  std::string Observe(const core::Batch& batch, const core::Applied& applied, bool backlog);
+
+ private:
+  std::vector<std::unique_ptr<Rules>> rules_;
+};
+
+}  // namespace holdfast::check

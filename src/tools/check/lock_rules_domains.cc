@@ -1,0 +1,69 @@
+// The rules of locks where a log does not simply continue: after a recovery, and in a region. There
+// the global tier sets the policies of domains, and a domain's locks, sessions and request ids end
+// when the domain goes to another region.
+#include <algorithm>
+
+#include "tools/check/lock_rules.h"
+
+namespace holdfast::check {
+
+void LockRules::OnRecovery(const core::BeginRecovery& command) {
+  highest_token_ = std::max(highest_token_, command.token_floor);
+  world_seen_ = {};
+  for (auto& [id, session] : sessions_) {
+    session.recovered = true;
+  }
+}
+
+bool LockRules::IsOnRecoveredSession(const Lease& lease) const {
+  const auto session = sessions_.find(lease.session);
+  return session != sessions_.end() && session->second.recovered;
+}
+
+// Whether a recovery forbids renewals of the lease.
+bool LockRules::IsVoided(const Key& key, const Lease& lease) const {
+  return IsOnRecoveredSession(lease) ||
+         (lease.provisional && blocks_.Left(key.first, now_).locks > Duration{});
+}
+
+void LockRules::NoteWorld(const core::World& world) {
+  const std::pair position(world.era, world.revision);
+  if (position < world_seen_) {
+    return;  // The log ignores a late response of the global tier.
+  }
+  world_seen_ = position;
+  for (const core::Domain& domain : world.domains) {
+    for (const core::DomainNamespace& entry : domain.namespaces) {
+      if (!policies_.contains(entry.name) || PolicyOf(entry.name) != entry.policy) {
+        NotePolicy(entry.name, entry.policy);
+      }
+    }
+  }
+}
+
+// An alias replaces the local namespace of its name.
+void LockRules::NoteAlias(const core::SetAlias& command, const core::Outcome& outcome) {
+  if (core::Succeeded(outcome) && !command.target.empty()) {
+    CheckNoDelay(command.name);
+    ForgetNamespace(command.name);
+    NotePolicy(command.name, core::Policy{});
+  }
+}
+
+bool LockRules::EndsWithDomain(const core::Event& event) const {
+  return event.cause == core::Cause::kNamespaceDeleted &&
+         asked_.ended_domains.contains(core::DomainOf(event.name_space));
+}
+
+void LockRules::ForgetEndedDomains() {
+  if (asked_.ended_domains.empty()) {
+    return;
+  }
+  for (const auto& [name, policy] : policies_) {
+    if (asked_.ended_domains.contains(core::DomainOf(name))) {
+      ForgetNamespace(name);
+    }
+  }
+}
+
+}  // namespace holdfast::check

@@ -1,0 +1,3 @@
+holdfast_module(check_testing
+  SOURCES checked_machine.cc
+  DEPS check core)

@@ -1,0 +1,222 @@
+#include "tools/orders_bench/bench_loads.h"
+
+#include <array>
+#include <random>
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <libpq-fe.h>
+#include <unistd.h>
+
+#include "common/fetch/fetch.h"
+#include "common/process/free_port.h"
+#include "tools/load/load_loop.h"
+#include "tools/load/postgres_server.h"
+#include "tools/load/postgres_session.h"
+#include "tools/load/wires.h"
+
+namespace holdfast::orders {
+namespace {
+
+constexpr const char* kSchema = R"(
+CREATE TABLE operations (key text PRIMARY KEY, request text, at timestamptz DEFAULT now());
+CREATE TABLE stock (item text PRIMARY KEY, available bigint CHECK (available >= 0), sold bigint);
+CREATE TABLE orders (id text PRIMARY KEY, customer text, content text, at timestamptz DEFAULT now());
+CREATE INDEX ON orders (customer, at);
+CREATE TABLE ledger (id text PRIMARY KEY, item text, units bigint, amount bigint);
+CREATE TABLE events (id text PRIMARY KEY, payload text, unsent timestamptz DEFAULT now());
+CREATE INDEX ON events (unsent) WHERE unsent IS NOT NULL;
+INSERT INTO stock SELECT 'item-' || n, 1000000000, 0 FROM generate_series(0, {}) n;)";
+
+// Key, customer, item, request. The stock comes last, so that its row is locked for the least time.
+constexpr std::array<const char*, 7> kStatements = {
+    "BEGIN",
+    "INSERT INTO operations VALUES ($1, $4)",
+    "INSERT INTO orders VALUES ($1, $2, $4)",
+    "INSERT INTO ledger VALUES ($1, $3, 1, 1999)",
+    "INSERT INTO events VALUES ($1, $4)",
+    "UPDATE stock SET available = available - 1, sold = sold + 1 WHERE item = $3",
+    "COMMIT"};
+
+struct Purchase {
+  std::string key, customer, item, request;
+};
+
+struct Protocol {
+  std::size_t steps = 1;  // each is sent when the one before is answered
+  std::string (*message)(const Purchase& purchase, std::size_t step) = nullptr;
+  std::optional<bench::Answer> (*take)(std::string_view& in) = nullptr;
+};
+
+class Buyer final : public bench::LoadConnection {
+ public:
+  Buyer(bench::Socket socket, const Protocol& protocol, const Load& load, bench::Recorder& recorder)
+      : LoadConnection(std::move(socket)), protocol_(protocol), load_(load), recorder_(recorder) {}
+
+  void Begin(bench::LoadTime now) {
+    purchase_.key = fmt::format("{:016x}{:016x}", dice_(), dice_());
+    purchase_.customer = fmt::format("customer-{}", dice_() % 100'000);
+    purchase_.item = fmt::format("item-{}", dice_() % static_cast<std::uint64_t>(load_.items));
+    purchase_.request = fmt::format(
+        R"({{"customer":"{}","currency":"EUR","lines":[{{"item":"{}","quantity":1,"unit_price":1999}}]}})",
+        purchase_.customer, purchase_.item);
+    from_ = now;
+    good_ = true;
+    out() += protocol_.message(purchase_, step_++);
+  }
+
+ private:
+  Status OnInput(std::string_view& in, bench::LoadTime now) override {
+    const std::optional<bench::Answer> answer = protocol_.take(in);
+    if (!answer.has_value()) {
+      return {};
+    }
+    good_ = good_ && answer->good;
+    if (step_ < protocol_.steps) {
+      out() += protocol_.message(purchase_, step_++);
+      return {};
+    }
+    good_ ? recorder_.Operation(bench::Verb::kAcquire, from_, now)
+          : recorder_.Failed("not committed", now);
+    step_ = 0;
+    Begin(now);
+    return Uninterrupted();
+  }
+
+  const Protocol& protocol_;
+  const Load& load_;
+  bench::Recorder& recorder_;
+  std::mt19937_64 dice_{static_cast<std::uint64_t>(socket().fd())};
+  Purchase purchase_;
+  bench::LoadTime from_;
+  std::size_t step_ = 0;
+  bool good_ = true;
+};
+
+Result<bench::LoadResult> RunBuyers(std::vector<bench::Socket>&& sockets, const Protocol& protocol,
+                                    const Load& load, pid_t server) {
+  const bench::LoadTime begin = bench::LoadClock::now();
+  bench::Recorder recorder({.begin = begin,
+                            .warm_up = load.time / 5,
+                            .duration = load.time,
+                            .server_pid = server,
+                            .label = {}});
+  bench::LoadLoop loop;
+  std::list<Buyer> buyers;
+  for (bench::Socket& socket : sockets) {
+    Buyer& buyer = buyers.emplace_back(std::move(socket), protocol, load, recorder);
+    loop.Add(buyer);
+    buyer.Begin(begin);
+    if (const Status sent = loop.Flush(buyer); !sent.ok()) {
+      return sent.error();
+    }
+  }
+  return loop.Run(recorder, [] { return true; });
+}
+
+std::string HttpMessage(const Purchase& purchase, std::size_t /*step*/) {
+  return fmt::format(
+      "POST /v1/orders HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: "
+      "application/json\r\nIdempotency-Key: {}\r\nContent-Length: {}\r\n\r\n{}",
+      purchase.key, purchase.request.size(), purchase.request);
+}
+
+std::string SqlMessage(const Purchase& purchase, std::size_t step) {
+  return bench::BindAndExecute(std::to_string(step),
+                               {purchase.key, purchase.customer, purchase.item, purchase.request})
+      .append(bench::kPostgresSync);
+}
+
+Status PrepareAll(PGconn* session, const Words& statements) {
+  constexpr std::array<Oid, 4> kTexts = {25, 25, 25, 25};
+  for (std::size_t i = 0; i < statements.size(); ++i) {
+    const std::unique_ptr<PGresult, void (*)(PGresult*)> result(
+        PQprepare(session, std::to_string(i).c_str(), statements[i].c_str(), kTexts.size(),
+                  kTexts.data()),
+        PQclear);
+    if (PQresultStatus(result.get()) != PGRES_COMMAND_OK) {
+      return bench::PostgresError(session, statements[i]);
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<bench::LoadResult> OrderFrom(const std::vector<Process*>& services, const Load& load) {
+  for (int item = 0; item < load.items; ++item) {
+    const fetch::Response response = fetch::FetchNow(
+        {.method = "POST",
+         .url = fmt::format("{}/v1/items/item-{}/receipts", services[0]->url(), item),
+         .fields = {"Content-Type: application/json", fmt::format("Idempotency-Key: {}", item)},
+         .body = R"({"quantity":1000000000})"});
+    if (response.status != 201) {
+      return Error{ErrorCode::kUnavailable, "no stock for the bench: " + response.body, {}, {}};
+    }
+  }
+  std::vector<bench::Socket> sockets;
+  while (std::ssize(sockets) < load.clients) {
+    Result<bench::Socket> socket =
+        bench::ConnectTo(services[sockets.size() % services.size()]->port());
+    if (!socket.ok()) {
+      return socket.error();
+    }
+    sockets.push_back(std::move(*socket));
+  }
+  return RunBuyers(std::move(sockets), {1, HttpMessage, bench::TakeResponse}, load,
+                   services[0]->pid());
+}
+
+Result<bench::LoadResult> OrderFromPostgres(const std::string& programs,
+                                            const std::string& work_dir, SqlForm form,
+                                            const Load& load) {
+  const auto logs = bench::ScratchDirectory::Create(work_dir);
+  const auto cluster =
+      logs.ok() ? bench::PostgresCluster::Create(programs, work_dir) : logs.error();
+  const Result<int> port = cluster.ok() ? bench::FreePort() : cluster.error();
+  const auto server =
+      port.ok() ? cluster->Start(*port, load.clients + 10, logs->path() + "/log") : port.error();
+  if (!server.ok()) {
+    return server.error();
+  }
+  // PostgreSQL runs the main statement first, and then the others from the last to the first.
+  const Words statements =
+      form == SqlForm::kRoundTrips
+          ? Words(kStatements.begin(), kStatements.end())
+          : Words{fmt::format("WITH a AS ({}), b AS ({}), c AS ({}), d AS ({}) {}", kStatements[5],
+                              kStatements[4], kStatements[3], kStatements[2], kStatements[1])};
+  std::vector<bench::PostgresSession> sessions;
+  std::vector<bench::Socket> sockets;
+  while (std::ssize(sockets) < load.clients) {
+    auto session = bench::OpenSession(*port, cluster->password());
+    Status status = !session.ok() ? session.error()
+                    : sessions.empty()
+                        ? bench::ExecuteSql(session->get(), fmt::format(kSchema, load.items - 1))
+                        : Status();
+    status = status.ok() ? PrepareAll(session->get(), statements) : status;
+    if (!status.ok()) {
+      return status.error();
+    }
+    sockets.emplace_back(dup(PQsocket(session->get())));
+    sessions.push_back(std::move(*session));
+  }
+  return RunBuyers(std::move(sockets), {statements.size(), SqlMessage, bench::TakeAnswers}, load,
+                   server->pid());
+}
+
+Result<Duration> TimeOfSync(const std::string& path) {
+  const bench::Socket file(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+  const std::string block(2048, 'x');
+  bench::Histogram times;
+  for (int i = 0; i < 500; ++i) {
+    const bench::LoadTime from = bench::LoadClock::now();
+    if (write(file.fd(), block.data(), block.size()) != std::ssize(block) ||
+        fdatasync(file.fd()) != 0) {
+      return bench::SocketError("cannot write and sync " + path);
+    }
+    times.Record(bench::LoadClock::now() - from);
+  }
+  return times.Quantile(0.5);
+}
+
+}  // namespace holdfast::orders

@@ -1,0 +1,10 @@
+if(NOT HOLDFAST_TESTS)
+  return()
+endif()
+holdfast_module(orders_sim
+  SOURCES judge.cc life.cc site.cc
+  DEPS base keyspace orders orders_store values
+  LIBS fmt::fmt
+  TESTS scenario_test.cc stores_test.cc
+  TEST_LABELS scenario)
+holdfast_program(holdfast-orders-sim SOURCES main.cc DEPS cmdline orders_sim)

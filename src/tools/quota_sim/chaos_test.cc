@@ -1,0 +1,132 @@
+// Random faults over many seeds. HOLDFAST_QUOTA_SEEDS runs more of them.
+#include <algorithm>
+#include <cstdlib>
+#include <string>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "common/base/planted.h"
+#include "service/core/hash.h"
+#include "tools/quota_sim/test_pool.h"
+
+namespace holdfast::rehearsal {
+namespace {
+
+std::uint64_t Seeds() {
+  const char* more = std::getenv("HOLDFAST_QUOTA_SEEDS");  // NOLINT(concurrency-mt-unsafe)
+  return more == nullptr ? 50 : std::stoull(more);
+}
+
+Options LossyLinks(std::uint64_t seed) {
+  Options options = ThreeRegions();
+  options.seed = seed;
+  options.link = {
+      .delay = Millis(10), .jitter = Millis(90), .lost = 30, .repeated = 30, .late = Seconds(5)};
+  return options;
+}
+
+// Demand that moves each minute, in all as much as the pool has.
+TEST(Chaos, LossyLinksBreakNoRuleAndCostLittle) {
+  double least = 1;
+  for (std::uint64_t seed = 1; seed <= Seeds(); ++seed) {
+    Rehearsal run(LossyLinks(seed));
+    for (int minute = 0; minute < 10; ++minute) {
+      SetLoads(run, minute % 2 == 0 ? 400 : 50, minute % 2 == 0 ? 50 : 400, 50);
+      run.Run(Seconds(60));
+    }
+    ASSERT_EQ(run.violation(), "") << "seed " << seed;
+    least = std::min(least, static_cast<double>(run.total().admitted) / (Tokens(500) * 600));
+  }
+  EXPECT_GE(least, 0.85);
+  RecordProperty("least_percent", static_cast<int>(100 * least));
+}
+
+struct ChaosResult {
+  std::string violation;    // The first rule that was broken, or empty.
+  std::uint64_t trace = 0;  // A hash of the tokens and shares after each step.
+};
+
+// Injects every kind of fault in one run.
+ChaosResult LiveThrough(std::uint64_t seed) {
+  Options options = LossyLinks(seed);
+  std::mt19937_64 random(seed);
+  const auto one_in = [&](std::uint64_t many) { return random() % many == 0; };
+  const auto clock_error = [&] { return static_cast<std::int32_t>(random() % 26'000) - 25'000; };
+  options.clock_errors = {clock_error(), clock_error(), clock_error()};
+  options.service_clock_error = static_cast<std::int32_t>(random() % 50'000) - 25'000;
+  options.link.jitter = Millis(static_cast<std::int64_t>(random() % 2000));
+  options.spec.reserve = Tokens(random() % 3 * 200);
+  options.spec.funded = one_in(2);
+  Rehearsal run(options);
+  std::uint64_t trace = 0;
+  for (int step = 0; step < 300; ++step) {
+    const std::size_t region = random() % 3;
+    if (one_in(4)) {
+      const MilliTokens cost = Tokens(1 + random() % 20);
+      run.agent(region).SetLoad(Tokens(random() % 1000), cost);
+    }
+    if (one_in(10)) {
+      run.link(region).cut = !run.link(region).cut;
+    }
+    if (one_in(30)) {
+      run.agent(region).Kill(run.now());
+    }
+    if (one_in(20)) {
+      options.spec.limit = {Tokens(100 + random() % 900), Tokens(2000 + random() % 8000)};
+      run.SetPool(options.spec);
+    }
+    if (one_in(40)) {
+      run.Stop();
+    } else if (one_in(5)) {
+      run.Lead();
+    }
+    run.Run(Millis(static_cast<std::int64_t>(random() % 4000)));
+    for (const std::uint64_t value :
+         {run.total().admitted, run.tokens(), run.size(region).rate, run.offers()}) {
+      trace = core::Mix64(trace ^ value);
+    }
+  }
+  return {.violation = run.violation(), .trace = trace};
+}
+
+TEST(Chaos, EverythingAtOnceBreaksNoRule) {
+  for (std::uint64_t seed = 1; seed <= Seeds(); ++seed) {
+    ASSERT_EQ(LiveThrough(seed).violation, "") << "seed " << seed;
+  }
+}
+
+// A refactoring must leave these unchanged. After a change of behaviour, take the new values from
+// the output of this test.
+TEST(Chaos, TracesAreTheRecordedOnes) {
+  std::vector<std::uint64_t> traces;
+  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+    traces.push_back(LiveThrough(seed).trace);
+  }
+  EXPECT_THAT(traces, testing::ElementsAre(4530450442825542215U, 4297653712167393401U,
+                                           5783483427520646872U, 3003493049861973018U,
+                                           17550045579093312542U, 9399936370225592118U,
+                                           5699751242847269282U, 16077565450662966838U));
+}
+
+#ifdef HOLDFAST_PLANTED_BUGS
+// Without kReceiptMakesTokens: these agents are honest.
+TEST(Chaos, PlantedBugsAreNoticed) {
+  for (const Bug planted :
+       {Bug::kRenewalRefills, Bug::kGrowthBringsTokens, Bug::kLeasesFromReceipt,
+        Bug::kShrinksUnacknowledged, Bug::kAgentEndsWithoutDrift, Bug::kReserveEndsWithLease,
+        Bug::kChangeRefillsPool, Bug::kForgetsLeasesAtFailover, Bug::kTransferKeepsBurst}) {
+    const PlantBug bug(planted);
+    std::uint64_t seed = 1;
+    while (seed <= 200 && LiveThrough(seed).violation.empty()) {
+      ++seed;
+    }
+    RecordProperty("seeds_" + std::to_string(static_cast<int>(planted)), static_cast<int>(seed));
+    EXPECT_LE(seed, 200) << "bug " << static_cast<int>(planted);
+  }
+}
+#endif
+
+}  // namespace
+}  // namespace holdfast::rehearsal

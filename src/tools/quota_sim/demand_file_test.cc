@@ -1,0 +1,112 @@
+#include "tools/quota_sim/demand_file.h"
+
+#include <gtest/gtest.h>
+
+namespace holdfast::rehearsal {
+namespace {
+
+// Each row as "second region requests", in thousandths.
+std::string Rows(std::string_view text) {
+  const auto demand = ParseDemand(text);
+  if (!demand.ok()) {
+    return demand.error().message;
+  }
+  std::string rows;
+  for (const Demand::Row& row : demand->rows) {
+    rows += demand->ShowSecond(row.second) + " " + demand->regions[row.region] + " " +
+            std::to_string(row.requests) + "\n";
+  }
+  return rows;
+}
+
+TEST(DemandFile, IsReadAsPeopleSaveIt) {
+  const std::string expected = "0 eu 100000\n0 us 5000\n2 eu 1500\n";
+  for (const char* text : {
+           "0,eu,100\n0,us,5\n2,eu,1.5\n",
+           "second,region,requests\n0,eu,100\n0,us,5\n2,eu,1.5",
+           "\xef\xbb\xbfsecond;region;requests\r\n0;eu;100\r\n0;us;5\r\n2;eu;1,5\r\n",
+           "0\teu\t100\n0\tus\t5\n2\teu\t1,5\n",
+           "\"Second\",\"Region\",\"Requests\"\n\"0\",\"eu\",\"100\"\n0,\"us\",5\n2,eu,\"1,5\"\n",
+           "# load of a night\n\n 0 , eu , 100 \n0,us,5\n\n2,eu,1.5\n",
+           "2,eu,1.5\n0,us,5\n0,eu,60\n0,eu,40\n",
+           "sep=;\n0;eu;100\n0;us;5\n2;eu;1,5\n",
+           "host,requests,region,time\nh1,100,eu,0\nh1,5,us,0.9\nh2,1.5,eu,2\n",
+           "0,eu,1e2\r0,us,5\r2,eu,1.5\r",
+       }) {
+    EXPECT_EQ(Rows(text), expected) << text;
+  }
+}
+
+TEST(DemandFile, ThousandsArePartedAsTheFileDoes) {
+  EXPECT_EQ(Rows("0,a,\"1,234\"\n"), "0 a 1234000\n");
+  EXPECT_EQ(Rows("0,a,\"1,234.5\"\n"), "0 a 1234500\n");
+  EXPECT_EQ(Rows("0;a;1.234,5\n"), "0 a 1234500\n");
+  EXPECT_EQ(Rows("0;a;1,234\n"), "0 a 1234\n");
+  EXPECT_EQ(Rows("0;a;1.234.567\n"), "0 a 1234567000\n");
+  EXPECT_EQ(Rows("0;a;0.234\n"), "0 a 234\n");
+  EXPECT_EQ(Rows("0;a;1.234\n"),
+            "line 1: requests \"1.234\" may be a thousand times as much: write it without that "
+            "mark");
+  EXPECT_EQ(Rows("0\ta\t1,234\n").substr(0, 26), "line 1: requests \"1,234\" m");
+}
+
+TEST(DemandFile, TimesMayBeTimes) {
+  EXPECT_EQ(Rows("12:01:01,a,1\n12:00:59,a,2\n"), "12:00:59 a 2000\n12:01:01 a 1000\n");
+  EXPECT_EQ(Rows("23:59:59,a,1\n00:00:00,a,2\n23:59:59,b,3\n00:00:01,b,4\n"),
+            "23:59:59 a 1000\n23:59:59 b 3000\n00:00:00 a 2000\n00:00:01 b 4000\n");
+  EXPECT_EQ(Rows("2026-01-31T23:59:59Z,a,1\n2026-02-01 02:00:00.5+02:00,a,2\n"),
+            "2026-01-31T23:59:59Z a 1000\n2026-02-01T00:00:00Z a 2000\n");
+  EXPECT_EQ(Rows("1766387804123,a,1\n"), "1766387804 a 1000\n");
+  EXPECT_EQ(Rows("2026-02-30T00:00:00Z,a,1\n"),
+            "line 1: second \"2026-02-30T00:00:00Z\" is no second");
+}
+
+TEST(DemandFile, AWrongLineIsNamedWithItsField) {
+  for (const auto& [text, field, message] :
+       std::vector<std::tuple<std::string, std::string, std::string>>{
+           {"second,region,requests\n0,a,1\nx,a,1\n", "second",
+            "line 3: second \"x\" is no second"},
+           {"0,a,1\n-1,a,1\n", "second", "line 2: second \"-1\" is no second"},
+           {"0,a,1\n12:00:00,a,1\n", "second",
+            "line 2: second \"12:00:00\" is written in another way"},
+           {"0,,1\n", "region", "line 1: region \"\" is empty"},
+           {"0,a,l00\n", "requests", "line 1: requests \"l00\" is no number"},
+           {"0,a,\n", "requests", "line 1: requests \"\" is no number"},
+           {"0,a,-5\n", "requests", "line 1: requests \"-5\" is too low"},
+           {"0,a,nan\n", "requests", "line 1: requests \"nan\" is no number"},
+           {"0,a,1e99\n", "requests", "line 1: requests \"1e99\" is too high"},
+           {"0,a\n", "requests", "line 1: 3 fields are needed, and it has 2"},
+           {"0,a,1,5\n", "requests",
+            "line 1: 3 fields are needed, and it has 4; a number with a comma needs quotes, or "
+            "semicolons between fields"},
+           {"0 a 1\n", "region", "line 1: 3 fields are needed, and it has 1"},
+           {"when,where\n0,a\n", "head",
+            "line 1: the head has 2 columns and does not name all of second, region and requests"},
+           {"0,a,1\n1000000,a,1\n", "second",
+            "there are 1000000 seconds between the first row and the last"},
+           {"", "file", "there is no row in it"},
+           {"second,region,requests\n", "file", "there is no row in it"},
+           {std::string("0\0,\0a\0", 6), "file", "this is no CSV in UTF-8: save it as that"}}) {
+    const auto demand = ParseDemand(text);
+    ASSERT_FALSE(demand.ok()) << text;
+    EXPECT_EQ(demand.error().message, message);
+    EXPECT_EQ(demand.error().field, field) << text;
+    EXPECT_FALSE(demand.error().limit.empty()) << text;
+  }
+}
+
+TEST(DemandFile, HasBounds) {
+  std::string text;
+  for (int i = 0; i <= 64; ++i) {
+    text += "0,r" + std::to_string(i) + ",1\n";
+  }
+  EXPECT_EQ(Rows(text), "line 65: region \"r64\" is one too many");
+  text.clear();
+  for (std::size_t i = 0; i <= kDemandRowsMax; ++i) {
+    text += "0,a,1\n";
+  }
+  EXPECT_EQ(Rows(text).substr(0, 50), "line 1000001: there are more than 1000000 rows; su");
+}
+
+}  // namespace
+}  // namespace holdfast::rehearsal

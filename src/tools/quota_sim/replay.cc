@@ -1,0 +1,218 @@
+#include "tools/quota_sim/replay.h"
+
+#include <algorithm>
+#include <array>
+#include <numeric>
+
+#include "service/quota/fair_share.h"
+#include "tools/quota_sim/rehearsal.h"
+
+namespace holdfast::rehearsal {
+namespace {
+
+constexpr std::uint32_t kPointsMost = 1000;
+constexpr Duration kWarmUp = Seconds(30);
+constexpr MilliTokens kPartBefore = 10;  // of the rate
+
+// The pool with the demand of one second after the other.
+class Player {
+ public:
+  Player(const core::PoolSpec& spec, const Demand& demand)
+      : demand_(demand), run_(OptionsOf(spec)), row_(demand.rows.begin()) {
+    for (const std::string& name : demand.regions) {
+      const auto found = std::find_if(spec.regions.begin(), spec.regions.end(),
+                                      [&](const core::PoolRegion& r) { return r.name == name; });
+      place_.push_back(static_cast<std::size_t>(found - spec.regions.begin()));
+    }
+    WarmUp(spec.limit.rate);
+    before_.resize(spec.regions.size());
+    Measure();
+  }
+
+  // What each region was asked for and admitted in the next second.
+  const std::vector<Counts>& Next() {
+    Quiet();
+    for (; row_ != demand_.rows.end() && row_->second == second_; ++row_) {
+      run_.agent(place_[row_->region]).SetLoad(row_->requests, kOneToken);
+    }
+    ++second_;
+    run_.Run(Seconds(1));
+    return Measure();
+  }
+  MilliTokens rate(std::size_t region) const { return run_.size(region).rate; }
+
+ private:
+  static Options OptionsOf(const core::PoolSpec& spec) {
+    Options options;
+    options.spec = spec;
+    return options;
+  }
+  void Quiet() {
+    for (std::size_t i = 0; i < before_.size(); ++i) {
+      run_.agent(i).SetLoad(0, kOneToken);
+    }
+  }
+  // A lease comes with the first request. Before the file begins there is a little demand, parted
+  // like all of it, and a full burst.
+  void WarmUp(MilliTokens rate) {
+    std::vector<MilliTokens> asked(demand_.regions.size());
+    for (const Demand::Row& row : demand_.rows) {
+      asked[row.region] += row.requests;
+    }
+    const MilliTokens all =
+        std::max<MilliTokens>(std::accumulate(asked.begin(), asked.end(), MilliTokens{0}), 1);
+    for (std::size_t i = 0; i < asked.size(); ++i) {
+      run_.agent(place_[i]).SetLoad(quota::Portion(rate / kPartBefore, asked[i], all) + 1, 1);
+    }
+    run_.Run(kWarmUp);
+  }
+  const std::vector<Counts>& Measure() {
+    passed_.resize(before_.size());
+    for (std::size_t i = 0; i < before_.size(); ++i) {
+      const Counts now = run_.agent(i).counts();
+      passed_[i] = {now.asked - before_[i].asked, now.admitted - before_[i].admitted, 0};
+      before_[i] = now;
+    }
+    return passed_;
+  }
+
+  const Demand& demand_;
+  Rehearsal run_;
+  std::vector<Demand::Row>::const_iterator row_;
+  std::vector<std::size_t> place_;  // in the pool, by region of the demand
+  std::vector<Counts> before_;
+  std::vector<Counts> passed_;
+  std::uint32_t second_ = 0;
+};
+
+void Add(Served& served, const Counts& passed, std::uint32_t second) {
+  served.asked += passed.asked;
+  served.admitted += passed.admitted;
+  if (passed.refused() > served.worst_refused) {
+    served.worst_refused = passed.refused();
+    served.worst_second = second;
+  }
+}
+
+// Finds the longest time of refusals while seconds pass.
+class Stretch {
+ public:
+  void Next(Served& served, bool refused, std::uint32_t second) {
+    length_ = refused ? length_ + 1 : 0;
+    if (length_ > served.longest) {
+      served.longest = length_;
+      served.longest_from = second + 1 - length_;
+    }
+  }
+
+ private:
+  std::uint32_t length_ = 0;
+};
+
+MilliTokens Refilled(MilliTokens level, QuotaSize size, std::uint32_t seconds) {
+  const bool full = seconds > 0 && size.rate > (size.burst - level) / seconds;
+  return full ? size.burst : level + size.rate * seconds;
+}
+
+// What one bucket for all regions would refuse: less than any number of them can.
+MilliTokens RefusedByOneBucket(const Demand& demand, QuotaSize size) {
+  MilliTokens level = size.burst;
+  MilliTokens refused = 0;
+  std::uint32_t next = 0;  // second
+  for (auto row = demand.rows.begin(); row != demand.rows.end();) {
+    const std::uint32_t second = row->second;
+    level = Refilled(level, size, second - next);
+    MilliTokens asked = 0;
+    for (; row != demand.rows.end() && row->second == second; ++row) {
+      asked += row->requests;
+    }
+    const MilliTokens admitted = std::min(asked, level + size.rate);
+    refused += asked - admitted;
+    level = std::min(size.burst, level + size.rate - admitted);
+    next = second + 1;
+  }
+  return refused;
+}
+
+bool RefusesAtMost(MilliTokens allowed, const core::PoolSpec& spec, const Demand& demand) {
+  Player player(spec, demand);
+  MilliTokens refused = 0;
+  for (std::uint32_t second = 0; second < demand.seconds && refused <= allowed; ++second) {
+    for (const Counts& passed : player.Next()) {
+      refused += passed.refused();
+    }
+  }
+  return refused <= allowed;
+}
+
+// Three digits, so that people can type it.
+MilliTokens RoundedUp(MilliTokens rate) {
+  MilliTokens step = 1;
+  while (rate / step >= 1000) {
+    step *= 10;
+  }
+  return (rate + step - 1) / step * step;
+}
+
+}  // namespace
+
+Replay Play(const core::PoolSpec& spec, const Demand& demand) {
+  const std::size_t regions = spec.regions.size();
+  Player player(spec, demand);
+  Replay replay;
+  replay.regions.resize(regions);
+  replay.point_seconds = (demand.seconds + kPointsMost - 1) / kPointsMost;
+  replay.points.assign(regions, std::vector<Point>((demand.seconds + replay.point_seconds - 1) /
+                                                   replay.point_seconds));
+  std::vector<Stretch> stretches(regions + 1);
+  for (std::uint32_t second = 0; second < demand.seconds; ++second) {
+    const std::vector<Counts>& passed = player.Next();
+    Counts all;
+    for (std::size_t i = 0; i < regions; ++i) {
+      Add(replay.regions[i], passed[i], second);
+      stretches[i].Next(replay.regions[i], passed[i].refused() > 0, second);
+      Point& point = replay.points[i][second / replay.point_seconds];
+      point.asked += passed[i].asked;
+      point.admitted += passed[i].admitted;
+      point.leased += player.rate(i);
+      all.asked += passed[i].asked;
+      all.admitted += passed[i].admitted;
+    }
+    Add(replay.all, all, second);
+    stretches[regions].Next(replay.all, all.refused() > 0, second);
+  }
+  return replay;
+}
+
+std::optional<MilliTokens> FindRate(const core::PoolSpec& spec, const Demand& demand,
+                                    std::uint32_t thousandths) {
+  MilliTokens all = 0;
+  for (const Demand::Row& row : demand.rows) {
+    all += row.requests;
+  }
+  const MilliTokens allowed = all / 1000 * thousandths;
+  // The least that any pool of that burst could do with.
+  MilliTokens too_low = 0;
+  MilliTokens enough = std::min(all, kMilliTokensMax);
+  while (enough - too_low > 1) {
+    const MilliTokens middle = too_low + (enough - too_low) / 2;
+    const bool does = RefusedByOneBucket(demand, {middle, spec.limit.burst}) <= allowed;
+    (does ? enough : too_low) = middle;
+  }
+  MilliTokens floors = 1;
+  for (const core::PoolRegion& region : spec.regions) {
+    floors += region.floor.rate;
+  }
+  core::PoolSpec other = spec;
+  for (const MilliTokens percent : std::array<MilliTokens, 13>{100, 102, 105, 110, 115, 120, 130,
+                                                               140, 150, 175, 200, 300, 400}) {
+    const MilliTokens rate = std::max(enough, floors) * percent / 100;
+    other.limit.rate = RoundedUp(std::min(rate, kMilliTokensMax));
+    if (RefusesAtMost(allowed, other, demand)) {
+      return other.limit.rate;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace holdfast::rehearsal

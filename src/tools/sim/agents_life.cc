@@ -1,0 +1,386 @@
+#include "tools/sim/agents_life.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include "tools/sim/agent_site.h"
+#include "tools/sim/faults.h"
+#include "tools/sim/gossip_life.h"
+#include "tools/sim/lock_probe.h"
+#include "tools/sim/worker.h"
+
+namespace holdfast::sim {
+namespace {
+
+using sidecar::Standing;
+
+constexpr int kAgents = 3;
+constexpr Duration kAgentsStep = Millis(250);
+constexpr Duration kGrace = Seconds(4);
+constexpr Duration kFaultAtMost = Seconds(25);
+constexpr Duration kAtOnce = Millis(500);
+
+// Those of a cluster's lives that an agent can tell from a failover. A process dies here in a way
+// of its own, with its connection.
+std::set<std::string> Without(const RunOptions& options) {
+  const std::set<std::string> kept{
+      "client request lost", "client reply lost",  "client reply late", "client request repeated",
+      "client paused",       "client clock rate",  "slow network",      "node killed",
+      "node paused",         "node clock rate",    "lock broken",       "etcd outage",
+      "etcd reply lost",     "node cut from etcd", "hand-over"};
+  std::set<std::string> without = options.without;
+  for (const std::string& name : FaultClasses()) {
+    if (!kept.contains(name)) {
+      without.insert(name);
+    }
+  }
+  return without;
+}
+
+class AgentsLife {
+ public:
+  explicit AgentsLife(const RunOptions& options)
+      : options_(options), dice_(Dice(options.seed).Split(1)), cluster_(options.seed, 3) {
+    if (options.timeline) {
+      cluster_.KeepTimeline();
+    }
+    cluster_.on_applied = std::bind_front(&AgentsLife::OnApplied, this);
+    for (int i = 0; i < kAgents; ++i) {
+      MakeAgent(i);
+    }
+    std::vector<Client*> clients;
+    for (int i = 0; i < options.clients; ++i) {
+      AgentSite& agent = *agents_[static_cast<std::size_t>(i % kAgents)];
+      auto worker = std::make_unique<Worker>(agent, resources_, log_, i,
+                                             dice_.Split(10 + static_cast<std::uint64_t>(i)),
+                                             Worker::Options{});
+      worker->was_granted = [this](const std::string& /*handle*/, std::uint64_t token) {
+        return token <= last_token_;
+      };
+      clients.push_back(worker.get());
+      processes_.push_back({&agent, "worker" + std::to_string(i), std::move(worker)});
+    }
+    faults_.emplace(cluster_, &cluster_, nullptr, clients, dice_.Split(2), Without(options));
+    enabled_ = faults_->enabled();
+    AddBlows();
+  }
+
+  RunResult Run() {
+    const BootTime begun = cluster_.now();
+    Begin();
+    while (cluster_.now() - begun < options_.faults_for && cluster_.violation().empty()) {
+      faults_->StrikeWhatIsDue();
+      Strike();
+      cluster_.RunFor(kAgentsStep);
+      CheckGrace();
+    }
+    const BootTime healed = cluster_.now();
+    for (void (AgentsLife::*phase)() :
+         {&AgentsLife::Heal, &AgentsLife::KillAProcess, &AgentsLife::Finish}) {
+      if (cluster_.violation().empty()) {
+        (this->*phase)();
+      }
+    }
+    RunResult result;
+    result.seed = options_.seed;
+    result.violation = cluster_.violation();
+    result.simulated = cluster_.now() - begun;
+    result.recovered_in = std::max(served_at_, healed) - healed;
+    for (const Process& process : processes_) {
+      result.operations += process.worker->operations();
+    }
+    result.events = cluster_.scheduler().events();
+    result.enabled = enabled_;
+    result.counts = cluster_.counts();
+    result.trace = cluster_.scheduler().trace();
+    result.timeline = cluster_.timeline().value_or(result.timeline);
+    return result;
+  }
+
+ private:
+  struct Process {
+    AgentSite* agent;
+    std::string name;
+    std::unique_ptr<Worker> worker;
+  };
+  struct Blow {
+    std::string name;
+    std::uint64_t every;  // steps, on average
+    std::function<void(AgentSite&, Dice&)> strike;
+    Dice dice;
+  };
+  // Of one session of an agent.
+  struct Session {
+    AgentSite* agent = nullptr;
+    int life = 0;  // in which it was last reported safe
+    Standing standing = Standing::kOpening;
+    std::optional<BootTime> ended_at;  // in the log
+  };
+
+  void MakeAgent(int number) {
+    sidecar::Options options;
+    // With the shorter one, some leases are too long to hang on it.
+    options.session_ttl = dice_.OneIn(4) ? Seconds(9) : Seconds(12);
+    options.grace = kGrace;
+    agents_.push_back(std::make_unique<AgentSite>(cluster_, hub_, "agent" + std::to_string(number),
+                                                  dice_.Next(), options));
+    AgentSite& agent = *agents_.back();
+    agent.sender_of = [](const std::string& process) {
+      return engine::Sender{process.back() > '5' ? "other" : "", 0, true, Duration{}};
+    };
+    agent.on_report = [this, &agent](const sidecar::Report& report) { OnReport(agent, report); };
+  }
+
+  void AddBlow(const char* name, Duration every, std::function<void(AgentSite&, Dice&)> strike) {
+    const Dice dice = dice_.Split(dice_.Next());
+    if (dice_.OneIn(2) && !options_.without.contains(name)) {
+      enabled_.insert(name);
+      blows_.push_back(
+          {name, static_cast<std::uint64_t>(every / kAgentsStep), std::move(strike), dice});
+    }
+  }
+
+  void AddBlows() {
+    const auto down = [this](void (Site::*how)(int)) {
+      return [this, how](AgentSite& agent, Dice& dice) {
+        (agent.*how)(0);
+        cluster_.scheduler().In(dice.UpTo(dice.OneIn(4) ? kFaultAtMost : Seconds(1)),
+                                [&agent] { agent.Start(0); });
+      };
+    };
+    const auto how_long = [](Dice& dice) {
+      return dice.UpTo(dice.OneIn(2) ? kFaultAtMost : Seconds(3));
+    };
+    AddBlow("agent killed", Seconds(5), down(&Site::Kill));
+    AddBlow("agent's file lost", Seconds(20),
+            [this, lose = down(&Site::CutPower)](AgentSite& agent, Dice& dice) {
+              known_from_[&agent] = last_token_ + 1;
+              lose(agent, dice);
+            });
+    AddBlow("agent paused", Seconds(10),
+            [how_long](AgentSite& agent, Dice& dice) { agent.Pause(0, how_long(dice)); });
+    AddBlow("agent cut off", Seconds(10),
+            [how_long](AgentSite& agent, Dice& dice) { agent.CutOff(how_long(dice)); });
+    AddBlow("agent's link broken", Seconds(2), [](AgentSite& agent, Dice&) { agent.BreakLinks(); });
+    AddBlow("agent's clocks wrong", Seconds(10), [](AgentSite& agent, Dice& dice) {
+      constexpr std::int64_t kPpmMax = 10'000;
+      agent.SetClock(0, {static_cast<std::int64_t>(dice.Below(2 * kPpmMax)) - kPpmMax,
+                         dice.UpTo(Seconds(7200)) - Seconds(3600)});
+    });
+    AddBlow("process killed", Seconds(3),
+            [this](AgentSite&, Dice& dice) { Kill(processes_[dice.Below(processes_.size())]); });
+  }
+
+  void Strike() {
+    for (Blow& blow : blows_) {
+      AgentSite& agent = *agents_[blow.dice.Below(agents_.size())];
+      if (blow.dice.OneIn(blow.every) && agent.IsUp(0) && !agent.IsPaused(0)) {
+        agent.Count(blow.name);
+        blow.strike(agent, blow.dice);
+      }
+    }
+  }
+
+  static void Kill(Process& process) {
+    process.agent->HangUp(process.name);
+    process.worker->Crash();
+  }
+
+  // No lock delay: it would hide a process that acts for too long.
+  void Begin() {
+    for (int node = 0; node < cluster_.size(); ++node) {
+      cluster_.Start(node);
+    }
+    core::ChangeNamespace change;
+    change.name = "default";
+    change.patch.protection = core::Guarantee::kFenced;
+    const auto done = std::make_shared<bool>(false);
+    while (!*done) {
+      cluster_.Serve(0, core::Command{"admin", "", change},
+                     [done](engine::Reply&& reply) { *done = *done || reply.index > 0; });
+      cluster_.RunFor(Millis(500));
+    }
+    const Nastiness nastiness = faults_->DrawNastiness();
+    cluster_.SetNastiness(nastiness);
+    for (const auto& agent : agents_) {
+      agent->delay_max = nastiness.delay_max;
+      agent->Start(0);
+    }
+    for (const Process& process : processes_) {
+      process.worker->SetNastiness(faults_->DrawClientNastiness());
+      process.worker->Start();
+    }
+  }
+
+  void OnApplied(const core::Batch& batch, const core::Applied& applied) {
+    for (const core::Event& event : applied.events) {
+      cluster_.Tell(fmt::format("entry {}: {} {} of {} {} {}", batch.index,
+                                EventKindName(event.kind), event.resource, event.owner, event.token,
+                                CauseName(event.cause)));
+      if (event.kind == core::EventKind::kGranted) {
+        last_token_ = event.token;
+        held_.insert(event.token);
+      } else if (event.kind == core::EventKind::kEnded) {
+        OnEnded(event);
+      } else if (event.kind == core::EventKind::kSessionEnded) {
+        sessions_[event.capability].ended_at = cluster_.now();
+      }
+    }
+    std::vector<core::Event> events = applied.events;
+    hub_.Publish(batch.index, batch.wall, events);
+  }
+
+  void OnEnded(const core::Event& event) {
+    held_.erase(event.token);
+    for (const Process& process : processes_) {
+      if (process.worker->BelievesToHold(event.resource) == event.token) {
+        cluster_.Violated(fmt::format("I8: {} still acts on {} with token {} when that ends as {}",
+                                      process.name, event.resource, event.token,
+                                      CauseName(event.cause)));
+      }
+    }
+  }
+
+  void OnReport(AgentSite& agent, const sidecar::Report& report) {
+    Session& session = sessions_[report.session];
+    const Standing before = std::exchange(session.standing, report.standing);
+    const bool is_safe = report.standing == Standing::kSafe;
+    if (before == Standing::kExpired ||
+        (report.standing == Standing::kExpired && before == Standing::kSafe &&
+         session.life == agent.LifeOf(0))) {
+      agent.Violated(fmt::format("order of states: a session is {} after {}", Name(report.standing),
+                                 Name(before)));
+    }
+    if (is_safe && session.ended_at.has_value()) {
+      agent.Violated("A1: a session is safe that the service has ended");
+    }
+    if (is_safe) {
+      session.agent = &agent;
+      session.life = agent.LifeOf(0);
+    }
+    if (!is_safe || before == Standing::kJeopardy) {
+      agent.Count(std::string("agent's session ") +
+                  (is_safe ? "safe again" : Name(report.standing)));
+    }
+  }
+
+  // The grace counts from the agent's deadline, which lies before the end of the session.
+  void CheckGrace() {
+    for (auto& [id, session] : sessions_) {
+      AgentSite* agent = session.agent;
+      if (agent == nullptr || !session.ended_at.has_value() ||
+          session.standing == Standing::kExpired || agent->LifeOf(0) != session.life) {
+        continue;
+      }
+      if (agent->IsPaused(0)) {
+        session.ended_at = cluster_.now();
+      } else if (cluster_.now() > *session.ended_at + kGrace + kAgentsStep) {
+        agent->Violated("grace: a session is not expired a grace after its end");
+      }
+    }
+  }
+
+  void Heal() {
+    cluster_.SetNastiness({});
+    for (const Process& process : processes_) {
+      process.worker->SetNastiness({});
+    }
+    for (const auto& agent : agents_) {
+      agent->delay_max = Millis(3);
+    }
+    cluster_.RunFor(kFaultAtMost);
+    faults_->Heal();
+    const auto all_serve = [this] {
+      return std::all_of(agents_.begin(), agents_.end(), [](const auto& a) { return a->Serves(); });
+    };
+    if (!cluster_.RunUntil(all_serve, Seconds(30))) {
+      cluster_.Violated("liveness: an agent does not reach the service again");
+    }
+    served_at_ = cluster_.now() - kFaultAtMost;
+    cluster_.RunFor(Seconds(15));
+  }
+
+  // Now that all is well, what it held is free at once.
+  void KillAProcess() {
+    for (Process& process : processes_) {
+      std::vector<core::Token> tokens;
+      for (std::uint64_t i = 0; i < Worker::Options{}.resources; ++i) {
+        tokens.push_back(process.worker->BelievesToHold("r" + std::to_string(i)));
+      }
+      Kill(process);
+      cluster_.RunFor(kAtOnce);
+      for (const core::Token token : tokens) {
+        cluster_.counts()["lock of a dead process released"] += token != 0 ? 1 : 0;
+        if (held_.contains(token) && token >= known_from_[process.agent]) {
+          cluster_.Violated(fmt::format("a dead process keeps token {}: {}", token, process.name));
+        }
+      }
+    }
+  }
+
+  void Finish() {
+    for (const Process& process : processes_) {
+      process.worker->Finish();
+    }
+    const auto nothing_left = [this] {
+      return held_.empty() &&
+             std::all_of(processes_.begin(), processes_.end(),
+                         [](const Process& process) { return process.worker->Idle(); }) &&
+             std::all_of(agents_.begin(), agents_.end(), [](const auto& agent) {
+               return agent->Counts().holds + agent->Counts().local_sessions == 0;
+             });
+    };
+    if (!cluster_.RunUntil(nothing_left, kLockWithin)) {
+      cluster_.Violated(held_.empty() ? "liveness: a process or an agent does not come to its end"
+                                      : fmt::format("token {} is left behind", *held_.begin()));
+    }
+  }
+
+  const RunOptions& options_;
+  Dice dice_;
+  engine::WatchHub hub_;
+  Cluster cluster_;
+  std::vector<std::unique_ptr<AgentSite>> agents_;
+  Resources resources_;
+  ClientLog log_;
+  std::vector<Process> processes_;
+  std::optional<Faults> faults_;
+  std::vector<Blow> blows_;
+  std::set<std::string> enabled_;
+  std::map<Id128, Session> sessions_;
+  std::set<core::Token> held_;
+  core::Token last_token_ = 0;
+  // A long lease can be renewed through an agent that has lost its file, and only ends by its ttl.
+  std::map<const AgentSite*, core::Token> known_from_;
+  BootTime served_at_{};
+};
+
+}  // namespace
+
+RunResult RunAgents(const RunOptions& options) {
+  RunResult result = AgentsLife(options).Run();
+  if (result.violation.empty()) {
+    AddGossipLife(options, result);
+  }
+  return result;
+}
+
+const std::vector<std::string>& RareEventsOfAgents() {
+  static const std::vector<std::string> events = {"agent's session jeopardy",
+                                                  "agent's session safe again",
+                                                  "agent's session expired",
+                                                  "holds taken up after a restart",
+                                                  "hold lost",
+                                                  "lock of a dead process released",
+                                                  "suspicion refuted",
+                                                  "member found dead",
+                                                  "key changed"};
+  return events;
+}
+
+}  // namespace holdfast::sim

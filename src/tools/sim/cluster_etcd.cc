@@ -1,0 +1,388 @@
+// The etcd of a simulated cluster: a store that keeps its promises, behind members that stand still
+// and a network that loses, delays and repeats. Whoever calls hears exactly once: what became of
+// it, or that its time is over.
+#include <algorithm>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include "common/base/check.h"
+#include "common/base/id.h"
+#include "service/engine/recovery.h"
+#include "service/replication/etcd_layout.h"
+#include "tools/sim/cluster.h"
+#include "tools/sim/node.h"
+
+namespace holdfast::sim {
+namespace {
+
+constexpr Duration kOldStateMax = Seconds(3);
+constexpr Duration kSilenceNoticed = Seconds(13);  // of a watch whose member stands still
+constexpr etcd::Revision kRewindMax = 20;
+// A node beats each 2 s. Whoever never left a longer gap than this is alive for everybody.
+constexpr Duration kSteadyGap = Millis(2600);
+constexpr Duration kSteadyFor = Seconds(8);
+constexpr Duration kPlanAge = Seconds(1);  // of what a leader saw that trims now and does not pause
+
+const etcd::Layout& Names() {
+  static const etcd::Layout layout("/t");
+  return layout;
+}
+
+bool Writes(const etcd::Txn& txn) {
+  const auto writes = [](const etcd::Operation& o) {
+    return !std::holds_alternative<etcd::Get>(o);
+  };
+  return std::any_of(txn.then.begin(), txn.then.end(), writes) ||
+         std::any_of(txn.otherwise.begin(), txn.otherwise.end(), writes);
+}
+
+// The put into a slot of the log, if the transaction is an append.
+const etcd::Put* AppendOf(const etcd::Txn& txn) {
+  for (const etcd::Operation& operation : txn.then) {
+    if (const auto* put = std::get_if<etcd::Put>(&operation);
+        put != nullptr && put->key.starts_with(Names().Slots())) {
+      return put;
+    }
+  }
+  return nullptr;
+}
+
+}  // namespace
+
+void Cluster::Send(Node& node, engine::CallId id, const etcd::Txn& txn, Duration timeout) {
+  const auto answered = std::make_shared<bool>(false);
+  const auto answer = [this, &node, id, answered, life = node.life](etcd::Answer&& given) {
+    if (!std::exchange(*answered, true) && node.life == life) {
+      Deliver(node, [id, given = std::move(given)](Node& to) { to.member->OnAnswer(id, given); });
+    }
+  };
+  const int at = node.etcd_member;
+  const auto unknown = [answer, answered, &node, at] {
+    if (!*answered && node.etcd_member == at) {
+      node.etcd_member = (at + 1) % kEtcdMembers;
+    }
+    answer(etcd::Failure{etcd::Certainty::kUnknown,
+                         Error{ErrorCode::kDeadlineExceeded, "no answer", {}, {}}});
+  };
+  node.append_in_flight = node.append_in_flight || AppendOf(txn) != nullptr;
+  scheduler_.In(timeout, unknown);
+  if (etcd_damaged_) {
+    scheduler_.In(Delay(), [answer] {
+      answer(etcd::Failure{etcd::Certainty::kFatal,
+                           Error{ErrorCode::kCorrupt, "corrupt cluster", {}, {}}});
+    });
+    return;
+  }
+  if (const etcd::Put* append = AppendOf(txn);
+      append != nullptr && etcd_bytes_max > 0 && append->value.size() > etcd_bytes_max) {
+    scheduler_.In(Delay(), [answer] {
+      answer(etcd::Failure{etcd::Certainty::kTooLarge,
+                           Error{ErrorCode::kUnavailable, "request is too large", {}, {}}});
+    });
+    return;
+  }
+  if (now() < node.cut_off_until) {
+    return;
+  }
+  if (now() < node.other_etcd_until) {
+    scheduler_.In(Delay(), [this, answer, txn] { answer(etcd::Answer(other_store_.Run(txn))); });
+    return;
+  }
+  if (at == dead_etcd_member_) {
+    scheduler_.In(Delay(), unknown);
+    return;
+  }
+  if (dice_.PerThousand(nastiness_.lost_requests)) {
+    Count("etcd request lost");
+    return;
+  }
+  if (dice_.PerThousand(nastiness_.late_requests)) {
+    Count("etcd request late");
+    scheduler_.In(timeout + Delay() * 20, [this, txn] { Execute(txn); });
+    return;
+  }
+  const bool lost = dice_.PerThousand(nastiness_.lost_replies);
+  const bool full = !lost && dice_.PerThousand(nastiness_.no_space);
+  const bool stale = !Writes(txn) && dice_.PerThousand(nastiness_.stale_reads);
+  Arrive(at, now() + Delay(),
+         [this, &node, txn, answer, unknown, lost, full, stale, life = node.life] {
+           if (stale) {
+             Count("etcd reads stale");
+           }
+           etcd::TxnResult result = stale ? old_store_.Run(txn) : Execute(txn);
+           if (full) {
+             Count("etcd says no space");
+             unknown();
+           } else if (lost) {
+             Count("etcd reply lost");
+           } else if (node.life == life && now() >= node.cut_off_until &&
+                      now() >= node.no_answers_until) {
+             scheduler_.In(Delay(),
+                           [answer, result = std::move(result)] { answer(etcd::Answer(result)); });
+           }
+         });
+}
+
+// Runs at the member as soon as it does not stand still and etcd commits.
+void Cluster::Arrive(int etcd_member, BootTime at, const std::function<void()>& run) {
+  scheduler_.At(at, [this, etcd_member, run] {
+    const BootTime free =
+        std::max(etcd_down_until_, stalled_until_[static_cast<std::size_t>(etcd_member)]);
+    if (now() < free) {
+      Arrive(etcd_member, free, run);
+    } else {
+      run();
+    }
+  });
+}
+
+etcd::TxnResult Cluster::Execute(const etcd::Txn& txn) {
+  if (nastiness_.stale_reads > 0 && now() - old_store_at_ > dice_.UpTo(kOldStateMax)) {
+    old_store_ = store_;
+    old_store_at_ = now();
+  }
+  etcd::TxnResult result = store_.Run(txn);
+  scheduler_.Note(static_cast<std::uint64_t>(result.revision) * 2 + (result.succeeded ? 1 : 0));
+  if (!result.succeeded) {
+    if (const etcd::Put* append = AppendOf(txn); append != nullptr) {
+      const auto slot = store_.pairs().find(append->key);
+      if (slot != store_.pairs().end() && slot->second.value == append->value) {
+        Count("unknown append found applied");
+      }
+    }
+    return result;
+  }
+  if (std::any_of(txn.then.begin(), txn.then.end(), [](const etcd::Operation& operation) {
+        return !std::holds_alternative<etcd::Get>(operation);
+      })) {
+    NoteWrites(txn);
+    PushToAll();
+  }
+  return result;
+}
+
+// One writer of each slot; and who is known to live.
+void Cluster::NoteWrites(const etcd::Txn& txn) {
+  for (const etcd::Operation& operation : txn.then) {
+    const auto* put = std::get_if<etcd::Put>(&operation);
+    if (put == nullptr) {
+      continue;
+    }
+    if (put->key.starts_with(Names().Slots())) {
+      scheduler_.Note(put->value);
+      if (!slots_.insert(put->key).second) {
+        Violated("one writer: a slot was written twice: " + put->key);
+      }
+      KeepEntry({put->key, put->value, 0, 0});
+    } else if (put->key.starts_with(Names().Nodes())) {
+      const auto record = etcd::DecodeRecord<etcd::NodeRecord>({put->key, put->value, 0, 0});
+      if (record.ok()) {
+        NoteBeat(*record, beats_[put->key.substr(Names().Nodes().size())]);
+      }
+    } else if (put->key == Names().Trim()) {
+      CheckTrim(*put);
+    }
+  }
+}
+
+void Cluster::KeepEntry(const etcd::KeyValue& slot) {
+  if (!keeps_entries) {
+    return;
+  }
+  if (Result<journal::Entry> entry = etcd::DecodeEntry(Names(), slot); entry.ok()) {
+    entries_.emplace(entry->index, std::move(*entry));
+  }
+}
+
+void Cluster::RewindTo(std::uint64_t index) {
+  HF_CHECK(keeps_entries, "the entries of the old log were kept");
+  const std::uint64_t observed = applied();
+  BeginAnotherLog(true);
+  entries_.erase(entries_.upper_bound(index), entries_.end());
+  core::Machine replica(first_feature_level);
+  engine::Replayer replayer(replica);
+  for (const auto& [number, entry] : entries_) {
+    const Status fed = replayer.Feed(entry);
+    HF_CHECK(fed.ok(), "the old log replays");
+    if (!replayer.completed()) {
+      continue;
+    }
+    if (number > observed) {  // It was committed, and no node lived to apply it.
+      Observe(replayer.last_batch(), replayer.last_applied(), replica);
+    } else if (checker_.has_value()) {
+      checker_->Observe(replayer.last_batch(), replayer.last_applied(), replica.HasBacklog());
+    }
+  }
+  for (const auto& [key, slot] : store_.pairs()) {
+    if (key.starts_with(Names().Slots())) {
+      KeepEntry(slot);
+    }
+  }
+}
+
+void Cluster::NoteBeat(const etcd::NodeRecord& record, Beats& beats) {
+  const auto number = std::pair(record.incarnation, record.beat);
+  const auto known = std::pair(beats.incarnation, beats.beat);
+  const bool restarted = record.incarnation != beats.incarnation;
+  if (number < known || restarted || (number > known && now() - beats.last > kSteadyGap)) {
+    beats.steady_since = now();  // also when a late one has hidden the newest
+  }
+  if (number > known) {
+    beats.last = now();
+    beats.incarnation = record.incarnation;
+    beats.beat = record.beat;
+    beats.applied = restarted ? 0 : beats.applied;
+  }
+  if (number >= known) {  // a probe writes the record too
+    beats.applied = std::max(beats.applied, record.applied);
+  }
+}
+
+// The log is not trimmed beyond a standby that lives and is behind (no log is so long here that it
+// must be).
+void Cluster::CheckTrim(const etcd::Put& put) {
+  const auto record = etcd::DecodeRecord<etcd::TrimRecord>({put.key, put.value, 0, 0});
+  const auto epoch = etcd::DecodeRecord<etcd::EpochRecord>(store_.pairs().at(Names().Epoch()));
+  const auto steady = [this](const Beats& beats) {
+    return now() - beats.last <= kSteadyGap && now() - beats.steady_since >= kSteadyFor;
+  };
+  if (!record.ok() || !epoch.ok() || !steady(beats_[epoch->node]) ||
+      now() - beats_[epoch->node].last > kPlanAge) {
+    return;
+  }
+  for (const auto& [name, beats] : beats_) {
+    if (steady(beats) && beats.applied + 1 < record->first_index) {
+      Violated(fmt::format("trimming: the log begins at {} now, live {} has applied {}",
+                           record->first_index, name, beats.applied));
+    }
+  }
+}
+
+void Cluster::PutEtcdBack(const journal::etcd::FakeEtcd& then, bool files) {
+  store_ = then;
+  if (!files) {
+    store_.BeginOwnLogAnew();
+  }
+  old_store_ = store_;
+  for (const auto& node : nodes_) {
+    if (node->watch != 0) {
+      EndWatch(*node, "watch lost with its etcd");
+    }
+  }
+}
+
+bool Cluster::LogIsStopped() const {
+  const auto record = store_.pairs().find(Names().Cluster());
+  if (record == store_.pairs().end()) {
+    return false;
+  }
+  const auto cluster = etcd::DecodeRecord<etcd::ClusterRecord>(record->second);
+  return cluster.ok() && cluster->format == etcd::kStoppedLog;
+}
+
+void Cluster::StallEtcd(int etcd_member, Duration duration) {
+  if (std::any_of(stalled_until_.begin(), stalled_until_.end(),
+                  [this](BootTime until) { return now() < until; })) {
+    return;
+  }
+  stalled_until_[static_cast<std::size_t>(etcd_member)] = now() + duration;
+  if (dice_.OneIn(kEtcdMembers)) {
+    StopEtcd(Millis(500) + dice_.UpTo(Seconds(1)));  // it was etcd's leader
+  }
+  scheduler_.In(duration, [this] { PushToAll(); });
+}
+
+void Cluster::StopEtcd(Duration duration) {
+  etcd_down_until_ = now() + duration;
+  scheduler_.In(duration, [this] { PushToAll(); });
+}
+
+void Cluster::KillEtcdLeader(Duration election) {
+  StopEtcd(election);
+  dead_etcd_member_ = static_cast<int>(dice_.Below(kEtcdMembers));
+  scheduler_.In(2 * election, [this] { dead_etcd_member_ = -1; });
+  for (const auto& node : nodes_) {
+    if (node->watch != 0 && node->watch_member == dead_etcd_member_) {
+      EndWatch(*node, "watch lost with its member");
+    }
+  }
+}
+
+void Cluster::CutAnswers(int node, Duration duration) {
+  At(node).no_answers_until = now() + duration;
+}
+
+void Cluster::ReachOtherEtcd(int node, Duration duration) {
+  At(node).other_etcd_until = now() + duration;
+}
+
+void Cluster::Watch(Node& node, engine::EtcdWatchId id, etcd::Revision from) {
+  node.watch = id;
+  node.watch_from = from;
+  node.watch_member = node.etcd_member;
+  scheduler_.In(Delay(), [this, &node] { PushChanges(node); });
+}
+
+void Cluster::EndWatch(Node& node, const char* why) {
+  Count(why);
+  Deliver(node, [id = std::exchange(node.watch, 0)](Node& to) {
+    to.member->OnNews(id, etcd::WatchEnd{Error{ErrorCode::kUnavailable, "gone", {}, {}}});
+  });
+}
+
+void Cluster::PushToAll() {
+  for (const auto& node : nodes_) {
+    scheduler_.In(Delay(), [this, &node = *node] { PushChanges(node); });
+  }
+}
+
+void Cluster::PushChanges(Node& node) {
+  if (node.watch == 0 || !node.up() || now() < node.cut_off_until ||
+      now() < node.no_answers_until || now() < node.other_etcd_until || now() < etcd_down_until_) {
+    return;
+  }
+  const engine::EtcdWatchId id = node.watch;
+  const BootTime stalled = stalled_until_[static_cast<std::size_t>(node.watch_member)];
+  etcd::WatchChanges changes;
+  const bool there = store_.ChangesSince(node.watch_from, "/t/", changes);
+  if ((there && changes.changes.empty()) ||
+      (now() < stalled && stalled - now() < kSilenceNoticed)) {
+    return;
+  }
+  if (now() < stalled) {
+    scheduler_.In(kSilenceNoticed, [this, &node, id] {
+      if (node.watch == id) {
+        EndWatch(node, "watch silent for long");
+      }
+    });
+    return;
+  }
+  if (!there) {
+    EndWatch(node, "watch behind a compaction");
+    return;
+  }
+  if (dice_.PerThousand(nastiness_.watch_ends)) {
+    EndWatch(node, "watch ended");
+    return;
+  }
+  if (dice_.PerThousand(nastiness_.watch_repeats)) {
+    Count("watch repeats");
+  } else if (dice_.PerThousand(nastiness_.watch_rewinds)) {
+    Count("watch rewinds");
+    node.watch_from = std::max<etcd::Revision>(node.watch_from - kRewindMax, 1);
+  } else {
+    node.watch_from = changes.revision + 1;
+  }
+  if (loses) {
+    std::erase_if(changes.changes, loses);
+  }
+  if (!changes.changes.empty() && dice_.PerThousand(nastiness_.watch_loses)) {
+    Count("watch loses");
+    changes.changes.erase(changes.changes.begin() +
+                          static_cast<std::ptrdiff_t>(dice_.Below(changes.changes.size())));
+  }
+  Deliver(node, [id, changes](Node& to) { to.member->OnNews(id, changes); });
+}
+
+}  // namespace holdfast::sim

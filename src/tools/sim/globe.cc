@@ -1,0 +1,217 @@
+#include "tools/sim/globe.h"
+
+#include <algorithm>
+
+#include <fmt/core.h>
+
+#include "tools/sim/globe_node.h"
+
+namespace holdfast::sim {
+namespace {
+
+constexpr Duration kAnswerWithin = Seconds(4);
+
+}  // namespace
+
+Globe::Globe(std::uint64_t seed, int regions, int nodes) : dice_(Dice(seed).Split(100)) {
+  for (int number = 0; number < regions; ++number) {
+    Site* whole = regions_.empty() ? nullptr : &site();
+    Cluster& cluster = *regions_.emplace_back(std::make_unique<Cluster>(
+        dice_.Next(), nodes, Nastiness{}, Site::PartOf{whole, NameOf(number) + ": "}));
+    cluster.options.engine.regional = true;
+    cluster.make_annex = [this, number](Node& node) {
+      region::Options own = options;
+      own.name = names.contains(number) ? names.at(number) : NameOf(number);
+      return std::make_unique<GlobeNode>(*this, number, node, own);
+    };
+    cluster.on_applied = [this, &cluster](const core::Batch& batch, const core::Applied& applied) {
+      const auto releases = [](const core::Command& command) {
+        return std::holds_alternative<core::ReleaseDomain>(command.body);
+      };
+      for (const core::Event& event : applied.events) {
+        if (event.kind == core::EventKind::kEnded && (event.cause == core::Cause::kSessionClosed ||
+                                                      event.cause == core::Cause::kCancelled)) {
+          rules_.OnLetGo(event.capability);
+        }
+        if (event.kind != core::DomainMessages::kBegun &&
+            event.kind != core::DomainMessages::kEnded) {
+          continue;
+        }
+        cluster.Tell(
+            fmt::format("{} {} {}", EventKindName(event.kind), event.name_space, event.reason));
+        if (event.kind == core::DomainMessages::kEnded &&
+            std::any_of(batch.commands.begin(), batch.commands.end(), releases)) {
+          cluster.Count("domain released");
+          rules_.OnRelease(event.name_space, std::stoull(event.value));
+        }
+      }
+    };
+  }
+}
+
+// Nodes end while there is a scheduler to tell, and the first region has it.
+Globe::~Globe() {
+  for (int number = 0; number < size(); ++number) {
+    Kill(number);
+  }
+  while (!regions_.empty()) {
+    regions_.pop_back();
+  }
+}
+
+void Globe::Start(int number) {
+  for (int node = 0; node < region(number).size(); ++node) {
+    if (!region(number).IsUp(node)) {
+      region(number).Start(node);
+    }
+  }
+}
+
+void Globe::Kill(int number) {
+  for (int node = 0; node < region(number).size(); ++node) {
+    if (region(number).IsUp(node)) {
+      region(number).Kill(node);
+    }
+  }
+}
+
+void Globe::LoseLog(int number) {
+  Cluster& cluster = region(number);
+  for (int node = 0; node < cluster.size(); ++node) {
+    cluster.LoseDisk(node);
+  }
+  cluster.PutEtcdBack(journal::etcd::FakeEtcd(), true);
+  cluster.BeginAnotherLog(true);
+}
+
+void Globe::Cut(int from, int to, Duration duration) {
+  BootTime& until = cut_until_[{from, to}];
+  until = std::max(until, now() + duration);
+}
+
+void Globe::CutOff(int place, Duration duration) {
+  for (int other = kTier; other < size(); ++other) {
+    Cut(place, other, duration);
+    Cut(other, place, duration);
+  }
+}
+
+void Globe::Slow(int place, Duration more, Duration duration) {
+  slow_[place] = {more, now() + duration};
+}
+
+void Globe::Heal() {
+  cut_until_.clear();
+  slow_.clear();
+  tier_down_until_ = BootTime{};
+}
+
+bool Globe::Passes(int from, int to) {
+  const auto cut = cut_until_.find({from, to});
+  return cut == cut_until_.end() || now() >= cut->second;
+}
+
+Duration Globe::Delay(int from, int to) {
+  Duration delay = latency + dice_.UpTo(latency / 10);
+  for (const int place : {from, to}) {
+    if (const auto slow = slow_.find(place); slow != slow_.end() && now() < slow->second.until) {
+      delay += slow->second.more;
+    }
+  }
+  return delay;
+}
+
+void Globe::RunInTier(const etcd::Txn& txn, const std::function<void(etcd::TxnResult&&)>& then) {
+  constexpr Duration kGivenUp = Seconds(7);  // as etcd does
+  if (now() < tier_down_until_) {
+    if (tier_down_until_ - now() < kGivenUp) {
+      site().scheduler().At(tier_down_until_, [this, txn, then] { RunInTier(txn, then); });
+    }
+    return;
+  }
+  etcd::TxnResult result = tier_.Run(txn);
+  site().scheduler().Note(static_cast<std::uint64_t>(result.revision));
+  then(std::move(result));
+  for (const auto& [place, node] : nodes_) {
+    node->PushNews();
+  }
+}
+
+void Globe::ReplaceTier(const journal::etcd::FakeEtcd& by) {
+  tier_ = by;
+  for (const auto& [place, node] : nodes_) {
+    node->EndWatch();
+  }
+}
+
+void Globe::Ask(int number, EngineRequest request, OnReply reply) {
+  const auto once = [reply = std::make_shared<OnReply>(std::move(reply))](engine::Reply&& given) {
+    if (*reply) {
+      std::exchange(*reply, {})(std::move(given));
+    }
+  };
+  Cluster& cluster = region(number);
+  int node = static_cast<int>(dice_.Below(static_cast<std::uint64_t>(cluster.size())));
+  for (int i = 0; i < cluster.size() && (!cluster.IsUp(node) || cluster.IsPaused(node)); ++i) {
+    node = (node + 1) % cluster.size();
+  }
+  const int life = cluster.LifeOf(node);
+  const auto later = [this, once](engine::Reply&& given) {
+    site().scheduler().In(Millis(1), [once, kept = std::make_shared<engine::Reply>(
+                                                std::move(given))] { once(std::move(*kept)); });
+  };
+  const bool runs = cluster.IsUp(node) && !cluster.IsPaused(node);
+  const std::uint64_t served = runs ? cluster.Serve(node, std::move(request), later) : 0;
+  site().scheduler().In(runs ? kAnswerWithin : Millis(100), [&cluster, node, life, served, once] {
+    if (served != 0 && cluster.LifeOf(node) == life) {
+      cluster.Post(node, [&cluster, node, served] { cluster.Abandon(node, served); });
+    }
+    once({0, Error{ErrorCode::kDeadlineExceeded, "no answer", {}, {}}});
+  });
+}
+
+engine::Reply Globe::Await(int number, EngineRequest request) {
+  std::optional<engine::Reply> reply;
+  Ask(number, std::move(request), [&reply](engine::Reply&& given) { reply = std::move(given); });
+  site().RunUntil([&] { return reply.has_value(); }, 2 * kAnswerWithin);
+  return std::move(reply).value_or(engine::Reply{});
+}
+
+std::vector<check::DomainRules::Tenant> Globe::Serving(const std::string& domain) const {
+  std::vector<check::DomainRules::Tenant> serving;
+  for (const auto& [place, node] : nodes_) {
+    if (const std::uint64_t epoch = node->border().ServedEpoch(domain); epoch != 0) {
+      serving.push_back({NameOf(place.first), epoch});
+    }
+  }
+  return serving;
+}
+
+std::uint64_t Globe::ServedEpoch(int number, const std::string& domain) const {
+  std::uint64_t epoch = 0;
+  for (const check::DomainRules::Tenant& tenant : Serving(domain)) {
+    epoch = tenant.region == NameOf(number) ? std::max(epoch, tenant.epoch) : epoch;
+  }
+  return epoch;
+}
+
+int Globe::HomeOf(const std::string& domain) const {
+  const std::vector<check::DomainRules::Tenant> serving = Serving(domain);
+  return serving.empty() ? -1 : serving.front().region.front() - 'a';
+}
+
+engine::WatchHub& Globe::WatchesOf(int number, int node) {
+  return nodes_.at({number, node})->watches();
+}
+
+engine::RegionStats Globe::StatsOf(int number, int node) const {
+  return nodes_.at({number, node})->Stats();
+}
+
+void Globe::Check(const std::string& broken) {
+  if (checks && !broken.empty()) {
+    site().Violated(broken);
+  }
+}
+
+}  // namespace holdfast::sim

@@ -1,0 +1,117 @@
+#include "tools/sim/lock_load.h"
+
+#include <algorithm>
+#include <variant>
+
+#include <fmt/core.h>
+
+#include "common/base/id.h"
+#include "tools/sim/lock_probe.h"
+
+namespace holdfast::sim {
+namespace {
+
+constexpr std::ptrdiff_t kMassExpiry = 4;  // leases in one batch, of eight resources
+
+}  // namespace
+
+LockLoad::LockLoad(Site& site, int clients, const Dice& dice) : site_(site) {
+  for (int i = 0; i < clients; ++i) {
+    workers_.push_back(std::make_unique<Worker>(site, resources_, log_, i,
+                                                dice.Split(10 + static_cast<std::uint64_t>(i)),
+                                                Worker::Options{}));
+    workers_.back()->was_granted = [this](const std::string& lease, std::uint64_t token) {
+      return granted_.contains({lease, token});
+    };
+  }
+}
+
+std::vector<Client*> LockLoad::clients() {
+  std::vector<Client*> clients;
+  for (const auto& worker : workers_) {
+    clients.push_back(worker.get());
+  }
+  return clients;
+}
+
+// No lock delay: it would hide a client that acts for too long. Somebody else gets the lock at its
+// deadline.
+void LockLoad::Prepare() {
+  core::ChangeNamespace change;
+  change.name = "default";
+  change.patch.protection = core::Guarantee::kFenced;
+  change.patch.lock_delay = Duration::zero();
+  const auto done = std::make_shared<bool>(false);  // a node may answer after another one
+  for (int node = 0; !*done; node = (node + 1) % site_.size()) {
+    site_.Serve(node, core::Command{"admin", "", change},
+                [done](engine::Reply&& reply) { *done = *done || reply.index > 0; });
+    site_.RunFor(Millis(500));
+  }
+}
+
+void LockLoad::OnApplied(const core::Batch& /*batch*/, const core::Applied& applied) {
+  CountRareOutcomes(applied);
+  for (const core::Event& event : applied.events) {
+    if (event.kind == core::EventKind::kGranted) {
+      OnGranted(event);
+    }
+  }
+}
+
+// What all clients believe at the moment when somebody else gets what they hold.
+void LockLoad::OnGranted(const core::Event& event) {
+  granted_.emplace(ToHex(event.capability), event.token);
+  for (const auto& worker : workers_) {
+    const std::uint64_t token = worker->BelievesToHold(event.resource);
+    if (token != 0 && token < event.token) {
+      site_.Violated(fmt::format("I8: a client still acts on {} with token {} when {} is granted",
+                                 event.resource, token, event.token));
+    }
+  }
+}
+
+void LockLoad::CountRareOutcomes(const core::Applied& applied) {
+  const auto expired =
+      std::count_if(applied.events.begin(), applied.events.end(), [](const core::Event& event) {
+        return event.kind == core::EventKind::kEnded &&
+               (event.cause == core::Cause::kExpired ||
+                event.cause == core::Cause::kSessionExpired);
+      });
+  if (expired >= kMassExpiry) {
+    site_.Count("mass expiry");
+  }
+  for (const core::Outcome& outcome : applied.outcomes) {
+    if (const auto* queued = std::get_if<core::Queued>(&outcome);
+        queued != nullptr && queued->attachment > 1) {
+      site_.Count("waiter attached again");
+    }
+  }
+}
+
+void LockLoad::CheckAtEnd() {
+  JudgeClients();
+  CheckResources();
+}
+
+void LockLoad::JudgeClients() {
+  std::uint64_t undecided = 0;
+  if (const std::string broken = log_.Judge(undecided); !broken.empty()) {
+    site_.Violated("clients' history: " + broken);
+  }
+  site_.counts()["history of a lock left undecided"] += undecided;
+}
+
+// Every lock can be had again: nobody's lease or place in a queue was left behind.
+void LockLoad::CheckResources() {
+  for (std::uint64_t i = 0; i < Worker::Options{}.resources && site_.violation().empty(); ++i) {
+    const std::string resource = "r" + std::to_string(i);
+    const ProbedLock lock = ProbeLock(site_, resource, "last-" + resource, kLockWithin);
+    if (!lock.token) {
+      site_.Violated("liveness: " + resource + " cannot be had: " + lock.said);
+    } else if (*lock.token <= resources_.highest(resource)) {
+      site_.Violated("I2: " + resource + " was written under a token that is not below a new one");
+    }
+  }
+}
+
+}  // namespace holdfast::sim

@@ -1,0 +1,39 @@
+// The load of locks and sessions: workers, and what they believe to hold (I2, I5, I8).
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tools/sim/client_log.h"
+#include "tools/sim/load.h"
+#include "tools/sim/worker.h"
+
+namespace holdfast::sim {
+
+class LockLoad : public Load {
+ public:
+  LockLoad(Site& site, int clients, const Dice& dice);
+
+  std::vector<Client*> clients() override;
+  void Prepare() override;
+  void OnApplied(const core::Batch& batch, const core::Applied& applied) override;
+  void CheckAtEnd() override;
+
+ private:
+  void OnGranted(const core::Event& event);
+  void CountRareOutcomes(const core::Applied& applied);
+  void JudgeClients();
+  void CheckResources();
+
+  Site& site_;
+  Resources resources_;
+  ClientLog log_;
+  std::vector<std::unique_ptr<Worker>> workers_;
+  std::set<std::pair<std::string, std::uint64_t>> granted_;  // lease and token
+};
+
+}  // namespace holdfast::sim

@@ -1,0 +1,72 @@
+// The administrator of a mixed run. It sets up namespaces, changes policies and aliases while locks
+// are held, upgrades nodes and agents, and does what the manual asks for after a restore.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "tools/sim/deployment.h"
+#include "tools/sim/mixed_locks.h"
+#include "tools/sim/mixed_plan.h"
+#include "tools/sim/state_loss.h"
+
+namespace holdfast::sim {
+
+class MixedAdmin {
+ public:
+  // Its scheduled actions fall into the first `duration` of the run. No node may run yet.
+  MixedAdmin(Deployment& deployment, MixedLocks& locks, const MixedPlan& plan, Dice dice,
+             Duration duration);
+
+  // Starts the nodes and creates the namespaces. Lets time run.
+  void SetUp();
+  // Does what is due, and repeats what has not taken effect yet. To be called often.
+  void Step();
+  // From now on it begins no further change.
+  void StopChanging() { changing_ = false; }
+
+  void OnBackup() { promises_grew_ = false; }
+  // What the manual tells an operator to pass to this kind of recovery.
+  StateLoss::Arguments ArgumentsFor(StateLoss::Kind kind) const;
+  void OnStateLost();
+
+ private:
+  enum class Alias { kLocal, kCreating, kInForce, kRemoving, kRemoved };
+
+  core::PolicyPatch AnyPolicy(bool fenced);
+  void ChangeNamespace(int region, core::NamespaceVerb verb, const std::string& name,
+                       const core::PolicyPatch& patch);
+  bool HasPolicy(const core::Machine& state, const std::string& name) const;
+  void OnApplied(const core::Batch& batch, const core::Applied& applied);
+
+  // Returns whether the service has the wanted feature level and namespaces already.
+  bool Reconcile();
+  void ChangePolicy();
+  void StepAlias();
+  void StepUpgrade();
+  void RecoverRegion();
+  void LiftBlock();
+
+  Deployment& deployment_;
+  MixedLocks& locks_;
+  const MixedPlan& plan_;
+  Dice dice_;
+  BootTime next_step_{};
+  bool changing_ = true;
+
+  std::uint32_t level_ = 1;
+  std::map<std::string, core::PolicyPatch> local_policies_;  // as they should be
+  std::map<std::string, Duration> logged_promises_;          // ttl_max and lock-delay, in the log
+  bool promises_grew_ = false;                               // since the last backup
+
+  Alias alias_ = Alias::kLocal;
+  BootTime alias_at_{};
+  BootTime alias_removed_at_{};
+  BootTime upgrade_at_{};
+  int upgrade_step_ = 0;
+  BootTime lift_at_ = BootTime::max();
+  bool region_needs_recovery_ = false;
+};
+
+}  // namespace holdfast::sim

@@ -1,0 +1,80 @@
+// The lock clients of a mixed run, in all of its regions and namespaces and behind its agents.
+// It checks what no single log can show: that two clients never act under the same lock, whatever
+// name, region or agent each of them uses, and across restores.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/engine/watch_hub.h"
+#include "tools/sim/agent_site.h"
+#include "tools/sim/deployment.h"
+#include "tools/sim/exemptions.h"
+#include "tools/sim/mixed_plan.h"
+#include "tools/sim/worker.h"
+
+namespace holdfast::sim {
+
+class MixedLocks {
+ public:
+  // `hub` must outlive the deployment, whose pending events may still refer to it.
+  MixedLocks(Deployment& deployment, engine::WatchHub& hub, const MixedPlan& plan, Dice dice);
+
+  std::vector<Client*> clients();
+  const std::vector<std::unique_ptr<AgentSite>>& agents() const { return agents_; }
+  // The highest fencing token that any region has issued.
+  core::Token highest_token() const { return highest_token_; }
+
+  // The clients of kAliasName let go of their locks, so that it can become an alias, or continue.
+  void SuspendAliasClients(bool suspend);
+  // While this is true, kAliasName and kAdvisoryDomainNamespace have the same locks.
+  void SetAliasInForce(bool in_force) { alias_in_force_ = in_force; }
+  // Region a has been down since `from`, and continues from a recovered state now.
+  void OnStateLost(BootTime from);
+
+  // Every lock must be available again in every region. Lets time run.
+  void CheckAvailability();
+  void CheckHistories();
+
+ private:
+  struct Placed {
+    int region = 0;
+    std::string name_space;
+    std::unique_ptr<Worker> worker;
+  };
+
+  void AddWorker(Site& site, int region, const std::string& name_space, bool sessions);
+  void OnApplied(int region, const core::Batch& batch, const core::Applied& applied);
+  bool SharesLocks(const Placed& a, const Placed& b) const;
+  void CheckWrite(const Placed& writer, const std::string& resource, core::Token token);
+  bool Probe(const Placed& placed, const std::string& resource, std::string& response);
+  void CheckHistory(const std::string& name_space, const std::vector<check::ClientOp>& history);
+
+  Deployment& deployment_;
+  engine::WatchHub& hub_;
+  Dice dice_;
+  std::vector<std::unique_ptr<AgentSite>> agents_;
+  std::map<std::string, Resources> resources_;  // by namespace
+  std::map<std::string, ClientLog> logs_;       // by namespace
+  std::vector<Placed> workers_;
+  std::set<std::string> behind_agents_;
+
+  bool alias_in_force_ = false;
+  std::uint64_t published_ = 0;
+  std::uint64_t probes_ = 0;
+  core::Token highest_token_ = 0;
+  std::set<core::Token> granted_;
+  std::vector<std::uint64_t> domain_epochs_;            // by region: the last one that it began
+  std::map<core::Token, std::uint64_t> fenced_epochs_;  // of each grant in the fenced namespace
+  // The highest token under which a client has written, by namespace and resource.
+  std::map<std::pair<std::string, std::string>, core::Token> written_;
+  std::vector<Discontinuity> local_discontinuities_;
+  std::vector<Discontinuity> domain_discontinuities_;
+};
+
+}  // namespace holdfast::sim

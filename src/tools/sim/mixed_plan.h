@@ -1,0 +1,45 @@
+// What a seed chooses for a mixed run: the features that are in use, and what happens to the
+// service while they are.
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "tools/scheduler/dice.h"
+
+namespace holdfast::sim {
+
+// The namespaces of a mixed run. The first two are local to region a.
+inline constexpr const char* kLocalNamespace = "default";
+inline constexpr const char* kAliasName = "shared";
+inline constexpr const char* kAdvisoryDomainNamespace = "eu.books";
+inline constexpr const char* kFencedDomainNamespace = "eu.fenced";
+inline constexpr const char* kMixedDomain = "eu";
+
+// No policy of a mixed run allows more than these.
+inline constexpr Duration kMixedTtlMax = Seconds(12);
+inline constexpr Duration kMixedLockDelayMax = Seconds(1);
+
+struct MixedPlan {
+  // Chooses by chance. Whatever `without` names stays off, and the other choices do not change.
+  MixedPlan(Dice dice, const std::set<std::string>& without);
+
+  bool sessions = false;
+  bool agents = false;
+  bool quota = false;
+  bool reserves = false;  // One of the pools has a reserve.
+  bool redis_locks = false;
+  bool regions = false;
+  bool aliases = false;  // Only with regions.
+
+  bool restore = false;
+  bool recover = false;
+  bool failover = false;  // Nodes fail, and domains move between regions.
+  bool upgrade = false;
+  bool policy_changes = false;
+
+  // The names of everything that is on.
+  std::set<std::string> chosen;
+};
+
+}  // namespace holdfast::sim

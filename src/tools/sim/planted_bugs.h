@@ -1,0 +1,75 @@
+// The planted bugs that simulated lives must be seen to catch, by name. Some of
+// common/base/planted.h show only in other tests: what they break cannot happen here, or is not
+// visible from outside.
+#pragma once
+
+#include <vector>
+
+#include "common/base/planted.h"
+#include "tools/sim/run.h"
+
+namespace holdfast::sim {
+
+struct PlantedBug {
+  const char* name;
+  Bug bug;
+  Lives lives = Lives::kClusters;
+};
+
+inline const std::vector<PlantedBug>& PlantedBugs() {
+  static const std::vector<PlantedBug> bugs = {
+      {"append-without-guard", Bug::kAppendWithoutEpochGuard},
+      {"retry-with-new-bytes", Bug::kRetriesWithNewBytes},
+      {"fragments-forgotten", Bug::kForgetsFragments},
+      {"deadline-from-receipt", Bug::kDeadlineFromReceipt},
+      {"state-time-catches-up", Bug::kStateTimeCatchesUp},
+      {"state-time-before-seal", Bug::kStateTimeBeforeSeal},
+      {"grace-without-bound", Bug::kGraceUnbounded},
+      {"late-cancel-ends-lease", Bug::kLateCancelEndsLease},
+      {"refusals-forgotten", Bug::kForgetsRefusals},
+      {"snapshot-forgets-requests", Bug::kSnapshotForgetsRequests},
+      {"old-lease-releases", Bug::kOldLeaseReleases},
+      {"token-per-resource", Bug::kTokenPerResource},
+      {"wakes-detached", Bug::kWakesDetached},
+      {"acks-before-sync", Bug::kAcksBeforeSync},
+      {"trusts-page-cache", Bug::kTrustsPageCache},
+      {"requests-forgotten-at-failover", Bug::kForgetsRequestsAtFailover},
+      {"wakes-all", Bug::kWakesAll},
+      {"policy-from-node", Bug::kPolicyFromNode},
+      {"trims-beyond-standby", Bug::kTrimsBeyondStandby},
+      {"watch-gap-ignored", Bug::kIgnoresWatchGap},
+      {"incomplete-batch-applied", Bug::kAppliesIncomplete},
+      {"expired-renewed", Bug::kExpiredRenews},
+      {"log-that-went-back", Bug::kForgetsTheLog},
+      {"renewal-refills", Bug::kRenewalRefills},
+      {"growth-brings-tokens", Bug::kGrowthBringsTokens},
+      {"quota-reused-early", Bug::kShrinksUnacknowledged},
+      {"quota-receipt-makes-tokens", Bug::kReceiptMakesTokens},
+      {"quota-change-refills", Bug::kChangeRefillsPool},
+      {"quota-forgotten-at-failover", Bug::kForgetsLeasesAtFailover},
+      {"quota-late-farewell", Bug::kLateFarewellCounts},
+      {"key-guard-ignored", Bug::kKeyGuardIgnored},
+      {"key-change-decided-twice", Bug::kKeyChangeDecidedTwice},
+      {"glance-testifies", Bug::kGlanceTestifies},
+      {"allotted-token-reused", Bug::kAllottedTokenReused},
+      {"promoted-early", Bug::kPromotedEarly, Lives::kRegions},
+      {"served-past-validity", Bug::kServedPastValidity, Lives::kRegions},
+      {"validity-from-retry", Bug::kValidityFromRetry, Lives::kRegions},
+      {"tokens-above-ceiling", Bug::kTokensAboveCeiling, Lives::kRegions},
+      {"gate-two-skipped", Bug::kGateTwoSkipped, Lives::kRegions},
+      {"failsafe-with-one-missing", Bug::kFailsafeWithOneMissing, Lives::kRegions},
+      {"promotion-blocks-nothing", Bug::kPromotionBlocksNothing, Lives::kRegions},
+      {"released-before-drained", Bug::kReleasedBeforeDrained, Lives::kRegions},
+      {"safe-after-expired", Bug::kSafeAfterExpired, Lives::kAgents},
+      {"dead-process-keeps-lock", Bug::kDeadProcessKeepsLock, Lives::kAgents},
+      {"grace-from-receipt", Bug::kGraceFromReceipt, Lives::kAgents},
+      {"promise-beyond-session", Bug::kPromisesBeyondSession, Lives::kAgents},
+      {"old-incarnation-believed", Bug::kOldIncarnationBelieved, Lives::kAgents},
+      {"recovery-keeps-sessions", Bug::kRecoveryKeepsSessions, Lives::kMixed},
+      {"recovery-keeps-quota-leases", Bug::kRecoveryKeepsQuotaLeases, Lives::kMixed},
+      {"recovery-forgets-aliases", Bug::kRecoveryForgetsAliases, Lives::kMixed},
+  };
+  return bugs;
+}
+
+}  // namespace holdfast::sim

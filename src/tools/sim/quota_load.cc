@@ -1,0 +1,187 @@
+#include "tools/sim/quota_load.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include <fmt/core.h>
+
+#include "tools/sim/exemptions.h"
+
+namespace holdfast::sim {
+namespace {
+
+constexpr std::size_t kQuestions = 16;
+constexpr Duration kDecideEach = Millis(100);
+constexpr Duration kSetEach = Seconds(2);
+constexpr Duration kLastRun = Seconds(30);
+constexpr Duration kMeasured = Seconds(10);  // of it, when shares have moved
+
+constexpr std::uint64_t kDemand = 100;  // requests of an agent in a second, at most
+
+}  // namespace
+
+QuotaLoad::QuotaLoad(Site& site, const Dice& dice, Reserve reserve)
+    : site_(site), dice_(dice), reserve_(reserve) {
+  pools_["strict"].spec = AnySpec();
+  core::PoolSpec& reserved = pools_["reserved"].spec = AnySpec();
+  reserved.reserve = reserve == Reserve::kAlways ? reserved.limit.burst / 10 : 0;
+  for (const auto& [id, region] : std::vector<std::pair<std::string, std::string>>{
+           {"a1", "a"}, {"a2", "a"}, {"b1", "b"}, {"c1", "c"}}) {
+    agents_.push_back(std::make_unique<QuotaAgent>(
+        site, log_, QuotaAgent::Options{id, region, {"strict", "reserved"}},
+        dice.Split(agents_.size() + 1)));
+    agents_.back()->SetDemand(dice_.Below(kDemand));
+    agents_.back()->on_admitted = [this](const std::string& pool, MilliTokens cost) {
+      Admit(pool, cost);
+    };
+    agents_.back()->on_reported = [this](const QuotaAgent::Options& agent,
+                                         const std::vector<quota::DemandReport>& demand) {
+      coordinator_.Report("default", agent.id, agent.region, demand, now_);
+    };
+  }
+}
+
+std::vector<Client*> QuotaLoad::clients() {
+  std::vector<Client*> clients;
+  for (const auto& agent : agents_) {
+    clients.push_back(agent.get());
+  }
+  return clients;
+}
+
+core::PoolSpec QuotaLoad::AnySpec() {
+  core::PoolSpec spec;
+  spec.limit = {(1 + dice_.Below(10)) * 10 * kOneToken, (1 + dice_.Below(10)) * 20 * kOneToken};
+  spec.regions = {{"a", 1, {}}, {"b", 2, {}}, {"c", 1, {}}};
+  spec.lease = Seconds(3);
+  return spec;
+}
+
+void QuotaLoad::Do(const core::CommandBody& body) {
+  site_.Serve(node_, core::Command{"admin", "default", body}, [](engine::Reply&& /*reply*/) {});
+}
+
+void QuotaLoad::Prepare() {
+  while (!prepared_) {
+    for (node_ = site_.size() - 1; node_ >= 0; --node_) {
+      Do(core::SetFeatureLevel{core::QuotaMessages::kFirstLevel});
+      Do(core::SetPool{"strict", pools_["strict"].spec});
+    }
+    node_ = 0;
+    site_.RunFor(Millis(500));
+  }
+  Operate();
+  Coordinate();
+}
+
+void QuotaLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) {
+  now_ = batch.time;
+  if (std::exchange(epoch_, batch.epoch) != batch.epoch) {
+    coordinator_ = quota::Coordinator();  // another node's, or another life
+  }
+  for (const quota::News& news : quota::NewsOf(batch, applied)) {
+    coordinator_.Hear(news);
+  }
+  for (std::size_t i = 0; i < batch.commands.size(); ++i) {
+    const auto* set = std::get_if<core::SetPool>(&batch.commands[i].body);
+    const auto* is = std::get_if<core::PoolSet>(&applied.outcomes[i]);
+    if (set != nullptr && is != nullptr && is->accepted) {
+      OnPoolSet(pools_[set->pool], is->in_force);
+      prepared_ = true;
+    }
+    if (const auto* offered = std::get_if<core::QuotaOffered>(&applied.outcomes[i]);
+        offered != nullptr && !offered->offers.empty()) {
+      pools_[offered->offers.front().offer.pool].awaits_offer = false;
+    }
+  }
+}
+
+void QuotaLoad::OnPoolSet(Pool& pool, const QuotaSize& in_force) {
+  pool.largest = {std::max(pool.largest.rate, in_force.rate),
+                  std::max(pool.largest.burst, in_force.burst)};
+  pool.meter.SetInForce(site_.now(), pool.awaits_offer ? pool.largest : in_force);
+}
+
+void QuotaLoad::OnStateLost() {
+  epoch_ = 0;
+  site_.Count(kRestoredLimit);
+  for (auto& [name, pool] : pools_) {
+    pool.awaits_offer = true;
+    pool.meter.SetInForce(site_.now(), pool.largest);
+  }
+}
+
+void QuotaLoad::Operate() {
+  for (auto& [name, pool] : pools_) {
+    if (!ending_ && dice_.OneIn(10)) {
+      pool.spec = AnySpec();
+      pool.spec.funded = dice_.OneIn(2);
+      pool.spec.reserve =
+          name == "reserved" && reserve_ != Reserve::kNever ? pool.spec.limit.burst / 10 : 0;
+      site_.Count("quota changed");
+    }
+    if (site_.IsUp(node_) && !site_.IsPaused(node_)) {
+      Do(core::SetPool{name, pool.spec});
+    }
+  }
+  site_.scheduler().In(kSetEach, [this] { Operate(); });
+}
+
+// As quota::Desk does it beside the leader, which alone takes offers.
+void QuotaLoad::Coordinate() {
+  for (int node = 0; node < site_.size(); ++node) {
+    if (!site_.IsUp(node) || site_.IsPaused(node)) {
+      continue;
+    }
+    for (const core::DescribePool& question : coordinator_.Ask(kQuestions)) {
+      site_.Serve(node, core::Query(question), [this, node](engine::Reply&& reply) {
+        if (const auto* view = std::get_if<core::View>(&reply.answer)) {
+          node_ = node;
+          Decide(std::get<core::PoolView>(*view));
+        }
+      });
+    }
+  }
+  site_.scheduler().In(kDecideEach, [this] { Coordinate(); });
+}
+
+void QuotaLoad::Decide(const core::PoolView& pool) {
+  const auto offer = coordinator_.Decide("default", pool, now_);
+  for (int node = 0; offer.has_value() && node < site_.size(); ++node) {
+    if (site_.IsUp(node) && !site_.IsPaused(node)) {
+      site_.Serve(node, core::Command{"", "default", *offer}, [](engine::Reply&& /*reply*/) {});
+    }
+  }
+}
+
+void QuotaLoad::Admit(const std::string& pool, MilliTokens cost) {
+  if (!pools_[pool].meter.Admit(site_.now(), cost)) {
+    site_.Violated(fmt::format("I11: all agents together admit more of {} than R t + B", pool));
+  }
+}
+
+void QuotaLoad::CheckAtEnd() {
+  ending_ = true;
+  const Pool& pool = pools_["strict"];
+  for (const auto& agent : agents_) {
+    agent->SetDemand(4 * kDemand);
+    agent->Start();
+  }
+  site_.RunFor(kLastRun - kMeasured);
+  const std::uint64_t before = pool.meter.admitted();
+  site_.RunFor(kMeasured);
+  const std::uint64_t admitted = pool.meter.admitted() - before;
+  const std::uint64_t allowed =
+      pool.spec.limit.rate * static_cast<std::uint64_t>(kMeasured / Seconds(1));
+  if (admitted < allowed / 10 * 9) {
+    site_.Violated(
+        fmt::format("liveness: of a quota of {} only {} are admitted", allowed, admitted));
+  }
+  for (const auto& agent : agents_) {
+    agent->Finish();
+  }
+  site_.RunFor(kSetEach);
+}
+
+}  // namespace holdfast::sim

@@ -1,0 +1,53 @@
+// Takes a backup of a simulated cluster, and later restores or recovers the cluster as
+// docs/OPERATIONS.md describes it, while its clients and agents keep running.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "common/storage/testing/simulated_file_system.h"
+#include "service/replication/cluster_recovery.h"
+#include "service/replication/testing/fake_etcd.h"
+#include "tools/scheduler/dice.h"
+#include "tools/sim/cluster.h"
+
+namespace holdfast::sim {
+
+class StateLoss {
+ public:
+  enum class Kind {
+    kRestore,            // `holdfast restore` of the backup
+    kRecoverOldCopies,   // `holdfast recover` on copies of etcd and of a node's directory
+    kRecoverCurrent,     // `holdfast recover` although nothing is lost
+    kRecoverFromNothing  // `holdfast recover` with an empty etcd and no directory
+  };
+
+  // What the operator passes to the command.
+  struct Arguments {
+    core::Token token_floor = 0;
+    Duration block{};
+  };
+
+  StateLoss(Cluster& cluster, const Dice& dice) : cluster_(cluster), dice_(dice) {}
+
+  // Returns false if the backup is not possible now, for example without a leader.
+  bool TakeBackup();
+  void StopNodes();
+  // Begins the new log, which lets time run. Needs a backup and stopped nodes.
+  void BeginNewLog(Kind kind, const Arguments& arguments);
+  void StartNodes();
+
+ private:
+  bool TakeBackupAt(int node);
+  void ReplaceStorage(Kind kind);
+  Result<engine::ClusterRecoveryReport> RunCommand(Kind kind, const Arguments& arguments);
+
+  Cluster& cluster_;
+  Dice dice_;
+  std::optional<journal::etcd::FakeEtcd> etcd_copy_;
+  std::unique_ptr<storage::SimulatedFileSystem> disk_copy_;
+  std::string backup_file_;  // On the copy of the disk.
+};
+
+}  // namespace holdfast::sim

@@ -1,0 +1,232 @@
+#include "tools/verify/report.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/core.h>
+#include <nlohmann/json.hpp>
+
+namespace holdfast::verify {
+namespace {
+
+using check::ClientAnswer;
+using check::ClientOp;
+using check::ClientOpKind;
+using Json = nlohmann::ordered_json;
+
+constexpr std::size_t kViolationsShown = 20;
+
+check::ClientVerdict VerdictFor(const History& history) {
+  check::ClientCheckOptions options;
+  options.request_memory = history.request_memory;
+  return JudgeClientHistory(history.operations, options);
+}
+
+struct Counts {
+  std::uint64_t grants = 0;
+  std::uint64_t refusals = 0;
+  std::uint64_t renewals = 0;
+  std::uint64_t releases = 0;
+  std::uint64_t writes = 0;
+  std::uint64_t writes_refused = 0;
+  std::uint64_t not_done = 0;
+};
+
+Counts Count(const History& history) {
+  Counts counts;
+  for (const ClientOp& op : history.operations) {
+    const bool yes = op.answer == ClientAnswer::kYes;
+    const bool no = op.answer == ClientAnswer::kNo;
+    counts.not_done += op.answer == ClientAnswer::kNotDone ? 1 : 0;
+    if (op.kind == ClientOpKind::kAcquire) {
+      counts.grants += yes ? 1 : 0;
+      counts.refusals += no ? 1 : 0;
+    } else if (op.kind == ClientOpKind::kRenew) {
+      counts.renewals += yes ? 1 : 0;
+    } else if (op.kind == ClientOpKind::kRelease) {
+      counts.releases += yes ? 1 : 0;
+    } else if (op.kind == ClientOpKind::kWrite) {
+      counts.writes += yes ? 1 : 0;
+      counts.writes_refused += no ? 1 : 0;
+    }
+  }
+  return counts;
+}
+
+BootTime BeginOf(const History& history) {
+  BootTime begin = BootTime::max();
+  for (const ClientOp& op : history.operations) {
+    begin = std::min(begin, op.invoked);
+  }
+  return history.operations.empty() ? BootTime{} : begin;
+}
+
+double SecondsOf(Duration duration) {
+  return std::chrono::duration<double>(duration).count();
+}
+
+// Lines of the history file; the header is the first.
+std::vector<std::size_t> LinesOf(const check::ClientViolation& violation) {
+  std::vector<std::size_t> lines;
+  for (const std::size_t op : violation.ops) {
+    lines.push_back(op + 2);
+  }
+  return lines;
+}
+
+const char* RuleMeaning(check::ClientRule rule) {
+  switch (rule) {
+    case check::ClientRule::kI1:
+      return "no two leases current at once";
+    case check::ClientRule::kI2:
+      return "tokens rise over all resources, none twice";
+    case check::ClientRule::kI3:
+      return "after 42 a resource never takes 41";
+    case check::ClientRule::kI4:
+      return "an old lease id does nothing";
+    case check::ClientRule::kI6:
+      return "one request id, one answer";
+    case check::ClientRule::kI7:
+      return "nothing ends before its promise";
+    case check::ClientRule::kI8:
+      return "nobody acts after its own deadline";
+    case check::ClientRule::kSession:
+      return "never safe again after it was over";
+    case check::ClientRule::kElection:
+      return "observers see leaders in order";
+    case check::ClientRule::kLinearizable:
+      return "one order explains all answers";
+  }
+  return "";
+}
+
+std::string ViolationText(const check::ClientViolation& violation, BootTime begin) {
+  std::string lines;
+  for (const std::size_t line : LinesOf(violation)) {
+    lines += (lines.empty() ? "" : ", ") + std::to_string(line);
+  }
+  return fmt::format("  {} at {:.3f} s{}{}: {} (lines {})\n", ClientRuleName(violation.rule),
+                     SecondsOf(violation.at - begin), violation.resource.empty() ? "" : ", ",
+                     violation.resource, violation.text, lines);
+}
+
+}  // namespace
+
+Report Judge(History history) {
+  Report report;
+  report.verdict = VerdictFor(history);
+  report.history = std::move(history);
+  return report;
+}
+
+Report Judge(const WorkloadOptions& options, WorkloadResult result) {
+  Report report = Judge(std::move(result.history));
+  report.run =
+      RunFigures{result.prefix, options.clients, options.resources,          options.seed,
+                 result.lasted, result.stopped,  result.late_writes_refused, result.unresolved};
+  return report;
+}
+
+const char* VerdictOf(const Report& report) {
+  if (report.verdict.violated() > 0) {
+    return "VIOLATED";
+  }
+  return report.verdict.undecided.empty() ? "SOUND" : "UNDECIDED";
+}
+
+std::string ToText(const Report& report) {
+  const check::ClientVerdict& verdict = report.verdict;
+  const Counts counts = Count(report.history);
+  const BootTime begin = BeginOf(report.history);
+  std::string text;
+  if (const auto& run = report.run) {
+    text += fmt::format("{:.1f} s{}, {} clients on {} resources below {}, seed {}\n",
+                        SecondsOf(run->lasted), run->stopped ? " (stopped)" : "", run->clients,
+                        run->resources, run->prefix, run->seed);
+  }
+  if (report.history.limit_reached) {
+    text += "the limit of recorded operations was reached, so the run ended early\n";
+  }
+  text += fmt::format(
+      "{} operations: {} grants, {} refusals, {} renewals, {} releases, {} writes, {} writes with "
+      "an old token refused\n"
+      "{} had no answer: what {} of them did was found out; {} surely did nothing\n\n",
+      verdict.operations, counts.grants, counts.refusals, counts.renewals, counts.releases,
+      counts.writes, counts.writes_refused, verdict.without_answer, verdict.resolved,
+      counts.not_done);
+  text += fmt::format("{:<14}{:>10}{:>10}\n", "rule", "checked", "violated");
+  for (std::size_t i = 0; i < check::kClientRules; ++i) {
+    const auto rule = static_cast<check::ClientRule>(i);
+    text += fmt::format("{:<14}{:>10}{:>10}   {}\n", ClientRuleName(rule), verdict.rules[i].checked,
+                        verdict.rules[i].violated, RuleMeaning(rule));
+  }
+  if (verdict.violated() > 0) {
+    text += "\nviolations, with lines of the history\n";
+    const std::size_t shown = std::min(kViolationsShown, verdict.violations.size());
+    for (std::size_t i = 0; i < shown; ++i) {
+      text += ViolationText(verdict.violations[i], begin);
+    }
+    if (verdict.violated() > shown) {
+      text += fmt::format("  and {} more\n", verdict.violated() - shown);
+    }
+  }
+  for (const check::UndecidedResource& undecided : verdict.undecided) {
+    text += fmt::format("\nundecided: {}, {} answers, given up after {} steps\n",
+                        undecided.resource, undecided.operations, undecided.steps);
+  }
+  return text + fmt::format("\n{}\n", VerdictOf(report));
+}
+
+std::string ToJson(const Report& report) {
+  const check::ClientVerdict& verdict = report.verdict;
+  const Counts counts = Count(report.history);
+  const BootTime begin = BeginOf(report.history);
+  Json json;
+  json["verdict"] = VerdictOf(report);
+  if (const auto& run = report.run) {
+    json["prefix"] = run->prefix;
+    json["clients"] = run->clients;
+    json["resources"] = run->resources;
+    json["seed"] = run->seed;
+    json["duration_ms"] = ToMillis(run->lasted);
+    json["stopped"] = run->stopped;
+    json["late_writes_refused"] = run->late_writes_refused;
+    json["unresolved"] = run->unresolved;
+  }
+  json["limit_reached"] = report.history.limit_reached;
+  json["operations"] = verdict.operations;
+  json["grants"] = counts.grants;
+  json["refusals"] = counts.refusals;
+  json["renewals"] = counts.renewals;
+  json["releases"] = counts.releases;
+  json["writes"] = counts.writes;
+  json["writes_refused"] = counts.writes_refused;
+  json["not_done"] = counts.not_done;
+  json["without_answer"] = verdict.without_answer;
+  json["resolved"] = verdict.resolved;
+  json["rules"] = Json::array();
+  for (std::size_t i = 0; i < check::kClientRules; ++i) {
+    json["rules"].push_back({{"rule", ClientRuleName(static_cast<check::ClientRule>(i))},
+                             {"checked", verdict.rules[i].checked},
+                             {"violated", verdict.rules[i].violated}});
+  }
+  json["violations"] = Json::array();
+  for (const check::ClientViolation& violation : verdict.violations) {
+    json["violations"].push_back({{"rule", ClientRuleName(violation.rule)},
+                                  {"namespace", violation.name_space},
+                                  {"resource", violation.resource},
+                                  {"text", violation.text},
+                                  {"at_ms", ToMillis(violation.at - begin)},
+                                  {"lines", LinesOf(violation)}});
+  }
+  json["undecided"] = Json::array();
+  for (const check::UndecidedResource& undecided : verdict.undecided) {
+    json["undecided"].push_back({{"namespace", undecided.name_space},
+                                 {"resource", undecided.resource},
+                                 {"operations", undecided.operations},
+                                 {"steps", undecided.steps}});
+  }
+  return json.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+}
+
+}  // namespace holdfast::verify
