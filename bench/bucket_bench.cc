@@ -16,7 +16,6 @@ namespace {
 using bucket::Bucket;
 using bucket::Decision;
 using bucket::Offer;
-using bucket::SystemClock;
 using bucket::Validity;
 
 // A pool that is never empty, or one that always is.

@@ -9,7 +9,7 @@ namespace {
 
 class Client final : public LoadConnection {
  public:
-  Client(Socket socket, Exchange& exchange, Keys& keys, Recorder& recorder)
+  Client(FileDescriptor socket, Exchange& exchange, Keys& keys, Recorder& recorder)
       : LoadConnection(std::move(socket)), exchange_(exchange), keys_(keys), recorder_(recorder) {}
 
   void Begin(LoadTime now) {
@@ -99,7 +99,7 @@ std::string_view Message::With(Keys& keys) {
   return bytes_;
 }
 
-Result<LoadResult> RunExchanges(std::vector<Socket> clients, Exchange& exchange, Keys& keys,
+Result<LoadResult> RunExchanges(std::vector<FileDescriptor> clients, Exchange& exchange, Keys& keys,
                                 const LoadTimes& times, pid_t server) {
   const LoadTime begin = LoadClock::now();
   Recorder recorder({.begin = begin,
@@ -109,7 +109,7 @@ Result<LoadResult> RunExchanges(std::vector<Socket> clients, Exchange& exchange,
                      .label = {}});
   LoadLoop loop;
   std::vector<std::unique_ptr<Client>> all;
-  for (Socket& socket : clients) {
+  for (FileDescriptor& socket : clients) {
     Client& client =
         *all.emplace_back(std::make_unique<Client>(std::move(socket), exchange, keys, recorder));
     loop.Add(client);

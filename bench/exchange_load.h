@@ -82,7 +82,7 @@ struct LoadTimes {
 };
 
 // Operations count as acquires. Those that were answered with an error are `refusals`, by its text.
-Result<LoadResult> RunExchanges(std::vector<Socket> clients, Exchange& exchange, Keys& keys,
+Result<LoadResult> RunExchanges(std::vector<FileDescriptor> clients, Exchange& exchange, Keys& keys,
                                 const LoadTimes& times, pid_t server);
 
 }  // namespace holdfast::bench

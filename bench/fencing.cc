@@ -104,7 +104,7 @@ void MeasureLocks(const PeersBenchOptions& options) {
           service.shape, ours.pairs_per_s, ours.pair.p99_ms, theirs.pairs_per_s, theirs.pair.p99_ms,
           ours.pairs_per_s / theirs.pairs_per_s);
     }
-    const Socket socket = Must(ConnectTo(service.resp));
+    const FileDescriptor socket = Must(ConnectTo(service.resp));
     Watch watch;
     for (int i = 0; i < 2000; ++i) {
       for (const std::string answer : {"+OK", "$"}) {
@@ -164,7 +164,7 @@ void MeasureRedlock(const PeersBenchOptions& options) {
 
 // All clients send, then all read. Each has a lock of its own, whose token rises by `step`.
 void MeasureWrites(const char* name, int port, int clients, int step) {
-  std::vector<Socket> sockets;
+  std::vector<FileDescriptor> sockets;
   while (std::ssize(sockets) < clients) {
     sockets.push_back(Must(ConnectTo(port)));
   }
@@ -173,13 +173,13 @@ void MeasureWrites(const char* name, int port, int clients, int step) {
   for (const LoadTime end = LoadClock::now() + Seconds(2); LoadClock::now() < end;
        writes += clients) {
     watch.Time("", [&] {
-      for (const Socket& socket : sockets) {
+      for (const FileDescriptor& socket : sockets) {
         Must(SendAll(socket, fmt::format("PUT /{0} HTTP/1.1\r\nHost: a\r\nHoldfast-Fence: "
                                          "{1}@{0}\r\nContent-Length: 100\r\n\r\n{2:100}",
-                                         fmt::format("{}-{}-{}", clients, step, socket.fd()),
+                                         fmt::format("{}-{}-{}", clients, step, socket.get()),
                                          1 + step * writes, "")));
       }
-      for (const Socket& socket : sockets) {
+      for (const FileDescriptor& socket : sockets) {
         std::string in;
         Must(Receive(socket, in));
         Expect(in.ends_with("\r\n\r\nok"), in);

@@ -8,6 +8,8 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
+
 namespace holdfast::bench {
 namespace {
 
@@ -51,7 +53,7 @@ Exchange ExchangeOf(std::string_view operation, std::string_view body,
 }
 
 bool Answers(int port) {
-  const Result<Socket> store = ConnectTo(port);
+  const Result<FileDescriptor> store = ConnectTo(port);
   return store.ok() && Ask(*store, "ListTables", "{}").ok();
 }
 
@@ -79,7 +81,7 @@ std::string BatchOf(std::uint64_t partition, int first_place) {
   return fmt::format(R"({{"RequestItems":{{"items":[{}]}}}})", puts);
 }
 
-Status FillPartition(const Socket& store, std::uint64_t partition) {
+Status FillPartition(const FileDescriptor& store, std::uint64_t partition) {
   for (int place = 0; place < kItemsInPartition; place += kItemsInBatch) {
     if (const Result<std::string> put = Ask(store, "BatchWriteItem", BatchOf(partition, place));
         !put.ok()) {
@@ -114,7 +116,8 @@ bool HasDynalite(const std::string& installation) {
   return ProgramExists(installation + "/node_modules/.bin/dynalite") && ProgramExists("node");
 }
 
-Result<std::string> Ask(const Socket& store, std::string_view operation, std::string_view body) {
+Result<std::string> Ask(const FileDescriptor& store, std::string_view operation,
+                        std::string_view body) {
   if (Status sent = SendAll(store, Request(operation, body)); !sent.ok()) {
     return sent.error();
   }
@@ -125,15 +128,14 @@ Result<std::string> Ask(const Socket& store, std::string_view operation, std::st
     std::string_view rest = in;
     if (const std::optional<Answer> answer = TakeResponse(rest); answer.has_value()) {
       std::string text(answer->text);
-      return answer->good
-                 ? Result<std::string>(std::move(text))
-                 : Error{ErrorCode::kUnavailable, fmt::format("{}: {}", operation, text), {}, {}};
+      return answer->good ? Result<std::string>(std::move(text))
+                          : UnavailableError(fmt::format("{}: {}", operation, text));
     }
   }
 }
 
 Status CreateTable(int port) {
-  const Result<Socket> store = ConnectTo(port);
+  const Result<FileDescriptor> store = ConnectTo(port);
   if (!store.ok()) {
     return store.error();
   }
@@ -150,7 +152,7 @@ Status CreateTable(int port) {
     }
     std::this_thread::sleep_for(kTablePoll);
   }
-  return Error{ErrorCode::kUnavailable, "the new table does not become active", {}, {}};
+  return UnavailableError("the new table does not become active");
 }
 
 Status Fill(int port, std::uint64_t first_partition, std::uint64_t end_partition) {
@@ -158,7 +160,7 @@ Status Fill(int port, std::uint64_t first_partition, std::uint64_t end_partition
   std::mutex mutex;
   Status result;
   const auto fill = [&] {
-    const Result<Socket> store = ConnectTo(port);
+    const Result<FileDescriptor> store = ConnectTo(port);
     Status done = store.ok() ? Status() : store.error();
     for (std::uint64_t partition = 0; done.ok() && (partition = next++) < end_partition;) {
       done = FillPartition(*store, partition);
@@ -209,9 +211,9 @@ Exchange TransactPuts(int count) {
 
 Result<LoadResult> RunItemLoad(int port, int clients, Exchange exchange, Keys& keys,
                                const LoadTimes& times, pid_t server) {
-  std::vector<Socket> sockets;
+  std::vector<FileDescriptor> sockets;
   for (int i = 0; i < clients; ++i) {
-    Result<Socket> socket = ConnectTo(port);
+    Result<FileDescriptor> socket = ConnectTo(port);
     if (!socket.ok()) {
       return socket.error();
     }

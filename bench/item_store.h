@@ -22,7 +22,8 @@ Result<LocalServer> StartDynalite(const std::string& installation, int port,
 bool HasDynalite(const std::string& installation);
 
 // Sends a request and waits for the answer. kUnavailable with the text of an error.
-Result<std::string> Ask(const Socket& store, std::string_view operation, std::string_view body);
+Result<std::string> Ask(const FileDescriptor& store, std::string_view operation,
+                        std::string_view body);
 
 // A table of items with 150 bytes, which has none yet. Returns when it can be used.
 Status CreateTable(int port);

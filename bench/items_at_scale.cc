@@ -12,6 +12,7 @@
 #include <CLI/CLI.hpp>
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "common/process/free_port.h"
 #include "common/process/local_server.h"
 #include "exchange_load.h"
@@ -136,7 +137,7 @@ class Bench {
         return result.error();
       }
       if (!result->refusals.empty()) {
-        return Error{ErrorCode::kUnavailable, result->refusals.begin()->first, {}, {}};
+        return UnavailableError(result->refusals.begin()->first);
       }
       loads +=
           fmt::format(" {:.3f} | {:.3f} | {:.0f} |", result->acquire.p50_ms, result->acquire.p99_ms,

@@ -15,6 +15,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
 #include "common/process/free_port.h"
 #include "common/process/local_server.h"
 #include "exchange_load.h"
@@ -81,10 +82,10 @@ std::string Compare(const Row& ours, const Row& theirs,
 
 // Writes and syncs a block again and again, in a file that has been written before.
 Result<LoadResult> RunSyncs(const std::string& path, const LoadTimes& times) {
-  const Socket file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  const FileDescriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   const std::string block(kBlockBytes, 'x');
   const auto write = [&](std::size_t i) {
-    return pwrite(file.fd(), block.data(), block.size(),
+    return pwrite(file.get(), block.data(), block.size(),
                   static_cast<off_t>(i % kBlocks * kBlockBytes)) ==
            static_cast<ssize_t>(block.size());
   };
@@ -92,7 +93,7 @@ Result<LoadResult> RunSyncs(const std::string& path, const LoadTimes& times) {
   for (std::size_t i = 0; i < kBlocks; ++i) {
     good = good && write(i);
   }
-  good = good && fsync(file.fd()) == 0;
+  good = good && fsync(file.get()) == 0;
   const LoadTime begin = LoadClock::now();
   Recorder recorder(
       {.begin = begin, .warm_up = times.warm_up, .duration = times.measured, .label = {}});
@@ -100,7 +101,7 @@ Result<LoadResult> RunSyncs(const std::string& path, const LoadTimes& times) {
   for (std::size_t i = 0; good && !recorder.Over(now); ++i) {
     recorder.Advance(now);
     const LoadTime from = LoadClock::now();
-    good = write(i) && fdatasync(file.fd()) == 0;
+    good = write(i) && fdatasync(file.get()) == 0;
     now = LoadClock::now();
     recorder.Operation(Verb::kAcquire, from, now);
   }
@@ -266,12 +267,9 @@ class Bench {
           return result.error().WithContext(row.contender->system);
         }
         if (!result->refusals.empty()) {
-          return Error{ErrorCode::kUnavailable,
-                       fmt::format("{}, {}, {} clients: {} errors, among them {}",
-                                   row.contender->system, work.name, clients,
-                                   Total(result->refusals), result->refusals.begin()->first),
-                       {},
-                       {}};
+          return UnavailableError(fmt::format(
+              "{}, {}, {} clients: {} errors, among them {}", row.contender->system, work.name,
+              clients, Total(result->refusals), result->refusals.begin()->first));
         }
         row.rounds.push_back(std::move(*result));
       }

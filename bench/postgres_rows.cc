@@ -99,7 +99,7 @@ Result<LoadResult> RunRowLoad(const RowServer& server, int clients, RowForm form
                               Keys& keys, const LoadTimes& times) {
   const int children = CountChildren(server.pid);
   std::vector<PostgresSession> sessions;
-  std::vector<Socket> sockets;
+  std::vector<FileDescriptor> sockets;
   for (int i = 0; i < clients; ++i) {
     Result<PostgresSession> session = OpenPrepared(server, rows);
     if (!session.ok()) {

@@ -14,6 +14,7 @@
 #include <fmt/core.h>
 
 #include "client/bucket/bucket.h"
+#include "common/base/errors.h"
 #include "common/process/free_port.h"
 #include "common/process/local_server.h"
 #include "tools/bench/peer_load.h"
@@ -58,7 +59,8 @@ constexpr Shape kShapes[] = {{1, 1}, {16, 1}, {16, 16}};
 
 class Asker final : public LoadConnection {
  public:
-  Asker(Socket socket, const System& system) : LoadConnection(std::move(socket)), system_(system) {}
+  Asker(FileDescriptor socket, const System& system)
+      : LoadConnection(std::move(socket)), system_(system) {}
 
   void Begin(Recorder& recorder, int outstanding, LoadTime now) {
     recorder_ = &recorder;
@@ -105,7 +107,7 @@ Status Load(const System& system, const Shape& shape) {
   std::vector<std::unique_ptr<Asker>> askers;
   LoadLoop loop;
   for (int i = 0; i < shape.connections; ++i) {
-    Result<Socket> socket = ConnectTo(system.port);
+    Result<FileDescriptor> socket = ConnectTo(system.port);
     if (!socket.ok()) {
       return socket.error();
     }
@@ -130,10 +132,7 @@ Status Load(const System& system, const Shape& shape) {
     return result.error();
   }
   if (!result->refusals.empty()) {
-    return Error{ErrorCode::kInternal,
-                 system.name + " did not admit: " + result->refusals.begin()->first,
-                 {},
-                 {}};
+    return InternalError(system.name + " did not admit: " + result->refusals.begin()->first);
   }
   Print(system.name, fmt::format("{} x {}", shape.connections, shape.outstanding),
         result->ops_per_s, result->acquire.p50_ms * 1000, result->acquire.p99_ms * 1000,
@@ -142,7 +141,7 @@ Status Load(const System& system, const Shape& shape) {
 }
 
 void MeasureLibrary() {
-  bucket::SystemClock clock;
+  SystemClock clock;
   bucket::Validity validity;
   validity.Extend(clock.Now() + Seconds(3600), Duration{});
   bucket::Bucket tokens(validity);
@@ -170,7 +169,7 @@ void MeasureLibrary() {
 }
 
 Result<System> PrepareRedis(int port, pid_t pid) {
-  const Result<Socket> socket = ConnectTo(port);
+  const Result<FileDescriptor> socket = ConnectTo(port);
   if (!socket.ok()) {
     return socket.error();
   }
@@ -193,7 +192,7 @@ Result<System> PrepareAgent(int port, pid_t pid) {
                .command = {},
                .admits = "$7\r\nallowed\r\n:1\r\n"};
   AppendCommand(agent.command, {"HOLDFAST.ALLOW", "api"});
-  const Result<Socket> socket = ConnectTo(port);
+  const Result<FileDescriptor> socket = ConnectTo(port);
   if (!socket.ok()) {
     return socket.error();
   }
@@ -208,7 +207,7 @@ Result<System> PrepareAgent(int port, pid_t pid) {
       return agent;
     }
   }
-  return Error{ErrorCode::kUnavailable, "the agent got no lease within 10 s", {}, {}};
+  return UnavailableError("the agent got no lease within 10 s");
 }
 
 Status Run(const std::string& holdfast, const std::string& redis_server) {

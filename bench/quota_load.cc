@@ -22,6 +22,7 @@
 #include <grpcpp/grpcpp.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
 #include "holdfast/v1/admin.grpc.pb.h"
 #include "holdfast/v1/quota.grpc.pb.h"
 #include "tools/bench/channel.h"
@@ -169,9 +170,7 @@ Status MakePools(const std::string& address, int pools, int regions) {
   for (std::thread& maker : makers) {
     maker.join();
   }
-  return failed == 0
-             ? Status()
-             : Error{ErrorCode::kUnavailable, fmt::format("{} pools failed", failed), {}, {}};
+  return failed == 0 ? Status() : UnavailableError(fmt::format("{} pools failed", failed));
 }
 
 bool ReadNumber(std::string_view text, int& number) {

@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/crc32c.h"
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "common/storage/replace_file.h"
@@ -58,7 +59,7 @@ Result<Remembered> FenceLog::Read() const {
     return text.error();
   }
   if (!text->starts_with(kHeading)) {
-    return Error{ErrorCode::kCorrupt, path_ + " is damaged, or of a later release", {}, {}};
+    return CorruptError(path_ + " is damaged, or of a later release");
   }
   Remembered remembered;
   std::string_view rest = std::string_view(*text).substr(kHeading.size());
@@ -69,8 +70,7 @@ Result<Remembered> FenceLog::Read() const {
     const bool torn =
         number > 3 && rest.empty() && (!whole || line.find('\0') != std::string_view::npos);
     if (!ReadLine(line, remembered) && !torn) {
-      return Error{
-          ErrorCode::kCorrupt, fmt::format("line {} of {} is damaged", number, path_), {}, {}};
+      return CorruptError(fmt::format("line {} of {} is damaged", number, path_));
     }
   }
   return remembered;

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/errors.h"
 #include "common/base/lock_name.h"
 #include "common/base/text.h"
 
@@ -99,10 +100,7 @@ Status AddLockOf(const Routes& routes, const WrittenPath& written, std::set<std:
     return lock.error();
   }
   if (written.is_recursive && routes.HasOtherLocksBelow(written.path)) {
-    return Error{ErrorCode::kPermissionDenied,
-                 "other locks guard paths below this one; change those one by one",
-                 {},
-                 {}};
+    return PermissionDeniedError("other locks guard paths below this one; change those one by one");
   }
   if (!lock->empty()) {
     locks.insert(*lock);
@@ -169,11 +167,8 @@ Result<std::string> RequiredLock(const Routes& routes, const std::string& method
     }
   }
   if (locks.size() > 1) {
-    return Error{ErrorCode::kPermissionDenied,
-                 "the request changes paths of the locks " + *locks.begin() + " and " +
-                     *locks.rbegin() + ", but a fence is for one lock",
-                 {},
-                 {}};
+    return PermissionDeniedError("the request changes paths of the locks " + *locks.begin() +
+                                 " and " + *locks.rbegin() + ", but a fence is for one lock");
   }
   return locks.empty() ? std::string() : *locks.begin();
 }

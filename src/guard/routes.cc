@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/errors.h"
 #include "common/base/lock_name.h"
 #include "common/base/text.h"
 
@@ -90,8 +91,7 @@ Result<std::string> Routes::LockOf(std::string_view target) const {
       return Filled(route.lock, route.path, path);
     }
   }
-  return Error{
-      ErrorCode::kNotFound, "no --route of the guard says which lock guards this path", {}, {}};
+  return NotFoundError("no --route of the guard says which lock guards this path");
 }
 
 bool Routes::HasOtherLocksBelow(std::string_view target) const {

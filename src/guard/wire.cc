@@ -10,6 +10,7 @@
 #include <boost/asio/thread_pool.hpp>
 #include <poll.h>
 
+#include "common/base/errors.h"
 #include "common/net/acceptor.h"
 
 namespace holdfast::fence {
@@ -81,8 +82,7 @@ class TcpWire final : public Wire {
         co_return Status();
       }
     }
-    co_return Error{
-        ErrorCode::kUnavailable, cut_ ? "no answer in time" : trouble.message(), {}, {}};
+    co_return UnavailableError(cut_ ? "no answer in time" : trouble.message());
   }
 
   bool IsSilent() override { return in.empty() && Peek() == asio::error::would_block; }

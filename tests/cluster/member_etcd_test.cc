@@ -99,7 +99,7 @@ TEST(Member, NobodySpinsWhileEtcdIsSilent) {
 // An etcd that answers nothing, and what a node does about it.
 class Silence : public MemberHost, public Clock {
  public:
-  BootTime Boot() override { return now; }
+  BootTime Now() override { return now; }
   WallTime Wall() override { return WallTime(Seconds(1)); }
   void Send(CallId id, const etcd::Txn& /*txn*/, Duration timeout) override {
     call = id;

@@ -15,6 +15,7 @@
 #include <sys/socket.h>
 
 #include "common/base/check.h"
+#include "common/base/errors.h"
 #include "common/base/log.h"
 
 namespace holdfast::agent_host {
@@ -39,12 +40,12 @@ bool BeginsLikeHttp(std::string_view text) {
 }
 
 // Returns a second descriptor below `ceiling` for the connection, or an invalid one.
-Descriptor DuplicateForGrpc(const Descriptor& descriptor, engine::ConnectionId connection,
-                            int ceiling) {
+FileDescriptor DuplicateForGrpc(const FileDescriptor& descriptor, engine::ConnectionId connection,
+                                int ceiling) {
   const int first = std::min(kRoundFrom, ceiling / 2);
   const auto count = static_cast<engine::ConnectionId>(std::clamp(ceiling - first, 1, kRoundOf));
   for (const int from : {first + static_cast<int>(connection % count), 0}) {
-    Descriptor duplicate(fcntl(descriptor.get(), F_DUPFD_CLOEXEC, from));
+    FileDescriptor duplicate(fcntl(descriptor.get(), F_DUPFD_CLOEXEC, from));
     if (duplicate.ok() && duplicate.get() < ceiling) {
       return duplicate;
     }
@@ -84,7 +85,7 @@ void Door::Listen(AgentSocket socket) {
   WatchSocket(std::move(socket_.listener));
 }
 
-void Door::WatchSocket(Descriptor listener) {
+void Door::WatchSocket(FileDescriptor listener) {
   socket_listener_ = listener.get();
   Watch({Watched::Is::kListener, std::move(listener)}, EPOLLIN);
 }
@@ -94,7 +95,7 @@ void Door::RestoreSocket() {
     socket_is_lost_ = false;
     return;
   }
-  Result<Descriptor> listener = RecreateSocket(socket_);
+  Result<FileDescriptor> listener = RecreateSocket(socket_);
   socket_is_lost_ = !listener.ok();
   if (!listener.ok()) {
     if (socket_log_.Allow()) {
@@ -110,12 +111,12 @@ void Door::RestoreSocket() {
 
 Status Door::CheckSocket() const {
   if (socket_is_lost_) {
-    return Error{ErrorCode::kUnavailable, "the agent's socket is gone; its log says why", {}, {}};
+    return UnavailableError("the agent's socket is gone; its log says why");
   }
   return {};
 }
 
-void Door::Listen(Descriptor listener, Protocol protocol) {
+void Door::Listen(FileDescriptor listener, Protocol protocol) {
   fcntl(listener.get(), F_SETFL, O_NONBLOCK);
   Watch({Watched::Is::kListener, std::move(listener), protocol}, EPOLLIN);
 }
@@ -148,7 +149,7 @@ void Door::Watch(Watched watched, std::uint32_t events) {
   watched_.emplace(descriptor, std::move(watched));
 }
 
-Descriptor Door::Unwatch(int descriptor) {
+FileDescriptor Door::Unwatch(int descriptor) {
   epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, descriptor, nullptr);
   deadlines_.erase(descriptor);
   return std::move(watched_.extract(descriptor).mapped().descriptor);
@@ -188,7 +189,7 @@ void Door::Accept(const Watched& listener) {
     pollfd stop{stop_.get(), POLLIN, 0};
     poll(&stop, 1, static_cast<int>(ToMillis(net::kAcceptRetryDelay)));
   }
-  Descriptor taken(accepted.descriptor);
+  FileDescriptor taken(accepted.descriptor);
   if (!taken.ok()) {
     return;
   }
@@ -233,13 +234,13 @@ void Door::Sniff(int descriptor) {
   }
 }
 
-void Door::HandOver(Descriptor descriptor, Protocol protocol, bool on_socket) {
+void Door::HandOver(FileDescriptor descriptor, Protocol protocol, bool on_socket) {
   front::Arrival arrival{-1, ++connections_, on_socket};
   if (protocol != Protocol::kGrpc) {
     arrival.descriptor = descriptor.Release();
     return hooks_.arrived(protocol, arrival);
   }
-  descriptor = Descriptor(grpc_limiter_.Admit(descriptor.Release()));
+  descriptor = FileDescriptor(grpc_limiter_.Admit(descriptor.Release()));
   if (!descriptor.ok()) {
     return;
   }

@@ -12,8 +12,8 @@
 #include <thread>
 #include <unordered_map>
 
-#include "agent/daemon/descriptor.h"
 #include "agent/daemon/socket_path.h"
+#include "common/base/file_descriptor.h"
 #include "common/base/log_throttle.h"
 #include "common/net/connection_limiter.h"
 #include "service/front/agency.h"
@@ -41,7 +41,7 @@ class Door {
 
   // Both before Start. The file of the socket is created again whenever it is deleted.
   void Listen(AgentSocket socket);
-  void Listen(Descriptor listener, Protocol protocol);
+  void Listen(FileDescriptor listener, Protocol protocol);
   void Start();
   // No hook runs afterwards. Idempotent.
   void Stop();
@@ -58,24 +58,24 @@ class Door {
   struct Watched {
     enum class Is : std::uint8_t { kListener, kSilent, kTwin };
     Is is = Is::kListener;
-    Descriptor descriptor;
+    FileDescriptor descriptor;
     std::optional<Protocol> protocol = {};
     engine::ConnectionId connection = 0;
   };
 
   void Run();
   void Watch(Watched watched, std::uint32_t events);
-  Descriptor Unwatch(int descriptor);
+  FileDescriptor Unwatch(int descriptor);
   void Accept(const Watched& listener);
   void Sniff(int descriptor);
   void CloseLateConnections();
-  void WatchSocket(Descriptor listener);
+  void WatchSocket(FileDescriptor listener);
   void RestoreSocket();
-  void HandOver(Descriptor descriptor, Protocol protocol, bool on_socket);
+  void HandOver(FileDescriptor descriptor, Protocol protocol, bool on_socket);
 
   const Hooks hooks_;
-  const Descriptor epoll_;
-  const Descriptor stop_;
+  const FileDescriptor epoll_;
+  const FileDescriptor stop_;
   // This only bounds the connections that have not reached their front. The limiter of the front
   // has a lower priority, and refuses in the protocol of the client.
   const net::ConnectionLimiter limiter_{{.listener = "agent", .priority = net::Priority::kHighest}};

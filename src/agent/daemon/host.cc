@@ -53,7 +53,7 @@ Status Host::Listen(Protocol protocol, const std::string& address) {
   if (!socket.ok()) {
     return socket.error();
   }
-  door_.Listen(Descriptor(socket->descriptor), protocol);
+  door_.Listen(FileDescriptor(socket->descriptor), protocol);
   addresses_[static_cast<std::size_t>(protocol)] = net::WithPort(address, socket->port);
   return {};
 }

@@ -69,7 +69,7 @@ class Host final : private front::Agency {
     return runner_->WatchesOf(sender, name_space);
   }
 
-  engine::SystemClock clock_;
+  SystemClock clock_;
   std::unique_ptr<api::Authenticator> authenticator_;
   // Fronts want them. They stay empty: what they would answer, the service does not let through.
   observe::Telemetry telemetry_{{}};

@@ -10,6 +10,7 @@
 #include "agent/daemon/socket_path.h"
 #include "common/base/bytes.h"
 #include "common/base/crc32c.h"
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/text_file.h"
 
@@ -38,7 +39,7 @@ void Frame(const Id128& key, const std::string& record, std::string& out) {
   out.append(head.bytes()).append(record);
 }
 
-bool WriteAll(const Descriptor& file, std::string_view bytes) {
+bool WriteAll(const FileDescriptor& file, std::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t written = write(file.get(), bytes.data(), bytes.size());
     if (written < 0 && errno != EINTR) {
@@ -57,7 +58,7 @@ std::string BootId() {
 }
 
 Result<SavedFile> SavedFile::Open(const std::string& path, std::string boot, std::string& note) {
-  Result<Descriptor> lock = LockFile(path + ".lock", InUseMessage(path));
+  Result<FileDescriptor> lock = LockFile(path + ".lock", InUseMessage(path));
   if (!lock.ok()) {
     return lock.error();
   }
@@ -131,7 +132,7 @@ Status SavedFile::Write(std::vector<std::pair<Id128, std::string>>&& changes) {
       (is_saved() && file_bytes_ > 4 * live_bytes_ + kSlackBytes)) {
     written = Rewrite();
   } else if (is_saved() && !WriteAll(file_, bytes)) {
-    written = Cannot("write " + path_);
+    written = ErrnoError("write " + path_);
   }
   if (written.ok() || is_saved()) {
     return written.ok() ? written : Discard(written.error());
@@ -148,7 +149,7 @@ Status SavedFile::Discard(const Error& failure) {
   if (!emptied && !removed) {
     return failure;
   }
-  file_ = Descriptor();
+  file_ = FileDescriptor();
   LogFailure(failure);
   return {};
 }
@@ -185,10 +186,10 @@ Status SavedFile::Rewrite() {
   }
   const std::string fresh = path_ + ".new";
   unlink(fresh.c_str());
-  Descriptor file(open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  FileDescriptor file(open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (!file.ok() || !WriteAll(file, bytes) || std::rename(fresh.c_str(), path_.c_str()) != 0) {
     const bool is_full = errno == ENOSPC || errno == EDQUOT;
-    Error error = Cannot("write " + path_);
+    Error error = ErrnoError("write " + path_);
     error.code = is_full ? ErrorCode::kDiskFull : error.code;
     unlink(fresh.c_str());
     return error;

@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "agent/daemon/descriptor.h"
+#include "common/base/file_descriptor.h"
 #include "common/base/id.h"
 #include "common/base/log_throttle.h"
 #include "holdfast/result.h"
@@ -45,7 +45,7 @@ class SavedFile {
   Status Clear();
 
  private:
-  SavedFile(std::string path, std::string boot, Descriptor lock)
+  SavedFile(std::string path, std::string boot, FileDescriptor lock)
       : path_(std::move(path)), boot_(std::move(boot)), lock_(std::move(lock)) {}
   // Why it is not used; empty: it is.
   std::string Read(std::string_view bytes);
@@ -59,8 +59,8 @@ class SavedFile {
 
   std::string path_;
   std::string boot_;
-  Descriptor lock_;
-  Descriptor file_;
+  FileDescriptor lock_;
+  FileDescriptor file_;
   Records records_;
   std::size_t live_bytes_ = 0;
   std::size_t file_bytes_ = 0;

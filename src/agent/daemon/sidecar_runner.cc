@@ -53,10 +53,10 @@ void SidecarRunner::Drive(const Input& input) {
 }
 
 SidecarRunner::SidecarRunner(sidecar::Options options, Credential credential, Memory memory,
-                             engine::Clock& clock, rpc::Queue& queue, Hooks hooks)
+                             Clock& clock, rpc::Queue& queue, Hooks hooks)
     : clock_(clock),
       hooks_(std::move(hooks)),
-      started_at_(clock.Boot()),
+      started_at_(clock.Now()),
       sidecar_(std::move(options), clock, std::move(memory.restored)),
       saved_(std::move(memory.file)) {
   port_.emplace(queue, std::move(credential),
@@ -126,8 +126,8 @@ void SidecarRunner::Publish(const std::string& authorization, relay::Fed& fed) {
 void SidecarRunner::KeepTime() {
   for (BootTime hubs_at{};;) {
     Drive([&] {
-      if (clock_.Boot() >= hubs_at) {
-        hubs_at = clock_.Boot() + kHubsEach;
+      if (clock_.Now() >= hubs_at) {
+        hubs_at = clock_.Now() + kHubsEach;
         TendHubs();
       }
     });
@@ -136,12 +136,12 @@ void SidecarRunner::KeepTime() {
       return;
     }
     wakes_at_ = sidecar_.NextWake();
-    wake_.wait_for(lock, std::max(wakes_at_, started_at_) - clock_.Boot());
+    wake_.wait_for(lock, std::max(wakes_at_, started_at_) - clock_.Now());
   }
 }
 
 void SidecarRunner::TendHubs() {
-  const BootTime now = clock_.Boot();
+  const BootTime now = clock_.Now();
   for (auto at = hubs_.begin(); at != hubs_.end();) {
     auto& [key, hub] = *at;
     if (hub.watches.watchers() > 0) {
@@ -158,7 +158,7 @@ engine::WatchHub& SidecarRunner::WatchesOf(const engine::Sender& sender,
                                            const std::string& name_space) {
   const std::lock_guard lock(mutex_);
   Hub& hub = hubs_[{sender.authorization, name_space}];
-  hub.used_at = clock_.Boot();
+  hub.used_at = clock_.Now();
   sidecar_.Follow(sender.authorization, name_space);  // goes out with what is asked next
   return hub.watches;
 }

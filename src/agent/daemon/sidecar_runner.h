@@ -36,8 +36,8 @@ class SidecarRunner final : public engine::Runner {
   };
 
   // `clock` and `queue` outlive it.
-  SidecarRunner(sidecar::Options options, Credential credential, Memory memory,
-                engine::Clock& clock, rpc::Queue& queue, Hooks hooks);
+  SidecarRunner(sidecar::Options options, Credential credential, Memory memory, Clock& clock,
+                rpc::Queue& queue, Hooks hooks);
   ~SidecarRunner() override;
   SidecarRunner(const SidecarRunner&) = delete;
   SidecarRunner& operator=(const SidecarRunner&) = delete;
@@ -80,7 +80,7 @@ class SidecarRunner final : public engine::Runner {
   void KeepTime();
   void TendHubs();
 
-  engine::Clock& clock_;
+  Clock& clock_;
   const Hooks hooks_;
   const BootTime started_at_;
   engine::WatchHub no_watches_;

@@ -12,6 +12,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
+
 namespace holdfast::agent_host {
 namespace {
 
@@ -41,7 +43,7 @@ Result<AgentSocket> TakeActivated(const std::string& wanted) {
     return InvalidArgument("socket", "one ListenStream= with a path, and Accept=no",
                            "systemd has handed over something else than one socket");
   }
-  AgentSocket socket{&address.sun_path[0], Descriptor(kFirstActivated), {}};
+  AgentSocket socket{&address.sun_path[0], FileDescriptor(kFirstActivated), {}};
   std::error_code ignored;
   if (!wanted.empty() && !std::filesystem::equivalent(wanted, socket.path, ignored)) {
     return InvalidArgument("socket", socket.path, "systemd has handed over another socket");
@@ -60,12 +62,13 @@ Status Clear(const std::string& path, const sockaddr_un& address) {
   if (!S_ISSOCK(there.st_mode)) {
     return InvalidArgument("socket", "a path that is free", path + " is there, and is no socket");
   }
-  const Descriptor probe(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  const FileDescriptor probe(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ||
       errno == EAGAIN) {
     return Error{ErrorCode::kBusy, "another program listens on " + path, "socket", {}};
   }
-  return errno == ECONNREFUSED && unlink(path.c_str()) == 0 ? Status() : Cannot("replace " + path);
+  return errno == ECONNREFUSED && unlink(path.c_str()) == 0 ? Status()
+                                                            : ErrnoError("replace " + path);
 }
 
 std::string FolderOfSocket(const std::string& path) {
@@ -81,11 +84,11 @@ Status RecreateFolder(const AgentSocket& socket) {
     return {};
   }
   if (mkdir(folder.c_str(), S_IRWXU) != 0) {
-    return Cannot("create " + folder);
+    return ErrnoError("create " + folder);
   }
   if (chown(folder.c_str(), static_cast<uid_t>(-1), socket.folder_group) != 0 ||
       chmod(folder.c_str(), socket.folder_mode) != 0) {
-    Error error = Cannot("restore the permissions of " + folder);
+    Error error = ErrnoError("restore the permissions of " + folder);
     rmdir(folder.c_str());
     return error;
   }
@@ -93,7 +96,7 @@ Status RecreateFolder(const AgentSocket& socket) {
 }
 
 // Locks the path, creates the socket file, and returns the listener.
-Result<Descriptor> BindSocket(AgentSocket& agent, mode_t mode) {
+Result<FileDescriptor> BindSocket(AgentSocket& agent, mode_t mode) {
   const std::string& path = agent.path;
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
@@ -102,12 +105,12 @@ Result<Descriptor> BindSocket(AgentSocket& agent, mode_t mode) {
   if (const Status cleared = locked.ok() ? Clear(path, address) : locked; !cleared.ok()) {
     return cleared.error();
   }
-  Descriptor listener(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  FileDescriptor listener(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   // Nobody can connect before it listens, so the mode is in time.
   if (!listener.ok() ||
       bind(listener.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
       chmod(path.c_str(), mode) != 0 || listen(listener.get(), SOMAXCONN) != 0) {
-    return Cannot("listen on " + path);
+    return ErrnoError("listen on " + path);
   }
   agent.inode = InodeAt(path);
   return listener;
@@ -115,16 +118,16 @@ Result<Descriptor> BindSocket(AgentSocket& agent, mode_t mode) {
 
 }  // namespace
 
-bool IsFileAt(const Descriptor& file, const std::string& path) {
+bool IsFileAt(const FileDescriptor& file, const std::string& path) {
   struct stat info {};
   return file.ok() && fstat(file.get(), &info) == 0 && info.st_ino == InodeAt(path);
 }
 
-Status RefreshLock(Descriptor& lock, const std::string& path, const std::string& if_taken) {
+Status RefreshLock(FileDescriptor& lock, const std::string& path, const std::string& if_taken) {
   if (IsFileAt(lock, path)) {
     return {};
   }
-  Result<Descriptor> taken = LockFile(path, if_taken);
+  Result<FileDescriptor> taken = LockFile(path, if_taken);
   if (!taken.ok()) {
     return taken.error();
   }
@@ -136,11 +139,10 @@ bool IsReachable(const AgentSocket& socket) {
   return socket.inode != 0 && InodeAt(socket.path) == socket.inode;
 }
 
-Result<Descriptor> RecreateSocket(AgentSocket& socket) {
+Result<FileDescriptor> RecreateSocket(AgentSocket& socket) {
   if (!socket.mode.has_value()) {
     // A socket that the agent created would hide systemd's from every later start.
-    return Error{
-        ErrorCode::kUnavailable, "systemd created the socket; restart its socket unit", {}, {}};
+    return UnavailableError("systemd created the socket; restart its socket unit");
   }
   if (const Status created = RecreateFolder(socket); !created.ok()) {
     return created.error();
@@ -148,12 +150,12 @@ Result<Descriptor> RecreateSocket(AgentSocket& socket) {
   return BindSocket(socket, *socket.mode);
 }
 
-Result<Descriptor> LockFile(const std::string& path, const std::string& if_taken) {
-  Descriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
+Result<FileDescriptor> LockFile(const std::string& path, const std::string& if_taken) {
+  FileDescriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
   if (file.ok() && flock(file.get(), LOCK_EX | LOCK_NB) == 0) {
     return file;
   }
-  return errno == EWOULDBLOCK ? Error{ErrorCode::kBusy, if_taken, {}, {}} : Cannot("make " + path);
+  return errno == EWOULDBLOCK ? BusyError(if_taken) : ErrnoError("make " + path);
 }
 
 Result<AgentSocket> OpenSocket(const std::string& path, mode_t mode) {
@@ -166,13 +168,13 @@ Result<AgentSocket> OpenSocket(const std::string& path, mode_t mode) {
                            path.empty() ? "--sessions needs --socket" : "the path is too long");
   }
   AgentSocket socket{path, {}, {}, mode};
-  Result<Descriptor> listener = BindSocket(socket, mode);
+  Result<FileDescriptor> listener = BindSocket(socket, mode);
   if (!listener.ok()) {
     return listener.error();
   }
   struct stat folder {};
   if (stat(FolderOfSocket(path).c_str(), &folder) != 0) {
-    return Cannot("read the permissions of " + FolderOfSocket(path));
+    return ErrnoError("read the permissions of " + FolderOfSocket(path));
   }
   socket.folder_mode = folder.st_mode & ALLPERMS;
   socket.folder_group = folder.st_gid;

@@ -6,15 +6,15 @@
 
 #include <sys/types.h>
 
-#include "agent/daemon/descriptor.h"
+#include "common/base/file_descriptor.h"
 #include "holdfast/result.h"
 
 namespace holdfast::agent_host {
 
 struct AgentSocket {
   std::string path;
-  Descriptor listener;
-  Descriptor lock;  // keeps a second agent away
+  FileDescriptor listener;
+  FileDescriptor lock;  // keeps a second agent away
   // The mode that the file was given; nothing if systemd created it.
   std::optional<mode_t> mode = {};
   // The inode of the file at `path` when the socket was opened.
@@ -35,15 +35,15 @@ bool IsReachable(const AgentSocket& socket);
 // Creates the socket file again after it was deleted, with its folder if that is gone too, and
 // returns its new listener. The rules of OpenSocket apply, so it never takes the path from another
 // agent.
-Result<Descriptor> RecreateSocket(AgentSocket& socket);
+Result<FileDescriptor> RecreateSocket(AgentSocket& socket);
 
 // Whether `path` names the open file, which it does not after that was deleted or replaced.
-bool IsFileAt(const Descriptor& file, const std::string& path);
+bool IsFileAt(const FileDescriptor& file, const std::string& path);
 
 // Takes the lock again if its file was deleted. Fails like LockFile.
-Status RefreshLock(Descriptor& lock, const std::string& path, const std::string& if_taken);
+Status RefreshLock(FileDescriptor& lock, const std::string& path, const std::string& if_taken);
 
 // Exclusive until it is closed. kBusy with `if_taken`.
-Result<Descriptor> LockFile(const std::string& path, const std::string& if_taken);
+Result<FileDescriptor> LockFile(const std::string& path, const std::string& if_taken);
 
 }  // namespace holdfast::agent_host

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "agent/envoy/answer.h"
+#include "common/base/errors.h"
 #include "envoy/service/ratelimit/v3/rls.pb.h"
 
 namespace holdfast::envoy {
@@ -17,10 +18,8 @@ agent::GrpcFront::Method ShouldRateLimit(std::optional<Rules> rules, agent::Take
       [shared, take = std::move(take)](const rls::RateLimitRequest& request,
                                        rls::RateLimitResponse& response) -> Status {
         if (!shared->has_value()) {
-          return Error{ErrorCode::kUnsupported,
-                       "this agent has no rules for descriptors: start it with --rules FILE",
-                       {},
-                       {}};
+          return UnsupportedError(
+              "this agent has no rules for descriptors: start it with --rules FILE");
         }
         thread_local std::minstd_rand random{std::random_device{}()};
         const double chance = std::uniform_real_distribution<double>(0, 1)(random);

@@ -83,7 +83,7 @@ Result<std::vector<Taken>> Agent::Take(const std::vector<Price>& prices) {
     pools.push_back(*pool);
     charges.push_back({.bucket = &(*pool)->bucket, .cost = price.cost, .decision = {}});
   }
-  bucket::SystemClock clock;
+  SystemClock clock;
   const bucket::Charge* const refused = bucket::TryTakeAll(charges, clock);
   for (std::size_t i = 0; i < charges.size(); ++i) {
     if (&charges[i] == refused || (refused == nullptr && charges[i].cost > 0)) {

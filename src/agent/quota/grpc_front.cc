@@ -10,6 +10,7 @@
 #include <grpcpp/grpcpp.h>
 #include <pthread.h>
 
+#include "common/base/errors.h"
 #include "common/grpc/grpc_listener.h"
 #include "common/net/listen.h"
 #include "grpc/health/v1/health.pb.h"
@@ -50,7 +51,7 @@ GrpcFront::Method HealthOf(const GrpcFront::Methods& methods) {
   return MethodOf<HealthCheckRequest, HealthCheckResponse>(
       [services](const HealthCheckRequest& request, HealthCheckResponse& response) -> Status {
         if (std::find(services.begin(), services.end(), request.service()) == services.end()) {
-          return Error{ErrorCode::kNotFound, "there is no such service", {}, {}};
+          return NotFoundError("there is no such service");
         }
         response.set_status(HealthCheckResponse::SERVING);
         return {};
@@ -155,7 +156,7 @@ class GrpcFront::Impl {
     if (server_ == nullptr) {
       shared_.queue->Shutdown();
       Serve();
-      return Error{ErrorCode::kUnavailable, "cannot start gRPC on " + listen, {}, {}};
+      return UnavailableError("cannot start gRPC on " + listen);
     }
     address_ = net::WithPort(listen, *port);
     new Call(shared_);

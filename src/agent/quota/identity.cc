@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/text_file.h"
 #include "common/base/value_text.h"
@@ -77,10 +78,7 @@ Status Identity::Read(const std::string& path) {
   const std::optional<std::uint64_t> start =
       lines.size() == 2 ? ParseCount(lines[1]) : std::nullopt;
   if (!start.has_value() || !CheckId(lines[0]).ok()) {
-    return Error{ErrorCode::kCorrupt,
-                 path + " does not hold the id of an agent and the number of its start",
-                 {},
-                 {}};
+    return CorruptError(path + " does not hold the id of an agent and the number of its start");
   }
   id_ = lines[0];
   start_ = *start;

@@ -61,7 +61,7 @@ void AddPools(MetricFamilies& families, const std::vector<Row>& rows) {
 }  // namespace
 
 std::string Agent::Metrics() const {
-  bucket::SystemClock clock;
+  SystemClock clock;
   std::vector<Row> rows;
   leases_->ForEachPool([&](const std::string& name, const client::LeasedPool& pool) {
     if (pool.number < kPoolsShown) {

@@ -13,8 +13,8 @@
 
 #include "agent/quota/listener.h"
 #include "agent/quota/resp_talk.h"
-#include "client/bucket/clock.h"
 #include "client/library/wire.h"
+#include "common/base/clock.h"
 #include "service/front/resp/resp_front.h"
 
 namespace holdfast::agent {
@@ -69,7 +69,7 @@ class Clerk {
   // answer waits.
   template <typename Step>
   bool Attend(const RespTalk& talk, const Step& step) {
-    const BootTime now = bucket::SystemClock().Now();
+    const BootTime now = BootNow();
     Receive(now);
     step(now);
     Send();

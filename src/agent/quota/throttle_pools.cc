@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/errors.h"
 #include "service/core/quota/messages.h"
 
 namespace holdfast::agent {
@@ -38,11 +39,8 @@ Result<ThrottlePools::Standing> ThrottlePools::Look(const std::string& pool, con
   auto found = entries_.find(pool);
   if (found == entries_.end()) {
     if (entries_.size() >= kPoolsMax && !MakeRoom(now)) {
-      return Error{
-          ErrorCode::kOverloaded,
-          fmt::format("this agent was asked for {} keys already, and takes no more", kPoolsMax),
-          {},
-          {}};
+      return OverloadedError(
+          fmt::format("this agent was asked for {} keys already, and takes no more", kPoolsMax));
     }
     found = entries_.try_emplace(pool).first;
     found->second.new_until = now + kPatience;
@@ -159,12 +157,10 @@ void ThrottlePools::Refused(Entry& entry, const Error& error, BootTime now) {
 }
 
 Error ThrottlePools::NoPool(const std::string& pool, const QuotaSize& limit) const {
-  return {ErrorCode::kNotFound,
-          fmt::format("there is no pool {0}: type `holdfast quota create {0} --rate {1}/s --burst "
-                      "{2} --regions {3}`, or start the agent with `--make-pools {3}`",
-                      pool, Decimal(limit.rate), Decimal(limit.burst), options_.region),
-          {},
-          {}};
+  return NotFoundError(
+      fmt::format("there is no pool {0}: type `holdfast quota create {0} --rate {1}/s --burst "
+                  "{2} --regions {3}`, or start the agent with `--make-pools {3}`",
+                  pool, Decimal(limit.rate), Decimal(limit.burst), options_.region));
 }
 
 // Keys without a pool are forgotten when somebody needs their place.

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "common/base/errors.h"
+
 namespace holdfast::agent {
 namespace {
 
@@ -108,7 +110,7 @@ TEST_F(ThrottlePoolsTest, MakesAPoolAgainThatSomebodyHasDeleted) {
 }
 
 TEST_F(ThrottlePoolsTest, WithoutTheServiceNobodyWaitsForLong) {
-  trouble = Error{ErrorCode::kUnavailable, "no connection", {}, {}};
+  trouble = UnavailableError("no connection");
   EXPECT_TRUE(Look(kSmall)->is_new);
   now += ThrottlePools::kPatience;
   for (int i = 0; i < 10; ++i) {
@@ -124,7 +126,7 @@ TEST_F(ThrottlePoolsTest, WithoutTheServiceNobodyWaitsForLong) {
 }
 
 TEST_F(ThrottlePoolsTest, ARefusalIsShownAndTriedAgain) {
-  trouble = Error{ErrorCode::kPermissionDenied, "only administrators", {}, {}};
+  trouble = PermissionDeniedError("only administrators");
   Command(kSmall);
   EXPECT_EQ(Look(kSmall).error().code, ErrorCode::kPermissionDenied);
   EXPECT_EQ(described, 1);
@@ -147,7 +149,7 @@ TEST_F(ThrottlePoolsTest, HasAnEnd) {
   }
   EXPECT_EQ(pools.Look("more", kSmall, now).error().code, ErrorCode::kOverloaded);
   for (const ThrottlePools::Call& call : pools.TakeCalls()) {
-    pools.OnDescribed(call.pool, Error{ErrorCode::kUnavailable, {}, {}, {}}, now);
+    pools.OnDescribed(call.pool, UnavailableError({}), now);
   }
   EXPECT_TRUE(pools.Look("more", kSmall, now + Seconds(1)).ok()) << "keys without a pool make room";
 }

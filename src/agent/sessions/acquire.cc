@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/sessions/sidecar.h"
+#include "common/base/errors.h"
 
 namespace holdfast::sidecar {
 namespace {
@@ -131,8 +132,7 @@ bool Sidecar::AskFor(const Asker& asker, Hold& hold) {
     if (hold.call == 0) {
       Detach(hold);
     }
-    return Answer(asker.call.id,
-                  {.answer = Error{ErrorCode::kUnavailable, "the connection has closed", {}, {}}});
+    return Answer(asker.call.id, {.answer = UnavailableError("the connection has closed")});
   }
   if (hold.asking != 0) {
     links_.Abandon(hold.asking);

@@ -5,6 +5,8 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
+
 namespace holdfast::sidecar {
 namespace {
 
@@ -16,7 +18,7 @@ constexpr Duration kPauseToDial = Millis(200);
 constexpr Duration kPauseAfterRefusal = Seconds(1);
 
 Error OutOfReach(std::string why) {
-  return {ErrorCode::kUnavailable, std::move(why), {}, {}};
+  return UnavailableError(std::move(why));
 }
 
 bool Has(const std::vector<std::string>& addresses, const std::string& address) {

@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "common/base/planted.h"
 #include "service/rights/rights.h"
 
@@ -17,11 +18,11 @@ constexpr Duration kWorthAWarning = Seconds(2);
 
 }  // namespace
 
-Sidecar::Sidecar(Options options, engine::Clock& clock, Restored restored)
+Sidecar::Sidecar(Options options, Clock& clock, Restored restored)
     : options_(std::move(options)),
       clock_(clock),
       client_id_(ToHex(clock.NewId())),
-      now_(clock.Boot()),
+      now_(clock.Now()),
       links_({options_.endpoints, options_.level, options_.has_tls, options_.has_credential},
              {.on_change =
                   [this](Identity& identity) {
@@ -42,7 +43,7 @@ Sidecar::Sidecar(Options options, engine::Clock& clock, Restored restored)
 
 // Time goes before every input.
 void Sidecar::Enter() {
-  const BootTime before = std::exchange(now_, std::max(now_, clock_.Boot()));
+  const BootTime before = std::exchange(now_, std::max(now_, clock_.Now()));
   if (const Duration gap = now_ - before; gap > 2 * kPulse) {
     links_.OnPause(now_);
     processes_.OnPause(gap, now_);
@@ -128,9 +129,7 @@ void Sidecar::Take(engine::FrontId front, engine::Proposal&& proposal) {
   if (calls_.size() >= kCallsMax) {
     out_.answers.replies.emplace_back(
         front,
-        engine::Reply{
-            proposal.tag,
-            Error{ErrorCode::kOverloaded, "too many requests are open at the agent", {}, {}}});
+        engine::Reply{proposal.tag, OverloadedError("too many requests are open at the agent")});
     return;
   }
   const CallId id = ++last_call_;
@@ -269,10 +268,8 @@ bool Sidecar::Answer(CallId id, engine::Reply&& reply) {
     if (auto* error = std::get_if<Error>(&reply.answer);
         error != nullptr && call.has_effect &&
         (error->code == ErrorCode::kUnavailable || error->code == ErrorCode::kOverloaded)) {
-      *error = Error{ErrorCode::kUnknownOutcome,
-                     "the agent has accepted this and will pass it on: " + error->message,
-                     {},
-                     {}};
+      *error =
+          UnknownOutcomeError("the agent has accepted this and will pass it on: " + error->message);
     }
     reply.tag = call.to.tag;
     out_.answers.replies.emplace_back(call.to.front, std::move(reply));

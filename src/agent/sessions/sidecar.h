@@ -29,8 +29,8 @@
 #include "agent/sessions/output.h"
 #include "agent/sessions/processes.h"
 #include "agent/sessions/state.h"
+#include "common/base/clock.h"
 #include "service/core/limits.h"
-#include "service/engine/clock.h"
 
 namespace holdfast::sidecar {
 
@@ -74,7 +74,7 @@ class Sidecar {
   static constexpr std::size_t kRememberedMax = 16'384;
 
   // `clock` outlives it.
-  Sidecar(Options options, engine::Clock& clock, Restored restored);
+  Sidecar(Options options, Clock& clock, Restored restored);
   Sidecar(const Sidecar&) = delete;
   Sidecar& operator=(const Sidecar&) = delete;
   ~Sidecar() = default;
@@ -223,7 +223,7 @@ class Sidecar {
   void NoteRevoked(const Hold& hold);
 
   const Options options_;
-  engine::Clock& clock_;
+  Clock& clock_;
   const std::string client_id_;  // of this start
   BootTime now_;
   Output out_;

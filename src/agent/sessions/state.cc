@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/archive.h"
+#include "common/base/errors.h"
 #include "common/base/planted.h"
 #include "service/core/locks/fields.h"
 
@@ -130,7 +131,7 @@ Result<Restored> Restore(const std::map<Id128, std::string>& records, Duration g
                       all.sessions.contains(hold.local_session));
   }
   if (!whole) {
-    return Error{ErrorCode::kCorrupt, "the saved sessions do not decode, or do not fit", {}, {}};
+    return CorruptError("the saved sessions do not decode, or do not fit");
   }
   return all;
 }

@@ -1,5 +1,5 @@
 holdfast_module(bucket
-  SOURCES adopted_bucket.cc any_bucket.cc bucket.cc charge.cc clock.cc demand.cc keeper.cc refusal.cc reserve.cc
+  SOURCES adopted_bucket.cc any_bucket.cc bucket.cc charge.cc demand.cc keeper.cc refusal.cc reserve.cc
   DEPS base
   TESTS adopted_bucket_test.cc bucket_test.cc keeper_test.cc random_test.cc)
 

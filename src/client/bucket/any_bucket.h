@@ -4,8 +4,8 @@
 
 #include <cstdint>
 
-#include "client/bucket/clock.h"
 #include "client/bucket/messages.h"
+#include "common/base/clock.h"
 #include "common/base/time.h"
 #include "holdfast/bucket.h"
 

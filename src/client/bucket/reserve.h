@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "client/bucket/clock.h"
 #include "client/bucket/validity.h"
+#include "common/base/clock.h"
 #include "common/base/quota_size.h"
 #include "common/base/time.h"
 #include "holdfast/bucket.h"

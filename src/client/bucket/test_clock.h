@@ -4,7 +4,7 @@
 #include <functional>
 #include <utility>
 
-#include "client/bucket/clock.h"
+#include "common/base/clock.h"
 
 namespace holdfast::bucket {
 

@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/base/file_descriptor.h"
 #include "common/cmdline/output.h"
 
 namespace holdfast::cli {
@@ -18,32 +19,22 @@ namespace {
 
 constexpr Duration kGlance = Millis(300);
 
-class ProbeSocket {
- public:
-  explicit ProbeSocket(const addrinfo& address)
-      : number_(socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)) {}
-  ~ProbeSocket() { close(number_); }
-  ProbeSocket(const ProbeSocket&) = delete;
-  ProbeSocket& operator=(const ProbeSocket&) = delete;
-
-  // 0, or the error of the connection.
-  int Connect(const addrinfo& address, Duration timeout) const {
-    if (connect(number_, address.ai_addr, address.ai_addrlen) == 0) {
-      return 0;
-    }
-    pollfd wait{number_, POLLOUT, 0};
-    if (errno != EINPROGRESS || poll(&wait, 1, static_cast<int>(ToMillis(timeout))) <= 0) {
-      return errno == EINPROGRESS ? ETIMEDOUT : errno;
-    }
-    int error = 0;
-    socklen_t size = sizeof error;
-    getsockopt(number_, SOL_SOCKET, SO_ERROR, &error, &size);
-    return error;
+// Returns 0 if a connection is accepted in time, and otherwise the error number.
+int TryToConnect(const addrinfo& address, Duration timeout) {
+  const FileDescriptor probe(
+      socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (connect(probe.get(), address.ai_addr, address.ai_addrlen) == 0) {
+    return 0;
   }
-
- private:
-  const int number_;
-};
+  pollfd wait{probe.get(), POLLOUT, 0};
+  if (errno != EINPROGRESS || poll(&wait, 1, static_cast<int>(ToMillis(timeout))) <= 0) {
+    return errno == EINPROGRESS ? ETIMEDOUT : errno;
+  }
+  int error = 0;
+  socklen_t size = sizeof error;
+  getsockopt(probe.get(), SOL_SOCKET, SO_ERROR, &error, &size);
+  return error;
+}
 
 }  // namespace
 
@@ -56,7 +47,7 @@ Reach ReachOf(const std::string& endpoint, Duration timeout) {
     address.ai_family = AF_UNIX;
     address.ai_addr = reinterpret_cast<sockaddr*>(&path);
     address.ai_addrlen = sizeof path;
-    return {ProbeSocket(address).Connect(address, timeout), {}};
+    return {TryToConnect(address, timeout), {}};
   }
   const std::size_t colon = endpoint.rfind(':');
   std::string host = endpoint.substr(0, colon);
@@ -72,7 +63,7 @@ Reach ReachOf(const std::string& endpoint, Duration timeout) {
   }
   Reach reach;
   for (const addrinfo* at = found; at != nullptr; at = at->ai_next) {
-    reach.error = ProbeSocket(*at).Connect(*at, timeout);
+    reach.error = TryToConnect(*at, timeout);
     if (reach.error == 0) {
       break;
     }

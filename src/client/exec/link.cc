@@ -9,30 +9,12 @@
 
 namespace holdfast::exec {
 
-File& File::operator=(File&& other) noexcept {
-  if (this != &other) {
-    Close();
-    number_ = std::exchange(other.number_, -1);
-  }
-  return *this;
-}
-
-File::~File() {
-  Close();
-}
-
-void File::Close() {
-  if (number_ >= 0) {
-    close(std::exchange(number_, -1));
-  }
-}
-
 Result<LinkEnds> MakeLink() {
   std::array<int, 2> files{};
   if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, files.data()) != 0) {
     return Error{ErrorCode::kIo, "socketpair: " + std::generic_category().message(errno), {}, {}};
   }
-  return LinkEnds{.wrapper = File(files[0]), .supervisor = File(files[1])};
+  return LinkEnds{.wrapper = FileDescriptor(files[0]), .supervisor = FileDescriptor(files[1])};
 }
 
 bool SendBytes(int file, const void* message, std::size_t size) {

@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include "client/exec/supervision.h"
+#include "common/base/file_descriptor.h"
 #include "common/base/time.h"
 #include "holdfast/result.h"
 
@@ -51,25 +52,9 @@ struct ToWrapper {
   StopReason reason = StopReason::kNone;
 };
 
-// A file descriptor that is closed with its owner.
-class File {
- public:
-  File() = default;
-  explicit File(int number) : number_(number) {}
-  File(File&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
-  File& operator=(File&& other) noexcept;
-  ~File();
-
-  int number() const { return number_; }
-  void Close();
-
- private:
-  int number_ = -1;
-};
-
 struct LinkEnds {
-  File wrapper;
-  File supervisor;
+  FileDescriptor wrapper;
+  FileDescriptor supervisor;
 };
 // Closed on exec.
 Result<LinkEnds> MakeLink();

@@ -11,14 +11,14 @@ TEST(Link, LastWordsArriveThoughAMessageWasNotRead) {
   ToWrapper last;
   last.kind = ToWrapper::Kind::kEnded;
   last.wait_status = 7;
-  ASSERT_TRUE(SendBytes(ends->supervisor.number(), &last, sizeof last));
+  ASSERT_TRUE(SendBytes(ends->supervisor.get(), &last, sizeof last));
   const ToSupervisor late;
-  ASSERT_TRUE(SendBytes(ends->wrapper.number(), &late, sizeof late));
+  ASSERT_TRUE(SendBytes(ends->wrapper.get(), &late, sizeof late));
   ends->supervisor.Close();
   ToWrapper got;
-  EXPECT_EQ(ReceiveBytes(ends->wrapper.number(), &got, sizeof got), Received::kMessage);
+  EXPECT_EQ(ReceiveBytes(ends->wrapper.get(), &got, sizeof got), Received::kMessage);
   EXPECT_EQ(got.wait_status, 7);
-  EXPECT_EQ(ReceiveBytes(ends->wrapper.number(), &got, sizeof got), Received::kGone);
+  EXPECT_EQ(ReceiveBytes(ends->wrapper.get(), &got, sizeof got), Received::kGone);
 }
 
 }  // namespace

@@ -19,8 +19,8 @@
 
 #include "client/exec/process_tree.h"
 #include "client/exec/supervision.h"
-#include "client/library/clock.h"
 #include "common/base/check.h"
+#include "common/base/clock.h"
 
 extern char** environ;  // NOLINT(readability-redundant-declaration): POSIX declares it nowhere
 
@@ -62,7 +62,7 @@ std::vector<char*> Pointers(std::vector<std::string>& texts) {
 class Supervisor {
  public:
   // `group`: that the command joins; 0: one of its own.
-  Supervisor(Command command, File link, const sigset_t& mask, pid_t group)
+  Supervisor(Command command, FileDescriptor link, const sigset_t& mask, pid_t group)
       : command_(std::move(command)), link_(std::move(link)), mask_(mask), group_(group) {}
 
   // All signals are blocked.
@@ -83,14 +83,14 @@ class Supervisor {
   void SetTimer(BootTime at);
 
   Command command_;
-  File link_;
+  FileDescriptor link_;
   const sigset_t mask_;  // of the command
   pid_t group_;
   const pid_t self_ = getpid();
-  client::SystemClock clock_;
-  File children_;  // a signalfd
-  File timer_;
-  File exec_error_;  // a pipe from the command before its execve, closed by that
+  SystemClock clock_;
+  FileDescriptor children_;  // a signalfd
+  FileDescriptor timer_;
+  FileDescriptor exec_error_;  // a pipe from the command before its execve, closed by that
   std::optional<Supervision> supervision_;
   pid_t child_ = -1;
   bool child_reaped_ = false;
@@ -106,10 +106,10 @@ void Supervisor::Run() {
   sigset_t set{};
   sigemptyset(&set);
   sigaddset(&set, SIGCHLD);
-  children_ = File(signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
+  children_ = FileDescriptor(signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
   // Goes on while the machine is suspended, and is due at once after that.
-  timer_ = File(timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));
-  HF_CHECK(children_.number() >= 0 && timer_.number() >= 0, "the supervisor's descriptors");
+  timer_ = FileDescriptor(timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));
+  HF_CHECK(children_.get() >= 0 && timer_.get() >= 0, "the supervisor's descriptors");
 
   ToSupervisor start;
   if (!WaitForStart(start)) {
@@ -122,13 +122,13 @@ void Supervisor::Run() {
     Listen();
     // Nobody is left who could hold the other end: this does not block.
     int error = 0;
-    if (read(exec_error_.number(), &error, sizeof error) == sizeof error) {
+    if (read(exec_error_.get(), &error, sizeof error) == sizeof error) {
       end_.exec_error = error;
     }
     end_.started = end_.exec_error == 0;
   }
   end_.kind = ToWrapper::Kind::kEnded;
-  Send(link_.number(), end_);
+  Send(link_.get(), end_);
   if (end_.reason == StopReason::kWrapperGone && command_.when_orphaned) {
     command_.when_orphaned(start.lease_id);
   }
@@ -136,9 +136,9 @@ void Supervisor::Run() {
 
 bool Supervisor::WaitForStart(ToSupervisor& start) {
   for (;;) {
-    pollfd wait{link_.number(), POLLIN, 0};
+    pollfd wait{link_.get(), POLLIN, 0};
     poll(&wait, 1, -1);
-    switch (Receive(link_.number(), start)) {
+    switch (Receive(link_.get(), start)) {
       case Received::kGone:
         return false;
       case Received::kMessage:
@@ -155,12 +155,12 @@ bool Supervisor::WaitForStart(ToSupervisor& start) {
 void Supervisor::Start(ToSupervisor& start) {
   std::array<int, 2> pipes{};
   HF_CHECK(pipe2(pipes.data(), O_CLOEXEC) == 0, "a pipe");
-  exec_error_ = File(pipes[0]);
-  const File writer(pipes[1]);
+  exec_error_ = FileDescriptor(pipes[0]);
+  const FileDescriptor writer(pipes[1]);
   supervision_.emplace(start.times, start.deadline, command_.spares_leftovers);
   child_ = fork();
   if (child_ == 0) {
-    Exec(start, writer.number());
+    Exec(start, writer.get());
   }
   if (child_ < 0) {
     end_.exec_error = errno;
@@ -195,20 +195,20 @@ void Supervisor::Listen() {
       return;
     }
     SetTimer(supervision_->NextWake());
-    std::array<pollfd, 3> waits = {pollfd{wrapper_gone_ ? -1 : link_.number(), POLLIN, 0},
-                                   pollfd{children_.number(), POLLIN, 0},
-                                   pollfd{timer_.number(), POLLIN, 0}};
+    std::array<pollfd, 3> waits = {pollfd{wrapper_gone_ ? -1 : link_.get(), POLLIN, 0},
+                                   pollfd{children_.get(), POLLIN, 0},
+                                   pollfd{timer_.get(), POLLIN, 0}};
     poll(waits.data(), waits.size(), -1);
     signalfd_siginfo info{};
-    while (read(children_.number(), &info, sizeof info) == sizeof info) {
+    while (read(children_.get(), &info, sizeof info) == sizeof info) {
       // Only a wake-up: several ends may have been one signal.
     }
     if (waits[0].revents == 0) {
       continue;
     }
     ToSupervisor message;
-    Received received = Receive(link_.number(), message);
-    for (; received == Received::kMessage; received = Receive(link_.number(), message)) {
+    Received received = Receive(link_.get(), message);
+    for (; received == Received::kMessage; received = Receive(link_.get(), message)) {
       OnMessage(message, clock_.Now());
     }
     if (received == Received::kGone) {
@@ -259,7 +259,7 @@ void Supervisor::Reap(BootTime now) {
       ToWrapper report;
       report.kind = WIFSTOPPED(status) ? ToWrapper::Kind::kStopped : ToWrapper::Kind::kContinued;
       report.signal = WIFSTOPPED(status) ? WSTOPSIG(status) : 0;
-      Send(link_.number(), report);
+      Send(link_.get(), report);
     } else {
       child_reaped_ = true;
       end_.wait_status = status;
@@ -286,12 +286,12 @@ bool Supervisor::Perform(const std::vector<Step>& steps) {
         report.wait_status = end_.wait_status;
         DescribeDescendants(getpid(), ToWrapper::kNamesSize - 1)
             .copy(report.names, ToWrapper::kNamesSize - 1);
-        Send(link_.number(), report);
+        Send(link_.get(), report);
         break;
       case Step::Kind::kStragglers:
         report.kind = ToWrapper::Kind::kStragglers;
         report.stragglers = CountDescendants(getpid());
-        Send(link_.number(), report);
+        Send(link_.get(), report);
         break;
       case Step::Kind::kFinish:
         return false;
@@ -336,7 +336,7 @@ void Supervisor::SetTimer(BootTime at) {
       spec.it_value = {.tv_sec = 0, .tv_nsec = 1};
     }
   }
-  timerfd_settime(timer_.number(), TFD_TIMER_ABSTIME, &spec, nullptr);
+  timerfd_settime(timer_.get(), TFD_TIMER_ABSTIME, &spec, nullptr);
 }
 
 Status CheckOneThread() {
@@ -352,7 +352,7 @@ Status CheckOneThread() {
 }  // namespace
 
 bool HasTerminal() {
-  return File(open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC)).number() >= 0;
+  return FileDescriptor(open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC)).get() >= 0;
 }
 
 Result<SupervisorHandle> ForkSupervisor(const Command& command) {

@@ -46,7 +46,7 @@ bool HasTerminal();
 // The wrapper's side of its supervisor.
 struct SupervisorHandle {
   pid_t process = -1;
-  File link;
+  FileDescriptor link;
 };
 
 // Forks the supervisor, which waits for ToSupervisor::kStart. kInternal if there are other threads.

@@ -18,8 +18,8 @@
 #include <unistd.h>
 
 #include "client/exec/process_tree.h"
-#include "client/library/clock.h"
 #include "common/base/check.h"
+#include "common/base/clock.h"
 
 namespace holdfast::exec {
 namespace {
@@ -44,9 +44,9 @@ struct TakenSignal {
   bool typed = false;  // by the terminal, which sends it to the whole process group
 };
 
-TakenSignal NextSignal(const File& file) {
+TakenSignal NextSignal(const FileDescriptor& file) {
   signalfd_siginfo info{};
-  if (read(file.number(), &info, sizeof info) != sizeof info) {
+  if (read(file.get(), &info, sizeof info) != sizeof info) {
     return {};
   }
   return {static_cast<int>(info.ssi_signo), info.ssi_code == SI_KERNEL};
@@ -71,7 +71,7 @@ void KillDescendants(Duration patience, const Notices& notices) {
     } while (process > 0);
     return process < 0 && errno == ECHILD;
   };
-  client::SystemClock clock;
+  SystemClock clock;
   BootTime complain_at = clock.Now() + patience;
   for (int pause_ms = 5; !reap(); pause_ms = std::min(2 * pause_ms, 100)) {
     const std::size_t left = SignalDescendants(getpid(), SIGKILL);
@@ -93,10 +93,10 @@ class Wrapper::Holding {
         times_(times),
         notices_(notices),
         changed_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-    HF_CHECK(changed_.number() >= 0, "an eventfd");
+    HF_CHECK(changed_.get() >= 0, "an eventfd");
     lock_ = begin([this](const LockUpdate&) {
       const std::uint64_t one = 1;
-      (void)!write(changed_.number(), &one, sizeof one);  // full is as good
+      (void)!write(changed_.get(), &one, sizeof one);  // full is as good
     });
   }
 
@@ -124,12 +124,12 @@ class Wrapper::Holding {
   }
 
   void Wait() {
-    SleepUntilReadable({{wrapper_.signal_file_.number(), POLLIN, 0},
-                        {changed_.number(), POLLIN, 0},
-                        {wrapper_.supervisor_.link.number(), POLLIN, 0}},
+    SleepUntilReadable({{wrapper_.signal_file_.get(), POLLIN, 0},
+                        {changed_.get(), POLLIN, 0},
+                        {wrapper_.supervisor_.link.get(), POLLIN, 0}},
                        Pause());
     std::uint64_t count = 0;
-    (void)!read(changed_.number(), &count, sizeof count);
+    (void)!read(changed_.get(), &count, sizeof count);
   }
 
   void Tell(ToSupervisor::Kind kind, BootTime deadline = {}, int signal = 0) {
@@ -137,7 +137,7 @@ class Wrapper::Holding {
     message.kind = kind;
     message.deadline = deadline;
     message.signal = signal;
-    Send(wrapper_.supervisor_.link.number(), message);
+    Send(wrapper_.supervisor_.link.get(), message);
   }
 
   void OnSignal(const TakenSignal& signal) {
@@ -218,7 +218,7 @@ class Wrapper::Holding {
     const std::string& id = update.grant->lease_id;
     HF_CHECK(id.size() < ToSupervisor::kLeaseIdSize, "the size of a lease id");
     id.copy(message.lease_id, id.size());
-    Send(wrapper_.supervisor_.link.number(), message);
+    Send(wrapper_.supervisor_.link.get(), message);
     sent_start_ = true;
     ttl_ = update.grant->ttl;
     deadline_ = update.deadline;
@@ -227,7 +227,7 @@ class Wrapper::Holding {
   void Listen() {
     ToWrapper message;
     for (;;) {
-      switch (Receive(wrapper_.supervisor_.link.number(), message)) {
+      switch (Receive(wrapper_.supervisor_.link.get(), message)) {
         case Received::kNothing:
           EndIfSupervisorHangs();
           return;
@@ -317,9 +317,8 @@ class Wrapper::Holding {
       if (impatient || now >= give_up) {
         return;
       }
-      SleepUntilReadable(
-          {{wrapper_.signal_file_.number(), POLLIN, 0}, {changed_.number(), POLLIN, 0}},
-          std::min<Duration>(give_up - now, Seconds(1)));
+      SleepUntilReadable({{wrapper_.signal_file_.get(), POLLIN, 0}, {changed_.get(), POLLIN, 0}},
+                         std::min<Duration>(give_up - now, Seconds(1)));
     }
   }
 
@@ -337,8 +336,8 @@ class Wrapper::Holding {
   Wrapper& wrapper_;
   const StopTimes times_;
   const Notices& notices_;
-  client::SystemClock clock_;
-  File changed_;  // an eventfd: the state of the lock changed
+  SystemClock clock_;
+  FileDescriptor changed_;  // an eventfd: the state of the lock changed
   std::unique_ptr<client::Hold> lock_;
   bool sent_start_ = false;
   bool told_revoked_ = false;
@@ -399,7 +398,7 @@ Wrapper::Wrapper(SupervisorHandle supervisor, const sigset_t& signals, const sig
       signal_file_(signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK)),
       at_terminal_(at_terminal),
       nobody_resumes_(at_terminal && LeadsSession()) {
-  HF_CHECK(signal_file_.number() >= 0, "a signalfd");
+  HF_CHECK(signal_file_.get() >= 0, "a signalfd");
   prctl(PR_SET_CHILD_SUBREAPER, 1);  // for the supervisor's children, should it be killed
 }
 

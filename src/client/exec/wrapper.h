@@ -88,7 +88,7 @@ class Wrapper {
 
   SupervisorHandle supervisor_;
   sigset_t before_;
-  File signal_file_;
+  FileDescriptor signal_file_;
   const bool at_terminal_;     // the command is in our process group
   const bool nobody_resumes_;  // whom Ctrl-Z has suspended
 };

@@ -1,5 +1,5 @@
 holdfast_module(client
-  SOURCES call.cc candidate.cc client.cc clock.cc connect.cc decode.cc decode_quota.cc encode.cc end_leases.cc
+  SOURCES call.cc candidate.cc client.cc connect.cc decode.cc decode_quota.cc encode.cc end_leases.cc
           failure.cc follow_stream.cc held_lease.cc hold.cc hold_set.cc lease_deadline.cc lease_keeper.cc
           lease_messages.cc leases.cc lock_flow.cc names.cc observe.cc offer_listener.cc process_agent.cc
           quota.cc renewal.cc retry.cc runner.cc session.cc session_flow.cc tally.cc redis_master.cc

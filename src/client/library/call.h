@@ -18,6 +18,7 @@
 #include "client/library/random.h"
 #include "client/library/retry.h"
 #include "client/library/watermark.h"
+#include "common/base/errors.h"
 #include "common/base/time.h"
 #include "holdfast/result.h"
 
@@ -31,10 +32,6 @@ inline Duration BoundedWait(Duration wait) {
 }
 
 enum class AttemptId : std::uint64_t {};
-
-inline Error MakeError(ErrorCode code, std::string message) {
-  return Error{code, std::move(message), {}, {}};
-}
 
 enum class FailureKind {
   kNothingDone,  // it did not reach the service, or the service says that it did nothing

@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "client/library/clock.h"
+#include "common/base/clock.h"
 #include "holdfast/v1/admin.grpc.pb.h"
 #include "holdfast/v1/elections.grpc.pb.h"
 #include "holdfast/v1/locks.grpc.pb.h"

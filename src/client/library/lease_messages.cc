@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/library/decode_parts.h"
+#include "common/base/errors.h"
 #include "holdfast/v1/quota.pb.h"
 
 namespace holdfast::client {
@@ -112,7 +113,7 @@ Result<bucket::Answer> Decode(const Speaker& speaker, std::uint64_t start, std::
                               std::string_view body) {
   v1::RenewQuotaResponse from;
   if (!from.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-    return Error{ErrorCode::kInternal, "the answer to a renewal cannot be read", {}, {}};
+    return InternalError("the answer to a renewal cannot be read");
   }
   bucket::Answer answer{.start = start, .seq = seq, .valid_for = {}, .offers = {}};
   if (from.has_renewed()) {
@@ -131,16 +132,13 @@ Result<bucket::Answer> Decode(const Speaker& speaker, std::uint64_t start, std::
     return answer;
   }
   if (from.refused() == v1::RenewQuotaResponse::OLDER_START) {
-    return Error{
-        ErrorCode::kBusy,
-        "another process runs as the agent " + speaker.id + ", from a copy of the state directory",
-        {},
-        {}};
+    return BusyError("another process runs as the agent " + speaker.id +
+                     ", from a copy of the state directory");
   }
   if (from.refused() == v1::RenewQuotaResponse::AGENT_LIMIT) {
-    return Error{ErrorCode::kOverloaded, "the service has as many agents as it can", {}, {}};
+    return OverloadedError("the service has as many agents as it can");
   }
-  return Error{ErrorCode::kInternal, "the service refuses for an unknown reason", {}, {}};
+  return InternalError("the service refuses for an unknown reason");
 }
 
 }  // namespace holdfast::client

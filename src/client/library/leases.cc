@@ -106,7 +106,7 @@ void Leases::Advance(BootTime now, std::vector<client::Outgoing>& out) {
   if (!renew.has_value()) {
     return;
   }
-  bucket::SystemClock clock;
+  SystemClock clock;
   const std::shared_lock pools_lock(pools_mutex_);
   const auto local_of = [&](const std::string& name) {
     const auto pool = pools_.find(name);

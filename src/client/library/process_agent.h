@@ -8,8 +8,8 @@
 #include <optional>
 #include <string>
 
-#include "client/bucket/clock.h"
 #include "client/library/leases.h"
+#include "common/base/clock.h"
 #include "holdfast/bucket.h"
 #include "holdfast/result.h"
 
@@ -39,7 +39,7 @@ class ProcessAgent final : public Starts, public LeaseListener {
   void Tell(std::optional<Error> trouble);
 
   const std::string id_;
-  bucket::SystemClock clock_;
+  SystemClock clock_;
   std::uint64_t start_ = 1;
 
   mutable std::mutex mutex_;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
+#include "common/base/errors.h"
 
 namespace holdfast::client {
 namespace {
@@ -17,7 +18,7 @@ namespace {
 constexpr std::size_t kBallotsMax = 65'536;
 
 Error OutOfReach(int number) {
-  return {ErrorCode::kUnavailable, std::generic_category().message(number), {}, {}};
+  return UnavailableError(std::generic_category().message(number));
 }
 
 }  // namespace
@@ -127,7 +128,7 @@ Status RedisMaster::Dial() {
   addrinfo* found = nullptr;
   if (const int failed = getaddrinfo(url_.host.c_str(), url_.port.c_str(), &hints, &found);
       failed != 0) {
-    return Error{ErrorCode::kUnavailable, gai_strerror(failed), {}, {}};
+    return UnavailableError(gai_strerror(failed));
   }
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(found, freeaddrinfo);
   int error = 0;

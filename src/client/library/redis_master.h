@@ -8,8 +8,8 @@
 #include <mutex>
 #include <thread>
 
-#include "client/library/clock.h"
 #include "client/library/redis_wire.h"
+#include "common/base/clock.h"
 
 namespace holdfast::client {
 

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/errors.h"
 #include "common/base/lock_name.h"
 #include "common/base/text.h"
 
@@ -124,10 +125,8 @@ Status ReadRedisInfo(std::string_view info, BootTime now, Vote& vote) {
     }
   }
   if (!uptime.has_value() || vote.run_id.empty()) {
-    return Error{ErrorCode::kUnavailable,
-                 "its INFO lacks uptime_in_seconds or run_id, so a restart would go unseen",
-                 {},
-                 {}};
+    return UnavailableError(
+        "its INFO lacks uptime_in_seconds or run_id, so a restart would go unseen");
   }
   // It is the difference of two whole seconds, so up to one too many.
   vote.started_by = std::min(now, now - Seconds(*uptime) + Seconds(1));

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "client/library/wire.h"
+#include "common/base/errors.h"
 #include "common/base/lock_name.h"
 #include "common/base/planted.h"
 
@@ -94,13 +95,9 @@ void RedlockFlow::OnVote(std::uint64_t round, const Vote& vote) {
                             "it is the same Redis as another of the masters");
   } else if (!error && vote.yes && round_->is == Ballot::Is::kTake && out_for > Duration{} &&
              !Planted(Bug::kRedlockCountsYoungMasters)) {
-    error = Error{
-        ErrorCode::kUnavailable,
-        fmt::format(
-            "it has just started and may have forgotten locks, so it has no vote for another {} ms",
-            ToMillis(out_for)),
-        {},
-        {}};
+    error = UnavailableError(fmt::format(
+        "it has just started and may have forgotten locks, so it has no vote for another {} ms",
+        ToMillis(out_for)));
   }
   ++(error ? round_->failed : vote.yes ? round_->yes : round_->no);
   if (error && (!round_->error || error->code != ErrorCode::kUnavailable)) {
@@ -109,7 +106,7 @@ void RedlockFlow::OnVote(std::uint64_t round, const Vote& vote) {
 }
 
 Error RedlockFlow::NoMajority(const Round& round) const {
-  return round.error.value_or(Error{ErrorCode::kUnavailable, "too few answer in time", {}, {}})
+  return round.error.value_or(UnavailableError("too few answer in time"))
       .WithContext(fmt::format("no majority of {} Redis masters", options_.redlock.masters.size()));
 }
 
@@ -145,7 +142,7 @@ void RedlockFlow::OnToken(const Result<SingleCall::Answer>& answer, BootTime now
     update_.refusal = token->refusal;
   } else if (now >= update_.deadline && !Planted(Bug::kRedlockTrustsItsMajority)) {
     // Another may hold the lock by now, and with a lower token than this one.
-    update_.error = Error{ErrorCode::kUnavailable, "the lock was over when its token came", {}, {}};
+    update_.error = UnavailableError("the lock was over when its token came");
   } else {
     update_.grant = Grant{.lease_id = value_,
                           .fencing_token = token->fencing_token,

@@ -17,9 +17,9 @@
 #include <utility>
 #include <vector>
 
-#include "client/library/clock.h"
 #include "client/library/machine.h"
 #include "client/library/transport.h"
+#include "common/base/clock.h"
 #include "holdfast/metrics.h"
 
 namespace holdfast::client {

@@ -7,6 +7,8 @@
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
 
+#include "common/base/errors.h"
+#include "common/base/id.h"
 #include "common/base/names.h"
 #include "common/base/text_file.h"
 
@@ -118,7 +120,7 @@ Result<std::vector<Digest>> DigestsOf(const Identity& identity) {
 }
 
 Error Unauthenticated(std::string message) {
-  return Error{ErrorCode::kUnauthenticated, std::move(message), "", ""};
+  return UnauthenticatedError(std::move(message));
 }
 
 }  // namespace

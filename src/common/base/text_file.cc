@@ -7,6 +7,8 @@
 #include <memory>
 #include <system_error>
 
+#include "common/base/errors.h"
+
 namespace holdfast {
 namespace {
 
@@ -30,10 +32,7 @@ Result<std::string> ReadTextFile(const std::string& path, std::size_t bytes_max)
     }
   }
   if (file == nullptr || std::ferror(file.get()) != 0) {
-    return Error{ErrorCode::kIo,
-                 "cannot read " + path + ": " + std::generic_category().message(errno),
-                 {},
-                 {}};
+    return IoError("cannot read " + path + ": " + std::generic_category().message(errno));
   }
   return text;
 }

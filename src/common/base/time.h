@@ -1,5 +1,5 @@
 // The third kind of time, which only the service knows; the others are in holdfast/time.h. No clock
-// has a now(): time enters the program at one seam (service/engine/clock.h, client/library/clock.h)
+// has a now(common/base/clock.h)
 // and is data everywhere else.
 #pragma once
 

@@ -247,18 +247,6 @@ std::string ShowDuration(Duration duration) {
   return fmt::format("{}h {}m", seconds / 3600, seconds / 60 % 60);
 }
 
-std::string ShowTime(WallTime time) {
-  const std::int64_t millis = ToMillis(time.time_since_epoch());
-  const std::time_t seconds = millis / 1000;
-  std::tm parts{};
-  if (gmtime_r(&seconds, &parts) == nullptr) {
-    return "";
-  }
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", parts.tm_year + 1900,
-                     parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec,
-                     millis % 1000);
-}
-
 void PrintRaw(const std::string& text) {
   const std::string escaped = EscapeDocument(text);
   std::fwrite(escaped.data(), 1, escaped.size(), stdout);

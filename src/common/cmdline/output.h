@@ -78,8 +78,6 @@ std::string ToJson(const Object& object);
 std::string ToLine(const Object& object);
 // "29.98s", "250ms", "1h 5m".
 std::string ShowDuration(Duration duration);
-// "2026-01-31T12:00:00.250Z"
-std::string ShowTime(WallTime time);
 // 2^53 is the end of exact numbers in many readers of JSON, so tokens are strings.
 inline Value Token(std::uint64_t token) {
   return std::to_string(token);

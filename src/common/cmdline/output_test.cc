@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "common/base/time_text.h"
+
 namespace holdfast::cli {
 namespace {
 
@@ -89,7 +91,7 @@ TEST(Output, Durations) {
 }
 
 TEST(Output, Times) {
-  EXPECT_EQ(ShowTime(WallTime(Millis(1'769'860'800'250))), "2026-01-31T12:00:00.250Z");
+  EXPECT_EQ(FormatRfc3339(WallTime(Millis(1'769'860'800'250))), "2026-01-31T12:00:00.250Z");
 }
 
 TEST(Output, WriteFileNamesTheFile) {

@@ -7,6 +7,7 @@
 #include <fmt/core.h>
 #include <sys/resource.h>
 
+#include "common/base/errors.h"
 #include "common/base/log.h"
 
 namespace holdfast::net {
@@ -22,12 +23,10 @@ Status CheckLimitIsAtLeast(std::size_t needed) {
   if (limit >= needed) {
     return {};
   }
-  return Error{ErrorCode::kUnavailable,
-               fmt::format("this needs {} file descriptors, but the process is limited to {}; "
-                           "raise the hard limit (ulimit -n, LimitNOFILE)",
-                           needed, limit),
-               {},
-               {}};
+  return UnavailableError(
+      fmt::format("this needs {} file descriptors, but the process is limited to {}; "
+                  "raise the hard limit (ulimit -n, LimitNOFILE)",
+                  needed, limit));
 }
 
 }  // namespace

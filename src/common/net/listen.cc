@@ -8,6 +8,8 @@
 #include <boost/asio/ip/v6_only.hpp>
 #include <fcntl.h>
 
+#include "common/base/errors.h"
+
 namespace holdfast::net {
 
 using boost::asio::ip::tcp;
@@ -15,7 +17,7 @@ using boost::asio::ip::tcp;
 namespace {
 
 Error CannotListen(const std::string& address, const std::string& why) {
-  return {ErrorCode::kUnavailable, "cannot listen on " + address + ": " + why, {}, {}};
+  return UnavailableError("cannot listen on " + address + ": " + why);
 }
 
 // The result is never empty.

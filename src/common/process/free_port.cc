@@ -13,6 +13,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
+
 namespace holdfast::bench {
 namespace {
 
@@ -78,7 +80,7 @@ Result<int> FreePort() {
       close(claim);
     }
   }
-  return Error{ErrorCode::kUnavailable, "no free port between 20000 and 32000", {}, {}};
+  return UnavailableError("no free port between 20000 and 32000");
 }
 
 Result<std::vector<int>> FreePorts(int count) {

@@ -14,6 +14,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/base/file_descriptor.h"
+
 namespace holdfast::storage {
 namespace {
 
@@ -52,30 +54,10 @@ auto Retrying(Call call) {
   return result;
 }
 
-// Owns a file descriptor.
-class Descriptor {
- public:
-  explicit Descriptor(int number) : number_(number) {}
-  ~Descriptor() {
-    if (number_ >= 0) {
-      close(number_);
-    }
-  }
-  Descriptor(Descriptor&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  Descriptor& operator=(Descriptor&&) = delete;
-
-  int number() const { return number_; }
-  bool ok() const { return number_ >= 0; }
-
- private:
-  int number_;
-};
-
-Descriptor OpenDescriptor(const std::string& path, int flags) {
+FileDescriptor OpenDescriptor(const std::string& path, int flags) {
   constexpr mode_t kOwnerOnly = 0600;
-  return Descriptor(Retrying([&] { return open(path.c_str(), flags | O_CLOEXEC, kOwnerOnly); }));
+  return FileDescriptor(
+      Retrying([&] { return open(path.c_str(), flags | O_CLOEXEC, kOwnerOnly); }));
 }
 
 // Frees the blocks of a removed file step by step. In one step the file system may hold up every
@@ -90,9 +72,9 @@ void FreeInSteps(int number) {
   if (flock(number, LOCK_EX | LOCK_NB) != 0) {
     return;
   }
-  const Descriptor writable = OpenDescriptor(fmt::format("/proc/self/fd/{}", number), O_WRONLY);
+  const FileDescriptor writable = OpenDescriptor(fmt::format("/proc/self/fd/{}", number), O_WRONLY);
   for (off_t left = info.st_size - kStepBytes; writable.ok() && left > 0; left -= kStepBytes) {
-    if (ftruncate(writable.number(), left) != 0) {
+    if (ftruncate(writable.get(), left) != 0) {
       return;
     }
   }
@@ -100,18 +82,18 @@ void FreeInSteps(int number) {
 
 class PosixFile final : public File {
  public:
-  PosixFile(Descriptor descriptor, std::string path)
+  PosixFile(FileDescriptor descriptor, std::string path)
       : descriptor_(std::move(descriptor)), path_(std::move(path)) {
-    [[maybe_unused]] const int locked = flock(descriptor_.number(), LOCK_SH);  // for FreeInSteps
+    [[maybe_unused]] const int locked = flock(descriptor_.get(), LOCK_SH);  // for FreeInSteps
   }
-  ~PosixFile() override { FreeInSteps(descriptor_.number()); }
+  ~PosixFile() override { FreeInSteps(descriptor_.get()); }
   PosixFile(const PosixFile&) = delete;
   PosixFile& operator=(const PosixFile&) = delete;
 
   Status WriteAt(std::uint64_t offset, std::string_view bytes) override {
     while (!bytes.empty()) {
       const ssize_t written = Retrying([&] {
-        return pwrite(descriptor_.number(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
+        return pwrite(descriptor_.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
       });
       if (written < 0) {
         return ErrnoError(errno, "writing", path_);
@@ -127,7 +109,7 @@ class PosixFile final : public File {
     std::size_t got = 0;
     while (got < size) {
       const ssize_t count = Retrying([&] {
-        return pread(descriptor_.number(), bytes.data() + got, size - got,
+        return pread(descriptor_.get(), bytes.data() + got, size - got,
                      static_cast<off_t>(offset + got));
       });
       if (count < 0) {
@@ -143,7 +125,7 @@ class PosixFile final : public File {
   }
 
   Status Sync() override {
-    if (Retrying([&] { return fdatasync(descriptor_.number()); }) != 0) {
+    if (Retrying([&] { return fdatasync(descriptor_.get()); }) != 0) {
       return ErrnoError(errno, "syncing", path_);
     }
     return {};
@@ -151,36 +133,36 @@ class PosixFile final : public File {
 
   Result<std::uint64_t> Size() const override {
     struct stat info {};
-    if (fstat(descriptor_.number(), &info) != 0) {
+    if (fstat(descriptor_.get(), &info) != 0) {
       return ErrnoError(errno, "looking at", path_);
     }
     return static_cast<std::uint64_t>(info.st_size);
   }
 
  private:
-  Descriptor descriptor_;
+  FileDescriptor descriptor_;
   std::string path_;
 };
 
 class PosixDirectoryLock final : public DirectoryLock {
  public:
-  PosixDirectoryLock(Descriptor descriptor, std::shared_ptr<const void> directory)
+  PosixDirectoryLock(FileDescriptor descriptor, std::shared_ptr<const void> directory)
       : descriptor_(std::move(descriptor)), directory_(std::move(directory)) {}
 
  private:
-  Descriptor descriptor_;  // closing it releases the lock
+  FileDescriptor descriptor_;  // closing it releases the lock
   std::shared_ptr<const void> directory_;
 };
 
-Status SyncOpenDirectory(const Descriptor& directory, const std::string& path) {
-  if (Retrying([&] { return fsync(directory.number()); }) != 0) {
+Status SyncOpenDirectory(const FileDescriptor& directory, const std::string& path) {
+  if (Retrying([&] { return fsync(directory.get()); }) != 0) {
     return ErrnoError(errno, "syncing directory", path);
   }
   return {};
 }
 
 Status SyncDirectoryOf(const std::string& path) {
-  const Descriptor directory = OpenDescriptor(path, O_RDONLY | O_DIRECTORY);
+  const FileDescriptor directory = OpenDescriptor(path, O_RDONLY | O_DIRECTORY);
   if (!directory.ok()) {
     return ErrnoError(errno, "opening directory", path);
   }
@@ -211,9 +193,9 @@ Status CreateOneDirectory(const std::string& path) {
 
 }  // namespace
 
-class PosixFileSystem::OpenDirectory : public Descriptor {
+class PosixFileSystem::OpenDirectory : public FileDescriptor {
  public:
-  explicit OpenDirectory(Descriptor descriptor) : Descriptor(std::move(descriptor)) {}
+  explicit OpenDirectory(FileDescriptor descriptor) : FileDescriptor(std::move(descriptor)) {}
 };
 
 Status PosixFileSystem::CreateDirectory(const std::string& path) {
@@ -228,16 +210,16 @@ Status PosixFileSystem::CreateDirectory(const std::string& path) {
 
 Result<std::unique_ptr<DirectoryLock>> PosixFileSystem::LockDirectory(const std::string& path) {
   const std::string file = path + "/LOCK";
-  Descriptor descriptor = OpenDescriptor(file, O_RDWR | O_CREAT);
+  FileDescriptor descriptor = OpenDescriptor(file, O_RDWR | O_CREAT);
   if (!descriptor.ok()) {
     return ErrnoError(errno, "opening", file);
   }
-  if (Retrying([&] { return flock(descriptor.number(), LOCK_EX | LOCK_NB); }) != 0) {
+  if (Retrying([&] { return flock(descriptor.get(), LOCK_EX | LOCK_NB); }) != 0) {
     if (errno != EWOULDBLOCK) {
       return ErrnoError(errno, "locking", file);
     }
     char pid[24] = "unknown";
-    const ssize_t size = pread(descriptor.number(), pid, sizeof(pid) - 1, 0);
+    const ssize_t size = pread(descriptor.get(), pid, sizeof(pid) - 1, 0);
     pid[std::max<ssize_t>(size, 0)] = '\0';
     return Error{ErrorCode::kBusy,
                  fmt::format("{} is in use by another process (pid {})", path, pid),
@@ -246,10 +228,10 @@ Result<std::unique_ptr<DirectoryLock>> PosixFileSystem::LockDirectory(const std:
   }
   // Only for the message above, so a full disk does not matter.
   const std::string pid = std::to_string(getpid());
-  if (ftruncate(descriptor.number(), 0) == 0) {
-    [[maybe_unused]] const ssize_t ignored = pwrite(descriptor.number(), pid.data(), pid.size(), 0);
+  if (ftruncate(descriptor.get(), 0) == 0) {
+    [[maybe_unused]] const ssize_t ignored = pwrite(descriptor.get(), pid.data(), pid.size(), 0);
   }
-  Descriptor opened = OpenDescriptor(path, O_RDONLY | O_DIRECTORY);
+  FileDescriptor opened = OpenDescriptor(path, O_RDONLY | O_DIRECTORY);
   if (!opened.ok()) {
     return ErrnoError(errno, "opening directory", path);
   }
@@ -291,7 +273,7 @@ bool PosixFileSystem::Exists(const std::string& path) {
 }
 
 Result<std::unique_ptr<File>> PosixFileSystem::Create(const std::string& path) {
-  Descriptor descriptor = OpenDescriptor(path, O_RDWR | O_CREAT | O_EXCL);
+  FileDescriptor descriptor = OpenDescriptor(path, O_RDWR | O_CREAT | O_EXCL);
   if (!descriptor.ok()) {
     return ErrnoError(errno, "creating", path);
   }
@@ -299,7 +281,7 @@ Result<std::unique_ptr<File>> PosixFileSystem::Create(const std::string& path) {
 }
 
 Result<std::unique_ptr<File>> PosixFileSystem::Open(const std::string& path, bool read_only) {
-  Descriptor descriptor = OpenDescriptor(path, read_only ? O_RDONLY : O_RDWR);
+  FileDescriptor descriptor = OpenDescriptor(path, read_only ? O_RDONLY : O_RDWR);
   if (!descriptor.ok()) {
     return ErrnoError(errno, "opening", path);
   }

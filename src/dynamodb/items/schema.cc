@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/archive.h"
+#include "common/base/errors.h"
 
 namespace holdfast::values {
 
@@ -96,7 +97,7 @@ Result<Table> DecodeTable(std::string_view bytes) {
   ArchiveReader archive(in);
   ArchiveTable(archive, table, tags, remembered);
   if (!in.ok() || !in.AtEnd()) {
-    return Error{ErrorCode::kCorrupt, "the description of a table is damaged", {}, {}};
+    return CorruptError("the description of a table is damaged");
   }
   table.tags = Paired(std::move(tags));
   table.remembered = Paired(std::move(remembered));

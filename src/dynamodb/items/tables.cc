@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/archive.h"
+#include "common/base/errors.h"
 #include "dynamodb/items/layout.h"
 
 namespace holdfast::items {
@@ -101,11 +102,11 @@ Status Tables::Load(keyspace::Keyspace& keyspace) {
   }
   ByteReader in(**format);
   if (in.Varint() != kFormatVersion) {
-    return Error{ErrorCode::kUnsupported, "the items were written by a newer build", {}, {}};
+    return UnsupportedError("the items were written by a newer build");
   }
   next_id_ = static_cast<std::uint32_t>(in.Varint());
   if (!in.ok()) {
-    return Error{ErrorCode::kCorrupt, "the record of the format is damaged", {}, {}};
+    return CorruptError("the record of the format is damaged");
   }
   const std::unique_ptr<keyspace::View> view = keyspace.Look();
   const std::unique_ptr<keyspace::Cursor> cursor = view->NewCursor();

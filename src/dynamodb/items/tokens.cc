@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "common/base/archive.h"
+#include "common/base/errors.h"
 #include "dynamodb/items/layout.h"
 
 namespace holdfast::items {
@@ -29,7 +30,7 @@ Result<TokenRecord> Decode(std::string_view bytes) {
     record.reads.emplace_back(std::move(table), in.Signed());
   }
   if (!in.ok()) {
-    return Error{ErrorCode::kCorrupt, "the record of a token is damaged", {}, {}};
+    return CorruptError("the record of a token is damaged");
   }
   return record;
 }

@@ -5,6 +5,7 @@
 #include <mutex>
 #include <system_error>
 
+#include "common/base/errors.h"
 #include "dynamodb/keyspace/rocks_keyspace.h"
 
 namespace holdfast::keyspace {
@@ -191,12 +192,12 @@ class MemoryKeyspace final : public Keyspace {
   Status CopyTo(const std::string& folder) const override {
     std::error_code ignored;
     if (std::filesystem::exists(folder, ignored)) {
-      return Error{ErrorCode::kAlreadyExists, folder + " exists", {}, {}};
+      return AlreadyExistsError(folder + " exists");
     }
     // Beside it, under a name that nobody else has.
     std::string draft = std::filesystem::path(folder + "/").parent_path().string() + ".XXXXXX";
     if (mkdtemp(draft.data()) == nullptr) {
-      return Error{ErrorCode::kIo, folder + ": " + std::generic_category().message(errno), {}, {}};
+      return IoError(folder + ": " + std::generic_category().message(errno));
     }
     const Status copied = [&]() -> Status {
       const auto target = OpenRocksKeyspace(draft, {});

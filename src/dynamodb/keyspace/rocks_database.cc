@@ -13,6 +13,8 @@
 #include <rocksdb/write_buffer_manager.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
+
 namespace holdfast::keyspace {
 namespace {
 
@@ -46,10 +48,8 @@ Status MakeFolder(const std::filesystem::path& folder) {
   }
   if (!std::filesystem::create_directory(folder, failed) && failed) {
     const bool full = failed == std::errc::no_space_on_device;
-    return Error{full ? ErrorCode::kDiskFull : ErrorCode::kIo,
-                 folder.string() + ": " + failed.message(),
-                 {},
-                 {}};
+    return MakeError(full ? ErrorCode::kDiskFull : ErrorCode::kIo,
+                     folder.string() + ": " + failed.message());
   }
   return SyncFolder(folder.parent_path());
 }
@@ -137,7 +137,7 @@ bool LogIsDamagedOnlyAtItsEnd(rocksdb::Options options, const std::string& folde
 
 // Texts of RocksDB name the file, if it was about one.
 Status StatusOf(const rocksdb::Status& status) {
-  return status.ok() ? Status() : Status(Error{CodeOf(status), status.ToString(), {}, {}});
+  return status.ok() ? Status() : Status(MakeError(CodeOf(status), status.ToString()));
 }
 
 Status SyncFolder(const std::filesystem::path& folder) {
@@ -147,8 +147,7 @@ Status SyncFolder(const std::filesystem::path& folder) {
   if (file >= 0) {
     close(file);
   }
-  return synced ? Status()
-                : Status(Error{ErrorCode::kIo, folder.string() + ": " + failed.message(), {}, {}});
+  return synced ? Status() : Status(IoError(folder.string() + ": " + failed.message()));
 }
 
 Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
@@ -164,16 +163,13 @@ Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
   rocksdb::Status status = rocksdb::DB::Open(options, folder, &database);
   if (status.IsCorruption()) {
     if (!LogIsDamagedOnlyAtItsEnd(options, folder)) {
-      return Error{ErrorCode::kCorrupt,
-                   folder + "/*.log: damaged before the end, acknowledged writes are lost",
-                   {},
-                   {}};
+      return CorruptError(folder + "/*.log: damaged before the end, acknowledged writes are lost");
     }
     options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
     status = rocksdb::DB::Open(options, folder, &database);
   }
   if (IsLocked(status)) {
-    return Error{ErrorCode::kBusy, folder + " is open in another process", {}, {}};
+    return BusyError(folder + " is open in another process");
   }
   if (!status.ok()) {
     return StatusOf(status).error().WithContext(folder);

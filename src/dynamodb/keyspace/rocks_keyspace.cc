@@ -10,6 +10,7 @@
 #include <rocksdb/utilities/checkpoint.h>
 #include <rocksdb/write_batch.h>
 
+#include "common/base/errors.h"
 #include "dynamodb/keyspace/rocks_database.h"
 
 namespace holdfast::keyspace {
@@ -41,7 +42,7 @@ Result<std::optional<std::string>> Find(rocksdb::DB& database, const rocksdb::Sn
 using Database = std::shared_ptr<rocksdb::DB>;
 
 Error NotOpen() {
-  return {ErrorCode::kUnavailable, "the data cannot be read since the disk failed", {}, {}};
+  return UnavailableError("the data cannot be read since the disk failed");
 }
 
 class RocksCursor final : public Cursor {
@@ -179,12 +180,12 @@ class RocksKeyspace final : public Keyspace {
     }
     std::error_code ignored;
     if (std::filesystem::space(folder_, ignored).available < kRoomToOpen) {
-      return Error{ErrorCode::kDiskFull, folder_ + ": no space", {}, {}};
+      return DiskFullError(folder_ + ": no space");
     }
     {
       const std::lock_guard lock(mutex_);
       if (database_.use_count() > 1) {
-        return Error{ErrorCode::kBusy, "reads from before the failure are under way", {}, {}};
+        return BusyError("reads from before the failure are under way");
       }
       database_ = nullptr;
     }
@@ -202,7 +203,7 @@ class RocksKeyspace final : public Keyspace {
     std::error_code failed;
     const auto target = std::filesystem::absolute(folder, failed);
     if (std::filesystem::exists(target, failed)) {
-      return Error{ErrorCode::kAlreadyExists, folder + " exists", {}, {}};
+      return AlreadyExistsError(folder + " exists");
     }
     const Database database = Current();
     if (database == nullptr) {

@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "common/base/text.h"
+#include "common/base/time_text.h"
 #include "common/base/value_text.h"
 #include "common/json/json.h"
 #include "dynamodb/server/front.h"
@@ -59,10 +60,8 @@ void WriteCount(JsonWriter& json, std::string_view name, std::uint64_t count) {
 }
 
 void WriteTime(JsonWriter& json, WallTime time) {
-  const auto seconds = std::chrono::floor<std::chrono::seconds>(time.time_since_epoch());
   json.Name("time");
-  json.Text(
-      fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(static_cast<std::time_t>(seconds.count()))));
+  json.Text(FormatRfc3339Seconds(time));
 }
 
 void GetStatus(const Task& task) {

@@ -15,6 +15,7 @@
 
 #include "common/base/escape.h"
 #include "common/base/log.h"
+#include "common/base/time_text.h"
 #include "common/net/connection_limiter.h"
 #include "dynamodb/server/admin.h"
 #include "dynamodb/server/fault_reply.h"
@@ -217,11 +218,8 @@ void Front::Log(const Visit& visit, Duration took) {
     return text.empty() ? "-" : EscapeLine(text);
   };
   const dynamodb::Reply& reply = visit.reply;
-  const auto millis = std::chrono::floor<std::chrono::milliseconds>(now().time_since_epoch());
-  fmt::format_to(std::back_inserter(log_), "{:%Y-%m-%dT%H:%M:%S}.{:03}Z {} {} {} {} {} {:.2f} ms\n",
-                 fmt::gmtime(static_cast<std::time_t>(millis.count() / 1000)),
-                 millis.count() % 1000, or_dash(visit.operation), or_dash(reply.table),
-                 or_dash(reply.key),
+  fmt::format_to(std::back_inserter(log_), "{} {} {} {} {} {:.2f} ms\n", FormatRfc3339(now()),
+                 or_dash(visit.operation), or_dash(reply.table), or_dash(reply.key),
                  visit.drop            ? "dropped"
                  : reply.error.empty() ? "ok"
                                        : reply.error.c_str(),

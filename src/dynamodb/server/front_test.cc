@@ -19,6 +19,8 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
+
 namespace holdfast::dynamodb_server {
 namespace {
 
@@ -54,7 +56,7 @@ class FakeStore {
       return Status();
     };
     backend.copy_to = [](const std::string& folder) {
-      return folder == "/full" ? Status(Error{ErrorCode::kDiskFull, "no space", {}, {}}) : Status();
+      return folder == "/full" ? Status(DiskFullError("no space")) : Status();
     };
     backend.disk_bytes = [] { return std::uint64_t{7}; };
     return backend;
@@ -86,7 +88,7 @@ class FakeStore {
     ++commits;
     const std::size_t count = std::exchange(changes_, {}).size();
     if (fails) {
-      return Error{ErrorCode::kIo, "the disk is gone", {}, {}};
+      return IoError("the disk is gone");
     }
     stored += count;
     return {};

@@ -18,7 +18,9 @@
 #include <pthread.h>
 #include <unistd.h>
 
+#include "common/base/clock.h"
 #include "common/base/endpoints.h"
+#include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/log.h"
 #include "common/base/text_file.h"
@@ -37,12 +39,6 @@ constexpr Duration kComplainEach = Seconds(30);
 constexpr Duration kAloneFor = Seconds(3);
 constexpr int kDatagramsInATurn = 256;
 constexpr std::size_t kKeyFileBytes = 64 << 10U;
-
-BootTime Now() {
-  timespec time{};
-  clock_gettime(CLOCK_BOOTTIME, &time);
-  return BootTime(Seconds(time.tv_sec) + Duration(time.tv_nsec));
-}
 
 Result<gossip::Keys> ReadKeys(const std::string& path) {
   const Result<std::string> text = path.empty()
@@ -114,7 +110,7 @@ class Gossiper::Impl {
         socket_(std::move(socket)),
         keys_(std::move(keys)),
         stored_(incarnation),
-        membership_(options_.card, incarnation, Seed(), Now()) {
+        membership_(options_.card, incarnation, Seed(), BootNow()) {
     membership_.on_change = [](const gossip::Rumour& word) {
       log::Debug("gossip member={} state={} incarnation={}", word.card.name, Name(word.state),
                  word.incarnation);
@@ -130,7 +126,7 @@ class Gossiper::Impl {
   void List(v1::ListMembersResponse& response) const {
     const std::lock_guard lock(mutex_);
     response.set_self(options_.card.name);
-    for (const gossip::Member& from : membership_.List(Now())) {
+    for (const gossip::Member& from : membership_.List(BootNow())) {
       const gossip::Card& card = from.word.card;
       v1::Member& to = *response.add_members();
       to.set_name(card.name);
@@ -184,12 +180,13 @@ class Gossiper::Impl {
     pthread_setname_np(pthread_self(), "gossip");
     for (BootTime ways_at{}; !stop.stop_requested();) {
       const BootTime wake = Turn();
-      if (Now() >= ways_at) {
-        ways_at = Now() + kWaysEach;
+      if (BootNow() >= ways_at) {
+        ways_at = BootNow() + kWaysEach;
         TellWays();
       }
       pollfd readable{socket_->descriptor(), POLLIN, 0};
-      poll(&readable, 1, static_cast<int>(std::max<std::int64_t>(ToMillis(wake - Now()) + 1, 0)));
+      poll(&readable, 1,
+           static_cast<int>(std::max<std::int64_t>(ToMillis(wake - BootNow()) + 1, 0)));
     }
     const std::lock_guard lock(mutex_);
     membership_.Leave();
@@ -206,20 +203,20 @@ class Gossiper::Impl {
       Take(*datagram);
     }
     if (measures_.exchange(false)) {
-      membership_.MeasureWays(Now());
+      membership_.MeasureWays(BootNow());
     }
-    membership_.Advance(Now());
+    membership_.Advance(BootNow());
     SendAll();
     return membership_.NextWake();
   }
 
   void Take(const UdpSocket::Datagram& datagram) {
     const std::optional<std::string_view> message = keys_.Verify(datagram.bytes);
-    if (message.has_value() && membership_.OnPacket(*message, Now())) {
+    if (message.has_value() && membership_.OnPacket(*message, BootNow())) {
       return;
     }
     ++refused_;
-    if (of_strangers_.IsDue(Now())) {
+    if (of_strangers_.IsDue(BootNow())) {
       log::Warning("gossip is refused from={} error=\"{}\"", datagram.from,
                    message.has_value() ? "it is of another version of Holdfast"
                                        : "it is signed with a key that this member does not have: "
@@ -230,7 +227,7 @@ class Gossiper::Impl {
   void SendAll() {
     if (const std::uint64_t incarnation = membership_.incarnation();
         std::exchange(stored_, incarnation) != incarnation &&
-        !WriteIncarnation(options_.incarnation_file, incarnation) && of_file_.IsDue(Now())) {
+        !WriteIncarnation(options_.incarnation_file, incarnation) && of_file_.IsDue(BootNow())) {
       log::Warning("gossip cannot write {}", options_.incarnation_file);
     }
     for (gossip::Packet& packet : membership_.TakePackets()) {
@@ -250,7 +247,7 @@ class Gossiper::Impl {
       return;
     }
     membership_.Favour(card.cluster);
-    const gossip::Ways ways = membership_.WaysToFavoured(Now());
+    const gossip::Ways ways = membership_.WaysToFavoured(BootNow());
     lock.unlock();
     if (options_.on_ways) {
       options_.on_ways(ways);
@@ -261,7 +258,7 @@ class Gossiper::Impl {
     pthread_setname_np(pthread_self(), "gossip chores");
     constexpr int kLookUpEvery = 30;
     std::condition_variable_any never;
-    const BootTime started_at = Now();
+    const BootTime started_at = BootNow();
     bool is_alone = true;
     for (int round = 0; !stop.stop_requested(); ++round) {
       std::optional<std::vector<std::string>> seeds;
@@ -275,15 +272,15 @@ class Gossiper::Impl {
       }
       UseKeys(keys);
       is_alone = membership_.live_peers() == 0;
-      if (is_alone && !join_.empty() && Now() > started_at + kAloneFor &&
-          of_silence_.IsDue(Now())) {
+      if (is_alone && !join_.empty() && BootNow() > started_at + kAloneFor &&
+          of_silence_.IsDue(BootNow())) {
         log::Warning(
             "gossip has no answer from={} error=\"they are down, out of reach over UDP, "
             "or have another key than {}\"",
             fmt::join(join_, ","), keys_.fingerprint());
       }
       const std::uint64_t namesakes = membership_.Count().namesakes;
-      if (std::exchange(namesakes_, namesakes) != namesakes && of_namesake_.IsDue(Now())) {
+      if (std::exchange(namesakes_, namesakes) != namesakes && of_namesake_.IsDue(BootNow())) {
         log::Warning("another member of the gossip is called {}, too", options_.card.name);
       }
       never.wait_for(lock, stop, kChoresEach, [] { return false; });
@@ -300,7 +297,7 @@ class Gossiper::Impl {
   }
 
   void UseKeys(const Result<gossip::Keys>& keys) {
-    if (!keys.ok() && of_keys_.IsDue(Now())) {
+    if (!keys.ok() && of_keys_.IsDue(BootNow())) {
       log::Error("the keys of gossip cannot be read again, the old ones stay error=\"{}\"",
                  keys.error().message);
     } else if (keys.ok() && *keys != keys_) {
@@ -361,7 +358,7 @@ Result<std::unique_ptr<Gossiper>> Gossiper::Start(Options options) {
   }
   const std::uint64_t incarnation = ReadIncarnation(options.incarnation_file) + 1;
   if (!WriteIncarnation(options.incarnation_file, incarnation)) {
-    return Error{ErrorCode::kIo, "cannot write " + options.incarnation_file, {}, {}};
+    return IoError("cannot write " + options.incarnation_file);
   }
   return std::unique_ptr<Gossiper>(
       new Gossiper(std::make_unique<Impl>(std::move(options), std::move(join->addresses),

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
 #include "common/net/listen.h"
 
 namespace holdfast::gossiper {
@@ -57,7 +58,7 @@ std::vector<std::string> Resolve(const std::string& address) {
 
 Result<std::unique_ptr<UdpSocket>> UdpSocket::Bind(const std::string& address) {
   const auto cannot = [&](const std::string& why) {
-    return Error{ErrorCode::kUnavailable, "cannot gossip on " + address + ": " + why, {}, {}};
+    return UnavailableError("cannot gossip on " + address + ": " + why);
   };
   const std::vector<std::string> resolved = Resolve(address);
   const Addresses local = LookUp(resolved.empty() ? "" : resolved.front(), AF_UNSPEC, 0);

@@ -6,6 +6,7 @@
 #include <pwd.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
 #include "orders/api/api.h"
 
 namespace holdfast::orders {
@@ -26,10 +27,8 @@ Result<std::string> BodyOrError(int status, std::string&& body) {
   }
   Result<ProblemSeen> problem = FromJson<ProblemSeen>(body);
   if (!problem.ok()) {
-    return Error{ErrorCode::kUnavailable,
-                 fmt::format("the answer (HTTP {}) is not that of an order service", status),
-                 {},
-                 {}};
+    return UnavailableError(
+        fmt::format("the answer (HTTP {}) is not that of an order service", status));
   }
   for (int code = 0; code < static_cast<int>(ErrorCode::kInternal); ++code) {
     if (problem->reason == ErrorCodeName(static_cast<ErrorCode>(code))) {
@@ -89,11 +88,9 @@ Result<std::string> Desk::Ask(const std::string& method, const std::string& targ
   fetch::Response response = fetch::FetchNow(std::move(*request));
   if (response.status == 0) {
     const bool perhaps = method == "POST" && response.sent;
-    return Error{perhaps ? ErrorCode::kUnknownOutcome : ErrorCode::kUnavailable,
-                 fmt::format("no answer from {}: {}{}", service_.address, response.body,
-                             perhaps ? "; the same command may be repeated" : ""),
-                 {},
-                 {}};
+    return MakeError(perhaps ? ErrorCode::kUnknownOutcome : ErrorCode::kUnavailable,
+                     fmt::format("no answer from {}: {}{}", service_.address, response.body,
+                                 perhaps ? "; the same command may be repeated" : ""));
   }
   return BodyOrError(response.status, std::move(response.body));
 }

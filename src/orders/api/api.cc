@@ -4,6 +4,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "common/base/text.h"
 #include "orders/api/input.h"
 #include "orders/api/routes.h"
@@ -102,9 +103,7 @@ httpd::HttpAnswer NoRoute(std::string_view path) {
 }
 
 Status CheckRights(const Route& route, const auth::Caller& caller, Role role) {
-  const auto denied = [](std::string message) {
-    return Error{ErrorCode::kPermissionDenied, std::move(message), {}, {}};
-  };
+  const auto denied = [](std::string message) { return PermissionDeniedError(std::move(message)); };
   const bool may = route.whom == For::kAll || caller.role == auth::Role::kAdmin ||
                    route.whom == (caller.role == auth::Role::kUser ? For::kUsers : For::kOverseers);
   if (!may) {

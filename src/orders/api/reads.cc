@@ -3,6 +3,7 @@
 #include <absl/strings/escaping.h>
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "common/base/text.h"
 #include "common/base/utf8.h"
 #include "common/base/value_text.h"
@@ -18,7 +19,7 @@ namespace holdfast::orders {
 namespace {
 
 Error NoSuch(const std::string& what) {
-  return {ErrorCode::kNotFound, "there is no " + what, {}, {}};
+  return NotFoundError("there is no " + what);
 }
 
 // Whatever became of the record, the answer stays JSON.

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
 #include "common/net/descriptors.h"
 
 namespace holdfast::aws {
@@ -38,7 +39,7 @@ Result<std::string> OutputOf(const std::string& command, std::size_t bytes_max, 
                              const std::stop_token& stop) {
   std::array<int, 2> ends{};
   if (pipe2(ends.data(), O_CLOEXEC) != 0) {
-    return Error{ErrorCode::kUnavailable, "there is no pipe for the command", {}, {}};
+    return UnavailableError("there is no pipe for the command");
   }
   const pid_t child = Spawn(command, ends[1]);
   const auto deadline = std::chrono::steady_clock::now() + time_max;
@@ -65,16 +66,10 @@ Result<std::string> OutputOf(const std::string& command, std::size_t bytes_max, 
     waitpid(child, nullptr, 0);
   }
   if (text.size() > bytes_max) {
-    return Error{ErrorCode::kUnavailable,
-                 "the command prints more than " + std::to_string(bytes_max) + " bytes",
-                 {},
-                 {}};
+    return UnavailableError("the command prints more than " + std::to_string(bytes_max) + " bytes");
   }
   if (status != 0) {
-    return Error{ErrorCode::kUnavailable,
-                 ended ? "the command has failed" : "the command did not end",
-                 {},
-                 {}};
+    return UnavailableError(ended ? "the command has failed" : "the command did not end");
   }
   return text;
 }

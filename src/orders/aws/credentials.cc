@@ -6,6 +6,7 @@
 #include <absl/time/time.h>
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "common/base/text_file.h"
@@ -27,7 +28,7 @@ constexpr Duration kSearchPauseMin = Seconds(1);
 constexpr Duration kSearchPauseMax = Seconds(300);
 
 Error NoKeys(const std::string& message) {
-  return {ErrorCode::kUnauthenticated, "no credentials for AWS: " + message, {}, {}};
+  return UnauthenticatedError("no credentials for AWS: " + message);
 }
 
 Result<Credentials> Completed(Credentials credentials, const std::string& expiration,
@@ -103,10 +104,8 @@ Result<std::string> AskMetadata(const char* method, const std::string& url,
                        .answer_bytes_max = kDocumentBytesMax,
                        .direct = true});
   if (response.status != 200) {
-    return Error{ErrorCode::kUnavailable,
-                 response.status == 0 ? response.body : fmt::format("HTTP {}", response.status),
-                 {},
-                 {}};
+    return UnavailableError(response.status == 0 ? response.body
+                                                 : fmt::format("HTTP {}", response.status));
   }
   return std::move(response.body);
 }

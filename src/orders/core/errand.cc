@@ -4,6 +4,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "orders/core/json.h"
 
@@ -72,13 +73,10 @@ log::Level LevelOf(Conclusion conclusion, int copy) {
 
 Error Heard::error() const {
   if (conclusion == Conclusion::kRejected) {
-    return {ErrorCode::kInternal, "the store rejects the request: " + answer.text, {}, {}};
+    return InternalError("the store rejects the request: " + answer.text);
   }
-  return {ErrorCode::kUnavailable,
-          fmt::format("the store gave no clear answer in time ({}): {}", NameOf(conclusion),
-                      answer.text),
-          {},
-          {}};
+  return UnavailableError(fmt::format("the store gave no clear answer in time ({}): {}",
+                                      NameOf(conclusion), answer.text));
 }
 
 void Errand::IsAbout(const std::string& operation, const std::string& traceparent) {

@@ -5,6 +5,7 @@
 #include <absl/time/time.h>
 #include <fmt/core.h>
 
+#include "common/base/time_text.h"
 #include "common/base/utf8.h"
 
 namespace holdfast::orders {
@@ -35,9 +36,7 @@ bool CopyOut(const Json& json, T& value) {
 std::string TimeText(WallTime time) {
   thread_local std::pair<WallTime, std::string> last;  // many entries are of one millisecond
   if (time != last.first || last.second.empty()) {
-    last = {time, absl::FormatTime("%Y-%m-%d%ET%H:%M:%E3SZ",
-                                   absl::FromUnixNanos(time.time_since_epoch().count()),
-                                   absl::UTCTimeZone())};
+    last = {time, FormatRfc3339(time)};
   }
   return last.second;
 }

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
@@ -324,7 +325,7 @@ Task<Result<Operation>> ReadOperation(Errand& errand, Cause cause, const std::st
     co_return record.error();
   }
   if (record->empty() || (IsId(id_or_hash) && TextOf(*record, "id") != id_or_hash)) {
-    co_return Error{ErrorCode::kNotFound, "there is no such operation", {}, {}};
+    co_return NotFoundError("there is no such operation");
   }
   co_return OperationOf(*record);
 }

@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "common/base/planted.h"
 #include "orders/core/json.h"
 #include "orders/core/stock.h"
@@ -123,10 +124,7 @@ Task<std::optional<Plan>> FindUnits(Errand& errand, const std::string& id, const
     if (round % 2 == 0) {  // the two of a pair follow each other closely
       const bool patient = co_await errand.BackOff(Conclusion::kConflict, round / 2);
       if (!patient) {
-        co_return Error{ErrorCode::kUnavailable,
-                        "the stock of " + Quoted(item) + " does not hold still",
-                        {},
-                        {}};
+        co_return UnavailableError("the stock of " + Quoted(item) + " does not hold still");
       }
     }
   }

@@ -4,6 +4,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/planted.h"
 #include "orders/core/json.h"
@@ -63,10 +64,8 @@ Write EntryWrite(Key&& key, const std::string& text) {
 }
 
 Error DamagedRecord(const Record& record, const std::string& what) {
-  return {ErrorCode::kCorrupt,
-          fmt::format("the record {} is damaged: {}", Quoted(TextOf(record, kId)), what),
-          {},
-          {}};
+  return CorruptError(
+      fmt::format("the record {} is damaged: {}", Quoted(TextOf(record, kId)), what));
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 
 #include "common/auth/client_certificate.h"
 #include "common/auth/settings_file.h"
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/net/listen.h"
 #include "common/tls/tls_context.h"
@@ -72,7 +73,7 @@ class Door final : public httpd::RequestHandler {
   }
 
   httpd::HttpAnswer TooManyConnections(const std::string& reason) const override {
-    return ProblemOf(Error{ErrorCode::kUnavailable, reason, {}, {}});
+    return ProblemOf(UnavailableError(reason));
   }
   bool requires_authentication() const override { return !authenticator_.IsOpen(); }
 

@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
 #include "orders/api/api.h"
 #include "orders/core/json.h"
 
@@ -101,11 +102,8 @@ Status AppendDurably(const std::string& path, const std::string& lines) {
       fdatasync(file.descriptor) == 0) {
     return {};
   }
-  return Error{ErrorCode::kIo,
-               fmt::format("cannot append events to {} and sync it: {}", path,
-                           std::generic_category().message(errno)),
-               {},
-               {}};
+  return IoError(fmt::format("cannot append events to {} and sync it: {}", path,
+                             std::generic_category().message(errno)));
 }
 
 // What comes during one sync goes with the next.

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/errors.h"
 #include "orders/core/conclusion.h"
 
 namespace holdfast::orders {
@@ -149,7 +150,7 @@ Task<Result<std::string>> Tables::Call(const WireRequest& request) {
       co_return std::move(reply.body);
     }
     if (CodeOf(answer) != ErrorCode::kUnavailable || calls == kCallsMax) {
-      co_return Error{CodeOf(answer), request.operation + ": " + answer.text, {}, {}};
+      co_return MakeError(CodeOf(answer), request.operation + ": " + answer.text);
     }
     const Backoff backoff = BackoffAfter(Conclusion::kThrottled, calls);
     co_await world_.Pause(backoff.least + world_.DrawUpTo(backoff.jitter));
@@ -175,26 +176,21 @@ Task<Result<std::string>> Tables::AwaitTable(Table table) {
     const Result<Described> described = DescribedBy(body);
     if (!described.ok()) {
       const bool missing = described.error().code == ErrorCode::kNotFound;
-      co_return missing ? Error{ErrorCode::kNotFound,
-                                "there is no table " + name + ": `holdfast-orders setup` makes it",
-                                {},
-                                {}}
-                        : described.error();
+      co_return missing
+          ? NotFoundError("there is no table " + name + ": `holdfast-orders setup` makes it")
+          : described.error();
     }
     if (described->table.status != "CREATING") {
       if (!Fits(described->table, table)) {
-        co_return Error{ErrorCode::kUnsupported,
-                        name +
-                            " lacks keys or indexes of holdfast-orders; if it is another "
-                            "program's, choose another --tables",
-                        {},
-                        {}};
+        co_return UnsupportedError(name +
+                                   " lacks keys or indexes of holdfast-orders; if it is another "
+                                   "program's, choose another --tables");
       }
       co_return described->table.id;
     }
     co_await world_.Pause(Seconds(1));
   }
-  co_return Error{ErrorCode::kUnavailable, name + " is still being created", {}, {}};
+  co_return UnavailableError(name + " is still being created");
 }
 
 Task<Result<std::vector<std::string>>> Tables::Create() {
@@ -265,7 +261,7 @@ Task<Result<Tables::Condition>> Tables::Inspect() {
     co_return seal.error();
   }
   if (NumberOf(*seal, "format") > kFormat) {
-    co_return Error{ErrorCode::kUnsupported, "these tables are of a newer release", {}, {}};
+    co_return UnsupportedError("these tables are of a newer release");
   }
   co_return Condition{Named<Role>(TextOf(*seal, "role")), used && TextOf(*seal, "tables") != ids_};
 }
@@ -276,22 +272,19 @@ Task<Status> Tables::Claim(Role role) {
     co_return found.error();
   }
   if (found->restored) {
-    co_return Error{ErrorCode::kCorrupt,
-                    "these tables were restored or copied, and may hold halves of transactions: "
-                    "run `holdfast-orders repair` first",
-                    {},
-                    {}};
+    co_return CorruptError(
+        "these tables were restored or copied, and may hold halves of transactions: "
+        "run `holdfast-orders repair` first");
   }
   if (!found->role.has_value()) {
     co_return co_await Seal(role);
   }
   if (found->role != role) {
-    co_return Error{ErrorCode::kInvalidArgument,
-                    role == Role::kHome
-                        ? "this store mirrors another region, and sells nothing: it is for `follow`"
-                        : "this store has orders of its own: `follow` needs another one",
-                    {},
-                    {}};
+    co_return MakeError(
+        ErrorCode::kInvalidArgument,
+        role == Role::kHome
+            ? "this store mirrors another region, and sells nothing: it is for `follow`"
+            : "this store has orders of its own: `follow` needs another one");
   }
   co_return Status();
 }

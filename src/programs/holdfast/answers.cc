@@ -7,6 +7,7 @@
 
 #include "common/base/id.h"
 #include "common/base/overloaded.h"
+#include "common/base/time_text.h"
 
 namespace holdfast::cli {
 namespace {
@@ -26,7 +27,7 @@ Object HolderOf(const client::Holder& holder) {
           {"lease_fp", holder.lease_fp},
           {"held_for_ms", ToMillis(holder.held_for)},
           {"lease_left_ms", ToMillis(holder.lease_left)},
-          {"since", ShowTime(holder.since)},
+          {"since", FormatRfc3339(holder.since)},
           {"provisional", holder.provisional},
           {"revoking", holder.revoking},
           {"session_fp", holder.on_session_fp},
@@ -52,7 +53,7 @@ Object GrantOf(const client::Grant& grant) {
           {"ttl_ms", ToMillis(grant.ttl)},
           {"remaining_ms", ToMillis(grant.remaining)},
           {"guarantee", Name(grant.guarantee)},
-          {"expires_at", ShowTime(grant.expires_at)}};
+          {"expires_at", FormatRfc3339(grant.expires_at)}};
 }
 
 Object RefusalOf(const client::Refusal& refusal) {
@@ -181,7 +182,7 @@ Object DescribeAnswer(const client::DescribeResult& result) {
   }
   std::vector<Object> transitions;
   for (const client::Transition& transition : result.transitions) {
-    transitions.push_back({{"at", ShowTime(transition.at)},
+    transitions.push_back({{"at", FormatRfc3339(transition.at)},
                            {"cause", Name(transition.cause)},
                            {"fencing_token", Token(transition.fencing_token)},
                            {"owner", transition.owner},
@@ -234,7 +235,7 @@ Object WatchLine(const client::WatchItem& item) {
             AppendCause(line, event.cause);
             Append(line, {{"value", event.value},
                           {"reason", event.reason},
-                          {"at", ShowTime(event.at)},
+                          {"at", FormatRfc3339(event.at)},
                           {"index", event.index}});
             return line;
           },
@@ -270,7 +271,7 @@ Object LeaderAnswer(const std::string& resource, const client::LeaderInfo& leade
     Append(answer, {{"value", leader.value},
                     {"fencing_token", Token(leader.fencing_token)},
                     {"owner", leader.owner},
-                    {"since", ShowTime(leader.since)},
+                    {"since", FormatRfc3339(leader.since)},
                     {"lease_left_ms", ToMillis(leader.lease_left)}});
   }
   answer.push_back({"index", leader.index});

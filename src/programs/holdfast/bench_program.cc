@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
 #include "common/cmdline/words.h"
 #include "common/process/program_path.h"
 
@@ -64,16 +65,13 @@ Error Execute(std::vector<std::string> words) {
     execvp(kProgram, arguments.data());
   }
   if (errno == ENOENT) {
-    return Error{
-        ErrorCode::kUnavailable,
+    return UnavailableError(
         fmt::format("{} is not installed: it is neither {} nor in PATH. The Debian package "
                     "has it; in a checkout, `./dev build release {}` makes it",
-                    kProgram, beside, kProgram),
-        "", ""};
+                    kProgram, beside, kProgram));
   }
-  return Error{ErrorCode::kUnavailable,
-               fmt::format("cannot run {}: {}", kProgram, std::generic_category().message(errno)),
-               "", ""};
+  return UnavailableError(
+      fmt::format("cannot run {}: {}", kProgram, std::generic_category().message(errno)));
 }
 
 }  // namespace

@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "client/connect/service.h"
+#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/storage/posix_file_system.h"
 #include "programs/holdfast/verbs.h"
-#include "service/engine/clock.h"
 #include "service/replication/saved_state.h"
 #include "service/server/node.h"
 
@@ -37,7 +37,7 @@ int Begin(const Invocation& invocation, const ClusterOptions& cluster,
     return RefuseWith(invocation, config.error());
   }
   storage::PosixFileSystem files;
-  engine::SystemClock clock;
+  SystemClock clock;
   options.prefix = config->etcd_prefix;
   const auto report = server::RecoverLog(files, clock, *config, options);
   if (!report.ok()) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/base/id.h"
+#include "common/base/time_text.h"
 #include "programs/holdfast/answers.h"
 #include "service/core/fields.h"
 #include "service/core/released_names.h"
@@ -87,7 +88,7 @@ Object IdentityOf(const journal::DirectoryReport& report) {
   Object object;
   if (report.identity.has_value()) {
     object = {{"log_id", ToHex(report.identity->log_id)},
-              {"created", ShowTime(report.identity->created)},
+              {"created", FormatRfc3339(report.identity->created)},
               {"token_floor", Token(report.identity->token_floor)}};
   }
   if (report.identity_error.has_value()) {

@@ -9,6 +9,7 @@
 
 #include "common/base/id.h"
 #include "common/base/log.h"
+#include "common/base/time_text.h"
 #include "common/storage/posix_file_system.h"
 #include "programs/holdfast/cluster_tools.h"
 #include "programs/holdfast/journal_rows.h"
@@ -76,7 +77,7 @@ struct InspectOptions {
 
 void PrintBatch(Format format, const journal::WalkedEntry& place, const BatchReader::Read& read) {
   Object row = {{"index", place.entry.index},
-                {"wall", read.batch.has_value() ? ShowTime(read.batch->wall) : ""},
+                {"wall", read.batch.has_value() ? FormatRfc3339(read.batch->wall) : ""},
                 {"epoch", place.entry.epoch},
                 {"state_time_ms", ToMillis(place.entry.time.time_since_epoch())},
                 {"file", place.file},

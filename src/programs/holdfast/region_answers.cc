@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/time_text.h"
 #include "programs/holdfast/answers.h"
 
 namespace holdfast::cli {
@@ -14,7 +15,7 @@ std::vector<Object> AlarmRows(const client::DetailedRegionsStatus& regions) {
   for (const client::RegionAlarm& alarm : regions.alarms) {
     rows.push_back({{"code", alarm.code},
                     {"subject", alarm.subject},
-                    {"since", alarm.since == WallTime{} ? "" : ShowTime(alarm.since)},
+                    {"since", alarm.since == WallTime{} ? "" : FormatRfc3339(alarm.since)},
                     {"alarm", alarm.message}});
   }
   return rows;

@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 
 #include "client/connect/service.h"
+#include "common/base/time_text.h"
 #include "programs/holdfast/region_answers.h"
 #include "programs/holdfast/verbs.h"
 
@@ -98,7 +99,7 @@ int ShowDomainMoves(const Invocation& invocation) {
     }
     std::vector<Object> moves;
     for (const client::DomainMove& move : detailed->moves) {
-      moves.push_back({{"at", ShowTime(move.at)},
+      moves.push_back({{"at", FormatRfc3339(move.at)},
                        {"domain", move.domain},
                        {"epoch", move.epoch},
                        {"cause", move.cause},

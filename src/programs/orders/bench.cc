@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "common/base/text_file.h"
 #include "orders/admin/desk.h"
 #include "orders/core/books.h"
@@ -120,11 +121,11 @@ Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
   const Load load{trial.alone ? 1 : static_cast<int>(*options.clients), trial.items, *options.time};
   if (trial.group == "postgres") {
     if (!bench::HasPostgres(options.postgres)) {
-      return Error{ErrorCode::kNotFound, "there is no PostgreSQL in " + options.postgres, {}, {}};
+      return NotFoundError("there is no PostgreSQL in " + options.postgres);
     }
     const auto result = OrderFromPostgres(options.postgres, options.work_dir, trial.form, load);
     if (result.ok() && bench::Total(result->errors) > 0) {
-      return Error{ErrorCode::kUnavailable, "PostgreSQL has refused orders", {}, {}};
+      return UnavailableError("PostgreSQL has refused orders");
     }
     return result.ok() ? Result<Measured>({*result}) : result.error();
   }
@@ -140,7 +141,7 @@ Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
   }
   const double operations = SumOf(*services, "operations_total");
   if (operations == 0) {
-    return Error{ErrorCode::kUnavailable, "the service does not show its metrics", {}, {}};
+    return UnavailableError("the service does not show its metrics");
   }
   Measured measured{
       *result, SumOf(*services, "conflicts_total") / operations,
@@ -148,11 +149,8 @@ Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
   const Result<Books> books = Desk({services->front()->url()}).Read<Books>("/v1/books");
   if (books.ok() &&
       (!books->balanced || books->orders < static_cast<std::int64_t>(result->operations))) {
-    return Error{
-        ErrorCode::kCorrupt,
-        "the books do not have what was measured: " + JsonOut()("flaws", books->flaws).Take(),
-        {},
-        {}};
+    return CorruptError("the books do not have what was measured: " +
+                        JsonOut()("flaws", books->flaws).Take());
   }
   return books.ok() ? Result<Measured>(measured) : books.error();
 }

@@ -4,6 +4,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "orders/admin/compare.h"
 #include "orders/core/books.h"
 #include "programs/orders/verbs.h"
@@ -110,7 +111,7 @@ Status Demo::Tick(std::int64_t progress) {
     progress_ = {progress, loop_.Ticks()};
   }
   return loop_.Ticks() - progress_.second > kStallMax
-             ? Error{ErrorCode::kInternal, "nothing has got further for a minute", {}, {}}
+             ? InternalError("nothing has got further for a minute")
              : Uninterrupted();
 }
 

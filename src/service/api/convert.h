@@ -13,6 +13,7 @@
 #include <string_view>
 #include <variant>
 
+#include "common/base/clock.h"
 #include "holdfast/result.h"
 #include "service/api/auth.h"
 #include "service/core/command.h"
@@ -21,7 +22,6 @@
 #include "service/engine/watch_hub.h"
 
 namespace holdfast::engine {
-class Clock;
 class Runner;
 }  // namespace holdfast::engine
 
@@ -144,7 +144,7 @@ using MemberList = std::function<void(v1::ListMembersResponse&)>;
 // What only the server knows, for the answers of some verbs.
 struct Surroundings {
   engine::Runner& runner;
-  engine::Clock& clock;
+  Clock& clock;
   const observe::Telemetry& telemetry;
   quota::Desk& quota;
   const MemberList& members;  // empty: it does not gossip

@@ -2,10 +2,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/clock.h"
 #include "holdfast/v1/admin.pb.h"
 #include "service/api/build_id.h"
 #include "service/api/fields.h"
-#include "service/engine/clock.h"
 #include "service/engine/runner.h"
 #include "service/observe/telemetry.h"
 
@@ -404,7 +404,7 @@ void WriteNode(const engine::MemberStatus& member, v1::GetStatusResponse& respon
 void Complete(const Surroundings& server, const Caller& /*caller*/,
               const v1::GetStatusRequest& /*request*/, v1::GetStatusResponse& response) {
   const engine::RunnerStats stats = server.runner.Stats();
-  const BootTime now = server.clock.Boot();
+  const BootTime now = server.clock.Now();
   const WallTime wall = server.clock.Wall();
   WriteDuration(server.telemetry.recommended_ttl_min(), *response.mutable_recommended_ttl_min());
   WriteTime(wall, *response.mutable_wall());

@@ -326,7 +326,7 @@ void Complete(const Surroundings& server, const Caller& caller,
   if (Duration counted{}; request.has_clock()) {
     FieldReader().ReadDuration("clock", request.clock(), counted);
     server.quota.HearClock(request.namespace_(), request.agent(), request.start(), counted,
-                           server.clock.Boot());
+                           server.clock.Now());
   }
   server.quota.Report(request.namespace_(), request.agent(), request.region(), std::move(reports));
 }

@@ -8,6 +8,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/base/errors.h"
 #include "holdfast/v1/admin.pb.h"
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
@@ -455,7 +456,7 @@ TEST(ConvertTest, PutsErrorsIntoResultsOfTheStream) {
   v1::Operation operation;
   operation.set_tag(99);
   operation.mutable_renew()->set_resource("a");
-  engine::Reply reply = ReplyOf(Error{ErrorCode::kOverloaded, "the queue is full", "", ""});
+  engine::Reply reply = ReplyOf(OverloadedError("the queue is full"));
   v1::OperationResult result;
   WriteResult(operation, reply, result);
   EXPECT_EQ(result.tag(), 99U);

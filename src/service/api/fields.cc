@@ -6,6 +6,7 @@
 #include <google/protobuf/duration.pb.h>
 #include <google/protobuf/timestamp.pb.h>
 
+#include "common/base/errors.h"
 #include "holdfast/v1/types.pb.h"
 #include "service/core/validate.h"
 
@@ -109,7 +110,7 @@ Error NoNamespace(std::string_view name_space) {
 }
 
 Error UnexpectedReply(const char* verb) {
-  return Error{ErrorCode::kInternal, std::string("unexpected kind of reply to ") + verb, "", ""};
+  return InternalError(std::string("unexpected kind of reply to ") + verb);
 }
 
 Result<core::Outcome*> OutcomeIn(engine::Reply& reply, std::string_view name_space) {

@@ -1,5 +1,5 @@
 holdfast_module(engine
-  SOURCES admission.cc clock.cc embedded_runner.cc engine.cc recovery.cc shadow.cc state_timer.cc status.cc
+  SOURCES admission.cc embedded_runner.cc engine.cc recovery.cc shadow.cc state_timer.cc status.cc
           waiting.cc watch_hub.cc
   DEPS base codec core journal storage
   LIBS absl::flat_hash_map

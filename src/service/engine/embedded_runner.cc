@@ -52,7 +52,7 @@ Status EmbeddedRunner::Open(storage::FileSystem& files) {
                                      options_.engine, recovery);
   state_time_at_start_ = engine_->machine().now();
   state_time_ = state_time_at_start_;
-  started_at_ = clock_.Boot();
+  started_at_ = clock_.Now();
   {
     const std::lock_guard lock(drive_mutex_);
     Append();  // the EpochStart: from here on this process is the log's writer
@@ -178,22 +178,22 @@ bool EmbeddedRunner::DriveOnce() {
     Append();
   }
   if (any || append) {
-    engine_->AnswerReads(clock_.Boot(), output_);
+    engine_->AnswerReads(clock_.Now(), output_);
     fronts_.Deliver(output_);
   }
   return any || append;
 }
 
 bool EmbeddedRunner::TickDue() {
-  return clock_.Boot() - last_batch_at_ >= options_.tick;
+  return clock_.Now() - last_batch_at_ >= options_.tick;
 }
 
 void EmbeddedRunner::Append() {
   const std::vector<journal::Entry>& entries = engine_->Seal(clock_);
-  last_batch_at_ = clock_.Boot();
+  last_batch_at_ = clock_.Now();
   if (Status appended = journal_->Append(entries); !appended.ok()) {
     // On a full disk a small batch may fit where a larger one does not: back and forth.
-    const BootTime now = clock_.Boot();
+    const BootTime now = clock_.Now();
     if (accepting_writes_.exchange(false) && now >= tell_failure_from_) {
       tell_failure_from_ = now + kTellFailureAgain;
       failure_told_ = true;
@@ -239,7 +239,7 @@ void EmbeddedRunner::Measure(const std::vector<journal::Entry>& entries) {
   for (const journal::Entry& entry : entries) {
     bytes += entry.payload.size();
   }
-  meter_.Record(clock_.Boot() - last_batch_at_, engine_->last_batch().commands.size(), bytes);
+  meter_.Record(clock_.Now() - last_batch_at_, engine_->last_batch().commands.size(), bytes);
 }
 
 void EmbeddedRunner::TickLoop() {
@@ -253,7 +253,7 @@ void EmbeddedRunner::TickLoop() {
     const std::lock_guard lock(drive_mutex_);
     while (!stopping_ && (DriveOnce() || Catchup())) {
     }
-    pause = std::clamp(last_batch_at_ + options_.tick - clock_.Boot(), Millis(1), options_.tick);
+    pause = std::clamp(last_batch_at_ + options_.tick - clock_.Now(), Millis(1), options_.tick);
   }
 }
 
@@ -280,7 +280,7 @@ RunnerStats EmbeddedRunner::Stats() const {
   stats.accepting_writes = accepting_writes_;
   stats.started_at = started_at_;
   stats.inbox = inbox_size_;
-  stats.state_time_lag = (clock_.Boot() - started_at_) -
+  stats.state_time_lag = (clock_.Now() - started_at_) -
                          (state_time_.load(std::memory_order_relaxed) - state_time_at_start_);
   meter_.Read(stats);
   return stats;

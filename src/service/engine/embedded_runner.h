@@ -18,10 +18,10 @@
 #include <thread>
 #include <vector>
 
+#include "common/base/clock.h"
 #include "common/storage/file_system.h"
 #include "holdfast/result.h"
 #include "service/engine/batch_meter.h"
-#include "service/engine/clock.h"
 #include "service/engine/engine.h"
 #include "service/engine/front.h"
 #include "service/engine/front_table.h"

@@ -151,7 +151,7 @@ const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
   }
   // The stamp comes after the seal: time that passed while requests arrived must be in it, or their
   // remaining times would be too long.
-  BootTime present = clock.Boot();
+  BootTime present = clock.Now();
   if (Planted(Bug::kStateTimeBeforeSeal)) {
     present = std::exchange(early_stamp_, std::nullopt).value_or(present);
   }
@@ -160,7 +160,7 @@ const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
   batch_.wall = std::max(machine_->wall(), clock.Wall());
   Encode();
   if (Planted(Bug::kStateTimeBeforeSeal)) {
-    early_stamp_ = clock.Boot();
+    early_stamp_ = clock.Now();
   }
   return entries_;
 }
@@ -273,7 +273,7 @@ bool Engine::AnswerGlance(const EngineInput& input, Clock& clock, EngineOutput& 
   ++stats_.reads;
   output.replies.emplace_back(
       input.front,
-      engine::Reply{input.proposal.tag, machine_->Answer(*query, timer_.Present(clock.Boot())),
+      engine::Reply{input.proposal.tag, machine_->Answer(*query, timer_.Present(clock.Now())),
                     machine_->index()});
   return true;
 }

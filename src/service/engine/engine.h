@@ -17,10 +17,10 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "common/base/clock.h"
 #include "holdfast/result.h"
 #include "service/core/machine.h"
 #include "service/engine/admission.h"
-#include "service/engine/clock.h"
 #include "service/engine/front.h"
 #include "service/engine/state_timer.h"
 #include "service/engine/waiting.h"

@@ -12,7 +12,7 @@ namespace {
 
 class ManualClock : public Clock {
  public:
-  BootTime Boot() override {
+  BootTime Now() override {
     boot_ += read_cost;
     return boot_;
   }
@@ -76,7 +76,7 @@ class Bench {
     EXPECT_TRUE(journal.Append(entries).ok());
     engine->Committed();
     engine->Answer(output);
-    engine->AnswerReads(clock.Boot(), output);
+    engine->AnswerReads(clock.Now(), output);
   }
   // Nothing if it is still open. Takes the reply.
   std::optional<Reply> ReplyTo(std::uint64_t tag) {
@@ -150,7 +150,7 @@ TEST(StateTime, ManyShortBatchesAddUpToRealTime) {
 Duration OverstatedRemaining(Bench& bench) {
   bench.Turn();
   bench.clock.Advance(Millis(900));  // the request arrives 900 ms after the last batch
-  const BootTime sent = bench.clock.Boot();
+  const BootTime sent = bench.clock.Now();
   const std::uint64_t tag = bench.Propose(AcquireOf("a", "r"));
   bench.Turn();
   const BootTime believed_end = sent + bench.Outcome<core::Granted>(tag).remaining;
@@ -162,7 +162,7 @@ Duration OverstatedRemaining(Bench& bench) {
     bench.Turn();
     const auto reply = bench.ReplyTo(asked);
     if (std::get<core::LeaderView>(std::get<core::View>(reply->answer)).vacant) {
-      return std::max(believed_end - bench.clock.Boot(), Duration{});
+      return std::max(believed_end - bench.clock.Now(), Duration{});
     }
   }
   ADD_FAILURE() << "the lease never ended";

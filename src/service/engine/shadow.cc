@@ -79,12 +79,12 @@ void Shadow::Run() {
         bytes_since_snapshot_ /= 2;  // try again after some more log
       }
     }
-    if (clock_.Boot() < chores_not_before_) {
+    if (clock_.Now() < chores_not_before_) {
       continue;
     }
     if (Status done = Chores(); !done.ok()) {
       log::Warning("chores of the data directory failed error=\"{}\"", done.error().message);
-      chores_not_before_ = clock_.Boot() + kChoresAgain;
+      chores_not_before_ = clock_.Now() + kChoresAgain;
     }
   }
 }
@@ -139,7 +139,7 @@ Status Shadow::Snapshot() {
   if (machine_->index() != last_entry_.index) {
     return {};  // in the middle of a batch of several fragments: a moment later
   }
-  const BootTime begun = clock_.Boot();
+  const BootTime begun = clock_.Now();
   journal::SnapshotStore store(files_, options_.directory);
   journal::SnapshotHeader header;
   header.index = last_entry_.index;
@@ -172,7 +172,7 @@ Status Shadow::Snapshot() {
     ++stats_.snapshots;
   }
   log::Info("snapshot written index={} bytes={} took_ms={}", header.index, bytes,
-            ToMillis(clock_.Boot() - begun));
+            ToMillis(clock_.Now() - begun));
   if (Status retained = store.Retain(options_.snapshots_kept); !retained.ok()) {
     return retained;
   }

@@ -17,9 +17,9 @@
 #include <thread>
 #include <utility>
 
+#include "common/base/clock.h"
 #include "common/storage/file_system.h"
 #include "service/core/machine.h"
-#include "service/engine/clock.h"
 #include "service/engine/recovery.h"
 #include "service/journal/file_journal.h"
 #include "service/journal/snapshot_store.h"

@@ -4,9 +4,9 @@
 #include <cstddef>
 #include <string>
 
+#include "common/base/clock.h"
 #include "common/base/time.h"
 #include "service/api/auth.h"
-#include "service/engine/clock.h"
 #include "service/engine/runner.h"
 #include "service/front/loop.h"
 
@@ -24,7 +24,7 @@ namespace holdfast::front {
 // All of it outlives the front.
 struct FrontContext {
   engine::Runner& runner;
-  engine::Clock& clock;
+  Clock& clock;
   const api::Authenticator& authenticator;
   observe::AuditLog* audit;  // null without one
   observe::Telemetry* telemetry;

@@ -6,6 +6,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/base/errors.h"
 #include "service/core/view.h"
 
 namespace holdfast::front {
@@ -85,7 +86,7 @@ TEST_F(LeaderFeedTest, ASlowObserverGetsTheLeaderThatStays) {
 
 TEST_F(LeaderFeedTest, AnErrorIsNoLeader) {
   ASSERT_TRUE(SeesAfterChange(Leads(1, "one")));
-  EXPECT_FALSE(SeesAfterChange({.answer = Error{ErrorCode::kUnavailable, "", "", ""}}));
+  EXPECT_FALSE(SeesAfterChange({.answer = UnavailableError("")}));
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/errors.h"
 #include "service/api/table.h"
 #include "service/observe/audit.h"
 
@@ -27,7 +28,7 @@ void Call::Settle() {
   }
 }
 
-Loop::Loop(engine::Runner& runner, engine::Clock& clock, const api::Authenticator& authenticator,
+Loop::Loop(engine::Runner& runner, Clock& clock, const api::Authenticator& authenticator,
            observe::AuditLog* audit, std::shared_ptr<Mailbox> mailbox, const LoopOptions& options)
     : runner_(runner),
       clock_(clock),
@@ -115,7 +116,7 @@ void Loop::Deliver(std::vector<engine::Reply>&& replies) {
   if (replies.empty()) {
     return;
   }
-  const BootTime now = clock_.Boot();
+  const BootTime now = clock_.Now();
   for (engine::Reply& reply : replies) {
     const auto request = requests_.Remove(reply.tag);
     if (request.has_value()) {
@@ -144,7 +145,7 @@ void Loop::Close() {
   for (const std::uint64_t tag : requests_.Tags()) {
     std::vector<engine::Reply> lost(1);
     lost.front().tag = tag;
-    lost.front().answer = Error{ErrorCode::kUnknownOutcome, "the server has stopped", "", ""};
+    lost.front().answer = UnknownOutcomeError("the server has stopped");
     abandoned_.push_back(tag);
     Deliver(std::move(lost));
   }
@@ -158,12 +159,12 @@ void Loop::Close() {
 
 Status Loop::Admit() {
   if (stopping_) {
-    return Error{ErrorCode::kUnavailable, "the server is stopping", "", ""};
+    return UnavailableError("the server is stopping");
   }
   if (calls_ >= options_.max_calls) {
     meter_.RecordTurnedAway();
-    return Error{ErrorCode::kOverloaded,
-                 "too many open calls, the limit is " + std::to_string(options_.max_calls), "", ""};
+    return OverloadedError("too many open calls, the limit is " +
+                           std::to_string(options_.max_calls));
   }
   ++calls_;
   return {};
@@ -171,7 +172,7 @@ Status Loop::Admit() {
 
 std::uint64_t Loop::Propose(Call& call, std::uint32_t cookie, engine::Request&& request) {
   if (proposals_.empty()) {
-    proposing_since_ = clock_.Boot();
+    proposing_since_ = clock_.Now();
   }
   const std::uint64_t tag =
       requests_.Add({&call, cookie, observe::MeterVerbOf(request), proposing_since_});

@@ -20,10 +20,10 @@
 #include <unordered_set>
 #include <vector>
 
+#include "common/base/clock.h"
 #include "holdfast/result.h"
 #include "service/api/auth.h"
 #include "service/api/convert.h"
-#include "service/engine/clock.h"
 #include "service/engine/front.h"
 #include "service/engine/runner.h"
 #include "service/front/agency.h"
@@ -55,7 +55,7 @@ struct LoopOptions {
 class Loop : public engine::Front {
  public:
   // `audit` may be null. All must outlive the loop.
-  Loop(engine::Runner& runner, engine::Clock& clock, const api::Authenticator& authenticator,
+  Loop(engine::Runner& runner, Clock& clock, const api::Authenticator& authenticator,
        observe::AuditLog* audit, std::shared_ptr<Mailbox> mailbox, const LoopOptions& options);
   // Detaches from the engine. No call may exist any more.
   ~Loop() override;
@@ -101,7 +101,7 @@ class Loop : public engine::Front {
   std::function<void()> AddWakeable(Call& call);
 
   engine::Runner& runner() { return runner_; }
-  engine::Clock& clock() { return clock_; }
+  Clock& clock() { return clock_; }
   const api::Authenticator& authenticator() const { return authenticator_; }
   const observe::Telemetry* telemetry() const { return options_.telemetry; }
   api::Surroundings surroundings();
@@ -128,7 +128,7 @@ class Loop : public engine::Front {
   void HandleLetters(Mailbox::Letters&& letters);
 
   engine::Runner& runner_;
-  engine::Clock& clock_;
+  Clock& clock_;
   const api::Authenticator& authenticator_;
   observe::AuditLog* const audit_;
   const std::shared_ptr<Mailbox> mailbox_;

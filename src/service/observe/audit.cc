@@ -12,8 +12,10 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
 #include "common/base/escape.h"
 #include "common/base/log.h"
+#include "common/base/time_text.h"
 #include "service/core/event.h"
 #include "service/core/fields.h"
 #include "service/core/released_names.h"
@@ -40,15 +42,7 @@ void AppendText(std::string& line, const char* key, std::string_view text) {
 }
 
 void AppendTime(std::string& line, WallTime at) {
-  const auto since_epoch = at.time_since_epoch();
-  const auto seconds = std::chrono::floor<std::chrono::seconds>(since_epoch);
-  const std::time_t time = seconds.count();
-  std::tm parts{};
-  gmtime_r(&time, &parts);
-  fmt::format_to(std::back_inserter(line),
-                 "{{\"time\":\"{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z\"", parts.tm_year + 1900,
-                 parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec,
-                 ToMillis(since_epoch - seconds));
+  line.append("{\"time\":\"").append(FormatRfc3339(at)).push_back('"');
 }
 
 const char* KindName(AuditRecord::Kind kind) {
@@ -170,10 +164,8 @@ AuditRecord RecordOf(const core::Event& event) {
 Result<int> OpenForAppend(const std::string& path) {
   const int file = open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
   if (file < 0) {
-    return Error{
-        ErrorCode::kIo,
-        "cannot open the audit log " + path + ": " + std::generic_category().message(errno), "",
-        ""};
+    return IoError("cannot open the audit log " + path + ": " +
+                   std::generic_category().message(errno));
   }
   return file;
 }
@@ -211,8 +203,7 @@ std::string AuditLine(const AuditRecord& record) {
   return line.append("}\n");
 }
 
-Result<std::unique_ptr<AuditLog>> AuditLog::Open(engine::Clock& clock,
-                                                 const AuditOptions& options) {
+Result<std::unique_ptr<AuditLog>> AuditLog::Open(Clock& clock, const AuditOptions& options) {
   const auto file = OpenForAppend(options.path);
   if (!file.ok()) {
     return file.error();
@@ -220,7 +211,7 @@ Result<std::unique_ptr<AuditLog>> AuditLog::Open(engine::Clock& clock,
   return std::unique_ptr<AuditLog>(new AuditLog(clock, options, *file));
 }
 
-AuditLog::AuditLog(engine::Clock& clock, AuditOptions options, int file)
+AuditLog::AuditLog(Clock& clock, AuditOptions options, int file)
     : clock_(clock), options_(std::move(options)), file_(file), writer_([this] { WriteLoop(); }) {}
 
 AuditLog::~AuditLog() {

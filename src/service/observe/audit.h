@@ -15,10 +15,10 @@
 #include <thread>
 #include <vector>
 
+#include "common/base/clock.h"
 #include "common/base/id.h"
 #include "common/base/time.h"
 #include "holdfast/result.h"
-#include "service/engine/clock.h"
 #include "service/engine/observer.h"
 
 namespace holdfast::observe {
@@ -55,7 +55,7 @@ std::string AuditLine(const AuditRecord& record);
 class AuditLog : public engine::Observer {
  public:
   // Opens or creates the file (mode 0600) for appending and starts the writer. kIo names the file.
-  static Result<std::unique_ptr<AuditLog>> Open(engine::Clock& clock, const AuditOptions& options);
+  static Result<std::unique_ptr<AuditLog>> Open(Clock& clock, const AuditOptions& options);
   // Writes what is queued.
   ~AuditLog() override;
   AuditLog(const AuditLog&) = delete;
@@ -73,14 +73,14 @@ class AuditLog : public engine::Observer {
   void Reopen();
 
  private:
-  AuditLog(engine::Clock& clock, AuditOptions options, int file);
+  AuditLog(Clock& clock, AuditOptions options, int file);
   void Append(std::vector<AuditRecord>&& records);
   void WriteLoop();
   void WriteRecords(const std::vector<AuditRecord>& records, std::uint64_t dropped);
   bool WriteText(const std::string& text);
   void ReopenFile();
 
-  engine::Clock& clock_;
+  Clock& clock_;
   const AuditOptions options_;
 
   // Only the writer's thread.

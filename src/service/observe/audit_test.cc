@@ -11,15 +11,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
 #include "service/core/command.h"
 #include "service/core/event.h"
 
 namespace holdfast::observe {
 namespace {
 
-class FixedClock : public engine::Clock {
+class FixedClock : public Clock {
  public:
-  BootTime Boot() override { return BootTime(Seconds(1)); }
+  BootTime Now() override { return BootTime(Seconds(1)); }
   WallTime Wall() override { return WallTime(Seconds(1'700'000'000)); }
 };
 
@@ -191,8 +192,7 @@ TEST_F(AuditTest, WritesWhatEndedByItself) {
 
 TEST_F(AuditTest, WritesDenials) {
   Open();
-  audit_->Denied("mallory", "Break", "billing",
-                 Error{ErrorCode::kPermissionDenied, "no\n\"admin\"", "", ""});
+  audit_->Denied("mallory", "Break", "billing", PermissionDeniedError("no\n\"admin\""));
   const auto lines = Lines();
   ASSERT_EQ(lines.size(), 1U);
   EXPECT_EQ(lines[0]["kind"], "denied");

@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/base/errors.h"
 #include "holdfast/v1/admin.pb.h"
 #include "service/observe/telemetry.h"
 
@@ -104,7 +105,7 @@ TEST_F(MetricsTest, EveryKindOfAnswerIsCounted) {
   grpc_.Record(VerbOf(core::KeepAlive{}), ReplyOf(core::SessionKept{}), {});
   grpc_.Record(VerbOf(core::Cancel{}), ReplyOf(core::NoSuchNamespace{}), {});
   engine::Reply error;
-  error.answer = Error{ErrorCode::kOverloaded, "", "", ""};
+  error.answer = OverloadedError("");
   grpc_.Record(VerbOf(core::Break{}), error, {});
   engine::Reply verdict;
   verdict.answer = core::View(core::TokenView{core::TokenVerdict::kOld});

@@ -5,6 +5,7 @@
 
 #include <gmock/gmock.h>
 
+#include "common/base/errors.h"
 #include "common/base/lock_name.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
@@ -59,7 +60,7 @@ class RedisLocks : public ::testing::Test {
       change->lease_id = Hash128(std::to_string(checked.machine().index()));
     }
     auto& outcome = const_cast<core::Outcome&>(Apply({command}).outcomes[0]);
-    return lost_replies-- > 0 ? engine::Reply{0, Error{ErrorCode::kUnknownOutcome, "", "", ""}}
+    return lost_replies-- > 0 ? engine::Reply{0, UnknownOutcomeError("")}
                               : engine::Reply{0, std::move(outcome)};
   }
 

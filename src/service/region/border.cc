@@ -42,7 +42,7 @@ Error AskAgain(const std::string& why) {
 }  // namespace
 
 Border::Border(Options options, engine::Member& member, engine::Router& router,
-               engine::WatchHub& watches, engine::Clock& clock, Port& port)
+               engine::WatchHub& watches, Clock& clock, Port& port)
     : options_(std::move(options)),
       member_(member),
       router_(router),
@@ -60,7 +60,7 @@ void Border::Follow() {
     served_.clear();
   }
   if (leads && !steward_.has_value()) {
-    steward_.emplace(options_, member_, port_, courier_, ledger_, clock_.Boot());
+    steward_.emplace(options_, member_, port_, courier_, ledger_, clock_.Now());
   }
   if (followed_ == log().changed_at()) {
     return;
@@ -164,7 +164,7 @@ std::string Border::WhyNotLocal(const engine::Request& request) const {
     return {};
   }
   if (steward_.has_value() && steward_->alias_restorer().has_read_tier()) {
-    return steward_->alias_restorer().WhyNotLocal(*name, clock_.Boot());
+    return steward_->alias_restorer().WhyNotLocal(*name, clock_.Now());
   }
   // A cluster that is joining for the first time keeps the locks that it has granted.
   if (!ShowsLostState(log()) && !CanGrant(request)) {
@@ -247,7 +247,7 @@ void Border::TakeForDomain(EngineInput&& input, Source source, std::string_view 
   }
   const bool here = member_.RouteOf() == engine::Route::kHere;
   if (here && home != admitted_) {
-    if (!steward_.has_value() || !steward_->Serves(domain, home->epoch, clock_.Boot())) {
+    if (!steward_.has_value() || !steward_->Serves(domain, home->epoch, clock_.Now())) {
       return Refuse(input, NotHere(home->domain, ErrorCode::kUnavailable, kNothingDone));
     }
     admitted_ = home;
@@ -318,7 +318,7 @@ void Border::TakeErrand(EngineInput&& input, Source source) {
   if (!steward_.has_value()) {
     return Refuse(input, AskAgain("this node is about to lead"));
   }
-  steward_->Take({input.front, input.proposal.tag}, std::move(command), clock_.Boot());
+  steward_->Take({input.front, input.proposal.tag}, std::move(command), clock_.Now());
 }
 
 void Border::SendAbroad(EngineInput&& input, const std::string& region,
@@ -335,7 +335,7 @@ void Border::SendAbroad(EngineInput&& input, const std::string& region,
 
 void Border::Advance() {
   Follow();
-  const BootTime now = clock_.Boot();
+  const BootTime now = clock_.Now();
   NoteStall(now);
   if (steward_.has_value() && steward_->Advance(now)) {
     may_have_lapsed_ = true;
@@ -389,11 +389,11 @@ void Border::Review(engine::EngineOutput& output) {
   std::move(own_.replies.begin(), own_.replies.end(), std::back_inserter(output.replies));
   own_.replies.clear();
   if (!output.replies.empty()) {
-    JudgeAll(output, clock_.Boot());
+    JudgeAll(output, clock_.Now());
   }
   // Last, and its word leaves at once: an answer to what is no longer open would pass unjudged.
   if (std::exchange(may_have_lapsed_, false) && steward_.has_value()) {
-    GiveUpWhatIsNotServed(clock_.Boot(), output);
+    GiveUpWhatIsNotServed(clock_.Now(), output);
   }
 }
 
@@ -479,7 +479,7 @@ engine::RegionStats Border::Stats() const {
     stats.domains_owned += home->region == log().region() ? 1 : 0;
   }
   if (steward_.has_value()) {
-    steward_->Complete(stats, clock_.Boot());
+    steward_->Complete(stats, clock_.Now());
   }
   return stats;
 }
@@ -487,7 +487,7 @@ engine::RegionStats Border::Stats() const {
 std::uint64_t Border::ServedEpoch(std::string_view domain) const {
   const core::Standing* standing = log().Find(domain);
   return standing != nullptr && steward_.has_value() &&
-                 steward_->Serves(domain, standing->epoch, clock_.Boot())
+                 steward_->Serves(domain, standing->epoch, clock_.Now())
              ? standing->epoch
              : 0;
 }
@@ -495,18 +495,18 @@ std::uint64_t Border::ServedEpoch(std::string_view domain) const {
 void Border::OnAnswer(std::uint64_t call, const etcd::Answer& answer) {
   Follow();
   if (steward_.has_value()) {
-    steward_->OnAnswer(call, answer, clock_.Boot());
+    steward_->OnAnswer(call, answer, clock_.Now());
   }
 }
 
 void Border::OnNews(std::uint64_t watch, const etcd::WatchNews& news) {
   if (steward_.has_value()) {
-    steward_->OnNews(watch, news, clock_.Boot());
+    steward_->OnNews(watch, news, clock_.Now());
   }
 }
 
 void Border::OnFrame(std::uint64_t link, const std::string& frame) {
-  abroad_.OnFrame(link, frame, clock_.Boot(), own_);
+  abroad_.OnFrame(link, frame, clock_.Now(), own_);
 }
 
 }  // namespace holdfast::region

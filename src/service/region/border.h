@@ -29,7 +29,7 @@ class Border : public engine::Annex {
  public:
   // All outlive it.
   Border(Options options, engine::Member& member, engine::Router& router, engine::WatchHub& watches,
-         engine::Clock& clock, Port& port);
+         Clock& clock, Port& port);
 
   void Take(engine::EngineInput&& input, engine::Source source,
             engine::EngineOutput& output) override;
@@ -85,7 +85,7 @@ class Border : public engine::Annex {
   engine::Member& member_;
   engine::Router& router_;
   engine::WatchHub& watches_;
-  engine::Clock& clock_;
+  Clock& clock_;
   Port& port_;
   engine::EngineOutput own_;  // leaves with the next Review
   Abroad abroad_;
@@ -100,7 +100,7 @@ class Border : public engine::Annex {
   // Was served when a request came in this turn. It is the look at the answer that counts (G2).
   std::shared_ptr<const engine::Home> admitted_;
   std::uint64_t index_ = 0;  // of the log, since `moved_at_`
-  BootTime moved_at_ = clock_.Boot();
+  BootTime moved_at_ = clock_.Now();
   bool stalled_ = false;
   absl::flat_hash_map<engine::ReplyTo, Open> open_;
 };

@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "service/codec/forward_codec.h"
 #include "service/region/steward.h"
 
@@ -30,8 +31,7 @@ core::Steered Refused(std::string message) {
 
 void Steward::Take(const engine::ReplyTo& from, core::Command command, BootTime now) {
   if (errands_.size() >= kErrandsMax) {
-    return courier_.Answer(
-        from, {0, Error{ErrorCode::kOverloaded, "too much is asked of the global tier", {}, {}}});
+    return courier_.Answer(from, {0, OverloadedError("too much is asked of the global tier")});
   }
   if (std::holds_alternative<core::SteerRegions>(command.body)) {
     ByteWriter bytes;

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "common/base/check.h"
+#include "common/base/errors.h"
 #include "service/core/domains/messages.h"
 #include "service/replication/etcd_layout.h"
 
@@ -70,11 +71,11 @@ Result<Tier> Tier::Read(const std::string& prefix, const etcd::TxnResult& result
     }
   }
   if (tier.roll.record.format != RollRecord::kFormat) {
-    return Error{ErrorCode::kUnsupported, "a newer release has written it", {}, {}};
+    return UnsupportedError("a newer release has written it");
   }
   if (const Status valid = tier.roll.revision == 0 ? Status() : core::CheckWorld(tier.ToWorld());
       !valid.ok()) {
-    return Error{ErrorCode::kCorrupt, valid.error().message, {}, {}};
+    return CorruptError(valid.error().message);
   }
   return tier;
 }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/archive.h"
+#include "common/base/errors.h"
 #include "service/codec/error_archive.h"
 #include "service/codec/forward_codec.h"
 #include "service/core/fields.h"
@@ -82,7 +83,7 @@ void Archive(A& a, Answer& x) {
 namespace {
 
 Error Garbled() {
-  return {ErrorCode::kCorrupt, "a frame between agent and node does not decode", {}, {}};
+  return CorruptError("a frame between agent and node does not decode");
 }
 
 }  // namespace

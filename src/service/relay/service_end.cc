@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "common/base/sha1.h"
 #include "service/core/validate.h"
 #include "service/rights/rights.h"
@@ -102,10 +103,10 @@ Status ServiceEnd::OnFrame(std::string_view frame, BootTime now) {
   };
   if (up->follows.size() > kNamespacesMax ||
       !std::all_of(up->follows.begin(), up->follows.end(), is_sound)) {
-    return Error{ErrorCode::kCorrupt, "an agent follows too much, or what is no namespace", {}, {}};
+    return CorruptError("an agent follows too much, or what is no namespace");
   }
   if (!welcome_ || up->hello.has_value()) {
-    return Error{ErrorCode::kCorrupt, "an agent says hello once, and waits for the answer", {}, {}};
+    return CorruptError("an agent says hello once, and waits for the answer");
   }
   for (const std::string& name_space : up->unfollows) {
     EndFeed(name_space);
@@ -163,7 +164,7 @@ void ServiceEnd::Greet(const engine::Reply& counts) {
 
 Status ServiceEnd::Take(const Ask& ask, BootTime now) {
   if (ask.id == kOfHello || !open_.try_emplace(ask.id).second) {
-    return Error{ErrorCode::kCorrupt, "an agent uses the id of an ask that is open", {}, {}};
+    return CorruptError("an agent uses the id of an ask that is open");
   }
   Result<engine::Request> request = Admit(ask);
   if (!request.ok()) {
@@ -184,7 +185,7 @@ Status ServiceEnd::Take(const Ask& ask, BootTime now) {
 
 Result<engine::Request> ServiceEnd::Admit(const Ask& ask) {
   if (open_.size() > kOpenMax) {
-    return Error{ErrorCode::kOverloaded, "too many requests of one agent are open", {}, {}};
+    return OverloadedError("too many requests of one agent are open");
   }
   Result<engine::Request> request = RequestOf(ask);
   if (!request.ok()) {
@@ -205,7 +206,7 @@ Result<engine::Request> ServiceEnd::Admit(const Ask& ask) {
     return InvalidArgument("sha1", "that of the script", "the script has another digest");
   }
   if (IsOneOf<core::List>(*request) && lists_.size() >= kListsMax) {
-    return Error{ErrorCode::kOverloaded, "too many lists of one agent are on their way", {}, {}};
+    return OverloadedError("too many lists of one agent are on their way");
   }
   Status status = std::visit([](const auto& any) { return core::Validate(any); }, *request);
   if (status.ok() && !CreatesMissingDatabase(*request)) {

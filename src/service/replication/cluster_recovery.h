@@ -9,11 +9,11 @@
 #include <optional>
 #include <string>
 
+#include "common/base/clock.h"
 #include "common/base/id.h"
 #include "common/base/time.h"
 #include "common/storage/file_system.h"
 #include "holdfast/result.h"
-#include "service/engine/clock.h"
 #include "service/replication/etcd_wire.h"
 #include "service/replication/log_replay.h"
 #include "service/replication/saved_state.h"

@@ -33,7 +33,7 @@ Member::Member(MemberHost& host, Clock& clock, const MemberOptions& options,
       options_(options),
       layout_(options.prefix),
       log_id_(log_id),
-      now_(clock.Boot()),
+      now_(clock.Now()),
       advanced_at_(now_),
       machine_(std::move(start.machine)),
       follower_(layout_, {{start.header.index, start.header.epoch, start.header.entry_hash},
@@ -182,7 +182,7 @@ std::string Member::NodeBelow(const EngineInput& input) const {
 }
 
 void Member::OnAnswer(CallId id, const etcd::Answer& answer) {
-  now_ = clock_.Boot();
+  now_ = clock_.Now();
   if (const auto* result = std::get_if<etcd::TxnResult>(&answer);
       id == stop_.call && result != nullptr && !stop_.why.empty()) {
     OnStopLog(*result);
@@ -216,7 +216,7 @@ void Member::OnNews(EtcdWatchId id, const etcd::WatchNews& news) {
   if (id != watch_ || role_ != Role::kStandby) {
     return;
   }
-  now_ = clock_.Boot();
+  now_ = clock_.Now();
   if (const auto* changes = std::get_if<etcd::WatchChanges>(&news); changes != nullptr) {
     if (CheckCluster(etcd::TxnResult{changes->cluster_id, changes->revision, true, {}})) {
       OnChanges(*changes);
@@ -229,7 +229,7 @@ void Member::OnNews(EtcdWatchId id, const etcd::WatchNews& news) {
 }
 
 void Member::Advance() {
-  now_ = clock_.Boot();
+  now_ = clock_.Now();
   if (now_ > next_wake_ + kOwnPause && now_ > advanced_at_ + kOwnPause) {
     detector_.Restart(now_);
   }

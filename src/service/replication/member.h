@@ -20,9 +20,9 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/clock.h"
 #include "service/core/limits.h"
 #include "service/core/machine.h"
-#include "service/engine/clock.h"
 #include "service/engine/engine.h"
 #include "service/engine/recovery.h"
 #include "service/engine/status.h"

@@ -185,7 +185,7 @@ void Member::OnSnapshotInstalled(const journal::SnapshotHeader& header,
 }
 
 void Member::OnSnapshotFailed() {
-  joining_ = {.not_before = clock_.Boot() + kFetchAgain};
+  joining_ = {.not_before = clock_.Now() + kFetchAgain};
 }
 
 bool Member::AdoptEpoch(const etcd::KeyValue& pair) {

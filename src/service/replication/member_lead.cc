@@ -270,7 +270,7 @@ void Member::StepDown(StepDownFor how) {
   if (leading_) {
     leading_->stepping_down = true;
   }
-  now_ = clock_.Boot();
+  now_ = clock_.Now();
   takeover_pace_.not_before = std::max(takeover_pace_.not_before, now_ + options_.stand_back);
   WakeAt(now_);
 }

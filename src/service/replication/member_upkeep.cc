@@ -319,7 +319,7 @@ void Member::ConsiderStore() {
 
 // The members grow alike; the fullest of them is the first that stops all writes.
 void Member::OnStoreHealth(std::vector<etcd::EndpointHealth>&& store) {
-  now_ = clock_.Boot();
+  now_ = clock_.Now();
   store_check_.running = false;
   store_check_.at = now_ + options_.store_checks;
   store_.endpoints = std::move(store);

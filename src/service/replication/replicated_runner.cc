@@ -55,7 +55,7 @@ Result<std::unique_ptr<ReplicatedRunner>> ReplicatedRunner::Start(storage::FileS
   }
   log::Info("node={} data_dir={} snapshot={}", options.member.name, options.data_directory,
             state->header.index);
-  runner->started_at_ = clock.Boot();
+  runner->started_at_ = clock.Now();
   runner->watches_.StartAt(state->header.index);
   runner->log_id_known_ = !IsZero(runner->directory_->log_id());
   MemberHost& host = *runner;
@@ -149,7 +149,7 @@ void ReplicatedRunner::AddObserver(Observer& observer) {
 // Under inbox_mutex_, while nobody drives or by who does.
 bool ReplicatedRunner::Due() const {
   return !stopping_ &&
-         (!tasks_.empty() || inputs_.size() >= inputs_wanted_ || clock_.Boot() >= next_wake_);
+         (!tasks_.empty() || inputs_.size() >= inputs_wanted_ || clock_.Now() >= next_wake_);
 }
 
 // `lock` is on inbox_mutex_. Whoever finds somebody driving may leave: the driver looks once more
@@ -200,7 +200,7 @@ void ReplicatedRunner::Turn() {
     const std::lock_guard lock(fronts_mutex_);
     fronts_.Deliver(output_);
   }
-  if (save_log_id_at_.has_value() && clock_.Boot() >= *save_log_id_at_) {
+  if (save_log_id_at_.has_value() && clock_.Now() >= *save_log_id_at_) {
     SaveLogId();
   }
   Publish();
@@ -217,7 +217,7 @@ void ReplicatedRunner::Tick() {
       Drive(lock, std::numeric_limits<int>::max());
     } else {
       ticker_sleeps_until_ = next_wake_;
-      inbox_changed_.wait_for(lock, next_wake_ - clock_.Boot());
+      inbox_changed_.wait_for(lock, next_wake_ - clock_.Now());
     }
   }
 }
@@ -298,7 +298,7 @@ void ReplicatedRunner::OnApplied(const core::Batch& batch, const core::Applied& 
     }
   }
   if (member_->role() == Role::kLeading) {
-    meter_.Record(clock_.Boot() - member_->last_batch_at(), batch.commands.size(),
+    meter_.Record(clock_.Now() - member_->last_batch_at(), batch.commands.size(),
                   member_->last_batch_bytes());
   }
   watches_.Publish(batch.index, batch.wall, events);
@@ -320,7 +320,7 @@ void ReplicatedRunner::SaveLogId() {
   Chore([this, id = member_->log_id()] {
     if (const Status set = directory_->SetLogId(id); !set.ok()) {
       log::Error("cannot save the id of the log, will retry error=\"{}\"", set.error().message);
-      Post([this] { save_log_id_at_ = clock_.Boot() + kLogIdRetryInterval; });
+      Post([this] { save_log_id_at_ = clock_.Now() + kLogIdRetryInterval; });
     }
   });
 }
@@ -339,8 +339,8 @@ void ReplicatedRunner::Remember(const LogMemory& memory) {
                written.error().message);
   }
   memory_fails_ = !written.ok();
-  if (clock_.Boot() - memory_synced_at_ >= kMemorySyncedEvery && memory_->BeginSync()) {
-    memory_synced_at_ = clock_.Boot();
+  if (clock_.Now() - memory_synced_at_ >= kMemorySyncedEvery && memory_->BeginSync()) {
+    memory_synced_at_ = clock_.Now();
     Chore([this] {
       (void)memory_->Sync();  // it is written anew all the time
       Post([this] {
@@ -365,10 +365,10 @@ void ReplicatedRunner::SaveSnapshot(const journal::SnapshotHeader& header,
     });
     return;
   }
-  const BootTime begun = clock_.Boot();
+  const BootTime begun = clock_.Now();
   Serialise(machine);
   log::Info("state serialised index={} bytes={} held_up_ms={}", header.index,
-            snapshot_buffer_.size(), ToMillis(clock_.Boot() - begun));
+            snapshot_buffer_.size(), ToMillis(clock_.Now() - begun));
   rebuilds_ = true;
   Chore([this, header] { OnSaved(header, SaveSlowly(header, snapshot_buffer_.View())); });
 }
@@ -438,7 +438,7 @@ void ReplicatedRunner::FetchSnapshot(std::uint64_t index,
 // It is tried twice a second, of all peers, until a disk has room or a peer is there.
 void ReplicatedRunner::TellNowAndThen(const std::string& what, const std::string& address,
                                       const Error& error) {
-  const BootTime now = clock_.Boot();
+  const BootTime now = clock_.Now();
   BootTime& again_at = fetch_told_until_[what + address];
   if (now >= again_at) {
     again_at = now + kTellFetchAgain;
@@ -487,13 +487,13 @@ Result<SnapshotSender> ReplicatedRunner::SendSnapshot(const SnapshotRequest& req
 // append of an etcd member on the same disk for seconds. It gets a quarter of the disk's time.
 Status ReplicatedRunner::SaveSlowly(const journal::SnapshotHeader& header,
                                     const std::vector<std::string_view>& pieces) {
-  BootTime begun = clock_.Boot();
+  BootTime begun = clock_.Now();
   return directory_->Save(header, pieces, [this, &begun] {
     const Duration pause =
-        std::clamp<Duration>(3 * (clock_.Boot() - begun), kSavePauseMin, kSavePauseMax);
+        std::clamp<Duration>(3 * (clock_.Now() - begun), kSavePauseMin, kSavePauseMax);
     std::unique_lock lock(chores_mutex_);
     chores_changed_.wait_for(lock, pause, [this] { return chores_stop_; });
-    begun = clock_.Boot();
+    begun = clock_.Now();
   });
 }
 
@@ -528,7 +528,7 @@ void ReplicatedRunner::Chores() {
 
 // The engine's numbers after each turn, those of the member, which cost more, now and then.
 void ReplicatedRunner::Publish() {
-  const BootTime now = clock_.Boot();
+  const BootTime now = clock_.Now();
   const bool all = now - published_at_ >= kPublishInterval;
   const std::lock_guard lock(stats_mutex_);
   stats_.engine = member_->Stats();

@@ -20,8 +20,9 @@
 #include <thread>
 #include <vector>
 
+#include "common/base/clock.h"
+#include "service/engine/annex.h"
 #include "service/engine/batch_meter.h"
-#include "service/engine/clock.h"
 #include "service/engine/front_table.h"
 #include "service/engine/runner.h"
 #include "service/replication/log_memory.h"

@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "service/engine/recovery.h"
 #include "service/journal/identity.h"
 #include "service/journal/layout.h"
@@ -36,12 +37,10 @@ Status WalkSlots(const EtcdCall& call, const etcd::Layout& layout, const journal
         return follower.error();
       }
       if (verdict == etcd::Follower::Verdict::kGap) {
-        return Error{ErrorCode::kNotFound,
-                     fmt::format("the log in etcd begins with {}, and this node's newest snapshot "
-                                 "ends with entry {}: take the backup at a node with a newer one",
-                                 slot.key, start.last.index),
-                     {},
-                     {}};
+        return NotFoundError(
+            fmt::format("the log in etcd begins with {}, and this node's newest snapshot "
+                        "ends with entry {}: take the backup at a node with a newer one",
+                        slot.key, start.last.index));
       }
       if (const Status taken = sink(entry); !taken.ok()) {
         return taken;
@@ -61,7 +60,7 @@ Result<Id128> LogIdOf(const EtcdCall& call, const etcd::Layout& layout) {
   }
   const etcd::KeyValue* pair = etcd::FirstOf(std::get<etcd::TxnResult>(answer), 0);
   if (pair == nullptr) {
-    return Error{ErrorCode::kNotFound, "there is no log in etcd below that prefix", {}, {}};
+    return NotFoundError("there is no log in etcd below that prefix");
   }
   const Result<etcd::ClusterRecord> record = etcd::DecodeRecord<etcd::ClusterRecord>(*pair);
   return record.ok() ? Result<Id128>(record->log_id) : record.error();
@@ -117,7 +116,7 @@ Result<SavedState> StateOfBackup(storage::FileSystem& files, const std::string& 
 
 Result<SavedState> StateOfServer(storage::FileSystem& files, const std::string& directory) {
   if (!files.Exists(journal::PathIn(directory, journal::kIdentityName))) {
-    return Error{ErrorCode::kNotFound, directory + " is no data directory of a server", {}, {}};
+    return NotFoundError(directory + " is no data directory of a server");
   }
   journal::FileJournalOptions options;
   options.goes_on_moving = true;

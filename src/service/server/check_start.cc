@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
 #include "common/net/listen.h"
 #include "common/tls/tls_context.h"
 #include "service/api/auth.h"
@@ -28,10 +29,8 @@ Status CheckFolder(const char* option, std::filesystem::path at) {
                            fmt::format("{}: {} is no folder", option, at.string()));
   }
   if (access(at.c_str(), W_OK) != 0) {
-    return Error{ErrorCode::kPermissionDenied,
-                 fmt::format("{}: {} may not be written by this user", option, at.string()),
-                 {},
-                 {}};
+    return PermissionDeniedError(
+        fmt::format("{}: {} may not be written by this user", option, at.string()));
   }
   return {};
 }

@@ -252,7 +252,7 @@ Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers) {
                      : config.error().WithContext("node.peers");
 }
 
-Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, engine::Clock& clock,
+Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clock,
                        const Config& config, const engine::EngineOptions& engine) {
   const Result<etcd::ClientOptions> etcd_options = EtcdOptionsOf(config);
   if (!etcd_options.ok()) {
@@ -347,7 +347,7 @@ Result<journal::BackupSummary> BackupLog(storage::FileSystem& files, const Confi
   return engine::BackupCluster(files, config.etcd_prefix, directory, std::cref(etcd), output);
 }
 
-Result<engine::ClusterRecoveryReport> RecoverLog(storage::FileSystem& files, engine::Clock& clock,
+Result<engine::ClusterRecoveryReport> RecoverLog(storage::FileSystem& files, Clock& clock,
                                                  const Config& config,
                                                  const engine::ClusterRecoveryOptions& options) {
   EtcdTool etcd;

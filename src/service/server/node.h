@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
+#include "common/base/clock.h"
 #include "common/grpc/queue.h"
 #include "common/storage/file_system.h"
 #include "holdfast/result.h"
-#include "service/engine/clock.h"
 #include "service/replication/cluster_recovery.h"
 #include "service/replication/peers/peer_service.h"
 #include "service/replication/replicated_runner.h"
@@ -35,7 +35,7 @@ Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers);
 // Errors: kInvalidArgument of the configuration, kUnsupported for a version of etcd that loses
 // entries, kUnavailable when it cannot listen. An etcd that does not answer yet is waited for in
 // the background. `queue` must outlive the node.
-Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, engine::Clock& clock,
+Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clock,
                        const Config& config, const engine::EngineOptions& engine);
 
 // Of the cluster whose etcd `config` names, from a node's directory: see
@@ -45,7 +45,7 @@ Result<journal::BackupSummary> BackupLog(storage::FileSystem& files, const Confi
 
 // Begins a new log in the etcd of `config`: see service/replication/cluster_recovery.h, whose
 // errors these are. Blocks.
-Result<engine::ClusterRecoveryReport> RecoverLog(storage::FileSystem& files, engine::Clock& clock,
+Result<engine::ClusterRecoveryReport> RecoverLog(storage::FileSystem& files, Clock& clock,
                                                  const Config& config,
                                                  const engine::ClusterRecoveryOptions& options);
 

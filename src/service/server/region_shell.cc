@@ -20,8 +20,7 @@ constexpr Duration kVotersEvery = Seconds(2);
 
 class RegionShell final : public engine::Annex, private region::Port, private engine::LinkSink {
  public:
-  RegionShell(const engine::AnnexSite& site, rpc::Queue& queue, engine::Clock& clock,
-              RegionSetup setup)
+  RegionShell(const engine::AnnexSite& site, rpc::Queue& queue, Clock& clock, RegionSetup setup)
       : post_(site.post),
         queue_(queue),
         setup_(std::move(setup)),
@@ -118,7 +117,7 @@ class RegionShell final : public engine::Annex, private region::Port, private en
 }  // namespace
 
 Result<std::unique_ptr<engine::Annex>> MakeRegionShell(const engine::AnnexSite& site,
-                                                       rpc::Queue& queue, engine::Clock& clock,
+                                                       rpc::Queue& queue, Clock& clock,
                                                        const RegionSetup& setup) {
   auto shell = std::make_unique<RegionShell>(site, queue, clock, setup);
   if (const Status opened = shell->Open(); !opened.ok()) {

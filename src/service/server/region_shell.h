@@ -21,7 +21,7 @@ struct RegionSetup {
 
 // Waits for nothing. `queue` and `clock` must outlive the annex.
 Result<std::unique_ptr<engine::Annex>> MakeRegionShell(const engine::AnnexSite& site,
-                                                       rpc::Queue& queue, engine::Clock& clock,
+                                                       rpc::Queue& queue, Clock& clock,
                                                        const RegionSetup& setup);
 
 }  // namespace holdfast::server

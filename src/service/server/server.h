@@ -6,12 +6,12 @@
 #include <string>
 #include <vector>
 
+#include "common/base/clock.h"
 #include "common/grpc/queue.h"
 #include "common/storage/file_system.h"
 #include "gossip/transport/gossiper.h"
 #include "holdfast/result.h"
 #include "service/api/auth.h"
-#include "service/engine/clock.h"
 #include "service/engine/embedded_runner.h"
 #include "service/engine/runner.h"
 #include "service/front/front_handle.h"
@@ -67,7 +67,7 @@ class Server {
   Status StartGossip();
 
   const Config config_;
-  engine::SystemClock clock_;
+  SystemClock clock_;
   std::unique_ptr<storage::FileSystem> files_;
   std::unique_ptr<api::Authenticator> authenticator_;
   std::unique_ptr<api::Authenticator>

@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/file_descriptor.h"
 #include "tools/load/recorder.h"
 
 namespace holdfast::bench {
@@ -24,23 +25,11 @@ Error NoAnswer(int port, const char* why) {
       ErrorCode::kUnavailable, fmt::format("http://127.0.0.1:{}/metrics {}", port, why), {}, {}};
 }
 
-class Socket {
- public:
-  Socket() : fd_(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)) {}
-  ~Socket() { close(fd_); }
-  Socket(const Socket&) = delete;
-  Socket& operator=(const Socket&) = delete;
-
-  int fd() const { return fd_; }
-  bool WaitFor(std::int16_t events, LoadTime deadline) const {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - LoadClock::now());
-    pollfd wanted{fd_, events, 0};
-    return left.count() > 0 && poll(&wanted, 1, static_cast<int>(left.count())) > 0;
-  }
-
- private:
-  const int fd_;
-};
+bool WaitFor(const FileDescriptor& socket, std::int16_t events, LoadTime deadline) {
+  const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - LoadClock::now());
+  pollfd wanted{socket.get(), events, 0};
+  return left.count() > 0 && poll(&wanted, 1, static_cast<int>(left.count())) > 0;
+}
 
 }  // namespace
 
@@ -78,30 +67,30 @@ double Metrics::Sum(std::string_view name, std::string_view label) const {
 
 Result<Metrics> FetchMetrics(int port, Duration timeout) {
   const LoadTime deadline = LoadClock::now() + timeout;
-  const Socket socket;
+  const FileDescriptor socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_port = htons(static_cast<std::uint16_t>(port));
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   // Mostly it is under way then, and a refusal shows at the first send.
-  if (connect(socket.fd(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 &&
+  if (connect(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 &&
       errno != EINPROGRESS) {
     return NoAnswer(port, "cannot be reached");
   }
   // Version 1.0: the answer is one piece and ends with the connection.
   constexpr std::string_view kRequest = "GET /metrics HTTP/1.0\r\nHost: 127.0.0.1\r\n\r\n";
-  if (!socket.WaitFor(POLLOUT, deadline) ||
-      send(socket.fd(), kRequest.data(), kRequest.size(), MSG_NOSIGNAL) !=
+  if (!WaitFor(socket, POLLOUT, deadline) ||
+      send(socket.get(), kRequest.data(), kRequest.size(), MSG_NOSIGNAL) !=
           static_cast<ssize_t>(kRequest.size())) {
     return NoAnswer(port, "cannot be reached");
   }
   std::string answer;
   char buffer[16384];
   for (;;) {
-    if (!socket.WaitFor(POLLIN, deadline)) {
+    if (!WaitFor(socket, POLLIN, deadline)) {
       return NoAnswer(port, "did not answer in time");
     }
-    const ssize_t count = recv(socket.fd(), buffer, sizeof buffer, 0);
+    const ssize_t count = recv(socket.get(), buffer, sizeof buffer, 0);
     if (count <= 0) {
       break;
     }

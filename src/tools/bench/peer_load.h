@@ -86,6 +86,5 @@ Result<LoadResult> RunZooKeeperLoad(const PeerLoadOptions& options);
 // For start-up: each true if the server answers.
 bool RespAnswers(int port);
 bool EtcdAnswers(int port);
-bool PostgresAnswers(int port);
 
 }  // namespace holdfast::bench

@@ -48,7 +48,7 @@ class Client;
 // The connection of a client to one of the servers.
 class Link final : public LoadConnection {
  public:
-  Link(Socket socket, Client& client, std::size_t server)
+  Link(FileDescriptor socket, Client& client, std::size_t server)
       : LoadConnection(std::move(socket)), client_(client), server_(server) {}
 
   bool Idle() const { return waiting_.empty(); }
@@ -80,7 +80,7 @@ class Client {
     }
   }
 
-  void Add(Socket socket) {
+  void Add(FileDescriptor socket) {
     links_.push_back(std::make_unique<Link>(std::move(socket), *this, links_.size()));
     loop_.Add(*links_.back());
   }
@@ -226,7 +226,7 @@ Status Connect(const PeerLoadOptions& options, LoadLoop& loop,
                std::vector<std::unique_ptr<Client>>& clients) {
   std::string script;  // the same digest everywhere
   for (const int port : options.ports) {
-    const Result<Socket> socket = ConnectTo(port);
+    const Result<FileDescriptor> socket = ConnectTo(port);
     Result<std::string> loaded =
         socket.ok() ? LoadCompareAndDelete(*socket) : Result<std::string>(socket.error());
     if (!loaded.ok()) {
@@ -237,7 +237,7 @@ Status Connect(const PeerLoadOptions& options, LoadLoop& loop,
   for (int i = 0; i < options.connections; ++i) {
     clients.push_back(std::make_unique<Client>(options, script, i * options.outstanding, loop));
     for (const int port : options.ports) {
-      Result<Socket> socket = ConnectTo(port);
+      Result<FileDescriptor> socket = ConnectTo(port);
       if (!socket.ok()) {
         return socket.error();
       }

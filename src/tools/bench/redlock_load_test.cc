@@ -50,7 +50,7 @@ class RedlockLoadTest : public testing::Test {
 
   // The reply of one server as text, with its kind in front.
   std::string Ask(std::size_t server, std::initializer_list<std::string_view> words) const {
-    const Result<Socket> socket = ConnectTo(ports_[server]);
+    const Result<FileDescriptor> socket = ConnectTo(ports_[server]);
     EXPECT_TRUE(socket.ok()) << socket.error().message;
     return Call(*socket, words).value();
   }

@@ -32,7 +32,7 @@ class Dialect {
  public:
   virtual ~Dialect() = default;
   // Asked once, on a fresh connection.
-  virtual Status Prepare(const Socket& socket) = 0;
+  virtual Status Prepare(const FileDescriptor& socket) = 0;
   virtual void Acquire(Worker& worker, int connection, Duration ttl, std::string& out) = 0;
   virtual void Release(const Worker& worker, std::string& out) = 0;
   // Whether the reply says that the lock was granted, or given back.
@@ -42,7 +42,7 @@ class Dialect {
 
 class RedisDialect final : public Dialect {
  public:
-  Status Prepare(const Socket& socket) override {
+  Status Prepare(const FileDescriptor& socket) override {
     Result<std::string> script = LoadCompareAndDelete(socket);
     if (!script.ok()) {
       return script.error();
@@ -71,7 +71,7 @@ class RedisDialect final : public Dialect {
 // its own, with one request at a time, so its turns are the sequences.
 class HoldfastDialect final : public Dialect {
  public:
-  Status Prepare(const Socket& /*socket*/) override { return {}; }
+  Status Prepare(const FileDescriptor& /*socket*/) override { return {}; }
   void Acquire(Worker& worker, int /*connection*/, Duration ttl, std::string& out) override {
     const std::string sequence = std::to_string(++worker.turn);
     const std::string client = run_ + worker.key;
@@ -101,7 +101,8 @@ class HoldfastDialect final : public Dialect {
 
 class Connection final : public LoadConnection {
  public:
-  Connection(Socket socket, Dialect& dialect, const PeerLoadOptions& options, int first_worker)
+  Connection(FileDescriptor socket, Dialect& dialect, const PeerLoadOptions& options,
+             int first_worker)
       : LoadConnection(std::move(socket)), dialect_(dialect), options_(options) {
     for (int i = 0; i < options.outstanding; ++i) {
       workers_.emplace_back().key = fmt::format("bench/{}", first_worker + i);
@@ -157,7 +158,7 @@ class Connection final : public LoadConnection {
     worker.releasing = false;
     worker.pair_from = now;
     worker.from = now;
-    dialect_.Acquire(worker, socket().fd(), options_.ttl, out());
+    dialect_.Acquire(worker, socket().get(), options_.ttl, out());
     waiting_.push_back(&worker);
   }
 
@@ -175,7 +176,7 @@ class RespLoad {
 
   Status Connect() {
     for (int i = 0; i < options_.connections; ++i) {
-      Result<Socket> socket = ConnectTo(options_.port);
+      Result<FileDescriptor> socket = ConnectTo(options_.port);
       if (!socket.ok()) {
         return socket.error();
       }
@@ -216,7 +217,7 @@ class RespLoad {
 }  // namespace
 
 bool RespAnswers(int port) {
-  const Result<Socket> socket = ConnectTo(port);
+  const Result<FileDescriptor> socket = ConnectTo(port);
   if (!socket.ok()) {
     return false;
   }

@@ -53,7 +53,8 @@ std::optional<Reply> TakeReply(std::string_view& in) {
   return reply;
 }
 
-Result<std::string> Call(const Socket& socket, std::initializer_list<std::string_view> words) {
+Result<std::string> Call(const FileDescriptor& socket,
+                         std::initializer_list<std::string_view> words) {
   std::string out;
   AppendCommand(out, words);
   if (Status sent = SendAll(socket, out); !sent.ok()) {
@@ -71,7 +72,7 @@ Result<std::string> Call(const Socket& socket, std::initializer_list<std::string
   }
 }
 
-Result<std::string> LoadCompareAndDelete(const Socket& socket) {
+Result<std::string> LoadCompareAndDelete(const FileDescriptor& socket) {
   Result<std::string> sha = Call(socket, {"SCRIPT", "LOAD", kCompareAndDelete});
   if (sha.ok() && sha->front() != '$') {
     return Error{ErrorCode::kInternal, "redis: SCRIPT LOAD: " + *sha, {}, {}};

@@ -25,10 +25,11 @@ std::optional<Reply> TakeReply(std::string_view& in);
 
 // One command on a blocking socket, its reply as text with the kind in front; a null bulk string is
 // "$".
-Result<std::string> Call(const Socket& socket, std::initializer_list<std::string_view> words);
+Result<std::string> Call(const FileDescriptor& socket,
+                         std::initializer_list<std::string_view> words);
 
 // Gives the server the script that deletes the key only if it has the value of ARGV[1], which every
 // Redis lock is given back with. The digest for EVALSHA.
-Result<std::string> LoadCompareAndDelete(const Socket& socket);
+Result<std::string> LoadCompareAndDelete(const FileDescriptor& socket);
 
 }  // namespace holdfast::bench

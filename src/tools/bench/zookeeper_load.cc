@@ -33,7 +33,7 @@ struct Worker {
 
 class Session final : public LoadConnection {
  public:
-  Session(Socket socket, std::int64_t id, const std::vector<std::string>& locks)
+  Session(FileDescriptor socket, std::int64_t id, const std::vector<std::string>& locks)
       : LoadConnection(std::move(socket)), prefix_(fmt::format("/{:016x}-lock-", id)) {
     for (const std::string& lock : locks) {
       workers_.emplace_back().lock = lock;

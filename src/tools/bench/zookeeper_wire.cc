@@ -112,7 +112,7 @@ Result<std::optional<std::string_view>> TakeFrame(std::string_view& in) {
 }
 
 // The content of the next frame, with nothing before it and nothing after it.
-Result<std::string> ReceiveFrame(const Socket& socket) {
+Result<std::string> ReceiveFrame(const FileDescriptor& socket) {
   std::string in;
   for (;;) {
     if (Status received = Receive(socket, in); !received.ok()) {
@@ -130,7 +130,7 @@ Result<std::string> ReceiveFrame(const Socket& socket) {
 }
 
 // The error of the answer.
-Result<std::int32_t> Call(const Socket& socket, const std::string& request) {
+Result<std::int32_t> Call(const FileDescriptor& socket, const std::string& request) {
   if (Status sent = SendAll(socket, request); !sent.ok()) {
     return sent.error();
   }
@@ -256,7 +256,7 @@ bool IsLowestChild(std::string_view body, std::string_view path) {
 }
 
 Result<ZooKeeperSession> ZooKeeperSession::Open(int port, Duration timeout) {
-  Result<Socket> socket = ConnectTo(port);
+  Result<FileDescriptor> socket = ConnectTo(port);
   if (!socket.ok()) {
     return socket.error();
   }
@@ -300,14 +300,14 @@ Status ZooKeeperSession::Delete(std::string_view path) {
   return StatusOf(Call(socket_, request), "delete");
 }
 
-Status CloseZooKeeperSession(const Socket& socket) {
+Status CloseZooKeeperSession(const FileDescriptor& socket) {
   std::string request;
   AppendRequest(request, kBlockingXid, Operation::kCloseSession, [](std::string&) {});
   return StatusOf(Call(socket, request), "close");
 }
 
 std::string ZooKeeperStatus(int port) {
-  const Result<Socket> socket = ConnectTo(port, kStatusTimeout);
+  const Result<FileDescriptor> socket = ConnectTo(port, kStatusTimeout);
   std::string answer;
   if (socket.ok() && SendAll(*socket, "srvr").ok()) {
     while (Receive(*socket, answer).ok()) {

@@ -55,18 +55,18 @@ class ZooKeeperSession {
   Status EnsureNode(std::string_view path);
   Status Delete(std::string_view path);
   // To speak the protocol on it without blocking from here on.
-  Socket Release() { return std::move(socket_); }
+  FileDescriptor Release() { return std::move(socket_); }
 
  private:
-  ZooKeeperSession(Socket socket, std::int64_t id) : socket_(std::move(socket)), id_(id) {}
+  ZooKeeperSession(FileDescriptor socket, std::int64_t id) : socket_(std::move(socket)), id_(id) {}
 
-  Socket socket_;
+  FileDescriptor socket_;
   std::int64_t id_;
 };
 
 // Ends the session of this connection, with the ephemeral nodes that it still has; blocks. Nothing
 // may be outstanding on it.
-Status CloseZooKeeperSession(const Socket& socket);
+Status CloseZooKeeperSession(const FileDescriptor& socket);
 
 // What the server says about itself, as lines `Name: value`; "" if it says nothing.
 std::string ZooKeeperStatus(int port);

@@ -22,12 +22,6 @@ constexpr Duration kDrainTimeout = Seconds(5);
 
 }  // namespace
 
-Socket::~Socket() {
-  if (fd_ >= 0) {
-    close(fd_);
-  }
-}
-
 Error SocketError(const std::string& what) {
   return Error{ErrorCode::kUnavailable,
                fmt::format("{}: {}", what, std::generic_category().message(errno)),
@@ -35,27 +29,27 @@ Error SocketError(const std::string& what) {
                {}};
 }
 
-Result<Socket> ConnectTo(int port, Duration receive_timeout) {
-  Socket socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+Result<FileDescriptor> ConnectTo(int port, Duration receive_timeout) {
+  FileDescriptor socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_port = htons(static_cast<std::uint16_t>(port));
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  if (socket.fd() < 0 ||
-      connect(socket.fd(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
+  if (socket.get() < 0 ||
+      connect(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
     return SocketError(fmt::format("connect to port {}", port));
   }
   const int on = 1;
-  setsockopt(socket.fd(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   const std::int64_t millis = ToMillis(receive_timeout);
   const timeval timeout{millis / 1000, millis % 1000 * 1000};
-  setsockopt(socket.fd(), SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+  setsockopt(socket.get(), SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
   return socket;
 }
 
-Status SendAll(const Socket& socket, std::string_view bytes) {
+Status SendAll(const FileDescriptor& socket, std::string_view bytes) {
   while (!bytes.empty()) {
-    const ssize_t sent = send(socket.fd(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    const ssize_t sent = send(socket.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
     if (sent < 0) {
       return SocketError("send");
     }
@@ -64,9 +58,9 @@ Status SendAll(const Socket& socket, std::string_view bytes) {
   return {};
 }
 
-Status Receive(const Socket& socket, std::string& in) {
+Status Receive(const FileDescriptor& socket, std::string& in) {
   std::array<char, 4096> buffer;
-  const ssize_t got = recv(socket.fd(), buffer.data(), buffer.size(), 0);
+  const ssize_t got = recv(socket.get(), buffer.data(), buffer.size(), 0);
   if (got == 0) {
     return Error{ErrorCode::kUnavailable, "receive: the server closed the connection", {}, {}};
   }
@@ -78,7 +72,7 @@ Status Receive(const Socket& socket, std::string& in) {
 }
 
 Status LoadConnection::Write() {
-  const ssize_t sent = send(socket_.fd(), out_.data(), out_.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+  const ssize_t sent = send(socket_.get(), out_.data(), out_.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
   if (sent < 0 && errno != EAGAIN) {
     return SocketError("send");
   }
@@ -88,7 +82,7 @@ Status LoadConnection::Write() {
 
 Status LoadConnection::Read() {
   std::array<char, 65536> buffer;
-  const ssize_t got = recv(socket_.fd(), buffer.data(), buffer.size(), MSG_DONTWAIT);
+  const ssize_t got = recv(socket_.get(), buffer.data(), buffer.size(), MSG_DONTWAIT);
   if (got < 0 && errno == EAGAIN) {
     return {};
   }
@@ -112,7 +106,7 @@ void LoadLoop::Add(LoadConnection& connection) {
   epoll_event event{};
   event.events = EPOLLIN;
   event.data.ptr = &connection;
-  epoll_ctl(epoll_.fd(), EPOLL_CTL_ADD, connection.socket().fd(), &event);
+  epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, connection.socket().get(), &event);
 }
 
 // Asks epoll for room only while something did not fit, which small commands nearly never meet.
@@ -128,7 +122,7 @@ Status LoadLoop::Flush(LoadConnection& connection) {
     epoll_event event{};
     event.events = blocked ? EPOLLIN | EPOLLOUT : EPOLLIN;
     event.data.ptr = &connection;
-    epoll_ctl(epoll_.fd(), EPOLL_CTL_MOD, connection.socket().fd(), &event);
+    epoll_ctl(epoll_.get(), EPOLL_CTL_MOD, connection.socket().get(), &event);
     blocked_ = true;
   }
   return {};
@@ -137,7 +131,7 @@ Status LoadLoop::Flush(LoadConnection& connection) {
 Status LoadLoop::Serve() {
   std::array<epoll_event, 256> events;
   const int count =
-      epoll_wait(epoll_.fd(), events.data(), static_cast<int>(events.size()), kPollMillis);
+      epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), kPollMillis);
   for (int i = 0; i < count; ++i) {
     const epoll_event& event = events[static_cast<std::size_t>(i)];
     auto& connection = *static_cast<LoadConnection*>(event.data.ptr);

@@ -7,45 +7,32 @@
 #include <string_view>
 #include <utility>
 
+#include "common/base/file_descriptor.h"
 #include "common/base/time.h"
 #include "holdfast/result.h"
 #include "tools/load/recorder.h"
 
 namespace holdfast::bench {
 
-// A file descriptor, closed with it.
-class Socket {
- public:
-  explicit Socket(int fd) : fd_(fd) {}
-  ~Socket();
-  Socket(Socket&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  Socket& operator=(Socket&&) = delete;
-
-  int fd() const { return fd_; }
-
- private:
-  int fd_;
-};
-
 // kUnavailable with the text of errno.
 Error SocketError(const std::string& what);
 
 // To a port of 127.0.0.1. Blocking, but no longer than the timeout on each receive.
-Result<Socket> ConnectTo(int port, Duration receive_timeout = Seconds(20));
+Result<FileDescriptor> ConnectTo(int port, Duration receive_timeout = Seconds(20));
 
 // Both block. Receive adds what is there, at least one byte.
-Status SendAll(const Socket& socket, std::string_view bytes);
-Status Receive(const Socket& socket, std::string& in);
+Status SendAll(const FileDescriptor& socket, std::string_view bytes);
+Status Receive(const FileDescriptor& socket, std::string& in);
 
 // One connection of a load generator, which LoadLoop reads and writes without blocking.
 class LoadConnection {
  public:
-  explicit LoadConnection(Socket socket) : socket_(std::move(socket)) {}
+  explicit LoadConnection(FileDescriptor socket) : socket_(std::move(socket)) {}
   virtual ~LoadConnection() = default;
   LoadConnection(const LoadConnection&) = delete;
   LoadConnection& operator=(const LoadConnection&) = delete;
 
-  const Socket& socket() const { return socket_; }
+  const FileDescriptor& socket() const { return socket_; }
   // What is to be sent; LoadLoop::Flush sends it.
   std::string& out() { return out_; }
   // What the socket takes, and what is there.
@@ -57,7 +44,7 @@ class LoadConnection {
   virtual Status OnInput(std::string_view& in, LoadTime now) = 0;
 
  private:
-  const Socket socket_;
+  const FileDescriptor socket_;
   std::string in_;
   std::string out_;
 };
@@ -76,7 +63,7 @@ class LoadLoop {
  private:
   Status Serve();
 
-  const Socket epoll_;
+  const FileDescriptor epoll_;
   bool blocked_ = false;  // a connection has been blocked before
 };
 

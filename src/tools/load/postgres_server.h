@@ -11,6 +11,9 @@ namespace holdfast::bench {
 
 inline constexpr const char* kPostgresUser = "bench";
 
+// For start-up: true if the server answers.
+bool PostgresAnswers(int port);
+
 // The data of one server, made by initdb. Its only user is kPostgresUser, with a password: whoever
 // can log in may run programs as the user of the server.
 class PostgresCluster {

@@ -7,6 +7,7 @@
 #include <fmt/core.h>
 #include <libpq-fe.h>
 
+#include "common/base/errors.h"
 #include "tools/load/cpu_usage.h"
 #include "tools/load/postgres_server.h"
 
@@ -32,7 +33,7 @@ Error PostgresError(const pg_conn* session, const std::string& what) {
   while (!text.empty() && text.back() == '\n') {
     text.remove_suffix(1);
   }
-  return Error{ErrorCode::kUnavailable, fmt::format("postgresql: {}: {}", what, text), {}, {}};
+  return UnavailableError(fmt::format("postgresql: {}: {}", what, text));
 }
 
 Result<PostgresSession> OpenSession(int port, const std::string& password) {

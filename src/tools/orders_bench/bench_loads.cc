@@ -8,6 +8,7 @@
 #include <libpq-fe.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
 #include "common/fetch/fetch.h"
 #include "common/process/free_port.h"
 #include "tools/load/load_loop.h"
@@ -50,7 +51,8 @@ struct Protocol {
 
 class Buyer final : public bench::LoadConnection {
  public:
-  Buyer(bench::Socket socket, const Protocol& protocol, const Load& load, bench::Recorder& recorder)
+  Buyer(FileDescriptor socket, const Protocol& protocol, const Load& load,
+        bench::Recorder& recorder)
       : LoadConnection(std::move(socket)), protocol_(protocol), load_(load), recorder_(recorder) {}
 
   void Begin(bench::LoadTime now) {
@@ -86,14 +88,14 @@ class Buyer final : public bench::LoadConnection {
   const Protocol& protocol_;
   const Load& load_;
   bench::Recorder& recorder_;
-  std::mt19937_64 dice_{static_cast<std::uint64_t>(socket().fd())};
+  std::mt19937_64 dice_{static_cast<std::uint64_t>(socket().get())};
   Purchase purchase_;
   bench::LoadTime from_;
   std::size_t step_ = 0;
   bool good_ = true;
 };
 
-Result<bench::LoadResult> RunBuyers(std::vector<bench::Socket>&& sockets, const Protocol& protocol,
+Result<bench::LoadResult> RunBuyers(std::vector<FileDescriptor>&& sockets, const Protocol& protocol,
                                     const Load& load, pid_t server) {
   const bench::LoadTime begin = bench::LoadClock::now();
   bench::Recorder recorder({.begin = begin,
@@ -103,7 +105,7 @@ Result<bench::LoadResult> RunBuyers(std::vector<bench::Socket>&& sockets, const 
                             .label = {}});
   bench::LoadLoop loop;
   std::list<Buyer> buyers;
-  for (bench::Socket& socket : sockets) {
+  for (FileDescriptor& socket : sockets) {
     Buyer& buyer = buyers.emplace_back(std::move(socket), protocol, load, recorder);
     loop.Add(buyer);
     buyer.Begin(begin);
@@ -151,12 +153,12 @@ Result<bench::LoadResult> OrderFrom(const std::vector<Process*>& services, const
          .fields = {"Content-Type: application/json", fmt::format("Idempotency-Key: {}", item)},
          .body = R"({"quantity":1000000000})"});
     if (response.status != 201) {
-      return Error{ErrorCode::kUnavailable, "no stock for the bench: " + response.body, {}, {}};
+      return UnavailableError("no stock for the bench: " + response.body);
     }
   }
-  std::vector<bench::Socket> sockets;
+  std::vector<FileDescriptor> sockets;
   while (std::ssize(sockets) < load.clients) {
-    Result<bench::Socket> socket =
+    Result<FileDescriptor> socket =
         bench::ConnectTo(services[sockets.size() % services.size()]->port());
     if (!socket.ok()) {
       return socket.error();
@@ -186,7 +188,7 @@ Result<bench::LoadResult> OrderFromPostgres(const std::string& programs,
           : Words{fmt::format("WITH a AS ({}), b AS ({}), c AS ({}), d AS ({}) {}", kStatements[5],
                               kStatements[4], kStatements[3], kStatements[2], kStatements[1])};
   std::vector<bench::PostgresSession> sessions;
-  std::vector<bench::Socket> sockets;
+  std::vector<FileDescriptor> sockets;
   while (std::ssize(sockets) < load.clients) {
     auto session = bench::OpenSession(*port, cluster->password());
     Status status = !session.ok() ? session.error()
@@ -205,13 +207,13 @@ Result<bench::LoadResult> OrderFromPostgres(const std::string& programs,
 }
 
 Result<Duration> TimeOfSync(const std::string& path) {
-  const bench::Socket file(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+  const FileDescriptor file(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   const std::string block(2048, 'x');
   bench::Histogram times;
   for (int i = 0; i < 500; ++i) {
     const bench::LoadTime from = bench::LoadClock::now();
-    if (write(file.fd(), block.data(), block.size()) != std::ssize(block) ||
-        fdatasync(file.fd()) != 0) {
+    if (write(file.get(), block.data(), block.size()) != std::ssize(block) ||
+        fdatasync(file.get()) != 0) {
       return bench::SocketError("cannot write and sync " + path);
     }
     times.Record(bench::LoadClock::now() - from);

@@ -1,6 +1,7 @@
 // The two stores by themselves: what DynamoDB's replies mean, and commits that overlap.
 #include <gtest/gtest.h>
 
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "dynamodb/keyspace/memory_keyspace.h"
 #include "orders/core/conclusion.h"
@@ -123,7 +124,7 @@ TEST_F(Overlap, AFailedCommitTakesThoseBehindItAlong) {
     Count(5);
     Count(7);
     EXPECT_TRUE(!landed || write().ok());
-    EndWriting(Error{ErrorCode::kIo, "the disk", {}, {}});
+    EndWriting(IoError("the disk"));
     ASSERT_EQ(Answered(), 12);
     for (Task<Answer>& task : asked) {
       EXPECT_EQ(task.Take().verdict, Verdict::kUnknown);

@@ -4,12 +4,12 @@
 
 #include <cstdint>
 
-#include "client/bucket/clock.h"
+#include "common/base/clock.h"
 #include "common/base/time.h"
 
 namespace holdfast::rehearsal {
 
-class OwnClock final : public bucket::Clock {
+class OwnClock final : public Clock {
  public:
   // `error` in millionths: -25,000 is 2.5 % slow.
   OwnClock(Duration began, std::int32_t error);

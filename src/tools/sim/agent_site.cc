@@ -64,7 +64,7 @@ void AgentSite::Start(int /*node*/) {
   if (!restored->holds.empty()) {
     Count("holds taken up after a restart");
   }
-  sidecar_.emplace(options_, static_cast<engine::Clock&>(*this), std::move(*restored));
+  sidecar_.emplace(options_, static_cast<Clock&>(*this), std::move(*restored));
   Turn();
 }
 
@@ -156,7 +156,7 @@ void AgentSite::Turn() {
   for (auto& [id, frame] : out.frames) {
     Carry(links_.at(id), true, [this, link = links_.at(id), frame = std::move(frame)] {
       AtNode(link, [this, link, frame] {
-        if (const Status taken = link->end->OnFrame(frame, cluster_.clock(link->node).Boot());
+        if (const Status taken = link->end->OnFrame(frame, cluster_.clock(link->node).Now());
             !taken.ok()) {
           Violated("a node does not understand an agent: " + taken.error().message);
         }
@@ -185,7 +185,7 @@ void AgentSite::Turn() {
     }
   }
   const BootTime wake =
-      std::max(clocks_.TrueTime(std::max(sidecar_->NextWake(), Boot())), now() + Millis(1));
+      std::max(clocks_.TrueTime(std::max(sidecar_->NextWake(), Now())), now() + Millis(1));
   if (turn_at_ <= now() || wake < turn_at_) {
     turn_at_ = wake;
     scheduler_.At(wake, [this, wake, life = life_] {
@@ -259,7 +259,7 @@ void AgentSite::Pump(const std::shared_ptr<Link>& link) {
   for (const std::function<void()>& input : std::exchange(link->at_node, {})) {
     input();
   }
-  const BootTime boot = cluster_.clock(link->node).Boot();
+  const BootTime boot = cluster_.clock(link->node).Now();
   link->end->Advance(boot);
   for (engine::Proposal& proposal : link->end->TakeProposals()) {
     const auto id = static_cast<relay::AskId>(proposal.tag);

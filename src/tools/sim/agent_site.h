@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "agent/sessions/sidecar.h"
-#include "service/engine/clock.h"
+#include "common/base/clock.h"
 #include "service/engine/watch_hub.h"
 #include "tools/sim/clocks.h"
 #include "tools/sim/cluster.h"
@@ -19,7 +19,7 @@
 
 namespace holdfast::sim {
 
-class AgentSite : public Site, private engine::Clock {
+class AgentSite : public Site, private Clock {
  public:
   // `hub` has the events of the cluster's log. Both outlive it. The endpoints are filled in.
   AgentSite(Cluster& cluster, engine::WatchHub& hub, const std::string& name, std::uint64_t seed,
@@ -62,7 +62,7 @@ class AgentSite : public Site, private engine::Clock {
  private:
   struct Link;
 
-  BootTime Boot() override { return clocks_.Boot(now()); }
+  BootTime Now() override { return clocks_.Boot(now()); }
   WallTime Wall() override { return clocks_.Wall(now()); }
   Id128 NewId() override { return dice_.Draw(); }
 

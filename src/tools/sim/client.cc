@@ -6,13 +6,14 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "tools/sim/translate.h"
 
 namespace holdfast::sim {
 namespace {
 
 client::Failure Unanswered(client::FailureKind kind) {
-  return {kind, Error{ErrorCode::kUnavailable, "simulated", {}, {}}, {}};
+  return {kind, UnavailableError("simulated"), {}};
 }
 
 }  // namespace

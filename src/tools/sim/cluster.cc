@@ -44,7 +44,7 @@ engine::Member& Cluster::member(int node) {
   return *At(node).member;
 }
 
-engine::Clock& Cluster::clock(int node) {
+Clock& Cluster::clock(int node) {
   return At(node);
 }
 

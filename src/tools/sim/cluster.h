@@ -56,7 +56,7 @@ class Cluster : public Site {
   ~Cluster() override;
 
   engine::Member& member(int node);
-  engine::Clock& clock(int node);
+  Clock& clock(int node);
   int size() const override { return static_cast<int>(nodes_.size()); }
   bool IsUp(int node) const override;
   bool IsPaused(int node) const override;

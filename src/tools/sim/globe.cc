@@ -4,6 +4,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "tools/sim/globe_node.h"
 
 namespace holdfast::sim {
@@ -166,7 +167,7 @@ void Globe::Ask(int number, EngineRequest request, OnReply reply) {
     if (served != 0 && cluster.LifeOf(node) == life) {
       cluster.Post(node, [&cluster, node, served] { cluster.Abandon(node, served); });
     }
-    once({0, Error{ErrorCode::kDeadlineExceeded, "no answer", {}, {}}});
+    once({0, DeadlineExceededError("no answer")});
   });
 }
 

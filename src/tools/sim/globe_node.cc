@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/errors.h"
 #include "service/core/domains/domains.h"
 #include "service/replication/forwarder.h"
 
@@ -142,8 +143,7 @@ void GlobeNode::Send(std::uint64_t call, const etcd::Txn& txn, Duration timeout)
       }
     });
   };
-  answer(timeout, etcd::Failure{etcd::Certainty::kUnknown,
-                                Error{ErrorCode::kDeadlineExceeded, "no answer", {}, {}}});
+  answer(timeout, etcd::Failure{etcd::Certainty::kUnknown, DeadlineExceededError("no answer")});
   if (!globe_.Passes(region_, Globe::kTier) || globe_.dice_.PerThousand(globe_.lost_per_thousand)) {
     return;
   }
@@ -186,7 +186,7 @@ void GlobeNode::PushNews() {
 
 void GlobeNode::EndWatch() {
   Poster()(globe_.latency, [watch = std::exchange(watch_, 0)](region::Border& border) {
-    border.OnNews(watch, etcd::WatchEnd{Error{ErrorCode::kUnavailable, "gone", {}, {}}});
+    border.OnNews(watch, etcd::WatchEnd{UnavailableError("gone")});
   });
 }
 

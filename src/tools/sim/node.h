@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/clock.h"
 #include "common/storage/testing/simulated_file_system.h"
-#include "service/engine/clock.h"
 #include "service/engine/watch_hub.h"
 #include "service/replication/member.h"
 #include "service/replication/node_directory.h"
@@ -30,7 +30,7 @@ inline constexpr engine::FrontId kPeerFronts = 100;
 
 inline constexpr const char* kDataDirectory = "data";
 
-class Node : public engine::MemberHost, public engine::Clock, public engine::LeaderPort {
+class Node : public engine::MemberHost, public Clock, public engine::LeaderPort {
  public:
   Node(Cluster& cluster_in, int number_in) : cluster(cluster_in), number(number_in) {}
 
@@ -49,7 +49,7 @@ class Node : public engine::MemberHost, public engine::Clock, public engine::Lea
   void OnLinkGone(int from, int from_life, std::uint64_t link);
 
   // Clock
-  BootTime Boot() override { return clocks.Boot(cluster.now()); }
+  BootTime Now() override { return clocks.Boot(cluster.now()); }
   WallTime Wall() override { return clocks.Wall(cluster.now()); }
   Id128 NewId() override { return cluster.dice_.Draw(); }
 

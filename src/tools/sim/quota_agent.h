@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "client/bucket/clock.h"
 #include "client/bucket/keeper.h"
+#include "common/base/clock.h"
 #include "service/core/command.h"
 #include "service/quota/coordinator.h"
 #include "tools/sim/client.h"
@@ -41,7 +41,7 @@ class QuotaAgent final : public Client {
       on_reported;
 
  private:
-  class OwnClock final : public bucket::Clock {
+  class OwnClock final : public Clock {
    public:
     explicit OwnClock(const QuotaAgent& agent) : agent_(agent) {}
     BootTime Now() override { return agent_.Now(); }

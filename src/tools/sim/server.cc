@@ -63,7 +63,7 @@ void Server::Start(int /*node*/) {
   engine::EngineOptions own = options;
   engine_ = std::make_unique<engine::Engine>(std::move(recovered->machine), journal_->Last(), own,
                                              std::nullopt);
-  last_batch_at_ = Boot();
+  last_batch_at_ = Now();
   DriveAt(now());
 }
 
@@ -209,11 +209,11 @@ void Server::Drive() {
   if (sealed_) {
     return;  // the append goes on
   }
-  if (engine_->WantsBatch() || engine_->HasBacklog() || Boot() - last_batch_at_ >= kTick) {
+  if (engine_->WantsBatch() || engine_->HasBacklog() || Now() - last_batch_at_ >= kTick) {
     Seal();
     return;
   }
-  engine_->AnswerReads(Boot(), output_);
+  engine_->AnswerReads(Now(), output_);
   Deliver();
   DriveAt(clocks_.TrueTime(last_batch_at_ + kTick));
 }
@@ -221,7 +221,7 @@ void Server::Drive() {
 // The batch is durable a sync later; what arrives meanwhile forms the next one.
 void Server::Seal() {
   (void)engine_->Seal(*this);
-  last_batch_at_ = Boot();
+  last_batch_at_ = Now();
   sealed_ = true;
   const Duration sync = now() < slow_until_ ? slow_sync_ : kSync;
   scheduler_.In(dice_.UpTo(sync), [this, life = life_] {
@@ -273,7 +273,7 @@ void Server::Append() {
     Violated(fmt::format("I10: the replica differs at entry {}", replica_index_));
   }
   engine_->Answer(output_);
-  engine_->AnswerSealedReads(Boot(), output_);
+  engine_->AnswerSealedReads(Now(), output_);
   Deliver();
   (void)journal_->PrepareSegment();
   if (bytes_since_snapshot_ >= snapshot_bytes && !files_.PowerIsOff()) {

@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
+#include "common/base/clock.h"
 #include "common/storage/testing/simulated_file_system.h"
 #include "service/core/machine.h"
-#include "service/engine/clock.h"
 #include "service/engine/engine.h"
 #include "service/engine/recovery.h"
 #include "service/journal/file_journal.h"
@@ -24,7 +24,7 @@
 
 namespace holdfast::sim {
 
-class Server : public Site, private engine::Clock {
+class Server : public Site, private Clock {
  public:
   explicit Server(std::uint64_t seed);
 
@@ -57,7 +57,7 @@ class Server : public Site, private engine::Clock {
   std::uint64_t snapshot_bytes = 20'000;
 
  private:
-  BootTime Boot() override { return clocks_.Boot(now()); }
+  BootTime Now() override { return clocks_.Boot(now()); }
   WallTime Wall() override { return clocks_.Wall(now()); }
   Id128 NewId() override { return dice_.Draw(); }
 

@@ -9,8 +9,8 @@
 #include <string>
 #include <utility>
 
-#include "client/library/clock.h"
 #include "client/library/lease_deadline.h"
+#include "common/base/clock.h"
 #include "holdfast/client.h"
 #include "tools/check/client_history.h"
 #include "tools/verify/recorder.h"
@@ -96,7 +96,7 @@ class RecordedClient {
   const std::string name_;
   client::Client& patient_;
   client::Client& hurried_;
-  client::SystemClock clock_;
+  SystemClock clock_;
 };
 
 // Both enumerations have the numbers of the API.

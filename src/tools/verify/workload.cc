@@ -229,7 +229,7 @@ class Run {
 
   const WorkloadOptions& options_;
   const std::string prefix_;
-  client::SystemClock clock_;
+  SystemClock clock_;
   BootTime begin_{};
   Duration request_memory_ = Seconds(600);
   Duration hurry_ = kHurryMin;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/errors.h"
 
 namespace holdfast::core {
 
@@ -50,10 +51,8 @@ Status Recovery::Admit(const Look& look, const std::string& /*principal*/,
   if (IsBlocking(look.as_of)) {
     return {};
   }
-  return Error{ErrorCode::kNotFound,
-               "there is no block to lift: none is left, or an earlier release did the restore",
-               {},
-               {}};
+  return NotFoundError(
+      "there is no block to lift: none is left, or an earlier release did the restore");
 }
 
 // A command without a principal restores an alias of the lost state, which had no local holders.

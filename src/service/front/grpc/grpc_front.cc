@@ -14,6 +14,7 @@
 #include <grpcpp/server_builder.h>
 #include <grpcpp/server_posix.h>
 
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/tls/tls_context.h"
 #include "service/front/grpc/grpc_loop.h"
@@ -56,7 +57,7 @@ void SetArguments(const GrpcFrontOptions& options, grpc::ServerBuilder& builder)
 
 class GrpcFront::Impl {
  public:
-  Impl(engine::Runner& runner, rpc::Queue& queue, engine::Clock& clock,
+  Impl(engine::Runner& runner, rpc::Queue& queue, Clock& clock,
        const api::Authenticator& authenticator, observe::AuditLog* audit,
        const GrpcFrontOptions& options)
       : queue_(queue),
@@ -88,7 +89,7 @@ class GrpcFront::Impl {
     services_.Register(builder);
     server_ = builder.BuildAndStart();
     if (server_ == nullptr) {
-      return Error{ErrorCode::kUnavailable, "cannot start gRPC on " + options.listen, "", ""};
+      return UnavailableError("cannot start gRPC on " + options.listen);
     }
     serves_ = true;
     queue_.Run([this] {
@@ -182,7 +183,7 @@ class GrpcFront::Impl {
 };
 
 Result<std::unique_ptr<GrpcFront>> GrpcFront::Start(engine::Runner& runner, rpc::Queue& queue,
-                                                    engine::Clock& clock,
+                                                    Clock& clock,
                                                     const api::Authenticator& authenticator,
                                                     observe::AuditLog* audit,
                                                     const GrpcFrontOptions& options) {

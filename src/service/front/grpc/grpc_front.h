@@ -7,13 +7,13 @@
 #include <memory>
 #include <string>
 
+#include "common/base/clock.h"
 #include "common/base/time.h"
 #include "common/grpc/queue.h"
 #include "common/net/connection_limiter.h"
 #include "common/tls/tls_files.h"
 #include "holdfast/result.h"
 #include "service/api/auth.h"
-#include "service/engine/clock.h"
 #include "service/engine/runner.h"
 #include "service/front/grpc/plain_call.h"
 #include "service/front/loop.h"
@@ -44,7 +44,7 @@ class GrpcFront {
  public:
   // `audit` may be null. All must outlive the front. kUnavailable when it cannot listen.
   static Result<std::unique_ptr<GrpcFront>> Start(engine::Runner& runner, rpc::Queue& queue,
-                                                  engine::Clock& clock,
+                                                  Clock& clock,
                                                   const api::Authenticator& authenticator,
                                                   observe::AuditLog* audit,
                                                   const GrpcFrontOptions& options);

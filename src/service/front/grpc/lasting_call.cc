@@ -4,6 +4,8 @@
 
 #include <grpcpp/server_context.h>
 
+#include "common/base/errors.h"
+
 namespace holdfast::grpc_front {
 
 LastingCall::LastingCall(front::Loop& loop, std::atomic<std::size_t>& gauge)
@@ -43,7 +45,7 @@ Status LastingCall::AuthenticateAgain() {
     return caller.error();
   }
   if ((*caller)->principal != caller_->principal) {
-    return Error{ErrorCode::kUnavailable, "the token is another identity's now", "", ""};
+    return UnavailableError("the token is another identity's now");
   }
   caller_ = std::move(*caller);
   return {};

@@ -67,7 +67,7 @@ class RelayCall final : public LastingCall {
     if (!ok) {
       return End({ErrorCode::kUnavailable, "the agent has ended the link", "", ""});
     }
-    const BootTime now = loop().clock().Boot();
+    const BootTime now = loop().clock().Now();
     Status taken = over_ ? Status() : AuthenticateIfDue(now);
     taken = taken.ok() && !over_ ? end_->OnFrame(in_.body(), now) : taken;
     if (!taken.ok()) {
@@ -127,7 +127,7 @@ class RelayCall final : public LastingCall {
       }
       return;
     }
-    const BootTime now = loop().clock().Boot();
+    const BootTime now = loop().clock().Now();
     end_->Advance(now);
     AskTheEngine();
     if (!writing_) {

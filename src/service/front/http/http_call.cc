@@ -39,7 +39,7 @@ class MetricsVerb final : public HttpVerb {
                                  .watchers = loop.runner().watches().watchers(),
                                  .fronts = loads,
                                  .telemetry = *loop.telemetry()}) +
-           loop.surroundings().quota.Metrics(loop.clock().Boot()) +
+           loop.surroundings().quota.Metrics(loop.clock().Now()) +
            net::ConnectionLimiter::Metrics("holdfast_") +
            (options_.more_metrics ? options_.more_metrics() : std::string());
   }

@@ -30,7 +30,7 @@ constexpr Duration kPulse = Millis(100);
 
 class HttpFront::Impl {
  public:
-  Impl(engine::Runner& runner, engine::Clock& clock, const api::Authenticator& authenticator,
+  Impl(engine::Runner& runner, Clock& clock, const api::Authenticator& authenticator,
        observe::AuditLog* audit, const HttpFrontOptions& options)
       : options_(options),
         mailbox_(std::make_shared<front::Mailbox>([this] { Ring(); })),
@@ -134,7 +134,7 @@ class HttpFront::Impl {
     timer_.expires_after(kPulse);
     timer_.async_wait([this](const boost::system::error_code& error) {
       if (!error && !loop_.closed()) {
-        listener_->Pulse(loop_.clock().Boot());
+        listener_->Pulse(loop_.clock().Now());
         Pulse();
       }
     });
@@ -157,7 +157,7 @@ class HttpFront::Impl {
   std::thread thread_;
 };
 
-Result<std::unique_ptr<HttpFront>> HttpFront::Start(engine::Runner& runner, engine::Clock& clock,
+Result<std::unique_ptr<HttpFront>> HttpFront::Start(engine::Runner& runner, Clock& clock,
                                                     const api::Authenticator& authenticator,
                                                     observe::AuditLog* audit,
                                                     const HttpFrontOptions& options) {

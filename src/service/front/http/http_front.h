@@ -6,11 +6,11 @@
 #include <memory>
 #include <string>
 
+#include "common/base/clock.h"
 #include "common/base/time.h"
 #include "common/tls/tls_files.h"
 #include "holdfast/result.h"
 #include "service/api/auth.h"
-#include "service/engine/clock.h"
 #include "service/engine/runner.h"
 #include "service/front/http/http_call.h"
 #include "service/front/http/http_listener.h"
@@ -36,7 +36,7 @@ class HttpFront {
  public:
   // `audit` may be null. All must outlive the front. kUnavailable when it cannot listen,
   // kInvalidArgument for bad TLS files.
-  static Result<std::unique_ptr<HttpFront>> Start(engine::Runner& runner, engine::Clock& clock,
+  static Result<std::unique_ptr<HttpFront>> Start(engine::Runner& runner, Clock& clock,
                                                   const api::Authenticator& authenticator,
                                                   observe::AuditLog* audit,
                                                   const HttpFrontOptions& options);

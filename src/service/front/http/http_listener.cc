@@ -111,7 +111,7 @@ class Connection final : public Peer {
 
   void Start() {
     if (!loop().authenticator().IsOpen() && loop().agency() == nullptr) {
-      authenticate_by_ = loop().clock().Boot() + room_.limits.auth_timeout;
+      authenticate_by_ = loop().clock().Now() + room_.limits.auth_timeout;
     }
     if constexpr (kTls) {
       SetDeadline(room_.limits.request_timeout);
@@ -171,7 +171,7 @@ class Connection final : public Peer {
     if (state_ == State::kIdle || state_ == State::kHandshake) {
       Close();
     } else if (state_ == State::kReading) {
-      deadline_ = std::min(deadline_, loop().clock().Boot() + kStoppingTime);
+      deadline_ = std::min(deadline_, loop().clock().Now() + kStoppingTime);
     }
   }
 
@@ -205,7 +205,7 @@ class Connection final : public Peer {
       return stream_;
     }
   }
-  void SetDeadline(Duration time) { deadline_ = loop().clock().Boot() + time; }
+  void SetDeadline(Duration time) { deadline_ = loop().clock().Now() + time; }
   void SetNoDeadline() { deadline_ = BootTime::max(); }
 
   // Closing a bound connection releases its locks, and its process may only be paused in the middle
@@ -378,7 +378,7 @@ class Connection final : public Peer {
     }
     if (state_ == State::kStreaming) {
       SetNoDeadline();
-      sent_at_ = loop().clock().Boot();
+      sent_at_ = loop().clock().Now();
       if (!reading_) {
         buffer_.clear();  // what was sent behind the request
       }

@@ -21,7 +21,7 @@ class RedisClient::Running final : public front::Call {
   }
 
   void OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) override {
-    Proceed(exchange_.OnReply(reply, loop().clock().Boot()));
+    Proceed(exchange_.OnReply(reply, loop().clock().Now()));
     client_->RunUnread(caller_);
   }
 
@@ -68,7 +68,7 @@ void RedisClient::Run(redis_locks::Words words, const Caller& caller, std::uint3
                       BootTime arrived) {
   auto taken = dialogue_.Take(words, {caller->principal, owner_, caller->any_address});
   if (auto* job = std::get_if<redis_locks::Job>(&taken)) {
-    job->waited = loop_.clock().Boot() - arrived;
+    job->waited = loop_.clock().Now() - arrived;
     new Running(*this, caller, cookie, std::move(*job));
   } else {
     on_answer_(cookie, std::get<redis_locks::Value>(taken));
@@ -78,7 +78,7 @@ void RedisClient::Run(redis_locks::Words words, const Caller& caller, std::uint3
 void RedisClient::Leave(std::string_view unread, const Caller& caller) {
   on_answer_ = [](std::uint32_t /*cookie*/, const redis_locks::Value& /*unheard*/) {};
   unread_ = unread;
-  left_at_ = loop_.clock().Boot();
+  left_at_ = loop_.clock().Now();
   RunUnread(caller);
 }
 

@@ -67,7 +67,7 @@ void RespConnection::OnRead(bool ok) {
     return;
   }
   input_end_ += socket_.received();
-  received_at_ = loop().clock().Boot();
+  received_at_ = loop().clock().Now();
   TakeCommands();
   loop().FlushLater(*this);
   Read();
@@ -105,7 +105,7 @@ void RespConnection::SetWaiting(std::optional<BootTime>& since, bool is_waiting)
   if (!is_waiting) {
     since.reset();
   } else if (!since.has_value()) {
-    since = loop().clock().Boot();
+    since = loop().clock().Now();
     timeouts_.Watch(*this);
   }
 }
@@ -232,7 +232,7 @@ void RespConnection::OnReply(std::uint32_t cookie, engine::Reply& reply) {
   } else {
     Slot& slot = slots_[(cookie - first_slot_) & kCookieMask];
     slot.tag = 0;
-    received_at_ = reply.waited ? loop().clock().Boot() : received_at_;  // that was no trouble
+    received_at_ = reply.waited ? loop().clock().Now() : received_at_;  // that was no trouble
     RespWriter writer(slot.reply, slot.version);
     if (slot.watch != nullptr) {
       Subscribe(slot, reply, writer);

@@ -19,7 +19,7 @@ void TimeoutMonitor::Watch(RespConnection& connection) {
 }
 
 void TimeoutMonitor::OnTimer(bool ok) {
-  const BootTime now = clock_.Boot();
+  const BootTime now = clock_.Now();
   for (auto at = watched_.begin(); ok && at != watched_.end();) {
     at = Check(**at, now) ? std::next(at) : watched_.erase(at);
   }

@@ -4,9 +4,9 @@
 
 #include <unordered_set>
 
+#include "common/base/clock.h"
 #include "common/base/time.h"
 #include "common/net/connection_limiter.h"
-#include "service/engine/clock.h"
 #include "service/front/resp/poller.h"
 
 namespace holdfast::resp {
@@ -24,7 +24,7 @@ struct RespTimeouts {
 class TimeoutMonitor {
  public:
   // The references must outlive the monitor.
-  TimeoutMonitor(const RespTimeouts& timeouts, engine::Clock& clock, Poller& poller,
+  TimeoutMonitor(const RespTimeouts& timeouts, Clock& clock, Poller& poller,
                  const net::ConnectionLimiter& limiter)
       : timeouts_(timeouts), clock_(clock), poller_(poller), limiter_(limiter) {}
 
@@ -39,7 +39,7 @@ class TimeoutMonitor {
   bool Check(RespConnection& connection, BootTime now) const;
 
   const RespTimeouts timeouts_;
-  engine::Clock& clock_;
+  Clock& clock_;
   Poller& poller_;
   const net::ConnectionLimiter& limiter_;
   std::unordered_set<RespConnection*> watched_;

@@ -122,11 +122,10 @@ void LeaderProbe::OnLinkEnded(std::uint64_t link, const std::string& reason) {
   failure_ = reason.empty() ? "the link was closed" : reason;
 }
 
-std::function<std::string(const std::string&)> CreateLeaderCheck(rpc::Queue& queue,
-                                                                 engine::Clock& clock,
+std::function<std::string(const std::string&)> CreateLeaderCheck(rpc::Queue& queue, Clock& clock,
                                                                  const PeerTls& tls) {
   return [&clock, probe = std::make_shared<GrpcLeaderProbe>(queue, tls)](
-             const std::string& address) { return probe->Check(address, clock.Boot()); };
+             const std::string& address) { return probe->Check(address, clock.Now()); };
 }
 
 }  // namespace holdfast::peers

@@ -11,9 +11,9 @@
 #include <optional>
 #include <string>
 
+#include "common/base/clock.h"
 #include "common/base/time.h"
 #include "common/grpc/queue.h"
-#include "service/engine/clock.h"
 #include "service/replication/peers/peer_link.h"
 #include "service/replication/ports.h"
 
@@ -62,7 +62,7 @@ class LeaderProbe {
 // Returns a thread-safe LeaderProbe::Check with a connection of its own, which never blocks.
 // `queue` and `clock` must outlive it.
 std::function<std::string(const std::string& address)> CreateLeaderCheck(rpc::Queue& queue,
-                                                                         engine::Clock& clock,
+                                                                         Clock& clock,
                                                                          const PeerTls& tls);
 
 }  // namespace holdfast::peers

@@ -10,6 +10,7 @@
 #include <grpcpp/create_channel.h>
 #include <grpcpp/grpcpp.h>
 
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/grpc/frame_link.h"
 #include "common/grpc/open_calls.h"
@@ -33,7 +34,7 @@ Result<engine::SnapshotChunk> ChunkOf(pb::SnapshotChunk& chunk) {
   engine::SnapshotChunk got;
   const std::string& hash = chunk.entry_hash();
   if (hash.size() != got.header.entry_hash.size()) {
-    return Error{ErrorCode::kCorrupt, "a chunk of a snapshot has no hash", {}, {}};
+    return CorruptError("a chunk of a snapshot has no hash");
   }
   std::copy(hash.begin(), hash.end(), got.header.entry_hash.begin());
   got.header.index = chunk.index();
@@ -141,10 +142,8 @@ class GrpcPeerPort : public engine::PeerPort {
     }
     const grpc::Status status = reader->Finish();
     if (!receiver_.Complete(index)) {
-      return Error{ErrorCode::kUnavailable,
-                   fmt::format("a snapshot from {} broke off: {}", address, status.error_message()),
-                   {},
-                   {}};
+      return UnavailableError(
+          fmt::format("a snapshot from {} broke off: {}", address, status.error_message()));
     }
     return receiver_.Finish();
   }

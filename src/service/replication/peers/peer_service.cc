@@ -13,6 +13,7 @@
 #include <grpcpp/server_builder.h>
 #include <pthread.h>
 
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/grpc/completion.h"
 #include "common/grpc/grpc_listener.h"
@@ -322,7 +323,7 @@ Result<std::unique_ptr<PeerServer>> PeerServer::Start(engine::ReplicatedRunner& 
   if (!server->listens()) {
     const std::string reason =
         server->listen_error().empty() ? "cannot start gRPC on " + listen : server->listen_error();
-    return Error{ErrorCode::kUnavailable, "the listener for peers: " + reason, {}, {}};
+    return UnavailableError("the listener for peers: " + reason);
   }
   return std::unique_ptr<PeerServer>(std::move(server));
 }

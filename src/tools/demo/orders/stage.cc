@@ -3,6 +3,7 @@
 #include <atomic>
 #include <csignal>
 
+#include "common/base/errors.h"
 #include "common/cmdline/output.h"
 #include "common/process/free_port.h"
 #include "common/process/program_path.h"
@@ -37,10 +38,7 @@ Words Stage::Command(const std::string& program) const {
 
 Result<Process*> Stage::Start(const std::string& program, const Words& words) {
   if (!bench::ProgramExists(Command(program).back())) {
-    return Error{ErrorCode::kNotFound,
-                 "this needs " + program + " in the folder of holdfast-orders",
-                 {},
-                 {}};
+    return NotFoundError("this needs " + program + " in the folder of holdfast-orders");
   }
   const Result<int> port = bench::FreePort();
   if (!port.ok()) {
@@ -85,7 +83,7 @@ Status Uninterrupted() {
     }
     return true;
   }();
-  return interrupted ? Error{ErrorCode::kUnavailable, "interrupted", {}, {}} : Status();
+  return interrupted ? UnavailableError("interrupted") : Status();
 }
 
 }  // namespace holdfast::orders

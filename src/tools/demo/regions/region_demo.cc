@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/errors.h"
 #include "tools/demo/demo_run.h"
 #include "tools/demo/regions/traders.h"
 
@@ -91,7 +92,7 @@ class RegionDemo {
     if (!WaitUntil([&] { return In(kFrankfurt).CreateNamespace("eu.equities", fenced).ok(); }) ||
         !WaitUntil([&] { return In(kVirginia).CreateNamespace("us.equities", fenced).ok(); }) ||
         !WaitUntil([&] { return knows_all(kFrankfurt) && knows_all(kVirginia); })) {
-      return Error{ErrorCode::kUnavailable, "the regions do not come up" + stage_.Logged(), {}, {}};
+      return UnavailableError("the regions do not come up" + stage_.Logged());
     }
     report_.Note("frankfurt", "holdfast namespace create eu.equities --protection fenced");
     report_.Note("virginia", "holdfast namespace create us.equities --protection fenced");

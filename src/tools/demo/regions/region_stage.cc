@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/errors.h"
 #include "common/base/text_file.h"
 #include "common/process/free_port.h"
 #include "common/process/program_path.h"
@@ -32,10 +33,7 @@ RegionStage::RegionStage(bench::ScratchDirectory directory, std::vector<int> por
 
 Result<std::unique_ptr<RegionStage>> RegionStage::Start() {
   if (!bench::ProgramExists("etcd")) {
-    return Error{ErrorCode::kUnavailable,
-                 "the demonstration needs the program etcd: apt install etcd-server",
-                 {},
-                 {}};
+    return UnavailableError("the demonstration needs the program etcd: apt install etcd-server");
   }
   std::error_code ignored;
   auto directory = bench::ScratchDirectory::Create(std::filesystem::temp_directory_path(ignored));
