@@ -11,76 +11,9 @@ import subprocess
 import sys
 from collections import namedtuple
 
-Finding = namedtuple("Finding", "path line message warning")
+import structure_rules as rules
 
-# Who may include whom. `proto` is generated code; tests/ and bench/ may include everything.
-BELOW_ENGINE = {"base", "core", "codec", "storage", "journal"}
-ARROWS = {
-    "base": set(),
-    "core": {"base"},
-    "codec": {"base", "core"},
-    "storage": {"base"},
-    "journal": {"base", "storage"},
-    "net": {"base"},
-    "auth": {"base", "core", "net"},
-    "httpd": {"base", "net"},
-    "rpc": {"base"},
-    "etcd": {"base", "journal", "rpc"},
-    "proto": set(),
-    "engine": BELOW_ENGINE,
-    "observe": {"base", "core", "engine", "proto", "rpc"},
-    "quota": {"base", "core", "engine", "rpc"},
-    "rehearsal": {"base", "core", "quota", "bucket", "plot"},
-    "api": {"auth", "base", "core", "engine", "observe", "proto", "quota"},
-    "front": {"base", "core", "engine", "rpc", "observe", "api"},
-    **dict.fromkeys(("grpc_front", "http", "resp"),
-                    {"auth", "base", "core", "engine", "net", "rpc", "observe", "quota", "api", "front", "proto"}),
-    "redis_locks": {"base", "check", "core", "engine"},  # engine only for its requests, check for tests
-    "fence": {"base", "net", "rpc", "storage"},
-    "relay": {"auth", "base", "codec", "core", "engine"},  # engine only for its requests and its hub
-    "sidecar": {"auth", "base", "codec", "core", "engine", "relay"},
-    "gossip": {"base"},
-    "gossiper": {"base", "gossip", "net", "proto", "rpc"},
-    "peers": {"base", "codec", "core", "engine", "net", "proto", "rpc"},
-    "server": BELOW_ENGINE | {"engine", "net", "rpc", "etcd", "observe", "quota", "api", "front", "grpc_front", "http",
-                              "resp", "peers", "auth", "region", "gossip", "gossiper"},
-    "region": BELOW_ENGINE | {"engine"},
-    "client": {"base", "bucket", "proto"},
-    "bench": {"base", "net", "plot", "proto"},
-    "exec": {"base", "client"},
-    **dict.fromkeys(("bucket", "plot"), {"base"}),
-    "check": {"base", "core"},
-    "verify": {"base", "core", "client", "check", "plot"},
-    # core only for the rules of names and levels, api, http and resp only for how they are spoken.
-    "agent": {"api", "base", "bucket", "client", "core", "http", "net", "proto", "resp", "rpc",
-              "storage"},
-    "envoy": {"agent", "base", "bucket", "core"},
-    "values": {"base"},
-    "expression": {"base", "values"},
-    "keyspace": {"base"},
-    "items": {"base", "values", "expression", "keyspace"},
-    "dynamodb": {"base", "values", "expression", "items", "keyspace"},
-    "dynamodb_server": {"base", "httpd", "net", "values", "keyspace", "items", "dynamodb"},
-    "sim": BELOW_ENGINE | {"engine", "client", "check", "quota", "rehearsal", "bucket", "redis_locks",
-                           "region", "relay", "sidecar", "gossip"},
-    "agent_host": {"api", "base", "engine", "front", "grpc_front", "http", "net", "observe", "proto", "quota", "relay",
-                   "resp", "rpc", "sidecar"},
-}
-ARROWS["grpc_front"] = ARROWS["grpc_front"] | {"relay"}
-ARROWS["resp"] = ARROWS["resp"] | {"redis_locks"}
-ARROWS["cli"] = set(ARROWS) - {"sim", "dynamodb", "dynamodb_server"}
-ARROWS |= {
-    "fetch": {"base", "net"},
-    "aws": {"base", "dynamodb", "fetch", "net"},  # dynamodb only for its JSON, as in orders
-    "orders": {"base", "dynamodb", "values"},
-    "orders_store": {"base", "dynamodb", "items", "orders"},
-    "orders_api": {"auth", "base", "httpd", "net", "orders", "rpc"},
-    "orders_sim": {"base", "cli", "keyspace", "orders", "orders_store", "values"},
-    "orders_server": {"auth", "aws", "base", "client", "fetch", "httpd", "keyspace", "net", "orders",
-                      "orders_api", "orders_store", "rpc"},
-    "orders_cli": {"base", "bench", "cli", "fetch", "orders", "orders_api", "orders_server",
-                   "orders_store", "plot"},
-}
+Finding = namedtuple("Finding", "path line message warning")
 
 HEAVY_HEADERS = re.compile(r"^(grpc|grpcpp|CLI|toml\+\+|nlohmann|spdlog|boost)/|^simdjson|\.pb\.h$")
 CORE_BANNED_HEADERS = set("random thread mutex shared_mutex atomic future condition_variable ctime "
@@ -107,6 +40,9 @@ SLEEPS = re.compile(
     r"\b(sleep_for|sleep_until|SleepFor|usleep|nanosleep)\b|\btime\.sleep\b|^\s*sleep\s")
 LINES_WARN, LINES_ERROR, TEST_LINES_ERROR = 600, 700, 900
 FUNCTION_WARN, FUNCTION_ERROR, TEST_FUNCTION_ERROR = 70, 90, 110
+TOP_DIRECTORIES = {key.split("/")[0] for key in rules.ARROWS}
+CORE = "service/core"
+MAP = "docs/REPOSITORY.md"
 PACKAGES = "scripts/packages.txt"
 HASHED = re.compile(r"absl::(?:flat|node)_hash_(?:map|set)\s*<")
 INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^">]+)[">]', re.M)
@@ -126,12 +62,15 @@ def line_of(text, offset):
 
 def include_name(path):
     """How others write it: installed headers of a module lie in src/MODULE/include/holdfast/."""
-    return re.sub(r"^src/(\w+/include/)?", "", path)
+    return re.sub(r"^src/([\w/]+/include/)?", "", path)
 
 
 def module_of(path):
-    parts = path.split("/")
-    return parts[1] if parts[0] == "src" and len(parts) > 2 else None
+    """The folder of its library. The parts of the core are subfolders of one library."""
+    if not path.startswith("src/"):
+        return None
+    folder = os.path.dirname(path[len("src/"):].split("include/holdfast/")[0])
+    return CORE if rules.is_within(folder, CORE) else folder
 
 
 def is_test(path):
@@ -142,6 +81,7 @@ class Checker:
     def __init__(self, root, paths):
         self.root = root
         self.findings = []
+        self.uses = {}  # for each library, those that it includes outside of its tests
         self.texts = {}
         for path in sorted(paths):
             try:
@@ -158,8 +98,8 @@ class Checker:
     def report(self, path, line, message, warning=False):
         self.findings.append(Finding(path, line, message, warning))
 
-    def ban(self, path, text, rules, where=""):
-        for match, what in ((m, w) for rule, w in rules for m in re.finditer(rule, text, re.M)):
+    def ban(self, path, text, banned, where=""):
+        for match, what in ((m, w) for rule, w in banned for m in re.finditer(rule, text, re.M)):
             self.report(path, line_of(text, match.start()), f"{what}{where}")
 
     def run(self):
@@ -174,8 +114,9 @@ class Checker:
             self.check_arrows(path)
             self.check_functions(path, code)
             self.ban(path, code.replace("operator co_await", "operator"), AWAIT_BANNED)
-            if module_of(path) == "core" and not is_test(path):
+            if module_of(path) == CORE and not is_test(path):
                 self.check_core(path, code)
+        self.check_libraries()
         self.check_dead_files()
         self.check_packages()
         return sorted(self.findings)
@@ -191,25 +132,46 @@ class Checker:
     def check_arrows(self, path):
         if (module := module_of(path)) is None:
             return
-        if module not in ARROWS:
-            self.report(path, 1, f"module {module} is not in the table of modules")
+        if rules.row_of(module, rules.ARROWS) is None:
+            self.report(path, 1, f"{module} has no row in scripts/structure_rules.py")
             return
+        in_test = is_test(path) or re.search(r"/test_\w+\.(h|cc)$|_fuzz\.cc$", path) is not None
         for line, target in self.includes[path]:
             used = self.public.get(target) or (
-                "proto" if target.startswith("holdfast/") else target.split("/")[0])
-            if used in ARROWS and used != module and used not in ARROWS[module]:
-                self.report(path, line, f"{module} must not use {used} ({target})")
+                "proto" if target.startswith("holdfast/") else module_of(f"src/{target}"))
+            if used != module and (used == "proto" or used.split("/")[0] in TOP_DIRECTORIES):
+                if not rules.may_use(module, used, in_test):
+                    self.report(path, line, f"{module} must not use {used} ({target})")
+                elif not in_test:
+                    self.uses.setdefault(module, set()).add(used)
             if path.endswith(".h") and HEAVY_HEADERS.search(target):
                 self.report(path, line, f"{target} is heavy: include it in a .cc only")
             if os.path.exists(os.path.join(self.root, os.path.dirname(path), target)):
                 self.report(path, line, f"write \"{module}/{target}\": includes start at src/")
 
+    def check_libraries(self):
+        """No cycles, one library in each folder, and each folder on the map and in a README."""
+        if cycle := rules.find_cycle(self.uses):
+            self.report(f"src/{cycle[0]}/CMakeLists.txt", 1, "a cycle: " + " -> ".join(cycle))
+        if MAP not in self.texts:
+            return
+        for module in sorted({module_of(path) for path in self.code} - {None}):
+            build, (top, _, below) = f"src/{module}/CMakeLists.txt", module.partition("/")
+            if len(re.findall(r"^holdfast_module\(", self.texts.get(build, ""), re.M)) > 1:
+                self.report(build, 1, "more than one library: give each a folder")
+            readme = f"src/{top}/README.md"
+            if readme not in self.texts or f"(../{readme})" not in self.texts[MAP]:
+                self.report(MAP, 1, f"no link to {readme}")
+            elif below and not below.endswith("testing") and not re.search(
+                    rf"`{below}/?`", self.texts[readme]):
+                self.report(readme, 1, f"does not mention `{below}`")
+
     def check_core(self, path, code):
         self.ban(path, code, CORE_BANNED, " in the core")
         for line, target in self.includes[path]:
-            ours = (target.startswith(("base/", "core/", "absl/container/"))
-                    or self.public.get(target) == "base")
-            if ("/" in target and not ours) or target in CORE_BANNED_HEADERS | {"base/log.h"}:
+            ours = (target.startswith(("common/base/", "service/core/", "absl/container/"))
+                    or self.public.get(target) == "common/base")
+            if ("/" in target and not ours) or target in CORE_BANNED_HEADERS | {"common/base/log.h"}:
                 self.report(path, line, f"<{target}> in the core")
         hashed = self.hashed_names(code)
         for _, target in self.includes[path]:

@@ -29,40 +29,70 @@ def messages(path, text, **more):
 
 class Arrows(unittest.TestCase):
     def test_lower_layers_may_be_used(self):
-        code = '#include "core/x.h"\n#include "base/y.h"\n'
-        self.assertEqual(messages("src/codec/a.cc", code), [])
+        code = '#include "service/core/x.h"\n#include "common/base/y.h"\n'
+        self.assertEqual(messages("src/service/codec/a.cc", code), [])
 
     def test_higher_layer_is_refused(self):
-        self.assertEqual(messages("src/core/a.cc", '\n#include "engine/x.h"\n'),
-                         ["2: <engine/x.h> in the core",
-                          "2: core must not use engine (engine/x.h)"])
-        self.assertEqual(messages("src/journal/a.cc", '#include "core/x.h"\n'),
-                         ["1: journal must not use core (core/x.h)"])
+        self.assertEqual(messages("src/service/core/a.cc", '\n#include "service/engine/x.h"\n'),
+                         ["2: <service/engine/x.h> in the core",
+                          "2: service/core must not use service/engine (service/engine/x.h)"])
+        self.assertEqual(messages("src/service/journal/a.cc", '#include "service/core/x.h"\n'),
+                         ["1: service/journal must not use service/core (service/core/x.h)"])
 
     def test_generated_code_counts_as_proto(self):
         include = "#include <holdfast/v1/locks.pb.h>\n"
-        self.assertEqual(messages("src/client/a.cc", include), [])
-        self.assertEqual(messages("src/engine/a.cc", include),
-                         ["1: engine must not use proto (holdfast/v1/locks.pb.h)"])
+        self.assertEqual(messages("src/client/library/a.cc", include), [])
+        self.assertEqual(messages("src/service/engine/a.cc", include),
+                         ["1: service/engine must not use proto (holdfast/v1/locks.pb.h)"])
 
     def test_tests_folder_may_include_everything(self):
-        self.assertEqual(messages("tests/model/a.cc", '#include "server/x.h"\n'), [])
+        self.assertEqual(messages("tests/model/a.cc", '#include "service/server/x.h"\n'), [])
 
     def test_unknown_module(self):
         self.assertEqual(messages("src/misc/a.cc", ""),
-                         ["1: module misc is not in the table of modules"])
+                         ["1: misc has no row in scripts/structure_rules.py"])
+        self.assertEqual(messages("src/tools/misc/a.cc", ""),
+                         ["1: tools/misc has no row in scripts/structure_rules.py"])
+
+    def test_top_directories(self):
+        include = '#include "dynamodb/items/x.h"\n'
+        self.assertEqual(messages("src/orders/store/a.cc", include), [])
+        self.assertEqual(messages("src/service/server/a.cc", include),
+                         ["1: service/server must not use dynamodb/items (dynamodb/items/x.h)"])
+
+    def test_doubles_are_for_tests_and_simulators(self):
+        include = '#include "common/storage/testing/x.h"\n'
+        self.assertEqual(messages("src/service/journal/a_test.cc", include), [])
+        self.assertEqual(messages("src/tools/sim/a.cc", include), [])
+        self.assertIn("must not use", "".join(messages("src/service/journal/a.cc", include)))
+
+    def test_cycle_within_a_top_directory(self):
+        files = {"src/common/net/a.h": '#include "common/http/b.h"\n',
+                 "src/common/http/b.h": '#include "common/net/a.h"\n'}
+        self.assertEqual(findings(files), ["src/common/http/CMakeLists.txt:1: a cycle: "
+                                           "common/http -> common/net -> common/http"])
+
+    def test_folders_are_on_the_map(self):
+        files = {"docs/REPOSITORY.md": "# Map\n", "src/common/net/a.cc": "",
+                 "src/common/net/CMakeLists.txt": "holdfast_module(a a.cc)\nholdfast_module(b)\n"}
+        self.assertEqual(findings(files),
+                         ["docs/REPOSITORY.md:1: no link to src/common/README.md",
+                          "src/common/net/CMakeLists.txt:1: more than one library: give each a folder"])
+        files |= {"docs/REPOSITORY.md": "# Map\n[common](../src/common/README.md)\n",
+                  "src/common/README.md": "# Common\n", "src/common/net/CMakeLists.txt": "a.cc"}
+        self.assertEqual(findings(files), ["src/common/README.md:1: does not mention `net`"])
 
     def test_include_without_module(self):
-        files = {"src/base/a.h": "", "src/base/a.cc": '#include "a.h"\n#include "base/a.h"\n',
-                 "src/base/CMakeLists.txt": "a.cc"}
+        files = {"src/common/base/a.h": "", "src/common/base/a.cc": '#include "a.h"\n#include "common/base/a.h"\n',
+                 "src/common/base/CMakeLists.txt": "a.cc"}
         self.assertEqual(findings(files),
-                         ['src/base/a.cc:1: write "base/a.h": includes start at src/'])
+                         ['src/common/base/a.cc:1: write "common/base/a.h": includes start at src/'])
 
     def test_heavy_header_in_a_header(self):
-        files = {"src/cli/a.h": "#include <CLI/CLI.hpp>\n", "src/cli/a.cc": '#include "cli/a.h"\n',
-                 "src/cli/CMakeLists.txt": "a.cc"}
+        files = {"src/programs/holdfast/a.h": "#include <CLI/CLI.hpp>\n", "src/programs/holdfast/a.cc": '#include "programs/holdfast/a.h"\n',
+                 "src/programs/holdfast/CMakeLists.txt": "a.cc"}
         self.assertEqual(findings(files),
-                         ["src/cli/a.h:1: CLI/CLI.hpp is heavy: include it in a .cc only"])
+                         ["src/programs/holdfast/a.h:1: CLI/CLI.hpp is heavy: include it in a .cc only"])
 
 
 class Core(unittest.TestCase):
@@ -70,96 +100,96 @@ class Core(unittest.TestCase):
         for code in ["std::chrono::steady_clock c;", "auto t = Clock::now();", "double ratio;",
                      "std::unordered_map<int, int> m;", "std::hash<int> h;", 'getenv("X");',
                      "std::mutex m;", "#include <thread>", "#include <fmt/core.h>",
-                     '#include "base/log.h"', "int r = rand();"]:
-            self.assertNotEqual(messages("src/core/a.cc", code + "\n"), [], code)
-            self.assertEqual(messages("src/engine/a.cc", code + "\n"), [], code)
+                     '#include "common/base/log.h"', "int r = rand();"]:
+            self.assertNotEqual(messages("src/service/core/a.cc", code + "\n"), [], code)
+            self.assertEqual(messages("src/service/engine/a.cc", code + "\n"), [], code)
 
     def test_words_in_comments_and_strings_are_fine(self):
-        self.assertEqual(messages("src/core/a.cc", '// no double here\nauto s = "float";\n'), [])
+        self.assertEqual(messages("src/service/core/a.cc", '// no double here\nauto s = "float";\n'), [])
 
     def test_allowed_headers(self):
         code = ('#include <map>\n#include <absl/container/flat_hash_map.h>\n'
-                '#include "absl/container/btree_map.h"\n#include "base/time.h"\n')
-        self.assertEqual(messages("src/core/a.cc", code), [])
+                '#include "absl/container/btree_map.h"\n#include "common/base/time.h"\n')
+        self.assertEqual(messages("src/service/core/a.cc", code), [])
 
     def test_iteration_over_a_hashed_container(self):
         declare = "absl::flat_hash_map<int, std::pair<int, int>> table_;\n"
         what = "iteration over a hashed container in the core: its order differs between replicas"
-        self.assertEqual(messages("src/core/a.cc", declare + "for (auto& [k, v] : table_) {}\n"),
+        self.assertEqual(messages("src/service/core/a.cc", declare + "for (auto& [k, v] : table_) {}\n"),
                          [f"2: {what}"])
-        self.assertEqual(messages("src/core/a.cc", declare + "auto i = x.table_.begin();\n"),
+        self.assertEqual(messages("src/service/core/a.cc", declare + "auto i = x.table_.begin();\n"),
                          [f"2: {what}"])
-        use = '#include "core/a.h"\nfor (auto& e : s.table_) {}\n'
-        self.assertEqual(messages("src/core/a.cc", use, src__core__a=declare), [f"2: {what}"])
+        use = '#include "service/core/a.h"\nfor (auto& e : s.table_) {}\n'
+        self.assertEqual(messages("src/service/core/a.cc", use, src__service__core__a=declare), [f"2: {what}"])
         alias = "using Table = absl::node_hash_set<int>;\nTable ids_;\n"
-        self.assertEqual(messages("src/core/a.cc", alias + "for (int id : ids_) {}\n"),
+        self.assertEqual(messages("src/service/core/a.cc", alias + "for (int id : ids_) {}\n"),
                          [f"3: {what}"])
 
     def test_lookup_is_fine(self):
         declare = "absl::flat_hash_map<int, int> table_;\nstd::vector<int> list_;\n"
         code = "for (int x : list_) {}\nif (table_.find(1) != table_.end()) {}\n"
-        self.assertEqual(messages("src/core/a.cc", declare + code), [])
+        self.assertEqual(messages("src/service/core/a.cc", declare + code), [])
 
 
 class Sizes(unittest.TestCase):
     def test_files(self):
-        self.assertEqual(messages("src/base/a.cc", "\n" * 600), [])
-        self.assertEqual(messages("src/base/a.cc", "\n" * 601),
+        self.assertEqual(messages("src/common/base/a.cc", "\n" * 600), [])
+        self.assertEqual(messages("src/common/base/a.cc", "\n" * 601),
                          ["601: 601 lines, more than 600 (warning)"])
-        self.assertEqual(messages("src/base/a.cc", "\n" * 701),
+        self.assertEqual(messages("src/common/base/a.cc", "\n" * 701),
                          ["701: 701 lines, the limit is 700: this is two things"])
-        self.assertEqual(messages("src/base/a_test.cc", "\n" * 900), [])
-        self.assertNotEqual(messages("src/base/a_test.cc", "\n" * 901), [])
+        self.assertEqual(messages("src/common/base/a_test.cc", "\n" * 900), [])
+        self.assertNotEqual(messages("src/common/base/a_test.cc", "\n" * 901), [])
 
     def test_functions(self):
         def function(lines, head="int F(int a)"):
             return "namespace x {\nclass C {\n" + head + " {" + "\n" * (lines - 1) + "}\n};\n}\n"
-        self.assertEqual(messages("src/base/a.cc", function(70)), [])
-        self.assertEqual(messages("src/base/a.cc", function(71)),
+        self.assertEqual(messages("src/common/base/a.cc", function(70)), [])
+        self.assertEqual(messages("src/common/base/a.cc", function(71)),
                          ["3: a function of 71 lines, the limit is 70 (warning)"])
-        self.assertEqual(messages("src/base/a.cc", function(91)),
+        self.assertEqual(messages("src/common/base/a.cc", function(91)),
                          ["3: a function of 91 lines, the limit is 70"])
-        self.assertEqual(messages("src/base/a_test.cc", function(110)),
+        self.assertEqual(messages("src/common/base/a_test.cc", function(110)),
                          ["3: a function of 110 lines, the limit is 70 (warning)"])
-        self.assertEqual(messages("src/base/a_test.cc", function(111)),
+        self.assertEqual(messages("src/common/base/a_test.cc", function(111)),
                          ["3: a function of 111 lines, the limit is 70"])
         constructor = function(91, "C(int a) : a_{a}, b_{}")
-        self.assertEqual(messages("src/base/a.cc", constructor),
+        self.assertEqual(messages("src/common/base/a.cc", constructor),
                          ["3: a function of 91 lines, the limit is 70"])
-        self.assertEqual(messages("src/base/a.cc", "int F() { return 1; }\n" * 99), [])
+        self.assertEqual(messages("src/common/base/a.cc", "int F() { return 1; }\n" * 99), [])
 
 
 class Habits(unittest.TestCase):
     def test_unfinished_work_and_tabs_and_paths(self):
-        self.assertEqual(messages("src/base/a.cc", "// TO" "DO: later\n"),
+        self.assertEqual(messages("src/common/base/a.cc", "// TO" "DO: later\n"),
                          ["1: unfinished work: finish it or file an issue"])
-        self.assertEqual(messages("src/base/a.cc", "\n\tint a;\n"), ["2: a tab"])
-        self.assertEqual(messages("src/base/a.cc", "// see /wo" "rk/x\n"),
+        self.assertEqual(messages("src/common/base/a.cc", "\n\tint a;\n"), ["2: a tab"])
+        self.assertEqual(messages("src/common/base/a.cc", "// see /wo" "rk/x\n"),
                          ["1: a path of one machine"])
-        self.assertEqual(messages("src/base/a.cc", "// see docs/work/x\n"), [])
+        self.assertEqual(messages("src/common/base/a.cc", "// see docs/work/x\n"), [])
 
     def test_sleeps_in_tests(self):
         for code in ["std::this_thread::sle" "ep_for(x);", "usle" "ep(1);"]:
-            self.assertNotEqual(messages("src/base/a_test.cc", code + "\n"), [], code)
+            self.assertNotEqual(messages("src/common/base/a_test.cc", code + "\n"), [], code)
             self.assertNotEqual(messages("tests/e2e/a.cc", code + "\n"), [], code)
-            self.assertEqual(messages("src/base/a.cc", code + "\n"), [], code)
+            self.assertEqual(messages("src/common/base/a.cc", code + "\n"), [], code)
         self.assertEqual(messages("tests/support/a.cc", "usle" "ep(1);\n"), [])
 
     def test_awaits(self):
         for code in ["auto a = co_await Ask({1});", "if (co_await Ask(b)) f();"]:
-            self.assertIn("co_await", "".join(messages("src/base/a.cc", code + "\n")), code)
-        self.assertEqual(messages("src/base/a.cc", "auto a = co_await Ask(b);\n"), [])
+            self.assertIn("co_await", "".join(messages("src/common/base/a.cc", code + "\n")), code)
+        self.assertEqual(messages("src/common/base/a.cc", "auto a = co_await Ask(b);\n"), [])
 
     def test_dead_files(self):
-        files = {"src/base/CMakeLists.txt": "holdfast_module(base SOURCES a.cc)",
-                 "src/proto/CMakeLists.txt": "holdfast/v1/a.proto",
+        files = {"src/common/base/CMakeLists.txt": "holdfast_module(base SOURCES a.cc)",
+                 "proto/CMakeLists.txt": "holdfast/v1/a.proto",
                  "proto/holdfast/v1/a.proto": "", "proto/holdfast/v1/b.proto": "",
-                 "src/base/a.cc": '#include "base/a.h"\n', "src/base/a.h": "",
-                 "src/base/b.cc": "", "src/base/b.h": "", "data.bin": b"\xff\x00\t"}
+                 "src/common/base/a.cc": '#include "common/base/a.h"\n', "src/common/base/a.h": "",
+                 "src/common/base/b.cc": "", "src/common/base/b.h": "", "data.bin": b"\xff\x00\t"}
         self.assertEqual(findings(files),
                          ["proto/holdfast/v1/b.proto:1: in no CMakeLists.txt: dead file",
-                          "src/base/b.cc:1: in no CMakeLists.txt: dead file",
-                          "src/base/b.h:1: included by nobody: dead file"])
+                          "src/common/base/b.cc:1: in no CMakeLists.txt: dead file",
+                          "src/common/base/b.h:1: included by nobody: dead file"])
 
     def test_packages(self):
         files = {"scripts/packages.txt": "# list\ng++\nlld\n",
