@@ -29,9 +29,9 @@ from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
 
-import agents  # type: ignore[import]  # noqa: E402
-import harness  # type: ignore[import]  # noqa: E402
-import resp_test  # type: ignore[import]  # noqa: E402
+from lib import agents  # type: ignore[import]  # noqa: E402
+from lib import harness  # type: ignore[import]  # noqa: E402
+from locks import resp_test  # type: ignore[import]  # noqa: E402
 
 Figures = dict[str, Any]
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]

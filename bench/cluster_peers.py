@@ -15,8 +15,8 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
 
-import cluster as clusters  # noqa: E402
-import harness  # noqa: E402
+from lib import cluster as clusters  # noqa: E402
+from lib import harness  # noqa: E402
 
 
 PEERS = {"--redis": "", "--postgres": "", "--zookeeper": "/usr/share/java/zookeeper.jar",

@@ -19,9 +19,9 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
 
-import cluster as clusters  # noqa: E402
-import harness  # noqa: E402
-from prober import Prober, longest_gap, tokens_rise  # noqa: E402
+from lib import cluster as clusters  # noqa: E402
+from lib import harness  # noqa: E402
+from lib.prober import Prober, longest_gap, tokens_rise  # noqa: E402
 
 
 def kill(cluster, leader):

@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterator
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
 
-import harness  # type: ignore[import]  # noqa: E402
+from lib import harness  # type: ignore[import]  # noqa: E402
 
 ROUNDS = 1000
 WARM_UP = 100

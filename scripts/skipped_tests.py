@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 ALLOWED = pathlib.Path(__file__).parent.parent / "tests" / "allowed_skips.txt"
-# tests/e2e/harness.py prints one such line for each case that it skips. ctest sees only the whole file pass.
+# tests/e2e/lib/harness.py prints one such line for each case that it skips. ctest sees only the whole file pass.
 PYTHON_SKIP = re.compile(r"^SKIPPED (.+?) -- (.*)$", re.M)
 GTEST_SKIP = re.compile(r": Skipped\n(?!\[)(.+)")
 

@@ -11,7 +11,7 @@ SCRIPT = pathlib.Path(__file__).with_name("skipped_tests.py")
 E2E = SCRIPT.parent.parent / "tests" / "e2e"
 PYTHON_TEST = """import sys, unittest
 sys.path.insert(0, {e2e!r})
-import harness
+from lib import harness
 class Noisy(unittest.TestCase):
     def test_a_lot_of_output(self):
         print(100_000 * "noise\\n")

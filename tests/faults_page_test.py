@@ -2,6 +2,7 @@
 """Every test that docs/FAULTS.md names exists, and the page names every test of the faults files."""
 
 import ast
+import glob
 import os
 import re
 import sys
@@ -55,15 +56,16 @@ def main():
             if scenario:
                 exists = os.path.isfile(os.path.join(ROOT, "tests", "scenario", scenario + ".txt"))
             elif file:
-                path = f"{file}_test.py"
-                exists = os.path.isfile(os.path.join(E2E, path)) and f"{group}.{test}" in tests_of(path)
+                paths = glob.glob(os.path.join(E2E, "*", f"{file}_test.py"))
+                exists = any(f"{group}.{test}" in tests_of(path) for path in paths)
             else:
                 exists = f"{group}.{test}" in known_cpp
             if not exists:
                 errors.append(f"there is no test {match.group(0)}")
     for file in ("faults", "faults_restart", "clock", "cluster_trim", "cluster_faults_etcd",
                  "cluster_faults_links", "cluster_faults_locks", "cluster_faults_nodes"):
-        for test in sorted(tests_of(f"{file}_test.py")):
+        (path,) = glob.glob(os.path.join(E2E, "*", f"{file}_test.py"))
+        for test in sorted(tests_of(path)):
             if f"{file} {test}" not in named:
                 errors.append(f"`{file} {test}` is not on the page")
     if len(named) < NAMES_MIN:

@@ -20,7 +20,7 @@ import sys
 import tempfile
 import time
 
-from e2e.harness import free_port
+from e2e.lib.harness import free_port
 
 DEADLINE_SECONDS = 60
 

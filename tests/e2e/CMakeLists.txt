@@ -1,15 +1,15 @@
 # Tests against the built programs only. Each file is a Python program.
 
 # A program of a user that knows nothing of Holdfast: hiredis only.
-add_executable(hiredis_client hiredis_client.cc)
+add_executable(hiredis_client locks/hiredis_client.cc)
 target_link_libraries(hiredis_client PRIVATE PkgConfig::hiredis holdfast_warnings)
 
 # Thousands of sessions of the client library.
-add_executable(session_herd session_herd.cc)
+add_executable(session_herd cluster/session_herd.cc)
 target_link_libraries(session_herd PRIVATE holdfast_client holdfast_warnings)
 
 # Prints the tables of the API.
-add_executable(api_table api_table.cc)
+add_executable(api_table combined/api_table.cc)
 target_link_libraries(api_table PRIVATE holdfast_api holdfast_http_front holdfast_redis_locks nlohmann_json::nlohmann_json
                                         holdfast_warnings)
 set_target_properties(api_table hiredis_client session_herd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
@@ -18,12 +18,13 @@ set(needed_by_resp_clients hiredis_client)
 set(needed_by_cluster_sessions session_herd)
 set(needed_by_rights_paths api_table)
 
-file(GLOB programs RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" CONFIGURE_DEPENDS "*_test.py")
+file(GLOB programs RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" CONFIGURE_DEPENDS "*/*_test.py")
 foreach(program IN LISTS programs)
-  string(REGEX REPLACE "_test\\.py$" "" name "${program}")
+  string(REGEX REPLACE ".*/(.*)_test\\.py$" "\\1" name "${program}")
   holdfast_command_test(e2e.${name}
     COMMAND Python3::Interpreter tests/e2e/${program} $<TARGET_FILE:holdfast>
     NEEDS holdfast holdfast-bench holdfast-dynamodb holdfast-orders ${needed_by_${name}})
+  set_tests_properties(e2e.${name} PROPERTIES ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}")
 endforeach()
 
 # 20,000 sessions need the whole machine.

@@ -1,0 +1,64 @@
+"""`holdfast-dynamodb` through the AWS command line as it is. Each call starts an interpreter, so there are
+few of them."""
+
+import json
+import os
+import subprocess
+
+from lib import dynamodb
+from lib import harness
+
+
+class AwsCli(harness.TestCase):
+    def setUp(self):
+        super().setUp()
+        self.server = dynamodb.Server("--memory")
+        self.addCleanup(self.server.kill)
+
+    def aws(self, *words, fails=False):
+        done = subprocess.run(
+            ["aws", "dynamodb", *words, "--endpoint-url", self.server.url, "--output", "json"], text=True,
+            env={**os.environ, **dynamodb.surroundings(self.folder)}, stdin=subprocess.DEVNULL,
+            capture_output=True, timeout=harness.DEADLINE, check=False)
+        self.assertEqual(done.returncode != 0, fails, f"{words}: {done.stdout}\n{done.stderr}")
+        return done.stderr if fails else json.loads(done.stdout or "null")
+
+    def test_a_shop(self):
+        made = self.aws(
+            "create-table", "--table-name", "orders", "--billing-mode", "PAY_PER_REQUEST",
+            "--attribute-definitions", "AttributeName=id,AttributeType=S", "AttributeName=buyer,AttributeType=S",
+            "--key-schema", "AttributeName=id,KeyType=HASH",
+            "--global-secondary-indexes",
+            "IndexName=by_buyer,KeySchema=[{AttributeName=buyer,KeyType=HASH}],Projection={ProjectionType=ALL}")
+        self.assertEqual(made["TableDescription"]["TableStatus"], "CREATING")
+        self.aws("wait", "table-exists", "--table-name", "orders")
+
+        self.aws("update-time-to-live", "--table-name", "orders", "--time-to-live-specification",
+                 "Enabled=true,AttributeName=end")
+
+        # Without binaries: versions 1 and 2 read them differently.
+        items = [{"id": {"S": "1"}, "buyer": {"S": "ann"}, "n": {"N": "1.5"}, "tags": {"SS": ["a", "b"]},
+                  "more": {"M": {"x": {"L": [{"NULL": True}, {"BOOL": False}]}}}},
+                 {"id": {"S": "2"}, "buyer": {"S": "ann"}},
+                 {"id": {"S": "3"}, "buyer": {"S": "bob"}}]
+        puts = {"orders": [{"PutRequest": {"Item": item}} for item in items]}
+        self.assertEqual(self.aws("batch-write-item", "--request-items", json.dumps(puts)), {"UnprocessedItems": {}})
+        found = self.aws("query", "--table-name", "orders", "--index-name", "by_buyer", "--page-size", "1",
+                         "--key-condition-expression", "buyer = :b",
+                         "--expression-attribute-values", '{":b":{"S":"ann"}}')
+        self.assertEqual(sorted(found["Items"], key=lambda item: item["id"]["S"]), items[:2])
+
+        failed = self.aws("put-item", "--table-name", "orders", "--item", '{"id":{"S":"1"}}',
+                          "--condition-expression", "attribute_not_exists(id)", fails=True)
+        self.assertIn("(ConditionalCheckFailedException)", failed)
+        raised = {"Update": {"TableName": "orders", "Key": {"id": {"S": "1"}}, "UpdateExpression": "ADD n :n",
+                             "ExpressionAttributeValues": {":n": {"N": "1"}}}}
+        gone = {"Delete": {"TableName": "orders", "Key": {"id": {"S": "3"}},
+                           "ConditionExpression": "attribute_exists(n)"}}
+        failed = self.aws("transact-write-items", "--transact-items", json.dumps([raised, gone]), fails=True)
+        self.assertIn("[None, ConditionalCheckFailed]", failed)
+        self.assertEqual(self.aws("delete-table", "--table-name", "orders")["TableDescription"]["ItemCount"], 3)
+
+
+if __name__ == "__main__":
+    harness.main()

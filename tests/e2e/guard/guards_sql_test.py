@@ -1,0 +1,334 @@
+"""guards/postgresql.sql and guards/mysql.sql in real servers."""
+
+import queue
+
+from lib import harness
+from guard.guard_contract import REASONS, Contract
+from guard.guard_stores import MariaDb, PostgreSql, Refused, call, documented
+
+COLUMNS = "(id int PRIMARY KEY, state text)"
+
+
+def literal(text):
+    return "NULL" if text is None else "'" + text.replace("'", "''") + "'"
+
+
+class InSql(Contract):
+    """`items` has a lock for each row. Other tables belong to one test."""
+
+    codes = "LF001", "LF002", "LF003", "LF004"
+
+    @classmethod
+    def setUpClass(cls):
+        cls.store = cls.product(cls)
+        cls.store.install()
+        with cls.store.connect() as sql:
+            sql(f"CREATE TABLE items {COLUMNS}")
+            cls.guard_by(sql, "items", "items/{id}")
+
+    def setUp(self):
+        super().setUp()
+        self.connect()
+
+    def connect(self):
+        self.idle = queue.SimpleQueue()
+        self.sql = self.enterContext(self.store.connect())
+
+    def guard(self, table, pattern):
+        self.guard_by(self.sql, table, pattern)
+
+    def table(self, name, pattern):
+        self.sql(f"CREATE TABLE {name} {COLUMNS}", f"INSERT INTO {name} VALUES (1, 'new'), (2, 'new')")
+        self.guard(name, pattern)
+
+    def show(self, fence):
+        return f"SET {self.variable} = {literal(fence)}"
+
+    def fenced(self, fence, *statements):
+        """A transaction on another connection than `self.sql`. It commits whatever a refusal has left."""
+        try:
+            sql = self.idle.get_nowait()
+        except queue.Empty:
+            sql = self.enterContext(self.store.connect())
+        try:
+            sql("BEGIN", self.show(fence), *statements)
+        finally:
+            sql("COMMIT")
+            self.idle.put(sql)
+
+    def upsert(self, data):
+        return f"INSERT INTO items VALUES ({self.key}, '{data}') {self.on_conflict} state = '{data}'"
+
+    def put(self, fence, data):
+        self.fenced(fence, self.upsert(data))
+
+    def get(self):
+        return self.sql(f"SELECT state FROM items WHERE id = {self.key}")
+
+    def crash(self):
+        self.store.restart()
+        self.connect()
+
+    def waiting(self, *task):
+        """Starts what then waits for a lock in the server."""
+        future = self.threads.submit(*task)
+        with self.store.connect() as sql:
+            harness.wait_until(lambda: future.done() or sql(self.lock_waits).split()[-1] == "1", "a wait for a lock")
+        self.assertFalse(future.done(), future)
+        return future
+
+    def assert_guarded(self, lock, *statements):
+        """Each is refused for every reason, and then passes."""
+        self.fenced(f"42@{lock}", f"{self.check}({literal(lock)})")
+        for statement in statements:
+            for reason, fence in zip(REASONS, ("", "42", "42@other", f"41@{lock}")):
+                with self.subTest(statement, fence=fence), self.refused(reason):
+                    self.fenced(fence, statement)
+            self.fenced(f"42@{lock}", statement)
+
+    def test_open_check_makes_the_successor_wait(self):
+        for before in None, 40, 41:
+            self.next_resource()
+            if before:
+                self.write(before, "before")
+            self.sql("BEGIN", self.show(f"41@{self.lock}"), f"{self.check}('{self.lock}')")
+            successor = self.waiting(self.write, 42, "B")
+            self.sql("COMMIT")
+            successor.result()
+            self.assert_stale(41, 42, "B")
+
+    def test_open_write_makes_the_successor_wait_at_another_row(self):
+        self.table("shelf", "shelf")
+        for token in 41, 42, 50:  # the first, an equal and a higher one
+            self.sql("BEGIN", self.show(f"{token}@shelf"), "UPDATE shelf SET state = 'A' WHERE id = 1")
+            successor = self.waiting(self.fenced, f"{token + 1}@shelf", "UPDATE shelf SET state = 'B' WHERE id = 2")
+            self.sql("COMMIT")
+            successor.result()
+
+    def test_late_one_that_has_waited_is_refused(self):
+        self.write(41, "A")
+        self.sql("BEGIN", self.show(f"42@{self.lock}"), f"{self.check}('{self.lock}')")
+        late = self.waiting(self.write, 41, "late")
+        self.sql("COMMIT")
+        with self.refused("FENCE_STALE"):
+            late.result()
+        self.assertEqual(self.get(), "A")
+
+    def test_whole_table(self):
+        self.table("stock", "stock")
+        self.assert_guarded("stock", "INSERT INTO stock VALUES (3, 'new'), (4, 'new')", "UPDATE stock SET id = id + 10",
+                            "DELETE FROM stock WHERE id < 14")
+        self.assertEqual(self.sql("SELECT id FROM stock"), "14")
+
+    def test_each_row(self):
+        self.table("parts", "parts/{id}")
+        self.assert_guarded("parts/3", "INSERT INTO parts VALUES (3, 'new')",
+                            "UPDATE parts SET state = 'B' WHERE id = 3", "DELETE FROM parts WHERE id = 3")
+        move = "UPDATE parts SET id = 3 WHERE id = 1"
+        for fence, statement in ("42@parts/1", "DELETE FROM parts"), ("42@parts/1", move), ("42@parts/3", move):
+            with self.refused("FENCE_OTHER_LOCK"):
+                self.fenced(fence, statement)
+        self.assertEqual(self.sql("SELECT id FROM parts ORDER BY id"), "1\n2")
+
+    def test_fence_that_was_never_set(self):
+        with self.refused("FENCE_MISSING"):
+            self.sql(self.upsert("A"))
+
+    def test_lower_token_within_one_transaction(self):
+        self.write(41, "A")
+        old, new = f"41@{self.lock}", f"42@{self.lock}"
+        with self.refused("FENCE_STALE"):
+            self.fenced(old, self.upsert("A"), self.show(new), self.upsert("B"), self.show(old), self.upsert("late"))
+
+    def test_old_snapshot_does_not_hide_the_successor(self):
+        self.write(41, "A")
+        self.sql(self.repeatable_read, "BEGIN", self.show(f"41@{self.lock}"), "SELECT count(*) FROM items")
+        self.fenced(f"42@{self.lock}", f"{self.check}('{self.lock}')")
+        self.assertRaisesRegex(Refused, "FENCE_STALE|40001", self.sql, self.upsert("late"))
+        self.sql("COMMIT")
+        self.assert_stale(41, 42, "A")
+
+    def test_savepoint_undoes_token_and_check(self):
+        self.write(41, "A")
+        undone = "SAVEPOINT s", self.upsert("undone"), "ROLLBACK TO SAVEPOINT s"
+        self.fenced(f"43@{self.lock}", *undone)
+        self.fenced(f"42@{self.lock}", *undone, self.upsert("B"))
+        self.assert_stale(41, 42, "B")
+
+    def test_installing_twice_keeps_tokens_and_guards(self):
+        self.write(42, "B")
+        self.store.install()
+        self.assert_stale(41, 42, "B")
+        self.guard("items", "items/{id}")
+        self.assert_stale(41, 42, "B")
+
+    def test_guard_is_changed_and_taken_away(self):
+        self.table("bins", "bins/{id}")
+        self.guard("bins", "bins")
+        self.assertRaises(Refused, self.guard, "absent", "bins")
+        self.assertRaises(Refused, self.guard, "bins", "bins/{absent}")
+        self.assert_guarded("bins", "UPDATE bins SET state = 'B'")
+        self.guard("bins", None)
+        self.sql("DELETE FROM bins")
+
+    def test_odd_names(self):
+        name = "Odd `é\" 'table'; ".ljust(62, "x")
+        table, first, second = (self.quoted(word) for word in (name, "Shop Name", "order"))
+        self.sql(f"CREATE TABLE {table} ({first} text, {second} int)")
+        self.guard(name, "it's %s $$/{Shop Name}@{order}")
+        self.assert_guarded("it's %s $$/Ü 🔒@7", f"INSERT INTO {table} VALUES ('Ü 🔒', 7)", f"DELETE FROM {table}")
+        with self.refused("FENCE_OTHER_LOCK"):
+            self.fenced("42@it's %s $$/@7", f"INSERT INTO {table} VALUES (NULL, 7)")
+
+    def test_documented_commands(self):
+        self.sql(f"CREATE TABLE orders {COLUMNS}", "INSERT INTO orders VALUES (17, 'new')")
+        self.run_documented()
+        with self.refused("FENCE_STALE"):
+            self.fenced("41@orders/17", "DELETE FROM orders")
+        self.assertEqual(self.sql("SELECT state FROM orders"), "paid")
+
+
+class InPostgreSql(InSql, harness.TestCase):
+    product = PostgreSql
+    variable = "LOCAL holdfast.fence"
+    check = "SELECT holdfast.check_fence"
+    on_conflict = "ON CONFLICT (id) DO UPDATE SET"
+    lock_waits = "SELECT count(*) FROM pg_locks WHERE NOT granted"
+    repeatable_read = "SET default_transaction_isolation = 'repeatable read'"
+
+    @staticmethod
+    def quoted(name):
+        return '"' + name.replace('"', '""') + '"'
+
+    @classmethod
+    def guard_by(cls, sql, table, pattern):
+        sql(f"SELECT holdfast.guard({literal(cls.quoted(table))}, {literal(pattern)})")
+
+    def run_documented(self):
+        documented("PostgreSQL", ["psql", "-X", "-v", "ON_ERROR_STOP=1", "-d", self.store.url])
+
+    def test_fence_and_check_end_with_the_transaction(self):
+        self.sql("BEGIN", self.show(f"41@{self.lock}"), self.upsert("A"), "COMMIT")
+        with self.refused("FENCE_MISSING"):
+            self.sql(self.upsert("without"))
+        self.sql(f"SELECT holdfast.check_fence('{self.lock}', '42@{self.lock}')")
+        with self.refused("FENCE_STALE"):
+            self.sql("BEGIN", self.show(f"41@{self.lock}"), self.upsert("late"))
+
+    def test_truncate_and_merge(self):
+        self.table("cart", "cart")
+        self.assert_guarded("cart", "MERGE INTO cart USING (SELECT 1 AS n) s ON id = n WHEN MATCHED THEN DELETE",
+                            "TRUNCATE cart")
+        with self.refused("FENCE_OTHER_LOCK"):
+            self.fenced(f"42@{self.lock}", "TRUNCATE items")
+
+    def test_partitions(self):
+        self.sql("CREATE TABLE log (id int, state text) PARTITION BY LIST (state)",
+                 "CREATE TABLE log_a PARTITION OF log FOR VALUES IN ('a')")
+        for pattern, lock in ("log", "log"), ("log/{id}", "log/1"):
+            self.guard("log", pattern)
+            self.sql("CREATE TABLE log_b PARTITION OF log DEFAULT")
+            self.assert_guarded(lock, "INSERT INTO log VALUES (1, 'a')", "INSERT INTO log_a VALUES (1, 'a')",
+                                "UPDATE log SET state = 'b'", "DELETE FROM log_b")
+            self.sql("DROP TABLE log_b")
+        self.guard("log", None)
+        self.guard("log_a", "log_a")
+        self.assert_guarded("log_a", "INSERT INTO log VALUES (1, 'a')")
+
+    def test_heirs_and_guarded_tables_that_are_attached(self):
+        self.sql("CREATE TABLE elder (id int); CREATE TABLE heir () INHERITS (elder); INSERT INTO heir VALUES (1)",
+                 "CREATE TABLE trunk (id int) PARTITION BY LIST (id); CREATE TABLE twig (id int)")
+        for table in "elder", "trunk", "twig":
+            self.guard(table, "kin/{id}")
+        self.sql("ALTER TABLE trunk ATTACH PARTITION twig DEFAULT")
+        self.guard("twig", "kin/{id}")
+        self.assert_guarded("kin/1", "UPDATE elder SET id = 1", "INSERT INTO twig VALUES (1)")
+
+    def test_a_successor_does_not_go_on_with_a_snapshot_that_lacks_the_last_write(self):
+        self.write(41, "A")
+        self.sql("BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1")
+        self.write(41, "A again")
+        self.assertRaisesRegex(Refused, "serialize", self.sql, f"{self.check}('{self.lock}', '42@{self.lock}')")
+
+    def test_another_role(self):
+        self.sql("CREATE ROLE worker", "GRANT ALL ON items TO worker")
+        write = f"SET LOCAL ROLE worker; {self.upsert('B')}"
+        self.assertRaisesRegex(Refused, "permission denied", self.fenced, f"42@{self.lock}", write)
+        self.sql("SELECT holdfast.allow('worker')")
+        self.assert_guarded(self.lock, write)
+
+    def test_refusals_are_counted(self):
+        def counts():
+            return [int(self.sql(f"SELECT writes FROM holdfast.refusals WHERE reason = '{name}'")) for name in REASONS]
+
+        before = counts()
+        self.assert_guarded(self.lock, self.upsert("B"))
+        self.assert_stale(41, 42, "B")
+        self.assertEqual([now - then for now, then in zip(counts(), before)], [1, 1, 1, 2])
+
+    def test_failover_to_a_synchronous_standby(self):
+        primary, standby = self.store, PostgreSql(self, standby_of=self.store)
+        self.addCleanup(primary.restart)
+        self.addCleanup((primary.folder / "data/postgresql.auto.conf").write_text, "")
+        self.sql("ALTER SYSTEM SET synchronous_standby_names = '*'", "SELECT pg_reload_conf()")
+        harness.wait_until(lambda: self.sql("SELECT sync_state FROM pg_stat_replication") == "sync", "a standby")
+        self.sql("CHECKPOINT")  # it is the checkpointer that tells commits to wait
+        self.write(41, "A")
+        self.write(42, "B")
+        primary.kill()
+        self.store = standby
+        self.connect()
+        self.assertEqual(self.sql("SELECT pg_promote()"), "t")
+        self.assert_stale(41, 42, "B")
+        self.write(43, "C")
+
+
+class InMariaDb(InSql, harness.TestCase):
+    product = MariaDb
+    variable = "@holdfast_fence"
+    check = "CALL holdfast_check_fence"
+    on_conflict = "ON DUPLICATE KEY UPDATE"
+    lock_waits = "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'"
+    repeatable_read = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"
+
+    @staticmethod
+    def quoted(name):
+        return "`" + name.replace("`", "``") + "`"
+
+    @classmethod
+    def guard_by(cls, sql, table, pattern):
+        call(*cls.store.client, "shop", stdin=sql(f"CALL holdfast_guard({literal(table)}, {literal(pattern)})"))
+
+    def run_documented(self):
+        documented("MySQL and MariaDB", self.store.client)
+
+    def test_fence_lasts_until_it_is_unset(self):
+        self.sql("BEGIN", self.show(f"42@{self.lock}"), "COMMIT", self.upsert("B"), self.show(None))
+        with self.refused("FENCE_MISSING", "1644"):
+            self.sql(self.upsert("without"))
+
+    def test_only_truncate_goes_around(self):
+        self.table("cart", "cart")
+        self.assert_guarded("cart", "INSERT IGNORE INTO cart VALUES (3, 'B')", "REPLACE INTO cart VALUES (1, 'B')",
+                            "UPDATE IGNORE cart SET id = id + 10", "DELETE IGNORE FROM cart WHERE id < 13")
+        self.assertEqual(self.sql("SELECT id FROM cart"), "13")
+        self.sql("TRUNCATE cart")
+
+    def test_partitions(self):
+        self.sql(f"CREATE TABLE log {COLUMNS} PARTITION BY HASH (id) PARTITIONS 2")
+        self.guard("log", "log/{id}")
+        self.assert_guarded("log/1", "INSERT INTO log VALUES (1, 'a')", "DELETE FROM log PARTITION (p1)")
+
+    def test_another_user_needs_only_the_table(self):
+        self.sql("CREATE USER worker", "GRANT SELECT, INSERT, UPDATE ON items TO worker")
+        self.idle.put(self.enterContext(self.store.connect("-uworker")))
+        self.write(42, "B")
+        self.assert_stale(41, 42, "B")
+
+    def test_table_without_transactions_is_refused(self):
+        self.sql(f"CREATE TABLE plain {COLUMNS} ENGINE = MyISAM")
+        self.assertRaisesRegex(Refused, "InnoDB", self.guard, "plain", "plain")
+
+
+if __name__ == "__main__":
+    harness.main()

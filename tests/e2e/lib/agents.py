@@ -1,0 +1,122 @@
+"""`holdfast agent --sessions` on a socket of its own, for tests and for bench/agent_figures.py."""
+
+import http.client
+import json
+import os
+import socket
+import subprocess
+from typing import Any
+
+from lib import harness
+from locks import resp_test
+
+
+class OnSocket(resp_test.Resp):
+    """A connection that speaks RESP over the socket of an agent."""
+
+    def __init__(self, path: str, version: int = 2) -> None:
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.socket.settimeout(harness.DEADLINE)
+        self.socket.connect(path)
+        self.file = self.socket.makefile("rb")
+        self.pushes: list[Any] = []
+        if version == 3:
+            self.call("HELLO", "3")
+
+
+class Http(http.client.HTTPConnection):
+    """The same for HTTP."""
+
+    def __init__(self, path: str) -> None:
+        super().__init__("agent", timeout=harness.DEADLINE)
+        self.path = path
+
+    def connect(self) -> None:
+        self.sock = socket.socket(socket.AF_UNIX)
+        self.sock.settimeout(harness.DEADLINE)
+        self.sock.connect(self.path)
+
+    def get(self, target: str) -> tuple[int, str]:
+        self.request("GET", target)
+        response = self.getresponse()
+        return response.status, response.read().decode()
+
+    def post(self, target: str, body: Any, **headers: str) -> dict[str, Any]:
+        self.request("POST", target, json.dumps(body), {
+            "Content-Type": "application/json", **{name.replace("_", "-"): value for name, value in headers.items()}})
+        return dict(json.loads(self.getresponse().read()))
+
+
+class Agent:
+    """Ready when the constructor returns."""
+
+    def __init__(self, path: str, service: str, *words: str) -> None:
+        self.path = path
+        self.address = "unix:" + path
+        self.log = path + ".log"
+        self.words = ["agent", "--sessions", "--socket", path, "--endpoints", service, *words]
+        self.start()
+
+    def start(self) -> None:
+        with open(self.log, "ab") as log:
+            started = log.tell()
+            self.process = subprocess.Popen([harness.BINARY, *self.words], env=harness.clean_environment(),
+                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        with harness.undone_if_it_fails(self.kill):
+            harness.wait_until(lambda: "agent is ready" in self.logged()[started:], self.logged)
+
+    def logged(self) -> str:
+        with open(self.log, encoding="utf-8") as file:
+            return file.read()
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def stop(self) -> int:
+        self.process.terminate()
+        return self.process.wait(timeout=harness.DEADLINE)
+
+    def run(self, *words: str) -> harness.Answer:
+        return harness.run(*words, env={"HOLDFAST_ENDPOINTS": self.address})
+
+    def json(self, *words: str, code: int = 0) -> dict[str, Any]:
+        answer = self.run(*harness.with_options(words, "-o", "json"))
+        if answer.code != code:
+            raise AssertionError(f"{words}: exit {answer.code}, expected {code}\n{answer}\n{self.logged()}")
+        return dict(answer.json)
+
+    def scrape(self) -> str:
+        connection = Http(self.path)
+        try:
+            return connection.get("/metrics")[1]
+        finally:
+            connection.close()
+
+    def metric(self, sample: str) -> float:
+        """`sample`: a name with its labels, as the scrape has it."""
+        return next(float(line.split()[-1]) for line in self.scrape().splitlines() if line.startswith(sample + " "))
+
+
+class TestCase(harness.TestCase):
+    def agent(self, service: str, *words: str, name: str = "agent") -> Agent:
+        agent = Agent(self.path(name + ".sock"), service, *words)
+        self.addCleanup(agent.kill)
+        return agent
+
+    def resp(self, agent: Agent, version: int = 2) -> OnSocket:
+        connection = OnSocket(agent.path, version)
+        self.addCleanup(connection.close)
+        return connection
+
+    def behind(self, agent: Agent, *words: str) -> harness.Background:
+        call = harness.Background(list(words), env={"HOLDFAST_ENDPOINTS": agent.address})
+        self.addCleanup(call.close)
+        return call
+
+    def write(self, name: str, text: str) -> str:
+        """In the place of what is there, in one step."""
+        with open(self.path(name + ".new"), "w", encoding="utf-8") as file:
+            file.write(text)
+        os.replace(self.path(name + ".new"), self.path(name))
+        return self.path(name)

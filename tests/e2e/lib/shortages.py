@@ -1,0 +1,128 @@
+"""Makes a program under test run out of descriptors or disk space."""
+
+import contextlib
+import os
+import resource
+import select
+import socket
+import subprocess
+import unittest
+from typing import Any, Iterator
+
+from lib import harness
+
+LIMIT = 128
+# The client's half of the HTTP/2 handshake: the preface and an empty SETTINGS frame.
+HTTP2_HELLO = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
+
+
+def limit_descriptors(process: subprocess.Popen[Any], limit: int = LIMIT) -> None:
+    resource.prlimit(process.pid, resource.RLIMIT_NOFILE, (limit, LIMIT))
+
+
+def connect(case: unittest.TestCase, address: str, first_bytes: bytes = b"") -> socket.socket:
+    """`address` is HOST:PORT or the path of a Unix socket."""
+    if address.startswith("/"):
+        connection = case.enterContext(socket.socket(socket.AF_UNIX))
+        connection.connect(address)
+    else:
+        host, _, port = address.rpartition(":")
+        connection = case.enterContext(socket.create_connection((host.strip("[]"), int(port))))
+    connection.settimeout(harness.DEADLINE)
+    with contextlib.suppress(ConnectionError):  # It may have been refused already.
+        connection.sendall(first_bytes)
+    return connection
+
+
+@contextlib.contextmanager
+def flood(case: unittest.TestCase, address: str, first_bytes: bytes = b"") -> Iterator[socket.socket]:
+    """Holds more connections than LIMIT allows. Yields one of the more than 20 that the program has closed."""
+    connections = {each.fileno(): each for each in (connect(case, address, first_bytes) for _ in range(LIMIT + 20))}
+    hang_ups = select.poll()
+    for descriptor in connections:
+        hang_ups.register(descriptor, select.POLLRDHUP)
+    harness.wait_until(lambda: len(hang_ups.poll(0)) > 20, "connections are refused")
+    yield connections[hang_ups.poll(0)[0][0]]
+    for connection in connections.values():
+        connection.close()
+
+
+def read_until_closed(connection: socket.socket) -> bytes:
+    received = b""
+    with contextlib.suppress(ConnectionResetError):
+        while piece := connection.recv(65536):
+            received += piece
+    return received
+
+
+def first_reply(case: unittest.TestCase, address: str, request: bytes) -> bytes:
+    """What a new connection receives first; empty if it is closed."""
+    with connect(case, address, request) as connection, contextlib.suppress(ConnectionResetError):
+        return connection.recv(4096)
+    return b""
+
+
+class GrpcConnection:
+    """One HTTP/2 connection. Unlike a gRPC client, it does not reconnect when it is closed."""
+
+    def __init__(self, case: unittest.TestCase, address: str) -> None:
+        self.socket = connect(case, address, HTTP2_HELLO)
+        self.received = case.enterContext(self.socket.makefile("rb"))
+        self.stream = -1
+
+    def send(self, kind: int, flags: int, stream: int, body: bytes) -> None:
+        self.socket.sendall(len(body).to_bytes(3, "big") + bytes((kind, flags)) + stream.to_bytes(4, "big") + body)
+
+    def call(self, method: str, token: str = "") -> bool:
+        """Sends an empty request, and returns whether a response message arrives."""
+        data, headers, settings, ping, end_stream, ack, end_headers = 0, 1, 4, 6, 1, 1, 4
+        fields = {":method": "POST", ":scheme": "http", ":path": method, ":authority": "localhost",
+                  "content-type": "application/grpc", "te": "trailers"}
+        if token:
+            fields["authorization"] = f"Bearer {token}"
+        self.stream += 2
+        self.send(headers, end_headers, self.stream, b"".join(
+            bytes((0, len(name))) + name.encode() + bytes((len(value),)) + value.encode()
+            for name, value in fields.items()))
+        self.send(data, end_stream, self.stream, bytes(5))
+        while len(head := self.received.read(9)) == 9:
+            kind, flags, body = head[3], head[4], self.received.read(int.from_bytes(head[:3], "big"))
+            if kind in (settings, ping) and not flags & ack:
+                self.send(kind, ack, 0, body if kind == ping else b"")
+            elif int.from_bytes(head[5:], "big") == self.stream and (kind == data or flags & end_stream):
+                return kind == data
+        return False
+
+
+def send_without_reading(connection: socket.socket, command: bytes) -> None:
+    """Repeats the command until the other side has stopped reading."""
+    connection.settimeout(1)
+    with contextlib.suppress(TimeoutError, ConnectionError):
+        while True:
+            connection.sendall(command * 1000)
+    connection.settimeout(harness.DEADLINE)
+
+
+def sample(scrape: str, series: str) -> float:
+    """The sum of the samples that begin with `series`, of which there must be one."""
+    values = [float(line.split()[-1]) for line in scrape.splitlines() if line.startswith(series)]
+    assert values, f"{series} is not in\n{scrape}"
+    return sum(values)
+
+
+def small_disk(case: harness.TestCase, size: str = "2m") -> str:
+    """Mounts a file system for the rest of the test, and returns its path."""
+    disk = case.path("disk")
+    os.mkdir(disk)
+    case.enterContext(harness.mounted(disk, "-t", "tmpfs", "-o", f"size={size}", "none"))
+    return disk
+
+
+@contextlib.contextmanager
+def full(disk: str) -> Iterator[None]:
+    filler = os.path.join(disk, "filler")
+    with open(filler, "wb", buffering=0) as file, contextlib.suppress(OSError):
+        while file.write(bytes(4096)):
+            pass
+    yield
+    os.remove(filler)

@@ -1,0 +1,41 @@
+"""The tools for a data directory, beside the server that writes it and after it."""
+
+from lib import harness
+
+
+class BesideAServer(harness.TestCase):
+    def test_a_log_that_is_being_written_is_not_called_damaged(self) -> None:
+        holdfast = self.server("--set", "segment_bytes=64KiB", "--set", "snapshot_bytes=1MiB")
+        load = self.background(holdfast, "bench", "locks", "--warm-up", "10ms", "--duration", "8s", "--quiet")
+        looks = 0
+        while load.process.poll() is None and looks < 120:
+            for verb in ("verify", "inspect"):
+                answer = harness.run("journal", verb, holdfast.data_dir, "-o", "json",
+                                     *(["--from", "1", "--to", "2"] if verb == "inspect" else []))
+                summary = (answer.json if verb == "verify"
+                           else harness.json.loads(answer.out.splitlines()[-1])["summary"])
+                self.assertIs(summary["sound"], True, summary)
+                self.assertEqual(answer.code, 0, answer)
+            looks += 1
+        self.assertGreater(looks, 5)
+
+    def test_a_backup_knows_the_tokens_that_it_has_granted(self) -> None:
+        holdfast = self.server()
+        for number in range(5):
+            token = int(holdfast.json("acquire", f"a/{number}")["fencing_token"])
+        backup = self.path("backup")
+        summary = harness.run("backup", holdfast.data_dir, backup, "-o", "json")
+        self.assertEqual(summary.code, 0, summary)
+        holdfast.stop()
+        low = harness.run("restore", backup, self.path("new"), "--token-floor", str(token - 1), "-o", "json")
+        self.assert_error(low, 64, field="--token-floor", contains=str(token))
+        for floor in (token, token + 100):
+            with self.subTest(floor=floor):
+                done = harness.run("restore", backup, self.path(f"new-{floor}"), "--token-floor", str(floor), "-o",
+                                   "json")
+                self.assertEqual(done.code, 0, done)
+                self.assertEqual(int(done.json["token_floor"]), floor)
+
+
+if __name__ == "__main__":
+    harness.main()

@@ -1,0 +1,125 @@
+"""What the tests of Redis locks share: a client that keeps bytes and types, and servers for a whole class."""
+
+import os
+import socket
+import subprocess
+import tempfile
+
+from lib import harness
+
+LONG = 1_000_000  # ms. Expiries are multiples of it, so that a slow machine cannot blur them.
+NULL_ARRAY = "null array"
+
+
+class Error(str):
+    """An error reply. Other simple strings are str, bulk strings are bytes, pushes are tuples."""
+
+
+class Client:
+    def __init__(self, address, source="127.0.0.1"):
+        host, port = address.split(":")
+        self.socket = socket.create_connection((host, int(port)), harness.DEADLINE, (source, 0))
+        self.file = self.socket.makefile("rb")
+
+    def __call__(self, *words):
+        return self.pipeline(words if len(words) > 1 else words[0])[0]
+
+    def send(self, *commands):
+        """In one write. A command is its words, or a text of them."""
+        data = []
+        for command in commands:
+            words = [word if isinstance(word, bytes) else str(word).encode()
+                     for word in (command.split() if isinstance(command, str) else command)]
+            data += [b"*%d\r\n" % len(words), *(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)]
+        self.socket.sendall(b"".join(data))
+
+    def pipeline(self, *commands):
+        self.send(*commands)
+        return [self.read() for _ in commands]
+
+    def read(self):
+        line = self.file.readline()
+        if not line:
+            raise EOFError
+        kind, text = chr(line[0]), line[1:-2].decode(errors="replace")
+        if kind in "+-:":
+            return {"+": str, "-": Error, ":": int}[kind](text)
+        if kind == "_" or text == "-1":
+            return NULL_ARRAY if kind == "*" else None
+        if kind in "$=":
+            return self.file.read(int(text) + 2)[:-2]
+        items = [self.read() for _ in range(int(text) * (2 if kind == "%" else 1))]
+        return tuple(items) if kind == ">" else items
+
+    def fields(self, *words):
+        items = [item.decode() if isinstance(item, bytes) else item for item in self(*words)]
+        return dict(zip(items[::2], items[1::2]))
+
+    def lock(self, key, value="v", ttl=LONG):
+        return self("SET", key, value, "NX", "PX", ttl)
+
+    def state(self, *keys):
+        """Value and expiry, in units of LONG, of each."""
+        return [(self("GET", key), round(self("PTTL", key) / LONG)) for key in keys]
+
+    def close(self):
+        self.file.close()
+        self.socket.close()
+
+
+def comparable(answer):
+    """Of an error its code, of a time its units of LONG."""
+    if isinstance(answer, list):
+        return [comparable(item) for item in answer]
+    if isinstance(answer, Error):
+        return "error", answer.split()[0]
+    if isinstance(answer, int) and answer > 500:
+        return round(answer, -6 if answer > LONG / 2 else -3)
+    return answer
+
+
+class Case(harness.TestCase):
+    def connect(self, address=None, **options):
+        client = Client(address or self.resp, **options)
+        self.addCleanup(client.close)
+        return client
+
+    def refused(self, answer, pattern):
+        self.assertIsInstance(answer, Error)
+        self.assertRegex(answer, pattern)
+
+
+class ServerCase(Case):
+    """The tests of a class share `holdfast`, and keep to their own keys. Each has a new client, `call`."""
+
+    CONFIG = ""
+
+    @classmethod
+    def setUpClass(cls):
+        folder = tempfile.TemporaryDirectory(prefix="holdfast-e2e-")
+        cls.addClassCleanup(folder.cleanup)
+        data, log, config, cls.audit = (os.path.join(folder.name, name) for name in ("data", "log", "toml", "audit"))
+        with open(config, "w", encoding="ascii") as file:
+            file.write(cls.CONFIG)
+        cls.resp, cls.http = (f"127.0.0.1:{harness.free_port()}" for _ in range(2))
+        cls.holdfast = harness.Server(data, "--resp", cls.resp, "--http", cls.http, "--audit-log", cls.audit,
+                                      "--config", config, log=log)
+        cls.addClassCleanup(cls.holdfast.kill)
+
+    def setUp(self):
+        super().setUp()
+        self.call = self.connect()
+
+    def real_redis(self):
+        """Starts one. Its address."""
+        port = harness.free_port()
+        redis = harness.Background(["--bind", "127.0.0.1", "--port", str(port), "--save", "", "--dir", self.folder],
+                                   program="redis-server")
+        self.addCleanup(redis.close)
+        redis.wait_line(lambda line: "Ready to accept" in line, "Redis")
+        return f"127.0.0.1:{port}"
+
+    def output(self, *words):
+        done = subprocess.run(words, text=True, capture_output=True, timeout=120, check=False)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return done.stdout

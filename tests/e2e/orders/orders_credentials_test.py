@@ -1,0 +1,360 @@
+"""Where `holdfast-orders` finds keys, region and endpoint. Each run names mocks on loopback for the store
+and for metadata, so that no default address is asked even if the program is wrong."""
+
+import datetime
+import json
+import os
+import pathlib
+import subprocess
+import unittest.mock
+
+import botocore.session
+
+from lib import dynamodb_model
+from lib import harness
+from lib import orders
+from lib.dynamodb import REGION
+
+SECRET = "hush"  # in every secret and token
+ROLES = "/latest/meta-data/iam/security-credentials/"
+INSTANCE = ("--credentials", "instance")
+NO_CONTAINER = {"AWS_CONTAINER_CREDENTIALS_FULL_URI": None}  # which has no default
+NO_REGION = {"AWS_REGION": None, "AWS_DEFAULT_REGION": None}
+
+
+def secret_of(key):
+    return f"{SECRET}/{key}+%41="
+
+
+def token_of(key):
+    return f"{SECRET}/token+{key}=="
+
+
+def temporary(key):
+    return key, token_of(key), REGION
+
+
+def keys(key):
+    return f"aws_access_key_id = {key}\naws_secret_access_key = {secret_of(key)}\n"
+
+
+def variables(key, **more):
+    return {"AWS_ACCESS_KEY_ID": key, "AWS_SECRET_ACCESS_KEY": secret_of(key)} | more
+
+
+def after(seconds):
+    return (datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=seconds)).isoformat()
+
+
+def document(key, token_name="SessionToken", life=3600):
+    return json.dumps({"Version": 1, "AccessKeyId": key, "SecretAccessKey": secret_of(key),
+                       token_name: token_of(key), "Expiration": after(life)})
+
+
+class MetadataHandler(dynamodb_model.Handler):
+    def do_PUT(self):
+        self.answer("x-aws-ec2-metadata-token-ttl-seconds" in self.headers, {"/latest/api/token": token_of("session")})
+
+    def do_GET(self):
+        given = document(self.server.key, "Token", self.server.life)
+        if self.path == "/container":
+            self.answer(self.headers["Authorization"] == self.server.authorization, {self.path: given})
+        else:
+            self.answer(self.headers["x-aws-ec2-metadata-token"] == token_of("session"),
+                        {ROLES: "shop\n", ROLES + "shop": given})
+
+    def answer(self, allowed, pages):
+        self.server.asked.append(f"{self.command} {self.path}")
+        self.reply(self.server.status if allowed else 401, pages[self.path].encode())
+
+
+class Metadata(dynamodb_model.Listener):
+    """Of a container, and of an instance that insists on version 2."""
+
+    def __init__(self):
+        self.asked = []
+        self.key, self.life, self.status, self.authorization = "ROLE", 3600, 200, None
+        super().__init__(MetadataHandler)
+
+
+class Case(orders.TestCase):
+    STORE = ()
+
+    def setUp(self):
+        super().setUp()
+        self.proxy = dynamodb_model.checked_store(self, *self.STORE, secret_of=secret_of)
+        self.metadata = Metadata()
+        self.addCleanup(self.metadata.close)
+
+    def environment(self, changes=None):
+        return super().environment({
+            "AWS_ACCESS_KEY_ID": None, "AWS_SECRET_ACCESS_KEY": None, "AWS_ENDPOINT_URL": self.proxy.url,
+            "AWS_EC2_METADATA_DISABLED": None, "AWS_EC2_METADATA_SERVICE_ENDPOINT": self.metadata.url,
+            "AWS_CONTAINER_CREDENTIALS_FULL_URI": self.metadata.url + "/container"} | (changes or {}))
+
+    def write(self, name, text):
+        """In one step, since a service may be reading."""
+        pathlib.Path(self.path("new")).write_bytes(text.encode())
+        os.renames(self.path("new"), self.path(name))
+        return self.path(name)
+
+    def process(self, output):
+        return f"credential_process = cat '{self.write('the output', output)}'\n"
+
+    def run_setup(self, words, env):
+        self.proxy.exchanges.clear()
+        done = subprocess.run([orders.program(), "setup", "--store", "dynamodb", "--store-timeout", "25s", *words],
+                              env=self.environment(env), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, timeout=harness.DEADLINE, check=False)
+        self.assertNotIn(SECRET, done.stdout)
+        return done
+
+    def signer(self, *words, env=None):
+        """Key, token and region of a run. The proxy checks that the secret is that of the key."""
+        done = self.run_setup(words, env)
+        self.assertEqual(0, done.returncode, done.stdout)
+        signer, = {exchange.signer for exchange in self.proxy.exchanges}
+        return signer
+
+    def assert_refused(self, text, *words, env=None, code=77, requests=0):
+        done = self.run_setup(words, env)
+        self.assertEqual((code, requests), (done.returncode, len(self.proxy.exchanges)), done.stdout)
+        self.assertIn(text, done.stdout)
+
+    def serve(self, *words):
+        return self.service("serve", "--store", "dynamodb", "--log-level", "debug", "--look-every", "10m", *words)
+
+    def await_signer(self, service, signer):
+        harness.wait_until(lambda: service.get("/v1/items").status == 200 and self.proxy.exchanges[-1].signer == signer,
+                           service.log)
+
+
+class Environment(Case):
+    def test_keys_with_and_without_a_session(self):
+        self.assertEqual(("A", None, REGION), self.signer(env=variables("A", AWS_SESSION_TOKEN="")))
+        self.assertEqual(temporary("A"), self.signer(
+            env=variables("A", AWS_SESSION_TOKEN=token_of("A"), AWS_CREDENTIAL_EXPIRATION=after(3600))))
+
+    def test_a_long_session_token(self):
+        token = token_of("x" * 4000)
+        self.assertEqual(token, self.signer(env=variables("A", AWS_SESSION_TOKEN=token))[1])
+
+    def test_unfit_keys_are_not_passed_over(self):
+        self.write("credentials", "[default]\n" + keys("FILE"))
+        self.assert_refused("lacks the secret", env={"AWS_ACCESS_KEY_ID": "A"})
+        self.assert_refused("expired", env=variables("A", AWS_CREDENTIAL_EXPIRATION=after(-60)))
+        self.assert_refused("not a time", env=variables("A", AWS_CREDENTIAL_EXPIRATION="tomorrow"))
+
+    def test_precedence_of_keys(self):
+        self.write("credentials", "".join(f"[{name}]\n{keys(name)}" for name in ("default", "named", "flag")))
+        named = {"AWS_PROFILE": "named"}
+        self.assertEqual("default", self.signer()[0])
+        self.assertEqual("named", self.signer(env=named)[0])
+        named |= variables("A", AWS_SESSION_TOKEN=token_of("A"))
+        self.assertEqual(temporary("A"), self.signer(env=named))
+        self.assertEqual(("flag", None, REGION), self.signer("--profile", "flag", env=named))
+
+    def test_precedence_of_regions(self):
+        env = variables("A") | NO_REGION
+        self.assert_refused("--region", env=env, code=64)
+        self.write("config", "[default]\nregion = sa-east-1\n")
+        self.assertEqual("sa-east-1", self.signer(env=env)[2])
+        for name, region in (("AWS_DEFAULT_REGION", "us-east-2"), ("AWS_REGION", "ap-southeast-2")):
+            env[name] = region
+            self.assertEqual(region, self.signer(env=env)[2])
+        self.assertEqual("eu-north-1", self.signer("--region", "eu-north-1", env=env)[2])
+
+    def test_precedence_of_endpoints(self):
+        other = dynamodb_model.checked_store(self, secret_of=secret_of)
+        self.write("config", f"[default]\n{keys('A')}endpoint_url = {other.url}\n")
+        self.signer()
+        self.signer(env={"AWS_ENDPOINT_URL": other.url, "AWS_ENDPOINT_URL_DYNAMODB": self.proxy.url})
+        self.signer("--endpoint", self.proxy.url + "/", env={"AWS_ENDPOINT_URL_DYNAMODB": other.url})
+        self.assertEqual([], other.exchanges)
+
+
+class Profiles(Case):
+    def assert_as_botocore(self, key, credentials, config="", profile="default"):
+        with self.subTest(credentials=credentials, config=config):
+            self.write("credentials", credentials)
+            self.write("config", config)
+            env = self.environment(variables("UNUSED", AWS_EC2_METADATA_DISABLED="true"))
+            with unittest.mock.patch.dict(os.environ, env, clear=True):
+                session = botocore.session.Session(profile=profile)
+                found = session.get_credentials().get_frozen_credentials()
+                region = session.get_scoped_config().get("region")
+            self.assertEqual((key, secret_of(key)), (found.access_key, found.secret_key))
+            self.assertEqual((key, found.token or None, region or REGION),
+                             self.signer("--profile", profile, env=NO_REGION if region else {}))
+
+    def test_ways_to_write_them(self):
+        plain = f"[default]\n{keys('A')}aws_session_token = {token_of('A')}\n"
+        for text in (plain, plain.rstrip(), plain.replace("\n", " \r\n"), plain.replace(" = ", "="),
+                     plain.replace(" = ", ":\t"), plain.replace("\n", "\n  "), plain.replace("aws_", "AWS_"),
+                     plain.replace("session", "security"), plain.replace("]", "] # mine"),
+                     f"# one\n[other]\n{keys('B')}\n{plain}; aws_access_key_id = C\n"):
+            self.assert_as_botocore("A", text)
+        self.assert_as_botocore("A", "", "[default]\nregion = sa-east-1\ns3 =\n  region = us-east-2\n" + keys("A"))
+
+    def test_headings(self):
+        self.assert_as_botocore("A", "", "[profile default]\n" + keys("A"))
+        self.assert_as_botocore("A", "", f"[profile shop]\n{keys('A')}[shop]\n{keys('B')}", "shop")
+        self.assert_as_botocore("A", "[my shop]\n" + keys("A"), '[profile "my shop"]\nregion = sa-east-1', "my shop")
+
+    def test_heading_that_aws_configure_writes_for_a_name_with_a_blank(self):
+        self.assert_as_botocore("A", "[my shop]\n" + keys("A"), "[profile 'my shop']\nregion = sa-east-1", "my shop")
+
+    def test_precedence_within_a_profile(self):
+        config = f"[default]\nregion = sa-east-1\n{keys('CONFIG')}aws_session_token = {token_of('CONFIG')}\n"
+        self.assert_as_botocore("CONFIG", "", config)
+        config += self.process(document("PROCESS"))
+        self.assert_as_botocore("PROCESS", "", config)
+        self.assert_as_botocore("FILE", "[default]\nregion = us-east-2\n" + keys("FILE"), config)
+
+    def test_files_below_home(self):
+        self.write(".aws/credentials", "[default]\n" + keys("A"))
+        self.write(".aws/config", "[default]\nregion = sa-east-1\n")
+        self.assertEqual(("A", None, "sa-east-1"),
+                         self.signer(env=NO_REGION | {"AWS_CONFIG_FILE": None, "AWS_SHARED_CREDENTIALS_FILE": None}))
+
+    def test_refusals_name_the_cause_and_no_secret(self):
+        self.assert_refused("[profile shop]", "--profile", "shop", code=64)
+        for text, cause, code in ((SECRET, "config:2", 64), ("aws_access_key_id = A", "lacks the secret", 77),
+                                  (keys("A") + "role_arn = a-role", "export-credentials", 77),
+                                  (keys("A") + "sso_session = work", "export-credentials", 77),
+                                  (f"credential_process = false {SECRET}", "has failed", 77)):
+            with self.subTest(text):
+                self.write("config", "[default]\n" + text)
+                self.assert_refused(cause, code=code)
+
+    def test_process_that_never_stops_printing(self):
+        self.write("config", "[default]\ncredential_process = yes\n")
+        self.assert_refused("prints more than")
+
+    def test_unfit_output_of_a_process(self):
+        for output, cause in ((document("A")[:-1], "no JSON"), (document("A", life=-60), "expired"),
+                              (document(""), "lacks the access key id")):
+            with self.subTest(cause):
+                self.write("config", "[default]\n" + self.process(output))
+                self.assert_refused(cause)
+
+
+class Machines(Case):
+    def test_never_asked_without_the_flag(self):
+        for env in ({}, NO_CONTAINER):
+            self.assert_refused("--credentials instance", env=env)
+            self.assertEqual("A", self.signer(env=env | variables("A"))[0])
+        self.assertEqual([], self.metadata.asked)
+
+    def test_container(self):
+        self.assertEqual(temporary("ROLE"), self.signer(*INSTANCE, env=variables("A")))
+        self.assertEqual(["GET /container"], self.metadata.asked)
+
+    def test_container_that_wants_a_token(self):
+        token = self.metadata.authorization = token_of("pod")
+        self.assertEqual(temporary("ROLE"), self.signer(*INSTANCE, env={"AWS_CONTAINER_AUTHORIZATION_TOKEN": token}))
+        env = {"AWS_CONTAINER_AUTHORIZATION_TOKEN": token_of("old")}
+        self.assert_refused("the container: HTTP 401", *INSTANCE, env=env)
+        for text in (token, token + "\n"):
+            env["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"] = self.write("token", text)
+            self.assertEqual(temporary("ROLE"), self.signer(*INSTANCE, env=env))
+
+    def test_instance(self):
+        self.assertEqual(temporary("ROLE"), self.signer(*INSTANCE, env=NO_CONTAINER))
+        self.assertEqual(["PUT /latest/api/token", f"GET {ROLES}", f"GET {ROLES}shop"], self.metadata.asked)
+
+    def test_no_fall_back_to_version_1(self):
+        self.metadata.status = 403
+        self.assert_refused("the instance: HTTP 403", *INSTANCE, env=NO_CONTAINER)
+        self.assertEqual(["PUT /latest/api/token"], self.metadata.asked)
+
+    def test_instance_that_is_not_to_be_asked(self):
+        self.assert_refused("forbids", *INSTANCE, env=NO_CONTAINER | {"AWS_EC2_METADATA_DISABLED": "true"})
+        self.assertEqual([], self.metadata.asked)
+
+    def test_renewal_expiry_and_return(self):
+        self.signer(*INSTANCE)
+        self.metadata.life = 3
+        service = self.serve(*INSTANCE)
+        self.metadata.key = "SECOND"
+        self.await_signer(service, temporary("SECOND"))
+        self.metadata.status = 500
+        harness.wait_until(lambda: "HTTP 500" in service.log(), service.log)
+        harness.wait_until(lambda: "expired" in service.get("/v1/items").text, service.log)
+        self.proxy.exchanges.clear()
+        reply = service.post("/v1/items/rope/receipts", {"quantity": 1}, key="patient")
+        self.assertEqual((504, []), (reply.status, self.proxy.exchanges), reply)
+        self.metadata.key, self.metadata.life, self.metadata.status = "THIRD", 3600, 200
+        self.await_signer(service, temporary("THIRD"))
+        self.assertIn(service.post("/v1/items/rope/receipts", {"quantity": 1}, key="patient").status, (200, 201))
+        self.assertNotIn(SECRET, reply.text + service.log())
+
+
+class UnsupportedSources(Case):
+    def setUp(self):
+        super().setUp()
+        self.pod = {"AWS_ROLE_ARN": "arn:aws:iam::123456789012:role/orders",
+                    "AWS_WEB_IDENTITY_TOKEN_FILE": self.write("web-token", SECRET)}
+
+    def test_web_identity_is_not_passed_over(self):
+        self.write("credentials", "[default]\n" + keys("FILE"))
+        for words in ((), INSTANCE, (*INSTANCE, "--profile", "default")):
+            for env in (self.pod, self.pod | NO_CONTAINER):
+                self.assert_refused("web identity is not supported", *words, env=env)
+        self.assertEqual([], self.metadata.asked)
+
+    def test_keys_that_botocore_prefers_to_web_identity(self):
+        self.write("config", "[profile exported]\n" + self.process(document("PROCESS")))
+        self.assertEqual("A", self.signer(env=self.pod | variables("A"))[0])
+        self.assertEqual("PROCESS", self.signer("--profile", "exported", env=self.pod)[0])
+        self.assertEqual("ROLE", self.signer(*INSTANCE, env=self.pod | {"AWS_WEB_IDENTITY_TOKEN_FILE": ""})[0])
+
+    def test_settings_of_a_profile(self):
+        for setting in ("web_identity_token_file", "role_arn", "sso_account_id", "sso_role_name"):
+            self.write("config", f"[default]\n{keys('A')}{setting} = something\n")
+            for words in ((), INSTANCE):
+                self.assert_refused(setting, *words)
+        self.assertEqual([], self.metadata.asked)
+
+    def test_legacy_files_come_before_the_machine(self):
+        legacy = self.write("legacy", "[Credentials]\n" + keys("BOTO"))
+        self.assert_refused("AWS_CREDENTIAL_FILE", *INSTANCE, env={"AWS_CREDENTIAL_FILE": legacy})
+        self.assert_refused(legacy, *INSTANCE, env={"BOTO_CONFIG": legacy})
+        self.assert_refused(self.write(".boto", "[Credentials]\n" + keys("BOTO")), *INSTANCE)
+        self.assertEqual([], self.metadata.asked)
+        self.write(".boto", "[Boto]\ndebug = 0\n")
+        self.assertEqual("ROLE", self.signer(*INSTANCE)[0])
+
+
+class Rejections(Case):
+    STORE = ("--access-key", f"OLD:{secret_of('OLD')}", "--access-key", f"NEW:{secret_of('NEW')}",
+             "--access-key", "WRONG:another")
+
+    def test_unknown_key(self):
+        self.assert_refused("UnrecognizedClientException", env=variables("A"), requests=1)
+
+    def test_a_rejection_renews_the_keys_and_its_token_is_not_repeated(self):
+        self.assert_refused("InvalidSignatureException", requests=1,
+                            env=variables("WRONG", AWS_SESSION_TOKEN=token_of("WRONG")))
+        rejection, = self.proxy.exchanges
+        self.assertIn(SECRET, rejection.answer.decode())
+
+        def reject(exchange):
+            exchange.status, exchange.answer, exchange.answer_headers = 400, rejection.answer, rejection.answer_headers
+
+        self.write("config", "[default]\n" + self.process(document("OLD")))
+        self.assertEqual(temporary("OLD"), self.signer())
+        service = self.serve("--store-timeout", "25s")
+        self.process(document("NEW"))
+        self.proxy.once["TransactWriteItems"] = reject
+        reply = service.post("/v1/items/rope/receipts", {"quantity": 1})
+        self.assertEqual(202, reply.status, reply)
+        self.await_signer(service, temporary("NEW"))
+        harness.wait_until(lambda: service.get(reply.headers["Location"]).json["evidence"], "evidence")
+        for text in (service.get(reply.headers["Location"]).text + reply.text, service.log()):
+            self.assertIn("InvalidSignatureException", text)
+            self.assertNotIn(SECRET, text)
+
+
+if __name__ == "__main__":
+    harness.main()

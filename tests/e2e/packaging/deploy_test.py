@@ -1,0 +1,226 @@
+"""The Kubernetes base and the compose file of a cluster, read: no engine is needed."""
+
+import json
+import os
+import re
+import subprocess
+import tomllib
+import urllib.request
+
+from lib import agents
+from lib import harness
+
+REPOSITORY = harness.REPOSITORY
+KUBERNETES = os.path.join(REPOSITORY, "deploy/kubernetes")
+AGENT = os.path.join(REPOSITORY, "deploy/agent")
+COMPOSE = os.path.join(REPOSITORY, "deploy/docker/cluster.yaml")
+API = {"Namespace": "v1", "Service": "v1", "StatefulSet": "apps/v1", "PodDisruptionBudget": "policy/v1",
+       "NetworkPolicy": "networking.k8s.io/v1"}
+CONTAINER = {"name", "image", "env", "command", "args", "ports", "readinessProbe", "livenessProbe",
+             "resources", "securityContext", "volumeMounts"}
+POD = {"terminationGracePeriodSeconds", "securityContext", "affinity", "containers", "volumes"}
+# Connects to an address, and verifies its certificate as that of another host name.
+CHECK_NAME = """
+import grpc, sys
+address, ca, host = sys.argv[1:]
+channel = grpc.secure_channel(address, grpc.ssl_channel_credentials(open(ca, "rb").read()),
+                              [("grpc.ssl_target_name_override", host), ("grpc.enable_http_proxy", 0)])
+channel.unary_unary("/grpc.health.v1.Health/Check")(b"", timeout=30)
+"""
+
+
+def documents(path):
+    # Debian's Python has Debian's YAML parser.
+    convert = "import json, sys, yaml; json.dump(list(yaml.safe_load_all(sys.stdin)), sys.stdout)"
+    with open(path, encoding="utf-8") as file:
+        return json.loads(subprocess.run(["/usr/bin/python3", "-c", convert], stdin=file,
+                                         stdout=subprocess.PIPE, check=True).stdout)
+
+
+def flags_of(verb):
+    return set(re.findall(r"(--[a-z][a-z-]*)", harness.run(*verb.split(), "--help").out))
+
+
+class Case(harness.TestCase):
+    def assert_is_recommended(self, command: list[str], *nodes: list[str]) -> None:
+        """A member of etcd has what docs/OPERATIONS.md recommends, and the quota that its nodes are told."""
+        with open(os.path.join(REPOSITORY, "docs/OPERATIONS.md"), encoding="utf-8") as file:
+            section = file.read().partition("- **etcd.**")[2].partition("\n- **")[0]
+        recommended = dict(re.findall(r"(--[a-z-]+)[ =](\w+)", section))
+        self.assertIn("--auto-compaction-retention", recommended)
+        options = dict(argument.split("=", 1) for argument in command)
+        self.assertEqual(recommended, {name: options.get(name) for name in recommended})
+        known = subprocess.run(["etcd", "--help"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=True)
+        self.assertEqual(set(), set(options) - set(re.findall(r"--[a-z-]+", known.stdout)))
+        for node in nodes:
+            answer = harness.run("server", *node, "--print-config")
+            self.assertEqual(0, answer.code, answer)
+            config = tomllib.loads(answer.out)
+            quota = int(options.get("--quota-backend-bytes", 0))
+            self.assertEqual(bytes_of(config["etcd"]["quota_bytes"]), quota)
+            self.assertGreater(quota, 2 * 8 * bytes_of(config["snapshot_bytes"]))
+
+
+def bytes_of(size: str) -> int:
+    number, unit = re.fullmatch(r"(\d+)([KMG]iB)", size).groups()
+    return int(number) << {"KiB": 10, "MiB": 20, "GiB": 30}[unit]
+
+
+class Kubernetes(Case):
+    def setUp(self):
+        super().setUp()
+        self.kustomization = documents(os.path.join(KUBERNETES, "kustomization.yaml"))[0]
+        self.objects = [one for name in self.kustomization["resources"]
+                        for one in documents(os.path.join(KUBERNETES, name))]
+
+    def of_kind(self, kind):
+        return {one["metadata"]["name"]: one for one in self.objects if one["kind"] == kind}
+
+    def test_every_object_is_of_a_known_kind_and_version(self):
+        for one in self.objects:
+            self.assertEqual(API.get(one["kind"]), one["apiVersion"], one["metadata"])
+
+    def test_everything_that_is_named_exists(self):
+        services, sets = self.of_kind("Service"), self.of_kind("StatefulSet")
+        images = {image["name"] for image in self.kustomization["images"]}
+        for name, one in sets.items():
+            self.assertIn(one["spec"]["serviceName"], services)
+            labels = one["spec"]["template"]["metadata"]["labels"]
+            self.assertEqual(labels, one["spec"]["selector"]["matchLabels"])
+            pod = one["spec"]["template"]["spec"]
+            self.assertLessEqual(set(pod), POD)
+            volumes = {volume["name"] for volume in pod.get("volumes", [])} | {
+                claim["metadata"]["name"] for claim in one["spec"]["volumeClaimTemplates"]}
+            for container in pod["containers"]:
+                self.assertLessEqual(set(container), CONTAINER)
+                self.assertIn(container["image"], images)
+                self.assertEqual({mount["name"] for mount in container["volumeMounts"]}, volumes, name)
+                ports = {port["name"] for port in container["ports"]}
+                for probe in ("readinessProbe", "livenessProbe"):
+                    if probe in container:
+                        self.assertIn(container[probe]["httpGet"]["port"], ports)
+        for service in services.values():
+            self.assertIn(service["spec"]["selector"]["app"], sets)
+        for budget in self.of_kind("PodDisruptionBudget").values():
+            self.assertEqual(1, budget["spec"]["maxUnavailable"])
+        for generator in self.kustomization["configMapGenerator"]:
+            for file in generator["files"]:
+                self.assertTrue(os.path.isfile(os.path.join(KUBERNETES, file)))
+
+    def test_three_of_each_in_zones_of_their_own(self):
+        for one in self.of_kind("StatefulSet").values():
+            self.assertEqual(3, one["spec"]["replicas"])
+            rules = one["spec"]["template"]["spec"]["affinity"]["podAntiAffinity"][
+                "requiredDuringSchedulingIgnoredDuringExecution"]
+            self.assertEqual(["topology.kubernetes.io/zone"], [rule["topologyKey"] for rule in rules])
+
+    def test_volumes_can_be_written(self) -> None:
+        """A fresh one belongs to root, and no container runs as root."""
+        for name, one in self.of_kind("StatefulSet").items():
+            context = one["spec"]["template"]["spec"].get("securityContext", {})
+            self.assertTrue(context.get("runAsNonRoot"), name)
+            self.assertGreater(context.get("runAsUser", 0), 0, f"{name}: the name of the image's user is not enough")
+            self.assertGreater(context.get("fsGroup", 0), 0, name)
+
+    def arguments(self) -> list[str]:
+        pod = self.of_kind("StatefulSet")["holdfast"]["spec"]["template"]["spec"]
+        return [argument.replace("$(POD_NAME)", "holdfast-0").replace("$(POD_NAMESPACE)", "holdfast").replace(
+            "/etc/holdfast/holdfast.toml", os.path.join(KUBERNETES, "holdfast.toml"))
+            for argument in pod["containers"][0]["args"]]
+
+    def test_etcd_is_set_up_as_recommended(self) -> None:
+        pod = self.of_kind("StatefulSet")["etcd"]["spec"]["template"]["spec"]
+        self.assert_is_recommended(pod["containers"][0]["args"], self.arguments())
+
+    def test_the_server_takes_the_command(self):
+        answer = harness.run("server", *self.arguments(), "--print-config")
+        self.assertEqual(0, answer.code, answer)
+        self.assertIn('address = "holdfast-0.holdfast.holdfast.svc:7430"', answer.out)
+
+    def test_grpc_accepts_the_documented_certificate_for_the_addresses_of_a_node(self) -> None:
+        with open(os.path.join(KUBERNETES, "kustomization.yaml"), encoding="utf-8") as file:
+            names = re.findall(r"^#   (\S+)  ", file.read(), re.M)
+        cert, key = self.path("tls.crt"), self.path("tls.key")
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                        "-keyout", key, "-out", cert, "-subj", "/CN=holdfast", "-addext",
+                        "subjectAltName=" + ",".join("DNS:" + name for name in names)], check=True, capture_output=True)
+        server = self.server("--set", "tls.cert=" + cert, "--set", "tls.key=" + key)
+        hosts = re.findall(r"address=(\S+):", " ".join(self.arguments()))
+        self.assertEqual(2, len(hosts))
+        for host in {*hosts, "holdfast-client"}:
+            done = subprocess.run(["/usr/bin/python3", "-c", CHECK_NAME, server.address, cert, host], text=True,
+                                  capture_output=True, check=False)
+            self.assertEqual(0, done.returncode, f"{host}: {done.stderr}")
+
+
+class Agents(agents.TestCase):
+    def test_the_commands_of_the_pods_start_an_agent(self) -> None:
+        """With their volumes in the folder of the test, and a service and a port of its own."""
+        service = self.server()
+        for name in ("daemonset", "sidecar"):
+            pod = documents(os.path.join(AGENT, name + ".yaml"))[0]["spec"]["template"]["spec"]
+            containers = {one["name"]: one for one in pod["initContainers"] + pod["containers"]}
+            mounts = {mount["mountPath"]: mount["name"] for mount in containers["agent"]["volumeMounts"]}
+            self.assertEqual(set(mounts.values()), {volume["name"] for volume in pod["volumes"]})
+            options = dict(word.partition("=")[::2] for word in containers["agent"]["args"])
+            for path in (value for value in options.values() if value.startswith("/")):
+                self.assertTrue(path in mounts or os.path.dirname(path) in mounts, path)
+            own = {"--state-dir": self.path(name), "--token-file": self.write("token", "a-token-of-a-worker"),
+                   "--http": f"127.0.0.1:{harness.free_port()}"}
+            self.assertLessEqual(set(options), flags_of("agent"))
+            words = [f"{option}={own.get(option, value)}" for option, value in options.items()
+                     if option not in ("--sessions", "--socket", "--endpoints", "--ca")]
+            self.agent(service.address, *words, name=name).json("acquire", name)
+            ports = {port["name"]: port["containerPort"] for port in containers["agent"]["ports"]}
+            probes = [value["httpGet"] for key, value in containers["agent"].items() if key.endswith("Probe")]
+            self.assertTrue(probes, name)
+            for probe in probes:
+                self.assertEqual(f"0.0.0.0:{ports[probe['port']]}", options["--http"])
+                with urllib.request.urlopen(f"http://{own['--http']}{probe['path']}", timeout=30) as reply:
+                    self.assertEqual(200, reply.status)
+
+    def test_the_units_are_verified(self) -> None:
+        for name in ("holdfast-agent.service", "holdfast-agent.socket"):
+            with open(os.path.join(AGENT, name), encoding="utf-8") as file:
+                unit = self.write(name, file.read().replace("/usr/bin/holdfast", harness.BINARY))
+        verified = subprocess.run(["systemd-analyze", "verify", "--man=no", unit, self.path("holdfast-agent.service")],
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        self.assertEqual((verified.returncode, verified.stdout), (0, ""))
+
+
+class Compose(Case):
+    def test_etcd_is_set_up_as_recommended(self) -> None:
+        services = documents(COMPOSE)[0]["services"]
+        nodes = [[word.replace("/etc/holdfast/holdfast.toml", os.path.join(REPOSITORY, "deploy/holdfast.toml"))
+                  for word in one["command"]] for name, one in services.items() if name.startswith("node")]
+        for name, one in services.items():
+            if name.startswith("etcd"):
+                self.assert_is_recommended(one["command"], *nodes)
+
+    def test_services_volumes_and_flags(self):
+        compose = documents(COMPOSE)[0]
+        flags = flags_of("server")
+        nodes = {name: one for name, one in compose["services"].items() if name.startswith("node")}
+        self.assertEqual(3, len(nodes))
+        self.assertEqual(6, len(compose["services"]))
+        for name, one in compose["services"].items():
+            self.assertTrue(os.path.isfile(os.path.join(REPOSITORY, one["build"]["dockerfile"])))
+            for volume in one["volumes"]:
+                self.assertIn(volume.split(":")[0], compose["volumes"])
+            for argument in one["command"]:
+                if name in nodes:
+                    self.assertIn(argument.split("=")[0], flags)
+                    if argument.startswith("--etcd="):
+                        for member in argument.partition("=")[2].split(","):
+                            self.assertIn(member.split(":")[0], compose["services"])
+
+    def test_the_server_takes_the_command(self):
+        for name, one in documents(COMPOSE)[0]["services"].items():
+            if name.startswith("node"):
+                arguments = [argument for argument in one["command"] if "--config" not in argument]
+                answer = harness.run("server", "--data-dir", "x", *arguments, "--print-config")
+                self.assertEqual(0, answer.code, answer)
+
+
+if __name__ == "__main__":
+    harness.main()
