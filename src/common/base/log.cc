@@ -35,6 +35,14 @@ spdlog::logger& Logger() {
 
 }  // namespace
 
+std::optional<Level> ParseLevel(std::string_view name) {
+  return name == "debug"     ? std::optional(Level::kDebug)
+         : name == "info"    ? std::optional(Level::kInfo)
+         : name == "warning" ? std::optional(Level::kWarning)
+         : name == "error"   ? std::optional(Level::kError)
+                             : std::nullopt;
+}
+
 void SetLevel(Level level) {
   Logger().set_level(Translate(level));
 }

@@ -4,6 +4,7 @@
 // as fingerprints. Thread-safe. core never logs.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -13,6 +14,9 @@
 namespace holdfast::log {
 
 enum class Level { kDebug, kInfo, kWarning, kError, kNone };
+
+// Returns the level that "debug", "info", "warning" or "error" names.
+std::optional<Level> ParseLevel(std::string_view name);
 
 void SetLevel(Level level);
 bool Enabled(Level level);

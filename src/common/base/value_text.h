@@ -22,7 +22,4 @@ std::string FormatBytes(std::uint64_t value);
 
 std::optional<std::uint64_t> ParseCount(std::string_view text);
 
-// How many single-character edits turn one into the other.
-std::size_t EditDistance(std::string_view a, std::string_view b);
-
 }  // namespace holdfast

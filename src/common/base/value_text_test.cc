@@ -24,10 +24,5 @@ TEST(ValueText, ReadsAndPrintsUnits) {
   EXPECT_EQ(FormatBytes(1025), "1025");
 }
 
-TEST(ValueText, CountsEdits) {
-  EXPECT_EQ(EditDistance("kitten", "sitting"), 3U);
-  EXPECT_EQ(EditDistance("", "abc"), 3U);
-}
-
 }  // namespace
 }  // namespace holdfast

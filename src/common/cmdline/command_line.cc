@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "common/base/endpoints.h"
+#include "common/base/log.h"
 #include "common/base/value_text.h"
 #include "common/cmdline/quota_text.h"
 #include "common/cmdline/words.h"
@@ -28,7 +29,7 @@ constexpr const char* kRootFooter =
     "  holdfast server --data-dir data &                 a server on 127.0.0.1:7420\n"
     "  holdfast acquire orders/7 --ttl 30s -o json       take a lock\n"
     "  holdfast lock backup -- ./backup.sh               run a command under a lock\n"
-    "`holdfast VERB --help` explains each verb; docs/CLI.md has the schema of `-o json`.";
+    "`holdfast COMMAND --help` explains each command; docs/CLI.md has the schema of `-o json`.";
 
 constexpr int kPort = 7420;
 constexpr std::size_t kHelpWidth = 88;
@@ -338,6 +339,22 @@ Verb& Verb::Choice(const char* names, std::optional<std::string>& out,
   return *this;
 }
 
+Verb& Verb::LogLevel() {
+  last_ = app_->add_option_function<std::string>(
+      "--log-level",
+      [](const std::string& text) {
+        constexpr const char* kLevels = "debug, info, warning or error";
+        const std::optional<log::Level> level = log::ParseLevel(text);
+        if (!level.has_value()) {
+          Reject("--log-level", kLevels, fmt::format("\"{}\" is not {}", text, kLevels));
+        }
+        log::SetLevel(*level);
+      },
+      "debug, info, warning or error (info)");
+  last_->type_name("TEXT")->multi_option_policy(kLastCounts);
+  return *this;
+}
+
 Verb& Verb::Pairs(const char* names, std::map<std::string, std::string>& out, const char* help) {
   last_ = app_->add_option_function<std::vector<std::string>>(
       names,
@@ -421,7 +438,7 @@ CLI::App& CommandLine::Make(const std::string& path, const char* chapter, const 
   }
   CLI::App* made =
       app->add_subcommand(path.substr(space == std::string::npos ? 0 : space + 1), purpose);
-  made->group(space == std::string::npos ? chapter : "Verbs");
+  made->group(space == std::string::npos ? chapter : "Commands");
   made->footer("");
   made->set_help_flag("-h,--help", "Explain this and exit");
   return *made;
@@ -436,6 +453,11 @@ Verb CommandLine::Local(const char* path, const char* chapter, const char* purpo
   Verb verb(*this, app);
   verb.Choice("-o,--output", format_, {"text", "json"}, "Form of the answer (text)");
   return verb;
+}
+
+Verb CommandLine::Root() {
+  root_->require_subcommand(0);
+  return {*this, *root_};
 }
 
 Verb CommandLine::OnService(const char* path, const char* chapter, const char* purpose) {

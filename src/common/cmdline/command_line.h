@@ -86,6 +86,8 @@ class Verb {
   // One of the given words.
   Verb& Choice(const char* names, std::optional<std::string>& out,
                const std::vector<std::string>& words, const char* help);
+  // Adds --log-level, which every program that serves has. It takes effect while it is parsed.
+  Verb& LogLevel();
   // KEY=VALUE, any number of times.
   Verb& Pairs(const char* names, std::map<std::string, std::string>& out, const char* help);
   // A command and its arguments, taken as they are: behind a `--`, or from the first word on that
@@ -126,6 +128,8 @@ class CommandLine {
   Verb Local(const char* path, const char* chapter, const char* purpose);
   // With the options of a Connection.
   Verb OnService(const char* path, const char* chapter, const char* purpose);
+  // For a program without subcommands: its options are those of the program itself.
+  Verb Root();
   // What is shown about a group of verbs: "session".
   void DescribeGroup(const char* name, const char* chapter, const char* purpose);
 

@@ -161,7 +161,8 @@ TEST_F(CommandLineTest, ErrorsAreJsonIfThatWasAskedFor) {
 }
 
 TEST_F(CommandLineTest, UnknownVerbNamesTheNearest) {
-  ExpectRefused({"piant"}, "there is no verb piant; did you mean paint? (see `holdfast --help`)");
+  ExpectRefused({"piant"},
+                "there is no command piant; did you mean paint? (see `holdfast --help`)");
 }
 
 TEST_F(CommandLineTest, HelpOfAVerbHasExampleAndExitCodes) {

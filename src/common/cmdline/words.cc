@@ -7,13 +7,11 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "common/base/suggest.h"
 #include "common/base/utf8.h"
-#include "common/base/value_text.h"
 
 namespace holdfast::cli {
 namespace {
-
-constexpr std::size_t kTypingErrors = 2;  // edits; further away is another word
 
 std::vector<const CLI::App*> VerbsOf(const CLI::App& app) {
   return app.get_subcommands([](const CLI::App*) { return true; });
@@ -72,20 +70,6 @@ bool TakesNext(const CLI::App& verb, const std::string& word) {
   return option != nullptr && option->get_items_expected_max() > 0;
 }
 
-// Of several that are as near the last one: the options of a verb stand behind those of all verbs.
-std::string Nearest(const std::string& word, const std::vector<std::string>& names) {
-  std::string nearest;
-  std::size_t best = std::min(kTypingErrors, word.size() / 2);
-  for (const std::string& name : names) {
-    const std::size_t distance = name.starts_with(word) ? 0 : EditDistance(word, name);
-    if (distance <= best) {
-      best = distance;
-      nearest = name;
-    }
-  }
-  return nearest;
-}
-
 std::vector<std::string> NamesOf(const std::vector<const CLI::App*>& verbs) {
   std::vector<std::string> names;
   for (const CLI::App* verb : verbs) {
@@ -104,10 +88,6 @@ std::vector<std::string> OptionsOf(const CLI::App& verb) {
     }
   }
   return names;
-}
-
-std::string DidYouMean(const std::string& nearest) {
-  return nearest.empty() ? "" : "; did you mean " + nearest + "?";
 }
 
 }  // namespace
@@ -159,14 +139,14 @@ std::string Explain(const CLI::App& root, const std::vector<std::string>& words,
       const std::string known = name.starts_with("--") ? name : name.substr(0, 2);
       if (FindOption(*chosen.verb, known) == nullptr) {
         return fmt::format("there is no option {}{}{}", name,
-                           DidYouMean(Nearest(name, OptionsOf(*chosen.verb))), see);
+                           DidYouMean(name, OptionsOf(*chosen.verb)), see);
       }
       at += TakesNext(*chosen.verb, word) ? 1 : 0;
     } else if (const auto verbs = NamesOf(VerbsOf(*chosen.verb)); !verbs.empty()) {
       if (!IsUtf8(word)) {
-        return NotUtf8("the verb");
+        return NotUtf8("the command");
       }
-      return fmt::format("there is no verb {}{}{}", word, DidYouMean(Nearest(word, verbs)), see);
+      return fmt::format("there is no command {}{}{}", word, DidYouMean(word, verbs), see);
     }
   }
   return message + see;

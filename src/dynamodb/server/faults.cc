@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/suggest.h"
 #include "common/base/text.h"
 #include "common/base/value_text.h"
 
@@ -39,16 +40,12 @@ Error Wrong(const std::string& message) {
                          message);
 }
 
-// ", did you mean X?" for a slip of the fingers, else all that there are.
+// Returns the end of a message about an unknown word: a suggestion, or else all valid names.
 template <typename Names>
 std::string Suggestion(std::string_view word, const Names& names) {
-  constexpr std::size_t kSlips = 2;
-  const auto nearest = std::min_element(names.begin(), names.end(), [&](auto a, auto b) {
-    return EditDistance(word, a) < EditDistance(word, b);
-  });
-  return EditDistance(word, *nearest) <= kSlips
-             ? fmt::format(": did you mean {}?", *nearest)
-             : fmt::format(": there are {}", fmt::join(names, ", "));
+  const std::string suggestion =
+      DidYouMean(word, std::vector<std::string>(names.begin(), names.end()));
+  return suggestion.empty() ? fmt::format(": there are {}", fmt::join(names, ", ")) : suggestion;
 }
 
 // Splits at the separator, but not within double quotes.

@@ -1,14 +1,13 @@
 #include "dynamodb/server/options.h"
 
-#include <algorithm>
-#include <string_view>
 #include <utility>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "common/base/log.h"
 #include "common/base/text_file.h"
 #include "common/base/value_text.h"
+#include "common/cmdline/command_line.h"
 #include "common/net/listen.h"
 
 namespace holdfast::dynamodb_server {
@@ -19,7 +18,7 @@ constexpr const char* kPurpose =
     "no DynamoDB. SIGTERM and SIGINT end it when open requests are answered.";
 
 constexpr const char* kFooter =
-    "\nExamples:\n"
+    "Examples:\n"
     "  holdfast-dynamodb --memory                        for a test suite, on a free port\n"
     "  holdfast-dynamodb --data-dir data                 on 127.0.0.1:8000\n"
     "  holdfast-dynamodb --memory --fault 'conflict op=PutItem nth=3'\n"
@@ -29,8 +28,8 @@ constexpr const char* kFooter =
 constexpr const char* kDefaultListen = "127.0.0.1:8000";
 constexpr const char* kAnyPort = "127.0.0.1:0";
 
-// As they are typed.
-struct Typed {
+// The flags as they were given, before they are checked.
+struct Flags {
   std::string data_directory;
   std::string listen;
   std::string cache;
@@ -39,79 +38,48 @@ struct Typed {
   std::vector<std::string> keys;
   std::string key_file;
   bool memory = false;
+  bool insecure = false;
   bool allow_anyone = false;
   bool allow_reset = false;
   bool check = false;
   bool ignore_streams = false;
 };
 
-void AddOptions(CLI::App& app, Typed& typed) {
-  app.set_help_flag("-h,--help", "Explain and exit");
-  app.set_version_flag("--version", "holdfast-dynamodb " HOLDFAST_VERSION);
-  app.footer(kFooter);
-  app.add_option("--data-dir", typed.data_directory, "Where the items are; made if there is none")
-      ->type_name("DIR");
-  app.add_flag("--memory", typed.memory,
-               "Nothing on disk; any free port, unless --listen says one");
-  app.add_option("--listen", typed.listen, "Address (127.0.0.1:8000)")->type_name("HOST:PORT");
-  app.add_option("--cache", typed.cache, "Memory for items of the data directory (256MiB)")
-      ->type_name("SIZE");
-  app.add_option("--log", typed.log, "`requests`: a line for each, to standard error")
-      ->type_name("WHAT");
-  app.add_option("--fault", typed.faults, "What goes wrong on purpose, such as 'throttle every=10'")
-      ->type_name("RULE")
-      ->allow_extra_args(false);
-  app.add_flag("--ignore-streams", typed.ignore_streams,
-               "Accept tables with streams, which nobody can read");
-  app.add_option("--access-key", typed.keys, "Check signatures, made with one of these keys")
-      ->type_name("ID:SECRET")
-      ->allow_extra_args(false);
-  app.add_option("--access-keys", typed.key_file, "The same, one key a line")->type_name("FILE");
-  app.add_flag("--allow-anyone", typed.allow_anyone,
-               "Listen to other machines without access keys, as in a container");
-  app.add_flag("--check", typed.check,
-               "Look whether all that is in the data directory fits together, and end");
-  app.add_flag("--allow-reset", typed.allow_reset,
-               "Let POST /admin/reset empty the data directory");
+void AddFlags(cli::Verb& program, Flags& flags) {
+  program
+      .Path("--data-dir", flags.data_directory,
+            "Where the items are; it is created if it is missing")
+      .Flag("--memory", flags.memory,
+            "Keep nothing on disk, and listen on any free port by default")
+      .Text("--listen", flags.listen, "HOST:PORT of the HTTP listener (127.0.0.1:8000)")
+      .Text("--cache", flags.cache, "Memory for items of the data directory (256MiB)")
+      .LogLevel()
+      .Text("--log", flags.log, "`requests` logs each request, which --log-level debug does too")
+      .Texts("--fault", flags.faults, "A fault to inject, such as 'throttle every=10'; repeatable")
+      .AnyBytes()
+      .Flag("--ignore-streams", flags.ignore_streams,
+            "Accept tables with streams, although the streams cannot be read")
+      .Texts("--access-key", flags.keys, "ID:SECRET that requests may be signed with; repeatable")
+      .AnyBytes()
+      .Path("--access-keys", flags.key_file, "File with one such key in each line")
+      .Flag("--insecure", flags.insecure,
+            "Let other machines in without access keys, as in a container")
+      .Flag("--allow-anyone", flags.allow_anyone, "Older name of --insecure")
+      .Flag("--check", flags.check, "Check the consistency of the data directory, and exit")
+      .Flag("--allow-reset", flags.allow_reset, "Let POST /admin/reset empty the data directory");
 }
 
-Error WrongOption(const std::string& option, const std::string& limit, const std::string& message) {
-  return InvalidArgument(option, limit, message);
-}
-
-// What could have been meant by an option that there is not.
-std::string Explain(const CLI::App& app, const std::vector<std::string>& words,
-                    const std::string& message) {
-  for (const std::string& word : words) {
-    const std::string name = word.substr(0, word.find('='));
-    if (!name.starts_with("--") || app.get_option_no_throw(name) != nullptr) {
-      continue;
-    }
-    std::vector<std::string> known;
-    for (const CLI::Option* option : app.get_options()) {
-      known.push_back("--" + option->get_lnames().front());
-    }
-    const auto nearest = std::min_element(known.begin(), known.end(), [&](auto& a, auto& b) {
-      const auto distance = [&name](const std::string& option) {
-        return option.starts_with(name) ? 0 : EditDistance(name, option);
-      };
-      return distance(a) < distance(b);
-    });
-    return fmt::format("there is no option {}: did you mean {}? --help shows all", name, *nearest);
-  }
-  return message;
-}
-
-Status ReadKeys(const Typed& typed, std::vector<AccessKey>& keys) {
-  std::vector<std::string> texts = typed.keys;
-  if (!typed.key_file.empty()) {
-    const Result<std::string> file = ReadTextFile(typed.key_file);
+Status ReadKeys(const Flags& flags, std::vector<AccessKey>& keys) {
+  std::vector<std::string> texts = flags.keys;
+  if (!flags.key_file.empty()) {
+    const Result<std::string> file = ReadTextFile(flags.key_file);
     if (!file.ok()) {
-      return WrongOption("access-keys", "a file", file.error().message);
+      return InvalidArgument("access-keys", "a file", file.error().message);
     }
     const std::vector<std::string> lines = TokensOf(*file);
     if (lines.empty()) {
-      return WrongOption("access-keys", "one key a line", "there is no key in " + typed.key_file);
+      return InvalidArgument("access-keys", "one key a line",
+                             "there is no key in " + flags.key_file);
     }
     texts.insert(texts.end(), lines.begin(), lines.end());
   }
@@ -125,85 +93,85 @@ Status ReadKeys(const Typed& typed, std::vector<AccessKey>& keys) {
   return {};
 }
 
-Status CheckTogether(const Typed& typed, bool has_keys) {
-  if (typed.memory != typed.data_directory.empty()) {
-    return WrongOption("data-dir", "--data-dir DIR or --memory",
-                       typed.memory
-                           ? "--memory keeps nothing in a --data-dir: give one of them"
-                           : "say where the items are: --data-dir DIR, or --memory for a test");
+Status CheckCombination(const Flags& flags, bool has_keys) {
+  if (flags.memory != flags.data_directory.empty()) {
+    return InvalidArgument("data-dir", "--data-dir DIR or --memory",
+                           flags.memory
+                               ? "--memory keeps nothing in a --data-dir: give one of them"
+                               : "say where the items are: --data-dir DIR, or --memory for a test");
   }
-  if (typed.memory && typed.check) {
-    return WrongOption("check", "--data-dir DIR",
-                       "--check is for a --data-dir: with --memory there is nothing yet");
+  if (flags.memory && flags.check) {
+    return InvalidArgument("check", "--data-dir DIR",
+                           "--check is for a --data-dir: with --memory there is nothing yet");
   }
-  if (!typed.log.empty() && typed.log != "requests") {
-    return WrongOption("log", "requests",
-                       fmt::format("--log {}: there is only --log requests", typed.log));
+  if (!flags.log.empty() && flags.log != "requests") {
+    return InvalidArgument("log", "requests",
+                           fmt::format("--log {}: there is only --log requests", flags.log));
   }
-  if (!typed.listen.empty() &&
-      (typed.listen.find("//") != std::string::npos || !net::HasPort(typed.listen))) {
-    return WrongOption(
+  if (!flags.listen.empty() &&
+      (flags.listen.find("//") != std::string::npos || !net::HasPort(flags.listen))) {
+    return InvalidArgument(
         "listen", "HOST:PORT",
-        fmt::format("--listen {}: it takes HOST:PORT, such as 127.0.0.1:8000", typed.listen));
+        fmt::format("--listen {}: it takes HOST:PORT, such as 127.0.0.1:8000", flags.listen));
   }
-  if (!typed.listen.empty() && !net::IsLoopback(typed.listen) && !has_keys && !typed.allow_anyone) {
-    return WrongOption("listen", "127.0.0.1:PORT",
-                       fmt::format("everybody who reaches {} could read and write all items: give "
-                                   "--access-key ID:SECRET, or --allow-anyone if that is meant",
-                                   typed.listen));
+  if (!flags.listen.empty() && !net::IsLoopback(flags.listen) && !has_keys && !flags.insecure &&
+      !flags.allow_anyone) {
+    return InvalidArgument(
+        "listen", "127.0.0.1:PORT",
+        fmt::format("everybody who reaches {} could read and write all items: give "
+                    "--access-key ID:SECRET, or --insecure if that is intended",
+                    flags.listen));
   }
   return {};
 }
 
-Result<ProgramOptions> Understand(const Typed& typed) {
+Result<ProgramOptions> ToOptions(const Flags& flags) {
   ProgramOptions options;
-  if (const Status read = ReadKeys(typed, options.keys); !read.ok()) {
+  if (const Status read = ReadKeys(flags, options.keys); !read.ok()) {
     return read.error();
   }
-  if (const Status sensible = CheckTogether(typed, !options.keys.empty()); !sensible.ok()) {
-    return sensible.error();
+  if (const Status valid = CheckCombination(flags, !options.keys.empty()); !valid.ok()) {
+    return valid.error();
   }
-  if (!typed.cache.empty()) {
-    const auto bytes = ParseBytes(typed.cache);
+  if (!flags.cache.empty()) {
+    const auto bytes = ParseBytes(flags.cache);
     if (!bytes.has_value() || *bytes == 0) {
-      return WrongOption("cache", "a size", "--cache takes a size such as 256MiB or 1GiB");
+      return InvalidArgument("cache", "a size", "--cache takes a size such as 256MiB or 1GiB");
     }
     options.cache_bytes = *bytes;
   }
-  for (const std::string& rule : typed.faults) {
+  for (const std::string& rule : flags.faults) {
     if (const auto added = options.faults.Add(rule); !added.ok()) {
-      return WrongOption("fault", added.error().limit,
-                         fmt::format("--fault '{}': {}", rule, added.error().message));
+      return InvalidArgument("fault", added.error().limit,
+                             fmt::format("--fault '{}': {}", rule, added.error().message));
     }
   }
-  options.data_directory = typed.data_directory;
-  options.listen = !typed.listen.empty() ? typed.listen : typed.memory ? kAnyPort : kDefaultListen;
-  options.check = typed.check;
-  options.log_requests = !typed.log.empty();
-  options.may_reset = typed.memory || typed.allow_reset;
-  options.ignore_streams = typed.ignore_streams;
+  options.data_directory = flags.data_directory;
+  options.listen = !flags.listen.empty() ? flags.listen : flags.memory ? kAnyPort : kDefaultListen;
+  options.check = flags.check;
+  options.log_requests = !flags.log.empty() || log::Enabled(log::Level::kDebug);
+  options.may_reset = flags.memory || flags.allow_reset;
+  options.ignore_streams = flags.ignore_streams;
   return options;
 }
 
 }  // namespace
 
-Result<ProgramOptions> ReadOptions(const std::vector<std::string>& words) {
-  CLI::App app(kPurpose, "holdfast-dynamodb");
-  Typed typed;
-  AddOptions(app, typed);
-  ProgramOptions only_help;
-  try {
-    app.parse(std::vector<std::string>(words.rbegin(), words.rend()));  // as CLI11 wants them
-  } catch (const CLI::CallForHelp&) {
-    only_help.help = app.help();
-    return only_help;
-  } catch (const CLI::CallForVersion& version) {
-    only_help.help = std::string(version.what()) + "\n";
-    return only_help;
-  } catch (const CLI::ParseError& error) {
-    return WrongOption("options", "", Explain(app, words, error.what()));
-  }
-  return Understand(typed);
+int RunWithOptions(int argc, const char* const* argv,
+                   const std::function<int(ProgramOptions)>& run) {
+  Flags flags;
+  cli::CommandLine line("holdfast-dynamodb", kPurpose, kFooter);
+  cli::Verb program = line.Root();
+  AddFlags(program, flags);
+  program.Run([&](const cli::Invocation& invocation) {
+    Result<ProgramOptions> options = ToOptions(flags);
+    if (!options.ok()) {
+      cli::PrintError(invocation.format, options.error());
+      return static_cast<int>(cli::kUsage);
+    }
+    return run(std::move(*options));
+  });
+  return line.Run(argc, argv);
 }
 
 }  // namespace holdfast::dynamodb_server

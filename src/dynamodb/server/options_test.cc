@@ -1,5 +1,6 @@
 #include "dynamodb/server/options.h"
 
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,6 +13,29 @@ namespace {
 
 using testing::HasSubstr;
 using Words = std::vector<std::string>;
+
+// Returns the options, or an error whose message is what the program printed instead of running.
+Result<ProgramOptions> ReadOptions(const Words& words, int expected_exit_code = 64) {
+  std::vector<const char*> argv = {"holdfast-dynamodb"};
+  for (const std::string& word : words) {
+    argv.push_back(word.c_str());
+  }
+  std::optional<ProgramOptions> read;
+  testing::internal::CaptureStdout();
+  testing::internal::CaptureStderr();
+  const int code =
+      RunWithOptions(static_cast<int>(argv.size()), argv.data(), [&](ProgramOptions options) {
+        read = std::move(options);
+        return expected_exit_code;
+      });
+  const std::string errors = testing::internal::GetCapturedStderr();
+  const std::string output = testing::internal::GetCapturedStdout();
+  EXPECT_EQ(code, expected_exit_code);
+  if (!read.has_value()) {
+    return InvalidArgument("", "", output + errors);
+  }
+  return std::move(*read);
+}
 
 TEST(Options, DefaultsSuitTheirUse) {
   const auto memory = ReadOptions({"--memory"});
@@ -40,8 +64,8 @@ TEST(Options, AllAreRead) {
 }
 
 TEST(Options, HelpAndVersionAreText) {
-  EXPECT_THAT(ReadOptions({"--help"})->help, HasSubstr("--data-dir DIR"));
-  EXPECT_THAT(ReadOptions({"--version"})->help, HasSubstr("holdfast-dynamodb "));
+  EXPECT_THAT(ReadOptions({"--help"}, 0).error().message, HasSubstr("--data-dir PATH"));
+  EXPECT_THAT(ReadOptions({"--version"}, 0).error().message, HasSubstr("holdfast-dynamodb "));
 }
 
 TEST(Options, MistakesAreExplained) {
@@ -56,14 +80,16 @@ TEST(Options, MistakesAreExplained) {
       {{"--memory", "--fault", "conflct"}, "did you mean conflict?"},
       {{"--memory", "--access-key", "x"}, "ID:SECRET"},
       {{"--memory", "--access-keys", "/nowhere/keys"}, "/nowhere/keys"},
-      {{"--memory", "--listen", "0.0.0.0:8000"}, "--allow-anyone"},
+      {{"--memory", "--listen", "0.0.0.0:8000"}, "--insecure"},
   };
   for (const auto& [words, message] : mistakes) {
     const auto options = ReadOptions(words);
     ASSERT_FALSE(options.ok()) << message;
     EXPECT_THAT(options.error().message, HasSubstr(message));
   }
-  EXPECT_TRUE(ReadOptions({"--memory", "--listen", "0.0.0.0:8000", "--allow-anyone"}).ok());
+  for (const char* flag : {"--insecure", "--allow-anyone"}) {
+    EXPECT_TRUE(ReadOptions({"--memory", "--listen", "0.0.0.0:8000", flag}).ok());
+  }
 }
 
 }  // namespace

@@ -1,5 +1,4 @@
 // `holdfast-dynamodb`: wires the store and its service to the server around them.
-#include <algorithm>
 #include <cstdio>
 #include <filesystem>
 #include <memory>
@@ -9,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "common/base/escape.h"
+#include "common/cmdline/exit_code.h"
 #include "common/http/http_server.h"
 #include "common/net/descriptors.h"
 #include "dynamodb/items/check.h"
@@ -23,8 +23,8 @@
 namespace holdfast::dynamodb_server {
 namespace {
 
-// As those of `holdfast`.
-enum ExitCode : int { kDone = 0, kUsage = 64, kDamaged = 65, kUnavailable = 69 };
+using cli::kDamaged;
+using cli::kDone;
 
 // Half of these are for the tables that RocksDB keeps open.
 constexpr std::size_t kDescriptorReserve = 512;
@@ -33,7 +33,7 @@ int Fail(const Error& error) {
   fmt::print(stderr, "holdfast-dynamodb: {}\n", EscapeLine(error.message));
   const bool wrong =
       error.code == ErrorCode::kInvalidArgument || error.code == ErrorCode::kUnsupported;
-  return wrong ? kUsage : error.code == ErrorCode::kCorrupt ? kDamaged : kUnavailable;
+  return wrong ? cli::kUsage : error.code == ErrorCode::kCorrupt ? kDamaged : cli::kUnavailable;
 }
 
 Result<std::unique_ptr<keyspace::Keyspace>> OpenKeyspace(const ProgramOptions& options) {
@@ -74,7 +74,7 @@ Backend BackendOf(keyspace::Keyspace& keyspace, items::Store& store, dynamodb::S
   };
 }
 
-int Serve(ProgramOptions&& options) {
+int Serve(ProgramOptions options) {
   if (const Status reserved = net::ReserveDescriptors(kDescriptorReserve); !reserved.ok()) {
     return Fail(reserved.error());
   }
@@ -108,21 +108,9 @@ int Serve(ProgramOptions&& options) {
   return kDone;
 }
 
-int Main(int argc, char** argv) {
-  Result<ProgramOptions> options = ReadOptions({argv + std::min(argc, 1), argv + argc});
-  if (!options.ok()) {
-    return Fail(options.error());
-  }
-  if (!options->help.empty()) {
-    fmt::print("{}", options->help);
-    return kDone;
-  }
-  return Serve(std::move(*options));
-}
-
 }  // namespace
 }  // namespace holdfast::dynamodb_server
 
 int main(int argc, char** argv) {
-  return holdfast::dynamodb_server::Main(argc, argv);
+  return holdfast::dynamodb_server::RunWithOptions(argc, argv, holdfast::dynamodb_server::Serve);
 }

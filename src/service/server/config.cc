@@ -7,7 +7,6 @@
 #include <optional>
 #include <string_view>
 #include <utility>
-#include <variant>
 
 #include <fmt/format.h>
 
@@ -15,144 +14,27 @@
 #include "common/base/value_text.h"
 #include "common/net/listen.h"
 #include "service/core/checks.h"
-#include "service/server/config_options.h"
 
 namespace holdfast::server {
 namespace {
 
-std::string FormatNumber(Kind kind, std::uint64_t value) {
-  switch (kind) {
-    case Kind::kDuration:
-      return FormatDuration(Duration(static_cast<std::int64_t>(value)));
-    case Kind::kBytes:
-      return FormatBytes(value);
-    case Kind::kText:
-    case Kind::kFlag:
-    case Kind::kCount:
-      break;
-  }
-  return std::to_string(value);
-}
-
-std::string LimitOf(const Option& option) {
-  if (option.kind == Kind::kFlag) {
-    return "true or false";
-  }
-  return FormatNumber(option.kind, option.min) + " .. " + FormatNumber(option.kind, option.max);
-}
-
-std::optional<std::uint64_t> ParseNumber(Kind kind, std::string_view text) {
-  switch (kind) {
-    case Kind::kDuration: {
-      const auto duration = ParseDuration(text);
-      return duration.has_value() ? std::optional(static_cast<std::uint64_t>(duration->count()))
-                                  : std::nullopt;
-    }
-    case Kind::kBytes:
-      return ParseBytes(text);
-    case Kind::kText:
-    case Kind::kFlag:
-    case Kind::kCount:
-      break;
-  }
-  return ParseCount(text);
-}
-
-Error BadValue(const Option& option, std::string_view text) {
-  return InvalidArgument(
-      std::string(option.key), LimitOf(option),
-      fmt::format("option {} is \"{}\", must be {}", option.key, text, LimitOf(option)));
-}
-
-Error UnknownKey(std::string_view key) {
-  const auto nearest =
-      std::min_element(kOptions.begin(), kOptions.end(), [&](const Option& a, const Option& b) {
-        return EditDistance(key, a.key) < EditDistance(key, b.key);
-      });
-  return InvalidArgument(std::string(key), "an option of --print-config",
-                         fmt::format("there is no option {}; did you mean {}?", key, nearest->key));
-}
-
-Status Assign(Config& config, const Option& option, std::string_view text) {
-  if (const auto* field = std::get_if<std::string Config::*>(&option.field)) {
-    config.*(*field) = text;
-    return {};
-  }
-  if (const auto* field = std::get_if<bool Config::*>(&option.field)) {
-    if (text != "true" && text != "false") {
-      return BadValue(option, text);
-    }
-    config.*(*field) = text == "true";
-    return {};
-  }
-  const auto number = ParseNumber(option.kind, text);
-  if (!number.has_value() || *number < option.min || *number > option.max) {
-    return BadValue(option, text);
-  }
-  if (const auto* field = std::get_if<Duration Config::*>(&option.field)) {
-    config.*(*field) = Duration(static_cast<std::int64_t>(*number));
-  } else if (const auto* count = std::get_if<std::uint64_t Config::*>(&option.field)) {
-    config.*(*count) = *number;
-  }
-  return {};
-}
-
-Status AssignKey(Config& config, std::string_view key, std::string_view text) {
-  const auto found = std::find_if(kOptions.begin(), kOptions.end(),
-                                  [&](const Option& option) { return option.key == key; });
-  return found == kOptions.end() ? UnknownKey(key) : Assign(config, *found, text);
-}
-
-Status ReadFile(const std::string& path, Config& config) {
-  return auth::ReadSettingsFile(path, config.identities,
-                                [&](const std::string& key, const std::string& text) {
-                                  return AssignKey(config, key, text);
-                                });
-}
-
-std::string Quote(std::string_view text) {
-  std::string quoted = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') {
-      quoted.append({'\\', c});
-    } else if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) {
-      quoted += fmt::format("\\u{:04x}", static_cast<unsigned>(c));
-    } else {
-      quoted += c;
-    }
-  }
-  return quoted + '"';
-}
-
-std::string ValueOf(const Config& config, const Option& option) {
-  if (const auto* field = std::get_if<std::string Config::*>(&option.field)) {
-    return Quote(config.*(*field));
-  }
-  if (const auto* field = std::get_if<bool Config::*>(&option.field)) {
-    return config.*(*field) ? "true" : "false";
-  }
-  if (const auto* field = std::get_if<Duration Config::*>(&option.field)) {
-    return Quote(FormatDuration(config.*(*field)));
-  }
-  const std::uint64_t number = config.*std::get<std::uint64_t Config::*>(option.field);
-  return option.kind == Kind::kBytes ? Quote(FormatBytes(number)) : std::to_string(number);
-}
+using settings::QuoteToml;
 
 std::string QuotedList(const std::vector<std::string>& texts) {
   std::string list;
   for (const std::string& text : texts) {
-    list += (list.empty() ? "" : ", ") + Quote(text);
+    list += (list.empty() ? "" : ", ") + QuoteToml(text);
   }
   return "[" + list + "]";
 }
 
 std::string PrintIdentity(const api::Identity& identity) {
-  std::string text = fmt::format("\n[[identity]]\nname = {}\nrole = \"{}\"\n", Quote(identity.name),
-                                 auth::NameOf(identity.role));
+  std::string text = fmt::format("\n[[identity]]\nname = {}\nrole = \"{}\"\n",
+                                 QuoteToml(identity.name), auth::NameOf(identity.role));
   const auto add = [&text](const char* key, const std::vector<std::string>& texts) {
     if (!texts.empty()) {
       text += fmt::format("{} = {}\n", key,
-                          texts.size() == 1 ? Quote(texts.front()) : QuotedList(texts));
+                          texts.size() == 1 ? QuoteToml(texts.front()) : QuotedList(texts));
     }
   };
   add("token_sha256", identity.token_sha256);
@@ -163,7 +45,7 @@ std::string PrintIdentity(const api::Identity& identity) {
   std::string rights;
   for (const api::Right& right : identity.allow) {
     rights += fmt::format("{}{{ prefix = {}, verbs = \"{}\" }}", rights.empty() ? "" : ", ",
-                          Quote(right.prefix), right.locks ? "lock" : "look");
+                          QuoteToml(right.prefix), right.locks ? "lock" : "look");
   }
   return rights.empty() ? text : text + fmt::format("allow = [{}]\n", rights);
 }
@@ -285,8 +167,11 @@ constexpr std::string_view kIdentityHelp = R"(
 
 Result<Config> LoadConfig(const std::string& path, const std::vector<std::string>& overrides) {
   Config config;
+  const settings::SettingsTable table = SettingsOf(config);
   if (!path.empty()) {
-    const Status status = ReadFile(path, config);
+    const Status status = auth::ReadSettingsFile(
+        path, config.identities,
+        [&](const std::string& key, const std::string& text) { return table.Set(key, text); });
     if (!status.ok()) {
       return status.error();
     }
@@ -296,7 +181,7 @@ Result<Config> LoadConfig(const std::string& path, const std::vector<std::string
     if (equals == std::string::npos) {
       return InvalidArgument(text, "KEY=VALUE", "\"" + text + "\" is not of the form KEY=VALUE");
     }
-    const Status status = AssignKey(config, text.substr(0, equals), text.substr(equals + 1));
+    const Status status = table.Set(text.substr(0, equals), text.substr(equals + 1));
     if (!status.ok()) {
       return status.error();
     }
@@ -327,8 +212,7 @@ Status CheckPortsApart(const Config& config) {
 }
 
 Status CheckConfig(const Config& config) {
-  constexpr std::array<std::string_view, 4> kLevels{"debug", "info", "warning", "error"};
-  if (std::find(kLevels.begin(), kLevels.end(), config.log_level) == kLevels.end()) {
+  if (!log::ParseLevel(config.log_level).has_value()) {
     return InvalidArgument(
         "log_level", "debug, info, warning or error",
         "log_level is \"" + config.log_level + "\", must be debug, info, warning or error");
@@ -370,19 +254,8 @@ Status CheckConfig(const Config& config) {
 
 std::string PrintConfig(const Config& config) {
   std::string text = "# Holdfast server: every option, with its value, meaning and range.\n";
-  std::string_view section;
-  for (const Option& option : kOptions) {
-    const std::size_t dot = option.key.find('.');
-    const std::string_view table = dot == std::string_view::npos ? "" : option.key.substr(0, dot);
-    if (table != section) {
-      text += fmt::format("\n[{}]\n", table);
-      section = table;
-    }
-    const std::string range = option.kind == Kind::kText ? "" : " " + LimitOf(option) + ".";
-    text += fmt::format("# {}{}\n{} = {}\n", option.meaning, range,
-                        dot == std::string_view::npos ? option.key : option.key.substr(dot + 1),
-                        ValueOf(config, option));
-  }
+  Config copy = config;  // A table refers to variables that it could change.
+  text += SettingsOf(copy).ToToml();
   text += kIdentityHelp;
   for (const api::Identity& identity : config.identities) {
     text += PrintIdentity(identity);
@@ -391,13 +264,7 @@ std::string PrintConfig(const Config& config) {
 }
 
 log::Level LogLevelOf(const Config& config) {
-  if (config.log_level == "debug") {
-    return log::Level::kDebug;
-  }
-  if (config.log_level == "warning") {
-    return log::Level::kWarning;
-  }
-  return config.log_level == "error" ? log::Level::kError : log::Level::kInfo;
+  return log::ParseLevel(config.log_level).value_or(log::Level::kInfo);
 }
 
 }  // namespace holdfast::server

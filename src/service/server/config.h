@@ -9,12 +9,14 @@
 
 #include "common/base/log.h"
 #include "common/base/time.h"
+#include "common/settings/settings_table.h"
 #include "holdfast/result.h"
 #include "service/api/auth.h"
 
 namespace holdfast::server {
 
-// What each option means is written once, in the table of config.cc, together with its range.
+// What each option means is written once, in the table of config_options.cc, together with its
+// range.
 struct Config {
   std::string data_dir;
   std::string listen = "127.0.0.1:7420";
@@ -88,6 +90,9 @@ struct Config {
 
   bool operator==(const Config&) const = default;
 };
+
+// Returns the table of all options, which refers to the members of `config`.
+settings::SettingsTable SettingsOf(Config& config);
 
 // `path` may be empty: defaults and overrides only. kInvalidArgument names the option and its limit
 // (for an unknown one, the nearest that exists), kIo the file.

@@ -244,7 +244,7 @@ class Mistakes(TerminalCase):
         self.assertEqual(self.call("holdfast status --json").json["role"], "leader")
 
     def test_words_that_do_not_exist(self) -> None:
-        for line, said in (("holdfast nonsense", "there is no verb nonsense"),
+        for line, said in (("holdfast nonsense", "there is no command nonsense"),
                            ("holdfast stauts", "did you mean status?"),
                            ("holdfast session opne", "did you mean open?"),
                            ("holdfast acquire x --tll 5s", "did you mean --ttl?"),

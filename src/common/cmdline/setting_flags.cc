@@ -1,0 +1,59 @@
+#include "common/cmdline/setting_flags.h"
+
+#include <algorithm>
+
+#include "common/cmdline/words.h"
+
+namespace holdfast::cli {
+namespace {
+
+std::string WithDashes(std::string key) {
+  std::replace_if(
+      key.begin(), key.end(), [](char c) { return c == '_' || c == '.'; }, '-');
+  return key;
+}
+
+}  // namespace
+
+void SettingFlags::Add(Verb& verb, const settings::Setting& setting) {
+  const std::string name = WithDashes(setting.key);
+  AddFlag(verb, setting, name, "--" + name, setting.help);
+  if (!setting.older_key.empty()) {
+    // A help text ends with the default in parentheses, which holds for both names.
+    const std::size_t default_at = setting.help.rfind(" (");
+    const std::string older = WithDashes(setting.older_key);
+    AddFlag(
+        verb, setting, older, "--" + older,
+        "Older name of --" + name + setting.help.substr(std::min(default_at, setting.help.size())));
+  }
+}
+
+void SettingFlags::Add(Verb& verb, const settings::Setting& setting, const std::string& flag,
+                       const std::string& help) {
+  AddFlag(verb, setting, setting.key, flag, help);
+}
+
+void SettingFlags::AddFlag(Verb& verb, const settings::Setting& setting, const std::string& key,
+                           const std::string& flag, const std::string& help) {
+  Value& value = values_.emplace_back();
+  value.key = key;
+  if (setting.kind == settings::Setting::Kind::kBoolean) {
+    verb.Flag(flag.c_str(), value.is_set, help.c_str());
+  } else if (IsPathSetting(key)) {
+    verb.Path(flag.c_str(), value.text, help.c_str());
+  } else {
+    verb.Text(flag.c_str(), value.text, help.c_str());
+  }
+}
+
+std::vector<std::pair<std::string, std::string>> SettingFlags::Given() const {
+  std::vector<std::pair<std::string, std::string>> given;
+  for (const Value& value : values_) {
+    if (value.is_set || value.text.has_value()) {
+      given.emplace_back(value.key, value.text.value_or("true"));
+    }
+  }
+  return given;
+}
+
+}  // namespace holdfast::cli

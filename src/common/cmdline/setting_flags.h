@@ -1,0 +1,42 @@
+// Flags that stand for keys of a settings table. They only collect their texts, so that a program
+// can apply them after it has read its configuration file.
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/cmdline/command_line.h"
+#include "common/settings/settings_table.h"
+
+namespace holdfast::cli {
+
+// The object must live until the command line has been parsed.
+class SettingFlags {
+ public:
+  // Adds the flag that is named after the key, with the help of the table: `tls.client_ca` gives
+  // `--tls-client-ca`. An older key gets a flag as well.
+  void Add(Verb& verb, const settings::Setting& setting);
+  // Adds a flag with a name and a help text of its own.
+  void Add(Verb& verb, const settings::Setting& setting, const std::string& flag,
+           const std::string& help);
+
+  // Returns the key and the text of each flag that was given.
+  std::vector<std::pair<std::string, std::string>> Given() const;
+
+ private:
+  struct Value {
+    std::string key;
+    std::optional<std::string> text;
+    bool is_set = false;  // A boolean flag has no text.
+  };
+
+  void AddFlag(Verb& verb, const settings::Setting& setting, const std::string& key,
+               const std::string& flag, const std::string& help);
+
+  std::deque<Value> values_;  // The parser keeps references to the elements.
+};
+
+}  // namespace holdfast::cli
