@@ -31,7 +31,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from lib import agents  # type: ignore[import]  # noqa: E402
 from lib import harness  # type: ignore[import]  # noqa: E402
-from locks import resp_test  # type: ignore[import]  # noqa: E402
+from lib.resp import Resp  # type: ignore[import]  # noqa: E402
 
 Figures = dict[str, Any]
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
@@ -169,7 +169,7 @@ def latency(options: argparse.Namespace) -> Figures:
         agent = stage.agents[0]
         fronts: dict[str, list[Callable[[], float]]] = {
             "grpc": [lambda: over_grpc(stage.server.address), lambda: over_grpc(agent.address)],
-            "resp": [lambda: over_resp(resp_test.Resp(stage.resp)), lambda: over_resp(agents.OnSocket(agent.path))]}
+            "resp": [lambda: over_resp(Resp(stage.resp)), lambda: over_resp(Resp(agent.address))]}
         figures: Figures = {}
         for front, sides in fronts.items():
             pairs = []

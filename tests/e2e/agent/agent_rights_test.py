@@ -7,7 +7,7 @@ from lib import api_fronts
 from quota import agent_test
 from lib import agents
 from lib import harness
-from locks import resp_test
+from lib.resp import Resp
 
 
 class Case(agents.TestCase):
@@ -31,7 +31,7 @@ class Case(agents.TestCase):
         self.service.json("feature-level", "3", *self.by("root"))
 
     def log_in(self, name, agent=None):
-        connection = agents.OnSocket(agent.path) if agent else resp_test.Resp(self.resp_address)
+        connection = Resp(agent.address) if agent else Resp(self.resp_address)
         self.addCleanup(connection.close)
         connection.call("AUTH", self.token(name))
         return connection

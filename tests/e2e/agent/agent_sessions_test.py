@@ -15,7 +15,7 @@ from locks import access_test
 from quota import agent_test
 from lib import agents
 from lib import harness
-from locks import resp_test
+from lib.resp import Resp
 
 # Far below the ttl of 30 s, and far above what a busy machine takes.
 AT_ONCE = 10.0
@@ -253,7 +253,7 @@ class Identities(agents.TestCase):
                             (("break", "a", "--reason", "why"), "PERMISSION_DENIED"),
                             (("acquire", "b", "--token-file", files["nobody"]), "UNAUTHENTICATED")):
             self.assertEqual(agent.json(*words, code=77)["error"]["code"], code)
-        over_tcp = resp_test.Resp(address)
+        over_tcp = Resp(address)
         self.addCleanup(over_tcp.close)
         self.assertRegex(str(over_tcp.call("HOLDFAST.ACQUIRE", "web/b")), "^NOAUTH .*only for its socket")
         over_tcp.call("AUTH", "the-token-of-web-0123456789")
@@ -285,7 +285,7 @@ class WithQuota(agents.TestCase):
         self.assertIn("granted", peer.post("/v1/locks/acquire", {"resource": "a"}).json)
         self.assertEqual(peer.call("GET", "/v1/locks/list", headers={"Host": "shop"}).status, 421)
         self.assertEqual(harness.run("acquire", "b", "--endpoints", grpc).code, 0)
-        over_tcp = resp_test.Resp(resp)
+        over_tcp = Resp(resp)
         self.addCleanup(over_tcp.close)
         for number, connection in enumerate((over_tcp, self.resp(agent))):
             connection.send("CL.THROTTLE", f"user{number}", 10, 100, 1)  # waits for its pool
@@ -350,7 +350,7 @@ class Socket(Case):
         with socket.socket(socket.AF_UNIX) as listener:
             listener.bind(self.path("activated.sock"))
             listener.listen()
-            early = agents.OnSocket(self.path("activated.sock"))
+            early = Resp(self.address("activated.sock"))
             self.addCleanup(early.close)
             early.send("HOLDFAST.ACQUIRE", "a")
             agent = subprocess.Popen(

@@ -7,6 +7,7 @@ import stat
 from quota import agent_test
 from lib import agents
 from lib import harness
+from lib.resp import Resp
 from lib import shortages
 from lib.shortages import connect, flood, read_until_closed
 
@@ -16,7 +17,7 @@ class Sessions(agents.TestCase):
         super().setUp()
         self.service = self.server()
 
-    def hold(self, agent: agents.Agent, name: str) -> agents.OnSocket:
+    def hold(self, agent: agents.Agent, name: str) -> Resp:
         """A lock that is released when its connection closes."""
         holder = self.resp(agent)
         self.assertEqual(holder.outcome("HOLDFAST.ACQUIRE", name, "TTL", 29000)["outcome"], "GRANTED")

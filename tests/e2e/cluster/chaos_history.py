@@ -9,7 +9,7 @@ import threading
 import time
 
 from lib import harness
-from lib.prober import command, parse
+from lib.resp import command, parse
 
 RESOURCES = 12
 TTL_MS = 3000

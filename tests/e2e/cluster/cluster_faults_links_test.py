@@ -5,7 +5,7 @@ import socket
 from lib import harness
 from cluster.cluster_case import REFUSED_OR_UNKNOWN, ClusterCase
 from lib.overlap import Overlapping
-from lib.prober import command
+from lib.resp import command
 
 ENTRIES = 20      # of the log that have to come while a fault stands: four seconds of ticks
 BEYOND_TIMEOUT = 2.5  # seconds each way; a node waits for 2 s for an append

@@ -9,7 +9,7 @@ from lib import harness
 from cluster.chaos_history import Store
 from cluster.cluster_case import REFUSED_OR_UNKNOWN, ClusterCase
 from lib.overlap import Overlapping
-from lib.prober import command, parse
+from lib.resp import command, parse
 
 
 class Clients(Overlapping, ClusterCase):

@@ -123,7 +123,7 @@ class Paths(Case):
                                  harness.clean_environment(), self.folder)
         self.addCleanup(service.kill)
         self.assertEqual(201, service.post("/v1/items/rope/receipts", {"quantity": 1}).status)
-        harness.wait_until(lambda: "rope" in self.read(LATIN_1 + ".events"), service.log)
+        harness.wait_until(lambda: "rope" in self.read(LATIN_1 + ".events"), service.logged)
         store = dynamodb.Server("--data-dir", folder + ".items")
         self.addCleanup(store.kill)
         self.assertTrue(os.listdir(folder + ".items"))

@@ -103,7 +103,7 @@ class Orders(Case):
 
         def deliver_an_event() -> None:
             self.assertEqual(201, shop.post("/v1/items/rope/receipts", {"quantity": 1}).status)
-            harness.wait_until(lambda: shop.get("/v1/status").json["unsent"] == 0, shop.log)
+            harness.wait_until(lambda: shop.get("/v1/status").json["unsent"] == 0, shop.logged)
         deliver_an_event()
         self.issue("server", "client")
         mirror.kill()

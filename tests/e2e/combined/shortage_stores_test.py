@@ -72,10 +72,10 @@ class Stores(orders.TestCase):
         with flood(self, f"127.0.0.1:{service.port}"):
             service.post("/v1/items/rope/receipts", {"quantity": 5})
             self.assertEqual(service.post("/v1/orders", orders.order("rope")).status, 201)
-            harness.wait_until(lambda: events.exists() and "c-1" in events.read_text(), service.log)
+            harness.wait_until(lambda: events.exists() and "c-1" in events.read_text(), service.logged)
         self.assertRegex(self.refusal_when_all_are_busy(service.port), rb"(?s)^HTTP/1.1 503 .*128 file descriptors")
         harness.wait_until(lambda: b" 200 " in shortages.first_reply(
-            self, f"127.0.0.1:{service.port}", b"GET /healthz HTTP/1.1\r\n\r\n"), service.log)
+            self, f"127.0.0.1:{service.port}", b"GET /healthz HTTP/1.1\r\n\r\n"), service.logged)
         self.assertGreater(service.metric("connections_refused_total"), 0)
 
     def test_only_connections_that_do_not_authenticate_are_closed(self) -> None:

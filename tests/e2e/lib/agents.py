@@ -4,28 +4,14 @@ import http.client
 import json
 import os
 import socket
-import subprocess
 from typing import Any
 
 from lib import harness
-from locks import resp_test
-
-
-class OnSocket(resp_test.Resp):
-    """A connection that speaks RESP over the socket of an agent."""
-
-    def __init__(self, path: str, version: int = 2) -> None:
-        self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(harness.DEADLINE)
-        self.socket.connect(path)
-        self.file = self.socket.makefile("rb")
-        self.pushes: list[Any] = []
-        if version == 3:
-            self.call("HELLO", "3")
+from lib.resp import Resp
 
 
 class Http(http.client.HTTPConnection):
-    """The same for HTTP."""
+    """An HTTP connection over the socket of an agent."""
 
     def __init__(self, path: str) -> None:
         super().__init__("agent", timeout=harness.DEADLINE)
@@ -47,35 +33,18 @@ class Http(http.client.HTTPConnection):
         return dict(json.loads(self.getresponse().read()))
 
 
-class Agent:
+class Agent(harness.Daemon):
     """Ready when the constructor returns."""
 
     def __init__(self, path: str, service: str, *words: str) -> None:
         self.path = path
         self.address = "unix:" + path
-        self.log = path + ".log"
+        super().__init__(path + ".log")
         self.words = ["agent", "--sessions", "--socket", path, "--endpoints", service, *words]
         self.start()
 
     def start(self) -> None:
-        with open(self.log, "ab") as log:
-            started = log.tell()
-            self.process = subprocess.Popen([harness.BINARY, *self.words], env=harness.clean_environment(),
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        with harness.undone_if_it_fails(self.kill):
-            harness.wait_until(lambda: "agent is ready" in self.logged()[started:], self.logged)
-
-    def logged(self) -> str:
-        with open(self.log, encoding="utf-8") as file:
-            return file.read()
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
-
-    def stop(self) -> int:
-        self.process.terminate()
-        return self.process.wait(timeout=harness.DEADLINE)
+        self.launch([harness.BINARY, *self.words], "agent is ready")
 
     def run(self, *words: str) -> harness.Answer:
         return harness.run(*words, env={"HOLDFAST_ENDPOINTS": self.address})
@@ -104,8 +73,8 @@ class TestCase(harness.TestCase):
         self.addCleanup(agent.kill)
         return agent
 
-    def resp(self, agent: Agent, version: int = 2) -> OnSocket:
-        connection = OnSocket(agent.path, version)
+    def resp(self, agent: Agent, version: int = 2) -> Resp:
+        connection = Resp(agent.address, version)
         self.addCleanup(connection.close)
         return connection
 

@@ -17,7 +17,7 @@ from google.protobuf import descriptor_pb2, descriptor_pool, json_format, messag
 
 from lib import agents
 from lib import harness
-from locks import resp_test
+from lib import resp
 
 RESP_CODES = {"NOAUTH": "UNAUTHENTICATED", "WRONGPASS": "UNAUTHENTICATED", "NOPERM": "PERMISSION_DENIED",
               "INVALIDARG": "INVALID_ARGUMENT", "NOTFOUND": "NOT_FOUND", "UNSUPPORTED": "FAILED_PRECONDITION"}
@@ -90,7 +90,7 @@ class Endpoint:
                                                                                        timeout=harness.DEADLINE)
 
     def connect_resp(self):
-        return agents.OnSocket(self.socket) if self.socket else resp_test.Resp(self.resp)
+        return resp.Resp("unix:" + self.socket if self.socket else self.resp)
 
 
 class Unary:

@@ -3,8 +3,7 @@
 import http.client
 import json
 import os
-import subprocess
-import threading
+import tempfile
 
 from lib import harness
 
@@ -32,33 +31,19 @@ def surroundings(folder):
     }
 
 
-class Server:
+class Server(harness.Daemon):
     """Ready when the constructor returns. It keeps its port when it is started again."""
 
     def __init__(self, *words):
         self.words = words
         self.port = harness.free_port()
         self.url = f"http://127.0.0.1:{self.port}"
-        self.process = None
+        self.log_file = tempfile.NamedTemporaryFile(prefix="holdfast-dynamodb-")  # removed with this object
+        super().__init__(self.log_file.name)
         self.start()
 
     def start(self):
-        # pylint: disable=consider-using-with
-        self.process = subprocess.Popen(
-            [program(), *self.words, "--listen", f"127.0.0.1:{self.port}"], text=True,
-            env=harness.clean_environment(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
-        with harness.undone_if_it_fails(self.kill):
-            guard = threading.Timer(harness.DEADLINE, self.process.kill)
-            guard.start()
-            line = self.process.stdout.readline()
-            guard.cancel()
-            if self.url not in line:
-                raise AssertionError(f"it is not ready: {line!r}")
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-        self.process.stdout.close()
+        self.launch([program(), *self.words, "--listen", f"127.0.0.1:{self.port}"], "listening on " + self.url)
 
     def admin(self, method, path, body=None):
         """The answer of the admin API."""

@@ -181,7 +181,49 @@ class Background:
         self.process.stderr.close()
 
 
-class Server:
+class Daemon:
+    """A program that serves until it is stopped. All that it prints is appended to the file `log`."""
+
+    def __init__(self, log):
+        self.log = log
+        self.process = None
+
+    def launch(self, words, ready, env=None, **options):
+        """Returns when the program has printed the text `ready`, or at once if that is None."""
+        with open(self.log, "ab") as log:
+            started = log.tell()
+            self.process = subprocess.Popen(words, env=clean_environment() if env is None else env,
+                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, **options)
+        if ready is not None:
+            with undone_if_it_fails(self.kill):
+                wait_until(lambda: self._has_printed(ready, started), lambda: f"{ready} in {self.logged()}")
+
+    def _has_printed(self, text, started):
+        if self.process.poll() is not None:
+            raise AssertionError(f"the server ended with {self.process.returncode}:\n{self.logged()}")
+        with open(self.log, "rb") as log:
+            log.seek(started)
+            return text.encode() in log.read()
+
+    def logged(self):
+        with open(self.log, encoding="utf-8", errors="replace") as file:
+            return file.read()
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+    def stop(self, timeout=DEADLINE):
+        if self.process.poll() is None:
+            self.process.send_signal(signal.SIGTERM)
+        try:
+            return self.process.wait(timeout=timeout)
+        except subprocess.TimeoutExpired:
+            self.kill()
+            raise
+
+
+class Server(Daemon):
     """`holdfast server` on a port of its own. Ready when the constructor returns."""
 
     def __init__(self, data_dir, *words, log, env=None, ready=True):
@@ -190,33 +232,13 @@ class Server:
         self.env = env
         self.port = free_port()
         self.address = f"127.0.0.1:{self.port}"
-        self.log = log
-        self.process = None
+        super().__init__(log)
         self.start(ready)
 
     def start(self, ready=True):
-        with open(self.log, "ab") as log:
-            started = log.tell()
-            self.process = subprocess.Popen(
-                [BINARY, "server", "--data-dir", self.data_dir, "--listen", self.address,
-                 "--set", "segment_bytes=1MiB", *self.words],  # a small one is written faster
-                env={**clean_environment(), **(self.env or {})}, stdin=subprocess.DEVNULL,
-                stdout=log, stderr=log)
-        if ready:
-            with undone_if_it_fails(self.kill):
-                wait_until(lambda: self._ready(started), f"a server at {self.address}")
-
-    def _ready(self, started):
-        """Whether it has said so since: then all of its fronts listen."""
-        if self.process.poll() is not None:
-            raise AssertionError(f"the server ended with {self.process.returncode}:\n{self.logged()}")
-        with open(self.log, "rb") as log:
-            log.seek(started)
-            return b"holdfast is ready" in log.read()
-
-    def logged(self):
-        with open(self.log, encoding="utf-8", errors="replace") as file:
-            return file.read()
+        self.launch([BINARY, "server", "--data-dir", self.data_dir, "--listen", self.address,
+                     "--set", "segment_bytes=1MiB", *self.words],  # a small one is written faster
+                    "holdfast is ready" if ready else None, {**clean_environment(), **(self.env or {})})
 
     def run(self, *words, env=None, timeout=DEADLINE):
         return run(*with_options(words, "--endpoints", self.address), env=env, timeout=timeout)
@@ -239,10 +261,6 @@ class Server:
     def background(self, *words, env=None):
         return Background([*words, "--endpoints", self.address], env=env)
 
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
     def restart(self):
         self.kill()
         self.start()
@@ -250,15 +268,6 @@ class Server:
     def ended(self):
         """The exit code of a server that ends by itself."""
         return self.process.wait(timeout=DEADLINE)
-
-    def stop(self, timeout=DEADLINE):
-        if self.process.poll() is None:
-            self.process.send_signal(signal.SIGTERM)
-        try:
-            return self.process.wait(timeout=timeout)
-        except subprocess.TimeoutExpired:
-            self.kill()
-            raise
 
 
 @contextlib.contextmanager

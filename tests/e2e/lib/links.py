@@ -18,7 +18,10 @@ class Link:
 
     def __init__(self, name):
         self.name = name
-        self.delay = 0.0          # seconds, each way
+        self.delay = 0.0          # seconds
+        self.slow_ways = {"out", "in"}  # directions that have the delay
+        self.silent = []          # ends of connections on which nothing passes any more, not even a close
+        self.silences_new = False
         self.deaf = set()         # directions in which nothing passes: "out" to the target, "in" back
         self.refuses = False
         self.dirty = []           # connections that have lost bytes: useless when the link heals
@@ -117,6 +120,13 @@ class Links:
             link.deaf = set(directions)
         self._call(act())
 
+    def silence(self, link, new_ones):
+        """Open connections die without a word. With `new_ones`, later ones are accepted, and silent too."""
+        async def act():
+            link.silent += link.open
+            link.silences_new = new_ones
+        self._call(act())
+
     def slow(self, link, delay):
         async def act():
             link.delay = delay
@@ -183,6 +193,7 @@ class Links:
                         link.ended += 1
                     return
                 link.open += pair
+                link.silent += pair if link.silences_new else []
                 await asyncio.gather(self._pass(link, "out", reader, there_writer, pair),
                                      self._pass(link, "in", there_reader, writer, pair))
         finally:
@@ -198,13 +209,17 @@ class Links:
         async def take():
             with contextlib.suppress(OSError):
                 while data := await reader.read(CHUNK):
+                    if writer in link.silent:
+                        continue
                     if direction in link.deaf:
                         link.lost += len(data)
                         link.dirty += [one for one in pair if one not in link.dirty]
                         continue
-                    link.delayed += len(data) if link.delay else 0
-                    await chunks.put((self.loop.time() + link.delay, data))
-            await chunks.put(None)
+                    delay = link.delay if direction in link.slow_ways else 0
+                    link.delayed += len(data) if delay else 0
+                    await chunks.put((self.loop.time() + delay, data))
+            if writer not in link.silent:
+                await chunks.put(None)
         await asyncio.gather(take(), self._deliver(link, chunks, writer, pair))
 
     async def _deliver(self, link, chunks, writer, pair):
@@ -214,7 +229,7 @@ class Links:
                 due, data = chunk
                 if (wait := due - self.loop.time()) > 0:
                     await asyncio.sleep(wait)
-                if writer.is_closing():
+                if writer.is_closing() or writer in link.silent:
                     continue
                 try:
                     link.passed += len(data)
@@ -224,3 +239,36 @@ class Links:
                     for one in pair:
                         one.close()
             writer.close()
+
+
+class Proxy:
+    """One link to a port of loopback, on a thread of its own. Its delay holds back only the replies."""
+
+    def __init__(self, port):
+        self._links = Links()
+        listener = self._links.add(f"127.0.0.1:{port}")
+        self._link = listener.links[None]
+        self._link.slow_ways = {"in"}
+        self.address = listener.address
+
+    @property
+    def delay(self):
+        return self._link.delay
+
+    @delay.setter
+    def delay(self, seconds):
+        self._links.slow(self._link, seconds)
+
+    def cut(self):
+        """It goes on accepting, and nothing comes through."""
+        self._links.silence(self._link, new_ones=True)
+
+    def silence(self):
+        """Open connections die without a word. New ones work."""
+        self._links.silence(self._link, new_ones=False)
+
+    def has_new_connection(self):
+        return any(end not in self._link.silent for end in list(self._link.open))
+
+    def close(self):
+        self._links.close()

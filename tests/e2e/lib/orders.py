@@ -5,7 +5,6 @@ import itertools
 import json
 import os
 import subprocess
-import threading
 
 from lib import dynamodb
 from lib import harness
@@ -34,7 +33,7 @@ class Reply:
         return f"{self.status} {self.text}"
 
 
-class Service:
+class Service(harness.Daemon):
     """`serve` or `follow`, ready when the constructor returns. It keeps its port when it is started again."""
 
     def __init__(self, words, environment, folder):
@@ -42,31 +41,12 @@ class Service:
         self.environment = environment
         self.port = harness.free_port()
         self.url = f"http://127.0.0.1:{self.port}"
-        self.log_file = os.path.join(folder, f"{self.port}.log")
-        self.process = None
+        super().__init__(os.path.join(folder, f"{self.port}.log"))
         self.start()
 
     def start(self, *more):
-        with open(self.log_file, "ab") as log:
-            self.process = subprocess.Popen(
-                [program(), *self.words, "--listen", f"127.0.0.1:{self.port}", *more], text=True,
-                env=self.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
-        with harness.undone_if_it_fails(self.kill):
-            guard = threading.Timer(harness.DEADLINE, self.process.kill)
-            guard.start()
-            line = self.process.stdout.readline()
-            guard.cancel()
-            if f":{self.port}" not in line:
-                raise AssertionError(f"it is not ready: {line!r} {self.log()}")
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-        self.process.stdout.close()
-
-    def log(self):
-        with open(self.log_file, encoding="utf-8") as file:
-            return file.read()
+        self.launch([program(), *self.words, "--listen", f"127.0.0.1:{self.port}", *more],
+                    "holdfast-orders listening on", self.environment)
 
     def ask(self, method, path, body=None, headers=None, tls=None):
         """`body`: bytes, or what becomes JSON. A header that is None is left out. `tls`: an SSLContext."""

@@ -5,30 +5,7 @@ import socket
 import threading
 import time
 
-def command(*words):
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(w), w) for w in words)
-
-
-def parse(data, at=0):
-    """(value, end) of the RESP2 value at `at`; IndexError if it is not complete."""
-    end = data.index(b"\r\n", at) if b"\r\n" in data[at:] else None
-    if end is None:
-        raise IndexError
-    kind, line, at = data[at:at + 1], data[at + 1:end], end + 2
-    if kind == b"-":
-        raise ValueError(line)
-    if kind == b"$" and int(line) >= 0:
-        end = at + int(line)
-        if len(data) < end + 2:
-            raise IndexError
-        return data[at:end], end + 2
-    if kind == b"*":
-        items = []
-        for _ in range(int(line)):
-            item, at = parse(data, at)
-            items.append(item)
-        return items, at
-    return line, at
+from lib.resp import command, parse
 
 
 class Prober:

@@ -10,7 +10,7 @@ import unittest
 from locks import examples_test
 from lib import harness
 from packaging import library_test
-from lib.proxy import Proxy
+from lib.links import Proxy
 
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 

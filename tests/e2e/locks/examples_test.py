@@ -14,7 +14,7 @@ import unittest
 from lib import harness
 from lib import node
 from lib.overlap import Overlapping
-from lib.proxy import Proxy
+from lib.links import Proxy
 
 REPOSITORY = harness.REPOSITORY
 PROTO = os.path.join(REPOSITORY, "proto")
@@ -62,24 +62,6 @@ class Worker:
         self.process.wait()
         self.reader.join()
         self.process.stdout.close()
-
-
-class Silencer(Proxy):
-    """A proxy whose connections can die without a word. New ones work."""
-
-    _dead: frozenset[socket.socket] = frozenset()
-
-    def silence(self) -> None:
-        self._dead = frozenset(self._sockets)
-
-    def has_new_connection(self) -> bool:
-        return not self._clients <= self._dead
-
-    def _forward(self, source: socket.socket, target: socket.socket) -> None:
-        if source not in self._dead:
-            super()._forward(source, target)
-        elif not source.recv(65536):
-            self._selector.unregister(source)
 
 
 class Python:
@@ -331,7 +313,7 @@ class Both(Overlapping):
                 refusing.join()
 
     def test_a_dead_connection_is_noticed_in_the_queue(self) -> None:
-        proxy = Silencer(self.holdfast.port)
+        proxy = Proxy(self.holdfast.port)
         self.addCleanup(proxy.close)
         first = self.worker()
         first.wait_line("WROTE")

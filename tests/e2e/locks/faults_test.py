@@ -15,7 +15,7 @@ import time
 
 from lib import harness
 from locks.fenced_store import Store
-from lib.proxy import Proxy
+from lib.links import Proxy
 from locks.resp_test import RespTest
 
 FOLDER = os.path.dirname(os.path.abspath(__file__))

@@ -6,7 +6,7 @@ import urllib.request
 from collections.abc import Callable
 
 from lib import harness
-from locks.resp_test import Resp
+from lib.resp import Resp
 
 IDLE = 11_000  # a page looks at no more than 10,000 names
 PIPELINED = 500

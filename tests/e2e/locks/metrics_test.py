@@ -10,8 +10,8 @@ import subprocess
 
 from locks import access_test
 from lib import harness
+from lib.resp import Resp
 from locks import http_test
-from locks import resp_test
 
 ROOT = http_test.ROOT
 TYPES = re.compile(r"^# TYPE (\S+) (\S+)$", re.M)
@@ -206,7 +206,7 @@ class Values(MetricsCase):
         holdfast = self.start("--resp", f"127.0.0.1:{resp}")
         self.acquire("a")
         holdfast.json("acquire", "b")
-        connection = resp_test.Resp(f"127.0.0.1:{resp}")
+        connection = Resp(f"127.0.0.1:{resp}")
         self.addCleanup(connection.close)
         connection.call("HOLDFAST.ACQUIRE", "c")
         connection.call("HOLDFAST.ACQUIRE", "c")

@@ -1,11 +1,11 @@
 """What the tests of Redis locks share: a client that keeps bytes and types, and servers for a whole class."""
 
 import os
-import socket
 import subprocess
 import tempfile
 
 from lib import harness
+from lib.resp import Resp, command, read_frame
 
 LONG = 1_000_000  # ms. Expiries are multiples of it, so that a slow machine cannot blur them.
 NULL_ARRAY = "null array"
@@ -15,40 +15,31 @@ class Error(str):
     """An error reply. Other simple strings are str, bulk strings are bytes, pushes are tuples."""
 
 
-class Client:
-    def __init__(self, address, source="127.0.0.1"):
-        host, port = address.split(":")
-        self.socket = socket.create_connection((host, int(port)), harness.DEADLINE, (source, 0))
-        self.file = self.socket.makefile("rb")
+class Client(Resp):
+    """Keeps bytes and types, so that replies can be compared with those of Redis."""
 
     def __call__(self, *words):
         return self.pipeline(words if len(words) > 1 else words[0])[0]
 
     def send(self, *commands):
         """In one write. A command is its words, or a text of them."""
-        data = []
-        for command in commands:
-            words = [word if isinstance(word, bytes) else str(word).encode()
-                     for word in (command.split() if isinstance(command, str) else command)]
-            data += [b"*%d\r\n" % len(words), *(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)]
-        self.socket.sendall(b"".join(data))
+        self.raw(b"".join(command(*(words.split() if isinstance(words, str) else words)) for words in commands))
 
     def pipeline(self, *commands):
         self.send(*commands)
         return [self.read() for _ in commands]
 
     def read(self):
-        line = self.file.readline()
-        if not line:
-            raise EOFError
-        kind, text = chr(line[0]), line[1:-2].decode(errors="replace")
-        if kind in "+-:":
-            return {"+": str, "-": Error, ":": int}[kind](text)
-        if kind == "_" or text == "-1":
+        return self.value_of(*read_frame(self.file))
+
+    def value_of(self, kind, content):
+        if content is None:
             return NULL_ARRAY if kind == "*" else None
+        if kind in "+-:":
+            return {"+": str, "-": Error, ":": int}[kind](content.decode(errors="replace"))
         if kind in "$=":
-            return self.file.read(int(text) + 2)[:-2]
-        items = [self.read() for _ in range(int(text) * (2 if kind == "%" else 1))]
+            return content
+        items = [self.value_of(*item) for item in content]
         return tuple(items) if kind == ">" else items
 
     def fields(self, *words):
@@ -61,10 +52,6 @@ class Client:
     def state(self, *keys):
         """Value and expiry, in units of LONG, of each."""
         return [(self("GET", key), round(self("PTTL", key) / LONG)) for key in keys]
-
-    def close(self):
-        self.file.close()
-        self.socket.close()
 
 
 def comparable(answer):

@@ -10,7 +10,7 @@ import json
 import sys
 import time
 
-from locks.resp_test import Resp
+from lib.resp import Resp
 
 REFUSALS = 3
 

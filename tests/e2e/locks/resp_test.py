@@ -2,74 +2,12 @@
 
 import json
 import shutil
-import socket
 import subprocess
 
 from lib import harness
+from lib.resp import Resp
 
 UNANSWERED_MAX = 4096  # commands of one connection
-
-
-class Resp:
-    """A connection that speaks RESP by hand."""
-
-    def __init__(self, address, version=2):
-        host, port = address.rsplit(":", 1)
-        self.socket = socket.create_connection((host, int(port)), timeout=harness.DEADLINE)
-        self.file = self.socket.makefile("rb")
-        self.pushes = []
-        if version == 3:
-            self.call("HELLO", "3")
-
-    def send(self, *words):
-        words = [str(word).encode() for word in words]
-        self.raw(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words))
-
-    def raw(self, data):
-        self.socket.sendall(data)
-
-    def call(self, *words):
-        self.send(*words)
-        return self.reply()
-
-    def outcome(self, *words):
-        """The reply to a verb, as a dictionary in either version."""
-        reply = self.call(*words)
-        return reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2]))
-
-    def reply(self):
-        while True:
-            kind, value = self.read()
-            if kind != ">":
-                return value
-            self.pushes.append(value)
-
-    def push(self):
-        while not self.pushes:
-            kind, value = self.read()
-            assert kind == ">", value
-            self.pushes.append(value)
-        return self.pushes.pop(0)
-
-    def read(self):
-        line = self.file.readline()
-        if not line:
-            raise EOFError
-        kind, text = chr(line[0]), line[1:-2].decode()
-        if kind in "+-":
-            return kind, (text if kind == "+" else Exception(text))
-        if kind == ":":
-            return kind, int(text)
-        if kind == "_":
-            return kind, None
-        if kind == "$":
-            return kind, None if int(text) < 0 else self.file.read(int(text) + 2)[:-2].decode()
-        values = [self.read()[1] for _ in range(int(text) * (2 if kind == "%" else 1))]
-        return kind, dict(zip(values[::2], values[1::2])) if kind == "%" else values
-
-    def close(self):
-        self.file.close()
-        self.socket.close()
 
 
 class RespTest(harness.TestCase):

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from lib import harness
-from locks import resp_test
+from lib.resp import Resp
 from lib.overlap import Overlapping
 
 LOOKS_EVERY = 10.0  # seconds between two readings of tokens and certificates
@@ -79,8 +79,8 @@ class Secured(harness.TestCase):
     def until_unknown(self, holdfast: harness.Server, secret: str) -> None:
         harness.wait_until(lambda: self.code_of(holdfast, secret) == 77, "the token is refused")
 
-    def resp(self, secret: str, version: int = 2) -> resp_test.Resp:
-        connection = resp_test.Resp(self.resp_address)
+    def resp(self, secret: str, version: int = 2) -> Resp:
+        connection = Resp(self.resp_address)
         self.addCleanup(connection.close)
         self.assertEqual(connection.call("AUTH", secret), "OK")
         if version == 3:

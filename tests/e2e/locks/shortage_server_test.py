@@ -12,7 +12,7 @@ import subprocess
 from quota import agent_test
 from lib import cluster
 from lib import harness
-from locks import resp_test
+from lib.resp import Resp
 from lib import shortages
 from lib.shortages import connect, flood, read_until_closed
 
@@ -32,8 +32,8 @@ class Case(harness.TestCase):
         self.resp, self.http = (f"127.0.0.1:{harness.free_port()}" for _ in range(2))
         self.node = self.server("--resp", self.resp, "--http", self.http, *words, **options)
 
-    def redis(self) -> resp_test.Resp:
-        client = resp_test.Resp(self.resp)
+    def redis(self) -> Resp:
+        client = Resp(self.resp)
         self.addCleanup(client.close)
         return client
 
@@ -45,7 +45,7 @@ class Case(harness.TestCase):
             peer.close()
         return shortages.sample(reply.text, "holdfast_connections_" + series)
 
-    def write_segments(self, client: resp_test.Resp, prefix: str) -> None:
+    def write_segments(self, client: Resp, prefix: str) -> None:
         """Fills several segments of 64 KiB."""
         for number in range(6):
             pairs = [word for key in range(20) for word in (f"{prefix}/{number}/{key}", "v" * 2000)]

@@ -65,7 +65,7 @@ class Identities(Case):
                 self.assertEqual("Bearer", reply.headers["WWW-Authenticate"])
         self.assert_read("/healthz")
         self.assert_reply(shop.get("/v1/books", headers=by("root")), entries=0, pending=0)
-        self.assertNotIn("the-token-of", shop.log())
+        self.assertNotIn("the-token-of", shop.logged())
 
     def test_the_roles_on_every_route(self):
         shop = self.serve(*self.identities())
@@ -111,7 +111,7 @@ class Identities(Case):
                                "the file is read before it would be anyway", deadline=8)
         os.remove(self.path("till"))
         shop.process.send_signal(signal.SIGHUP)
-        harness.wait_until(lambda: "stays in force" in shop.log(), "a warning")
+        harness.wait_until(lambda: "stays in force" in shop.logged(), "a warning")
         self.assertEqual(receipt, self.make(*RECEIPT, key="k", headers=by("next")))
 
     def test_without_identities_the_host_has_to_be_this_machine(self):
@@ -181,7 +181,7 @@ class Tls(Case):
         link, stream = self.connect()
         self.write("server.pem", "half a file")
         shop.process.send_signal(signal.SIGHUP)
-        harness.wait_until(lambda: "stays in force" in shop.log(), "a warning")
+        harness.wait_until(lambda: "stays in force" in shop.logged(), "a warning")
         self.assertEqual(200, self.status(tls=old))
         self.tls()
         shop.process.send_signal(signal.SIGHUP)
@@ -197,7 +197,7 @@ class Tls(Case):
                           "--events-token-file", self.path("till"), "--look-every", "50ms")
         home, root = f"https://127.0.0.1:{shop.port}", {"headers": by("root"), "tls": self.trust()}
         self.make(*RECEIPT, **root)
-        harness.wait_until(lambda: shop.get("/v1/status", **root).json["unsent"] == 0, shop.log)
+        harness.wait_until(lambda: shop.get("/v1/status", **root).json["unsent"] == 0, shop.logged)
         compare = ("compare", home, mirror, "--ca", "ca.pem", "--token-file", "root")
         self.assert_has(self.tool(*compare), equal=True, same=1)
         self.tool(*compare, "--mirror-token-file", "till", code=77)
@@ -255,7 +255,7 @@ class Process(Case):
             with socket.create_connection(("127.0.0.1", shop.port)):
                 self.make(*RECEIPT)
                 shop.process.send_signal(number)
-                self.assertEqual(0, shop.process.wait(timeout=9), shop.log())
+                self.assertEqual(0, shop.process.wait(timeout=9), shop.logged())
             shop.restart()
         self.assert_read("/v1/items/rope", available=200)
 
@@ -264,10 +264,10 @@ class Process(Case):
         trace = f"00-{'a' * 32}-{'b' * 16}-01"
         with concurrent.futures.ThreadPoolExecutor() as pool:
             reply = pool.submit(shop.post, *RECEIPT, headers={"traceparent": trace})
-            harness.wait_until(lambda: trace in shop.log(), "the request is at work")
+            harness.wait_until(lambda: trace in shop.logged(), "the request is at work")
             shop.process.terminate()
             self.assert_reply(reply.result(), 504)
-        self.assertEqual(0, shop.process.wait(timeout=harness.DEADLINE), shop.log())
+        self.assertEqual(0, shop.process.wait(timeout=harness.DEADLINE), shop.logged())
 
 
 if __name__ == "__main__":

@@ -126,7 +126,7 @@ class Case(orders.TestCase):
 
     def await_signer(self, service, signer):
         harness.wait_until(lambda: service.get("/v1/items").status == 200 and self.proxy.exchanges[-1].signer == signer,
-                           service.log)
+                           service.logged)
 
 
 class Environment(Case):
@@ -279,15 +279,15 @@ class Machines(Case):
         self.metadata.key = "SECOND"
         self.await_signer(service, temporary("SECOND"))
         self.metadata.status = 500
-        harness.wait_until(lambda: "HTTP 500" in service.log(), service.log)
-        harness.wait_until(lambda: "expired" in service.get("/v1/items").text, service.log)
+        harness.wait_until(lambda: "HTTP 500" in service.logged(), service.logged)
+        harness.wait_until(lambda: "expired" in service.get("/v1/items").text, service.logged)
         self.proxy.exchanges.clear()
         reply = service.post("/v1/items/rope/receipts", {"quantity": 1}, key="patient")
         self.assertEqual((504, []), (reply.status, self.proxy.exchanges), reply)
         self.metadata.key, self.metadata.life, self.metadata.status = "THIRD", 3600, 200
         self.await_signer(service, temporary("THIRD"))
         self.assertIn(service.post("/v1/items/rope/receipts", {"quantity": 1}, key="patient").status, (200, 201))
-        self.assertNotIn(SECRET, reply.text + service.log())
+        self.assertNotIn(SECRET, reply.text + service.logged())
 
 
 class UnsupportedSources(Case):
@@ -351,7 +351,7 @@ class Rejections(Case):
         self.assertEqual(202, reply.status, reply)
         self.await_signer(service, temporary("NEW"))
         harness.wait_until(lambda: service.get(reply.headers["Location"]).json["evidence"], "evidence")
-        for text in (service.get(reply.headers["Location"]).text + reply.text, service.log()):
+        for text in (service.get(reply.headers["Location"]).text + reply.text, service.logged()):
             self.assertIn("InvalidSignatureException", text)
             self.assertNotIn(SECRET, text)
 

@@ -27,7 +27,7 @@ class Disk(orders.TestCase):
                 pass
         last = next(n for n in range(1, 20000) if service.post("/v1/orders", order("rope"), key=str(n)).status != 201)
         os.remove(disk + "/filler")
-        harness.wait_until(lambda: service.post("/v1/orders", order("rope"), key=str(last)).status == 201, service.log)
+        harness.wait_until(lambda: service.post("/v1/orders", order("rope"), key=str(last)).status == 201, service.logged)
         books = service.get("/v1/books").json
         self.assertEqual((True, last), (books["balanced"], books["orders"]))
 

@@ -231,12 +231,12 @@ class Faults(OnDynamoDb):
         self.addCleanup(ended.set)
         service = self.order_in_spite_of(meddle=lambda _: ended.wait(), store_timeout="700ms")
         self.assert_replays(service, token=1)
-        self.assertRegex(service.log(), "step=commit attempt=1 answer=unknown .*(timed out|Timeout)")
+        self.assertRegex(service.logged(), "step=commit attempt=1 answer=unknown .*(timed out|Timeout)")
 
     def test_wrong_checksum(self):
         service = self.order_in_spite_of(meddle=lambda exchange: exchange.answer_headers.update({"x-amz-crc32": "1"}))
         self.assert_replays(service, token=1)
-        self.assertRegex(service.log(), "answer=unknown .*x-amz-crc32")
+        self.assertRegex(service.logged(), "answer=unknown .*x-amz-crc32")
 
     def test_conflict_is_counted_by_key(self):
         service = self.order_in_spite_of('conflict table=holdfast-stock key=pk="rope/0"')
@@ -282,7 +282,7 @@ class Faults(OnDynamoDb):
                     "condition": f"id = {operation} and state = PENDING",
                     "request_id": self.proxy.seen(TRANSACT)[-1].answer_headers["x-amzn-requestid"]}
         self.assertEqual(expected, {name: row["evidence"][0]["attempts"][0][name] for name in expected})
-        line = harness.wait_until(lambda: re.search(".*answer=rejected.*\n", service.log()), service.log)[0]
+        line = harness.wait_until(lambda: re.search(".*answer=rejected.*\n", service.logged()), service.logged)[0]
         for name, value in (expected | {"operation": operation, "traceparent": TRACEPARENT}).items():
             self.assertIn(f" {name}={value}", line.replace('"', ""))
         self.assertEqual(1, service.metric("attention"))
@@ -352,7 +352,7 @@ class Books(OnDynamoDb):
         self.assertEqual(0, service.metric("drift_units"))
         self.add_to_rope("holdfast-stock", received=3, available=3)
         harness.wait_until(lambda: service.metric("drift_units") == 3, "drift")
-        harness.wait_until(lambda: 'drift=3 key="stock/rope/0"' in service.log(), service.log)
+        harness.wait_until(lambda: 'drift=3 key="stock/rope/0"' in service.logged(), service.logged)
         self.add_to_rope("holdfast-stock", received=-3, available=-3)
         harness.wait_until(lambda: service.metric("drift_units") == 0, "no drift")
 
@@ -364,7 +364,7 @@ class TwoServices(OnDynamoDb):
         """Holdfast, the service that leads, and the other."""
         holdfast = self.server()
         first = self.shop(24, holdfast=holdfast.address, **settings)
-        harness.wait_until(lambda: self.ELECTED in first.log(), first.log)
+        harness.wait_until(lambda: self.ELECTED in first.logged(), first.logged)
         second = self.serve(holdfast=holdfast.address, **settings)
         harness.wait_until(lambda: (first.metric("leader"), second.metric("leader")) == (1, 0), "one leads")
         return holdfast, first, second
@@ -374,8 +374,8 @@ class TwoServices(OnDynamoDb):
         self.proxy.once["PutItem"] = lambda _: first.kill()
         with self.assertRaises(ConnectionError):
             self.commit(first, key="orphan")
-        harness.wait_until(lambda: self.ELECTED in second.log(), second.log)
-        harness.wait_until(lambda: "state=COMMITTED" in second.log(), second.log)
+        harness.wait_until(lambda: self.ELECTED in second.logged(), second.logged)
+        harness.wait_until(lambda: "state=COMMITTED" in second.logged(), second.logged)
         self.assertEqual("reconciler", second.get("/v1/operations?idempotency_key=orphan").json["history"][-1]["by"])
         self.assertEqual(1, second.metric("leader"))
         self.assert_sold(second, 1)
@@ -385,15 +385,15 @@ class TwoServices(OnDynamoDb):
         holdfast.kill()
         first.kill()
         sold = self.commit(second)
-        harness.wait_until(lambda: sold in pathlib.Path(self.path("events")).read_text("utf-8"), second.log)
-        harness.wait_until(lambda: "as if it were alone" in second.log(), second.log)
+        harness.wait_until(lambda: sold in pathlib.Path(self.path("events")).read_text("utf-8"), second.logged)
+        harness.wait_until(lambda: "as if it were alone" in second.logged(), second.logged)
         self.assert_sold(second, 1)
 
     def test_one_queue_for_both(self):
         _, first, second = self.pair(queue="rope")
         self.fault("hold=5ms")
         self.crowd(first, second)
-        self.assertEqual([200] * 25, [copy.status for copy in self.proxy.seen(TRANSACT)], first.log() + second.log())
+        self.assertEqual([200] * 25, [copy.status for copy in self.proxy.seen(TRANSACT)], first.logged() + second.logged())
         self.assert_sold(first, 24)
 
 

@@ -56,7 +56,7 @@ class Case(openapi.TestCase):
     def until_sent(self, refused=0):
         wanted = {"unsent": 0, "refused": refused}
         harness.wait_until(lambda: wanted.items() <= self.assert_read("/v1/status").items(),
-                           lambda: f"{wanted}: {self.shop.log()}")
+                           lambda: f"{wanted}: {self.shop.logged()}")
 
     def events_in(self, name):
         lines = pathlib.Path(self.path(name)).read_bytes().splitlines()
@@ -154,7 +154,7 @@ class ToFile(Case):
         self.until_sent()
         os.rename(self.path("out"), self.path("old"))
         second = self.make("/v1/orders", order("rope"))
-        harness.wait_until(lambda: "cannot append" in self.shop.log(), "a warning")
+        harness.wait_until(lambda: "cannot append" in self.shop.logged(), "a warning")
         os.mkdir(self.path("out"))
         self.until_sent()
         self.assertEqual([[self.receipt], [first], [second]],

@@ -2,7 +2,6 @@
 for clients that pipeline."""
 
 import shutil
-import socket
 import subprocess
 import time
 import unittest
@@ -10,40 +9,23 @@ from collections.abc import Callable
 from typing import Any
 
 from lib import harness
+from lib.resp import Resp
 from quota.agent_test import Agent, AgentTest
 
 Value = Any  # of the protocol: int, str, None or a list; an error is a str that begins with "-"
 
 
-class Redis:
-    """One connection, version 2 of the protocol."""
+class Redis(Resp):
+    """Returns an error as a text that begins with "-", and None at the end of the connection."""
 
-    def __init__(self, port: int) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), harness.DEADLINE)
-        self.file = self.socket.makefile("rb")
+    def value_of(self, kind: str, content: Any) -> Value:
+        return "-" + content.decode() if kind == "-" else super().value_of(kind, content)
 
-    def send(self, *words: object) -> None:
-        parts = [str(word).encode() for word in words]
-        self.socket.sendall(b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(p), p) for p in parts))
-
-    def read(self) -> Value:
-        line = self.file.readline()
-        if not line:
+    def reply(self) -> Value:
+        try:
+            return super().reply()
+        except EOFError:
             return None
-        kind, rest = line[:1], line[1:-2].decode()
-        if kind == b"*":
-            return [self.read() for _ in range(int(rest))]
-        if kind == b"$":
-            return self.file.read(int(rest) + 2)[:-2].decode()
-        return int(rest) if kind == b":" else "-" + rest if kind == b"-" else rest
-
-    def call(self, *words: object) -> Value:
-        self.send(*words)
-        return self.read()
-
-    def close(self) -> None:
-        self.file.close()
-        self.socket.close()
 
 
 class AgentResp(AgentTest):
@@ -53,7 +35,7 @@ class AgentResp(AgentTest):
         return agent, self.connect()
 
     def connect(self) -> Redis:
-        redis = Redis(self.port)
+        redis = Redis(f"127.0.0.1:{self.port}")
         self.addCleanup(redis.close)
         return redis
 
@@ -80,7 +62,7 @@ class AgentResp(AgentTest):
             key = f"user:Ann{number}@example.com"
             redis.send("CL.THROTTLE", key, 4, 1, 100)
             self.assertEqual(other.call("PING"), "PONG", "the others do not wait")
-            return [redis.read()]
+            return [redis.reply()]
         answers = self.at_once(first) + [redis.call("CL.THROTTLE", key, 4, 1, 100) for _ in range(5)]
         self.assertEqual([answer[:3] for answer in answers],
                          [[0, 5, 4], [0, 5, 3], [0, 5, 2], [0, 5, 1], [0, 5, 0], [1, 5, 0]])
@@ -102,8 +84,8 @@ class AgentResp(AgentTest):
                 redis.send("ECHO", i)
             answers = []
             for i in range(200):
-                answers.append(redis.read())
-                self.assertEqual(redis.read(), str(i))
+                answers.append(redis.reply())
+                self.assertEqual(redis.reply(), str(i))
             return answers
         self.assertEqual(self.at_once(ask), [[0, 1, 0, -1, 1000]] * 200)
 
@@ -144,11 +126,11 @@ class AgentResp(AgentTest):
     def test_bounds(self) -> None:
         _, redis = self.resp()
         redis.socket.sendall(b"x" * 5000)
-        self.assertIn("too big inline request", redis.read())
-        self.assertIsNone(redis.read())
+        self.assertIn("too big inline request", redis.reply())
+        self.assertIsNone(redis.reply())
         redis = self.connect()
         redis.socket.sendall(b"*2\r\n$14\r\nHOLDFAST.ALLOW\r\n$65536\r\n" + b"x" * 65536)
-        self.assertIn("Protocol error", redis.read())
+        self.assertIn("Protocol error", redis.reply())
 
     def test_redis_cli(self) -> None:
         if shutil.which("redis-cli") is None:

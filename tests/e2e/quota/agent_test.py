@@ -4,8 +4,6 @@ directory, and the answers to programs and to reverse proxies."""
 import http.client
 import json
 import os
-import signal
-import subprocess
 import threading
 import time
 from typing import Any
@@ -48,38 +46,21 @@ class Peer:
         self.connection.close()
 
 
-class Agent:
+class Agent(harness.Daemon):
     """`holdfast agent` with a log of its own. Ready when the constructor returns."""
 
     def __init__(self, log: str, region: str, service: str, *words: str) -> None:
         self.http = f"127.0.0.1:{harness.free_port()}"
-        self.log = log
-        with open(log, "ab") as file:
-            started = file.tell()
-            self.process = subprocess.Popen(
-                [harness.BINARY, "agent", "--region", region, "--endpoints", service, "--http", self.http, *words],
-                env=harness.clean_environment(), stdin=subprocess.DEVNULL, stdout=file, stderr=file)
-        with harness.undone_if_it_fails(self.kill):
-            harness.wait_until(lambda: "agent is ready" in self.logged()[started:], self.logged)
-            self.peer = Peer(self.http)
-
-    def logged(self) -> str:
-        with open(self.log, encoding="utf-8") as file:
-            return file.read()
+        super().__init__(log)
+        self.launch([harness.BINARY, "agent", "--region", region, "--endpoints", service, "--http", self.http, *words],
+                    "agent is ready")
+        self.peer = Peer(self.http)
 
     def allow(self, pool: str = "api", **more: Any) -> Reply:
         return self.peer.post("/v1/allow", {"pool": pool, **more})
 
     def admits(self) -> bool:
         return self.allow().status == 200
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
-
-    def stop(self) -> int:
-        self.process.send_signal(signal.SIGTERM)
-        return self.process.wait(timeout=harness.DEADLINE)
 
 
 class AgentTest(harness.TestCase):

@@ -7,7 +7,7 @@ import urllib.request
 from lib import agents
 from lib import harness
 from locks import metrics_test
-from lib.prober import command, parse
+from lib.resp import command, parse
 from lib.regions import World
 
 
