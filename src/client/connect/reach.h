@@ -1,4 +1,4 @@
-// Whether anybody listens at an endpoint, as seen from this machine.
+// Checks whether an endpoint accepts connections from this machine.
 #pragma once
 
 #include <string>
@@ -9,15 +9,16 @@
 namespace holdfast::cli {
 
 struct Reach {
-  int error = 0;         // of the connection; 0: it stands
-  std::string resolver;  // why the host has no address
+  int error = 0;         // The error number of the connection attempt, or 0 on success.
+  std::string resolver;  // Why the host name could not be resolved, or empty.
   bool stands() const { return error == 0 && resolver.empty(); }
 };
 
-// HOST:PORT, as a client has cleaned it. Each address of the host gets `timeout`.
+// `endpoint` is HOST:PORT or unix:PATH. Each address of the host is tried for up to `timeout`.
 Reach ReachOf(const std::string& endpoint, Duration timeout);
 
-// Whoever sits at a terminal is told at once that nobody listens; the client tries on.
+// Tells a user at a terminal at once if no endpoint accepts connections. The client still keeps
+// trying.
 void TellIfNobodyListens(const std::vector<std::string>& endpoints, Duration tries_for);
 
 }  // namespace holdfast::cli

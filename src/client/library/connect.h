@@ -1,5 +1,5 @@
-// From the options of a client to its transport: for Client, and for modules that run state
-// machines of their own on a Runner.
+// Builds a client's transport from its options. Client uses it, and so do modules that run their
+// own state machines on a Runner.
 #pragma once
 
 #include <memory>
@@ -11,11 +11,11 @@
 namespace holdfast::client {
 
 struct Connection {
-  ClientOptions options;  // as they were given, the endpoints one by one and complete
+  ClientOptions options;  // The given options, with each endpoint as a complete, separate address.
   std::unique_ptr<Transport> transport;
 };
 
-// Checks the options and reads the certificates; connects to nobody yet.
+// Checks the options and reads the certificates. It does not open a connection yet.
 Result<Connection> Connect(const ClientOptions& options);
 
 }  // namespace holdfast::client

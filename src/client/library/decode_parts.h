@@ -1,4 +1,4 @@
-// What several sources need that read answers of the service, or write requests.
+// Helpers that the sources which decode responses and encode requests have in common.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +14,7 @@ class Duration;
 
 namespace holdfast::client {
 
-// Saturates: no answer of a broken service may overflow.
+// Saturates, so that no response of a faulty service can cause an overflow.
 Duration DurationOf(const google::protobuf::Duration& from);
 void WriteDuration(Duration from, google::protobuf::Duration& to);
 
@@ -25,7 +25,7 @@ bool Parse(std::string_view body, Message& message) {
   return message.ParseFromArray(body.data(), static_cast<int>(body.size()));
 }
 
-// Protobuf checks texts when it reads them, not when it writes them.
+// Protobuf validates UTF-8 when it parses a message, but not when it writes one.
 template <typename Message>
 RawRequest Raw(const char* method, const Message& message) {
   RawRequest request{method, message.SerializeAsString()};

@@ -37,7 +37,7 @@ Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
                     const std::function<Result<bool>(const std::string&)>& on_message,
                     Duration timeout, const std::stop_token& stop) {
   const auto inbox = std::make_shared<StreamInbox>();
-  StreamRetry retry(runner.shared());  // used on the background thread only
+  StreamRetry retry(runner.shared());  // Only the background thread uses it.
   const BootTime started = runner.Now();
   bool worked = false;
   while (true) {
@@ -72,7 +72,7 @@ Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
     if (!next.has_value() || (!worked && *next - started >= timeout)) {
       Error error = failure.error;
       if (error.code == ErrorCode::kUnknownOutcome) {
-        error.code = ErrorCode::kUnavailable;  // a stream only reads
+        error.code = ErrorCode::kUnavailable;  // A stream changes nothing.
       }
       return error;
     }

@@ -1,5 +1,5 @@
-// A stream of answers, for a thread that blocks on it: opened again wherever it breaks, until it is
-// refused for good.
+// Follows a stream of responses on a thread that blocks. A broken stream is opened again until the
+// service refuses it permanently.
 #pragma once
 
 #include <functional>
@@ -13,9 +13,9 @@
 
 namespace holdfast::client {
 
-// `make` gives the request of each opening. `on_message` says whether to go on; its error ends the
-// stream too. Before the first message the service is looked for no longer than `timeout`. A stop
-// is no error.
+// `make` builds the request each time the stream is opened. `on_message` returns whether to
+// continue, and an error from it ends the stream. The first message must arrive within `timeout`. A
+// requested stop is not an error.
 Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
                     const std::function<Result<bool>(const std::string&)>& on_message,
                     Duration timeout, const std::stop_token& stop);

@@ -1,4 +1,4 @@
-// The messages about the block after a recovery, both ways.
+// Encodes and decodes the messages about the block that follows a recovery.
 #include "client/library/decode_parts.h"
 #include "client/library/wire.h"
 #include "holdfast/v1/admin.pb.h"

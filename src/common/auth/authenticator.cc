@@ -57,7 +57,7 @@ Error BadIdentity(const Identity& identity, const std::string& limit, const std:
   return InvalidArgument("identity", limit, "identity \"" + identity.name + "\": " + message);
 }
 
-// One in each line, without what editors and shells leave around them.
+// Reads one token per line, without the blanks that editors and shells leave around it.
 Result<std::vector<std::string>> ReadTokens(const Identity& identity, const std::string& path) {
   const Result<std::string> text = ReadTextFile(path);
   if (!text.ok()) {
@@ -72,7 +72,7 @@ Result<std::vector<std::string>> ReadTokens(const Identity& identity, const std:
       return BadIdentity(identity, "16 .. 4096 bytes in token_file",
                          path + " has a line that is too short or too long for a token");
     }
-    // Nothing else travels in a header.
+    // An HTTP header cannot carry other characters.
     if (!std::all_of(token.begin(), token.end(), [](char c) { return c >= ' ' && c <= '~'; })) {
       return BadIdentity(identity, "ASCII in token_file",
                          path + " has a token with other characters than ASCII's");
@@ -230,7 +230,7 @@ Result<std::shared_ptr<const Caller>> Authenticator::FromBearer(const Table& tab
     return Unauthenticated("the authorization header is not of the form: Bearer TOKEN");
   }
   const Digest digest = Sha256(authorization.substr(kBearer.size()));
-  // All are compared, each in constant time, so that the time tells nothing about which came close.
+  // Every token is compared in constant time, so that the timing does not reveal a near match.
   const Bearer* found = nullptr;
   for (const Bearer& bearer : table.bearers) {
     if (CRYPTO_memcmp(bearer.token_sha256.data(), digest.data(), digest.size()) == 0) {

@@ -1,7 +1,7 @@
-// Who calls. Three ways to be somebody: a static bearer identity of the
-// configuration, a TLS client certificate (its one SAN URI, else its common name), or, if neither
-// is configured, `anonymous`. A credential that is presented must be right: a wrong token is
-// refused, never ignored.
+// Finds out who a caller is. A caller is either an identity of the configuration with a bearer
+// token, or the subject of a TLS client certificate (its one SAN URI, or else its common name). If
+// neither is configured, every caller is `anonymous`. A wrong token is always refused, never
+// ignored.
 #pragma once
 
 #include <array>
@@ -17,37 +17,38 @@
 
 namespace holdfast::auth {
 
-// A reader looks and changes nothing.
+// A reader may read but not change anything.
 enum class Role : std::uint8_t { kReader, kUser, kAdmin };
 
 // What an identity may do with the resources whose names begin with `prefix`.
 struct Right {
   std::string prefix;
-  bool locks = true;  // else it may only look at them
+  bool locks = true;  // If false, the identity may only read them.
   bool operator==(const Right&) const = default;
 };
 
 struct Caller {
   std::string principal;
   Role role = Role::kUser;
-  std::vector<std::string> namespaces;  // the only ones that it may use; empty: all
-  std::vector<Right> allow;             // the only resources; empty: all
-  bool scripts = true;                  // it may send the Lua scripts of Redis locks
-  bool any_address = false;  // it may delete its Redis locks from another address than took them
-  std::string authorization = {};  // only at an agent, which passes it on
+  std::vector<std::string> namespaces;  // The namespaces that it may use. Empty means all.
+  std::vector<Right> allow;             // The resources that it may use. Empty means all.
+  bool scripts = true;                  // Whether it may send the Lua scripts of Redis locks.
+  // Whether it may delete its Redis locks from another address than the one that took them.
+  bool any_address = false;
+  std::string authorization = {};  // Only an agent keeps this header, to pass it on.
 };
 
-// The principal of every caller of an agent, until the service has said who it is.
+// The principal of a caller at an agent, until the service has identified the caller.
 inline constexpr std::string_view kBehindAgent = "(behind this agent)";
 
-// One [[identity]] of the configuration. Without a token it gives a certificate's principal its
-// role and namespaces.
+// One [[identity]] table of the configuration. An identity without a token assigns its role and
+// namespaces to the client certificate of that name.
 struct Identity {
   std::string name;
   Role role = Role::kUser;
-  // Any of them will do, so that one can be replaced while the other is in use.
-  std::vector<std::string> token_sha256;  // 64 hexadecimal digits each
-  std::vector<std::string> token_file;    // files with one token in each line
+  // Any of the tokens is accepted, so that one can be replaced while another is in use.
+  std::vector<std::string> token_sha256;  // Each has 64 hexadecimal digits.
+  std::vector<std::string> token_file;    // Each file has one token per line.
   std::vector<std::string> namespaces;
   std::vector<Right> allow;
   bool scripts = true;
@@ -55,33 +56,33 @@ struct Identity {
   bool operator==(const Identity&) const = default;
 };
 
-// What a connection and a call present.
+// The credentials that a connection and its request present.
 struct Credentials {
-  std::string_view authorization;             // the header; empty without one
-  std::vector<std::string> certificate_uris;  // SAN URIs of a verified client certificate
-  std::string certificate_name;               // its common name
+  std::string_view authorization;             // The Authorization header, or empty.
+  std::vector<std::string> certificate_uris;  // The SAN URIs of a verified client certificate.
+  std::string certificate_name;               // The common name of that certificate.
 };
 
 struct AuthenticatorOptions {
   std::vector<Identity> identities;
-  bool client_certificates = false;  // the listener verifies them
-  bool loopback = true;              // of the listener: there, anonymous callers are administrators
-  bool passes_on = false;            // of an agent: everybody gets in, and the service decides
+  bool client_certificates = false;  // Whether the listener verifies client certificates.
+  bool loopback = true;              // Anonymous callers of a loopback listener are administrators.
+  bool passes_on = false;            // An agent admits everybody and lets the service decide.
 };
 
-// Any thread.
+// Thread-safe.
 class Authenticator {
  public:
-  // Reads the token files. kInvalidArgument names the identity.
+  // Reads the token files. A kInvalidArgument error names the identity.
   static Result<Authenticator> Create(const AuthenticatorOptions& options);
-  // Reads them again. After an error that identity has the tokens that it had. Who is connected
-  // keeps the rights that it came with.
+  // Reads the token files again. An identity whose files cannot be read keeps its tokens. Open
+  // connections keep the rights that they were given.
   Status Reload();
 
-  // Everybody is anonymous: credentials need not be looked at. Never changes.
+  // Whether every caller is anonymous, so that credentials need not be checked. This never changes.
   bool IsOpen() const { return open_; }
 
-  // kUnauthenticated for a missing or wrong credential.
+  // Fails with kUnauthenticated if a credential is missing or wrong.
   Result<std::shared_ptr<const Caller>> Authenticate(const Credentials& credentials) const;
 
  private:
@@ -94,7 +95,7 @@ class Authenticator {
   struct Table {
     std::vector<Bearer> bearers;
     std::map<std::string, std::shared_ptr<const Caller>, std::less<>> by_name;
-    std::shared_ptr<const Caller> anonymous;  // null: everybody must present something
+    std::shared_ptr<const Caller> anonymous;  // It is null if callers must authenticate.
   };
 
   Authenticator() = default;

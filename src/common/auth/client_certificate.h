@@ -1,4 +1,4 @@
-// Whom the certificate of a client names.
+// Reads the names in a client's TLS certificate.
 #pragma once
 
 #include "common/auth/authenticator.h"
@@ -7,7 +7,7 @@ struct ssl_st;
 
 namespace holdfast::auth {
 
-// The names in the client's certificate, which was verified; nothing without one.
+// Returns the names in the verified certificate, or empty credentials if there is none.
 Credentials CertificateOf(const ssl_st* connection);
 
 }  // namespace holdfast::auth

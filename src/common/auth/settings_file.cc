@@ -16,7 +16,7 @@
 namespace holdfast::auth {
 namespace {
 
-// A scalar of the file as the text that a flag would have.
+// Returns a scalar of the file as the text that a flag would have.
 std::optional<std::string> TextOf(const toml::node& node) {
   if (const auto* text = node.as_string()) {
     return text->get();
@@ -44,7 +44,7 @@ Error BadIdentityKey(std::string_view key, std::string limit) {
                          fmt::format("identity.{} must be {}", key, limit));
 }
 
-// One text or a list of them.
+// Accepts one string or a list of strings.
 Status ReadTexts(std::string_view key, const toml::node& node, std::vector<std::string>& out) {
   if (node.is_string()) {
     out.push_back(node.as_string()->get());
@@ -63,7 +63,7 @@ Status ReadTexts(std::string_view key, const toml::node& node, std::vector<std::
   return {};
 }
 
-// { prefix = "orders/", verbs = "lock" }, one or a list of them.
+// Reads one table such as { prefix = "orders/", verbs = "lock" }.
 Status ReadRight(const toml::node& node, Identity& identity) {
   constexpr const char* kForm = "{ prefix = \"TEXT\", verbs = \"lock\" or \"look\" }, or a list";
   const toml::table* table = node.as_table();
@@ -158,7 +158,7 @@ Status ReadIdentities(const toml::node& node, std::vector<Identity>& identities)
   return {};
 }
 
-// Settings of several values, which may be written as a list as well as with commas.
+// Whether the setting has several values, which may be written as a list or with commas.
 bool IsList(const std::string& key) {
   return key == "global.etcd" || key == "node.peers" || key.ends_with("endpoints") ||
          key.ends_with("addresses");
@@ -212,7 +212,7 @@ Status ReadSettingsFile(const std::string& path, std::vector<Identity>& identiti
   }
   std::string text = std::move(*read);
   if (text.starts_with("\xef\xbb\xbf")) {
-    text.erase(0, 3);  // as some editors save it
+    text.erase(0, 3);  // Some editors write a byte order mark.
   }
   try {
     const Status status = ReadTable(toml::parse(text, path), identities, take);

@@ -1,5 +1,5 @@
-// What the configurations of all servers share: a TOML file with tables [[identity]], and the rule
-// for listeners that other machines reach.
+// The parts of a configuration that all servers share: the TOML file with its [[identity]] tables,
+// and the rule for listeners that other machines can reach.
 #pragma once
 
 #include <functional>
@@ -12,20 +12,22 @@
 
 namespace holdfast::auth {
 
-// Gets every other setting: its key such as "tls.cert", and its value as a flag would have it.
+// Receives each setting other than an identity: its key, such as "tls.cert", and its value as a
+// flag would have it.
 using TakeSetting = std::function<Status(const std::string& key, const std::string& text)>;
 Status ReadSettingsFile(const std::string& path, std::vector<Identity>& identities,
                         const TakeSetting& take);
 
-// As the file has it.
+// Returns the role as it is written in the file.
 std::string_view NameOf(Role role);
 
 struct Protection {
   bool tls = false;
-  bool names = false;  // identities or client certificates
+  bool names = false;  // Whether callers are identified, by tokens or by client certificates.
   bool waived = false;
 };
-// Whoever listens to other machines needs TLS and callers with names. `key` is the setting.
+// A listener that other machines can reach needs TLS and identified callers. `key` names the
+// setting in the error.
 Status CheckListener(const char* key, const std::string& address, const Protection& protection);
 
 }  // namespace holdfast::auth

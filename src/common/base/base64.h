@@ -1,4 +1,4 @@
-// Base64 with padding, as JSON protocols carry bytes.
+// Base64 with padding, which JSON protocols use for bytes.
 #pragma once
 
 #include <cstddef>

@@ -22,7 +22,7 @@ bool IsPort(std::string_view text) {
   return error == std::errc() && end == text.data() + text.size() && port > 0 && port < 65'536;
 }
 
-// Empty: it is none.
+// Returns an empty text if this is not an address.
 std::string AddressOf(std::string_view text, int default_port) {
   const bool target = std::any_of(kTargets.begin(), kTargets.end(), [&](std::string_view scheme) {
     return text.starts_with(scheme);

@@ -1,4 +1,5 @@
-// Lists of servers as people write them: HOST:PORT,... with blanks, a line's end, http:// in front.
+// Parses lists of servers as people write them: HOST:PORT,... with blanks, a trailing newline or
+// http:// in front.
 #pragma once
 
 #include <string>
@@ -10,11 +11,12 @@
 namespace holdfast {
 
 struct Endpoints {
-  std::vector<std::string> addresses;  // HOST:PORT each; none if the text names none
-  bool https = false;                  // one of them was written so
+  std::vector<std::string> addresses;  // Each is HOST:PORT. The list may be empty.
+  bool https = false;                  // Whether one of them began with https://.
 };
 
-// `field` names the setting in an error. Targets of gRPC's own, such as unix:PATH, are kept.
+// `field` names the setting in an error. Other gRPC targets, such as unix:PATH, are kept as they
+// are.
 Result<Endpoints> ParseEndpoints(std::string_view text, int default_port, const std::string& field);
 
 }  // namespace holdfast

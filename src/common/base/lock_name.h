@@ -1,5 +1,6 @@
-// A key of Redis is any bytes, the name of a lock is not. What a name may not have at its place is
-// written %xx, so a key that is a name stays as it is, and no two keys have one name.
+// Maps Redis keys, which may have any bytes, to lock names, which may not. A byte that is not
+// allowed at its position is written as %xx. So a key that is a valid name stays as it is, and no
+// two keys get the same name.
 #pragma once
 
 #include <string>
@@ -7,9 +8,9 @@
 
 namespace holdfast {
 
-// May be longer than a name may be.
+// The result may be longer than a name is allowed to be.
 std::string LockNameOfKey(std::string_view key);
-// Also decodes a part of a URL. A % without two hexadecimal digits stays.
+// Reverses LockNameOfKey(). A % without two hexadecimal digits after it is kept.
 std::string KeyOfLockName(std::string_view name);
 
 }  // namespace holdfast

@@ -1,9 +1,10 @@
-// The suspicion of the phi-accrual failure detector (Hayashibara et al., SRDS 2004):
+// The suspicion level of the phi-accrual failure detector (Hayashibara et al., SRDS 2004):
 //
-//   phi(t) = -log10(probability that what is waited for still comes after a time of t)
+// phi(t) = -log10(probability that the awaited message still arrives after a time of t)
 //
-// with the times taken as normally distributed; the tail is the logistic approximation of Bowling
-// et al. (2009). At phi = 8 a suspicion is wrong once in 10^8, if the times keep to what was seen.
+// Arrival times are assumed to be normally distributed, and the tail is the logistic approximation
+// of Bowling et al. (2009). At phi = 8, one suspicion in 10^8 is wrong if the distribution stays
+// the same.
 #pragma once
 
 #include <algorithm>
@@ -11,7 +12,7 @@
 
 namespace holdfast {
 
-// All in one unit; `deviation` is above 0. Always finite.
+// All arguments have the same unit, and `deviation` must be above 0. The result is always finite.
 inline double PhiOf(double waited, double mean, double deviation) {
   const double y = (waited - mean) / deviation;
   const double e = std::exp(-y * (1.5976 + 0.070566 * y * y));

@@ -1,4 +1,4 @@
-// SHA-1, by which Redis names its scripts. Not for anything that has to be secure.
+// SHA-1, with which Redis names its scripts. Do not use it for security.
 #pragma once
 
 #include <cstddef>
@@ -9,7 +9,7 @@ namespace holdfast {
 
 inline constexpr std::size_t kSha1Digits = 40;
 
-// In lower-case hexadecimal digits.
+// Returns lower-case hexadecimal digits.
 std::string Sha1Hex(std::string_view text);
 
 }  // namespace holdfast

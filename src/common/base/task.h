@@ -1,8 +1,9 @@
-// State machines that are written as functions: coroutines without threads, clocks or I/O of their
-// own. Whoever keeps a Promise drives them. All of one thread.
+// Coroutines for state machines that are written as functions. They have no threads, clocks or I/O
+// of their own: the code that fulfils a Promise drives them. All of them must run on one thread.
 //
-// g++ 12 miscompiles braces, lambdas and conditions around co_await, so each one is a statement by
-// itself: `auto answer = co_await Ask(question);` (docs/decisions/0006-orders-as-coroutines.md).
+// g++ 12 miscompiles braces, lambdas and conditions around co_await, so each one must be a
+// statement by itself: `auto response = co_await Send(request);`
+// (docs/decisions/0006-orders-as-coroutines.md).
 #pragma once
 
 #include <coroutine>
@@ -16,11 +17,12 @@
 
 namespace holdfast {
 
-// The result of a task that has none.
+// The result type of a task that returns nothing.
 struct Done {};
 
-// Begins when it is called, so several run side by side until each is awaited. Its end cancels it
-// where it waits. What it was given by reference has to live as long as it runs.
+// A task starts when its function is called, so several can run concurrently until each is awaited.
+// Destroying a task cancels it where it waits. Arguments that are passed by reference must outlive
+// it.
 template <typename T = Done>
 class [[nodiscard]] Task {
  public:
@@ -32,8 +34,9 @@ class [[nodiscard]] Task {
       return self.promise().waiter;
     }
   };
-  struct promise_type {        // NOLINT(readability-identifier-naming)
-    promise_type() = default;  // no aggregate, or the arguments of the coroutine would fill it
+  struct promise_type {  // NOLINT(readability-identifier-naming)
+    // Without a constructor, the coroutine's arguments would initialize the members.
+    promise_type() = default;
     Task get_return_object() { return Task(Handle::from_promise(*this)); }
     static std::suspend_never initial_suspend() { return {}; }
     static HandOver final_suspend() noexcept { return {}; }
@@ -53,7 +56,7 @@ class [[nodiscard]] Task {
   }
 
   bool done() const { return handle_.done(); }
-  // Once, when it is done.
+  // May be called once, after the task has finished.
   T Take() { return std::move(*handle_.promise().value); }
 
   struct Awaiter {
@@ -69,14 +72,14 @@ class [[nodiscard]] Task {
   Handle handle_;
 };
 
-// A value that comes later. Copies are the same promise.
+// A value that arrives later. Copies refer to the same promise.
 template <typename T = Done>
 class Promise {
  public:
-  // Once.
+  // May be called once.
   Task<T> Wait() const { return WaitFor(state_); }
 
-  // Whoever waits goes on within this call. Only the first value counts.
+  // The waiting task resumes within this call. Only the first value counts.
   void Keep(T value = {}) const {
     if (!state_->value.has_value()) {
       state_->value.emplace(std::move(value));
@@ -109,7 +112,7 @@ class Promise {
   std::shared_ptr<State> state_ = std::make_shared<State>();
 };
 
-// The results, in the order of the tasks.
+// Returns the results in the order of the tasks.
 template <typename T>
 Task<std::vector<T>> All(const std::vector<Task<T>>& tasks) {
   std::vector<T> results;
@@ -120,7 +123,7 @@ Task<std::vector<T>> All(const std::vector<Task<T>>& tasks) {
   co_return results;
 }
 
-// Owns tasks that nobody waits for. Its end cancels those that still run.
+// Owns tasks that nobody awaits. Destroying the group cancels those that still run.
 class TaskGroup {
  public:
   void Add(Task<>&& task) {

@@ -1,4 +1,4 @@
-// Small pieces of text, as headers and rules need them.
+// Small text helpers for headers and rules.
 #pragma once
 
 #include <algorithm>
@@ -15,14 +15,14 @@ inline std::string Lower(std::string_view text) {
   return lower;
 }
 
-// Without the blanks around it.
+// Returns the text without the blanks around it.
 inline std::string_view Trim(std::string_view text) {
   constexpr std::string_view kBlanks = " \t";
   text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
   return text.substr(0, text.find_last_not_of(kBlanks) + 1);
 }
 
-// Takes the part before the separator away from `rest`, and the separator too.
+// Removes the part before the separator, and the separator, from `rest`. Returns that part.
 inline std::string_view CutAt(std::string_view& rest, char separator) {
   const std::string_view part = rest.substr(0, rest.find(separator));
   rest.remove_prefix(std::min(part.size() + 1, rest.size()));

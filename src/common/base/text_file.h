@@ -1,4 +1,4 @@
-// Small files as people save them: tokens, passwords, certificates, settings.
+// Reads small text files as people save them: tokens, passwords, certificates and settings.
 #pragma once
 
 #include <cstddef>
@@ -11,13 +11,13 @@
 
 namespace holdfast {
 
-// kIo names the path and the reason, also for a folder. kInvalidArgument: it is longer than that.
+// Fails with kIo, which names the path and the reason, or with kInvalidArgument if the file is
+// larger than the limit.
 Result<std::string> ReadTextFile(const std::string& path, std::size_t bytes_max = SIZE_MAX);
 
-// A line ends with \n, \r or both. A byte order mark, blanks around a line and empty lines do not
-// count.
+// Splits at \n, \r or both. A byte order mark, blanks around a line and empty lines are dropped.
 std::vector<std::string> LinesOf(std::string_view text);
-// The same without lines that begin with "# ".
+// Like LinesOf(), but also drops lines that begin with "# ".
 std::vector<std::string> TokensOf(std::string_view text);
 
 }  // namespace holdfast

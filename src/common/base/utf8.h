@@ -1,4 +1,4 @@
-// UTF-8 as RFC 3629 has it: no overlong forms, surrogates, or code points above U+10FFFF.
+// UTF-8 as RFC 3629 defines it: no overlong forms, surrogates, or code points above U+10FFFF.
 #pragma once
 
 #include <cstddef>
@@ -6,7 +6,7 @@
 
 namespace holdfast {
 
-// Length of the well-formed sequence at the front, 0 if it is not one.
+// Returns the length of the well-formed sequence at the front, or 0 if there is none.
 std::size_t Utf8Length(std::string_view text);
 bool IsUtf8(std::string_view text);
 

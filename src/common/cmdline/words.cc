@@ -26,7 +26,7 @@ const CLI::App* FindVerb(const CLI::App& app, const std::string& word) {
   return nullptr;
 }
 
-// The verb that the words begin with, and how many of them name it.
+// The subcommand that the words begin with, and how many of the words name it.
 struct Chosen {
   const CLI::App* verb;
   std::size_t words = 0;
@@ -59,7 +59,7 @@ bool IsOption(const std::string& word) {
   return word.size() > 1 && word.front() == '-';
 }
 
-// Whether the next word is its value.
+// Whether the word is an option whose value is the next word.
 bool TakesNext(const CLI::App& verb, const std::string& word) {
   const bool is_long = word.starts_with("--");
   if (word.find('=') != std::string::npos || (!is_long && word.size() > 2)) {
@@ -200,7 +200,7 @@ std::string Completions(const CLI::App& root, const std::string& line) {
     words.pop_back();
   }
   if (!words.empty()) {
-    words.erase(words.begin());  // the program
+    words.erase(words.begin());  // This is the name of the program.
   }
   const Chosen chosen = ChosenBy(root, words);
   const bool command = std::find(words.begin(), words.end(), "--") != words.end();

@@ -1,4 +1,4 @@
-// Small files that always have one whole text, also when the machine fails while it changes.
+// Replaces a small file atomically, so that it is complete even if the machine fails meanwhile.
 #pragma once
 
 #include <functional>
@@ -17,8 +17,9 @@ struct ReplaceProgress {
   bool sync_failed = false;
 };
 
-// `path`, in `directory`, has the new text when this returns. It is written to the file `temporary`
-// first; `text` is asked when that exists. A `temporary` that an earlier process left is removed.
+// Gives `path`, which is in `directory`, new content. The content is written to the file
+// `temporary` first, and `text` is called once that file exists. A `temporary` that an earlier
+// process left is removed.
 Status ReplaceFile(FileSystem& files, const std::string& directory, const std::string& path,
                    const std::string& temporary, const std::function<Result<std::string>()>& text,
                    ReplaceProgress* progress = nullptr);

@@ -1,4 +1,4 @@
-// `holdfast-bench`: the verbs of `holdfast bench`, which starts it. Wiring only.
+// The program `holdfast-bench`, which `holdfast bench` starts.
 #include <algorithm>
 #include <string_view>
 #include <vector>
@@ -10,12 +10,12 @@
 
 int main(int argc, char** argv) {
   using namespace holdfast::cli;  // NOLINT(google-build-using-namespace): this is the program
-  // As in main.cc: the detector would cost the clients, too.
+  // As in the program `holdfast`: Abseil's deadlock detector would slow the clients down.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   CommandLine line;
   DescribeBench(line);
   AddBenchVerbs(line);
-  // It reads `holdfast bench ...`, so that help and errors name what people type.
+  // The parser sees `holdfast bench ...`, so that help and errors name what people type.
   std::vector<const char*> words(argv, argv + argc);
   const std::string_view first = argc > 1 ? argv[1] : "";
   if (first != "__complete" && first != "--version") {

@@ -1,4 +1,4 @@
-// `holdfast-dynamodb`: wires the store and its service to the server around them.
+// The program `holdfast-dynamodb`. It opens the store and connects it to the HTTP server.
 #include <cstdio>
 #include <filesystem>
 #include <memory>

@@ -1,5 +1,5 @@
-// `holdfast audit merge`: no node of a cluster sees the batches that are applied while it is down,
-// so the whole story is in the audit logs of all of them.
+// The subcommand `holdfast audit merge`. A node does not see the batches that are applied while it
+// is down, so only the audit logs of all nodes together are complete.
 #include <cstdint>
 #include <fstream>
 #include <map>
@@ -18,8 +18,8 @@ namespace {
 
 using Json = nlohmann::json;
 
-// In the order of the log; clocks of nodes differ. What is in no log stays behind the line before
-// it in its own file.
+// Lines are sorted by their position in the replicated log, because the clocks of nodes differ. A
+// line without a position stays after the line that precedes it in its own file.
 struct Place {
   std::uint64_t index = 0;
   std::string time;
@@ -44,7 +44,7 @@ Status Take(const std::string& path, Merged& merged) {
       line.pop_back();
     }
     if (line.empty() || !merged.seen.insert(line).second) {
-      continue;  // another node has written the same about the same batch
+      continue;  // Another node has written the same line about this batch.
     }
     const Json json = Json::parse(line, nullptr, /*allow_exceptions=*/false);
     if (!json.is_object() || !json.contains("time") || !json["time"].is_string()) {

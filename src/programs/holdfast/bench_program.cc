@@ -21,7 +21,7 @@ namespace {
 constexpr const char* kProgram = "holdfast-bench";
 constexpr const char* kVerb = "bench";
 
-// Of the line `holdfast VERB ...` that a shell wants to be completed.
+// Returns the subcommand of the line `holdfast COMMAND ...` that a shell wants to complete.
 std::string VerbToComplete() {
   const char* line = std::getenv("COMP_LINE");  // NOLINT(concurrency-mt-unsafe): one thread so far
   std::istringstream words(line == nullptr ? "" : line);
@@ -31,7 +31,7 @@ std::string VerbToComplete() {
   return verb;
 }
 
-// What holdfast-bench is to be called with, if it is to be called.
+// Returns the arguments for holdfast-bench, or nothing if the call is not for that program.
 std::optional<std::vector<std::string>> WordsForBench(std::vector<std::string> words) {
   if (words.empty()) {
     return std::nullopt;
@@ -83,7 +83,7 @@ std::optional<int> BecomeBench(int argc, const char* const* argv) {
   }
   const Error error = Execute(*words);
   if (*words == std::vector<std::string>{"__complete"}) {
-    return kDone;  // nobody wants a message while typing
+    return kDone;  // A message would disturb a user who is typing.
   }
   PrintError(WantsJson(*words) ? Format::kJson : Format::kText, error);
   return ExitCodeOf(error);

@@ -1,5 +1,5 @@
-// `holdfast bench` is a program of its own, holdfast-bench: whoever runs a server needs neither the
-// load generators nor the libraries that they use.
+// `holdfast bench` is a separate program, holdfast-bench, so that a server needs neither the load
+// generators nor their libraries.
 #pragma once
 
 #include <optional>
@@ -8,17 +8,18 @@
 
 namespace holdfast::cli {
 
-// In the environment of holdfast-bench: the program whose `bench` it is, so that it measures that
+// This environment variable tells holdfast-bench which program started it, so that it measures that
 // one.
 inline constexpr const char* kBenchCaller = "HOLDFAST_PROGRAM";
 
-// For the list of verbs of both programs.
+// Adds `bench` to the list of subcommands, in both programs.
 inline void DescribeBench(CommandLine& line) {
   line.DescribeGroup("bench", "Service", "Measure.");
 }
 
-// Becomes holdfast-bench if the words are for it: a call of `bench`, its help, or the completion of
-// one. Returns nothing if they are not, and the exit code if that program cannot be started.
+// Replaces this process by holdfast-bench if the arguments are a call of `bench`, its help, or its
+// completion. Otherwise it returns nothing. If that program cannot be started, it returns the exit
+// code.
 std::optional<int> BecomeBench(int argc, const char* const* argv);
 
 }  // namespace holdfast::cli

@@ -1,4 +1,5 @@
-// `holdfast namespace blocks` and `holdfast namespace unblock`: the block after a recovery.
+// The subcommands `holdfast namespace blocks` and `holdfast namespace unblock`, which show and lift
+// the block after a recovery.
 #include <memory>
 #include <optional>
 #include <string>

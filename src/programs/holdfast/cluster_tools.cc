@@ -20,7 +20,7 @@ int RefuseWith(const Invocation& invocation, const Error& error) {
   return ExitCodeOf(error);
 }
 
-// The file is that of a node, or there is none: it does not matter here which node it is.
+// The configuration file of any node will do, and it may be absent.
 Result<server::Config> ConfigOf(const ClusterOptions& options) {
   std::vector<std::string> settings = {"node.name=recover", "node.listen=127.0.0.1:1"};
   if (!options.etcd.empty()) {
@@ -63,7 +63,8 @@ struct MigrateOptions {
   ClusterOptions cluster;
 };
 
-// An embedded server becomes the first node of a cluster: holders keep their locks, tokens go on.
+// Makes an embedded server the first node of a cluster. Holders keep their locks, and tokens
+// continue to rise.
 int Migrate(const Invocation& invocation, const MigrateOptions& options) {
   storage::PosixFileSystem files;
   Result<engine::SavedState> state = engine::StateOfServer(files, options.from);

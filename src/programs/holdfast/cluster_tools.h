@@ -1,4 +1,4 @@
-// What the tools around data directories do when the log is in etcd.
+// The parts of backup, restore and recover that apply when the log is in etcd.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ struct ClusterOptions {
   bool given() const { return !etcd.empty() || !config.empty(); }
 };
 
-// Beside a running node.
+// It may be called while the node is running.
 Result<journal::BackupSummary> BackupOfCluster(storage::FileSystem& files,
                                                const ClusterOptions& options,
                                                const std::string& directory,
@@ -32,10 +32,11 @@ struct ClusterLoss {
   bool accept_damage = false;
   Duration block{};
 };
-// Begins a new log in etcd with what is left. Gives the exit code, as the two below.
+// Starts a new log in etcd from the data that is left. Like the functions below, it returns the
+// exit code.
 int RecoverCluster(const Invocation& invocation, const ClusterOptions& options,
                    const ClusterLoss& loss);
-// Begins a new log in etcd from a backup, with `directory` for its first node.
+// Starts a new log in etcd from a backup. `directory` becomes the data directory of the first node.
 int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
                    const std::string& backup, const std::string& directory,
                    std::optional<std::uint64_t> token_floor, std::optional<Duration> block);

@@ -1,5 +1,5 @@
-// `holdfast doctor`: why does it not work? Looks at each endpoint as a client of this machine
-// would, from the network up, and names the next step at the first thing that is wrong.
+// The subcommand `holdfast doctor`. It checks each endpoint as a client on this machine would, from
+// the network up, and names the next step at the first problem.
 #include <cerrno>
 #include <chrono>
 #include <memory>
@@ -18,7 +18,8 @@ namespace holdfast::cli {
 namespace {
 
 constexpr Duration kProbeTimeout = Seconds(2);
-constexpr Duration kClocksApart = Seconds(5);  // more is worth a word; leases do not depend on it
+// A larger difference is reported, although leases do not depend on it.
+constexpr Duration kClocksApart = Seconds(5);
 
 struct Check {
   std::string endpoint;
@@ -84,7 +85,7 @@ void CheckNode(const client::DetailedStatus& status, const std::string& endpoint
   }
 }
 
-// An agent passes the status request on to its service. It refuses this one by itself, at once.
+// An agent passes a status request on to its service, but refuses this request by itself.
 bool IsAgent(client::Client& client) {
   const auto answer = client.ListHotResources({}, 1);
   return !answer.ok() && answer.error().code == ErrorCode::kUnsupported &&
@@ -123,8 +124,8 @@ void CheckRegion(client::Client& client, const Connection& connection, const std
   }
 }
 
-// To close a session that never was changes nothing, needs what a lock needs, and is about no
-// resource.
+// Closing a session that never existed changes nothing, needs the same rights as a lock, and names
+// no resource.
 Check CheckRights(client::Client& client, const std::string& endpoint) {
   const auto closed =
       client.CloseSession({.namespace_name = {}, .session_id = client::NewRequestId()});

@@ -14,7 +14,8 @@ namespace {
 
 int SetLevel(const Invocation& invocation, std::uint64_t level) {
   return WithClient(invocation, [&](client::Client& client) {
-    // A number that does not fit is above every level, and the service says which it knows.
+    // A number that does not fit is above every level, so the service answers with the levels that
+    // it knows.
     const auto result = client.SetFeatureLevel(
         static_cast<std::uint32_t>(std::min<std::uint64_t>(level, UINT32_MAX)));
     if (!result.ok()) {

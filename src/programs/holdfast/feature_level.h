@@ -1,5 +1,5 @@
-// The feature level of the service: what came with a later release begins when an administrator
-// says so, since an older program cannot go on from there.
+// The feature level of the service. Features of a later release start only when an administrator
+// raises it, because an older program cannot read the state after that.
 #pragma once
 
 #include <cstdint>
@@ -12,8 +12,8 @@ namespace holdfast::cli {
 // Whether the service refused because its feature level is too low.
 bool NeedsLevel(const Error& error);
 
-// After such a refusal: raises the level if no other node could be older than the one that answers.
-// Otherwise the error says what to type, and when.
+// Call this after such a refusal. It raises the level if no other node could be older than the one
+// that responds. Otherwise the error says which command to run, and when.
 Status RaiseLevel(const Invocation& invocation, client::Client& client, std::uint32_t level,
                   const Error& refusal);
 

@@ -1,5 +1,5 @@
-// `holdfast namespace export` and `import`: policies as a file, to keep, to review, or to give to
-// another service.
+// The subcommands `holdfast namespace export` and `import`. They keep policies in a file, for a
+// backup, a review or another service.
 #include <algorithm>
 #include <iterator>
 #include <limits>
@@ -57,7 +57,7 @@ bool TakeTime(const Json& value, std::optional<Duration>& out) {
   return true;
 }
 
-// False: there is no such field, or it takes no such value.
+// Returns false if there is no such field, or if the value is not valid for it.
 bool TakeField(const std::string& key, const Json& value, client::Policy& policy) {
   if (key == "protection") {
     const bool fenced = value == "FENCED";
@@ -148,7 +148,7 @@ int Export(const Invocation& invocation, const TransferOptions& options) {
   });
 }
 
-// Each is changed, or created if it is not there. What the file does not name stays as it is.
+// Updates the namespace, or creates it. Fields that the file does not name stay as they are.
 Result<const char*> Put(client::Client& client, const Named& named) {
   auto result = client.SetNamespace(named.name, named.policy);
   const bool missing = result.ok() ? result->outcome == client::NamespaceOutcome::kNotFound
@@ -215,7 +215,8 @@ int DryRun(const Invocation& invocation, client::Client& client, const std::stri
         action = *compared;
       } else {
         problem = named.name + ": " + compared.error().message;
-        reachable = !compared.error().field.empty();  // else the others would time out too
+        // Otherwise the other requests would time out too.
+        reachable = !compared.error().field.empty();
       }
     }
     rows.push_back({{"namespace", named.name}, {"outcome", "READ"}, {"would", action}});

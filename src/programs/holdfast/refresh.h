@@ -1,4 +1,5 @@
-// What a verb shows again and again on a terminal, until it is interrupted; once everywhere else.
+// Redraws the output of a subcommand on a terminal until it is interrupted. Elsewhere it is printed
+// once.
 #pragma once
 
 #include <functional>
@@ -17,10 +18,10 @@ struct RefreshOptions {
   bool once = false;
 };
 
-// --interval and --once. The options must live as long as the verb.
+// Adds --interval and --once. The options must live as long as the subcommand.
 void AddRefreshOptions(Verb& verb, RefreshOptions& options);
 
-// `look` asks the service for the answer to print. Gives the exit code.
+// `look` fetches the output from the service. Returns the exit code.
 int ShowAndRefresh(const Invocation& invocation, const RefreshOptions& options,
                    const std::function<Result<Object>(client::Client&)>& look);
 

@@ -1,4 +1,4 @@
-// Namespaces, the log, and the server itself.
+// The API methods about namespaces, the log, and the server itself.
 #include "holdfast/v1/admin.pb.h"
 #include "service/api/any_verb.h"
 

@@ -1,4 +1,5 @@
-// Makes a row's AnyVerb of a Verb. For the tables only.
+// Erases the message types of a Verb, so that it fits into a row of a table. Only the tables
+// include this.
 #pragma once
 
 #include <type_traits>

@@ -1,4 +1,4 @@
-// Locks, and elections, which are locks with a value.
+// The API methods about locks and elections. An election is a lock with a value.
 #include "holdfast/v1/elections.pb.h"
 #include "holdfast/v1/locks.pb.h"
 #include "service/api/any_verb.h"

@@ -1,4 +1,4 @@
-// For the tables of RESP calls only.
+// A helper that only the tables of RESP commands include.
 #pragma once
 
 #include <string>
@@ -8,7 +8,7 @@
 
 namespace holdfast::api {
 
-// A call without a request id, which never waits.
+// Describes a command that has no request id and never waits.
 template <Result<engine::Request> (*kRead)(ArgumentReader&, const std::string&)>
 Result<RespRequest> Plain(ArgumentReader& reader, const std::string& principal) {
   auto request = kRead(reader, principal);

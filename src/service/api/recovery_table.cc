@@ -33,7 +33,7 @@ Status WriteListBlocks(const v1::ListBlocksRequest& /*request*/, engine::Reply& 
   return {};
 }
 
-// Leaves only the namespaces that the caller may use.
+// Removes the namespaces that the caller may not use.
 void HideOtherBlocks(const Surroundings& /*server*/, const Caller& caller,
                      const google::protobuf::Message& /*request*/,
                      google::protobuf::Message& response) {
@@ -42,7 +42,8 @@ void HideOtherBlocks(const Surroundings& /*server*/, const Caller& caller,
   blocks.erase(std::remove_if(blocks.begin(), blocks.end(), hidden), blocks.end());
 }
 
-// A name that was forgotten must not lift every block, so that takes a field of its own.
+// Lifting every block needs a field of its own, so that a forgotten name does not do it by
+// accident.
 Result<EngineRequest> ReadLiftBlock(v1::LiftBlockRequest& request, const std::string& principal) {
   FieldReader reader;
   reader.Require(request.all() == request.name().empty(), "name", "a namespace, or all instead",

@@ -1,5 +1,5 @@
-// A verb as RESP has it: its name, and how its arguments become a request. docs/RESP.md is the
-// reference. No protobuf here, so that it can be fuzzed alone.
+// The RESP form of an API method: its name, and how its arguments become a request. docs/RESP.md is
+// the reference. This code does not use protobuf, so that it can be fuzzed alone.
 #pragma once
 
 #include <cstddef>
@@ -11,21 +11,21 @@
 
 namespace holdfast::api {
 
-// A call as far as it goes to the engine.
+// The part of a RESP command that goes to the engine.
 struct RespRequest {
   engine::Request request;
-  std::string request_id;  // of an acquire, a campaign, an opened session
-  bool waits = false;      // its answer may take as long as its caller is willing to wait
-  bool async = false;      // answered at once, with the outcome as a push
+  std::string request_id;  // It is set for an acquire, a campaign or a new session.
+  bool waits = false;      // The reply may take as long as the caller is willing to wait.
+  bool async = false;      // The reply is sent at once, and the outcome follows as a push.
 };
 
 struct RespCall {
-  const char* name;  // in capitals
-  // What follows the name, for the message of a call that does not fit.
+  const char* name;  // In upper case.
+  // The arguments after the name, for the error message of a malformed command.
   const char* usage;
-  std::size_t positional;  // arguments that are never left out
+  std::size_t positional;  // The number of required arguments.
   Result<RespRequest> (*read)(ArgumentReader& reader, const std::string& principal);
-  bool lists = false;  // its answer may be large
+  bool lists = false;  // Whether the reply may be large.
 };
 
 extern const RespCall kAcquireCall;

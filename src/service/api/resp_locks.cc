@@ -1,4 +1,4 @@
-// How the arguments of RESP become requests about locks and elections.
+// Turns the arguments of RESP commands into requests about locks and elections.
 #include <algorithm>
 #include <utility>
 
@@ -66,7 +66,7 @@ Result<RespRequest> ReadRespAcquire(ArgumentReader& reader, const std::string& p
   return call;
 }
 
-// Renew or Release.
+// `Body` is Renew or Release.
 template <typename Body>
 Result<engine::Request> ReadLease(ArgumentReader& reader, const std::string& principal) {
   Body body;
@@ -146,7 +146,7 @@ Result<engine::Request> ReadRespList(ArgumentReader& reader, const std::string& 
   return reader.Finish(core::Query(std::move(list)));
 }
 
-// Describe or Leader.
+// `Query` is Describe or Leader.
 template <typename Query>
 Result<engine::Request> ReadLook(ArgumentReader& reader, const std::string& /*principal*/) {
   const std::string resource(reader.Text("resource"));

@@ -1,4 +1,4 @@
-// How the arguments of RESP become requests about sessions.
+// Turns the arguments of RESP commands into requests about sessions.
 #include <utility>
 
 #include "service/api/plain_call.h"
@@ -36,7 +36,7 @@ Result<RespRequest> ReadOpenSession(ArgumentReader& reader, const std::string& p
   return call;
 }
 
-// KeepAlive or CloseSession.
+// `Body` is KeepAlive or CloseSession.
 template <typename Body>
 Result<engine::Request> ReadSession(ArgumentReader& reader, const std::string& principal) {
   const Id128 id = reader.Id("session_id");

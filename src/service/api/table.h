@@ -1,5 +1,6 @@
-// The tables of the API: every verb, and every way to it. The fronts read them; a test compares
-// them with the commands of the core and with the .proto files.
+// The tables of the API: one row for each method, with its gRPC name, HTTP path and RESP command.
+// The fronts read them. A test compares them with the commands of the core and with the .proto
+// files.
 #pragma once
 
 #include <cstdint>
@@ -19,44 +20,46 @@ class Message;
 
 namespace holdfast::api {
 
-// A Verb of convert.h whose messages are known at run time only.
+// A Verb of convert.h whose message types are known only at run time.
 struct AnyVerb {
   const char* name = "";
   Access access = Access::kUser;
-  // Empty ones, to make others of.
+  // These return empty messages, which serve as prototypes.
   const google::protobuf::Message& (*request)() = nullptr;
   const google::protobuf::Message& (*response)() = nullptr;
   Result<EngineRequest> (*read)(google::protobuf::Message& request,
                                 const std::string& principal) = nullptr;
   Status (*write)(const google::protobuf::Message& request, engine::Reply& reply,
                   google::protobuf::Message& response) = nullptr;
-  // Whether the answer may take as long as the caller is willing to wait. Null: never.
+  // Whether the response may take as long as the caller is willing to wait. Null means never.
   bool (*may_wait)(const google::protobuf::Message& request) = nullptr;
-  // Adds to the response what the state does not know. Null: there is nothing.
+  // Adds to the response what the replicated state does not know. It may be null.
   void (*complete)(const Surroundings& server, const Caller& caller,
                    const google::protobuf::Message& request,
                    google::protobuf::Message& response) = nullptr;
 };
 
-// kGetOrPost: it only reads, and no capability stands in its URL, which others log.
+// kGetOrPost is for methods that only read and whose URL contains no capability, since URLs are
+// logged.
 enum class Http : std::uint8_t { kPost, kGetOrPost };
 
 struct Row {
   AnyVerb verb;
-  const char* rpc;   // the method of gRPC, as the .proto files name it
-  const char* path;  // of HTTP
+  const char* rpc;   // The gRPC method, as the .proto files name it.
+  const char* path;  // The HTTP path.
   Http methods;
   const RespCall* resp;
-  const char* why_no_resp = "";  // where `resp` is null
+  const char* why_no_resp = "";  // The reason, if `resp` is null.
 };
 
-// Of all parts. Those that are asked for most come first, since RESP searches in this order.
+// Returns the rows of all parts. The most frequent methods come first, because RESP searches in
+// this order.
 const std::vector<Row>& Table();
 
-// Whether the answer to the verb of that name is a node's own, which an agent cannot pass on.
+// Whether the method with this name is about one node, so that an agent cannot pass it on.
 bool IsAboutNode(std::string_view verb);
 
-// Each part has its own.
+// These return the rows of one part each.
 std::vector<Row> LockTable();
 std::vector<Row> SessionTable();
 std::vector<Row> ElectionTable();

@@ -1,4 +1,4 @@
-// Walks the tables: a command, a method or a way that somebody forgot shows here.
+// Checks the tables for a command, a method or a front that was forgotten.
 #include "service/api/table.h"
 
 #include <memory>
@@ -20,7 +20,7 @@ using google::protobuf::DescriptorPool;
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 
-// Fills in what requests need: each field by its name.
+// Fills in the fields that requests need, by their names.
 void Fill(Message& message) {
   const Descriptor& type = *message.GetDescriptor();
   const google::protobuf::Reflection& reflection = *message.GetReflection();
@@ -53,7 +53,7 @@ void Fill(Message& message) {
 }
 
 TEST(ApiTable, EveryCommandAndQueryHasAVerb) {
-  // These are made of the commands of Redis; the last one goes from region to region.
+  // Redis commands produce these, except for the last one, which regions send to each other.
   std::set<std::string> asked = {"change_keys", "keep_script", "read_keys", "find_script",
                                  "no_promote"};
   for (const Row& row : Table()) {
@@ -113,7 +113,8 @@ TEST(ApiTable, EveryFrontHasEveryVerbOrSaysWhyNot) {
 TEST(ApiTable, EveryMethodOfTheProtoFilesIsServed) {
   std::set<std::string> served = {"holdfast.v1.Locks.Watch", "holdfast.v1.Elections.Observe",
                                   "holdfast.v1.Operations.Stream",
-                                  "holdfast.v1.Quota.Listen"};  // fronts have these themselves
+                                  // The fronts implement these themselves.
+                                  "holdfast.v1.Quota.Listen"};
   const DescriptorPool& pool = *DescriptorPool::generated_pool();
   for (const Row& row : Table()) {
     const auto* method = pool.FindMethodByName(row.rpc);

@@ -1,4 +1,4 @@
-// How an error is sent between programs of Holdfast.
+// The encoding of an error that one Holdfast program sends to another.
 #pragma once
 
 #include "holdfast/result.h"

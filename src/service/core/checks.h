@@ -1,4 +1,4 @@
-// Pieces that the checks of all parts share. Each names the field as the API spells it, and its
+// Validation helpers that all parts share. Each error names the field as the API spells it, and its
 // limit.
 #pragma once
 
@@ -24,11 +24,11 @@ using names::ValidateResource;
 Status ValidateLockName(std::string_view resource);
 Status ValidateRequestId(std::string_view request_id);
 
-// The first that failed.
+// Returns the first status that is an error.
 Status First(std::initializer_list<Status> checks);
 
 Status CheckLength(std::string_view text, std::size_t max, const char* field);
-// Text for people: UTF-8 without control characters.
+// Accepts UTF-8 without control characters.
 Status CheckText(std::string_view text, std::size_t max, const char* field);
 Status CheckRange(Duration value, Duration low, Duration high, const char* field);
 Status CheckRange(std::uint64_t value, std::uint64_t low, std::uint64_t high, const char* field);

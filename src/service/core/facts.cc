@@ -13,7 +13,8 @@ constexpr std::array<CommandFacts, sizeof...(Body)> FactsIn(Types<Body...> /*com
   return {Body::kFacts...};
 }
 
-// Of every command, by its place in CommandBody: the engine asks for each command several times.
+// The facts of every command, by its index in CommandBody. The engine looks them up several times
+// for each command.
 constexpr auto kFacts = FactsIn(Messages::Commands{});
 
 bool IsOfDomain(const std::string* name_space) {

@@ -1,4 +1,5 @@
-// What stands on a command or a query beside its fields, so that nobody else has to list them.
+// Static properties that each command and query declares beside its fields, so that no other code
+// needs a list of them.
 #pragma once
 
 #include <array>
@@ -11,16 +12,17 @@
 
 namespace holdfast::core {
 
-// In the order in which a batch applies them. What keeps a promise alive comes before what is due,
-// and goes through admission first.
+// The lanes, in the order in which a batch applies them. Renewals are admitted and applied before
+// expiries, so that a lease that was renewed in time does not end.
 enum class Lane : std::uint8_t { kSessionRenewal, kRenewal, kOther };
 
 struct CommandFacts {
-  const char* name = "";  // "open_session": in metrics, the audit log and the journal inspector
+  // The name in metrics, the audit log and the journal inspector, such as "open_session".
+  const char* name = "";
   Lane lane = Lane::kOther;
-  bool in_namespace = true;  // else it says itself, in Scope(), which namespace it is about
-  bool takes_space = false;  // refused while etcd has no room for more
-  bool engine_only = false;  // no client can send it
+  bool in_namespace = true;  // If false, Scope() says which namespace the message is about.
+  bool takes_space = false;  // Such a command is refused while etcd is nearly full.
+  bool engine_only = false;  // No client can send such a command.
   // The feature level that it needs, if it was added to its part later than the part's first level.
   std::uint32_t first_level = 0;
 };
@@ -35,7 +37,7 @@ struct Types {
   using Variant = std::variant<T...>;
   static constexpr std::size_t kSize = sizeof...(T);
 
-  // The position of a type in the list, or kSize if it is not there.
+  // Returns the position of a type in the list, or kSize if it is not there.
   template <typename Wanted>
   static constexpr std::size_t IndexOf() {
     std::size_t index = 0;
@@ -58,12 +60,13 @@ struct JoinOf<Types<A...>> {
 template <typename... A, typename... B, typename... Rest>
 struct JoinOf<Types<A...>, Types<B...>, Rest...> : JoinOf<Types<A..., B...>, Rest...> {};
 
-// The lists of the parts as one, in the order of the parts.
+// Joins the lists of the parts, in the order of the parts.
 template <typename... Lists>
 using Joined = typename JoinOf<Lists...>::Type;
 
-// The numbers under which the alternatives of a joined list are stored and sent. The parts of the
-// first release, which have the number 0, share the numbers from 1 on; a later part has its own.
+// Returns the numbers under which the alternatives of a joined list are stored and sent. The parts
+// of the first release, whose part number is 0, share the numbers from 1 on. Each later part has a
+// range of its own.
 template <std::size_t kSize>
 constexpr std::array<std::uint32_t, kSize> StoredNumbers(
     std::initializer_list<std::pair<std::uint32_t, std::size_t>> parts) {
@@ -78,7 +81,7 @@ constexpr std::array<std::uint32_t, kSize> StoredNumbers(
   return numbers;
 }
 
-// For each alternative of a joined list the first feature level of its part.
+// Returns, for each alternative of a joined list, the first feature level of its part.
 template <std::size_t kSize>
 constexpr std::array<std::uint32_t, kSize> LevelsOf(
     std::initializer_list<std::pair<std::uint32_t, std::size_t>> parts) {

@@ -1,6 +1,5 @@
-// The list of the parts as far as data goes: every command, outcome, query and view there is.
-// Each part has its own in messages.h of its folder. service/core/fields.h says how they are stored
-// and shown.
+// The list of every command, outcome, query and view. Each part declares its own in the messages.h
+// of its folder. service/core/fields.h says how they are stored and shown.
 #pragma once
 
 #include "service/core/domains/messages.h"
@@ -23,7 +22,7 @@ struct AllOf {
 
   static constexpr auto kCommandNumbers =
       StoredNumbers<Commands::kSize>({{Part::kPart, Part::Commands::kSize}...});
-  // The feature level from which on each may be journaled.
+  // The first feature level at which each command may be journaled.
   static constexpr auto kCommandLevels =
       LevelsOf<Commands::kSize>({{Part::kFirstLevel, Part::Commands::kSize}...});
   static constexpr auto kQueryLevels =
@@ -35,7 +34,7 @@ struct AllOf {
   static constexpr auto kViewNumbers =
       StoredNumbers<Views::kSize>({{Part::kPart, Part::Views::kSize}...});
 
-  // Null if no part has such events.
+  // Returns null if no part has such events.
   static const char* EventName(EventKind kind) {
     const char* name = nullptr;
     const auto ask = [&](const char* answer) { name = name == nullptr ? answer : name; };
@@ -44,7 +43,7 @@ struct AllOf {
   }
 };
 
-// A new part goes to the end.
+// A new part must be added at the end.
 using Messages = AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages,
                        KeyMessages, DomainMessages, RecoveryMessages>;
 

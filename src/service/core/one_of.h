@@ -1,9 +1,9 @@
 // A std::variant over a list of messages whose construction, copy, move and destruction are
 // compiled once, in one_of.cc.
 //
-// A plain variant generates that code for each of its alternatives in every source file that so
-// much as holds one, so each new message would slow down the compilation of most of the project.
-// Read it like any variant, with std::visit, std::get and std::get_if.
+// A plain variant generates that code for each of its alternatives in every source file that holds
+// one, so each new message would slow down the compilation of most of the project. Read it like any
+// variant, with std::visit, std::get and std::get_if.
 #pragma once
 
 #include <cstddef>
@@ -17,7 +17,8 @@ template <typename List>
 class OneOf : public List::Variant {
  public:
   static constexpr std::size_t kSize = List::kSize;
-  // kSize if T is no alternative. A reference type is none, so `T&&` below binds only to rvalues.
+  // It is kSize if T is not an alternative. A reference type never is, so `T&&` below binds only to
+  // rvalues.
   template <typename T>
   static constexpr std::size_t kIndexOf = List::template IndexOf<T>();
 

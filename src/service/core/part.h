@@ -30,11 +30,13 @@ class Part {
   Part(const Part&) = delete;
   Part& operator=(const Part&) = delete;
 
-  // A new epoch has no connections, and its floors are set.
+  // Called when an epoch starts. No connection survives that, and the epoch's floors are already
+  // set.
   virtual void OnEpochStart(Context& /*context*/) {}
-  // False if the timer is of another part.
+  // Returns false if the timer belongs to another part.
   virtual bool OnTimer(Context& /*context*/, const Timer& /*timer*/) { return false; }
-  // After what was due, and after the commands: work that was left over, within the budget.
+  // Does left-over work within the budget. It is called after the timers and after the commands of
+  // a batch.
   virtual void Drain(Context& /*context*/) {}
   virtual bool HasToDrain() const { return false; }
 
@@ -47,10 +49,12 @@ class Part {
   // Ends whatever could confirm to a client a belief that this state does not share.
   virtual void OnRecovery(Context& context) = 0;
 
-  // The section of the snapshot, which begins to exist with the part's first feature level.
+  // These write and read the part's section of the snapshot, which exists from the part's first
+  // feature level on.
   virtual void Save(Saver& saver) const = 0;
   virtual void Load(ArchiveReader& reader, Timers& timers) = 0;
-  // The first of its own rules that is broken, or empty. Slow: for tests and simulation.
+  // Returns the first of the part's invariants that is broken, or an empty text. It is slow, and
+  // meant for tests and simulations.
   virtual std::string FindInconsistency(const Timers& timers, const EpochFloors& floors) const = 0;
 };
 

@@ -1,4 +1,4 @@
-// The list of the parts as far as state goes; messages.h has that of their data.
+// The list of the parts, each with its state. messages.h lists their messages.
 #pragma once
 
 #include <cstdint>
@@ -25,8 +25,8 @@ struct Parts {
   Keys keys{namespaces, requests, locks};
   Domains domains{namespaces, sessions, locks};
 
-  // Calls `use` with all of them, in the order in which they refer to each other, which is that of
-  // the snapshot. A new part goes to the end.
+  // Calls `use` with all parts, in the order of their dependencies, which is also their order in
+  // the snapshot. A new part must be added at the end.
   template <typename Self, typename Use>
   static decltype(auto) Give(Self& self, Use&& use) {
     return std::forward<Use>(use)(self.namespaces, self.requests, self.sessions, self.locks,

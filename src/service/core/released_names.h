@@ -1,5 +1,5 @@
-// Words that released programs know under another name than docs/SEMANTICS.md has. They go on being
-// printed, and accepted, there; this is the one list of them. Everything new uses one name.
+// The one list of names that released programs spell differently from docs/SEMANTICS.md. Those
+// outputs keep their spelling. Everything new uses one name everywhere.
 #pragma once
 
 #include <string_view>
@@ -16,7 +16,7 @@ inline constexpr ReleasedName kAuditNames[] = {
     {"KEPT", "ALIVE"},
     {"NOT_KEPT", "NOT_ALIVE"},
 };
-// Verbs in `holdfast journal inspect`.
+// Commands in `holdfast journal inspect`.
 inline constexpr ReleasedName kInspectNames[] = {
     {"open_session", "session_open"},       {"keep_alive", "session_keepalive"},
     {"close_session", "session_close"},     {"create_namespace", "namespace_create"},

@@ -1,4 +1,4 @@
-// The words that all parts share.
+// The types and enumerations that all parts share.
 #pragma once
 
 #include <cstdint>
@@ -10,12 +10,13 @@
 namespace holdfast::core {
 
 using Token = std::uint64_t;
-using WaiterId = std::uint64_t;     // unique over the log
-using NamespaceId = std::uint32_t;  // never reused within a log; 0: none
+using WaiterId = std::uint64_t;     // It is unique within a log.
+using NamespaceId = std::uint32_t;  // It is never reused within a log. 0 means none.
 
 using names::DomainOf;
 
-// Frees remembered request ids early. No client id: they stay for the namespace's request memory.
+// Lets the service forget request ids early. Without a client id, they are kept for the namespace's
+// request memory.
 struct ClientContext {
   std::string client_id;
   std::uint64_t sequence = 0;
@@ -76,15 +77,16 @@ constexpr bool EnumInRange(RefusalCode code) {
 }
 const char* RefusalName(RefusalCode code);  // "HELD"
 
-// What an event tells. A later part has numbers of its own: PartKind<EventKind>(part, 1) and so on.
+// The kind of an event. A later part has numbers of its own: PartKind<EventKind>(part, 1) and so
+// on.
 enum class EventKind : std::uint8_t {
-  kGranted = 1,   // cause: kAcquired or kHandedOver
-  kEnded = 2,     // cause: how
-  kRevoking = 3,  // a break began; `reason` holds the administrator's words
+  kGranted = 1,   // The cause is kAcquired or kHandedOver.
+  kEnded = 2,     // The cause says how.
+  kRevoking = 3,  // A break began. `reason` is the administrator's text.
   kWaiting = 4,
-  kWaiterLeft = 5,  // without a grant; cause: why
+  kWaiterLeft = 5,  // A waiter left without a grant. The cause says why.
   kProclaimed = 6,
-  kConfirmed = 7,  // a provisional grant was renewed for the first time
+  kConfirmed = 7,  // A provisional grant was renewed for the first time.
   kSessionOpened = 8,
   kSessionEnded = 9,
 };

@@ -11,29 +11,29 @@
 
 namespace holdfast::journal::etcd {
 
-// How an endpoint was when it was asked.
+// The health of one etcd endpoint at the time of a check.
 struct EndpointHealth {
   std::string endpoint;
   bool answers = false;
   std::string version;
-  // Its user has no right to ask; it may be sound.
+  // Our etcd user may not ask for the status. The endpoint may still be healthy.
   bool may_not_ask = false;
-  std::uint64_t db_bytes = 0;  // of its file: what the space quota is about
+  std::uint64_t db_bytes = 0;  // The size of its database file, which the space quota limits.
   std::uint64_t db_bytes_in_use = 0;
-  std::uint64_t quota_bytes = 0;  // 0: it does not say (before 3.6)
-  // How many entries etcd's own log has beyond the revisions of its store. It never falls in the
-  // life of a cluster, since an entry makes one revision at most. `etcdctl snapshot restore` keeps
-  // the revisions and begins that log anew: then it is far below what it was.
+  std::uint64_t quota_bytes = 0;  // It is 0 before etcd 3.6, which does not report it.
+  // How many more entries etcd's Raft log has than its store has revisions. This never falls during
+  // the life of a cluster, since an entry creates at most one revision. `etcdctl snapshot restore`
+  // keeps the revisions but starts a new Raft log, so a restore makes it drop sharply.
   std::int64_t spare_entries = 0;
-  // With those that it knows and has not applied: a member that was sent a snapshot has the
+  // The same, including entries that are not applied yet. A member that received a snapshot has the
   // revisions before it counts the entries.
   std::int64_t spare_entries_known = 0;
   std::int64_t revision = 0;
   bool leads = false;
-  bool no_space = false;             // its alarm stands: it refuses every write
-  std::vector<std::string> reports;  // what it says of itself: alarms, no leader
-  std::string problem;               // why it does not answer, or must not be used
-  std::string advice;                // about its version
+  bool no_space = false;             // Its NOSPACE alarm is raised, so it refuses every write.
+  std::vector<std::string> reports;  // Its own error reports, such as alarms or "no leader".
+  std::string problem;               // Why it does not respond, or must not be used.
+  std::string advice;                // Advice about its version.
 };
 
 // What each node writes about itself into etcd.
@@ -41,13 +41,13 @@ struct NodeRecord {
   std::string address;
   std::string zone;
   std::uint64_t applied = 0;
-  std::uint64_t snapshot_index = 0;  // synced on its disk
-  Id128 snapshot_hash{};             // EntryHash of that entry
-  std::uint64_t beat = 0;            // changes with each write: the node is alive
-  std::uint64_t incarnation = 0;     // of its process
+  std::uint64_t snapshot_index = 0;  // The newest snapshot that is synced on its disk.
+  Id128 snapshot_hash{};             // The EntryHash of that entry.
+  std::uint64_t beat = 0;         // It changes with each write, which shows that the node is alive.
+  std::uint64_t incarnation = 0;  // It identifies the process.
   std::uint32_t feature_level_max = 0;
-  std::string client_address;  // where clients reach it
-  // A state that it had, by the entry that completed it: equal on every node (I10).
+  std::string client_address;  // Where clients reach the node.
+  // The hash of its state after an entry. It must be the same on every node (I10).
   std::uint64_t state_index = 0;
   std::uint64_t state_trace = 0;
 };
@@ -57,12 +57,12 @@ struct NodeRecord {
 namespace holdfast::engine {
 
 enum class Role : std::uint8_t { kJoining, kStandby, kTakingOver, kLeading, kFailed };
-const char* RoleName(Role role);  // "STANDBY"
+const char* RoleName(Role role);  // Returns a name such as "STANDBY".
 
 struct PeerState {
   std::string name;
   journal::etcd::NodeRecord record;
-  BootTime seen_at{};  // when its record last changed
+  BootTime seen_at{};  // When its record last changed.
   bool alive = false;
 };
 
@@ -70,30 +70,31 @@ struct MemberStatus {
   std::string name;
   Id128 log_id{};
   Role role = Role::kJoining;
-  std::string leader;  // its name; empty: nobody, as far as this node knows
+  std::string leader;  // The leader's name, or empty if this node knows of none.
   std::string leader_address;
-  std::string leader_client_address;  // empty: this node, nobody, or not known yet
+  // It is empty if this node leads, or if no other leader is known.
+  std::string leader_client_address;
   std::uint64_t epoch = 0;
   std::uint64_t index = 0;
-  double phi = 0;  // of a standby
+  double phi = 0;  // How strongly a standby suspects that the leader has failed.
   std::uint64_t first_index = 0;
   std::uint64_t snapshot_index = 0;
-  std::uint64_t takeovers = 0;  // won by this node
+  std::uint64_t takeovers = 0;  // Takeovers that this node has won.
   std::uint64_t takeovers_held_back =
       0;                      // silences of a leader in which the rate limit forbade one
-  std::uint64_t appends = 0;  // by this node
+  std::uint64_t appends = 0;  // Appends by this node.
   std::uint64_t appended_bytes = 0;
-  std::uint64_t unknown_appends = 0;  // answers that left open whether an append was done
-  std::uint64_t relists = 0;          // the watch had to be begun anew
+  std::uint64_t unknown_appends = 0;  // Appends whose outcome etcd's response left open.
+  std::uint64_t relists = 0;          // How often the watch had to be restarted.
   bool etcd_answers = true;
-  std::string problem;  // why it does not serve, in words; empty: it does
-  std::vector<journal::etcd::EndpointHealth> store;  // the endpoints, a moment ago
+  std::string problem;  // Why the node does not serve, or empty if it does.
+  std::vector<journal::etcd::EndpointHealth> store;  // The latest health check of each endpoint.
   std::uint64_t store_quota_bytes = 0;
-  bool store_full = false;  // nothing new is granted, before its quota is reached
+  bool store_full = false;  // etcd is close to its quota, so nothing new is granted.
   std::vector<PeerState> peers;
 };
 
-// What is said of the tier and of validity is the leader's; on a standby it is zero.
+// Only the leader knows the global tier and the validity. On a standby these fields are zero.
 struct RegionStats {
   std::uint64_t domains_owned = 0;
   std::uint64_t domains_served = 0;
@@ -103,7 +104,8 @@ struct RegionStats {
   std::uint64_t renewals = 0;
   std::uint64_t promotions = 0;
   std::uint64_t sent_abroad = 0;
-  std::uint64_t answers_withheld = 0;  // since they had committed too late
+  // Responses that were withheld because they committed too late.
+  std::uint64_t answers_withheld = 0;
 };
 
 }  // namespace holdfast::engine

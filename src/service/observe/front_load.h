@@ -1,4 +1,4 @@
-// What a front has open and has counted, for metrics.
+// The gauges and counters of a front, for metrics.
 #pragma once
 
 #include <cstddef>
@@ -9,12 +9,12 @@
 
 namespace holdfast::observe {
 
-// What is open at the moment. Everything must come back to 0 when the clients are gone.
+// What is open at the moment. Each gauge must return to 0 when the clients are gone.
 struct FrontCounters {
-  std::size_t calls = 0;     // admitted, of any kind
-  std::size_t streams = 0;   // of Operations
-  std::size_t watches = 0;   // and observers of elections
-  std::size_t requests = 0;  // in the engine
+  std::size_t calls = 0;     // Admitted calls of any kind.
+  std::size_t streams = 0;   // Streams of the gRPC method Operations.
+  std::size_t watches = 0;   // Watches, including observers of elections.
+  std::size_t requests = 0;  // Requests that are in the engine.
 };
 
 struct FrontLoad {

@@ -17,7 +17,7 @@ constexpr std::uint64_t kCopyBytes = 4096;
 constexpr std::uint64_t kCopies = 3;
 
 struct Copy {
-  std::uint64_t number = 0;  // of the write: the newer one counts
+  std::uint64_t number = 0;  // It counts the writes. The copy with the highest number is valid.
   LogMemory memory;
 };
 
@@ -75,7 +75,7 @@ Result<std::unique_ptr<LogMemoryFile>> LogMemoryFile::Open(storage::FileSystem& 
     }
     any = any || copy.has_value();
   }
-  // The next write goes over the oldest copy: the others must be on the disk by then.
+  // The next write overwrites the oldest copy, so the others must be on the disk by then.
   if (const Status synced = opened->synced_->Sync(); !synced.ok()) {
     return synced.error();
   }

@@ -1,10 +1,11 @@
-// What a replicated node has seen committed, on its own disk: an etcd that was put back to an older
-// state, from a backup or with older files, cannot deny it. A node that starts again refuses a log
-// that lies below.
+// A node's own record, on its disk, of how far it has seen the log committed. If etcd is put back
+// to an older state, from a backup or from older files, a node that restarts notices it and refuses
+// that log.
 //
-// It reaches the page cache before any answer leaves the node, which outlives its process, and the
-// disk now and then. There are three copies: one is written, one is on its way to the disk, and one
-// is there, whatever the power tears of the others.
+// The record reaches the page cache before any response leaves the node, so it survives the
+// process. It is synced to the disk from time to time. There are three copies, so that a power
+// failure cannot damage all of them: one is being written, one is being synced, and one is on the
+// disk.
 #pragma once
 
 #include <atomic>
@@ -22,10 +23,10 @@
 namespace holdfast::engine {
 
 struct LogMemory {
-  Id128 log_id{};                        // zero: nothing is remembered
-  journal::etcd::Revision revision = 0;  // of etcd
-  journal::Position last;                // the newest entry
-  std::uint64_t token = 0;               // the highest that was granted
+  Id128 log_id{};                        // It is zero if nothing is recorded.
+  journal::etcd::Revision revision = 0;  // The revision of etcd.
+  journal::Position last;                // The newest entry.
+  std::uint64_t token = 0;               // The highest token that was granted.
 };
 
 template <typename A>
@@ -35,26 +36,27 @@ void Archive(A& a, LogMemory& m) {
 
 class LogMemoryFile {
  public:
-  // In a directory that exists. What is there and damaged counts as nothing, and is logged.
+  // The directory must exist. A damaged file counts as empty, and is logged.
   static Result<std::unique_ptr<LogMemoryFile>> Open(storage::FileSystem& files,
                                                      const std::string& directory);
 
-  // As it was when the file was opened.
+  // Returns the record as it was when the file was opened.
   const LogMemory& loaded() const { return loaded_; }
   Status Write(const LogMemory& memory);
-  // True if Sync is to be called: writes go to another copy from now on. False while one runs.
+  // Returns true if the caller should now call Sync(). Writes go to another copy from then on.
+  // Returns false while a sync is running.
   bool BeginSync();
-  // A write would wait for the disk then.
+  // While this is true, a write would wait for the disk.
   bool syncing() const { return syncing_; }
-  // May run beside Write, in another thread.
+  // May run on another thread, concurrently with Write().
   Status Sync();
 
  private:
   std::unique_ptr<storage::File> written_;
-  std::unique_ptr<storage::File> synced_;  // the same file
+  std::unique_ptr<storage::File> synced_;  // A second handle of the same file.
   LogMemory loaded_;
   std::uint64_t writes_ = 0;
-  std::uint64_t copy_ = 0;  // that is written
+  std::uint64_t copy_ = 0;  // The copy that is being written.
   std::atomic<bool> syncing_{false};
 };
 

@@ -1,7 +1,7 @@
-// How a Member notices that the log under it has gone back: etcd restored from a backup, or its
-// files put back. It compares the log with what it has seen itself, in an earlier life too, and
-// etcd with what etcd was when somebody last took over. What neither shows nobody can know
-// (docs/FAULTS.md, "When the log goes back").
+// How a Member notices that the log in etcd has gone back, because etcd was restored from a backup
+// or from older files. The node compares the log with what it has seen itself, also before a
+// restart. It also compares etcd with what etcd reported at the last takeover. A rollback that
+// neither comparison shows cannot be detected (docs/FAULTS.md, "When the log goes back").
 #include <algorithm>
 #include <limits>
 #include <utility>
@@ -16,14 +16,14 @@ namespace holdfast::engine {
 namespace {
 
 constexpr const char* kWhatToDo = "; run `holdfast recover --etcd ... --token-floor N`";
-// Two numbers of one answer are read one after the other, while etcd goes on.
+// etcd reads the two numbers of one response one after the other, while it keeps working.
 constexpr std::int64_t kSpareMargin = 1000;
 constexpr Duration kCompareAgain = Millis(250);
-constexpr int kCompareTries = 40;  // then etcd's answers are all that there will be
+constexpr int kCompareTries = 40;  // After so many tries, no further member will respond.
 
 }  // namespace
 
-// Once a turn, before its replies leave this node.
+// Called once in each turn, before its replies leave this node.
 void Member::RememberLog() {
   const etcd::Revision revision = std::max(seen_revision_, follower_.last_revision());
   if (role_ == Role::kJoining || role_ == Role::kFailed ||
@@ -35,10 +35,11 @@ void Member::RememberLog() {
   host_.Remember(memory_);
 }
 
-// The log in etcd is the one that this node remembers, and etcd answers in the order of its log.
+// Checks that etcd's revision is not below the recorded one, if this is the recorded log. etcd
+// responds in the order of its log.
 bool Member::CheckRevisionOfMemory(etcd::Revision revision) {
   if (memory_.log_id != log_id_) {
-    memory_ = {};  // of a log that was given up
+    memory_ = {};  // The record is that of a log that was abandoned.
   }
   if (revision >= memory_.revision || Planted(Bug::kForgetsTheLog)) {
     return true;
@@ -62,7 +63,7 @@ bool Member::CheckEntryOfMemory() {
   return false;
 }
 
-// At the end of the log.
+// Called when the node has read to the end of the log.
 bool Member::CheckEndOfMemory() {
   if (Planted(Bug::kForgetsTheLog)) {
     return true;
@@ -82,13 +83,13 @@ bool Member::CheckEndOfMemory() {
   return true;
 }
 
-// What etcd says of itself now, against the epoch record as it was when etcd was asked.
+// Compares etcd's current status with the epoch record as it was when the status was requested.
 void Member::CompareWithEpoch() {
   std::optional<std::int64_t> spare;
   std::int64_t known = std::numeric_limits<std::int64_t>::min();
   bool silent = true;
   for (const etcd::EndpointHealth& endpoint : store_.endpoints) {
-    // A member that catches up tells nothing of the cluster.
+    // A member that is still catching up says nothing about the cluster.
     const bool behind = !endpoint.may_not_ask && endpoint.revision < store_check_.revision_wanted;
     silent = silent && (!endpoint.answers || behind);
     if (endpoint.answers && !endpoint.may_not_ask && !behind) {
@@ -113,8 +114,8 @@ void Member::CompareWithEpoch() {
   }
 }
 
-// Others may not know it, and would grant tokens that are out: nobody may go on with this log. The
-// record of its name says so, and a new epoch ends the leader.
+// Other nodes may not have noticed, and would grant tokens a second time, so no node may continue
+// this log. This marks the cluster record as stopped, and a new epoch deposes the leader.
 void Member::StopLog(std::string why) {
   stop_ = {.why = options_.name + ": " + why};
   FailCorrupt(std::move(why));
@@ -125,8 +126,8 @@ void Member::SendStopLog() {
   stop_.call = next_call_++;
   stop_.again_at = now_ + options_.call_timeout;
   etcd::Txn txn;
-  // Not the log that somebody has begun meanwhile. Where all of it was deleted, a new node must not
-  // begin one.
+  // The guard protects a log that somebody has started meanwhile. If the whole log was deleted, a
+  // new node must not start one.
   txn.guards = {{layout_.Cluster(), etcd::Guard::Of::kModified, known_.cluster_revision}};
   txn.otherwise = {etcd::Get{layout_.Cluster(), {}}};
   txn.then = {

@@ -1,7 +1,7 @@
-// What a Member knows while it is at something: one struct for each role or activity, so that its
-// end is one assignment and nothing of it can be left behind. What outlives a role says why.
+// The state of a Member, with one struct for each role or activity. Ending an activity is then one
+// assignment, and nothing of it can be left behind. A struct that outlives a role says why.
 //
-// Plain data; what is done with it is in member*.cc.
+// These are plain data. The logic is in member*.cc.
 #pragma once
 
 #include <cstddef>
@@ -26,7 +26,8 @@ namespace etcd = journal::etcd;
 using CallId = std::uint64_t;
 using EtcdWatchId = std::uint64_t;
 
-// The main lane: one call at a time, sent again until it is answered.
+// The steps of the main lane, which has one call to etcd at a time and retries it until it gets a
+// response.
 enum class Step : std::uint8_t {
   kNone,
   kReadRecords,
@@ -42,14 +43,14 @@ enum class Step : std::uint8_t {
 
 struct MainLane {
   Step step = Step::kNone;
-  CallId call = 0;  // on its way; 0: it is sent again at retry_at
+  CallId call = 0;  // The call in flight. If it is 0, the call is retried at retry_at.
   BootTime began_at{};
   BootTime retry_at{};
   int tries = 0;
   Duration backoff{};
 };
 
-// The lane of what can wait. All but the beat are a leader's.
+// The steps of the background lane. Only a leader runs those other than the heartbeat.
 enum class Chore : std::uint8_t {
   kNone,
   kBeat,
@@ -70,16 +71,16 @@ struct Joining {
   BootTime not_before{};
 };
 
-// This node's try to lead, until it is won or lost.
+// This node's attempt to become the leader, until it is won or lost.
 struct Bid {
   etcd::EpochRecord mine;
   etcd::Takeover takeover;
 };
 
-// A batch on its way into the log, entry by entry.
+// A batch that is being appended to the log, entry by entry.
 struct BatchInFlight {
-  const std::vector<journal::Entry>* entries = nullptr;  // of the engine
-  etcd::Follower before;  // where the log is known to be if the batch does not get there
+  const std::vector<journal::Entry>* entries = nullptr;  // The engine owns them.
+  etcd::Follower before;  // The position of the log if the batch is not appended.
   std::size_t next = 0;
 
   const journal::Entry& entry() const { return (*entries)[next]; }
@@ -91,40 +92,42 @@ struct Leading {
       : engine(std::move(machine), last, options, std::nullopt), last_batch_at(now) {}
 
   Engine engine;
-  std::optional<etcd::Appender> appender;  // always there; a new one when a batch is given up
+  // It is always set, and is replaced when a batch is abandoned.
+  std::optional<etcd::Appender> appender;
   std::optional<BatchInFlight> batch;
   BootTime last_batch_at;
   std::size_t last_batch_bytes = 0;
-  std::uint64_t reserving = 0;  // the floor of tokens that is asked for
+  std::uint64_t reserving = 0;  // The token floor that is being reserved.
   std::optional<TrimPlan> trim_plan;
   bool stepping_down = false;
 };
 
-// How requests come and how long a commit takes, which says how long a batch waits for more of
-// them. Outlives a leadership: who leads again soon has the same clients and the same etcd. Only
-// hints: what is out of date costs milliseconds.
+// How requests arrive and how long a commit takes. This decides how long a batch waits for more
+// requests. It outlives a leadership, because a node that soon leads again has the same clients and
+// the same etcd. The values are only hints: a stale one costs milliseconds.
 struct Rhythm {
-  std::size_t last_answered = 0;  // requests that the last batch answered
+  std::size_t last_answered = 0;  // The requests that the last batch answered.
   bool counts_queued = false;
-  std::size_t queued_when_answered = 0;  // that came while that batch was on its way
-  Duration commit_time{};                // of late, smoothed
-  BootTime first_queued_at{};            // of what waits for the next batch; zero: nothing does
-  std::size_t missing = 0;               // requests that the next batch waits for
+  // The requests that arrived while that batch was in flight.
+  std::size_t queued_when_answered = 0;
+  Duration commit_time{};      // A moving average.
+  BootTime first_queued_at{};  // When the oldest waiting request arrived, or zero if none waits.
+  std::size_t missing = 0;     // The requests that the next batch waits for.
 };
 
-// Since an entry of the leader came. Outlives a change of role: to join the log is no sign of the
-// leader's life.
+// The time since the last entry of the leader. It outlives a change of role, because rejoining the
+// log does not show that the leader is alive.
 struct LeaderSilence {
-  BootTime heard_at{};   // or when this node became a standby
-  int slow_answers = 0;  // of etcd
+  BootTime heard_at{};   // The last entry, or the time at which this node became a standby.
+  int slow_answers = 0;  // Slow responses of etcd.
   int failed_probes = 0;
 };
 
-// Keeps nodes from deposing each other for ever, so it outlives the roles that they change.
+// Keeps nodes from deposing each other forever, so it outlives changes of role.
 struct TakeoverPace {
   BootTime not_before{};
-  std::deque<BootTime> seen;  // of late, hand-overs left out
-  bool held_back = false;     // the silence that lasts is counted
+  std::deque<BootTime> seen;  // Recent takeovers, without planned hand-overs.
+  bool held_back = false;     // Whether the current silence has been counted.
 };
 
 // The records in etcd as this node knows them, in any role.
@@ -135,30 +138,32 @@ struct KnownRecords {
   etcd::Revision trim_revision = 0;
   etcd::FloorRecord floor;
   etcd::Revision floor_revision = 0;
-  etcd::Revision cluster_revision = 0;  // of the record that names the log; 0: there is none
+  // The revision of the cluster record, or 0 if there is none.
+  etcd::Revision cluster_revision = 0;
 };
 
-// How many entries are asked for at once. Outlives the lists: etcd is as slow for the next one.
+// How many entries are requested at once. It outlives a list, because etcd will be as slow for the
+// next one.
 struct ListLimit {
-  static constexpr std::int64_t kUsual = 64;  // of up to 1 MiB each
+  static constexpr std::int64_t kUsual = 64;  // An entry has up to 1 MiB.
   std::int64_t next = kUsual;
-  std::int64_t sent = 0;  // of the last list
+  std::int64_t sent = 0;  // The limit of the last list.
 };
 
-// Telling all nodes that nobody may go on with this log: the one thing that a failed node still
-// does.
+// The attempt to tell all nodes that this log must not be continued. It is the only thing that a
+// failed node still does.
 struct LogStop {
-  std::string why;  // empty: it does not, or it is done
+  std::string why;  // It is empty if no stop is in progress.
   CallId call = 0;
   BootTime again_at{};
 };
 
-// Of etcd's own log with what the epoch record says of it. Once in the life of a process it must be
-// done before this node may take over.
+// The comparison of etcd's Raft log with the epoch record. It must be done once after each start
+// before this node may take over.
 struct Comparison {
   bool done = false;
   int tries = 0;
-  std::optional<std::int64_t> spare_entries;  // the fewest that etcd has said
+  std::optional<std::int64_t> spare_entries;  // The lowest value that etcd has reported.
 };
 
 struct Beats {
@@ -166,34 +171,36 @@ struct Beats {
   std::uint64_t count = 0;
 };
 
-// Standbys and leaders make them, and what is on the disk stays there.
+// Both standbys and leaders make snapshots, and these stay on the disk across roles.
 struct Snapshots {
-  std::uint64_t index = 0;  // of the last one
+  std::uint64_t index = 0;  // The index of the last snapshot.
   Id128 hash{};
-  std::uint64_t bytes_since = 0;        // of log
-  std::uint64_t covered_by_others = 0;  // the log below it is in those of enough other nodes
+  std::uint64_t bytes_since = 0;  // The bytes of log since then.
+  // Enough other nodes have snapshots of the log below this index.
+  std::uint64_t covered_by_others = 0;
   bool saving = false;
-  bool made_one = false;  // in this life
+  bool made_one = false;  // Whether this process has made one.
 };
 
-// How the members of etcd are.
+// The health of the members of etcd.
 struct StoreState {
   std::vector<etcd::EndpointHealth> endpoints;
-  std::uint64_t quota_bytes = 0;  // as etcd says, else as configured
+  std::uint64_t quota_bytes = 0;  // As etcd reports it, or else as configured.
   bool full = false;
   bool file_large = false;
 };
 
-// The look at them that is on its way, or was the last.
+// The health check that is in flight, or the last one.
 struct StoreCheck {
   bool running = false;
-  BootTime at{};          // the next one
-  bool compares = false;  // with the epoch record, which was known when it began:
+  BootTime at{};  // When the next check is due.
+  // Whether it is compared with the epoch record below, which was known when it began.
+  bool compares = false;
   etcd::Revision revision_wanted = 0;
   std::int64_t spare_wanted = etcd::kNoSpareEntries;
 };
 
-// Since the process began.
+// These count from the start of the process.
 struct MemberCounters {
   std::uint64_t takeovers = 0;
   std::uint64_t takeovers_held_back = 0;

@@ -20,7 +20,7 @@ namespace {
 constexpr int kReadAttempts =
     5;  // a node may make a snapshot, and the leader trim the log, meanwhile
 
-// Hands over what etcd has behind `start`, as long as it continues it.
+// Passes on the entries that etcd has after `start`, as long as they continue its chain.
 Status WalkSlots(const EtcdCall& call, const etcd::Layout& layout, const journal::ChainEnd& start,
                  const journal::EntrySink& sink) {
   etcd::Follower follower(layout, start);
@@ -85,7 +85,7 @@ Result<SavedState> StateOfBackup(storage::FileSystem& files, const std::string& 
     replayer = std::make_unique<Replayer>(*state.machine);
     return {};
   };
-  journal::ChainEnd behind;  // of the entries; none: the snapshot's
+  journal::ChainEnd behind;  // The end of the entries, or of the snapshot if there are none.
   const auto read = journal::VisitBackup(
       files, backup,
       [&](std::string_view piece) {

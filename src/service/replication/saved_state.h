@@ -1,5 +1,5 @@
-// A state that comes from elsewhere to begin a log with: out of a backup, or of an embedded server
-// that moves to a cluster. And the backup of a cluster, which is taken while it runs.
+// Loads a state with which a new log can start: from a backup, or from an embedded server that
+// moves to a cluster. It also takes the backup of a running cluster.
 #pragma once
 
 #include <memory>
@@ -17,27 +17,28 @@ namespace holdfast::engine {
 
 struct SavedState {
   std::unique_ptr<core::Machine> machine;
-  journal::ChainEnd end;  // the last entry that it contains
-  // Nothing can have been granted since: it goes on as after a restart.
+  journal::ChainEnd end;  // The last entry that the state contains.
+  // Whether nothing can have been granted since, so that the service continues as after a restart.
   bool current = false;
-  // Of a server's directory: nobody else can use it as long as this lives.
+  // For a server's directory, this holds the directory's lock.
   std::unique_ptr<journal::FileJournal> journal;
   Id128 log_id{};
-  std::string moving_to;  // an earlier move there did not finish
+  std::string moving_to;  // It is set if an earlier move to this target did not finish.
 };
 
 Result<SavedState> StateOfBackup(storage::FileSystem& files, const std::string& backup);
 
-// Of the data directory of an embedded server. Errors are those of a start, kBusy while it runs.
+// Loads the state from the data directory of an embedded server. The errors are those of a start,
+// and kBusy if the server is running.
 Result<SavedState> StateOfServer(storage::FileSystem& files, const std::string& directory);
-// To be called before its log goes on elsewhere, `target`: from then on a server refuses the
-// directory. And when it does: nobody can move it a second time.
+// Call the first function before the log continues at `target`: from then on a server refuses the
+// directory. Call the second one afterwards, so that the directory cannot be moved twice.
 Status CloseServerDirectory(storage::FileSystem& files, const std::string& directory,
                             const std::string& target);
 Status LeaveServerDirectory(storage::FileSystem& files, const std::string& directory);
 
-// Writes the newest snapshot in a node's directory and the log behind it, as etcd has it, to the
-// new file `output`. Takes no lock. kNotFound if the log is trimmed beyond that snapshot.
+// Writes the newest snapshot in a node's directory, and the log after it from etcd, to the new file
+// `output`. It takes no lock. Fails with kNotFound if the log is trimmed beyond that snapshot.
 Result<journal::BackupSummary> BackupCluster(storage::FileSystem& files, const std::string& prefix,
                                              const std::string& directory, const EtcdCall& call,
                                              const std::string& output);

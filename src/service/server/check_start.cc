@@ -17,7 +17,7 @@ namespace {
 
 constexpr Duration kSoon = std::chrono::hours(24 * 14);
 
-// Where a file or folder is, or would be made.
+// Checks the folder in which a file or folder is, or would be created.
 Status CheckFolder(const char* option, std::filesystem::path at) {
   std::error_code error;
   at = std::filesystem::absolute(at, error);

@@ -1,4 +1,4 @@
-// Every check of a start that needs no service and changes nothing: `holdfast server
+// The checks of a start that need no service and change nothing, for `holdfast server
 // --check-config`.
 #pragma once
 
@@ -10,8 +10,8 @@
 
 namespace holdfast::server {
 
-// The first thing that a start with this configuration would refuse. What works but is worth a
-// look comes back in words.
+// Fails with the first problem that would stop a start with this configuration. Otherwise it
+// returns notes on settings that work but deserve a look.
 Result<std::vector<std::string>> CheckStart(const Config& config);
 
 }  // namespace holdfast::server

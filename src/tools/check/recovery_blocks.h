@@ -15,7 +15,7 @@ class RecoveryBlocks {
  public:
   void BeginBatch(const core::Batch& batch, const core::Applied& applied);
   void EndBatch(const core::Batch& batch);
-  // The least that must be left of the namespace's block.
+  // Returns the least time that must be left of the namespace's block.
   core::BlockTimes Left(const std::string& name_space, Timestamp now) const;
 
  private:

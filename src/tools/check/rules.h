@@ -1,8 +1,8 @@
-// The rules of one part, judged by what applying batches answered.
+// The interface of a checker for one part of the state machine.
 //
-// They know only what clients and watchers could know, and never look into the state: the same
-// rules serve one state machine, the simulator and a recorded log. Memory grows with the history.
-// Not thread-safe.
+// A checker sees only what clients and watchers could know, and never looks into the state. So the
+// same checker serves a single state machine, the simulator and a recorded log. Its memory grows
+// with the history. Not thread-safe.
 #pragma once
 
 #include <string>
@@ -19,9 +19,9 @@ class Rules {
   Rules(const Rules&) = delete;
   Rules& operator=(const Rules&) = delete;
 
-  // The first rule that the history breaks up to this batch, or empty. `applied` is what applying
-  // the batch gave; `backlog` tells that due work is left over, so that a lease may outlive its
-  // deadline. Every batch comes once, in order.
+  // Returns the first rule that the history breaks up to this batch, or an empty text. `applied` is
+  // the result of applying the batch. `backlog` says that due work is left over, so that a lease
+  // may outlive its deadline. Every batch must be passed once, in order.
   virtual std::string Observe(const core::Batch& batch, const core::Applied& applied,
                               bool backlog) = 0;
 };

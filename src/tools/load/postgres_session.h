@@ -1,4 +1,4 @@
-// Sessions with the PostgreSQL server of a bench, over libpq.
+// Sessions with the PostgreSQL server of a benchmark, over libpq.
 #pragma once
 
 #include <memory>
@@ -8,7 +8,7 @@
 
 #include "holdfast/result.h"
 
-struct pg_conn;  // PGconn of libpq
+struct pg_conn;  // This is libpq's PGconn.
 
 namespace holdfast::bench {
 
@@ -17,18 +17,18 @@ struct CloseSession {
 };
 using PostgresSession = std::unique_ptr<pg_conn, CloseSession>;
 
-// Blocks. As kPostgresUser; warnings of the server are passed over.
+// Connects as kPostgresUser, and blocks. Warnings of the server are ignored.
 Result<PostgresSession> OpenSession(int port, const std::string& password);
 
-// Both block.
+// Both functions block.
 Status PrepareStatement(pg_conn* session, const std::string& name, const std::string& sql);
 Status ExecuteSql(pg_conn* session, const std::string& sql);
 
-// kUnavailable with what the session has to say.
+// Returns kUnavailable with the session's error message.
 Error PostgresError(const pg_conn* session, const std::string& what);
 
-// The processes of hundreds of sessions take their time to end, which belongs to no measurement.
-// Until the server has no more children than that, or for 10 s.
+// Waits up to 10 s until the server has at most `children` child processes. Hundreds of sessions
+// take a while to end, and that time must not fall into the next measurement.
 void AwaitEndOfSessions(pid_t server, int children);
 
 }  // namespace holdfast::bench

@@ -8,7 +8,7 @@
 namespace holdfast::bench {
 namespace {
 
-constexpr std::size_t kHeadBytes = 5;  // of a message: its type, and the length without the type
+constexpr std::size_t kHeadBytes = 5;  // The type of a message, and its length.
 constexpr char kError = 'E';
 constexpr char kReady = 'Z';
 
@@ -31,7 +31,8 @@ std::string Framed(char type, const std::string& content) {
 
 std::optional<Answer> TakeResponse(std::string_view& in) {
   constexpr std::string_view kHeadEnd = "\r\n\r\n";
-  constexpr std::string_view kLength = "ength: ";  // "Content-Length", or in small letters
+  // This matches "Content-Length" in upper and lower case.
+  constexpr std::string_view kLength = "ength: ";
   const std::size_t head_end = in.find(kHeadEnd);
   if (head_end == std::string_view::npos) {
     return std::nullopt;

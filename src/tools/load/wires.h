@@ -1,5 +1,6 @@
-// As little of HTTP and of PostgreSQL's protocol as a load needs. Spoken by hand, they cost the
-// generator less than a library does, and it shares the machine with the servers.
+// The small part of HTTP and of PostgreSQL's protocol that a load generator needs. Written by hand,
+// they take less processor time than a library, which matters because the generator shares the
+// machine with the servers.
 #pragma once
 
 #include <optional>
@@ -11,15 +12,16 @@ namespace holdfast::bench {
 
 struct Answer {
   bool good = false;
-  std::string_view text;  // of an error; or the content, if there is one
+  std::string_view text;  // The message of an error, or else the content.
 };
 
-// These take a complete answer off the front of what has come; nothing: it is not complete.
+// These functions remove one complete response from the front of `in`. They return nothing if it is
+// not complete yet.
 std::optional<Answer> TakeResponse(std::string_view& in);
-// Of PostgreSQL: everything up to the ReadyForQuery that a Sync brings.
+// Takes PostgreSQL's messages up to the ReadyForQuery that answers a Sync.
 std::optional<Answer> TakeAnswers(std::string_view& in);
 
-// Of a prepared statement, with parameters in text.
+// Returns the messages that run a prepared statement with parameters in text form.
 std::string BindAndExecute(std::string_view statement,
                            const std::vector<std::string_view>& parameters);
 inline constexpr std::string_view kPostgresSync("S\0\0\0\4", 5);

@@ -1,5 +1,5 @@
-// The fields of the messages of locks: how they are stored and sent (Archive: append only), and how
-// they are shown (Show: see service/core/fields.h).
+// How the messages of locks are stored and sent (Archive, to which fields may only be appended) and
+// shown (Show, see service/core/fields.h).
 #pragma once
 
 #include <memory>
@@ -304,7 +304,7 @@ template <typename A>
 void Archive(A& a, ListView& v) {
   a(v.items, v.more, v.last);
 }
-struct ListedResource {  // as a row of a list: without history, with its name
+struct ListedResource {  // A row of a list has the name, but no history.
   const ResourceView& view;
 };
 template <typename S>

@@ -1,5 +1,5 @@
-// Everything that locks and elections can be asked, and what they answer. Data only; what each
-// command does is in docs/SEMANTICS.md.
+// The commands, outcomes, queries and views of locks and elections. These are plain data.
+// docs/SEMANTICS.md says what each command does.
 #pragma once
 
 #include <cstdint>
@@ -19,20 +19,22 @@ namespace holdfast::core {
 
 // Commands.
 
-// An acquire, or a campaign if `campaign`: then `value` is what the leader proclaims.
+// Acquires a lock. If `campaign` is set, it campaigns in an election, and `value` is what the
+// leader proclaims.
 struct Acquire {
   static constexpr CommandFacts kFacts{.name = "acquire", .takes_space = true};
   std::string resource;
-  std::string request_id;  // never empty here: fronts make one if the caller did not
+  // It is never empty, because a front generates one if the caller did not.
+  std::string request_id;
   std::string owner;
-  Duration ttl{};                       // 0: the namespace's default
-  Id128 session{};                      // zero: none
-  Duration wait{};                      // 0: try once
-  std::vector<MetadataEntry> metadata;  // sorted by key
+  Duration ttl{};                       // 0 means the namespace's default.
+  Id128 session{};                      // Zero means no session.
+  Duration wait{};                      // 0 means one attempt without waiting.
+  std::vector<MetadataEntry> metadata;  // Sorted by key.
   bool campaign = false;
   std::string value;
   ClientContext client;
-  Id128 lease_id{};  // drawn by the engine; becomes the lease's id if this is granted
+  Id128 lease_id{};  // The engine generates it. It becomes the lease's id if the lock is granted.
 
   const char* Name() const { return campaign ? "campaign" : kFacts.name; }
   const std::string* Subject() const { return &resource; }
@@ -65,7 +67,7 @@ struct Cancel {
   const std::string* Subject() const { return &resource; }
 };
 
-// A waiter's connection is gone. Ignored unless it is still at this attachment.
+// Reports that a waiter's connection is gone. It is ignored if the waiter has attached again since.
 struct Detach {
   static constexpr CommandFacts kFacts{
       .name = "detach", .in_namespace = false, .engine_only = true};
@@ -96,25 +98,25 @@ struct Proclaim {
   const std::string* Subject() const { return &resource; }
 };
 
-// Outcomes. Each tells whether it did what was asked.
+// Outcomes. Each says whether the command did what was requested.
 
-// There is nothing to tell: the answer to commands of the engine.
+// The outcome of the engine's own commands, which have nothing to report.
 struct Done {
   bool Succeeded() const { return true; }
 };
 
-// Who holds a resource, as others may see it.
+// The holder of a resource, as other callers may see it.
 struct HolderView {
   std::string owner;
   std::string principal;
   Token token = 0;
-  Id128 lease_id{};  // fronts print only its fingerprint
+  Id128 lease_id{};  // Fronts print only its fingerprint.
   Duration held_for{};
-  Duration left{};  // never negative
+  Duration left{};  // It is never negative.
   WallTime since{};
   bool provisional = false;
   bool revoking = false;
-  Id128 session{};  // fronts print only its fingerprint
+  Id128 session{};  // Fronts print only its fingerprint.
   std::vector<MetadataEntry> metadata;
 };
 
@@ -125,23 +127,24 @@ struct Granted {
   Duration remaining{};
   bool provisional = false;
   Guarantee guarantee = Guarantee::kAdvisory;
-  WallTime expires_at{};  // display only
+  WallTime expires_at{};  // For display only.
 
   bool Succeeded() const { return true; }
 };
 
 struct Refused {
   RefusalCode code = RefusalCode::kNone;
-  Cause cause = Cause::kNone;  // kEnded: how
+  Cause cause = Cause::kNone;  // For kEnded: how the lease ended.
   std::uint32_t queue_length = 0;
   std::optional<Duration> retry_after;
-  std::unique_ptr<HolderView> holder;  // kHeld, kWaitTimeout, kAlreadyHeld
-  std::string limit;  // kQueueFull, kTenantLimit, kStateFull: which, with its value
+  std::unique_ptr<HolderView> holder;  // For kHeld, kWaitTimeout and kAlreadyHeld.
+  std::string limit;  // For kQueueFull, kTenantLimit and kStateFull: the limit and its value.
 
   bool Succeeded() const { return false; }
 };
 
-// The request waits; its answer comes later as a Resolution with this waiter and attachment.
+// The request is waiting. Its outcome arrives later, as a Resolution with this waiter and
+// attachment.
 struct Queued {
   WaiterId waiter = 0;
   std::uint64_t attachment = 0;
@@ -159,7 +162,7 @@ struct Renewed {
 
 struct NotRenewed {
   Cause cause = Cause::kNone;
-  Duration remaining{};  // kRevoking, kHoldLimit: still held for this long
+  Duration remaining{};  // For kRevoking and kHoldLimit: how long the lock is still held.
   std::string reason;
 
   bool Succeeded() const { return false; }
@@ -236,8 +239,8 @@ struct List {
   static constexpr QueryFacts kFacts{.name = "list"};
   std::string name_space;
   std::string prefix;
-  std::uint32_t page_size = 0;  // 0: 100
-  std::string after;            // the last resource of the page before; empty: from the start
+  std::uint32_t page_size = 0;  // 0 means 100.
+  std::string after;  // The last resource of the previous page, or empty for the first page.
 
   const std::string* Subject() const { return &prefix; }
 };
@@ -288,8 +291,8 @@ struct ResourceView {
   std::unique_ptr<HolderView> holder;
   Duration delay_left{};
   std::uint32_t queue_length = 0;
-  std::vector<WaiterView> queue;            // Describe only
-  std::vector<TransitionView> transitions;  // Describe only; newest first
+  std::vector<WaiterView> queue;            // Only Describe fills it.
+  std::vector<TransitionView> transitions;  // Only Describe fills it, newest first.
   Guarantee guarantee = Guarantee::kAdvisory;
   std::string value;
 };
@@ -297,7 +300,7 @@ struct ResourceView {
 struct ListView {
   std::vector<ResourceView> items;
   bool more = false;
-  std::string last;  // with `more`: go on after this resource
+  std::string last;  // If `more` is set, the next page starts after this resource.
 };
 
 enum class TokenVerdict : std::uint8_t { kCurrent = 1, kOld = 2, kNeverIssued = 3 };
@@ -319,7 +322,7 @@ struct LeaderView {
   Duration left{};
 };
 
-// What a message may say by itself; kInvalidArgument names the field and its limit.
+// These validate a message without the state. kInvalidArgument names the field and its limit.
 Status Check(const Acquire& command);
 Status Check(const Renew& command);
 Status Check(const Release& command);
@@ -332,7 +335,8 @@ Status Check(const List& query);
 Status Check(const CheckToken& query);
 Status Check(const Leader& query);
 
-// Never 0. Equal for equal parameters of a request: one id is for one request (I6).
+// Returns a hash of the request's parameters, which is never 0. It detects a request id that is
+// reused for a different request (I6).
 std::uint64_t FingerprintOf(const Acquire& command);
 
 struct LockMessages {

@@ -1,5 +1,5 @@
-// The fields of the messages about the log: how they are stored and sent (Archive: append only),
-// and how they are shown (Show: see service/core/fields.h).
+// How the messages about the log are stored and sent (Archive, to which fields may only be
+// appended) and shown (Show, see service/core/fields.h).
 #pragma once
 
 #include "service/core/log/messages.h"

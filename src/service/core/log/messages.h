@@ -1,5 +1,5 @@
-// What concerns the log as a whole: its epochs, its feature level, what happens after state was
-// lost, and how large the state is.
+// The messages about the log as a whole: its epochs, its feature level, a recovery from lost state,
+// and the size of the state.
 #pragma once
 
 #include <cstdint>
@@ -12,12 +12,12 @@
 
 namespace holdfast::core {
 
-// First command of the first batch of a leader or of a process start.
+// The first command of a new leader, or of a process that has just started.
 struct EpochStart {
   static constexpr CommandFacts kFacts{
       .name = "epoch_start", .in_namespace = false, .engine_only = true};
   std::uint64_t epoch = 0;
-  Duration grace{};  // the failover grace that leases and sessions get at most, 0 .. 1 min
+  Duration grace{};  // The longest failover grace that leases and sessions get, from 0 to 1 min.
 
   const std::string* Subject() const { return nullptr; }
   const std::string* Scope() const { return nullptr; }
@@ -31,8 +31,8 @@ struct SetFeatureLevel {
   const std::string* Scope() const { return nullptr; }
 };
 
-// What releases up to 98848d7 wrote after a recovery: tokens go on above the floor, and nothing is
-// granted for `block`. It is only replayed now; BeginRecovery has taken its place.
+// What releases up to 98848d7 wrote after a recovery: tokens continue above the floor, and nothing
+// is granted for `block`. Now it is only replayed, and BeginRecovery is written instead.
 struct RecoverState {
   static constexpr CommandFacts kFacts{
       .name = "recover", .in_namespace = false, .engine_only = true};
@@ -72,8 +72,8 @@ struct CountsView {
   Token last_token = 0;
   Timestamp time{};
   std::uint32_t feature_level = 0;
-  Duration expiry_lag{};          // age of the oldest due deadline that has not been processed
-  Duration grants_blocked_for{};  // after a recovery with lost state
+  Duration expiry_lag{};  // The age of the oldest deadline that is due and has not been processed.
+  Duration grants_blocked_for{};  // The rest of the block after a recovery from lost state.
 };
 
 Status Check(const EpochStart& command);

@@ -1,12 +1,12 @@
-// The fields of the messages of namespaces: how they are stored and sent (Archive: append only),
-// and how they are shown (Show: see service/core/fields.h).
+// How the messages of namespaces are stored and sent (Archive, to which fields may only be
+// appended) and shown (Show, see service/core/fields.h).
 #pragma once
 
 #include "service/core/namespaces/messages.h"
 
 namespace holdfast::core {
 
-// What the patch names.
+// Shows only the fields that the patch sets.
 template <typename S>
 void Show(S& s, const PolicyPatch& p) {
   const auto show = [&s](const char* key, const auto& field) {
@@ -33,7 +33,7 @@ void Show(S& s, const PolicyPatch& p) {
   show("detach_grace", p.detach_grace);
 }
 
-// What makes this policy of a new one.
+// Returns the patch that turns the policy of a new namespace into this one.
 PolicyPatch DifferenceFromNew(const Policy& policy);
 
 template <typename A>

@@ -1,4 +1,4 @@
-// Everything that namespaces can be asked, and what they answer.
+// The commands, outcomes, queries and views of namespaces.
 #pragma once
 
 #include <cstdint>
@@ -41,8 +41,8 @@ constexpr bool EnumInRange(NamespaceResult result) {
 }
 const char* NamespaceResultName(NamespaceResult result);  // "NAMESPACE_EXISTS"
 
-// kLimit: there are too many namespaces, or the change does not fit the policy as another change
-// has just left it.
+// kLimit means that there are too many namespaces, or that a concurrent change has made this one
+// invalid.
 struct NamespaceChanged {
   NamespaceResult result = NamespaceResult::kOk;
   Policy policy;
@@ -53,7 +53,8 @@ struct NamespaceChanged {
 struct GetNamespace {
   static constexpr QueryFacts kFacts{.name = "get_namespace", .in_namespace = false};
   std::string name;
-  // What a watch that is about to begin is about: for the rights of whoever asks.
+  // The resource or prefix of a watch that is about to start, so that the caller's rights can be
+  // checked.
   std::optional<std::string> watches = std::nullopt;
 
   const std::string* Subject() const { return watches.has_value() ? &*watches : nullptr; }
@@ -79,7 +80,7 @@ struct NamespacesView {
 Status Check(const ChangeNamespace& command);
 Status Check(const GetNamespace& query);
 Status Check(const ListNamespaces& query);
-// The whole policy, for example ttl_min <= ttl_default <= ttl_max.
+// Validates the fields against each other, for example ttl_min <= ttl_default <= ttl_max.
 Status ValidatePolicy(const Policy& policy);
 
 struct NamespaceMessages {

@@ -1,4 +1,4 @@
-// Everything that sessions can be asked, and what they answer.
+// The commands, outcomes, queries and views of sessions.
 #pragma once
 
 #include <cstdint>
@@ -16,9 +16,9 @@ struct OpenSession {
   static constexpr CommandFacts kFacts{.name = "open_session", .takes_space = true};
   std::string request_id;
   std::string owner;
-  Duration ttl{};  // 0: the namespace's default
+  Duration ttl{};  // 0 means the namespace's default.
   ClientContext client;
-  Id128 session_id{};  // drawn by the engine
+  Id128 session_id{};  // The engine generates it.
 
   const std::string* Subject() const { return nullptr; }
   Id128& DrawnId() { return session_id; }
@@ -104,7 +104,8 @@ Status Check(const KeepAlive& command);
 Status Check(const CloseSession& command);
 Status Check(const DescribeSession& query);
 
-// Never 0. Equal for equal parameters of a request: one id is for one request (I6).
+// Returns a hash of the request's parameters, which is never 0. It detects a request id that is
+// reused for a different request (I6).
 std::uint64_t FingerprintOf(const OpenSession& command);
 
 struct SessionMessages {

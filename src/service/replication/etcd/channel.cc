@@ -18,18 +18,18 @@ std::shared_ptr<grpc::Channel> CreateEtcdChannel(
     const std::string& endpoint, const std::shared_ptr<grpc::ChannelCredentials>& how,
     bool wide_area) {
   grpc::ChannelArguments arguments;
-  arguments.SetMaxReceiveMessageSize(-1);  // a list or a watch may bring many entries at once
+  arguments.SetMaxReceiveMessageSize(-1);  // A list or a watch may return many entries at once.
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveTimeoutMs);
-  arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);  // no limit
+  arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);  // 0 means no limit.
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
-  // gRPC takes this for the time that a connection may need, too.
+  // gRPC also uses this as the timeout of a connection attempt.
   arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS,
                    wide_area ? kWideConnectTimeoutMs : kConnectTimeoutMs);
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kReconnectMaxMs);
-  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);  // only the journal knows what may be sent again
+  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);  // Only the journal knows what may be sent again.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  // A proxy for the web, named in the environment, is none for etcd.
+  // An HTTP proxy in the environment is not meant for etcd.
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   return grpc::CreateCustomChannel(endpoint, how, arguments);
 }

@@ -14,8 +14,8 @@ constexpr const char* kUse = "use 3.5.32, 3.6.12 or later";
 
 enum class When : std::uint8_t { kAlways, kWithAuthentication, kSingleMember };
 
-// Of 3.MINOR.FIRST up to the patch before FIXED. Numbers are those of etcd's issues; facts from its
-// change logs.
+// A known bug of the versions from 3.MINOR.FIRST up to, but not including, the patch FIXED. The
+// numbers are those of etcd's issues, and the facts are from its change logs.
 struct Fault {
   int minor;
   int first;
@@ -67,7 +67,7 @@ std::optional<Version> Parse(const std::string& text) {
              : std::nullopt;
 }
 
-// In words, joined; empty: none.
+// Returns the descriptions as one text, which is empty if there are none.
 std::string FaultsOf(const std::string& text, const Usage& usage, bool refused) {
   const std::optional<Version> version = Parse(text);
   std::string faults;

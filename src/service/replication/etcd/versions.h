@@ -1,4 +1,5 @@
-// What is known of versions of etcd: which faults can touch a log that relies on revisions. Pure.
+// The known bugs of etcd versions that can affect a log which relies on revisions. These functions
+// are pure.
 #pragma once
 
 #include <string>
@@ -6,14 +7,15 @@
 namespace holdfast::etcd {
 
 struct Usage {
-  bool authentication = false;  // this node logs in
-  bool single_member = false;   // as far as its endpoints tell
+  bool authentication = false;  // Whether this node logs in.
+  bool single_member = false;   // As far as the configured endpoints show.
 };
 
-// Why this version cannot be used, or empty: a fault that makes members differ, or loses what was
-// committed, which the guards of the log cannot notice.
+// Returns why this version cannot be used, or an empty text. A version is refused for a bug that
+// makes members diverge or loses committed data, which the log's own checks cannot notice.
 std::string WhyRefused(const std::string& version, const Usage& usage);
-// The faults that Holdfast notices or works around, and what to use instead, or empty.
+// Returns the bugs that Holdfast notices or works around and the version to use instead, or an
+// empty text.
 std::string AdviceOn(const std::string& version, const Usage& usage);
 
 }  // namespace holdfast::etcd

@@ -1,4 +1,5 @@
-// Which certificates are those of nodes: the CA of the nodes may sign others too, such as clients'.
+// Decides which certificates belong to nodes. The nodes' CA may also sign others, such as those of
+// clients.
 #pragma once
 
 #include <mutex>
