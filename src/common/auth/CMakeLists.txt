@@ -1,4 +1,5 @@
 holdfast_module(auth
   SOURCES authenticator.cc client_certificate.cc settings_file.cc
   DEPS base net
-  LIBS fmt::fmt OpenSSL::SSL tomlplusplus::tomlplusplus)
+  LIBS fmt::fmt OpenSSL::SSL tomlplusplus::tomlplusplus
+  TESTS authenticator_test.cc settings_file_test.cc)

@@ -119,10 +119,6 @@ Result<std::vector<Digest>> DigestsOf(const Identity& identity) {
   return digests;
 }
 
-Error Unauthenticated(std::string message) {
-  return UnauthenticatedError(std::move(message));
-}
-
 }  // namespace
 
 Result<Authenticator> Authenticator::Create(const AuthenticatorOptions& options) {
@@ -216,7 +212,7 @@ Result<std::shared_ptr<const Caller>> Authenticator::Authenticate(
   if (!credentials.certificate_uris.empty() || !credentials.certificate_name.empty()) {
     return FromCertificate(*table, credentials);
   }
-  return Unauthenticated("this server wants a token: authorization: Bearer TOKEN");
+  return UnauthenticatedError("this server wants a token: authorization: Bearer TOKEN");
 }
 
 Result<std::shared_ptr<const Caller>> Authenticator::FromBearer(const Table& table,
@@ -227,7 +223,7 @@ Result<std::shared_ptr<const Caller>> Authenticator::FromBearer(const Table& tab
   if (authorization.size() <= kBearer.size() ||
       !std::equal(kBearer.begin(), kBearer.end(), authorization.begin(),
                   [&](char expected, char given) { return same(given, expected); })) {
-    return Unauthenticated("the authorization header is not of the form: Bearer TOKEN");
+    return UnauthenticatedError("the authorization header is not of the form: Bearer TOKEN");
   }
   const Digest digest = Sha256(authorization.substr(kBearer.size()));
   // Every token is compared in constant time, so that the timing does not reveal a near match.
@@ -238,7 +234,7 @@ Result<std::shared_ptr<const Caller>> Authenticator::FromBearer(const Table& tab
     }
   }
   if (found == nullptr) {
-    return Unauthenticated("unknown token");
+    return UnauthenticatedError("unknown token");
   }
   return found->caller;
 }
@@ -249,7 +245,7 @@ Result<std::shared_ptr<const Caller>> Authenticator::FromCertificate(
   const std::string& name =
       one_uri ? credentials.certificate_uris.front() : credentials.certificate_name;
   if (!IsPrincipal(name) || name == kAnonymous) {
-    return Unauthenticated(
+    return UnauthenticatedError(
         "the client certificate names nobody: it needs one SAN URI or a common name");
   }
   const auto found = table.by_name.find(name);

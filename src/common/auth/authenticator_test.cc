@@ -1,0 +1,85 @@
+// The cases that concern the authenticator alone. service/api/auth_test.cc tests it together with
+// rights.
+#include "common/auth/authenticator.h"
+
+#include <filesystem>
+#include <fstream>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace holdfast::auth {
+namespace {
+
+class AuthenticatorTest : public testing::Test {
+ protected:
+  ~AuthenticatorTest() override { std::filesystem::remove_all(folder_); }
+
+  // Writes the token file of an identity, and returns that identity.
+  Identity WithToken(const std::string& name, const std::string& token) const {
+    std::filesystem::create_directories(folder_);
+    std::ofstream(folder_ + "/" + name) << token << "\n";
+    Identity identity;
+    identity.name = name;
+    identity.token_file = {folder_ + "/" + name};
+    return identity;
+  }
+
+  // Returns the caller's principal, or the message of the refusal.
+  static std::string Identify(const Authenticator& authenticator, std::string_view header,
+                              const std::string& certificate_name = "") {
+    const auto caller = authenticator.Authenticate({header, {}, certificate_name});
+    return caller.ok() ? (*caller)->principal : caller.error().message;
+  }
+
+  const std::string folder_ = testing::TempDir() + "authenticator." +
+                              testing::UnitTest::GetInstance()->current_test_info()->name();
+};
+
+TEST_F(AuthenticatorTest, AWrongTokenIsRefusedEvenWithAValidCertificate) {
+  const auto authenticator = Authenticator::Create(
+      {.identities = {WithToken("worker", "the token of worker")}, .client_certificates = true});
+  ASSERT_TRUE(authenticator.ok());
+  EXPECT_EQ(Identify(*authenticator, "", "till"), "till");
+  EXPECT_EQ(Identify(*authenticator, "bEARER the token of worker", "till"), "worker");
+  EXPECT_EQ(Identify(*authenticator, "Bearer the token of nobody", "till"), "unknown token");
+  EXPECT_THAT(Identify(*authenticator, "Basic d29ya2Vy", "till"),
+              testing::HasSubstr("Bearer TOKEN"));
+}
+
+TEST_F(AuthenticatorTest, AnAgentAdmitsEverybodyAndKeepsTheHeader) {
+  const auto authenticator = Authenticator::Create({.identities = {}, .passes_on = true});
+  ASSERT_TRUE(authenticator.ok());
+  EXPECT_FALSE(authenticator->IsOpen());
+  const auto caller = authenticator->Authenticate({"Bearer unknown here", {}, ""});
+  ASSERT_TRUE(caller.ok());
+  EXPECT_EQ((*caller)->principal, kBehindAgent);
+  EXPECT_EQ((*caller)->authorization, "Bearer unknown here");
+}
+
+TEST_F(AuthenticatorTest, OneUnreadableFileDoesNotHoldUpTheReloadOfAnother) {
+  auto authenticator =
+      Authenticator::Create({.identities = {WithToken("a", "the first token of a"),
+                                            WithToken("b", "the first token of b")}});
+  ASSERT_TRUE(authenticator.ok());
+  std::filesystem::remove(folder_ + "/a");
+  WithToken("b", "the second token of b");
+  EXPECT_FALSE(authenticator->Reload().ok());
+  EXPECT_EQ(Identify(*authenticator, "Bearer the first token of a"), "a");
+  EXPECT_EQ(Identify(*authenticator, "Bearer the first token of b"), "unknown token");
+  EXPECT_EQ(Identify(*authenticator, "Bearer the second token of b"), "b");
+}
+
+TEST_F(AuthenticatorTest, AReloadThatGivesTwoIdentitiesOneTokenChangesNothing) {
+  auto authenticator =
+      Authenticator::Create({.identities = {WithToken("a", "the first token of a"),
+                                            WithToken("b", "the first token of b")}});
+  ASSERT_TRUE(authenticator.ok());
+  WithToken("b", "the first token of a");
+  EXPECT_FALSE(authenticator->Reload().ok());
+  EXPECT_EQ(Identify(*authenticator, "Bearer the first token of a"), "a");
+  EXPECT_EQ(Identify(*authenticator, "Bearer the first token of b"), "b");
+}
+
+}  // namespace
+}  // namespace holdfast::auth
