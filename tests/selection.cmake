@@ -15,24 +15,24 @@ holdfast_pattern(HOLDFAST_SMOKE_TESTS e2e.readme$ e2e.bench_program$ e2e.dynamod
 # `./dev test PRODUCT`. A test that matches none of these belongs to the product locks.
 set(HOLDFAST_PRODUCTS locks quota agent regions fencing orders dynamodb)
 holdfast_pattern(HOLDFAST_TESTS_OF_quota
-  quota bucket rehearsal envoy agent[.] core[.] check[.] client[.] sim.seeds sim.planted sim.mixed
+  quota bucket envoy agent_quota core[.] check[.] client[.] sim.seeds sim.planted sim.mixed
   e2e.restore e2e.quota_ e2e.agent$ e2e.agent_envoy e2e.agent_resp e2e.agent_rights e2e.reverse_proxies
   e2e.shortage_agent)
 holdfast_pattern(HOLDFAST_TESTS_OF_agent agent relay gossip cluster[.] sim.agents sim.mixed e2e.agent e2e.gossip
   e2e.restore e2e.rights_paths e2e.rotation e2e.shortage_agent)
 holdfast_pattern(HOLDFAST_TESTS_OF_regions region core[.] cluster[.] sim.regions sim.mixed e2e.*regions
   e2e.rights_paths)
-holdfast_pattern(HOLDFAST_TESTS_OF_fencing fence redis_locks e2e.guard e2e.redis_ e2e.redlock)
-holdfast_pattern(HOLDFAST_TESTS_OF_orders orders sim.orders e2e.orders e2e.rotation e2e.shortage_stores)
-holdfast_pattern(HOLDFAST_TESTS_OF_dynamodb values expression keyspace items dynamodb httpd e2e.dynamodb
+holdfast_pattern(HOLDFAST_TESTS_OF_fencing guard redis_locks e2e.guard e2e.redis_ e2e.redlock)
+holdfast_pattern(HOLDFAST_TESTS_OF_orders orders aws sim.orders e2e.orders e2e.rotation e2e.shortage_stores)
+holdfast_pattern(HOLDFAST_TESTS_OF_dynamodb values expression keyspace items dynamodb json http[.] e2e.dynamodb
   e2e.shortage_stores)
 # These belong to locks in addition.
-holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] sim.seeds sim.planted redis_locks
+holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] sim.seeds sim.planted redis_locks json http[.]
   sim.mixed e2e.restore e2e.rights_paths e2e.rotation)
 
 # What `./dev asan` runs by default, and CI. The tests of `cluster` cover the modules
-# region and sidecar, and the end-to-end tests cover the fronts.
+# region and agent_sessions, and the end-to-end tests cover the fronts.
 holdfast_pattern(HOLDFAST_SANITIZED_TESTS
-  "(base|codec|core|storage|journal|engine|redis_locks|scenario|crash)[.]"
-  "(orders_sim|fence|cluster|relay|items|front|grpc_front|http|httpd|resp|dynamodb_server|integration_server)[.]"
+  "(base|codec|core|storage|journal|journal_testing|storage_testing|engine|replication|redis_locks|scenario|crash)[.]"
+  "(orders_sim|guard|cluster|relay|items|front|grpc_front|http|http_front|resp_front|dynamodb_server|integration_server)[.]"
   "e2e.(agent_resp|agent_sessions|dynamodb|guard_http|http|orders_api|orders_events|redis_commands|resp)$")
