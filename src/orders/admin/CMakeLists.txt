@@ -1,4 +1,4 @@
 holdfast_module(orders_admin
-  SOURCES compare.cc desk.cc
+  SOURCES compare.cc admin_client.cc
   DEPS base orders orders_api orders_server
   LIBS fmt::fmt)

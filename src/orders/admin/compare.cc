@@ -5,7 +5,7 @@
 #include <fmt/core.h>
 
 #include "common/base/id.h"
-#include "orders/core/books.h"
+#include "orders/core/consistency.h"
 
 namespace holdfast::orders {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "orders/admin/desk.h"
+#include "orders/admin/admin_client.h"
 
 namespace holdfast::orders {
 

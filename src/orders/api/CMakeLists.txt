@@ -1,5 +1,5 @@
 holdfast_module(orders_api
-  SOURCES api.cc changes.cc input.cc metrics.cc page.cc reads.cc
+  SOURCES api.cc writes.cc input.cc metrics.cc status_page.cc reads.cc
   DEPS auth base http metrics net orders
   LIBS absl::strings fmt::fmt)
 # Of the sources that it feeds: the modules around them would take minutes to build.

@@ -3,7 +3,7 @@
 
 #include "common/auth/authenticator.h"
 #include "common/http/http_server.h"
-#include "orders/core/shop.h"
+#include "orders/core/order_service.h"
 
 namespace holdfast::orders {
 

@@ -9,7 +9,7 @@
 
 #include "holdfast/result.h"
 #include "orders/core/json.h"
-#include "orders/core/words.h"
+#include "orders/core/model.h"
 
 namespace holdfast::orders {
 

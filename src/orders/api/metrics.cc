@@ -2,7 +2,7 @@
 #include "common/metrics/metric_families.h"
 #include "common/net/connection_limiter.h"
 #include "orders/api/routes.h"
-#include "orders/core/survey.h"
+#include "orders/core/backlog.h"
 
 namespace holdfast::orders {
 namespace {

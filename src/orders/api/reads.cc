@@ -9,11 +9,11 @@
 #include "common/base/value_text.h"
 #include "orders/api/input.h"
 #include "orders/api/routes.h"
-#include "orders/core/audit.h"
-#include "orders/core/books.h"
+#include "orders/core/audit_log.h"
+#include "orders/core/consistency.h"
 #include "orders/core/outbox.h"
 #include "orders/core/stock.h"
-#include "orders/core/sweep.h"
+#include "orders/core/open_index.h"
 
 namespace holdfast::orders {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "orders/api/api.h"
 #include "orders/core/json.h"
-#include "orders/core/operations.h"
+#include "orders/core/operation_runner.h"
 
 namespace holdfast::orders {
 

@@ -11,7 +11,7 @@
 
 #include "common/base/task.h"
 #include "orders/core/store.h"
-#include "orders/core/world.h"
+#include "orders/core/environment.h"
 
 namespace holdfast::orders {
 

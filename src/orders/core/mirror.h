@@ -3,7 +3,7 @@
 
 #include <array>
 
-#include "orders/core/errand.h"
+#include "orders/core/retry_context.h"
 #include "orders/core/outbox.h"
 
 namespace holdfast::orders {

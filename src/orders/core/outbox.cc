@@ -4,9 +4,9 @@
 
 #include "common/base/log.h"
 #include "common/base/planted.h"
-#include "orders/core/audit.h"
+#include "orders/core/audit_log.h"
 #include "orders/core/json.h"
-#include "orders/core/sweep.h"
+#include "orders/core/open_index.h"
 
 namespace holdfast::orders {
 namespace {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "orders/core/errand.h"
+#include "orders/core/retry_context.h"
 
 namespace holdfast::orders {
 

@@ -4,10 +4,10 @@
 
 #include "common/base/log.h"
 #include "common/base/value_text.h"
-#include "orders/core/audit.h"
+#include "orders/core/audit_log.h"
 #include "orders/core/json.h"
-#include "orders/core/operations.h"
-#include "orders/core/sweep.h"
+#include "orders/core/operation_runner.h"
+#include "orders/core/open_index.h"
 
 namespace holdfast::orders {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "orders/server/config.h"
-#include "orders/server/loop.h"
+#include "orders/server/event_loop.h"
 #include "orders/store/dynamo_store.h"
 
 namespace holdfast::orders {

@@ -4,9 +4,9 @@
 
 #include <memory>
 
-#include "orders/core/world.h"
+#include "orders/core/environment.h"
 #include "orders/server/config.h"
-#include "orders/server/loop.h"
+#include "orders/server/event_loop.h"
 
 namespace holdfast::orders {
 

@@ -12,7 +12,7 @@
 #include "common/net/listen.h"
 #include "common/tls/tls_context.h"
 #include "orders/api/api.h"
-#include "orders/core/books.h"
+#include "orders/core/consistency.h"
 #include "orders/core/reconciler.h"
 #include "orders/server/holdfast_peers.h"
 #include "orders/server/sinks.h"

@@ -5,7 +5,7 @@
 
 #include "orders/core/outbox.h"
 #include "orders/server/config.h"
-#include "orders/server/loop.h"
+#include "orders/server/event_loop.h"
 
 namespace holdfast::orders {
 

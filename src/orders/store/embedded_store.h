@@ -15,7 +15,7 @@
 
 #include "dynamodb/items/store.h"
 #include "dynamodb/protocol/service.h"
-#include "orders/core/world.h"
+#include "orders/core/environment.h"
 #include "orders/store/dynamo_store.h"
 
 namespace holdfast::orders {

@@ -7,7 +7,7 @@
 
 #include "holdfast/result.h"
 #include "orders/core/store.h"
-#include "orders/core/world.h"
+#include "orders/core/environment.h"
 
 namespace holdfast::orders {
 

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "common/base/errors.h"
-#include "orders/core/conclusion.h"
+#include "orders/core/store_outcome.h"
 
 namespace holdfast::orders {
 namespace {

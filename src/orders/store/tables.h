@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "orders/core/records.h"
-#include "orders/core/world.h"
+#include "orders/core/environment.h"
 #include "orders/store/dynamo_store.h"
 
 namespace holdfast::orders {

@@ -5,9 +5,9 @@
 
 #include "common/base/errors.h"
 #include "common/base/text_file.h"
-#include "orders/admin/desk.h"
-#include "orders/core/books.h"
-#include "programs/orders/verbs.h"
+#include "orders/admin/admin_client.h"
+#include "orders/core/consistency.h"
+#include "programs/orders/commands.h"
 #include "tools/load/postgres_server.h"
 #include "tools/orders_bench/bench_loads.h"
 

@@ -2,7 +2,7 @@
 #include <csignal>
 
 #include "absl/synchronization/mutex.h"
-#include "programs/orders/verbs.h"
+#include "programs/orders/commands.h"
 
 int main(int argc, char** argv) {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);  // as in `holdfast`

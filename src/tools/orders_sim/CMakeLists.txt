@@ -2,7 +2,7 @@ if(NOT HOLDFAST_TESTS)
   return()
 endif()
 holdfast_module(orders_sim
-  SOURCES judge.cc life.cc site.cc
+  SOURCES invariant_checker.cc simulation.cc memory_store.cc
   DEPS base keyspace orders orders_store values
   LIBS fmt::fmt
   TESTS scenario_test.cc stores_test.cc

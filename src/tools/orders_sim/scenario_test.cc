@@ -4,12 +4,12 @@
 
 #include "common/base/log.h"
 #include "common/base/planted.h"
-#include "orders/core/audit.h"
-#include "orders/core/books.h"
+#include "orders/core/audit_log.h"
+#include "orders/core/consistency.h"
 #include "orders/core/reconciler.h"
 #include "orders/core/stock.h"
-#include "orders/core/survey.h"
-#include "tools/orders_sim/judge.h"
+#include "orders/core/backlog.h"
+#include "tools/orders_sim/invariant_checker.h"
 
 namespace holdfast::orders {
 namespace {

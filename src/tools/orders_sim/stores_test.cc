@@ -4,9 +4,9 @@
 #include "common/base/errors.h"
 #include "common/base/log.h"
 #include "dynamodb/keyspace/memory_keyspace.h"
-#include "orders/core/conclusion.h"
+#include "orders/core/store_outcome.h"
 #include "orders/store/tables.h"
-#include "tools/orders_sim/site.h"
+#include "tools/orders_sim/memory_store.h"
 
 namespace holdfast::orders {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "orders/core/world.h"
+#include "orders/core/environment.h"
 #include "orders/store/embedded_store.h"
 
 namespace holdfast::orders {

@@ -8,10 +8,10 @@
 
 #include "common/base/task.h"
 #include "orders/core/item_queues.h"
-#include "orders/core/meter.h"
+#include "orders/core/metrics.h"
 #include "orders/core/records.h"
 #include "orders/core/store.h"
-#include "orders/core/world.h"
+#include "orders/core/environment.h"
 
 namespace holdfast::orders {
 

@@ -1,4 +1,4 @@
-#include "tools/orders_sim/site.h"
+#include "tools/orders_sim/memory_store.h"
 
 #include "dynamodb/keyspace/memory_keyspace.h"
 #include "orders/store/tables.h"

@@ -3,7 +3,7 @@
 #include <fmt/core.h>
 
 #include "orders/api/routes.h"
-#include "orders/core/survey.h"
+#include "orders/core/backlog.h"
 
 namespace holdfast::orders {
 namespace {

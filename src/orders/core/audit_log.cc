@@ -1,4 +1,4 @@
-#include "orders/core/audit.h"
+#include "orders/core/audit_log.h"
 
 #include <fmt/core.h>
 

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "orders/core/operations.h"
+#include "orders/core/operation_runner.h"
 #include "orders/core/outbox.h"
-#include "tools/orders_sim/site.h"
+#include "tools/orders_sim/memory_store.h"
 
 namespace holdfast::orders {
 

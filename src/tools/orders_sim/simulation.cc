@@ -1,4 +1,4 @@
-#include "tools/orders_sim/life.h"
+#include "tools/orders_sim/simulation.h"
 
 #include <deque>
 
@@ -6,11 +6,11 @@
 
 #include "common/base/id.h"
 #include "dynamodb/values/codec.h"
-#include "orders/core/books.h"
+#include "orders/core/consistency.h"
 #include "orders/core/mirror.h"
 #include "orders/core/reconciler.h"
 #include "orders/store/faulty_store.h"
-#include "tools/orders_sim/judge.h"
+#include "tools/orders_sim/invariant_checker.h"
 
 namespace holdfast::orders {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "orders/core/shop.h"
+#include "orders/core/order_service.h"
 
 namespace holdfast::orders {
 

@@ -8,8 +8,8 @@
 
 #include "common/base/task.h"
 #include "holdfast/result.h"
-#include "orders/core/conclusion.h"
-#include "orders/core/shop.h"
+#include "orders/core/store_outcome.h"
+#include "orders/core/order_service.h"
 
 namespace holdfast::orders {
 

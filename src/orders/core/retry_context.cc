@@ -1,4 +1,4 @@
-#include "orders/core/errand.h"
+#include "orders/core/retry_context.h"
 
 #include <span>
 

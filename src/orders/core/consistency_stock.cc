@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "orders/core/books.h"
+#include "orders/core/consistency.h"
 #include "orders/core/mirror.h"
 
 namespace holdfast::orders {

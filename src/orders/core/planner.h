@@ -7,7 +7,7 @@
 #include <variant>
 #include <vector>
 
-#include "orders/core/errand.h"
+#include "orders/core/retry_context.h"
 
 namespace holdfast::orders {
 

@@ -7,10 +7,10 @@
 #include "common/base/text_file.h"
 #include "common/cmdline/words.h"
 #include "orders/api/api.h"
-#include "orders/core/books.h"
+#include "orders/core/consistency.h"
 #include "orders/core/mirror.h"
 #include "orders/server/service.h"
-#include "programs/orders/verbs.h"
+#include "programs/orders/commands.h"
 
 namespace holdfast::orders {
 namespace {

@@ -10,9 +10,9 @@
 #include <utility>
 
 #include "common/base/histogram.h"
-#include "orders/core/conclusion.h"
+#include "orders/core/store_outcome.h"
 #include "orders/core/store.h"
-#include "orders/core/words.h"
+#include "orders/core/model.h"
 
 namespace holdfast::orders {
 

@@ -5,9 +5,9 @@
 
 #include "common/base/overloaded.h"
 #include "orders/admin/compare.h"
-#include "orders/core/audit.h"
-#include "orders/core/books.h"
-#include "programs/orders/verbs.h"
+#include "orders/core/audit_log.h"
+#include "orders/core/consistency.h"
+#include "programs/orders/commands.h"
 
 namespace holdfast::orders {
 namespace {

@@ -1,4 +1,4 @@
-#include "orders/core/plan.h"
+#include "orders/core/planner.h"
 
 #include <algorithm>
 #include <map>

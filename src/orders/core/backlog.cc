@@ -1,6 +1,6 @@
-#include "orders/core/survey.h"
+#include "orders/core/backlog.h"
 
-#include "orders/core/sweep.h"
+#include "orders/core/open_index.h"
 
 namespace holdfast::orders {
 

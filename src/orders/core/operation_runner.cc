@@ -1,4 +1,4 @@
-#include "orders/core/operations.h"
+#include "orders/core/operation_runner.h"
 
 #include <fmt/core.h>
 
@@ -6,9 +6,9 @@
 #include "common/base/id.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
-#include "orders/core/audit.h"
+#include "orders/core/audit_log.h"
 #include "orders/core/json.h"
-#include "orders/core/plan.h"
+#include "orders/core/planner.h"
 
 namespace holdfast::orders {
 namespace {

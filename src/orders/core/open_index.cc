@@ -1,4 +1,4 @@
-#include "orders/core/sweep.h"
+#include "orders/core/open_index.h"
 
 #include <algorithm>
 

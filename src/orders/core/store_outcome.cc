@@ -1,4 +1,4 @@
-#include "orders/core/conclusion.h"
+#include "orders/core/store_outcome.h"
 
 #include <algorithm>
 

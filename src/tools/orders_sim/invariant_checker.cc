@@ -1,4 +1,4 @@
-#include "tools/orders_sim/judge.h"
+#include "tools/orders_sim/invariant_checker.h"
 
 #include "orders/core/json.h"
 

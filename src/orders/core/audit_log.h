@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "orders/core/errand.h"
+#include "orders/core/retry_context.h"
 
 namespace holdfast::orders {
 

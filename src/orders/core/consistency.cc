@@ -1,4 +1,4 @@
-#include "orders/core/books.h"
+#include "orders/core/consistency.h"
 
 #include "common/base/log.h"
 

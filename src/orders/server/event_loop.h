@@ -7,7 +7,7 @@
 
 #include "common/fetch/fetch.h"
 #include "common/http/http_server.h"
-#include "orders/core/world.h"
+#include "orders/core/environment.h"
 #include "orders/store/embedded_store.h"
 
 namespace holdfast::orders {

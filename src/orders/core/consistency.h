@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "orders/core/errand.h"
+#include "orders/core/retry_context.h"
 #include "orders/core/json.h"
 
 namespace holdfast::orders {

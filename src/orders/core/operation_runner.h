@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "orders/core/errand.h"
+#include "orders/core/retry_context.h"
 
 namespace holdfast::orders {
 

@@ -1,4 +1,4 @@
-#include "orders/server/loop.h"
+#include "orders/server/event_loop.h"
 
 #include <chrono>
 #include <cstring>

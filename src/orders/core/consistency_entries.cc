@@ -4,7 +4,7 @@
 #include <set>
 
 #include "common/base/id.h"
-#include "orders/core/books.h"
+#include "orders/core/consistency.h"
 
 namespace holdfast::orders {
 namespace {

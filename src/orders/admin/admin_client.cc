@@ -1,4 +1,4 @@
-#include "orders/admin/desk.h"
+#include "orders/admin/admin_client.h"
 
 #include <array>
 
