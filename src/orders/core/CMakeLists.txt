@@ -1,6 +1,8 @@
-# The protocol of docs/ORDERS.md, without I/O. Its scenarios are in orders_sim.
+# The protocol of docs/ORDERS.md, without I/O. Its scenario tests are in tools/orders_sim.
 holdfast_module(orders
-  SOURCES audit_log.cc consistency.cc consistency_entries.cc consistency_stock.cc store_outcome.cc retry_context.cc item_queues.cc json.cc
-          mirror.cc operation_runner.cc outbox.cc planner.cc reconciler.cc records.cc stock.cc backlog.cc open_index.cc
+  SOURCES audit_log.cc backlog.cc consistency.cc consistency_entries.cc consistency_stock.cc item_queues.cc
+          json.cc mirror.cc open_index.cc operation_lookup.cc operation_runner.cc order_service.cc outbox.cc
+          planner.cc poll_schedule.cc reconciler.cc records.cc retry_context.cc stock.cc store_client.cc
+          store_outcome.cc unknown_outcome.cc
   DEPS base json values
   LIBS absl::time fmt::fmt)

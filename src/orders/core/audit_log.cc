@@ -1,38 +1,53 @@
+// Writes and reads the rows of the audit table.
 #include "orders/core/audit_log.h"
+
+#include <map>
 
 #include <fmt/core.h>
 
 #include "orders/core/json.h"
+#include "orders/core/records.h"
 
 namespace holdfast::orders {
 
-Task<Status> WriteAudit(Shop& shop, const std::string& id_or_hash, AuditRow row) {
-  row.at = shop.Now();
-  row.service = shop.settings.name;
-  Write write{.key = OperationKey(id_or_hash), .whole = true};
+Task<Status> AuditLog::Append(const std::string& id_or_hash, AuditRow row) {
+  HF_CHECK(!row.by.empty(), "an audit row names its actor");
+  row.at = env_.NowMillis();
+  row.service = service_name_;
+  Write write{.key = OperationKey(id_or_hash), .replace = true};
   write.key.table = Table::kAudit;
   write.key.row =
-      fmt::format("{:019}/{:016x}", shop.world.Now().time_since_epoch().count(), shop.world.Draw());
+      fmt::format("{:019}/{:016x}", env_.Now().time_since_epoch().count(), env_.Random());
   write.set.Set("row", values::String(ToJson(row)));
-  const Question question = std::move(write);
-  Errand errand(shop);
-  errand.IsAbout(id_or_hash, "");
-  const Heard heard = co_await errand.Send(Cause::kAudit, question);
-  co_return heard.done() ? Status() : heard.error();
+  const StoreRequest request = std::move(write);
+  RetryContext retry(store_);
+  retry.SetLogContext(id_or_hash, "");
+  const StoreResult result = co_await retry.Send(Cause::kAudit, request);
+  co_return result.done() ? Status() : result.error();
 }
 
-Task<Result<std::vector<AuditRow>>> ReadAudit(Shop& shop, const std::string& id_or_hash) {
-  Select select{.table = Table::kAudit, .partition = OperationKey(id_or_hash).id, .limit = 50};
+void AuditLog::AppendInBackground(const std::string& id_or_hash, AuditRow row) {
+  background_.Add(AppendIgnoringErrors(id_or_hash, std::move(row)));
+}
+
+Task<> AuditLog::AppendIgnoringErrors(const std::string& id_or_hash, AuditRow row) {
+  // RetryContext logs a failure of this write, and has already logged the attempts in the row.
+  [[maybe_unused]] const Status written = co_await Append(id_or_hash, std::move(row));
+  co_return Done();
+}
+
+Task<Result<std::vector<AuditRow>>> AuditLog::Read(const std::string& id_or_hash) {
+  PageQuery query{.table = Table::kAudit, .partition = OperationKey(id_or_hash).id, .limit = 50};
   std::map<std::string, std::string> texts;
-  for (bool more = true; more; select.backward = true) {
-    const Result<Answer> page = co_await ReadPage(shop, Cause::kLookup, select);
+  for (bool more = true; more; query.backward = true) {
+    const Result<StoreResponse> page = co_await ReadPage(store_, Cause::kLookup, query);
     if (!page.ok()) {
       co_return page.error();
     }
     for (const Record& record : page->records) {
-      texts[TextOf(record, kRow)] = TextOf(record, "row");
+      texts[GetText(record, kRow)] = GetText(record, "row");
     }
-    more = !select.backward && !page->next.empty();
+    more = !query.backward && !page->next.empty();
   }
   std::vector<AuditRow> rows;
   for (const auto& text : texts) {

@@ -1,41 +1,43 @@
+// Computes the backlog from the oldest entries in the index of unfinished work.
 #include "orders/core/backlog.h"
 
 #include "orders/core/open_index.h"
+#include "orders/core/records.h"
 
 namespace holdfast::orders {
 
-Task<Result<Survey>> TakeSurvey(Shop& shop) {
+Task<Result<Backlog>> BacklogReader::Read() {
   constexpr std::size_t kCounted = 1000;
-  enum { kOperations, kEvents, kOperationsAside, kEventsAside, kOrdersAside };
-  const std::vector<std::string> aside(1, kAside);
-  std::vector<Task<Result<std::vector<Open>>>> reads;
+  enum { kOperations, kEvents, kOperationsInReview, kEventsInReview, kOrdersInReview };
+  const std::vector<std::string> review(1, kReviewLane);
+  std::vector<Task<Result<std::vector<OpenRecord>>>> reads;
   for (const Table table : {Table::kOperations, Table::kEvents}) {
-    reads.push_back(OldestOpen(shop, table, Lanes(), kCounted / Lanes().size()));
+    reads.push_back(ReadOldestOpen(store_, table, Lanes(), kCounted / Lanes().size()));
   }
   for (const Table table : {Table::kOperations, Table::kEvents, Table::kOrders}) {
-    reads.push_back(OldestOpen(shop, table, aside, kCounted));
+    reads.push_back(ReadOldestOpen(store_, table, review, kCounted));
   }
-  const std::vector<Result<std::vector<Open>>> open = co_await All(reads);
+  const std::vector<Result<std::vector<OpenRecord>>> open = co_await All(reads);
   for (const auto& read : open) {
     if (!read.ok()) {
       co_return read.error();
     }
   }
-  const WallTime now = shop.Now();
-  Survey survey{.attention = std::ssize(*open[kOperationsAside]) + std::ssize(*open[kOrdersAside]),
-                .unsent = std::ssize(*open[kEvents]),
-                .refused = std::ssize(*open[kEventsAside])};
-  for (const auto operations : {kOperations, kOperationsAside}) {
-    for (const Open& operation : *open[operations]) {
-      ++(now - operation.due >= shop.settings.reconcile_after ? survey.reconciling
-                                                              : survey.pending);
-      survey.oldest_ms = std::max(survey.oldest_ms, ToMillis(now - operation.due));
+  const WallTime now = env_.NowMillis();
+  Backlog backlog{
+      .attention = std::ssize(*open[kOperationsInReview]) + std::ssize(*open[kOrdersInReview]),
+      .unsent = std::ssize(*open[kEvents]),
+      .refused = std::ssize(*open[kEventsInReview])};
+  for (const auto operations : {kOperations, kOperationsInReview}) {
+    for (const OpenRecord& operation : *open[operations]) {
+      ++(now - operation.due >= reconcile_after_ ? backlog.reconciling : backlog.pending);
+      backlog.oldest_ms = std::max(backlog.oldest_ms, ToMillis(now - operation.due));
     }
   }
-  if (survey.unsent > 0) {
-    survey.lag_ms = std::max<std::int64_t>(0, ToMillis(now - open[kEvents]->front().due));
+  if (backlog.unsent > 0) {
+    backlog.lag_ms = std::max<std::int64_t>(0, ToMillis(now - open[kEvents]->front().due));
   }
-  co_return survey;
+  co_return backlog;
 }
 
 }  // namespace holdfast::orders

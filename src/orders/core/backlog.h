@@ -1,21 +1,21 @@
-// What is open in the store now, whichever service began it.
+// Summarizes the unfinished work in the store, whichever service started it.
 #pragma once
 
 #include <cstdint>
 
-#include "orders/core/order_service.h"
+#include "orders/core/store_client.h"
 
 namespace holdfast::orders {
 
-// From the index. Counts end at about 1,000; ages are exact.
-struct Survey {
+// The counts stop at about 1,000. The ages are exact.
+struct Backlog {
   std::int64_t pending = 0;
   std::int64_t reconciling = 0;
-  std::int64_t attention = 0;  // operations and reservations on the list for people
-  std::int64_t oldest_ms = 0;
-  std::int64_t unsent = 0;
-  std::int64_t refused = 0;
-  std::int64_t lag_ms = 0;  // of the oldest that is unsent, and not refused
+  std::int64_t attention = 0;  // Operations and reservations that need manual review.
+  std::int64_t oldest_ms = 0;  // The age of the oldest operation that has not ended.
+  std::int64_t unsent = 0;     // Events that wait to be sent.
+  std::int64_t refused = 0;    // Events that need manual review.
+  std::int64_t lag_ms = 0;     // The age of the oldest event that is unsent and not refused.
   static void Fields(auto& self, auto& io) {
     io("pending", self.pending)("reconciling", self.reconciling)("attention", self.attention);
     io("oldest_ms", self.oldest_ms)("unsent", self.unsent)("refused", self.refused);
@@ -23,6 +23,19 @@ struct Survey {
   }
 };
 
-Task<Result<Survey>> TakeSurvey(Shop& shop);
+class BacklogReader {
+ public:
+  // A pending operation counts as reconciling from the age `reconcile_after`.
+  BacklogReader(Duration reconcile_after, StoreClient& store, Environment& env)
+      : reconcile_after_(reconcile_after), store_(store), env_(env) {}
+
+  // Reads the backlog from the store's index. It retries for one second only.
+  Task<Result<Backlog>> Read();
+
+ private:
+  const Duration reconcile_after_;
+  StoreClient& store_;
+  Environment& env_;
+};
 
 }  // namespace holdfast::orders

@@ -1,80 +1,93 @@
+// Runs the two consistency checks, and provides the table scan and the repair writes that both use.
 #include "orders/core/consistency.h"
 
 #include "common/base/log.h"
 
 namespace holdfast::orders {
-namespace {
 
-Task<Result<Books>> GoThrough(Shop& shop, bool mend) {
-  Books books;
-  Status status = co_await CrossCheck(shop, mend, books);
-  if (status.ok()) {
-    status = co_await Recount(shop, mend, books);
-  }
-  if (!status.ok()) {
-    co_return status.error();
-  }
-  co_return books;
+Task<Result<ConsistencyReport>> ConsistencyChecker::Check() {
+  return RunBothChecks(false);
 }
 
-}  // namespace
-
-Task<Result<Books>> CheckBooks(Shop& shop) {
-  return GoThrough(shop, false);
-}
-
-Task<Result<Books>> RepairBooks(Shop& shop) {
-  Result<Books> before = co_await GoThrough(shop, true);
-  if (!before.ok() || before->mended == 0) {
+Task<Result<ConsistencyReport>> ConsistencyChecker::Repair() {
+  Result<ConsistencyReport> before = co_await RunBothChecks(true);
+  if (!before.ok() || before->repaired == 0) {
     co_return before;
   }
-  Result<Books> after = co_await GoThrough(shop, false);
+  Result<ConsistencyReport> after = co_await RunBothChecks(false);
   if (after.ok()) {
-    after->mended = before->mended;
+    after->repaired = before->repaired;
   }
   co_return after;
 }
 
-Task<> KeepCheckingStock(Shop& shop, Duration every) {
+Task<> ConsistencyChecker::CheckStockForever(PollSchedule& schedule, Duration every) {
+  HF_CHECK(every > Duration(0), "the interval between checks is positive");
   for (;;) {
-    co_await shop.world.Pause(every);
-    if (!shop.Leads()) {
-      shop.meter.drift.reset();  // the leader knows better
+    co_await env_.Pause(every);
+    if (!schedule.IsLeader()) {
+      metrics_.drift.reset();  // The leader reports a newer value.
       continue;
     }
-    Books books;
-    const Status counted = co_await Recount(shop, false, books);
-    if (counted.ok() && !books.balanced) {
-      log::Error("stock and ledger differ drift={} key={} detail={}", books.drift,
-                 Quoted(books.flaws.front().key), Quoted(books.flaws.front().detail));
+    ConsistencyReport report;
+    const Status counted = co_await CheckStock(false, report);
+    if (counted.ok() && !report.balanced) {
+      HF_CHECK(!report.problems.empty(), "an unbalanced report lists a problem");
+      log::Error("stock and ledger differ drift={} key={} detail={}", report.drift,
+                 Quoted(report.problems.front().key), Quoted(report.problems.front().detail));
     }
   }
 }
 
-Task<Status> ScanTable(Shop& shop, Table table, const Visit& visit) {
-  Select select{.table = table, .limit = 250};
+Task<Result<ConsistencyReport>> ConsistencyChecker::RunBothChecks(bool repair) {
+  const CheckOptions options{role_, repair};
+  ConsistencyReport report;
+  Status status = co_await CrossCheckEntries(store_, env_, options, report);
+  if (status.ok()) {
+    status = co_await CheckStock(repair, report);
+  }
+  if (!status.ok()) {
+    co_return status.error();
+  }
+  HF_CHECK(repair || report.repaired == 0, "a check writes nothing");
+  co_return report;
+}
+
+Task<Status> ConsistencyChecker::CheckStock(bool repair, ConsistencyReport& report) {
+  const CheckOptions options{role_, repair};
+  Status status = co_await RecountStock(store_, options, report);
+  if (status.ok()) {
+    metrics_.drift = report.drift;
+    metrics_.checked = env_.NowMillis();
+  }
+  co_return status;
+}
+
+Task<Status> ScanTable(StoreClient& store, Table table, const RecordVisitor& visit) {
+  PageQuery query{.table = table, .limit = 250};
   do {
-    Result<Answer> page = co_await ReadPage(shop, Cause::kBooks, select);
+    Result<StoreResponse> page = co_await ReadPage(store, Cause::kConsistency, query);
     if (!page.ok()) {
       co_return page.error();
     }
     for (const Record& record : page->records) {
       visit(record);
     }
-    select.after = std::move(page->next);
-  } while (!select.after.empty());
+    query.after = std::move(page->next);
+  } while (!query.after.empty());
   co_return Status();
 }
 
-Task<Status> Mend(Shop& shop, const std::vector<Write>& writes, Books& books) {
+Task<Status> ApplyRepairs(StoreClient& store, const std::vector<Write>& writes,
+                          ConsistencyReport& report) {
   for (const Write& write : writes) {
-    Errand errand(shop);
-    const Question question = write;
-    const Heard heard = co_await errand.Send(Cause::kBooks, question);
-    if (!heard.done() && heard.conclusion != Conclusion::kGuardFailed) {
-      co_return heard.error();
+    RetryContext retry(store);
+    const StoreRequest request = write;
+    const StoreResult result = co_await retry.Send(Cause::kConsistency, request);
+    if (!result.done() && result.outcome != StoreOutcome::kGuardFailed) {
+      co_return result.error();
     }
-    ++books.mended;
+    ++report.repaired;
   }
   co_return Status();
 }

@@ -1,5 +1,5 @@
-// Whether stock, orders, ledger and events add up (I12), and how they are made to after a restore
-// (O13). All of it reads whole tables.
+// Checks that operations, orders, stock, the ledger and events agree with each other (invariant
+// I12), and repairs them after a restore from a backup. All of this reads whole tables.
 #pragma once
 
 #include <cstdint>
@@ -7,13 +7,16 @@
 #include <string>
 #include <vector>
 
-#include "orders/core/retry_context.h"
 #include "orders/core/json.h"
+#include "orders/core/poll_schedule.h"
+#include "orders/core/records.h"
+#include "orders/core/retry_context.h"
 
 namespace holdfast::orders {
 
-struct Books {
-  struct OfItem {
+// The result of a check, as GET /v1/books returns it.
+struct ConsistencyReport {
+  struct ItemTotals {
     std::string item;
     Counts counts;
     static void Fields(auto& self, auto& io) { Counts::Fields(self.counts, io("item", self.item)); }
@@ -21,22 +24,23 @@ struct Books {
   struct Account {
     std::string account;
     std::string currency;
-    std::string balance;  // digits: a sum may be beyond what readers of JSON hold exactly
+    // The balance is a string of digits, because a sum may exceed what JSON parsers read exactly.
+    std::string balance;
     static void Fields(auto& self, auto& io) {
       io("account", self.account)("currency", self.currency)("balance", self.balance);
     }
   };
-  struct Flaw {
-    std::string is;  // missing, doubled, different, damaged, oversold
+  struct Problem {
+    std::string type;  // "missing", "doubled", "different", "damaged" or "oversold".
     std::string key;
     std::string detail;
     static void Fields(auto& self, auto& io) {
-      io("is", self.is)("key", self.key)("detail", self.detail);
+      io("is", self.type)("key", self.key)("detail", self.detail);
     }
   };
-  static constexpr std::size_t kFlawsListed = 1000;
+  static constexpr std::size_t kProblemsListed = 1000;
 
-  bool balanced = true;
+  bool balanced = true;  // True if no problem was found.
   std::int64_t pending = 0;
   std::int64_t committed = 0;
   std::int64_t failed = 0;
@@ -44,44 +48,70 @@ struct Books {
   std::int64_t events = 0;
   std::int64_t unsent = 0;
   std::int64_t orders = 0;
-  std::int64_t drift = 0;        // units by which stock and ledger differ
-  std::int64_t busy_shards = 0;  // changed meanwhile, so that only bounds could be checked
-  std::int64_t mended = 0;       // records
-  std::vector<OfItem> items;
+  std::int64_t drift = 0;        // The units by which stock and ledger differ.
+  std::int64_t busy_shards = 0;  // Shards that changed during the check.
+  std::int64_t repaired = 0;     // Records that a repair wrote.
+  std::vector<ItemTotals> items;
   std::vector<Account> accounts;
-  std::vector<Flaw> flaws;
+  std::vector<Problem> problems;
 
-  void Note(std::string is, const Key& key, std::string detail) {
+  // Marks the report as unbalanced. Only the first kProblemsListed problems are listed.
+  void AddProblem(std::string type, const Key& key, std::string detail) {
     balanced = false;
-    if (flaws.size() < kFlawsListed) {
-      flaws.push_back({std::move(is), NameOf(key.table) + ('/' + key.id), std::move(detail)});
+    if (problems.size() < kProblemsListed) {
+      problems.push_back({std::move(type), NameOf(key.table) + ('/' + key.id), std::move(detail)});
     }
   }
   static void Fields(auto& self, auto& io) {
     io("balanced", self.balanced)("pending", self.pending)("committed", self.committed);
     io("failed", self.failed)("entries", self.entries)("events", self.events);
     io("unsent", self.unsent)("orders", self.orders)("drift", self.drift);
-    io("busy_shards", self.busy_shards).Maybe("mended", self.mended)("items", self.items);
-    io("accounts", self.accounts)("flaws", self.flaws);
+    io("busy_shards", self.busy_shards).Maybe("mended", self.repaired)("items", self.items);
+    io("accounts", self.accounts)("flaws", self.problems);
   }
 };
 
-// While services work.
-Task<Result<Books>> CheckBooks(Shop& shop);
-// While none does. The books afterwards: their flaws are what no record was left to mend.
-Task<Result<Books>> RepairBooks(Shop& shop);
-// Stock against ledger, for the meter, whenever the shop leads. Never ends.
-Task<> KeepCheckingStock(Shop& shop, Duration every);
+class ConsistencyChecker {
+ public:
+  ConsistencyChecker(Role role, StoreClient& store, Environment& env, Metrics& metrics)
+      : role_(role), store_(store), env_(env), metrics_(metrics) {}
 
-// ---- Their two halves, and what these share.
+  // Checks all tables. Services may keep running meanwhile.
+  Task<Result<ConsistencyReport>> Check();
+  // Repairs what it can, and returns a report of the problems that remain. No service may run
+  // meanwhile.
+  Task<Result<ConsistencyReport>> Repair();
+  // Compares stock and ledger `every` so often while this service is the leader, and updates the
+  // metrics. The task never finishes.
+  Task<> CheckStockForever(PollSchedule& schedule, Duration every);
 
-// Operations, ledger, events and orders against each other. Memory grows with the operations.
-Task<Status> CrossCheck(Shop& shop, bool mend, Books& books);
-// Stock against the ledger. Memory grows with the shards.
-Task<Status> Recount(Shop& shop, bool mend, Books& books);
+ private:
+  Task<Result<ConsistencyReport>> RunBothChecks(bool repair);
+  Task<Status> CheckStock(bool repair, ConsistencyReport& report);
 
-using Visit = std::function<void(const Record&)>;
-Task<Status> ScanTable(Shop& shop, Table table, const Visit& visit);
-Task<Status> Mend(Shop& shop, const std::vector<Write>& writes, Books& books);
+  const Role role_;
+  StoreClient& store_;
+  Environment& env_;
+  Metrics& metrics_;
+};
+
+// The rest of this file is internal to the checker.
+
+struct CheckOptions {
+  Role role = Role::kHome;
+  bool repair = false;
+};
+// Compares operations, ledger, events and orders. Memory grows with the number of operations.
+Task<Status> CrossCheckEntries(StoreClient& store, Environment& env, CheckOptions options,
+                               ConsistencyReport& report);
+// Compares the stock with the sums of the ledger. Memory grows with the number of shards.
+Task<Status> RecountStock(StoreClient& store, CheckOptions options, ConsistencyReport& report);
+
+using RecordVisitor = std::function<void(const Record&)>;
+// Calls `visit` for each record of `table`.
+Task<Status> ScanTable(StoreClient& store, Table table, const RecordVisitor& visit);
+// Sends the writes one at a time, and counts them in `report`.
+Task<Status> ApplyRepairs(StoreClient& store, const std::vector<Write>& writes,
+                          ConsistencyReport& report);
 
 }  // namespace holdfast::orders

@@ -1,5 +1,7 @@
-// Each entry lies in its operation, the ledger, its event and, until the next one, its order. Scans
-// are of no one moment, so what they do not find everywhere is read again, record by record.
+// Checks that each ledger entry is stored identically in its operation, the ledger, its event and
+// its order (until the order changes again). A scan is not a snapshot, so an entry that the scans
+// did not find in all these places is read again before it is reported.
+#include <list>
 #include <map>
 #include <set>
 
@@ -10,52 +12,53 @@ namespace holdfast::orders {
 namespace {
 
 // What the scans have seen of one entry.
-struct Trace {
-  std::string order;  // empty: it is of stock
+struct EntryTrace {
+  std::string order;  // Empty for a stock operation.
   std::int64_t seq = 0;
   Id128 hash{};
-  int copies = 0;  // with that hash, outside of its order
+  int copies = 0;  // Counts the copies in operations, ledger and events; three is right.
   bool differs = false;
 };
 
-struct Traces {
-  std::map<std::string, Trace> by_operation;
+struct EntryTraces {
+  std::map<std::string, EntryTrace> by_operation;
   std::map<std::string, std::int64_t> seq_of_order;
-  std::set<std::string> events;  // that any entry would have
+  std::set<std::string> events;  // The ids of the events that the entries imply.
 };
 
-void CountRecord(Table table, const Record& record, Books& books) {
+void CountRecord(Table table, const Record& record, ConsistencyReport& report) {
   if (table == Table::kOperations) {
-    const auto state = Named<State>(TextOf(record, "state"));
-    ++(state == State::kCommitted ? books.committed
-       : state == State::kFailed  ? books.failed
-                                  : books.pending);
+    const auto state = Named<State>(GetText(record, "state"));
+    ++(state == State::kCommitted ? report.committed
+       : state == State::kFailed  ? report.failed
+                                  : report.pending);
   } else if (table == Table::kEvents) {
-    ++books.events;
-    books.unsent += record.Find(kLane) != nullptr ? 1 : 0;
+    ++report.events;
+    report.unsent += record.Find(kLane) != nullptr ? 1 : 0;
   } else if (table == Table::kOrders) {
-    ++books.orders;
+    ++report.orders;
   }
 }
 
-void TraceRecord(Table table, const Record& record, Traces& traces, Books& books) {
-  CountRecord(table, record, books);
+void TraceRecord(Table table, const Record& record, EntryTraces& traces,
+                 ConsistencyReport& report) {
+  CountRecord(table, record, report);
   if (table == Table::kOperations) {
-    const Result<Operation> operation = OperationOf(record);
+    const Result<Operation> operation = ParseOperation(record);
     if (!operation.ok()) {
-      return books.Note("damaged", {table, TextOf(record, kId)}, operation.error().message);
+      return report.AddProblem("damaged", {table, GetText(record, kId)}, operation.error().message);
     }
     if (operation->state != State::kCommitted) {
       return;
     }
   }
-  const Result<Entry> entry = EntryOf(record);
+  const Result<LedgerEntry> entry = ParseEntry(record);
   if (!entry.ok()) {
-    return books.Note("damaged", {table, TextOf(record, kId)}, entry.error().message);
+    return report.AddProblem("damaged", {table, GetText(record, kId)}, entry.error().message);
   }
-  const Trace seen{entry->order.has_value() ? entry->order->id : "", entry->seq(),
-                   Hash128(TextOf(record, kEntry))};
-  Trace& trace = traces.by_operation.try_emplace(entry->operation, seen).first->second;
+  const EntryTrace seen{entry->order.has_value() ? entry->order->id : "", entry->seq(),
+                        Hash128(GetText(record, kEntry))};
+  EntryTrace& trace = traces.by_operation.try_emplace(entry->operation, seen).first->second;
   trace.differs = trace.differs || trace.hash != seen.hash;
   if (table == Table::kOrders) {
     traces.seq_of_order[seen.order] = seen.seq;
@@ -65,33 +68,36 @@ void TraceRecord(Table table, const Record& record, Traces& traces, Books& books
   traces.events.insert(EventKey(entry->aggregate(), seen.seq).id);
 }
 
-// The records in which an entry should lie, as they are now.
-struct Places {
+// The records that should contain an entry, as they are now.
+struct EntryCopies {
   std::vector<Key> keys;
   std::vector<Record> records;
 };
 
-// So that a late copy of a repair cannot undo what came after it.
-Write IfStillAsRead(Write&& write, const Record& record, const char* name) {
+// Makes `write` conditional on the attribute `name` being unchanged, so that a delayed copy of a
+// repair cannot undo later changes.
+Write RequireUnchanged(Write&& write, const Record& record, const char* name) {
   const values::Value* value = record.Find(name);
-  write.needs = {value == nullptr ? Need{name} : Need{name, Need::Is::kEqual, *value}};
+  write.conditions = {value == nullptr ? Condition{name}
+                                       : Condition{name, Condition::Op::kEqual, *value}};
   return std::move(write);
 }
 
-// Nothing: the record has something else, and nobody can say which is right.
-std::optional<Write> Completion(Table table, const Record& record, const Entry& entry,
+// Returns the write that puts `entry` into `record`. Returns nothing if the record has conflicting
+// content, because it is then unknown which is right.
+std::optional<Write> MakeRepair(Table table, const Record& record, const LedgerEntry& entry,
                                 const std::string& text, Role role) {
-  if (table == Table::kOrders && NumberOf(record, "seq") < entry.seq()) {
-    return IfStillAsRead(OrderWrite(entry, text, role), record, "seq");
+  if (table == Table::kOrders && GetNumber(record, "seq") < entry.seq()) {
+    return RequireUnchanged(OrderWrite(entry, text, role), record, "seq");
   }
   if (record.empty()) {
-    return IfStillAsRead(table == Table::kOperations ? OperationWrite(entry, text)
-                         : table == Table::kLedger   ? LedgerWrite(entry, text)
-                                                     : EventWrite(entry, text, role),
-                         record, kId);
+    return RequireUnchanged(table == Table::kOperations ? OperationWrite(entry, text)
+                            : table == Table::kLedger   ? LedgerWrite(entry, text)
+                                                        : EventWrite(entry, text, role),
+                            record, kId);
   }
-  if (TextOf(record, "id") == entry.operation &&
-      TextOf(record, "state") == NameOf(State::kPending)) {
+  if (GetText(record, "id") == entry.operation &&
+      GetText(record, "state") == NameOf(State::kPending)) {
     return EndWrite({.id = entry.operation,
                      .state = State::kCommitted,
                      .ended = entry.at,
@@ -101,32 +107,34 @@ std::optional<Write> Completion(Table table, const Record& record, const Entry& 
   return std::nullopt;
 }
 
-std::vector<Write> Judge(const std::string& operation, const Places& places, Role role,
-                         Books& books) {
+// Reports each record that lacks the entry of `operation`, and returns the writes that would repair
+// it.
+std::vector<Write> CompareCopies(const std::string& operation, const EntryCopies& copies, Role role,
+                                 ConsistencyReport& report) {
   const auto source =
-      std::find_if(places.records.begin(), places.records.end(), [&](const Record& record) {
-        const Result<Entry> entry = EntryOf(record);
+      std::find_if(copies.records.begin(), copies.records.end(), [&](const Record& record) {
+        const Result<LedgerEntry> entry = ParseEntry(record);
         return entry.ok() && entry->operation == operation;
       });
-  if (source == places.records.end()) {
-    books.Note("missing", LedgerKey(operation), "its entry lies only under other keys");
+  if (source == copies.records.end()) {
+    report.AddProblem("missing", LedgerKey(operation), "its entry lies only under other keys");
     return {};
   }
-  const Entry entry = *EntryOf(*source);
-  const std::string& text = TextOf(*source, kEntry);
+  const LedgerEntry entry = *ParseEntry(*source);
+  const std::string& text = GetText(*source, kEntry);
   std::vector<Write> writes;
-  for (std::size_t i = 0; i < places.keys.size(); ++i) {
-    const Key& key = places.keys[i];
-    const Record& record = places.records[i];
-    const bool moved_on = key.table == Table::kOrders &&
-                          (!entry.order.has_value() || NumberOf(record, "seq") > entry.seq());
-    if (moved_on ||
-        (TextOf(record, kEntry) == text && TextOf(record, "state") != NameOf(State::kFailed))) {
+  for (std::size_t i = 0; i < copies.keys.size(); ++i) {
+    const Key& key = copies.keys[i];
+    const Record& record = copies.records[i];
+    const bool superseded = key.table == Table::kOrders &&
+                            (!entry.order.has_value() || GetNumber(record, "seq") > entry.seq());
+    if (superseded ||
+        (GetText(record, kEntry) == text && GetText(record, "state") != NameOf(State::kFailed))) {
       continue;
     }
-    std::optional<Write> write = Completion(key.table, record, entry, text, role);
-    books.Note(write.has_value() ? "missing" : "different", key,
-               "the entry of the operation " + operation);
+    std::optional<Write> write = MakeRepair(key.table, record, entry, text, role);
+    report.AddProblem(write.has_value() ? "missing" : "different", key,
+                      "the entry of the operation " + operation);
     if (write.has_value()) {
       writes.push_back(std::move(*write));
     }
@@ -134,70 +142,76 @@ std::vector<Write> Judge(const std::string& operation, const Places& places, Rol
   return writes;
 }
 
-Task<Status> ReadAgain(Shop& shop, const std::string& operation, const Trace& trace, bool mend,
-                       Books& books) {
-  Places places;
-  places.keys = {LedgerKey(operation), OperationKey(operation),
+Task<Status> RecheckEntry(StoreClient& store, Environment& env, const std::string& operation,
+                          const EntryTrace& trace, CheckOptions options,
+                          ConsistencyReport& report) {
+  EntryCopies copies;
+  copies.keys = {LedgerKey(operation), OperationKey(operation),
                  EventKey(trace.order.empty() ? operation : trace.order, trace.seq)};
   if (!trace.order.empty()) {
-    places.keys.push_back(OrderKey(trace.order));
+    copies.keys.push_back(OrderKey(trace.order));
   }
-  co_await shop.world.Pause(
-      Duration(0));  // a store that answers at once would keep callers waiting
-  Errand errand(shop);
-  Result<std::vector<Record>> records = co_await errand.ReadAll(Cause::kBooks, places.keys);
+  // This yields to the event loop. A store that responds at once would otherwise starve callers.
+  co_await env.Pause(Duration(0));
+  RetryContext retry(store);
+  Result<std::vector<Record>> records = co_await retry.ReadAll(Cause::kConsistency, copies.keys);
   if (!records.ok()) {
     co_return records.error();
   }
-  places.records = std::move(*records);
-  const std::vector<Write> writes = Judge(operation, places, shop.settings.role, books);
-  if (mend) {
-    co_return co_await Mend(shop, writes, books);
+  copies.records = std::move(*records);
+  const std::vector<Write> writes = CompareCopies(operation, copies, options.role, report);
+  if (options.repair) {
+    co_return co_await ApplyRepairs(store, writes, report);
   }
   co_return Status();
 }
 
-Task<Status> LookForEarlier(Shop& shop, const Key& event, Books& books) {
-  Errand errand(shop);
-  const Result<Record> record = co_await errand.Read(Cause::kBooks, event);
+// Reports `event` if it is missing, although a later event of its order exists.
+Task<Status> CheckEarlierEvent(StoreClient& store, const Key& event, ConsistencyReport& report) {
+  RetryContext retry(store);
+  const Result<Record> record = co_await retry.Read(Cause::kConsistency, event);
   if (record.ok() && record->empty()) {
-    books.Note("missing", event, "its order has a later entry, and no record has this one");
+    report.AddProblem("missing", event, "its order has a later entry, and no record has this one");
   }
   co_return record.ok() ? Status() : record.error();
 }
 
 }  // namespace
 
-Task<Status> CrossCheck(Shop& shop, bool mend, Books& books) {
+Task<Status> CrossCheckEntries(StoreClient& store, Environment& env, CheckOptions options,
+                               ConsistencyReport& report) {
   static constexpr std::array kWithEntries = {Table::kOperations, Table::kLedger, Table::kEvents,
                                               Table::kOrders};
-  Traces traces;
+  EntryTraces traces;
   Status status;
   for (std::size_t i = 0; i < kWithEntries.size() && status.ok(); ++i) {
     const Table table = kWithEntries[i];
-    const Visit trace = [&](const Record& record) { TraceRecord(table, record, traces, books); };
-    status = co_await ScanTable(shop, table, trace);
+    const RecordVisitor trace = [&](const Record& record) {
+      TraceRecord(table, record, traces, report);
+    };
+    status = co_await ScanTable(store, table, trace);
   }
-  // A repair goes one by one, since two entries may want the same order.
-  const std::size_t at_once = mend ? 1 : 64;
+  // A repair handles one entry at a time, because two entries may write the same order.
+  const std::size_t concurrency = options.repair ? 1 : 64;
   auto next = traces.by_operation.begin();
   while (next != traces.by_operation.end() && status.ok()) {
     std::list<Key> earlier;
-    std::vector<Task<Status>> looks;
-    for (; next != traces.by_operation.end() && looks.size() < at_once; ++next) {
-      const Trace& trace = next->second;
+    std::vector<Task<Status>> checks;
+    for (; next != traces.by_operation.end() && checks.size() < concurrency; ++next) {
+      const EntryTrace& trace = next->second;
       if (trace.copies > 3) {
-        books.Note("doubled", LedgerKey(next->first), "its entry lies under another key, too");
+        report.AddProblem("doubled", LedgerKey(next->first),
+                          "its entry lies under another key, too");
       } else if (trace.copies < 3 || trace.differs ||
                  (!trace.order.empty() && traces.seq_of_order[trace.order] < trace.seq)) {
-        looks.push_back(ReadAgain(shop, next->first, trace, mend, books));
+        checks.push_back(RecheckEntry(store, env, next->first, trace, options, report));
       }
       if (trace.seq > 1 && !traces.events.contains(EventKey(trace.order, trace.seq - 1).id)) {
-        looks.push_back(LookForEarlier(
-            shop, earlier.emplace_back(EventKey(trace.order, trace.seq - 1)), books));
+        checks.push_back(CheckEarlierEvent(
+            store, earlier.emplace_back(EventKey(trace.order, trace.seq - 1)), report));
       }
     }
-    const std::vector<Status> results = co_await All(looks);
+    const std::vector<Status> results = co_await All(checks);
     for (const Status& result : results) {
       status = status.ok() ? result : status;
     }

@@ -1,5 +1,7 @@
-// Stock is read before and after the ledger. A shard that stood still has to be the sum of its
-// entries; of one that moved, what only grows has to lie between its two readings.
+// Checks the stock against the ledger while orders keep running. The stock is scanned before and
+// after the ledger. A shard that did not change must equal the sum of its ledger entries. For a
+// shard that changed, the ledger's sum of each counter that only grows must lie between the two
+// readings.
 #include <map>
 
 #include <fmt/format.h>
@@ -12,9 +14,11 @@ namespace {
 
 __extension__ using Money = __int128;
 
+// One shard as the first scan saw it, as the ledger sums it up, and as the second scan saw it.
 struct Readings {
   Shard before, ledger, after;
-  Item stored, defined;  // of shard 0
+  // For shard 0, the item as it is stored and as the ledger defines it.
+  Item stored, defined;
 };
 
 struct Sums {
@@ -22,16 +26,16 @@ struct Sums {
   std::map<std::pair<std::string, std::string>, Money> accounts;
 };
 
-// False: it is damaged.
-bool SumEntry(const Record& record, Sums& sums, Books& books) {
-  ++books.entries;
-  const Result<Entry> entry = EntryOf(record);
-  const Status sound = entry.ok() ? CheckEntry(*entry) : entry.error();
-  if (!sound.ok()) {
-    books.Note("damaged", LedgerKey(TextOf(record, kId)), sound.error().message);
+// Adds one ledger record to `sums`. Returns false if the record is damaged.
+bool SumEntry(const Record& record, Sums& sums, ConsistencyReport& report) {
+  ++report.entries;
+  const Result<LedgerEntry> entry = ParseEntry(record);
+  const Status valid = entry.ok() ? ValidateEntry(*entry) : entry.error();
+  if (!valid.ok()) {
+    report.AddProblem("damaged", LedgerKey(GetText(record, kId)), valid.error().message);
     return false;
   }
-  for (const Change& change : entry->changes) {
+  for (const StockChange& change : entry->changes) {
     Readings& readings = sums.shards[{change.item, change.shard}];
     readings.ledger.counts.Add(change.by);
     ++readings.ledger.entries;
@@ -41,16 +45,17 @@ bool SumEntry(const Record& record, Sums& sums, Books& books) {
     }
   }
   for (const Posting& posting : entry->postings) {
+    HF_CHECK(entry->order.has_value(), "a validated entry with postings has an order");
     sums.accounts[{posting.account, entry->order->currency}] += posting.amount;
   }
   return true;
 }
 
-std::int64_t DriftOf(const Readings& readings) {
-  const bool still = readings.before.entries == readings.after.entries;
+std::int64_t ComputeDrift(const Readings& readings) {
+  const bool unchanged = readings.before.entries == readings.after.entries;
   std::int64_t drift = std::abs(readings.after.counts.imbalance());
   for (const auto& [name, member] : Counts::Members()) {
-    if (still || member == &Counts::sold || member == &Counts::returned) {
+    if (unchanged || member == &Counts::sold || member == &Counts::returned) {
       const std::int64_t counted = readings.ledger.counts.*member;
       drift = std::max({drift, readings.before.counts.*member - counted,
                         counted - readings.after.counts.*member});
@@ -59,85 +64,85 @@ std::int64_t DriftOf(const Readings& readings) {
   return drift;
 }
 
-// False: it is not what the ledger says.
-bool JudgeShard(const Key& key, const Readings& readings, Role role, Books& books) {
+// Reports the problems of one shard. Returns false if it disagrees with the ledger.
+bool CheckShard(const Key& key, const Readings& readings, Role role, ConsistencyReport& report) {
   const auto& [before, ledger, after, stored, defined] = readings;
-  const bool still = before.entries == after.entries;
-  const std::int64_t drift = DriftOf(readings);
-  books.busy_shards += still ? 0 : 1;
-  books.drift += drift;
+  const bool unchanged = before.entries == after.entries;
+  const std::int64_t drift = ComputeDrift(readings);
+  report.busy_shards += unchanged ? 0 : 1;
+  report.drift += drift;
   const bool doubled = before.entries > ledger.entries;
   const bool missing = after.entries < ledger.entries;
-  if (drift > 0 || doubled || missing || (still && stored.shards != defined.shards)) {
-    books.Note(doubled   ? "doubled"
-               : missing ? "missing"
-                         : "different",
-               key,
-               fmt::format("it has {} after {} entries, the ledger {} in {}", ToJson(after.counts),
-                           after.entries, ToJson(ledger.counts), ledger.entries));
+  if (drift > 0 || doubled || missing || (unchanged && stored.shards != defined.shards)) {
+    report.AddProblem(
+        doubled   ? "doubled"
+        : missing ? "missing"
+                  : "different",
+        key,
+        fmt::format("it has {} after {} entries, the ledger {} in {}", ToJson(after.counts),
+                    after.entries, ToJson(ledger.counts), ledger.entries));
     return false;
   }
   if (role == Role::kHome && std::min(after.counts.available, after.counts.reserved) < 0) {
-    books.Note("oversold", key, "it has " + ToJson(after.counts));
+    report.AddProblem("oversold", key, "it has " + ToJson(after.counts));
   }
   return true;
 }
 
-// What would make the stock as the ledger has it.
-std::vector<Write> Balance(const Sums& sums, Role role, Books& books) {
+// Checks all shards, adds the totals to `report`, and returns the writes that would make the stock
+// match the ledger.
+std::vector<Write> CheckShards(const Sums& sums, Role role, ConsistencyReport& report) {
   std::vector<Write> writes;
   for (const auto& [shard, readings] : sums.shards) {
     const auto& [item, number] = shard;
-    if (!JudgeShard(ShardKey(item, number), readings, role, books)) {
+    if (!CheckShard(ShardKey(item, number), readings, role, report)) {
       const std::int64_t rev = readings.after.rev;
       writes.push_back(ShardWrite({item, readings.defined.shards, readings.defined.currency},
                                   number,
                                   {readings.ledger.counts, rev + 1, readings.ledger.entries}));
-      writes.back().needs = {
-          {"rev", rev == 0 ? Need::Is::kAbsent : Need::Is::kEqual, values::Number(rev)}};
+      writes.back().conditions = {
+          {"rev", rev == 0 ? Condition::Op::kAbsent : Condition::Op::kEqual, values::Number(rev)}};
     }
-    if (books.items.empty() || books.items.back().item != item) {
-      books.items.push_back({item, {}});
+    if (report.items.empty() || report.items.back().item != item) {
+      report.items.push_back({item, {}});
     }
-    books.items.back().counts.Add(readings.after.counts);
+    report.items.back().counts.Add(readings.after.counts);
   }
   for (const auto& [name, balance] : sums.accounts) {
-    books.accounts.push_back({name.first, name.second, fmt::format("{}", balance)});
+    report.accounts.push_back({name.first, name.second, fmt::format("{}", balance)});
   }
   return writes;
 }
 
 }  // namespace
 
-Task<Status> Recount(Shop& shop, bool mend, Books& books) {
+Task<Status> RecountStock(StoreClient& store, CheckOptions options, ConsistencyReport& report) {
   Sums sums;
   Shard Readings::*reading = &Readings::before;
-  const Visit read_shard = [&](const Record& record) {
-    const auto shard = SplitKey(TextOf(record, kId));
+  const RecordVisitor read_shard = [&](const Record& record) {
+    const auto shard = SplitKey(GetText(record, kId));
     Readings& readings = sums.shards[shard];
-    readings.*reading = ShardOf(record);
-    readings.stored = ItemOf(shard.first, record);
+    readings.*reading = ParseShard(record);
+    readings.stored = ParseItem(shard.first, record);
   };
-  bool ledger_is_whole = true;
-  const Visit sum_entry = [&](const Record& record) {
-    ledger_is_whole &= SumEntry(record, sums, books);
+  bool ledger_intact = true;
+  const RecordVisitor sum_entry = [&](const Record& record) {
+    ledger_intact &= SumEntry(record, sums, report);
   };
-  Status status = co_await ScanTable(shop, Table::kStock, read_shard);
+  Status status = co_await ScanTable(store, Table::kStock, read_shard);
   if (status.ok()) {
-    status = co_await ScanTable(shop, Table::kLedger, sum_entry);
+    status = co_await ScanTable(store, Table::kLedger, sum_entry);
   }
   if (status.ok()) {
     reading = &Readings::after;
-    status = co_await ScanTable(shop, Table::kStock, read_shard);
+    status = co_await ScanTable(store, Table::kStock, read_shard);
   }
   if (!status.ok()) {
     co_return status;
   }
-  const std::vector<Write> writes = Balance(sums, shop.settings.role, books);
-  shop.meter.drift = books.drift;
-  shop.meter.checked = shop.Now();
-  if (mend && ledger_is_whole) {
-    status = co_await Mend(shop, writes, books);
+  const std::vector<Write> writes = CheckShards(sums, options.role, report);
+  if (options.repair && ledger_intact) {
+    status = co_await ApplyRepairs(store, writes, report);
   }
   co_return status;
 }

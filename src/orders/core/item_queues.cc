@@ -1,3 +1,4 @@
+// The per-item queues, and when their cluster-wide locks are acquired and released.
 #include "orders/core/item_queues.h"
 
 #include "orders/core/records.h"
@@ -5,21 +6,22 @@
 namespace holdfast::orders {
 namespace {
 
-// A lock that changed hands after each transaction would cost as much as the transactions.
-constexpr int kTurnsOfALock = 16;
+// The lock is kept for this many transactions, because a handover after each one would cost as much
+// as the transaction itself.
+constexpr int kTurnsPerLock = 16;
 
 }  // namespace
 
-ItemQueues::ItemQueues(const std::vector<std::string>& items, World& world, Peers* peers)
-    : world_(world), peers_(peers) {
+ItemQueues::ItemQueues(const std::vector<std::string>& items, Environment& env, Peers* peers)
+    : env_(env), peers_(peers) {
   for (const std::string& item : items) {
     queues_[item];
   }
 }
 
-std::set<std::string> ItemQueues::NeededFor(const Question& question) const {
+std::set<std::string> ItemQueues::FindQueuedItems(const StoreRequest& request) const {
   std::set<std::string> items;
-  const auto* transaction = std::get_if<Transaction>(&question);
+  const auto* transaction = std::get_if<Transaction>(&request);
   if (transaction == nullptr || queues_.empty()) {
     return items;
   }
@@ -37,6 +39,7 @@ Task<> ItemQueues::Enter(const std::string& item) {
   if (std::exchange(queue.taken, true)) {
     co_await queue.waiting.emplace_back().Wait();
   }
+  HF_CHECK(queue.taken, "a queue stays taken while it is handed over");
   if (queue.turns++ == 0 && peers_ != nullptr) {
     queue.lock = co_await peers_->Lock(item);
   }
@@ -45,13 +48,14 @@ Task<> ItemQueues::Enter(const std::string& item) {
 
 void ItemQueues::Leave(const std::string& item) {
   Queue& queue = queues_.at(item);
+  HF_CHECK(queue.taken, "only the head of a queue leaves it");
   queue.taken = !queue.waiting.empty();
-  if (!queue.taken || queue.turns >= kTurnsOfALock) {
+  if (!queue.taken || queue.turns >= kTurnsPerLock) {
     queue.lock.reset();
     queue.turns = 0;
   }
   if (queue.taken) {
-    world_.After(Duration(0), [next = queue.waiting.front()] { next.Keep(); });
+    env_.After(Duration(0), [next = queue.waiting.front()] { next.Keep(); });
     queue.waiting.pop_front();
   }
 }

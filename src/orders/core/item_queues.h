@@ -1,5 +1,6 @@
-// For items so hot that their transactions would mostly cancel each other: they go one after the
-// other, first come first served. With peers the head of the queue holds the item's lock, too.
+// Serializes the transactions of items that are so contended that concurrent transactions would
+// mostly cancel each other. Each such item has a first-in, first-out queue. If the service has
+// peers, the head of the queue also holds the item's cluster-wide lock.
 #pragma once
 
 #include <deque>
@@ -10,19 +11,24 @@
 #include <vector>
 
 #include "common/base/task.h"
-#include "orders/core/store.h"
 #include "orders/core/environment.h"
+#include "orders/core/store.h"
 
 namespace holdfast::orders {
 
 class ItemQueues {
  public:
-  ItemQueues(const std::vector<std::string>& items, World& world, Peers* peers);
+  // Creates a queue for each of `items`. `peers` is null for a service that runs alone.
+  ItemQueues(const std::vector<std::string>& items, Environment& env, Peers* peers);
 
-  // The items with a queue that it changes. Entered in this order, nobody waits in a circle.
-  std::set<std::string> NeededFor(const Question& question) const;
+  // Returns the queued items that `request` changes. Callers enter them in this order, which
+  // prevents deadlock.
+  std::set<std::string> FindQueuedItems(const StoreRequest& request) const;
+  // Waits until the caller is at the head of the queue of `item`.
   Task<> Enter(const std::string& item);
+  // Passes the head of the queue to the next waiter. Each Enter() needs one Leave().
   void Leave(const std::string& item);
+  // Returns the number of waiting transactions in all queues.
   std::size_t waiting() const;
 
  private:
@@ -30,10 +36,10 @@ class ItemQueues {
     bool taken = false;
     std::deque<Promise<>> waiting;
     std::shared_ptr<void> lock;
-    int turns = 0;  // under this lock
+    int turns = 0;  // The number of transactions under the current lock.
   };
 
-  World& world_;
+  Environment& env_;
   Peers* const peers_;
   std::map<std::string, Queue> queues_;
 };

@@ -1,6 +1,7 @@
-// What one service has counted since it began.
+// The counters and histograms of one service since it started. orders/api/metrics.cc exports them.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <map>
@@ -9,39 +10,41 @@
 #include <tuple>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/base/histogram.h"
-#include "orders/core/store_outcome.h"
-#include "orders/core/store.h"
 #include "orders/core/model.h"
+#include "orders/core/store.h"
+#include "orders/core/store_outcome.h"
 
 namespace holdfast::orders {
 
-// Why the store was asked.
+// The purpose of a store request, as it appears in metrics, logs and audit rows.
 enum class Cause {
-  kBegin,
-  kPlan,
-  kCommit,
-  kFail,
-  kLookup,
-  kSweep,
-  kAudit,
-  kRelay,
-  kMark,
-  kMirror,
-  kBooks
+  kBegin,        // Stores a new operation.
+  kPlan,         // Reads what a plan needs.
+  kCommit,       // Commits an operation.
+  kFail,         // Fails an operation.
+  kLookup,       // Reads a record for a caller, or to learn an outcome.
+  kSweep,        // Looks for unfinished work.
+  kAudit,        // Writes an audit row, or marks a record for manual review.
+  kRelay,        // Reads an event to send it.
+  kMark,         // Marks an event as sent or refused.
+  kMirror,       // Applies an event to a mirror.
+  kConsistency,  // Checks or repairs the tables.
 };
 constexpr auto NamesOf(Cause /*any*/) {
   return std::array{"begin", "plan",  "commit", "fail",   "lookup", "sweep",
                     "audit", "relay", "mark",   "mirror", "books"};
 }
 
-// Counts by key in bounded memory: a new key takes the place of the one that was quiet for longest.
+// Counts by key in bounded memory. When it is full, a new key evicts the least recently counted
+// one.
 class HotKeys {
  public:
   static constexpr std::size_t kKeysMax = 100;
-  struct Tally {
+  struct Counter {
     std::int64_t count = 0;
-    std::int64_t last = 0;  // the total when it was counted
+    std::int64_t last = 0;  // The total of all keys when this one was last counted.
   };
 
   void Count(const std::string& key) {
@@ -50,41 +53,48 @@ class HotKeys {
         return a.second.last < b.second.last;
       }));
     }
-    Tally& tally = keys_[key];
-    tally = {tally.count + 1, ++total_};
+    Counter& counter = keys_[key];
+    counter = {counter.count + 1, ++total_};
+    HF_CHECK(keys_.size() <= kKeysMax, "the number of hot keys is bounded");
   }
-  const std::map<std::string, Tally>& keys() const { return keys_; }
+  const std::map<std::string, Counter>& keys() const { return keys_; }
 
  private:
-  std::map<std::string, Tally> keys_;
+  std::map<std::string, Counter> keys_;
   std::int64_t total_ = 0;
 };
 
+// The bucket bounds, in seconds, for durations that may include an outage.
 inline constexpr std::array<double, 13> kRecoveryBounds{0.01, 0.05, 0.1, 0.5, 1,   2.5, 5,
                                                         10,   15,   30,  60,  600, 3600};
 
-struct Meter {
+struct Metrics {
+  // The operations that this service ended.
   std::map<std::pair<Kind, State>, std::int64_t> ended;
-  std::int64_t left_open = 0;  // callers who were not told an end
+  std::int64_t unresolved_responses = 0;  // Responses that gave the caller no final state.
+  // Duplicates, by what stopped them: the store's idempotency token, the guard condition, or the
+  // lookup of the operation's record.
   std::int64_t token_replays = 0;
   std::int64_t guard_replays = 0;
   std::int64_t record_replays = 0;
+  // Idempotency keys and tokens that were reused with different content.
   std::int64_t key_mismatches = 0;
   std::int64_t token_mismatches = 0;
 
-  std::map<std::pair<Cause, Conclusion>, std::int64_t> answers;
-  std::map<std::tuple<Cause, Table, Index, bool>, double> capacity;  // true: writes
+  std::map<std::pair<Cause, StoreOutcome>, std::int64_t> responses;
+  std::map<std::tuple<Cause, Table, Index, bool>, double> capacity;  // The flag is true for writes.
   HotKeys conflicts;
   HotKeys throttles;
 
-  std::map<std::string, std::int64_t> decisions;
-  std::map<std::string, std::int64_t> events;  // by what became of a delivery
-  std::optional<std::int64_t> drift;           // at the last check of the books
-  WallTime checked{};
+  std::map<std::string, std::int64_t> decisions;  // Audited decisions, by action.
+  std::map<std::string, std::int64_t> events;     // Deliveries, by result.
+  // The units by which stock and ledger differed at the last consistency check.
+  std::optional<std::int64_t> drift;
+  WallTime checked{};  // The time of that check.
 
-  Histogram latency;
-  Histogram recovery{kRecoveryBounds};
-  Histogram delivery{kRecoveryBounds};
+  Histogram latency;                    // From a caller's request to its response.
+  Histogram recovery{kRecoveryBounds};  // The lifetime of operations that needed recovery.
+  Histogram delivery{kRecoveryBounds};  // From a commit to its event's acknowledgement.
 };
 
 }  // namespace holdfast::orders

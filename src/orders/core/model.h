@@ -1,5 +1,6 @@
-// The words of the order service: what is asked for, and what comes of it. They are stored and
-// shown as the same JSON (docs/formats/orders.md). Amounts are in minor units.
+// The data model of the order service: requests, orders, stock, ledger entries and operations. The
+// API shows the same JSON that is stored (docs/formats/orders.md), and fingerprints hash it, so the
+// names and the order in each Fields() must not change. Amounts are in minor units, such as cents.
 #pragma once
 
 #include <array>
@@ -13,15 +14,25 @@
 namespace holdfast::orders {
 
 constexpr std::int64_t kQuantityMax = 1'000'000'000;
-constexpr std::int64_t kAmountMax = (std::int64_t{1} << 53) - 1;  // exact in every reader of JSON
+// This is the largest integer that every JSON parser reads exactly.
+constexpr std::int64_t kAmountMax = (std::int64_t{1} << 53) - 1;
 constexpr std::size_t kNameBytesMax = 128;
 constexpr std::size_t kLinesMax = 64;
 constexpr std::int64_t kShardsMax = 64;
-// A transaction has 100 actions; operation, order, ledger and event take four.
+// A DynamoDB transaction has at most 100 actions. The operation, the order, the ledger entry and
+// the event take four, which leaves 96 for shards.
 constexpr std::size_t kChangesMax = 96;
-// Reserved, confirmed, cancelled.
+// An order changes at most three times: it is reserved, confirmed and cancelled.
 constexpr std::int64_t kSeqMax = 3;
 
+// A home service takes orders and sends events. A mirror in another region only applies them.
+enum class Role { kHome, kMirror };
+constexpr auto NamesOf(Role /*any*/) {
+  return std::array{"home", "mirror"};
+}
+
+// What an operation does. The service itself starts kExpire, which ends a reservation, and kGather,
+// which moves units of an item into one shard.
 enum class Kind {
   kBuy,
   kReserve,
@@ -38,46 +49,50 @@ constexpr auto NamesOf(Kind /*any*/) {
                     "cancel", "receive", "adjust",  "gather"};
 }
 
-// kReconciling is how an old kPending is shown, and never stored.
+// The state of an operation. kReconciling is never stored: it is how callers see an operation that
+// has been pending for so long that any service may take it over.
 enum class State { kPending, kReconciling, kCommitted, kFailed };
 constexpr auto NamesOf(State /*any*/) {
   return std::array{"PENDING", "RECONCILING", "COMMITTED", "FAILED"};
 }
 
-enum class OrderState { kHeld, kSold, kBack };
+// The state of an order. kRestocked means that it was cancelled, released or has expired.
+enum class OrderState { kHeld, kSold, kRestocked };
 constexpr auto NamesOf(OrderState /*any*/) {
   return std::array{"HELD", "SOLD", "BACK"};
 }
 
-// Units of one shard.
-struct Part {
+// A number of units in one shard of an item's stock.
+struct Allocation {
   std::int64_t shard = 0;
   std::int64_t quantity = 0;
   static void Fields(auto& self, auto& io) { io("shard", self.shard)("quantity", self.quantity); }
 };
 
+// One line of an order.
 struct Line {
   std::string item = {};
   std::int64_t quantity = 0;
   std::int64_t unit_price = 0;
-  std::vector<Part> shards = {};  // where its units came from; none in a request
+  std::vector<Allocation> shards = {};  // The source of the units. Empty in a request.
   static void Fields(auto& self, auto& io) {
     io("item", self.item)("quantity", self.quantity)("unit_price", self.unit_price);
     io.Maybe("shards", self.shards);
   }
 };
 
-// Holds no default of the service, so that it is the same wherever and whenever it is repeated.
+// What a caller asks for. It contains no defaults of the service, so a retry has the same
+// fingerprint on any service and at any time.
 struct Request {
   Kind kind = Kind::kBuy;
-  // Of a new order.
+  // These fields describe a new order.
   std::string customer = {};
-  std::string currency = {};  // also of a new item
+  std::string currency = {};  // Also used for a new item.
   std::vector<Line> lines = {};
   std::int64_t hold_seconds = 0;
-  // Of an order that changes.
+  // This is the id of the order to confirm, release, expire or cancel.
   std::string order = {};
-  // Of stock.
+  // These fields describe a receipt, an adjustment or a gathering.
   std::string item = {};
   std::int64_t quantity = 0;
   std::int64_t shards = 0;
@@ -92,16 +107,17 @@ struct Request {
   }
 };
 
+// An order or a reservation.
 struct Order {
-  std::string id = {};  // that of the operation that made it
+  std::string id = {};  // The id of the operation that created it.
   OrderState state = OrderState::kHeld;
-  std::int64_t seq = 1;
+  std::int64_t seq = 1;  // Increases with each change.
   std::string customer = {};
   std::string currency = {};
   std::int64_t total = 0;
   std::vector<Line> lines = {};
   WallTime created{};
-  WallTime expires{};  // while it is held
+  WallTime expires{};  // Set only while the order is held.
   static void Fields(auto& self, auto& io) {
     io("id", self.id)("state", self.state)("seq", self.seq)("customer", self.customer);
     io("currency", self.currency)("total", self.total)("lines", self.lines);
@@ -109,7 +125,7 @@ struct Order {
   }
 };
 
-// Units of a shard or an item, or how they change.
+// The stock counters of a shard or an item, or a change to them.
 struct Counts {
   std::int64_t received = 0;
   std::int64_t available = 0;
@@ -117,13 +133,14 @@ struct Counts {
   std::int64_t sold = 0;
   std::int64_t returned = 0;
 
+  // Returns the name and the member pointer of each counter.
   static constexpr auto Members() {
     return std::array{std::pair("received", &Counts::received),
                       std::pair("available", &Counts::available),
                       std::pair("reserved", &Counts::reserved), std::pair("sold", &Counts::sold),
                       std::pair("returned", &Counts::returned)};
   }
-  // Zero, at every moment (I12).
+  // Returns how many received units are unaccounted for. This is always zero (invariant I12).
   std::int64_t imbalance() const { return received - (available + reserved + sold - returned); }
   void Add(const Counts& other, std::int64_t times = 1) {
     for (const auto& [name, member] : Members()) {
@@ -138,7 +155,8 @@ struct Counts {
   }
 };
 
-struct Change {
+// What one operation does to the counters of one shard.
+struct StockChange {
   std::string item = {};
   std::int64_t shard = 0;
   Counts by = {};
@@ -150,37 +168,41 @@ struct Change {
   }
 };
 
-// In the currency of the order.
+// One side of a double-entry booking, in the currency of the order.
 struct Posting {
   std::string account = {};
   std::int64_t amount = 0;
   static void Fields(auto& self, auto& io) { io("account", self.account)("amount", self.amount); }
 };
 
+// The definition of a product. Its stock is divided into shards to reduce write conflicts.
 struct Item {
   std::string name = {};
-  std::int64_t shards = 0;    // only grows; 0: there is no such item
-  std::string currency = {};  // the only one that it is sold in, for ever; empty: any
+  // The number of shards only grows. Zero means that the item does not exist.
+  std::int64_t shards = 0;
+  // The item is only ever sold in this currency. Empty allows any.
+  std::string currency = {};
   static void Fields(auto& self, auto& io) {
     io("name", self.name)("shards", self.shards).Maybe("currency", self.currency);
   }
 };
 
-// All that an operation did. Its record, the ledger, the event and the order hold the same text, so
-// that any of them can complete the others (O13).
-struct Entry {
+// Everything that a committed operation did. The operation's record, the ledger, the event and the
+// order all store the same JSON, so after a restore any of them can rebuild the others.
+struct LedgerEntry {
   std::string operation = {};
   Kind kind = Kind::kBuy;
   WallTime at{};
   std::string principal = {};
-  std::string fingerprint = {};  // of the request
+  std::string fingerprint = {};  // The hash of the request.
   std::string note = {};
-  std::optional<Order> order = {};  // as it is afterwards
-  std::optional<Item> item = {};    // if it is new, or has more shards
+  std::optional<Order> order = {};  // The order after the operation.
+  std::optional<Item> item = {};    // Set if the item is new or got more shards.
   std::vector<Posting> postings = {};
-  std::vector<Change> changes = {};  // each shard once
+  std::vector<StockChange> changes = {};  // At most one for each shard.
 
-  // What its event is numbered in: an operation on stock is an order with one event (O10).
+  // Events are numbered per aggregate. The aggregate is the order; a stock operation is an
+  // aggregate of its own, with a single event.
   const std::string& aggregate() const { return order.has_value() ? order->id : operation; }
   std::int64_t seq() const { return order.has_value() ? order->seq : 1; }
 
@@ -192,8 +214,9 @@ struct Entry {
   }
 };
 
+// Why an operation failed.
 struct Failure {
-  std::string reason = {};  // such as OUT_OF_STOCK
+  std::string reason = {};  // For example OUT_OF_STOCK.
   std::string detail = {};
   std::string item = {};
   static void Fields(auto& self, auto& io) {
@@ -201,25 +224,25 @@ struct Failure {
   }
 };
 
-// The one record that decides.
+// The stored record of one request. It alone decides whether the request has taken effect.
 struct Operation {
   std::string id = {};
   Kind kind = Kind::kBuy;
   State state = State::kPending;
-  std::string principal = {};  // empty: the service began it itself
-  std::string key = {};
+  std::string principal = {};  // Empty if the service started the operation itself.
+  std::string key = {};        // The idempotency key.
   std::string fingerprint = {};
-  std::string request = {};  // JSON; gives way to the entry
+  std::string request = {};  // JSON. It is removed when the operation commits.
   std::string traceparent = {};
   WallTime begun{};
   WallTime ended{};
   std::string ended_by = {};
-  std::string entry = {};      // JSON, when it is committed
-  std::string failure = {};    // JSON, when it has failed
-  std::string attention = {};  // why it is on the list for people
+  std::string entry = {};      // JSON. It is set when the operation commits.
+  std::string failure = {};    // JSON. It is set when the operation fails.
+  std::string attention = {};  // Why the operation needs manual review, if it does.
 
   bool has_ended() const { return state != State::kPending; }
-  bool is_of_a_caller() const { return !principal.empty(); }
+  bool is_from_caller() const { return !principal.empty(); }
 };
 
 }  // namespace holdfast::orders

@@ -1,4 +1,5 @@
-// Looks at the index of what is open. The index may be behind: whoever acts reads the record first.
+// Reads the index of unfinished work: pending operations, held orders and unsent events. The index
+// may lag behind its table, so a caller must read a record before it acts on it.
 #pragma once
 
 #include <cstdint>
@@ -9,32 +10,30 @@
 
 namespace holdfast::orders {
 
-// Goes round and round in portions, each from where the last one ended, so that what cannot be
-// finished hides nothing behind it.
-class Sweep {
+// Cycles through some lanes (partitions) of the index. Each call continues where the last one
+// stopped, so records that cannot be finished do not hide the ones behind them.
+class OpenIndexCursor {
  public:
-  Sweep(Shop& shop, Table table, const std::vector<std::string>& lanes);
+  OpenIndexCursor(StoreClient& store, Table table, const std::vector<std::string>& lanes);
 
-  // The keys of up to so many records that are due by then.
+  // Returns the ids of up to `limit` records that are due by `until`.
   Task<Result<std::vector<std::string>>> Next(WallTime until, std::size_t limit);
 
  private:
-  Shop& shop_;
-  std::vector<Select> lanes_;
+  StoreClient& store_;
+  std::vector<PageQuery> lanes_;
   std::size_t next_ = 0;
 };
 
-// Waits for a service's next look, and says how long overdue a record has to be for it. One that
-// does not lead looks rarely, at what the leader should long have done: that one may be elected and
-// not reach the store. `more`: the last look has left work.
-Task<Duration> AwaitLook(Shop& shop, Duration every, bool more);
-
-struct Open {
+// One entry of the index.
+struct OpenRecord {
   std::string id;
   WallTime due{};
 };
-// The oldest of each lane, up to so many of each, oldest first. Gives up soon.
-Task<Result<std::vector<Open>>> OldestOpen(Shop& shop, Table table,
-                                           const std::vector<std::string>& lanes, std::size_t each);
+// Returns the `per_lane` oldest entries of each lane, merged oldest first. It retries for one
+// second only.
+Task<Result<std::vector<OpenRecord>>> ReadOldestOpen(StoreClient& store, Table table,
+                                                     const std::vector<std::string>& lanes,
+                                                     std::size_t per_lane);
 
 }  // namespace holdfast::orders

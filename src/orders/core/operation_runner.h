@@ -1,50 +1,81 @@
-// The life of an operation, O1 to O7 of docs/ORDERS.md: it is put as PENDING, and anybody may then
-// bring it to its one end.
+// Runs operations. A request is first stored as PENDING under its idempotency key; from then on any
+// service may plan it and end it, exactly once (rules O1 to O7 in docs/ORDERS.md).
 #pragma once
 
+#include <optional>
 #include <string>
 
-#include "orders/core/retry_context.h"
+#include "orders/core/audit_log.h"
+#include "orders/core/planner.h"
+#include "orders/core/unknown_outcome.h"
 
 namespace holdfast::orders {
 
+// The actors that operations and audit rows name, besides "operator NAME".
 inline constexpr const char* kByCaller = "caller";
 inline constexpr const char* kByReconciler = "reconciler";
 
-struct Wish {
-  std::string principal = {};
+// A request with its idempotency key. Each principal has its own keys.
+struct KeyedRequest {
+  std::string principal = {};  // Empty if the service itself makes the request.
   std::string key = {};
   Request request = {};
   std::string traceparent = {};
 };
 
-struct Outcome {
-  enum class Is {
-    kEnded,     // as the operation says, for ever
-    kOpen,      // stored, and it will end without the caller
-    kRunning,   // the same, and somebody else is at it
-    kMismatch,  // the key is that of another request
-    kInvalid,   // this request stored nothing; the error says why
-    kUnsure,    // it may be stored, now or later: ask again with the same key
+// What the caller of OperationRunner::Submit() may be told.
+struct SubmitResult {
+  enum class Code {
+    kEnded,         // The operation is committed or failed, and stays so.
+    kAccepted,      // It is stored, and will end without the caller.
+    kStillRunning,  // It is stored, and an earlier request with this key is working on it.
+    kKeyReused,     // The key belongs to a different request.
+    kInvalid,       // The request is wrong and stored nothing. `error` says why.
+    kUnknown,       // It may be stored, now or later. The caller must retry with the same key.
   };
-  Is is = Is::kUnsure;
+  Code code = Code::kUnknown;
   Operation operation = {};
-  bool replayed = false;  // it had ended before
+  bool replayed = false;  // True if the operation had ended before this request.
   Error error = {};
 };
 
-Task<Outcome> Submit(Shop& shop, const Wish& wish, const std::string& by = kByCaller);
+class OperationRunner {
+ public:
+  OperationRunner(StoreClient& store, Planner& planner, const RecoveryPolicy& recovery,
+                  AuditLog& audit, Environment& env, Metrics& metrics)
+      : store_(store),
+        planner_(planner),
+        recovery_(recovery),
+        audit_(audit),
+        env_(env),
+        metrics_(metrics) {}
 
-// Of one that was seen PENDING. The result is the operation as far as it is known afterwards: if it
-// has not ended, nothing is said about its end.
-Task<Operation> GoOn(Shop& shop, const Operation& operation, const std::string& by);
-Task<Operation> GiveUp(Shop& shop, const Operation& operation, const Failure& failure,
-                       const std::string& by);
+  // Stores the request unless its key already has an operation, and tries to end it within the
+  // retry timeout.
+  Task<SubmitResult> Submit(const KeyedRequest& keyed, const std::string& actor = kByCaller);
 
-// kNotFound, also if the key of that id has another operation by now.
-Task<Result<Operation>> ReadOperation(Errand& errand, Cause cause, const std::string& id_or_hash);
+  // Takes over an operation that was read as PENDING, and tries to commit it. If the returned
+  // operation has not ended, its outcome is still unknown.
+  Task<Operation> Resume(const Operation& operation, const std::string& actor);
+  // Like Resume(), but tries to end the operation as FAILED. It may turn out to be committed.
+  Task<Operation> GiveUp(const Operation& operation, const Failure& failure,
+                         const std::string& actor);
 
-// As callers see it.
-State ShownState(const Shop& shop, const Operation& operation);
+ private:
+  Operation NewOperation(const KeyedRequest& keyed);
+  Task<Result<Operation>> Admit(RetryContext& retry, const Operation& fresh,
+                                const Request& request);
+  std::optional<SubmitResult> RespondToRetry(const Operation& fresh, const Operation& stored);
+  Task<> Execute(RetryContext& retry, OutcomeResolver& resolver, const Request& request);
+  Task<bool> Gather(RetryContext& retry, OutcomeResolver& parent, const Gathering& gathering);
+  Operation Finish(const RetryContext& retry, OutcomeResolver& resolver, bool taken_over);
+
+  StoreClient& store_;
+  Planner& planner_;
+  const RecoveryPolicy& recovery_;
+  AuditLog& audit_;
+  Environment& env_;
+  Metrics& metrics_;
+};
 
 }  // namespace holdfast::orders

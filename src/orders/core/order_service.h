@@ -1,56 +1,66 @@
-// One order service, as its parts see it. Nothing in here outlives a crash, and nothing has to.
+// Creates the components of one order service and connects them. The components do not know this
+// class: each receives only the collaborators that it uses.
 #pragma once
 
-#include <string>
-#include <unordered_map>
-#include <utility>
-#include <vector>
-
 #include "common/base/task.h"
-#include "orders/core/item_queues.h"
-#include "orders/core/metrics.h"
-#include "orders/core/records.h"
-#include "orders/core/store.h"
-#include "orders/core/environment.h"
+#include "orders/core/audit_log.h"
+#include "orders/core/backlog.h"
+#include "orders/core/consistency.h"
+#include "orders/core/mirror.h"
+#include "orders/core/operation_runner.h"
+#include "orders/core/outbox.h"
+#include "orders/core/reconciler.h"
+#include "orders/core/settings.h"
 
 namespace holdfast::orders {
 
-struct Settings {
-  Role role = Role::kHome;
-  std::string name = "orders";   // of this service, in audit rows
-  std::string region = "local";  // in events
-  // Beyond the 5 s after which a stalled transaction can be finished, and before the reconciler.
-  Duration patience = Seconds(8);
-  Duration reconcile_after = Seconds(10);
-  Duration give_up_after = Seconds(3600);
-  Duration look_every = Seconds(1);
-  Duration hold = Seconds(900);  // of a reservation that names none
-  std::int64_t shards = 1;       // of a new item that names none
-  std::vector<std::string> queued_items = {};
-  std::size_t changes_max = kChangesMax;
-};
+// All durable state is in the store. Destroying this object cancels its tasks where they wait,
+// which is how the simulator models a crash.
+class OrderService {
+ public:
+  // `peers` is null for a service that runs alone. The arguments must outlive this object.
+  OrderService(Settings settings, Store& store, Environment& env, Peers* peers = nullptr);
 
-struct Shop {
-  Shop(Settings its_settings, Store& its_store, World& its_world, Peers* its_peers = nullptr)
-      : settings(std::move(its_settings)),
-        store(its_store),
-        world(its_world),
-        peers(its_peers),
-        queues(settings.queued_items, world, peers) {}
+  const Settings& settings() const { return settings_; }
+  Environment& env() { return env_; }
+  Metrics& metrics() { return metrics_; }
+  const ItemQueues& queues() const { return queues_; }
+  PollSchedule& schedule() { return schedule_; }
+  StoreClient& store() { return store_; }
+  StockReader& stock() { return stock_; }
+  AuditLog& audit() { return audit_; }
+  const RecoveryPolicy& recovery() const { return recovery_; }
+  OperationRunner& operations() { return operations_; }
+  Reconciler& reconciler() { return reconciler_; }
+  EventRelay& relay() { return relay_; }
+  Mirror& mirror() { return mirror_; }
+  ConsistencyChecker& checker() { return checker_; }
+  BacklogReader& backlog() { return backlog_; }
 
-  // As exact as it is stored.
-  WallTime Now() const { return std::chrono::floor<std::chrono::milliseconds>(world.Now()); }
-  bool Leads() const { return peers == nullptr || peers->Leads(); }
+  // Takes ownership of a task that uses the components, so that it is cancelled before they are
+  // destroyed.
+  void Spawn(Task<>&& task) { tasks_.Add(std::move(task)); }
+  // Returns whether a spawned task or a background write of the audit log is still running.
+  bool HasRunningTasks() { return tasks_.running() > 0 || audit_.HasPendingWrites(); }
 
-  const Settings settings;
-  Store& store;
-  World& world;
-  Peers* const peers;
-  ItemQueues queues;
-  Meter meter;
-  std::unordered_map<std::string, std::pair<Item, BootTime>>
-      known_items;  // and when they were read
-  TaskGroup tasks;  // last, so that they end first
+ private:
+  const Settings settings_;
+  Environment& env_;
+  Metrics metrics_;
+  ItemQueues queues_;
+  PollSchedule schedule_;
+  StoreClient store_;
+  StockReader stock_;
+  Planner planner_;
+  AuditLog audit_;
+  const RecoveryPolicy recovery_;
+  OperationRunner operations_;
+  Reconciler reconciler_;
+  EventRelay relay_;
+  Mirror mirror_;
+  ConsistencyChecker checker_;
+  BacklogReader backlog_;
+  TaskGroup tasks_;  // Declared last, so that it is destroyed first.
 };
 
 }  // namespace holdfast::orders

@@ -1,40 +1,85 @@
-// O7: brings to their end the operations that somebody left, and lets reservations expire. Several
-// at once cost conflicts and nothing else.
+// Finds operations that were left pending and ends them, and expires reservations. Several
+// reconcilers may run at once; that only causes write conflicts. unknown_outcome.cc explains why a
+// takeover is safe.
 #pragma once
 
 #include <array>
+#include <optional>
 #include <string>
 #include <vector>
 
-#include "orders/core/retry_context.h"
+#include "orders/core/operation_runner.h"
+#include "orders/core/poll_schedule.h"
 
 namespace holdfast::orders {
 
-enum class Action { kGoOn, kFail, kExpire, kSetAside };
+// What the reconciler or an operator does with a record.
+enum class Action { kResume, kFail, kExpire, kMarkForReview };
 constexpr auto NamesOf(Action /*any*/) {
   return std::array{"go_on", "fail", "expire", "set_aside"};
 }
 
 struct Decision {
-  Action action = Action::kGoOn;
-  std::string id = {};  // of the operation; of the order, if that expires
+  Action action = Action::kResume;
+  std::string id = {};  // The id of the operation, or for kExpire of the order.
   std::string why = {};
-  std::optional<State> state = {};  // of the operation afterwards; none: nothing was done
+  std::optional<State> state = {};  // The operation's state afterwards. Empty if it was not run.
   static void Fields(auto& self, auto& io) {
     io("action", self.action)("id", self.id).Maybe("state", self.state)("why", self.why);
   }
 };
 
-struct Reconciled {
+// The result of one pass.
+struct ReconcileResult {
   std::vector<Decision> decisions;
-  Status whole;  // why it could not look at all that it found
+  Status status;  // An error if some of the records could not be handled.
 };
-// One pass with at most so many decisions, over the list for people too.
-Task<Result<Reconciled>> ReconcileOnce(Shop& shop, std::size_t limit, bool dry_run);
-// Pass after pass. Never ends.
-Task<> KeepReconciling(Shop& shop);
 
-// An operator's word, kGoOn or kFail, however young the operation is. Its end may be another.
-Task<Result<Operation>> Resolve(Shop& shop, const Decision& decision, const std::string& who);
+// Every decision is written to the audit log before it is carried out.
+class Reconciler {
+ public:
+  Reconciler(StoreClient& store, OperationRunner& operations, const RecoveryPolicy& recovery,
+             AuditLog& audit, Environment& env, Metrics& metrics)
+      : store_(store),
+        operations_(operations),
+        recovery_(recovery),
+        audit_(audit),
+        env_(env),
+        metrics_(metrics) {}
+
+  // Makes one pass with at most `limit` decisions, including the records that await manual review.
+  // With `dry_run` it writes nothing.
+  Task<Result<ReconcileResult>> RunOnce(std::size_t limit, bool dry_run);
+  // Makes a pass whenever `schedule` allows. The task never finishes.
+  Task<> RunForever(PollSchedule& schedule);
+  // Carries out an operator's decision, kResume or kFail, whatever the operation's age. The
+  // operation may still end differently, or may already have ended.
+  Task<Result<Operation>> Resolve(const Decision& decision, const std::string& operator_name);
+
+ private:
+  struct Scan;
+  // The decision about one record. It is empty if the record needs no action.
+  using Finding = Result<std::optional<Decision>>;
+
+  std::vector<Scan> MakeScans();
+  Task<> ScanForever(PollSchedule& schedule, Scan& scan);
+  Task<std::vector<Finding>> ScanOnce(Scan& scan, std::size_t limit, bool dry_run);
+  Task<Finding> ReconcileRecord(Table table, const std::string& id, bool dry_run);
+  Task<Finding> ReconcileOperation(const Key& key, const Record& record, bool dry_run);
+  Task<Finding> ReconcileOrder(const Key& key, const Record& record, bool dry_run);
+  Task<Finding> MarkForReview(const Key& key, const Record& record, const Error& damage,
+                              bool dry_run);
+  Task<Result<Operation>> CarryOut(const Operation& operation, const Decision& decision,
+                                   const std::string& actor);
+  Task<Status> AuditDecision(const std::string& id_or_hash, const Decision& decision,
+                             const std::string& actor);
+
+  StoreClient& store_;
+  OperationRunner& operations_;
+  const RecoveryPolicy& recovery_;
+  AuditLog& audit_;
+  Environment& env_;
+  Metrics& metrics_;
+};
 
 }  // namespace holdfast::orders

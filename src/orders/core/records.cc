@@ -1,9 +1,12 @@
+// The stored form of operations, stock, orders, ledger entries and events, and the conditions of
+// their writes.
 #include "orders/core/records.h"
 
 #include <charconv>
 
 #include <fmt/core.h>
 
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/planted.h"
@@ -17,7 +20,9 @@ using values::String;
 
 constexpr std::size_t kHashDigits = 32;
 constexpr std::size_t kIdDigits = 48;
-constexpr Duration kFailedLife = std::chrono::days(30);  // O12
+// A failed operation is deleted after this time, so no copy of a request may be delayed that long
+// (rule O12 in docs/ORDERS.md).
+constexpr Duration kFailedRetention = std::chrono::days(30);
 
 void SetUnlessEmpty(Record& record, const char* name, const std::string& text) {
   if (!text.empty()) {
@@ -25,9 +30,10 @@ void SetUnlessEmpty(Record& record, const char* name, const std::string& text) {
   }
 }
 
+// Puts the record into the index of unfinished work.
 void SetOpen(Record& record, const std::string& id, WallTime due) {
   record.Set(kLane, String(LaneOf(id)));
-  record.Set(kDue, Number(MillisOf(due)));
+  record.Set(kDue, Number(ToEpochMillis(due)));
 }
 
 void SetItem(Record& record, const Item& item) {
@@ -35,10 +41,10 @@ void SetItem(Record& record, const Item& item) {
   SetUnlessEmpty(record, "currency", item.currency);
 }
 
-Record RecordOf(const Operation& operation) {
+Record ToRecord(const Operation& operation) {
   Record record;
   record.Reserve(12);
-  record.Set("begun", Number(MillisOf(operation.begun)));
+  record.Set("begun", Number(ToEpochMillis(operation.begun)));
   record.Set("fingerprint", String(operation.fingerprint));
   record.Set("id", String(operation.id));
   SetUnlessEmpty(record, "key", operation.key);
@@ -50,14 +56,14 @@ Record RecordOf(const Operation& operation) {
   return record;
 }
 
-// The only guard against doing anything twice.
-std::vector<Need> StillPending(const Operation& operation) {
-  return {{"id", Need::Is::kEqual, String(operation.id)},
-          {"state", Need::Is::kEqual, String(NameOf(State::kPending))}};
+// This condition is the only protection against applying an operation twice.
+std::vector<Condition> StillPending(const Operation& operation) {
+  return {{"id", Condition::Op::kEqual, String(operation.id)},
+          {"state", Condition::Op::kEqual, String(NameOf(State::kPending))}};
 }
 
 Write EntryWrite(Key&& key, const std::string& text) {
-  Write write{.key = std::move(key), .whole = true};
+  Write write{.key = std::move(key), .replace = true};
   write.set.Reserve(write.key.table == Table::kOrders ? 7 : 3);
   write.set.Set(kEntry, String(text));
   return write;
@@ -65,38 +71,40 @@ Write EntryWrite(Key&& key, const std::string& text) {
 
 Error DamagedRecord(const Record& record, const std::string& what) {
   return CorruptError(
-      fmt::format("the record {} is damaged: {}", Quoted(TextOf(record, kId)), what));
+      fmt::format("the record {} is damaged: {}", Quoted(GetText(record, kId)), what));
 }
 
 }  // namespace
 
-const std::string& TextOf(const Record& record, std::string_view name) {
+const std::string& GetText(const Record& record, std::string_view name) {
   static const std::string none;
   const values::Value* value = record.Find(name);
   const auto* text = value == nullptr ? nullptr : value->As<std::string>();
   return text == nullptr ? none : *text;
 }
 
-std::int64_t NumberOf(const Record& record, std::string_view name) {
+std::int64_t GetNumber(const Record& record, std::string_view name) {
   const values::Value* value = record.Find(name);
   const auto* decimal = value == nullptr ? nullptr : value->As<values::Decimal>();
   std::int64_t number = 0;
   return decimal != nullptr && decimal->ToInteger(number) ? number : 0;
 }
 
-WallTime TimeOf(const Record& record, std::string_view name) {
-  return WallTime(Millis(NumberOf(record, name)));
+WallTime GetTime(const Record& record, std::string_view name) {
+  return WallTime(Millis(GetNumber(record, name)));
 }
 
 std::string HashOfKey(std::string_view principal, std::string_view key) {
-  return ToHex(Hash128(fmt::format("{} {}", principal, key)));  // no principal has a blank
+  // The hashed text is unambiguous because a principal contains no space.
+  return ToHex(Hash128(fmt::format("{} {}", principal, key)));
 }
 
 bool IsId(std::string_view text) {
   return text.size() == kIdDigits && text.find_first_not_of("0123456789abcdef") == text.npos;
 }
 
-std::int64_t Pick(std::string_view id, std::int64_t count) {
+std::int64_t PickBucket(std::string_view id, std::int64_t count) {
+  HF_CHECK(count > 0, "there is a bucket to pick");
   const std::string_view digits = id.substr(id.size() - std::min<std::size_t>(id.size(), 8));
   std::uint32_t number = 0;
   std::from_chars(digits.begin(), digits.end(), number, 16);
@@ -141,45 +149,45 @@ const std::vector<std::string>& Lanes() {
 }
 
 const std::string& LaneOf(std::string_view id) {
-  return Lanes()[static_cast<std::size_t>(Pick(id, std::ssize(Lanes())))];
+  return Lanes()[static_cast<std::size_t>(PickBucket(id, std::ssize(Lanes())))];
 }
 
-Result<Operation> OperationOf(const Record& record) {
-  const auto kind = Named<Kind>(TextOf(record, "kind"));
-  const auto state = Named<State>(TextOf(record, "state"));
+Result<Operation> ParseOperation(const Record& record) {
+  const auto kind = Named<Kind>(GetText(record, "kind"));
+  const auto state = Named<State>(GetText(record, "state"));
   if (!kind.has_value() || !state.has_value() || state == State::kReconciling ||
-      !IsId(TextOf(record, "id"))) {
+      !IsId(GetText(record, "id"))) {
     return DamagedRecord(record, "its id, kind or state");
   }
-  if (state == State::kCommitted && !TextOf(record, kEntry).starts_with('{')) {
+  if (state == State::kCommitted && !GetText(record, kEntry).starts_with('{')) {
     return DamagedRecord(record, "it is committed without an entry");
   }
-  return Operation{.id = TextOf(record, "id"),
+  return Operation{.id = GetText(record, "id"),
                    .kind = *kind,
                    .state = *state,
-                   .principal = TextOf(record, "principal"),
-                   .key = TextOf(record, "key"),
-                   .fingerprint = TextOf(record, "fingerprint"),
-                   .request = TextOf(record, "request"),
-                   .traceparent = TextOf(record, "traceparent"),
-                   .begun = TimeOf(record, "begun"),
-                   .ended = TimeOf(record, "ended"),
-                   .ended_by = TextOf(record, "by"),
-                   .entry = TextOf(record, kEntry),
-                   .failure = TextOf(record, "failure"),
-                   .attention = TextOf(record, kAttention)};
+                   .principal = GetText(record, "principal"),
+                   .key = GetText(record, "key"),
+                   .fingerprint = GetText(record, "fingerprint"),
+                   .request = GetText(record, "request"),
+                   .traceparent = GetText(record, "traceparent"),
+                   .begun = GetTime(record, "begun"),
+                   .ended = GetTime(record, "ended"),
+                   .ended_by = GetText(record, "by"),
+                   .entry = GetText(record, kEntry),
+                   .failure = GetText(record, "failure"),
+                   .attention = GetText(record, kAttention)};
 }
 
-Result<Entry> EntryOf(const Record& record) {
-  Result<Entry> entry = FromJson<Entry>(TextOf(record, kEntry));
+Result<LedgerEntry> ParseEntry(const Record& record) {
+  Result<LedgerEntry> entry = FromJson<LedgerEntry>(GetText(record, kEntry));
   if (!entry.ok()) {
     return DamagedRecord(record, entry.error().message);
   }
   return entry;
 }
 
-Result<Order> OrderOf(const Record& record) {
-  Result<Entry> entry = EntryOf(record);
+Result<Order> ParseOrder(const Record& record) {
+  Result<LedgerEntry> entry = ParseEntry(record);
   if (!entry.ok()) {
     return entry.error();
   }
@@ -189,77 +197,86 @@ Result<Order> OrderOf(const Record& record) {
   return std::move(*entry->order);
 }
 
-Shard ShardOf(const Record& record) {
-  Shard shard{.rev = NumberOf(record, "rev"), .entries = NumberOf(record, "entries")};
+Shard ParseShard(const Record& record) {
+  Shard shard{.rev = GetNumber(record, "rev"), .entries = GetNumber(record, "entries")};
   for (const auto& [name, member] : Counts::Members()) {
-    shard.counts.*member = NumberOf(record, name);
+    shard.counts.*member = GetNumber(record, name);
   }
   return shard;
 }
 
-Item ItemOf(const std::string& name, const Record& shard_0) {
-  return {name, std::clamp<std::int64_t>(NumberOf(shard_0, "shards"), 0, kShardsMax),
-          TextOf(shard_0, "currency")};
+Item ParseItem(const std::string& name, const Record& shard_0) {
+  return {name, std::clamp<std::int64_t>(GetNumber(shard_0, "shards"), 0, kShardsMax),
+          GetText(shard_0, "currency")};
 }
 
 Write BeginWrite(const Operation& operation) {
+  HF_CHECK(operation.state == State::kPending && operation.id.size() == kIdDigits,
+           "a new operation is pending and has an id");
   Write write{.key = OperationKey(operation.id),
-              .whole = true,
-              .set = RecordOf(operation),
-              .needs = {{kId}}};
+              .replace = true,
+              .set = ToRecord(operation),
+              .conditions = {{kId}}};
   SetOpen(write.set, operation.id, operation.begun);
   return write;
 }
 
 Write EndWrite(const Operation& operation) {
+  HF_CHECK(operation.state == State::kCommitted
+               ? !operation.entry.empty()
+               : operation.state == State::kFailed && !operation.failure.empty(),
+           "an operation ends with an entry or a failure");
   Write write{.key = OperationKey(operation.id),
               .remove = {kLane, kDue, kAttention},
-              .needs = StillPending(operation)};
+              .conditions = StillPending(operation)};
   write.set.Reserve(5);
   write.set.Set("by", String(operation.ended_by));
-  write.set.Set("ended", Number(MillisOf(operation.ended)));
+  write.set.Set("ended", Number(ToEpochMillis(operation.ended)));
   write.set.Set("state", String(NameOf(operation.state)));
   const bool commits = operation.state == State::kCommitted;
   if (commits) {
     write.set.Set(kEntry, String(operation.entry));
-    write.remove.push_back("request");  // each KB is paid for, and the entry says the same
+    // Each stored kilobyte costs money, and the entry has the same information.
+    write.remove.push_back("request");
   } else {
     write.set.Set("failure", String(operation.failure));
-    write.set.Set(kPurge, Number(MillisOf(operation.ended + kFailedLife) / 1000));
+    write.set.Set(kPurge, Number(ToEpochMillis(operation.ended + kFailedRetention) / 1000));
   }
   if (Planted(commits ? Bug::kTokenIsOnlyGuard : Bug::kBlindExpiry)) {
-    write.needs.clear();
+    write.conditions.clear();
   }
   return write;
 }
 
 Write LaneWrite(const Key& key, const std::string& lane, const std::string& why) {
+  HF_CHECK(!lane.empty(), "an unfinished record stays in a lane");
   return {.key = key,
           .set = {{kAttention, String(why)}, {kLane, String(lane)}},
-          .needs = {{kDue, Need::Is::kAtLeast, Number(0)}}};
+          .conditions = {{kDue, Condition::Op::kAtLeast, Number(0)}}};
 }
 
-Write MarkWrite(const Key& event) {
+Write MarkSentWrite(const Key& event) {
+  HF_CHECK(event.table == Table::kEvents, "only an event is marked as sent");
   return {.key = event, .remove = {kLane, kDue, kAttention}};
 }
 
-Write OperationWrite(const Entry& entry, const std::string& text) {
-  Record record = RecordOf({.id = entry.operation,
+Write OperationWrite(const LedgerEntry& entry, const std::string& text) {
+  Record record = ToRecord({.id = entry.operation,
                             .kind = entry.kind,
                             .state = State::kCommitted,
                             .principal = entry.principal,
                             .fingerprint = entry.fingerprint,
                             .begun = entry.at});
-  record.Set("ended", Number(MillisOf(entry.at)));
+  record.Set("ended", Number(ToEpochMillis(entry.at)));
   record.Set(kEntry, String(text));
-  return {.key = OperationKey(entry.operation), .whole = true, .set = std::move(record)};
+  return {.key = OperationKey(entry.operation), .replace = true, .set = std::move(record)};
 }
 
-Write LedgerWrite(const Entry& entry, const std::string& text) {
+Write LedgerWrite(const LedgerEntry& entry, const std::string& text) {
   return EntryWrite(LedgerKey(entry.operation), text);
 }
 
-Write EventWrite(const Entry& entry, const std::string& text, Role role) {
+Write EventWrite(const LedgerEntry& entry, const std::string& text, Role role) {
   Write write = EntryWrite(EventKey(entry.aggregate(), entry.seq()), text);
   if (role == Role::kHome) {
     SetOpen(write.set, entry.aggregate(), entry.at);
@@ -267,10 +284,11 @@ Write EventWrite(const Entry& entry, const std::string& text, Role role) {
   return write;
 }
 
-Write OrderWrite(const Entry& entry, const std::string& text, Role role) {
+Write OrderWrite(const LedgerEntry& entry, const std::string& text, Role role) {
+  HF_CHECK(entry.order.has_value(), "only an entry with an order writes one");
   const Order& order = *entry.order;
   Write write = EntryWrite(OrderKey(order.id), text);
-  write.set.Set(kCreated, Number(MillisOf(order.created)));
+  write.set.Set(kCreated, Number(ToEpochMillis(order.created)));
   write.set.Set(kCustomer, String(order.customer));
   write.set.Set("seq", Number(order.seq));
   write.set.Set("state", String(NameOf(order.state)));
@@ -278,17 +296,17 @@ Write OrderWrite(const Entry& entry, const std::string& text, Role role) {
     SetOpen(write.set, order.id, order.expires);
   }
   if (order.seq == 1) {
-    write.needs = {{kId}};
+    write.conditions = {{kId}};
   } else {
     const OrderState before = entry.kind == Kind::kCancel ? OrderState::kSold : OrderState::kHeld;
-    write.needs = {{"state", Need::Is::kEqual, String(NameOf(before))},
-                   {"seq", Need::Is::kEqual, Number(order.seq - 1)}};
+    write.conditions = {{"state", Condition::Op::kEqual, String(NameOf(before))},
+                        {"seq", Condition::Op::kEqual, Number(order.seq - 1)}};
   }
   return write;
 }
 
-void AddStockWrites(const Entry& entry, std::int64_t shards, Role role, Transaction& writes) {
-  for (const Change& change : entry.changes) {
+void AddStockWrites(const LedgerEntry& entry, std::int64_t shards, Role role, Transaction& writes) {
+  for (const StockChange& change : entry.changes) {
     Write write{.key = ShardKey(change.item, change.shard)};
     write.add.Reserve(4);
     for (const auto& [name, member] : Counts::Members()) {
@@ -300,12 +318,13 @@ void AddStockWrites(const Entry& entry, std::int64_t shards, Role role, Transact
     if (change.by.available > 0) {
       write.add.Set("rev", Number(1));
     } else if (change.by.available < 0 && role == Role::kHome) {
-      write.needs.push_back({"available", Need::Is::kAtLeast, Number(-change.by.available)});
+      write.conditions.push_back(
+          {"available", Condition::Op::kAtLeast, Number(-change.by.available)});
     }
     if (change.shard == 0 && entry.item.has_value() && entry.item->shards > shards) {
       SetItem(write.set, *entry.item);
-      write.needs.push_back(
-          {"shards", shards == 0 ? Need::Is::kAbsent : Need::Is::kEqual, Number(shards)});
+      write.conditions.push_back(
+          {"shards", shards == 0 ? Condition::Op::kAbsent : Condition::Op::kEqual, Number(shards)});
     }
     writes.push_back(std::move(write));
   }
@@ -313,7 +332,7 @@ void AddStockWrites(const Entry& entry, std::int64_t shards, Role role, Transact
 
 Write ShardWrite(const Item& item, std::int64_t number, const Shard& shard) {
   Write write{.key = ShardKey(item.name, number),
-              .whole = true,
+              .replace = true,
               .set = {{"entries", Number(shard.entries)}, {"rev", Number(shard.rev)}}};
   for (const auto& [name, member] : Counts::Members()) {
     write.set.Set(name, Number(shard.counts.*member));

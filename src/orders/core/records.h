@@ -1,5 +1,5 @@
-// How the words lie in the tables, and under which conditions they are written
-// (docs/formats/orders.md).
+// Maps the data model to store records: keys, parsing, and the conditional writes.
+// docs/formats/orders.md describes the stored format.
 #pragma once
 
 #include <cstdint>
@@ -8,87 +8,92 @@
 #include <vector>
 
 #include "holdfast/result.h"
-#include "orders/core/store.h"
 #include "orders/core/model.h"
+#include "orders/core/store.h"
 
 namespace holdfast::orders {
 
+// The attributes that hold a ledger entry's JSON, and the reason for a manual review.
 inline constexpr const char* kEntry = "entry";
 inline constexpr const char* kAttention = "attention";
 
-// Empty or zero if it has none.
-const std::string& TextOf(const Record& record, std::string_view name);
-std::int64_t NumberOf(const Record& record, std::string_view name);
-WallTime TimeOf(const Record& record, std::string_view name);
-inline std::int64_t MillisOf(WallTime time) {
+// These return an attribute, or an empty or zero value if it is missing or has another type.
+const std::string& GetText(const Record& record, std::string_view name);
+std::int64_t GetNumber(const Record& record, std::string_view name);
+WallTime GetTime(const Record& record, std::string_view name);
+// Returns the milliseconds since 1970.
+inline std::int64_t ToEpochMillis(WallTime time) {
   return ToMillis(time.time_since_epoch());
 }
 
 // ---- Keys.
 
-// The id of an operation is this, and 16 digits at random.
+// Hashes an idempotency key to 32 hexadecimal digits. An operation id is this hash followed by 16
+// random digits.
 std::string HashOfKey(std::string_view principal, std::string_view key);
+// Returns whether `text` has the form of an operation id.
 bool IsId(std::string_view text);
-// One of `count`, the same for the same id.
-std::int64_t Pick(std::string_view id, std::int64_t count);
+// Maps an id to a number from 0 to `count` - 1. The same id always gives the same number.
+std::int64_t PickBucket(std::string_view id, std::int64_t count);
 
 Key OperationKey(const std::string& id_or_hash);
 Key ShardKey(const std::string& item, std::int64_t shard);
 Key OrderKey(const std::string& id);
 Key LedgerKey(const std::string& operation);
 Key EventKey(const std::string& order, std::int64_t seq);
-// Of a shard or an event: its item or order, and its number.
+// Splits the id of a shard or an event into its item or order, and its number.
 std::pair<std::string, std::int64_t> SplitKey(const std::string& id);
-// With the attributes of the key.
+// Returns `attributes` with the key's attributes added.
 Record WithKey(const Key& key, const Record& attributes = {});
 
-// What is open lies in several partitions of the index, since one takes 1,000 writes a second.
+// Returns the lanes, which are the partitions of the index of unfinished work. There are several
+// because one DynamoDB partition takes 1,000 writes a second.
 const std::vector<std::string>& Lanes();
+// Returns the lane for the operation or order `id`.
 const std::string& LaneOf(std::string_view id);
-// The lane of what waits for people.
-inline constexpr const char* kAside = "aside";
+// The extra lane for records that need manual review.
+inline constexpr const char* kReviewLane = "aside";
 
-// ---- Reading. kCorrupt names the record.
+// ---- Parsing. Stored records are untrusted input; a damaged one gives kCorrupt.
 
-Result<Operation> OperationOf(const Record& record);
-Result<Entry> EntryOf(const Record& record);
-Result<Order> OrderOf(const Record& record);
+Result<Operation> ParseOperation(const Record& record);
+Result<LedgerEntry> ParseEntry(const Record& record);
+Result<Order> ParseOrder(const Record& record);
 
+// One shard of an item's stock.
 struct Shard {
   Counts counts = {};
-  std::int64_t rev = 0;      // rises whenever units become available here
-  std::int64_t entries = 0;  // of the ledger that changed it
+  std::int64_t rev = 0;      // Increases whenever units become available in this shard.
+  std::int64_t entries = 0;  // The number of ledger entries that changed this shard.
 };
-Shard ShardOf(const Record& record);
-// Shard 0 says what the item is.
-Item ItemOf(const std::string& name, const Record& shard_0);
+Shard ParseShard(const Record& record);
+// Parses the definition of an item, which is stored in its shard 0.
+Item ParseItem(const std::string& name, const Record& shard_0);
 
 // ---- Writing.
 
-// A home sells and sends events; a mirror applies them and does neither (O11).
-enum class Role { kHome, kMirror };
-constexpr auto NamesOf(Role /*any*/) {
-  return std::array{"home", "mirror"};
-}
-
-// O2.
+// Stores a pending operation, on condition that its idempotency key has no record.
 Write BeginWrite(const Operation& operation);
-// O3, O6: to the end that it has, if it is still this one and pending.
+// Stores the final state of `operation`, on condition that the record still has its id and is
+// PENDING.
 Write EndWrite(const Operation& operation);
-// Moves a record that is still open to another lane. `why`: for kAside.
+// Moves a record to another lane, on condition that it is still unfinished. `why` is the reason for
+// a manual review.
 Write LaneWrite(const Key& key, const std::string& lane, const std::string& why);
-// O10: the event is sent.
-Write MarkWrite(const Key& event);
+// Marks an event as sent.
+Write MarkSentWrite(const Key& event);
 
-// `text` is the entry's. The first is a committed operation of which nothing else is known.
-Write OperationWrite(const Entry& entry, const std::string& text);
-Write LedgerWrite(const Entry& entry, const std::string& text);
-Write EventWrite(const Entry& entry, const std::string& text, Role role);
-// If the order is as it was before that entry.
-Write OrderWrite(const Entry& entry, const std::string& text, Role role);
-// `shards`: how many the entry's item had when it was read.
-void AddStockWrites(const Entry& entry, std::int64_t shards, Role role, Transaction& writes);
-// As it was counted anew. `item` counts for shard 0.
+// In the next four functions `text` is the JSON of `entry`. This one rebuilds a committed operation
+// from its entry alone.
+Write OperationWrite(const LedgerEntry& entry, const std::string& text);
+Write LedgerWrite(const LedgerEntry& entry, const std::string& text);
+Write EventWrite(const LedgerEntry& entry, const std::string& text, Role role);
+// Writes the order, on condition that it is in the state just before `entry`.
+Write OrderWrite(const LedgerEntry& entry, const std::string& text, Role role);
+// Appends a write for each shard that `entry` changes. At home, taking units is conditional on
+// their availability. `shards` is the number of shards that the entry's item had when it was read.
+void AddStockWrites(const LedgerEntry& entry, std::int64_t shards, Role role, Transaction& writes);
+// Overwrites a shard with recounted values. `item` is used for shard 0 only.
 Write ShardWrite(const Item& item, std::int64_t number, const Shard& shard);
 
 }  // namespace holdfast::orders

@@ -1,5 +1,5 @@
-// One piece of work at the store, with one deadline: sends each question until an answer allows a
-// conclusion, and keeps the evidence.
+// Retries store requests with backoff under one deadline, and records the attempts for the audit
+// log.
 #pragma once
 
 #include <cstdint>
@@ -8,72 +8,69 @@
 
 #include "common/base/task.h"
 #include "holdfast/result.h"
-#include "orders/core/store_outcome.h"
-#include "orders/core/order_service.h"
+#include "orders/core/store_client.h"
 
 namespace holdfast::orders {
 
-// One copy, and what was heard of it.
+// One attempt at a store request, as it appears in an audit row.
 struct Attempt {
   WallTime at{};
   Cause step = Cause::kBegin;
-  std::int64_t attempt = 0;
-  Conclusion answer = Conclusion::kDone;
-  std::string key = {};
-  std::string condition = {};
+  std::int64_t attempt = 0;  // Counts from 1 for each request.
+  StoreOutcome outcome = StoreOutcome::kDone;
+  std::string key = {};        // The record that the response is about.
+  std::string condition = {};  // The condition on that record.
   std::string text = {};
   std::string request_id = {};
   static void Fields(auto& self, auto& io) {
-    io("at", self.at)("step", self.step)("attempt", self.attempt)("answer", self.answer);
+    io("at", self.at)("step", self.step)("attempt", self.attempt)("answer", self.outcome);
     io.Maybe("key", self.key).Maybe("condition", self.condition).Maybe("text", self.text);
     io.Maybe("request_id", self.request_id);
   }
 };
 
-struct Heard {
-  Conclusion conclusion = Conclusion::kUnknown;
-  Answer answer = {};
-
-  bool done() const { return conclusion == Conclusion::kDone; }
-  // kInternal if it was rejected, else kUnavailable.
-  Error error() const;
-};
-
-class Errand {
+// Covers one piece of work, such as a caller's request. All store requests of that work share the
+// deadline, which starts at construction.
+class RetryContext {
  public:
-  explicit Errand(Shop& shop) : Errand(shop, shop.settings.patience) {}
-  Errand(Shop& shop, Duration patience) : shop_(shop), deadline_(shop.world.Ticks() + patience) {}
+  explicit RetryContext(StoreClient& store) : RetryContext(store, store.retry_timeout()) {}
+  RetryContext(StoreClient& store, Duration timeout)
+      : store_(store), env_(store.env()), deadline_(env_.MonotonicNow() + timeout) {}
 
-  // For the log.
-  void IsAbout(const std::string& operation, const std::string& traceparent);
+  // Sets the operation id and the trace context that log lines carry.
+  void SetLogContext(const std::string& operation, const std::string& traceparent);
 
-  // The same bytes, until a conclusion calls for no other copy or patience ends.
-  Task<Heard> Send(Cause cause, const Question& question);
+  // Sends the identical request until its outcome is not retryable or the retries are used up, and
+  // returns the last result.
+  Task<StoreResult> Send(Cause cause, const StoreRequest& request);
+  // Reads one record consistently. The record is empty if it does not exist.
   Task<Result<Record>> Read(Cause cause, Key key);
+  // Reads the records concurrently, and returns them in the order of `keys`.
   Task<Result<std::vector<Record>>> ReadAll(Cause cause, const std::vector<Key>& keys);
-  // False, at once: patience would end before.
-  Task<bool> BackOff(Conclusion conclusion, int copies);
+  // Pauses before the next attempt. Returns false at once if there were too many attempts or the
+  // pause would pass the deadline.
+  Task<bool> BackOff(StoreOutcome outcome, int attempts_made);
 
-  Shop& shop() const { return shop_; }
-  // From the first one on that was not simply done; the middle of a long row is left out.
+  // Returns the attempts from the first one that was not a plain success. The middle of a long list
+  // is dropped.
   const std::vector<Attempt>& attempts() const { return attempts_; }
-  // A write was sent of which nothing is known.
-  bool met_silence() const { return met_silence_; }
+  // Returns whether the outcome of any attempt to write was unknown.
+  bool saw_unknown_outcome() const { return saw_unknown_outcome_; }
 
  private:
-  Task<Answer> AskInTurn(const Question& question, const std::set<std::string>& items);
-  void Count(Cause cause, const Question& question, const Heard& heard);
-  void Note(Cause cause, const Question& question, const Heard& heard, int copy);
+  void RecordAttempt(Cause cause, const StoreRequest& request, const StoreResult& result,
+                     int number);
 
-  Shop& shop_;
+  StoreClient& store_;
+  Environment& env_;
   const BootTime deadline_;
   std::string operation_ = "-";
   std::string traceparent_ = "-";
   std::vector<Attempt> attempts_;
-  bool met_silence_ = false;
+  bool saw_unknown_outcome_ = false;
 };
 
-// One page, as an errand by itself.
-Task<Result<Answer>> ReadPage(Shop& shop, Cause cause, const Select& select);
+// Reads one page, with a retry context of its own.
+Task<Result<StoreResponse>> ReadPage(StoreClient& store, Cause cause, const PageQuery& query);
 
 }  // namespace holdfast::orders

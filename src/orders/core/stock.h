@@ -1,15 +1,18 @@
-// O9: the stock of an item in shards, and where units are taken from.
+// Reads the stock of an item, which is divided into shards, and chooses the shards that an
+// operation takes units from (rule O9 in docs/ORDERS.md).
 #pragma once
 
 #include <cstdint>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
+#include "orders/core/records.h"
 #include "orders/core/retry_context.h"
 
 namespace holdfast::orders {
 
-// Each shard as it was when it was read, which is not one moment.
+// An item with its shards. They are read one by one, so this is not a snapshot of a single moment.
 struct Stock {
   Item item = {};
   std::vector<Shard> shards = {};
@@ -17,19 +20,45 @@ struct Stock {
   Counts Sum() const;
 };
 
-Task<Result<Item>> ReadItem(Errand& errand, Cause cause, const std::string& name);
-// As it was read lately: it may have more shards by now. That there is none is never remembered.
-Task<Result<Item>> RecallItem(Errand& errand, const std::string& name);
-Task<Result<Stock>> ReadStock(Errand& errand, Cause cause, const std::string& name);
+// Reads items and their stock, and caches the item definitions. An item that does not exist is
+// returned with a shard count of zero.
+class StockReader {
+ public:
+  explicit StockReader(Environment& env) : env_(env) {}
 
-// From one shard if any has enough, looking from `first` on; else from as few as can be. None: they
-// do not have that many.
-std::vector<Part> TakeFrom(const Stock& stock, std::int64_t quantity, std::int64_t first);
-// Evenly; what is left over goes to those from `first` on.
-std::vector<Part> Spread(std::int64_t quantity, std::int64_t shards, std::int64_t first);
+  // Reads the definition of an item from the store.
+  Task<Result<Item>> ReadItem(RetryContext& retry, Cause cause, const std::string& name);
+  // Like ReadItem(), but may use the cache, so the item may have more shards by now. The absence of
+  // an item is never cached.
+  Task<Result<Item>> ReadCachedItem(RetryContext& retry, const std::string& name);
+  // Reads an item and all of its shards from the store.
+  Task<Result<Stock>> ReadStock(RetryContext& retry, Cause cause, const std::string& name);
+  // Removes an item from the cache.
+  void Invalidate(const std::string& name) { cache_.erase(name); }
 
-// Of two rounds of reads: no shard got units between its two reads. So between the rounds there was
-// a moment at which the item had no more than the first one counts.
-bool NothingCameIn(const Stock& first, const Stock& second);
+ private:
+  struct CachedItem {
+    Item item;
+    BootTime read_at{};
+  };
+
+  Item ParseAndCache(const std::string& name, const Record& shard_0);
+
+  Environment& env_;
+  std::unordered_map<std::string, CachedItem> cache_;
+};
+
+// Chooses where to take `quantity` units from. It prefers a single shard, searching from shard
+// `first`, and otherwise uses as few as possible. The result is empty if there are not enough
+// units.
+std::vector<Allocation> AllocateUnits(const Stock& stock, std::int64_t quantity,
+                                      std::int64_t first);
+// Divides `quantity` evenly among the shards. The remainder goes to the shards from `first` on.
+std::vector<Allocation> SpreadUnits(std::int64_t quantity, std::int64_t shards, std::int64_t first);
+
+// Compares two rounds of reads, and returns true if no shard gained units between them. In that
+// case there was a moment between the rounds at which the item had no more units than the first
+// round counted, which justifies "out of stock".
+bool NoUnitsAdded(const Stock& first, const Stock& second);
 
 }  // namespace holdfast::orders

@@ -1,5 +1,7 @@
-// The little that the order service asks of a store, and what it may hear. An answer speaks of one
-// copy of a request: others may have arrived, and may still.
+// The interface between the order service and its store, a small subset of DynamoDB.
+//
+// A response describes one delivery attempt only. Other copies of the same request, from a retry or
+// a proxy, may have arrived earlier or may still arrive.
 #pragma once
 
 #include <array>
@@ -14,7 +16,7 @@
 
 namespace holdfast::orders {
 
-// Empty: there is none.
+// The attributes of a stored record. An empty map means that the record does not exist.
 using Record = values::Map;
 
 enum class Table { kOperations, kStock, kOrders, kLedger, kEvents, kAudit };
@@ -24,82 +26,94 @@ constexpr auto NamesOf(Table /*any*/) {
 inline constexpr std::array<Table, 6> kTables = {Table::kOperations, Table::kStock,  Table::kOrders,
                                                  Table::kLedger,     Table::kEvents, Table::kAudit};
 
-// Indexes hold keys only, and may be behind. kOpen is sparse: operations that are pending, orders
-// that are held, events that are not sent.
+// The secondary indexes, which hold only keys and may lag behind their tables. kOpen lists only
+// unfinished work: pending operations, held orders and unsent events. Its partitions are called
+// lanes, and each lane is sorted by due time.
 enum class Index { kNone, kOpen, kByCustomer };
 constexpr auto NamesOf(Index /*any*/) {
   return std::array{"", "open", "by_customer"};
 }
 
-// The attributes that are keys.
+// The names of the key attributes of tables and indexes.
 inline constexpr const char* kId = "pk";
 inline constexpr const char* kRow = "sk";
 inline constexpr const char* kLane = "lane";
 inline constexpr const char* kDue = "due";
 inline constexpr const char* kCustomer = "customer";
 inline constexpr const char* kCreated = "created";
-inline constexpr const char* kPurge = "purge";  // the time to live of operations
+inline constexpr const char* kPurge = "purge";  // The time-to-live attribute of operations.
 
-constexpr const char* PartitionOf(Index index) {
+// These return the names of an index's partition key and sort key.
+constexpr const char* PartitionKeyName(Index index) {
   return std::array{kId, kLane, kCustomer}[static_cast<std::size_t>(index)];
 }
-constexpr const char* OrderingOf(Index index) {
+constexpr const char* SortKeyName(Index index) {
   return std::array{kRow, kDue, kCreated}[static_cast<std::size_t>(index)];
 }
 
-// As a question: a consistent read.
+// The primary key of a record. As a request it asks for a consistent read of that record.
 struct Key {
   Table table = Table::kOperations;
   std::string id = {};
-  std::string row = {};  // only in the audit table
+  std::string row = {};  // The sort key, which only the audit table has.
 };
 
-// A page of a partition in its order, or of the whole table in none.
-struct Select {
+// Requests one page of a partition in sort order. Without a partition it scans the whole table in
+// no particular order.
+struct PageQuery {
   Table table = Table::kOperations;
   Index index = Index::kNone;
   std::string partition = {};
-  std::optional<std::int64_t> until = {};  // of kOpen: due by then
+  std::optional<std::int64_t> until = {};  // For kOpen: the latest due time to include.
   bool backward = false;
-  Record after = {};
+  Record after = {};  // The `next` of the previous page.
   std::size_t limit = 100;
 };
 
-struct Need {
-  enum class Is { kAbsent, kEqual, kAtLeast };
+// A condition on one attribute of the record that is written.
+struct Condition {
+  enum class Op { kAbsent, kEqual, kAtLeast };
   const char* name = "";
-  Is is = Is::kAbsent;
+  Op op = Op::kAbsent;
   values::Value value = {};
 };
 
+// Writes one record if all conditions hold.
 struct Write {
   Key key = {};
-  bool whole = false;   // `set` is all that the record has afterwards
-  bool is_new = false;  // if the conditions of its transaction hold; a store need not look
+  // If true, the record has exactly the attributes in `set` afterwards.
+  bool replace = false;
+  // A hint that the record cannot exist if the transaction's conditions hold, which saves the store
+  // a lookup.
+  bool is_new = false;
   Record set = {};
   Record add = {};
   std::vector<const char*> remove = {};
-  std::vector<Need> needs = {};
+  std::vector<Condition> conditions = {};
 };
 
-// All or none. The first write is its guard.
+// Writes that take effect together or not at all. The first write is called the guard: its
+// condition is what keeps the transaction from being applied twice.
 using Transaction = std::vector<Write>;
 
-using Question = std::variant<Key, Select, Write, Transaction>;
+using StoreRequest = std::variant<Key, PageQuery, Write, Transaction>;
 
-enum class Verdict {
+// What the store reported about a request.
+enum class StoreStatus {
   kDone,
-  kReplayed,  // the store knew the token
-  kRefused,   // the reasons say why
+  kReplayed,  // The store recognized the transaction's idempotency token.
+  kRefused,   // Nothing was written; `reasons` says why.
   kThrottled,
-  kRejected,  // invalid, credentials, no table
+  kRejected,  // The request is invalid, the credentials are bad, or a table is missing.
   kInProgress,
   kTokenMismatch,
   kUnknown,
 };
 
-enum class Reason { kNone, kCondition, kConflict, kThrottled, kInvalid };
+// Why one write of a request was refused.
+enum class CancelReason { kNone, kCondition, kConflict, kThrottled, kInvalid };
 
+// The capacity units that a request consumed in one table or index.
 struct Capacity {
   Table table = Table::kOperations;
   Index index = Index::kNone;
@@ -107,12 +121,13 @@ struct Capacity {
   double units = 0;
 };
 
-struct Answer {
-  Verdict verdict = Verdict::kDone;
-  std::vector<Reason> reasons = {};  // one for each write
-  // What was read. Of a transaction: the record of its guard, if that has failed.
+struct StoreResponse {
+  StoreStatus status = StoreStatus::kDone;
+  std::vector<CancelReason> reasons = {};  // One for each write.
+  // The records that were read. For a transaction whose guard failed, this is the guard's current
+  // record.
   std::vector<Record> records = {};
-  Record next = {};  // where the next page begins
+  Record next = {};  // Where the next page starts. Empty after the last page.
   std::string text = {};
   std::string request_id = {};
   std::vector<Capacity> capacity = {};
@@ -121,8 +136,9 @@ struct Answer {
 class Store {
  public:
   virtual ~Store() = default;
-  // Sends it once, and always ends. The same question is the same bytes.
-  virtual Task<Answer> Ask(const Question& question) = 0;
+  // Sends the request once, without retries. The task always finishes. Equal requests are sent as
+  // equal bytes.
+  virtual Task<StoreResponse> Send(const StoreRequest& request) = 0;
 };
 
 }  // namespace holdfast::orders

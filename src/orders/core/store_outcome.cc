@@ -1,68 +1,73 @@
+// The rules that turn a store response into an outcome, and the backoff for each outcome.
 #include "orders/core/store_outcome.h"
 
 #include <algorithm>
 
+#include "common/base/check.h"
+
 namespace holdfast::orders {
 namespace {
 
-Conclusion OfReasons(const std::vector<Reason>& reasons) {
-  const auto any = [&](Reason reason) {
+StoreOutcome ClassifyReasons(const std::vector<CancelReason>& reasons) {
+  const auto any = [&](CancelReason reason) {
     return std::find(reasons.begin(), reasons.end(), reason) != reasons.end();
   };
-  // The guard before all others: the copy of an order that took the last unit is refused by the
-  // stock, too.
-  const Reason guard = reasons.empty() ? Reason::kNone : reasons.front();
-  if (guard == Reason::kCondition) {
-    return Conclusion::kGuardFailed;
+  // The guard's reason takes precedence. If an order took the last unit, a duplicate of its
+  // transaction fails the stock condition too, and that must not be mistaken for "out of stock".
+  const CancelReason guard = reasons.empty() ? CancelReason::kNone : reasons.front();
+  if (guard == CancelReason::kCondition) {
+    return StoreOutcome::kGuardFailed;
   }
-  if (guard == Reason::kConflict) {
-    return Conclusion::kConflict;
+  if (guard == CancelReason::kConflict) {
+    return StoreOutcome::kConflict;
   }
-  for (const auto& [reason, conclusion] : {std::pair(Reason::kInvalid, Conclusion::kRejected),
-                                           std::pair(Reason::kCondition, Conclusion::kDataFailed),
-                                           std::pair(Reason::kThrottled, Conclusion::kThrottled),
-                                           std::pair(Reason::kConflict, Conclusion::kConflict)}) {
+  for (const auto& [reason, outcome] :
+       {std::pair(CancelReason::kInvalid, StoreOutcome::kRejected),
+        std::pair(CancelReason::kCondition, StoreOutcome::kDataFailed),
+        std::pair(CancelReason::kThrottled, StoreOutcome::kThrottled),
+        std::pair(CancelReason::kConflict, StoreOutcome::kConflict)}) {
     if (any(reason)) {
-      return conclusion;
+      return outcome;
     }
   }
-  return Conclusion::kUnknown;
+  return StoreOutcome::kUnknown;
 }
 
 }  // namespace
 
-Conclusion Conclude(const Answer& answer) {
-  switch (answer.verdict) {
-    case Verdict::kDone:
-    case Verdict::kReplayed:
-      return Conclusion::kDone;
-    case Verdict::kRefused:
-      return OfReasons(answer.reasons);
-    case Verdict::kThrottled:
-      return Conclusion::kThrottled;
-    case Verdict::kRejected:
-      return Conclusion::kRejected;
-    case Verdict::kInProgress:
-      return Conclusion::kInProgress;
-    case Verdict::kTokenMismatch:
-    case Verdict::kUnknown:
+StoreOutcome ClassifyResponse(const StoreResponse& response) {
+  switch (response.status) {
+    case StoreStatus::kDone:
+    case StoreStatus::kReplayed:
+      return StoreOutcome::kDone;
+    case StoreStatus::kRefused:
+      return ClassifyReasons(response.reasons);
+    case StoreStatus::kThrottled:
+      return StoreOutcome::kThrottled;
+    case StoreStatus::kRejected:
+      return StoreOutcome::kRejected;
+    case StoreStatus::kInProgress:
+      return StoreOutcome::kInProgress;
+    case StoreStatus::kTokenMismatch:
+    case StoreStatus::kUnknown:
       break;
   }
-  return Conclusion::kUnknown;
+  return StoreOutcome::kUnknown;
 }
 
-Backoff BackoffAfter(Conclusion conclusion, int copies) {
-  const auto doubling = [copies](Duration first, Duration most) {
-    return std::min(first * (1 << std::clamp(copies - 1, 0, 10)), most);
+Backoff BackoffAfter(StoreOutcome outcome, int attempts) {
+  HF_CHECK(attempts >= 1, "a backoff follows an attempt");
+  const auto doubling = [attempts](Duration first, Duration max) {
+    return std::min(first * (1 << std::clamp(attempts - 1, 0, 10)), max);
   };
-  if (conclusion == Conclusion::kInProgress) {
-    return {Seconds(5), Millis(250)};  // only then does a copy finish a stalled transaction
+  if (outcome == StoreOutcome::kInProgress) {
+    // DynamoDB lets a retry finish a stalled transaction only after 5 s.
+    return {Seconds(5), Millis(250)};
   }
-  if (conclusion == Conclusion::kConflict) {
+  if (outcome == StoreOutcome::kConflict) {
     return {Duration(0), doubling(Millis(10), Millis(500))};
   }
-  const Duration half =
-      doubling(Millis(conclusion == Conclusion::kThrottled ? 25 : 10), Seconds(1));
+  const Duration half = doubling(Millis(outcome == StoreOutcome::kThrottled ? 25 : 10), Seconds(1));
   return {half, half};
 }
 

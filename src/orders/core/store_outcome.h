@@ -1,4 +1,5 @@
-// O5: what follows from one answer of the store, and what does not.
+// Classifies a store response by what the sender may conclude from it, and chooses the backoff
+// before a retry. A response describes one delivery attempt only (rule O5 in docs/ORDERS.md).
 #pragma once
 
 #include <array>
@@ -8,35 +9,42 @@
 
 namespace holdfast::orders {
 
-enum class Conclusion {
+// The order matters: the values from kConflict on are retried, and those from kInProgress on leave
+// the outcome unknown.
+enum class StoreOutcome {
   kDone,
-  kGuardFailed,  // the condition of the first write; that of an operation: it has ended
-  // This copy did nothing:
-  kDataFailed,  // another condition
-  kRejected,    // the fault is ours
+  // The condition of the first write failed. For a commit this means that the operation has already
+  // ended.
+  kGuardFailed,
+
+  // With the next four values, this attempt had no effect.
+  kDataFailed,  // The condition of another write failed.
+  kRejected,    // The request or the setup is wrong, so a retry would not help.
   kConflict,
   kThrottled,
-  // Nothing follows:
+
+  // With these two, the request may or may not take effect.
   kInProgress,
   kUnknown,
 };
-constexpr auto NamesOf(Conclusion /*any*/) {
+constexpr auto NamesOf(StoreOutcome /*any*/) {
   return std::array{"done",     "guard_failed", "data_failed", "rejected",
                     "conflict", "throttled",    "in_progress", "unknown"};
 }
 
-Conclusion Conclude(const Answer& answer);
+StoreOutcome ClassifyResponse(const StoreResponse& response);
 
-// Whether the same bytes are to be sent again.
-constexpr bool CallsForAnotherCopy(Conclusion conclusion) {
-  return conclusion >= Conclusion::kConflict;
+// Returns whether the identical request should be sent again.
+constexpr bool IsRetryable(StoreOutcome outcome) {
+  return outcome >= StoreOutcome::kConflict;
 }
 
-// Before the next copy, when so many were sent: `least`, and up to `jitter` more.
+// The pause before a retry is `min` plus a random time of up to `jitter`.
 struct Backoff {
-  Duration least{0};
+  Duration min{0};
   Duration jitter{0};
 };
-Backoff BackoffAfter(Conclusion conclusion, int copies);
+// Returns the backoff after `attempts` attempts, of which the last one had `outcome`.
+Backoff BackoffAfter(StoreOutcome outcome, int attempts);
 
 }  // namespace holdfast::orders

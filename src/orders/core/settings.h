@@ -1,0 +1,37 @@
+// The settings that affect the order protocol. docs/ORDERS_OPERATIONS.md lists their flags.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "common/base/time.h"
+#include "orders/core/model.h"
+
+namespace holdfast::orders {
+
+struct Settings {
+  Role role = Role::kHome;
+  std::string name = "orders";   // Identifies this service in audit rows.
+  std::string region = "local";  // Identifies the origin of events.
+  // How long store requests are retried for one piece of work. The default is longer than the 5 s
+  // after which DynamoDB lets a retry finish a stalled transaction, and shorter than
+  // `reconcile_after`.
+  Duration retry_timeout = Seconds(8);
+  // The age at which any service may take over a pending operation.
+  Duration reconcile_after = Seconds(10);
+  // The age at which the reconciler fails a pending operation instead of resuming it.
+  Duration give_up_after = Seconds(3600);
+  // How often the leader looks for pending operations, expired reservations and unsent events.
+  Duration poll_interval = Seconds(1);
+  // The lifetime of a reservation whose request specifies none.
+  Duration default_hold = Seconds(900);
+  // The number of shards of a new item whose first receipt specifies none.
+  std::int64_t default_shards = 1;
+  // The items whose transactions are sent one at a time.
+  std::vector<std::string> queued_items = {};
+  // The most shards that one order may change. The simulator lowers it to exercise gathering.
+  std::size_t changes_max = kChangesMax;
+};
+
+}  // namespace holdfast::orders

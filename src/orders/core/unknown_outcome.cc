@@ -1,0 +1,187 @@
+// Resolves the unknown outcome of an order.
+//
+// When a write times out, the service cannot tell whether it was lost, was applied, or is still on
+// its way. It never guesses, and it never undoes anything. It relies on one record instead.
+//
+// Each request (an "operation") is stored as PENDING before it changes anything. Only two writes
+// can end it: the transaction that applies the order and sets COMMITTED, and a write that sets
+// FAILED. Both have the same condition, called the guard: "this record is still PENDING". So at
+// most one of them ever succeeds, however many are sent and however late they arrive.
+//
+// That makes it safe to resolve an unknown outcome by writing again:
+//
+//  1. Commit() or Fail() sends its write, and retries it until the store gives a clear response or
+//     the timeout passes (8 s by default).
+//  2. RecordResponse() interprets the last response. If the write succeeded, the operation has
+//     ended. If the guard failed, it had already ended, through an earlier attempt or another
+//     service, and the stored record says how.
+//  3. After any other response the outcome is still unknown. The record is left as it is, and the
+//     caller gets "202 Accepted" instead of a result.
+//  4. When the record has been PENDING for 10 s, RecoveryPolicy lets anyone start again at step 1:
+//     a caller that repeats the request, or the background reconciler. After an hour the reconciler
+//     uses Fail() instead of Commit().
+//
+// These are rules O3 and O5 to O7 in docs/ORDERS.md.
+#include "orders/core/unknown_outcome.h"
+
+#include <algorithm>
+
+#include "common/base/log.h"
+#include "common/base/planted.h"
+#include "orders/core/json.h"
+#include "orders/core/operation_lookup.h"
+#include "orders/core/records.h"
+
+namespace holdfast::orders {
+namespace {
+
+// Builds the transaction that commits an operation. Its first write carries the guard; the others
+// change the stock and write the order, the ledger entry and the event.
+Transaction MakeCommitTransaction(const Operation& committed, const Effect& effect) {
+  const LedgerEntry& entry = effect.entry;
+  Transaction writes;
+  writes.reserve(entry.changes.size() + 4);
+  writes.push_back(EndWrite(committed));
+  AddStockWrites(entry, effect.shards_as_read, Role::kHome, writes);
+  if (entry.order.has_value()) {
+    writes.emplace_back(OrderWrite(entry, committed.entry, Role::kHome)).is_new = entry.seq() == 1;
+  }
+  writes.emplace_back(LedgerWrite(entry, committed.entry)).is_new = true;
+  writes.emplace_back(EventWrite(entry, committed.entry, Role::kHome)).is_new = true;
+  return writes;
+}
+
+// Builds a transaction that reverses the stock changes. Only a planted bug uses it: a deliberate
+// mistake that test builds can enable, to prove that the simulator detects it.
+Transaction MakeStockUndo(LedgerEntry entry) {
+  for (StockChange& change : entry.changes) {
+    change.by.Add(Counts(change.by), -2);
+  }
+  Transaction writes;
+  AddStockWrites(entry, kShardsMax, Role::kHome, writes);
+  return writes;
+}
+
+}  // namespace
+
+OutcomeResolver::OutcomeResolver(Operation operation, const std::string& actor, RetryContext& retry,
+                                 Environment& env, Metrics& metrics)
+    : operation_(std::move(operation)), actor_(actor), retry_(retry), env_(env), metrics_(metrics) {
+  HF_CHECK(operation_.state != State::kReconciling, "RECONCILING is only shown, never stored");
+}
+
+// Step 1, for an operation that can succeed.
+Task<bool> OutcomeResolver::Commit(const Effect& effect) {
+  HF_CHECK(effect.entry.operation == operation_.id, "an operation commits its own plan");
+  for (const StockChange& change : effect.entry.changes) {
+    HF_CHECK(change.by.imbalance() == 0, "a plan neither creates nor loses units");
+  }
+  Operation committed = MakeEnded(State::kCommitted);
+  committed.entry = ToJson(effect.entry);
+  const StoreRequest transaction = MakeCommitTransaction(committed, effect);
+  const StoreResult result = co_await retry_.Send(Cause::kCommit, transaction);
+  if (Planted(Bug::kStockBackAfterTimeout) && result.outcome == StoreOutcome::kUnknown) {
+    const StoreRequest undo = MakeStockUndo(effect.entry);
+    co_await retry_.Send(Cause::kCommit, undo);
+  }
+  if (result.outcome == StoreOutcome::kDataFailed) {
+    // The guard held, but the stock or the order changed after planning. The operation has not
+    // failed: a new plan, or an earlier attempt that is still on its way, may yet commit it.
+    if (Planted(Bug::kRefusedCopyFails)) {
+      operation_.state = State::kFailed;
+    }
+    co_return !operation_.has_ended();
+  }
+  metrics_.guard_replays += result.outcome == StoreOutcome::kGuardFailed ? 1 : 0;
+  co_await RecordResponse(result, std::move(committed));
+  co_return false;
+}
+
+// Step 1, for an operation that cannot succeed or is given up.
+Task<> OutcomeResolver::Fail(const Failure& failure) {
+  Operation failed = MakeEnded(State::kFailed);
+  failed.failure = ToJson(failure);
+  const StoreRequest write = EndWrite(failed);
+  const StoreResult result = co_await retry_.Send(Cause::kFail, write);
+  co_return co_await RecordResponse(result, std::move(failed));
+}
+
+// Step 2. `intended` is what the operation becomes if the write has succeeded.
+Task<> OutcomeResolver::RecordResponse(const StoreResult& result, Operation&& intended) {
+  HF_CHECK(intended.has_ended() && intended.id == operation_.id, "the write ends this operation");
+  if (result.done()) {
+    operation_ = std::move(intended);
+    ended_here_ = true;
+    co_return Done();
+  }
+  Result<Operation> stored = result.error();
+  if (result.outcome == StoreOutcome::kGuardFailed) {
+    // The operation has already ended. A refused transaction usually returns the guard's record,
+    // which saves a read.
+    if (!result.response.records.empty()) {
+      stored = ParseOperation(result.response.records.front());
+    }
+    if (!stored.ok() || stored->id != operation_.id) {
+      stored = co_await ReadOperation(retry_, Cause::kLookup, operation_.id);
+    }
+  }
+  if (!stored.ok()) {
+    co_return co_await HandleStoreError(stored.error());
+  }
+  // If the time and the actor match, an earlier attempt of this same write ended the operation.
+  ended_here_ = stored->ended == intended.ended && stored->ended_by == actor_;
+  operation_ = std::move(*stored);
+  co_return Done();
+}
+
+// Step 3. An outage passes by itself, but a rejected request or a damaged record needs an operator.
+// Such an operation is moved to the review list, where it stays PENDING and is retried less often.
+Task<> OutcomeResolver::HandleStoreError(const Error& error) {
+  last_error_ = error.message;
+  const bool permanent = error.code == ErrorCode::kInternal || error.code == ErrorCode::kCorrupt;
+  if (permanent && operation_.attention.empty()) {
+    log::Error("operation needs manual review operation={} why={} traceparent={}", operation_.id,
+               Quoted(last_error_), operation_.traceparent);
+    const StoreRequest write = LaneWrite(OperationKey(operation_.id), kReviewLane, last_error_);
+    const StoreResult result = co_await retry_.Send(Cause::kAudit, write);
+    operation_.attention = result.done() ? last_error_ : "";
+  }
+  co_return Done();
+}
+
+Operation OutcomeResolver::MakeEnded(State state) const {
+  Operation ended = operation_;
+  ended.state = state;
+  ended.ended = std::max(env_.NowMillis(), ended.begun);
+  ended.ended_by = actor_;
+  ended.attention.clear();
+  return ended;
+}
+
+RecoveryPolicy::RecoveryPolicy(Duration reconcile_after, Duration give_up_after, Environment& env)
+    : reconcile_after_(reconcile_after), give_up_after_(give_up_after), env_(env) {
+  HF_CHECK(reconcile_after < give_up_after, "an operation can be resumed before it is given up");
+}
+
+// A wrong clock is harmless here. Taking over too early only causes conflicts, because the guard
+// still admits a single write.
+bool RecoveryPolicy::IsAbandoned(const Operation& operation) const {
+  return !operation.has_ended() && env_.NowMillis() - operation.begun >= reconcile_after_;
+}
+
+// Step 4.
+RecoveryPolicy::Step RecoveryPolicy::ChooseStep(const Operation& operation) const {
+  if (!IsAbandoned(operation)) {
+    return Step::kNone;
+  }
+  // The service never gives up its own operations. The expiry of a reservation has a fixed
+  // idempotency key, so after a failure it could never be started again.
+  const bool too_old = env_.NowMillis() - operation.begun >= give_up_after_;
+  return too_old && operation.is_from_caller() ? Step::kGiveUp : Step::kResume;
+}
+
+State RecoveryPolicy::GetVisibleState(const Operation& operation) const {
+  return IsAbandoned(operation) ? State::kReconciling : operation.state;
+}
+
+}  // namespace holdfast::orders
