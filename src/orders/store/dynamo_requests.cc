@@ -1,3 +1,4 @@
+// Encodes store requests as DynamoDB requests.
 #include <set>
 
 #include <fmt/format.h>
@@ -10,8 +11,8 @@
 namespace holdfast::orders {
 namespace {
 
-// Every name and value of an expression is one: many names are reserved words, and users' text
-// never becomes syntax.
+// Collects the placeholders of a request's expressions. Every name and value gets one, because many
+// names are reserved words and user text must never become syntax.
 class Placeholders {
  public:
   std::string Name(const std::string& name) { return '#' + *names_.insert(name).first; }
@@ -29,7 +30,7 @@ class Placeholders {
       out("ExpressionAttributeNames", names.Nested());
     }
     if (!values_.empty()) {
-      out("ExpressionAttributeValues", RecordJson(values_));
+      out("ExpressionAttributeValues", EncodeRecord(values_));
     }
   }
 
@@ -38,110 +39,115 @@ class Placeholders {
   Record values_;
 };
 
-std::string ConditionExpression(const std::vector<Need>& needs, Placeholders& with) {
+std::string ConditionExpression(const std::vector<Condition>& conditions,
+                                Placeholders& placeholders) {
   std::vector<std::string> terms;
-  for (const Need& need : needs) {
-    const std::string name = with.Name(need.name);
-    terms.push_back(need.is == Need::Is::kAbsent
+  for (const Condition& condition : conditions) {
+    const std::string name = placeholders.Name(condition.name);
+    terms.push_back(condition.op == Condition::Op::kAbsent
                         ? "attribute_not_exists(" + name + ")"
-                        : name + (need.is == Need::Is::kEqual ? " = " : " >= ") +
-                              with.Value(need.value));
+                        : name + (condition.op == Condition::Op::kEqual ? " = " : " >= ") +
+                              placeholders.Value(condition.value));
   }
   return fmt::format("{}", fmt::join(terms, " AND "));
 }
 
-std::string UpdateExpression(const Write& write, Placeholders& with) {
+std::string UpdateExpression(const Write& write, Placeholders& placeholders) {
   std::string text;
-  const char* lead = " SET ";
+  const char* separator = " SET ";
   for (const auto& [name, value] : write.set) {
-    text += std::exchange(lead, ", ") + with.Name(name) + " = " + with.Value(value);
+    text += std::exchange(separator, ", ") + placeholders.Name(name) + " = " +
+            placeholders.Value(value);
   }
-  lead = " ADD ";
+  separator = " ADD ";
   for (const auto& [name, value] : write.add) {
-    text += std::exchange(lead, ", ") + with.Name(name) + " " + with.Value(value);
+    text +=
+        std::exchange(separator, ", ") + placeholders.Name(name) + " " + placeholders.Value(value);
   }
-  lead = " REMOVE ";
+  separator = " REMOVE ";
   for (const char* name : write.remove) {
-    text += std::exchange(lead, ", ") + with.Name(name);
+    text += std::exchange(separator, ", ") + placeholders.Name(name);
   }
   return text.substr(1);
 }
 
-// Each of these returns the operation.
-const char* Describe(const Write& write, const std::string& prefix, JsonOut& out) {
-  Placeholders with;
+// Each Encode() writes the request's body to `out` and returns the name of the DynamoDB operation.
+const char* Encode(const Write& write, const std::string& prefix, JsonOut& out) {
+  Placeholders placeholders;
   out("TableName", TableName(prefix, write.key.table));
-  if (write.whole) {
-    out("Item", RecordJson(WithKey(write.key, write.set)));
+  if (write.replace) {
+    out("Item", EncodeRecord(WithKey(write.key, write.set)));
   } else {
-    out("Key", RecordJson(WithKey(write.key)))("UpdateExpression", UpdateExpression(write, with));
+    out("Key", EncodeRecord(WithKey(write.key)))("UpdateExpression",
+                                                 UpdateExpression(write, placeholders));
   }
-  out.Maybe("ConditionExpression", ConditionExpression(write.needs, with));
-  with.WriteTo(out);
-  return write.whole ? "PutItem" : "UpdateItem";
+  out.Maybe("ConditionExpression", ConditionExpression(write.conditions, placeholders));
+  placeholders.WriteTo(out);
+  return write.replace ? "PutItem" : "UpdateItem";
 }
 
-const char* Describe(const Transaction& transaction, const std::string& prefix, JsonOut& out) {
+const char* Encode(const Transaction& transaction, const std::string& prefix, JsonOut& out) {
   std::vector<std::string> actions;
   for (const Write& write : transaction) {
     JsonOut action;
-    Describe(write, prefix, action);
+    Encode(write, prefix, action);
     if (actions.empty()) {
       action("ReturnValuesOnConditionCheckFailure", "ALL_OLD");
     }
-    actions.push_back(JsonOut()(write.whole ? "Put" : "Update", action.Nested()).Take());
+    actions.push_back(JsonOut()(write.replace ? "Put" : "Update", action.Nested()).Take());
   }
   const Verbatim all{fmt::format("[{}]", fmt::join(actions, ","))};
   out("TransactItems", all)("ClientRequestToken", ToHex(Hash128(all.text)));
   return "TransactWriteItems";
 }
 
-const char* Describe(const Key& key, const std::string& prefix, JsonOut& out) {
-  out("TableName", TableName(prefix, key.table))("Key", RecordJson(WithKey(key)));
+const char* Encode(const Key& key, const std::string& prefix, JsonOut& out) {
+  out("TableName", TableName(prefix, key.table))("Key", EncodeRecord(WithKey(key)));
   out("ConsistentRead", true);
   return "GetItem";
 }
 
-const char* Describe(const Select& select, const std::string& prefix, JsonOut& out) {
-  out("TableName", TableName(prefix, select.table))("Limit", select.limit);
-  select.index == Index::kNone ? out("ConsistentRead", true) : out("IndexName", select.index);
-  if (!select.after.empty()) {
-    out("ExclusiveStartKey", RecordJson(select.after));
+const char* Encode(const PageQuery& query, const std::string& prefix, JsonOut& out) {
+  out("TableName", TableName(prefix, query.table))("Limit", query.limit);
+  query.index == Index::kNone ? out("ConsistentRead", true) : out("IndexName", query.index);
+  if (!query.after.empty()) {
+    out("ExclusiveStartKey", EncodeRecord(query.after));
   }
-  if (select.partition.empty()) {
+  if (query.partition.empty()) {
     return "Scan";
   }
-  Placeholders with;
-  std::string range =
-      with.Name(PartitionOf(select.index)) + " = " + with.Value(values::String(select.partition));
-  if (select.until.has_value()) {
-    range += " AND " + with.Name(kDue) + " <= " + with.Value(values::Number(*select.until));
+  Placeholders placeholders;
+  std::string range = placeholders.Name(PartitionKeyName(query.index)) + " = " +
+                      placeholders.Value(values::String(query.partition));
+  if (query.until.has_value()) {
+    range += " AND " + placeholders.Name(kDue) +
+             " <= " + placeholders.Value(values::Number(*query.until));
   }
-  out("KeyConditionExpression", range)("ScanIndexForward", !select.backward);
-  with.WriteTo(out);
+  out("KeyConditionExpression", range)("ScanIndexForward", !query.backward);
+  placeholders.WriteTo(out);
   return "Query";
 }
 
 }  // namespace
 
-Verbatim RecordJson(const Record& record) {
+Verbatim EncodeRecord(const Record& record) {
   dynamodb::JsonWriter out;
   dynamodb::WriteItem(record, out);
   return {out.Take()};
 }
 
-WireRequest RequestOf(const Question& question, const std::string& prefix) {
+DynamoRequest EncodeRequest(const StoreRequest& request, const std::string& prefix) {
   JsonOut out;
   const char* operation =
-      std::visit([&](const auto& any) { return Describe(any, prefix, out); }, question);
+      std::visit([&](const auto& any) { return Encode(any, prefix, out); }, request);
   return {operation, out("ReturnConsumedCapacity", "INDEXES").Take()};
 }
 
-Task<Answer> DynamoStore::Ask(const Question& question) {
+Task<StoreResponse> DynamoStore::Send(const StoreRequest& request) {
   const bool writes =
-      std::holds_alternative<Write>(question) || std::holds_alternative<Transaction>(question);
-  const WireReply reply = co_await wire_.Call(RequestOf(question, prefix_));
-  co_return AnswerOf(reply, writes);
+      std::holds_alternative<Write>(request) || std::holds_alternative<Transaction>(request);
+  const DynamoResponse reply = co_await transport_.Call(EncodeRequest(request, prefix_));
+  co_return DecodeResponse(reply, writes);
 }
 
 }  // namespace holdfast::orders

@@ -1,4 +1,5 @@
-// Whatever is not understood here is an unknown outcome, from which nothing follows.
+// Decodes DynamoDB's responses. A response that is not understood counts as an unknown outcome, so
+// the caller concludes nothing from it.
 #include <array>
 #include <string_view>
 
@@ -12,39 +13,39 @@ namespace {
 
 struct ErrorRow {
   std::string_view type;
-  Verdict verdict;
-  Reason reason = Reason::kNone;  // of a single write
+  StoreStatus status;
+  CancelReason reason = CancelReason::kNone;  // For errors of a request with a single write.
 };
 constexpr std::array<ErrorRow, 20> kErrors = {{
-    {"TransactionCanceledException", Verdict::kRefused},
-    {"ConditionalCheckFailedException", Verdict::kRefused, Reason::kCondition},
-    {"TransactionConflictException", Verdict::kRefused, Reason::kConflict},
-    {"ReplicatedWriteConflictException", Verdict::kRefused, Reason::kConflict},
-    {"ProvisionedThroughputExceededException", Verdict::kThrottled},
-    {"RequestLimitExceeded", Verdict::kThrottled},
-    {"ThrottlingException", Verdict::kThrottled},
-    {"LimitExceededException", Verdict::kThrottled},
-    {"TransactionInProgressException", Verdict::kInProgress},
-    {"IdempotentParameterMismatchException", Verdict::kTokenMismatch},
-    {"ValidationException", Verdict::kRejected},
-    {"SerializationException", Verdict::kRejected},
-    {"UnknownOperationException", Verdict::kRejected},
-    {"ResourceNotFoundException", Verdict::kRejected},
-    {"AccessDeniedException", Verdict::kRejected},
-    {"UnrecognizedClientException", Verdict::kRejected},
-    {"InvalidSignatureException", Verdict::kRejected},
-    {"IncompleteSignatureException", Verdict::kRejected},
-    {"MissingAuthenticationTokenException", Verdict::kRejected},
-    {"ExpiredTokenException", Verdict::kRejected},
+    {"TransactionCanceledException", StoreStatus::kRefused},
+    {"ConditionalCheckFailedException", StoreStatus::kRefused, CancelReason::kCondition},
+    {"TransactionConflictException", StoreStatus::kRefused, CancelReason::kConflict},
+    {"ReplicatedWriteConflictException", StoreStatus::kRefused, CancelReason::kConflict},
+    {"ProvisionedThroughputExceededException", StoreStatus::kThrottled},
+    {"RequestLimitExceeded", StoreStatus::kThrottled},
+    {"ThrottlingException", StoreStatus::kThrottled},
+    {"LimitExceededException", StoreStatus::kThrottled},
+    {"TransactionInProgressException", StoreStatus::kInProgress},
+    {"IdempotentParameterMismatchException", StoreStatus::kTokenMismatch},
+    {"ValidationException", StoreStatus::kRejected},
+    {"SerializationException", StoreStatus::kRejected},
+    {"UnknownOperationException", StoreStatus::kRejected},
+    {"ResourceNotFoundException", StoreStatus::kRejected},
+    {"AccessDeniedException", StoreStatus::kRejected},
+    {"UnrecognizedClientException", StoreStatus::kRejected},
+    {"InvalidSignatureException", StoreStatus::kRejected},
+    {"IncompleteSignatureException", StoreStatus::kRejected},
+    {"MissingAuthenticationTokenException", StoreStatus::kRejected},
+    {"ExpiredTokenException", StoreStatus::kRejected},
 }};
 
-constexpr std::array<std::pair<std::string_view, Reason>, 6> kReasons = {{
-    {"ConditionalCheckFailed", Reason::kCondition},
-    {"TransactionConflict", Reason::kConflict},
-    {"ProvisionedThroughputExceeded", Reason::kThrottled},
-    {"ThrottlingError", Reason::kThrottled},
-    {"ValidationError", Reason::kInvalid},
-    {"ItemCollectionSizeLimitExceeded", Reason::kInvalid},
+constexpr std::array<std::pair<std::string_view, CancelReason>, 6> kReasons = {{
+    {"ConditionalCheckFailed", CancelReason::kCondition},
+    {"TransactionConflict", CancelReason::kConflict},
+    {"ProvisionedThroughputExceeded", CancelReason::kThrottled},
+    {"ThrottlingError", CancelReason::kThrottled},
+    {"ValidationError", CancelReason::kInvalid},
+    {"ItemCollectionSizeLimitExceeded", CancelReason::kInvalid},
 }};
 
 struct Cancellation {
@@ -67,9 +68,9 @@ bool AddRecord(const JsonObject* json, std::vector<Record>& records) {
   return record.ok();
 }
 
-// The first line, and not all of a long one. The lines behind that of a wrong signature repeat the
-// session token.
-std::string Brief(const std::string& message) {
+// Returns the first line of `message`, cut to 400 bytes. The later lines of a signature error
+// repeat the session token, which must not reach the log.
+std::string Abbreviate(const std::string& message) {
   std::size_t end = std::min({message.find('\n'), message.size(), std::size_t{400}});
   while (end > 0 && (static_cast<unsigned char>(message[end]) & 0xC0U) == 0x80U) {
     --end;
@@ -77,7 +78,7 @@ std::string Brief(const std::string& message) {
   return message.substr(0, end);
 }
 
-void ReadError(const Json& json, int status, Answer& answer) {
+void ReadError(const Json& json, int status, StoreResponse& response) {
   std::string type;
   std::string message;
   std::vector<Cancellation> cancellations;
@@ -87,31 +88,31 @@ void ReadError(const Json& json, int status, Answer& answer) {
       .Maybe("Message", message)
       .Maybe("CancellationReasons", cancellations);
   type.erase(0, type.rfind('#') + 1);
-  answer.text =
-      Brief(fmt::format("{}: {}", type.empty() ? "HTTP " + std::to_string(status) : type, message));
+  response.text = Abbreviate(
+      fmt::format("{}: {}", type.empty() ? "HTTP " + std::to_string(status) : type, message));
   const auto* row = std::find_if(kErrors.begin(), kErrors.end(),
                                  [&](const ErrorRow& one) { return one.type == type; });
   if (row == kErrors.end() || status / 100 != 4) {
     return;
   }
-  answer.verdict = row->verdict;
-  if (row->reason != Reason::kNone) {
-    answer.reasons = {row->reason};
+  response.status = row->status;
+  if (row->reason != CancelReason::kNone) {
+    response.reasons = {row->reason};
   }
   for (const Cancellation& one : cancellations) {
     const auto* known = std::find_if(kReasons.begin(), kReasons.end(),
                                      [&](const auto& reason) { return reason.first == one.code; });
-    answer.reasons.push_back(known == kReasons.end() ? Reason::kNone : known->second);
-    if (answer.reasons.back() == Reason::kInvalid) {
-      answer.text = Brief(type + ": " + one.message);
+    response.reasons.push_back(known == kReasons.end() ? CancelReason::kNone : known->second);
+    if (response.reasons.back() == CancelReason::kInvalid) {
+      response.text = Abbreviate(type + ": " + one.message);
     }
   }
   if (!cancellations.empty()) {
-    AddRecord(cancellations.front().item, answer.records);
+    AddRecord(cancellations.front().item, response.records);
   }
 }
 
-void ReadCapacity(const Json& json, bool writes, Answer& answer) {
+void ReadCapacity(const Json& json, bool writes, StoreResponse& response) {
   std::string name;
   double all = 0;
   double read = 0;
@@ -127,72 +128,74 @@ void ReadCapacity(const Json& json, bool writes, Answer& answer) {
   if (!table.has_value()) {
     return;
   }
-  // All that tells a replay from the first time.
+  // A replayed transaction consumes only read capacity. Nothing else distinguishes it from the
+  // first execution.
   if (writes && read > 0 && written == 0) {
-    answer.verdict = Verdict::kReplayed;
+    response.status = StoreStatus::kReplayed;
     writes = false;
   }
   for (const Index index : {Index::kOpen, Index::kByCustomer}) {
-    if (const Json* of_index = indexes == nullptr ? nullptr : indexes->Find(NameOf(index))) {
+    if (const Json* index_json = indexes == nullptr ? nullptr : indexes->Find(NameOf(index))) {
       double units = 0;
-      JsonIn(*of_index).Maybe("CapacityUnits", units);
-      answer.capacity.push_back({*table, index, writes, units});
+      JsonIn(*index_json).Maybe("CapacityUnits", units);
+      response.capacity.push_back({*table, index, writes, units});
       all -= units;
     }
   }
   if (all > 0) {
-    answer.capacity.push_back({*table, Index::kNone, writes, all});
+    response.capacity.push_back({*table, Index::kNone, writes, all});
   }
 }
 
-void ReadSuccess(const Json& json, bool writes, Answer& answer) {
+void ReadSuccess(const Json& json, bool writes, StoreResponse& response) {
   const JsonObject* item = nullptr;
   const JsonObject* last = nullptr;
   std::vector<const JsonObject*> items;
   std::vector<Record> next;
-  const bool whole = JsonIn(json)
-                         .Maybe("Item", item)
-                         .Maybe("Items", items)
-                         .Maybe("LastEvaluatedKey", last)
-                         .status()
-                         .ok() &&
-                     AddRecord(item, answer.records) && AddRecord(last, next) &&
-                     std::all_of(items.begin(), items.end(), [&](const JsonObject* one) {
-                       return AddRecord(one, answer.records);
-                     });
-  if (!whole) {
-    answer.text = "HTTP 200 with a body that is not DynamoDB's";
+  const bool well_formed = JsonIn(json)
+                               .Maybe("Item", item)
+                               .Maybe("Items", items)
+                               .Maybe("LastEvaluatedKey", last)
+                               .status()
+                               .ok() &&
+                           AddRecord(item, response.records) && AddRecord(last, next) &&
+                           std::all_of(items.begin(), items.end(), [&](const JsonObject* one) {
+                             return AddRecord(one, response.records);
+                           });
+  if (!well_formed) {
+    response.text = "HTTP 200 with a body that is not DynamoDB's";
     return;
   }
-  answer.verdict = Verdict::kDone;
-  answer.next = next.empty() ? Record() : std::move(next.front());
+  response.status = StoreStatus::kDone;
+  response.next = next.empty() ? Record() : std::move(next.front());
   const Json* consumed = json.As<JsonObject>()->Find("ConsumedCapacity");
-  if (const JsonArray* of_tables = consumed == nullptr ? nullptr : consumed->As<JsonArray>()) {
-    for (const Json& of_table : *of_tables) {
-      ReadCapacity(of_table, writes, answer);
+  if (const JsonArray* tables = consumed == nullptr ? nullptr : consumed->As<JsonArray>()) {
+    for (const Json& table_json : *tables) {
+      ReadCapacity(table_json, writes, response);
     }
   } else if (consumed != nullptr) {
-    ReadCapacity(*consumed, writes, answer);
+    ReadCapacity(*consumed, writes, response);
   }
 }
 
 }  // namespace
 
-Answer AnswerOf(const WireReply& reply, bool of_a_write) {
-  if (reply.status <= WireReply::kSilence) {
-    return {.verdict = reply.status == WireReply::kNotSent ? Verdict::kRejected : Verdict::kUnknown,
+StoreResponse DecodeResponse(const DynamoResponse& reply, bool is_write) {
+  if (reply.status <= DynamoResponse::kNoResponse) {
+    return {.status = reply.status == DynamoResponse::kNotSent ? StoreStatus::kRejected
+                                                               : StoreStatus::kUnknown,
             .text = reply.body};
   }
-  Answer answer{.verdict = Verdict::kUnknown, .request_id = reply.request_id};
+  StoreResponse response{.status = StoreStatus::kUnknown, .request_id = reply.request_id};
   const Result<Json> json = dynamodb::ParseJson(reply.body);
   if (!json.ok()) {
-    answer.text = fmt::format("HTTP {} with a body that is not JSON", reply.status);
+    response.text = fmt::format("HTTP {} with a body that is not JSON", reply.status);
   } else if (reply.status == 200) {
-    ReadSuccess(*json, of_a_write, answer);
+    ReadSuccess(*json, is_write, response);
   } else {
-    ReadError(*json, reply.status, answer);
+    ReadError(*json, reply.status, response);
   }
-  return answer;
+  return response;
 }
 
 }  // namespace holdfast::orders

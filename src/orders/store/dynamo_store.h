@@ -1,4 +1,5 @@
-// The order service on DynamoDB: questions to requests and replies to answers, without sockets.
+// The store interface implemented on DynamoDB's JSON protocol. This code only encodes and decodes;
+// a DynamoTransport does the I/O.
 #pragma once
 
 #include <string>
@@ -9,45 +10,50 @@
 
 namespace holdfast::orders {
 
-struct WireRequest {
-  std::string operation = {};  // "PutItem"
+struct DynamoRequest {
+  std::string operation = {};  // For example "PutItem".
   std::string body = {};
 };
 
-struct WireReply {
-  static constexpr int kSilence = 0;   // no whole reply came; the body says why
-  static constexpr int kNotSent = -1;  // there are no credentials; the body says why
-  int status = kSilence;
+struct DynamoResponse {
+  // No complete response arrived, and `body` says why.
+  static constexpr int kNoResponse = 0;
+  // The request was not sent because there are no credentials, and `body` says why.
+  static constexpr int kNotSent = -1;
+  int status = kNoResponse;  // An HTTP status, or one of the two values above.
   std::string body = {};
   std::string request_id = {};
 };
 
-// A way to something that speaks DynamoDB's protocol.
-class Wire {
+// Carries requests to a server that speaks DynamoDB's protocol.
+class DynamoTransport {
  public:
-  virtual ~Wire() = default;
-  virtual Task<WireReply> Call(WireRequest request) = 0;
+  virtual ~DynamoTransport() = default;
+  // Sends the request once. The task always finishes.
+  virtual Task<DynamoResponse> Call(DynamoRequest request) = 0;
 };
 
 inline std::string TableName(const std::string& prefix, Table table) {
   return prefix + '-' + NameOf(table);
 }
 
-// The token of a transaction is a hash of its other bytes (O4).
-WireRequest RequestOf(const Question& question, const std::string& prefix);
-// The text of an error begins with its type.
-Answer AnswerOf(const WireReply& reply, bool of_a_write);
+// Encodes a request for the tables whose names start with `prefix`. A transaction's idempotency
+// token is a hash of its other bytes, so a retry has the same token and a new plan has a new one.
+DynamoRequest EncodeRequest(const StoreRequest& request, const std::string& prefix);
+// Decodes a response. The text of an error starts with DynamoDB's exception type.
+StoreResponse DecodeResponse(const DynamoResponse& reply, bool is_write);
 
-// {"pk":{"S":"a"}}
-Verbatim RecordJson(const Record& record);
+// Encodes a record in DynamoDB's typed JSON, such as {"pk":{"S":"a"}}.
+Verbatim EncodeRecord(const Record& record);
 
 class DynamoStore final : public Store {
  public:
-  DynamoStore(Wire& wire, std::string prefix) : wire_(wire), prefix_(std::move(prefix)) {}
-  Task<Answer> Ask(const Question& question) override;
+  DynamoStore(DynamoTransport& transport, std::string prefix)
+      : transport_(transport), prefix_(std::move(prefix)) {}
+  Task<StoreResponse> Send(const StoreRequest& request) override;
 
  private:
-  Wire& wire_;
+  DynamoTransport& transport_;
   const std::string prefix_;
 };
 

@@ -1,7 +1,10 @@
+// Translates store requests into calls of the storage engine, and batches writes into group
+// commits.
 #include "orders/store/embedded_store.h"
 
 #include <limits>
 
+#include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/log_throttle.h"
 #include "orders/core/records.h"
@@ -10,43 +13,45 @@ namespace holdfast::orders {
 namespace {
 
 constexpr std::int64_t kNeverDue = std::numeric_limits<std::int64_t>::max();
-constexpr int kChoresAtOnce = 100;
-// Within a turn, so that disk and loop do not wait for each other in turns.
-constexpr std::size_t kWritesWorthASync = 24;
-// At its end. For fewer, waking a thread takes longer than it saves.
-constexpr std::size_t kWritesWorthAThread = 4;
+constexpr int kMaintenanceSteps = 100;
+// During a turn, this many writes start a background commit, so that the disk and the event loop
+// work at the same time.
+constexpr std::size_t kEarlyCommitWrites = 24;
+// At the end of a turn, this many writes are committed in the background. For fewer, waking a
+// thread costs more than it saves.
+constexpr std::size_t kBackgroundCommitWrites = 4;
 
 expression::Path PathTo(std::string name) {
   return {std::move(name), {}};
 }
 
-expression::Condition TermOf(const Need& need) {
-  if (need.is == Need::Is::kAbsent) {
-    return {expression::Exists{PathTo(need.name), false}};
+expression::Condition ToExpression(const Condition& condition) {
+  if (condition.op == Condition::Op::kAbsent) {
+    return {expression::Exists{PathTo(condition.name), false}};
   }
-  const auto how = need.is == Need::Is::kEqual ? expression::Comparison::kEqual
-                                               : expression::Comparison::kAtLeast;
-  return {expression::Compare{how, {PathTo(need.name)}, {need.value}}};
+  const auto how = condition.op == Condition::Op::kEqual ? expression::Comparison::kEqual
+                                                         : expression::Comparison::kAtLeast;
+  return {expression::Compare{how, {PathTo(condition.name)}, {condition.value}}};
 }
 
-std::optional<expression::Condition> AllOf(const std::vector<Need>& needs) {
-  if (needs.empty()) {
+std::optional<expression::Condition> CombineConditions(const std::vector<Condition>& conditions) {
+  if (conditions.empty()) {
     return std::nullopt;
   }
   expression::All all;
-  all.inner.reserve(needs.size());
-  for (const Need& need : needs) {
-    all.inner.push_back(TermOf(need));
+  all.inner.reserve(conditions.size());
+  for (const Condition& condition : conditions) {
+    all.inner.push_back(ToExpression(condition));
   }
   return expression::Condition{std::move(all)};
 }
 
-void Charge(const items::Consumed& consumed, Answer& answer) {
+void AddCapacity(const items::Consumed& consumed, StoreResponse& response) {
   const Table table =
       *Named<Table>(std::string_view(consumed.table).substr(consumed.table.rfind('-') + 1));
   const auto add = [&](Index index, items::HalfUnits halves) {
     if (halves > 0) {
-      answer.capacity.push_back({table, index, consumed.writes, static_cast<double>(halves) / 2});
+      response.capacity.push_back({table, index, consumed.writes, static_cast<double>(halves) / 2});
     }
   };
   add(Index::kNone, consumed.of_table);
@@ -55,155 +60,163 @@ void Charge(const items::Consumed& consumed, Answer& answer) {
   }
 }
 
-Answer OfRefusal(items::Refused&& refused) {
-  Answer answer{.verdict = Verdict::kRefused, .text = std::move(refused.message)};
+StoreResponse TranslateRefusal(items::Refused&& refused) {
+  StoreResponse response{.status = StoreStatus::kRefused, .text = std::move(refused.message)};
   if (refused.why == items::Refusal::kConditionFailed) {
-    answer.reasons = {Reason::kCondition};
+    response.reasons = {CancelReason::kCondition};
   } else if (refused.why == items::Refusal::kCanceled) {
     for (const items::Reason& reason : refused.reasons) {
-      answer.reasons.push_back(reason.code == items::ReasonCode::kNone ? Reason::kNone
-                               : reason.code == items::ReasonCode::kConditionFailed
-                                   ? Reason::kCondition
-                                   : Reason::kInvalid);
-      answer.text = answer.reasons.back() == Reason::kInvalid ? reason.message : answer.text;
+      response.reasons.push_back(reason.code == items::ReasonCode::kNone ? CancelReason::kNone
+                                 : reason.code == items::ReasonCode::kConditionFailed
+                                     ? CancelReason::kCondition
+                                     : CancelReason::kInvalid);
+      response.text =
+          response.reasons.back() == CancelReason::kInvalid ? reason.message : response.text;
     }
     if (auto& guard = refused.reasons.front().item) {
-      answer.records.push_back(std::move(*guard));
+      response.records.push_back(std::move(*guard));
     }
   } else {
-    answer.verdict =
-        refused.why == items::Refusal::kStorage ? Verdict::kUnknown : Verdict::kRejected;
+    response.status =
+        refused.why == items::Refusal::kStorage ? StoreStatus::kUnknown : StoreStatus::kRejected;
   }
-  return answer;
+  return response;
 }
 
 template <typename T, typename Fill>
-Answer Translated(items::Answer<T>&& given, const Fill& fill) {
+StoreResponse Translate(items::Answer<T>&& given, const Fill& fill) {
   if (auto* refused = std::get_if<items::Refused>(&given)) {
-    return OfRefusal(std::move(*refused));
+    return TranslateRefusal(std::move(*refused));
   }
-  Answer answer;
-  fill(std::get<T>(given), answer);
-  return answer;
+  StoreResponse response;
+  fill(std::get<T>(given), response);
+  return response;
 }
 
 }  // namespace
 
-EmbeddedStore::EmbeddedStore(items::Store& items, World& world, const std::string& prefix,
-                             Elsewhere elsewhere)
-    : items_(items), world_(world), protocol_(items, {}), elsewhere_(std::move(elsewhere)) {
+EmbeddedStore::EmbeddedStore(items::Store& items, Environment& env, const std::string& prefix,
+                             CommitExecutor executor)
+    : items_(items), env_(env), protocol_(items, {}), executor_(std::move(executor)) {
   for (std::size_t i = 0; i < kTables.size(); ++i) {
     tables_[i] = TableName(prefix, kTables[i]);
   }
 }
 
-Task<Answer> EmbeddedStore::Ask(const Question& question) {
-  const Promise<Answer> answer;
-  if (const auto* key = std::get_if<Key>(&question)) {
-    answer.Keep(Find(*key));
-  } else if (const auto* select = std::get_if<Select>(&question)) {
-    selects_.emplace_back(answer, *select);  // a page for each turn, so that a scan stops nobody
+Task<StoreResponse> EmbeddedStore::Send(const StoreRequest& request) {
+  const Promise<StoreResponse> response;
+  if (const auto* key = std::get_if<Key>(&request)) {
+    response.Keep(Find(*key));
+  } else if (const auto* query = std::get_if<PageQuery>(&request)) {
+    // Pages are read at the end of the turn, so that a scan does not block other requests.
+    queries_.emplace_back(response, *query);
   } else {
-    decided_.answers.emplace_back(answer, Decide(question));
-    KeepDiskBusy(kWritesWorthASync);
+    open_batch_.responses.emplace_back(response, ApplyWrites(request));
+    MaybeStartCommit(kEarlyCommitWrites);
   }
-  return answer.Wait();
+  return response.Wait();
 }
 
-Task<WireReply> EmbeddedStore::Call(WireRequest request) {
-  AwaitWriting();
+Task<DynamoResponse> EmbeddedStore::Call(DynamoRequest request) {
+  WaitForCommit();
   dynamodb::Call call;
   call.operation = std::move(request.operation);
   call.body = std::move(request.body);
-  dynamodb::Reply reply = protocol_.Answer(call, world_.Now());
+  dynamodb::Reply reply = protocol_.Answer(call, env_.Now());
   floors_.clear();
   if (const Status committed = Commit(); !committed.ok()) {
-    co_return WireReply{WireReply::kSilence, committed.error().message};
+    co_return DynamoResponse{DynamoResponse::kNoResponse, committed.error().message};
   }
-  co_return WireReply{reply.status, std::move(reply.body)};
+  co_return DynamoResponse{reply.status, std::move(reply.body)};
 }
 
 void EmbeddedStore::EndTurn() {
-  KeepDiskBusy(kWritesWorthAThread);
-  const bool chores = world_.Ticks() >= chores_at_;
-  if (chores) {
-    AwaitWriting();
+  MaybeStartCommit(kBackgroundCommitWrites);
+  const bool maintenance_due = env_.MonotonicNow() >= maintenance_at_;
+  if (maintenance_due) {
+    WaitForCommit();
   }
-  if (!writing_.valid() && Commit().ok() && chores) {
-    DoChores();
+  if (!commit_.valid() && Commit().ok() && maintenance_due) {
+    RunMaintenance();
   }
-  Answers answers = std::exchange(answered_, {});
-  for (const auto& [promise, select] : std::exchange(selects_, {})) {
-    answers.emplace_back(promise, Find(select));
+  Responses responses = std::exchange(completed_, {});
+  for (const auto& [promise, query] : std::exchange(queries_, {})) {
+    responses.emplace_back(promise, Find(query));
   }
-  for (auto& [promise, answer] : answers) {
-    promise.Keep(std::move(answer));
+  for (auto& [promise, response] : responses) {
+    promise.Keep(std::move(response));
   }
 }
 
-void EmbeddedStore::KeepDiskBusy(std::size_t writes_min) {
-  if (writing_.valid() && writing_.wait_for(Duration(0)) != std::future_status::timeout) {
-    AwaitWriting();
+void EmbeddedStore::MaybeStartCommit(std::size_t writes_min) {
+  if (commit_.valid() && commit_.wait_for(Duration(0)) != std::future_status::timeout) {
+    WaitForCommit();
   }
-  if (elsewhere_ && !writing_.valid() && decided_.answers.size() >= writes_min &&
+  if (executor_ && !commit_.valid() && open_batch_.responses.size() >= writes_min &&
       items_.has_changes()) {
-    std::swap(sealed_, decided_);
-    writing_ = elsewhere_(items_.BeginCommit());
+    HF_CHECK(committing_batch_.responses.empty(),
+             "the previous background commit has been completed");
+    std::swap(committing_batch_, open_batch_);
+    commit_ = executor_(items_.BeginCommit());
   }
 }
 
-void EmbeddedStore::AwaitWriting() {
-  if (writing_.valid()) {
-    const Status written = writing_.get();
+void EmbeddedStore::WaitForCommit() {
+  if (commit_.valid()) {
+    const Status written = commit_.get();
     items_.EndCommit(written);
-    shaken_ = !written.ok();
-    Settle(sealed_, written);
+    commit_failed_ = !written.ok();
+    CompleteBatch(committing_batch_, written);
     if (!written.ok()) {
-      Settle(decided_, written);
+      CompleteBatch(open_batch_, written);
     }
   }
 }
 
 Status EmbeddedStore::Commit() {
+  HF_CHECK(!commit_.valid(), "only one commit runs at a time");
   const bool changes = items_.has_changes();
   Status committed = items_.Commit();
-  shaken_ = changes ? !committed.ok() : shaken_;
-  Settle(decided_, committed);
+  commit_failed_ = changes ? !committed.ok() : commit_failed_;
+  CompleteBatch(open_batch_, committed);
   return committed;
 }
 
-// Refusals wait and fail with the others: they have seen the writes before them.
-void EmbeddedStore::Settle(Batch& batch, const Status& committed) {
+// Queues the responses of a finished commit. Refused writes wait and fail with the others, because
+// their conditions saw the uncommitted writes before them.
+void EmbeddedStore::CompleteBatch(Batch& batch, const Status& committed) {
   static log::Throttle failure_log;
   if (!committed.ok() && failure_log.Allow()) {
-    log::Error("writes may be lost count={} error={}", batch.answers.size(),
+    log::Error("writes may be lost count={} error={}", batch.responses.size(),
                Quoted(committed.error().message));
   }
-  for (auto& [promise, answer] : batch.answers) {
-    answered_.emplace_back(
-        std::move(promise),
-        committed.ok() ? std::move(answer)
-                       : Answer{.verdict = Verdict::kUnknown, .text = committed.error().message});
+  for (auto& [promise, response] : batch.responses) {
+    completed_.emplace_back(std::move(promise),
+                            committed.ok() ? std::move(response)
+                                           : StoreResponse{.status = StoreStatus::kUnknown,
+                                                           .text = committed.error().message});
   }
-  batch.answers.clear();
+  batch.responses.clear();
   batch.due_min = kNeverDue;
 }
 
-void EmbeddedStore::DoChores() {
-  const bool more = items_.DoChores(world_.Now(), kChoresAtOnce);
-  chores_at_ = world_.Ticks() + (Commit().ok() && more ? Millis(50) : Seconds(10));
+void EmbeddedStore::RunMaintenance() {
+  const bool more = items_.DoChores(env_.Now(), kMaintenanceSteps);
+  maintenance_at_ = env_.MonotonicNow() + (Commit().ok() && more ? Millis(50) : Seconds(10));
 }
 
-items::Action EmbeddedStore::ActionOf(const Write& write) {
-  if (const std::string& lane = TextOf(write.set, kLane); !lane.empty()) {
+items::Action EmbeddedStore::ToAction(const Write& write) {
+  if (const std::string& lane = GetText(write.set, kLane); !lane.empty()) {
     std::int64_t& floor = floors_[{write.key.table, lane}];
-    const std::int64_t due = NumberOf(write.set, kDue);  // 0, if it keeps the time that it has
+    // This is 0 if the write keeps the record's due time.
+    const std::int64_t due = GetNumber(write.set, kDue);
     floor = std::min(floor, due);
-    decided_.due_min = std::min(decided_.due_min, due);
+    open_batch_.due_min = std::min(open_batch_.due_min, due);
   }
-  const std::string& table = NameOfTable(write.key.table);
-  if (write.whole) {
-    return items::Put{table, WithKey(write.key, write.set), AllOf(write.needs), write.is_new};
+  const std::string& table = GetTableName(write.key.table);
+  if (write.replace) {
+    return items::Put{table, WithKey(write.key, write.set), CombineConditions(write.conditions),
+                      write.is_new};
   }
   expression::Update update;
   update.set.reserve(write.set.size());
@@ -218,76 +231,79 @@ items::Action EmbeddedStore::ActionOf(const Write& write) {
   for (const char* name : write.remove) {
     update.remove.push_back(PathTo(name));
   }
-  return items::Update{table, WithKey(write.key), std::move(update), AllOf(write.needs)};
+  return items::Update{table, WithKey(write.key), std::move(update),
+                       CombineConditions(write.conditions)};
 }
 
-Answer EmbeddedStore::Decide(const Question& question) {
-  if (const auto* write = std::get_if<Write>(&question)) {
-    return Translated(
-        items_.Write(ActionOf(*write)),
-        [](const items::Written& written, Answer& answer) { Charge(written.consumed, answer); });
+StoreResponse EmbeddedStore::ApplyWrites(const StoreRequest& request) {
+  if (const auto* write = std::get_if<Write>(&request)) {
+    return Translate(items_.Write(ToAction(*write)),
+                     [](const items::Written& written, StoreResponse& response) {
+                       AddCapacity(written.consumed, response);
+                     });
   }
-  const auto& writes = std::get<Transaction>(question);
+  const auto& writes = std::get<Transaction>(request);
   items::Transaction transaction;
   transaction.actions.reserve(writes.size());
   for (const Write& write : writes) {
-    transaction.actions.push_back(ActionOf(write));
+    transaction.actions.push_back(ToAction(write));
   }
-  return Translated(items_.Run(transaction, world_.Now()),
-                    [](const items::Transacted& done, Answer& answer) {
-                      answer.capacity.reserve(2 * done.consumed.size());
-                      for (const items::Consumed& consumed : done.consumed) {
-                        Charge(consumed, answer);
-                      }
-                    });
+  return Translate(items_.Run(transaction, env_.Now()),
+                   [](const items::Transacted& done, StoreResponse& response) {
+                     response.capacity.reserve(2 * done.consumed.size());
+                     for (const items::Consumed& consumed : done.consumed) {
+                       AddCapacity(consumed, response);
+                     }
+                   });
 }
 
-Answer EmbeddedStore::Find(const Key& key) const {
-  return Translated(items_.Read().Find(items::Get{NameOfTable(key.table), WithKey(key), true}),
-                    [](items::Found& found, Answer& answer) {
-                      Charge(found.consumed, answer);
-                      if (found.item.has_value()) {
-                        answer.records.push_back(std::move(*found.item));
-                      }
-                    });
+StoreResponse EmbeddedStore::Find(const Key& key) const {
+  return Translate(items_.Read().Find(items::Get{GetTableName(key.table), WithKey(key), true}),
+                   [](items::Found& found, StoreResponse& response) {
+                     AddCapacity(found.consumed, response);
+                     if (found.item.has_value()) {
+                       response.records.push_back(std::move(*found.item));
+                     }
+                   });
 }
 
-Answer EmbeddedStore::Find(const Select& select) {
-  return Translated(FindPage(select), [](items::Page& page, Answer& answer) {
-    Charge(page.consumed, answer);
-    answer.records = std::move(page.items);
-    answer.next = std::move(page.last).value_or(Record());
+StoreResponse EmbeddedStore::Find(const PageQuery& query) {
+  return Translate(FindPage(query), [](items::Page& page, StoreResponse& response) {
+    AddCapacity(page.consumed, response);
+    response.records = std::move(page.items);
+    response.next = std::move(page.last).value_or(Record());
   });
 }
 
-items::Answer<items::Page> EmbeddedStore::FindPage(const Select& select) {
-  const std::string& table = NameOfTable(select.table);
-  const auto after = select.after.empty() ? std::nullopt : std::optional(select.after);
-  const auto limit = static_cast<std::uint32_t>(select.limit);
-  if (select.partition.empty()) {
+items::Answer<items::Page> EmbeddedStore::FindPage(const PageQuery& query) {
+  const std::string& table = GetTableName(query.table);
+  const auto after = query.after.empty() ? std::nullopt : std::optional(query.after);
+  const auto limit = static_cast<std::uint32_t>(query.limit);
+  if (query.partition.empty()) {
     return items_.Read().Find(
         items::Scan{.table = table, .start_after = after, .limit = limit, .consistent = true});
   }
-  expression::All range{
-      {TermOf({PartitionOf(select.index), Need::Is::kEqual, values::String(select.partition)})}};
-  const std::int64_t until = select.until.value_or(kNeverDue);
+  expression::All range{{ToExpression(
+      {PartitionKeyName(query.index), Condition::Op::kEqual, values::String(query.partition)})}};
+  const std::int64_t until = query.until.value_or(kNeverDue);
   std::int64_t* floor = nullptr;
-  if (select.index == Index::kOpen) {
-    floor = after.has_value() || shaken_ ? nullptr : &floors_[{select.table, select.partition}];
+  if (query.index == Index::kOpen) {
+    floor =
+        after.has_value() || commit_failed_ ? nullptr : &floors_[{query.table, query.partition}];
     const std::int64_t from = std::min(floor == nullptr ? 0 : *floor, until);
     range.inner.push_back(
         {expression::Between{{PathTo(kDue)}, {values::Number(from)}, {values::Number(until)}}});
   }
   auto found = items_.Read().Find(items::Query{.table = table,
-                                               .index = NameOf(select.index),
+                                               .index = NameOf(query.index),
                                                .key_condition = {std::move(range)},
                                                .start_after = after,
                                                .limit = limit,
-                                               .backward = select.backward,
-                                               .consistent = select.index == Index::kNone});
+                                               .backward = query.backward,
+                                               .consistent = query.index == Index::kNone});
   if (const auto* page = std::get_if<items::Page>(&found); page != nullptr && floor != nullptr) {
-    const std::int64_t first = page->items.empty() ? until : NumberOf(page->items.front(), kDue);
-    *floor = std::max(*floor, std::min({first, decided_.due_min, sealed_.due_min}));
+    const std::int64_t first = page->items.empty() ? until : GetNumber(page->items.front(), kDue);
+    *floor = std::max(*floor, std::min({first, open_batch_.due_min, committing_batch_.due_min}));
   }
   return found;
 }

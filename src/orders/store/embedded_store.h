@@ -1,7 +1,9 @@
-// The store of holdfast-dynamodb within the process. Writes are decided as they come and answered
-// together, after one sync. Nothing makes copies here, so transactions have no tokens.
+// Runs the storage engine of holdfast-dynamodb inside this process. Each write is applied when it
+// arrives, but its response is held back until a group commit has made it durable. No request is
+// ever duplicated here, so transactions need no idempotency tokens.
 //
-// It speaks the protocol, too, so that its tables are made as those on AWS are.
+// The store also implements DynamoDB's protocol, so the same code creates its tables and those on
+// AWS.
 #pragma once
 
 #include <array>
@@ -20,62 +22,65 @@
 
 namespace holdfast::orders {
 
-class EmbeddedStore final : public Store, public Wire {
+class EmbeddedStore final : public Store, public DynamoTransport {
  public:
-  // Runs a commit on another thread, and sees to it that a turn ends afterwards.
-  using Elsewhere = std::function<std::future<Status>(std::function<Status()>)>;
-  // With `elsewhere`, the next writes are decided while many go to the disk.
-  EmbeddedStore(items::Store& items, World& world, const std::string& prefix,
-                Elsewhere elsewhere = {});
+  // Runs a commit on another thread, and makes sure that EndTurn() is called afterwards.
+  using CommitExecutor = std::function<std::future<Status>(std::function<Status()>)>;
+  // With an `executor`, large commits run in the background while the next writes are applied.
+  EmbeddedStore(items::Store& items, Environment& env, const std::string& prefix,
+                CommitExecutor executor = {});
 
-  Task<Answer> Ask(const Question& question) override;
-  // Answers at once, with a sync of its own.
-  Task<WireReply> Call(WireRequest request) override;
+  Task<StoreResponse> Send(const StoreRequest& request) override;
+  // Responds immediately, after a commit of its own.
+  Task<DynamoResponse> Call(DynamoRequest request) override;
 
-  // Commits what was asked, and answers what is durable. That may bring new questions.
+  // Must be called after each turn of the event loop. It commits the pending writes and responds to
+  // those that are durable, which may cause new requests.
   void EndTurn();
-  bool wants_a_turn() const {
-    return !answered_.empty() || !selects_.empty() ||
-           (!decided_.answers.empty() && !writing_.valid());
+  // Returns whether EndTurn() has work, so that the event loop must not block.
+  bool has_work() const {
+    return !completed_.empty() || !queries_.empty() ||
+           (!open_batch_.responses.empty() && !commit_.valid());
   }
 
  private:
-  using Answers = std::vector<std::pair<Promise<Answer>, Answer>>;
+  using Responses = std::vector<std::pair<Promise<StoreResponse>, StoreResponse>>;
   // The writes of one commit.
   struct Batch {
-    Answers answers;
-    std::int64_t due_min = INT64_MAX;  // of what they put into lanes
+    Responses responses;
+    std::int64_t due_min = INT64_MAX;  // The earliest due time that they put into a lane.
   };
 
-  const std::string& NameOfTable(Table table) const {
+  const std::string& GetTableName(Table table) const {
     return tables_[static_cast<std::size_t>(table)];
   }
-  items::Action ActionOf(const Write& write);
-  Answer Decide(const Question& question);
-  Answer Find(const Key& key) const;
-  Answer Find(const Select& select);
-  items::Answer<items::Page> FindPage(const Select& select);
-  void KeepDiskBusy(std::size_t writes_min);
-  void AwaitWriting();
+  items::Action ToAction(const Write& write);
+  StoreResponse ApplyWrites(const StoreRequest& request);
+  StoreResponse Find(const Key& key) const;
+  StoreResponse Find(const PageQuery& query);
+  items::Answer<items::Page> FindPage(const PageQuery& query);
+  void MaybeStartCommit(std::size_t writes_min);
+  void WaitForCommit();
   Status Commit();
-  void Settle(Batch& batch, const Status& committed);
-  void DoChores();
+  void CompleteBatch(Batch& batch, const Status& committed);
+  void RunMaintenance();
 
   items::Store& items_;
-  World& world_;
+  Environment& env_;
   dynamodb::Service protocol_;
   std::array<std::string, kTables.size()> tables_;
-  const Elsewhere elsewhere_;
-  Batch decided_;
-  Batch sealed_;
-  std::future<Status> writing_;  // of that one
-  Answers answered_;
-  std::vector<std::pair<Promise<Answer>, Select>> selects_;
-  // Of each lane: nothing in it is due earlier. A lane is a queue, and a search from its beginning
-  // would step over all that has left it and is not compacted yet.
+  const CommitExecutor executor_;
+  Batch open_batch_;            // Applied, but not yet being committed.
+  Batch committing_batch_;      // Being committed in the background.
+  std::future<Status> commit_;  // The commit of `committing_batch_`.
+  Responses completed_;         // To be delivered by EndTurn().
+  std::vector<std::pair<Promise<StoreResponse>, PageQuery>> queries_;
+  // For each lane, a time before which nothing in it is due. A lane is a queue, and a search from
+  // its start would have to skip all deleted entries that are not compacted yet.
   std::map<std::pair<Table, std::string>, std::int64_t> floors_;
-  bool shaken_ = false;  // a commit has failed, and what it wrote may yet turn up: floors stay
-  BootTime chores_at_{};
+  // After a failed commit its writes may still appear, so the floors must not rise.
+  bool commit_failed_ = false;
+  BootTime maintenance_at_{};
 };
 
 }  // namespace holdfast::orders

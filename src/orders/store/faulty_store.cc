@@ -1,3 +1,4 @@
+// Parses fault rates and injects the faults.
 #include "orders/store/faulty_store.h"
 
 #include <algorithm>
@@ -21,8 +22,8 @@ constexpr std::array<std::pair<std::string_view, double Faults::*>, 8> kFaultNam
     {"reject", &Faults::reject},
 }};
 
-Answer MadeUp(Verdict verdict, const std::string& fault) {
-  return {.verdict = verdict, .text = "a fault on demand: " + fault};
+StoreResponse InjectedResponse(StoreStatus status, const std::string& fault) {
+  return {.status = status, .text = "a fault on demand: " + fault};
 }
 
 }  // namespace
@@ -50,51 +51,52 @@ Result<Faults> ParseFaults(std::string_view text) {
   return faults;
 }
 
-Task<Answer> FaultyStore::Ask(const Question& question) {
-  const auto* transaction = std::get_if<Transaction>(&question);
-  const bool writes = transaction != nullptr || std::holds_alternative<Write>(question);
-  if (Happens(faults_.drop)) {
-    co_return MadeUp(Verdict::kUnknown, "drop");
+Task<StoreResponse> FaultyStore::Send(const StoreRequest& request) {
+  const auto* transaction = std::get_if<Transaction>(&request);
+  const bool writes = transaction != nullptr || std::holds_alternative<Write>(request);
+  if (Roll(faults_.drop)) {
+    co_return InjectedResponse(StoreStatus::kUnknown, "drop");
   }
-  if (writes && Happens(faults_.late)) {
-    copies_.Add(ArriveLater(question));
-    co_return MadeUp(Verdict::kUnknown, "late");
+  if (writes && Roll(faults_.late)) {
+    copies_.Add(DeliverLater(request));
+    co_return InjectedResponse(StoreStatus::kUnknown, "late");
   }
-  if (transaction != nullptr && Happens(faults_.in_progress)) {
-    copies_.Add(ArriveLater(question));
-    co_return MadeUp(Verdict::kInProgress, "in-progress");
+  if (transaction != nullptr && Roll(faults_.in_progress)) {
+    copies_.Add(DeliverLater(request));
+    co_return InjectedResponse(StoreStatus::kInProgress, "in-progress");
   }
-  if (writes && Happens(faults_.twice)) {
-    copies_.Add(ArriveLater(question));
+  if (writes && Roll(faults_.twice)) {
+    copies_.Add(DeliverLater(request));
   }
-  if (Happens(faults_.reject)) {
-    co_return MadeUp(Verdict::kRejected, "reject");
+  if (Roll(faults_.reject)) {
+    co_return InjectedResponse(StoreStatus::kRejected, "reject");
   }
-  if (Happens(faults_.throttle)) {
-    co_return MadeUp(Verdict::kThrottled, "throttle");
+  if (Roll(faults_.throttle)) {
+    co_return InjectedResponse(StoreStatus::kThrottled, "throttle");
   }
-  if (writes && Happens(faults_.conflict)) {
-    Answer refused = MadeUp(Verdict::kRefused, "conflict");
+  if (writes && Roll(faults_.conflict)) {
+    StoreResponse refused = InjectedResponse(StoreStatus::kRefused, "conflict");
     refused.reasons.resize(transaction == nullptr ? 1 : transaction->size());
-    refused.reasons[world_.Draw() % refused.reasons.size()] = Reason::kConflict;
+    refused.reasons[env_.Random() % refused.reasons.size()] = CancelReason::kConflict;
     co_return refused;
   }
-  Answer answer = co_await real_.Ask(question);
-  if (writes && Happens(faults_.drop_after)) {
-    co_return MadeUp(Verdict::kUnknown, "drop-after");
+  StoreResponse response = co_await real_.Send(request);
+  if (writes && Roll(faults_.drop_after)) {
+    co_return InjectedResponse(StoreStatus::kUnknown, "drop-after");
   }
-  co_return answer;
+  co_return response;
 }
 
-bool FaultyStore::Happens(double chance) {
+bool FaultyStore::Roll(double chance) {
   constexpr std::uint64_t kSteps = 1'000'000;
-  return chance > 0 && static_cast<double>(world_.Draw() % kSteps) < chance * kSteps;
+  return chance > 0 && static_cast<double>(env_.Random() % kSteps) < chance * kSteps;
 }
 
-Task<> FaultyStore::ArriveLater(const Question& original) {
-  const auto copy = std::make_unique<const Question>(original);  // its sender will not wait
-  co_await world_.Pause(world_.DrawUpTo(faults_.late_by));
-  co_await real_.Ask(*copy);
+Task<> FaultyStore::DeliverLater(const StoreRequest& original) {
+  // The request is copied because its sender does not wait for this task.
+  const auto copy = std::make_unique<const StoreRequest>(original);
+  co_await env_.Pause(env_.RandomDuration(faults_.late_by));
+  co_await real_.Send(*copy);
   co_return Done();
 }
 

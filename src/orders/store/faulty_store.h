@@ -1,46 +1,46 @@
-// A store that goes wrong at random, in front of a real one: for the simulator, the demonstration,
-// the bench, and whoever wants to try their callers.
+// Injects random faults in front of a real store. The simulator, the demo and the benchmark use it,
+// and `--faults` lets users test their own callers.
 #pragma once
 
 #include <string>
 #include <string_view>
 
 #include "holdfast/result.h"
-#include "orders/core/store.h"
 #include "orders/core/environment.h"
+#include "orders/core/store.h"
 
 namespace holdfast::orders {
 
-// Chances for each request, from 0 to 1.
+// The probability of each fault per request, from 0 to 1.
 struct Faults {
-  double drop = 0;        // silence, and it never arrives
-  double drop_after = 0;  // silence, though it is done
-  double late = 0;        // silence, and it arrives later
-  double twice = 0;       // answered, and another copy arrives later
-  double conflict = 0;    // of writes
+  double drop = 0;        // No response, and the request is lost.
+  double drop_after = 0;  // No response, although the write is applied.
+  double late = 0;        // No response, and the write is applied later.
+  double twice = 0;       // A normal response, and a duplicate arrives later.
+  double conflict = 0;    // A write is refused with a conflict.
   double throttle = 0;
-  double in_progress = 0;         // of transactions, which arrive later
-  double reject = 0;              // as with credentials that have expired
-  Duration late_by = Seconds(2);  // at most
+  double in_progress = 0;         // A transaction is "in progress", and is applied later.
+  double reject = 0;              // The request is rejected, as with expired credentials.
+  Duration late_by = Seconds(2);  // The longest delay of a late copy.
 };
 
-// "drop-after=5%,conflict=10%"
+// Parses a list such as "drop-after=5%,conflict=10%".
 Result<Faults> ParseFaults(std::string_view text);
 
 class FaultyStore final : public Store {
  public:
-  FaultyStore(Store& real, World& world, const Faults& faults)
-      : real_(real), world_(world), faults_(faults) {}
+  FaultyStore(Store& real, Environment& env, const Faults& faults)
+      : real_(real), env_(env), faults_(faults) {}
 
-  Task<Answer> Ask(const Question& question) override;
+  Task<StoreResponse> Send(const StoreRequest& request) override;
   void Set(const Faults& faults) { faults_ = faults; }
 
  private:
-  bool Happens(double chance);
-  Task<> ArriveLater(const Question& original);
+  bool Roll(double chance);
+  Task<> DeliverLater(const StoreRequest& original);
 
   Store& real_;
-  World& world_;
+  Environment& env_;
   Faults faults_;
   TaskGroup copies_;
 };

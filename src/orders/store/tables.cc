@@ -1,7 +1,9 @@
+// The table definitions, and the DynamoDB calls that create, inspect and seal the tables.
 #include "orders/store/tables.h"
 
 #include <fmt/format.h>
 
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "orders/core/store_outcome.h"
 
@@ -16,7 +18,7 @@ Key SealKey() {
   return {Table::kAudit, "store", "seal"};
 }
 
-std::vector<Index> IndexesOf(Table table) {
+std::vector<Index> GetIndexes(Table table) {
   if (table == Table::kOrders) {
     return {Index::kOpen, Index::kByCustomer};
   }
@@ -31,30 +33,30 @@ struct KeyPart {
   static void Fields(auto& self, auto& io) { io("AttributeName", self.name)("KeyType", self.type); }
 };
 
-std::vector<KeyPart> KeyOf(Table table, Index index) {
-  std::vector<KeyPart> key = {{PartitionOf(index), "HASH"}};
+std::vector<KeyPart> GetKeySchema(Table table, Index index) {
+  std::vector<KeyPart> key = {{PartitionKeyName(index), "HASH"}};
   if (index != Index::kNone || table == Table::kAudit) {
-    key.push_back({OrderingOf(index), "RANGE"});
+    key.push_back({SortKeyName(index), "RANGE"});
   }
   return key;
 }
 
-// The members that CreateTable and CloudFormation share.
-JsonOut DefinitionOf(const std::string& prefix, Table table) {
+// Returns the part of a table's definition that CreateTable and CloudFormation share.
+JsonOut DefineTable(const std::string& prefix, Table table) {
   std::vector<Verbatim> attributes;
   const auto key = [&](Index index) {
-    for (const KeyPart& part : KeyOf(table, index)) {
+    for (const KeyPart& part : GetKeySchema(table, index)) {
       const bool number = index != Index::kNone && part.type == "RANGE";
       attributes.push_back(
           JsonOut()("AttributeName", part.name)("AttributeType", number ? "N" : "S").Nested());
     }
-    return KeyOf(table, index);
+    return GetKeySchema(table, index);
   };
   JsonOut out;
   out("TableName", TableName(prefix, table))("BillingMode", "PAY_PER_REQUEST");
   out("KeySchema", key(Index::kNone));
   std::vector<Verbatim> indexes;
-  for (const Index index : IndexesOf(table)) {
+  for (const Index index : GetIndexes(table)) {
     const Verbatim projection = JsonOut()("ProjectionType", "KEYS_ONLY").Nested();
     indexes.push_back(
         JsonOut()("IndexName", index)("KeySchema", key(index))("Projection", projection).Nested());
@@ -67,67 +69,67 @@ Verbatim PurgeSetting() {
   return JsonOut()("AttributeName", kPurge)("Enabled", true).Nested();
 }
 
-struct Described {
-  struct OfIndex {
+struct Description {
+  struct IndexInfo {
     std::string name;
     std::vector<KeyPart> key;
-    bool operator==(const OfIndex&) const = default;
+    bool operator==(const IndexInfo&) const = default;
     static void Fields(auto& self, auto& io) { io("IndexName", self.name)("KeySchema", self.key); }
   };
-  struct OfTable {
+  struct TableInfo {
     std::string id;
     std::string status;
     std::vector<KeyPart> key;
-    std::vector<OfIndex> indexes;
+    std::vector<IndexInfo> indexes;
     static void Fields(auto& self, auto& io) {
       io.Maybe("TableId", self.id)("TableStatus", self.status)("KeySchema", self.key);
       io.Maybe("GlobalSecondaryIndexes", self.indexes);
     }
   };
-  struct OfPurge {
+  struct TimeToLiveInfo {
     std::string status;
     static void Fields(auto& self, auto& io) { io("TimeToLiveStatus", self.status); }
   };
-  OfTable table;
-  OfPurge purge;
+  TableInfo table;
+  TimeToLiveInfo purge;
   static void Fields(auto& self, auto& io) {
     io.Maybe("Table", self.table).Maybe("TimeToLiveDescription", self.purge);
   }
 };
 
-Result<Described> DescribedBy(const Result<std::string>& body) {
-  return body.ok() ? FromJson<Described>(*body) : body.error();
+Result<Description> ParseDescription(const Result<std::string>& body) {
+  return body.ok() ? FromJson<Description>(*body) : body.error();
 }
 
-bool Fits(const Described::OfTable& found, Table table) {
-  const std::vector<Index> wanted = IndexesOf(table);
-  return found.key == KeyOf(table, Index::kNone) &&
+bool HasExpectedSchema(const Description::TableInfo& found, Table table) {
+  const std::vector<Index> wanted = GetIndexes(table);
+  return found.key == GetKeySchema(table, Index::kNone) &&
          std::all_of(wanted.begin(), wanted.end(), [&](Index index) {
            return std::count(found.indexes.begin(), found.indexes.end(),
-                             Described::OfIndex{NameOf(index), KeyOf(table, index)}) > 0;
+                             Description::IndexInfo{NameOf(index), GetKeySchema(table, index)}) > 0;
          });
 }
 
-ErrorCode CodeOf(const Answer& answer) {
-  if (answer.text.starts_with("ResourceNotFoundException")) {
+ErrorCode ToErrorCode(const StoreResponse& response) {
+  if (response.text.starts_with("ResourceNotFoundException")) {
     return ErrorCode::kNotFound;
   }
-  if (answer.text.starts_with("ResourceInUseException")) {
+  if (response.text.starts_with("ResourceInUseException")) {
     return ErrorCode::kAlreadyExists;
   }
-  if (answer.text.starts_with("ValidationException")) {
+  if (response.text.starts_with("ValidationException")) {
     return ErrorCode::kInvalidArgument;
   }
-  return answer.verdict == Verdict::kRejected ? ErrorCode::kPermissionDenied
-                                              : ErrorCode::kUnavailable;
+  return response.status == StoreStatus::kRejected ? ErrorCode::kPermissionDenied
+                                                   : ErrorCode::kUnavailable;
 }
 
 }  // namespace
 
-std::string CloudFormationOf(const std::string& prefix) {
+std::string MakeCloudFormationTemplate(const std::string& prefix) {
   std::vector<std::string> resources;
   for (const Table table : kTables) {
-    JsonOut properties = DefinitionOf(prefix, table);
+    JsonOut properties = DefineTable(prefix, table);
     if (table == Table::kOperations) {
       properties("TimeToLiveSpecification", PurgeSetting());
     }
@@ -142,72 +144,72 @@ std::string CloudFormationOf(const std::string& prefix) {
       fmt::join(resources, ",\n"));
 }
 
-Task<Result<std::string>> Tables::Call(const WireRequest& request) {
+Task<Result<std::string>> Tables::Call(const DynamoRequest& request) {
   for (int calls = 1;; ++calls) {
-    WireReply reply = co_await wire_.Call(request);
-    const Answer answer = AnswerOf(reply, false);
-    if (answer.verdict == Verdict::kDone) {
+    DynamoResponse reply = co_await transport_.Call(request);
+    const StoreResponse response = DecodeResponse(reply, false);
+    if (response.status == StoreStatus::kDone) {
       co_return std::move(reply.body);
     }
-    if (CodeOf(answer) != ErrorCode::kUnavailable || calls == kCallsMax) {
-      co_return MakeError(CodeOf(answer), request.operation + ": " + answer.text);
+    if (ToErrorCode(response) != ErrorCode::kUnavailable || calls == kCallsMax) {
+      co_return MakeError(ToErrorCode(response), request.operation + ": " + response.text);
     }
-    const Backoff backoff = BackoffAfter(Conclusion::kThrottled, calls);
-    co_await world_.Pause(backoff.least + world_.DrawUpTo(backoff.jitter));
+    const Backoff backoff = BackoffAfter(StoreOutcome::kThrottled, calls);
+    co_await env_.Pause(backoff.min + env_.RandomDuration(backoff.jitter));
   }
 }
 
-Task<Result<Record>> Tables::ReadFirst(const Question& question) {
-  const WireRequest request = RequestOf(question, prefix_);
-  const Result<std::string> body = co_await Call(request);
+Task<Result<Record>> Tables::ReadFirst(const StoreRequest& request) {
+  const DynamoRequest encoded = EncodeRequest(request, prefix_);
+  const Result<std::string> body = co_await Call(encoded);
   if (!body.ok()) {
     co_return body.error();
   }
-  Answer answer = AnswerOf({200, *body}, false);
-  answer.records.resize(1);
-  co_return std::move(answer.records.front());
+  StoreResponse response = DecodeResponse({200, *body}, false);
+  response.records.resize(1);
+  co_return std::move(response.records.front());
 }
 
 Task<Result<std::string>> Tables::AwaitTable(Table table) {
   const std::string name = TableName(prefix_, table);
-  const WireRequest describe{"DescribeTable", JsonOut()("TableName", name).Take()};
-  for (const BootTime end = world_.Ticks() + kCreationMax; world_.Ticks() < end;) {
+  const DynamoRequest describe{"DescribeTable", JsonOut()("TableName", name).Take()};
+  for (const BootTime end = env_.MonotonicNow() + kCreationMax; env_.MonotonicNow() < end;) {
     const Result<std::string> body = co_await Call(describe);
-    const Result<Described> described = DescribedBy(body);
+    const Result<Description> described = ParseDescription(body);
     if (!described.ok()) {
       const bool missing = described.error().code == ErrorCode::kNotFound;
       co_return missing
-          ? NotFoundError("there is no table " + name + ": `holdfast-orders setup` makes it")
+          ? NotFoundError("there is no table " + name + ": `holdfast-orders setup` creates it")
           : described.error();
     }
     if (described->table.status != "CREATING") {
-      if (!Fits(described->table, table)) {
+      if (!HasExpectedSchema(described->table, table)) {
         co_return UnsupportedError(name +
                                    " lacks keys or indexes of holdfast-orders; if it is another "
                                    "program's, choose another --tables");
       }
       co_return described->table.id;
     }
-    co_await world_.Pause(Seconds(1));
+    co_await env_.Pause(Seconds(1));
   }
   co_return UnavailableError(name + " is still being created");
 }
 
 Task<Result<std::vector<std::string>>> Tables::Create() {
-  std::vector<std::string> made;
+  std::vector<std::string> created_names;
   for (const Table table : kTables) {
-    const WireRequest create{"CreateTable", DefinitionOf(prefix_, table).Take()};
+    const DynamoRequest create{"CreateTable", DefineTable(prefix_, table).Take()};
     const Result<std::string> created = co_await Call(create);
     if (created.ok()) {
-      made.push_back(TableName(prefix_, table));
+      created_names.push_back(TableName(prefix_, table));
     } else if (created.error().code != ErrorCode::kAlreadyExists) {
       co_return created.error();
     }
     // DescribeTable is eventually consistent, and may not know a new table for some seconds.
     Result<std::string> id = co_await AwaitTable(table);
-    for (int looks = 0; looks < 30 && !id.ok() && id.error().code == ErrorCode::kNotFound;
-         ++looks) {
-      co_await world_.Pause(Seconds(1));
+    for (int polls = 0; polls < 30 && !id.ok() && id.error().code == ErrorCode::kNotFound;
+         ++polls) {
+      co_await env_.Pause(Seconds(1));
       id = co_await AwaitTable(table);
     }
     if (!id.ok()) {
@@ -218,18 +220,19 @@ Task<Result<std::vector<std::string>>> Tables::Create() {
   if (!enabled.ok()) {
     co_return enabled.error();
   }
-  co_return made;
+  co_return created_names;
 }
 
-// O12. To enable it twice is an error.
+// Enables the time to live that deletes failed operations. DynamoDB refuses to enable it twice, so
+// this checks first.
 Task<Status> Tables::EnablePurge() {
   const std::string name = TableName(prefix_, Table::kOperations);
-  const WireRequest describe{"DescribeTimeToLive", JsonOut()("TableName", name).Take()};
-  const WireRequest enable{
+  const DynamoRequest describe{"DescribeTimeToLive", JsonOut()("TableName", name).Take()};
+  const DynamoRequest enable{
       "UpdateTimeToLive",
       JsonOut()("TableName", name)("TimeToLiveSpecification", PurgeSetting()).Take()};
   Result<std::string> body = co_await Call(describe);
-  const Result<Described> described = DescribedBy(body);
+  const Result<Description> described = ParseDescription(body);
   if (!described.ok()) {
     co_return described.error();
   }
@@ -239,41 +242,44 @@ Task<Status> Tables::EnablePurge() {
   co_return body.ok() ? Status() : body.error();
 }
 
-Task<Result<Tables::Condition>> Tables::Inspect() {
+Task<Result<Tables::Inspection>> Tables::Inspect() {
   ids_.clear();
-  bool used = false;  // before the seal is read: another service may begin meanwhile
+  // This is determined before the seal is read, because another service may seal the tables and
+  // start writing meanwhile.
+  bool used = false;
   for (const Table table : kTables) {
     const Result<std::string> id = co_await AwaitTable(table);
     if (!id.ok()) {
       co_return id.error();
     }
     ids_ += *id + ' ';
-    const Question scan = Select{.table = table, .limit = 1};
+    const StoreRequest scan = PageQuery{.table = table, .limit = 1};
     const Result<Record> any = co_await ReadFirst(scan);
     if (!any.ok()) {
       co_return any.error();
     }
     used = used || !any->empty();
   }
-  const Question key = SealKey();
+  const StoreRequest key = SealKey();
   const Result<Record> seal = co_await ReadFirst(key);
   if (!seal.ok()) {
     co_return seal.error();
   }
-  if (NumberOf(*seal, "format") > kFormat) {
+  if (GetNumber(*seal, "format") > kFormat) {
     co_return UnsupportedError("these tables are of a newer release");
   }
-  co_return Condition{Named<Role>(TextOf(*seal, "role")), used && TextOf(*seal, "tables") != ids_};
+  co_return Inspection{Named<Role>(GetText(*seal, "role")),
+                       used && GetText(*seal, "tables") != ids_};
 }
 
 Task<Status> Tables::Claim(Role role) {
-  const Result<Condition> found = co_await Inspect();
+  const Result<Inspection> found = co_await Inspect();
   if (!found.ok()) {
     co_return found.error();
   }
   if (found->restored) {
     co_return CorruptError(
-        "these tables were restored or copied, and may hold halves of transactions: "
+        "these tables were restored or copied, and may contain partial transactions: "
         "run `holdfast-orders repair` first");
   }
   if (!found->role.has_value()) {
@@ -290,11 +296,12 @@ Task<Status> Tables::Claim(Role role) {
 }
 
 Task<Status> Tables::Seal(Role role) {
-  Write write{.key = SealKey(), .whole = true};
+  HF_CHECK(!ids_.empty(), "the tables are inspected before they are sealed");
+  Write write{.key = SealKey(), .replace = true};
   write.set.Set("format", values::Number(kFormat));
   write.set.Set("role", values::String(NameOf(role)));
   write.set.Set("tables", values::String(ids_));
-  const WireRequest put = RequestOf(write, prefix_);
+  const DynamoRequest put = EncodeRequest(write, prefix_);
   const Result<std::string> body = co_await Call(put);
   co_return body.ok() ? Status() : body.error();
 }

@@ -1,4 +1,6 @@
-// The tables of the order service: how they are made, and the seal that says what they are for.
+// Creates and verifies the tables of the order service. A marker record, the seal, stores the
+// format, the role (home or mirror) and the ids of the tables, which reveals a restore from a
+// backup.
 #pragma once
 
 #include <cstdint>
@@ -6,47 +8,51 @@
 #include <string>
 #include <vector>
 
-#include "orders/core/records.h"
 #include "orders/core/environment.h"
+#include "orders/core/records.h"
 #include "orders/store/dynamo_store.h"
 
 namespace holdfast::orders {
 
-// A template in JSON.
-std::string CloudFormationOf(const std::string& prefix);
+// Returns a CloudFormation template of the tables, in JSON.
+std::string MakeCloudFormationTemplate(const std::string& prefix);
 
 class Tables {
  public:
-  Tables(Wire& wire, World& world, std::string prefix)
-      : wire_(wire), world_(world), prefix_(std::move(prefix)) {}
+  Tables(DynamoTransport& transport, Environment& env, std::string prefix)
+      : transport_(transport), env_(env), prefix_(std::move(prefix)) {}
 
-  // Makes what is missing, and waits until all can be used. The names of those that are new.
+  // Creates the missing tables and waits until all are usable. Returns the names of the new ones.
   Task<Result<std::vector<std::string>>> Create();
 
-  struct Condition {
-    std::optional<Role> role;  // none: they have no seal
-    // They hold records, and are not the tables that were sealed: a restore makes new ones (O13).
+  struct Inspection {
+    std::optional<Role> role;  // Empty if the tables have no seal.
+    // True if the tables hold records but are not the ones that were sealed. A restore creates new
+    // tables, and they may contain partial transactions.
     bool restored = false;
   };
-  // kNotFound: one is missing. kUnsupported: of another program, or of a newer release.
-  Task<Result<Condition>> Inspect();
-  // Before a service or a tool changes anything: new tables become its, others have to be.
+  // Examines the tables. Returns kNotFound if one is missing, and kUnsupported if they belong to
+  // another program or a newer release.
+  Task<Result<Inspection>> Inspect();
+  // Must be called before anything is written. Seals new tables for `role`, and refuses tables that
+  // were restored or have another role.
   Task<Status> Claim(Role role);
-  // After Inspect and a repair.
+  // Writes the seal, for example after a repair. Inspect() must have been called.
   Task<Status> Seal(Role role);
 
  private:
-  // The body of its success. kNotFound, kAlreadyExists: of the table.
-  Task<Result<std::string>> Call(const WireRequest& request);
-  Task<Result<Record>> ReadFirst(const Question& question);
-  // Its id, when it can be used.
+  // Sends a request with retries and returns the response body. kNotFound and kAlreadyExists refer
+  // to the table.
+  Task<Result<std::string>> Call(const DynamoRequest& request);
+  Task<Result<Record>> ReadFirst(const StoreRequest& request);
+  // Waits until the table is usable, and returns its id.
   Task<Result<std::string>> AwaitTable(Table table);
   Task<Status> EnablePurge();
 
-  Wire& wire_;
-  World& world_;
+  DynamoTransport& transport_;
+  Environment& env_;
   const std::string prefix_;
-  std::string ids_;  // as they were inspected
+  std::string ids_;  // The table ids that Inspect() found.
 };
 
 }  // namespace holdfast::orders
