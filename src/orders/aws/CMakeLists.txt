@@ -1,4 +1,5 @@
 holdfast_module(aws
   SOURCES command.cc credentials.cc profile.cc unsupported.cc
   DEPS base fetch json net
-  LIBS absl::time fmt::fmt)
+  LIBS absl::time fmt::fmt
+  TESTS profile_test.cc)

@@ -1,3 +1,4 @@
+// Starts a command and collects its output, with limits on size and time.
 #include "orders/aws/command.h"
 
 #include <array>
@@ -10,12 +11,13 @@
 #include <unistd.h>
 
 #include "common/base/errors.h"
+#include "common/base/file_descriptor.h"
 #include "common/net/descriptors.h"
 
 namespace holdfast::aws {
 namespace {
 
-// 0: it could not be started.
+// Starts the command with `output` as its standard output. Returns its process id, or 0 on failure.
 pid_t Spawn(const std::string& command, int output) {
   // The command must not inherit the raised limit on descriptors, and posix_spawn cannot set one.
   const std::string limit = "ulimit -S -n " + std::to_string(net::InitialDescriptorLimit());
@@ -25,7 +27,8 @@ pid_t Spawn(const std::string& command, int output) {
   posix_spawn_file_actions_t actions;
   posix_spawn_file_actions_init(&actions);
   posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-  posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);  // callers' connections
+  // The command must not inherit the connections of callers.
+  posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
   pid_t child = 0;
   const bool started =
       posix_spawn(&child, "/bin/sh", &actions, nullptr, arguments.data(), environ) == 0;
@@ -35,13 +38,15 @@ pid_t Spawn(const std::string& command, int output) {
 
 }  // namespace
 
-Result<std::string> OutputOf(const std::string& command, std::size_t bytes_max, Duration time_max,
-                             const std::stop_token& stop) {
+Result<std::string> RunCommand(const std::string& command, std::size_t bytes_max, Duration time_max,
+                               const std::stop_token& stop) {
   std::array<int, 2> ends{};
   if (pipe2(ends.data(), O_CLOEXEC) != 0) {
     return UnavailableError("there is no pipe for the command");
   }
-  const pid_t child = Spawn(command, ends[1]);
+  const FileDescriptor read_end(ends[0]);
+  const FileDescriptor write_end(ends[1]);
+  const pid_t child = Spawn(command, write_end.get());
   const auto deadline = std::chrono::steady_clock::now() + time_max;
   std::string text;
   int status = -1;
@@ -50,17 +55,15 @@ Result<std::string> OutputOf(const std::string& command, std::size_t bytes_max, 
          std::chrono::steady_clock::now() < deadline) {
     ended = ended || waitpid(child, &status, WNOHANG) != 0;
     std::array<char, 4096> piece{};
-    pollfd readable{ends[0], POLLIN, 0};
+    pollfd readable{read_end.get(), POLLIN, 0};
     if (const ssize_t got =
-            poll(&readable, 1, 10) > 0 ? read(ends[0], piece.data(), piece.size()) : 0;
+            poll(&readable, 1, 10) > 0 ? read(read_end.get(), piece.data(), piece.size()) : 0;
         got > 0) {
       text.append(piece.data(), static_cast<std::size_t>(got));
     } else if (ended) {
       break;
     }
   }
-  close(ends[0]);
-  close(ends[1]);
   if (!ended) {
     kill(child, SIGKILL);
     waitpid(child, nullptr, 0);

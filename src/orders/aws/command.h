@@ -1,4 +1,4 @@
-// Runs the credential_process of a profile.
+// Runs the `credential_process` command of an AWS profile.
 #pragma once
 
 #include <cstddef>
@@ -10,9 +10,9 @@
 
 namespace holdfast::aws {
 
-// Of a program with its arguments, as a shell reads them. It is killed when it says more, takes
-// longer, or is to stop.
-Result<std::string> OutputOf(const std::string& command, std::size_t bytes_max, Duration time_max,
-                             const std::stop_token& stop);
+// Runs `command` through the shell and returns its standard output. The process is killed if it
+// prints more than `bytes_max`, runs longer than `time_max`, or `stop` is requested.
+Result<std::string> RunCommand(const std::string& command, std::size_t bytes_max, Duration time_max,
+                               const std::stop_token& stop);
 
 }  // namespace holdfast::aws

@@ -1,3 +1,5 @@
+// The sources of AWS credentials: the environment, a profile and its process, a container, and an
+// EC2 instance.
 #include "orders/aws/credentials.h"
 
 #include <algorithm>
@@ -23,79 +25,81 @@ namespace {
 using Clock = std::chrono::system_clock;
 
 constexpr std::size_t kDocumentBytesMax = std::size_t{64} << 10U;
-constexpr Duration kCommandTime = Seconds(60);
+constexpr Duration kCommandTimeout = Seconds(60);
 constexpr Duration kSearchPauseMin = Seconds(1);
 constexpr Duration kSearchPauseMax = Seconds(300);
 
-Error NoKeys(const std::string& message) {
+Error NoCredentialsError(const std::string& message) {
   return UnauthenticatedError("no credentials for AWS: " + message);
 }
 
-Result<Credentials> Completed(Credentials credentials, const std::string& expiration,
-                              const std::string& source) {
+// Validates `credentials` and sets their expiration. `source` names their origin in errors.
+Result<Credentials> ValidateCredentials(Credentials credentials, const std::string& expiration,
+                                        const std::string& source) {
   if (credentials.key_id.empty() || credentials.secret.empty()) {
-    return NoKeys(source + " lacks the " +
-                  (credentials.key_id.empty() ? "access key id" : "secret access key"));
+    return NoCredentialsError(source + " lacks the " +
+                              (credentials.key_id.empty() ? "access key id" : "secret access key"));
   }
   if (credentials.key_id.find_first_of("\"' ") != std::string::npos) {
-    return NoKeys("the access key id of " + source +
-                  " has quotes or blanks, which count as a part of it");
+    return NoCredentialsError("the access key id of " + source +
+                              " has quotes or spaces, which count as a part of it");
   }
   if (!expiration.empty()) {
     absl::Time time;
     if (!absl::ParseTime(absl::RFC3339_full, expiration, &time, nullptr)) {
-      return NoKeys(
+      return NoCredentialsError(
           fmt::format("the expiration in {} is not a time such as 2030-01-31T12:00:00Z", source));
     }
     credentials.expires = absl::ToChronoTime(time);
     if (*credentials.expires <= Clock::now()) {
-      return NoKeys(fmt::format("those of {} have expired at {}", source, expiration));
+      return NoCredentialsError(fmt::format("those of {} have expired at {}", source, expiration));
     }
   }
   return credentials;
 }
 
-// As a process, a container and an instance give them.
-Result<Credentials> OfDocument(const Result<std::string>& text, const char* token_name,
-                               const std::string& source) {
+// Parses the JSON document that a credential process, a container or an instance returns.
+Result<Credentials> ParseDocument(const Result<std::string>& text, const char* token_name,
+                                  const std::string& source) {
   if (!text.ok()) {
-    return NoKeys(source + ": " + text.error().message);
+    return NoCredentialsError(source + ": " + text.error().message);
   }
   const Result<dynamodb::Json> json = dynamodb::ParseJson(*text);
   const auto* object = json.ok() ? json->As<dynamodb::JsonObject>() : nullptr;
   if (object == nullptr) {
-    return NoKeys(source + " gave no JSON object");
+    return NoCredentialsError(source + " gave no JSON object");
   }
   const auto member = [object](const char* name) {
     const dynamodb::Json* value = object->Find(name);
     const auto* found = value == nullptr ? nullptr : value->As<std::string>();
     return found == nullptr ? std::string() : *found;
   };
-  return Completed({member("AccessKeyId"), member("SecretAccessKey"), member(token_name)},
-                   member("Expiration"), source);
+  return ValidateCredentials({member("AccessKeyId"), member("SecretAccessKey"), member(token_name)},
+                             member("Expiration"), source);
 }
 
-Result<Credentials> OfProfile(Profile&& profile, const std::stop_token& stop) {
+Result<Credentials> LoadFromProfile(Profile&& profile, const std::stop_token& stop) {
   const std::string source = "the profile " + profile.name;
-  const bool in_credentials = profile.of_credentials.contains("aws_access_key_id");
-  if (const std::string command = profile.Setting("credential_process");
+  const bool in_credentials = profile.credentials_section.contains("aws_access_key_id");
+  if (const std::string command = profile.GetSetting("credential_process");
       !in_credentials && !command.empty()) {
-    return OfDocument(OutputOf(command, kDocumentBytesMax, kCommandTime, stop), "SessionToken",
-                      "the credential_process of " + source);
+    return ParseDocument(RunCommand(command, kDocumentBytesMax, kCommandTimeout, stop),
+                         "SessionToken", "the credential_process of " + source);
   }
-  Profile::Section& keys = in_credentials ? profile.of_credentials : profile.of_config;
+  Profile::Section& keys = in_credentials ? profile.credentials_section : profile.config_section;
   if (!keys.contains("aws_access_key_id")) {
-    return NoKeys("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, give " + source +
-                  " keys, or on EC2, on ECS and with EKS Pod Identity say --credentials instance");
+    return NoCredentialsError(
+        "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, give " + source +
+        " keys, or on EC2, on ECS and with EKS Pod Identity say --credentials instance");
   }
   const char* token =
       keys.contains("aws_security_token") ? "aws_security_token" : "aws_session_token";
-  return Completed({keys["aws_access_key_id"], keys["aws_secret_access_key"], keys[token]}, "",
-                   source);
+  return ValidateCredentials(
+      {keys["aws_access_key_id"], keys["aws_secret_access_key"], keys[token]}, "", source);
 }
 
-Result<std::string> AskMetadata(const char* method, const std::string& url,
-                                const std::string& field) {
+Result<std::string> FetchMetadata(const char* method, const std::string& url,
+                                  const std::string& field) {
   fetch::Response response =
       fetch::FetchNow({.method = method,
                        .url = url,
@@ -110,110 +114,111 @@ Result<std::string> AskMetadata(const char* method, const std::string& url,
   return std::move(response.body);
 }
 
-Result<Credentials> OfContainer(const std::string& url) {
+Result<Credentials> LoadFromContainer(const std::string& url) {
   const Result<std::string> host = fetch::HostOf(url, "AWS_CONTAINER_CREDENTIALS_FULL_URI");
   if (!host.ok()) {
     return host.error();
   }
-  // The hosts of ECS and EKS. Anybody else would get the token in plain text.
+  // Plain HTTP is allowed only to loopback and to the hosts of ECS and EKS. Any other host would
+  // get the token unencrypted.
   if (!url.starts_with("https://") && !net::IsLoopback(*host + ":0") && *host != "169.254.170.2" &&
       *host != "169.254.170.23" && *host != "[fd00:ec2::23]") {
-    return NoKeys(
+    return NoCredentialsError(
         "those of a container come over https, from loopback, or from ECS or EKS; not from " +
         *host);
   }
-  Result<std::string> token = Variable({"AWS_CONTAINER_AUTHORIZATION_TOKEN"});
-  if (const std::string path = Variable({"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"});
-      !path.empty()) {
+  Result<std::string> token = GetEnv({"AWS_CONTAINER_AUTHORIZATION_TOKEN"});
+  if (const std::string path = GetEnv({"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"}); !path.empty()) {
     token = ReadTextFile(path, kDocumentBytesMax);
   }
-  return OfDocument(token.ok()
-                        ? AskMetadata("GET", url, token->empty() ? "" : "Authorization: " + *token)
-                        : token,
-                    "Token", "the container");
+  return ParseDocument(
+      token.ok() ? FetchMetadata("GET", url, token->empty() ? "" : "Authorization: " + *token)
+                 : token,
+      "Token", "the container");
 }
 
-// Version 2 of the metadata service: a session, the name of the role, its keys.
-Result<Credentials> OfInstance(const Profile& profile) {
-  if (Lower(Variable({"AWS_EC2_METADATA_DISABLED"})) == "true") {
-    return NoKeys("AWS_EC2_METADATA_DISABLED forbids to ask the instance");
+// Uses version 2 of the instance metadata service: it gets a session token, then the role's name,
+// then the role's keys.
+Result<Credentials> LoadFromInstance(const Profile& profile) {
+  if (Lower(GetEnv({"AWS_EC2_METADATA_DISABLED"})) == "true") {
+    return NoCredentialsError("AWS_EC2_METADATA_DISABLED forbids to ask the instance");
   }
-  std::string base = Variable({"AWS_EC2_METADATA_SERVICE_ENDPOINT"});
-  base = base.empty() ? profile.Setting("ec2_metadata_service_endpoint") : base;
+  std::string base = GetEnv({"AWS_EC2_METADATA_SERVICE_ENDPOINT"});
+  base = base.empty() ? profile.GetSetting("ec2_metadata_service_endpoint") : base;
   if (base.empty()) {
-    const bool ipv6 = Lower(Variable({"AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE"})) == "ipv6";
+    const bool ipv6 = Lower(GetEnv({"AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE"})) == "ipv6";
     base = ipv6 ? "http://[fd00:ec2::254]" : "http://169.254.169.254";
   }
   base.erase(base.find_last_not_of('/') + 1);
   const std::string roles = base + "/latest/meta-data/iam/security-credentials/";
-  Result<std::string> answer =
-      AskMetadata("PUT", base + "/latest/api/token", "x-aws-ec2-metadata-token-ttl-seconds: 60");
-  const std::string session = answer.ok() ? "x-aws-ec2-metadata-token: " + *answer : "";
-  answer = answer.ok() ? AskMetadata("GET", roles, session) : answer;
-  answer =
-      answer.ok()
-          ? AskMetadata("GET", roles + answer->substr(0, answer->find_first_of("\r\n")), session)
-          : answer;
-  return OfDocument(answer, "Token", "the instance");
+  Result<std::string> response =
+      FetchMetadata("PUT", base + "/latest/api/token", "x-aws-ec2-metadata-token-ttl-seconds: 60");
+  const std::string session = response.ok() ? "x-aws-ec2-metadata-token: " + *response : "";
+  response = response.ok() ? FetchMetadata("GET", roles, session) : response;
+  response = response.ok()
+                 ? FetchMetadata(
+                       "GET", roles + response->substr(0, response->find_first_of("\r\n")), session)
+                 : response;
+  return ParseDocument(response, "Token", "the instance");
 }
 
 }  // namespace
 
-Result<Credentials> FindCredentials(const Search& search, const std::stop_token& stop) {
-  if (const std::string id = Variable({"AWS_ACCESS_KEY_ID"});
+Result<Credentials> FindCredentials(const SearchOptions& search, const std::stop_token& stop) {
+  if (const std::string id = GetEnv({"AWS_ACCESS_KEY_ID"});
       !id.empty() && search.profile.empty() && !search.instance) {
-    return Completed({id, Variable({"AWS_SECRET_ACCESS_KEY"}),
-                      Variable({"AWS_SECURITY_TOKEN", "AWS_SESSION_TOKEN"})},
-                     Variable({"AWS_CREDENTIAL_EXPIRATION"}), "the environment");
+    return ValidateCredentials({id, GetEnv({"AWS_SECRET_ACCESS_KEY"}),
+                                GetEnv({"AWS_SECURITY_TOKEN", "AWS_SESSION_TOKEN"})},
+                               GetEnv({"AWS_CREDENTIAL_EXPIRATION"}), "the environment");
   }
   Result<Profile> profile = ReadProfile(search.profile);
   if (!profile.ok()) {
     return profile.error();
   }
   if (const std::string source = FindUnsupportedSource(search, *profile); !source.empty()) {
-    return NoKeys(source);
+    return NoCredentialsError(source);
   }
   if (!search.instance) {
-    return OfProfile(std::move(*profile), stop);
+    return LoadFromProfile(std::move(*profile), stop);
   }
-  const std::string path = Variable({"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"});
-  const std::string url = path.empty() ? Variable({"AWS_CONTAINER_CREDENTIALS_FULL_URI"})
-                                       : "http://169.254.170.2" + path;
-  return url.empty() ? OfInstance(*profile) : OfContainer(url);
+  const std::string path = GetEnv({"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"});
+  const std::string url =
+      path.empty() ? GetEnv({"AWS_CONTAINER_CREDENTIALS_FULL_URI"}) : "http://169.254.170.2" + path;
+  return url.empty() ? LoadFromInstance(*profile) : LoadFromContainer(url);
 }
 
-FreshCredentials::FreshCredentials(Search search, Credentials first)
+CredentialsProvider::CredentialsProvider(SearchOptions search, Credentials first)
     : search_(std::move(search)),
       current_(std::move(first)),
       thread_([this](const std::stop_token& stop) { Run(stop); }) {}
 
-Result<Credentials> FreshCredentials::Get() const {
+Result<Credentials> CredentialsProvider::Get() const {
   const std::lock_guard lock(mutex_);
   if (current_.expires.has_value() && *current_.expires <= Clock::now()) {
-    return NoKeys("they have expired, and no new ones were found");
+    return NoCredentialsError("they have expired, and no new ones were found");
   }
   return current_;
 }
 
-void FreshCredentials::Doubt() {
+void CredentialsProvider::RequestRefresh() {
   const std::lock_guard lock(mutex_);
-  doubted_ = true;
+  refresh_requested_ = true;
   wake_.notify_one();
 }
 
-void FreshCredentials::Run(const std::stop_token& stop) {
+void CredentialsProvider::Run(const std::stop_token& stop) {
   std::unique_lock lock(mutex_);
   for (;;) {
-    // Ever more often as their end comes nearer.
+    // Refreshes become more frequent as the expiration approaches.
     const Duration half_life =
         current_.expires.has_value() ? (*current_.expires - Clock::now()) / 2 : kSearchPauseMax;
     wake_.wait_for(lock, stop, kSearchPauseMin, [] { return false; });
     wake_.wait_for(lock, stop, std::min(half_life, kSearchPauseMax) - kSearchPauseMin,
-                   [this] { return doubted_; });
+                   [this] { return refresh_requested_; });
     if (stop.stop_requested()) {
       return;
     }
-    doubted_ = false;
+    refresh_requested_ = false;
     lock.unlock();
     Result<Credentials> found = FindCredentials(search_, stop);
     lock.lock();

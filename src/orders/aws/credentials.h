@@ -1,5 +1,5 @@
-// The keys that requests to AWS are signed with: found as the AWS tools find them, and found again
-// before they expire.
+// Finds the credentials that sign requests to AWS, in the same places as the AWS tools, and
+// refreshes them before they expire.
 #pragma once
 
 #include <chrono>
@@ -20,33 +20,40 @@ struct Credentials {
   std::optional<std::chrono::system_clock::time_point> expires = {};
 };
 
-struct Search {
-  std::string profile;  // if one is named, the environment's keys do not count
-  // Of the container or the instance, and no others. Without it no metadata service is ever asked.
+// Where to look for credentials.
+struct SearchOptions {
+  // If a profile is named, keys in the environment are ignored.
+  std::string profile;
+  // If true, only the credentials of the container or the EC2 instance are used. If false, no
+  // metadata service is ever contacted.
   bool instance = false;
 };
 
-// Blocks. kUnauthenticated says where it has looked.
-Result<Credentials> FindCredentials(const Search& search, const std::stop_token& stop = {});
+// Searches for credentials, and blocks meanwhile. A kUnauthenticated error says where it has
+// looked.
+Result<Credentials> FindCredentials(const SearchOptions& search, const std::stop_token& stop = {});
 
-// Searches on a thread of its own, so that no request waits for that. Thread-safe.
-class FreshCredentials {
+// Keeps credentials current. It refreshes them on its own thread, so that no request waits for a
+// search. The class is thread-safe.
+class CredentialsProvider {
  public:
-  FreshCredentials(Search search, Credentials first);
+  CredentialsProvider(SearchOptions search, Credentials first);
 
-  // kUnauthenticated: they have expired, and there are no others yet.
+  // Returns the current credentials, or kUnauthenticated if they have expired and no new ones were
+  // found yet.
   Result<Credentials> Get() const;
-  // They were refused: somebody may have put others in their place.
-  void Doubt();
+  // Triggers an early refresh. Call it when AWS rejects the credentials, because they may have been
+  // replaced.
+  void RequestRefresh();
 
  private:
   void Run(const std::stop_token& stop);
 
-  const Search search_;
+  const SearchOptions search_;
   mutable std::mutex mutex_;
   std::condition_variable_any wake_;
   Credentials current_;
-  bool doubted_ = false;
+  bool refresh_requested_ = false;
   std::jthread thread_;
 };
 

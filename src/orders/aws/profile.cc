@@ -1,3 +1,4 @@
+// Parses the INI files of the AWS tools, and resolves DynamoDB's region and endpoint.
 #include "orders/aws/profile.h"
 
 #include <algorithm>
@@ -16,18 +17,18 @@ namespace {
 
 using Sections = std::map<std::string, Profile::Section>;
 
-std::string FirstOf(std::initializer_list<std::string> texts) {
+std::string FirstNonEmpty(std::initializer_list<std::string> texts) {
   const auto* found = std::find_if(texts.begin(), texts.end(),
                                    [](const std::string& text) { return !text.empty(); });
   return found == texts.end() ? "" : *found;
 }
 
-std::string PathOf(const char* variable, const char* usual) {
-  const std::string path = FirstOf({Variable({variable}), usual});
-  return path.starts_with("~/") ? Variable({"HOME"}) + path.substr(1) : path;
+std::string ResolvePath(const char* variable, const char* default_path) {
+  const std::string path = FirstNonEmpty({GetEnv({variable}), default_path});
+  return path.starts_with("~/") ? GetEnv({"HOME"}) + path.substr(1) : path;
 }
 
-// `[ profile  "a b" ]` is `profile a b`, with either kind of quotes.
+// Normalizes a heading: `[ profile  "a b" ]` becomes `profile a b`, with either kind of quotes.
 std::string SectionName(std::string_view line) {
   std::string name;
   for (const char c : Trim(line.substr(1, line.find(']') - 1))) {
@@ -38,7 +39,7 @@ std::string SectionName(std::string_view line) {
   return name;
 }
 
-// Errors never repeat a line, which may hold a secret.
+// Parses an INI file. Errors never quote a line, because it may contain a secret.
 Result<Sections> ParseSections(std::string_view text, const std::string& path) {
   if (text.find('\0') != std::string_view::npos) {
     return InvalidArgument("profile", "UTF-8", path + " seems to be UTF-16: save it as UTF-8");
@@ -47,7 +48,8 @@ Result<Sections> ParseSections(std::string_view text, const std::string& path) {
   const char line_end = text.find('\n') == std::string_view::npos ? '\r' : '\n';
   Sections sections;
   Profile::Section* section = nullptr;
-  std::size_t parent = std::string::npos;  // the indent of a key without a value, such as `s3 =`
+  // The indent of a key without a value, such as `s3 =`. The settings nested below it are skipped.
+  std::size_t parent = std::string::npos;
   for (int number = 1; !text.empty(); ++number) {
     const std::string_view whole = CutAt(text, line_end);
     const std::string_view line = Trim(whole.substr(0, whole.find('\r')));
@@ -80,7 +82,7 @@ Result<Sections> ReadSections(const std::string& path) {
   return text.ok() ? ParseSections(*text, path) : text.error();
 }
 
-const char* DomainOf(const std::string& region) {
+const char* GetDnsSuffix(const std::string& region) {
   for (const auto& [begin, domain] :
        {std::pair("cn-", "amazonaws.com.cn"), std::pair("us-iso-", "c2s.ic.gov"),
         std::pair("us-isob-", "sc2s.sgov.gov")}) {
@@ -93,9 +95,9 @@ const char* DomainOf(const std::string& region) {
 
 }  // namespace
 
-std::string Variable(std::initializer_list<const char*> names) {
+std::string GetEnv(std::initializer_list<const char*> names) {
   for (const char* name : names) {
-    const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): nobody sets any
+    const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): the program sets none
     if (const std::vector<std::string> lines = LinesOf(value == nullptr ? "" : value);
         !lines.empty()) {
       return lines.front();
@@ -104,8 +106,8 @@ std::string Variable(std::initializer_list<const char*> names) {
   return "";
 }
 
-std::string Profile::Setting(const std::string& key) const {
-  for (const Section* section : {&of_credentials, &of_config}) {
+std::string Profile::GetSetting(const std::string& key) const {
+  for (const Section* section : {&credentials_section, &config_section}) {
     if (const auto found = section->find(key); found != section->end()) {
       return found->second;
     }
@@ -114,15 +116,16 @@ std::string Profile::Setting(const std::string& key) const {
 }
 
 Result<Profile> ReadProfile(const std::string& name) {
-  const std::string credentials_path = PathOf("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials");
-  const std::string config_path = PathOf("AWS_CONFIG_FILE", "~/.aws/config");
+  const std::string credentials_path =
+      ResolvePath("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials");
+  const std::string config_path = ResolvePath("AWS_CONFIG_FILE", "~/.aws/config");
   Result<Sections> credentials = ReadSections(credentials_path);
   Result<Sections> config = ReadSections(config_path);
   if (!credentials.ok() || !config.ok()) {
     return credentials.ok() ? config.error() : credentials.error();
   }
   const std::string chosen =
-      FirstOf({name, Variable({"AWS_PROFILE", "AWS_DEFAULT_PROFILE"}), "default"});
+      FirstNonEmpty({name, GetEnv({"AWS_PROFILE", "AWS_DEFAULT_PROFILE"}), "default"});
   const std::string heading =
       chosen == "default" && !config->contains("profile default") ? chosen : "profile " + chosen;
   if (chosen != "default" && !credentials->contains(chosen) && !config->contains(heading)) {
@@ -134,8 +137,8 @@ Result<Profile> ReadProfile(const std::string& name) {
 }
 
 std::string FindBotoConfigWithKeys() {
-  for (const char* usual : {"/etc/boto.cfg", "~/.boto"}) {
-    std::string path = PathOf("BOTO_CONFIG", usual);
+  for (const char* default_path : {"/etc/boto.cfg", "~/.boto"}) {
+    std::string path = ResolvePath("BOTO_CONFIG", default_path);
     Result<Sections> sections = ReadSections(path);
     if (sections.ok() && (*sections)["Credentials"].contains("aws_access_key_id")) {
       return path;
@@ -144,40 +147,41 @@ std::string FindBotoConfigWithKeys() {
   return "";
 }
 
-Result<Place> FindDynamoDb(const Profile& profile, const std::string& region,
-                           const std::string& endpoint) {
-  Place place;
-  place.region = Lower(
-      FirstOf({region, Variable({"AWS_REGION", "AWS_DEFAULT_REGION"}), profile.Setting("region")}));
-  if (place.region.empty() || place.region.size() > 63 ||
-      place.region.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") !=
+Result<Location> FindDynamoDb(const Profile& profile, const std::string& region,
+                              const std::string& endpoint) {
+  Location location;
+  location.region = Lower(FirstNonEmpty(
+      {region, GetEnv({"AWS_REGION", "AWS_DEFAULT_REGION"}), profile.GetSetting("region")}));
+  if (location.region.empty() || location.region.size() > 63 ||
+      location.region.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") !=
           std::string::npos) {
     return InvalidArgument(
         "region", "a name such as eu-west-1",
-        place.region.empty()
+        location.region.empty()
             ? "no region is named: say --region, set AWS_REGION, or give the profile " +
                   profile.name + " one"
-            : '"' + place.region + "\" is not the name of a region");
+            : '"' + location.region + "\" is not the name of a region");
   }
-  place.endpoint = FirstOf({endpoint, Variable({"AWS_ENDPOINT_URL_DYNAMODB", "AWS_ENDPOINT_URL"})});
-  // To pass over these would send the orders to another place than the AWS tools do.
-  const bool elsewhere =
-      !profile.Setting("services").empty() ||
-      Lower(FirstOf({Variable({"AWS_USE_FIPS_ENDPOINT"}), profile.Setting("use_fips_endpoint")})) ==
-          "true";
-  if (place.endpoint.empty() && elsewhere) {
+  location.endpoint =
+      FirstNonEmpty({endpoint, GetEnv({"AWS_ENDPOINT_URL_DYNAMODB", "AWS_ENDPOINT_URL"})});
+  // Ignoring these settings would send the orders to a different endpoint than the AWS tools use.
+  const bool unsupported =
+      !profile.GetSetting("services").empty() ||
+      Lower(FirstNonEmpty(
+          {GetEnv({"AWS_USE_FIPS_ENDPOINT"}), profile.GetSetting("use_fips_endpoint")})) == "true";
+  if (location.endpoint.empty() && unsupported) {
     return InvalidArgument(
         "endpoint", "a URL",
         "the settings `services` and `use_fips_endpoint` are not followed: say --endpoint");
   }
-  place.endpoint =
-      FirstOf({place.endpoint, profile.Setting("endpoint_url"),
-               fmt::format("https://dynamodb.{}.{}", place.region, DomainOf(place.region))});
-  if (const Result<std::string> host = fetch::HostOf(place.endpoint, "endpoint"); !host.ok()) {
+  location.endpoint = FirstNonEmpty(
+      {location.endpoint, profile.GetSetting("endpoint_url"),
+       fmt::format("https://dynamodb.{}.{}", location.region, GetDnsSuffix(location.region))});
+  if (const Result<std::string> host = fetch::HostOf(location.endpoint, "endpoint"); !host.ok()) {
     return host.error();
   }
-  place.ca_bundle = FirstOf({Variable({"AWS_CA_BUNDLE"}), profile.Setting("ca_bundle")});
-  return place;
+  location.ca_bundle = FirstNonEmpty({GetEnv({"AWS_CA_BUNDLE"}), profile.GetSetting("ca_bundle")});
+  return location;
 }
 
 }  // namespace holdfast::aws

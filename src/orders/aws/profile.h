@@ -1,4 +1,5 @@
-// What the AWS tools take from the environment and from ~/.aws/config and ~/.aws/credentials.
+// Reads the settings that the AWS tools take from the environment, ~/.aws/config and
+// ~/.aws/credentials.
 #pragma once
 
 #include <initializer_list>
@@ -9,32 +10,37 @@
 
 namespace holdfast::aws {
 
-// The first of them that is set; without blanks around it.
-std::string Variable(std::initializer_list<const char*> names);
+// Returns the trimmed value of the first of these environment variables that is not empty, or an
+// empty string.
+std::string GetEnv(std::initializer_list<const char*> names);
 
+// One named profile, with its section from each of the two files.
 struct Profile {
   using Section = std::map<std::string, std::string>;
   std::string name;
-  Section of_credentials;
-  Section of_config;
+  Section credentials_section;
+  Section config_section;
 
-  // That of the credentials file counts before the other. Empty if neither has it.
-  std::string Setting(const std::string& key) const;
+  // Returns a setting, preferring the credentials file. It is empty if neither file has it.
+  std::string GetSetting(const std::string& key) const;
 };
-// `name` empty: AWS_PROFILE, else the default one, which need not exist.
+// Reads the profile `name`. An empty name selects AWS_PROFILE, or else the default profile, which
+// need not exist.
 Result<Profile> ReadProfile(const std::string& name);
 
 // Returns the configuration file of boto 2 that has keys: BOTO_CONFIG, else /etc/boto.cfg or
 // ~/.boto. Empty if none has any.
 std::string FindBotoConfigWithKeys();
 
-struct Place {
+// How to reach DynamoDB.
+struct Location {
   std::string region;
   std::string endpoint;
   std::string ca_bundle;
 };
-// Where DynamoDB is. `region` and `endpoint` count first, unless they are empty.
-Result<Place> FindDynamoDb(const Profile& profile, const std::string& region,
-                           const std::string& endpoint);
+// Determines DynamoDB's region and URL without any network access. A non-empty `region` or
+// `endpoint` takes precedence over the environment, which takes precedence over the profile.
+Result<Location> FindDynamoDb(const Profile& profile, const std::string& region,
+                              const std::string& endpoint);
 
 }  // namespace holdfast::aws

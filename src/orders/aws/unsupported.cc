@@ -1,3 +1,4 @@
+// Checks the unsupported sources of credentials in the order in which botocore would try them.
 #include "orders/aws/unsupported.h"
 
 #include <fmt/core.h>
@@ -7,10 +8,10 @@ namespace holdfast::aws {
 // The order of botocore's create_credential_resolver is: keys in the environment, a role, web
 // identity, single sign-on, the profile's keys and process, AWS_CREDENTIAL_FILE, the files of
 // boto 2, the container, the instance.
-std::string FindUnsupportedSource(const Search& search, const Profile& profile) {
+std::string FindUnsupportedSource(const SearchOptions& search, const Profile& profile) {
   for (const char* setting : {"web_identity_token_file", "role_arn", "sso_session", "sso_start_url",
                               "sso_account_id", "sso_role_name"}) {
-    if (!profile.Setting(setting).empty()) {
+    if (!profile.GetSetting(setting).empty()) {
       return fmt::format(
           "the profile {0} has {1}, which only the AWS tools follow; use another one with "
           "`credential_process = aws configure export-credentials --profile {0} --format process`",
@@ -19,7 +20,7 @@ std::string FindUnsupportedSource(const Search& search, const Profile& profile) 
   }
   // With --profile the user has chosen that profile's keys, and botocore ignores the variable too.
   // That never extends to the keys of the machine.
-  if (!Variable({"AWS_WEB_IDENTITY_TOKEN_FILE"}).empty() &&
+  if (!GetEnv({"AWS_WEB_IDENTITY_TOKEN_FILE"}).empty() &&
       (search.profile.empty() || search.instance)) {
     return "AWS_WEB_IDENTITY_TOKEN_FILE is set, but web identity is not supported, and other keys "
            "would sign as another identity; unset it, or use --profile (without --credentials "
@@ -30,7 +31,7 @@ std::string FindUnsupportedSource(const Search& search, const Profile& profile) 
     return {};
   }
   const std::string legacy_file =
-      Variable({"AWS_CREDENTIAL_FILE"}).empty() ? FindBotoConfigWithKeys() : "AWS_CREDENTIAL_FILE";
+      GetEnv({"AWS_CREDENTIAL_FILE"}).empty() ? FindBotoConfigWithKeys() : "AWS_CREDENTIAL_FILE";
   return legacy_file.empty()
              ? ""
              : fmt::format(

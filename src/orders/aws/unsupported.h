@@ -1,5 +1,5 @@
-// Sources of credentials that the AWS tools use and this program does not. To skip one that is
-// configured would mean to sign as another identity than intended, such as the node of a pod.
+// Detects sources of credentials that the AWS tools use and this program does not. Skipping a
+// configured one would sign requests as an unintended identity, such as the node of a pod.
 #pragma once
 
 #include <string>
@@ -11,6 +11,6 @@ namespace holdfast::aws {
 
 // Returns a message that names the first such source that botocore would try before the keys that
 // `search` leads to, or an empty string if there is none.
-std::string FindUnsupportedSource(const Search& search, const Profile& profile);
+std::string FindUnsupportedSource(const SearchOptions& search, const Profile& profile);
 
 }  // namespace holdfast::aws
