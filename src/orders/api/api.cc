@@ -1,3 +1,4 @@
+// The route table, the access rules, and the formatting of responses and errors.
 #include "orders/api/api.h"
 
 #include <array>
@@ -12,53 +13,118 @@
 namespace holdfast::orders {
 namespace {
 
-// Users see the shop and their own operations; readers and administrators those of everybody.
-enum class For { kAll, kUsers, kOverseers, kAdmins };
+// Who may use a route. Users see stock, orders and their own operations. Readers and administrators
+// see everyone's operations.
+enum class For { kAll, kUsers, kReaders, kAdmins };
+
+// Dispatch() maps each value to its function.
+enum Handler {
+  kPostOperation,
+  kPostEvent,
+  kPostReconcile,
+  kPostResolve,
+  kPostResend,
+  kGetOperation,
+  kGetOrders,
+  kGetOrder,
+  kGetItems,
+  kGetItem,
+  kGetLedger,
+  kGetEntry,
+  kGetList,
+  kGetConsistency,
+  kGetStatus,
+  kGetMetrics,
+  kGetPage
+};
 
 struct Route {
   std::string_view method;
   std::string_view path;
-  For whom;
-  Reply (*serve)(Call&);
-  std::string_view parameters = {};
-  Kind kind = Kind::kBuy;
+  For audience;
+  Handler handler;
+  std::string_view parameters = {};  // The allowed query parameters, separated by spaces.
+  Kind kind = Kind::kBuy;            // For kPostOperation.
 };
 
 constexpr auto kRoutes = std::to_array<Route>({
-    {"POST", "/v1/orders", For::kUsers, PostOperation, "", Kind::kBuy},
-    {"POST", "/v1/orders/{id}/cancel", For::kUsers, PostOperation, "", Kind::kCancel},
-    {"POST", "/v1/reservations", For::kUsers, PostOperation, "", Kind::kReserve},
-    {"POST", "/v1/reservations/{id}/confirm", For::kUsers, PostOperation, "", Kind::kConfirm},
-    {"POST", "/v1/reservations/{id}/release", For::kUsers, PostOperation, "", Kind::kRelease},
-    {"POST", "/v1/items/{sku}/receipts", For::kUsers, PostOperation, "", Kind::kReceive},
-    {"POST", "/v1/items/{sku}/adjustments", For::kUsers, PostOperation, "", Kind::kAdjust},
-    {"POST", "/v1/events", For::kUsers, PostEvent},
-    {"GET", "/v1/operations", For::kAll, GetOperation, "idempotency_key principal"},
-    {"GET", "/v1/operations/{id}", For::kAll, GetOperation},
-    {"GET", "/v1/orders", For::kAll, GetOrders, "customer limit page"},
-    {"GET", "/v1/orders/{id}", For::kAll, GetOrder},
-    {"GET", "/v1/reservations/{id}", For::kAll, GetOrder},
-    {"GET", "/v1/items", For::kAll, GetItems, "limit page"},
-    {"GET", "/v1/items/{sku}", For::kAll, GetItem},
-    {"GET", "/v1/ledger", For::kAll, GetLedger, "order item limit page"},
-    {"GET", "/v1/ledger/{id}", For::kAll, GetEntry},
-    {"GET", "/v1/lists/{list}", For::kOverseers, GetList, "limit"},
-    {"GET", "/v1/books", For::kAdmins, GetBooks},
-    {"POST", "/v1/reconcile", For::kAdmins, PostReconcile},
-    {"POST", "/v1/operations/{id}/resolve", For::kAdmins, PostResolve},
-    {"POST", "/v1/events/{id}/resend", For::kAdmins, PostResend},
-    {"GET", "/v1/status", For::kAll, GetStatus},
-    {"GET", "/metrics", For::kAll, GetMetrics},
-    {"GET", "/", For::kAll, GetPage},
+    {"POST", "/v1/orders", For::kUsers, kPostOperation, "", Kind::kBuy},
+    {"POST", "/v1/orders/{id}/cancel", For::kUsers, kPostOperation, "", Kind::kCancel},
+    {"POST", "/v1/reservations", For::kUsers, kPostOperation, "", Kind::kReserve},
+    {"POST", "/v1/reservations/{id}/confirm", For::kUsers, kPostOperation, "", Kind::kConfirm},
+    {"POST", "/v1/reservations/{id}/release", For::kUsers, kPostOperation, "", Kind::kRelease},
+    {"POST", "/v1/items/{sku}/receipts", For::kUsers, kPostOperation, "", Kind::kReceive},
+    {"POST", "/v1/items/{sku}/adjustments", For::kUsers, kPostOperation, "", Kind::kAdjust},
+    {"POST", "/v1/events", For::kUsers, kPostEvent},
+    {"GET", "/v1/operations", For::kAll, kGetOperation, "idempotency_key principal"},
+    {"GET", "/v1/operations/{id}", For::kAll, kGetOperation},
+    {"GET", "/v1/orders", For::kAll, kGetOrders, "customer limit page"},
+    {"GET", "/v1/orders/{id}", For::kAll, kGetOrder},
+    {"GET", "/v1/reservations/{id}", For::kAll, kGetOrder},
+    {"GET", "/v1/items", For::kAll, kGetItems, "limit page"},
+    {"GET", "/v1/items/{sku}", For::kAll, kGetItem},
+    {"GET", "/v1/ledger", For::kAll, kGetLedger, "order item limit page"},
+    {"GET", "/v1/ledger/{id}", For::kAll, kGetEntry},
+    {"GET", "/v1/lists/{list}", For::kReaders, kGetList, "limit"},
+    {"GET", "/v1/books", For::kAdmins, kGetConsistency},
+    {"POST", "/v1/reconcile", For::kAdmins, kPostReconcile},
+    {"POST", "/v1/operations/{id}/resolve", For::kAdmins, kPostResolve},
+    {"POST", "/v1/events/{id}/resend", For::kAdmins, kPostResend},
+    {"GET", "/v1/status", For::kAll, kGetStatus},
+    {"GET", "/metrics", For::kAll, kGetMetrics},
+    {"GET", "/", For::kAll, kGetPage},
 });
 
+// Calls the handler with the components that it needs.
+HandlerTask Dispatch(Handler handler, ApiCall& call, OrderService& service) {
+  switch (handler) {
+    case kPostOperation:
+      return PostOperation(call, service.operations(), service.recovery(), service.env(),
+                           service.metrics());
+    case kPostEvent:
+      return PostEvent(call, service.mirror());
+    case kPostReconcile:
+      return PostReconcile(call, service.reconciler());
+    case kPostResolve:
+      return PostResolve(call, service.reconciler(), service.audit(), service.recovery());
+    case kPostResend:
+      return PostResend(call, service.store(), service.audit());
+    case kGetOperation:
+      return GetOperation(call, service.store(), service.audit(), service.recovery());
+    case kGetOrders:
+      return GetOrders(call, service.store());
+    case kGetOrder:
+      return GetOrder(call, service.store());
+    case kGetItems:
+      return GetItems(call, service.store(), service.stock());
+    case kGetItem:
+      return GetItem(call, service.store(), service.stock());
+    case kGetLedger:
+      return GetLedger(call, service.store());
+    case kGetEntry:
+      return GetEntry(call, service.store());
+    case kGetList:
+      return GetList(call, service.store(), service.audit(), service.recovery());
+    case kGetConsistency:
+      return GetConsistency(service.checker());
+    case kGetStatus:
+      return GetStatus(service.settings(), service.backlog(), service.schedule());
+    case kGetMetrics:
+      return GetMetrics(service.metrics(), service.backlog(), service.schedule(), service.queues());
+    case kGetPage:
+      break;
+  }
+  return GetPage(service.settings(), service.metrics(), service.backlog(), service.env());
+}
+
+// A route that matches a path, with the name and the value of its path parameter, if it has one.
 struct Match {
   const Route* route = nullptr;
-  std::string_view name = {};  // of what stands in the path
+  std::string_view name = {};
   std::string_view value = {};
 };
 
-Match MatchOf(const Route& route, std::string_view path) {
+Match MatchRoute(const Route& route, std::string_view path) {
   Match match{&route};
   for (std::string_view pattern = route.path; !pattern.empty() || !path.empty();) {
     const std::string_view wanted = CutAt(pattern, '/');
@@ -76,7 +142,7 @@ Match FindRoute(const httpd::HttpRequest& request) {
   const std::string_view method =
       request.method == "HEAD" ? "GET" : std::string_view(request.method);
   for (const Route& route : kRoutes) {
-    if (const Match match = route.method == method ? MatchOf(route, request.path()) : Match();
+    if (const Match match = route.method == method ? MatchRoute(route, request.path()) : Match();
         match.route != nullptr) {
       return match;
     }
@@ -84,10 +150,10 @@ Match FindRoute(const httpd::HttpRequest& request) {
   return {};
 }
 
-httpd::HttpAnswer NoRoute(std::string_view path) {
+httpd::HttpAnswer RespondWithoutRoute(std::string_view path) {
   std::string allowed;
   for (const Route& route : kRoutes) {
-    if (MatchOf(route, path).route != nullptr) {
+    if (MatchRoute(route, path).route != nullptr) {
       allowed.append(allowed.empty() ? "" : ", ").append(route.method);
     }
   }
@@ -96,36 +162,39 @@ httpd::HttpAnswer NoRoute(std::string_view path) {
                       "there is nothing at this path; a / within a name is %2F", "path",
                       "docs/ORDERS.md"});
   }
-  httpd::HttpAnswer answer =
+  httpd::HttpAnswer response =
       ProblemOf(InvalidArgument("method", allowed, "this path takes " + allowed), 405);
-  answer.fields += "Allow: " + allowed + "\r\n";
-  return answer;
+  response.fields += "Allow: " + allowed + "\r\n";
+  return response;
 }
 
 Status CheckRights(const Route& route, const auth::Caller& caller, Role role) {
-  const auto denied = [](std::string message) { return PermissionDeniedError(std::move(message)); };
-  const bool may = route.whom == For::kAll || caller.role == auth::Role::kAdmin ||
-                   route.whom == (caller.role == auth::Role::kUser ? For::kUsers : For::kOverseers);
-  if (!may) {
-    return denied(caller.principal + (route.whom == For::kUsers ? " may look, and change nothing"
-                                                                : " is not an administrator"));
+  const bool permitted =
+      route.audience == For::kAll || caller.role == auth::Role::kAdmin ||
+      route.audience == (caller.role == auth::Role::kUser ? For::kUsers : For::kReaders);
+  if (!permitted) {
+    return PermissionDeniedError(caller.principal + (route.audience == For::kUsers
+                                                         ? " has read-only access"
+                                                         : " is not an administrator"));
   }
-  if (route.method == "POST" && (route.serve == PostEvent) != (role == Role::kMirror)) {
-    return denied(role == Role::kMirror
-                      ? "this service mirrors another region: changes are made there"
-                      : "only `holdfast-orders follow` takes events");
+  if (route.method == "POST" && (route.handler == kPostEvent) != (role == Role::kMirror)) {
+    return PermissionDeniedError(role == Role::kMirror
+                                     ? "this service mirrors another region: changes are made there"
+                                     : "only `holdfast-orders follow` takes events");
   }
   return {};
 }
 
-// No form of a page in a browser can send JSON's type, or a key.
-bool HasFittingType(const Route& route, const httpd::HttpRequest& request) {
+// Requires a JSON content type, or an idempotency key with an empty body. An HTML form can send
+// neither, which prevents cross-site request forgery.
+bool HasValidContentType(const Route& route, const httpd::HttpRequest& request) {
   std::string_view type = request.Field("content-type");
-  return route.method != "POST" || (route.serve == PostOperation && request.body.empty()) ||
+  return route.method != "POST" || (route.handler == kPostOperation && request.body.empty()) ||
          Lower(Trim(CutAt(type, ';'))) == "application/json";
 }
 
-Result<std::string> SubjectOf(const Match& match) {
+// Decodes and validates the path parameter.
+Result<std::string> ParsePathParameter(const Match& match) {
   const std::string name(match.name);
   Result<std::string> subject = Unescaped(name, match.value);
   if (!subject.ok() || name.empty()) {
@@ -143,7 +212,7 @@ Result<std::string> SubjectOf(const Match& match) {
   return plain;
 }
 
-int StatusOf(ErrorCode code) {
+int ToHttpStatus(ErrorCode code) {
   for (const auto& [known, status] :
        {std::pair(ErrorCode::kInvalidArgument, 400), std::pair(ErrorCode::kUnauthenticated, 401),
         std::pair(ErrorCode::kPermissionDenied, 403), std::pair(ErrorCode::kNotFound, 404),
@@ -158,50 +227,50 @@ int StatusOf(ErrorCode code) {
 
 }  // namespace
 
-Task<httpd::HttpAnswer> Respond(Shop& shop, const httpd::HttpRequest& request,
+Task<httpd::HttpAnswer> Respond(OrderService& service, const httpd::HttpRequest& request,
                                 const auth::Caller& caller) {
   const Match match = FindRoute(request);
   if (match.route == nullptr) {
-    co_return NoRoute(request.path());
+    co_return RespondWithoutRoute(request.path());
   }
   const Route& route = *match.route;
-  if (const Status allowed = CheckRights(route, caller, shop.settings.role); !allowed.ok()) {
+  if (const Status allowed = CheckRights(route, caller, service.settings().role); !allowed.ok()) {
     co_return ProblemOf(allowed.error());
   }
-  if (!HasFittingType(route, request)) {
+  if (!HasValidContentType(route, request)) {
     co_return ProblemOf(InvalidArgument("Content-Type", "application/json",
                                         "Content-Type is " + Quoted(request.Field("content-type")) +
                                             ", and must be application/json"),
                         415);
   }
-  Result<std::string> subject = SubjectOf(match);
+  Result<std::string> subject = ParsePathParameter(match);
   auto query = ParseQuery(request.target, route.parameters);
   if (!subject.ok() || !query.ok()) {
     co_return ProblemOf(subject.ok() ? query.error() : subject.error());
   }
-  Call call{shop, request, caller, route.kind, std::move(*subject), std::move(*query)};
-  Result<httpd::HttpAnswer> answer = co_await route.serve(call);
-  if (answer.ok()) {
-    co_return std::move(*answer);
+  ApiCall call{request, caller, route.kind, std::move(*subject), std::move(*query)};
+  Result<httpd::HttpAnswer> response = co_await Dispatch(route.handler, call, service);
+  if (response.ok()) {
+    co_return std::move(*response);
   }
-  Error error = answer.error();
+  Error error = response.error();
   if (route.method == "POST" && error.code == ErrorCode::kUnavailable) {
-    error.code = ErrorCode::kUnknownOutcome;  // 503 would say that nothing was done
+    error.code = ErrorCode::kUnknownOutcome;  // A 503 would claim that nothing was done.
   }
   co_return ProblemOf(error);
 }
 
 httpd::HttpAnswer Document(int status, const char* type, std::string body) {
-  httpd::HttpAnswer answer{
+  httpd::HttpAnswer response{
       status,
       fmt::format(
           "Content-Type: {}\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n",
           type),
       std::move(body)};
-  answer.body += answer.body.ends_with('\n') ? "" : "\n";
-  answer.fields += status == 202 || status == 409 || status >= 503 ? "Retry-After: 1\r\n" : "";
-  answer.fields += status == 401 ? "WWW-Authenticate: Bearer\r\n" : "";
-  return answer;
+  response.body += response.body.ends_with('\n') ? "" : "\n";
+  response.fields += status == 202 || status == 409 || status >= 503 ? "Retry-After: 1\r\n" : "";
+  response.fields += status == 401 ? "WWW-Authenticate: Bearer\r\n" : "";
+  return response;
 }
 
 JsonOut BeginProblem(int status, const std::string& reason, const std::string& detail) {
@@ -220,7 +289,7 @@ httpd::HttpAnswer EndProblem(int status, JsonOut& problem) {
 }
 
 httpd::HttpAnswer ProblemOf(const Error& error, int status) {
-  status = status == 0 ? StatusOf(error.code) : status;
+  status = status == 0 ? ToHttpStatus(error.code) : status;
   JsonOut problem = BeginProblem(status, ErrorCodeName(error.code), error.message);
   return EndProblem(status, problem.Maybe("field", error.field).Maybe("limit", error.limit));
 }

@@ -1,4 +1,5 @@
-// The HTTP API of the order service, without sockets: docs/orders.openapi.yaml. It only translates.
+// The HTTP API of the order service (docs/orders.openapi.yaml). It translates between HTTP and the
+// core, and does no I/O.
 #pragma once
 
 #include "common/auth/authenticator.h"
@@ -7,14 +8,17 @@
 
 namespace holdfast::orders {
 
-// Enough for the event of the largest order.
+// The largest request body. It is enough for the event of the largest order.
 constexpr std::size_t kBodyBytesMax = std::size_t{256} << 10U;
 
-Task<httpd::HttpAnswer> Respond(Shop& shop, const httpd::HttpRequest& request,
+// Routes the request, checks that the authenticated `caller` may make it, and returns the response.
+Task<httpd::HttpAnswer> Respond(OrderService& service, const httpd::HttpRequest& request,
                                 const auth::Caller& caller);
 
-// RFC 9457, as `holdfast server` writes it. `status` 0: the one that belongs to the error.
+// Returns an RFC 9457 problem document, like those of `holdfast server`. If `status` is 0, it is
+// derived from the error.
 httpd::HttpAnswer ProblemOf(const Error& error, int status = 0);
+// Returns a response with the content type `type` and the headers that all responses share.
 httpd::HttpAnswer Document(int status, const char* type, std::string body);
 
 }  // namespace holdfast::orders

@@ -1,8 +1,10 @@
+// The validation of request bodies, idempotency keys, names and queries.
 #include "orders/api/input.h"
 
 #include <algorithm>
 #include <charconv>
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include "common/base/text.h"
@@ -12,53 +14,54 @@ namespace holdfast::orders {
 namespace {
 
 constexpr std::size_t kKeyBytesMax = 255;
-constexpr std::size_t kProseBytesMax = 256;
+constexpr std::size_t kTextBytesMax = 256;
 constexpr std::int64_t kHoldSecondsMax = std::int64_t{30} * 86'400;
 
-// Numbers beyond 64 bits fail the whole text in the parser. As floats they reach their field, which
-// refuses them by name.
+// A number beyond 64 bits makes the parser reject the whole text. This replaces such numbers by a
+// float, so that the error can name their field.
 std::string WithoutHugeNumbers(std::string_view text) {
-  std::string tame;
+  std::string sanitized;
   for (bool quoted = false; !text.empty();) {
     const bool number = !quoted && text[0] >= '0' && text[0] <= '9';
     const std::string_view piece = text.substr(0, number ? text.find_first_not_of("0123456789.eE+")
                                                   : text[0] == '\\' ? 2
                                                                     : 1);
-    tame +=
+    sanitized +=
         number && (piece.size() > 18 || piece.find_first_of("eE") != piece.npos) ? "1e99" : piece;
     quoted = quoted != (piece == "\"");
     text.remove_prefix(piece.size());
   }
-  return tame;
+  return sanitized;
 }
 
 void ParseLines(const JsonArray& lines, Request& request, Status& status) {
   std::int64_t total = 0;
   std::map<std::string, std::int64_t> units;
   for (std::size_t i = 0; i < lines.size() && status.ok(); ++i) {
-    Members members(lines[i], fmt::format("lines[{}]", i),
-                    {"item", "quantity", "unit_price", "currency"}, status);
-    Line line{members.Name("item"), members.Whole("quantity", Members::kRequired, 1, kQuantityMax),
-              members.Whole("unit_price", Members::kRequired, 0, kAmountMax)};
-    const std::string currency = members.Currency("currency", Members::kOptional);
+    BodyReader reader(lines[i], fmt::format("lines[{}]", i),
+                      {"item", "quantity", "unit_price", "currency"}, status);
+    Line line{reader.ReadName("item"),
+              reader.ReadInteger("quantity", BodyReader::kRequired, 1, kQuantityMax),
+              reader.ReadInteger("unit_price", BodyReader::kRequired, 0, kAmountMax)};
+    const std::string currency = reader.ReadCurrency("currency", BodyReader::kOptional);
     if (!currency.empty() && currency != request.currency) {
-      members.Refuse("currency", request.currency,
-                     fmt::format("is {}, but the order is in {}", currency, request.currency));
+      reader.Refuse("currency", request.currency,
+                    fmt::format("is {}, but the order is in {}", currency, request.currency));
     }
     if ((units[line.item] += line.quantity) > kQuantityMax) {
-      members.Refuse("quantity", fmt::format("{} of one item", kQuantityMax),
-                     "is too large together with the other lines of its item");
+      reader.Refuse("quantity", fmt::format("{} of one item", kQuantityMax),
+                    "is too large together with the other lines of its item");
     }
     if (status.ok() && line.unit_price > (kAmountMax - total) / line.quantity) {
-      members.Refuse("unit_price", fmt::format("a total of {}", kAmountMax),
-                     "makes the total too large");
+      reader.Refuse("unit_price", fmt::format("a total of {}", kAmountMax),
+                    "makes the total too large");
     }
     total += status.ok() ? line.quantity * line.unit_price : 0;
     request.lines.push_back(std::move(line));
   }
 }
 
-Members MembersOf(Kind kind, const Json& json, Status& status) {
+BodyReader MakeReader(Kind kind, const Json& json, Status& status) {
   if (kind == Kind::kBuy) {
     return {json, "", {"customer", "currency", "lines", "note"}, status};
   }
@@ -85,12 +88,12 @@ Result<Json> ParseBody(std::string_view body) {
   if (!IsUtf8(body) || body.find('\0') != body.npos) {
     return InvalidArgument("body", "JSON in UTF-8", "the body has another encoding than UTF-8");
   }
-  Result<Json> tame = dynamodb::ParseJson(WithoutHugeNumbers(body));
-  return tame.ok() ? std::move(tame) : json.error().WithContext("the body is not JSON");
+  Result<Json> sanitized = dynamodb::ParseJson(WithoutHugeNumbers(body));
+  return sanitized.ok() ? std::move(sanitized) : json.error().WithContext("the body is not JSON");
 }
 
-Members::Members(const Json& json, std::string path, std::initializer_list<std::string_view> known,
-                 Status& status)
+BodyReader::BodyReader(const Json& json, std::string path,
+                       std::initializer_list<std::string_view> known, Status& status)
     : object_(json.As<JsonObject>()), path_(std::move(path)), status_(status) {
   if (object_ == nullptr) {
     Refuse("", "a JSON object", "must be a JSON object");
@@ -107,24 +110,24 @@ Members::Members(const Json& json, std::string path, std::initializer_list<std::
   }
 }
 
-std::string Members::FieldOf(std::string_view name) const {
+std::string BodyReader::FormatField(std::string_view name) const {
   if (name.empty()) {
     return path_.empty() ? "body" : path_;
   }
   return (path_.empty() ? "" : path_ + '.') + std::string(name);
 }
 
-void Members::Refuse(std::string_view name, const std::string& limit, const std::string& what) {
+void BodyReader::Refuse(std::string_view name, const std::string& limit, const std::string& what) {
   if (status_.ok()) {
-    status_ = InvalidArgument(FieldOf(name), limit, FieldOf(name) + ' ' + what);
+    status_ = InvalidArgument(FormatField(name), limit, FormatField(name) + ' ' + what);
   }
 }
 
 template <typename T>
-const T* Members::Find(const char* name, Need need, const char* type) {
+const T* BodyReader::Find(const char* name, Presence presence, const char* type) {
   const Json* member = status_.ok() ? object_->Find(name) : nullptr;
   if (member == nullptr || member->As<std::nullptr_t>() != nullptr) {
-    if (need == kRequired) {
+    if (presence == kRequired) {
       Refuse(name, type, "is missing");
     }
     return nullptr;
@@ -135,67 +138,66 @@ const T* Members::Find(const char* name, Need need, const char* type) {
   return member->As<T>();
 }
 
-std::string Members::Name(const char* name) {
+std::string BodyReader::ReadName(const char* name) {
   const auto* text = Find<std::string>(name, kRequired, "a string");
   if (text == nullptr) {
     return "";
   }
-  status_ = CheckName(FieldOf(name), *text);
+  status_ = CheckName(FormatField(name), *text);
   return *text;
 }
 
-std::string Members::Prose(const char* name, Need need) {
-  const auto* text = Find<std::string>(name, need, "a string");
+std::string BodyReader::ReadText(const char* name, Presence presence) {
+  const auto* text = Find<std::string>(name, presence, "a string");
   if (text != nullptr &&
-      (text->size() > kProseBytesMax || (need == kRequired && Trim(*text).empty()))) {
-    Refuse(name, fmt::format("1 .. {} bytes", kProseBytesMax),
-           text->size() > kProseBytesMax ? "is too long" : "is empty");
+      (text->size() > kTextBytesMax || (presence == kRequired && Trim(*text).empty()))) {
+    Refuse(name, fmt::format("1 .. {} bytes", kTextBytesMax),
+           text->size() > kTextBytesMax ? "is too long" : "is empty");
   }
   return text == nullptr ? "" : *text;
 }
 
-std::string Members::Currency(const char* name, Need need) {
-  const auto* text = Find<std::string>(name, need, "a string");
+std::string BodyReader::ReadCurrency(const char* name, Presence presence) {
+  const auto* text = Find<std::string>(name, presence, "a string");
   std::string code = text == nullptr ? "" : Lower(Trim(*text));
   if (text != nullptr &&
       (code.size() != 3 || code.find_first_not_of("abcdefghijklmnopqrstuvwxyz") != code.npos)) {
     Refuse(name, "three letters", "must be a code of three letters, such as EUR");
   }
-  std::transform(code.begin(), code.end(), code.begin(),
-                 [](char c) { return static_cast<char>(c - 'a' + 'A'); });
-  return code;
+  return absl::AsciiStrToUpper(code);
 }
 
-std::int64_t Members::Whole(const char* name, Need need, std::int64_t least, std::int64_t most) {
-  const auto* json = Find<dynamodb::JsonNumber>(name, need, "a whole number, without quotes");
+std::int64_t BodyReader::ReadInteger(const char* name, Presence presence, std::int64_t min,
+                                     std::int64_t max) {
+  const auto* json = Find<dynamodb::JsonNumber>(name, presence, "a whole number, without quotes");
   if (json == nullptr) {
     return 0;
   }
   const std::string_view text = json->text;
   std::int64_t number = 0;
   const auto read = std::from_chars(text.begin(), text.end(), number);
-  if (read.ec == std::errc() && read.ptr == text.end() && number >= least && number <= most) {
+  if (read.ec == std::errc() && read.ptr == text.end() && number >= min && number <= max) {
     return number;
   }
-  // 19.00 is refused too: whoever writes that means 1900.
+  // 19.00 is refused too, because whoever writes it means 1900 minor units.
   const char* hint = text.find('.') == text.npos ? ""
-                     : most == kAmountMax        ? ", in minor units: 1999 for 19.99"
+                     : max == kAmountMax         ? ", in minor units: 1999 for 19.99"
                                                  : ", without a point";
-  Refuse(name, fmt::format("{} .. {}", least, most),
-         fmt::format("must be a whole number from {} to {}{}", least, most, hint));
+  Refuse(name, fmt::format("{} .. {}", min, max),
+         fmt::format("must be a whole number from {} to {}{}", min, max, hint));
   return 0;
 }
 
-bool Members::Flag(const char* name) {
+bool BodyReader::ReadBool(const char* name) {
   const bool* flag = Find<bool>(name, kOptional, "true or false");
   return flag != nullptr && *flag;
 }
 
-const JsonArray* Members::List(const char* name, std::size_t most) {
+const JsonArray* BodyReader::ReadList(const char* name, std::size_t max) {
   const auto* list = Find<JsonArray>(name, kRequired, "a list");
-  if (list != nullptr && (list->empty() || list->size() > most)) {
-    Refuse(name, fmt::format("1 .. {}", most),
-           fmt::format("has {} members, and must have 1 to {}", list->size(), most));
+  if (list != nullptr && (list->empty() || list->size() > max)) {
+    Refuse(name, fmt::format("1 .. {}", max),
+           fmt::format("has {} members, and must have 1 to {}", list->size(), max));
   }
   return list;
 }
@@ -206,25 +208,26 @@ Result<Request> ParseRequest(Kind kind, const std::string& subject, std::string_
     return json.error();
   }
   Status status;
-  Members members = MembersOf(kind, *json, status);
-  Request request{.kind = kind, .note = members.Prose("note", Members::kOptional)};
+  BodyReader reader = MakeReader(kind, *json, status);
+  Request request{.kind = kind, .note = reader.ReadText("note", BodyReader::kOptional)};
   if (kind == Kind::kBuy || kind == Kind::kReserve) {
-    request.customer = members.Name("customer");
-    request.currency = members.Currency("currency", Members::kRequired);
-    request.hold_seconds = members.Whole("hold_seconds", Members::kOptional, 1, kHoldSecondsMax);
-    if (const JsonArray* lines = members.List("lines", kLinesMax)) {
+    request.customer = reader.ReadName("customer");
+    request.currency = reader.ReadCurrency("currency", BodyReader::kRequired);
+    request.hold_seconds =
+        reader.ReadInteger("hold_seconds", BodyReader::kOptional, 1, kHoldSecondsMax);
+    if (const JsonArray* lines = reader.ReadList("lines", kLinesMax)) {
       ParseLines(*lines, request, status);
     }
   } else if (kind == Kind::kReceive || kind == Kind::kAdjust) {
     request.item = subject;
-    request.quantity = members.Whole("quantity", Members::kRequired,
-                                     kind == Kind::kAdjust ? -kQuantityMax : 1, kQuantityMax);
+    request.quantity = reader.ReadInteger("quantity", BodyReader::kRequired,
+                                          kind == Kind::kAdjust ? -kQuantityMax : 1, kQuantityMax);
     if (request.quantity == 0) {
-      members.Refuse("quantity", "not 0",
-                     "must be above 0 to add units, or below 0 to write them off");
+      reader.Refuse("quantity", "not 0",
+                    "must be above 0 to add units, or below 0 to write them off");
     }
-    request.currency = members.Currency("currency", Members::kOptional);
-    request.shards = members.Whole("shards", Members::kOptional, 1, kShardsMax);
+    request.currency = reader.ReadCurrency("currency", BodyReader::kOptional);
+    request.shards = reader.ReadInteger("shards", BodyReader::kOptional, 1, kShardsMax);
   } else {
     request.order = subject;
   }
@@ -236,17 +239,17 @@ Result<Request> ParseRequest(Kind kind, const std::string& subject, std::string_
 
 Status CheckName(const std::string& field, const std::string& name) {
   const auto is_control = [](char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; };
-  const char* fault = name.empty()                  ? " is empty"
-                      : name.size() > kNameBytesMax ? " is too long"
-                      : !IsUtf8(name)               ? " is not UTF-8"
-                      : std::any_of(name.begin(), name.end(), is_control)
-                          ? " has a control character"
-                      : Trim(name) != name ? " begins or ends with a blank"
-                                           : nullptr;
-  return fault == nullptr
+  const char* problem = name.empty()                  ? " is empty"
+                        : name.size() > kNameBytesMax ? " is too long"
+                        : !IsUtf8(name)               ? " is not UTF-8"
+                        : std::any_of(name.begin(), name.end(), is_control)
+                            ? " has a control character"
+                        : Trim(name) != name ? " begins or ends with a space"
+                                             : nullptr;
+  return problem == nullptr
              ? Status()
              : InvalidArgument(field, fmt::format("1 .. {} bytes of UTF-8", kNameBytesMax),
-                               field + fault);
+                               field + problem);
 }
 
 Result<std::string> ParseKey(const std::string& field, std::string_view text) {
@@ -260,22 +263,22 @@ Result<std::string> ParseKey(const std::string& field, std::string_view text) {
   }
   const bool plain =
       std::all_of(key.begin(), key.end(), [](char c) { return c >= ' ' && c <= '~'; });
-  const char* fault =
-      key.empty()
-          ? " is missing: make one for each wish, such as a UUID, and keep it over all retries"
-      : key.size() > kKeyBytesMax ? " is too long"
-      : !plain                    ? " has other characters than the printable ones of ASCII"
-                                  : nullptr;
-  if (fault != nullptr) {
+  const char* problem = key.empty() ? " is missing: generate one per logical request, such as a "
+                                      "UUID, and reuse it for retries"
+                        : key.size() > kKeyBytesMax ? " is too long"
+                        : !plain ? " has other characters than the printable ones of ASCII"
+                                 : nullptr;
+  if (problem != nullptr) {
     return InvalidArgument(field, fmt::format("1 .. {} characters of ASCII", kKeyBytesMax),
-                           field + fault);
+                           field + problem);
   }
   return key;
 }
 
 std::string ParseTraceparent(std::string_view text) {
   constexpr std::size_t kLength = 55;
-  std::string known = Lower(text.substr(0, kLength));  // later versions may have more behind it
+  // Later versions of the header may append more fields.
+  std::string known = Lower(text.substr(0, kLength));
   for (std::size_t i = 0; i < known.size(); ++i) {
     if (i == 2 || i == 35 || i == 52 ? known[i] != '-'
                                      : std::isxdigit(static_cast<unsigned char>(known[i])) == 0) {

@@ -1,4 +1,5 @@
-// What callers send, made into requests. Every error is kInvalidArgument and names its field.
+// Parses and validates what callers send. Every error is kInvalidArgument and names the field at
+// fault.
 #pragma once
 
 #include <cstdint>
@@ -13,49 +14,59 @@
 
 namespace holdfast::orders {
 
-// An empty body is an empty object.
+// Parses a JSON body. An empty body counts as an empty object.
 Result<Json> ParseBody(std::string_view body);
 
-// Takes the members of an object one by one. The first fault is kept in `status`.
-class Members {
+// Reads the members of a JSON object one by one. The first error is kept in `status`, so the caller
+// checks once at the end.
+class BodyReader {
  public:
-  enum Need { kOptional, kRequired };
-  // `path`: in front of the names of fields, such as "lines[0]".
-  Members(const Json& json, std::string path, std::initializer_list<std::string_view> known,
-          Status& status);
+  enum Presence { kOptional, kRequired };
+  // Refuses members that are not in `known` or occur twice. `path`, such as "lines[0]", is put
+  // before the field names in errors.
+  BodyReader(const Json& json, std::string path, std::initializer_list<std::string_view> known,
+             Status& status);
 
-  // Empty, zero or false if it is absent.
-  std::string Name(const char* name);
-  std::string Prose(const char* name, Need need);
-  std::string Currency(const char* name, Need need);
-  std::int64_t Whole(const char* name, Need need, std::int64_t least, std::int64_t most);
-  bool Flag(const char* name);
-  const JsonArray* List(const char* name, std::size_t most);
+  // Each Read method returns an empty, zero or false value if the member is absent or null.
+  //
+  // This one reads the name of an item or a customer, which is required.
+  std::string ReadName(const char* name);
+  // Reads free text of up to 256 bytes.
+  std::string ReadText(const char* name, Presence presence);
+  // Reads a code of three letters, and returns it in upper case.
+  std::string ReadCurrency(const char* name, Presence presence);
+  std::int64_t ReadInteger(const char* name, Presence presence, std::int64_t min, std::int64_t max);
+  bool ReadBool(const char* name);
+  // Reads a required list of 1 to `max` elements.
+  const JsonArray* ReadList(const char* name, std::size_t max);
 
+  // Records an error for the member `name`, unless there is an earlier one.
   void Refuse(std::string_view name, const std::string& limit, const std::string& what);
 
  private:
   template <typename T>
-  const T* Find(const char* name, Need need, const char* type);
-  std::string FieldOf(std::string_view name) const;
+  const T* Find(const char* name, Presence presence, const char* type);
+  std::string FormatField(std::string_view name) const;
 
   const JsonObject* object_;
   const std::string path_;
   Status& status_;
 };
 
-// `subject`: the item or the order of the path.
+// Parses the body of an operation. `subject` is the item or the order id from the path.
 Result<Request> ParseRequest(Kind kind, const std::string& subject, std::string_view body);
 
-// Of an item or a customer.
+// Validates the name of an item or a customer.
 Status CheckName(const std::string& field, const std::string& name);
-// Bare, or quoted as a structured field.
+// Parses an idempotency key, which is bare or quoted as an HTTP structured field.
 Result<std::string> ParseKey(const std::string& field, std::string_view text);
-// Empty unless it is one: a wrong one is to be passed over.
+// Returns a W3C traceparent in lower case. An invalid one must be ignored, so it gives an empty
+// string.
 std::string ParseTraceparent(std::string_view text);
 
+// Decodes percent-escapes.
 Result<std::string> Unescaped(const std::string& field, std::string_view text);
-// `known`: the names, with blanks between them.
+// Parses the query of a request target. `known` lists the allowed parameters, separated by spaces.
 Result<std::map<std::string, std::string>> ParseQuery(std::string_view target,
                                                       std::string_view known);
 

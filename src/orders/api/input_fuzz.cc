@@ -1,5 +1,6 @@
-// Any bytes as a body, a key, a query and an event. What is taken must be stored as it is: its
-// fingerprint decides whether a repeat is the same request.
+// Feeds arbitrary bytes to the parsers of bodies, keys, queries and events. An accepted request
+// must survive a round trip through JSON unchanged, because its fingerprint decides whether a retry
+// is the same request.
 #include <cstddef>
 #include <cstdint>
 

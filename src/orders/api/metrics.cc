@@ -1,4 +1,5 @@
-// docs/ORDERS_OPERATIONS.md has the table.
+// The Prometheus metrics and the JSON status of a service. docs/ORDERS_OPERATIONS.md describes each
+// metric.
 #include "common/metrics/metric_families.h"
 #include "common/net/connection_limiter.h"
 #include "orders/api/routes.h"
@@ -9,70 +10,72 @@ namespace {
 
 using Families = rpc::MetricFamilies;
 
-double Real(std::int64_t count) {
+double ToDouble(std::int64_t count) {
   return static_cast<double>(count);
 }
 
 void AddCounts(Families& out, const char* label,
                const std::map<std::string, std::int64_t>& counts) {
   for (const auto& [name, count] : counts) {
-    out.Add({{label, name}}, Real(count));
+    out.Add({{label, name}}, ToDouble(count));
   }
 }
 
 void AddKeys(Families& out, const HotKeys& hot) {
-  for (const auto& [key, tally] : hot.keys()) {
-    out.Add({{"key", key}}, Real(tally.count));
+  for (const auto& [key, counter] : hot.keys()) {
+    out.Add({{"key", key}}, ToDouble(counter.count));
   }
 }
 
-void AddOperations(const Meter& meter, Families& out) {
+void AddOperations(const Metrics& metrics, Families& out) {
   out.Open("holdfast_orders_operations_total", Families::Type::Counter,
-           "Operations that this service brought to their end.");
-  for (const auto& [of, count] : meter.ended) {
-    out.Add({{"kind", NameOf(of.first)}, {"state", NameOf(of.second)}}, Real(count));
+           "Operations that this service committed or failed.");
+  for (const auto& [labels, count] : metrics.ended) {
+    out.Add({{"kind", NameOf(labels.first)}, {"state", NameOf(labels.second)}}, ToDouble(count));
   }
-  out.Counter("holdfast_orders_unknown_outcomes_total", "Callers who were told no end: 202 or 504.",
-              meter.left_open);
+  out.Counter("holdfast_orders_unknown_outcomes_total",
+              "Responses without a final state: 202 or 504.", metrics.unresolved_responses);
   out.Open("holdfast_orders_replays_total", Families::Type::Counter,
-           "Repeats that did nothing, by what stopped them.");
+           "Duplicates that had no effect, by the layer that stopped them.");
   AddCounts(out, "layer",
-            {{"token", meter.token_replays},
-             {"guard", meter.guard_replays},
-             {"record", meter.record_replays}});
+            {{"token", metrics.token_replays},
+             {"guard", metrics.guard_replays},
+             {"record", metrics.record_replays}});
   out.Open("holdfast_orders_mismatches_total", Families::Type::Counter,
-           "A key or a token that came with other content.");
-  AddCounts(out, "of", {{"key", meter.key_mismatches}, {"token", meter.token_mismatches}});
+           "Idempotency keys or tokens that were reused with different content.");
+  AddCounts(out, "of", {{"key", metrics.key_mismatches}, {"token", metrics.token_mismatches}});
   out.OneHistogram("holdfast_orders_request_seconds",
-                   "From a request for an operation to its answer.", meter.latency.Read());
+                   "Time from a request for an operation to its response.", metrics.latency.Read());
   out.OneHistogram("holdfast_orders_recovery_seconds",
-                   "From begin to end of operations that met silence or were taken over.",
-                   meter.recovery.Read());
+                   "Duration of operations that had an unknown outcome or were taken over.",
+                   metrics.recovery.Read());
   out.Open("holdfast_orders_decisions_total", Families::Type::Counter,
-           "Of the reconciler and of operators.");
-  AddCounts(out, "action", meter.decisions);
+           "Decisions of the reconciler and of operators.");
+  AddCounts(out, "action", metrics.decisions);
   out.Open("holdfast_orders_events_total", Families::Type::Counter,
            "Deliveries of events, sent or received.");
-  AddCounts(out, "result", meter.events);
+  AddCounts(out, "result", metrics.events);
   out.OneHistogram("holdfast_orders_delivery_seconds",
-                   "From an operation to the acknowledgement of its event.", meter.delivery.Read());
+                   "Time from an operation to the acknowledgement of its event.",
+                   metrics.delivery.Read());
 }
 
-void AddStore(const Meter& meter, Families& out) {
-  // All of them from the start: a series that begins at 1 shows no increase.
+void AddStore(const Metrics& metrics, Families& out) {
+  // Every series is exported from the start, because one that first appears at 1 shows no increase.
   out.Open("holdfast_orders_store_answers_total", Families::Type::Counter,
-           "Copies sent to the store, by what followed from the answer.");
+           "Attempts at store requests, by purpose and outcome.");
   for (const char* cause : NamesOf(Cause())) {
-    for (const char* answer : NamesOf(Conclusion())) {
-      const auto found = meter.answers.find({*Named<Cause>(cause), *Named<Conclusion>(answer)});
-      out.Add({{"cause", cause}, {"answer", answer}},
-              found == meter.answers.end() ? 0 : Real(found->second));
+    for (const char* outcome : NamesOf(StoreOutcome())) {
+      const auto found =
+          metrics.responses.find({*Named<Cause>(cause), *Named<StoreOutcome>(outcome)});
+      out.Add({{"cause", cause}, {"answer", outcome}},
+              found == metrics.responses.end() ? 0 : ToDouble(found->second));
     }
   }
   out.Open("holdfast_orders_capacity_units_total", Families::Type::Counter,
-           "As the answers of the store name them.");
-  for (const auto& [of, units] : meter.capacity) {
-    const auto& [cause, table, index, writes] = of;
+           "Capacity units consumed, as the store reports them.");
+  for (const auto& [labels, units] : metrics.capacity) {
+    const auto& [cause, table, index, writes] = labels;
     out.Add({{"cause", NameOf(cause)},
              {"table", NameOf(table)},
              {"index", NameOf(index)},
@@ -80,62 +83,66 @@ void AddStore(const Meter& meter, Families& out) {
             units);
   }
   out.Open("holdfast_orders_conflicts_total", Families::Type::Counter,
-           "By shard, or else by table.");
-  AddKeys(out, meter.conflicts);
+           "Write conflicts, by stock shard or else by table.");
+  AddKeys(out, metrics.conflicts);
   out.Open("holdfast_orders_throttles_total", Families::Type::Counter,
-           "Within transactions: by shard, or else by table.");
-  AddKeys(out, meter.throttles);
-  if (meter.drift.has_value()) {
+           "Throttled writes within transactions, by stock shard or else by table.");
+  AddKeys(out, metrics.throttles);
+  if (metrics.drift.has_value()) {
     out.Gauge("holdfast_orders_drift_units",
-              "By which stock and ledger differed at the last check.", *meter.drift);
-    out.Gauge("holdfast_orders_checked_timestamp_seconds", "When that was.",
-              MillisOf(meter.checked) / 1000);
+              "Units by which stock and ledger differed at the last check.", *metrics.drift);
+    out.Gauge("holdfast_orders_checked_timestamp_seconds",
+              "Time of the last check of stock against ledger.",
+              ToEpochMillis(metrics.checked) / 1000);
   }
 }
 
-void AddSurvey(const Survey& survey, Families& out) {
+void AddBacklog(const Backlog& backlog, Families& out) {
   out.Open("holdfast_orders_open_operations", Families::Type::Gauge,
-           "In the store; counted up to about 1000.");
-  AddCounts(out, "state", {{"PENDING", survey.pending}, {"RECONCILING", survey.reconciling}});
+           "Operations that have not ended, counted up to about 1000.");
+  AddCounts(out, "state", {{"PENDING", backlog.pending}, {"RECONCILING", backlog.reconciling}});
   out.Gauge("holdfast_orders_oldest_open_seconds",
-            "Age of the oldest operation that has not ended.", Real(survey.oldest_ms) / 1000);
-  out.Gauge("holdfast_orders_attention", "Operations and reservations on the list for people.",
-            survey.attention);
-  out.Gauge("holdfast_orders_unsent_events", "In the store; counted up to about 1000.",
-            survey.unsent);
-  out.Gauge("holdfast_orders_refused_events", "Refused for good, or behind one that is.",
-            survey.refused);
+            "Age of the oldest operation that has not ended.", ToDouble(backlog.oldest_ms) / 1000);
+  out.Gauge("holdfast_orders_attention", "Operations and reservations that need manual review.",
+            backlog.attention);
+  out.Gauge("holdfast_orders_unsent_events",
+            "Events that wait to be sent, counted up to about 1000.", backlog.unsent);
+  out.Gauge("holdfast_orders_refused_events",
+            "Events that the sink refused, or that wait behind a refused one.", backlog.refused);
   out.Gauge("holdfast_orders_outbox_lag_seconds",
-            "Age of the oldest event that is unsent and not refused.", Real(survey.lag_ms) / 1000);
+            "Age of the oldest event that is unsent and not refused.",
+            ToDouble(backlog.lag_ms) / 1000);
 }
 
 }  // namespace
 
-Reply GetMetrics(Call& call) {
-  const Result<Survey> survey = co_await TakeSurvey(call.shop);
+HandlerTask GetMetrics(const Metrics& metrics, BacklogReader& reader, PollSchedule& schedule,
+                       const ItemQueues& queues) {
+  const Result<Backlog> backlog = co_await reader.Read();
   Families out;
-  out.Gauge("holdfast_orders_store_up", "Whether the store answered for this scrape.", survey.ok());
+  out.Gauge("holdfast_orders_store_up", "Whether the store answered for this scrape.",
+            backlog.ok());
   out.Gauge("holdfast_orders_leader", "Whether this service reconciles and sends events.",
-            call.shop.Leads());
+            schedule.IsLeader());
   out.Gauge("holdfast_orders_queued", "Transactions that wait in the queue of an item.",
-            call.shop.queues.waiting());
-  if (survey.ok()) {
-    AddSurvey(*survey, out);
+            queues.waiting());
+  if (backlog.ok()) {
+    AddBacklog(*backlog, out);
   }
-  AddOperations(call.shop.meter, out);
-  AddStore(call.shop.meter, out);
+  AddOperations(metrics, out);
+  AddStore(metrics, out);
   co_return Document(200, "text/plain; version=0.0.4; charset=utf-8",
                      out.Text() + net::ConnectionLimiter::Metrics("holdfast_orders_"));
 }
 
-Reply GetStatus(Call& call) {
-  const Result<Survey> survey = co_await TakeSurvey(call.shop);
-  if (!survey.ok()) {
-    co_return survey.error();
+HandlerTask GetStatus(const Settings& settings, BacklogReader& reader, PollSchedule& schedule) {
+  const Result<Backlog> backlog = co_await reader.Read();
+  if (!backlog.ok()) {
+    co_return backlog.error();
   }
   JsonOut out;
-  out("role", call.shop.settings.role)("region", call.shop.settings.region);
-  Survey::Fields(*survey, out("leads", call.shop.Leads()));
+  out("role", settings.role)("region", settings.region);
+  Backlog::Fields(*backlog, out("leads", schedule.IsLeader()));
   co_return JsonAnswer(out.Take());
 }
 

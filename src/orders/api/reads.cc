@@ -1,3 +1,6 @@
+// The handlers of the GET routes for operations, orders, stock, the ledger, the lists of unfinished
+// work and the consistency check.
+#include <list>
 #include <set>
 
 #include <absl/strings/escaping.h>
@@ -11,9 +14,10 @@
 #include "orders/api/routes.h"
 #include "orders/core/audit_log.h"
 #include "orders/core/consistency.h"
+#include "orders/core/open_index.h"
+#include "orders/core/operation_lookup.h"
 #include "orders/core/outbox.h"
 #include "orders/core/stock.h"
-#include "orders/core/open_index.h"
 
 namespace holdfast::orders {
 namespace {
@@ -22,12 +26,13 @@ Error NoSuch(const std::string& what) {
   return NotFoundError("there is no " + what);
 }
 
-// Whatever became of the record, the answer stays JSON.
-Verbatim Stored(const std::string& text) {
+// Embeds stored JSON in a response. Damaged text is left out, so that the response stays valid
+// JSON.
+Verbatim EmbedStoredJson(const std::string& text) {
   return {dynamodb::ParseJson(text).ok() ? text : ""};
 }
 
-Result<std::size_t> LimitOf(Call& call) {
+Result<std::size_t> ParseLimit(ApiCall& call) {
   const std::optional<std::uint64_t> limit =
       call.query.contains("limit") ? ParseCount(call.query["limit"]) : 100;
   if (!limit.has_value() || *limit < 1 || *limit > 1000) {
@@ -36,56 +41,59 @@ Result<std::size_t> LimitOf(Call& call) {
   return *limit;
 }
 
-std::string TokenOf(const Record& next) {
+// Encodes the position of the next page as the `next_page` token.
+std::string EncodePageToken(const Record& next) {
   return next.empty() ? ""
                       : absl::WebSafeBase64Escape(
-                            fmt::format("{} {}", NumberOf(next, kCreated), TextOf(next, kId)));
+                            fmt::format("{} {}", GetNumber(next, kCreated), GetText(next, kId)));
 }
 
-// With `limit` and `page` of the call. `customer`: of an index by that.
-Task<Result<Answer>> PageOf(Call& call, Table table, const std::string& customer) {
-  const Result<std::size_t> limit = LimitOf(call);
+// Reads the page that the parameters `limit` and `page` select. A non-empty `customer` reads that
+// customer's orders from the index.
+Task<Result<StoreResponse>> ReadRequestedPage(ApiCall& call, StoreClient& store, Table table,
+                                              const std::string& customer) {
+  const Result<std::size_t> limit = ParseLimit(call);
   if (!limit.ok()) {
     co_return limit.error();
   }
-  Select select{.table = table,
-                .index = customer.empty() ? Index::kNone : Index::kByCustomer,
-                .partition = customer,
-                .backward = true,
-                .limit = *limit};
+  PageQuery page_query{.table = table,
+                       .index = customer.empty() ? Index::kNone : Index::kByCustomer,
+                       .partition = customer,
+                       .backward = true,
+                       .limit = *limit};
   if (!call.query["page"].empty()) {
     std::string plain;
     absl::WebSafeBase64Unescape(call.query["page"], &plain);
     std::string_view id = plain;
     const std::optional<std::uint64_t> created = ParseCount(CutAt(id, ' '));
     if (!created.has_value() || id.empty() || id.size() > 2 * kNameBytesMax || !IsUtf8(id)) {
-      co_return InvalidArgument("page", "next_page of an answer",
-                                "page is not what an answer gave as next_page");
+      co_return InvalidArgument("page", "next_page of a response",
+                                "page is not the next_page of an earlier response");
     }
-    select.after.Set(kId, values::String(std::string(id)));
+    page_query.after.Set(kId, values::String(std::string(id)));
     if (!customer.empty()) {
-      select.after.Set(kCustomer, values::String(customer));
-      select.after.Set(kCreated, values::Number(static_cast<std::int64_t>(*created)));
+      page_query.after.Set(kCustomer, values::String(customer));
+      page_query.after.Set(kCreated, values::Number(static_cast<std::int64_t>(*created)));
     }
   }
-  co_return co_await ReadPage(call.shop, Cause::kLookup, select);
+  co_return co_await ReadPage(store, Cause::kLookup, page_query);
 }
 
-Task<Result<Record>> ReadExisting(Shop& shop, Key key, const char* what) {
-  Errand errand(shop);
-  Result<Record> record = co_await errand.Read(Cause::kLookup, std::move(key));
+Task<Result<Record>> ReadExisting(StoreClient& store, Key key, const char* what) {
+  RetryContext retry(store);
+  Result<Record> record = co_await retry.Read(Cause::kLookup, std::move(key));
   if (record.ok() && record->empty()) {
     co_return NoSuch(what);
   }
   co_return record;
 }
 
-std::vector<Verbatim> HistoryOf(const Shop& shop, const Operation& operation) {
+std::vector<Verbatim> BuildHistory(const Operation& operation, const RecoveryPolicy& recovery) {
   std::vector<Verbatim> history = {
       JsonOut()("state", State::kPending)("at", operation.begun).Nested()};
-  const WallTime old = operation.begun + shop.settings.reconcile_after;
-  if ((operation.has_ended() ? operation.ended : shop.Now()) >= old) {
-    history.push_back(JsonOut()("state", State::kReconciling)("at", old).Nested());
+  const WallTime abandoned_at = operation.begun + recovery.reconcile_after();
+  if (operation.has_ended() ? operation.ended >= abandoned_at : recovery.IsAbandoned(operation)) {
+    history.push_back(JsonOut()("state", State::kReconciling)("at", abandoned_at).Nested());
   }
   if (operation.has_ended()) {
     history.push_back(JsonOut()("state", operation.state)("at", operation.ended)
@@ -95,7 +103,8 @@ std::vector<Verbatim> HistoryOf(const Shop& shop, const Operation& operation) {
   return history;
 }
 
-Result<std::string> HashInQuery(Call& call) {
+// Returns the hash of the idempotency key in the query.
+Result<std::string> HashQueryKey(ApiCall& call) {
   const Result<std::string> key = ParseKey("idempotency_key", call.query["idempotency_key"]);
   const std::string& principal =
       call.query.try_emplace("principal", call.caller.principal).first->second;
@@ -108,7 +117,7 @@ Result<std::string> HashInQuery(Call& call) {
   return key.ok() ? HashOfKey(principal, *key) : key;
 }
 
-Verbatim ViewOf(const Stock& stock) {
+Verbatim FormatStock(const Stock& stock) {
   std::vector<Verbatim> shards;
   for (const Shard& shard : stock.shards) {
     JsonOut one;
@@ -121,57 +130,66 @@ Verbatim ViewOf(const Stock& stock) {
   return out("shards", shards).Nested();
 }
 
-Result<httpd::HttpAnswer> ListEntries(const Answer& page, const std::string& item) {
+Result<httpd::HttpAnswer> ListEntries(const StoreResponse& page, const std::string& item) {
   std::vector<Verbatim> entries;
   std::vector<std::string> damaged;
   for (const Record& record : page.records) {
-    const Result<Entry> entry = EntryOf(record);
+    const Result<LedgerEntry> entry = ParseEntry(record);
     if (!entry.ok()) {
-      damaged.push_back(TextOf(record, kId));
+      damaged.push_back(GetText(record, kId));
     } else if (item.empty() ||
                std::any_of(entry->changes.begin(), entry->changes.end(),
-                           [&](const Change& change) { return change.item == item; })) {
-      entries.push_back({TextOf(record, kEntry)});
+                           [&](const StockChange& change) { return change.item == item; })) {
+      entries.push_back({GetText(record, kEntry)});
     }
   }
   return JsonAnswer(JsonOut()("entries", entries)
                         .Maybe("damaged", damaged)
-                        .Maybe("next_page", TokenOf(page.next))
+                        .Maybe("next_page", EncodePageToken(page.next))
                         .Take());
 }
 
+// A kind of unfinished record: its table, the name of its list, and the type of its rows.
 struct OpenKind {
   Table table;
   const char* list;
-  const char* is;
+  const char* type;
 };
 constexpr std::array<OpenKind, 3> kOpenKinds = {{{Table::kOperations, "operations", "operation"},
                                                  {Table::kEvents, "events", "event"},
                                                  {Table::kOrders, "reservations", "reservation"}}};
 
-// Empty: it is not open any more.
-Task<Result<Verbatim>> ShowOpen(Shop& shop, const OpenKind& kind, const Open& open) {
-  Errand errand(shop);
+// What the rows of a list are built from.
+struct ListSources {
+  StoreClient& store;
+  AuditLog& audit;
+  const RecoveryPolicy& recovery;
+};
+
+// Returns the list row of one record. It is empty if the record has been finished meanwhile.
+Task<Result<Verbatim>> MakeListRow(const ListSources& sources, const OpenKind& kind,
+                                   const OpenRecord& open) {
+  RetryContext retry(sources.store);
   const Key key{kind.table, open.id};
-  const Result<Record> record = co_await errand.Read(Cause::kLookup, key);
+  const Result<Record> record = co_await retry.Read(Cause::kLookup, key);
   if (!record.ok()) {
     co_return record.error();
   }
   if (record->Find(kLane) == nullptr) {
     co_return Verbatim();
   }
-  const bool aside = TextOf(*record, kLane) == kAside;
-  const Result<Operation> operation = OperationOf(*record);
-  const char* state = operation.ok()                 ? NameOf(ShownState(shop, *operation))
-                      : kind.table != Table::kEvents ? TextOf(*record, "state").c_str()
-                      : aside                        ? "REFUSED"
+  const bool in_review = GetText(*record, kLane) == kReviewLane;
+  const Result<Operation> operation = ParseOperation(*record);
+  const char* state = operation.ok() ? NameOf(sources.recovery.GetVisibleState(*operation))
+                      : kind.table != Table::kEvents ? GetText(*record, "state").c_str()
+                      : in_review                    ? "REFUSED"
                                                      : "UNSENT";
   JsonOut out;
-  out("is", kind.is)("id", IsId(TextOf(*record, "id")) ? TextOf(*record, "id") : open.id)("state",
-                                                                                          state);
-  out("due", open.due).Maybe("why", TextOf(*record, kAttention));
-  if (aside && operation.ok()) {
-    const Result<std::vector<AuditRow>> evidence = co_await ReadAudit(shop, open.id);
+  const std::string& id = GetText(*record, "id");
+  out("is", kind.type)("id", IsId(id) ? id : open.id)("state", state);
+  out("due", open.due).Maybe("why", GetText(*record, kAttention));
+  if (in_review && operation.ok()) {
+    const Result<std::vector<AuditRow>> evidence = co_await sources.audit.Read(open.id);
     if (evidence.ok()) {
       out("evidence", *evidence);
     }
@@ -179,22 +197,24 @@ Task<Result<Verbatim>> ShowOpen(Shop& shop, const OpenKind& kind, const Open& op
   co_return out.Nested();
 }
 
-// Until there are so many rows. What the index names may have ended before it is read; then it
-// looks further, so that a list which is being worked off does not seem empty.
-Task<Status> AddOpen(Shop& shop, const OpenKind& kind, const std::vector<std::string>& lanes,
-                     std::size_t most, std::vector<Verbatim>& rows) {
-  constexpr std::size_t kLookMax = 8192;
+// Adds rows until there are `max`. A record in the index may be finished before it is read. The
+// search then goes further, so that a list which is being worked off does not look empty.
+Task<Status> AddListRows(const ListSources& sources, const OpenKind& kind,
+                         const std::vector<std::string>& lanes, std::size_t max,
+                         std::vector<Verbatim>& rows) {
+  constexpr std::size_t kWindowMax = 8192;
   std::set<std::string> seen;
-  for (std::size_t look = most; rows.size() < most && look <= kLookMax; look *= 4) {
-    const Result<std::vector<Open>> open = co_await OldestOpen(shop, kind.table, lanes, look);
+  for (std::size_t window = max; rows.size() < max && window <= kWindowMax; window *= 4) {
+    const Result<std::vector<OpenRecord>> open =
+        co_await ReadOldestOpen(sources.store, kind.table, lanes, window);
     if (!open.ok()) {
       co_return open.error();
     }
-    for (auto next = open->begin(); next != open->end() && rows.size() < most;) {
+    for (auto next = open->begin(); next != open->end() && rows.size() < max;) {
       std::vector<Task<Result<Verbatim>>> reads;
-      for (; next != open->end() && rows.size() + reads.size() < most; ++next) {
+      for (; next != open->end() && rows.size() + reads.size() < max; ++next) {
         if (seen.insert(next->id).second) {
-          reads.push_back(ShowOpen(shop, kind, *next));
+          reads.push_back(MakeListRow(sources, kind, *next));
         }
       }
       const std::vector<Result<Verbatim>> shown = co_await All(reads);
@@ -207,7 +227,7 @@ Task<Status> AddOpen(Shop& shop, const OpenKind& kind, const std::vector<std::st
         }
       }
     }
-    if (open->size() < look) {
+    if (open->size() < window) {
       break;
     }
   }
@@ -216,105 +236,109 @@ Task<Status> AddOpen(Shop& shop, const OpenKind& kind, const std::vector<std::st
 
 }  // namespace
 
-Reply ShowOperation(Shop& shop, const Operation& operation) {
-  const Result<std::vector<AuditRow>> evidence = co_await ReadAudit(shop, operation.id);
+HandlerTask ShowOperation(const Operation& operation, AuditLog& audit,
+                          const RecoveryPolicy& recovery) {
+  const Result<std::vector<AuditRow>> evidence = co_await audit.Read(operation.id);
   JsonOut out;
-  out("operation", operation.id)("state", ShownState(shop, operation))("kind", operation.kind);
-  out("principal", operation.principal).Maybe("idempotency_key", operation.key);
+  out("operation", operation.id)("state", recovery.GetVisibleState(operation));
+  out("kind", operation.kind)("principal", operation.principal)
+      .Maybe("idempotency_key", operation.key);
   out("fingerprint", operation.fingerprint).Maybe("traceparent", operation.traceparent);
-  out.Maybe("request", Stored(operation.request)).Maybe("result", Stored(operation.entry));
-  out.Maybe("failure", Stored(operation.failure)).Maybe("attention", operation.attention);
-  out("history", HistoryOf(shop, operation));
-  // Whoever waits for the state gets it, whatever the audit table does.
+  out.Maybe("request", EmbedStoredJson(operation.request))
+      .Maybe("result", EmbedStoredJson(operation.entry));
+  out.Maybe("failure", EmbedStoredJson(operation.failure)).Maybe("attention", operation.attention);
+  out("history", BuildHistory(operation, recovery));
+  // A caller that polls for the state gets it even if the audit table cannot be read.
   evidence.ok() ? out("evidence", *evidence) : out("evidence_error", evidence.error().message);
   co_return JsonAnswer(out.Take());
 }
 
-Reply GetOperation(Call& call) {
-  const Result<std::string> id = call.subject.empty() ? HashInQuery(call) : call.subject;
+HandlerTask GetOperation(ApiCall& call, StoreClient& store, AuditLog& audit,
+                         const RecoveryPolicy& recovery) {
+  const Result<std::string> id = call.subject.empty() ? HashQueryKey(call) : call.subject;
   if (!id.ok()) {
     co_return id.error();
   }
-  Errand errand(call.shop);
-  const Result<Operation> operation = co_await ReadOperation(errand, Cause::kLookup, *id);
+  RetryContext retry(store);
+  const Result<Operation> operation = co_await ReadOperation(retry, Cause::kLookup, *id);
   if (!operation.ok()) {
     const bool by_key = call.subject.empty() && operation.error().code == ErrorCode::kNotFound;
     co_return by_key
         ? NoSuch("operation with this key; a request that is still on its way may yet begin one")
         : operation.error();
   }
-  if (call.caller.role == auth::Role::kUser && operation->is_of_a_caller() &&
+  if (call.caller.role == auth::Role::kUser && operation->is_from_caller() &&
       operation->principal != call.caller.principal) {
     co_return NoSuch("such operation");
   }
-  co_return co_await ShowOperation(call.shop, *operation);
+  co_return co_await ShowOperation(*operation, audit, recovery);
 }
 
-Reply GetOrder(Call& call) {
-  const Result<Record> record =
-      co_await ReadExisting(call.shop, OrderKey(call.subject), "such order");
-  const Result<Order> order = record.ok() ? OrderOf(*record) : record.error();
+HandlerTask GetOrder(ApiCall& call, StoreClient& store) {
+  const Result<Record> record = co_await ReadExisting(store, OrderKey(call.subject), "such order");
+  const Result<Order> order = record.ok() ? ParseOrder(*record) : record.error();
   if (!order.ok()) {
     co_return order.error();
   }
   co_return JsonAnswer(ToJson(*order));
 }
 
-Reply GetOrders(Call& call) {
+HandlerTask GetOrders(ApiCall& call, StoreClient& store) {
   const std::string& customer = call.query["customer"];
   if (const Status named = CheckName("customer", customer); !named.ok()) {
     co_return named.error().WithContext("orders are listed by ?customer=");
   }
-  const Result<Answer> page = co_await PageOf(call, Table::kOrders, customer);
+  const Result<StoreResponse> page =
+      co_await ReadRequestedPage(call, store, Table::kOrders, customer);
   if (!page.ok()) {
     co_return page.error();
   }
   std::vector<Key> keys;
   for (const Record& record : page->records) {
-    keys.push_back(OrderKey(TextOf(record, kId)));
+    keys.push_back(OrderKey(GetText(record, kId)));
   }
-  Errand errand(call.shop);
-  const Result<std::vector<Record>> records = co_await errand.ReadAll(Cause::kLookup, keys);
+  RetryContext retry(store);
+  const Result<std::vector<Record>> records = co_await retry.ReadAll(Cause::kLookup, keys);
   if (!records.ok()) {
     co_return records.error();
   }
   std::vector<Order> orders;
   std::vector<std::string> damaged;
   for (const Record& record : *records) {
-    Result<Order> order = OrderOf(record);
+    Result<Order> order = ParseOrder(record);
     if (order.ok()) {
       orders.push_back(std::move(*order));
     } else if (!record.empty()) {
-      damaged.push_back(TextOf(record, kId));
+      damaged.push_back(GetText(record, kId));
     }
   }
   co_return JsonAnswer(JsonOut()("orders", orders)
                            .Maybe("damaged", damaged)
-                           .Maybe("next_page", TokenOf(page->next))
+                           .Maybe("next_page", EncodePageToken(page->next))
                            .Take());
 }
 
-Reply GetItem(Call& call) {
-  Errand errand(call.shop);
-  const Result<Stock> stock = co_await ReadStock(errand, Cause::kLookup, call.subject);
+HandlerTask GetItem(ApiCall& call, StoreClient& store, StockReader& reader) {
+  RetryContext retry(store);
+  const Result<Stock> stock = co_await reader.ReadStock(retry, Cause::kLookup, call.subject);
   if (!stock.ok() || stock->item.shards == 0) {
     co_return stock.ok() ? NoSuch("item " + Quoted(call.subject)) : stock.error();
   }
-  co_return JsonAnswer(ViewOf(*stock).text);
+  co_return JsonAnswer(FormatStock(*stock).text);
 }
 
-Reply GetItems(Call& call) {
-  const Result<Answer> page = co_await PageOf(call, Table::kStock, "");
+HandlerTask GetItems(ApiCall& call, StoreClient& store, StockReader& reader) {
+  const Result<StoreResponse> page = co_await ReadRequestedPage(call, store, Table::kStock, "");
   if (!page.ok()) {
     co_return page.error();
   }
-  Errand errand(call.shop);
+  RetryContext retry(store);
   std::list<std::string> names;
   std::vector<Task<Result<Stock>>> reads;
   for (const Record& record : page->records) {
-    if (ItemOf("", record).shards > 0) {
-      reads.push_back(ReadStock(errand, Cause::kLookup,
-                                names.emplace_back(SplitKey(TextOf(record, kId)).first)));
+    if (ParseItem("", record).shards > 0) {
+      reads.push_back(reader.ReadStock(retry, Cause::kLookup,
+                                       names.emplace_back(SplitKey(GetText(record, kId)).first)));
     }
   }
   const std::vector<Result<Stock>> stocks = co_await All(reads);
@@ -323,57 +347,61 @@ Reply GetItems(Call& call) {
     if (!stock.ok()) {
       co_return stock.error();
     }
-    items.push_back(ViewOf(*stock));
+    items.push_back(FormatStock(*stock));
   }
-  co_return JsonAnswer(JsonOut()("items", items).Maybe("next_page", TokenOf(page->next)).Take());
+  co_return JsonAnswer(
+      JsonOut()("items", items).Maybe("next_page", EncodePageToken(page->next)).Take());
 }
 
-Reply GetEntry(Call& call) {
-  const Result<Record> record =
-      co_await ReadExisting(call.shop, LedgerKey(call.subject), "such entry");
-  const Result<Entry> entry = record.ok() ? EntryOf(*record) : record.error();
+HandlerTask GetEntry(ApiCall& call, StoreClient& store) {
+  const Result<Record> record = co_await ReadExisting(store, LedgerKey(call.subject), "such entry");
+  const Result<LedgerEntry> entry = record.ok() ? ParseEntry(*record) : record.error();
   if (!entry.ok()) {
     co_return entry.error();
   }
-  co_return JsonAnswer(TextOf(*record, kEntry));
+  co_return JsonAnswer(GetText(*record, kEntry));
 }
 
-Reply GetLedger(Call& call) {
+HandlerTask GetLedger(ApiCall& call, StoreClient& store) {
   const Status named =
       call.query.contains("item") ? CheckName("item", call.query["item"]) : Status();
   if (!named.ok()) {
     co_return named.error();
   }
   if (!call.query.contains("order")) {
-    const Result<Answer> page = co_await PageOf(call, Table::kLedger, "");
+    const Result<StoreResponse> page = co_await ReadRequestedPage(call, store, Table::kLedger, "");
     co_return page.ok() ? ListEntries(*page, call.query["item"]) : page.error();
   }
   const std::string order = Lower(call.query["order"]);
   if (!IsId(order)) {
     co_return InvalidArgument("order", "48 hexadecimal digits", "order is not an id");
   }
-  Errand errand(call.shop);  // its events hold the same entries, and are found by number
-  Result<std::vector<Record>> events = co_await ReadEvents(errand, order);
+  // The order's events contain the same entries as the ledger, and can be found by order and
+  // number.
+  RetryContext retry(store);
+  Result<std::vector<Record>> events = co_await ReadEvents(retry, order);
   if (!events.ok()) {
     co_return events.error();
   }
-  const Answer page{.records = std::move(*events)};
+  const StoreResponse page{.records = std::move(*events)};
   co_return ListEntries(page, call.query["item"]);
 }
 
-Reply GetList(Call& call) {
-  const Result<std::size_t> limit = LimitOf(call);
+HandlerTask GetList(ApiCall& call, StoreClient& store, AuditLog& audit,
+                    const RecoveryPolicy& recovery) {
+  const Result<std::size_t> limit = ParseLimit(call);
   if (!limit.ok()) {
     co_return limit.error();
   }
   const bool attention = call.subject == "attention";
   std::vector<std::string> lanes = attention ? std::vector<std::string>() : Lanes();
-  lanes.emplace_back(kAside);
+  lanes.emplace_back(kReviewLane);
   std::vector<Verbatim> rows;
+  const ListSources sources{store, audit, recovery};
   Status status = NoSuch("such list; there are attention, operations, events and reservations");
   for (const OpenKind& kind : kOpenKinds) {
     if (attention || call.subject == kind.list) {
-      status = co_await AddOpen(call.shop, kind, lanes, *limit + 1, rows);
+      status = co_await AddListRows(sources, kind, lanes, *limit + 1, rows);
       if (!status.ok()) {
         break;
       }
@@ -387,12 +415,12 @@ Reply GetList(Call& call) {
   co_return JsonAnswer(JsonOut()("count", rows.size())("more", more)("rows", rows).Take());
 }
 
-Reply GetBooks(Call& call) {
-  const Result<Books> books = co_await CheckBooks(call.shop);
-  if (!books.ok()) {
-    co_return books.error();
+HandlerTask GetConsistency(ConsistencyChecker& checker) {
+  const Result<ConsistencyReport> report = co_await checker.Check();
+  if (!report.ok()) {
+    co_return report.error();
   }
-  co_return JsonAnswer(ToJson(*books));
+  co_return JsonAnswer(ToJson(*report));
 }
 
 }  // namespace holdfast::orders

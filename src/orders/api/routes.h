@@ -1,4 +1,4 @@
-// A function for each route, and what they share.
+// The handler of each route, and the helpers that they share. api.cc has the route table.
 #pragma once
 
 #include <map>
@@ -6,49 +6,56 @@
 
 #include "orders/api/api.h"
 #include "orders/core/json.h"
-#include "orders/core/operation_runner.h"
 
 namespace holdfast::orders {
 
-struct Call {
-  Shop& shop;
+// A request that has been routed and authorized.
+struct ApiCall {
   const httpd::HttpRequest& request;
   const auth::Caller& caller;
-  Kind kind;            // of a route that begins an operation
-  std::string subject;  // what stands in the path, checked
+  Kind kind;            // The kind of operation, for a route that starts one.
+  std::string subject;  // The validated path parameter: an id, an item or the name of a list.
   std::map<std::string, std::string> query;
 };
-using Reply = Task<Result<httpd::HttpAnswer>>;
+// An error is sent as a problem document.
+using HandlerTask = Task<Result<httpd::HttpAnswer>>;
 
-// changes.cc
-Reply PostOperation(Call& call);
-Reply PostResolve(Call& call);
-Reply PostResend(Call& call);
-Reply PostReconcile(Call& call);
-Reply PostEvent(Call& call);
+// These are defined in writes.cc.
+HandlerTask PostOperation(ApiCall& call, OperationRunner& operations,
+                          const RecoveryPolicy& recovery, Environment& env, Metrics& metrics);
+HandlerTask PostResolve(ApiCall& call, Reconciler& reconciler, AuditLog& audit,
+                        const RecoveryPolicy& recovery);
+HandlerTask PostResend(ApiCall& call, StoreClient& store, AuditLog& audit);
+HandlerTask PostReconcile(ApiCall& call, Reconciler& reconciler);
+HandlerTask PostEvent(ApiCall& call, Mirror& mirror);
 
-// reads.cc
-Reply GetOperation(Call& call);
-Reply GetOrder(Call& call);
-Reply GetOrders(Call& call);
-Reply GetItem(Call& call);
-Reply GetItems(Call& call);
-Reply GetEntry(Call& call);
-Reply GetLedger(Call& call);
-Reply GetList(Call& call);
-Reply GetBooks(Call& call);
-// With its history and its evidence.
-Reply ShowOperation(Shop& shop, const Operation& operation);
+// These are defined in reads.cc.
+HandlerTask GetOperation(ApiCall& call, StoreClient& store, AuditLog& audit,
+                         const RecoveryPolicy& recovery);
+HandlerTask GetOrder(ApiCall& call, StoreClient& store);
+HandlerTask GetOrders(ApiCall& call, StoreClient& store);
+HandlerTask GetItem(ApiCall& call, StoreClient& store, StockReader& reader);
+HandlerTask GetItems(ApiCall& call, StoreClient& store, StockReader& reader);
+HandlerTask GetEntry(ApiCall& call, StoreClient& store);
+HandlerTask GetLedger(ApiCall& call, StoreClient& store);
+HandlerTask GetList(ApiCall& call, StoreClient& store, AuditLog& audit,
+                    const RecoveryPolicy& recovery);
+HandlerTask GetConsistency(ConsistencyChecker& checker);
+// Responds with the operation, its state history and its audit rows.
+HandlerTask ShowOperation(const Operation& operation, AuditLog& audit,
+                          const RecoveryPolicy& recovery);
 
-// metrics.cc, page.cc
-Reply GetStatus(Call& call);
-Reply GetMetrics(Call& call);
-Reply GetPage(Call& call);
+// These are defined in metrics.cc and status_page.cc.
+HandlerTask GetStatus(const Settings& settings, BacklogReader& reader, PollSchedule& schedule);
+HandlerTask GetMetrics(const Metrics& metrics, BacklogReader& reader, PollSchedule& schedule,
+                       const ItemQueues& queues);
+HandlerTask GetPage(const Settings& settings, const Metrics& metrics, BacklogReader& reader,
+                    Environment& env);
 
 inline httpd::HttpAnswer JsonAnswer(std::string body, int status = 200) {
   return Document(status, "application/json", std::move(body));
 }
-// To which more members can be added.
+// Starts a problem document. The caller may add members before it calls EndProblem().
 JsonOut BeginProblem(int status, const std::string& reason, const std::string& detail);
 httpd::HttpAnswer EndProblem(int status, JsonOut& problem);
 

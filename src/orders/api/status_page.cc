@@ -1,4 +1,4 @@
-// One page for a first look, without a script and without Prometheus.
+// An HTML status page that needs neither JavaScript nor Prometheus.
 #include <absl/strings/str_replace.h>
 #include <fmt/core.h>
 
@@ -18,13 +18,13 @@ td{border-top:1px solid #8884;padding:.2em 0;overflow-wrap:anywhere}
 td+td{text-align:right;white-space:nowrap;font-variant-numeric:tabular-nums}
 .alarm{color:#d32f2f;font-weight:bold}</style><h1>holdfast-orders</h1>)";
 
-std::string Html(const std::string& text) {
+std::string EscapeHtml(const std::string& text) {
   return absl::StrReplaceAll(text, {{"&", "&amp;"}, {"<", "&lt;"}, {">", "&gt;"}});
 }
 
 template <typename Value>
 std::string Row(const std::string& name, const Value& value, bool alarm = false) {
-  return fmt::format("<tr{}><td>{}<td>{}", alarm ? " class=alarm" : "", Html(name), value);
+  return fmt::format("<tr{}><td>{}<td>{}", alarm ? " class=alarm" : "", EscapeHtml(name), value);
 }
 
 std::string Alarm(const std::string& name, std::int64_t count) {
@@ -44,7 +44,7 @@ std::string Rows(const std::map<std::string, std::int64_t>& counts) {
   return rows;
 }
 
-// The bound of the bucket in which that share of all is reached.
+// Returns the upper bound of the bucket that contains the given percentile.
 std::string Quantile(const HistogramData& data, std::uint64_t percent) {
   std::uint64_t all = 0;
   for (const std::uint64_t count : data.counts) {
@@ -64,27 +64,27 @@ std::string Times(const std::string& name, const Histogram& histogram) {
          Row(name + ", p99", Quantile(histogram.Read(), 99));
 }
 
-std::string OpenRows(const Result<Survey>& survey) {
-  if (!survey.ok()) {
-    return Row(survey.error().message, "", true);
+std::string BacklogRows(const Result<Backlog>& backlog) {
+  if (!backlog.ok()) {
+    return Row(backlog.error().message, "", true);
   }
   const auto age = [](std::int64_t millis) {
     return fmt::format("{:.1f} s", static_cast<double>(millis) / 1000);
   };
-  return Row("PENDING", survey->pending) + Row("RECONCILING", survey->reconciling) +
-         Row("oldest operation", age(survey->oldest_ms)) +
-         Alarm("on the list for people", survey->attention) + Row("unsent events", survey->unsent) +
-         Row("outbox lag", age(survey->lag_ms)) + Alarm("refused events", survey->refused);
+  return Row("PENDING", backlog->pending) + Row("RECONCILING", backlog->reconciling) +
+         Row("oldest operation", age(backlog->oldest_ms)) +
+         Alarm("need manual review", backlog->attention) + Row("unsent events", backlog->unsent) +
+         Row("outbox lag", age(backlog->lag_ms)) + Alarm("refused events", backlog->refused);
 }
 
-std::string StoreSections(const Meter& meter) {
-  std::map<std::string, std::int64_t> answers;
-  for (const auto& [of, count] : meter.answers) {
-    answers[NameOf(of.second)] += count;
+std::string StoreSections(const Metrics& metrics) {
+  std::map<std::string, std::int64_t> responses;
+  for (const auto& [labels, count] : metrics.responses) {
+    responses[NameOf(labels.second)] += count;
   }
   std::multimap<std::int64_t, std::string, std::greater<>> hottest;
-  for (const auto& [key, tally] : meter.conflicts.keys()) {
-    hottest.emplace(tally.count, key);
+  for (const auto& [key, counter] : metrics.conflicts.keys()) {
+    hottest.emplace(counter.count, key);
   }
   std::string conflicts;
   for (auto key = hottest.begin(); key != hottest.end() && std::distance(hottest.begin(), key) < 10;
@@ -92,52 +92,55 @@ std::string StoreSections(const Meter& meter) {
     conflicts += Row(key->second, key->first);
   }
   std::string capacity;
-  for (const auto& [of, units] : meter.capacity) {
-    const auto& [cause, table, index, writes] = of;
+  for (const auto& [labels, units] : metrics.capacity) {
+    const auto& [cause, table, index, writes] = labels;
     capacity += Row(fmt::format("{}: {}{}{}", NameOf(cause), NameOf(table),
                                 index == Index::kNone ? "" : ", index ", NameOf(index)),
                     fmt::format("{:.1f} {}", units, writes ? "W" : "R"));
   }
-  return Section("Answers of the store", Rows(answers)) + Section("Conflicts by key", conflicts) +
+  return Section("Store responses", Rows(responses)) + Section("Conflicts by key", conflicts) +
          Section("Capacity units by cause", capacity);
 }
 
-std::string PageText(const Shop& shop, const Result<Survey>& survey) {
-  const Meter& meter = shop.meter;
+std::string RenderPage(const Settings& settings, const Metrics& metrics,
+                       const Result<Backlog>& backlog, WallTime now) {
   std::string ended;
-  for (const auto& [of, count] : meter.ended) {
-    ended += Row(fmt::format("{} {}", NameOf(of.first), NameOf(of.second)), count);
+  for (const auto& [labels, count] : metrics.ended) {
+    ended += Row(fmt::format("{} {}", NameOf(labels.first), NameOf(labels.second)), count);
   }
   return kPageHead +
          fmt::format(
-             "<p>{} in {}, {}, at {}. Counts are those of this service since it began.<main>",
-             Html(shop.settings.name), Html(shop.settings.region), NameOf(shop.settings.role),
-             TimeText(shop.Now())) +
-         Section("Open now (counted up to 1,000)", OpenRows(survey)) +
+             "<p>{} in {}, {}, at {}. Counts are those of this service since it started.<main>",
+             EscapeHtml(settings.name), EscapeHtml(settings.region), NameOf(settings.role),
+             TimeText(now)) +
+         Section("Open now (counted up to 1,000)", BacklogRows(backlog)) +
          Section("Stock against ledger",
-                 meter.drift.has_value()
-                     ? Alarm("drift at " + TimeText(meter.checked), *meter.drift)
+                 metrics.drift.has_value()
+                     ? Alarm("drift at " + TimeText(metrics.checked), *metrics.drift)
                      : Row("not checked yet", "")) +
          Section("Operations ended", ended) +
-         Section("Unknowns and repeats", Row("callers told no end", meter.left_open) +
-                                             Row("replays by token", meter.token_replays) +
-                                             Row("replays by guard", meter.guard_replays) +
-                                             Row("replays by record", meter.record_replays) +
-                                             Row("keys reused", meter.key_mismatches) +
-                                             Alarm("token mismatches", meter.token_mismatches)) +
-         Section("Times", Times("request", meter.latency) + Times("recovery", meter.recovery) +
-                              Times("delivery", meter.delivery)) +
-         Section("Decisions", Rows(meter.decisions)) + Section("Events", Rows(meter.events)) +
-         StoreSections(meter) + "</main></html>";
+         Section("Unknown outcomes and duplicates",
+                 Row("responses without a final state", metrics.unresolved_responses) +
+                     Row("replays by token", metrics.token_replays) +
+                     Row("replays by guard", metrics.guard_replays) +
+                     Row("replays by record", metrics.record_replays) +
+                     Row("keys reused", metrics.key_mismatches) +
+                     Alarm("token mismatches", metrics.token_mismatches)) +
+         Section("Times", Times("request", metrics.latency) + Times("recovery", metrics.recovery) +
+                              Times("delivery", metrics.delivery)) +
+         Section("Decisions", Rows(metrics.decisions)) + Section("Events", Rows(metrics.events)) +
+         StoreSections(metrics) + "</main></html>";
 }
 
 }  // namespace
 
-Reply GetPage(Call& call) {
-  const Result<Survey> survey = co_await TakeSurvey(call.shop);
-  httpd::HttpAnswer answer = Document(200, "text/html; charset=utf-8", PageText(call.shop, survey));
-  answer.fields += "Content-Security-Policy: default-src 'none'; style-src 'unsafe-inline'\r\n";
-  co_return answer;
+HandlerTask GetPage(const Settings& settings, const Metrics& metrics, BacklogReader& reader,
+                    Environment& env) {
+  const Result<Backlog> backlog = co_await reader.Read();
+  httpd::HttpAnswer response = Document(200, "text/html; charset=utf-8",
+                                        RenderPage(settings, metrics, backlog, env.NowMillis()));
+  response.fields += "Content-Security-Policy: default-src 'none'; style-src 'unsafe-inline'\r\n";
+  co_return response;
 }
 
 }  // namespace holdfast::orders

@@ -1,5 +1,7 @@
+// The handlers of the POST routes: operations, operators' decisions, and events for a mirror.
 #include <algorithm>
 
+#include "common/base/errors.h"
 #include "orders/api/input.h"
 #include "orders/api/routes.h"
 #include "orders/core/mirror.h"
@@ -11,7 +13,7 @@ namespace {
 
 constexpr const char* kKeyField = "Idempotency-Key";
 
-Result<Wish> WishOf(const Call& call) {
+Result<KeyedRequest> ParseKeyedRequest(const ApiCall& call) {
   const auto& fields = call.request.fields;
   if (std::count_if(fields.begin(), fields.end(),
                     [](const auto& field) { return field.first == "idempotency-key"; }) > 1) {
@@ -25,12 +27,14 @@ Result<Wish> WishOf(const Call& call) {
   if (!request.ok()) {
     return request.error();
   }
-  return Wish{call.caller.principal, std::move(*key), std::move(*request),
-              ParseTraceparent(call.request.Field("traceparent"))};
+  return KeyedRequest{call.caller.principal, std::move(*key), std::move(*request),
+                      ParseTraceparent(call.request.Field("traceparent"))};
 }
 
-// Made of the record alone, so that a replay has the same bytes.
-httpd::HttpAnswer EndOf(const Operation& operation) {
+// Builds the response for an operation that has ended. It depends only on the record, so a replay
+// has the same bytes.
+httpd::HttpAnswer MakeFinalResponse(const Operation& operation) {
+  HF_CHECK(operation.has_ended(), "only a final state is reported as one");
   if (operation.state == State::kFailed) {
     const Result<Failure> read = FromJson<Failure>(operation.failure);
     const Failure failure = read.ok() ? *read : Failure{"FAILED", "its record does not say why"};
@@ -38,147 +42,151 @@ httpd::HttpAnswer EndOf(const Operation& operation) {
     return EndProblem(422, problem.Maybe("item", failure.item)("operation", operation.id)(
                                "state", operation.state));
   }
-  const bool makes_order = operation.kind == Kind::kBuy || operation.kind == Kind::kReserve;
-  const bool makes =
-      makes_order || operation.kind == Kind::kReceive || operation.kind == Kind::kAdjust;
-  httpd::HttpAnswer answer = JsonAnswer(
-      std::string(R"({"state":"COMMITTED",)").append(operation.entry, 1), makes ? 201 : 200);
-  if (makes) {
-    answer.fields +=
-        (makes_order ? "Location: /v1/orders/" : "Location: /v1/ledger/") + operation.id + "\r\n";
+  const bool creates_order = operation.kind == Kind::kBuy || operation.kind == Kind::kReserve;
+  const bool creates =
+      creates_order || operation.kind == Kind::kReceive || operation.kind == Kind::kAdjust;
+  httpd::HttpAnswer response = JsonAnswer(
+      std::string(R"({"state":"COMMITTED",)").append(operation.entry, 1), creates ? 201 : 200);
+  if (creates) {
+    response.fields +=
+        (creates_order ? "Location: /v1/orders/" : "Location: /v1/ledger/") + operation.id + "\r\n";
   }
-  return answer;
+  return response;
 }
 
-httpd::HttpAnswer Tell(Shop& shop, const Outcome& outcome) {
-  const Operation& operation = outcome.operation;
-  httpd::HttpAnswer answer;
-  switch (outcome.is) {
-    case Outcome::Is::kEnded:
-      answer = EndOf(operation);
-      answer.fields += outcome.replayed ? "Idempotent-Replayed: true\r\n" : "";
-      return answer;
-    case Outcome::Is::kInvalid:
-      return ProblemOf(outcome.error);
-    case Outcome::Is::kMismatch:
+httpd::HttpAnswer MakeSubmitResponse(const SubmitResult& result, const RecoveryPolicy& recovery,
+                                     Metrics& metrics) {
+  const Operation& operation = result.operation;
+  httpd::HttpAnswer response;
+  switch (result.code) {
+    case SubmitResult::Code::kEnded:
+      response = MakeFinalResponse(operation);
+      response.fields += result.replayed ? "Idempotent-Replayed: true\r\n" : "";
+      return response;
+    case SubmitResult::Code::kInvalid:
+      return ProblemOf(result.error);
+    case SubmitResult::Code::kKeyReused:
       return EndProblem(422,
                         BeginProblem(422, "KEY_REUSED", "this key was used for another request")(
                             "field", kKeyField)("operation", operation.id));
-    case Outcome::Is::kUnsure:
-      ++shop.meter.left_open;
-      return ProblemOf({ErrorCode::kUnknownOutcome,
-                        "it may or may not take effect; send it again with the same key: " +
-                            outcome.error.message,
-                        {},
-                        {}});
-    case Outcome::Is::kRunning:
-      answer = EndProblem(409, BeginProblem(409, "STILL_RUNNING",
-                                            "the first request with this key has not ended yet")(
-                                   "operation", operation.id)("state", operation.state));
+    case SubmitResult::Code::kUnknown:
+      ++metrics.unresolved_responses;
+      return ProblemOf(
+          UnknownOutcomeError("it may or may not take effect; send it again with the same key: " +
+                              result.error.message));
+    case SubmitResult::Code::kStillRunning:
+      response = EndProblem(409, BeginProblem(409, "STILL_RUNNING",
+                                              "the first request with this key has not ended yet")(
+                                     "operation", operation.id)("state", operation.state));
       break;
-    case Outcome::Is::kOpen:
-      ++shop.meter.left_open;
-      answer = JsonAnswer(JsonOut()("state", ShownState(shop, operation))(
-                              "operation", operation.id)("kind", operation.kind)
-                              .Take(),
-                          202);
+    case SubmitResult::Code::kAccepted:
+      ++metrics.unresolved_responses;
+      response = JsonAnswer(JsonOut()("state", recovery.GetVisibleState(operation))(
+                                "operation", operation.id)("kind", operation.kind)
+                                .Take(),
+                            202);
       break;
   }
-  answer.fields += "Location: /v1/operations/" + operation.id + "\r\n";
-  return answer;
+  response.fields += "Location: /v1/operations/" + operation.id + "\r\n";
+  return response;
 }
 
+// Parses a body that may have the members `known`, and lets `take` read them. Returns the first
+// error.
 template <typename Take>
-Status ReadBody(const Call& call, std::initializer_list<std::string_view> known, const Take& take) {
+Status ReadBody(const ApiCall& call, std::initializer_list<std::string_view> known,
+                const Take& take) {
   const Result<Json> json = ParseBody(call.request.body);
   if (!json.ok()) {
     return json.error();
   }
   Status status;
-  Members members(*json, "", known, status);
-  take(members);
+  BodyReader reader(*json, "", known, status);
+  take(reader);
   return status;
 }
 
 }  // namespace
 
-Reply PostOperation(Call& call) {
-  const BootTime begin = call.shop.world.Ticks();
-  const Result<Wish> wish = WishOf(call);
-  if (!wish.ok()) {
-    co_return wish.error();
+HandlerTask PostOperation(ApiCall& call, OperationRunner& operations,
+                          const RecoveryPolicy& recovery, Environment& env, Metrics& metrics) {
+  const BootTime begin = env.MonotonicNow();
+  const Result<KeyedRequest> keyed = ParseKeyedRequest(call);
+  if (!keyed.ok()) {
+    co_return keyed.error();
   }
-  const Outcome outcome = co_await Submit(call.shop, *wish);
-  call.shop.meter.latency.Record(call.shop.world.Ticks() - begin);
-  co_return Tell(call.shop, outcome);
+  const SubmitResult result = co_await operations.Submit(*keyed);
+  metrics.latency.Record(env.MonotonicNow() - begin);
+  co_return MakeSubmitResponse(result, recovery, metrics);
 }
 
-Reply PostResolve(Call& call) {
+HandlerTask PostResolve(ApiCall& call, Reconciler& reconciler, AuditLog& audit,
+                        const RecoveryPolicy& recovery) {
   Decision decision{.id = call.subject};
-  const Status read = ReadBody(call, {"action", "reason"}, [&](Members& members) {
-    decision.action = Named<Action>(members.Name("action")).value_or(Action::kSetAside);
-    if (decision.action != Action::kGoOn && decision.action != Action::kFail) {
-      members.Refuse("action", "go_on or fail", "must be go_on or fail");
+  const Status read = ReadBody(call, {"action", "reason"}, [&](BodyReader& reader) {
+    decision.action = Named<Action>(reader.ReadName("action")).value_or(Action::kMarkForReview);
+    if (decision.action != Action::kResume && decision.action != Action::kFail) {
+      reader.Refuse("action", "go_on or fail", "must be go_on or fail");
     }
-    decision.why = members.Prose("reason", Members::kRequired);
+    decision.why = reader.ReadText("reason", BodyReader::kRequired);
   });
   if (!read.ok()) {
     co_return read.error();
   }
-  const Result<Operation> operation = co_await Resolve(call.shop, decision, call.caller.principal);
+  const Result<Operation> operation = co_await reconciler.Resolve(decision, call.caller.principal);
   if (!operation.ok()) {
     co_return operation.error();
   }
-  co_return co_await ShowOperation(call.shop, *operation);
+  co_return co_await ShowOperation(*operation, audit, recovery);
 }
 
-Reply PostResend(Call& call) {
+HandlerTask PostResend(ApiCall& call, StoreClient& store, AuditLog& audit) {
   std::string reason;
-  const Status read = ReadBody(call, {"reason"}, [&](Members& members) {
-    reason = members.Prose("reason", Members::kRequired);
+  const Status read = ReadBody(call, {"reason"}, [&](BodyReader& reader) {
+    reason = reader.ReadText("reason", BodyReader::kRequired);
   });
   if (!read.ok()) {
     co_return read.error();
   }
   const Result<std::int64_t> count =
-      co_await Resend(call.shop, call.subject, call.caller.principal, reason);
+      co_await ResendEvents(store, audit, call.subject, call.caller.principal, reason);
   if (!count.ok()) {
     co_return count.error();
   }
   co_return JsonAnswer(JsonOut()("resent", *count).Take());
 }
 
-Reply PostReconcile(Call& call) {
+HandlerTask PostReconcile(ApiCall& call, Reconciler& reconciler) {
   std::size_t limit = 0;
   bool dry_run = false;
-  const Status read = ReadBody(call, {"limit", "dry_run"}, [&](Members& members) {
-    limit = static_cast<std::size_t>(members.Whole("limit", Members::kOptional, 1, 1000));
+  const Status read = ReadBody(call, {"limit", "dry_run"}, [&](BodyReader& reader) {
+    limit = static_cast<std::size_t>(reader.ReadInteger("limit", BodyReader::kOptional, 1, 1000));
     limit = limit == 0 ? 100 : limit;
-    dry_run = members.Flag("dry_run");
+    dry_run = reader.ReadBool("dry_run");
   });
   if (!read.ok()) {
     co_return read.error();
   }
-  const Result<Reconciled> pass = co_await ReconcileOnce(call.shop, limit, dry_run);
+  const Result<ReconcileResult> pass = co_await reconciler.RunOnce(limit, dry_run);
   if (!pass.ok()) {
     co_return pass.error();
   }
   JsonOut out;
   out("dry_run", dry_run)("count", pass->decisions.size())("decisions", pass->decisions);
   co_return JsonAnswer(
-      out.Maybe("trouble", pass->whole.ok() ? "" : pass->whole.error().message).Take());
+      out.Maybe("trouble", pass->status.ok() ? "" : pass->status.error().message).Take());
 }
 
-Reply PostEvent(Call& call) {
+HandlerTask PostEvent(ApiCall& call, Mirror& mirror) {
   const Result<Event> event = FromJson<Event>(call.request.body);
   if (!event.ok()) {
     co_return event.error();
   }
-  const Result<Applied> applied = co_await ApplyEvent(call.shop, *event);
+  const Result<ApplyResult> applied = co_await mirror.Apply(*event);
   if (!applied.ok()) {
     co_return applied.error();
   }
-  if (*applied == Applied::kTooEarly) {
+  if (*applied == ApplyResult::kTooEarly) {
     JsonOut problem = BeginProblem(409, "TOO_EARLY", "an earlier event has to come first");
     co_return EndProblem(409, problem);
   }
