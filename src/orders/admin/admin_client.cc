@@ -1,3 +1,5 @@
+// Sends an operator's request to a remote or an in-process service, and turns problem documents
+// into errors.
 #include "orders/admin/admin_client.h"
 
 #include <array>
@@ -12,7 +14,7 @@
 namespace holdfast::orders {
 namespace {
 
-struct ProblemSeen {
+struct ProblemDocument {
   std::string reason;
   Error error;
   static void Fields(auto& self, auto& io) {
@@ -25,7 +27,7 @@ Result<std::string> BodyOrError(int status, std::string&& body) {
   if (status == 200 && body.starts_with('{')) {
     return std::move(body);
   }
-  Result<ProblemSeen> problem = FromJson<ProblemSeen>(body);
+  Result<ProblemDocument> problem = FromJson<ProblemDocument>(body);
   if (!problem.ok()) {
     return UnavailableError(
         fmt::format("the answer (HTTP {}) is not that of an order service", status));
@@ -39,43 +41,44 @@ Result<std::string> BodyOrError(int status, std::string&& body) {
   return problem->error;
 }
 
-// Whoever can open the store may do everything; audit rows say who it was.
+// Anyone who can open the store is an administrator. Audit rows record the user's name.
 auth::Caller LocalUser() {
   passwd user{};
   passwd* found = nullptr;
-  std::array<char, 4096> room{};
-  getpwuid_r(getuid(), &user, room.data(), room.size(), &found);
+  std::array<char, 4096> buffer{};
+  getpwuid_r(getuid(), &user, buffer.data(), buffer.size(), &found);
   return {found != nullptr ? found->pw_name : std::to_string(getuid()), auth::Role::kAdmin, {}, {}};
 }
 
 }  // namespace
 
-Desk::Desk(Remote service) : service_(std::move(service)) {
+AdminClient::AdminClient(Remote service) : service_(std::move(service)) {
   std::string& url = service_.address;
   url.erase(url.find_last_not_of("/ ") + 1);
   url.insert(0, fetch::LooksLikeUrl(url) ? "" : service_.trust.ca.empty() ? "http://" : "https://");
 }
 
-Result<Desk> Desk::Open(const Config& config, OpenShop::To purpose) {
-  auto open = OpenShop::Open(config, purpose);
-  if (!open.ok()) {
-    Error error = open.error();
+Result<AdminClient> AdminClient::Open(const Config& config, ServiceHost::Purpose purpose) {
+  auto host = ServiceHost::Open(config, purpose);
+  if (!host.ok()) {
+    Error error = host.error();
     error.message +=
         error.code == ErrorCode::kBusy ? ": ask the running service by its URL instead" : "";
     return error;
   }
-  Desk desk{Remote()};
-  desk.own_ = std::move(*open);
-  return desk;
+  AdminClient client{Remote()};
+  client.local_ = std::move(*host);
+  return client;
 }
 
-Result<std::string> Desk::Ask(const std::string& method, const std::string& target,
-                              const std::string& json) const {
-  if (own_ != nullptr) {
+Result<std::string> AdminClient::Send(const std::string& method, const std::string& target,
+                                      const std::string& json) const {
+  if (local_ != nullptr) {
     const httpd::HttpRequest request{method, target, {{"content-type", "application/json"}}, json};
-    httpd::HttpAnswer answer = own_->loop().Run(Respond(own_->shop(), request, LocalUser()));
-    own_->Settle();
-    return BodyOrError(answer.status, std::move(answer.body));
+    httpd::HttpAnswer response =
+        local_->loop().Run(Respond(local_->service(), request, LocalUser()));
+    local_->Drain();
+    return BodyOrError(response.status, std::move(response.body));
   }
   const Status usable = service_.Check("server");
   Result<fetch::Request> request =
@@ -83,14 +86,15 @@ Result<std::string> Desk::Ask(const std::string& method, const std::string& targ
   if (!request.ok()) {
     return request.error();
   }
-  request->timeout = target == "/v1/books" ? Duration(0) : Seconds(120);  // that reads all tables
+  // The consistency check reads all tables, so it has no timeout.
+  request->timeout = target == "/v1/books" ? Duration(0) : Seconds(120);
   request->answer_bytes_max = std::size_t{1} << 30U;
   fetch::Response response = fetch::FetchNow(std::move(*request));
   if (response.status == 0) {
-    const bool perhaps = method == "POST" && response.sent;
-    return MakeError(perhaps ? ErrorCode::kUnknownOutcome : ErrorCode::kUnavailable,
+    const bool maybe_applied = method == "POST" && response.sent;
+    return MakeError(maybe_applied ? ErrorCode::kUnknownOutcome : ErrorCode::kUnavailable,
                      fmt::format("no answer from {}: {}{}", service_.address, response.body,
-                                 perhaps ? "; the same command may be repeated" : ""));
+                                 maybe_applied ? "; the same command may be repeated" : ""));
   }
   return BodyOrError(response.status, std::move(response.body));
 }

@@ -1,4 +1,5 @@
-// Where a tool asks: a running service, or a store that it opens itself. Both answer the same API.
+// The client that operator commands use. It calls the HTTP API of a running service, or opens a
+// store itself and calls the same API in-process.
 #pragma once
 
 #include <memory>
@@ -8,16 +9,19 @@
 
 namespace holdfast::orders {
 
-class Desk {
+class AdminClient {
  public:
-  explicit Desk(Remote service);
-  static Result<Desk> Open(const Config& config, OpenShop::To purpose);
+  // Creates a client of the running service at that address.
+  explicit AdminClient(Remote service);
+  // Creates a client that opens the configured store.
+  static Result<AdminClient> Open(const Config& config, ServiceHost::Purpose purpose);
 
-  // These block, and give the JSON of a success.
-  Result<std::string> Get(const std::string& target) const { return Ask("GET", target, ""); }
+  // These block, and return the JSON body of a successful response.
+  Result<std::string> Get(const std::string& target) const { return Send("GET", target, ""); }
   Result<std::string> Post(const std::string& target, const std::string& json) const {
-    return Ask("POST", target, json);
+    return Send("POST", target, json);
   }
+  // Like Get(), but parses the body.
   template <typename T>
   Result<T> Read(const std::string& target) const {
     const Result<std::string> json = Get(target);
@@ -25,11 +29,11 @@ class Desk {
   }
 
  private:
-  Result<std::string> Ask(const std::string& method, const std::string& target,
-                          const std::string& json) const;
+  Result<std::string> Send(const std::string& method, const std::string& target,
+                           const std::string& json) const;
 
   Remote service_;
-  std::unique_ptr<OpenShop> own_;
+  std::unique_ptr<ServiceHost> local_;  // Null if the service is remote.
 };
 
 }  // namespace holdfast::orders

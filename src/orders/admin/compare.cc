@@ -1,3 +1,4 @@
+// The comparison behind `holdfast-orders compare`.
 #include "orders/admin/compare.h"
 
 #include <map>
@@ -11,22 +12,23 @@ namespace holdfast::orders {
 namespace {
 
 struct LedgerPage {
-  std::vector<Entry> entries;
+  std::vector<LedgerEntry> entries;
   std::string next;
   static void Fields(auto& self, auto& io) {
     io("entries", self.entries).Maybe("next_page", self.next);
   }
 };
 
-struct RoleSeen {
+struct StatusDocument {
   std::string role;
   static void Fields(auto& self, auto& io) { io("role", self.role); }
 };
 
-Status ForEachEntry(const Desk& desk, const std::function<void(const Entry&)>& visit) {
+Status ForEachEntry(const AdminClient& client,
+                    const std::function<void(const LedgerEntry&)>& visit) {
   std::string next;
   do {
-    const Result<LedgerPage> page = desk.Read<LedgerPage>("/v1/ledger?limit=500&page=" + next);
+    const Result<LedgerPage> page = client.Read<LedgerPage>("/v1/ledger?limit=500&page=" + next);
     if (!page.ok()) {
       return page.error();
     }
@@ -36,57 +38,61 @@ Status ForEachEntry(const Desk& desk, const std::function<void(const Entry&)>& v
   return {};
 }
 
-void NoteDifference(Comparison& all, Comparison::Difference&& one) {
-  all.equal = false;
-  ++(one.is == "missing" ? all.missing : one.is == "doubled" ? all.doubled : all.different);
-  if (all.differences.size() < Books::kFlawsListed) {
-    all.differences.push_back(std::move(one));
+void AddDifference(Comparison& comparison, Comparison::Difference&& one) {
+  comparison.equal = false;
+  ++(one.type == "missing"   ? comparison.missing
+     : one.type == "doubled" ? comparison.doubled
+                             : comparison.different);
+  if (comparison.differences.size() < ConsistencyReport::kProblemsListed) {
+    comparison.differences.push_back(std::move(one));
   }
 }
 
 }  // namespace
 
-Result<Comparison> Compare(const Desk& home, const Desk& mirror) {
-  Comparison all;
-  for (const auto& [side, desk] : {std::pair("mirror", &mirror), std::pair("home", &home)}) {
-    const Result<RoleSeen> seen = desk->Read<RoleSeen>("/v1/status");
+Result<Comparison> Compare(const AdminClient& home, const AdminClient& mirror) {
+  Comparison comparison;
+  for (const auto& [side, client] : {std::pair("mirror", &mirror), std::pair("home", &home)}) {
+    const Result<StatusDocument> seen = client->Read<StatusDocument>("/v1/status");
     if (seen.ok() && seen->role != side) {
       return InvalidArgument(side, "the store of `serve`, then that of `follow`",
                              fmt::format("what is named as the {} is a {}", side, seen->role));
     }
-    const Result<Books> books = seen.ok() ? desk->Read<Books>("/v1/books") : seen.error();
-    if (!books.ok()) {
-      return books.error().WithContext(side);
+    const Result<ConsistencyReport> report =
+        seen.ok() ? client->Read<ConsistencyReport>("/v1/books") : seen.error();
+    if (!report.ok()) {
+      return report.error().WithContext(side);
     }
-    for (const Books::Flaw& flaw : books->flaws) {
-      NoteDifference(all, {side, flaw.is, flaw.key, flaw.detail});
+    for (const ConsistencyReport::Problem& problem : report->problems) {
+      AddDifference(comparison, {side, problem.type, problem.key, problem.detail});
     }
-    all.unsent = books->unsent;
+    comparison.unsent = report->unsent;
   }
-  // The mirror first: whatever it has then, the home has had for longer.
+  // The mirror is read first, so that every entry found there is already in the home's ledger.
   std::map<std::string, Id128> mirrored;
-  Status status = ForEachEntry(
-      mirror, [&](const Entry& entry) { mirrored[entry.operation] = Hash128(ToJson(entry)); });
+  Status status = ForEachEntry(mirror, [&](const LedgerEntry& entry) {
+    mirrored[entry.operation] = Hash128(ToJson(entry));
+  });
   if (!status.ok()) {
     return status.error().WithContext("mirror");
   }
-  status = ForEachEntry(home, [&](const Entry& entry) {
+  status = ForEachEntry(home, [&](const LedgerEntry& entry) {
     const auto copy = mirrored.extract(entry.operation);
     if (!copy.empty() && copy.mapped() == Hash128(ToJson(entry))) {
-      ++all.same;
+      ++comparison.same;
     } else {
-      NoteDifference(all,
-                     {"mirror", copy.empty() ? "missing" : "different", "ledger/" + entry.operation,
-                      fmt::format("{} at {}", NameOf(entry.kind), TimeText(entry.at))});
+      AddDifference(comparison,
+                    {"mirror", copy.empty() ? "missing" : "different", "ledger/" + entry.operation,
+                     fmt::format("{} at {}", NameOf(entry.kind), TimeText(entry.at))});
     }
   });
   if (!status.ok()) {
     return status.error().WithContext("home");
   }
   for (const auto& [operation, hash] : mirrored) {
-    NoteDifference(all, {"home", "missing", "ledger/" + operation, "only the mirror has it"});
+    AddDifference(comparison, {"home", "missing", "ledger/" + operation, "only the mirror has it"});
   }
-  return all;
+  return comparison;
 }
 
 }  // namespace holdfast::orders

@@ -1,5 +1,5 @@
-// A home against its mirror, while both work. Their ledgers are compared entry by entry; that stock
-// and orders fit its own ledger, each side checks itself.
+// Compares a home region with its mirror while both are running. Their ledgers are compared entry
+// by entry. Each side checks by itself that its stock and orders match its ledger.
 #pragma once
 
 #include <cstdint>
@@ -12,27 +12,28 @@ namespace holdfast::orders {
 
 struct Comparison {
   struct Difference {
-    std::string in;  // home or mirror
-    std::string is;
+    std::string in;  // "home" or "mirror".
+    std::string type;
     std::string key;
     std::string detail;
     static void Fields(auto& self, auto& io) {
-      io("in", self.in)("is", self.is)("key", self.key)("detail", self.detail);
+      io("in", self.in)("is", self.type)("key", self.key)("detail", self.detail);
     }
   };
   bool equal = true;
-  std::int64_t same = 0;  // entries
+  std::int64_t same = 0;  // Ledger entries that are equal on both sides.
   std::int64_t missing = 0;
   std::int64_t doubled = 0;
   std::int64_t different = 0;
-  std::int64_t unsent = 0;  // events of the home: so many may be missing without a fault
-  std::vector<Difference> differences;  // the first thousand
+  // The home's unsent events. This many entries may be missing without a fault.
+  std::int64_t unsent = 0;
+  std::vector<Difference> differences;  // Only the first thousand.
   static void Fields(auto& self, auto& io) {
     io("equal", self.equal)("same", self.same)("missing", self.missing)("doubled", self.doubled);
     io("different", self.different)("unsent", self.unsent)("differences", self.differences);
   }
 };
 
-Result<Comparison> Compare(const Desk& home, const Desk& mirror);
+Result<Comparison> Compare(const AdminClient& home, const AdminClient& mirror);
 
 }  // namespace holdfast::orders

@@ -1,3 +1,4 @@
+// The two real stores: RocksDB in a local directory, and DynamoDB over signed HTTP requests.
 #include "orders/server/backend.h"
 
 #include <filesystem>
@@ -15,24 +16,24 @@
 namespace holdfast::orders {
 namespace {
 
-class OnDisk final : public Backend {
+class EmbeddedBackend final : public Backend {
  public:
-  OnDisk(Loop& loop, std::unique_ptr<keyspace::Keyspace> keyspace,
-         std::unique_ptr<items::Store> items, const std::string& prefix)
+  EmbeddedBackend(EventLoop& loop, std::unique_ptr<keyspace::Keyspace> keyspace,
+                  std::unique_ptr<items::Store> items, const std::string& prefix)
       : loop_(loop),
         keyspace_(std::move(keyspace)),
         items_(std::move(items)),
         store_(*items_, loop, prefix,
-               [this](std::function<Status()> commit) { return Begin(std::move(commit)); }) {
+               [this](std::function<Status()> commit) { return StartCommit(std::move(commit)); }) {
     loop_.CommitEachTurn(&store_);
   }
-  ~OnDisk() override { loop_.CommitEachTurn(nullptr); }
+  ~EmbeddedBackend() override { loop_.CommitEachTurn(nullptr); }
 
   Store& store() override { return store_; }
-  Wire& wire() override { return store_; }
+  DynamoTransport& transport() override { return store_; }
 
  private:
-  std::future<Status> Begin(std::function<Status()> commit) {
+  std::future<Status> StartCommit(std::function<Status()> commit) {
     std::packaged_task<Status()> task(std::move(commit));
     std::future<Status> result = task.get_future();
     boost::asio::post(writer_, [this, task = std::move(task)]() mutable {
@@ -42,83 +43,84 @@ class OnDisk final : public Backend {
     return result;
   }
 
-  Loop& loop_;
+  EventLoop& loop_;
   const std::unique_ptr<keyspace::Keyspace> keyspace_;
   const std::unique_ptr<items::Store> items_;
   EmbeddedStore store_;
-  boost::asio::thread_pool writer_{1};  // last, so that it ends first
+  boost::asio::thread_pool writer_{1};  // Declared last, so that it is joined first.
 };
 
-class OnDynamoDb final : public Backend, public Wire {
+class DynamoDbBackend final : public Backend, public DynamoTransport {
  public:
-  OnDynamoDb(Loop& loop, const Config& config, aws::Place place, aws::Search search,
-             aws::Credentials first)
+  DynamoDbBackend(EventLoop& loop, const Config& config, aws::Location location,
+                  aws::SearchOptions search, aws::Credentials first)
       : loop_(loop),
-        place_(std::move(place)),
+        location_(std::move(location)),
         timeout_(config.store_timeout),
         credentials_(std::move(search), std::move(first)),
         store_(*this, config.tables) {}
 
   Store& store() override { return store_; }
-  Wire& wire() override { return *this; }
+  DynamoTransport& transport() override { return *this; }
 
-  Task<WireReply> Call(WireRequest request) override {
+  Task<DynamoResponse> Call(DynamoRequest request) override {
     const Result<aws::Credentials> keys = credentials_.Get();
     if (!keys.ok()) {
-      co_return WireReply{WireReply::kNotSent, keys.error().message};
+      co_return DynamoResponse{DynamoResponse::kNotSent, keys.error().message};
     }
-    fetch::Response response = co_await loop_.Fetch(Signed(std::move(request), *keys));
-    WireReply reply = Checked(std::move(response));
-    if (reply.status != 200 && AnswerOf(reply, false).verdict == Verdict::kRejected) {
-      credentials_.Doubt();
+    fetch::Response response = co_await loop_.Fetch(MakeSignedRequest(std::move(request), *keys));
+    DynamoResponse reply = VerifyResponse(std::move(response));
+    if (reply.status != 200 && DecodeResponse(reply, false).status == StoreStatus::kRejected) {
+      credentials_.RequestRefresh();
     }
     co_return reply;
   }
 
  private:
-  fetch::Request Signed(WireRequest&& call, const aws::Credentials& keys) const {
+  fetch::Request MakeSignedRequest(DynamoRequest&& call, const aws::Credentials& keys) const {
     fetch::Request request{.method = "POST",
-                           .url = place_.endpoint,
+                           .url = location_.endpoint,
                            .fields = {"Content-Type: application/x-amz-json-1.0",
                                       "X-Amz-Target: DynamoDB_20120810." + call.operation},
                            .body = std::move(call.body),
                            .timeout = timeout_,
-                           .trust = {.ca = place_.ca_bundle},
-                           .signature = {place_.region + ":dynamodb", keys.key_id, keys.secret}};
+                           .trust = {.ca = location_.ca_bundle},
+                           .signature = {location_.region + ":dynamodb", keys.key_id, keys.secret}};
     if (!keys.token.empty()) {
       request.fields.push_back("X-Amz-Security-Token: " + keys.token);
     }
     return request;
   }
 
-  static WireReply Checked(fetch::Response&& response) {
+  // Converts an HTTP response. One with a wrong checksum counts as no response.
+  static DynamoResponse VerifyResponse(fetch::Response&& response) {
     const std::string& id = response.fields["x-amzn-requestid"];
     const std::string& sum = response.fields["x-amz-crc32"];
-    WireReply reply{response.status, std::move(response.body),
-                    id.size() <= 128 && IsUtf8(id) ? id : ""};
+    DynamoResponse reply{response.status, std::move(response.body),
+                         id.size() <= 128 && IsUtf8(id) ? id : ""};
     if (!sum.empty() &&
         sum != std::to_string(crc32_z(0, reinterpret_cast<const Bytef*>(reply.body.data()),
                                       reply.body.size()))) {
-      return {WireReply::kSilence, "the answer does not fit its x-amz-crc32"};
+      return {DynamoResponse::kNoResponse, "the response does not match its x-amz-crc32"};
     }
     return reply;
   }
 
-  Loop& loop_;
-  const aws::Place place_;
+  EventLoop& loop_;
+  const aws::Location location_;
   const Duration timeout_;
-  aws::FreshCredentials credentials_;
+  aws::CredentialsProvider credentials_;
   DynamoStore store_;
 };
 
-Result<std::unique_ptr<Backend>> OpenOnDisk(Loop& loop, const Config& config, bool make) {
+Result<std::unique_ptr<Backend>> OpenEmbedded(EventLoop& loop, const Config& config, bool create) {
   if (config.data_dir.empty()) {
-    return InvalidArgument("data-dir", "a folder",
+    return InvalidArgument("data-dir", "a directory",
                            "say where the orders are kept: --data-dir DIR, or --store dynamodb");
   }
   std::error_code ignored;
-  if (!make && !std::filesystem::exists(config.data_dir + "/CURRENT", ignored)) {
-    return InvalidArgument("data-dir", "the folder of a store",
+  if (!create && !std::filesystem::exists(config.data_dir + "/CURRENT", ignored)) {
+    return InvalidArgument("data-dir", "the directory of a store",
                            "there is no store in " + config.data_dir);
   }
   auto keyspace = keyspace::OpenRocksKeyspace(
@@ -128,33 +130,35 @@ Result<std::unique_ptr<Backend>> OpenOnDisk(Loop& loop, const Config& config, bo
   if (!items.ok()) {
     return items.error();
   }
-  return std::unique_ptr<Backend>(
-      std::make_unique<OnDisk>(loop, std::move(*keyspace), std::move(*items), config.tables));
+  return std::unique_ptr<Backend>(std::make_unique<EmbeddedBackend>(
+      loop, std::move(*keyspace), std::move(*items), config.tables));
 }
 
 }  // namespace
 
-Result<std::unique_ptr<Backend>> OpenBackend(Loop& loop, Config& config, bool make) {
-  // For the tables of RocksDB, or for up to 512 connections to DynamoDB and the sink of events.
+Result<std::unique_ptr<Backend>> OpenBackend(EventLoop& loop, Config& config, bool create) {
+  // These descriptors are for RocksDB's files, or for up to 512 connections to DynamoDB and the
+  // event sink.
   constexpr std::size_t kReserve = 640;
   if (const Status reserved = net::ReserveDescriptors(kReserve); !reserved.ok()) {
     return reserved.error();
   }
   if (config.store == "embedded") {
-    config.shop.region = config.region.empty() ? config.shop.region : config.region;
-    return OpenOnDisk(loop, config, make);
+    config.service.region = config.region.empty() ? config.service.region : config.region;
+    return OpenEmbedded(loop, config, create);
   }
-  const aws::Search search{config.profile, config.credentials == "instance"};
+  const aws::SearchOptions search{config.profile, config.credentials == "instance"};
   const Result<aws::Profile> profile = aws::ReadProfile(config.profile);
-  const Result<aws::Place> place =
+  const Result<aws::Location> location =
       profile.ok() ? aws::FindDynamoDb(*profile, config.region, config.endpoint) : profile.error();
-  const Result<aws::Credentials> first = place.ok() ? aws::FindCredentials(search) : place.error();
+  const Result<aws::Credentials> first =
+      location.ok() ? aws::FindCredentials(search) : location.error();
   if (!first.ok()) {
     return first.error();
   }
-  config.shop.region = place->region;
+  config.service.region = location->region;
   return std::unique_ptr<Backend>(
-      std::make_unique<OnDynamoDb>(loop, config, *place, search, *first));
+      std::make_unique<DynamoDbBackend>(loop, config, *location, search, *first));
 }
 
 }  // namespace holdfast::orders

@@ -1,4 +1,4 @@
-// The store that the configuration names, opened.
+// Opens the store that the configuration selects: the embedded one or DynamoDB.
 #pragma once
 
 #include <memory>
@@ -13,11 +13,14 @@ namespace holdfast::orders {
 class Backend {
  public:
   virtual ~Backend() = default;
+  // Returns the interface for the order protocol.
   virtual Store& store() = 0;
-  virtual Wire& wire() = 0;
+  // Returns the interface for raw DynamoDB calls, which manage the tables.
+  virtual DynamoTransport& transport() = 0;
 };
 
-// `make`: a data directory that is not there. Fills in the region of the shop.
-Result<std::unique_ptr<Backend>> OpenBackend(Loop& loop, Config& config, bool make);
+// Opens the store, and sets the region in `config.service`. With `create`, a missing data directory
+// is created.
+Result<std::unique_ptr<Backend>> OpenBackend(EventLoop& loop, Config& config, bool create);
 
 }  // namespace holdfast::orders

@@ -1,3 +1,4 @@
+// The real clocks, random numbers, timers and HTTP client of the order service.
 #include "orders/server/event_loop.h"
 
 #include <chrono>
@@ -7,37 +8,38 @@
 
 namespace holdfast::orders {
 
-WallTime Loop::Now() {
+WallTime EventLoop::Now() {
   return WallTime(std::chrono::system_clock::now().time_since_epoch());
 }
 
-BootTime Loop::Ticks() {
-  return BootTime(std::chrono::steady_clock::now().time_since_epoch());  // that of the timers
+BootTime EventLoop::MonotonicNow() {
+  // This is the clock that the timers use.
+  return BootTime(std::chrono::steady_clock::now().time_since_epoch());
 }
 
-std::uint64_t Loop::Draw() {
+std::uint64_t EventLoop::Random() {
   std::uint64_t bits = 0;
   std::memcpy(&bits, RandomId().data(), sizeof bits);
   return bits;
 }
 
-void Loop::After(Duration delay, std::function<void()> then) {
-  server_.After(delay, std::move(then));
+void EventLoop::After(Duration delay, std::function<void()> callback) {
+  server_.After(delay, std::move(callback));
 }
 
-Task<fetch::Response> Loop::Fetch(fetch::Request request) {
+Task<fetch::Response> EventLoop::Fetch(fetch::Request request) {
   const Promise<fetch::Response> promise;
   fetcher_.Fetch(std::move(request), [this, promise](fetch::Response response) {
-    Bring(promise, std::move(response));
+    PostResult(promise, std::move(response));
   });
   return promise.Wait();
 }
 
-void Loop::EndTurn() {
+void EventLoop::EndTurn() {
   if (embedded_ != nullptr) {
     embedded_->EndTurn();
-    if (embedded_->wants_a_turn()) {
-      server_.Post([] {});  // so that the next turn waits for nothing
+    if (embedded_->has_work()) {
+      server_.Post([] {});  // This keeps the next turn from blocking.
     }
   }
 }

@@ -1,5 +1,5 @@
-// The real world: one thread on which everything decides, turn by turn. Other threads only bring it
-// answers. It has to outlive all that uses it.
+// The production Environment: a single-threaded event loop on which all order logic runs. Other
+// threads only post results to it. The loop must outlive everything that uses it.
 #pragma once
 
 #include <functional>
@@ -12,21 +12,22 @@
 
 namespace holdfast::orders {
 
-class Loop final : public World {
+class EventLoop final : public Environment {
  public:
   WallTime Now() override;
-  BootTime Ticks() override;
-  std::uint64_t Draw() override;
-  void After(Duration delay, std::function<void()> then) override;
+  BootTime MonotonicNow() override;
+  std::uint64_t Random() override;
+  void After(Duration delay, std::function<void()> callback) override;
 
+  // Sends an HTTP request without blocking the loop.
   Task<fetch::Response> Fetch(fetch::Request request);
-  // From any thread.
+  // Fulfills `promise` on the loop's thread. Any thread may call this.
   template <typename T>
-  void Bring(const Promise<T>& promise, T value) {
+  void PostResult(const Promise<T>& promise, T value) {
     server_.Post([promise, value = std::move(value)]() mutable { promise.Keep(std::move(value)); });
   }
 
-  // Turns until it is done.
+  // Runs the loop until `task` has finished, and returns its result.
   template <typename T>
   T Run(Task<T>&& task) {
     for (EndTurn(); !task.done(); EndTurn()) {
@@ -35,8 +36,12 @@ class Loop final : public World {
     return task.Take();
   }
 
-  // Null: none any more.
-  void CommitEachTurn(EmbeddedStore* store) { embedded_ = store; }
+  // Sets the embedded store that is committed after each turn of the loop. Null removes it.
+  void CommitEachTurn(EmbeddedStore* store) {
+    HF_CHECK(store == nullptr || embedded_ == nullptr, "a loop commits one store");
+    embedded_ = store;
+  }
+  // Commits the embedded store, if there is one. It must be called after each turn.
   void EndTurn();
   httpd::HttpServer& server() { return server_; }
 

@@ -1,3 +1,4 @@
+// Leader election and item locks through the Holdfast client library.
 #include "orders/server/holdfast_peers.h"
 
 #include <atomic>
@@ -14,12 +15,13 @@ namespace holdfast::orders {
 namespace {
 
 constexpr int kHoldfastPort = 7420;
-constexpr Duration kLeaseLife = Seconds(5);
+constexpr Duration kLeaseTtl = Seconds(5);
 constexpr Duration kLockWait = Seconds(2);
-constexpr int kMissesBorne = 2;  // looks for the leader, a second apart
+// After this many checks without a leader, one second apart, the service works alone.
+constexpr int kMissesMax = 2;
 
-// False: it is to stop.
-bool Rest(const std::stop_token& stop, Duration time) {
+// Waits for `time`. Returns false if a stop was requested.
+bool WaitUnlessStopped(const std::stop_token& stop, Duration time) {
   std::mutex mutex;
   std::unique_lock lock(mutex);
   std::condition_variable_any().wait_for(lock, stop, time, [] { return false; });
@@ -28,64 +30,64 @@ bool Rest(const std::stop_token& stop, Duration time) {
 
 class HoldfastPeers final : public Peers {
  public:
-  HoldfastPeers(Loop& loop, const Config& config, std::unique_ptr<client::Client> client)
+  HoldfastPeers(EventLoop& loop, const Config& config, std::unique_ptr<client::Client> client)
       : loop_(loop),
-        prefix_("orders/" + config.shop.region + '/' + config.tables + '/'),
-        owner_(config.shop.name),
+        prefix_("orders/" + config.service.region + '/' + config.tables + '/'),
+        owner_(config.service.name),
         client_(std::move(client)) {
     client::ElectionGoal goal;
-    goal.campaign = {AcquireOf("reconciler", Seconds(10)), owner_};
+    goal.campaign = {MakeAcquireRequest("reconciler", Seconds(10)), owner_};
     candidate_ = client_->Lead(goal, [](client::Leadership& term) {
       log::Info("this service is the reconciler now");
-      while (Rest(term.stop_token(), Seconds(60))) {
+      while (WaitUnlessStopped(term.stop_token(), Seconds(60))) {
       }
     });
-    lookout_ = std::jthread([this](const std::stop_token& stop) { LookOut(stop); });
+    monitor_ = std::jthread([this](const std::stop_token& stop) { MonitorLeader(stop); });
   }
 
-  bool Leads() override { return alone_ || candidate_->IsLeader(); }
+  bool IsLeader() override { return alone_ || candidate_->IsLeader(); }
 
   Task<std::shared_ptr<void>> Lock(const std::string& item) override {
     if (alone_) {
       co_return nullptr;
     }
     const Promise<bool> decided;
-    std::shared_ptr<void> hold = Ask(item, decided);
+    std::shared_ptr<void> hold = RequestLock(item, decided);
     const bool held = co_await decided.Wait();
     co_return held ? hold : nullptr;
   }
 
  private:
-  client::AcquireRequest AcquireOf(const std::string& name, Duration wait) const {
+  client::AcquireRequest MakeAcquireRequest(const std::string& name, Duration wait) const {
     client::AcquireRequest acquire;
     acquire.resource = prefix_ + name;
     acquire.owner = owner_;
-    acquire.ttl = kLeaseLife;
+    acquire.ttl = kLeaseTtl;
     acquire.wait = wait;
     return acquire;
   }
 
-  std::unique_ptr<client::Hold> Ask(const std::string& item, const Promise<bool>& decided) {
+  std::unique_ptr<client::Hold> RequestLock(const std::string& item, const Promise<bool>& decided) {
     client::LockGoal goal;
-    goal.acquire = AcquireOf("items/" + fetch::Escaped(item), kLockWait);
+    goal.acquire = MakeAcquireRequest("items/" + fetch::Escaped(item), kLockWait);
     loop_.After(kLockWait, [decided] { decided.Keep(false); });
     return client_->Lock(goal, [this, decided](const client::LockUpdate& update) {
       if (update.state == client::LockState::kNotAcquired && update.error.has_value() &&
-          !complained_.exchange(true)) {
+          !warned_.exchange(true)) {
         log::Warning("a queue goes on without its lock resource={} why={}", update.resource,
                      Quoted(update.error->message));
       }
       if (update.state >= client::LockState::kHeld) {
-        loop_.Bring(decided, update.state == client::LockState::kHeld);
+        loop_.PostResult(decided, update.state == client::LockState::kHeld);
       }
     });
   }
 
-  void LookOut(const std::stop_token& stop) {
-    for (int misses = 0; Rest(stop, Seconds(1));) {
+  void MonitorLeader(const std::stop_token& stop) {
+    for (int misses = 0; WaitUnlessStopped(stop, Seconds(1));) {
       const Result<client::LeaderInfo> leader = client_->Leader(prefix_ + "reconciler");
       misses = leader.ok() && !leader->vacant ? 0 : misses + 1;
-      const bool alone = misses >= kMissesBorne;
+      const bool alone = misses >= kMissesMax;
       if (alone_.exchange(alone) == alone) {
         continue;
       }
@@ -101,22 +103,22 @@ class HoldfastPeers final : public Peers {
     }
   }
 
-  Loop& loop_;
+  EventLoop& loop_;
   const std::string prefix_;
   const std::string owner_;
   std::atomic<bool> alone_ = false;
-  std::atomic<bool> complained_ = false;
+  std::atomic<bool> warned_ = false;
   const std::unique_ptr<client::Client> client_;
   std::unique_ptr<client::Candidate> candidate_;
-  std::jthread lookout_;
+  std::jthread monitor_;
 };
 
 }  // namespace
 
-Result<std::unique_ptr<Peers>> JoinPeers(Loop& loop, const Config& config) {
-  const Remote& where = config.holdfast;
-  const Result<Endpoints> endpoints = ParseEndpoints(where.address, kHoldfastPort, "holdfast");
-  const Result<std::string> token = endpoints.ok() ? where.Token() : endpoints.error();
+Result<std::unique_ptr<Peers>> JoinPeers(EventLoop& loop, const Config& config) {
+  const Remote& remote = config.holdfast;
+  const Result<Endpoints> endpoints = ParseEndpoints(remote.address, kHoldfastPort, "holdfast");
+  const Result<std::string> token = endpoints.ok() ? remote.Token() : endpoints.error();
   if (!token.ok()) {
     return token.error();
   }
@@ -124,18 +126,18 @@ Result<std::unique_ptr<Peers>> JoinPeers(Loop& loop, const Config& config) {
       {.endpoints = endpoints->addresses,
        .namespace_name = config.holdfast_namespace,
        .token = *token,
-       .tls = endpoints->https || !where.trust.ca.empty() || !where.trust.certificate.empty(),
-       .tls_ca_file = where.trust.ca,
-       .tls_cert_file = where.trust.certificate,
-       .tls_key_file = where.trust.key,
+       .tls = endpoints->https || !remote.trust.ca.empty() || !remote.trust.certificate.empty(),
+       .tls_ca_file = remote.trust.ca,
+       .tls_cert_file = remote.trust.certificate,
+       .tls_key_file = remote.trust.key,
        .timeout = Seconds(2),
        .attempt_timeout = Seconds(1),
        .metrics = nullptr});
   if (!client.ok()) {
     return client.error();
   }
-  (*client)->SetTokenSource([where] {
-    const Result<std::string> newer = where.Token();
+  (*client)->SetTokenSource([remote] {
+    const Result<std::string> newer = remote.Token();
     return newer.ok() ? *newer : "";
   });
   return std::unique_ptr<Peers>(std::make_unique<HoldfastPeers>(loop, config, std::move(*client)));

@@ -1,5 +1,5 @@
-// Services that know of each other through Holdfast: an election, and a lock for each queue. While
-// Holdfast shows no leader, each works as if it were alone.
+// Coordinates order services through a Holdfast cluster: it elects the reconciler and provides a
+// lock for each item queue. While Holdfast shows no leader, each service works as if it were alone.
 #pragma once
 
 #include <memory>
@@ -10,6 +10,7 @@
 
 namespace holdfast::orders {
 
-Result<std::unique_ptr<Peers>> JoinPeers(Loop& loop, const Config& config);
+// Connects to the cluster in `config.holdfast` and joins the election.
+Result<std::unique_ptr<Peers>> JoinPeers(EventLoop& loop, const Config& config);
 
 }  // namespace holdfast::orders

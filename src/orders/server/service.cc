@@ -1,3 +1,5 @@
+// Starts the order service: opens the store, authenticates HTTP requests, and runs the background
+// tasks.
 #include "orders/server/service.h"
 
 #include <array>
@@ -12,8 +14,6 @@
 #include "common/net/listen.h"
 #include "common/tls/tls_context.h"
 #include "orders/api/api.h"
-#include "orders/core/consistency.h"
-#include "orders/core/reconciler.h"
 #include "orders/server/holdfast_peers.h"
 #include "orders/server/sinks.h"
 
@@ -21,26 +21,27 @@ namespace holdfast::orders {
 namespace {
 
 constexpr Duration kReloadEvery = Seconds(10);
-constexpr Duration kLastWords = Seconds(2);
+constexpr Duration kDrainTimeout = Seconds(2);
 
-std::string NameOfProcess() {
-  std::array<char, 65> host{};
-  gethostname(host.data(), host.size() - 1);
-  return fmt::format("{}/{}", host.data(), getpid());
+std::string GetProcessName() {
+  std::array<char, 65> name{};
+  gethostname(name.data(), name.size() - 1);
+  return fmt::format("{}/{}", name.data(), getpid());
 }
 
-// Who gets in. Open requests are bounded by the connections.
-class Door final : public httpd::RequestHandler {
+// Authenticates each request and passes it to the API. The connection limit bounds the number of
+// open requests.
+class RequestAcceptor final : public httpd::RequestHandler {
  public:
-  Door(OpenShop& open, const Config& config, auth::Authenticator authenticator)
-      : open_(open),
+  RequestAcceptor(ServiceHost& host, const Config& config, auth::Authenticator authenticator)
+      : host_(host),
         tls_(config.tls),
         authenticator_(std::move(authenticator)),
-        only_this_machine_(authenticator_.IsOpen() && net::IsLoopback(config.listen)) {}
+        loopback_only_(authenticator_.IsOpen() && net::IsLoopback(config.listen)) {}
 
   void OnRequest(std::shared_ptr<httpd::Exchange> exchange) override {
     const httpd::HttpRequest& request = exchange->request();
-    if (only_this_machine_ && !net::NamesThisMachine(std::string(request.Field("host")))) {
+    if (loopback_only_ && !net::NamesThisMachine(std::string(request.Field("host")))) {
       return exchange->Answer(
           ProblemOf(InvalidArgument("host", "localhost or an address of loopback",
                                     "this listener is only for processes of its own machine"),
@@ -57,9 +58,9 @@ class Door final : public httpd::RequestHandler {
       return exchange->Answer(ProblemOf(caller.error()));
     }
     exchange->MarkAuthenticated();
-    open_.shop().tasks.Add(Attend(open_.shop(), std::move(exchange), *caller));
+    host_.service().Spawn(HandleRequest(host_.service(), std::move(exchange), *caller));
   }
-  void OnTurnEnd() override { open_.loop().EndTurn(); }
+  void OnTurnEnd() override { host_.loop().EndTurn(); }
   void OnStop() override {}
 
   std::size_t body_max() const override { return kBodyBytesMax; }
@@ -85,41 +86,42 @@ class Door final : public httpd::RequestHandler {
     if (!context.ok()) {
       return context.error();
     }
-    open_.loop().server().UseTls(std::move(*context));
+    host_.loop().server().UseTls(std::move(*context));
     return {};
   }
 
+  // Reads the token files and the certificate again.
   void Reload() {
     for (const Status& read : {authenticator_.Reload(), UseCertificate()}) {
       if (!read.ok()) {
-        log::Warning("the old content of a file stays in force why={}",
+        log::Warning("cannot reload a file, so its old content stays in use why={}",
                      Quoted(read.error().message));
       }
     }
   }
 
-  Task<> KeepReloading() {
+  Task<> ReloadForever() {
     for (;;) {
-      co_await open_.loop().Pause(kReloadEvery);
+      co_await host_.loop().Pause(kReloadEvery);
       Reload();
     }
   }
 
  private:
-  static Task<> Attend(Shop& shop, std::shared_ptr<httpd::Exchange> exchange,
-                       std::shared_ptr<const auth::Caller> caller) {
-    httpd::HttpAnswer answer = co_await Respond(shop, exchange->request(), *caller);
-    exchange->Answer(std::move(answer));
+  static Task<> HandleRequest(OrderService& service, std::shared_ptr<httpd::Exchange> exchange,
+                              std::shared_ptr<const auth::Caller> caller) {
+    httpd::HttpAnswer response = co_await Respond(service, exchange->request(), *caller);
+    exchange->Answer(std::move(response));
     co_return Done();
   }
 
-  OpenShop& open_;
+  ServiceHost& host_;
   const rpc::TlsFiles tls_;
   auth::Authenticator authenticator_;
-  const bool only_this_machine_;
+  const bool loopback_only_;
 };
 
-// All that can be refused before a store is touched.
+// Validates the listener's security settings, before the store is opened.
 Result<auth::Authenticator> CheckAccess(const Config& config) {
   const bool certificates = !config.tls.ca.empty();
   for (const Status& checked :
@@ -135,7 +137,7 @@ Result<auth::Authenticator> CheckAccess(const Config& config) {
       {config.identities, certificates, net::IsLoopback(config.listen)});
 }
 
-log::Level LevelNamed(const std::string& name) {
+log::Level ParseLogLevel(const std::string& name) {
   return name == "debug"     ? log::Level::kDebug
          : name == "info"    ? log::Level::kInfo
          : name == "warning" ? log::Level::kWarning
@@ -144,95 +146,97 @@ log::Level LevelNamed(const std::string& name) {
 
 }  // namespace
 
-Result<std::unique_ptr<OpenShop>> OpenShop::Open(Config config, To purpose) {
-  auto open = std::make_unique<OpenShop>();
-  config.shop.name = NameOfProcess();
-  if (const Status prepared = open->Prepare(config, purpose); !prepared.ok()) {
+Result<std::unique_ptr<ServiceHost>> ServiceHost::Open(Config config, Purpose purpose) {
+  auto host = std::make_unique<ServiceHost>();
+  config.service.name = GetProcessName();
+  if (const Status prepared = host->Prepare(config, purpose); !prepared.ok()) {
     return prepared.error();
   }
-  Store* store = &open->backend_->store();
-  if (purpose == To::kServe && config.faults.has_value()) {
-    log::Warning("--faults makes the store seem to fail");
-    store = &open->faulty_.emplace(*store, open->loop_, *config.faults);
+  Store* store = &host->backend_->store();
+  if (purpose == Purpose::kServe && config.faults.has_value()) {
+    log::Warning("--faults injects store faults");
+    store = &host->faulty_.emplace(*store, host->loop_, *config.faults);
   }
-  if (purpose == To::kServe && config.shop.role == Role::kHome &&
+  if (purpose == Purpose::kServe && config.service.role == Role::kHome &&
       !config.holdfast.address.empty()) {
-    auto peers = JoinPeers(open->loop_, config);
+    auto peers = JoinPeers(host->loop_, config);
     if (!peers.ok()) {
       return peers.error();
     }
-    open->peers_ = std::move(*peers);
+    host->peers_ = std::move(*peers);
   }
-  open->shop_.emplace(config.shop, *store, open->loop_, open->peers_.get());
-  return open;
+  host->service_.emplace(config.service, *store, host->loop_, host->peers_.get());
+  return host;
 }
 
-Status OpenShop::Prepare(Config& config, To purpose) {
-  auto backend = OpenBackend(loop_, config, purpose == To::kServe);
+Status ServiceHost::Prepare(Config& config, Purpose purpose) {
+  auto backend = OpenBackend(loop_, config, purpose == Purpose::kServe);
   if (!backend.ok()) {
     return backend.error();
   }
   backend_ = std::move(*backend);
-  tables_.emplace(backend_->wire(), loop_, config.tables);
-  if (purpose == To::kServe && config.store == "embedded") {
-    if (const auto made = loop_.Run(tables_->Create()); !made.ok()) {
-      return made.error();
+  tables_.emplace(backend_->transport(), loop_, config.tables);
+  if (purpose == Purpose::kServe && config.store == "embedded") {
+    if (const auto created = loop_.Run(tables_->Create()); !created.ok()) {
+      return created.error();
     }
   }
-  if (purpose != To::kLook) {
-    return loop_.Run(tables_->Claim(config.shop.role));
+  if (purpose != Purpose::kInspect) {
+    return loop_.Run(tables_->Claim(config.service.role));
   }
-  const Result<Tables::Condition> found = loop_.Run(tables_->Inspect());
-  config.shop.role = found.ok() ? found->role.value_or(config.shop.role) : config.shop.role;
+  const Result<Tables::Inspection> found = loop_.Run(tables_->Inspect());
+  config.service.role =
+      found.ok() ? found->role.value_or(config.service.role) : config.service.role;
   return found.ok() ? Status() : found.error();
 }
 
-void OpenShop::Settle() {
-  const BootTime end = loop_.Ticks() + kLastWords;
-  while (shop_->tasks.running() > 0 && loop_.Ticks() < end) {
+void ServiceHost::Drain() {
+  const BootTime end = loop_.MonotonicNow() + kDrainTimeout;
+  while (service_->HasRunningTasks() && loop_.MonotonicNow() < end) {
     loop_.Run(loop_.Pause(Millis(1)));
   }
 }
 
 Status Serve(const Config& config, const std::function<void(const std::string&)>& ready) {
-  log::SetLevel(LevelNamed(config.log));
+  log::SetLevel(ParseLogLevel(config.log));
   Result<auth::Authenticator> authenticator = CheckAccess(config);
-  const auto opened =
-      authenticator.ok() ? OpenShop::Open(config, OpenShop::To::kServe) : authenticator.error();
+  const auto opened = authenticator.ok() ? ServiceHost::Open(config, ServiceHost::Purpose::kServe)
+                                         : authenticator.error();
   if (!opened.ok()) {
     return opened.error();
   }
-  OpenShop& open = **opened;
-  const bool home = config.shop.role == Role::kHome;
-  const auto sink = home && !config.events.address.empty() ? OpenSink(open.loop(), config.events)
+  ServiceHost& host = **opened;
+  const bool home = config.service.role == Role::kHome;
+  const auto sink = home && !config.events.address.empty() ? OpenSink(host.loop(), config.events)
                                                            : std::unique_ptr<Sink>();
   if (!sink.ok()) {
     return sink.error();
   }
-  httpd::HttpServer& server = open.loop().server();
-  Door door(open, config, std::move(*authenticator));
-  for (const Status& done : {door.UseCertificate(), server.Listen(config.listen)}) {
+  httpd::HttpServer& server = host.loop().server();
+  RequestAcceptor acceptor(host, config, std::move(*authenticator));
+  for (const Status& done : {acceptor.UseCertificate(), server.Listen(config.listen)}) {
     if (!done.ok()) {
       return done;
     }
   }
   server.StopOnSignals();
-  server.OnHangUp([&door] { door.Reload(); });
-  TaskGroup duties;
-  duties.Add(door.KeepReloading());
+  server.OnHangUp([&acceptor] { acceptor.Reload(); });
+  OrderService& service = host.service();
+  TaskGroup background;
+  background.Add(acceptor.ReloadForever());
   if (home) {
-    duties.Add(KeepReconciling(open.shop()));
+    background.Add(service.reconciler().RunForever(service.schedule()));
   }
   if (*sink != nullptr) {
-    duties.Add(KeepRelaying(open.shop(), **sink));
+    background.Add(service.relay().RunForever(**sink));
   }
   if (config.check_every > Duration(0)) {
-    duties.Add(KeepCheckingStock(open.shop(), config.check_every));
+    background.Add(service.checker().CheckStockForever(service.schedule(), config.check_every));
   }
   ready((config.tls.certificate.empty() ? "http://" : "https://") + server.address());
-  open.loop().EndTurn();
-  server.Run(door);
-  open.Settle();
+  host.loop().EndTurn();
+  server.Run(acceptor);
+  host.Drain();
   return {};
 }
 

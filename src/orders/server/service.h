@@ -1,4 +1,4 @@
-// An order service, put together from its configuration.
+// Builds an order service from its configuration, and serves it over HTTP.
 #pragma once
 
 #include <functional>
@@ -6,40 +6,45 @@
 #include <optional>
 #include <string>
 
+#include "orders/core/order_service.h"
 #include "orders/server/backend.h"
 #include "orders/store/tables.h"
 
 namespace holdfast::orders {
 
-// A shop on its store. Nothing happens in it unless somebody turns the loop.
-class OpenShop {
+// Owns an order service together with its event loop and its store. Nothing happens unless someone
+// runs the loop.
+class ServiceHost {
  public:
-  enum class To {
-    kServe,   // in the role of the configuration; an embedded store is made if there is none
-    kChange,  // as a tool
-    kLook,    // whatever its role, and also if it was restored
+  enum class Purpose {
+    // Serve in the configured role. A missing embedded store is created.
+    kServe,
+    // Change an existing store, as an operator's command does.
+    kChange,
+    // Open a store of any role, even one that was restored and is not repaired yet.
+    kInspect,
   };
-  static Result<std::unique_ptr<OpenShop>> Open(Config config, To purpose);
+  static Result<std::unique_ptr<ServiceHost>> Open(Config config, Purpose purpose);
 
-  // Before its end: waits a little for the audit rows that are under way.
-  void Settle();
+  // Waits up to two seconds for running requests and audit rows. Call it before destruction.
+  void Drain();
 
-  Loop& loop() { return loop_; }
+  EventLoop& loop() { return loop_; }
   Tables& tables() { return *tables_; }
-  Shop& shop() { return *shop_; }
+  OrderService& service() { return *service_; }
 
  private:
-  Status Prepare(Config& config, To purpose);
+  Status Prepare(Config& config, Purpose purpose);
 
-  Loop loop_;
+  EventLoop loop_;
   std::unique_ptr<Backend> backend_;
   std::optional<Tables> tables_;
   std::optional<FaultyStore> faulty_;
   std::unique_ptr<Peers> peers_;
-  std::optional<Shop> shop_;
+  std::optional<OrderService> service_;
 };
 
-// Until SIGTERM or SIGINT. `ready` gets the URL when requests are taken.
+// Serves until SIGTERM or SIGINT. `ready` is called with the URL once requests are accepted.
 Status Serve(const Config& config, const std::function<void(const std::string&)>& ready);
 
 }  // namespace holdfast::orders

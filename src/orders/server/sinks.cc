@@ -1,3 +1,4 @@
+// Delivers events to a webhook, or appends them durably to a file.
 #include "orders/server/sinks.h"
 
 #include <condition_variable>
@@ -11,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/base/errors.h"
+#include "common/base/file_descriptor.h"
 #include "orders/api/api.h"
 #include "orders/core/json.h"
 
@@ -19,12 +21,12 @@ namespace {
 
 class Webhook final : public Sink {
  public:
-  Webhook(Loop& loop, Remote where) : loop_(loop), where_(std::move(where)) {}
+  Webhook(EventLoop& loop, Remote remote) : loop_(loop), remote_(std::move(remote)) {}
 
   Task<Delivery> Deliver(const Event& event) override {
-    Result<fetch::Request> request = where_.RequestTo("POST", where_.address, ToJson(event));
+    Result<fetch::Request> request = remote_.RequestTo("POST", remote_.address, ToJson(event));
     if (!request.ok()) {
-      co_return Delivery{Delivery::Is::kFailed, request.error().message};
+      co_return Delivery{Delivery::Code::kFailed, request.error().message};
     }
     request->fields.push_back("Idempotency-Key: " + Quoted(event.id));
     request->answer_bytes_max = kBodyBytesMax;
@@ -33,33 +35,25 @@ class Webhook final : public Sink {
     if (response.status / 100 == 2) {
       co_return Delivery();
     }
-    // Only these are about the event. A wrong address or token must not put all events aside.
-    const bool for_good =
+    // Only these statuses blame the event itself. A wrong address or token must not send every
+    // event to manual review.
+    const bool permanent =
         response.status == 400 || response.status == 413 || response.status == 422;
     std::string text = response.status == 0 ? response.body
                                             : fmt::format("HTTP {} {}", response.status,
                                                           Quoted(response.body.substr(0, 300)));
-    co_return Delivery{for_good ? Delivery::Is::kRefused : Delivery::Is::kFailed, std::move(text),
-                       response.status == 429};
+    co_return Delivery{permanent ? Delivery::Code::kRefused : Delivery::Code::kFailed,
+                       std::move(text), response.status == 429};
   }
 
  private:
-  Loop& loop_;
-  const Remote where_;
+  EventLoop& loop_;
+  const Remote remote_;
 };
 
-struct OpenFile {
-  OpenFile(const std::string& path, int flags)
-      : descriptor(open(path.c_str(), flags | O_CLOEXEC, 0640)) {}
-  ~OpenFile() {
-    if (descriptor >= 0) {
-      close(descriptor);
-    }
-  }
-  OpenFile(const OpenFile&) = delete;
-  OpenFile& operator=(const OpenFile&) = delete;
-  const int descriptor;
-};
+FileDescriptor OpenFile(const std::string& path, int flags) {
+  return FileDescriptor(open(path.c_str(), flags | O_CLOEXEC, 0640));
+}
 
 bool WriteAll(int file, std::string_view bytes) {
   while (!bytes.empty()) {
@@ -72,8 +66,8 @@ bool WriteAll(int file, std::string_view bytes) {
   return true;
 }
 
-// Half an event, left by a crash or a full disk, was not acknowledged and goes. Anything else gets
-// the end of its line.
+// Makes the file end with a complete line. A partial event, left by a crash or a full disk, was
+// never acknowledged and is removed. Any other text gets a newline.
 bool EndLastLine(int file, off_t size) {
   char last = '\n';
   if (size == 0 || (pread(file, &last, 1, size - 1) == 1 && last == '\n')) {
@@ -90,26 +84,25 @@ bool EndLastLine(int file, off_t size) {
   return torn ? ftruncate(file, size - std::ssize(tail)) == 0 : WriteAll(file, "\n");
 }
 
-// Opens the file each time, so that it may be moved away.
+// Appends `lines` and syncs the file. It is opened each time, so that it can be rotated.
 Status AppendDurably(const std::string& path, const std::string& lines) {
-  const OpenFile file(path, O_RDWR | O_APPEND | O_CREAT);
-  const off_t size = file.descriptor >= 0 && flock(file.descriptor, LOCK_EX) == 0
-                         ? lseek(file.descriptor, 0, SEEK_END)
-                         : -1;
-  const std::string folder = std::filesystem::path(path).parent_path() / ".";
-  if (size >= 0 && (size > 0 || fsync(OpenFile(folder, O_RDONLY).descriptor) == 0) &&
-      EndLastLine(file.descriptor, size) && WriteAll(file.descriptor, lines) &&
-      fdatasync(file.descriptor) == 0) {
+  const FileDescriptor file = OpenFile(path, O_RDWR | O_APPEND | O_CREAT);
+  const off_t size =
+      file.ok() && flock(file.get(), LOCK_EX) == 0 ? lseek(file.get(), 0, SEEK_END) : -1;
+  // A new file is durable only after its directory has been synced.
+  const std::string directory = std::filesystem::path(path).parent_path() / ".";
+  if (size >= 0 && (size > 0 || fsync(OpenFile(directory, O_RDONLY).get()) == 0) &&
+      EndLastLine(file.get(), size) && WriteAll(file.get(), lines) && fdatasync(file.get()) == 0) {
     return {};
   }
   return IoError(fmt::format("cannot append events to {} and sync it: {}", path,
                              std::generic_category().message(errno)));
 }
 
-// What comes during one sync goes with the next.
+// Writes on its own thread. Events that arrive during one sync are batched into the next.
 class EventFile final : public Sink {
  public:
-  EventFile(Loop& loop, std::string path)
+  EventFile(EventLoop& loop, std::string path)
       : loop_(loop),
         path_(std::move(path)),
         thread_([this](const std::stop_token& stop) { Run(stop); }) {}
@@ -132,14 +125,14 @@ class EventFile final : public Sink {
       loop_.server().Post([waiting = std::move(waiting), appended = AppendDurably(path_, lines)] {
         for (const Promise<Delivery>& promise : waiting) {
           promise.Keep(appended.ok() ? Delivery()
-                                     : Delivery{Delivery::Is::kFailed, appended.error().message});
+                                     : Delivery{Delivery::Code::kFailed, appended.error().message});
         }
       });
       lock.lock();
     }
   }
 
-  Loop& loop_;
+  EventLoop& loop_;
   const std::string path_;
   std::mutex mutex_;
   std::condition_variable_any wake_;
@@ -150,23 +143,24 @@ class EventFile final : public Sink {
 
 }  // namespace
 
-Result<std::unique_ptr<Sink>> OpenSink(Loop& loop, const Remote& where) {
-  if (fetch::LooksLikeUrl(where.address)) {
-    if (const Status usable = where.Check("events"); !usable.ok()) {
+Result<std::unique_ptr<Sink>> OpenSink(EventLoop& loop, const Remote& remote) {
+  if (fetch::LooksLikeUrl(remote.address)) {
+    if (const Status usable = remote.Check("events"); !usable.ok()) {
       return usable.error();
     }
-    return std::unique_ptr<Sink>(std::make_unique<Webhook>(loop, where));
+    return std::unique_ptr<Sink>(std::make_unique<Webhook>(loop, remote));
   }
-  // Events that went to a file of that name would count as sent.
-  if (where.address.find(':') < where.address.find('/')) {
+  // An address such as host:8080 is probably a webhook without its scheme. Events written to a file
+  // of that name would count as delivered.
+  if (remote.address.find(':') < remote.address.find('/')) {
     return InvalidArgument(
         "events", "a URL or a file",
-        Quoted(where.address) + " needs http:// in front if it is a webhook, ./ if it is a file");
+        Quoted(remote.address) + " needs http:// in front if it is a webhook, ./ if it is a file");
   }
-  if (const Status writable = AppendDurably(where.address, ""); !writable.ok()) {
+  if (const Status writable = AppendDurably(remote.address, ""); !writable.ok()) {
     return writable.error();
   }
-  return std::unique_ptr<Sink>(std::make_unique<EventFile>(loop, where.address));
+  return std::unique_ptr<Sink>(std::make_unique<EventFile>(loop, remote.address));
 }
 
 }  // namespace holdfast::orders

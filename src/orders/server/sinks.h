@@ -1,4 +1,5 @@
-// Where events go: a webhook, which gets a POST for each, or a file, which gets a line.
+// The destinations of events: a webhook, which gets a POST for each event, or a file, which gets a
+// line.
 #pragma once
 
 #include <memory>
@@ -9,6 +10,7 @@
 
 namespace holdfast::orders {
 
-Result<std::unique_ptr<Sink>> OpenSink(Loop& loop, const Remote& where);
+// Opens a webhook if the address is a URL, and otherwise a file.
+Result<std::unique_ptr<Sink>> OpenSink(EventLoop& loop, const Remote& remote);
 
 }  // namespace holdfast::orders

@@ -1,8 +1,9 @@
-// The verbs of operators. Each is a request to the API, and prints its answer.
+// The subcommands for operators. Each sends a request to the API and prints the response.
 #include <filesystem>
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "common/base/overloaded.h"
 #include "orders/admin/compare.h"
 #include "orders/core/audit_log.h"
@@ -12,7 +13,7 @@
 namespace holdfast::orders {
 namespace {
 
-struct ToolOptions {
+struct AdminOptions {
   SettingFlags settings;
   Remote service;
   std::string subject;
@@ -21,28 +22,29 @@ struct ToolOptions {
   std::optional<std::uint64_t> limit;
   std::string reason;
   bool dry_run = false;
-  bool go_on = false;
+  bool resume = false;
   bool fail = false;
   bool resend = false;
 };
-using ToolAction = int (*)(const cli::Invocation&, const ToolOptions&, const Desk&);
+using AdminAction = int (*)(const cli::Invocation&, const AdminOptions&, const AdminClient&);
 
-cli::Value ValueOf(const Json& json);
+cli::Value ToValue(const Json& json);
 
-cli::Object FieldsOf(const Json& json) {
+cli::Object ToFields(const Json& json) {
   cli::Object fields;
   if (const auto* object = json.As<JsonObject>()) {
     for (const auto& [name, value] : object->members) {
-      // A table would show how many there are, which reads as the number of a shard.
+      // A list of shards is left out. A table would show only its length, which looks like a shard
+      // number.
       if (name != "shards" || value.As<JsonArray>() == nullptr) {
-        fields.push_back({name, ValueOf(value)});
+        fields.push_back({name, ToValue(value)});
       }
     }
   }
   return fields;
 }
 
-cli::Value ValueOf(const Json& json) {
+cli::Value ToValue(const Json& json) {
   return std::visit(
       Overloaded{[](std::nullptr_t) { return cli::Value(""); },
                  [](const dynamodb::JsonNumber& number) {
@@ -53,18 +55,18 @@ cli::Value ValueOf(const Json& json) {
                  },
                  [](const JsonArray& array) {
                    std::vector<cli::Object> list(array.size());
-                   std::transform(array.begin(), array.end(), list.begin(), FieldsOf);
+                   std::transform(array.begin(), array.end(), list.begin(), ToFields);
                    return cli::Value(std::move(list));
                  },
-                 [&](const JsonObject& /*object*/) { return cli::Value(FieldsOf(json)); },
+                 [&](const JsonObject& /*object*/) { return cli::Value(ToFields(json)); },
                  [](const auto& plain) { return cli::Value(plain); }},
       json.data);
 }
 
-Result<Desk> DeskOf(ToolOptions& options, OpenShop::To purpose) {
+Result<AdminClient> MakeClient(AdminOptions& options, ServiceHost::Purpose purpose) {
   if (!options.settings.any_given()) {
     options.service.address += options.service.address.empty() ? "127.0.0.1:7450" : "";
-    return Desk(options.service);
+    return AdminClient(options.service);
   }
   if (!options.service.address.empty()) {
     return InvalidArgument(
@@ -72,39 +74,41 @@ Result<Desk> DeskOf(ToolOptions& options, OpenShop::To purpose) {
         "a service has its own store and settings: say either --server or those");
   }
   const Result<Config> config = options.settings.Load();
-  return config.ok() ? Desk::Open(*config, purpose) : config.error();
+  return config.ok() ? AdminClient::Open(*config, purpose) : config.error();
 }
 
-// A data directory, a configuration file, or the URL of a service.
-Result<Desk> DeskAt(const Remote& place) {
+// Creates a client for a data directory, a configuration file, or the URL of a service.
+Result<AdminClient> MakeClientFor(const Remote& target) {
   std::error_code ignored;
-  if (!std::filesystem::exists(place.address, ignored)) {
-    if (place.address.find(':') == std::string::npos) {
+  if (!std::filesystem::exists(target.address, ignored)) {
+    if (target.address.find(':') == std::string::npos) {
       return InvalidArgument("store", "a URL, a data directory or a --config file",
-                             "there is no " + Quoted(place.address));
+                             "there is no " + Quoted(target.address));
     }
-    return Desk(place);
+    return AdminClient(target);
   }
-  const Result<Config> config = std::filesystem::is_directory(place.address, ignored)
-                                    ? LoadConfig("", {{"--data-dir", place.address}})
-                                    : LoadConfig(place.address, {});
-  return config.ok() ? Desk::Open(*config, OpenShop::To::kLook) : config.error();
+  const Result<Config> config = std::filesystem::is_directory(target.address, ignored)
+                                    ? LoadConfig("", {{"--data-dir", target.address}})
+                                    : LoadConfig(target.address, {});
+  return config.ok() ? AdminClient::Open(*config, ServiceHost::Purpose::kInspect) : config.error();
 }
 
-int RunList(const cli::Invocation& invocation, const ToolOptions& options, const Desk& desk) {
+int RunList(const cli::Invocation& invocation, const AdminOptions& options,
+            const AdminClient& client) {
   const std::string list = options.subject.empty() ? "attention" : fetch::Escaped(options.subject);
   return Show(invocation,
-              desk.Get(fmt::format("/v1/lists/{}?limit={}", list, options.limit.value_or(100))));
+              client.Get(fmt::format("/v1/lists/{}?limit={}", list, options.limit.value_or(100))));
 }
 
-int RunShow(const cli::Invocation& invocation, const ToolOptions& options, const Desk& desk) {
+int RunShow(const cli::Invocation& invocation, const AdminOptions& options,
+            const AdminClient& client) {
   const Result<std::string> json =
       options.subject.empty() ? InvalidArgument("id", "48 hexadecimal digits", "the id is empty")
-                              : desk.Get("/v1/operations/" + fetch::Escaped(options.subject));
+                              : client.Get("/v1/operations/" + fetch::Escaped(options.subject));
   const int code = Show(invocation, json);
   const Result<Json> parsed = json.ok() ? dynamodb::ParseJson(*json) : json.error();
-  if (parsed.ok() &&
-      invocation.format == cli::Format::kText) {  // a table shows no list within a row
+  // A table cannot show a list inside a row, so the attempts get a table of their own.
+  if (parsed.ok() && invocation.format == cli::Format::kText) {
     std::vector<AuditRow> evidence;
     JsonIn(*parsed).Maybe("evidence", evidence);
     std::vector<Attempt> attempts;
@@ -116,11 +120,12 @@ int RunShow(const cli::Invocation& invocation, const ToolOptions& options, const
   return code;
 }
 
-int RunReconcile(const cli::Invocation& invocation, const ToolOptions& options, const Desk& desk) {
+int RunReconcile(const cli::Invocation& invocation, const AdminOptions& options,
+                 const AdminClient& client) {
   return Show(
       invocation,
-      desk.Post("/v1/reconcile",
-                JsonOut().Maybe("limit", options.limit)("dry_run", options.dry_run).Take()));
+      client.Post("/v1/reconcile",
+                  JsonOut().Maybe("limit", options.limit)("dry_run", options.dry_run).Take()));
 }
 
 struct Resolved {
@@ -128,8 +133,9 @@ struct Resolved {
   static void Fields(auto& self, auto& io) { io("state", self.state); }
 };
 
-int RunResolve(const cli::Invocation& invocation, const ToolOptions& options, const Desk& desk) {
-  if (options.go_on + options.fail + options.resend != 1) {
+int RunResolve(const cli::Invocation& invocation, const AdminOptions& options,
+               const AdminClient& client) {
+  if (options.resume + options.fail + options.resend != 1) {
     return Fail(invocation,
                 InvalidArgument("action", "one of them",
                                 "say --go-on or --fail for an operation, or --resend for events"));
@@ -138,9 +144,9 @@ int RunResolve(const cli::Invocation& invocation, const ToolOptions& options, co
   JsonOut body;
   body("reason", options.reason);
   if (options.resend) {
-    return Show(invocation, desk.Post("/v1/events/" + id + "/resend", body.Take()));
+    return Show(invocation, client.Post("/v1/events/" + id + "/resend", body.Take()));
   }
-  const Result<std::string> json = desk.Post(
+  const Result<std::string> json = client.Post(
       "/v1/operations/" + id + "/resolve", body("action", options.fail ? "fail" : "go_on").Take());
   const Result<Resolved> now = json.ok() ? FromJson<Resolved>(*json) : json.error();
   if (!now.ok()) {
@@ -148,8 +154,7 @@ int RunResolve(const cli::Invocation& invocation, const ToolOptions& options, co
   }
   const bool too_late = options.fail && now->state == State::kCommitted;
   if (too_late) {
-    cli::PrintError(cli::Format::kText,
-                    {ErrorCode::kAlreadyExists, "it was committed first, and stays so", {}, {}});
+    cli::PrintError(cli::Format::kText, AlreadyExistsError("it was committed first, and stays so"));
   }
   return Show(invocation, json,
               now->state < State::kCommitted ? cli::kOutcomeUnknown
@@ -157,27 +162,30 @@ int RunResolve(const cli::Invocation& invocation, const ToolOptions& options, co
                                              : cli::kDone);
 }
 
-int RunCheck(const cli::Invocation& invocation, const ToolOptions& /*options*/, const Desk& desk) {
-  const Result<Books> books = desk.Read<Books>("/v1/books");
-  return books.ok() ? Show(invocation, ToJson(*books), books->balanced ? cli::kDone : cli::kDamaged)
-                    : Fail(invocation, books.error());
+int RunCheck(const cli::Invocation& invocation, const AdminOptions& /*options*/,
+             const AdminClient& client) {
+  const Result<ConsistencyReport> report = client.Read<ConsistencyReport>("/v1/books");
+  return report.ok()
+             ? Show(invocation, ToJson(*report), report->balanced ? cli::kDone : cli::kDamaged)
+             : Fail(invocation, report.error());
 }
 
-int RunCompare(const cli::Invocation& invocation, const ToolOptions& options) {
+int RunCompare(const cli::Invocation& invocation, const AdminOptions& options) {
   const Remote& access = options.service;
   const std::string& mirror_token =
       options.mirror_token_file.empty() ? access.token_file : options.mirror_token_file;
-  const Result<Desk> home = DeskAt({options.subject, access.token_file, access.trust});
-  const Result<Desk> mirror =
-      home.ok() ? DeskAt({options.mirror, mirror_token, access.trust}) : home.error();
+  const Result<AdminClient> home =
+      MakeClientFor({options.subject, access.token_file, access.trust});
+  const Result<AdminClient> mirror =
+      home.ok() ? MakeClientFor({options.mirror, mirror_token, access.trust}) : home.error();
   const Result<Comparison> compared = mirror.ok() ? Compare(*home, *mirror) : mirror.error();
   return compared.ok()
              ? Show(invocation, ToJson(*compared), compared->equal ? cli::kDone : cli::kFailed)
              : Fail(invocation, compared.error());
 }
 
-cli::Verb& WithAccess(cli::Verb& verb, Remote& service) {
-  return verb
+cli::Verb& AddAccessFlags(cli::Verb& command, Remote& service) {
+  return command
       .Path("--token-file", service.token_file, "File with the bearer token (HOLDFAST_TOKEN_FILE)")
       .Path("--ca", service.trust.ca, "Trust these certificates (PEM)")
       .Path("--cert", service.trust.certificate, "Client certificate (PEM), with --key")
@@ -188,7 +196,7 @@ cli::Verb& WithAccess(cli::Verb& verb, Remote& service) {
 
 cli::Object ObjectOf(const std::string& json) {
   const Result<Json> parsed = dynamodb::ParseJson(json);
-  return parsed.ok() ? FieldsOf(*parsed) : cli::Object();
+  return parsed.ok() ? ToFields(*parsed) : cli::Object();
 }
 
 int Show(const cli::Invocation& invocation, const Result<std::string>& json, int code) {
@@ -203,46 +211,50 @@ int Show(const cli::Invocation& invocation, const Result<std::string>& json, int
   return code;
 }
 
-void AddToolVerbs(cli::CommandLine& line) {
-  using To = OpenShop::To;
+void AddAdminCommands(cli::CommandLine& line) {
+  using Purpose = ServiceHost::Purpose;
   constexpr const char* kChapter = "Operate";
-  const auto options = std::make_shared<ToolOptions>();
-  // NOLINTNEXTLINE(concurrency-mt-unsafe): one thread yet
+  const auto options = std::make_shared<AdminOptions>();
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread exists yet
   if (const char* path = std::getenv("HOLDFAST_TOKEN_FILE")) {
     options->service.token_file = path;
   }
-  const auto add = [&](const char* name, const char* purpose, To to, ToolAction action) {
-    cli::Verb verb = line.Local(name, kChapter, purpose);
-    verb.Text("--server", options->service.address,
-              "URL of a service (127.0.0.1:7450); or name a store, and no service is needed");
-    options->settings.AddTo(WithAccess(verb, options->service),
+  const auto add = [&](const char* name, const char* purpose, Purpose to, AdminAction action) {
+    cli::Verb command = line.Local(name, kChapter, purpose);
+    command.Text("--server", options->service.address,
+                 "URL of a service (127.0.0.1:7450); or name a store, and no service is needed");
+    options->settings.AddTo(AddAccessFlags(command, options->service),
                             {Setting::Of::kStore, Setting::Of::kReconciler});
-    verb.Run([options, to, action](const cli::Invocation& invocation) {
-      const Result<Desk> desk = DeskOf(*options, options->dry_run ? To::kLook : to);
-      return desk.ok() ? action(invocation, *options, *desk) : Fail(invocation, desk.error());
+    command.Run([options, to, action](const cli::Invocation& invocation) {
+      const Result<AdminClient> client =
+          MakeClient(*options, options->dry_run ? Purpose::kInspect : to);
+      return client.ok() ? action(invocation, *options, *client) : Fail(invocation, client.error());
     });
-    return verb;
+    return command;
   };
-  add("list", "List what needs people, or what is open; oldest first.", To::kLook, RunList)
+  add("list", "List what needs manual review or is unfinished, oldest first.", Purpose::kInspect,
+      RunList)
       .Text("LIST", options->subject, "attention (default), operations, events or reservations")
       .Number("--limit", options->limit, "Rows, up to 1000 (100)")
       .Example("holdfast-orders list operations")
       .Exits({});
-  add("show", "Show an operation with its history and its evidence.", To::kLook, RunShow)
-      .Text("ID", options->subject, "Of the operation")
+  add("show", "Show an operation with its history and its evidence.", Purpose::kInspect, RunShow)
+      .Text("ID", options->subject, "The id of the operation")
       .Required()
       .Exits({});
   add("reconcile", "Make one pass of the reconciler. That is safe beside running services.",
-      To::kChange, RunReconcile)
+      Purpose::kChange, RunReconcile)
       .Flag("--dry-run", options->dry_run, "Say what it would do, and write nothing")
       .Number("--limit", options->limit, "Decisions, up to 1000 (100)")
       .Example("holdfast-orders reconcile --dry-run")
       .Exits({cli::kOutcomeUnknown});
-  add("resolve", "Decide on an operation or on refused events. What has ended stays as it is.",
-      To::kChange, RunResolve)
-      .Text("ID", options->subject, "As `list` shows it")
+  add("resolve",
+      "Resume or fail a pending operation, or resend refused events. Ended operations never "
+      "change.",
+      Purpose::kChange, RunResolve)
+      .Text("ID", options->subject, "The id that `list` shows")
       .Required()
-      .Flag("--go-on", options->go_on, "Try to finish it now")
+      .Flag("--go-on", options->resume, "Try to finish it now")
       .Flag("--fail", options->fail, "End it as FAILED, unless it is committed first")
       .Flag("--resend", options->resend, "Send the refused events of this order again")
       .Text("--reason", options->reason, "For the audit row; with --fail its caller sees it, too")
@@ -252,15 +264,16 @@ void AddToolVerbs(cli::CommandLine& line) {
   add("check",
       "Check that operations, orders, stock, ledger and events add up. Reads all tables, while "
       "services work.",
-      To::kLook, RunCheck)
+      Purpose::kInspect, RunCheck)
       .Exits({cli::kDamaged});
   cli::Verb compare = line.Local("compare", kChapter,
                                  "Report what is missing, doubled or different in another region.");
-  WithAccess(compare, options->service)
-      .Path("--mirror-token-file", options->mirror_token_file, "If the mirror wants another token")
+  AddAccessFlags(compare, options->service)
+      .Path("--mirror-token-file", options->mirror_token_file,
+            "Bearer token for the mirror, if it differs")
       .Path("HOME", options->subject, "URL of a service, a data directory, or a --config file")
       .Required()
-      .Path("MIRROR", options->mirror, "The same, of `follow`")
+      .Path("MIRROR", options->mirror, "The same for the mirror")
       .Required()
       .Example("holdfast-orders compare http://127.0.0.1:7450 http://127.0.0.1:7451")
       .Exits({cli::kFailed})

@@ -1,4 +1,5 @@
-// `holdfast-orders bench`: each row on new servers with an empty store.
+// `holdfast-orders bench` measures order throughput. Each row of its report runs on new servers
+// with an empty store.
 #include <filesystem>
 
 #include <fmt/core.h>
@@ -26,17 +27,18 @@ struct BenchOptions {
   std::string json;
 };
 
+// One row of the report.
 struct Trial {
   std::string group;
   std::string name;
   int items = kSpread;
-  Words options = {};  // of the services
-  bool alone = false;  // one client
+  Words options = {};          // Extra flags of the services.
+  bool single_client = false;  // True for a single client.
   int services = 1;
   SqlForm form = SqlForm::kRoundTrips;
 };
 
-// A last option without its value gets it on the stage.
+// If the last flag of a trial lacks its value, StartServices() supplies it.
 std::vector<Trial> AllTrials() {
   std::vector<Trial> trials = {
       {"embedded", "spread"},
@@ -61,7 +63,7 @@ std::vector<Trial> AllTrials() {
     for (const SqlForm form : {SqlForm::kRoundTrips, SqlForm::kOneStatement}) {
       const std::string name =
           trials[i].name + (form == SqlForm::kRoundTrips ? ", round trips" : ", one statement");
-      trials.push_back({"postgres", name, trials[i].items, {}, trials[i].alone, 1, form});
+      trials.push_back({"postgres", name, trials[i].items, {}, trials[i].single_client, 1, form});
     }
   }
   return trials;
@@ -97,8 +99,8 @@ Result<std::vector<Process*>> StartServices(Stage& stage, const Trial& trial) {
   return services;
 }
 
-// Of all series of that metric.
-double SumOf(const std::vector<Process*>& services, const std::string& metric) {
+// Returns the sum of all series of `metric` over all services.
+double SumMetric(const std::vector<Process*>& services, const std::string& metric) {
   double sum = 0;
   for (const Process* service : services) {
     for (const std::string& line :
@@ -113,55 +115,57 @@ double SumOf(const std::vector<Process*>& services, const std::string& metric) {
 
 struct Measured {
   bench::LoadResult load;
-  double conflicts = 0;  // for each order
+  double conflicts = 0;  // Per order.
   double lag_seconds = 0;
 };
 
 Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
-  const Load load{trial.alone ? 1 : static_cast<int>(*options.clients), trial.items, *options.time};
+  const Load load{trial.single_client ? 1 : static_cast<int>(*options.clients), trial.items,
+                  *options.time};
   if (trial.group == "postgres") {
     if (!bench::HasPostgres(options.postgres)) {
       return NotFoundError("there is no PostgreSQL in " + options.postgres);
     }
-    const auto result = OrderFromPostgres(options.postgres, options.work_dir, trial.form, load);
+    const auto result = RunPostgresLoad(options.postgres, options.work_dir, trial.form, load);
     if (result.ok() && bench::Total(result->errors) > 0) {
       return UnavailableError("PostgreSQL has refused orders");
     }
     return result.ok() ? Result<Measured>({*result}) : result.error();
   }
-  auto folder = bench::ScratchDirectory::Create(options.work_dir);
-  if (!folder.ok()) {
-    return folder.error();
+  auto scratch = bench::ScratchDirectory::Create(options.work_dir);
+  if (!scratch.ok()) {
+    return scratch.error();
   }
-  Stage stage(std::move(*folder));
+  Stage stage(std::move(*scratch));
   const auto services = StartServices(stage, trial);
-  const auto result = services.ok() ? OrderFrom(*services, load) : services.error();
+  const auto result = services.ok() ? RunServiceLoad(*services, load) : services.error();
   if (!result.ok()) {
     return result.error();
   }
-  const double operations = SumOf(*services, "operations_total");
+  const double operations = SumMetric(*services, "operations_total");
   if (operations == 0) {
     return UnavailableError("the service does not show its metrics");
   }
   Measured measured{
-      *result, SumOf(*services, "conflicts_total") / operations,
-      trial.options == Words{"--events"} ? SumOf(*services, "outbox_lag_seconds") : 0};
-  const Result<Books> books = Desk({services->front()->url()}).Read<Books>("/v1/books");
-  if (books.ok() &&
-      (!books->balanced || books->orders < static_cast<std::int64_t>(result->operations))) {
-    return CorruptError("the books do not have what was measured: " +
-                        JsonOut()("flaws", books->flaws).Take());
+      *result, SumMetric(*services, "conflicts_total") / operations,
+      trial.options == Words{"--events"} ? SumMetric(*services, "outbox_lag_seconds") : 0};
+  const Result<ConsistencyReport> report =
+      AdminClient({services->front()->url()}).Read<ConsistencyReport>("/v1/books");
+  if (report.ok() &&
+      (!report->balanced || report->orders < static_cast<std::int64_t>(result->operations))) {
+    return CorruptError("the store does not contain the measured orders: " +
+                        JsonOut()("flaws", report->problems).Take());
   }
-  return books.ok() ? Result<Measured>(measured) : books.error();
+  return report.ok() ? Result<Measured>(measured) : report.error();
 }
 
-// Prints each row when it is measured.
+// Prints each row as soon as it is measured, and collects the rows as JSON.
 class BenchReport {
  public:
   BenchReport(bool live, const BenchOptions& options, Duration sync) : live_(live) {
     all_("clients", *options.clients)("duration_ms", ToMillis(*options.time))(
         "fdatasync_ms", bench::ToMillisExact(sync));
-    Say(
+    Print(
         fmt::format("{} clients, {} for each row; an append with fdatasync takes {:.2f} "
                     "ms\n\n{:<41}{:>9}{:>9}{:>9}{:>7}{:>10}{:>6}\n",
                     *options.clients, cli::ShowDuration(*options.time), bench::ToMillisExact(sync),
@@ -171,9 +175,9 @@ class BenchReport {
   void Add(const Trial& trial, const Result<Measured>& measured) {
     JsonOut row;
     row("group", trial.group)("name", trial.name);
-    Say(fmt::format("{:<10}{:<31}", trial.group, trial.name));
+    Print(fmt::format("{:<10}{:<31}", trial.group, trial.name));
     if (!measured.ok()) {
-      Say("left out: " + measured.error().message + '\n');
+      Print("left out: " + measured.error().message + '\n');
       return rows_.push_back(row("left_out", measured.error().message).Nested());
     }
     const bench::LoadResult& load = measured->load;
@@ -187,7 +191,7 @@ class BenchReport {
     row("other_answers", bench::Total(load.errors))("conflicts_per_order", measured->conflicts);
     rows_.push_back(
         row.Maybe("embedded_times", ratio).Maybe("outbox_lag_s", measured->lag_seconds).Nested());
-    Say(fmt::format(
+    Print(fmt::format(
         "{:>9.0f}{:>9.2f}{:>9.1f}{:>7}{:>10.2f}{:>6.0f}{}{}\n", load.ops_per_s, load.acquire.p50_ms,
         load.acquire.p99_ms, bench::Total(load.errors), measured->conflicts,
         load.server_cpu_percent, ratio > 0 ? fmt::format("  embedded: {:.1f} times", ratio) : "",
@@ -195,17 +199,17 @@ class BenchReport {
   }
 
   std::string Finish() {
-    Say(
-        fmt::format("\nspread: {} items; hot: one. other: answers that were no commit. conflicts: "
-                    "for each order.\n"
-                    "faults: embedded, with {}.\ndynamodb: holdfast-dynamodb over HTTP; conflicts: "
-                    "there, with items held for 5 ms by each transaction.\n",
-                    kSpread, kBenchFaults));
+    Print(fmt::format(
+        "\nspread: {} items; hot: one. other: responses other than a commit. conflicts: "
+        "for each order.\n"
+        "faults: embedded, with {}.\ndynamodb: holdfast-dynamodb over HTTP; conflicts: "
+        "there, with items held for 5 ms by each transaction.\n",
+        kSpread, kBenchFaults));
     return all_("rows", rows_).Take() + '\n';
   }
 
  private:
-  void Say(const std::string& text) const { cli::PrintRaw(live_ ? text : ""); }
+  void Print(const std::string& text) const { cli::PrintRaw(live_ ? text : ""); }
 
   const bool live_;
   JsonOut all_;
@@ -226,9 +230,10 @@ Result<std::string> RunTrials(const BenchOptions& options, bool live) {
     return InvalidArgument("clients", "1 .. 400", "it takes 1 to 400 clients, and at least 100ms");
   }
   const Status on_disk = bench::CheckOnDisk(options.work_dir);
-  const auto folder =
+  const auto scratch =
       on_disk.ok() ? bench::ScratchDirectory::Create(options.work_dir) : on_disk.error();
-  const Result<Duration> sync = folder.ok() ? TimeOfSync(folder->path() + "/sync") : folder.error();
+  const Result<Duration> sync =
+      scratch.ok() ? MeasureSyncTime(scratch->path() + "/sync") : scratch.error();
   if (!sync.ok()) {
     return sync.error();
   }
@@ -249,14 +254,16 @@ Result<std::string> RunTrials(const BenchOptions& options, bool live) {
 
 }  // namespace
 
-void AddBenchVerb(cli::CommandLine& line) {
+void AddBenchCommand(cli::CommandLine& line) {
   const auto options = std::make_shared<BenchOptions>();
   line.Local("bench", "See it work",
              "Measure orders on hot and spread stock, with and without faults, beside PostgreSQL. "
              "Starts its servers on loopback, and removes them.")
-      .Number("--clients", options->clients, "Each with a connection and one order at a time (64)")
-      .Time("--duration", options->time, "Of each row (5s)")
-      .Names("--only", options->only, "Of embedded, faults, dynamodb, conflicts, postgres (all)")
+      .Number("--clients", options->clients,
+              "Clients, each with one connection and one order at a time (64)")
+      .Time("--duration", options->time, "Duration of each row (5s)")
+      .Names("--only", options->only,
+             "Groups to run: embedded, faults, dynamodb, conflicts, postgres (all)")
       .Path("--postgres", options->postgres,
             "Directory of its programs (/usr/lib/postgresql/15/bin)")
       .Path("--work-dir", options->work_dir, "Where servers keep data: a disk (.)")

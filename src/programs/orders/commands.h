@@ -1,4 +1,4 @@
-// The verbs of holdfast-orders, and what they share.
+// The subcommands of holdfast-orders, and the helpers that they share.
 #pragma once
 
 #include <initializer_list>
@@ -11,16 +11,19 @@
 
 namespace holdfast::orders {
 
-void AddServiceVerbs(cli::CommandLine& line);
-void AddToolVerbs(cli::CommandLine& line);
+// Each of these registers a group of subcommands.
+void AddServiceCommands(cli::CommandLine& line);
+void AddAdminCommands(cli::CommandLine& line);
 void AddDemoVerb(cli::CommandLine& line);
-void AddBenchVerb(cli::CommandLine& line);
+void AddBenchCommand(cli::CommandLine& line);
 
-// --config, and the flags that stand for its keys.
+// The --config flag, and the flags that override the keys of that file.
 class SettingFlags {
  public:
-  void AddTo(cli::Verb& verb, std::initializer_list<Setting::Of> groups);
+  // Adds the flags of the given groups of settings to a subcommand.
+  void AddTo(cli::Verb& command, std::initializer_list<Setting::Of> groups);
   bool any_given() const;
+  // Reads the file, if one was named, and applies the flags.
   Result<Config> Load();
 
  private:
@@ -29,12 +32,15 @@ class SettingFlags {
   bool insecure_ = false;
 };
 
+// Prints `error` and returns its exit code.
 inline int Fail(const cli::Invocation& invocation, const Error& error) {
   cli::PrintError(invocation.format, error);
   return cli::ExitCodeOf(error);
 }
-// Prints the JSON as it is, or for people. `code`: unless it is an error.
+// Prints `json` in the requested format and returns `code`. If `json` is an error, it acts like
+// Fail().
 int Show(const cli::Invocation& invocation, const Result<std::string>& json, int code = cli::kDone);
+// Converts a JSON object for printing as text.
 cli::Object ObjectOf(const std::string& json);
 
 }  // namespace holdfast::orders

@@ -1,4 +1,4 @@
-// The verbs that have a store to themselves: serve, follow, setup, repair.
+// The subcommands that open a store themselves: serve, follow, setup and repair.
 #include <filesystem>
 #include <fstream>
 
@@ -26,7 +26,7 @@ using ServiceAction = int (*)(const cli::Invocation&, const ServiceOptions&, Con
 
 int RunServe(const cli::Invocation& invocation, const ServiceOptions& /*options*/, Config& config) {
   if (config.listen.empty()) {
-    config.listen = config.shop.role == Role::kHome ? "127.0.0.1:7450" : "127.0.0.1:7451";
+    config.listen = config.service.role == Role::kHome ? "127.0.0.1:7450" : "127.0.0.1:7451";
   }
   const Status served = Serve(config, [&](const std::string& url) {
     cli::PrintRaw((invocation.format == cli::Format::kJson
@@ -37,8 +37,9 @@ int RunServe(const cli::Invocation& invocation, const ServiceOptions& /*options*
   return served.ok() ? cli::kDone : Fail(invocation, served.error());
 }
 
-// Nothing: the line is empty, or is still being written.
-Result<std::optional<Applied>> ApplyLine(OpenShop& open, std::string_view line, bool unfinished) {
+// Applies the event in one line. Returns nothing if the line is empty or is still being written.
+Result<std::optional<ApplyResult>> ApplyLine(ServiceHost& host, std::string_view line,
+                                             bool unfinished) {
   if (line.find('\0') != line.npos) {
     return InvalidArgument("from", "UTF-8", "this seems to be UTF-16, and has to be UTF-8");
   }
@@ -51,10 +52,10 @@ Result<std::optional<Applied>> ApplyLine(OpenShop& open, std::string_view line, 
   const Result<Event> event = FromJson<Event>(text.empty() ? "" : text.front());
   if (text.empty() ||
       (unfinished && !event.ok() && line.starts_with('{') && line.find('\r') == line.npos)) {
-    return std::optional<Applied>();
+    return std::optional<ApplyResult>();
   }
-  const Result<Applied> applied =
-      event.ok() ? open.loop().Run(ApplyEvent(open.shop(), *event)) : event.error();
+  const Result<ApplyResult> applied =
+      event.ok() ? host.loop().Run(host.service().mirror().Apply(*event)) : event.error();
   if (!applied.ok()) {
     return applied.error();
   }
@@ -62,7 +63,7 @@ Result<std::optional<Applied>> ApplyLine(OpenShop& open, std::string_view line, 
 }
 
 int RunFollow(const cli::Invocation& invocation, const ServiceOptions& options, Config& config) {
-  config.shop.role = Role::kMirror;
+  config.service.role = Role::kMirror;
   if (options.from.empty()) {
     return RunServe(invocation, options, config);
   }
@@ -71,94 +72,95 @@ int RunFollow(const cli::Invocation& invocation, const ServiceOptions& options, 
   if (std::error_code ignored; !file || std::filesystem::is_directory(path, ignored)) {
     return Fail(invocation, InvalidArgument("from", "a file of events", "cannot read " + path));
   }
-  const auto open = OpenShop::Open(config, OpenShop::To::kServe);
-  if (!open.ok()) {
-    return Fail(invocation, open.error());
+  const auto host = ServiceHost::Open(config, ServiceHost::Purpose::kServe);
+  if (!host.ok()) {
+    return Fail(invocation, host.error());
   }
-  std::map<Applied, std::int64_t> counts;
+  std::map<ApplyResult, std::int64_t> counts;
   std::string line(kBodyBytesMax, '\0');
   bool unfinished = false;
   for (std::int64_t number = 1; file.peek() != EOF; ++number) {
     const bool fits = static_cast<bool>(file.getline(line.data(), std::ssize(line)));
     const auto length = static_cast<std::size_t>(file.gcount() - (file.eof() ? 0 : 1));
-    const auto applied = fits ? ApplyLine(**open, {line.data(), length}, file.eof())
+    const auto applied = fits ? ApplyLine(**host, {line.data(), length}, file.eof())
                               : InvalidArgument("from", "an event in each line",
                                                 "this line is longer than any event");
     if (!applied.ok()) {
       return Fail(invocation, applied.error().WithContext(fmt::format("{}:{}", path, number)));
     }
     unfinished = !applied->has_value() && line[0] == '{';
-    counts[applied->value_or(Applied::kNow)] += applied->has_value() ? 1 : 0;
+    counts[applied->value_or(ApplyResult::kApplied)] += applied->has_value() ? 1 : 0;
   }
   JsonOut out;
-  for (const Applied applied : {Applied::kNow, Applied::kBefore, Applied::kTooEarly}) {
+  for (const ApplyResult applied :
+       {ApplyResult::kApplied, ApplyResult::kDuplicate, ApplyResult::kTooEarly}) {
     out(NameOf(applied), counts[applied]);
   }
   return Show(invocation, out.Maybe("last_line_unfinished", unfinished).Take(),
-              counts[Applied::kTooEarly] > 0 || unfinished ? cli::kNotAcquired : cli::kDone);
+              counts[ApplyResult::kTooEarly] > 0 || unfinished ? cli::kNotAcquired : cli::kDone);
 }
 
 int RunSetup(const cli::Invocation& invocation, const ServiceOptions& options, Config& config) {
   if (options.cloudformation) {
-    cli::PrintRaw(CloudFormationOf(config.tables));
+    cli::PrintRaw(MakeCloudFormationTemplate(config.tables));
     return cli::kDone;
   }
-  Loop loop;
+  EventLoop loop;
   const auto backend = OpenBackend(loop, config, true);
   if (!backend.ok()) {
     return Fail(invocation, backend.error());
   }
-  Tables tables((*backend)->wire(), loop, config.tables);
-  const Result<std::vector<std::string>> made = loop.Run(tables.Create());
-  if (!made.ok()) {
-    return Fail(invocation, made.error());
+  Tables tables((*backend)->transport(), loop, config.tables);
+  const Result<std::vector<std::string>> created = loop.Run(tables.Create());
+  if (!created.ok()) {
+    return Fail(invocation, created.error());
   }
   std::vector<Verbatim> rows;
   for (const Table table : kTables) {
     const std::string name = TableName(config.tables, table);
     rows.push_back(
-        JsonOut()("table", name)("created", std::count(made->begin(), made->end(), name) > 0)
+        JsonOut()("table", name)("created", std::count(created->begin(), created->end(), name) > 0)
             .Nested());
   }
   return Show(invocation, JsonOut()("tables", rows).Take());
 }
 
 int RunRepair(const cli::Invocation& invocation, const ServiceOptions& options, Config& config) {
-  config.shop.role = options.mirror ? Role::kMirror : Role::kHome;
-  const auto opened = OpenShop::Open(config, OpenShop::To::kLook);
+  config.service.role = options.mirror ? Role::kMirror : Role::kHome;
+  const auto opened = ServiceHost::Open(config, ServiceHost::Purpose::kInspect);
   if (!opened.ok()) {
     return Fail(invocation, opened.error());
   }
-  OpenShop& open = **opened;
-  const Result<Books> books = open.loop().Run(RepairBooks(open.shop()));
-  if (!books.ok()) {
-    return Fail(invocation, books.error());
+  ServiceHost& host = **opened;
+  const Result<ConsistencyReport> report = host.loop().Run(host.service().checker().Repair());
+  if (!report.ok()) {
+    return Fail(invocation, report.error());
   }
-  if (!books->balanced && !options.accept) {
-    return Show(invocation, ToJson(*books), cli::kDamaged);
+  if (!report->balanced && !options.accept) {
+    return Show(invocation, ToJson(*report), cli::kDamaged);
   }
-  const Status sealed = open.loop().Run(open.tables().Seal(open.shop().settings.role));
-  return sealed.ok() ? Show(invocation, ToJson(*books)) : Fail(invocation, sealed.error());
+  const Status sealed = host.loop().Run(host.tables().Seal(host.service().settings().role));
+  return sealed.ok() ? Show(invocation, ToJson(*report)) : Fail(invocation, sealed.error());
 }
 
 }  // namespace
 
-void SettingFlags::AddTo(cli::Verb& verb, std::initializer_list<Setting::Of> groups) {
-  verb.Path("--config", file_, "TOML file with these options, and with [[identity]] tables");
+void SettingFlags::AddTo(cli::Verb& command, std::initializer_list<Setting::Of> groups) {
+  command.Path("--config", file_, "TOML file with these options, and with [[identity]] tables");
   for (const Setting& setting : AllSettings()) {
     const std::string_view flag = setting.flag;
     if (std::find(groups.begin(), groups.end(), setting.of) == groups.end()) {
       continue;
     }
     if (flag == "--insecure") {
-      verb.Flag(setting.flag, insecure_, setting.help);
+      command.Flag(setting.flag, insecure_, setting.help);
     } else if (cli::IsPathSetting(flag)) {
-      verb.Path(setting.flag, flags_[setting.flag], setting.help);
+      command.Path(setting.flag, flags_[setting.flag], setting.help);
     } else {
-      verb.Text(setting.flag, flags_[setting.flag], setting.help);
+      command.Text(setting.flag, flags_[setting.flag], setting.help);
     }
     if (flag == "--events" || flag == "--holdfast") {
-      verb.AnyBytes();  // A URL or a file; endpoints, which may be unix:PATH.
+      command.AnyBytes();  // These may contain a path: a file, or unix:PATH.
     }
   }
 }
@@ -175,18 +177,18 @@ Result<Config> SettingFlags::Load() {
   return LoadConfig(file_, flags_);
 }
 
-void AddServiceVerbs(cli::CommandLine& line) {
+void AddServiceCommands(cli::CommandLine& line) {
   using Of = Setting::Of;
   const auto options = std::make_shared<ServiceOptions>();
   const auto add = [&](const char* name, const char* purpose, std::initializer_list<Of> groups,
                        ServiceAction action) {
-    cli::Verb verb = line.Local(name, "Service", purpose);
-    options->settings.AddTo(verb, groups);
-    verb.Run([options, action](const cli::Invocation& invocation) {
+    cli::Verb command = line.Local(name, "Service", purpose);
+    options->settings.AddTo(command, groups);
+    command.Run([options, action](const cli::Invocation& invocation) {
       Result<Config> config = options->settings.Load();
       return config.ok() ? action(invocation, *options, *config) : Fail(invocation, config.error());
     });
-    return verb;
+    return command;
   };
   add("serve",
       "Take orders over HTTP, reconcile, and send events. Ends on SIGTERM or SIGINT; SIGHUP reads "
@@ -196,7 +198,7 @@ void AddServiceVerbs(cli::CommandLine& line) {
       .Exits({cli::kDamaged});
   add("follow",
       "Apply the events of a service to a store in another region. It is the webhook for them at "
-      "/v1/events, and answers reads.",
+      "/v1/events, and serves reads.",
       {Of::kStore, Of::kListener}, RunFollow)
       .Path("--from", options->from,
             "Apply this file of events instead, and end; - is standard input")
@@ -207,12 +209,12 @@ void AddServiceVerbs(cli::CommandLine& line) {
       .Example("holdfast-orders setup --store dynamodb --region eu-west-1")
       .Exits({});
   add("repair",
-      "Complete tables that were restored from a backup, and count the stock anew. No service may "
+      "Repair tables that were restored from a backup, and recount the stock. No service may "
       "run on them meanwhile.",
       {Of::kStore}, RunRepair)
-      .Flag("--accept-flaws", options->accept, "Let them serve although flaws remain")
+      .Flag("--accept-flaws", options->accept, "Allow serving even if problems remain")
       .Flag("--mirror", options->mirror,
-            "They are those of `follow`, and their audit table is lost")
+            "The tables belong to a mirror, and their audit table is lost")
       .Example("holdfast-orders repair --store dynamodb --tables restored")
       .Exits({cli::kDamaged});
 }

@@ -1,3 +1,5 @@
+// The benchmark's clients, which speak HTTP to the order service or the wire protocol of
+// PostgreSQL.
 #include "tools/orders_bench/bench_loads.h"
 
 #include <array>
@@ -29,7 +31,8 @@ CREATE TABLE events (id text PRIMARY KEY, payload text, unsent timestamptz DEFAU
 CREATE INDEX ON events (unsent) WHERE unsent IS NOT NULL;
 INSERT INTO stock SELECT 'item-' || n, 1000000000, 0 FROM generate_series(0, {}) n;)";
 
-// Key, customer, item, request. The stock comes last, so that its row is locked for the least time.
+// The parameters are key, customer, item and request. The stock is updated last, so that its row is
+// locked as briefly as possible.
 constexpr std::array<const char*, 7> kStatements = {
     "BEGIN",
     "INSERT INTO operations VALUES ($1, $4)",
@@ -44,7 +47,7 @@ struct Purchase {
 };
 
 struct Protocol {
-  std::size_t steps = 1;  // each is sent when the one before is answered
+  std::size_t steps = 1;  // Each is sent after the response to the previous one.
   std::string (*message)(const Purchase& purchase, std::size_t step) = nullptr;
   std::optional<bench::Answer> (*take)(std::string_view& in) = nullptr;
 };
@@ -69,11 +72,11 @@ class Buyer final : public bench::LoadConnection {
 
  private:
   Status OnInput(std::string_view& in, bench::LoadTime now) override {
-    const std::optional<bench::Answer> answer = protocol_.take(in);
-    if (!answer.has_value()) {
+    const std::optional<bench::Answer> response = protocol_.take(in);
+    if (!response.has_value()) {
       return {};
     }
-    good_ = good_ && answer->good;
+    good_ = good_ && response->good;
     if (step_ < protocol_.steps) {
       out() += protocol_.message(purchase_, step_++);
       return {};
@@ -145,7 +148,7 @@ Status PrepareAll(PGconn* session, const Words& statements) {
 
 }  // namespace
 
-Result<bench::LoadResult> OrderFrom(const std::vector<Process*>& services, const Load& load) {
+Result<bench::LoadResult> RunServiceLoad(const std::vector<Process*>& services, const Load& load) {
   for (int item = 0; item < load.items; ++item) {
     const fetch::Response response = fetch::FetchNow(
         {.method = "POST",
@@ -169,9 +172,8 @@ Result<bench::LoadResult> OrderFrom(const std::vector<Process*>& services, const
                    services[0]->pid());
 }
 
-Result<bench::LoadResult> OrderFromPostgres(const std::string& programs,
-                                            const std::string& work_dir, SqlForm form,
-                                            const Load& load) {
+Result<bench::LoadResult> RunPostgresLoad(const std::string& programs, const std::string& work_dir,
+                                          SqlForm form, const Load& load) {
   const auto logs = bench::ScratchDirectory::Create(work_dir);
   const auto cluster =
       logs.ok() ? bench::PostgresCluster::Create(programs, work_dir) : logs.error();
@@ -206,7 +208,7 @@ Result<bench::LoadResult> OrderFromPostgres(const std::string& programs,
                    server->pid());
 }
 
-Result<Duration> TimeOfSync(const std::string& path) {
+Result<Duration> MeasureSyncTime(const std::string& path) {
   const FileDescriptor file(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   const std::string block(2048, 'x');
   bench::Histogram times;

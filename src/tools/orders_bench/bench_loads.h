@@ -1,5 +1,5 @@
-// Clients that have a connection each, and order one unit after the other: from the service, or as
-// the same operation in SQL.
+// The load generators of the order benchmark. Each client has one connection and orders one unit at
+// a time, either from the order service or with the equivalent SQL from PostgreSQL.
 #pragma once
 
 #include <string>
@@ -12,21 +12,23 @@ namespace holdfast::orders {
 
 struct Load {
   int clients = 64;
-  int items = 1;  // item-0 and so on
+  int items = 1;  // The items are named item-0, item-1 and so on.
   Duration time{};
 };
 
-// Orders count as acquires, other answers as refusals. Clients are spread over the services.
-Result<bench::LoadResult> OrderFrom(const std::vector<Process*>& services, const Load& load);
+// Runs the load with the clients spread over `services`. In the result, committed orders count as
+// acquires and other responses as errors.
+Result<bench::LoadResult> RunServiceLoad(const std::vector<Process*>& services, const Load& load);
 
-// BEGIN, five statements and COMMIT, each after the answer to the one before; or all in one.
+// kRoundTrips sends BEGIN, five statements and COMMIT, each after the previous response.
+// kOneStatement sends everything at once.
 enum class SqlForm { kRoundTrips, kOneStatement };
-// On a new server as it is shipped. `programs`: the folder of initdb.
-Result<bench::LoadResult> OrderFromPostgres(const std::string& programs,
-                                            const std::string& work_dir, SqlForm form,
-                                            const Load& load);
+// Runs the load on a new PostgreSQL server with default settings. `programs` is the directory of
+// initdb.
+Result<bench::LoadResult> RunPostgresLoad(const std::string& programs, const std::string& work_dir,
+                                          SqlForm form, const Load& load);
 
-// The median of an append with its fdatasync.
-Result<Duration> TimeOfSync(const std::string& path);
+// Measures the median time of an append followed by fdatasync.
+Result<Duration> MeasureSyncTime(const std::string& path);
 
 }  // namespace holdfast::orders
