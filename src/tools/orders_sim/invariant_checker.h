@@ -1,5 +1,6 @@
-// The checkers of I12. They see every change of the home's tables at the moment at which it
-// happens, all that callers are told, and every event that goes out.
+// Checks that each operation has one effect or none, and that stock, orders and money add up
+// (invariant I12). The checker sees each change of the home region's tables when it happens, each
+// response to a caller, and each event that is sent.
 #pragma once
 
 #include <map>
@@ -13,45 +14,49 @@
 
 namespace holdfast::orders {
 
-class Judge {
+class InvariantChecker {
  public:
-  explicit Judge(Site& home) : home_(home) {}
+  explicit InvariantChecker(MemoryStore& home) : home_(home) {}
 
-  void Changed(const std::vector<Key>& keys);
-  // The note of a request names its wish.
-  void Told(const Wish& wish, const Outcome& outcome);
-  void Sent(const Event& event);
-  void Acknowledged(const Event& event) { acknowledged_.insert(event.id); }
+  // These report what happens in the simulation. Pass OnWrite() to MemoryStore::Watch().
+  void OnWrite(const std::vector<Key>& keys);
+  // A request's note must be unique to that request: the checker uses it to detect a double effect.
+  void OnResponse(const KeyedRequest& keyed, const SubmitResult& result);
+  void OnEventSent(const Event& event);
+  void OnEventAcknowledged(const Event& event) { acknowledged_.insert(event.id); }
 
-  // Whether the site has the entries and the stock that the home had at its last change.
-  void ExpectCopy(Site& site, const char* rule);
+  // Expects `store` to have the entries and the stock that the home had after its last change.
+  void ExpectCopy(MemoryStore& store, const char* rule);
+  // Records a violation of `rule` unless `holds`.
   void Expect(bool holds, const char* rule, const std::string& detail);
 
-  // Operations that are pending, orders that are held, events that are not sent.
-  std::vector<Key> StillOpen() const;
-  // Each record as it was after each of its changes.
+  // Returns the keys of pending operations, held orders and unsent events.
+  std::vector<Key> FindUnfinished() const;
+  // Returns each record as it was after each of its changes.
   const std::vector<std::pair<Key, Record>>& history() const { return history_; }
-  // The first rule that was broken.
-  const std::string& broken() const { return broken_; }
+  // Returns the first violation, or an empty string.
+  const std::string& violation() const { return violation_; }
 
  private:
-  void SeeOperation(const Record& before, const Record& after);
-  void ExpectScarcity(const Record& failed);
-  void SeeEntry(const Record& before, const Record& after);
-  void AddUp();
+  void CheckOperation(const Record& before, const Record& after);
+  void CheckOutOfStock(const Record& failed);
+  void CheckLedgerEntry(const Record& before, const Record& after);
+  void CheckTotals();
 
-  Site& home_;
+  MemoryStore& home_;
   std::map<Table, std::map<std::string, Record>> tables_;
   std::vector<std::pair<Key, Record>> history_;
-  std::map<std::string, Counts> by_ledger_;  // of each shard
+  std::map<std::string, Counts> by_ledger_;  // By shard.
   std::map<std::string, Order> orders_;
   std::map<std::string, std::int64_t> accounts_;
   std::size_t committed_ = 0;
-  std::set<std::string> fulfilled_;  // wishes
+  std::set<std::string> fulfilled_;  // The notes of committed requests.
   std::set<std::string> acknowledged_;
-  std::vector<std::map<std::string, std::int64_t>> available_{1};  // of each item, over time
-  std::map<std::string, std::size_t> begun_at_;                    // in that
-  std::string broken_;
+  // The available units of each item, after each change.
+  std::vector<std::map<std::string, std::int64_t>> available_{1};
+  // For each operation, the index in `available_` at which it began.
+  std::map<std::string, std::size_t> begun_at_;
+  std::string violation_;
 };
 
 }  // namespace holdfast::orders

@@ -1,3 +1,4 @@
+// Sets up the tables in memory, and reports each write to the watcher.
 #include "tools/orders_sim/memory_store.h"
 
 #include "dynamodb/keyspace/memory_keyspace.h"
@@ -6,48 +7,48 @@
 namespace holdfast::orders {
 namespace {
 
-constexpr const char* kSitePrefix = "sim";
+constexpr const char* kTablePrefix = "sim";
 
 }  // namespace
 
-Site::Site(VirtualWorld& world, bool over_the_wire)
-    : clock_(world),
+MemoryStore::MemoryStore(VirtualEnvironment& env, bool use_dynamo_protocol)
+    : clock_(env),
       keyspace_(keyspace::MakeMemoryKeyspace()),
       items_(items::Store::Open(*keyspace_).value()),
-      embedded_(*items_, clock_, kSitePrefix),
-      dynamo_(embedded_, kSitePrefix),
-      used_(over_the_wire ? static_cast<Store&>(dynamo_) : embedded_) {
-  Tables tables(embedded_, world, kSitePrefix);
-  HF_CHECK(world.Run(tables.Create()).ok(), "tables in memory");
+      embedded_(*items_, clock_, kTablePrefix),
+      dynamo_(embedded_, kTablePrefix),
+      used_(use_dynamo_protocol ? static_cast<Store&>(dynamo_) : embedded_) {
+  Tables tables(embedded_, env, kTablePrefix);
+  HF_CHECK(env.Run(tables.Create()).ok(), "tables in memory");
 }
 
-Task<Answer> Site::Ask(const Question& question) {
-  Task<Answer> asked = used_.Ask(question);
+Task<StoreResponse> MemoryStore::Send(const StoreRequest& request) {
+  Task<StoreResponse> sent = used_.Send(request);
   embedded_.EndTurn();
-  Answer answer = asked.Take();
+  StoreResponse response = sent.Take();
   std::vector<Key> keys;
-  if (const auto* transaction = std::get_if<Transaction>(&question)) {
+  if (const auto* transaction = std::get_if<Transaction>(&request)) {
     for (const Write& write : *transaction) {
       keys.push_back(write.key);
     }
-  } else if (const auto* write = std::get_if<Write>(&question)) {
+  } else if (const auto* write = std::get_if<Write>(&request)) {
     keys.push_back(write->key);
   }
-  if (watcher_ && answer.verdict == Verdict::kDone && !keys.empty()) {
+  if (watcher_ && response.status == StoreStatus::kDone && !keys.empty()) {
     watcher_(keys);
   }
-  co_return answer;
+  co_return response;
 }
 
-Record Site::Peek(const Key& key) {
-  Answer answer = embedded_.Ask(key).Take();
-  return answer.records.empty() ? Record() : std::move(answer.records.front());
+Record MemoryStore::Peek(const Key& key) {
+  StoreResponse response = embedded_.Send(key).Take();
+  return response.records.empty() ? Record() : std::move(response.records.front());
 }
 
-void Site::Poke(const Key& key, const Record& record) {
+void MemoryStore::Poke(const Key& key, const Record& record) {
   JsonOut body;
-  body("TableName", TableName(kSitePrefix, key.table))(record.empty() ? "Key" : "Item",
-                                                       RecordJson(WithKey(key, record)));
+  body("TableName", TableName(kTablePrefix, key.table))(record.empty() ? "Key" : "Item",
+                                                        EncodeRecord(WithKey(key, record)));
   HF_CHECK(
       embedded_.Call({record.empty() ? "DeleteItem" : "PutItem", body.Take()}).Take().status == 200,
       "a record that fits its table");

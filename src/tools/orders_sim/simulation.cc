@@ -1,3 +1,4 @@
+// The actors, the faults and the three phases of a simulation run.
 #include "tools/orders_sim/simulation.h"
 
 #include <deque>
@@ -6,367 +7,381 @@
 
 #include "common/base/id.h"
 #include "dynamodb/values/codec.h"
-#include "orders/core/consistency.h"
-#include "orders/core/mirror.h"
-#include "orders/core/reconciler.h"
+#include "orders/core/order_service.h"
 #include "orders/store/faulty_store.h"
 #include "tools/orders_sim/invariant_checker.h"
 
 namespace holdfast::orders {
 namespace {
 
-constexpr Duration kStorm = Seconds(60);
-constexpr Duration kCalmMax = Seconds(1800);
+constexpr Duration kFaultPhase = Seconds(60);
+constexpr Duration kRecoveryTimeout = Seconds(1800);
 
-// What is on its way arrives whatever becomes of its sender. Indexes are sometimes behind.
+// Delays requests and responses. A request in flight arrives even if its sender crashes. Reads of
+// the index sometimes return an old page.
 class Network final : public Store {
  public:
-  Network(VirtualWorld& world, Store& far) : world_(world), far_(far) {}
+  Network(VirtualEnvironment& env, Store& remote) : env_(env), remote_(remote) {}
 
-  Task<Answer> Ask(const Question& question) override {
-    const Promise<Answer> answer;
-    under_way_.Add(Carry(std::make_shared<Trip>(Trip{question, answer})));
-    return answer.Wait();
+  Task<StoreResponse> Send(const StoreRequest& request) override {
+    const Promise<StoreResponse> response;
+    in_flight_.Add(Transmit(std::make_shared<Message>(Message{request, response})));
+    return response.Wait();
   }
-  void SetLatency(Duration most) { latency_ = most; }
+  void SetLatency(Duration max) { latency_ = max; }
 
  private:
-  struct Trip {
-    Question question;
-    Promise<Answer> answer;
+  struct Message {
+    StoreRequest request;
+    Promise<StoreResponse> response;
   };
 
-  Task<> Carry(std::shared_ptr<Trip> trip) {
-    const int slower = world_.OneIn(10) ? 10 : 1;
-    co_await world_.Pause(world_.DrawUpTo(slower * latency_));
-    Answer answer = co_await far_.Ask(trip->question);
-    const auto* select = std::get_if<Select>(&trip->question);
-    if (select != nullptr && select->index == Index::kOpen && world_.OneIn(4)) {
-      std::swap(answer.records, old_pages_[std::pair(select->table, select->partition)]);
+  Task<> Transmit(std::shared_ptr<Message> message) {
+    const int slower = env_.OneIn(10) ? 10 : 1;
+    co_await env_.Pause(env_.RandomDuration(slower * latency_));
+    StoreResponse response = co_await remote_.Send(message->request);
+    const auto* query = std::get_if<PageQuery>(&message->request);
+    if (query != nullptr && query->index == Index::kOpen && env_.OneIn(4)) {
+      std::swap(response.records, old_pages_[std::pair(query->table, query->partition)]);
     }
-    co_await world_.Pause(world_.DrawUpTo(latency_));
-    trip->answer.Keep(std::move(answer));
+    co_await env_.Pause(env_.RandomDuration(latency_));
+    message->response.Keep(std::move(response));
     co_return Done();
   }
 
-  VirtualWorld& world_;
-  Store& far_;
+  VirtualEnvironment& env_;
+  Store& remote_;
   Duration latency_ = Millis(5);
   std::map<std::pair<Table, std::string>, std::vector<Record>> old_pages_;
-  TaskGroup under_way_;
+  TaskGroup in_flight_;
 };
 
 struct Region {
-  Region(VirtualWorld& world, bool over_the_wire)
-      : site(world, over_the_wire), faulty(site, world, {}), network(world, faulty) {}
-  Site site;
+  Region(VirtualEnvironment& env, bool use_dynamo_protocol)
+      : store(env, use_dynamo_protocol), faulty(store, env, {}), network(env, faulty) {}
+  MemoryStore store;
   FaultyStore faulty;
   Network network;
 };
 
-struct Service {
-  explicit Service(World& world) : clock(world) {}
-  SkewedWorld clock;
-  std::unique_ptr<Shop> shop;
+// One machine, with its own clock and a service that may crash.
+struct Node {
+  explicit Node(Environment& env) : clock(env) {}
+  SkewedEnvironment clock;
+  std::unique_ptr<OrderService> service;
 };
 
-// The election is as bad as can be: anybody may lead at any time, and no lock excludes.
-class Life final : public Sink, public Peers {
+// The simulation also plays the event sink and the election. The election is as bad as possible:
+// any service may lead at any time, and locks exclude no one.
+class Simulation final : public Sink, public Peers {
  public:
-  explicit Life(std::uint64_t seed);
-  Lived Run();
+  explicit Simulation(std::uint64_t seed);
+  SimulationResult Run();
 
   Task<Delivery> Deliver(const Event& event) override;
-  bool Leads() override { return world_.OneIn(services_.size()); }
+  bool IsLeader() override { return env_.OneIn(nodes_.size()); }
   Task<std::shared_ptr<void>> Lock(const std::string& /*item*/) override {
-    co_await world_.Pause(world_.DrawUpTo(Millis(20)));
+    co_await env_.Pause(env_.RandomDuration(Millis(20)));
     co_return nullptr;
   }
 
  private:
-  Shop& AnyShop() { return *services_[world_.Draw() % services_.size()].shop; }
-  std::string AnyItem() { return fmt::format("item/{}", world_.Between(1, items_)); }
-  Faults DrawFaults();
-  Request DrawRequest();
-  void Restart(Service& service);
-  Task<> Call(Duration begin);
-  Task<> Serve(Shop& shop, const Wish& wish, std::shared_ptr<Promise<bool>> ended);
-  Task<> Meddle(Shop& shop, Key open);
-  Task<> Audit(Shop& shop);
-  Task<> Arrive(std::shared_ptr<Event> event, std::shared_ptr<Promise<bool>> applied);
-  void Storm();
-  void Calm();
-  void Restore();
+  OrderService& AnyService() { return *nodes_[env_.Random() % nodes_.size()].service; }
+  std::string AnyItem() { return fmt::format("item/{}", env_.Between(1, items_)); }
+  Faults RandomFaults();
+  Request RandomRequest();
+  void Restart(Node& node);
+  Task<> RunCaller(Duration begin);
+  Task<> Serve(OrderService& service, const KeyedRequest& keyed,
+               std::shared_ptr<Promise<bool>> ended);
+  Task<> RunOperator(OrderService& service, Key open);
+  Task<> CheckConsistency(OrderService& service);
+  Task<> DeliverToMirror(std::shared_ptr<Event> event, std::shared_ptr<Promise<bool>> applied);
+  void RunWithFaults();
+  void RunWithoutFaults();
+  void RestoreAndRepair();
 
-  VirtualWorld world_;
-  Region home_{world_, !world_.OneIn(3)};
-  Region abroad_{world_, world_.OneIn(2)};
-  Judge judge_{home_.site};
+  VirtualEnvironment env_;
+  Region home_{env_, !env_.OneIn(3)};
+  Region mirror_region_{env_, env_.OneIn(2)};
+  InvariantChecker checker_{home_.store};
   Settings settings_;
-  const std::int64_t items_ = world_.Between(1, 3);
-  const std::int64_t quantity_max_ = world_.OneIn(2) ? 1 : 4;
-  bool stormy_ = true;
-  std::deque<Wish> wishes_;
-  std::vector<Order> orders_;  // as callers have heard of them
-  Lived lived_;
-  Shop mirror_{{.role = Role::kMirror}, abroad_.network, world_};
-  std::deque<Service> services_;
+  const std::int64_t items_ = env_.Between(1, 3);
+  const std::int64_t quantity_max_ = env_.OneIn(2) ? 1 : 4;
+  bool injecting_faults_ = true;
+  std::deque<KeyedRequest> requests_;
+  std::vector<Order> orders_;  // The orders that callers know about.
+  SimulationResult result_;
+  OrderService mirror_service_{{.role = Role::kMirror}, mirror_region_.network, env_};
+  std::deque<Node> nodes_;
   TaskGroup callers_;
 };
 
-Life::Life(std::uint64_t seed) : world_(seed) {
-  home_.site.Watch([this](const std::vector<Key>& keys) { judge_.Changed(keys); });
-  settings_.patience = world_.OneIn(2) ? Seconds(8) : Seconds(1);
-  settings_.give_up_after = Seconds(world_.Between(12, 60));
-  settings_.look_every = Seconds(5);
-  settings_.shards = world_.Between(1, 4);
-  settings_.changes_max = world_.OneIn(2) ? 3 : kChangesMax;
-  if (world_.OneIn(3)) {
+Simulation::Simulation(std::uint64_t seed) : env_(seed) {
+  home_.store.Watch([this](const std::vector<Key>& keys) { checker_.OnWrite(keys); });
+  settings_.retry_timeout = env_.OneIn(2) ? Seconds(8) : Seconds(1);
+  settings_.give_up_after = Seconds(env_.Between(12, 60));
+  settings_.poll_interval = Seconds(5);
+  settings_.default_shards = env_.Between(1, 4);
+  settings_.changes_max = env_.OneIn(2) ? 3 : kChangesMax;
+  if (env_.OneIn(3)) {
     settings_.queued_items = {"item/1", "item/2"};
   }
-  for (std::int64_t count = world_.Between(1, 3); count > 0; --count) {
-    Restart(services_.emplace_back(world_));
+  for (std::int64_t count = env_.Between(1, 3); count > 0; --count) {
+    Restart(nodes_.emplace_back(env_));
   }
 }
 
-void Life::Restart(Service& service) {
-  if (service.shop != nullptr) {
-    const Meter& meter = service.shop->meter;
-    lived_.counts["replays by token"] += meter.token_replays;
-    lived_.counts["replays by guard"] += meter.guard_replays;
-    lived_.counts["replays by record"] += meter.record_replays;
-    for (const auto& [decision, count] : meter.decisions) {
-      lived_.counts["decided " + decision] += count;
+void Simulation::Restart(Node& node) {
+  if (node.service != nullptr) {
+    const Metrics& metrics = node.service->metrics();
+    result_.counts["replays by token"] += metrics.token_replays;
+    result_.counts["replays by guard"] += metrics.guard_replays;
+    result_.counts["replays by record"] += metrics.record_replays;
+    for (const auto& [decision, count] : metrics.decisions) {
+      result_.counts["decided " + decision] += count;
     }
-    judge_.Expect(meter.token_mismatches == 0, "a token has the same bytes", "a mismatch");
+    checker_.Expect(metrics.token_mismatches == 0, "a token has the same bytes", "a mismatch");
   }
-  service.shop = std::make_unique<Shop>(settings_, home_.network, service.clock, this);
-  service.shop->tasks.Add(KeepReconciling(*service.shop));
-  service.shop->tasks.Add(KeepRelaying(*service.shop, *this));
+  node.service = std::make_unique<OrderService>(settings_, home_.network, node.clock, this);
+  node.service->Spawn(node.service->reconciler().RunForever(node.service->schedule()));
+  node.service->Spawn(node.service->relay().RunForever(*this));
 }
 
-Faults Life::DrawFaults() {
-  Faults faults{.late_by = Seconds(world_.OneIn(2) ? 1 : 40)};
+Faults Simulation::RandomFaults() {
+  Faults faults{.late_by = Seconds(env_.OneIn(2) ? 1 : 40)};
   for (double* chance : {&faults.drop, &faults.drop_after, &faults.late, &faults.twice,
                          &faults.conflict, &faults.throttle, &faults.in_progress}) {
-    *chance = world_.OneIn(2)
-                  ? 0
-                  : static_cast<double>(world_.Between(1, world_.OneIn(8) ? 100 : 20)) / 100;
+    *chance =
+        env_.OneIn(2) ? 0 : static_cast<double>(env_.Between(1, env_.OneIn(8) ? 100 : 20)) / 100;
   }
-  faults.reject = world_.OneIn(10) ? 0.1 : 0;
+  faults.reject = env_.OneIn(10) ? 0.1 : 0;
   return faults;
 }
 
-Request Life::DrawRequest() {
-  const std::int64_t what = world_.Between(0, 9);
+Request Simulation::RandomRequest() {
+  const std::int64_t what = env_.Between(0, 9);
   if (what < 3 && !orders_.empty()) {
     const Order& order =
-        orders_[orders_.size() - 1 - world_.Draw() % std::min<std::size_t>(orders_.size(), 4)];
-    const Kind of_held = world_.OneIn(3) ? Kind::kRelease : Kind::kConfirm;
+        orders_[orders_.size() - 1 - env_.Random() % std::min<std::size_t>(orders_.size(), 4)];
+    const Kind of_held = env_.OneIn(3) ? Kind::kRelease : Kind::kConfirm;
     return {.kind = order.state == OrderState::kSold ? Kind::kCancel : of_held, .order = order.id};
   }
   if (what < 5) {
     return {.kind = Kind::kReceive,
             .item = AnyItem(),
-            .quantity = world_.Between(1, 3 * quantity_max_ - 1),
-            .shards = world_.OneIn(8) ? world_.Between(4, 6) : 0};
+            .quantity = env_.Between(1, 3 * quantity_max_ - 1),
+            .shards = env_.OneIn(8) ? env_.Between(4, 6) : 0};
   }
-  if (what == 5 && world_.OneIn(2)) {
-    return {.kind = Kind::kAdjust, .item = AnyItem(), .quantity = world_.OneIn(2) ? 1 : -2};
+  if (what == 5 && env_.OneIn(2)) {
+    return {.kind = Kind::kAdjust, .item = AnyItem(), .quantity = env_.OneIn(2) ? 1 : -2};
   }
-  Request request{.kind = world_.OneIn(2) ? Kind::kBuy : Kind::kReserve,
+  Request request{.kind = env_.OneIn(2) ? Kind::kBuy : Kind::kReserve,
                   .customer = "c",
                   .currency = "EUR",
-                  .hold_seconds = world_.Between(1, 20)};
-  for (std::int64_t lines = world_.Between(1, std::min<std::int64_t>(quantity_max_, 3)); lines > 0;
+                  .hold_seconds = env_.Between(1, 20)};
+  for (std::int64_t lines = env_.Between(1, std::min<std::int64_t>(quantity_max_, 3)); lines > 0;
        --lines) {
-    request.lines.push_back({AnyItem(), world_.Between(1, quantity_max_), world_.Between(99, 100)});
+    request.lines.push_back({AnyItem(), env_.Between(1, quantity_max_), env_.Between(99, 100)});
   }
   return request;
 }
 
-// Asks again with its key, of any service, also while the first still works; or walks away.
-Task<> Life::Call(Duration begin) {
-  co_await world_.Pause(begin);
-  Wish& wish = wishes_.emplace_back();
-  wish.principal = "shop";
-  wish.request = DrawRequest();
-  wish.key = wish.request.note = fmt::format("wish {}", wishes_.size());
-  for (std::int64_t tries = world_.Between(1, 5); tries > 0; --tries) {
+// One caller. It retries with the same key at any service, even while the first attempt is still
+// running, or it gives up.
+Task<> Simulation::RunCaller(Duration begin) {
+  co_await env_.Pause(begin);
+  KeyedRequest& keyed = requests_.emplace_back();
+  keyed.principal = "shop";
+  keyed.request = RandomRequest();
+  // This text and the other ones that reach the tables are part of the recorded traces.
+  keyed.key = keyed.request.note = fmt::format("wish {}", requests_.size());
+  for (std::int64_t tries = env_.Between(1, 5); tries > 0; --tries) {
     const auto ended = std::make_shared<Promise<bool>>();
-    world_.After(world_.DrawUpTo(Seconds(12)), [ended] { ended->Keep(false); });
-    Shop& shop = AnyShop();
-    shop.tasks.Add(Serve(shop, wish, ended));
-    const bool heard = co_await ended->Wait();
-    tries = heard && !world_.OneIn(5) ? 0 : tries;
-    co_await world_.Pause(world_.DrawUpTo(Seconds(6)));
+    env_.After(env_.RandomDuration(Seconds(12)), [ended] { ended->Keep(false); });
+    OrderService& service = AnyService();
+    service.Spawn(Serve(service, keyed, ended));
+    const bool responded = co_await ended->Wait();
+    tries = responded && !env_.OneIn(5) ? 0 : tries;
+    co_await env_.Pause(env_.RandomDuration(Seconds(6)));
   }
   co_return Done();
 }
 
-Task<> Life::Serve(Shop& shop, const Wish& wish, std::shared_ptr<Promise<bool>> ended) {
-  const Outcome outcome = co_await Submit(shop, wish);
-  judge_.Told(wish, outcome);
-  const Result<Entry> entry = FromJson<Entry>(outcome.operation.entry);
-  if (entry.ok() && entry->order.has_value() && entry->order->state != OrderState::kBack) {
+Task<> Simulation::Serve(OrderService& service, const KeyedRequest& keyed,
+                         std::shared_ptr<Promise<bool>> ended) {
+  const SubmitResult result = co_await service.operations().Submit(keyed);
+  checker_.OnResponse(keyed, result);
+  const Result<LedgerEntry> entry = FromJson<LedgerEntry>(result.operation.entry);
+  if (entry.ok() && entry->order.has_value() && entry->order->state != OrderState::kRestocked) {
     orders_.push_back(*entry->order);
   }
-  ended->Keep(outcome.is == Outcome::Is::kEnded);
+  ended->Keep(result.code == SubmitResult::Code::kEnded);
   co_return Done();
 }
 
-Task<> Life::Meddle(Shop& shop, Key open) {
-  const Decision decision{world_.OneIn(2) ? Action::kFail : Action::kGoOn, std::move(open.id),
+// An operator who resolves an operation or resends events at random.
+Task<> Simulation::RunOperator(OrderService& service, Key open) {
+  const Decision decision{env_.OneIn(2) ? Action::kFail : Action::kResume, std::move(open.id),
                           "a whim"};
   if (open.table == Table::kOperations) {
-    const Result<Operation> resolved = co_await Resolve(shop, decision, "sim");
+    const Result<Operation> resolved = co_await service.reconciler().Resolve(decision, "sim");
     if (resolved.ok()) {
-      judge_.Told({}, {Outcome::Is::kOpen, *resolved});
+      checker_.OnResponse({}, {SubmitResult::Code::kAccepted, *resolved});
     }
   } else if (open.table == Table::kEvents) {
     const std::string order = SplitKey(decision.id).first;
-    const Result<std::int64_t> resent = co_await Resend(shop, order, "sim", decision.why);
-    lived_.counts["events resent"] += resent.ok() ? *resent : 0;
+    const Result<std::int64_t> resent =
+        co_await ResendEvents(service.store(), service.audit(), order, "sim", decision.why);
+    result_.counts["events resent"] += resent.ok() ? *resent : 0;
   }
   co_return Done();
 }
 
-Task<> Life::Audit(Shop& shop) {
-  const Result<Books> books = co_await CheckBooks(shop);
-  judge_.Expect(books.ok() ? books->balanced : stormy_, "the books balance",
-                books.ok() ? ToJson(*books) : books.error().message);
+Task<> Simulation::CheckConsistency(OrderService& service) {
+  const Result<ConsistencyReport> report = co_await service.checker().Check();
+  checker_.Expect(report.ok() ? report->balanced : injecting_faults_,
+                  "the consistency check passes",
+                  report.ok() ? ToJson(*report) : report.error().message);
   co_return Done();
 }
 
-Task<Delivery> Life::Deliver(const Event& event) {
-  judge_.Sent(event);
-  if (stormy_ && world_.OneIn(5)) {
-    co_return Delivery{world_.OneIn(6) ? Delivery::Is::kRefused : Delivery::Is::kFailed, "a whim"};
+Task<Delivery> Simulation::Deliver(const Event& event) {
+  checker_.OnEventSent(event);
+  if (injecting_faults_ && env_.OneIn(5)) {
+    co_return Delivery{env_.OneIn(6) ? Delivery::Code::kRefused : Delivery::Code::kFailed,
+                       "a whim"};
   }
   const auto applied = std::make_shared<Promise<bool>>();
-  world_.After(Seconds(3), [applied] { applied->Keep(false); });
-  mirror_.tasks.Add(Arrive(std::make_shared<Event>(*FromJson<Event>(ToJson(event))), applied));
+  env_.After(Seconds(3), [applied] { applied->Keep(false); });
+  mirror_service_.Spawn(
+      DeliverToMirror(std::make_shared<Event>(*FromJson<Event>(ToJson(event))), applied));
   const bool acknowledged = co_await applied->Wait();
   if (acknowledged) {
-    judge_.Acknowledged(event);
+    checker_.OnEventAcknowledged(event);
   }
-  co_return Delivery{acknowledged ? Delivery::Is::kAcknowledged : Delivery::Is::kFailed, "silence"};
+  co_return Delivery{acknowledged ? Delivery::Code::kAcknowledged : Delivery::Code::kFailed,
+                     "silence"};
 }
 
-Task<> Life::Arrive(std::shared_ptr<Event> event, std::shared_ptr<Promise<bool>> applied) {
-  const Duration way = stormy_ && world_.OneIn(10) ? Seconds(30) : Millis(150);
-  co_await world_.Pause(world_.DrawUpTo(way));
-  const Result<Applied> result = co_await ApplyEvent(mirror_, *event);
-  applied->Keep(result.ok() && *result != Applied::kTooEarly);
+Task<> Simulation::DeliverToMirror(std::shared_ptr<Event> event,
+                                   std::shared_ptr<Promise<bool>> applied) {
+  const Duration delay = injecting_faults_ && env_.OneIn(10) ? Seconds(30) : Millis(150);
+  co_await env_.Pause(env_.RandomDuration(delay));
+  const Result<ApplyResult> result = co_await mirror_service_.mirror().Apply(*event);
+  applied->Keep(result.ok() && *result != ApplyResult::kTooEarly);
   co_return Done();
 }
 
-void Life::Storm() {
-  const Duration rush = world_.OneIn(2) ? kStorm : kStorm / 6;
-  for (std::int64_t callers = world_.Between(20, 70); callers > 0; --callers) {
-    callers_.Add(Call(world_.DrawUpTo(rush)));
+void Simulation::RunWithFaults() {
+  const Duration arrival_window = env_.OneIn(2) ? kFaultPhase : kFaultPhase / 6;
+  for (std::int64_t callers = env_.Between(20, 70); callers > 0; --callers) {
+    callers_.Add(RunCaller(env_.RandomDuration(arrival_window)));
   }
-  for (const BootTime end = world_.Ticks() + kStorm; world_.Ticks() < end;) {
-    world_.Pass(world_.DrawUpTo(Seconds(3)));
-    Service& service = services_[world_.Draw() % services_.size()];
-    Region& region = world_.OneIn(4) ? abroad_ : home_;
-    const std::vector<Key> open = judge_.StillOpen();
-    const std::int64_t what = world_.Between(0, 9);
+  for (const BootTime end = env_.MonotonicNow() + kFaultPhase; env_.MonotonicNow() < end;) {
+    env_.Advance(env_.RandomDuration(Seconds(3)));
+    Node& node = nodes_[env_.Random() % nodes_.size()];
+    Region& region = env_.OneIn(4) ? mirror_region_ : home_;
+    const std::vector<Key> open = checker_.FindUnfinished();
+    const std::int64_t what = env_.Between(0, 9);
     if (what < 4) {
-      region.faulty.Set(DrawFaults());
-      region.network.SetLatency(Millis(world_.OneIn(2) ? 10 : 150));
+      region.faulty.Set(RandomFaults());
+      region.network.SetLatency(Millis(env_.OneIn(2) ? 10 : 150));
     } else if (what == 4) {
-      ++lived_.counts["crashes"];
-      Restart(service);
+      ++result_.counts["crashes"];
+      Restart(node);
     } else if (what == 5) {
-      service.clock.Jump(world_.Now() - service.clock.Now() + Seconds(world_.Between(-20, 20)));
+      node.clock.Jump(env_.Now() - node.clock.Now() + Seconds(env_.Between(-20, 20)));
     } else if (what == 6) {
-      region.site.ForgetTokens();
-    } else if (what == 7 && world_.OneIn(4)) {
-      service.shop->tasks.Add(Audit(*service.shop));
+      region.store.ForgetTokens();
+    } else if (what == 7 && env_.OneIn(4)) {
+      node.service->Spawn(CheckConsistency(*node.service));
     } else if (!open.empty()) {
-      service.shop->tasks.Add(Meddle(*service.shop, open[world_.Draw() % open.size()]));
+      node.service->Spawn(RunOperator(*node.service, open[env_.Random() % open.size()]));
     }
   }
 }
 
-void Life::Calm() {
-  for (Region* region : {&home_, &abroad_}) {
+void Simulation::RunWithoutFaults() {
+  for (Region* region : {&home_, &mirror_region_}) {
     region->faulty.Set({});
     region->network.SetLatency(Millis(5));
   }
-  for (Service& service : services_) {
-    Restart(service);
+  for (Node& node : nodes_) {
+    Restart(node);
   }
-  stormy_ = false;
-  world_.Pass(Seconds(42));  // the last late copy has arrived
+  injecting_faults_ = false;
+  env_.Advance(Seconds(42));  // The last delayed request has arrived by then.
   std::vector<Key> open;
-  const BootTime end = world_.Ticks() + kCalmMax;
+  const BootTime end = env_.MonotonicNow() + kRecoveryTimeout;
   do {
     for (const Key& key : open) {
-      if (key.table == Table::kEvents) {  // those that were refused wait for people
-        world_.Run(Meddle(AnyShop(), key));
+      // Refused events wait for an operator.
+      if (key.table == Table::kEvents) {
+        env_.Run(RunOperator(AnyService(), key));
       }
     }
-    world_.Pass(Seconds(5));
-    open = judge_.StillOpen();
-  } while ((!open.empty() || callers_.running() > 0) && world_.Ticks() < end);
-  judge_.Expect(open.empty(), "nothing is left for ever", open.empty() ? "" : open.front().id);
-  judge_.ExpectCopy(abroad_.site, "the other region gets all events and adds up");
-  world_.Run(Audit(mirror_));
-  for (Service& service : services_) {
-    Restart(service);  // for its counts
-    service.shop = nullptr;
+    env_.Advance(Seconds(5));
+    open = checker_.FindUnfinished();
+  } while ((!open.empty() || callers_.running() > 0) && env_.MonotonicNow() < end);
+  checker_.Expect(open.empty(), "nothing is left for ever", open.empty() ? "" : open.front().id);
+  checker_.ExpectCopy(mirror_region_.store, "the other region gets all events and adds up");
+  env_.Run(CheckConsistency(mirror_service_));
+  for (Node& node : nodes_) {
+    Restart(node);  // This collects its metrics.
+    node.service = nullptr;
   }
-  world_.Pass(Seconds(1));
+  env_.Advance(Seconds(1));
 }
 
-// O13. Each record goes back to a moment of its own, but for one table that has all entries.
-void Life::Restore() {
-  home_.site.Watch(nullptr);
-  const auto& history = judge_.history();
-  const Table whole =
-      std::array{Table::kOperations, Table::kLedger, Table::kEvents}[world_.Draw() % 3];
+// Simulates a restore from a backup. Each record goes back to its own point in time, except in one
+// table, which keeps all entries.
+void Simulation::RestoreAndRepair() {
+  home_.store.Watch(nullptr);
+  const auto& history = checker_.history();
+  const Table intact =
+      std::array{Table::kOperations, Table::kLedger, Table::kEvents}[env_.Random() % 3];
   std::map<std::pair<Table, std::string>, Record> restored;
   for (std::size_t at = 0; at < history.size(); ++at) {
     const auto& [key, record] = history[at];
     Record& kept = restored[{key.table, key.id}];
-    kept = key.table == whole || at < history.size() / 2 || world_.OneIn(2) ? record : kept;
+    kept = key.table == intact || at < history.size() / 2 || env_.OneIn(2) ? record : kept;
   }
   for (const auto& [key, record] : restored) {
-    home_.site.Poke({key.first, key.second}, record);
+    home_.store.Poke({key.first, key.second}, record);
   }
-  Shop shop(settings_, home_.site, world_);
-  const Result<Books> books = world_.Run(RepairBooks(shop));
-  judge_.Expect(books.ok() && books->balanced, "a restore is completed",
-                books.ok() ? ToJson(*books) : books.error().message);
-  judge_.ExpectCopy(home_.site, "a restore is completed");
-  lived_.counts["records mended"] += books.ok() ? books->mended : 0;
+  OrderService service(settings_, home_.store, env_);
+  const Result<ConsistencyReport> report = env_.Run(service.checker().Repair());
+  checker_.Expect(report.ok() && report->balanced, "a restore is completed",
+                  report.ok() ? ToJson(*report) : report.error().message);
+  checker_.ExpectCopy(home_.store, "a restore is completed");
+  result_.counts["records repaired"] += report.ok() ? report->repaired : 0;
 }
 
-Lived Life::Run() {
-  for (const auto age : {&Life::Storm, &Life::Calm, &Life::Restore}) {
-    if (judge_.broken().empty()) {
-      (this->*age)();
+SimulationResult Simulation::Run() {
+  for (const auto phase :
+       {&Simulation::RunWithFaults, &Simulation::RunWithoutFaults, &Simulation::RestoreAndRepair}) {
+    if (checker_.violation().empty()) {
+      (this->*phase)();
     }
   }
   std::string bytes;
-  for (const auto& [key, record] : judge_.history()) {
+  for (const auto& [key, record] : checker_.history()) {
     bytes += values::Encode(record);
-    if (key.table == Table::kOperations && TextOf(record, "state") != "PENDING") {
-      ++lived_.counts[TextOf(record, "state") + " " + TextOf(record, "kind")];
-      ++lived_.counts["operations"];
+    if (key.table == Table::kOperations && GetText(record, "state") != "PENDING") {
+      ++result_.counts[GetText(record, "state") + " " + GetText(record, "kind")];
+      ++result_.counts["operations"];
     }
   }
-  lived_.digest = ToHex(Hash128(bytes));
-  lived_.broken = judge_.broken();
-  return lived_;
+  result_.digest = ToHex(Hash128(bytes));
+  result_.violation = checker_.violation();
+  return result_;
 }
 
 }  // namespace
 
-Lived Live(std::uint64_t seed) {
-  return Life(seed).Run();
+SimulationResult RunSimulation(std::uint64_t seed) {
+  return Simulation(seed).Run();
 }
 
 }  // namespace holdfast::orders

@@ -1,5 +1,7 @@
-// One life of a shop, from a seed: services with the production code, callers, an operator and
-// another region, under faults; then calm, in which everything has to end; then a restore.
+// One simulation run of the order service, determined by a seed. Services with the production code,
+// callers, an operator and a mirror region run under injected faults. Then fault injection stops,
+// and every operation must finish. Finally the tables are restored from an inconsistent backup and
+// repaired.
 #pragma once
 
 #include <cstdint>
@@ -8,12 +10,12 @@
 
 namespace holdfast::orders {
 
-struct Lived {
-  std::string broken;  // the first rule; empty: none
-  std::string digest;  // of every change of the tables
-  std::map<std::string, std::int64_t> counts;
+struct SimulationResult {
+  std::string violation;                       // The first violated rule, or empty.
+  std::string digest;                          // A hash of every change to the tables.
+  std::map<std::string, std::int64_t> counts;  // Statistics, by name.
 };
 
-Lived Live(std::uint64_t seed);
+SimulationResult RunSimulation(std::uint64_t seed);
 
 }  // namespace holdfast::orders

@@ -1,4 +1,5 @@
-// The two stores by themselves: what DynamoDB's replies mean, and commits that overlap.
+// Tests the two stores alone: how DynamoDB's responses are classified, and the embedded store's
+// background commits.
 #include <gtest/gtest.h>
 
 #include "common/base/errors.h"
@@ -11,126 +12,128 @@
 namespace holdfast::orders {
 namespace {
 
-WireReply Cancelled(const std::string& guard, const std::string& other) {
+DynamoResponse Cancelled(const std::string& guard, const std::string& other) {
   return {400, R"({"__type":"x#TransactionCanceledException","CancellationReasons":[{"Code":")" +
                    guard + R"("},{"Code":")" + other + R"("}]})"};
 }
 
-TEST(Replies, AllowTheseConclusions) {
+TEST(DynamoResponses, AreClassified) {
   const std::string failed = "ConditionalCheckFailed";
-  const std::vector<std::pair<WireReply, Conclusion>> rows = {
-      {{200, "{}"}, Conclusion::kDone},
-      {Cancelled(failed, failed), Conclusion::kGuardFailed},
-      {Cancelled(failed, "ValidationError"), Conclusion::kGuardFailed},
-      {Cancelled("None", failed), Conclusion::kDataFailed},
-      {Cancelled("TransactionConflict", failed), Conclusion::kConflict},
-      {Cancelled("None", "TransactionConflict"), Conclusion::kConflict},
-      {Cancelled("ThrottlingError", "TransactionConflict"), Conclusion::kThrottled},
-      {Cancelled("None", "ValidationError"), Conclusion::kRejected},
-      {Cancelled("None", "OfTomorrow"), Conclusion::kUnknown},
-      {{400, R"({"__type":"TransactionCanceledException"})"}, Conclusion::kUnknown},
-      {{400, R"({"__type":"x#TransactionInProgressException"})"}, Conclusion::kInProgress},
-      {{400, R"({"__type":"x#IdempotentParameterMismatchException"})"}, Conclusion::kUnknown},
-      {{400, R"({"__type":"x#ExpiredTokenException"})"}, Conclusion::kRejected},
-      {{500, R"({"__type":"x#ConditionalCheckFailedException"})"}, Conclusion::kUnknown},
-      {{200, "<html>a proxy</html>"}, Conclusion::kUnknown},
-      {{200, "[]"}, Conclusion::kUnknown},
-      {{WireReply::kSilence, "reset"}, Conclusion::kUnknown}};
-  for (const auto& [reply, conclusion] : rows) {
-    EXPECT_STREQ(NameOf(Conclude(AnswerOf(reply, true))), NameOf(conclusion)) << reply.body;
+  const std::vector<std::pair<DynamoResponse, StoreOutcome>> rows = {
+      {{200, "{}"}, StoreOutcome::kDone},
+      {Cancelled(failed, failed), StoreOutcome::kGuardFailed},
+      {Cancelled(failed, "ValidationError"), StoreOutcome::kGuardFailed},
+      {Cancelled("None", failed), StoreOutcome::kDataFailed},
+      {Cancelled("TransactionConflict", failed), StoreOutcome::kConflict},
+      {Cancelled("None", "TransactionConflict"), StoreOutcome::kConflict},
+      {Cancelled("ThrottlingError", "TransactionConflict"), StoreOutcome::kThrottled},
+      {Cancelled("None", "ValidationError"), StoreOutcome::kRejected},
+      {Cancelled("None", "OfTomorrow"), StoreOutcome::kUnknown},
+      {{400, R"({"__type":"TransactionCanceledException"})"}, StoreOutcome::kUnknown},
+      {{400, R"({"__type":"x#TransactionInProgressException"})"}, StoreOutcome::kInProgress},
+      {{400, R"({"__type":"x#IdempotentParameterMismatchException"})"}, StoreOutcome::kUnknown},
+      {{400, R"({"__type":"x#ExpiredTokenException"})"}, StoreOutcome::kRejected},
+      {{500, R"({"__type":"x#ConditionalCheckFailedException"})"}, StoreOutcome::kUnknown},
+      {{200, "<html>a proxy</html>"}, StoreOutcome::kUnknown},
+      {{200, "[]"}, StoreOutcome::kUnknown},
+      {{DynamoResponse::kNoResponse, "reset"}, StoreOutcome::kUnknown}};
+  for (const auto& [reply, outcome] : rows) {
+    EXPECT_STREQ(NameOf(ClassifyResponse(DecodeResponse(reply, true))), NameOf(outcome))
+        << reply.body;
   }
 }
 
-// The test is the other thread.
-class Overlap : public ::testing::Test {
+// The test plays the background thread, so it controls when and how each commit ends.
+class BackgroundCommit : public ::testing::Test {
  public:
-  Overlap() {
+  BackgroundCommit() {
     log::SetLevel(log::Level::kNone);
-    Tables tables(store, world, "t");
-    EXPECT_TRUE(world.Run(tables.Create()).ok());
+    Tables tables(store, env, "t");
+    EXPECT_TRUE(env.Run(tables.Create()).ok());
     store.EndTurn();
   }
 
-  void Count(int times) {
+  void Increment(int times) {
     for (int i = 0; i < times; ++i) {
-      asked.push_back(
-          store.Ask(Write{.key = key,
-                          .set = {{kDue, values::Number(5)}, {kLane, values::String("0")}},
-                          .add = {{"n", values::Number(1)}}}));
+      sent.push_back(
+          store.Send(Write{.key = key,
+                           .set = {{kDue, values::Number(5)}, {kLane, values::String("0")}},
+                           .add = {{"n", values::Number(1)}}}));
     }
     store.EndTurn();
   }
-  void EndWriting(const Status& status) {
+  void FinishCommit(const Status& status) {
     written.set_value(status);
     store.EndTurn();
   }
-  std::int64_t Counted() {
-    const Answer answer = store.Ask(key).Take();
-    return answer.records.empty() ? 0 : NumberOf(answer.records[0], "n");
+  std::int64_t ReadCounter() {
+    const StoreResponse response = store.Send(key).Take();
+    return response.records.empty() ? 0 : GetNumber(response.records[0], "n");
   }
-  std::size_t InLane() {
-    Task<Answer> page = store.Ask(Select{key.table, Index::kOpen, "0"});
+  std::size_t CountInLane() {
+    Task<StoreResponse> page = store.Send(PageQuery{key.table, Index::kOpen, "0"});
     store.EndTurn();
     return page.Take().records.size();
   }
-  std::int64_t Answered() const {
-    return std::count_if(asked.begin(), asked.end(),
-                         [](const Task<Answer>& task) { return task.done(); });
+  std::int64_t CountResponses() const {
+    return std::count_if(sent.begin(), sent.end(),
+                         [](const Task<StoreResponse>& task) { return task.done(); });
   }
 
   const Key key{Table::kEvents, "a"};
-  VirtualWorld world{1};
+  VirtualEnvironment env{1};
   const std::unique_ptr<keyspace::Keyspace> disk = keyspace::MakeMemoryKeyspace();
   const std::unique_ptr<items::Store> items = items::Store::Open(*disk).value();
   std::function<Status()> write;
   std::promise<Status> written;
-  EmbeddedStore store{*items, world, "t", [this](std::function<Status()> commit) {
+  EmbeddedStore store{*items, env, "t", [this](std::function<Status()> commit) {
                         write = std::move(commit);
                         written = {};
                         return written.get_future();
                       }};
-  std::vector<Task<Answer>> asked;
+  std::vector<Task<StoreResponse>> sent;
 };
 
-TEST_F(Overlap, WritesSeeWhatIsNotDurableAndNobodyElseDoes) {
-  Count(5);
+TEST_F(BackgroundCommit, OnlyWritesSeeUncommittedData) {
+  Increment(5);
   for (int round = 0; round < 6; ++round) {
-    Count(5);
-    EXPECT_EQ(Answered(), 5 * round);
-    EXPECT_EQ(Counted(), 5 * round);
-    EXPECT_EQ(InLane(), round == 0 ? 0U : 1U);
-    EndWriting(write());
+    Increment(5);
+    EXPECT_EQ(CountResponses(), 5 * round);
+    EXPECT_EQ(ReadCounter(), 5 * round);
+    EXPECT_EQ(CountInLane(), round == 0 ? 0U : 1U);
+    FinishCommit(write());
   }
-  Count(1);  // too few for the other thread
-  EndWriting(write());
-  Count(1);
-  EXPECT_EQ(Answered(), 37);
-  EXPECT_EQ(Counted(), 37);
+  Increment(1);  // Too few writes for a background commit.
+  FinishCommit(write());
+  Increment(1);
+  EXPECT_EQ(CountResponses(), 37);
+  EXPECT_EQ(ReadCounter(), 37);
 }
 
-TEST_F(Overlap, ARefusalWaitsForWhatItHasSeen) {
-  Count(5);
-  Task<Answer> refused = store.Ask(Write{.key = key, .whole = true, .needs = {{kId}}});
+TEST_F(BackgroundCommit, ARefusalWaitsForTheWritesThatCausedIt) {
+  Increment(5);
+  Task<StoreResponse> refused =
+      store.Send(Write{.key = key, .replace = true, .conditions = {{kId}}});
   store.EndTurn();
   EXPECT_FALSE(refused.done());
-  EndWriting(write());
-  EXPECT_EQ(refused.Take().verdict, Verdict::kRefused);
+  FinishCommit(write());
+  EXPECT_EQ(refused.Take().status, StoreStatus::kRefused);
 }
 
-TEST_F(Overlap, AFailedCommitTakesThoseBehindItAlong) {
+TEST_F(BackgroundCommit, AFailedCommitAlsoFailsTheNextBatch) {
   for (const bool landed : {false, true}) {
-    const std::int64_t before = Counted();
-    asked.clear();
-    Count(5);
-    Count(7);
+    const std::int64_t before = ReadCounter();
+    sent.clear();
+    Increment(5);
+    Increment(7);
     EXPECT_TRUE(!landed || write().ok());
-    EndWriting(IoError("the disk"));
-    ASSERT_EQ(Answered(), 12);
-    for (Task<Answer>& task : asked) {
-      EXPECT_EQ(task.Take().verdict, Verdict::kUnknown);
+    FinishCommit(IoError("the disk"));
+    ASSERT_EQ(CountResponses(), 12);
+    for (Task<StoreResponse>& task : sent) {
+      EXPECT_EQ(task.Take().status, StoreStatus::kUnknown);
     }
-    Count(1);
-    EXPECT_EQ(Counted(), before + (landed ? 6 : 1));
+    Increment(1);
+    EXPECT_EQ(ReadCounter(), before + (landed ? 6 : 1));
   }
 }
 
