@@ -94,7 +94,7 @@ class RequestAcceptor final : public httpd::RequestHandler {
   void Reload() {
     for (const Status& read : {authenticator_.Reload(), UseCertificate()}) {
       if (!read.ok()) {
-        log::Warning("cannot reload a file, so its old content stays in use why={}",
+        log::Warning("cannot reload a file, so its old content stays in force why={}",
                      Quoted(read.error().message));
       }
     }
