@@ -21,9 +21,11 @@ std::string FormatCondition(const Write& write) {
     if (condition.op == Condition::Op::kAbsent) {
       text += " absent";
     } else {
+      // A repair compares with whatever a damaged record holds, which may be of any type.
       const auto* number = condition.value.As<values::Decimal>();
+      const auto* string = condition.value.As<std::string>();
       text += condition.op == Condition::Op::kEqual ? " = " : " >= ";
-      text += number != nullptr ? number->Text() : std::get<std::string>(condition.value.data);
+      text += number != nullptr ? number->Text() : string != nullptr ? *string : "(another type)";
     }
   }
   return text;

@@ -430,6 +430,19 @@ TEST_F(Scenario, APassIsBoundedAndDoesNothingWithoutItsAuditRow) {
   EXPECT_EQ(Rope().sold, 7);
 }
 
+TEST_F(Scenario, ARepairIsRetriedWhenAStoredAttributeHasTheWrongType) {
+  Receive(5);
+  const std::string id = Submit("a", RopeOrder()).operation.id;
+  Record damaged = store.Peek(OrderKey(id));
+  damaged.Set("seq", values::Value{true});
+  Submit("b", {.kind = Kind::kCancel, .order = id});
+  store.Watch(nullptr);
+  store.Poke(OrderKey(id), damaged);
+  RespondWith<Write>(1, {StoreStatus::kUnknown});
+  EXPECT_TRUE(env.Run(service->checker().Repair())->balanced);
+  EXPECT_EQ(GetNumber(store.Peek(OrderKey(id)), "seq"), 2);
+}
+
 TEST_F(Scenario, TheConsistencyCheckFindsAndRepairsEachMissingRecord) {
   Receive(5);
   const std::string id = Submit("a", RopeOrder()).operation.id;
