@@ -11,7 +11,8 @@
 // That makes it safe to resolve an unknown outcome by writing again:
 //
 //  1. Commit() or Fail() sends its write, and retries it until the store gives a clear response or
-//     the timeout passes (8 s by default).
+//     the timeout passes (8 s by default). If the stock or the order has changed since the commit
+//     was planned, the service makes a new plan and repeats this step.
 //  2. RecordResponse() interprets the last response. If the write succeeded, the operation has
 //     ended. If the guard failed, it had already ended, through an earlier attempt or another
 //     service, and the stored record says how.
