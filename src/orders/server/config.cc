@@ -68,21 +68,21 @@ Status TakeTables(Config& config, const std::string& text) {
 }
 
 Status TakeShards(Config& config, const std::string& text) {
-  config.shop.shards = static_cast<std::int64_t>(ParseCount(text).value_or(0));
-  return config.shop.shards >= 1 && config.shop.shards <= kShardsMax
+  config.service.default_shards = static_cast<std::int64_t>(ParseCount(text).value_or(0));
+  return config.service.default_shards >= 1 && config.service.default_shards <= kShardsMax
              ? Status()
              : Wants(fmt::format("1 .. {}", kShardsMax));
 }
 
 Status TakeQueue(Config& config, const std::string& text) {
-  config.shop.queued_items.clear();
+  config.service.queued_items.clear();
   for (std::string_view rest = text; !rest.empty();) {
     const Result<std::string> item = Unescaped("queue", Trim(CutAt(rest, ',')));
     if (Status named = item.ok() ? CheckName("an item of queue", *item) : item.error();
         !named.ok()) {
       return named;
     }
-    config.shop.queued_items.push_back(*item);
+    config.service.queued_items.push_back(*item);
   }
   return {};
 }
@@ -119,21 +119,21 @@ constexpr auto kSettings = std::to_array<Setting>({
      TakeInsecure},
     {"--log-level", Of::kListener, "debug, info, warning or error (info)", TakeLog},
     {"--patience", Of::kListener, "How long the store is asked again while a caller waits (8s)",
-     TakeTime<&Config::shop, &Settings::patience>},
+     TakeTime<&Config::service, &Settings::retry_timeout>},
     {"--check-every", Of::kListener,
      "Compare stock and ledger, which reads both whole; 0: never (1h)",
      TakeTime<&Config::check_every>},
     {"--faults", Of::kListener,
      "Make the store seem to fail, for tests: drop-after=5%,conflict=10%", TakeFaults},
     {"--reconcile-after", Of::kReconciler, "Age at which others go on with an operation (10s)",
-     TakeTime<&Config::shop, &Settings::reconcile_after>},
+     TakeTime<&Config::service, &Settings::reconcile_after>},
     {"--give-up-after", Of::kReconciler, "Age at which the reconciler fails it as too late (1h)",
-     TakeTime<&Config::shop, &Settings::give_up_after>},
+     TakeTime<&Config::service, &Settings::give_up_after>},
     {"--hold", Of::kReconciler, "Of a reservation that names no time (15m)",
-     TakeTime<&Config::shop, &Settings::hold>},
+     TakeTime<&Config::service, &Settings::default_hold>},
     {"--shards", Of::kReconciler, "Of a new item that names no number (1)", TakeShards},
     {"--look-every", Of::kHome, "For open operations, reservations and events (1s)",
-     TakeTime<&Config::shop, &Settings::look_every>},
+     TakeTime<&Config::service, &Settings::poll_interval>},
     {"--queue", Of::kListener, "ITEM,...: their transactions go one after the other", TakeQueue},
     {"--events", Of::kHome, "URL of a webhook, or a file; without it events wait in the store",
      TakeText<&Config::events, &Remote::address>},
@@ -190,7 +190,7 @@ Status CheckTogether(const Config& config) {
                            "--data-dir is for --store embedded; --endpoint, --profile and "
                            "--credentials are for --store dynamodb");
   }
-  if (config.shop.give_up_after <= config.shop.reconcile_after) {
+  if (config.service.give_up_after <= config.service.reconcile_after) {
     return InvalidArgument("give-up-after", "more than reconcile-after",
                            "operations would be given up before anybody goes on with them");
   }

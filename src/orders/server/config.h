@@ -11,7 +11,7 @@
 #include "common/auth/authenticator.h"
 #include "common/fetch/fetch.h"
 #include "common/tls/tls_files.h"
-#include "orders/core/shop.h"
+#include "orders/core/settings.h"
 #include "orders/store/faulty_store.h"
 
 namespace holdfast::orders {
@@ -49,7 +49,7 @@ struct Config {
   Duration check_every = Seconds(3600);
   std::optional<Faults> faults;
 
-  Settings shop;
+  Settings service;
   Remote events;
   Remote holdfast;
   std::string holdfast_namespace;

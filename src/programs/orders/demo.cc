@@ -6,8 +6,8 @@
 
 #include "common/base/errors.h"
 #include "orders/admin/compare.h"
-#include "orders/core/books.h"
-#include "programs/orders/verbs.h"
+#include "orders/core/consistency.h"
+#include "programs/orders/commands.h"
 #include "tools/demo/demo_report.h"
 #include "tools/demo/orders/demo_crowd.h"
 #include "tools/demo/orders/demo_plot.h"
@@ -42,7 +42,7 @@ class Demo {
         report_(report),
         operations_(static_cast<std::int64_t>(options.operations.value_or(kUsualOperations))) {}
 
-  Result<Books> Run();
+  Result<ConsistencyReport> Run();
   const Course& course() const { return course_; }
 
  private:
@@ -53,7 +53,7 @@ class Demo {
   // Lets a moment pass. An error: it is interrupted, or `progress` has not changed for long.
   Status Tick(std::int64_t progress);
   Task<> Watch();
-  void Judge(const Books& books, const Comparison& regions);
+  void Judge(const ConsistencyReport& books, const Comparison& regions);
   double Elapsed() const {
     return std::chrono::duration<double>(std::chrono::steady_clock::now() - report_.begin())
         .count();
@@ -63,7 +63,7 @@ class Demo {
   const DemoOptions& options_;
   cli::DemoReport& report_;
   const std::int64_t operations_;
-  Loop loop_;
+  EventLoop loop_;
   Process* service_ = nullptr;
   Process* mirror_ = nullptr;
   std::optional<Crowd> crowd_;
@@ -108,19 +108,19 @@ Status Demo::Start() {
 Status Demo::Tick(std::int64_t progress) {
   loop_.Run(loop_.Pause(Millis(10)));
   if (progress != progress_.first) {
-    progress_ = {progress, loop_.Ticks()};
+    progress_ = {progress, loop_.MonotonicNow()};
   }
-  return loop_.Ticks() - progress_.second > kStallMax
+  return loop_.MonotonicNow() - progress_.second > kStallMax
              ? InternalError("nothing has got further for a minute")
              : Uninterrupted();
 }
 
 Task<> Demo::Watch() {
-  Survey last;
+  Backlog last;
   for (std::size_t i = 0;; ++i) {
     fetch::Request request{.url = service_->url() + "/v1/status"};
     fetch::Response response = co_await loop_.Fetch(request);
-    if (const Result<Survey> survey = FromJson<Survey>(response.body); survey.ok()) {
+    if (const Result<Backlog> survey = FromJson<Backlog>(response.body); survey.ok()) {
       last = *survey;
     }
     course_.samples.push_back({Elapsed(), crowd_->tally().told, crowd_->tally().repeats, last});
@@ -175,7 +175,7 @@ Status Demo::Storm() {
 
 Status Demo::Calm() {
   Status status = service_->Start({"--faults", "", "--patience", "8s"});
-  const Desk desk({service_->url()});
+  const AdminClient desk({service_->url()});
   // In this order, since each can bring forth the next.
   for (const char* list : {"operations", "reservations", "operations", "events"}) {
     for (bool empty = false; status.ok() && !empty;) {
@@ -192,7 +192,7 @@ Status Demo::Calm() {
   return status;
 }
 
-void Demo::Judge(const Books& books, const Comparison& regions) {
+void Demo::Judge(const ConsistencyReport& books, const Comparison& regions) {
   const Crowd::Tally& tally = crowd_->tally();
   report_.Note("service", fmt::format("the reconciler has finished {} operations and let {} "
                                       "reservations expire; {} wishes never arrived",
@@ -222,12 +222,12 @@ void Demo::Judge(const Books& books, const Comparison& regions) {
   for (auto& [item, counts] : expected) {
     counts.available = counts.imbalance();
   }
-  for (const Books::OfItem& item : books.items) {
+  for (const ConsistencyReport::ItemTotals& item : books.items) {
     found[item.item] = item.counts;
   }
   report_.Check(found == expected, "stock", "every unit is where the callers' own count has it");
   std::map<std::string, std::string> balances = {{"receivable", "0"}, {"sales", "0"}};
-  for (const Books::Account& account : books.accounts) {
+  for (const ConsistencyReport::Account& account : books.accounts) {
     balances[account.account] = account.balance;
   }
   report_.Check(balances["receivable"] == std::to_string(tally.cents) &&
@@ -239,7 +239,7 @@ void Demo::Judge(const Books& books, const Comparison& regions) {
                             regions.same, regions.missing, regions.doubled, regions.different));
 }
 
-Result<Books> Demo::Run() {
+Result<ConsistencyReport> Demo::Run() {
   report_.Scene("Orders, while replies are lost and processes are killed");
   Status status = Start();
   if (status.ok()) {
@@ -254,10 +254,10 @@ Result<Books> Demo::Run() {
     return status.error();
   }
   loop_.Run(crowd_->Inquire());
-  const Desk home({service_->url()});
-  Result<Books> books = home.Read<Books>("/v1/books");
+  const AdminClient home({service_->url()});
+  Result<ConsistencyReport> books = home.Read<ConsistencyReport>("/v1/books");
   const Result<Comparison> regions =
-      books.ok() ? Compare(home, Desk({mirror_->url()})) : books.error();
+      books.ok() ? Compare(home, AdminClient({mirror_->url()})) : books.error();
   if (!regions.ok()) {
     return regions.error();
   }
@@ -283,7 +283,7 @@ int RunDemo(const cli::Invocation& invocation, const DemoOptions& options) {
   Stage stage(std::move(*folder));
   cli::DemoReport report(for_people);
   Demo demo(stage, options, report);
-  const Result<Books> books = demo.Run();
+  const Result<ConsistencyReport> books = demo.Run();
   if (!books.ok()) {
     return Fail(invocation, Uninterrupted().ok() ? books.error() : Uninterrupted().error());
   }
@@ -292,7 +292,7 @@ int RunDemo(const cli::Invocation& invocation, const DemoOptions& options) {
   if (for_people) {
     cli::PrintRaw("\n");
     Show(invocation, JsonOut()("items", books->items)("accounts", books->accounts)
-                         .Maybe("flaws", books->flaws)
+                         .Maybe("flaws", books->problems)
                          .Take());
     report.PrintSummary();
   } else {

@@ -8,7 +8,7 @@
 #include "common/base/log.h"
 #include "common/base/planted.h"
 #include "common/cmdline/command_line.h"
-#include "tools/orders_sim/life.h"
+#include "tools/orders_sim/simulation.h"
 
 namespace holdfast::orders {
 namespace {
@@ -20,7 +20,7 @@ struct Plant {
 };
 constexpr std::array<Plant, 8> kPlants = {{
     {"stock-back", Bug::kStockBackAfterTimeout, "the stock adds up"},
-    {"new-key", Bug::kNewKeyAtRetry, "one wish has one effect"},
+    {"new-key", Bug::kNewKeyAtRetry, "one request has one effect"},
     {"token-only", Bug::kTokenIsOnlyGuard, "an operation has one effect"},
     {"blind-expiry", Bug::kBlindExpiry, "an operation ends once"},
     {"refused-is-no", Bug::kRefusedCopyFails, "a caller is told only what the record says"},
@@ -34,13 +34,13 @@ bool LiveThrough(std::uint64_t first, std::uint64_t seeds) {
   std::map<std::string, std::int64_t> counts;
   int failed = 0;
   for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
-    Lived lived = Live(seed);
-    if (seed % kRepeatedEvery == 0 && Live(seed).digest != lived.digest) {
-      lived.broken = "the same seed gave another life";
+    SimulationResult lived = RunSimulation(seed);
+    if (seed % kRepeatedEvery == 0 && RunSimulation(seed).digest != lived.digest) {
+      lived.violation = "the same seed gave another life";
     }
-    if (!lived.broken.empty()) {
+    if (!lived.violation.empty()) {
       ++failed;
-      fmt::print("holdfast-orders-sim --seed {}: {}\n", seed, lived.broken);
+      fmt::print("holdfast-orders-sim --seed {}: {}\n", seed, lived.violation);
     }
     for (const auto& [name, count] : lived.counts) {
       counts[name] += count;
@@ -55,7 +55,7 @@ bool LiveThrough(std::uint64_t first, std::uint64_t seeds) {
 
 void PrintTraces(std::uint64_t first, std::uint64_t seeds) {
   for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
-    fmt::print("{} {}\n", seed, Live(seed).digest);
+    fmt::print("{} {}\n", seed, RunSimulation(seed).digest);
   }
 }
 
@@ -64,7 +64,7 @@ bool IsFound(const Plant& plant, std::uint64_t first, std::uint64_t seeds) {
   const PlantBug planted(plant.bug);
 #endif
   for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
-    if (const std::string broken = Live(seed).broken; broken.starts_with(plant.rule)) {
+    if (const std::string broken = RunSimulation(seed).violation; broken.starts_with(plant.rule)) {
       fmt::print("{:<14} seed {}: {}\n", plant.name, seed, broken);
       return true;
     }

@@ -86,7 +86,7 @@ Task<> Crowd::Press(Wished& wish, bool may_leave) {
         ++tally_.abandoned;
         co_return Done();
       }
-      co_await loop_.Pause(loop_.DrawUpTo(Millis(300)));
+      co_await loop_.Pause(loop_.RandomDuration(Millis(300)));
     }
   }
 }
@@ -127,7 +127,7 @@ Task<> Crowd::StockUp() {
 Task<> Crowd::Shopper(std::int64_t operations, Duration pause) {
   while (tally_.stored < operations && tally_.surprises.empty()) {
     co_await Press(Draw(), true);
-    co_await loop_.Pause(loop_.DrawUpTo(pause));
+    co_await loop_.Pause(loop_.RandomDuration(pause));
   }
   co_return Done();
 }

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "orders/core/words.h"
-#include "orders/server/loop.h"
+#include "orders/core/model.h"
+#include "orders/server/event_loop.h"
 
 namespace holdfast::orders {
 
@@ -36,7 +36,7 @@ class Crowd {
     std::int64_t cents = 0;
   };
 
-  Crowd(Loop& loop, std::string url, std::uint64_t seed)
+  Crowd(EventLoop& loop, std::string url, std::uint64_t seed)
       : loop_(loop), url_(std::move(url)), dice_(seed) {}
 
   Task<> StockUp();
@@ -66,7 +66,7 @@ class Crowd {
   Task<> Inquirer();
   void Enter(const Wished& wish, const fetch::Response& response);
 
-  Loop& loop_;
+  EventLoop& loop_;
   const std::string url_;
   std::mt19937_64 dice_;
   std::deque<Wished> wishes_;

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "orders/core/survey.h"
+#include "orders/core/backlog.h"
 
 namespace holdfast::orders {
 
@@ -14,7 +14,7 @@ struct Course {
     double seconds = 0;
     std::int64_t told = 0;
     std::int64_t repeats = 0;
-    Survey open;
+    Backlog open;
   };
   struct Outage {
     double from = 0;
