@@ -1,14 +1,16 @@
-// Where events go: a webhook, which gets a POST for each, or a file, which gets a line.
+// The destinations of events: a webhook, which gets a POST for each event, or a file, which gets a
+// line.
 #pragma once
 
 #include <memory>
 
 #include "orders/core/outbox.h"
 #include "orders/server/config.h"
-#include "orders/server/loop.h"
+#include "orders/server/event_loop.h"
 
 namespace holdfast::orders {
 
-Result<std::unique_ptr<Sink>> OpenSink(Loop& loop, const Remote& where);
+// Opens a webhook if the address is a URL, and otherwise a file.
+Result<std::unique_ptr<Sink>> OpenSink(EventLoop& loop, const Remote& remote);
 
 }  // namespace holdfast::orders

@@ -1,0 +1,39 @@
+// The client that operator commands use. It calls the HTTP API of a running service, or opens a
+// store itself and calls the same API in-process.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "orders/server/service.h"
+
+namespace holdfast::orders {
+
+class AdminClient {
+ public:
+  // Creates a client of the running service at that address.
+  explicit AdminClient(Remote service);
+  // Creates a client that opens the configured store.
+  static Result<AdminClient> Open(const Config& config, ServiceHost::Purpose purpose);
+
+  // These block, and return the JSON body of a successful response.
+  Result<std::string> Get(const std::string& target) const { return Send("GET", target, ""); }
+  Result<std::string> Post(const std::string& target, const std::string& json) const {
+    return Send("POST", target, json);
+  }
+  // Like Get(), but parses the body.
+  template <typename T>
+  Result<T> Read(const std::string& target) const {
+    const Result<std::string> json = Get(target);
+    return json.ok() ? FromJson<T>(*json) : json.error();
+  }
+
+ private:
+  Result<std::string> Send(const std::string& method, const std::string& target,
+                           const std::string& json) const;
+
+  Remote service_;
+  std::unique_ptr<ServiceHost> local_;  // Null if the service is remote.
+};
+
+}  // namespace holdfast::orders

@@ -1,0 +1,117 @@
+// Checks that operations, orders, stock, the ledger and events agree with each other (invariant
+// I12), and repairs them after a restore from a backup. All of this reads whole tables.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "orders/core/json.h"
+#include "orders/core/poll_schedule.h"
+#include "orders/core/records.h"
+#include "orders/core/retry_context.h"
+
+namespace holdfast::orders {
+
+// The result of a check, as GET /v1/books returns it.
+struct ConsistencyReport {
+  struct ItemTotals {
+    std::string item;
+    Counts counts;
+    static void Fields(auto& self, auto& io) { Counts::Fields(self.counts, io("item", self.item)); }
+  };
+  struct Account {
+    std::string account;
+    std::string currency;
+    // The balance is a string of digits, because a sum may exceed what JSON parsers read exactly.
+    std::string balance;
+    static void Fields(auto& self, auto& io) {
+      io("account", self.account)("currency", self.currency)("balance", self.balance);
+    }
+  };
+  struct Problem {
+    std::string type;  // "missing", "doubled", "different", "damaged" or "oversold".
+    std::string key;
+    std::string detail;
+    static void Fields(auto& self, auto& io) {
+      io("is", self.type)("key", self.key)("detail", self.detail);
+    }
+  };
+  static constexpr std::size_t kProblemsListed = 1000;
+
+  bool balanced = true;  // True if no problem was found.
+  std::int64_t pending = 0;
+  std::int64_t committed = 0;
+  std::int64_t failed = 0;
+  std::int64_t entries = 0;
+  std::int64_t events = 0;
+  std::int64_t unsent = 0;
+  std::int64_t orders = 0;
+  std::int64_t drift = 0;        // The units by which stock and ledger differ.
+  std::int64_t busy_shards = 0;  // Shards that changed during the check.
+  std::int64_t repaired = 0;     // Records that a repair wrote.
+  std::vector<ItemTotals> items;
+  std::vector<Account> accounts;
+  std::vector<Problem> problems;
+
+  // Marks the report as unbalanced. Only the first kProblemsListed problems are listed.
+  void AddProblem(std::string type, const Key& key, std::string detail) {
+    balanced = false;
+    if (problems.size() < kProblemsListed) {
+      problems.push_back({std::move(type), NameOf(key.table) + ('/' + key.id), std::move(detail)});
+    }
+  }
+  static void Fields(auto& self, auto& io) {
+    io("balanced", self.balanced)("pending", self.pending)("committed", self.committed);
+    io("failed", self.failed)("entries", self.entries)("events", self.events);
+    io("unsent", self.unsent)("orders", self.orders)("drift", self.drift);
+    io("busy_shards", self.busy_shards).Maybe("mended", self.repaired)("items", self.items);
+    io("accounts", self.accounts)("flaws", self.problems);
+  }
+};
+
+class ConsistencyChecker {
+ public:
+  ConsistencyChecker(Role role, StoreClient& store, Environment& env, Metrics& metrics)
+      : role_(role), store_(store), env_(env), metrics_(metrics) {}
+
+  // Checks all tables. Services may keep running meanwhile.
+  Task<Result<ConsistencyReport>> Check();
+  // Repairs what it can, and returns a report of the problems that remain. No service may run
+  // meanwhile.
+  Task<Result<ConsistencyReport>> Repair();
+  // Compares stock and ledger `every` so often while this service is the leader, and updates the
+  // metrics. The task never finishes.
+  Task<> CheckStockForever(PollSchedule& schedule, Duration every);
+
+ private:
+  Task<Result<ConsistencyReport>> RunBothChecks(bool repair);
+  Task<Status> CheckStock(bool repair, ConsistencyReport& report);
+
+  const Role role_;
+  StoreClient& store_;
+  Environment& env_;
+  Metrics& metrics_;
+};
+
+// The rest of this file is internal to the checker.
+
+struct CheckOptions {
+  Role role = Role::kHome;
+  bool repair = false;
+};
+// Compares operations, ledger, events and orders. Memory grows with the number of operations.
+Task<Status> CrossCheckEntries(StoreClient& store, Environment& env, CheckOptions options,
+                               ConsistencyReport& report);
+// Compares the stock with the sums of the ledger. Memory grows with the number of shards.
+Task<Status> RecountStock(StoreClient& store, CheckOptions options, ConsistencyReport& report);
+
+using RecordVisitor = std::function<void(const Record&)>;
+// Calls `visit` for each record of `table`.
+Task<Status> ScanTable(StoreClient& store, Table table, const RecordVisitor& visit);
+// Sends the writes one at a time, and counts them in `report`.
+Task<Status> ApplyRepairs(StoreClient& store, const std::vector<Write>& writes,
+                          ConsistencyReport& report);
+
+}  // namespace holdfast::orders

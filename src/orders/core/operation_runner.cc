@@ -1,0 +1,210 @@
+// The path of an operation: admit it, then plan and commit until a plan holds. The writes that end
+// an operation, and what follows when their outcome is unknown, are in unknown_outcome.cc.
+#include "orders/core/operation_runner.h"
+
+#include <algorithm>
+
+#include <fmt/core.h>
+
+#include "common/base/errors.h"
+#include "common/base/id.h"
+#include "common/base/planted.h"
+#include "orders/core/json.h"
+#include "orders/core/operation_lookup.h"
+#include "orders/core/records.h"
+
+namespace holdfast::orders {
+namespace {
+
+// Stores `fresh` as PENDING unless its key already has a record. Returns the record that the key
+// has afterwards.
+Task<Result<Operation>> BeginOperation(RetryContext& retry, const Operation& fresh) {
+  const StoreRequest put = BeginWrite(fresh);
+  const StoreResult result = co_await retry.Send(Cause::kBegin, put);
+  if (result.done()) {
+    co_return fresh;
+  }
+  if (result.outcome != StoreOutcome::kGuardFailed) {
+    co_return result.error();
+  }
+  const Key key = OperationKey(fresh.id);
+  co_return co_await ReadOperation(retry, Cause::kBegin, key.id);
+}
+
+}  // namespace
+
+Task<SubmitResult> OperationRunner::Submit(const KeyedRequest& keyed, const std::string& actor) {
+  using Code = SubmitResult::Code;
+  const Operation fresh = NewOperation(keyed);
+  RetryContext retry(store_);
+  retry.SetLogContext(fresh.id, keyed.traceparent);
+  Result<Operation> stored = co_await Admit(retry, fresh, keyed.request);
+  if (!stored.ok()) {
+    const bool invalid = !stored.error().field.empty();
+    co_return SubmitResult{.code = invalid ? Code::kInvalid : Code::kUnknown,
+                           .error = stored.error()};
+  }
+  const bool repeated = stored->id != fresh.id;
+  if (repeated) {
+    if (std::optional<SubmitResult> result = RespondToRetry(fresh, *stored)) {
+      co_return std::move(*result);
+    }
+    retry.SetLogContext(stored->id, keyed.traceparent);
+  }
+  OutcomeResolver resolver(std::move(*stored), actor, retry, env_, metrics_);
+  co_await Execute(retry, resolver, keyed.request);
+  Operation operation = Finish(retry, resolver, repeated);
+  if (Planted(Bug::kNewKeyAtRetry) && !operation.has_ended()) {
+    KeyedRequest rekeyed = keyed;
+    rekeyed.key += "+";
+    co_return co_await Submit(rekeyed, actor);
+  }
+  const Code code = operation.has_ended() ? Code::kEnded : Code::kAccepted;
+  co_return SubmitResult{code, std::move(operation)};
+}
+
+Task<Operation> OperationRunner::Resume(const Operation& operation, const std::string& actor) {
+  HF_CHECK(!operation.has_ended(), "only a pending operation is resumed");
+  RetryContext retry(store_);
+  retry.SetLogContext(operation.id, operation.traceparent);
+  OutcomeResolver resolver(operation, actor, retry, env_, metrics_);
+  const Result<Request> request = FromJson<Request>(operation.request);
+  if (request.ok() && ToHex(Hash128(operation.request)) == operation.fingerprint) {
+    co_await Execute(retry, resolver, *request);
+  } else {
+    const Error damage = CorruptError("the stored request is not the one that was put");
+    co_await resolver.HandleStoreError(damage);
+  }
+  co_return Finish(retry, resolver, true);
+}
+
+Task<Operation> OperationRunner::GiveUp(const Operation& operation, const Failure& failure,
+                                        const std::string& actor) {
+  HF_CHECK(!operation.has_ended(), "only a pending operation is given up");
+  HF_CHECK(operation.is_from_caller(), "the service's own operations are never given up");
+  RetryContext retry(store_);
+  retry.SetLogContext(operation.id, operation.traceparent);
+  OutcomeResolver resolver(operation, actor, retry, env_, metrics_);
+  co_await resolver.Fail(failure);
+  co_return Finish(retry, resolver, true);
+}
+
+Operation OperationRunner::NewOperation(const KeyedRequest& keyed) {
+  HF_CHECK(!keyed.key.empty(), "a request has an idempotency key");
+  std::string request = ToJson(keyed.request);
+  std::string fingerprint = ToHex(Hash128(request));
+  return {.id = fmt::format("{}{:016x}", HashOfKey(keyed.principal, keyed.key), env_.Random()),
+          .kind = keyed.request.kind,
+          .principal = keyed.principal,
+          .key = keyed.key,
+          .fingerprint = std::move(fingerprint),
+          .request = std::move(request),
+          .traceparent = keyed.traceparent,
+          .begun = env_.NowMillis()};
+}
+
+// Validates and stores the request, and returns the record of its key. An error that names a field
+// means that the request is wrong.
+Task<Result<Operation>> OperationRunner::Admit(RetryContext& retry, const Operation& fresh,
+                                               const Request& request) {
+  const Status valid = co_await planner_.Validate(retry, request);
+  if (valid.ok()) {
+    co_return co_await BeginOperation(retry, fresh);
+  }
+  // A request that was admitted once keeps its response, even if it would be invalid by now.
+  const Key key = OperationKey(fresh.id);
+  Result<Operation> earlier = co_await ReadOperation(retry, Cause::kBegin, key.id);
+  if (!earlier.ok() && earlier.error().code == ErrorCode::kNotFound) {
+    co_return valid.error();
+  }
+  co_return earlier;
+}
+
+// Handles a request whose key already has the operation `stored`. Returns nothing if that operation
+// is abandoned, so that this request should take it over.
+std::optional<SubmitResult> OperationRunner::RespondToRetry(const Operation& fresh,
+                                                            const Operation& stored) {
+  if (stored.fingerprint != fresh.fingerprint) {
+    ++metrics_.key_mismatches;
+    return SubmitResult{SubmitResult::Code::kKeyReused, stored};
+  }
+  if (stored.has_ended()) {
+    ++metrics_.record_replays;
+    return SubmitResult{SubmitResult::Code::kEnded, stored, true};
+  }
+  if (!recovery_.IsAbandoned(stored)) {
+    return SubmitResult{SubmitResult::Code::kStillRunning, stored};
+  }
+  return std::nullopt;
+}
+
+// Plans and commits until the operation has ended, the store fails, or the retries are used up.
+Task<> OperationRunner::Execute(RetryContext& retry, OutcomeResolver& resolver,
+                                const Request& request) {
+  bool again = true;
+  for (int plans = 0; again; ++plans) {
+    const Plan plan = co_await planner_.MakePlan(retry, resolver.operation(), request, plans == 0);
+    again = false;
+    if (const auto* effect = std::get_if<Effect>(&plan)) {
+      again = co_await resolver.Commit(*effect);
+    } else if (const auto* gatherings = std::get_if<GatherFirst>(&plan)) {
+      HF_CHECK(!gatherings->empty(), "a plan that needs gathering names an item");
+      again = true;
+      for (auto next = gatherings->begin(); again && next != gatherings->end(); ++next) {
+        again = co_await Gather(retry, resolver, *next);
+      }
+    } else if (const auto* failure = std::get_if<Failure>(&plan)) {
+      co_await resolver.Fail(*failure);
+    } else {
+      co_await resolver.HandleStoreError(std::get<Error>(plan));
+    }
+    // The first plan is optimistic, so its refusal is no sign of contention and needs no backoff.
+    if (again && plans > 0) {
+      again = co_await retry.BackOff(StoreOutcome::kConflict, plans);
+    }
+  }
+  co_return Done();
+}
+
+// Runs a gathering as an operation of its own. Returns true if it has ended, so that the parent can
+// be planned again.
+Task<bool> OperationRunner::Gather(RetryContext& retry, OutcomeResolver& parent,
+                                   const Gathering& gathering) {
+  const Operation fresh = NewOperation({.key = gathering.key,
+                                        .request = gathering.request,
+                                        .traceparent = parent.operation().traceparent});
+  Result<Operation> begun = co_await BeginOperation(retry, fresh);
+  if (!begun.ok()) {
+    co_await parent.HandleStoreError(begun.error());
+    co_return false;
+  }
+  if (begun->has_ended()) {
+    co_return true;
+  }
+  OutcomeResolver resolver(std::move(*begun), parent.actor(), retry, env_, metrics_);
+  co_await Execute(retry, resolver, gathering.request);
+  co_return Finish(retry, resolver, false).has_ended();
+}
+
+// Updates the metrics, and writes an audit row unless the operation ended smoothly. `taken_over`
+// means that someone else had left it pending.
+Operation OperationRunner::Finish(const RetryContext& retry, OutcomeResolver& resolver,
+                                  bool taken_over) {
+  const Operation& operation = resolver.operation();
+  const bool needed_recovery = taken_over || retry.saw_unknown_outcome();
+  if (resolver.ended_here()) {
+    ++metrics_.ended[{operation.kind, operation.state}];
+    if (needed_recovery) {
+      metrics_.recovery.Record(std::max(env_.NowMillis() - operation.begun, Duration(0)));
+    }
+  }
+  if (needed_recovery || !operation.has_ended()) {
+    audit_.AppendInBackground(operation.id, {.by = resolver.actor(),
+                                             .why = resolver.last_error(),
+                                             .state = recovery_.GetVisibleState(operation),
+                                             .attempts = retry.attempts()});
+  }
+  return resolver.TakeOperation();
+}
+
+}  // namespace holdfast::orders

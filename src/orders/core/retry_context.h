@@ -1,0 +1,76 @@
+// Retries store requests with backoff under one deadline, and records the attempts for the audit
+// log.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "common/base/task.h"
+#include "holdfast/result.h"
+#include "orders/core/store_client.h"
+
+namespace holdfast::orders {
+
+// One attempt at a store request, as it appears in an audit row.
+struct Attempt {
+  WallTime at{};
+  Cause step = Cause::kBegin;
+  std::int64_t attempt = 0;  // Counts from 1 for each request.
+  StoreOutcome outcome = StoreOutcome::kDone;
+  std::string key = {};        // The record that the response is about.
+  std::string condition = {};  // The condition on that record.
+  std::string text = {};
+  std::string request_id = {};
+  static void Fields(auto& self, auto& io) {
+    io("at", self.at)("step", self.step)("attempt", self.attempt)("answer", self.outcome);
+    io.Maybe("key", self.key).Maybe("condition", self.condition).Maybe("text", self.text);
+    io.Maybe("request_id", self.request_id);
+  }
+};
+
+// Covers one piece of work, such as a caller's request. All store requests of that work share the
+// deadline, which starts at construction.
+class RetryContext {
+ public:
+  explicit RetryContext(StoreClient& store) : RetryContext(store, store.retry_timeout()) {}
+  RetryContext(StoreClient& store, Duration timeout)
+      : store_(store), env_(store.env()), deadline_(env_.MonotonicNow() + timeout) {}
+
+  // Sets the operation id and the trace context that log lines carry.
+  void SetLogContext(const std::string& operation, const std::string& traceparent);
+
+  // Sends the identical request until its outcome is not retryable or the retries are used up, and
+  // returns the last result.
+  Task<StoreResult> Send(Cause cause, const StoreRequest& request);
+  // Reads one record consistently. The record is empty if it does not exist.
+  Task<Result<Record>> Read(Cause cause, Key key);
+  // Reads the records concurrently, and returns them in the order of `keys`.
+  Task<Result<std::vector<Record>>> ReadAll(Cause cause, const std::vector<Key>& keys);
+  // Pauses before the next attempt. Returns false at once if there were too many attempts or the
+  // pause would pass the deadline.
+  Task<bool> BackOff(StoreOutcome outcome, int attempts_made);
+
+  // Returns the attempts from the first one that was not a plain success. The middle of a long list
+  // is dropped.
+  const std::vector<Attempt>& attempts() const { return attempts_; }
+  // Returns whether the outcome of any attempt to write was unknown.
+  bool saw_unknown_outcome() const { return saw_unknown_outcome_; }
+
+ private:
+  void RecordAttempt(Cause cause, const StoreRequest& request, const StoreResult& result,
+                     int number);
+
+  StoreClient& store_;
+  Environment& env_;
+  const BootTime deadline_;
+  std::string operation_ = "-";
+  std::string traceparent_ = "-";
+  std::vector<Attempt> attempts_;
+  bool saw_unknown_outcome_ = false;
+};
+
+// Reads one page, with a retry context of its own.
+Task<Result<StoreResponse>> ReadPage(StoreClient& store, Cause cause, const PageQuery& query);
+
+}  // namespace holdfast::orders

@@ -1,0 +1,285 @@
+// The subcommands for operators. Each sends a request to the API and prints the response.
+#include <filesystem>
+
+#include <fmt/core.h>
+
+#include "common/base/errors.h"
+#include "common/base/overloaded.h"
+#include "orders/admin/compare.h"
+#include "orders/core/audit_log.h"
+#include "orders/core/consistency.h"
+#include "programs/orders/commands.h"
+
+namespace holdfast::orders {
+namespace {
+
+struct AdminOptions {
+  SettingFlags settings;
+  Remote service;
+  std::string subject;
+  std::string mirror;
+  std::string mirror_token_file;
+  std::optional<std::uint64_t> limit;
+  std::string reason;
+  bool dry_run = false;
+  bool resume = false;
+  bool fail = false;
+  bool resend = false;
+};
+using AdminAction = int (*)(const cli::Invocation&, const AdminOptions&, const AdminClient&);
+
+cli::Value ToValue(const Json& json);
+
+cli::Object ToFields(const Json& json) {
+  cli::Object fields;
+  if (const auto* object = json.As<JsonObject>()) {
+    for (const auto& [name, value] : object->members) {
+      // A list of shards is left out. A table would show only its length, which looks like a shard
+      // number.
+      if (name != "shards" || value.As<JsonArray>() == nullptr) {
+        fields.push_back({name, ToValue(value)});
+      }
+    }
+  }
+  return fields;
+}
+
+cli::Value ToValue(const Json& json) {
+  return std::visit(
+      Overloaded{[](std::nullptr_t) { return cli::Value(""); },
+                 [](const dynamodb::JsonNumber& number) {
+                   const char* text = number.text.c_str();
+                   return number.text.find('.') == std::string::npos
+                              ? cli::Value(std::strtol(text, nullptr, 10))
+                              : cli::Value(std::strtod(text, nullptr));
+                 },
+                 [](const JsonArray& array) {
+                   std::vector<cli::Object> list(array.size());
+                   std::transform(array.begin(), array.end(), list.begin(), ToFields);
+                   return cli::Value(std::move(list));
+                 },
+                 [&](const JsonObject& /*object*/) { return cli::Value(ToFields(json)); },
+                 [](const auto& plain) { return cli::Value(plain); }},
+      json.data);
+}
+
+Result<AdminClient> MakeClient(AdminOptions& options, ServiceHost::Purpose purpose) {
+  if (!options.settings.any_given()) {
+    options.service.address += options.service.address.empty() ? "127.0.0.1:7450" : "";
+    return AdminClient(options.service);
+  }
+  if (!options.service.address.empty()) {
+    return InvalidArgument(
+        "server", "a service or a store",
+        "a service has its own store and settings: say either --server or those");
+  }
+  const Result<Config> config = options.settings.Load();
+  return config.ok() ? AdminClient::Open(*config, purpose) : config.error();
+}
+
+// Creates a client for a data directory, a configuration file, or the URL of a service.
+Result<AdminClient> MakeClientFor(const Remote& target) {
+  std::error_code ignored;
+  if (!std::filesystem::exists(target.address, ignored)) {
+    if (target.address.find(':') == std::string::npos) {
+      return InvalidArgument("store", "a URL, a data directory or a --config file",
+                             "there is no " + Quoted(target.address));
+    }
+    return AdminClient(target);
+  }
+  const Result<Config> config = std::filesystem::is_directory(target.address, ignored)
+                                    ? LoadConfig("", {{"--data-dir", target.address}})
+                                    : LoadConfig(target.address, {});
+  return config.ok() ? AdminClient::Open(*config, ServiceHost::Purpose::kInspect) : config.error();
+}
+
+int RunList(const cli::Invocation& invocation, const AdminOptions& options,
+            const AdminClient& client) {
+  const std::string list = options.subject.empty() ? "attention" : fetch::Escaped(options.subject);
+  return Show(invocation,
+              client.Get(fmt::format("/v1/lists/{}?limit={}", list, options.limit.value_or(100))));
+}
+
+int RunShow(const cli::Invocation& invocation, const AdminOptions& options,
+            const AdminClient& client) {
+  const Result<std::string> json =
+      options.subject.empty() ? InvalidArgument("id", "48 hexadecimal digits", "the id is empty")
+                              : client.Get("/v1/operations/" + fetch::Escaped(options.subject));
+  const int code = Show(invocation, json);
+  const Result<Json> parsed = json.ok() ? dynamodb::ParseJson(*json) : json.error();
+  // A table cannot show a list inside a row, so the attempts get a table of their own.
+  if (parsed.ok() && invocation.format == cli::Format::kText) {
+    std::vector<AuditRow> evidence;
+    JsonIn(*parsed).Maybe("evidence", evidence);
+    std::vector<Attempt> attempts;
+    for (const AuditRow& row : evidence) {
+      attempts.insert(attempts.end(), row.attempts.begin(), row.attempts.end());
+    }
+    Show(invocation, JsonOut().Maybe("attempts", attempts).Take());
+  }
+  return code;
+}
+
+int RunReconcile(const cli::Invocation& invocation, const AdminOptions& options,
+                 const AdminClient& client) {
+  return Show(
+      invocation,
+      client.Post("/v1/reconcile",
+                  JsonOut().Maybe("limit", options.limit)("dry_run", options.dry_run).Take()));
+}
+
+struct Resolved {
+  State state = State::kPending;
+  static void Fields(auto& self, auto& io) { io("state", self.state); }
+};
+
+int RunResolve(const cli::Invocation& invocation, const AdminOptions& options,
+               const AdminClient& client) {
+  if (options.resume + options.fail + options.resend != 1) {
+    return Fail(invocation,
+                InvalidArgument("action", "one of them",
+                                "say --go-on or --fail for an operation, or --resend for events"));
+  }
+  const std::string id = fetch::Escaped(SplitKey(options.subject).first);
+  JsonOut body;
+  body("reason", options.reason);
+  if (options.resend) {
+    return Show(invocation, client.Post("/v1/events/" + id + "/resend", body.Take()));
+  }
+  const Result<std::string> json = client.Post(
+      "/v1/operations/" + id + "/resolve", body("action", options.fail ? "fail" : "go_on").Take());
+  const Result<Resolved> now = json.ok() ? FromJson<Resolved>(*json) : json.error();
+  if (!now.ok()) {
+    return Fail(invocation, now.error());
+  }
+  const bool too_late = options.fail && now->state == State::kCommitted;
+  if (too_late) {
+    cli::PrintError(cli::Format::kText, AlreadyExistsError("it was committed first, and stays so"));
+  }
+  return Show(invocation, json,
+              now->state < State::kCommitted ? cli::kOutcomeUnknown
+              : too_late                     ? cli::kNotAcquired
+                                             : cli::kDone);
+}
+
+int RunCheck(const cli::Invocation& invocation, const AdminOptions& /*options*/,
+             const AdminClient& client) {
+  const Result<ConsistencyReport> report = client.Read<ConsistencyReport>("/v1/books");
+  return report.ok()
+             ? Show(invocation, ToJson(*report), report->balanced ? cli::kDone : cli::kDamaged)
+             : Fail(invocation, report.error());
+}
+
+int RunCompare(const cli::Invocation& invocation, const AdminOptions& options) {
+  const Remote& access = options.service;
+  const std::string& mirror_token =
+      options.mirror_token_file.empty() ? access.token_file : options.mirror_token_file;
+  const Result<AdminClient> home =
+      MakeClientFor({options.subject, access.token_file, access.trust});
+  const Result<AdminClient> mirror =
+      home.ok() ? MakeClientFor({options.mirror, mirror_token, access.trust}) : home.error();
+  const Result<Comparison> compared = mirror.ok() ? Compare(*home, *mirror) : mirror.error();
+  return compared.ok()
+             ? Show(invocation, ToJson(*compared), compared->equal ? cli::kDone : cli::kFailed)
+             : Fail(invocation, compared.error());
+}
+
+cli::Verb& AddAccessFlags(cli::Verb& command, Remote& service) {
+  return command
+      .Path("--token-file", service.token_file, "File with the bearer token (HOLDFAST_TOKEN_FILE)")
+      .Path("--ca", service.trust.ca, "Trust these certificates (PEM)")
+      .Path("--cert", service.trust.certificate, "Client certificate (PEM), with --key")
+      .Path("--key", service.trust.key, "Private key of --cert (PEM)");
+}
+
+}  // namespace
+
+cli::Object ObjectOf(const std::string& json) {
+  const Result<Json> parsed = dynamodb::ParseJson(json);
+  return parsed.ok() ? ToFields(*parsed) : cli::Object();
+}
+
+int Show(const cli::Invocation& invocation, const Result<std::string>& json, int code) {
+  if (!json.ok()) {
+    return Fail(invocation, json.error());
+  }
+  if (invocation.format == cli::Format::kJson) {
+    cli::PrintRaw(*json + (json->ends_with('\n') ? "" : "\n"));
+  } else {
+    cli::Print(invocation.format, ObjectOf(*json));
+  }
+  return code;
+}
+
+void AddAdminCommands(cli::CommandLine& line) {
+  using Purpose = ServiceHost::Purpose;
+  constexpr const char* kChapter = "Operate";
+  const auto options = std::make_shared<AdminOptions>();
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread exists yet
+  if (const char* path = std::getenv("HOLDFAST_TOKEN_FILE")) {
+    options->service.token_file = path;
+  }
+  const auto add = [&](const char* name, const char* purpose, Purpose to, AdminAction action) {
+    cli::Verb command = line.Local(name, kChapter, purpose);
+    command.Text("--server", options->service.address,
+                 "URL of a service (127.0.0.1:7450); or name a store, and no service is needed");
+    options->settings.AddTo(AddAccessFlags(command, options->service),
+                            {Setting::Of::kStore, Setting::Of::kReconciler});
+    command.Run([options, to, action](const cli::Invocation& invocation) {
+      const Result<AdminClient> client =
+          MakeClient(*options, options->dry_run ? Purpose::kInspect : to);
+      return client.ok() ? action(invocation, *options, *client) : Fail(invocation, client.error());
+    });
+    return command;
+  };
+  add("list", "List what needs manual review or is unfinished, oldest first.", Purpose::kInspect,
+      RunList)
+      .Text("LIST", options->subject, "attention (default), operations, events or reservations")
+      .Number("--limit", options->limit, "Rows, up to 1000 (100)")
+      .Example("holdfast-orders list operations")
+      .Exits({});
+  add("show", "Show an operation with its history and its evidence.", Purpose::kInspect, RunShow)
+      .Text("ID", options->subject, "The id of the operation")
+      .Required()
+      .Exits({});
+  add("reconcile", "Make one pass of the reconciler. That is safe beside running services.",
+      Purpose::kChange, RunReconcile)
+      .Flag("--dry-run", options->dry_run, "Say what it would do, and write nothing")
+      .Number("--limit", options->limit, "Decisions, up to 1000 (100)")
+      .Example("holdfast-orders reconcile --dry-run")
+      .Exits({cli::kOutcomeUnknown});
+  add("resolve",
+      "Resume or fail a pending operation, or resend refused events. Ended operations never "
+      "change.",
+      Purpose::kChange, RunResolve)
+      .Text("ID", options->subject, "The id that `list` shows")
+      .Required()
+      .Flag("--go-on", options->resume, "Try to finish it now")
+      .Flag("--fail", options->fail, "End it as FAILED, unless it is committed first")
+      .Flag("--resend", options->resend, "Send the refused events of this order again")
+      .Text("--reason", options->reason, "For the audit row; with --fail its caller sees it, too")
+      .Required()
+      .Example("holdfast-orders resolve ID --fail --reason 'the customer has called'")
+      .Exits({cli::kOutcomeUnknown, cli::kNotAcquired});
+  add("check",
+      "Check that operations, orders, stock, ledger and events add up. Reads all tables, while "
+      "services work.",
+      Purpose::kInspect, RunCheck)
+      .Exits({cli::kDamaged});
+  cli::Verb compare = line.Local("compare", kChapter,
+                                 "Report what is missing, doubled or different in another region.");
+  AddAccessFlags(compare, options->service)
+      .Path("--mirror-token-file", options->mirror_token_file,
+            "Bearer token for the mirror, if it differs")
+      .Path("HOME", options->subject, "URL of a service, a data directory, or a --config file")
+      .Required()
+      .Path("MIRROR", options->mirror, "The same for the mirror")
+      .Required()
+      .Example("holdfast-orders compare http://127.0.0.1:7450 http://127.0.0.1:7451")
+      .Exits({cli::kFailed})
+      .Run([options](const cli::Invocation& invocation) {
+        return RunCompare(invocation, *options);
+      });
+}
+
+}  // namespace holdfast::orders

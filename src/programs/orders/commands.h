@@ -1,0 +1,46 @@
+// The subcommands of holdfast-orders, and the helpers that they share.
+#pragma once
+
+#include <initializer_list>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "common/cmdline/command_line.h"
+#include "orders/server/config.h"
+
+namespace holdfast::orders {
+
+// Each of these registers a group of subcommands.
+void AddServiceCommands(cli::CommandLine& line);
+void AddAdminCommands(cli::CommandLine& line);
+void AddDemoVerb(cli::CommandLine& line);
+void AddBenchCommand(cli::CommandLine& line);
+
+// The --config flag, and the flags that override the keys of that file.
+class SettingFlags {
+ public:
+  // Adds the flags of the given groups of settings to a subcommand.
+  void AddTo(cli::Verb& command, std::initializer_list<Setting::Of> groups);
+  bool any_given() const;
+  // Reads the file, if one was named, and applies the flags.
+  Result<Config> Load();
+
+ private:
+  std::string file_;
+  std::map<std::string, std::optional<std::string>> flags_;
+  bool insecure_ = false;
+};
+
+// Prints `error` and returns its exit code.
+inline int Fail(const cli::Invocation& invocation, const Error& error) {
+  cli::PrintError(invocation.format, error);
+  return cli::ExitCodeOf(error);
+}
+// Prints `json` in the requested format and returns `code`. If `json` is an error, it acts like
+// Fail().
+int Show(const cli::Invocation& invocation, const Result<std::string>& json, int code = cli::kDone);
+// Converts a JSON object for printing as text.
+cli::Object ObjectOf(const std::string& json);
+
+}  // namespace holdfast::orders
