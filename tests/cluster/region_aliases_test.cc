@@ -5,7 +5,7 @@
 #include "common/base/planted.h"
 #include "service/replication/cluster_recovery.h"
 #include "service/replication/etcd_layout.h"
-#include "tests/cluster/region_steps.h"
+#include "tests/cluster/region_fixture.h"
 
 namespace holdfast::sim {
 namespace {

@@ -1,6 +1,6 @@
 // One fault of regions at a time, and its right outcome: the table of docs/REGIONS.md.
 #include "service/core/domains/domains.h"
-#include "tests/cluster/region_steps.h"
+#include "tests/cluster/region_fixture.h"
 
 namespace holdfast::sim {
 namespace {

@@ -3,7 +3,7 @@
 
 #include "service/codec/forward_codec.h"
 #include "service/replication/etcd_layout.h"
-#include "tests/cluster/region_steps.h"
+#include "tests/cluster/region_fixture.h"
 
 namespace holdfast::sim {
 namespace {

@@ -1,5 +1,5 @@
 // What operators and clients do with regions while nothing is broken.
-#include "tests/cluster/region_steps.h"
+#include "tests/cluster/region_fixture.h"
 
 namespace holdfast::sim {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "service/core/domains/messages.h"
 #include "service/region/alias_restorer.h"
-#include "service/region/neighbours.h"
+#include "service/region/peer_regions.h"
 #include "service/replication/etcd_wire.h"
 
 namespace holdfast::region {

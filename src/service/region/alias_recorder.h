@@ -12,7 +12,7 @@
 #include <string>
 
 #include "service/core/domains/domains.h"
-#include "service/region/courier.h"
+#include "service/region/member_adapters.h"
 #include "service/region/tier.h"
 #include "service/replication/member.h"
 

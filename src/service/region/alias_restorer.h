@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "service/region/alias_state.h"
-#include "service/region/courier.h"
+#include "service/region/member_adapters.h"
 #include "service/region/tier.h"
 #include "service/replication/member.h"
 

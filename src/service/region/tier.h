@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "holdfast/result.h"
-#include "service/core/domains/world.h"
+#include "service/core/domains/topology.h"
 #include "service/replication/etcd_wire.h"
 
 namespace holdfast::region {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "holdfast/result.h"
-#include "service/core/domains/world.h"
+#include "service/core/domains/topology.h"
 #include "service/core/facts.h"
 
 namespace holdfast::core {

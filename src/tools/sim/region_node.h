@@ -9,7 +9,7 @@
 #include <string>
 #include <utility>
 
-#include "tools/sim/globe.h"
+#include "tools/sim/multi_region.h"
 #include "tools/sim/node.h"
 
 namespace holdfast::sim {

@@ -1,4 +1,4 @@
-#include "service/region/courier.h"
+#include "service/region/member_adapters.h"
 
 #include <utility>
 

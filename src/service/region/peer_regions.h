@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "service/core/domains/messages.h"
-#include "service/region/courier.h"
+#include "service/region/member_adapters.h"
 #include "service/region/tier.h"
 
 namespace holdfast::region {

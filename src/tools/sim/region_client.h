@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/sim/globe.h"
+#include "tools/sim/multi_region.h"
 
 namespace holdfast::sim {
 

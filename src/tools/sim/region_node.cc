@@ -1,4 +1,4 @@
-#include "tools/sim/globe_node.h"
+#include "tools/sim/region_node.h"
 
 #include <algorithm>
 

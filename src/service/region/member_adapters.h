@@ -8,7 +8,7 @@
 #include <map>
 #include <string>
 
-#include "service/region/abroad.h"
+#include "service/region/region_links.h"
 #include "service/replication/member.h"
 
 namespace holdfast::region {

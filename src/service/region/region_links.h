@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "service/region/ports.h"
+#include "service/region/transport.h"
 #include "service/replication/forwarder.h"
 #include "service/replication/link_handshake.h"
 

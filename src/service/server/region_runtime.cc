@@ -1,4 +1,4 @@
-#include "service/server/region_shell.h"
+#include "service/server/region_runtime.h"
 
 #include <condition_variable>
 #include <map>
@@ -9,7 +9,7 @@
 
 #include <pthread.h>
 
-#include "service/region/border.h"
+#include "service/region/region_router.h"
 
 namespace holdfast::server {
 namespace {

@@ -2,7 +2,7 @@
 // aliases.
 #include <algorithm>
 
-#include "service/region/steward.h"
+#include "service/region/region_controller.h"
 
 namespace holdfast::region {
 namespace {

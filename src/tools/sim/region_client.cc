@@ -1,4 +1,4 @@
-#include "tools/sim/trader.h"
+#include "tools/sim/region_client.h"
 
 #include <utility>
 

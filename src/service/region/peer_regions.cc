@@ -1,4 +1,4 @@
-#include "service/region/neighbours.h"
+#include "service/region/peer_regions.h"
 
 #include <algorithm>
 

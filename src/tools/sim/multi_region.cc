@@ -1,11 +1,11 @@
-#include "tools/sim/globe.h"
+#include "tools/sim/multi_region.h"
 
 #include <algorithm>
 
 #include <fmt/core.h>
 
 #include "common/base/errors.h"
-#include "tools/sim/globe_node.h"
+#include "tools/sim/region_node.h"
 
 namespace holdfast::sim {
 namespace {

@@ -20,14 +20,14 @@
 #include <vector>
 
 #include "service/core/domains/domains.h"
-#include "service/engine/annex.h"
+#include "service/engine/request_interceptor.h"
 #include "service/region/alarms.h"
 #include "service/region/alias_recorder.h"
 #include "service/region/alias_restorer.h"
-#include "service/region/courier.h"
-#include "service/region/neighbours.h"
-#include "service/region/ports.h"
-#include "service/region/rebuild.h"
+#include "service/region/member_adapters.h"
+#include "service/region/peer_regions.h"
+#include "service/region/transport.h"
+#include "service/region/tier_rebuilder.h"
 #include "service/region/tier.h"
 #include "service/replication/member.h"
 

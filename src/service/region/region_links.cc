@@ -1,4 +1,4 @@
-#include "service/region/abroad.h"
+#include "service/region/region_links.h"
 
 #include <algorithm>
 #include <utility>

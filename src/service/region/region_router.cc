@@ -1,4 +1,4 @@
-#include "service/region/border.h"
+#include "service/region/region_router.h"
 
 #include <algorithm>
 #include <iterator>

@@ -1,5 +1,5 @@
 // Steward: renewals, what their answers mean, and the validity that they earn.
-#include "service/region/steward.h"
+#include "service/region/region_controller.h"
 
 #include <algorithm>
 #include <utility>

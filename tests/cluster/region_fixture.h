@@ -10,7 +10,7 @@
 #include <gtest/gtest.h>
 
 #include "common/base/log.h"
-#include "tools/sim/trader.h"
+#include "tools/sim/region_client.h"
 
 namespace holdfast::sim {
 

@@ -16,11 +16,11 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "service/core/domains/domains.h"
-#include "service/engine/annex.h"
+#include "service/engine/request_interceptor.h"
 #include "service/engine/watch_hub.h"
-#include "service/region/abroad.h"
-#include "service/region/courier.h"
-#include "service/region/steward.h"
+#include "service/region/region_links.h"
+#include "service/region/member_adapters.h"
+#include "service/region/region_controller.h"
 #include "service/replication/router.h"
 
 namespace holdfast::region {

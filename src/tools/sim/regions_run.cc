@@ -1,4 +1,4 @@
-#include "tools/sim/globe_life.h"
+#include "tools/sim/regions_run.h"
 
 #include <algorithm>
 #include <array>
@@ -8,7 +8,7 @@
 #include <fmt/core.h>
 
 #include "service/core/domains/domains.h"
-#include "tools/sim/trader.h"
+#include "tools/sim/region_client.h"
 
 namespace holdfast::sim {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "common/base/errors.h"
 #include "service/codec/forward_codec.h"
-#include "service/region/steward.h"
+#include "service/region/region_controller.h"
 
 namespace holdfast::region {
 namespace {

@@ -1,4 +1,4 @@
-#include "service/region/rebuild.h"
+#include "service/region/tier_rebuilder.h"
 
 #include <algorithm>
 #include <utility>

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "common/base/planted.h"
-#include "service/region/steward.h"
+#include "service/region/region_controller.h"
 
 namespace holdfast::region {
 namespace {

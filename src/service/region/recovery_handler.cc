@@ -3,7 +3,7 @@
 
 #include <fmt/core.h>
 
-#include "service/region/steward.h"
+#include "service/region/region_controller.h"
 
 namespace holdfast::region {
 

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/region/border.h"
+#include "service/region/region_router.h"
 #include "tools/check/domain_rules.h"
 #include "tools/sim/cluster.h"
 
