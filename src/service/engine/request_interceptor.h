@@ -1,6 +1,6 @@
-// What stands between the fronts and the router of a node that is part of a region
-// (src/service/region). Whoever drives the member drives it: Take for each input, Advance before
-// the member's, and Review on everything that is about to leave. Not thread-safe.
+// A hook between a node's fronts and its router, which sees every request and every reply. Only a
+// node that is part of a region has one: region::RegionRouter. Whoever drives the engine::Member
+// also drives the interceptor. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -11,15 +11,20 @@
 
 namespace holdfast::engine {
 
-// Whose request it is: a client's at this node, or one that another node has passed on.
-enum class Source : std::uint8_t { kClient, kSibling, kAbroad };
+// Where a request comes from: a client of this node, another node of the same cluster, or a node of
+// another region.
+enum class Source : std::uint8_t { kClient, kPeerNode, kOtherRegion };
 
-class Annex {
+class RequestInterceptor {
  public:
-  virtual ~Annex() = default;
-  virtual void Take(EngineInput&& input, Source source, EngineOutput& output) = 0;
+  virtual ~RequestInterceptor() = default;
+  // Takes each input in place of the router. It may pass the input on, forward it, or refuse it.
+  virtual void HandleInput(EngineInput&& input, Source source, EngineOutput& output) = 0;
+  // Does the work that is due. Call it before each Member::Advance.
   virtual void Advance() = 0;
-  virtual void Review(EngineOutput& output) = 0;
+  // Checks the replies that are about to leave the node. It may change, add and remove replies.
+  virtual void FilterOutput(EngineOutput& output) = 0;
+  // Returns when Advance must be called at the latest.
   virtual BootTime NextWake() const = 0;
   virtual RegionStats Stats() const = 0;
 };

@@ -1,3 +1,5 @@
+// Applies the commands of regions to the log's state: it activates, drains and ends domains, and
+// keeps the aliases and the promises to other regions.
 #include "service/core/domains/domains.h"
 
 #include <algorithm>
@@ -9,58 +11,55 @@
 namespace holdfast::core {
 namespace {
 
-Duration Until(Timestamp end, Timestamp now) {
+Duration TimeUntil(Timestamp end, Timestamp now) {
   return end < now ? Duration{} : end - now;
-}
-
-const DomainNamespace* FindNamespace(const World& world, const std::string& name) {
-  const Domain* domain = FindNamed(world.domains, DomainOf(name));
-  return domain == nullptr ? nullptr : FindNamed(domain->namespaces, name);
 }
 
 }  // namespace
 
-const Standing* Domains::Find(std::string_view domain) const {
-  const auto found = standings_.find(domain);
-  return found == standings_.end() ? nullptr : &found->second;
+const LocalDomainState* Domains::Find(std::string_view domain) const {
+  const auto found = states_.find(domain);
+  return found == states_.end() ? nullptr : &found->second;
 }
 
-Standing* Domains::FindAdopted(const DomainEpoch& domain) {
-  const auto found = standings_.find(domain.name);
-  return found != standings_.end() && found->second.adopted && found->second.epoch == domain.epoch
+LocalDomainState* Domains::FindActive(const DomainEpoch& domain) {
+  const auto found = states_.find(domain.name);
+  return found != states_.end() && found->second.active && found->second.epoch == domain.epoch
              ? &found->second
              : nullptr;
 }
 
-Done Domains::Run(Context& context, const Origin& /*from*/, const LearnWorld& command) {
-  const World& world = command.world;
-  if (KnowsWorld() &&
-      (command.region != region_ || world.id != world_.id ||
-       std::pair(world.era, world.revision) < std::pair(world_.era, world_.revision))) {
+Done Domains::Run(Context& context, const Origin& /*from*/, const LearnTopology& command) {
+  const Topology& topology = command.topology;
+  // A response of another tier, for another region, or older than the last one is ignored.
+  if (HasTopology() &&
+      (command.region != region_ || topology.id != topology_.id ||
+       std::pair(topology.era, topology.revision) < std::pair(topology_.era, topology_.revision))) {
     return {};
   }
-  const Region* own = FindNamed(world.regions, command.region);
-  if (!KnowsWorld() && own != nullptr && own->reborn) {
-    promised_until_ = context.now + Stretched(world.validity);
+  const Region* own = FindByName(topology.regions, command.region);
+  // The region's earlier log may have given promises, so this one keeps them all.
+  if (!HasTopology() && own != nullptr && own->had_earlier_log) {
+    promised_until_ = context.now + AddClockDrift(topology.validity);
   }
   region_ = command.region;
-  const World before = std::exchange(world_, world);
+  const Topology before = std::exchange(topology_, topology);
   changed_at_ = context.index;
   locks_.SetCeiling(own == nullptr ? 0 : own->ceiling);
-  for (const Domain& domain : world_.domains) {
-    Learn(context, domain, FindNamed(before.domains, domain.name));
+  for (const Domain& domain : topology_.domains) {
+    UpdateDomain(context, domain, FindByName(before.domains, domain.name));
   }
-  // A tier that was rebuilt without this region may lack some.
+  // A tier that was rebuilt without this region may lack some domains.
   for (const Domain& domain : before.domains) {
-    if (FindNamed(world_.domains, domain.name) == nullptr) {
-      End(context, standings_[domain.name], {domain.name, 0, move_cause::kRecovery, region_});
-      standings_.erase(domain.name);
+    if (FindByName(topology_.domains, domain.name) == nullptr) {
+      EndDomain(context, states_[domain.name], {domain.name, 0, move_cause::kRecovery, region_});
+      states_.erase(domain.name);
     }
   }
   return {};
 }
 
-// The log may have missed an answer of the tier, so this relies on `before` as little as it can.
+// The log may have missed a response of the tier, so this relies on `before` as little as it can.
 DomainMove Domains::DescribeMove(const Domain& domain, const Domain* before,
                                  bool released_here) const {
   DomainMove move{.domain = domain.name, .epoch = domain.epoch, .to = domain.owner};
@@ -79,41 +78,41 @@ DomainMove Domains::DescribeMove(const Domain& domain, const Domain* before,
   return move;
 }
 
-void Domains::Learn(Context& context, const Domain& domain, const Domain* before) {
-  Standing& standing = standings_[domain.name];
-  if (domain.epoch != standing.epoch) {
-    const DomainMove move = DescribeMove(domain, before, standing.released);
-    End(context, standing, move);
-    standing = {.epoch = domain.epoch,
-                .since = context.now,
-                .adopted = domain.owner == region_ && !domain.released};
+// Brings the local state of one domain into line with its record in the tier. `before` is its
+// previous record, or null.
+void Domains::UpdateDomain(Context& context, const Domain& domain, const Domain* before) {
+  LocalDomainState& state = states_[domain.name];
+  if (domain.epoch != state.epoch) {
+    const DomainMove move = DescribeMove(domain, before, state.released);
+    EndDomain(context, state, move);
+    state = {.epoch = domain.epoch, .since = context.now, .active = domain.IsHeldBy(region_)};
     before = nullptr;
-    if (standing.adopted) {
-      standing.quiet_until = Planted(Bug::kGateTwoSkipped) ? Timestamp::min() : promised_until_;
-      Tell(context, DomainMessages::kBegun, domain.epoch, move);
+    if (state.active) {
+      state.quiet_until = Planted(Bug::kGateTwoSkipped) ? Timestamp::min() : promised_until_;
+      EmitEvent(context, DomainMessages::kBegun, domain.epoch, move);
     }
   }
-  if (!standing.adopted) {
+  if (!state.active) {
     return;
   }
   next_floor_ = std::max(next_floor_, domain.floor);
   for (const DomainNamespace& entry : domain.namespaces) {
     if (const NamespaceId id = namespaces_.Find(entry.name); id != 0) {
       namespaces_.At(id).policy = entry.policy;
-    } else if (before == nullptr || FindNamed(before->namespaces, entry.name) == nullptr) {
-      // Else it was deleted here, and the tier is about to hear of that.
+    } else if (before == nullptr || FindByName(before->namespaces, entry.name) == nullptr) {
+      // The namespace is new. One that `before` lists was deleted here, and stays deleted.
       Tenure tenure{.epoch = domain.epoch};
-      if (entry.block > Duration{} && !Planted(Bug::kPromotionBlocksNothing)) {
-        tenure.blocked_until = std::max(context.now, standing.quiet_until) + entry.block;
+      if (entry.initial_block > Duration{} && !Planted(Bug::kPromotionBlocksNothing)) {
+        tenure.blocked_until = std::max(context.now, state.quiet_until) + entry.initial_block;
       }
       namespaces_.Open(entry.name, entry.policy, tenure);
     }
   }
-  CloseForMove(domain, standing);
+  UpdateDraining(domain, state);
 }
 
-void Domains::End(Context& context, Standing& standing, const DomainMove& move) {
-  if (!std::exchange(standing.adopted, false)) {
+void Domains::EndDomain(Context& context, LocalDomainState& state, const DomainMove& move) {
+  if (!std::exchange(state.active, false)) {
     return;
   }
   for (const NamespaceId id : namespaces_.OfDomain(move.domain)) {
@@ -121,11 +120,11 @@ void Domains::End(Context& context, Standing& standing, const DomainMove& move) 
     namespaces_.Close(id);
   }
   changed_at_ = context.index;
-  Tell(context, DomainMessages::kEnded, standing.epoch, move);
+  EmitEvent(context, DomainMessages::kEnded, state.epoch, move);
 }
 
-void Domains::Tell(Context& context, EventKind kind, std::uint64_t epoch,
-                   const DomainMove& move) const {
+void Domains::EmitEvent(Context& context, EventKind kind, std::uint64_t epoch,
+                        const DomainMove& move) const {
   Event& event = context.out.events.emplace_back();
   event.kind = kind;
   event.name_space = move.domain;
@@ -137,49 +136,49 @@ void Domains::Tell(Context& context, EventKind kind, std::uint64_t epoch,
 }
 
 Promised Domains::Run(Context& context, const Origin& /*from*/, const NoPromote& command) {
-  if (!KnowsWorld() || command.world != world_.id) {
+  if (!HasTopology() || command.tier_id != topology_.id) {
     return {};
   }
   Promised promised{region_, {}};
   for (const DomainEpoch& domain : command.domains) {
-    if (const Standing* known = Find(domain.name);
+    if (const LocalDomainState* known = Find(domain.name);
         known == nullptr || known->epoch <= domain.epoch) {
       promised.domains.push_back(domain);
     }
   }
   if (promised.Succeeded()) {
-    promised_until_ = std::max(promised_until_, context.now + Stretched(command.validity));
+    promised_until_ = std::max(promised_until_, context.now + AddClockDrift(command.validity));
   }
   return promised;
 }
 
 Done Domains::Run(Context& context, const Origin& /*from*/, const DrainDomain& command) {
-  if (Standing* standing = FindAdopted(command.domain); standing != nullptr) {
-    standing->successor = command.successor;
+  if (LocalDomainState* state = FindActive(command.domain); state != nullptr) {
+    state->successor = command.successor;
     changed_at_ = context.index;
-    CloseForMove(*FindNamed(world_.domains, command.domain.name), *standing);
+    UpdateDraining(*FindByName(topology_.domains, command.domain.name), *state);
   }
   return {};
 }
 
-// Where tokens protect, the next owner need not wait: such namespaces are served to the last.
-void Domains::CloseForMove(const Domain& domain, const Standing& standing) {
+// Starts or stops draining the domain's namespaces. Fenced namespaces are served until the release,
+// because the next owner need not wait for their leases.
+void Domains::UpdateDraining(const Domain& domain, const LocalDomainState& state) {
   for (const DomainNamespace& entry : domain.namespaces) {
     const NamespaceId id = namespaces_.Find(entry.name);
     if (id == 0) {
       continue;
     }
-    const bool drains = !standing.successor.empty() && entry.promise > Duration{};
+    const bool drains = !state.successor.empty() && entry.promotion_block > Duration{};
     if (!std::exchange(namespaces_.At(id).tenure.draining, drains) && drains) {
-      BeginSweep(id, "the domain moves to region " + standing.successor);
+      BeginSweep(id, "the domain moves to region " + state.successor);
     }
   }
 }
 
 bool Domains::IsDrained(std::string_view domain, Timestamp now) const {
-  const Standing* standing = Find(domain);
-  if (standing == nullptr || !standing->adopted || standing->successor.empty() ||
-      standing->IsQuiet(now)) {
+  const LocalDomainState* state = Find(domain);
+  if (state == nullptr || !state->active || state->successor.empty() || state->IsQuiet(now)) {
     return false;
   }
   const std::vector<NamespaceId> ids = namespaces_.OfDomain(domain);
@@ -192,19 +191,19 @@ bool Domains::IsDrained(std::string_view domain, Timestamp now) const {
 }
 
 Done Domains::Run(Context& context, const Origin& /*from*/, const ReleaseDomain& command) {
-  Standing* standing = FindAdopted(command.domain);
-  if (standing != nullptr && IsDrained(command.domain.name, context.now)) {
-    End(context, *standing,
-        {command.domain.name, 0, move_cause::kPlannedMove, region_, standing->successor});
-    standing->released = true;
+  LocalDomainState* state = FindActive(command.domain);
+  if (state != nullptr && IsDrained(command.domain.name, context.now)) {
+    EndDomain(context, *state,
+              {command.domain.name, 0, move_cause::kPlannedMove, region_, state->successor});
+    state->released = true;
   }
   return {};
 }
 
 Done Domains::Run(Context& context, const Origin& /*from*/, const NoteLapse& command) {
-  for (auto& [name, standing] : standings_) {
-    standing.lapsed = standing.adopted && std::find(command.domains.begin(), command.domains.end(),
-                                                    name) != command.domains.end();
+  for (auto& [name, state] : states_) {
+    state.lapsed = state.active && std::find(command.domains.begin(), command.domains.end(),
+                                             name) != command.domains.end();
   }
   changed_at_ = context.index;
   return {};
@@ -217,7 +216,7 @@ NamespaceChanged Domains::Run(Context& context, const Origin& /*from*/, const Se
   if (command.target.empty()) {
     return RemoveAlias(command.name, context.now);
   }
-  const DomainNamespace* target = FindNamespace(world_, command.target);
+  const DomainNamespace* target = topology_.FindNamespace(command.target);
   if (target == nullptr) {
     return {NamespaceResult::kNotFound, {}};
   }
@@ -250,18 +249,20 @@ bool Domains::IsUnused(std::string_view name, Timestamp now) const {
   return id == 0 || namespaces_.IsEmpty(id, now);
 }
 
-// A local namespace may get the name again: its resources have seen the tokens of the domain, and
-// a node whose log is behind passes on what the domain grants for up to a validity.
+// A local namespace may get the name again. Its resources have seen the domain's tokens, so local
+// tokens jump above all ceilings. A node whose log is behind keeps forwarding the name for up to a
+// validity, so the name of an advisory alias is blocked until those leases have ended too.
 NamespaceChanged Domains::RemoveAlias(const std::string& name, Timestamp now) {
   const auto alias = namespaces_.aliases().extract(name);
   if (alias.empty()) {
     return {NamespaceResult::kNotFound, {}};
   }
-  if (const DomainNamespace* target = FindNamespace(world_, alias.mapped());
-      target != nullptr && target->promise > Duration{}) {
-    namespaces_.former_aliases()[name] = now + Stretched(world_.validity) + target->promise;
+  if (const DomainNamespace* target = topology_.FindNamespace(alias.mapped());
+      target != nullptr && target->promotion_block > Duration{}) {
+    namespaces_.former_aliases()[name] =
+        now + AddClockDrift(topology_.validity) + target->promotion_block;
   }
-  for (const Region& region : world_.regions) {
+  for (const Region& region : topology_.regions) {
     next_floor_ = std::max(next_floor_, region.ceiling);
   }
   if (name == "default") {
@@ -276,18 +277,18 @@ Steered Domains::Run(Context& /*context*/, const Origin& /*from*/,
 }
 
 void Domains::OnRecovery(Context& context) {
-  if (KnowsWorld()) {
-    ForgetWorld(context);
+  if (HasTopology()) {
+    ForgetTopology(context);
   }
 }
 
-void Domains::ForgetWorld(Context& context) {
-  for (auto& [name, standing] : standings_) {
-    End(context, standing, {name, 0, move_cause::kRecovery, region_});
+void Domains::ForgetTopology(Context& context) {
+  for (auto& [name, state] : states_) {
+    EndDomain(context, state, {name, 0, move_cause::kRecovery, region_});
   }
-  standings_.clear();
+  states_.clear();
   region_.clear();
-  world_ = {};
+  topology_ = {};
   changed_at_ = context.index;
   locks_.SetCeiling(0);
 }
@@ -297,8 +298,8 @@ void Domains::BeginSweep(NamespaceId id, std::string reason) {
   sweeps_.push_back({.name_space = id, .reason = std::move(reason)});
 }
 
-// Tokens jump when all else of a batch is done, since a replicated log reserves them between two
-// batches. No request of a new epoch can be in the batch that begins it.
+// Tokens jump only at the end of a batch, because a replicated log reserves them between two
+// batches. That is early enough: no request of a new epoch can be in the batch that begins it.
 void Domains::Drain(Context& context) {
   locks_.RaiseTokens(std::exchange(next_floor_, 0));
   while (!sweeps_.empty()) {
@@ -319,10 +320,10 @@ void Domains::Drain(Context& context) {
 
 Duration Domains::BlockedFor(std::string_view name, Timestamp now) const {
   const NamespaceId id = namespaces_.Find(name);
-  return id == 0 ? Duration{} : Until(namespaces_.At(id).tenure.blocked_until, now);
+  return id == 0 ? Duration{} : TimeUntil(namespaces_.At(id).tenure.blocked_until, now);
 }
 
-Duration Domains::LongestRunning(std::string_view name, Timestamp now) const {
+Duration Domains::LongestLockTime(std::string_view name, Timestamp now) const {
   const NamespaceId id = namespaces_.Find(name);
   if (id == 0) {
     return {};
@@ -330,32 +331,32 @@ Duration Domains::LongestRunning(std::string_view name, Timestamp now) const {
   const Namespace& entry = namespaces_.At(id);
   const Duration ttl = std::max(locks_.LongestTtlIn(id), sessions_.LongestTtlIn(id));
   return std::max({ttl > Duration{} ? ttl + entry.policy.lock_delay : Duration{},
-                   Until(entry.tenure.delayed_until, now), BlockedFor(name, now)});
+                   TimeUntil(entry.tenure.delayed_until, now), BlockedFor(name, now)});
 }
 
 RegionsView Domains::Answer(const Look& look, const DescribeRegions& query) const {
   RegionsView view{.region = region_};
   if (query.detailed) {
-    view.details.emplace();  // the leader fills it in
+    view.details.emplace();  // The leader fills it in.
   }
   if (query.brief) {
-    view.world = {.id = world_.id, .era = world_.era, .revision = world_.revision};
+    view.topology = {.id = topology_.id, .era = topology_.era, .revision = topology_.revision};
     return view;
   }
-  view.world = world_;
-  for (const auto& [name, standing] : standings_) {
-    if (!standing.adopted) {
+  view.topology = topology_;
+  for (const auto& [name, state] : states_) {
+    if (!state.active) {
       continue;
     }
-    AdoptedView adopted{.name = name,
-                        .epoch = standing.epoch,
-                        .successor = standing.successor,
-                        .quiet_for = Until(standing.quiet_until, look.as_of)};
+    ActiveDomainView active{.name = name,
+                            .epoch = state.epoch,
+                            .successor = state.successor,
+                            .quiet_for = TimeUntil(state.quiet_until, look.as_of)};
     for (const NamespaceId id : namespaces_.OfDomain(name)) {
-      adopted.blocked_for =
-          std::max(adopted.blocked_for, BlockedFor(namespaces_.At(id).name, look.as_of));
+      active.blocked_for =
+          std::max(active.blocked_for, BlockedFor(namespaces_.At(id).name, look.as_of));
     }
-    view.adopted.push_back(std::move(adopted));
+    view.active_domains.push_back(std::move(active));
   }
   for (const auto& [name, target] : aliases()) {
     view.aliases.push_back({name, target});
@@ -364,17 +365,17 @@ RegionsView Domains::Answer(const Look& look, const DescribeRegions& query) cons
 }
 
 void Domains::Save(Saver& saver) const {
-  saver(region_, world_, promised_until_, changed_at_, sweeps_);
-  for (const Domain& domain : world_.domains) {
+  saver(region_, topology_, promised_until_, changed_at_, sweeps_);
+  for (const Domain& domain : topology_.domains) {
     saver(*Find(domain.name));
   }
   namespaces_.SaveTenures(saver);
 }
 
 void Domains::Load(ArchiveReader& reader, Timers& /*timers*/) {
-  reader(region_, world_, promised_until_, changed_at_, sweeps_);
-  for (const Domain& domain : world_.domains) {
-    reader(standings_[domain.name]);
+  reader(region_, topology_, promised_until_, changed_at_, sweeps_);
+  for (const Domain& domain : topology_.domains) {
+    reader(states_[domain.name]);
   }
   namespaces_.LoadTenures(reader);
   for (const Sweep& sweep : sweeps_) {
@@ -383,22 +384,22 @@ void Domains::Load(ArchiveReader& reader, Timers& /*timers*/) {
     }
     namespaces_.Keep(sweep.name_space);
   }
-  const Region* own = FindNamed(world_.regions, region_);
+  const Region* own = FindByName(topology_.regions, region_);
   locks_.SetCeiling(own == nullptr ? 0 : own->ceiling);
 }
 
 std::string Domains::FindInconsistency(const Timers& /*timers*/,
                                        const EpochFloors& /*floors*/) const {
-  for (const auto& [name, standing] : standings_) {
-    const Domain* domain = FindNamed(world_.domains, name);
-    if (domain == nullptr || domain->epoch != standing.epoch) {
-      return "domain " + name + " stands at an epoch that the world does not show";
+  for (const auto& [name, state] : states_) {
+    const Domain* domain = FindByName(topology_.domains, name);
+    if (domain == nullptr || domain->epoch != state.epoch) {
+      return "domain " + name + " has an epoch that the topology does not show";
     }
-    if (standing.adopted && (domain->owner != region_ || locks_.last_token() < domain->floor)) {
-      return "domain " + name + " is adopted, and another's or below its floor";
+    if (state.active && (domain->owner != region_ || locks_.last_token() < domain->floor)) {
+      return "domain " + name + " is active, but belongs to another region or is below its floor";
     }
     for (const NamespaceId id : namespaces_.OfDomain(name)) {
-      if (!standing.adopted || namespaces_.At(id).tenure.epoch != standing.epoch) {
+      if (!state.active || namespaces_.At(id).tenure.epoch != state.epoch) {
         return "a namespace of domain " + name + " is of an epoch that has ended";
       }
     }

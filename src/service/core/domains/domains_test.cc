@@ -1,3 +1,4 @@
+// Tests how the core applies the global tier's responses to a region's log.
 #include "service/core/domains/domains.h"
 
 #include <gtest/gtest.h>
@@ -13,21 +14,21 @@ namespace {
 class DomainsTest : public testing::Test {
  protected:
   DomainsTest() {
-    world_.id[0] = 1;
-    world_.era = 1;
-    world_.validity = Seconds(6);
-    world_.regions = {{.name = "a", .ceiling = 1'000'000}, {.name = "b", .ceiling = 2'000'000}};
-    world_.domains = {{.name = "eu", .epoch = 1, .owner = "a"}};
-    eu().namespaces = {{"eu.x", {}, PromiseOf({})}};
-    Learn();
+    topology_.id[0] = 1;
+    topology_.era = 1;
+    topology_.validity = Seconds(6);
+    topology_.regions = {{.name = "a", .ceiling = 1'000'000}, {.name = "b", .ceiling = 2'000'000}};
+    topology_.domains = {{.name = "eu", .epoch = 1, .owner = "a"}};
+    eu().namespaces = {{"eu.x", {}, PromotionBlockOf({})}};
+    ApplyTopology();
   }
 
-  Domain& eu() { return world_.domains.front(); }
-  Command Lesson() {
-    ++world_.revision;
-    return {{}, {}, LearnWorld{{}, "a", world_}};
+  Domain& eu() { return topology_.domains.front(); }
+  Command TopologyCommand() {
+    ++topology_.revision;
+    return {{}, {}, LearnTopology{{}, "a", topology_}};
   }
-  void Learn() { Apply({Lesson()}); }
+  void ApplyTopology() { Apply({TopologyCommand()}); }
   void GiveTo(const char* region) {
     ++eu().epoch;
     eu().owner = region;
@@ -65,7 +66,7 @@ class DomainsTest : public testing::Test {
   }
 
   std::unique_ptr<Machine> machine_ = std::make_unique<Machine>(DomainMessages::kFirstLevel);
-  World world_;
+  Topology topology_;
   Applied applied_;
   unsigned ids_ = 0;
 };
@@ -78,7 +79,7 @@ TEST_F(DomainsTest, CommandOfAnotherEpochFindsNoNamespace) {
   stale.domain_epoch = 1;
   GiveTo("b");
   GiveTo("a");
-  Learn();
+  ApplyTopology();
   EXPECT_TRUE(std::holds_alternative<NoSuchNamespace>(Apply({stale})));
   EXPECT_TRUE(std::holds_alternative<Granted>(Apply({Lock("r")})));
 }
@@ -86,7 +87,7 @@ TEST_F(DomainsTest, CommandOfAnotherEpochFindsNoNamespace) {
 TEST_F(DomainsTest, TokensJumpAfterTheBatchThatBeginsADomain) {
   GiveTo("a");
   eu().floor = 500'000;
-  Apply({Lesson(), Lock("r", "default")});
+  Apply({TopologyCommand(), Lock("r", "default")});
   EXPECT_EQ(std::get<Granted>(applied_.outcomes[1]).token, 1U);
   EXPECT_EQ(std::get<Granted>(Apply({Lock("r")})).token, 500'001U);
 }
@@ -95,7 +96,7 @@ TEST_F(DomainsTest, LargeDomainEndsOverSeveralBatchesAndGrantsNothingMeanwhile) 
   std::vector<Command> commands;
   for (std::size_t i = 0; i < kDuePerBatchMax; ++i) {
     commands.push_back(Lock("r" + std::to_string(i)));
-    commands.push_back(Lock("r" + std::to_string(i)));  // waits
+    commands.push_back(Lock("r" + std::to_string(i)));  // This one waits.
   }
   OpenSession open;
   open.request_id = "session";
@@ -104,7 +105,7 @@ TEST_F(DomainsTest, LargeDomainEndsOverSeveralBatchesAndGrantsNothingMeanwhile) 
   Apply(commands);
   const Token last = machine_->last_token();
   GiveTo("b");
-  Learn();
+  ApplyTopology();
   int batches = 1;
   for (; machine_->HasBacklog(); ++batches) {
     Apply({});
@@ -114,46 +115,46 @@ TEST_F(DomainsTest, LargeDomainEndsOverSeveralBatchesAndGrantsNothingMeanwhile) 
   EXPECT_EQ(machine_->last_token(), last);
 }
 
-TEST_F(DomainsTest, PromiseIsRefusedForWhatTheLogKnowsToBeHigher) {
+TEST_F(DomainsTest, PromiseIsRefusedForADomainWithALaterEpoch) {
   GiveTo("b");
-  Learn();
-  NoPromote ask{{}, "b", world_.id, Seconds(6), {{"eu", 1}, {"us", 1}}};
-  EXPECT_EQ(std::get<Promised>(Apply({{{}, {}, ask}})).domains,
+  ApplyTopology();
+  NoPromote request{{}, "b", topology_.id, Seconds(6), {{"eu", 1}, {"us", 1}}};
+  EXPECT_EQ(std::get<Promised>(Apply({{{}, {}, request}})).domains,
             (std::vector<DomainEpoch>{{"us", 1}}));
-  ask.world[0] = 2;
-  EXPECT_FALSE(Succeeded(Apply({{{}, {}, ask}})));
+  request.tier_id[0] = 2;
+  EXPECT_FALSE(Succeeded(Apply({{{}, {}, request}})));
 }
 
 TEST_F(DomainsTest, BlockBeginsWhenThePromiseIsOver) {
   GiveTo("b");
-  Learn();
-  Apply({{{}, {}, NoPromote{{}, "b", world_.id, Seconds(6), {{"eu", 2}}}}});
+  ApplyTopology();
+  Apply({{{}, {}, NoPromote{{}, "b", topology_.id, Seconds(6), {{"eu", 2}}}}});
   const Timestamp promised = machine_->now();
   GiveTo("a");
-  eu().namespaces[0].block = Seconds(10);
-  Learn();
+  eu().namespaces[0].initial_block = Seconds(10);
+  ApplyTopology();
   const std::optional<Duration> after = std::get<Refused>(Apply({Lock("r")})).retry_after;
-  EXPECT_EQ(after, promised + Stretched(Seconds(6)) + Seconds(10) - machine_->now());
+  EXPECT_EQ(after, promised + AddClockDrift(Seconds(6)) + Seconds(10) - machine_->now());
 }
 
 TEST_F(DomainsTest, RecoveredLogKnowsNoTierAndPromisesNothing) {
   Apply({Lock("r")});
   Apply({{{}, {}, RecoverState{}}});
-  EXPECT_FALSE(machine_->domains().KnowsWorld());
+  EXPECT_FALSE(machine_->domains().HasTopology());
   EXPECT_EQ(Counts().holds, 0U);
   EXPECT_FALSE(
-      Succeeded(Apply({{{}, {}, NoPromote{{}, "b", world_.id, Seconds(6), {{"us", 1}}}}})));
+      Succeeded(Apply({{{}, {}, NoPromote{{}, "b", topology_.id, Seconds(6), {{"us", 1}}}}})));
 }
 
-TEST_F(DomainsTest, OlderAnswerOfTheTierChangesNothing) {
-  const Command older = Lesson();
+TEST_F(DomainsTest, OlderResponseOfTheTierChangesNothing) {
+  const Command older = TopologyCommand();
   GiveTo("b");
-  Learn();
+  ApplyTopology();
   Apply({older});
   EXPECT_FALSE(machine_->domains().HasNamespace("eu.x"));
 }
 
-TEST_F(DomainsTest, NothingIsAdmittedThatAPromotionWouldNotWaitFor) {
+TEST_F(DomainsTest, DomainRefusesLocksWithoutExpiryAndPools) {
   ChangeKeys keys;
   keys.client = {"c", 1, 0};
   keys.steps = {{.resource = "r", .verb = KeyVerb::kGrant, .ttl = Policy{}.ttl_max}};

@@ -1,5 +1,5 @@
-// The fields of the messages of domains: how they are stored and sent (Archive: append only), and
-// how they are shown (Show: see service/core/fields.h).
+// Lists the fields of the messages in messages.h. Archive defines how a message is stored and sent,
+// so fields may only be added at its end. Show defines how it is displayed (see core/fields.h).
 #pragma once
 
 #include "service/core/domains/messages.h"
@@ -22,15 +22,15 @@ void Show(S& s, const Domain& d) {
 }
 
 template <typename A>
-void Archive(A& a, LearnWorld& c) {
-  a(c.region, c.world);
+void Archive(A& a, LearnTopology& c) {
+  a(c.region, c.topology);
 }
 template <typename S>
-void Show(S& s, const LearnWorld& c) {
+void Show(S& s, const LearnTopology& c) {
   s("region", c.region);
-  s("era", c.world.era);
-  s.List("regions", c.world.regions);
-  s.List("domains", c.world.domains);
+  s("era", c.topology.era);
+  s.List("regions", c.topology.regions);
+  s.List("domains", c.topology.domains);
 }
 
 template <typename A>
@@ -45,7 +45,7 @@ void Show(S& s, const DomainEpoch& d) {
 
 template <typename A>
 void Archive(A& a, NoPromote& c) {
-  a(c.region, c.world, c.validity, c.domains);
+  a(c.region, c.tier_id, c.validity, c.domains);
 }
 template <typename S>
 void Show(S& s, const NoPromote& c) {
@@ -139,7 +139,7 @@ void Archive(A& a, DescribeRegions& q) {
 }
 
 template <typename A>
-void Archive(A& a, AdoptedView& v) {
+void Archive(A& a, ActiveDomainView& v) {
   a(v.name, v.epoch, v.successor, v.quiet_for, v.blocked_for, v.valid_for, v.by_promises);
 }
 template <typename A>
@@ -147,12 +147,12 @@ void Archive(A& a, AliasView& v) {
   a(v.name, v.target);
 }
 template <typename A>
-void Archive(A& a, NeighbourView& v) {
-  a(v.name, v.answers, v.round_trip, v.renewed_ago);
+void Archive(A& a, PeerRegionView& v) {
+  a(v.name, v.reachable, v.round_trip, v.renewed_ago);
 }
 template <typename A>
-void Archive(A& a, StewardView& v) {
-  a(v.log_id, v.leader_epoch, v.boot, v.era, v.revision, v.renewed, v.neighbours, v.alarms);
+void Archive(A& a, ControllerView& v) {
+  a(v.log_id, v.leader_epoch, v.boot_time, v.era, v.revision, v.renewed, v.peers, v.alarms);
 }
 template <typename A>
 void Archive(A& a, AlarmView& v) {
@@ -162,10 +162,10 @@ template <typename A>
 void Archive(A& a, RegionsDetails& v) {
   a(v.alarms, v.moves);
 }
-// Released builds refuse trailing bytes, so a view without details must end where it did.
+// Older releases refuse trailing bytes, so a view without details must end before that field.
 template <typename A>
 void Archive(A& a, RegionsView& v) {
-  a(v.region, v.world, v.adopted, v.aliases, v.steward);
+  a(v.region, v.topology, v.active_domains, v.aliases, v.controller);
   if (A::kReading || v.details.has_value()) {
     a.Later(v.details);
   }
@@ -173,8 +173,8 @@ void Archive(A& a, RegionsView& v) {
 template <typename S>
 void Show(S& s, const RegionsView& v) {
   s("region", v.region);
-  s.List("regions", v.world.regions);
-  s.List("domains", v.world.domains);
+  s.List("regions", v.topology.regions);
+  s.List("domains", v.topology.domains);
 }
 
 }  // namespace holdfast::core

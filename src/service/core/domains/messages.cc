@@ -1,3 +1,4 @@
+// Validates the messages of regions and domains, and names their enum values.
 #include "service/core/domains/messages.h"
 
 #include "service/core/checks.h"
@@ -27,14 +28,13 @@ Status CheckRegion(const Region& region) {
 }
 
 Status CheckDomain(const Domain& domain) {
-  constexpr Duration kPromiseMax = Seconds(172'800);
   const auto check = [&](const DomainNamespace& entry) -> Status {
     if (DomainOf(entry.name) != domain.name) {
       return InvalidArgument("namespace", "of its domain", "a namespace is of another domain");
     }
     return First({ValidateNamespace(entry.name), ValidatePolicy(entry.policy),
-                  CheckRange(entry.promise, Duration{}, kPromiseMax, "promise"),
-                  CheckRange(entry.block, Duration{}, kPromiseMax, "block")});
+                  CheckRange(entry.promotion_block, Duration{}, kPromotionBlockMax, "promise"),
+                  CheckRange(entry.initial_block, Duration{}, kPromotionBlockMax, "block")});
   };
   return First({ValidateLabel(domain.name, "domain"), ValidateLabel(domain.owner, "region"),
                 CheckRange(domain.epoch, 1, UINT32_MAX, "epoch"),
@@ -86,14 +86,14 @@ const char* SteerResultName(SteerResult result) {
   return "REFUSED";
 }
 
-Status CheckWorld(const World& world) {
-  return First({CheckRange(world.validity, kValidityMin, kValidityMax, "validity"),
-                CheckEach(world.regions, kRegionsMax, "regions", CheckRegion),
-                CheckEach(world.domains, kDomainsMax, "domains", CheckDomain)});
+Status CheckTopology(const Topology& topology) {
+  return First({CheckRange(topology.validity, kValidityMin, kValidityMax, "validity"),
+                CheckEach(topology.regions, kRegionsMax, "regions", CheckRegion),
+                CheckEach(topology.domains, kDomainsMax, "domains", CheckDomain)});
 }
 
-Status Check(const LearnWorld& command) {
-  return First({CheckRegionName(command.region), CheckWorld(command.world)});
+Status Check(const LearnTopology& command) {
+  return First({CheckRegionName(command.region), CheckTopology(command.topology)});
 }
 
 Status Check(const NoPromote& command) {

@@ -1,9 +1,12 @@
-// Everything that a region's log is told and asked about domains. src/service/region decides when.
+// The commands, queries and results that concern regions and domains. The core applies them
+// (domains.h), and the region controller in service/region decides when to send them. topology.h
+// explains the terms.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "holdfast/result.h"
@@ -14,19 +17,20 @@ namespace holdfast::core {
 
 inline constexpr std::size_t kAliasesMax = 1024;
 
-// Of the messages that are about no namespace and no resource.
+// The base of the messages that concern no particular namespace or resource.
 struct AboutRegions {
   static const std::string* Subject() { return nullptr; }
   static const std::string* Scope() { return nullptr; }
 };
 
-// One answer of the global tier, whole. Begins the domains that it shows as this region's under a
-// higher epoch (G5, gate two), and ends those that it shows elsewhere (G6).
-struct LearnWorld : AboutRegions {
+// Records one complete response of the global tier. It activates each domain that the response
+// shows in this region under a new epoch, and ends each domain that it shows elsewhere (rules G5
+// and G6 in docs/REGIONS.md).
+struct LearnTopology : AboutRegions {
   static constexpr CommandFacts kFacts{
       .name = "learn_world", .in_namespace = false, .engine_only = true};
-  std::string region;  // of this log
-  World world;
+  std::string region;  // The name of the region that this log belongs to.
+  Topology topology;
 };
 
 struct DomainEpoch {
@@ -36,45 +40,48 @@ struct DomainEpoch {
   bool operator==(const DomainEpoch&) const = default;
 };
 
-// Another region cannot reach the tier, and asks this one to serve nothing that it adopts for so
-// long (G9).
+// The failsafe (rule G9). Another region cannot reach the tier, and asks this one for a promise:
+// for one validity, this region will not serve any domain that it takes over.
 struct NoPromote : AboutRegions {
   static constexpr CommandFacts kFacts{.name = "no_promote", .in_namespace = false};
-  std::string region;  // that asks
-  Id128 world{};
+  std::string region;  // The region that asks.
+  Id128 tier_id{};
   Duration validity{};
   std::vector<DomainEpoch> domains;
 };
 
-// A planned move begins (G7), or is called off.
+// Starts or cancels a planned move. While a domain drains, its advisory namespaces revoke their
+// leases and grant no new ones.
 struct DrainDomain : AboutRegions {
   static constexpr CommandFacts kFacts{
       .name = "drain_domain", .in_namespace = false, .engine_only = true};
   DomainEpoch domain;
-  std::string successor;  // empty: it stays
+  std::string successor;  // Empty to cancel the move.
 };
 
-// Ends the domain here for good, if it is drained.
+// Ends a domain in this region for good. It does nothing unless the domain is drained.
 struct ReleaseDomain : AboutRegions {
   static constexpr CommandFacts kFacts{
       .name = "release_domain", .in_namespace = false, .engine_only = true};
   DomainEpoch domain;
 };
 
-// The domains for which the leader has no validity, so that every node can end their watches (G2).
+// Lists all domains whose validity has ended at the leader, so that every node can end their
+// watches.
 struct NoteLapse : AboutRegions {
   static constexpr CommandFacts kFacts{
       .name = "note_lapse", .in_namespace = false, .engine_only = true};
   std::vector<std::string> domains;
 };
 
-// A local name stands for a namespace of a domain from now on. An empty namespace of that name
-// goes.
+// Makes a local name an alias for a namespace of a domain, or removes the alias. An empty local
+// namespace of that name is deleted.
 struct SetAlias : AboutRegions {
   static constexpr CommandFacts kFacts{.name = "set_alias", .in_namespace = false};
   std::string name;
-  std::string target;  // empty: it is no alias any more
-  Token floor = 0;     // the target's tokens are known to be above it; set by the leader
+  std::string target;  // Empty to remove the alias.
+  // The leader sets this. The target's fencing tokens are known to be above it.
+  Token floor = 0;
 };
 
 enum class SteerVerb : std::uint8_t {
@@ -84,67 +91,87 @@ enum class SteerVerb : std::uint8_t {
   kThaw = 4,
   kRecover = 5,
   kRemove = 6,
-  kRaiseFloor = 7,  // between regions, for an alias
+  kRaiseFloor = 7,  // Only regions send this, before they create an alias.
 };
 constexpr bool EnumInRange(SteerVerb verb) {
   return verb >= SteerVerb::kMove && verb <= SteerVerb::kRaiseFloor;
 }
-const char* SteerVerbName(SteerVerb verb);  // "MOVE"
+// Returns a name such as "MOVE".
+const char* SteerVerbName(SteerVerb verb);
 
-// What an operator wants of the global tier. The leader does it; the log only keeps who has asked.
+// An operator's `holdfast region` command. The leader's region controller carries it out. In the
+// log it changes nothing, and only records who asked.
 struct SteerRegions : AboutRegions {
   static constexpr CommandFacts kFacts{.name = "steer_regions", .in_namespace = false};
   SteerVerb verb = SteerVerb::kMove;
   std::string domain;
-  std::string region;  // where it is to go, or that is to be removed
-  bool force = false;  // kPromote: without the wait. kRecover: the aliases are confirmed
-  std::vector<std::string> without;  // kRecover: regions that are known to be gone
-  Token floor = 0;                   // kRaiseFloor
+  // The region that gets the domain, or that is removed.
+  std::string region;
+  // For kPromote: do not wait for the owner's validity to end. For kRecover: confirm the aliases.
+  bool force = false;
+  // For kRecover: the regions that are known to be gone.
+  std::vector<std::string> without;
+  // For kRaiseFloor: the domain's future tokens must be above this value.
+  Token floor = 0;
 };
 
+// The result of NoPromote.
 struct Promised {
-  std::string region;                // that promises; empty: its log knows no tier yet
-  std::vector<DomainEpoch> domains;  // of those that were named
+  // The region that promises. Empty if its log does not know this tier.
+  std::string region;
+  // The requested domains, except those for which this log knows a later epoch.
+  std::vector<DomainEpoch> domains;
 
   bool Succeeded() const { return !domains.empty(); }
 };
 
 enum class SteerResult : std::uint8_t {
-  kAsked = 1,  // only in the log
+  kAsked = 1,  // The result in the log. A client never gets it.
   kDone = 2,
-  kPending = 3,  // ask again
+  kPending = 3,  // The client should repeat the command.
   kRefused = 4,
 };
 constexpr bool EnumInRange(SteerResult result) {
   return result >= SteerResult::kAsked && result <= SteerResult::kRefused;
 }
-const char* SteerResultName(SteerResult result);  // "DONE"
+// Returns a name such as "DONE".
+const char* SteerResultName(SteerResult result);
 
+// The result of SteerRegions.
 struct Steered {
   SteerResult result = SteerResult::kAsked;
   std::string message = {};
 
+  static Steered Done(std::string text) { return {SteerResult::kDone, std::move(text)}; }
+  static Steered Pending(std::string text) { return {SteerResult::kPending, std::move(text)}; }
+  static Steered Refused(std::string text) { return {SteerResult::kRefused, std::move(text)}; }
   bool Succeeded() const { return result != SteerResult::kRefused; }
 };
 
 struct DescribeRegions : AboutRegions {
   static constexpr QueryFacts kFacts{.name = "describe_regions", .in_namespace = false};
-  bool brief = false;  // without regions, domains and aliases: as leaders hail each other
+  // Leaves out the regions, domains and aliases. Leaders probe each other with this.
+  bool brief = false;
   // Asks for RegionsView::details. A build below kDetailsLevel can decode neither this flag nor the
   // details, so a node clears the flag before it forwards the query to such a leader.
   bool detailed = false;
   static constexpr std::uint32_t kDetailsLevel = 5;
 };
 
-// A domain that this region's log has begun and not ended.
-struct AdoptedView {
+// A domain that is active in this region's log.
+struct ActiveDomainView {
   std::string name = {};
   std::uint64_t epoch = 0;
-  std::string successor = {};  // while it is drained
-  Duration quiet_for{};        // by a promise to another region
-  Duration blocked_for{};      // the longest of its namespaces
-  Duration valid_for{};        // by the leader's clock
-  bool by_promises = false;    // and not by a renewal
+  // The region that it moves to, while it drains.
+  std::string successor = {};
+  // How long a promise to another region still keeps it from being served.
+  Duration quiet_for{};
+  // The longest remaining block of any of its namespaces.
+  Duration blocked_for{};
+  // The remaining validity, on the leader's clock.
+  Duration valid_for{};
+  // Whether that validity comes from the failsafe, and not from a renewal.
+  bool by_promises = false;
 };
 
 struct AliasView {
@@ -152,49 +179,60 @@ struct AliasView {
   std::string target = {};
 };
 
-struct NeighbourView {
+// Another region, as this region's leader sees it.
+struct PeerRegionView {
   std::string name = {};
-  bool answers = false;
+  bool reachable = false;
   Duration round_trip{};
-  Duration renewed_ago{};  // since this leader first saw its present record in the tier
+  // How long ago this leader first saw that region's current record in the tier.
+  Duration renewed_ago{};
 };
 
 // What only the leader of a region knows.
-struct StewardView {
+struct ControllerView {
   Id128 log_id{};
   std::uint64_t leader_epoch = 0;
-  BootTime boot{};
-  // How far it has seen the tier come, or heard that it has.
+  // The leader's clock, which other regions compare with theirs.
+  BootTime boot_time{};
+  // The furthest position of the tier that the leader has seen, or heard of from another region.
   std::uint64_t era = 0;
   std::int64_t revision = 0;
-  bool renewed = false;  // lately, and in a sound tier
-  std::vector<NeighbourView> neighbours = {};
+  // Whether it has renewed within half a validity, as a member of an intact tier.
+  bool renewed = false;
+  std::vector<PeerRegionView> peers = {};
   std::vector<std::string> alarms = {};
 };
 
 struct AlarmView {
-  std::string code = {};     // stable; docs/REGIONS.md lists them
-  std::string subject = {};  // the region, voter or alias that it is about; may be empty
-  std::string message = {};  // as in StewardView::alarms
-  WallTime since{};          // when the present leader raised it
+  // A stable code. docs/REGIONS.md lists them.
+  std::string code = {};
+  // The region, voter or alias that the alarm is about. It may be empty.
+  std::string subject = {};
+  // The same text as in ControllerView::alarms.
+  std::string message = {};
+  // When the current leader raised the alarm.
+  WallTime since{};
 };
 
 struct RegionsDetails {
   std::vector<AlarmView> alarms = {};
-  std::vector<DomainMove> moves = {};  // the latest of each domain, oldest first
+  std::vector<DomainMove> moves = {};  // The latest moves of each domain, oldest first.
 };
 
+// The result of DescribeRegions. The core fills in what the log knows, and the leader's region
+// controller adds the rest.
 struct RegionsView {
   std::string region = {};
-  World world = {};
-  std::vector<AdoptedView> adopted = {};
+  Topology topology = {};
+  std::vector<ActiveDomainView> active_domains = {};
   std::vector<AliasView> aliases = {};
-  StewardView steward = {};
-  std::optional<RegionsDetails> details = {};  // only if the query asked for them
+  ControllerView controller = {};
+  std::optional<RegionsDetails> details = {};  // Set only if the query asked for it.
 };
 
-Status CheckWorld(const World& world);
-Status Check(const LearnWorld& command);
+// These validate names, ranges and counts before a message is journaled.
+Status CheckTopology(const Topology& topology);
+Status Check(const LearnTopology& command);
 Status Check(const NoPromote& command);
 Status Check(const DrainDomain& command);
 Status Check(const ReleaseDomain& command);
@@ -203,16 +241,18 @@ Status Check(const SetAlias& command);
 Status Check(const SteerRegions& command);
 Status Check(const DescribeRegions& query);
 
+// Registers the messages above as one part of the core.
 struct DomainMessages {
   static constexpr std::uint32_t kPart = 3;
   static constexpr std::uint32_t kFirstLevel = 4;
-  using Commands =
-      Types<LearnWorld, NoPromote, DrainDomain, ReleaseDomain, NoteLapse, SetAlias, SteerRegions>;
+  using Commands = Types<LearnTopology, NoPromote, DrainDomain, ReleaseDomain, NoteLapse, SetAlias,
+                         SteerRegions>;
   using Outcomes = Types<Promised, Steered>;
   using Queries = Types<DescribeRegions>;
   using Views = Types<RegionsView>;
 
-  // With the domain as their namespace, and its epoch as their value.
+  // The events for a domain that becomes active or ends. Their namespace field holds the domain,
+  // and their value holds its epoch.
   static constexpr auto kBegun = PartKind<EventKind>(kPart, 1);
   static constexpr auto kEnded = PartKind<EventKind>(kPart, 2);
   static const char* EventName(EventKind kind) {

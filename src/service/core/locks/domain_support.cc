@@ -1,4 +1,5 @@
-// What the part Domains does with locks and tokens.
+// The methods of Locks that domains need: blocking grants, and ending or revoking all locks of a
+// namespace when its domain moves to another region.
 #include <algorithm>
 
 #include "common/base/planted.h"
@@ -7,8 +8,8 @@
 namespace holdfast::core {
 namespace {
 
-// A drain and a ceiling end when something has happened elsewhere, and not at a known time.
-constexpr Duration kAskAgainAfter = Millis(500);
+// The retry hint for a draining domain and for a reached token ceiling, whose end is not known.
+constexpr Duration kRetryHint = Millis(500);
 
 }  // namespace
 
@@ -21,9 +22,9 @@ std::optional<Duration> Locks::BarredFor(Timestamp now, NamespaceId id, std::siz
     const Duration block = RecoveryBlock(id, now);
     return block > Duration{} ? std::optional(block) : std::nullopt;
   }
-  const bool above = last_token_ + tokens > ceiling_ && !Planted(Bug::kTokensAboveCeiling);
-  return entry.deleted || entry.tenure.draining || above ? std::optional(kAskAgainAfter)
-                                                         : std::nullopt;
+  const bool above_ceiling = last_token_ + tokens > ceiling_ && !Planted(Bug::kTokensAboveCeiling);
+  return entry.deleted || entry.tenure.draining || above_ceiling ? std::optional(kRetryHint)
+                                                                 : std::nullopt;
 }
 
 std::optional<Refused> Locks::WhyBarred(Context& context, NamespaceId id, std::size_t tokens,
@@ -37,6 +38,8 @@ std::optional<Refused> Locks::WhyBarred(Context& context, NamespaceId id, std::s
   return refused;
 }
 
+// Refuses all waiters of a namespace and calls `act` on each of its resources, starting at `next`.
+// Returns false if the batch's budget is used up first; `next` then says where to continue.
 template <typename Act>
 bool Locks::Sweep(Context& context, NamespaceId id, std::string& next, const Act& act) {
   while (true) {
