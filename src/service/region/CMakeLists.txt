@@ -1,6 +1,10 @@
 holdfast_module(region
-  SOURCES region_links.cc alarms.cc alias_recorder.cc alias_restorer.cc alias_state.cc region_router.cc member_adapters.cc
-          lost_leases.cc peer_regions.cc tier_rebuilder.cc region_controller.cc steering_handler.cc domain_takeover.cc
-          namespace_handler.cc recovery_handler.cc tier.cc
+  SOURCES admin_queue.cc alarms.cc alias_handler.cc alias_recorder.cc alias_restorer.cc alias_state.cc
+          domain_handover.cc domain_takeover.cc domain_validity.cc lost_leases.cc member_adapters.cc
+          namespace_handler.cc peer_regions.cc recovery_handler.cc region_controller.cc region_links.cc
+          region_router.cc renewer.cc steering_handler.cc tier.cc tier_cache.cc tier_membership.cc tier_rebuilder.cc
   DEPS base codec core engine replication
-  LIBS absl::flat_hash_map fmt::fmt)
+  LIBS absl::flat_hash_map fmt::fmt
+  TESTS admin_test.cc ownership_test.cc renewal_test.cc takeover_decision_test.cc tier_test.cc
+  TEST_DEPS replication_testing
+  TEST_LIBS absl::strings)

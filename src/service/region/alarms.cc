@@ -1,3 +1,4 @@
+// Builds the alarms of a region's leader, and logs them when they are raised.
 #include "service/region/alarms.h"
 
 #include <algorithm>
@@ -23,33 +24,33 @@ void AddVoterAlarms(const std::vector<etcd::EndpointHealth>& voters, AlarmList& 
   }
 }
 
-void AddNeighbourAlarms(const std::string& region, const Neighbours::Neighbour& neighbour,
-                        bool renews, AlarmList& alarms) {
+void AddPeerAlarms(const std::string& region, const PeerRegions::Peer& peer, bool renews,
+                   AlarmList& alarms) {
   // A change of leaders can explain one failure. After four, which take more than half a validity,
   // a region that is down no longer counts as renewing.
-  constexpr int kFailuresOfRegion = 2;
-  constexpr int kFailuresOfLink = 4;
-  if (neighbour.failures >= kFailuresOfRegion) {
+  constexpr int kFailuresForRegionAlarm = 2;
+  constexpr int kFailuresForLinkAlarm = 4;
+  if (peer.failures >= kFailuresForRegionAlarm) {
     alarms.push_back({"REGION_UNREACHABLE", region,
                       "region " + region + " does not answer: there is no failsafe now"});
   }
-  if (neighbour.failures >= kFailuresOfLink && renews) {
+  if (peer.failures >= kFailuresForLinkAlarm && renews) {
     alarms.push_back({"OUTBOUND_LINK_FAILS", region,
                       "region " + region +
                           " renews in the global tier, but refuses this region or cannot be "
                           "reached: check its node.peers and global.addresses, and the network"});
   }
-  if (neighbour.reverse_failures >= kFailuresOfLink) {
+  if (peer.reverse_failures >= kFailuresForLinkAlarm) {
     alarms.push_back({"INBOUND_LINK_FAILS", region,
                       "region " + region +
                           " cannot reach this region: check that node.peers here names its nodes, "
                           "global.addresses, and the network"});
   }
-  if (neighbour.clock.differs()) {
+  if (peer.clock.drifts()) {
     alarms.push_back(
         {"CLOCK_DRIFT", region,
          "the clocks here and in region " + region +
-             " differ by more than 2 %: its domains are not taken over by themselves"});
+             " differ by more than 2 %: its domains are not taken over automatically"});
   }
 }
 
@@ -86,7 +87,7 @@ void ActiveAlarms::Update(AlarmList alarms, WallTime wall, const std::string& la
     }
   }
   if (!active_.empty() && alarms.empty()) {
-    log::Info("this region has no alarm any more");
+    log::Info("all alarms of this region have cleared");
   }
   active_ = WithStartTimes(std::move(alarms), wall);
 }

@@ -1,4 +1,4 @@
-// The alarms of a region's leader: what is wrong, under a stable code, and since when.
+// The alarms of a region's leader. Each says what is wrong, under a stable code, and since when.
 // docs/REGIONS.md lists the codes. Not thread-safe.
 #pragma once
 
@@ -17,8 +17,8 @@ using AlarmList = std::vector<core::AlarmView>;
 // Each of these appends the alarms of one source. A message must not change while its cause lasts.
 void AddVoterAlarms(const std::vector<etcd::EndpointHealth>& voters, AlarmList& alarms);
 // `renews` tells whether that region is renewing in the global tier.
-void AddNeighbourAlarms(const std::string& region, const Neighbours::Neighbour& neighbour,
-                        bool renews, AlarmList& alarms);
+void AddPeerAlarms(const std::string& region, const PeerRegions::Peer& peer, bool renews,
+                   AlarmList& alarms);
 void AddAliasAlarms(const AliasRestorer& restorer, BootTime now, AlarmList& alarms);
 
 // Remembers when each alarm was raised.

@@ -12,9 +12,9 @@
 #include <string>
 
 #include "service/core/domains/domains.h"
-#include "service/region/member_adapters.h"
+#include "service/region/internal_client.h"
+#include "service/region/local_region.h"
 #include "service/region/tier.h"
-#include "service/replication/member.h"
 
 namespace holdfast::region {
 
@@ -23,43 +23,43 @@ class AliasRecorder {
   // The record has the aliases, and at most as many names that were aliases until recently.
   static constexpr std::size_t kEntriesMax = 2 * core::kAliasesMax;
 
-  // `tier` is always the tier's last answer. All three outlive the recorder.
-  AliasRecorder(const engine::Member& member, Courier& courier, const Tier& tier)
-      : member_(member), courier_(courier), tier_(tier) {}
+  // `tier` must always hold the tier's last response. All arguments must outlive the recorder.
+  AliasRecorder(const LocalRegion& local, InternalClient& client, const TierSnapshot& tier)
+      : local_(local), client_(client), tier_(tier) {}
 
-  // Adds the record to the next renewal if the tier does not have it yet.
-  void Plan(Draft& draft, BootTime now);
+  // Adds the record to `txn` if the tier's copy differs from the log and the change in progress.
+  // The record keeps a removed alias for as long as locks that were taken through it can last.
+  void Plan(TierTxn& txn, BootTime now);
 
   // Whether the log may still apply an earlier change. No other change may begin meanwhile.
   bool IsBusy() const;
-  // Begins a change, and is repeated until it returns true: then the tier knows of it. `renewed_at`
-  // is when the last successful renewal was sent.
+  // Begins a change. Call it again until it returns true, which means that the tier knows of the
+  // change. `renewed_at` is when the last successful renewal was sent.
   bool Announce(const core::SetAlias& change, BootTime renewed_at, BootTime now);
-  // Logs a SetAlias that was announced, or that cannot change anything.
-  void Log(core::Command command, Courier::Then then);
+  // Proposes a SetAlias that was announced, or that cannot change anything, to the log.
+  void Propose(core::Command command, InternalClient::Callback callback);
   // Gives up a change that was announced and not logged.
   void Cancel();
-  // Whether the tier says of this name what the log says.
+  // Whether the tier's entry for this name agrees with the log.
   bool IsRecorded(const std::string& name) const;
 
  private:
   struct Change {
     AliasEntry entry;
     BootTime announced_at{};
-    // Set once it is logged: the index from which on the log cannot apply it any more.
+    // Set once the change is proposed: the index from which on the log can no longer apply it.
     std::optional<std::uint64_t> decided_at = {};
   };
 
-  const core::Domains& log() const { return member_.machine().domains(); }
   bool TierHasRecord() const;
-  Duration LocalPromiseOf(const std::string& name) const;
-  Duration DomainPromiseOf(const std::string& target) const;
+  Duration LocalLockTimeOf(const std::string& name) const;
+  Duration DomainLockTimeOf(const std::string& target) const;
 
-  const engine::Member& member_;
-  Courier& courier_;
-  const Tier& tier_;
+  const LocalRegion& local_;
+  InternalClient& client_;
+  const TierSnapshot& tier_;
   std::optional<Change> change_;
-  // When this leader first saw that a name in the record is no alias any more.
+  // When this leader first saw that a name in the record is no longer an alias.
   std::map<std::string, BootTime> removed_at_;
 };
 

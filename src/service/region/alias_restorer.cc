@@ -1,3 +1,4 @@
+// Restores the aliases of a new or restored log from their copy in the global tier.
 #include "service/region/alias_restorer.h"
 
 #include <algorithm>
@@ -7,42 +8,43 @@
 
 namespace holdfast::region {
 
-void AliasRestorer::OnTierRead(const Tier& tier, const RegionRecord* own, bool intact) {
+void AliasRestorer::OnTierRead(const TierSnapshot& tier, const RegionRecord* own, bool intact) {
   has_read_tier_ = true;
   record_.reset();
-  if (AliasStateOf(log()) == AliasState::kSettled || !intact) {
+  if (AliasStateOf(local_.domains()) == AliasState::kSettled || !intact) {
     return;
   }
   // A region that the tier has never heard of has no aliases, unless the tier was lost as well.
-  if (own != nullptr ? own->aliases_recorded : !ShowsLostState(log())) {
+  if (own != nullptr ? own->aliases_recorded : !ShowsLostState(local_.domains())) {
     record_ = own != nullptr ? tier.aliases.record : AliasRecord{};
   }
 }
 
 AliasRestorer::Obstacle AliasRestorer::ObstacleTo(const AliasEntry& entry, BootTime now) const {
-  if (log().KnowsWorld() && log().aliases().contains(entry.name)) {
+  if (local_.domains().HasTopology() && local_.domains().aliases().contains(entry.name)) {
     return Obstacle::kDone;
   }
-  const Duration wait = core::Stretched(std::max(entry.local_promise, entry.domain_promise));
-  if (!began_at_.has_value() || !log().KnowsWorld()) {
+  const Duration wait =
+      core::AddClockDrift(std::max(entry.local_lock_time, entry.domain_lock_time));
+  if (!started_at_.has_value() || !local_.domains().HasTopology()) {
     return wait > Duration{} ? Obstacle::kHolders : Obstacle::kNone;
   }
-  if (now - *began_at_ < wait) {
+  if (now - *started_at_ < wait) {
     return Obstacle::kHolders;
   }
   if (entry.target.empty()) {
     return Obstacle::kDone;
   }
-  const core::Domain* domain = core::FindNamed(log().world().domains, core::DomainOf(entry.target));
-  if (domain == nullptr || core::FindNamed(domain->namespaces, entry.target) == nullptr) {
+  if (local_.topology().FindNamespace(entry.target) == nullptr) {
     return confirmed_ ? Obstacle::kDone : Obstacle::kNoTarget;
   }
-  return log().IsUnused(entry.name, member_.machine().now()) ? Obstacle::kNone : Obstacle::kInUse;
+  return local_.domains().IsUnused(entry.name, local_.machine().now()) ? Obstacle::kNone
+                                                                       : Obstacle::kInUse;
 }
 
 std::vector<AliasRestorer::Pending> AliasRestorer::ListPending(BootTime now) const {
   std::vector<Pending> pending;
-  if (!record_.has_value() || AliasStateOf(log()) == AliasState::kSettled) {
+  if (!record_.has_value() || AliasStateOf(local_.domains()) == AliasState::kSettled) {
     return pending;
   }
   for (const AliasEntry& entry : record_->entries) {
@@ -56,11 +58,11 @@ std::vector<AliasRestorer::Pending> AliasRestorer::ListPending(BootTime now) con
 // An alias that was being changed when the log was lost is stale too: it comes back after its wait.
 std::vector<std::string> AliasRestorer::StaleAliases() const {
   std::vector<std::string> stale;
-  if (!record_.has_value() || AliasStateOf(log()) != AliasState::kNotJoined) {
+  if (!record_.has_value() || AliasStateOf(local_.domains()) != AliasState::kNotJoined) {
     return stale;
   }
-  for (const auto& [name, target] : log().aliases()) {
-    const AliasEntry* entry = core::FindNamed(record_->entries, name);
+  for (const auto& [name, target] : local_.domains().aliases()) {
+    const AliasEntry* entry = core::FindByName(record_->entries, name);
     if (entry == nullptr || *entry != AliasEntry{.name = name, .target = target}) {
       stale.push_back(name);
     }
@@ -73,7 +75,7 @@ void AliasRestorer::Advance(BootTime now) {
   if (!record_.has_value()) {
     return;
   }
-  began_at_ = began_at_.value_or(now);
+  started_at_ = started_at_.value_or(now);
   if (in_flight_ > 0 || now < retry_at_) {
     return;
   }
@@ -81,7 +83,7 @@ void AliasRestorer::Advance(BootTime now) {
   for (const std::string& name : StaleAliases()) {
     Submit(name, {});
   }
-  if (AliasStateOf(log()) != AliasState::kRestoring) {
+  if (AliasStateOf(local_.domains()) != AliasState::kRestoring) {
     return;
   }
   for (const AliasEntry& entry : record_->entries) {
@@ -95,12 +97,12 @@ void AliasRestorer::Advance(BootTime now) {
 void AliasRestorer::Submit(const std::string& name, const std::string& target) {
   log::Info("restoring an alias from the global tier name={} target=\"{}\"", name, target);
   ++in_flight_;
-  courier_.Log({{}, {}, core::SetAlias{{}, name, target, core::kTokenMax}},
-               [this](engine::Reply& /*reply*/, BootTime /*now*/) { --in_flight_; });
+  client_.Propose({{}, {}, core::SetAlias{{}, name, target, core::kTokenMax}},
+                  [this](engine::Reply& /*reply*/, BootTime /*now*/) { --in_flight_; });
 }
 
-bool AliasRestorer::MarkWorld(core::World& world, BootTime now) const {
-  const AliasState state = AliasStateOf(log());
+bool AliasRestorer::MarkAliasState(core::Topology& topology, BootTime now) const {
+  const AliasState state = AliasStateOf(local_.domains());
   if (state == AliasState::kSettled) {
     return true;
   }
@@ -108,22 +110,22 @@ bool AliasRestorer::MarkWorld(core::World& world, BootTime now) const {
     return false;
   }
   if (NeedsConfirmation()) {
-    // The log ignores an answer with a lower revision than it has in that era.
-    const bool stays = state == AliasState::kRestoring && world.era == log().world().era;
-    world.revision = stays ? kRevisionWhileRestoring : kRevisionWhileUnconfirmed;
+    // The log ignores a topology with a lower revision than it has in that era.
+    const bool stays = state == AliasState::kRestoring && topology.era == local_.topology().era;
+    topology.revision = stays ? kRevisionWhileRestoring : kRevisionWhileUnconfirmed;
   } else if (!ListPending(now).empty()) {
-    world.revision = kRevisionWhileRestoring;
+    topology.revision = kRevisionWhileRestoring;
   }
   return true;
 }
 
 bool AliasRestorer::NeedsConfirmation() const {
   return has_read_tier_ && !record_.has_value() && !confirmed_ &&
-         AliasStateOf(log()) != AliasState::kSettled;
+         AliasStateOf(local_.domains()) != AliasState::kSettled;
 }
 
 bool AliasRestorer::HasWorkDue(BootTime now) const {
-  if (AliasStateOf(log()) == AliasState::kSettled || NeedsConfirmation()) {
+  if (AliasStateOf(local_.domains()) == AliasState::kSettled || NeedsConfirmation()) {
     return false;
   }
   const std::vector<Pending> pending = ListPending(now);
@@ -137,7 +139,7 @@ std::string AliasRestorer::WhyNotLocal(const std::string& name, BootTime now) co
   if (!record_.has_value()) {
     return kConfirmationAdvice;
   }
-  const AliasEntry* entry = core::FindNamed(record_->entries, name);
+  const AliasEntry* entry = core::FindByName(record_->entries, name);
   const Obstacle obstacle = entry == nullptr ? Obstacle::kDone : ObstacleTo(*entry, now);
   return obstacle == Obstacle::kDone ? "" : Explain({name, obstacle});
 }

@@ -1,3 +1,4 @@
+// Classifies requests, for the time in which a region's aliases cannot be trusted yet.
 #include "service/region/alias_state.h"
 
 #include <variant>

@@ -1,3 +1,4 @@
+// Tells the holder of a lease that ended with a move of its domain what has happened.
 #include "service/region/lost_leases.h"
 
 #include <algorithm>
@@ -27,7 +28,7 @@ core::Cause* CauseOfHolderRequest(core::Outcome& outcome) {
   return closed == nullptr ? nullptr : &closed->cause;
 }
 
-std::string DescribeLastMove(const Tier& tier, const core::Domain& domain) {
+std::string DescribeLastMove(const TierSnapshot& tier, const core::Domain& domain) {
   const auto moves = tier.moves.find(domain.name);
   if (moves == tier.moves.end() || moves->second.empty() ||
       moves->second.back().epoch != domain.epoch) {
@@ -45,20 +46,20 @@ std::string DescribeLastMove(const Tier& tier, const core::Domain& domain) {
 
 }  // namespace
 
-void ExplainLostLease(const core::Machine& machine, const Tier& tier, const std::string& domain,
-                      core::Outcome& outcome) {
+void ExplainLostLease(const core::Machine& machine, const TierSnapshot& tier,
+                      const std::string& domain, core::Outcome& outcome) {
   constexpr Duration kLongestGrace = Seconds(60);
   core::Cause* cause = CauseOfHolderRequest(outcome);
   if (cause == nullptr || *cause != core::Cause::kNeverHeld) {
     return;
   }
-  const core::Domain* known = core::FindNamed(machine.domains().world().domains, domain);
+  const core::Domain* known = machine.domains().topology().FindDomain(domain);
   if (known == nullptr || known->epoch == 1) {
     return;
   }
   Duration longest{};
   for (const core::DomainNamespace& entry : known->namespaces) {
-    longest = std::max({longest, entry.policy.ttl_max, entry.promise});
+    longest = std::max({longest, entry.policy.ttl_max, entry.promotion_block});
   }
   if (machine.now() - machine.domains().Find(domain)->since > longest + kLongestGrace) {
     return;

@@ -1,5 +1,7 @@
+// Corrects the response to the holder of a lease that ended because its domain moved.
+//
 // A domain begins each epoch empty, so its new log does not know the leases and sessions of the
-// previous one, and would tell their holders NEVER_HELD. This replaces that answer. Pure.
+// previous epoch, and would respond with NEVER_HELD. This code is pure.
 #pragma once
 
 #include <string>
@@ -10,9 +12,10 @@
 
 namespace holdfast::region {
 
-// If `outcome` says that an id is unknown while holders of the domain's previous epoch may still be
-// running, it says BROKEN instead, and for a renewal why. `tier` supplies the domain's last move.
-void ExplainLostLease(const core::Machine& machine, const Tier& tier, const std::string& domain,
-                      core::Outcome& outcome);
+// Changes the cause NEVER_HELD in `outcome` to BROKEN while holders of the domain's previous epoch
+// may still be running. A refused renewal also gets a reason that names the move, which `tier`
+// supplies.
+void ExplainLostLease(const core::Machine& machine, const TierSnapshot& tier,
+                      const std::string& domain, core::Outcome& outcome);
 
 }  // namespace holdfast::region

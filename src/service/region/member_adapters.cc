@@ -1,36 +1,47 @@
+// Connects the region controller to the node's replicated log and to its links to other regions.
 #include "service/region/member_adapters.h"
 
 #include <utility>
 
 namespace holdfast::region {
 
-void Courier::Log(core::Command command, Then then) {
-  open_.emplace(++last_tag_, Open{std::move(then), {}});
+std::vector<journal::etcd::NodeRecord> MemberRegion::ListNodes() const {
+  engine::MemberStatus status = member_.Look();
+  std::vector<journal::etcd::NodeRecord> nodes;
+  for (engine::PeerState& peer : status.peers) {
+    nodes.push_back(std::move(peer.record));
+  }
+  return nodes;
+}
+
+void MemberClient::Propose(core::Command command, Callback callback) {
+  open_.emplace(++last_tag_, OpenRequest{std::move(callback), {}});
   member_.Accept({engine::EngineInput::Kind::kPropose, kFront, {last_tag_, std::move(command)}});
 }
 
-void Courier::Send(const core::Region& to, engine::Request request, BootTime deadline, Then then) {
-  open_.emplace(++last_tag_, Open{std::move(then), to.name, deadline});
-  abroad_.Propose(
-      to, {engine::EngineInput::Kind::kPropose, kFront, {last_tag_, std::move(request)}}, output_);
+void MemberClient::Send(const core::Region& to, engine::Request request, BootTime deadline,
+                        Callback callback) {
+  open_.emplace(++last_tag_, OpenRequest{std::move(callback), to.name, deadline});
+  links_.Forward(to, {engine::EngineInput::Kind::kPropose, kFront, {last_tag_, std::move(request)}},
+                 output_);
 }
 
-void Courier::Answer(const engine::ReplyTo& to, engine::Reply&& reply) {
+void MemberClient::Respond(const engine::ReplyTo& to, engine::Reply&& reply) {
   reply.tag = to.tag;
   reply.index = member_.machine().index();
   output_.replies.emplace_back(to.front, std::move(reply));
 }
 
-void Courier::OnReply(engine::Reply& reply, BootTime now) {
-  if (auto open = open_.extract(reply.tag); !open.empty() && open.mapped().then) {
-    open.mapped().then(reply, now);
+void MemberClient::OnReply(engine::Reply& reply, BootTime now) {
+  if (auto open = open_.extract(reply.tag); !open.empty() && open.mapped().callback) {
+    open.mapped().callback(reply, now);
   }
 }
 
-void Courier::Expire(BootTime now) {
+void MemberClient::ExpireRequests(BootTime now) {
   for (const auto& [tag, open] : open_) {
     if (now >= open.deadline) {
-      abroad_.Break(open.region, output_);  // which answers everything that is on that link
+      links_.Disconnect(open.region, output_);  // This fails every request on that link.
     }
   }
 }

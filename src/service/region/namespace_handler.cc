@@ -1,297 +1,227 @@
-// Steward: the namespaces of domains, whose policies are in the global tier first (G8), and
-// aliases.
-#include <algorithm>
+// Creates, changes and deletes the namespaces of domains, in the global tier and in the log.
+#include "service/region/namespace_handler.h"
 
-#include "service/region/region_controller.h"
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "common/base/check.h"
 
 namespace holdfast::region {
 namespace {
 
-constexpr Duration kPromiseMax = Seconds(172'800);
-
-std::string DomainName(const std::string& name_space) {
-  return std::string(core::DomainOf(name_space));
+std::string DomainNameOf(const core::ChangeNamespace& change) {
+  return std::string(core::DomainOf(change.name));
 }
 
-core::Outcome Changed(core::NamespaceResult result, const core::Policy& policy = {}) {
+core::Outcome NamespaceOutcome(core::NamespaceResult result, const core::Policy& policy = {}) {
   return core::NamespaceChanged{result, policy};
 }
 
 }  // namespace
 
-const core::DomainNamespace* Steward::FindLogged(const std::string& name_space) const {
-  const core::Domain* domain = core::FindNamed(log().world().domains, core::DomainOf(name_space));
-  return domain == nullptr ? nullptr : core::FindNamed(domain->namespaces, name_space);
-}
-
-// Takes out what the log has deleted, and shortens P when nothing is left of an earlier policy.
-void Steward::TidyNamespaces(Draft& draft, const core::Domain& domain, BootTime now) {
-  const core::Domain* logged = core::FindNamed(log().world().domains, domain.name);
-  if (logged == nullptr || *logged != domain || !log().Find(domain.name)->adopted ||
-      draft.domains().contains(domain.name)) {
-    return;
+std::optional<AdminResponse> NamespaceHandler::Run(AdminRequest& request, TierTxn& txn,
+                                                   BootTime now) {
+  const auto& change = std::get<core::ChangeNamespace>(request.command.body);
+  const core::Domain* domain = tier_.latest().FindDomain(DomainNameOf(change));
+  if (domain != nullptr && !domain->IsHeldBy(local_.name())) {
+    return request.MakeFailure("domain " + domain->name + " is no longer in this region");
   }
-  const Timestamp time = member_.machine().now();
-  for (const core::DomainNamespace& entry : domain.namespaces) {
-    if (!log().HasNamespace(entry.name)) {
-      std::erase_if(draft.EditDomain(domain.name).namespaces,
-                    [&](const core::DomainNamespace& one) { return one.name == entry.name; });
-      continue;
-    }
-    const Duration enough = core::PromiseOf(entry.policy);
-    if (entry.promise <= enough) {
-      continue;
-    }
-    // What is renewed in a namespace that has become fenced promises nothing.
-    const bool outlived = enough == Duration{} && StillFor(DomainSighting(domain.name), now) >=
-                                                      core::Stretched(entry.promise) + V();
-    if ((outlived ? log().BlockedFor(entry.name, time) : log().LongestRunning(entry.name, time)) <=
-        enough) {
-      core::FindNamed(draft.EditDomain(domain.name).namespaces, entry.name)->promise = enough;
-    }
+  const core::LocalDomainState* state = local_.domains().Find(DomainNameOf(change));
+  if (domain != nullptr && (state == nullptr || !state->active || state->epoch != domain->epoch)) {
+    return std::nullopt;  // The log has not caught up with the tier yet.
   }
-}
-
-std::optional<Steward::Answer> Steward::Run(Errand& errand, const core::ChangeNamespace& change,
-                                            Draft& draft, BootTime now) {
-  const core::Domain* domain = fresh_.FindDomain(DomainName(change.name));
-  if (domain != nullptr && (domain->owner != options_.name || domain->released)) {
-    return Undone(errand, "domain " + domain->name + " is not with this region any more");
+  const bool in_topology = local_.topology().FindNamespace(change.name) != nullptr;
+  if (in_topology && !local_.domains().HasNamespace(change.name)) {
+    next_cleanup_at_ = BootTime{};
+    return std::nullopt;  // The log has deleted the namespace, and the tier still has it.
   }
-  const core::Standing* standing = log().Find(DomainName(change.name));
-  if (domain != nullptr &&
-      (standing == nullptr || !standing->adopted || standing->epoch != domain->epoch)) {
-    return std::nullopt;  // the log is about to hear of it
-  }
-  if (FindLogged(change.name) != nullptr && !log().HasNamespace(change.name)) {
-    tidy_at_ = BootTime{};
-    return std::nullopt;  // the tier is
-  }
-  if (!errand.audited &&
-      (change.verb != core::NamespaceVerb::kDelete || FindLogged(change.name) == nullptr)) {
-    return Audit(errand, change, now);
+  // Delete proposes the caller's own command, which needs no separate audit entry.
+  if (!request.audited && (change.verb != core::NamespaceVerb::kDelete || !in_topology)) {
+    return Audit(request, change, now);
   }
   switch (change.verb) {
     case core::NamespaceVerb::kCreate:
-      return Create(errand, change, draft);
+      return Create(request, change, txn);
     case core::NamespaceVerb::kSet:
-      return Set(change, draft);
+      return SetPolicy(change, txn);
     case core::NamespaceVerb::kDelete:
       break;
   }
-  return Delete(errand);
+  return Delete(request, change);
 }
 
-// A change of the tier reaches the log in a LearnWorld, which names nobody. So the command itself
-// is logged first, where it changes nothing, and no change can be missing from the audit log.
-std::optional<Steward::Answer> Steward::Audit(Errand& errand, const core::ChangeNamespace& change,
-                                              BootTime now) {
+// A change of the tier reaches the log in a LearnTopology, which names no caller. So the command
+// itself is logged first, where it changes nothing, and no change can be missing from the audit
+// log.
+std::optional<AdminResponse> NamespaceHandler::Audit(AdminRequest& request,
+                                                     const core::ChangeNamespace& change,
+                                                     BootTime now) {
   if (change.verb != core::NamespaceVerb::kDelete) {
-    Draft unused(fresh_, options_.name, {});
-    std::optional<Answer> answer = change.verb == core::NamespaceVerb::kCreate
-                                       ? Create(errand, change, unused)
-                                       : Set(change, unused);
-    if (!answer.has_value() && !IsRenewed(now)) {
-      return std::nullopt;  // the tier would not take the change
+    TierTxn dry_run(tier_.latest(), local_.name(), {});
+    std::optional<AdminResponse> response = change.verb == core::NamespaceVerb::kCreate
+                                                ? Create(request, change, dry_run)
+                                                : SetPolicy(change, dry_run);
+    if (!response.has_value() && !renewer_.IsRenewed(now)) {
+      return std::nullopt;  // The tier would not accept the change now.
     }
     const auto* changed =
-        answer.has_value()
-            ? std::get_if<core::NamespaceChanged>(std::get_if<core::Outcome>(&*answer))
+        response.has_value()
+            ? std::get_if<core::NamespaceChanged>(std::get_if<core::Outcome>(&*response))
             : nullptr;
-    if (answer.has_value() &&
+    if (response.has_value() &&
         (changed == nullptr || changed->result == core::NamespaceResult::kLimit)) {
-      return answer;  // the log cannot tell that the change is refused, and would record a success
+      return response;  // The log cannot tell that this is refused, and would record a success.
     }
   }
-  courier_.Log({errand.command.principal, {}, change},
-               Await(errand, [this](Errand& asked, engine::Reply& reply) {
-                 asked.acted = false;
-                 asked.audited = true;
-                 if (const auto* error = std::get_if<Error>(&reply.answer)) {
-                   asked.answer =
-                       Undone(asked, "its log has not taken the command (" + error->message + ")");
-                 }
-               }));
+  client_.Propose({request.command.principal, {}, change},
+                  request.Await([](AdminRequest& same, engine::Reply& reply) {
+                    same.may_have_effect = false;
+                    same.audited = true;
+                    if (const auto* error = std::get_if<Error>(&reply.answer)) {
+                      same.response = same.MakeFailure("its log has not accepted the command (" +
+                                                       error->message + ")");
+                    }
+                  }));
   return std::nullopt;
 }
 
-// The first namespace of a domain makes the domain.
-std::optional<Steward::Answer> Steward::Create(const Errand& errand,
-                                               const core::ChangeNamespace& change,
-                                               Draft& draft) const {
+// The first namespace of a domain also creates the domain, in this region.
+std::optional<AdminResponse> NamespaceHandler::Create(const AdminRequest& request,
+                                                      const core::ChangeNamespace& change,
+                                                      TierTxn& txn) const {
   const core::Policy policy = core::Patched({}, change.patch);
   if (const Status valid = core::ValidatePolicy(policy); !valid.ok()) {
     return valid.error();
   }
-  if (const core::DomainNamespace* logged = FindLogged(change.name); logged != nullptr) {
-    const bool made = errand.acted && logged->policy == policy;
-    return Changed(made ? core::NamespaceResult::kOk : core::NamespaceResult::kExists,
-                   logged->policy);
+  if (const core::DomainNamespace* logged = local_.topology().FindNamespace(change.name)) {
+    const bool created = request.may_have_effect && logged->policy == policy;
+    return NamespaceOutcome(created ? core::NamespaceResult::kOk : core::NamespaceResult::kExists,
+                            logged->policy);
   }
-  const core::Domain* present = fresh_.FindDomain(DomainName(change.name));
-  if (present != nullptr && core::FindNamed(present->namespaces, change.name) != nullptr) {
-    return std::nullopt;
+  const TierSnapshot& latest = tier_.latest();
+  const core::Domain* existing = latest.FindDomain(DomainNameOf(change));
+  if (existing != nullptr && core::FindByName(existing->namespaces, change.name) != nullptr) {
+    return std::nullopt;  // The tier has the namespace, and the log is about to get it.
   }
-  if (present == nullptr ? fresh_.domains.size() >= core::kDomainsMax
-                         : present->namespaces.size() >= core::kDomainNamespacesMax) {
-    return Changed(core::NamespaceResult::kLimit);
+  if (existing == nullptr ? latest.domains.size() >= core::kDomainsMax
+                          : existing->namespaces.size() >= core::kDomainNamespacesMax) {
+    return NamespaceOutcome(core::NamespaceResult::kLimit);
   }
-  core::Domain& domain = draft.EditDomain(DomainName(change.name));
-  if (present == nullptr) {
+  core::Domain& domain = txn.EditDomain(DomainNameOf(change));
+  if (existing == nullptr) {
     domain.epoch = 1;
-    domain.owner = options_.name;
-    draft.RecordMove(domain.name, core::move_cause::kCreated, {});
-    draft.EditRoll();  // so that two regions cannot both make the last one that fits
+    domain.owner = local_.name();
+    txn.RecordMove(domain.name, core::move_cause::kCreated, {});
+    txn.EditMeta();  // This keeps two regions from both creating the last domain that fits.
     // A tier that was rebuilt without some region may have forgotten a domain of this name.
-    for (const auto& [name, stored] : fresh_.regions) {
-      const core::Token ceiling = fresh_.roll.record.era > 1 ? stored.record.region.ceiling : 0;
+    for (const auto& [name, stored] : latest.regions) {
+      const core::Token ceiling = latest.meta.record.era > 1 ? stored.record.region.ceiling : 0;
       domain.floor = std::max(domain.floor, ceiling);
     }
   }
-  domain.namespaces.push_back({change.name, policy, core::PromiseOf(policy)});
+  HF_CHECK(domain.IsHeldBy(local_.name()), "only its owner adds a namespace to a domain");
+  domain.namespaces.push_back({change.name, policy, core::PromotionBlockOf(policy)});
   return std::nullopt;
 }
 
-std::optional<Steward::Answer> Steward::Set(const core::ChangeNamespace& change,
-                                            Draft& draft) const {
-  const core::DomainNamespace* logged = FindLogged(change.name);
-  const core::Domain* present = fresh_.FindDomain(DomainName(change.name));
-  const core::DomainNamespace* entry =
-      present == nullptr ? nullptr : core::FindNamed(present->namespaces, change.name);
-  if (logged == nullptr || entry == nullptr) {
-    return Changed(core::NamespaceResult::kNotFound);
+std::optional<AdminResponse> NamespaceHandler::SetPolicy(const core::ChangeNamespace& change,
+                                                         TierTxn& txn) const {
+  const core::DomainNamespace* logged = local_.topology().FindNamespace(change.name);
+  const core::Domain* domain = tier_.latest().FindDomain(DomainNameOf(change));
+  const core::DomainNamespace* stored =
+      domain == nullptr ? nullptr : core::FindByName(domain->namespaces, change.name);
+  if (logged == nullptr || stored == nullptr) {
+    return NamespaceOutcome(core::NamespaceResult::kNotFound);
   }
-  const core::Policy policy = core::Patched(entry->policy, change.patch);
+  const core::Policy policy = core::Patched(stored->policy, change.patch);
   if (const Status valid = core::ValidatePolicy(policy); !valid.ok()) {
     return valid.error();
   }
-  if (policy == entry->policy) {
-    return policy == logged->policy
-               ? std::optional<Answer>(Changed(core::NamespaceResult::kOk, policy))
-               : std::nullopt;
+  if (policy == stored->policy) {
+    if (policy == logged->policy) {
+      return NamespaceOutcome(core::NamespaceResult::kOk, policy);
+    }
+    return std::nullopt;  // The tier has the policy, and the log is about to get it.
   }
   core::DomainNamespace& next =
-      *core::FindNamed(draft.EditDomain(present->name).namespaces, change.name);
+      *core::FindByName(txn.EditDomain(domain->name).namespaces, change.name);
   next.policy = policy;
   if (policy.protection == core::Guarantee::kAdvisory) {
-    // What runs, and what is granted until the log has the change, goes on under the new policy.
-    const Duration ttl = std::max({policy.ttl_max, logged->policy.ttl_max, entry->policy.ttl_max,
-                                   log().LongestRunning(change.name, member_.machine().now())});
-    next.promise = std::min(std::max(ttl + policy.lock_delay, next.promise), kPromiseMax);
+    // Existing leases, and those that are granted until the log has the change, keep their ttl and
+    // get the new lock-delay.
+    const Duration ttl =
+        std::max({policy.ttl_max, logged->policy.ttl_max, stored->policy.ttl_max,
+                  local_.domains().LongestLockTime(change.name, local_.machine().now())});
+    next.promotion_block =
+        std::min(std::max(ttl + policy.lock_delay, next.promotion_block), core::kPromotionBlockMax);
   }
   return std::nullopt;
 }
 
-// The log first, which knows whether it is empty; TidyNamespaces tells the tier.
-std::optional<Steward::Answer> Steward::Delete(Errand& errand) {
-  const std::string& name = *core::ScopeOf(errand.command);
-  if (FindLogged(name) == nullptr) {
-    return Changed(errand.logged ? core::NamespaceResult::kOk : core::NamespaceResult::kNotFound);
+// The log deletes the namespace, and PlanCleanup then removes it from the tier.
+std::optional<AdminResponse> NamespaceHandler::Delete(AdminRequest& request,
+                                                      const core::ChangeNamespace& change) {
+  if (local_.topology().FindNamespace(change.name) == nullptr) {
+    return NamespaceOutcome(request.deleted_in_log ? core::NamespaceResult::kOk
+                                                   : core::NamespaceResult::kNotFound);
   }
-  errand.audited = true;
-  core::Command command = errand.command;
-  command.name_space = name;
-  command.domain_epoch = log().Find(DomainName(name))->epoch;
-  courier_.Log(std::move(command), Await(errand, [](Errand& asked, engine::Reply& reply) {
-                 const auto* changed = OutcomeIn<core::NamespaceChanged>(reply);
-                 asked.logged = changed != nullptr && changed->Succeeded();
-                 if (!asked.logged) {
-                   asked.answer = std::move(reply.answer);
-                 }
-               }));
+  request.audited = true;
+  core::Command command = request.command;
+  command.name_space = change.name;
+  command.domain_epoch = local_.StateOf(DomainNameOf(change)).epoch;
+  client_.Propose(std::move(command), request.Await([](AdminRequest& same, engine::Reply& reply) {
+    const auto* changed = OutcomeIn<core::NamespaceChanged>(reply);
+    same.deleted_in_log = changed != nullptr && changed->Succeeded();
+    if (!same.deleted_in_log) {
+      same.response = std::move(reply.answer);
+    }
+  }));
   return std::nullopt;
 }
 
-bool Steward::RaiseFloor(Draft& draft, const std::string& domain, core::Token floor) const {
-  const core::Domain* logged = core::FindNamed(log().world().domains, domain);
-  if (logged->floor >= floor && log().Find(domain)->adopted) {
-    return true;
+void NamespaceHandler::PlanCleanup(TierTxn& txn, BootTime now) {
+  if (now < next_cleanup_at_) {
+    return;
   }
-  const core::Domain* present = fresh_.FindDomain(domain);
-  if (present != nullptr && present->owner == options_.name && !present->released &&
-      present->floor < floor) {
-    draft.EditDomain(domain).floor = floor;
+  next_cleanup_at_ = now + tier_.validity() / 4;
+  for (const auto& [name, stored] : tier_.latest().domains) {
+    if (stored.record.IsHeldBy(local_.name())) {
+      CleanUpDomain(stored.record, txn, now);
+    }
   }
-  return false;
 }
 
-// Resources have seen the tokens of the local namespace, so those of the domain are put above them
-// first, with room for what this region grants meanwhile. Returns whether that is done.
-bool Steward::RaiseTargetFloor(Errand& errand, core::SetAlias& alias, Draft& draft, BootTime now) {
-  constexpr core::Token kRoom = core::Token{1} << 22U;
-  if (errand.logged) {
-    return true;
+void NamespaceHandler::CleanUpDomain(const core::Domain& domain, TierTxn& txn, BootTime now) const {
+  const core::Domain* logged = local_.topology().FindDomain(domain.name);
+  if (logged == nullptr || *logged != domain || !local_.StateOf(domain.name).active ||
+      txn.domains().contains(domain.name)) {
+    return;
   }
-  const core::Domain* domain = core::FindNamed(log().world().domains, core::DomainOf(alias.target));
-  alias.floor = alias.floor != 0 ? alias.floor : member_.machine().last_token() + kRoom;
-  const core::Region* home = core::FindNamed(log().world().regions, domain->owner);
-  if (home == nullptr || home->name == options_.name) {
-    return RaiseFloor(draft, domain->name, alias.floor);
-  }
-  core::SteerRegions raise;
-  raise.verb = core::SteerVerb::kRaiseFloor;
-  raise.domain = domain->name;
-  raise.floor = alias.floor;
-  courier_.Send(*home, core::Command{errand.command.principal, {}, raise}, now + V(),
-                Await(errand, [this](Errand& asked, engine::Reply& reply) {
-                  const auto* steered = OutcomeIn<core::Steered>(reply);
-                  asked.acted = false;
-                  asked.logged = steered != nullptr && steered->result == core::SteerResult::kDone;
-                  if (!asked.logged) {
-                    asked.answer = Undone(asked, "the region of the domain has not agreed");
-                  }
-                }));
-  return false;
-}
-
-// G13: the tier hears of a change before the log applies it, and has the result before the answer.
-std::optional<Steward::Answer> Steward::Run(Errand& errand, core::SetAlias& alias, Draft& draft,
-                                            BootTime now) {
-  const AliasState state = AliasStateOf(log());
-  const bool recorded = state == AliasState::kSettled;
-  if (errand.alias_answer.has_value()) {
-    if (recorded && !alias_recorder_.IsRecorded(alias.name)) {
-      return std::nullopt;
+  const core::Domains& domains = local_.domains();
+  const Timestamp state_time = local_.machine().now();
+  for (const core::DomainNamespace& entry : domain.namespaces) {
+    if (!domains.HasNamespace(entry.name)) {
+      std::erase_if(txn.EditDomain(domain.name).namespaces,
+                    [&](const core::DomainNamespace& one) { return one.name == entry.name; });
+      continue;
     }
-    return std::move(errand.alias_answer);
-  }
-  if (state == AliasState::kRestoring && !alias_restorer_.NeedsConfirmation()) {
-    return Undone(errand,
-                  "its aliases are still being restored, as `holdfast region status` shows");
-  }
-  if (state == AliasState::kNotJoined || alias_recorder_.IsBusy()) {
-    return std::nullopt;
-  }
-  const bool removes = alias.target.empty();
-  if (removes && renewed_at_.value_or(BootTime{}) < errand.arrived) {
-    renew_at_ = now;  // local tokens are to go on above all ceilings, as those are now
-    return std::nullopt;
-  }
-  const bool has_target = !removes && FindLogged(alias.target) != nullptr;
-  if (has_target && !RaiseTargetFloor(errand, alias, draft, now)) {
-    return std::nullopt;
-  }
-  if (recorded && (log().aliases().contains(alias.name) ? removes : has_target)) {
-    if (!removes && read_.aliases.record.entries.size() >= AliasRecorder::kEntriesMax &&
-        !errand.acted) {
-      return Changed(core::NamespaceResult::kLimit);
+    const Duration needed = core::PromotionBlockOf(entry.policy);
+    if (entry.promotion_block <= needed) {
+      continue;
     }
-    errand.acted = true;
-    if (!alias_recorder_.Announce(alias, renewed_at_.value_or(BootTime{}), now)) {
-      renew_at_ = now;
-      return std::nullopt;
+    // A lease that is renewed after its namespace has become fenced needs no block. So once the old
+    // block has elapsed since that change, the leases that still run do not count.
+    const bool advisory_leases_over =
+        needed == Duration{} && tier_.DomainUnchangedFor(domain.name, now) >=
+                                    core::AddClockDrift(entry.promotion_block) + tier_.validity();
+    const Duration longest = advisory_leases_over ? domains.BlockedFor(entry.name, state_time)
+                                                  : domains.LongestLockTime(entry.name, state_time);
+    if (longest <= needed) {
+      core::FindByName(txn.EditDomain(domain.name).namespaces, entry.name)->promotion_block =
+          needed;
     }
   }
-  core::Command command = errand.command;
-  if (has_target && !errand.logged) {
-    // The domain is this region's, so its floor has raised this log's own tokens.
-    std::get<core::SetAlias>(command.body).floor = core::kTokenMax;
-  }
-  alias_recorder_.Log(std::move(command), Await(errand, [](Errand& asked, engine::Reply& reply) {
-                        const bool failed = std::holds_alternative<Error>(reply.answer);
-                        (failed ? asked.answer : asked.alias_answer) = std::move(reply.answer);
-                      }));
-  return std::nullopt;
 }
 
 }  // namespace holdfast::region

@@ -1,144 +1,83 @@
-// Steward: `holdfast region recover`, after the tier has lost state or this region its log (G12).
-#include <algorithm>
+// The steps of `holdfast region recover`, after the global tier or this region has lost state.
+#include "service/region/recovery_handler.h"
+
+#include <string>
+#include <utility>
 
 #include <fmt/core.h>
 
-#include "service/region/region_controller.h"
+#include "common/base/check.h"
+#include "service/region/alarms.h"
+#include "service/region/takeover_decision.h"
 
 namespace holdfast::region {
 
-std::optional<core::Steered> Steward::Recover(const core::SteerRegions& steer, Draft& draft,
-                                              BootTime now) {
-  switch (condition_) {
-    case Condition::kLost:
-      return RebuildTier(steer, draft, now);
-    case Condition::kNameTaken:
-      return Reclaim(draft, now);
-    case Condition::kRemoved:
-      Join(draft);
+std::optional<core::Steered> RecoveryHandler::Run(const core::SteerRegions& command, TierTxn& txn,
+                                                  BootTime now) {
+  HF_CHECK(command.verb == core::SteerVerb::kRecover, "SteeringHandler handles other commands");
+  switch (membership_.state()) {
+    case MembershipState::kTierLostState:
+      return rebuilder_.Run(command.without, txn, now);
+    case MembershipState::kNameTaken:
+      return ReclaimName(txn, now);
+    case MembershipState::kRemoved:
+      membership_.PlanJoin(tier_.latest(), restorer_.has_record(), txn);
       return std::nullopt;
-    case Condition::kSound:
-      if (!IsRenewed(now) || !trouble_.empty()) {
-        return std::nullopt;  // what it was, it may be no longer
+    case MembershipState::kMember:
+      if (!renewer_.IsRenewed(now) || !membership_.last_error().empty()) {
+        return std::nullopt;  // The tier may have changed since its last response.
       }
-      return FinishRecovery(steer.force, now);
-    case Condition::kUnread:
-    case Condition::kNew:
-    case Condition::kForeign:
-    case Condition::kDeposed:
+      return Finish(/*confirm_aliases=*/command.force, now);
+    case MembershipState::kUnknown:
+    case MembershipState::kNotJoined:
+    case MembershipState::kTierUnusable:
+    case MembershipState::kDeposed:
       break;
   }
-  return core::Steered{core::SteerResult::kRefused, WhyNotSound()};
+  return core::Steered::Refused(membership_.DescribeProblem());
 }
 
-// Aliases that have to wait do not hold up the answer; their alarms last until they are restored.
-core::Steered Steward::FinishRecovery(bool confirms_aliases, BootTime now) {
-  if (confirms_aliases) {
-    alias_restorer_.Confirm();
+// This log replaces the one that had the region's name. As in a promotion, it first waits until the
+// old log's validity has ended, and then begins a new epoch of each domain.
+std::optional<core::Steered> RecoveryHandler::ReclaimName(TierTxn& txn, BootTime now) const {
+  const std::string& own_name = local_.name();
+  if (tier_.IsRenewing(own_name, now)) {
+    return core::Steered::Refused("another cluster renews under the name " + own_name +
+                                  ": stop it for good, or give this one another global.region");
   }
-  if (alias_restorer_.HasWorkDue(now)) {
-    renew_at_ = now;
-    return {core::SteerResult::kPending, "the aliases are being restored"};
+  if (tier_.RegionUnchangedFor(own_name, now) < OwnerExpiryTime(tier_.validity())) {
+    return core::Steered::Pending("waiting for the validity of the old log to end");
   }
-  std::string message = "region " + options_.name + " renews in a sound global tier";
+  RegionRecord& own = txn.EditRegion(own_name);
+  own.region.had_earlier_log = true;
+  for (const auto& [name, stored] : tier_.latest().domains) {
+    if (stored.record.IsHeldBy(own_name)) {
+      BeginEpochAfterLoss(txn.EditDomain(name), own.region.ceiling);
+      txn.RecordMove(name, core::move_cause::kRecovery, own_name);
+    }
+  }
+  return std::nullopt;
+}
+
+// Aliases that have to wait do not hold up the response. Their alarms last until they are restored.
+core::Steered RecoveryHandler::Finish(bool confirm_aliases, BootTime now) {
+  if (confirm_aliases) {
+    restorer_.Confirm();
+  }
+  if (restorer_.HasWorkDue(now)) {
+    renewer_.RenewNow(now);
+    return core::Steered::Pending("the aliases are being restored");
+  }
+  std::string message = "region " + local_.name() + " renews in a healthy global tier";
   AlarmList alarms;
-  AddAliasAlarms(alias_restorer_, now, alarms);
+  AddAliasAlarms(restorer_, now, alarms);
   if (!alarms.empty()) {
     message += "; " + alarms.front().message;
   }
   if (alarms.size() > 1) {
     message += fmt::format("; `holdfast region status` lists {} more names", alarms.size() - 1);
   }
-  return {core::SteerResult::kDone, std::move(message)};
-}
-
-// This log takes the place of the one that had its name, as another region would take its domains.
-std::optional<core::Steered> Steward::Reclaim(Draft& draft, BootTime now) const {
-  if (IsAlive(options_.name, now)) {
-    return core::Steered{core::SteerResult::kRefused,
-                         "another cluster renews under the name " + options_.name +
-                             ": stop it for good, or give this one another global.region"};
-  }
-  if (StillFor(RegionSighting(options_.name), now) < WaitForOwner()) {
-    return core::Steered{core::SteerResult::kPending, "the validity of the old log is waited out"};
-  }
-  RegionRecord& own = draft.EditRegion(options_.name);
-  own.region.reborn = true;
-  for (const auto& [name, stored] : fresh_.domains) {
-    if (stored.record.owner == options_.name && !stored.record.released) {
-      BeginEpochAfterLoss(draft.EditDomain(name), own.region.ceiling);
-      draft.RecordMove(name, core::move_cause::kRecovery, options_.name);
-    }
-  }
-  return std::nullopt;
-}
-
-void Steward::AskForSurvey(const core::Region& region, BootTime now) {
-  const auto then = [this, name = region.name, log_id = region.log_id, begun = survey_at_](
-                        engine::Reply& reply, BootTime) {
-    if (begun != survey_at_) {
-      return;
-    }
-    surveyed_[name] = true;
-    // A new log that knows nothing is as good as none. The one that joined, and has never heard so,
-    // has served nothing either.
-    core::RegionsView* view = RegionsIn(reply);
-    if (view != nullptr && view->region == name &&
-        (IsZero(view->world.id) ? view->steward.log_id == log_id
-                                : view->world.id == log().world().id)) {
-      survey_[name] = std::move(*view);
-    }
-  };
-  surveyed_[region.name] = false;
-  courier_.Send(region, core::Query(core::DescribeRegions{}), now + V() / 2, then);
-}
-
-std::optional<core::Steered> Steward::RebuildTier(const core::SteerRegions& steer, Draft& draft,
-                                                  BootTime now) {
-  using Result = core::SteerResult;
-  if (!log().KnowsWorld()) {
-    return core::Steered{Result::kRefused,
-                         "this region's log is new: ask one that has kept its log"};
-  }
-  if (!fresh_.roll.record.stopped || StillFor(kRollSighting, now) < WaitForOwner()) {
-    return core::Steered{Result::kPending, "the validity of all regions is waited out"};
-  }
-  if (now - survey_at_ > V()) {
-    survey_at_ = now;
-    survey_.clear();
-    surveyed_ = {{options_.name, true}};
-  }
-  core::RegionsView& own = survey_[options_.name];
-  own = std::get<core::RegionsView>(
-      member_.machine().Answer(core::DescribeRegions{}, member_.machine().now()));
-  Complete(own, now);
-  for (const auto& [name, region] : RegionsKnown(survey_, fresh_)) {
-    if (!surveyed_.contains(name)) {
-      AskForSurvey(region, now);
-    }
-  }
-  for (const auto& [name, answered] : surveyed_) {
-    if (!answered) {
-      return core::Steered{Result::kPending, "region " + name + " is asked what its log knows"};
-    }
-    const auto view = survey_.find(name);
-    if (view == survey_.end() &&
-        std::find(steer.without.begin(), steer.without.end(), name) == steer.without.end()) {
-      survey_at_ = BootTime{};
-      return core::Steered{
-          Result::kRefused,
-          fmt::format(
-              "region {0} does not say what its log knows. If it is gone, and so is the old "
-              "tier, say --without {0}: then every domain begins empty",
-              name)};
-    }
-    if (view != survey_.end() && view->second.steward.renewed) {
-      survey_at_ = BootTime{};
-      return core::Steered{Result::kRefused, "region " + name + " renews in another global tier"};
-    }
-  }
-  Rebuild(survey_, fresh_, options_.validity, draft);
-  return std::nullopt;
+  return core::Steered::Done(std::move(message));
 }
 
 }  // namespace holdfast::region

@@ -1,16 +1,22 @@
+// Forwards requests to other regions, and moves a link to another node when its node fails.
 #include "service/region/region_links.h"
 
 #include <algorithm>
 #include <utility>
 
+#include "common/base/check.h"
+#include "common/base/errors.h"
+
 namespace holdfast::region {
 namespace {
 
-// While a region elects a leader all of its nodes refuse: no reason to run from one to the next.
-constexpr Duration kStayAtLeast = Seconds(1);
+// While a region elects a leader, all of its nodes refuse requests. This keeps the link from
+// hopping from node to node meanwhile.
+constexpr Duration kMinTimePerNode = Seconds(1);
 
-// What is about a domain or the tier names a field, and any node would say the same.
-bool IsTroubleOfNode(const engine::Reply& reply) {
+// Returns whether another node of the region might do better. An error about a domain or the tier
+// names a field, and every node would return it.
+bool IsNodeFailure(const engine::Reply& reply) {
   const auto* error = std::get_if<Error>(&reply.answer);
   return error != nullptr && error->field.empty() &&
          (error->code == ErrorCode::kUnavailable || error->code == ErrorCode::kUnknownOutcome);
@@ -18,79 +24,83 @@ bool IsTroubleOfNode(const engine::Reply& reply) {
 
 }  // namespace
 
-void Abroad::Propose(const core::Region& to, engine::EngineInput&& input,
-                     engine::EngineOutput& output) {
+void RegionLinks::Forward(const core::Region& to, engine::EngineInput&& input,
+                          engine::EngineOutput& output) {
   if (to.addresses.empty()) {
-    const Error nowhere{ErrorCode::kUnavailable, "it has no address; nothing was done", {}, {}};
-    output.replies.emplace_back(input.front, engine::Reply{input.proposal.tag, nowhere});
+    const Error no_address = UnavailableError("it has no address; nothing was done");
+    output.replies.emplace_back(input.front, engine::Reply{input.proposal.tag, no_address});
     return;
   }
-  Way& way = ways_[to.name];
-  if (way.link == 0) {
-    way.addresses = to.addresses;
+  Channel& channel = channels_[to.name];
+  if (channel.link == 0) {
+    channel.addresses = to.addresses;
   }
-  way.forwarder.Accept(std::move(input), output);
+  channel.forwarder.Accept(std::move(input), output);
 }
 
-void Abroad::Withdraw(const engine::EngineInput& input, engine::EngineOutput& output) {
-  for (auto& [region, way] : ways_) {
-    way.forwarder.Accept({input.kind, input.front, {input.proposal.tag, {}}}, output);
+void RegionLinks::Abandon(const engine::EngineInput& input, engine::EngineOutput& output) {
+  for (auto& [region, channel] : channels_) {
+    channel.forwarder.Accept({input.kind, input.front, {input.proposal.tag, {}}}, output);
   }
 }
 
-void Abroad::Flush(BootTime now, engine::EngineOutput& output) {
-  for (auto& [region, way] : ways_) {
-    if (way.handshake.TimedOut(now.time_since_epoch())) {
-      Break(region, output);
+void RegionLinks::Flush(BootTime now, engine::EngineOutput& output) {
+  for (auto& [region, channel] : channels_) {
+    if (channel.handshake.TimedOut(now.time_since_epoch())) {
+      Disconnect(region, output);
     }
-    if (way.link == 0 && way.forwarder.open() > 0) {
-      way.link = ++last_link_;
-      port_.Connect(region, way.link,
-                    way.addresses[(spread_ + way.tries++) % way.addresses.size()]);
-      port_.Send(region, way.link, way.handshake.Begin(now.time_since_epoch()));
+    if (channel.link == 0 && channel.forwarder.open() > 0) {
+      HF_CHECK(!channel.addresses.empty(), "requests are queued only for a region with addresses");
+      channel.link = ++last_link_;
+      transport_.OpenLink(
+          region, channel.link,
+          channel.addresses[(first_address_ + channel.attempts++) % channel.addresses.size()]);
+      transport_.SendFrame(region, channel.link, channel.handshake.Begin(now.time_since_epoch()));
     }
-    if (way.link != 0 && way.handshake.pending()) {
+    if (channel.link != 0 && channel.handshake.pending()) {
       continue;
     }
-    // Without a link, the frame has only requests that were abandoned already.
-    if (std::string frame = way.forwarder.TakeFrame(); way.link != 0 && !frame.empty()) {
-      port_.Send(region, way.link, std::move(frame));
+    // Without a link, the frame holds only requests that were abandoned already.
+    if (std::string frame = channel.forwarder.TakeFrame(); channel.link != 0 && !frame.empty()) {
+      transport_.SendFrame(region, channel.link, std::move(frame));
     }
   }
 }
 
-void Abroad::Break(const std::string& region, engine::EngineOutput& output) {
-  if (const auto way = ways_.find(region); way != ways_.end() && way->second.link != 0) {
-    port_.Close(region);
-    OnBroken(way->second.link, output);
+void RegionLinks::Disconnect(const std::string& region, engine::EngineOutput& output) {
+  if (const auto channel = channels_.find(region);
+      channel != channels_.end() && channel->second.link != 0) {
+    transport_.CloseLink(region);
+    OnLinkBroken(channel->second.link, output);
   }
 }
 
-Abroad::Ways::iterator Abroad::FindLink(std::uint64_t link) {
-  return std::find_if(ways_.begin(), ways_.end(),
+RegionLinks::Channels::iterator RegionLinks::FindLink(std::uint64_t link) {
+  return std::find_if(channels_.begin(), channels_.end(),
                       [&](const auto& entry) { return entry.second.link == link; });
 }
 
-void Abroad::OnFrame(std::uint64_t link, const std::string& frame, BootTime now,
-                     engine::EngineOutput& output) {
+void RegionLinks::OnFrame(std::uint64_t link, const std::string& frame, BootTime now,
+                          engine::EngineOutput& output) {
   const auto found = FindLink(link);
-  if (found == ways_.end() || found->second.handshake.TakeAnswer()) {
+  if (found == channels_.end() || found->second.handshake.TakeAnswer()) {
     return;
   }
-  Way& way = found->second;
+  Channel& channel = found->second;
   const auto before = std::ssize(output.replies);
-  const bool damaged = !way.forwarder.OnFrame(frame, output).ok();
-  const bool trouble = way.addresses.size() > 1 && now >= way.stays_until &&
-                       std::any_of(output.replies.begin() + before, output.replies.end(),
-                                   [](const auto& entry) { return IsTroubleOfNode(entry.second); });
-  if (damaged || trouble) {
-    way.stays_until = now + kStayAtLeast;
-    Break(found->first, output);
+  const bool damaged = !channel.forwarder.OnFrame(frame, output).ok();
+  const bool node_failed =
+      channel.addresses.size() > 1 && now >= channel.keep_node_until &&
+      std::any_of(output.replies.begin() + before, output.replies.end(),
+                  [](const auto& entry) { return IsNodeFailure(entry.second); });
+  if (damaged || node_failed) {
+    channel.keep_node_until = now + kMinTimePerNode;
+    Disconnect(found->first, output);
   }
 }
 
-void Abroad::OnBroken(std::uint64_t link, engine::EngineOutput& output) {
-  if (const auto found = FindLink(link); found != ways_.end()) {
+void RegionLinks::OnLinkBroken(std::uint64_t link, engine::EngineOutput& output) {
+  if (const auto found = FindLink(link); found != channels_.end()) {
     found->second.link = 0;
     found->second.forwarder.OnBroken(output);
   }

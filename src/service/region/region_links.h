@@ -1,6 +1,6 @@
-// The links of a node to the other regions: one to each, to any of its nodes, which passes requests
-// on to its leader. As between a standby and its leader, nothing is ever sent twice
-// (service/replication/forwarder.h). Not thread-safe.
+// A node's links to the other regions. There is one link per region, to any of its nodes, and that
+// node forwards the requests to its leader. A request is never sent twice: if its link breaks, it
+// fails, and only its caller may retry (see engine::Forwarder). Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -14,38 +14,42 @@
 
 namespace holdfast::region {
 
-class Abroad {
+// All methods append the replies that become known to `output`.
+class RegionLinks {
  public:
-  // Nodes with different `spread` begin with different addresses of a region.
-  Abroad(Port& port, std::size_t spread) : port_(port), spread_(spread) {}
+  // `first_address` selects the address of a region that is tried first. Nodes use different
+  // values to spread their links over the other region's nodes.
+  RegionLinks(Transport& transport, std::size_t first_address)
+      : transport_(transport), first_address_(first_address) {}
 
-  void Propose(const core::Region& to, engine::EngineInput&& input, engine::EngineOutput& output);
-  // Of a request that was abandoned, or a front that is gone.
-  void Withdraw(const engine::EngineInput& input, engine::EngineOutput& output);
-  // After every turn.
+  // Queues a request for a region. The next Flush sends it.
+  void Forward(const core::Region& to, engine::EngineInput&& input, engine::EngineOutput& output);
+  // Tells all regions that a request was abandoned, or that its front is gone.
+  void Abandon(const engine::EngineInput& input, engine::EngineOutput& output);
+  // Opens the links that are needed and sends what is queued. Call it after every turn.
   void Flush(BootTime now, engine::EngineOutput& output);
-  // Ends the link; the next one goes to another node.
-  void Break(const std::string& region, engine::EngineOutput& output);
+  // Closes the link to a region and fails its requests. The next link goes to another node.
+  void Disconnect(const std::string& region, engine::EngineOutput& output);
 
   void OnFrame(std::uint64_t link, const std::string& frame, BootTime now,
                engine::EngineOutput& output);
-  void OnBroken(std::uint64_t link, engine::EngineOutput& output);
+  void OnLinkBroken(std::uint64_t link, engine::EngineOutput& output);
 
  private:
-  struct Way {
+  struct Channel {
     engine::Forwarder forwarder;
     engine::LinkHandshake handshake;
     std::vector<std::string> addresses;
-    std::size_t tries = 0;
-    std::uint64_t link = 0;  // 0: none
-    BootTime stays_until{};
+    std::size_t attempts = 0;
+    std::uint64_t link = 0;  // Zero while no link is open.
+    BootTime keep_node_until{};
   };
-  using Ways = std::map<std::string, Way>;
-  Ways::iterator FindLink(std::uint64_t link);
+  using Channels = std::map<std::string, Channel>;
+  Channels::iterator FindLink(std::uint64_t link);
 
-  Port& port_;
-  const std::size_t spread_;
-  Ways ways_;
+  Transport& transport_;
+  const std::size_t first_address_;
+  Channels channels_;  // By region.
   std::uint64_t last_link_ = 0;
 };
 

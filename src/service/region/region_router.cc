@@ -1,3 +1,5 @@
+// Routes each request to the region that owns its domain, and withholds replies for a domain that
+// this node may no longer serve.
 #include "service/region/region_router.h"
 
 #include <algorithm>
@@ -6,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "common/base/check.h"
+#include "common/base/errors.h"
 #include "service/core/hash.h"
 #include "service/core/validate.h"
 #include "service/region/alias_state.h"
@@ -18,7 +22,7 @@ using engine::EngineInput;
 using engine::Source;
 
 constexpr const char* kNothingDone = "nothing was done";
-constexpr const char* kPerhapsDone = "this may have been done or not";
+constexpr const char* kOutcomeUnknown = "this may or may not have been done";
 
 const std::string* NamespaceOf(const engine::Request& request) {
   return std::visit([](const auto& any) { return core::ScopeOf(any); }, request);
@@ -30,95 +34,111 @@ Body* CommandIn(engine::Request& request) {
   return command == nullptr ? nullptr : std::get_if<Body>(&command->body);
 }
 
-// Positions in the log go on rising for clients when a domain comes to another log.
+// The log position in a reply gets the domain's epoch in its high bits, so positions keep rising
+// for clients when the domain moves to another log.
 std::uint64_t IndexBase(std::uint64_t epoch) {
   return epoch << engine::WatchHub::kEpochShift;
 }
 
-Error AskAgain(const std::string& why) {
-  return {ErrorCode::kUnavailable, why + "; " + kNothingDone, "namespace", {}};
+// Returns an error that blames the request's namespace, and not this node.
+Error NamespaceError(ErrorCode code, std::string message) {
+  Error error = MakeError(code, std::move(message));
+  error.field = "namespace";
+  return error;
+}
+
+Error RetryableError(const std::string& why) {
+  return NamespaceError(ErrorCode::kUnavailable, why + "; " + kNothingDone);
 }
 
 }  // namespace
 
-Border::Border(Options options, engine::Member& member, engine::Router& router,
-               engine::WatchHub& watches, Clock& clock, Port& port)
-    : options_(std::move(options)),
+RegionRouter::RegionRouter(Options options, engine::Member& member, engine::Router& router,
+                           engine::WatchHub& watches, Clock& clock, Transport& transport)
+    : local_(std::move(options), member),
       member_(member),
       router_(router),
       watches_(watches),
       clock_(clock),
-      port_(port),
-      abroad_(port, core::Hash64(member.Look().name) % core::kRegionAddressesMax) {}
+      transport_(transport),
+      links_(transport, core::Hash64(member.Look().name) % core::kRegionAddressesMax) {}
 
-// The member's role and its log may have changed since any other call.
-void Border::Follow() {
+// Starts or ends the controller, and refreshes the owners of domains. Every entry point that
+// depends on them calls this first, because the member's role and its log may have changed in
+// between.
+void RegionRouter::SyncWithMember() {
   const bool leads = member_.role() == engine::Role::kLeading;
-  if (steward_.has_value() && (!leads || steward_->leader_epoch() != member_.epoch())) {
-    steward_->Resign();
-    steward_.reset();
+  if (controller_.has_value() && (!leads || controller_->leader_epoch() != member_.epoch())) {
+    controller_->Resign();
+    controller_.reset();
     served_.clear();
   }
-  if (leads && !steward_.has_value()) {
-    steward_.emplace(options_, member_, port_, courier_, ledger_, clock_.Now());
+  if (leads && !controller_.has_value()) {
+    controller_.emplace(local_, client_, transport_, process_, clock_.Now());
   }
-  if (followed_ == log().changed_at()) {
+  if (synced_at_ == domains().changed_at()) {
     return;
   }
-  followed_ = log().changed_at();
+  synced_at_ = domains().changed_at();
   homes_.clear();
-  for (const core::Domain& domain : log().world().domains) {
+  for (const core::Domain& domain : domains().topology().domains) {
     homes_[domain.name] =
         std::make_shared<const engine::Home>(engine::Home{domain.name, domain.owner, domain.epoch});
   }
-  ShowWatchers();
+  UpdateWatchHub();
 }
 
-void Border::ShowWatchers() const {
-  engine::WatchHub::Domains domains;
-  domains.aliases.insert(log().aliases().begin(), log().aliases().end());
-  for (const core::Domain& domain : log().world().domains) {
-    const core::Standing& standing = *log().Find(domain.name);
-    if (standing.adopted && !standing.lapsed && !stalled_) {
-      domains.index_bases.emplace(domain.name, IndexBase(domain.epoch));
+// Tells the watch hub which domains may be watched at this node, and why the others may not.
+void RegionRouter::UpdateWatchHub() const {
+  engine::WatchHub::Domains watched;
+  watched.aliases.insert(domains().aliases().begin(), domains().aliases().end());
+  for (const core::Domain& domain : domains().topology().domains) {
+    const core::LocalDomainState& state = local_.StateOf(domain.name);
+    if (state.active && !state.lapsed && !stalled_) {
+      watched.index_bases.emplace(domain.name, IndexBase(domain.epoch));
     } else {
-      domains.index_bases.emplace(
-          domain.name, NotHere(domain.name, ErrorCode::kUnavailable, "it is not watched here"));
+      watched.index_bases.emplace(domain.name, NotServedError(domain.name, ErrorCode::kUnavailable,
+                                                              "it is not watched here"));
     }
   }
-  watches_.Show(std::move(domains));
+  watches_.Show(std::move(watched));
 }
 
-std::string Border::ClientAddressesOf(const std::string& region) const {
-  const core::Region* found = core::FindNamed(log().world().regions, region);
+bool RegionRouter::Serves(std::string_view domain, std::uint64_t epoch, BootTime now) const {
+  return controller_.has_value() && controller_->validity().Serves(domain, epoch, now);
+}
+
+std::string RegionRouter::ClientAddressesOf(const std::string& region) const {
+  const core::Region* found = domains().topology().FindRegion(region);
   return found == nullptr ? "" : fmt::format("{}", fmt::join(found->client_addresses, ","));
 }
 
-Error Border::NotHere(const std::string& domain, ErrorCode code, const char* then) const {
-  const core::Domain* known = core::FindNamed(log().world().domains, domain);
+Error RegionRouter::NotServedError(const std::string& domain, ErrorCode code,
+                                   const char* effect) const {
+  const core::Domain* known = domains().topology().FindDomain(domain);
   if (known == nullptr) {
-    return {
-        code, fmt::format("domain {} is not known any more; {}", domain, then), "namespace", {}};
+    return NamespaceError(code, fmt::format("domain {} is not known any more; {}", domain, effect));
   }
   const std::string where = fmt::format("domain {} is in region {}", domain, known->owner);
-  if (known->owner != log().region()) {
-    return {code, where + "; " + then, "endpoints", ClientAddressesOf(known->owner)};
+  if (known->owner != domains().region()) {
+    return {code, where + "; " + effect, "endpoints", ClientAddressesOf(known->owner)};
   }
-  const core::Standing& standing = *log().Find(domain);
-  const std::string why = !standing.adopted      ? "has been released for another"
-                          : steward_.has_value() ? steward_->WhyNotServed(domain)
-                          : standing.lapsed      ? "its validity is over"
-                          : stalled_             ? "its log stands still at this node"
-                                                 : "this node does not lead there";
-  return {code, fmt::format("{}, and {}; {}", where, why, then), "namespace", {}};
+  const core::LocalDomainState& state = local_.StateOf(domain);
+  const std::string why = !state.active             ? "has been released for another region"
+                          : controller_.has_value() ? controller_->validity().WhyNotServed(domain)
+                          : state.lapsed            ? "its validity is over"
+                          : stalled_                ? "its log has stopped committing at this node"
+                                                    : "this node is not the leader";
+  return NamespaceError(code, fmt::format("{}, and {}; {}", where, why, effect));
 }
 
-void Border::Refuse(const EngineInput& input, Error error) {
-  own_.replies.emplace_back(input.front, engine::Reply{input.proposal.tag, std::move(error)});
+void RegionRouter::Refuse(const EngineInput& input, Error error) {
+  pending_output_.replies.emplace_back(input.front,
+                                       engine::Reply{input.proposal.tag, std::move(error)});
 }
 
-void Border::Withdraw(const EngineInput& input) {
-  abroad_.Withdraw(input, own_);
+void RegionRouter::Abandon(const EngineInput& input) {
+  links_.Abandon(input, pending_output_);
   if (input.kind == EngineInput::Kind::kAbandon) {
     open_.erase(engine::ReplyTo{input.front, input.proposal.tag});
   } else {
@@ -126,74 +146,77 @@ void Border::Withdraw(const EngineInput& input) {
   }
 }
 
-void Border::Take(EngineInput&& input, Source source, engine::EngineOutput& output) {
+void RegionRouter::HandleInput(EngineInput&& input, Source source, engine::EngineOutput& output) {
   if (input.kind != EngineInput::Kind::kPropose) {
-    Withdraw(input);
-    return router_.Take(std::move(input), source == Source::kSibling, output);
+    Abandon(input);
+    return router_.Take(std::move(input), source == Source::kPeerNode, output);
   }
-  Follow();
+  HF_CHECK(input.front != MemberClient::kFront, "no front has the id of the internal client");
+  SyncWithMember();
   std::string alias;
-  if (!log().aliases().empty() && !ResolveAlias(input, source, alias)) {
+  if (!domains().aliases().empty() && !ResolveAlias(input, source, alias)) {
     return;
   }
   const engine::Request& request = input.proposal.request;
   if (!std::visit([](const auto& any) { return core::NeedsRegions(any); }, request)) {
-    if (AliasStateOf(log()) != AliasState::kSettled) {
+    if (AliasStateOf(domains()) != AliasState::kSettled) {
       if (const std::string why = WhyNotLocal(request); !why.empty()) {
-        return Refuse(input, AskAgain(why));
+        return Refuse(input, RetryableError(why));
       }
     }
-    return router_.Take(std::move(input), source == Source::kSibling, output);
+    return router_.Take(std::move(input), source == Source::kPeerNode, output);
   }
   if (const std::string* name_space = NamespaceOf(request); name_space != nullptr) {
     const engine::ReplyTo from{input.front, input.proposal.tag};
-    TakeForDomain(std::move(input), source, core::DomainOf(*name_space));
+    RouteDomainRequest(std::move(input), source, core::DomainOf(*name_space));
     if (const auto open = alias.empty() ? open_.end() : open_.find(from); open != open_.end()) {
       open->second.alias = std::move(alias);
     }
     return;
   }
-  TakeForRegions(std::move(input), source);
+  RouteRegionRequest(std::move(input), source);
 }
 
-// G13: a name that the log takes for local may have been an alias in state that was lost. The
-// leader decides; a standby forwards. Returns an empty string if the request may go on.
-std::string Border::WhyNotLocal(const engine::Request& request) const {
+// While the aliases are not settled, a name that the log takes for local may have been an alias in
+// state that was lost (rule G13). The leader decides, and a standby forwards. Returns an empty
+// string if the request may proceed.
+std::string RegionRouter::WhyNotLocal(const engine::Request& request) const {
   const std::string* name = NamespaceOf(request);
   if (name == nullptr || member_.RouteOf() != engine::Route::kHere || !IsAboutLocks(request)) {
     return {};
   }
-  if (steward_.has_value() && steward_->alias_restorer().has_read_tier()) {
-    return steward_->alias_restorer().WhyNotLocal(*name, clock_.Now());
+  if (controller_.has_value() && controller_->alias_restorer().has_read_tier()) {
+    return controller_->alias_restorer().WhyNotLocal(*name, clock_.Now());
   }
   // A cluster that is joining for the first time keeps the locks that it has granted.
-  if (!ShowsLostState(log()) && !CanGrant(request)) {
+  if (!ShowsLostState(domains()) && !CanGrant(request)) {
     return {};
   }
   return fmt::format("region {} has not heard from the global tier yet whether {} is an alias",
-                     options_.name, *name);
+                     local_.name(), *name);
 }
 
-// False if that has answered it. `replaced`: the name that the request had, if it has another now.
-bool Border::ResolveAlias(EngineInput& input, Source source, std::string& replaced) {
+// Replaces an alias in the request by its target, and stores the alias in `replaced`. The deletion
+// of an alias becomes a SetAlias. Returns false if the request has been refused.
+bool RegionRouter::ResolveAlias(EngineInput& input, Source source, std::string& replaced) {
   engine::Request& request = input.proposal.request;
   const std::string* name = NamespaceOf(request);
-  const auto alias = name == nullptr ? log().aliases().end() : log().aliases().find(*name);
-  if (alias == log().aliases().end()) {
+  const auto alias = name == nullptr ? domains().aliases().end() : domains().aliases().find(*name);
+  if (alias == domains().aliases().end()) {
     return true;
   }
   const auto* change = CommandIn<core::ChangeNamespace>(request);
   if (change != nullptr && change->verb == core::NamespaceVerb::kCreate) {
-    return true;  // the log says that it exists
+    return true;  // The log will respond that the name exists.
   }
   if (source != Source::kClient) {
-    Refuse(input, AskAgain(*name + " has just become an alias"));
+    Refuse(input, RetryableError(*name + " has just become an alias"));
     return false;
   }
   if (change != nullptr && change->verb == core::NamespaceVerb::kDelete) {
     std::get<core::Command>(request).body = core::SetAlias{{}, alias->first, {}, 0};
   } else if (const std::string why = WhyAliasesAreNotUsed(); !why.empty()) {
-    Refuse(input, AskAgain(fmt::format("the alias {} may be out of date: {}", *name, why)));
+    Refuse(input, RetryableError(fmt::format("the alias {} may be out of date: {}", *name, why)));
     return false;
   } else {
     replaced = alias->first;
@@ -208,14 +231,15 @@ bool Border::ResolveAlias(EngineInput& input, Source source, std::string& replac
   return true;
 }
 
-// G13. A node that is joining may have loaded a backup, and not yet the entry that says so.
-std::string Border::WhyAliasesAreNotUsed() const {
+// Returns why the log's aliases cannot be trusted, or an empty string. A node that is joining may
+// have loaded a backup, and not yet the entry that says so (rule G13).
+std::string RegionRouter::WhyAliasesAreNotUsed() const {
   const engine::Role role = member_.role();
   if ((role == engine::Role::kJoining || role == engine::Role::kFailed) &&
       !Planted(Bug::kRecoveryForgetsAliases)) {
     return "this node has not read the log";
   }
-  switch (AliasStateOf(log())) {
+  switch (AliasStateOf(domains())) {
     case AliasState::kNotJoined:
       return "this region has lost state: run `holdfast region recover`";
     case AliasState::kUnconfirmed:
@@ -227,203 +251,216 @@ std::string Border::WhyAliasesAreNotUsed() const {
   return {};
 }
 
-void Border::TakeForDomain(EngineInput&& input, Source source, std::string_view domain) {
+// Only the node that a client talks to stamps the epoch and forwards to another region, so a
+// request never travels between regions twice.
+void RegionRouter::RouteDomainRequest(EngineInput&& input, Source source, std::string_view domain) {
   const auto found = homes_.find(domain);
   if (found == homes_.end()) {
-    return TakeForUnknownDomain(std::move(input), source, std::string(domain));
+    return RouteUnknownDomainRequest(std::move(input), source, std::string(domain));
   }
   const std::shared_ptr<const engine::Home>& home = found->second;
   auto* command = std::get_if<core::Command>(&input.proposal.request);
   if (command != nullptr && source == Source::kClient) {
     command->domain_epoch = home->epoch;
   }
-  if (home->region != log().region()) {
+  if (home->region != domains().region()) {
     return source == Source::kClient
-               ? SendAbroad(std::move(input), home->region, home)
-               : Refuse(input, NotHere(home->domain, ErrorCode::kUnavailable, kNothingDone));
+               ? ForwardToRegion(std::move(input), home->region, home)
+               : Refuse(input, NotServedError(home->domain, ErrorCode::kUnavailable, kNothingDone));
   }
   if (CommandIn<core::ChangeNamespace>(input.proposal.request) != nullptr) {
-    return TakeErrand(std::move(input), source);
+    return RouteAdminRequest(std::move(input), source);
   }
   const bool here = member_.RouteOf() == engine::Route::kHere;
   if (here && home != admitted_) {
-    if (!steward_.has_value() || !steward_->Serves(domain, home->epoch, clock_.Now())) {
-      return Refuse(input, NotHere(home->domain, ErrorCode::kUnavailable, kNothingDone));
+    if (!Serves(domain, home->epoch, clock_.Now())) {
+      return Refuse(input, NotServedError(home->domain, ErrorCode::kUnavailable, kNothingDone));
     }
     admitted_ = home;
   }
   if (here && command != nullptr && command->domain_epoch != home->epoch) {
-    return Refuse(input, AskAgain(fmt::format("domain {} has just come to region {}", home->domain,
-                                              home->region)));
+    return Refuse(input, RetryableError(fmt::format("domain {} has just come to region {}",
+                                                    home->domain, home->region)));
   }
   open_.insert_or_assign(
       engine::ReplyTo{input.front, input.proposal.tag},
-      Open{home, here ? Open::Way::kHere : Open::Way::kLeader, command == nullptr});
-  router_.Take(std::move(input), source == Source::kSibling, own_);
+      OpenRequest{home, here ? OpenRequest::Target::kThisNode : OpenRequest::Target::kLeader,
+                  command == nullptr});
+  router_.Take(std::move(input), source == Source::kPeerNode, pending_output_);
 }
 
-// The leader may know more than a standby, and the tier more than a region that has not joined.
-void Border::TakeForUnknownDomain(EngineInput&& input, Source source, const std::string& domain) {
+// The leader may know a domain that a standby does not know yet, so a standby forwards. A region
+// that has not joined cannot tell whether the domain exists, so its refusal can be retried.
+void RegionRouter::RouteUnknownDomainRequest(EngineInput&& input, Source source,
+                                             const std::string& domain) {
   if (member_.RouteOf() != engine::Route::kHere) {
-    return router_.Take(std::move(input), source == Source::kSibling, own_);
+    return router_.Take(std::move(input), source == Source::kPeerNode, pending_output_);
   }
   const auto* change = CommandIn<core::ChangeNamespace>(input.proposal.request);
   if (change != nullptr && change->verb == core::NamespaceVerb::kCreate) {
-    return TakeErrand(std::move(input), source);
+    return RouteAdminRequest(std::move(input), source);
   }
-  if (!steward_.has_value() || !log().KnowsWorld() || source == Source::kAbroad) {
-    const std::string why = steward_.has_value() ? steward_->WhyNotSound() : "";
+  if (!controller_.has_value() || !domains().HasTopology() || source == Source::kOtherRegion) {
+    const std::string why =
+        controller_.has_value() ? controller_->membership().DescribeProblem() : "";
     return Refuse(input,
-                  AskAgain(fmt::format("region {} does not know domain {} yet{}{}", options_.name,
-                                       domain, why.empty() ? "" : ": ", why)));
+                  RetryableError(fmt::format("region {} does not know domain {} yet{}{}",
+                                             local_.name(), domain, why.empty() ? "" : ": ", why)));
   }
-  Refuse(input, {ErrorCode::kNotFound,
-                 fmt::format("region {} knows no domain {}", options_.name, domain),
-                 "namespace",
-                 {}});
+  Refuse(input, NamespaceError(ErrorCode::kNotFound,
+                               fmt::format("region {} knows no domain {}", local_.name(), domain)));
 }
 
-void Border::TakeForRegions(EngineInput&& input, Source source) {
+// Routes a request about the regions themselves. A promotion goes to the region that gets the
+// domain, and a move goes to the region that owns it.
+void RegionRouter::RouteRegionRequest(EngineInput&& input, Source source) {
   engine::Request& request = input.proposal.request;
   if (const auto* steer = CommandIn<core::SteerRegions>(request);
       steer != nullptr && source == Source::kClient) {
-    const core::Domain* domain = core::FindNamed(log().world().domains, steer->domain);
+    const core::Domain* domain = domains().topology().FindDomain(steer->domain);
     const std::string region = steer->verb == core::SteerVerb::kPromote ? steer->region
                                : steer->verb == core::SteerVerb::kMove && domain != nullptr
                                    ? domain->owner
                                    : "";
-    if (region != log().region() && core::FindNamed(log().world().regions, region) != nullptr) {
-      return SendAbroad(std::move(input), region,
-                        std::make_shared<const engine::Home>(engine::Home{{}, region, 0}));
+    if (region != domains().region() && domains().topology().FindRegion(region) != nullptr) {
+      return ForwardToRegion(std::move(input), region,
+                             std::make_shared<const engine::Home>(engine::Home{{}, region, 0}));
     }
   }
   if (CommandIn<core::SteerRegions>(request) != nullptr ||
       CommandIn<core::SetAlias>(request) != nullptr) {
-    return TakeErrand(std::move(input), source);
+    return RouteAdminRequest(std::move(input), source);
   }
   if (std::holds_alternative<core::Query>(request) && member_.RouteOf() == engine::Route::kHere) {
-    open_.insert_or_assign(engine::ReplyTo{input.front, input.proposal.tag}, Open{});
+    open_.insert_or_assign(engine::ReplyTo{input.front, input.proposal.tag}, OpenRequest{});
   }
-  router_.Take(std::move(input), source == Source::kSibling, own_);
+  router_.Take(std::move(input), source == Source::kPeerNode, pending_output_);
 }
 
-void Border::TakeErrand(EngineInput&& input, Source source) {
+void RegionRouter::RouteAdminRequest(EngineInput&& input, Source source) {
   if (member_.RouteOf() != engine::Route::kHere) {
-    return router_.Take(std::move(input), source == Source::kSibling, own_);
+    return router_.Take(std::move(input), source == Source::kPeerNode, pending_output_);
   }
   auto& command = std::get<core::Command>(input.proposal.request);
   if (const Status valid = core::Validate(command); !valid.ok()) {
     return Refuse(input, valid.error());
   }
-  if (!steward_.has_value()) {
-    return Refuse(input, AskAgain("this node is about to lead"));
+  if (!controller_.has_value()) {
+    return Refuse(input, RetryableError("this node is about to lead"));
   }
-  steward_->Take({input.front, input.proposal.tag}, std::move(command), clock_.Now());
+  controller_->SubmitAdminRequest({input.front, input.proposal.tag}, std::move(command),
+                                  clock_.Now());
 }
 
-void Border::SendAbroad(EngineInput&& input, const std::string& region,
-                        std::shared_ptr<const engine::Home> home) {
-  const core::Region* to = core::FindNamed(log().world().regions, region);
+void RegionRouter::ForwardToRegion(EngineInput&& input, const std::string& region,
+                                   std::shared_ptr<const engine::Home> home) {
+  HF_CHECK(region != domains().region(), "a request is never forwarded to its own region");
+  const core::Region* to = domains().topology().FindRegion(region);
   if (to == nullptr) {
-    return Refuse(input, AskAgain("region " + region + " is not known"));
+    return Refuse(input, RetryableError("region " + region + " is not known"));
   }
-  ++ledger_.counts.sent_abroad;
+  ++process_.counters.forwarded;
   open_.insert_or_assign(engine::ReplyTo{input.front, input.proposal.tag},
-                         Open{std::move(home), Open::Way::kAbroad, false});
-  abroad_.Propose(*to, std::move(input), own_);
+                         OpenRequest{std::move(home), OpenRequest::Target::kOtherRegion, false});
+  links_.Forward(*to, std::move(input), pending_output_);
 }
 
-void Border::Advance() {
-  Follow();
+void RegionRouter::Advance() {
+  SyncWithMember();
   const BootTime now = clock_.Now();
-  NoteStall(now);
-  if (steward_.has_value() && steward_->Advance(now)) {
+  DetectStall(now);
+  if (controller_.has_value() && controller_->Advance(now)) {
     may_have_lapsed_ = true;
   }
-  abroad_.Flush(now, own_);
+  links_.Flush(now, pending_output_);
 }
 
-// A log that stands still cannot say that a domain has gone, or an alias.
-void Border::NoteStall(BootTime now) {
-  if (index_ != member_.machine().index()) {
-    index_ = member_.machine().index();
-    moved_at_ = now;
-  }
-  const bool stalled = log().KnowsWorld() && now - moved_at_ >= log().world().validity;
+// A log that has stopped committing cannot report that a domain has moved or an alias was removed.
+// So the watches on domains end after one validity without a commit.
+void RegionRouter::DetectStall(BootTime now) {
+  commits_.Observe(member_.machine().index(), now);
+  const bool stalled =
+      domains().HasTopology() && now - commits_.committed_at() >= domains().topology().validity;
   if (std::exchange(stalled_, stalled) != stalled) {
-    ShowWatchers();
+    UpdateWatchHub();
   }
 }
 
-// Who waits for a lock in a domain that is served no more is told so, and is detached.
-void Border::GiveUpWhatIsNotServed(BootTime now, engine::EngineOutput& output) {
+// Fails the open commands, such as waiting acquires, of each domain that is no longer served, and
+// detaches them from the engine.
+void RegionRouter::FailWaitersOfLostDomains(BootTime now, engine::EngineOutput& output) {
   const bool lost = std::any_of(served_.begin(), served_.end(), [&](const core::DomainEpoch& one) {
-    return !steward_->Serves(one.name, one.epoch, now);
+    return !Serves(one.name, one.epoch, now);
   });
   served_.clear();
   for (const auto& [name, home] : homes_) {
-    if (steward_->Serves(name, home->epoch, now)) {
+    if (Serves(name, home->epoch, now)) {
       served_.push_back({name, home->epoch});
     }
   }
-  std::vector<std::pair<engine::FrontId, std::uint64_t>> given_up;
+  std::vector<std::pair<engine::FrontId, std::uint64_t>> failed;
   for (auto at = open_.begin(); lost && at != open_.end(); ++at) {
-    const Open& open = at->second;
-    if (open.way == Open::Way::kHere && open.home != nullptr && !open.query &&
-        !steward_->Serves(open.home->domain, open.home->epoch, now)) {
-      given_up.emplace_back(at->first.front, at->first.tag);
+    const OpenRequest& open = at->second;
+    if (open.target == OpenRequest::Target::kThisNode && open.home != nullptr && !open.is_query &&
+        !Serves(open.home->domain, open.home->epoch, now)) {
+      failed.emplace_back(at->first.front, at->first.tag);
     }
   }
-  std::sort(given_up.begin(), given_up.end());  // the same in every run of a seed
-  for (const auto& [front, tag] : given_up) {
+  std::sort(failed.begin(), failed.end());  // This makes simulations deterministic.
+  for (const auto& [front, tag] : failed) {
     const auto open = open_.extract(engine::ReplyTo{front, tag});
-    Error unknown = NotHere(open.mapped().home->domain, ErrorCode::kUnknownOutcome, kPerhapsDone);
+    Error unknown =
+        NotServedError(open.mapped().home->domain, ErrorCode::kUnknownOutcome, kOutcomeUnknown);
     output.replies.emplace_back(front, engine::Reply{tag, std::move(unknown)});
     member_.Accept({EngineInput::Kind::kAbandon, front, {tag, {}}});
   }
 }
 
-void Border::Review(engine::EngineOutput& output) {
-  Follow();
+void RegionRouter::FilterOutput(engine::EngineOutput& output) {
+  SyncWithMember();
   admitted_ = nullptr;
-  std::move(own_.replies.begin(), own_.replies.end(), std::back_inserter(output.replies));
-  own_.replies.clear();
+  std::move(pending_output_.replies.begin(), pending_output_.replies.end(),
+            std::back_inserter(output.replies));
+  pending_output_.replies.clear();
   if (!output.replies.empty()) {
-    JudgeAll(output, clock_.Now());
+    CheckReplies(output, clock_.Now());
   }
-  // Last, and its word leaves at once: an answer to what is no longer open would pass unjudged.
-  if (std::exchange(may_have_lapsed_, false) && steward_.has_value()) {
-    GiveUpWhatIsNotServed(clock_.Now(), output);
+  // This must come last, and its errors must leave at once: a later reply to a request that is no
+  // longer open would pass unchecked.
+  if (std::exchange(may_have_lapsed_, false) && controller_.has_value()) {
+    FailWaitersOfLostDomains(clock_.Now(), output);
   }
 }
 
-void Border::JudgeAll(engine::EngineOutput& output, BootTime now) {
-  bool for_steward = false;
+void RegionRouter::CheckReplies(engine::EngineOutput& output, BootTime now) {
+  bool for_controller = false;
   for (auto& [front, reply] : output.replies) {
-    if (front == Courier::kFront) {
-      for_steward = true;
-      courier_.OnReply(reply, now);
+    if (front == MemberClient::kFront) {
+      for_controller = true;
+      client_.OnReply(reply, now);
     } else if (const auto open = open_.find(engine::ReplyTo{front, reply.tag});
                open != open_.end()) {
-      Judge(open->second, reply, now);
+      CheckReply(open->second, reply, now);
       open_.erase(open);
     }
   }
-  if (for_steward) {
-    std::erase_if(output.replies, [](const auto& entry) { return entry.first == Courier::kFront; });
+  if (for_controller) {
+    std::erase_if(output.replies,
+                  [](const auto& entry) { return entry.first == MemberClient::kFront; });
   }
-  if (for_steward && steward_.has_value()) {
-    steward_->Wake();
+  if (for_controller && controller_.has_value()) {
+    controller_->Wake();
   }
 }
 
-void Border::Judge(const Open& open, engine::Reply& reply, BootTime now) {
+// Completes a reply, or replaces it by an error if its domain is no longer served.
+void RegionRouter::CheckReply(const OpenRequest& open, engine::Reply& reply, BootTime now) {
   auto* error = std::get_if<Error>(&reply.answer);
   if (open.home == nullptr) {
-    if (core::RegionsView* view = RegionsIn(reply); view != nullptr && steward_.has_value()) {
-      steward_->Complete(*view, now);
+    if (core::RegionsView* view = RegionsIn(reply); view != nullptr && controller_.has_value()) {
+      controller_->Describe(*view, now);
     } else if (error == nullptr) {
-      reply.answer = AskAgain("this node leads no more");
+      reply.answer = RetryableError("this node is no longer the leader");
     }
     return;
   }
@@ -433,80 +470,79 @@ void Border::Judge(const Open& open, engine::Reply& reply, BootTime now) {
     *error = error->WithContext(
         home.domain.empty() ? "region " + home.region
                             : fmt::format("domain {}, region {}", home.domain, home.region));
-    if (open.way == Open::Way::kAbroad && error->code != ErrorCode::kOverloaded) {
-      error->field = "endpoints";  // the client may reach what this node does not
+    if (open.target == OpenRequest::Target::kOtherRegion && error->code != ErrorCode::kOverloaded) {
+      error->field = "endpoints";  // The client may reach what this node cannot.
       error->limit = ClientAddressesOf(home.region);
     }
   }
   if (error == nullptr && !open.alias.empty() && !IsStillAlias(open.alias, home, now)) {
-    reply.answer = Error{ErrorCode::kUnknownOutcome,
-                         fmt::format("{} may be no alias any more; {}", open.alias, kPerhapsDone),
-                         "namespace",
-                         {}};
+    reply.answer = NamespaceError(
+        ErrorCode::kUnknownOutcome,
+        fmt::format("{} may no longer be an alias; {}", open.alias, kOutcomeUnknown));
     return;
   }
-  if (error != nullptr || open.way != Open::Way::kHere) {
+  if (error != nullptr || open.target != OpenRequest::Target::kThisNode) {
     return;
   }
-  if (steward_.has_value() && steward_->Serves(home.domain, home.epoch, now)) {
+  if (Serves(home.domain, home.epoch, now)) {
     reply.index += IndexBase(home.epoch);
     if (auto* outcome = std::get_if<core::Outcome>(&reply.answer)) {
-      ExplainLostLease(member_.machine(), steward_->tier(), home.domain, *outcome);
+      ExplainLostLease(member_.machine(), controller_->tier().last_read(), home.domain, *outcome);
     }
     return;
   }
-  ++ledger_.counts.answers_withheld;
-  reply.answer = open.query ? NotHere(home.domain, ErrorCode::kUnavailable, kNothingDone)
-                            : NotHere(home.domain, ErrorCode::kUnknownOutcome, kPerhapsDone);
+  ++process_.counters.answers_withheld;
+  reply.answer = open.is_query
+                     ? NotServedError(home.domain, ErrorCode::kUnavailable, kNothingDone)
+                     : NotServedError(home.domain, ErrorCode::kUnknownOutcome, kOutcomeUnknown);
 }
 
-bool Border::IsStillAlias(const std::string& name, const engine::Home& home, BootTime now) const {
-  const auto alias = log().aliases().find(name);
-  return alias != log().aliases().end() && core::DomainOf(alias->second) == home.domain &&
-         now - moved_at_ < log().world().validity;
+bool RegionRouter::IsStillAlias(const std::string& name, const engine::Home& home,
+                                BootTime now) const {
+  const auto alias = domains().aliases().find(name);
+  return alias != domains().aliases().end() && core::DomainOf(alias->second) == home.domain &&
+         now - commits_.committed_at() < domains().topology().validity;
 }
 
-BootTime Border::NextWake() const {
-  return !own_.replies.empty()             ? BootTime{}
-         : steward_.has_value()            ? steward_->NextWake()
-         : log().KnowsWorld() && !stalled_ ? moved_at_ + log().world().validity
-                                           : BootTime::max();
+BootTime RegionRouter::NextWake() const {
+  return !pending_output_.replies.empty() ? BootTime{}
+         : controller_.has_value()        ? controller_->NextWake()
+         : domains().HasTopology() && !stalled_
+             ? commits_.committed_at() + domains().topology().validity
+             : BootTime::max();
 }
 
-engine::RegionStats Border::Stats() const {
-  engine::RegionStats stats = ledger_.counts;
+engine::RegionStats RegionRouter::Stats() const {
+  engine::RegionStats stats = process_.counters;
   for (const auto& [name, home] : homes_) {
-    stats.domains_owned += home->region == log().region() ? 1 : 0;
+    stats.domains_owned += home->region == domains().region() ? 1 : 0;
   }
-  if (steward_.has_value()) {
-    steward_->Complete(stats, clock_.Now());
+  if (controller_.has_value()) {
+    controller_->Describe(stats, clock_.Now());
   }
   return stats;
 }
 
-std::uint64_t Border::ServedEpoch(std::string_view domain) const {
-  const core::Standing* standing = log().Find(domain);
-  return standing != nullptr && steward_.has_value() &&
-                 steward_->Serves(domain, standing->epoch, clock_.Now())
-             ? standing->epoch
-             : 0;
+std::uint64_t RegionRouter::ServedEpoch(std::string_view domain) const {
+  const core::LocalDomainState* state = domains().Find(domain);
+  return state != nullptr && Serves(domain, state->epoch, clock_.Now()) ? state->epoch : 0;
 }
 
-void Border::OnAnswer(std::uint64_t call, const etcd::Answer& answer) {
-  Follow();
-  if (steward_.has_value()) {
-    steward_->OnAnswer(call, answer, clock_.Now());
+void RegionRouter::OnTierResponse(std::uint64_t call, const etcd::Answer& response) {
+  SyncWithMember();
+  if (controller_.has_value()) {
+    controller_->OnTierResponse(call, response, clock_.Now());
   }
 }
 
-void Border::OnNews(std::uint64_t watch, const etcd::WatchNews& news) {
-  if (steward_.has_value()) {
-    steward_->OnNews(watch, news, clock_.Now());
+void RegionRouter::OnTierWatch(std::uint64_t watch, const etcd::WatchNews& news) {
+  if (controller_.has_value()) {
+    controller_->OnTierWatch(watch, news, clock_.Now());
   }
 }
 
-void Border::OnFrame(std::uint64_t link, const std::string& frame) {
-  abroad_.OnFrame(link, frame, clock_.Now(), own_);
+void RegionRouter::OnFrame(std::uint64_t link, const std::string& frame) {
+  links_.OnFrame(link, frame, clock_.Now(), pending_output_);
 }
 
 }  // namespace holdfast::region

@@ -1,9 +1,10 @@
-// The records of the global tier, and swaps of them. Format: docs/formats/global.md. Pure.
+// The records of the global tier, the etcd that all regions share, and the transactions that read
+// and write them. docs/formats/global.md specifies the format. This code is pure.
 //
-//   PREFIX/regions    which world this is; written whenever a region comes or goes
-//   PREFIX/region/R   written by each renewal of R's leader
-//   PREFIX/domain/D   who owns D, under which epoch, and its latest moves
-//   PREFIX/aliases/R  the aliases of region R; only R reads and writes it
+//   PREFIX/regions    MetaRecord: identifies the tier, and changes when a region joins or leaves.
+//   PREFIX/region/R   RegionRecord: each renewal by the leader of region R rewrites it.
+//   PREFIX/domain/D   DomainRecord: the owner and epoch of domain D, and its latest moves.
+//   PREFIX/aliases/R  AliasRecord: the aliases of region R. Only R reads and writes it.
 #pragma once
 
 #include <cstdint>
@@ -21,27 +22,36 @@ namespace holdfast::region {
 
 namespace etcd = journal::etcd;
 
-// How far the tier has come: its era, and its revision within that.
-using Progress = std::pair<std::uint64_t, etcd::Revision>;
+// A point in the history of the tier: an era, and an etcd revision within that era.
+using TierPosition = std::pair<std::uint64_t, etcd::Revision>;
 
-struct RollRecord {
+struct MetaRecord {
   static constexpr std::uint32_t kFormat = 1;
   std::uint32_t format = kFormat;
+  // Identifies this set of regions. It stays the same when the tier is rebuilt.
   Id128 id{};
+  // Rises each time the tier is rebuilt after it has lost state.
   std::uint64_t era = 0;
+  // The id of the etcd cluster in which this era began.
   std::uint64_t etcd_cluster = 0;
+  // How long a renewal lets a region serve its domains.
   Duration validity{};
-  std::uint64_t last_number = 0;  // of a region
-  bool stopped = false;           // somebody has noticed that state was lost (G12)
+  // The number of the region that joined last.
+  std::uint64_t last_region_number = 0;
+  // Set by the first region that notices that the tier has lost state. No region renews after that.
+  bool stopped = false;
 };
 
 struct RegionRecord {
   core::Region region = {};
+  // The epoch of the leader that wrote the record, and its number for that renewal. Together they
+  // tell a leader whether a renewal without a response was applied.
   std::uint64_t leader_epoch = 0;
-  std::uint64_t beat = 0;   // counts the renewals of that leader
-  etcd::Revision seen = 0;  // of the tier, by the region's log
+  std::uint64_t renewal_number = 0;
+  // The revision of the tier that the region's log has recorded.
+  etcd::Revision logged_revision = 0;
   bool removed = false;
-  // Whether the region's AliasRecord is current. A released build drops this field when it writes
+  // Whether the region's AliasRecord is current. An older release drops this field when it writes
   // the record, which is right, because it changes aliases without recording them.
   bool aliases_recorded = false;
 };
@@ -49,103 +59,127 @@ struct RegionRecord {
 struct DomainRecord {
   static constexpr std::size_t kMovesMax = 8;
   core::Domain domain = {};
-  std::vector<core::DomainMove> moves = {};  // oldest first; a released build drops them
+  std::vector<core::DomainMove> moves = {};  // Oldest first. An older release drops them.
 };
 
 // What a new log of the region must know about one name.
 struct AliasEntry {
   std::string name = {};
-  std::string target = {};  // empty: the name was an alias until recently
+  // Empty if the name was an alias until recently.
+  std::string target = {};
   // Not zero while the alias is being created or removed: local locks under this name may exist,
   // and last at most this long.
-  Duration local_promise{};
+  Duration local_lock_time{};
   // Not zero after a removal: locks that were taken through the old alias last at most this long.
-  Duration domain_promise{};
+  Duration domain_lock_time{};
 
   bool operator==(const AliasEntry&) const = default;
 };
 
 struct AliasRecord {
-  std::vector<AliasEntry> entries = {};  // ordered by name
+  std::vector<AliasEntry> entries = {};  // Ordered by name.
 };
 
+// A record, and the etcd revision at which it was last written.
 template <typename Record>
 struct Stored {
   Record record = {};
-  etcd::Revision revision = 0;  // 0: there is none
+  etcd::Revision revision = 0;  // Zero if the key does not exist.
 };
 
-struct Tier {
+// The decoded content of the tier.
+struct TierSnapshot {
   std::uint64_t etcd_cluster = 0;
   etcd::Revision revision = 0;
-  Stored<RollRecord> roll;
+  Stored<MetaRecord> meta;
   std::map<std::string, Stored<RegionRecord>> regions;
   std::map<std::string, Stored<core::Domain>> domains;
-  std::map<std::string, std::vector<core::DomainMove>> moves;  // by domain
-  Stored<AliasRecord> aliases;  // of the region that has read the tier; Take leaves it as it is
+  std::map<std::string, std::vector<core::DomainMove>> moves;  // By domain.
+  // The aliases of the region that has read the tier. Apply does not update them.
+  Stored<AliasRecord> aliases;
 
-  // Of the answer to a transaction of Draft or Probe. kCorrupt, kUnsupported.
-  static Result<Tier> Read(const std::string& prefix, const etcd::TxnResult& result);
-  // A record in place of an older one. Keys that this build does not know are passed over.
-  Status Take(const std::string& prefix, const etcd::KeyValue& pair);
+  // Decodes the response to a TierTxn or a ReadOnlyTxn. Fails with kCorrupt if a value is damaged
+  // or out of range, and with kUnsupported if the tier has an unknown format.
+  static Result<TierSnapshot> Decode(const std::string& prefix, const etcd::TxnResult& result);
+  // Stores one record, unless the snapshot has a newer one. Unknown keys are ignored.
+  Status Apply(const std::string& prefix, const etcd::KeyValue& pair);
 
-  Progress progress() const { return {roll.record.era, revision}; }
+  TierPosition position() const { return {meta.record.era, revision}; }
+  // These return null if there is no such record.
   const RegionRecord* FindRegion(const std::string& name) const;
   const core::Domain* FindDomain(const std::string& name) const;
-  core::World ToWorld() const;
-  // The moves of all domains, oldest first.
+  // Returns whether the logs of all regions that joined earlier have seen `region`, which must
+  // exist. Regions that joined later have seen it in any case. Only such a region may get a domain,
+  // because only then does every region ask it for failsafe promises (rule G11).
+  bool IsKnownToAllRegions(const std::string& region) const;
+  // Returns the part that a region stores in its log. It leaves out removed regions, and the fields
+  // that change with each renewal.
+  core::Topology ToTopology() const;
+  // Returns the moves of all domains, oldest first.
   std::vector<core::DomainMove> RecentMoves() const;
 };
 
-// Reads everything and changes nothing. It passes through etcd's log as a write does, so that its
-// answer is never an old one.
-etcd::Txn Probe(const std::string& prefix, const std::string& region);
+// Returns a transaction that reads everything and changes nothing. It goes through etcd's log like
+// a write, so its response is never stale.
+etcd::Txn ReadOnlyTxn(const std::string& prefix, const std::string& region);
 
-// One transaction in the making. It is guarded by the roll, and by each record that it replaces or
-// relies on, as `tier` has them; done or not, it reads everything.
-class Draft {
+// Builds one compare-and-swap transaction. It succeeds only if the meta record, and each record
+// that it replaces or requires, are still as `base` has them. Whether it succeeds or not, it reads
+// everything.
+class TierTxn {
  public:
-  // `region` is the one that writes. `wall` is the time that recorded moves get.
-  Draft(const Tier& tier, std::string region, WallTime wall)
-      : tier_(tier), region_(std::move(region)), wall_(wall) {}
+  // `base` must outlive this object. `region` is the region that writes, and `wall` is the time
+  // that recorded moves get.
+  TierTxn(const TierSnapshot& base, std::string region, WallTime wall)
+      : base_(base), region_(std::move(region)), wall_(wall) {}
 
-  // Each gives the record that will be written: at first a copy of the present one, if there is
-  // one.
-  RollRecord& EditRoll();
+  // Each returns the record that will be written. It starts as a copy of the current record, if
+  // there is one.
+  MetaRecord& EditMeta();
   RegionRecord& EditRegion(const std::string& name);
   core::Domain& EditDomain(const std::string& name);
-  // Adds the epoch that this draft begins to the history of the domain.
+  // Adds the epoch that this transaction begins to the history of a domain that it edits.
   void RecordMove(const std::string& domain, const char* cause, const std::string& from);
-  // Replaces the aliases of the region that writes. Its own record guards them.
+  // Replaces the aliases of the region that writes. That region's own record guards them.
   void RecordAliases(AliasRecord aliases);
-  void RelyOn(const std::string& region) { relied_on_.push_back(region); }
+  // Makes the transaction fail if that region has renewed in the meantime.
+  void RequireUnchanged(const std::string& region) { required_regions_.push_back(region); }
 
-  bool empty() const { return !roll_.has_value() && regions_.empty() && domains_.empty(); }
-  bool Edits(const std::string& region) const { return regions_.contains(region); }
+  // Whether the transaction writes nothing.
+  bool empty() const { return !meta_.has_value() && regions_.empty() && domains_.empty(); }
+  bool EditsRegion(const std::string& region) const { return regions_.contains(region); }
+  // The domains that the transaction writes.
   const std::map<std::string, core::Domain>& domains() const { return domains_; }
-  etcd::Txn Finish(const std::string& prefix) const;
+  // Returns the etcd transaction. There must be something to write.
+  etcd::Txn Build(const std::string& prefix) const;
 
  private:
   DomainRecord RecordOf(const core::Domain& domain) const;
 
-  const Tier& tier_;
+  const TierSnapshot& base_;
   const std::string region_;
   const WallTime wall_;
   std::optional<AliasRecord> aliases_;
   std::map<std::string, core::DomainMove> moves_;
-  std::optional<RollRecord> roll_;
+  std::optional<MetaRecord> meta_;
   std::map<std::string, RegionRecord> regions_;
   std::map<std::string, core::Domain> domains_;
-  std::vector<std::string> relied_on_;
+  std::vector<std::string> required_regions_;
 };
 
+// Begins the next epoch of a domain whose previous owner did not hand it over in order. That owner
+// may have granted tokens up to `ceiling`, and its leases may still run. So tokens start above the
+// ceiling, and each advisory namespace starts blocked.
+void BeginEpochAfterLoss(core::Domain& domain, core::Token ceiling);
+
+// The stored form of the records. Fields may only be added at the end.
 template <typename A>
-void Archive(A& a, RollRecord& r) {
-  a(r.format, r.id, r.era, r.etcd_cluster, r.validity, r.last_number, r.stopped);
+void Archive(A& a, MetaRecord& r) {
+  a(r.format, r.id, r.era, r.etcd_cluster, r.validity, r.last_region_number, r.stopped);
 }
 template <typename A>
 void Archive(A& a, RegionRecord& r) {
-  a(r.region, r.leader_epoch, r.beat, r.seen, r.removed);
+  a(r.region, r.leader_epoch, r.renewal_number, r.logged_revision, r.removed);
   a.Later(r.aliases_recorded);
 }
 template <typename A>
@@ -155,7 +189,7 @@ void Archive(A& a, DomainRecord& r) {
 }
 template <typename A>
 void Archive(A& a, AliasEntry& e) {
-  a(e.name, e.target, e.local_promise, e.domain_promise);
+  a(e.name, e.target, e.local_lock_time, e.domain_lock_time);
 }
 template <typename A>
 void Archive(A& a, AliasRecord& r) {

@@ -1,26 +1,53 @@
-// What a tier that has lost state is to say, from what the regions' logs know (G12). Pure.
+// Rebuilds a global tier that has lost state, from the topologies in the logs of the regions (rule
+// G12 in docs/REGIONS.md).
+//
+// It waits until the tier has been stopped for a whole validity, asks every region what its log
+// knows, and writes the newest version of each record under a new era. No I/O; not thread-safe.
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "service/core/domains/messages.h"
-#include "service/region/tier.h"
+#include "service/region/internal_client.h"
+#include "service/region/local_region.h"
+#include "service/region/tier_cache.h"
 
 namespace holdfast::region {
 
-// By the regions that have answered.
+// What the log of each region that has responded knows, by region.
 using Survey = std::map<std::string, core::RegionsView>;
 
-// Every region that the survey or the tier knows of.
-std::map<std::string, core::Region> RegionsKnown(const Survey& survey, const Tier& tier);
+// Adds all records of the rebuilt tier to `txn`. `tier` must be stopped. A domain keeps its epoch,
+// and so its locks, if every region has responded and the owner's log has it active under the
+// highest known epoch. Any other domain begins a new epoch, blocked and above all token ceilings.
+void PlanRebuild(const Survey& survey, const TierSnapshot& tier, Duration validity, TierTxn& txn);
 
-// Writes it all into `draft`. A domain stays as it is where every region has answered and the
-// owner's log has it under its highest epoch; any other begins anew, above all ceilings and
-// blocked.
-void Rebuild(const Survey& survey, const Tier& tier, Duration validity, Draft& draft);
+class TierRebuilder {
+ public:
+  // All arguments must outlive the rebuilder.
+  TierRebuilder(const LocalRegion& local, InternalClient& client, const TierCache& tier)
+      : local_(local), client_(client), tier_(tier) {}
 
-// The next epoch of a domain whose owner may have promises out, and tokens up to `ceiling`.
-void BeginEpochAfterLoss(core::Domain& domain, core::Token ceiling);
+  // Takes the next step. Returns why it must wait or refuses, or nothing when it has added the
+  // rebuilt tier to `txn`. `without` names the regions that the operator knows to be gone.
+  std::optional<core::Steered> Run(const std::vector<std::string>& without, TierTxn& txn,
+                                   BootTime now);
+
+ private:
+  void AdvanceSurvey(BootTime now);
+  void QueryRegion(const core::Region& region, BootTime now);
+
+  const LocalRegion& local_;
+  InternalClient& client_;
+  const TierCache& tier_;
+  Survey survey_;
+  // For each region that was queried: whether its response, or an error, has arrived.
+  std::map<std::string, bool> finished_;
+  // A survey is used for one validity at most.
+  BootTime survey_started_at_{};
+};
 
 }  // namespace holdfast::region

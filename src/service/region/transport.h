@@ -1,43 +1,33 @@
-// What a node of a region needs of the outside, and how it is set up.
+// The network as a node of a region sees it: the global tier, and links to the other regions. The
+// server implements this with gRPC, and the simulator with virtual time.
 #pragma once
 
 #include <cstdint>
 #include <string>
-#include <vector>
 
 #include "common/base/time.h"
 #include "service/region/tier.h"
 
 namespace holdfast::region {
 
-struct Options {
-  std::string name;  // of this region
-  std::string prefix = "/holdfast-global";
-  Duration validity = Seconds(6);  // of a tier that this region begins or rebuilds
-  // Empty: those of the region's nodes.
-  std::vector<std::string> addresses;
-  std::vector<std::string> client_addresses;
-  // Other values only in tests.
-  core::Token token_step = core::Token{1} << 30U;  // by which the ceiling is kept ahead (G3)
-  Duration patience = Seconds(60);                 // the minute of G10
-};
-
-// Never blocks, and never calls back from inside. What comes of it goes to Border.
-class Port {
+// No method blocks or calls back from inside. Results are delivered later, to RegionRouter.
+class Transport {
  public:
-  virtual ~Port() = default;
+  virtual ~Transport() = default;
 
-  // To the global tier. Exactly one OnAnswer follows, after `timeout` at the latest.
-  virtual void Send(std::uint64_t call, const etcd::Txn& txn, Duration timeout) = 0;
-  // Everything below the prefix, in place of the watch before.
-  virtual void Watch(std::uint64_t watch, etcd::Revision from) = 0;
-  virtual void StopWatch() = 0;
+  // Sends a transaction to the global tier. Exactly one OnTierResponse follows, after `timeout` at
+  // the latest.
+  virtual void SendToTier(std::uint64_t call, const etcd::Txn& txn, Duration timeout) = 0;
+  // Watches all keys of the tier, starting at the revision `from`. It replaces any earlier watch.
+  virtual void WatchTier(std::uint64_t watch, etcd::Revision from) = 0;
+  virtual void StopTierWatch() = 0;
 
-  // A link to a node of another region. It carries frames in order until OnBroken or Close.
-  virtual void Connect(const std::string& region, std::uint64_t link,
-                       const std::string& address) = 0;
-  virtual void Send(const std::string& region, std::uint64_t link, std::string frame) = 0;
-  virtual void Close(const std::string& region) = 0;
+  // Opens a link to one node of another region. The link carries frames in order, until
+  // OnLinkBroken reports its end or CloseLink is called.
+  virtual void OpenLink(const std::string& region, std::uint64_t link,
+                        const std::string& address) = 0;
+  virtual void SendFrame(const std::string& region, std::uint64_t link, std::string frame) = 0;
+  virtual void CloseLink(const std::string& region) = 0;
 };
 
 }  // namespace holdfast::region
