@@ -1,4 +1,4 @@
-// The messages of regions.proto, both ways.
+// Encodes the client's requests and decodes the responses of regions.proto.
 #include <array>
 
 #include "client/library/decode_parts.h"
@@ -8,8 +8,9 @@
 namespace holdfast::client {
 namespace {
 
+// A newer server may send a value that this build does not know, which becomes the unspecified one.
 template <typename Enum>
-Enum Known(int number, Enum last) {
+Enum EnumOrUnspecified(int number, Enum last) {
   return number >= 0 && number <= static_cast<int>(last) ? static_cast<Enum>(number) : Enum{};
 }
 
@@ -24,14 +25,15 @@ DomainStatus DomainFrom(const v1::DomainStatus& from) {
   DomainStatus to{.name = from.name(),
                   .region = from.region(),
                   .epoch = from.epoch(),
-                  .state = Known(from.state(), DomainState::kLapsed),
+                  .state = EnumOrUnspecified(from.state(), DomainState::kLapsed),
                   .frozen = from.frozen(),
                   .successor = from.successor(),
                   .valid_for = DurationOf(from.valid_for()),
                   .blocked_for = DurationOf(from.blocked_for()),
                   .namespaces = {}};
   for (const v1::DomainNamespaceStatus& entry : from.namespaces()) {
-    to.namespaces.push_back({entry.name(), Known(entry.protection(), Guarantee::kFenced),
+    to.namespaces.push_back({entry.name(),
+                             EnumOrUnspecified(entry.protection(), Guarantee::kFenced),
                              DurationOf(entry.promotion_blocks())});
   }
   return to;
@@ -64,12 +66,14 @@ RegionsStatus RegionsFrom(const v1::DescribeRegionsResponse& from) {
 const char* Name(DomainState state) {
   constexpr std::array kNames{"UNSPECIFIED", "ELSEWHERE", "SERVED", "FAILSAFE",
                               "DRAINING",    "RELEASED",  "QUIET",  "LAPSED"};
-  return kNames[static_cast<std::size_t>(Known(static_cast<int>(state), DomainState::kLapsed))];
+  return kNames[static_cast<std::size_t>(
+      EnumOrUnspecified(static_cast<int>(state), DomainState::kLapsed))];
 }
 
 const char* Name(SteerOutcome outcome) {
   constexpr std::array kNames{"UNSPECIFIED", "DONE", "PENDING", "REFUSED"};
-  return kNames[static_cast<std::size_t>(Known(static_cast<int>(outcome), SteerOutcome::kRefused))];
+  return kNames[static_cast<std::size_t>(
+      EnumOrUnspecified(static_cast<int>(outcome), SteerOutcome::kRefused))];
 }
 
 RawRequest EncodeDescribeRegions() {
@@ -110,6 +114,7 @@ Result<DetailedRegionsStatus> DecodeDetailedRegions(std::string_view body) {
   for (const v1::RegionAlarm& alarm : from.alarm_details()) {
     to.alarms.push_back({alarm.code(), alarm.subject(), alarm.message(), TimeOf(alarm.since())});
   }
+  // An older server sends only the messages of its alarms.
   if (to.alarms.empty()) {
     for (const std::string& message : from.alarms()) {
       to.alarms.push_back({{}, {}, message, {}});
@@ -125,10 +130,10 @@ Result<DetailedRegionsStatus> DecodeDetailedRegions(std::string_view body) {
 Result<SteerResult> DecodeSteerRegions(std::string_view body) {
   v1::SteerRegionsResponse from;
   if (!Parse(body, from) ||
-      Known(from.outcome(), SteerOutcome::kRefused) == SteerOutcome::kUnspecified) {
+      EnumOrUnspecified(from.outcome(), SteerOutcome::kRefused) == SteerOutcome::kUnspecified) {
     return Unreadable("SteerRegions");
   }
-  return SteerResult{Known(from.outcome(), SteerOutcome::kRefused), from.message()};
+  return SteerResult{EnumOrUnspecified(from.outcome(), SteerOutcome::kRefused), from.message()};
 }
 
 }  // namespace holdfast::client

@@ -1,3 +1,4 @@
+// Builds the output about the region that several subcommands share.
 #include "programs/holdfast/region_answers.h"
 
 #include <algorithm>

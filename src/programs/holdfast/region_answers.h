@@ -1,4 +1,5 @@
-// What several commands print about the region of the service that they ask.
+// Output about the region that several subcommands share: `status`, `doctor`, `region status` and
+// the lists of namespaces.
 #pragma once
 
 #include <chrono>
@@ -10,18 +11,19 @@
 
 namespace holdfast::cli {
 
-// One row for each alarm: its message, code, subject and start time.
+// Returns one row for each alarm, with its message, code, subject and start time.
 std::vector<Object> AlarmRows(const client::DetailedRegionsStatus& regions);
 
-// Asks for the region with a short timeout, because only a leader can answer, and commands that
-// diagnose a node must work without one. kUnsupported: the service is not a region.
-// The call also ends when the timeout of `connection`, counted from `started`, is over.
+// Requests the region's status with a short timeout, because only a leader can respond, and
+// commands that diagnose a node must work without one. The call also ends when the timeout of
+// `connection`, counted from `started`, is over. Fails with kUnsupported if the service is not a
+// region.
 Result<client::DetailedRegionsStatus> ProbeRegion(client::Client& client,
                                                   const Connection& connection,
                                                   std::chrono::steady_clock::time_point started);
 
-// The answer of `namespace list` and `namespace export`. In a region, its field `omitted` names the
-// namespaces of domains that are served elsewhere, and the aliases.
+// Returns the output of `namespace list` and `namespace export`. In a region, its field `omitted`
+// names the namespaces of domains that are served elsewhere, and the aliases.
 Result<Object> ListNamespacesAnswer(client::Client& client, const Connection& connection);
 
 }  // namespace holdfast::cli

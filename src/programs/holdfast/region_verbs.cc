@@ -1,4 +1,4 @@
-// `holdfast region ...`, but for the demonstration.
+// The subcommands of `holdfast region`, which show and steer regions and domains.
 #include <chrono>
 #include <cstdio>
 #include <functional>
@@ -19,8 +19,8 @@
 namespace holdfast::cli {
 namespace {
 
-constexpr std::chrono::milliseconds kAskEvery{100};
-constexpr Duration kWaitDefault = Seconds(900);  // a drain, with the default policies
+constexpr std::chrono::milliseconds kPollInterval{100};
+constexpr Duration kWaitDefault = Seconds(900);  // Enough for a drain with the default policies.
 
 std::vector<Object> DomainRows(const client::RegionsStatus& status) {
   std::vector<Object> rows;
@@ -118,16 +118,17 @@ struct SteerOptions {
 };
 
 constexpr const char* kRiskOfForce =
-    "if the old region lives, it answers for the domain until its validity ends: for some seconds "
-    "two regions grant. Resources that check tokens refuse the old one's holders; in advisory "
-    "namespaces the block may end that much too early";
+    "if the old region is alive, it serves the domain until its validity ends, so two regions "
+    "grant for some seconds. Resources that check tokens refuse the old region's holders; in "
+    "advisory namespaces the block may end too early by that time";
 
+// Sends the command, and repeats it while the service responds with PENDING.
 int Steer(const Invocation& invocation, const SteerOptions& options) {
   client::SteerRequest request = options.request;
   request.verb = options.off ? client::SteerVerb::kThaw : request.verb;
   const auto end = std::chrono::steady_clock::now() + options.wait.value_or(kWaitDefault);
   return WithClient(invocation, [&](client::Client& client) {
-    std::string told;
+    std::string last_message;
     while (true) {
       const auto result = client.SteerRegions(request);
       if (!result.ok()) {
@@ -144,79 +145,83 @@ int Steer(const Invocation& invocation, const SteerOptions& options) {
         return static_cast<int>(result->outcome == client::SteerOutcome::kDone ? kDone
                                                                                : kNotAcquired);
       }
-      if (invocation.format == Format::kText && std::exchange(told, result->message) != told) {
-        PrintNotice(told);
+      if (invocation.format == Format::kText &&
+          std::exchange(last_message, result->message) != last_message) {
+        PrintNotice(last_message);
       }
-      std::this_thread::sleep_for(kAskEvery);
+      std::this_thread::sleep_for(kPollInterval);
     }
   });
 }
 
 using AddOptions = std::function<void(Verb&, SteerOptions&)>;
 
-void AddSteer(CommandLine& line, client::SteerVerb verb, const char* path, const char* purpose,
-              const char* example, const AddOptions& add) {
+void AddSteerCommand(CommandLine& line, client::SteerVerb verb, const char* path,
+                     const char* purpose, const char* example, const AddOptions& add) {
   auto options = std::make_shared<SteerOptions>();
   options->request.verb = verb;
-  Verb made = line.OnService(path, "", purpose);
-  add(made, *options);
-  made.Time("--wait", options->wait,
-            "How long to ask again while it is pending (15m); a move goes on without")
+  Verb command = line.OnService(path, "", purpose);
+  add(command, *options);
+  command
+      .Time("--wait", options->wait,
+            "How long to wait while the command is pending (15m); a move continues after that")
       .Example(example)
       .Exits({kOutcomeUnknown, kNotAcquired})
       .Run([options](const Invocation& invocation) { return Steer(invocation, *options); });
 }
 
-void AddOwnershipVerbs(CommandLine& line) {
+void AddOwnershipCommands(CommandLine& line) {
   using client::SteerVerb;
-  AddSteer(line, SteerVerb::kMove, "region move",
-           "Move a domain by plan. Holders in its advisory namespaces are told to let go, and are "
-           "waited for; then the other region serves at once. It begins empty there. A move to "
-           "where it is calls a move off.",
-           "holdfast region move eu --to virginia", [](Verb& verb, SteerOptions& options) {
-             verb.Text("DOMAIN", options.request.domain, "The domain")
-                 .Required()
-                 .Text("--to", options.request.region, "The region that gets it")
-                 .Required();
-           });
-  AddSteer(line, SteerVerb::kPromote, "region promote",
-           "Take a domain from a region that is silent, as soon as its validity is over: also one "
-           "that is frozen or advisory, or has just been promoted.",
-           "holdfast region promote eu", [](Verb& verb, SteerOptions& options) {
-             verb.Text("DOMAIN", options.request.domain, "The domain")
-                 .Required()
-                 .Text("--to", options.request.region, "The region (the one that is asked)")
-                 .Flag("--force", options.request.force, "Do not wait for the validity's end")
-                 .Note(std::string("The risk of --force: ") + kRiskOfForce + ".");
-           });
-  AddSteer(line, SteerVerb::kFreeze, "region freeze",
-           "Keep all regions from taking a domain over by themselves.", "holdfast region freeze eu",
-           [](Verb& verb, SteerOptions& options) {
-             verb.Text("DOMAIN", options.request.domain, "The domain")
-                 .Required()
-                 .Flag("--off", options.off, "Let them again");
-           });
+  AddSteerCommand(line, SteerVerb::kMove, "region move",
+                  "Move a domain to another region. Locks in its advisory namespaces are revoked, "
+                  "and the move waits until they have ended. The other region then serves the "
+                  "domain at once, starting empty. A move to the current owner cancels a move.",
+                  "holdfast region move eu --to virginia", [](Verb& verb, SteerOptions& options) {
+                    verb.Text("DOMAIN", options.request.domain, "The domain")
+                        .Required()
+                        .Text("--to", options.request.region, "The region that gets it")
+                        .Required();
+                  });
+  AddSteerCommand(line, SteerVerb::kPromote, "region promote",
+                  "Take over a domain from a silent region as soon as that region's validity has "
+                  "ended, even if the domain is frozen, is advisory, or has just been promoted.",
+                  "holdfast region promote eu", [](Verb& verb, SteerOptions& options) {
+                    verb.Text("DOMAIN", options.request.domain, "The domain")
+                        .Required()
+                        .Text("--to", options.request.region,
+                              "The region that gets it (default: the one that you connect to)")
+                        .Flag("--force", options.request.force,
+                              "Do not wait for the owner's validity to end")
+                        .Note(std::string("The risk of --force: ") + kRiskOfForce + ".");
+                  });
+  AddSteerCommand(line, SteerVerb::kFreeze, "region freeze",
+                  "Keep all regions from taking over a domain automatically.",
+                  "holdfast region freeze eu", [](Verb& verb, SteerOptions& options) {
+                    verb.Text("DOMAIN", options.request.domain, "The domain")
+                        .Required()
+                        .Flag("--off", options.off, "Allow automatic takeovers again");
+                  });
 }
 
-void AddRepairVerbs(CommandLine& line) {
+void AddRepairCommands(CommandLine& line) {
   using client::SteerVerb;
-  AddSteer(line, SteerVerb::kRecover, "region recover",
-           "After the global tier has lost state: wait one validity, and write it anew from the "
-           "logs of the regions. After the region that is asked has lost its log: let the new log "
-           "take the place of the old one.",
-           "holdfast region recover", [](Verb& verb, SteerOptions& options) {
-             verb.Names("--without", options.request.without,
-                        "Regions that are gone, and the old tier with them; then every domain "
-                        "begins empty")
-                 .Flag(
-                     "--confirm-aliases", options.request.force,
-                     "The aliases in `region list` are right, where the tier cannot restore them");
-           });
-  AddSteer(line, SteerVerb::kRemove, "region remove",
-           "Forget a region that owns nothing: the failsafe needs its promise no more.",
-           "holdfast region remove tokyo", [](Verb& verb, SteerOptions& options) {
-             verb.Text("REGION", options.request.region, "The region").Required();
-           });
+  AddSteerCommand(
+      line, SteerVerb::kRecover, "region recover",
+      "Recover from lost state. If the global tier has lost state, wait one validity and rebuild "
+      "it from the logs of the regions. If the region that you connect to has lost its log, let "
+      "the new log replace the old one.",
+      "holdfast region recover", [](Verb& verb, SteerOptions& options) {
+        verb.Names(
+                "--without", options.request.without,
+                "Regions that are gone, together with the old tier; every domain then begins empty")
+            .Flag("--confirm-aliases", options.request.force,
+                  "Accept the aliases in `region list` where the tier cannot restore them");
+      });
+  AddSteerCommand(line, SteerVerb::kRemove, "region remove",
+                  "Remove a region that owns no domain. The failsafe no longer needs its promise.",
+                  "holdfast region remove tokyo", [](Verb& verb, SteerOptions& options) {
+                    verb.Text("REGION", options.request.region, "The region").Required();
+                  });
 }
 
 }  // namespace
@@ -225,15 +230,14 @@ void AddRegionVerbs(CommandLine& line) {
   line.DescribeGroup("region", "Administration",
                      "Several regions: which one owns which domain, such as eu of eu.equities.");
   line.OnService("region status", "",
-                 "Show how the region that is asked stands: its renewals in the global tier, the "
-                 "other regions, the domains, and what is alarming.")
+                 "Show the status of the region that you connect to: its renewals in the global "
+                 "tier, the other regions, the domains, and its alarms.")
       .Example("holdfast region status")
       .Exits({})
       .Run(ShowRegionStatus);
-  line.OnService(
-          "region list", "",
-          "List the domains with their namespaces, for how long a promotion blocks each, and "
-          "the aliases of the region that is asked.")
+  line.OnService("region list", "",
+                 "List the domains with their namespaces, how long a promotion blocks each "
+                 "namespace, and the aliases of the region that you connect to.")
       .Example("holdfast region list")
       .Exits({})
       .Run(ListDomains);
@@ -242,8 +246,8 @@ void AddRegionVerbs(CommandLine& line) {
       .Example("holdfast region history")
       .Exits({})
       .Run(ShowDomainMoves);
-  AddOwnershipVerbs(line);
-  AddRepairVerbs(line);
+  AddOwnershipCommands(line);
+  AddRepairCommands(line);
 }
 
 }  // namespace holdfast::cli

@@ -1,4 +1,5 @@
-// Regions, domains and aliases.
+// Converts the protobuf requests about regions, domains and aliases to the core's messages, and the
+// results to protobuf responses.
 #include <algorithm>
 #include <utility>
 
@@ -14,36 +15,37 @@ Result<EngineRequest> ReadRegions(v1::DescribeRegionsRequest& /*request*/,
   return EngineRequest(core::Query(core::DescribeRegions{{}, false, /*detailed=*/true}));
 }
 
+// `active` is null unless the domain is active in the log of the region that responds.
 v1::DomainStatus::State StateOf(const core::Domain& domain, const core::RegionsView& view,
-                                const core::AdoptedView* adopted) {
+                                const core::ActiveDomainView* active) {
   using State = v1::DomainStatus;
-  if (adopted == nullptr) {
+  if (active == nullptr) {
     return domain.released || domain.owner == view.region ? State::RELEASED : State::ELSEWHERE;
   }
-  return adopted->valid_for == Duration{}  ? State::LAPSED
-         : adopted->quiet_for > Duration{} ? State::QUIET
-         : adopted->by_promises            ? State::FAILSAFE
-         : !adopted->successor.empty()     ? State::DRAINING
-                                           : State::SERVED;
+  return active->valid_for == Duration{}  ? State::LAPSED
+         : active->quiet_for > Duration{} ? State::QUIET
+         : active->by_promises            ? State::FAILSAFE
+         : !active->successor.empty()     ? State::DRAINING
+                                          : State::SERVED;
 }
 
 void WriteDomain(const core::Domain& domain, const core::RegionsView& view, v1::DomainStatus& out) {
-  const core::AdoptedView* adopted = core::FindNamed(view.adopted, domain.name);
+  const core::ActiveDomainView* active = core::FindByName(view.active_domains, domain.name);
   out.set_name(domain.name);
   out.set_region(domain.owner);
   out.set_epoch(domain.epoch);
-  out.set_state(StateOf(domain, view, adopted));
+  out.set_state(StateOf(domain, view, active));
   out.set_frozen(domain.frozen);
-  out.set_successor(adopted != nullptr ? adopted->successor : domain.successor);
-  if (adopted != nullptr) {
-    WriteDuration(adopted->valid_for, *out.mutable_valid_for());
-    WriteDuration(adopted->blocked_for, *out.mutable_blocked_for());
+  out.set_successor(active != nullptr ? active->successor : domain.successor);
+  if (active != nullptr) {
+    WriteDuration(active->valid_for, *out.mutable_valid_for());
+    WriteDuration(active->blocked_for, *out.mutable_blocked_for());
   }
   for (const core::DomainNamespace& entry : domain.namespaces) {
     v1::DomainNamespaceStatus& row = *out.add_namespaces();
     row.set_name(entry.name);
     row.set_protection(static_cast<v1::Guarantee>(entry.policy.protection));
-    WriteDuration(entry.promise, *row.mutable_promotion_blocks());
+    WriteDuration(entry.promotion_block, *row.mutable_promotion_blocks());
   }
 }
 
@@ -74,23 +76,23 @@ Status WriteRegions(const v1::DescribeRegionsRequest& /*request*/, engine::Reply
   }
   const core::RegionsView& view = **found;
   response.set_region(view.region);
-  response.set_renewed(view.steward.renewed);
-  WriteDuration(view.world.validity, *response.mutable_validity());
-  response.mutable_alarms()->Assign(view.steward.alarms.begin(), view.steward.alarms.end());
-  for (const core::Region& region : view.world.regions) {
+  response.set_renewed(view.controller.renewed);
+  WriteDuration(view.topology.validity, *response.mutable_validity());
+  response.mutable_alarms()->Assign(view.controller.alarms.begin(), view.controller.alarms.end());
+  for (const core::Region& region : view.topology.regions) {
     v1::RegionStatus& row = *response.add_regions();
     row.set_name(region.name);
     row.mutable_client_addresses()->Assign(region.client_addresses.begin(),
                                            region.client_addresses.end());
     row.set_token_ceiling(region.ceiling);
     row.set_answers(region.name == view.region);
-    if (const auto* neighbour = core::FindNamed(view.steward.neighbours, region.name)) {
-      row.set_answers(neighbour->answers);
-      WriteDuration(neighbour->round_trip, *row.mutable_round_trip());
-      WriteDuration(neighbour->renewed_ago, *row.mutable_renewed_ago());
+    if (const auto* peer = core::FindByName(view.controller.peers, region.name)) {
+      row.set_answers(peer->reachable);
+      WriteDuration(peer->round_trip, *row.mutable_round_trip());
+      WriteDuration(peer->renewed_ago, *row.mutable_renewed_ago());
     }
   }
-  for (const core::Domain& domain : view.world.domains) {
+  for (const core::Domain& domain : view.topology.domains) {
     WriteDomain(domain, view, *response.add_domains());
   }
   for (const core::AliasView& alias : view.aliases) {

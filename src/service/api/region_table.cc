@@ -1,3 +1,4 @@
+// The rows of the API table for regions: the gRPC method and the HTTP route of each call.
 #include "holdfast/v1/regions.pb.h"
 #include "service/api/any_verb.h"
 #include "service/api/regions.h"

@@ -1,4 +1,5 @@
-// The verbs of regions, as convert.h has those of locks.
+// The API calls of regions. Each converts between its protobuf messages and the core's messages, as
+// the calls in convert.h do for locks.
 #pragma once
 
 #include "service/api/convert.h"
@@ -17,7 +18,7 @@ extern const Verb<v1::DescribeRegionsRequest, v1::DescribeRegionsResponse> kDesc
 extern const Verb<v1::SteerRegionsRequest, v1::SteerRegionsResponse> kSteerRegions;
 extern const Verb<v1::AliasNamespaceRequest, v1::NamespaceResponse> kAliasNamespace;
 
-// Leaves only the namespaces and aliases that the caller may use.
+// Removes the namespaces and aliases that the caller may not use from the response.
 void Complete(const Surroundings& server, const Caller& caller,
               const v1::DescribeRegionsRequest& request, v1::DescribeRegionsResponse& response);
 

@@ -1,5 +1,5 @@
-// The thin shell around a region::Border: its connection to the global tier, its links to the other
-// regions, and a thread that looks how the tier's voters are.
+// Connects a region::RegionRouter to the real network: the etcd client for the global tier, the
+// gRPC links to other regions, and a thread that checks the health of the tier's etcd members.
 #pragma once
 
 #include <memory>
@@ -13,15 +13,17 @@
 
 namespace holdfast::server {
 
+// What the [global] and [node] tables configure: the region, the client of the global tier, and the
+// certificates for links to other regions.
 struct RegionSetup {
   region::Options options;
   etcd::ClientOptions tier;
   peers::PeerTls tls;
 };
 
-// Waits for nothing. `queue` and `clock` must outlive the annex.
-Result<std::unique_ptr<engine::Annex>> MakeRegionShell(const engine::AnnexSite& site,
-                                                       rpc::Queue& queue, Clock& clock,
-                                                       const RegionSetup& setup);
+// Creates the interceptor without waiting for any connection. `queue` and `clock` must outlive it.
+Result<std::unique_ptr<engine::RequestInterceptor>> MakeRegionRuntime(
+    const engine::InterceptorContext& context, rpc::Queue& queue, Clock& clock,
+    const RegionSetup& setup);
 
 }  // namespace holdfast::server
