@@ -1,5 +1,6 @@
-// Aliases when a region's log, the global tier, or both lose state (G13). Region a has the aliases,
-// and their targets are in the domain us of region b.
+// Tests that aliases keep their meaning when a region's log, the global tier, or both lose state
+// (rule G13 in docs/REGIONS.md). Region a has the aliases, and their targets are in the domain us
+// of region b.
 #include <map>
 
 #include "common/base/planted.h"
@@ -16,9 +17,9 @@ class RegionAliases : public RegionsTest {
   static constexpr Duration kRecoveryBlock = kTtl + Seconds(15);
 
   // Short policies keep the block after a recovery short.
-  void BeginWithTargets() {
-    Begin();
-    ASSERT_EQ(Change(kA, NamespaceOf(core::NamespaceVerb::kSet, "default", false, kTtl)),
+  void StartWithTargets() {
+    StartRegions();
+    ASSERT_EQ(Change(kA, NamespaceCommand(core::NamespaceVerb::kSet, "default", false, kTtl)),
               NamespaceResult::kOk);
     ASSERT_EQ(Create(kB, "us.advisory"), NamespaceResult::kOk);
     ASSERT_EQ(Create(kA, "local"), NamespaceResult::kOk);
@@ -42,11 +43,12 @@ class RegionAliases : public RegionsTest {
     return aliases;
   }
 
-  void BackUp() { backup_ = globe().region(kA).store(); }
-  // As `holdfast restore` does it. The nodes run again, and `region recover` has not been run.
+  void BackUp() { backup_ = sim().region(kA).store(); }
+  // Restores region a from the backup, as `holdfast restore` does. Afterwards its nodes run again,
+  // and `region recover` has not been run.
   void Restore() {
-    globe().Kill(kA);
-    Cluster& cluster = globe().region(kA);
+    sim().Kill(kA);
+    Cluster& cluster = sim().region(kA);
     RunFor(Seconds(1));
     for (int node = 0; node < cluster.size(); ++node) {
       cluster.LoseDisk(node);
@@ -62,22 +64,22 @@ class RegionAliases : public RegionsTest {
         [&](Duration duration) { RunFor(duration); }, options);
     ASSERT_TRUE(report.ok()) << report.error().message;
     cluster.BeginAnotherLog(false);
-    globe().Start(kA);
+    sim().Start(kA);
   }
   core::Steered Recover(bool confirm_aliases = false) {
-    core::Command command = SteerOf(SteerVerb::kRecover);
+    core::Command command = SteerCommand(SteerVerb::kRecover);
     std::get<core::SteerRegions>(command.body).force = confirm_aliases;
     core::Steered steered = Steer(kA, command);
     EXPECT_EQ(steered.result, SteerResult::kDone) << steered.message;
     return steered;
   }
 
-  // Where the locks under a name at region a are granted during `duration`: "local", a domain, or
-  // several of these joined by "+". Empty if none is granted.
+  // Returns where the locks under a name at region a are granted during `duration`: "local", a
+  // domain, or several of these joined by "+". It is empty if none is granted.
   std::string GrantedIn(const std::string& name, Duration duration = Seconds(2)) {
     std::string places;
     for (const BootTime end = Now() + duration; Now() < end; RunFor(Millis(500))) {
-      engine::Reply reply = globe().Await(kA, Lock(name));
+      engine::Reply reply = sim().Call(kA, Lock(name));
       const std::string place = reply.home == nullptr ? "local" : reply.home->domain;
       if (region::OutcomeIn<core::Granted>(reply) != nullptr && !places.ends_with(place)) {
         places += (places.empty() ? "" : "+") + place;
@@ -86,25 +88,27 @@ class RegionAliases : public RegionsTest {
     return places;
   }
 
-  // Leaves the tier as a released leader of region a does, which knows no record of aliases.
+  // Leaves the tier as a leader of region a does that runs an older release without a record of
+  // aliases.
   void WriteAsReleasedBuild() {
-    const std::string key = globe().options.prefix + "/region/a";
-    const auto record = etcd::DecodeRecord<region::RegionRecord>(globe().tier().pairs().at(key));
+    const std::string key = sim().options.prefix + "/region/a";
+    const auto record = etcd::DecodeRecord<region::RegionRecord>(sim().tier().pairs().at(key));
     ASSERT_TRUE(record.ok());
     ByteWriter bytes;
     ArchiveWriter writer(bytes);
-    writer(record->region, record->leader_epoch, record->beat, record->seen, record->removed);
-    globe().tier().Run({{},
-                        {etcd::Put{key, etcd::Seal(bytes.Take())},
-                         etcd::Delete{globe().options.prefix + "/aliases/a", {}}},
-                        {}});
+    writer(record->region, record->leader_epoch, record->renewal_number, record->logged_revision,
+           record->removed);
+    sim().tier().Run({{},
+                      {etcd::Put{key, etcd::Seal(bytes.Take())},
+                       etcd::Delete{sim().options.prefix + "/aliases/a", {}}},
+                      {}});
   }
 
   etcd::FakeEtcd backup_;
 };
 
 TEST_F(RegionAliases, AliasCreatedAfterTheBackupComesBack) {
-  BeginWithTargets();
+  StartWithTargets();
   BackUp();
   SetAlias("default", "us.advisory");
   Restore();
@@ -115,12 +119,12 @@ TEST_F(RegionAliases, AliasCreatedAfterTheBackupComesBack) {
   ASSERT_GT(TokenOf(kB, "us.advisory", "x"), 0U);
   EXPECT_EQ(GrantedIn("default"), "us");
   EXPECT_EQ(TokenOf(kA, "default", "x"), 0U);
-  EXPECT_TRUE(View(kA).steward.alarms.empty());
+  EXPECT_TRUE(View(kA).controller.alarms.empty());
 }
 
 TEST_F(RegionAliases, PlantedBugGrantsTheNameOfALostAliasLocally) {
   const PlantBug bug(Bug::kRecoveryForgetsAliases);
-  BeginWithTargets();
+  StartWithTargets();
   BackUp();
   SetAlias("default", "us.advisory");
   Restore();
@@ -130,7 +134,7 @@ TEST_F(RegionAliases, PlantedBugGrantsTheNameOfALostAliasLocally) {
 
 TEST_F(RegionAliases, PlantedBugForwardsAnAliasThatWasRemoved) {
   const PlantBug bug(Bug::kRecoveryForgetsAliases);
-  BeginWithTargets();
+  StartWithTargets();
   SetAlias("old", "us.fenced");
   BackUp();
   SetAlias("old", "");
@@ -140,7 +144,7 @@ TEST_F(RegionAliases, PlantedBugForwardsAnAliasThatWasRemoved) {
 }
 
 TEST_F(RegionAliases, RemovedAliasStaysAwayAndARetargetedOneHasItsNewTarget) {
-  BeginWithTargets();
+  StartWithTargets();
   SetAlias("removed", "us.fenced");
   SetAlias("retargeted", "us.fenced");
   SetAlias("kept", "us.fenced");
@@ -148,9 +152,9 @@ TEST_F(RegionAliases, RemovedAliasStaysAwayAndARetargetedOneHasItsNewTarget) {
   SetAlias("removed", "");
   SetAlias("retargeted", "");
   SetAlias("retargeted", "eu.fenced");
-  ASSERT_EQ(Steer(kA, SteerOf(SteerVerb::kMove, "eu", "b")).result, SteerResult::kDone);
+  ASSERT_EQ(Steer(kA, SteerCommand(SteerVerb::kMove, "eu", "b")).result, SteerResult::kDone);
   Restore();
-  globe().region(kA).StopEtcd(Seconds(3));
+  sim().region(kA).StopEtcd(Seconds(3));
   EXPECT_EQ(GrantedIn("removed", Seconds(8)), "");
   Recover();
   EXPECT_EQ(Aliases(), (AliasMap{{"kept", "us.fenced"}, {"retargeted", "eu.fenced"}}));
@@ -160,8 +164,8 @@ TEST_F(RegionAliases, RemovedAliasStaysAwayAndARetargetedOneHasItsNewTarget) {
 }
 
 TEST_F(RegionAliases, NameOfARecentlyRemovedAliasWaitsForTheHoldersInTheDomain) {
-  BeginWithTargets();
-  ASSERT_EQ(Change(kB, NamespaceOf(core::NamespaceVerb::kSet, "us.advisory", false, 3 * kTtl)),
+  StartWithTargets();
+  ASSERT_EQ(Change(kB, NamespaceCommand(core::NamespaceVerb::kSet, "us.advisory", false, 3 * kTtl)),
             NamespaceResult::kOk);
   BackUp();
   SetAlias("default", "us.advisory");
@@ -174,19 +178,19 @@ TEST_F(RegionAliases, NameOfARecentlyRemovedAliasWaitsForTheHoldersInTheDomain) 
 }
 
 TEST_F(RegionAliases, EmptyLogGrantsNothingBeforeItHasReadTheTier) {
-  BeginWithTargets();
+  StartWithTargets();
   SetAlias("default", "us.fenced");
-  globe().Kill(kA);
-  globe().LoseLog(kA);
+  sim().Kill(kA);
+  sim().LoseLog(kA);
   CutFromTier(kA, Seconds(10));
-  globe().Start(kA);
+  sim().Start(kA);
   EXPECT_EQ(GrantedIn("default", Seconds(15)), "");
   Recover();
   EXPECT_EQ(GrantedIn("default"), "us");
 }
 
 TEST_F(RegionAliases, NewLeaderGoesOnWithAnAliasThatWaitsForRestoredLocks) {
-  BeginWithTargets();
+  StartWithTargets();
   const auto held = Do<core::Granted>(kA, Lock("default", "x"));
   ASSERT_TRUE(held.has_value());
   BackUp();
@@ -197,15 +201,15 @@ TEST_F(RegionAliases, NewLeaderGoesOnWithAnAliasThatWaitsForRestoredLocks) {
   const core::Command renew{"p", "default", core::Renew{"x", held->lease_id}};
   EXPECT_EQ(ErrorOf(kA, renew).code, ErrorCode::kUnavailable);
   CutFromTier(kA, kRecoveryBlock + Seconds(5));
-  globe().region(kA).Kill(globe().region(kA).Leader());
+  sim().region(kA).Kill(sim().region(kA).Leader());
   EXPECT_EQ(GrantedIn("default", kRecoveryBlock + Seconds(10)), "us");
 }
 
 TEST_F(RegionAliases, SettledRegionServesLocalNamesUnderANewLeaderWithoutTheTier) {
-  BeginWithTargets();
+  StartWithTargets();
   SetAlias("old", "us.fenced");
-  globe().StopTier(kForEver);
-  globe().region(kA).Kill(globe().region(kA).Leader());
+  sim().StopTier(kForEver);
+  sim().region(kA).Kill(sim().region(kA).Leader());
   EXPECT_EQ(GrantedIn("local", Seconds(5)), "local");
 }
 
@@ -213,16 +217,16 @@ TEST_F(RegionAliases, SettledRegionServesLocalNamesUnderANewLeaderWithoutTheTier
 TEST_F(RegionAliases, ChangeThatIsCutShortNeverGivesANameTwoMeanings) {
   for (int step = 0; step < 12; ++step) {
     const bool removes = step >= 7;
-    globe_ = nullptr;
-    BeginWithTargets();
+    sim_ = nullptr;
+    StartWithTargets();
     if (removes) {
       SetAlias("local", "us.fenced");
     }
     BackUp();
-    globe().Ask(kA, SetAliasCommand("local", removes ? "" : "us.fenced"),
-                [](const engine::Reply& /*reply*/) {});
+    sim().Send(kA, SetAliasCommand("local", removes ? "" : "us.fenced"),
+               [](const engine::Reply& /*reply*/) {});
     RunFor((step % 7) * Millis(110));
-    Cluster& cluster = globe().region(kA);
+    Cluster& cluster = sim().region(kA);
     const bool was_alias =
         cluster.member(cluster.Leader()).machine().domains().aliases().contains("local");
     Restore();
@@ -232,18 +236,18 @@ TEST_F(RegionAliases, ChangeThatIsCutShortNeverGivesANameTwoMeanings) {
     } else {
       EXPECT_EQ(GrantedIn("local", kTtl).find("us"), std::string::npos) << step;
     }
-    ASSERT_EQ(globe().site().violation(), "") << step;
+    ASSERT_EQ(sim().site().violation(), "") << step;
   }
 }
 
 TEST_F(RegionAliases, AliasesOfAReleasedBuildAreRecordedAfterTheUpgrade) {
-  BeginWithTargets();
+  StartWithTargets();
   BackUp();
   SetAlias("default", "us.fenced");
-  globe().Kill(kA);
+  sim().Kill(kA);
   RunFor(Millis(500));
   WriteAsReleasedBuild();
-  globe().Start(kA);
+  sim().Start(kA);
   RunFor(Seconds(4));
   Restore();
   Recover();
@@ -251,10 +255,10 @@ TEST_F(RegionAliases, AliasesOfAReleasedBuildAreRecordedAfterTheUpgrade) {
 }
 
 TEST_F(RegionAliases, AfterAReleasedLeaderAnOperatorConfirmsTheAliases) {
-  BeginWithTargets();
+  StartWithTargets();
   SetAlias("stale", "us.fenced");
   BackUp();
-  globe().Kill(kA);
+  sim().Kill(kA);
   RunFor(Millis(500));
   WriteAsReleasedBuild();
   Restore();
@@ -267,16 +271,16 @@ TEST_F(RegionAliases, AfterAReleasedLeaderAnOperatorConfirmsTheAliases) {
   Recover(/*confirm_aliases=*/true);
   EXPECT_EQ(GrantedIn("default"), "us");
   EXPECT_EQ(GrantedIn("local"), "local");
-  EXPECT_TRUE(View(kA).steward.alarms.empty());
+  EXPECT_TRUE(View(kA).controller.alarms.empty());
 }
 
 TEST_F(RegionAliases, RebuiltTierGetsTheAliasesAgain) {
-  BeginWithTargets();
+  StartWithTargets();
   BackUp();
   SetAlias("default", "us.fenced");
-  globe().ReplaceTier(etcd::FakeEtcd(7));
+  sim().ReplaceTier(etcd::FakeEtcd(7));
   RunFor(Seconds(3));
-  ASSERT_EQ(Steer(kB, SteerOf(SteerVerb::kRecover)).result, SteerResult::kDone);
+  ASSERT_EQ(Steer(kB, SteerCommand(SteerVerb::kRecover)).result, SteerResult::kDone);
   RunFor(Seconds(3));
   Restore();
   Recover();
@@ -284,13 +288,13 @@ TEST_F(RegionAliases, RebuiltTierGetsTheAliasesAgain) {
 }
 
 TEST_F(RegionAliases, TierAndLogLostTogetherNeedAConfirmation) {
-  BeginWithTargets();
+  StartWithTargets();
   BackUp();
   SetAlias("default", "us.fenced");
-  globe().Kill(kA);
-  globe().ReplaceTier(etcd::FakeEtcd(7));
+  sim().Kill(kA);
+  sim().ReplaceTier(etcd::FakeEtcd(7));
   Restore();
-  core::Command rebuild = SteerOf(SteerVerb::kRecover);
+  core::Command rebuild = SteerCommand(SteerVerb::kRecover);
   std::get<core::SteerRegions>(rebuild.body).without = {"a"};
   ASSERT_EQ(Steer(kB, rebuild).result, SteerResult::kDone);
   RunFor(Seconds(2));
@@ -300,7 +304,7 @@ TEST_F(RegionAliases, TierAndLogLostTogetherNeedAConfirmation) {
 }
 
 TEST_F(RegionAliases, ConfirmationDropsOnlyAnAliasWhoseTargetIsGone) {
-  BeginWithTargets();
+  StartWithTargets();
   BackUp();
   SetAlias("dangling", "us.advisory");
   SetAlias("intact", "us.fenced");
@@ -309,7 +313,7 @@ TEST_F(RegionAliases, ConfirmationDropsOnlyAnAliasWhoseTargetIsGone) {
   EXPECT_NE(Recover().message.find("its target is gone"), std::string::npos);
   Recover(/*confirm_aliases=*/true);
   EXPECT_EQ(Aliases(), (AliasMap{{"intact", "us.fenced"}}));
-  EXPECT_TRUE(View(kA).steward.alarms.empty());
+  EXPECT_TRUE(View(kA).controller.alarms.empty());
 }
 
 }  // namespace

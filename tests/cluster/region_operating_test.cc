@@ -1,4 +1,5 @@
-// What a region tells its operators and clients: alarms, the history of domains, and exact errors.
+// Tests what a region reports to its operators and clients: alarms, the history of domains, and
+// exact errors.
 #include <vector>
 
 #include "service/codec/forward_codec.h"
@@ -11,8 +12,7 @@ namespace {
 class RegionOperating : public RegionsTest {
  protected:
   core::RegionsDetails Details(int region) {
-    engine::Reply reply =
-        globe().Await(region, core::Query(core::DescribeRegions{{}, false, true}));
+    engine::Reply reply = sim().Call(region, core::Query(core::DescribeRegions{{}, false, true}));
     const core::RegionsView* view = region::RegionsIn(reply);
     EXPECT_TRUE(view != nullptr && view->details.has_value());
     return view == nullptr ? core::RegionsDetails{}
@@ -35,40 +35,40 @@ class RegionOperating : public RegionsTest {
     }
     return moves;
   }
-  engine::Reply AskNode(int region, int node, EngineRequest request) {
+  engine::Reply CallNode(int region, int node, EngineRequest request) {
     std::optional<engine::Reply> reply;
-    globe().region(region).Serve(node, std::move(request),
-                                 [&reply](engine::Reply&& given) { reply = std::move(given); });
-    EXPECT_TRUE(globe().site().RunUntil([&] { return reply.has_value(); }, Seconds(20)));
+    sim().region(region).Serve(node, std::move(request),
+                               [&reply](engine::Reply&& response) { reply = std::move(response); });
+    EXPECT_TRUE(sim().site().RunUntil([&] { return reply.has_value(); }, Seconds(20)));
     return std::move(reply).value_or(engine::Reply{});
   }
   ErrorCode CodeAt(int region, int node, EngineRequest request) {
-    const engine::Reply reply = AskNode(region, node, std::move(request));
+    const engine::Reply reply = CallNode(region, node, std::move(request));
     const auto* error = std::get_if<Error>(&reply.answer);
     return error == nullptr ? ErrorCode::kInternal : error->code;
   }
-  int Standby(int region) { return 1 - globe().region(region).Leader(); }
+  int Standby(int region) { return 1 - sim().region(region).Leader(); }
   void RestartWithoutGlobalSettings(int region, int node) {
-    Cluster& cluster = globe().region(region);
+    Cluster& cluster = sim().region(region);
     cluster.Kill(node);
-    auto make_annex = std::exchange(cluster.make_annex, {});
+    auto make_interceptor = std::exchange(cluster.make_interceptor, {});
     cluster.options.engine.regional = false;
     cluster.Start(node);
     cluster.options.engine.regional = true;
-    cluster.make_annex = std::move(make_annex);
+    cluster.make_interceptor = std::move(make_interceptor);
     RunFor(Seconds(2));
   }
 };
 
 TEST_F(RegionOperating, AlarmHasACodeAndKeepsItsStartTime) {
-  Begin();
+  StartRegions();
   EXPECT_EQ(AlarmCodes(kA), "");
-  const WallTime before = globe().region(kA).clock(0).Wall();
-  globe().StopTier(Seconds(20));
+  const WallTime before = sim().region(kA).clock(0).Wall();
+  sim().StopTier(Seconds(20));
   RunFor(Seconds(5));
   ASSERT_EQ(AlarmCodes(kA), "TIER_UNREACHABLE()");
   const core::AlarmView first = Details(kA).alarms.at(0);
-  EXPECT_EQ(View(kA).steward.alarms, std::vector<std::string>{first.message});
+  EXPECT_EQ(View(kA).controller.alarms, std::vector<std::string>{first.message});
   EXPECT_GT(first.since, before);
   RunFor(Seconds(10));
   EXPECT_EQ(Details(kA).alarms.at(0).since, first.since);
@@ -77,29 +77,29 @@ TEST_F(RegionOperating, AlarmHasACodeAndKeepsItsStartTime) {
 }
 
 TEST_F(RegionOperating, RegionThatRenewsAndCannotBeReachedIsToldFromOneThatIsDown) {
-  Begin();
-  globe().Cut(kB, kA, Seconds(30));
+  StartRegions();
+  sim().Cut(kB, kA, Seconds(30));
   RunFor(Seconds(25));
   EXPECT_EQ(AlarmCodes(kB), "REGION_UNREACHABLE(a)OUTBOUND_LINK_FAILS(a)");
   RunFor(Seconds(15));
   EXPECT_EQ(AlarmCodes(kB), "");
-  globe().Kill(kA);
+  sim().Kill(kA);
   RunFor(Seconds(10));
   EXPECT_EQ(AlarmCodes(kB), "REGION_UNREACHABLE(a)");
 }
 
 TEST_F(RegionOperating, RegionHearsThatAnotherOneCannotReachIt) {
-  Begin();
-  globe().Kill(kA);
-  globe().options.addresses = {"node1"};  // a node that stays down
-  globe().region(kA).Start(0);
+  StartRegions();
+  sim().Kill(kA);
+  sim().options.addresses = {"node1"};  // This node stays down.
+  sim().region(kA).Start(0);
   RunFor(Seconds(15));
   EXPECT_EQ(AlarmCodes(kA), "INBOUND_LINK_FAILS(b)");
 }
 
 TEST_F(RegionOperating, ReleasedBuildsCanDecodeWhatTheyAreSent) {
-  Begin();
-  Cluster& cluster = globe().region(kA);
+  StartRegions();
+  Cluster& cluster = sim().region(kA);
   const int leader = cluster.Leader();
   cluster.Kill(1 - leader);
   cluster.Kill(leader);
@@ -111,7 +111,7 @@ TEST_F(RegionOperating, ReleasedBuildsCanDecodeWhatTheyAreSent) {
   RunFor(Seconds(3));
   ASSERT_EQ(cluster.Leader(), leader);
   engine::Reply reply =
-      AskNode(kA, 1 - leader, core::Query(core::DescribeRegions{{}, false, true}));
+      CallNode(kA, 1 - leader, core::Query(core::DescribeRegions{{}, false, true}));
   const core::RegionsView* view = region::RegionsIn(reply);
   ASSERT_NE(view, nullptr);
   EXPECT_FALSE(view->details.has_value());
@@ -120,15 +120,15 @@ TEST_F(RegionOperating, ReleasedBuildsCanDecodeWhatTheyAreSent) {
   codec::EncodeRequest(core::Query(core::DescribeRegions{}), query);
   EXPECT_EQ(query.Take(), std::string("\x02\x81\x06\x00", 4));
   const auto domain = etcd::DecodeRecord<core::Domain>(
-      globe().tier().pairs().at(globe().options.prefix + "/domain/us"));
+      sim().tier().pairs().at(sim().options.prefix + "/domain/us"));
   ASSERT_TRUE(domain.ok());
   EXPECT_EQ(domain->owner, "b");
 }
 
 TEST_F(RegionOperating, HistoryAndEventsSayWhyADomainMovedAndBetweenWhichRegions) {
-  Begin();
+  StartRegions();
   std::vector<std::string> events;
-  Cluster& cluster = globe().region(kB);
+  Cluster& cluster = sim().region(kB);
   const auto checks = cluster.on_applied;
   cluster.on_applied = [&](const core::Batch& batch, const core::Applied& applied) {
     checks(batch, applied);
@@ -138,27 +138,27 @@ TEST_F(RegionOperating, HistoryAndEventsSayWhyADomainMovedAndBetweenWhichRegions
       }
     }
   };
-  ASSERT_EQ(Steer(kA, SteerOf(SteerVerb::kMove, "eu", "b")).result, SteerResult::kDone);
-  ASSERT_EQ(Steer(kB, SteerOf(SteerVerb::kMove, "eu", "a")).result, SteerResult::kDone);
-  globe().Kill(kA);
-  UntilHome("eu", kB);
+  ASSERT_EQ(Steer(kA, SteerCommand(SteerVerb::kMove, "eu", "b")).result, SteerResult::kDone);
+  ASSERT_EQ(Steer(kB, SteerCommand(SteerVerb::kMove, "eu", "a")).result, SteerResult::kDone);
+  sim().Kill(kA);
+  TimeUntilServedBy("eu", kB);
   cluster.on_applied = checks;
   EXPECT_EQ(events, (std::vector<std::string>{"DOMAIN_BEGUN epoch 2 cause=PLANNED_MOVE from=a to=b",
                                               "DOMAIN_ENDED epoch 2 cause=PLANNED_MOVE from=b to=a",
                                               "DOMAIN_BEGUN epoch 4 cause=PROMOTION from=a to=b"}));
-  globe().Kill(kB);
-  globe().LoseLog(kB);
-  globe().Start(kB);
-  ASSERT_EQ(Steer(kB, SteerOf(SteerVerb::kRecover)).result, SteerResult::kDone);
+  sim().Kill(kB);
+  sim().LoseLog(kB);
+  sim().Start(kB);
+  ASSERT_EQ(Steer(kB, SteerCommand(SteerVerb::kRecover)).result, SteerResult::kDone);
   EXPECT_EQ(MovesOf(kB, "eu"),
             (std::vector<std::string>{"1 CREATED >a", "2 PLANNED_MOVE a>b", "3 PLANNED_MOVE b>a",
                                       "4 PROMOTION a>b", "5 RECOVERY b>b"}));
 }
 
 TEST_F(RegionOperating, HistoryKeepsTheLatestMovesOnly) {
-  Begin();
+  StartRegions();
   for (int turn = 0; turn < 10; ++turn) {
-    ASSERT_EQ(Steer(kA, SteerOf(SteerVerb::kMove, "eu", turn % 2 == 0 ? "b" : "a")).result,
+    ASSERT_EQ(Steer(kA, SteerCommand(SteerVerb::kMove, "eu", turn % 2 == 0 ? "b" : "a")).result,
               SteerResult::kDone);
   }
   const std::vector<std::string> moves = MovesOf(kA, "eu");
@@ -167,17 +167,17 @@ TEST_F(RegionOperating, HistoryKeepsTheLatestMovesOnly) {
 }
 
 TEST_F(RegionOperating, HolderHearsThatItsDomainMoved) {
-  Begin();
+  StartRegions();
   const auto held = Do<core::Granted>(kA, Lock("eu.fenced", "x"));
   ASSERT_TRUE(held.has_value());
   const core::Command renew{"p", "eu.fenced", core::Renew{"x", held->lease_id}};
-  ASSERT_EQ(Steer(kA, SteerOf(SteerVerb::kMove, "eu", "b")).result, SteerResult::kDone);
+  ASSERT_EQ(Steer(kA, SteerCommand(SteerVerb::kMove, "eu", "b")).result, SteerResult::kDone);
   RunFor(Seconds(1));
-  const auto told = Do<core::NotRenewed>(kA, renew);
-  ASSERT_TRUE(told.has_value());
-  EXPECT_EQ(told->cause, core::Cause::kBroken);
-  EXPECT_TRUE(told->reason.starts_with("domain eu moved from region a to region b"))
-      << told->reason;
+  const auto renewal = Do<core::NotRenewed>(kA, renew);
+  ASSERT_TRUE(renewal.has_value());
+  EXPECT_EQ(renewal->cause, core::Cause::kBroken);
+  EXPECT_TRUE(renewal->reason.starts_with("domain eu moved from region a to region b"))
+      << renewal->reason;
   const auto released =
       Do<core::Released>(kB, {"p", "eu.fenced", core::Release{"x", held->lease_id}});
   EXPECT_EQ(released.value_or(core::Released{}).cause, core::Cause::kBroken);
@@ -187,9 +187,9 @@ TEST_F(RegionOperating, HolderHearsThatItsDomainMoved) {
 }
 
 TEST_F(RegionOperating, RequestForARegionThatIsDownIsUnavailable) {
-  Begin();
-  ASSERT_EQ(Steer(kA, SteerOf(SteerVerb::kFreeze, "eu")).result, SteerResult::kDone);
-  globe().Kill(kA);
+  StartRegions();
+  ASSERT_EQ(Steer(kA, SteerCommand(SteerVerb::kFreeze, "eu")).result, SteerResult::kDone);
+  sim().Kill(kA);
   RunFor(Seconds(3));
   for (const int node : {0, 1}) {
     EXPECT_EQ(CodeAt(kB, node, Lock("eu.fenced")), ErrorCode::kUnavailable) << node;
@@ -197,30 +197,31 @@ TEST_F(RegionOperating, RequestForARegionThatIsDownIsUnavailable) {
 }
 
 TEST_F(RegionOperating, RequestForALeaderThatCannotBeReachedIsUnavailable) {
-  Begin();
+  StartRegions();
   const int standby = Standby(kA);
-  globe().region(kA).CutPeers(standby, kForEver);
-  CodeAt(kA, standby, core::Query(core::ListNamespaces{}));  // ends a link that was open
+  sim().region(kA).CutPeers(standby, kForEver);
+  // This ends the link that was open.
+  CodeAt(kA, standby, core::Query(core::ListNamespaces{}));
   EXPECT_EQ(CodeAt(kA, standby, Lock("default")), ErrorCode::kUnavailable);
 }
 
 TEST_F(RegionOperating, NodeWithoutGlobalSettingsNeverLeadsARegion) {
-  Begin();
-  Cluster& cluster = globe().region(kA);
+  StartRegions();
+  Cluster& cluster = sim().region(kA);
   const int leader = cluster.Leader();
   RestartWithoutGlobalSettings(kA, 1 - leader);
   EXPECT_NE(cluster.member(1 - leader).WhyNotServing().find("no [global] settings"),
             std::string::npos);
   cluster.Kill(leader);
-  EXPECT_FALSE(globe().site().RunUntil([&] { return cluster.Leader() >= 0; }, Seconds(2)));
+  EXPECT_FALSE(sim().site().RunUntil([&] { return cluster.Leader() >= 0; }, Seconds(2)));
   cluster.Start(leader);
   RunFor(Seconds(10));
-  EXPECT_EQ(globe().ServedEpoch(kA, "eu"), 1U);
+  EXPECT_EQ(sim().ServedEpoch(kA, "eu"), 1U);
 }
 
 TEST_F(RegionOperating, RemovedRegionCanGoOnAsAPlainCluster) {
-  BeginWithThree();
-  ASSERT_EQ(Steer(kA, SteerOf(SteerVerb::kRemove, {}, "c")).result, SteerResult::kDone);
+  StartThreeRegions();
+  ASSERT_EQ(Steer(kA, SteerCommand(SteerVerb::kRemove, {}, "c")).result, SteerResult::kDone);
   RunFor(Seconds(3));
   RestartWithoutGlobalSettings(kC, 0);
   RestartWithoutGlobalSettings(kC, 1);

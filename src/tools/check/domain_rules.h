@@ -1,6 +1,10 @@
-// The rules that hold between regions, judged by what their leaders answer and when: I13, and I2
-// and I7 over promotions. No single log can show them. Times are true ones, so this is for
-// simulations. Not thread-safe.
+// Checks the invariants that hold between regions, which no single log can show:
+//
+// - Two regions never respond for one domain at the same time (I13).
+// - Fencing tokens keep rising from one epoch of a domain to the next (I2).
+// - A new owner grants no advisory lock while a lease of an earlier epoch still runs (I7).
+//
+// It needs the true time of each response, so only simulations can use it. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +23,8 @@ namespace holdfast::check {
 
 class DomainRules {
  public:
-  struct Tenant {
+  // A region that serves a domain, and the epoch under which it does.
+  struct Owner {
     std::string region;
     std::uint64_t epoch = 0;
   };
@@ -31,33 +36,36 @@ class DomainRules {
     }
   };
 
-  // Each gives the rule that is broken, or nothing. `others`: who else would answer at this moment.
-  std::string OnAnswer(const std::string& domain, const Tenant& by,
-                       const std::vector<Tenant>& others);
+  // These two return the broken invariant, or an empty string. `others` lists everyone who would
+  // respond for the domain at this moment.
+  std::string OnResponse(const std::string& domain, const Owner& by,
+                         const std::vector<Owner>& others);
   std::string OnGrant(const Lock& lock, std::uint64_t epoch, core::Token token, BootTime now);
-  // In an advisory namespace somebody relies on this lease until then, or until OnLetGo.
-  void OnPromise(const Lock& lock, std::uint64_t epoch, const Id128& lease, BootTime until);
-  void OnLetGo(const Id128& lease) { let_go_.insert(lease); }
-  // A leader that is deposed may still give what had committed before the release.
-  void OnRelease(const std::string& domain, std::uint64_t epoch) {
+  // Records that a client relies on a lease in an advisory namespace until `until`, or until
+  // OnLeaseEnded.
+  void OnAdvisoryLease(const Lock& lock, std::uint64_t epoch, const Id128& lease, BootTime until);
+  void OnLeaseEnded(const Id128& lease) { ended_leases_.insert(lease); }
+  // Records a planned release. A deposed leader may still deliver replies that had committed before
+  // it, so this epoch may overlap with the next.
+  void OnDomainReleased(const std::string& domain, std::uint64_t epoch) {
     released_.emplace(domain, epoch);
   }
 
  private:
-  struct Tokens {
+  struct TokenRange {
     core::Token lowest = 0;
     core::Token highest = 0;
   };
-  struct Promise {
+  struct AdvisoryLease {
     std::uint64_t epoch = 0;
     Id128 lease{};
     BootTime until{};
   };
 
-  std::map<std::string, std::map<std::uint64_t, std::string>> regions_;  // by domain and epoch
-  std::map<std::string, std::map<std::uint64_t, Tokens>> tokens_;
-  std::map<Lock, std::vector<Promise>> promises_;
-  std::set<Id128> let_go_;
+  std::map<std::string, std::map<std::uint64_t, std::string>> regions_;  // By domain and epoch.
+  std::map<std::string, std::map<std::uint64_t, TokenRange>> tokens_;
+  std::map<Lock, std::vector<AdvisoryLease>> advisory_leases_;
+  std::set<Id128> ended_leases_;
   std::set<std::pair<std::string, std::uint64_t>> released_;
 };
 

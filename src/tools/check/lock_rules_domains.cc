@@ -1,6 +1,6 @@
-// The rules of locks where a log does not simply continue: after a recovery, and in a region. There
-// the global tier sets the policies of domains, and a domain's locks, sessions and request ids end
-// when the domain goes to another region.
+// The methods of LockRules for logs that do not simply continue: after a recovery, and in a region.
+// In a region the global tier sets the policies of domains, and a domain's locks, sessions and
+// request ids end when it moves to another region.
 #include <algorithm>
 
 #include "tools/check/lock_rules.h"
@@ -9,7 +9,7 @@ namespace holdfast::check {
 
 void LockRules::OnRecovery(const core::BeginRecovery& command) {
   highest_token_ = std::max(highest_token_, command.token_floor);
-  world_seen_ = {};
+  tier_position_ = {};
   for (auto& [id, session] : sessions_) {
     session.recovered = true;
   }
@@ -26,13 +26,13 @@ bool LockRules::IsVoided(const Key& key, const Lease& lease) const {
          (lease.provisional && blocks_.Left(key.first, now_).locks > Duration{});
 }
 
-void LockRules::NoteWorld(const core::World& world) {
-  const std::pair position(world.era, world.revision);
-  if (position < world_seen_) {
+void LockRules::RecordTopology(const core::Topology& topology) {
+  const std::pair position(topology.era, topology.revision);
+  if (position < tier_position_) {
     return;  // The log ignores a late response of the global tier.
   }
-  world_seen_ = position;
-  for (const core::Domain& domain : world.domains) {
+  tier_position_ = position;
+  for (const core::Domain& domain : topology.domains) {
     for (const core::DomainNamespace& entry : domain.namespaces) {
       if (!policies_.contains(entry.name) || PolicyOf(entry.name) != entry.policy) {
         NotePolicy(entry.name, entry.policy);

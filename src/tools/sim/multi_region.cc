@@ -1,3 +1,4 @@
+// Runs several simulated clusters as regions, with a fake global tier and a faulty network.
 #include "tools/sim/multi_region.h"
 
 #include <algorithm>
@@ -10,20 +11,21 @@
 namespace holdfast::sim {
 namespace {
 
-constexpr Duration kAnswerWithin = Seconds(4);
+constexpr Duration kRequestTimeout = Seconds(4);
 
 }  // namespace
 
-Globe::Globe(std::uint64_t seed, int regions, int nodes) : dice_(Dice(seed).Split(100)) {
+MultiRegionSim::MultiRegionSim(std::uint64_t seed, int regions, int nodes)
+    : dice_(Dice(seed).Split(100)) {
   for (int number = 0; number < regions; ++number) {
     Site* whole = regions_.empty() ? nullptr : &site();
     Cluster& cluster = *regions_.emplace_back(std::make_unique<Cluster>(
         dice_.Next(), nodes, Nastiness{}, Site::PartOf{whole, NameOf(number) + ": "}));
     cluster.options.engine.regional = true;
-    cluster.make_annex = [this, number](Node& node) {
+    cluster.make_interceptor = [this, number](Node& node) {
       region::Options own = options;
       own.name = names.contains(number) ? names.at(number) : NameOf(number);
-      return std::make_unique<GlobeNode>(*this, number, node, own);
+      return std::make_unique<RegionNode>(*this, number, node, own);
     };
     cluster.on_applied = [this, &cluster](const core::Batch& batch, const core::Applied& applied) {
       const auto releases = [](const core::Command& command) {
@@ -32,7 +34,7 @@ Globe::Globe(std::uint64_t seed, int regions, int nodes) : dice_(Dice(seed).Spli
       for (const core::Event& event : applied.events) {
         if (event.kind == core::EventKind::kEnded && (event.cause == core::Cause::kSessionClosed ||
                                                       event.cause == core::Cause::kCancelled)) {
-          rules_.OnLetGo(event.capability);
+          rules_.OnLeaseEnded(event.capability);
         }
         if (event.kind != core::DomainMessages::kBegun &&
             event.kind != core::DomainMessages::kEnded) {
@@ -43,15 +45,15 @@ Globe::Globe(std::uint64_t seed, int regions, int nodes) : dice_(Dice(seed).Spli
         if (event.kind == core::DomainMessages::kEnded &&
             std::any_of(batch.commands.begin(), batch.commands.end(), releases)) {
           cluster.Count("domain released");
-          rules_.OnRelease(event.name_space, std::stoull(event.value));
+          rules_.OnDomainReleased(event.name_space, std::stoull(event.value));
         }
       }
     };
   }
 }
 
-// Nodes end while there is a scheduler to tell, and the first region has it.
-Globe::~Globe() {
+// A node needs the scheduler when it is destroyed, and the first region owns the scheduler.
+MultiRegionSim::~MultiRegionSim() {
   for (int number = 0; number < size(); ++number) {
     Kill(number);
   }
@@ -60,7 +62,7 @@ Globe::~Globe() {
   }
 }
 
-void Globe::Start(int number) {
+void MultiRegionSim::Start(int number) {
   for (int node = 0; node < region(number).size(); ++node) {
     if (!region(number).IsUp(node)) {
       region(number).Start(node);
@@ -68,7 +70,7 @@ void Globe::Start(int number) {
   }
 }
 
-void Globe::Kill(int number) {
+void MultiRegionSim::Kill(int number) {
   for (int node = 0; node < region(number).size(); ++node) {
     if (region(number).IsUp(node)) {
       region(number).Kill(node);
@@ -76,7 +78,7 @@ void Globe::Kill(int number) {
   }
 }
 
-void Globe::LoseLog(int number) {
+void MultiRegionSim::LoseLog(int number) {
   Cluster& cluster = region(number);
   for (int node = 0; node < cluster.size(); ++node) {
     cluster.LoseDisk(node);
@@ -85,34 +87,34 @@ void Globe::LoseLog(int number) {
   cluster.BeginAnotherLog(true);
 }
 
-void Globe::Cut(int from, int to, Duration duration) {
+void MultiRegionSim::Cut(int from, int to, Duration duration) {
   BootTime& until = cut_until_[{from, to}];
   until = std::max(until, now() + duration);
 }
 
-void Globe::CutOff(int place, Duration duration) {
+void MultiRegionSim::CutOff(int place, Duration duration) {
   for (int other = kTier; other < size(); ++other) {
     Cut(place, other, duration);
     Cut(other, place, duration);
   }
 }
 
-void Globe::Slow(int place, Duration more, Duration duration) {
+void MultiRegionSim::Slow(int place, Duration more, Duration duration) {
   slow_[place] = {more, now() + duration};
 }
 
-void Globe::Heal() {
+void MultiRegionSim::Heal() {
   cut_until_.clear();
   slow_.clear();
   tier_down_until_ = BootTime{};
 }
 
-bool Globe::Passes(int from, int to) {
+bool MultiRegionSim::IsConnected(int from, int to) {
   const auto cut = cut_until_.find({from, to});
   return cut == cut_until_.end() || now() >= cut->second;
 }
 
-Duration Globe::Delay(int from, int to) {
+Duration MultiRegionSim::Delay(int from, int to) {
   Duration delay = latency + dice_.UpTo(latency / 10);
   for (const int place : {from, to}) {
     if (const auto slow = slow_.find(place); slow != slow_.end() && now() < slow->second.until) {
@@ -122,10 +124,11 @@ Duration Globe::Delay(int from, int to) {
   return delay;
 }
 
-void Globe::RunInTier(const etcd::Txn& txn, const std::function<void(etcd::TxnResult&&)>& then) {
-  constexpr Duration kGivenUp = Seconds(7);  // as etcd does
+void MultiRegionSim::RunInTier(const etcd::Txn& txn,
+                               const std::function<void(etcd::TxnResult&&)>& then) {
+  constexpr Duration kEtcdRequestTimeout = Seconds(7);  // etcd drops a request after this time.
   if (now() < tier_down_until_) {
-    if (tier_down_until_ - now() < kGivenUp) {
+    if (tier_down_until_ - now() < kEtcdRequestTimeout) {
       site().scheduler().At(tier_down_until_, [this, txn, then] { RunInTier(txn, then); });
     }
     return;
@@ -134,21 +137,22 @@ void Globe::RunInTier(const etcd::Txn& txn, const std::function<void(etcd::TxnRe
   site().scheduler().Note(static_cast<std::uint64_t>(result.revision));
   then(std::move(result));
   for (const auto& [place, node] : nodes_) {
-    node->PushNews();
+    node->PushWatchEvents();
   }
 }
 
-void Globe::ReplaceTier(const journal::etcd::FakeEtcd& by) {
+void MultiRegionSim::ReplaceTier(const journal::etcd::FakeEtcd& by) {
   tier_ = by;
   for (const auto& [place, node] : nodes_) {
     node->EndWatch();
   }
 }
 
-void Globe::Ask(int number, EngineRequest request, OnReply reply) {
-  const auto once = [reply = std::make_shared<OnReply>(std::move(reply))](engine::Reply&& given) {
+void MultiRegionSim::Send(int number, EngineRequest request, OnReply reply) {
+  const auto once = [reply =
+                         std::make_shared<OnReply>(std::move(reply))](engine::Reply&& response) {
     if (*reply) {
-      std::exchange(*reply, {})(std::move(given));
+      std::exchange(*reply, {})(std::move(response));
     }
   };
   Cluster& cluster = region(number);
@@ -156,62 +160,65 @@ void Globe::Ask(int number, EngineRequest request, OnReply reply) {
   for (int i = 0; i < cluster.size() && (!cluster.IsUp(node) || cluster.IsPaused(node)); ++i) {
     node = (node + 1) % cluster.size();
   }
-  const int life = cluster.LifeOf(node);
-  const auto later = [this, once](engine::Reply&& given) {
+  const int incarnation = cluster.LifeOf(node);
+  const auto later = [this, once](engine::Reply&& response) {
     site().scheduler().In(Millis(1), [once, kept = std::make_shared<engine::Reply>(
-                                                std::move(given))] { once(std::move(*kept)); });
+                                                std::move(response))] { once(std::move(*kept)); });
   };
   const bool runs = cluster.IsUp(node) && !cluster.IsPaused(node);
   const std::uint64_t served = runs ? cluster.Serve(node, std::move(request), later) : 0;
-  site().scheduler().In(runs ? kAnswerWithin : Millis(100), [&cluster, node, life, served, once] {
-    if (served != 0 && cluster.LifeOf(node) == life) {
-      cluster.Post(node, [&cluster, node, served] { cluster.Abandon(node, served); });
-    }
-    once({0, DeadlineExceededError("no answer")});
-  });
+  site().scheduler().In(
+      runs ? kRequestTimeout : Millis(100), [&cluster, node, incarnation, served, once] {
+        if (served != 0 && cluster.LifeOf(node) == incarnation) {
+          cluster.Post(node, [&cluster, node, served] { cluster.Abandon(node, served); });
+        }
+        once({0, DeadlineExceededError("no answer")});
+      });
 }
 
-engine::Reply Globe::Await(int number, EngineRequest request) {
+engine::Reply MultiRegionSim::Call(int number, EngineRequest request) {
   std::optional<engine::Reply> reply;
-  Ask(number, std::move(request), [&reply](engine::Reply&& given) { reply = std::move(given); });
-  site().RunUntil([&] { return reply.has_value(); }, 2 * kAnswerWithin);
+  Send(number, std::move(request),
+       [&reply](engine::Reply&& response) { reply = std::move(response); });
+  site().RunUntil([&] { return reply.has_value(); }, 2 * kRequestTimeout);
   return std::move(reply).value_or(engine::Reply{});
 }
 
-std::vector<check::DomainRules::Tenant> Globe::Serving(const std::string& domain) const {
-  std::vector<check::DomainRules::Tenant> serving;
+std::vector<check::DomainRules::Owner> MultiRegionSim::ListServingRegions(
+    const std::string& domain) const {
+  std::vector<check::DomainRules::Owner> serving;
   for (const auto& [place, node] : nodes_) {
-    if (const std::uint64_t epoch = node->border().ServedEpoch(domain); epoch != 0) {
+    if (const std::uint64_t epoch = node->router().ServedEpoch(domain); epoch != 0) {
       serving.push_back({NameOf(place.first), epoch});
     }
   }
   return serving;
 }
 
-std::uint64_t Globe::ServedEpoch(int number, const std::string& domain) const {
+std::uint64_t MultiRegionSim::ServedEpoch(int number, const std::string& domain) const {
   std::uint64_t epoch = 0;
-  for (const check::DomainRules::Tenant& tenant : Serving(domain)) {
-    epoch = tenant.region == NameOf(number) ? std::max(epoch, tenant.epoch) : epoch;
+  for (const check::DomainRules::Owner& owner : ListServingRegions(domain)) {
+    epoch = owner.region == NameOf(number) ? std::max(epoch, owner.epoch) : epoch;
   }
   return epoch;
 }
 
-int Globe::HomeOf(const std::string& domain) const {
-  const std::vector<check::DomainRules::Tenant> serving = Serving(domain);
+int MultiRegionSim::ServingRegion(const std::string& domain) const {
+  const std::vector<check::DomainRules::Owner> serving = ListServingRegions(domain);
   return serving.empty() ? -1 : serving.front().region.front() - 'a';
 }
 
-engine::WatchHub& Globe::WatchesOf(int number, int node) {
+engine::WatchHub& MultiRegionSim::WatchesOf(int number, int node) {
   return nodes_.at({number, node})->watches();
 }
 
-engine::RegionStats Globe::StatsOf(int number, int node) const {
+engine::RegionStats MultiRegionSim::StatsOf(int number, int node) const {
   return nodes_.at({number, node})->Stats();
 }
 
-void Globe::Check(const std::string& broken) {
-  if (checks && !broken.empty()) {
-    site().Violated(broken);
+void MultiRegionSim::ReportViolation(const std::string& violation) {
+  if (checks && !violation.empty()) {
+    site().Violated(violation);
   }
 }
 

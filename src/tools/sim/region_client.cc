@@ -1,3 +1,4 @@
+// A simulated client that takes locks in the domains of all regions.
 #include "tools/sim/region_client.h"
 
 #include <utility>
@@ -12,8 +13,8 @@ core::Command AcquireIn(const std::string& name_space, const std::string& resour
   return command;
 }
 
-core::Command NamespaceOf(core::NamespaceVerb verb, const std::string& name, bool fenced,
-                          Duration ttl) {
+core::Command NamespaceCommand(core::NamespaceVerb verb, const std::string& name, bool fenced,
+                               Duration ttl) {
   core::ChangeNamespace change{.verb = verb, .name = name, .patch = {}};
   change.patch.protection = fenced ? core::Guarantee::kFenced : core::Guarantee::kAdvisory;
   change.patch.ttl_default = ttl;
@@ -22,7 +23,8 @@ core::Command NamespaceOf(core::NamespaceVerb verb, const std::string& name, boo
   return {"operator", {}, change};
 }
 
-core::Command SteerOf(core::SteerVerb verb, const std::string& domain, const std::string& region) {
+core::Command SteerCommand(core::SteerVerb verb, const std::string& domain,
+                           const std::string& region) {
   core::SteerRegions steer;
   steer.verb = verb;
   steer.domain = domain;
@@ -30,62 +32,64 @@ core::Command SteerOf(core::SteerVerb verb, const std::string& domain, const std
   return {"operator", {}, steer};
 }
 
-void Trader::After(Duration pause, std::function<void()> next) {
-  globe_.site().scheduler().In(pause, [this, next = std::move(next)] {
+void RegionClient::After(Duration pause, std::function<void()> next) {
+  sim_.site().scheduler().In(pause, [this, next = std::move(next)] {
     if (!stopped_) {
       next();
     }
   });
 }
 
-void Trader::Ask(core::Command command, std::function<void(engine::Reply&)> then) {
-  globe_.Ask(region_, std::move(command), [this, then = std::move(then)](engine::Reply&& reply) {
-    if (!std::holds_alternative<Error>(reply.answer)) {
-      ++operations_;
-      if (reply.home != nullptr && reply.home->region != Globe::NameOf(region_)) {
-        ++globe_.site().counts()["answered from abroad"];
-      }
-    }
-    then(reply);
-  });
+void RegionClient::Send(core::Command command, std::function<void(engine::Reply&)> on_reply) {
+  sim_.Send(
+      region_, std::move(command), [this, on_reply = std::move(on_reply)](engine::Reply&& reply) {
+        if (!std::holds_alternative<Error>(reply.answer)) {
+          ++operations_;
+          if (reply.home != nullptr && reply.home->region != MultiRegionSim::NameOf(region_)) {
+            ++sim_.site().counts()["answered by another region"];
+          }
+        }
+        on_reply(reply);
+      });
 }
 
-void Trader::Begin() {
+void RegionClient::StartNextLock() {
   name_space_ = namespaces_[dice_.Below(namespaces_.size())];
   resource_ = "r" + std::to_string(dice_.Below(3));
   request_id_ = ToHex(dice_.Draw());
   After(dice_.UpTo(Millis(200)), [this] { Acquire(3); });
 }
 
-void Trader::Acquire(int tries) {
-  // The same request must say the same.
+void RegionClient::Acquire(int attempts) {
+  // The wait is derived from the request id, because a retry must be identical.
   const Duration wait = request_id_.front() < '4' ? Seconds(2) : Duration{};
-  Ask(AcquireIn(name_space_, resource_, request_id_, wait), [this, tries](engine::Reply& reply) {
-    if (const auto* granted = region::OutcomeIn<core::Granted>(reply)) {
-      Hold(granted->lease_id, granted->remaining);
-    } else if (std::holds_alternative<Error>(reply.answer) && tries > 1) {
-      After(dice_.UpTo(Millis(400)), [this, tries] { Acquire(tries - 1); });
-    } else {
-      Begin();
-    }
-  });
+  Send(AcquireIn(name_space_, resource_, request_id_, wait),
+       [this, attempts](engine::Reply& reply) {
+         if (const auto* granted = region::OutcomeIn<core::Granted>(reply)) {
+           Hold(granted->lease_id, granted->remaining);
+         } else if (std::holds_alternative<Error>(reply.answer) && attempts > 1) {
+           After(dice_.UpTo(Millis(400)), [this, attempts] { Acquire(attempts - 1); });
+         } else {
+           StartNextLock();
+         }
+       });
 }
 
-void Trader::Hold(const Id128& lease, Duration remaining) {
+void RegionClient::Hold(const Id128& lease, Duration remaining) {
   if (dice_.OneIn(20)) {
-    return Begin();
+    return StartNextLock();
   }
   if (!dice_.OneIn(6)) {
-    return Ask({"p", name_space_, core::Release{resource_, lease}},
-               [this](engine::Reply& /*reply*/) { Begin(); });
+    return Send({"p", name_space_, core::Release{resource_, lease}},
+                [this](engine::Reply& /*reply*/) { StartNextLock(); });
   }
   After(dice_.UpTo(remaining / 3), [this, lease] {
-    Ask({"p", name_space_, core::Renew{resource_, lease}}, [this, lease](engine::Reply& reply) {
+    Send({"p", name_space_, core::Renew{resource_, lease}}, [this, lease](engine::Reply& reply) {
       const auto* renewed = region::OutcomeIn<core::Renewed>(reply);
       if (renewed != nullptr) {
         Hold(lease, renewed->remaining);
       } else {
-        Begin();
+        StartNextLock();
       }
     });
   });

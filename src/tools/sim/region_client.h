@@ -1,5 +1,6 @@
-// A client in one region that takes, renews and gives back locks in the namespaces of all domains,
-// wherever they are, and now and then vanishes with one. And what an operator types.
+// A simulated client in one region. It acquires, renews and releases locks in the namespaces of all
+// domains, wherever they are served, and sometimes abandons a lock. This file also builds the
+// commands that simulations and tests of regions send.
 #pragma once
 
 #include <cstdint>
@@ -10,32 +11,37 @@
 
 namespace holdfast::sim {
 
+// Returns an acquire with the namespace's default ttl.
 core::Command AcquireIn(const std::string& name_space, const std::string& resource,
                         const std::string& request_id, Duration wait = {});
-core::Command NamespaceOf(core::NamespaceVerb verb, const std::string& name, bool fenced,
-                          Duration ttl);
-core::Command SteerOf(core::SteerVerb verb, const std::string& domain = {},
-                      const std::string& region = {});
+// Returns a command that creates or changes a namespace, with `ttl` as its default and maximum.
+core::Command NamespaceCommand(core::NamespaceVerb verb, const std::string& name, bool fenced,
+                               Duration ttl);
+// Returns an operator's `holdfast region` command.
+core::Command SteerCommand(core::SteerVerb verb, const std::string& domain = {},
+                           const std::string& region = {});
 
-class Trader {
+class RegionClient {
  public:
-  // It must outlive the globe's running.
-  Trader(Globe& globe, int region, std::vector<std::string> namespaces, const Dice& dice)
-      : globe_(globe), region_(region), namespaces_(std::move(namespaces)), dice_(dice) {}
+  // The client must exist for as long as the simulation runs.
+  RegionClient(MultiRegionSim& sim, int region, std::vector<std::string> namespaces,
+               const Dice& dice)
+      : sim_(sim), region_(region), namespaces_(std::move(namespaces)), dice_(dice) {}
 
-  void Start() { Begin(); }
-  // Whatever it holds then runs out.
+  void Start() { StartNextLock(); }
+  // Stops the client. Any lock that it holds expires.
   void Stop() { stopped_ = true; }
+  // The number of requests that got a reply other than an error.
   std::uint64_t operations() const { return operations_; }
 
  private:
-  void Begin();
-  void Acquire(int tries);
+  void StartNextLock();
+  void Acquire(int attempts);
   void Hold(const Id128& lease, Duration remaining);
   void After(Duration pause, std::function<void()> next);
-  void Ask(core::Command command, std::function<void(engine::Reply&)> then);
+  void Send(core::Command command, std::function<void(engine::Reply&)> on_reply);
 
-  Globe& globe_;
+  MultiRegionSim& sim_;
   const int region_;
   const std::vector<std::string> namespaces_;
   Dice dice_;

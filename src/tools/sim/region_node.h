@@ -1,5 +1,6 @@
-// One process of a simulated region: its border, the ways from there to the tier and to other
-// regions, and a look at everything that it answers as the leader.
+// One process of a simulated region. It runs the real region::RegionRouter, gives it a simulated
+// network to the tier and to other regions, and checks every reply that the node gives as the
+// leader.
 #pragma once
 
 #include <cstdint>
@@ -14,54 +15,55 @@
 
 namespace holdfast::sim {
 
-class GlobeNode final : public engine::Annex, private region::Port {
+class RegionNode final : public engine::RequestInterceptor, private region::Transport {
  public:
-  GlobeNode(Globe& globe, int region, Node& node, const region::Options& options);
-  ~GlobeNode() override;
-  GlobeNode(const GlobeNode&) = delete;
-  GlobeNode& operator=(const GlobeNode&) = delete;
+  RegionNode(MultiRegionSim& sim, int region, Node& node, const region::Options& options);
+  ~RegionNode() override;
+  RegionNode(const RegionNode&) = delete;
+  RegionNode& operator=(const RegionNode&) = delete;
 
-  void Take(engine::EngineInput&& input, engine::Source source,
-            engine::EngineOutput& output) override;
+  void HandleInput(engine::EngineInput&& input, engine::Source source,
+                   engine::EngineOutput& output) override;
   void Advance() override;
-  void Review(engine::EngineOutput& output) override;
-  BootTime NextWake() const override { return border_.NextWake(); }
-  engine::RegionStats Stats() const override { return border_.Stats(); }
+  void FilterOutput(engine::EngineOutput& output) override;
+  BootTime NextWake() const override { return router_.NextWake(); }
+  engine::RegionStats Stats() const override { return router_.Stats(); }
 
-  const region::Border& border() const { return border_; }
+  const region::RegionRouter& router() const { return router_; }
   engine::WatchHub& watches() { return *node_.watches; }
-  // What the tier has that its watch has not told.
-  void PushNews();
+  // Delivers the changes of the tier that this node's watch has not reported yet.
+  void PushWatchEvents();
   void EndWatch();
 
  private:
   struct Link;
-  struct Asked {
+  // An acquire or a renewal that has no reply yet.
+  struct LockRequest {
     check::DomainRules::Lock lock;
-    Id128 lease{};  // of a renewal
+    Id128 lease{};  // Set only for a renewal.
     BootTime at{};
   };
 
-  void Send(std::uint64_t call, const etcd::Txn& txn, Duration timeout) override;
-  void Watch(std::uint64_t watch, etcd::Revision from) override;
-  void StopWatch() override { watch_ = 0; }
-  void Connect(const std::string& region, std::uint64_t link, const std::string& address) override;
-  void Send(const std::string& region, std::uint64_t link, std::string frame) override;
-  void Close(const std::string& region) override;
+  void SendToTier(std::uint64_t call, const etcd::Txn& txn, Duration timeout) override;
+  void WatchTier(std::uint64_t watch, etcd::Revision from) override;
+  void StopTierWatch() override { watch_ = 0; }
+  void OpenLink(const std::string& region, std::uint64_t link, const std::string& address) override;
+  void SendFrame(const std::string& region, std::uint64_t link, std::string frame) override;
+  void CloseLink(const std::string& region) override;
 
-  // Runs `input` in this process after `delay`, if it is still there then.
-  std::function<void(Duration, std::function<void(region::Border&)>)> Poster();
-  void Note(const engine::EngineInput& input);
-  void Check(const engine::Home& home, const Asked* asked, const engine::Reply& reply);
+  // Returns a function that calls the router after a delay, unless this process has ended by then.
+  std::function<void(Duration, std::function<void(region::RegionRouter&)>)> MakePoster();
+  void RecordRequest(const engine::EngineInput& input);
+  void CheckReply(const engine::Home& home, const LockRequest* request, const engine::Reply& reply);
 
-  Globe& globe_;
+  MultiRegionSim& sim_;
   const int region_;
   Node& node_;
   std::uint64_t watch_ = 0;
   etcd::Revision watch_from_ = 0;
   std::map<std::string, std::shared_ptr<Link>> links_;
-  std::map<std::pair<engine::FrontId, std::uint64_t>, Asked> asked_;
-  region::Border border_;
+  std::map<std::pair<engine::FrontId, std::uint64_t>, LockRequest> lock_requests_;
+  region::RegionRouter router_;
 };
 
 }  // namespace holdfast::sim

@@ -1,3 +1,5 @@
+// One simulated run of several regions: the setup, the faults, and the check that every domain is
+// served again after the faults have stopped.
 #include "tools/sim/regions_run.h"
 
 #include <algorithm>
@@ -18,26 +20,26 @@ using core::SteerVerb;
 
 constexpr Duration kRegionsStep = Millis(250);
 constexpr Duration kTtlMax = Seconds(20);
-// A minute of G10, a validity or three, and the longest block.
+// This covers the takeover delay of one minute, a few validities, and the longest block.
 constexpr Duration kServedWithin = Seconds(120);
 constexpr std::uint64_t kOperationsAtLeast = 100;
 constexpr std::array kDomains{"eu", "us"};
 constexpr std::array kNamespaces{"eu.fenced", "us.fenced", "us.advisory"};
 
-class GlobeLife {
+class RegionsRun {
  public:
-  explicit GlobeLife(const RunOptions& options)
+  explicit RegionsRun(const RunOptions& options)
       : options_(options),
         dice_(Dice(options.seed).Split(1)),
-        globe_(options.seed, dice_.OneIn(2) ? 2 : 3, dice_.OneIn(4) ? 3 : 2) {
-    globe_.latency = dice_.Between(Millis(10), Millis(100));
-    globe_.options.token_step = dice_.OneIn(2) ? 40 : globe_.options.token_step;
-    globe_.options.patience = dice_.OneIn(8) ? globe_.options.patience : Seconds(8);
-    for (int region = 0; region < globe_.size(); ++region) {
-      globe_.region(region).options.snapshot_bytes = dice_.OneIn(2) ? 5'000 : 1 << 20;
+        sim_(options.seed, dice_.OneIn(2) ? 2 : 3, dice_.OneIn(4) ? 3 : 2) {
+    sim_.latency = dice_.Between(Millis(10), Millis(100));
+    sim_.options.token_step = dice_.OneIn(2) ? 40 : sim_.options.token_step;
+    sim_.options.takeover_delay = dice_.OneIn(8) ? sim_.options.takeover_delay : Seconds(8);
+    for (int region = 0; region < sim_.size(); ++region) {
+      sim_.region(region).options.snapshot_bytes = dice_.OneIn(2) ? 5'000 : 1 << 20;
     }
     if (options.timeline) {
-      globe_.site().KeepTimeline();
+      sim_.site().KeepTimeline();
     }
     for (const Fault& fault : kFaults) {
       if (dice_.OneIn(2) && !options.without.contains(fault.name)) {
@@ -47,81 +49,81 @@ class GlobeLife {
   }
 
   RunResult Run() {
-    const BootTime begun = globe_.now();
-    Found();
+    const BootTime started = sim_.now();
+    SetUpRegions();
     for (int i = 0; i < options_.clients; ++i) {
-      traders_
-          .emplace_back(globe_, i % globe_.size(),
+      clients_
+          .emplace_back(sim_, i % sim_.size(),
                         std::vector<std::string>(kNamespaces.begin(), kNamespaces.end()),
                         dice_.Split(10 + static_cast<std::uint64_t>(i)))
           .Start();
     }
-    const BootTime end = globe_.now() + options_.faults_for;
-    for (BootTime next = globe_.now(); globe_.now() < end && Sound(); site().RunFor(kRegionsStep)) {
-      if (globe_.now() >= next && !faults_.empty()) {
+    const BootTime end = sim_.now() + options_.faults_for;
+    for (BootTime next = sim_.now(); sim_.now() < end && IsHealthy(); site().RunFor(kRegionsStep)) {
+      if (sim_.now() >= next && !faults_.empty()) {
         const Fault& fault = *faults_[dice_.Below(faults_.size())];
         site().Count(fault.name);
-        (this->*fault.strike)(
-            static_cast<int>(dice_.Below(static_cast<std::uint64_t>(globe_.size()))));
-        next = globe_.now() + dice_.UpTo(Seconds(10));
+        (this->*fault.inject)(
+            static_cast<int>(dice_.Below(static_cast<std::uint64_t>(sim_.size()))));
+        next = sim_.now() + dice_.UpTo(Seconds(10));
       }
-      Look();
+      CheckAndCount();
     }
-    const BootTime healed = globe_.now();
-    if (Sound()) {
-      Heal();
+    const BootTime healed = sim_.now();
+    if (IsHealthy()) {
+      HealAndVerify();
     }
-    return Result(begun, healed);
+    return Result(started, healed);
   }
 
  private:
   struct Fault {
     const char* name;
-    void (GlobeLife::*strike)(int region);
+    void (RegionsRun::*inject)(int region);
   };
   static const std::array<Fault, 18> kFaults;
 
-  Site& site() { return globe_.site(); }
-  bool Sound() { return site().violation().empty(); }
-  Duration Long() { return dice_.Between(Seconds(1), Seconds(25)); }
-  int Other(int region) {
-    const auto others = static_cast<std::uint64_t>(globe_.size() - 1);
-    return (region + 1 + static_cast<int>(dice_.Below(others))) % globe_.size();
+  Site& site() { return sim_.site(); }
+  bool IsHealthy() { return site().violation().empty(); }
+  Duration RandomDuration() { return dice_.Between(Seconds(1), Seconds(25)); }
+  int OtherRegion(int region) {
+    const auto others = static_cast<std::uint64_t>(sim_.size() - 1);
+    return (region + 1 + static_cast<int>(dice_.Below(others))) % sim_.size();
   }
   const char* AnyDomain() { return kDomains[dice_.Below(kDomains.size())]; }
   void Later(Duration delay, std::function<void()> run) {
     site().scheduler().In(delay, std::move(run));
   }
-  void Type(int region, core::Command command) {
-    globe_.Ask(region, std::move(command), [](engine::Reply&& /*reply*/) {});
+  void SendAdminCommand(int region, core::Command command) {
+    sim_.Send(region, std::move(command), [](engine::Reply&& /*reply*/) {});
   }
 
-  // A third region joins while the others are at work.
-  void Found() {
-    globe_.Start(0);
-    globe_.Start(1);
-    if (globe_.size() > 2) {
+  // Starts the regions and creates the namespaces. A third region may join while the others work.
+  void SetUpRegions() {
+    sim_.Start(0);
+    sim_.Start(1);
+    if (sim_.size() > 2) {
       Later(dice_.OneIn(2) ? Duration{} : dice_.UpTo(options_.faults_for / 2),
-            [this] { globe_.Start(2); });
+            [this] { sim_.Start(2); });
     }
     site().RunFor(Seconds(3));
     for (const std::string name : kNamespaces) {
-      const auto made = [&] {
+      const auto created = [&] {
         engine::Reply reply =
-            globe_.Await(name.starts_with("eu") ? 0 : 1,
-                         NamespaceOf(NamespaceVerb::kCreate, name, name.ends_with("fenced"),
-                                     dice_.Between(Seconds(2), kTtlMax)));
+            sim_.Call(name.starts_with("eu") ? 0 : 1,
+                      NamespaceCommand(NamespaceVerb::kCreate, name, name.ends_with("fenced"),
+                                       dice_.Between(Seconds(2), kTtlMax)));
         return region::OutcomeIn<core::NamespaceChanged>(reply) != nullptr;
       };
-      if (!Repeat(made)) {
+      if (!RetryUntil(created)) {
         site().Violated("liveness: " + name + " cannot be made");
       }
     }
-    backup_ = globe_.tier();
+    backup_ = sim_.tier();
   }
 
-  bool Repeat(const std::function<bool()>& succeeds) {
-    for (const BootTime end = globe_.now() + kServedWithin; globe_.now() < end && Sound();
+  bool RetryUntil(const std::function<bool()>& succeeds) {
+    for (const BootTime end = sim_.now() + kServedWithin; sim_.now() < end && IsHealthy();
          site().RunFor(2 * kRegionsStep)) {
       if (succeeds()) {
         return true;
@@ -131,179 +133,180 @@ class GlobeLife {
   }
 
   void GoDark(int region) {
-    const Duration duration = Long();
-    globe_.Kill(region);
-    globe_.CutOff(region, duration);
-    Later(duration, [this, region] { globe_.Start(region); });
+    const Duration duration = RandomDuration();
+    sim_.Kill(region);
+    sim_.CutOff(region, duration);
+    Later(duration, [this, region] { sim_.Start(region); });
     if (dice_.OneIn(2)) {
-      globe_.StopTier(dice_.Between(Millis(1500), Seconds(3)));  // it had the tier's leader
+      sim_.StopTier(dice_.Between(Millis(1500), Seconds(3)));  // The tier's leader was there.
     }
   }
-  void CutOff(int region) { globe_.CutOff(region, Long()); }
+  void CutOff(int region) { sim_.CutOff(region, RandomDuration()); }
   void CutOneWay(int region) {
-    const Duration duration = Long();
+    const Duration duration = RandomDuration();
     const bool out = dice_.OneIn(2);
-    for (int other = Globe::kTier; other < globe_.size(); ++other) {
-      globe_.Cut(out ? region : other, out ? other : region, duration);
+    for (int other = MultiRegionSim::kTier; other < sim_.size(); ++other) {
+      sim_.Cut(out ? region : other, out ? other : region, duration);
     }
   }
   void CutFromTier(int region) {
-    const Duration duration = Long();
-    globe_.Cut(region, Globe::kTier, duration);
-    globe_.Cut(Globe::kTier, region, duration);
+    const Duration duration = RandomDuration();
+    sim_.Cut(region, MultiRegionSim::kTier, duration);
+    sim_.Cut(MultiRegionSim::kTier, region, duration);
     if (dice_.OneIn(2)) {
-      globe_.Cut(region, Other(region), duration);
+      sim_.Cut(region, OtherRegion(region), duration);
     }
   }
-  void CutPair(int region) { globe_.Cut(region, Other(region), Long()); }
-  // It hears nothing, then for a moment it does, and then it is cut off.
+  void CutPair(int region) { sim_.Cut(region, OtherRegion(region), RandomDuration()); }
+  // The region receives nothing for a while, then is reachable for a moment, and then is cut off.
   void Flap(int region) {
-    const Duration deaf = dice_.Between(Seconds(2), Seconds(6));
-    for (int other = Globe::kTier; other < globe_.size(); ++other) {
-      globe_.Cut(other, region, deaf);
+    const Duration silent_for = dice_.Between(Seconds(2), Seconds(6));
+    for (int other = MultiRegionSim::kTier; other < sim_.size(); ++other) {
+      sim_.Cut(other, region, silent_for);
     }
-    Later(deaf + dice_.UpTo(Seconds(2)), [this, region] { CutOff(region); });
+    Later(silent_for + dice_.UpTo(Seconds(2)), [this, region] { CutOff(region); });
   }
-  void SlowDown(int region) { globe_.Slow(region, dice_.UpTo(Seconds(1)), Long()); }
-  void StopTier(int /*region*/) { globe_.StopTier(dice_.OneIn(2) ? Long() : Seconds(3)); }
-  void LoseMessages(int /*region*/) {
-    globe_.lost_per_thousand = static_cast<int>(dice_.Below(200));
-  }
+  void SlowDown(int region) { sim_.Slow(region, dice_.UpTo(Seconds(1)), RandomDuration()); }
+  void StopTier(int /*region*/) { sim_.StopTier(dice_.OneIn(2) ? RandomDuration() : Seconds(3)); }
+  void LoseMessages(int /*region*/) { sim_.lost_per_thousand = static_cast<int>(dice_.Below(200)); }
   void KillLeader(int region) {
-    Cluster& cluster = globe_.region(region);
+    Cluster& cluster = sim_.region(region);
     if (const int leader = cluster.Leader(); leader >= 0) {
       cluster.Kill(leader);
-      Later(dice_.UpTo(Seconds(8)), [this, region] { globe_.Start(region); });
+      Later(dice_.UpTo(Seconds(8)), [this, region] { sim_.Start(region); });
     }
   }
   void PauseLeader(int region) {
-    Cluster& cluster = globe_.region(region);
+    Cluster& cluster = sim_.region(region);
     if (const int leader = cluster.Leader(); leader >= 0) {
-      cluster.Pause(leader, Long());
+      cluster.Pause(leader, RandomDuration());
     }
   }
-  void StopLog(int region) { globe_.region(region).StopEtcd(Long()); }
+  void StopLog(int region) { sim_.region(region).StopEtcd(RandomDuration()); }
   void SkewClocks(int region) {
-    constexpr std::int64_t kRhoPpm = 19'500;  // what is too slow by this is within 2 % as well
-    for (int node = 0; node < globe_.region(region).size(); ++node) {
-      globe_.region(region).SetClock(node, {.rate_ppm = dice_.OneIn(2) ? kRhoPpm : -kRhoPpm});
+    // A clock that is this much too slow is also within 2 %.
+    constexpr std::int64_t kMaxDriftPpm = 19'500;
+    for (int node = 0; node < sim_.region(region).size(); ++node) {
+      sim_.region(region).SetClock(node,
+                                   {.rate_ppm = dice_.OneIn(2) ? kMaxDriftPpm : -kMaxDriftPpm});
     }
   }
   void Move(int region) {
-    Type(Other(region), SteerOf(SteerVerb::kMove, AnyDomain(), Globe::NameOf(region)));
+    SendAdminCommand(OtherRegion(region),
+                     SteerCommand(SteerVerb::kMove, AnyDomain(), MultiRegionSim::NameOf(region)));
   }
   void PromoteOrFreeze(int region) {
     constexpr std::array kVerbs{SteerVerb::kPromote, SteerVerb::kPromote, SteerVerb::kFreeze,
                                 SteerVerb::kThaw};
     const SteerVerb verb = kVerbs[dice_.Below(kVerbs.size())];
-    Type(region, SteerOf(verb, AnyDomain()));
+    SendAdminCommand(region, SteerCommand(verb, AnyDomain()));
   }
   void ChangePolicy(int region) {
     const char* name = kNamespaces[dice_.Below(kNamespaces.size())];
     const bool fenced = dice_.OneIn(2);
-    Type(region,
-         NamespaceOf(NamespaceVerb::kSet, name, fenced, dice_.Between(Seconds(2), kTtlMax)));
+    SendAdminCommand(region, NamespaceCommand(NamespaceVerb::kSet, name, fenced,
+                                              dice_.Between(Seconds(2), kTtlMax)));
   }
-  // In a way that every region sees at once: what G12 asks of one that is restored in place, a test
-  // of its own shows.
+  // The new tier has another cluster id, so every region notices the loss at once. A tier that is
+  // restored in place has a test of its own.
   void LoseTier(int region) {
-    if (std::exchange(lost_, true)) {
+    if (std::exchange(state_lost_, true)) {
       return;
     }
-    // A region that has not joined yet would found a tier of its own in an empty one.
+    // A region that has not joined yet would create a tier of its own in an empty etcd.
     const bool restored = dice_.OneIn(2) || !HaveAllJoined();
-    journal::etcd::FakeEtcd instead = restored ? *backup_ : journal::etcd::FakeEtcd();
-    instead.SetClusterId(200);
-    globe_.ReplaceTier(instead);
-    Later(Long(), [this, region = region % 2] { Recover(region); });
+    journal::etcd::FakeEtcd replacement = restored ? *backup_ : journal::etcd::FakeEtcd();
+    replacement.SetClusterId(200);
+    sim_.ReplaceTier(replacement);
+    Later(RandomDuration(), [this, region = region % 2] { Recover(region); });
   }
   bool HaveAllJoined() {
-    Cluster& last = globe_.region(globe_.size() - 1);
-    return globe_.size() == 2 ||
-           (last.Leader() >= 0 && last.member(last.Leader()).machine().domains().KnowsWorld());
+    Cluster& last = sim_.region(sim_.size() - 1);
+    return sim_.size() == 2 ||
+           (last.Leader() >= 0 && last.member(last.Leader()).machine().domains().HasTopology());
   }
   void LoseLog(int region) {
-    if (std::exchange(lost_, true)) {
+    if (std::exchange(state_lost_, true)) {
       return;
     }
-    globe_.Kill(region);
-    globe_.LoseLog(region);
-    globe_.Start(region);
+    sim_.Kill(region);
+    sim_.LoseLog(region);
+    sim_.Start(region);
     Later(dice_.UpTo(Seconds(10)), [this, region] { Recover(region); });
   }
   void Recover(int region) {
-    globe_.Ask(region, SteerOf(SteerVerb::kRecover), [this, region](engine::Reply&& reply) {
+    sim_.Send(region, SteerCommand(SteerVerb::kRecover), [this, region](engine::Reply&& reply) {
       const auto* steered = region::OutcomeIn<core::Steered>(reply);
       if (steered != nullptr && steered->result == core::SteerResult::kDone) {
         site().Count("recovered");
       }
-      // It may have said so of the tier that was.
+      // The response may have been about the old tier, so the command is repeated for ever.
       Later(Seconds(1), [this, region] { Recover(region); });
     });
   }
 
-  void Look() {
-    for (int region = 0; region < globe_.size(); ++region) {
-      Cluster& cluster = globe_.region(region);
+  void CheckAndCount() {
+    for (int region = 0; region < sim_.size(); ++region) {
+      Cluster& cluster = sim_.region(region);
       const int leader = cluster.Leader();
       if (leader < 0) {
         continue;
       }
       if (dice_.OneIn(8)) {
-        if (const std::string wrong = cluster.member(leader).machine().FindInconsistency();
-            !wrong.empty()) {
-          site().Violated("state: " + wrong);
+        if (const std::string inconsistency = cluster.member(leader).machine().FindInconsistency();
+            !inconsistency.empty()) {
+          site().Violated("state: " + inconsistency);
         }
       }
-      const engine::RegionStats stats = globe_.StatsOf(region, leader);
-      Seen("served by promises", stats.domains_in_failsafe);
-      Seen("domain promoted", stats.promotions);
-      Seen("answer withheld", stats.answers_withheld);
+      const engine::RegionStats stats = sim_.StatsOf(region, leader);
+      CountOnce("served by promises", stats.domains_in_failsafe);
+      CountOnce("domain promoted", stats.promotions);
+      CountOnce("answer withheld", stats.answers_withheld);
     }
   }
-  void Seen(const char* what, std::uint64_t count) {
+  void CountOnce(const char* what, std::uint64_t count) {
     if (count > 0) {
       site().counts()[what] = 1;
     }
   }
 
-  void Heal() {
-    site().RunFor(Seconds(8));  // what has been set to strike later does
-    globe_.Heal();
-    globe_.lost_per_thousand = 0;
-    for (Trader& trader : traders_) {
-      trader.Stop();
+  void HealAndVerify() {
+    site().RunFor(Seconds(8));  // This lets the faults that are already scheduled happen.
+    sim_.Heal();
+    sim_.lost_per_thousand = 0;
+    for (RegionClient& client : clients_) {
+      client.Stop();
     }
-    for (int region = 0; region < globe_.size(); ++region) {
-      globe_.Start(region);
+    for (int region = 0; region < sim_.size(); ++region) {
+      sim_.Start(region);
     }
     int probes = 0;
-    for (int region = 0; region < globe_.size(); ++region) {
+    for (int region = 0; region < sim_.size(); ++region) {
       for (const char* name : kNamespaces) {
-        std::string said;
+        std::string last_error;
         const auto granted = [&] {
           const std::string probe = "probe" + std::to_string(++probes);
-          engine::Reply reply = globe_.Await(region, AcquireIn(name, probe, probe));
+          engine::Reply reply = sim_.Call(region, AcquireIn(name, probe, probe));
           const auto* error = std::get_if<Error>(&reply.answer);
-          said = error != nullptr ? error->message : "it is refused";
+          last_error = error != nullptr ? error->message : "it is refused";
           return region::OutcomeIn<core::Granted>(reply) != nullptr;
         };
-        if (!Repeat(granted)) {
+        if (!RetryUntil(granted)) {
           return site().Violated(fmt::format("liveness: {} grants nothing to region {}: {}", name,
-                                             Globe::NameOf(region), said));
+                                             MultiRegionSim::NameOf(region), last_error));
         }
       }
     }
   }
 
-  RunResult Result(BootTime begun, BootTime healed) {
+  RunResult Result(BootTime started, BootTime healed) {
     RunResult result;
     result.seed = options_.seed;
     result.violation = site().violation();
-    result.simulated = globe_.now() - begun;
-    result.recovered_in = globe_.now() - healed;
-    for (const Trader& trader : traders_) {
-      result.operations += trader.operations();
+    result.simulated = sim_.now() - started;
+    result.recovered_in = sim_.now() - healed;
+    for (const RegionClient& client : clients_) {
+      result.operations += client.operations();
     }
     for (const Fault* fault : faults_) {
       result.enabled.insert(fault->name);
@@ -318,42 +321,44 @@ class GlobeLife {
 
   const RunOptions& options_;
   Dice dice_;
-  Globe globe_;
+  MultiRegionSim sim_;
   std::vector<const Fault*> faults_;
-  std::deque<Trader> traders_;
+  std::deque<RegionClient> clients_;
   std::optional<journal::etcd::FakeEtcd> backup_;
-  bool lost_ = false;  // the tier or a log: with both an operator must vouch for what is gone
+  // Whether the tier or a log was lost. A run loses only one, because an operator would have to
+  // vouch for what is gone after both.
+  bool state_lost_ = false;
 };
 
-const std::array<GlobeLife::Fault, 18> GlobeLife::kFaults{{
-    {"region dark", &GlobeLife::GoDark},
-    {"region cut off", &GlobeLife::CutOff},
-    {"region cut off one way", &GlobeLife::CutOneWay},
-    {"region cut from the tier", &GlobeLife::CutFromTier},
-    {"two regions cut apart", &GlobeLife::CutPair},
-    {"region's link flaps", &GlobeLife::Flap},
-    {"region slow", &GlobeLife::SlowDown},
-    {"tier stopped", &GlobeLife::StopTier},
-    {"messages of the tier lost", &GlobeLife::LoseMessages},
-    {"region's leader killed", &GlobeLife::KillLeader},
-    {"region's leader paused", &GlobeLife::PauseLeader},
-    {"region's log stopped", &GlobeLife::StopLog},
-    {"region's clocks skewed", &GlobeLife::SkewClocks},
-    {"move asked for", &GlobeLife::Move},
-    {"promotion or freeze asked for", &GlobeLife::PromoteOrFreeze},
-    {"policy changed", &GlobeLife::ChangePolicy},
-    {"tier lost", &GlobeLife::LoseTier},
-    {"region's log lost", &GlobeLife::LoseLog},
+const std::array<RegionsRun::Fault, 18> RegionsRun::kFaults{{
+    {"region dark", &RegionsRun::GoDark},
+    {"region cut off", &RegionsRun::CutOff},
+    {"region cut off one way", &RegionsRun::CutOneWay},
+    {"region cut from the tier", &RegionsRun::CutFromTier},
+    {"two regions cut apart", &RegionsRun::CutPair},
+    {"region's link flaps", &RegionsRun::Flap},
+    {"region slow", &RegionsRun::SlowDown},
+    {"tier stopped", &RegionsRun::StopTier},
+    {"messages of the tier lost", &RegionsRun::LoseMessages},
+    {"region's leader killed", &RegionsRun::KillLeader},
+    {"region's leader paused", &RegionsRun::PauseLeader},
+    {"region's log stopped", &RegionsRun::StopLog},
+    {"region's clocks skewed", &RegionsRun::SkewClocks},
+    {"move asked for", &RegionsRun::Move},
+    {"promotion or freeze asked for", &RegionsRun::PromoteOrFreeze},
+    {"policy changed", &RegionsRun::ChangePolicy},
+    {"tier lost", &RegionsRun::LoseTier},
+    {"region's log lost", &RegionsRun::LoseLog},
 }};
 
 }  // namespace
 
-RunResult RunGlobe(const RunOptions& options) {
-  return GlobeLife(options).Run();
+RunResult RunRegions(const RunOptions& options) {
+  return RegionsRun(options).Run();
 }
 
 const std::vector<std::string>& RareEventsOfRegions() {
-  static const std::vector<std::string> events = {"answered from abroad",
+  static const std::vector<std::string> events = {"answered by another region",
                                                   "answer withheld",
                                                   "domain promoted",
                                                   "domain released",

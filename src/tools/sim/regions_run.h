@@ -1,6 +1,6 @@
-// One simulated life of several regions from a seed: they join and make domains, traders work while
-// faults strike and operators steer, and afterwards every domain must be served for everybody
-// again.
+// One simulated run of several regions, determined by a seed. The regions join and create domains.
+// Clients take locks while faults are injected and operators move domains. Then fault injection
+// stops, and every domain must be served to every region again.
 #pragma once
 
 #include <string>
@@ -10,8 +10,9 @@
 
 namespace holdfast::sim {
 
-// May throw what a broken check does; Run catches that.
-RunResult RunGlobe(const RunOptions& options);
+// A failed check may throw an exception, which the caller, sim::Run, catches.
+RunResult RunRegions(const RunOptions& options);
+// Returns the events that a large set of seeds must reach, or the simulation is too weak.
 const std::vector<std::string>& RareEventsOfRegions();
 
 }  // namespace holdfast::sim
