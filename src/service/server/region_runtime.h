@@ -6,7 +6,7 @@
 
 #include "common/grpc/queue.h"
 #include "holdfast/result.h"
-#include "service/region/transport.h"
+#include "service/region/options.h"
 #include "service/replication/etcd/client.h"
 #include "service/replication/peers/peer_link.h"
 #include "service/replication/replicated_runner.h"
