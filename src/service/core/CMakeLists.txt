@@ -1,7 +1,7 @@
 holdfast_module(core
   SOURCES checks.cc event.cc facts.cc grace.cc machine.cc machine_snapshot.cc one_of.cc terms.cc validate.cc
           domains/domains.cc domains/messages.cc keys/keys.cc keys/messages.cc locks/acquire.cc locks/as_keys.cc
-          locks/changes.cc locks/locks.cc locks/messages.cc locks/reads.cc locks/of_domains.cc locks/snapshot.cc
+          locks/changes.cc locks/locks.cc locks/messages.cc locks/reads.cc locks/domain_support.cc locks/snapshot.cc
           log/messages.cc namespaces/messages.cc namespaces/namespaces.cc namespaces/policy.cc quota/agents.cc
           quota/messages.cc quota/quota.cc quota/snapshot.cc recovery/messages.cc recovery/promises.cc
           recovery/recovery.cc requests/requests.cc requests/snapshot.cc sessions/messages.cc

@@ -180,7 +180,7 @@ FeatureLevelSet Machine::Run(Context& /*context*/, const Origin& /*from*/,
 Done Machine::Run(Context& context, const Origin& from, const RecoverState& command) {
   parts().locks.Run(context, from, command);
   if (feature_level_ >= Domains::kFirstLevel) {
-    parts().domains.ForgetWorld(context);
+    parts().domains.ForgetTopology(context);
   }
   return {};
 }

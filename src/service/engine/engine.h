@@ -39,7 +39,7 @@ struct EngineOptions {
   // State time of the log's last entry. It may be later than the state's: of a batch whose
   // fragments are not all there.
   Timestamp log_time{};
-  bool regional = false;  // an Annex looks at what is about domains; else that is refused
+  bool regional = false;  // an interceptor handles requests about domains; else they are refused
 };
 
 // What a front wants of the engine.

@@ -102,7 +102,7 @@ struct RegionStats {
   Duration validity_left{};
   std::uint64_t renewals = 0;
   std::uint64_t promotions = 0;
-  std::uint64_t sent_abroad = 0;
+  std::uint64_t forwarded = 0;
   std::uint64_t answers_withheld = 0;  // since they had committed too late
 };
 

@@ -134,7 +134,7 @@ void AddRegion(Families& families, const engine::RegionStats& region) {
   families.Counter("holdfast_region_promotions_total",
                    "Domains that this node has taken from a silent region.", region.promotions);
   families.Counter("holdfast_region_sent_abroad_total", "Requests passed on to another region.",
-                   region.sent_abroad);
+                   region.forwarded);
   families.Counter("holdfast_region_answers_withheld_total",
                    "Answers that had committed when their domain was served no more.",
                    region.answers_withheld);

@@ -68,14 +68,14 @@ Result<std::unique_ptr<ReplicatedRunner>> ReplicatedRunner::Start(storage::FileS
   }
   runner->ports_ = std::move(*ports);
   runner->router_.emplace(*runner->member_, *runner->ports_.peers);
-  if (options.make_annex) {
+  if (options.make_interceptor) {
     const auto post = [&self = *runner](std::function<void()> task) { self.Post(std::move(task)); };
-    Result<std::unique_ptr<Annex>> annex =
-        options.make_annex({*runner->member_, *runner->router_, runner->watches_, post});
-    if (!annex.ok()) {
-      return annex.error();
+    Result<std::unique_ptr<RequestInterceptor>> interceptor =
+        options.make_interceptor({*runner->member_, *runner->router_, runner->watches_, post});
+    if (!interceptor.ok()) {
+      return interceptor.error();
     }
-    runner->annex_ = std::move(*annex);
+    runner->interceptor_ = std::move(*interceptor);
   }
   runner->chores_thread_ = std::thread([&self = *runner] {
     pthread_setname_np(pthread_self(), "chores");
@@ -169,7 +169,8 @@ void ReplicatedRunner::Drive(std::unique_lock<std::mutex>& lock, int turns_max) 
     lock.lock();
     inputs_wanted_ = member_->InputsWanted();
     stepped_down_ = member_->SteppedDown();
-    next_wake_ = std::min(member_->NextWake(), annex_ ? annex_->NextWake() : BootTime::max());
+    next_wake_ =
+        std::min(member_->NextWake(), interceptor_ ? interceptor_->NextWake() : BootTime::max());
   }
   driving_ = false;
   if (stopping_ || stepped_down_ || next_wake_ < ticker_sleeps_until_ || Due()) {
@@ -186,15 +187,15 @@ void ReplicatedRunner::Turn() {
     Take(std::move(input));
   }
   taken_inputs_.clear();
-  if (annex_) {
-    annex_->Advance();
+  if (interceptor_) {
+    interceptor_->Advance();
   }
   member_->Advance();
   router_->Flush(output_);
   EngineOutput own = member_->TakeOutput();
   std::move(own.replies.begin(), own.replies.end(), std::back_inserter(output_.replies));
-  if (annex_) {
-    annex_->Review(output_);
+  if (interceptor_) {
+    interceptor_->FilterOutput(output_);
   }
   if (!output_.replies.empty()) {
     const std::lock_guard lock(fronts_mutex_);
@@ -237,13 +238,13 @@ std::optional<Source> ReplicatedRunner::SourceOf(FrontId front) {
 
 void ReplicatedRunner::Take(EngineInput&& input) {
   // What a front that is gone has asked is not passed on: it may have been a peer's.
-  const Source source =
-      SourceOf(input.front)
-          .value_or(input.kind == EngineInput::Kind::kPropose ? Source::kSibling : Source::kClient);
-  if (annex_) {
-    annex_->Take(std::move(input), source, output_);
+  const Source source = SourceOf(input.front)
+                            .value_or(input.kind == EngineInput::Kind::kPropose ? Source::kPeerNode
+                                                                                : Source::kClient);
+  if (interceptor_) {
+    interceptor_->HandleInput(std::move(input), source, output_);
   } else {
-    router_->Take(std::move(input), source == Source::kSibling, output_);
+    router_->Take(std::move(input), source == Source::kPeerNode, output_);
   }
 }
 
@@ -535,8 +536,8 @@ void ReplicatedRunner::Publish() {
   if (all) {
     published_at_ = now;
     stats_.member = member_->Look();
-    if (annex_) {
-      stats_.region = annex_->Stats();
+    if (interceptor_) {
+      stats_.region = interceptor_->Stats();
     }
     follows_ = !stats_.member->leader_client_address.empty();
     if (MemberStatus& member = *stats_.member; options_.check_leader) {
@@ -619,7 +620,7 @@ void ReplicatedRunner::Stop() {
     }
   }
   chores_thread_.join();
-  annex_.reset();
+  interceptor_.reset();
   ports_ = {};
 }
 

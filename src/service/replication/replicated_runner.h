@@ -21,9 +21,9 @@
 #include <vector>
 
 #include "common/base/clock.h"
-#include "service/engine/annex.h"
 #include "service/engine/batch_meter.h"
 #include "service/engine/front_table.h"
+#include "service/engine/request_interceptor.h"
 #include "service/engine/runner.h"
 #include "service/replication/log_memory.h"
 #include "service/replication/member.h"
@@ -35,8 +35,8 @@
 
 namespace holdfast::engine {
 
-// What an Annex is made with. All of it outlives the annex.
-struct AnnexSite {
+// What a RequestInterceptor is made with. All of it outlives the interceptor.
+struct InterceptorContext {
   Member& member;
   Router& router;
   WatchHub& watches;
@@ -52,7 +52,8 @@ struct ReplicatedOptions {
   // called regularly, with an empty address while there is no such leader, and must not block.
   std::function<std::string(const std::string& address)> check_leader;
   // Of a node in a region; goes together with EngineOptions::regional.
-  std::function<Result<std::unique_ptr<Annex>>(const AnnexSite&)> make_annex;
+  std::function<Result<std::unique_ptr<RequestInterceptor>>(const InterceptorContext&)>
+      make_interceptor;
 };
 
 class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
@@ -140,7 +141,7 @@ class ReplicatedRunner : public Runner, private MemberHost, private PortSink {
   // Only whoever drives.
   std::unique_ptr<Member> member_;
   std::optional<Router> router_;
-  std::unique_ptr<Annex> annex_;  // null outside of a region
+  std::unique_ptr<RequestInterceptor> interceptor_;  // null outside of a region
   std::pair<FrontId, Source> last_source_{0, Source::kClient};
   EngineOutput output_;
   std::vector<EngineInput> taken_inputs_;

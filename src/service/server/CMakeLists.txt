@@ -1,5 +1,5 @@
 holdfast_module(server
-  SOURCES check_start.cc config.cc node.cc region_shell.cc server.cc ttl_advice.cc
+  SOURCES check_start.cc config.cc node.cc region_runtime.cc server.cc ttl_advice.cc
   DEPS api auth base core engine etcd front gossip_transport grpc grpc_front http_front net observe peers quota
        region replication resp_front storage tls
   LIBS fmt::fmt

@@ -18,7 +18,7 @@
 #include "service/replication/etcd/client.h"
 #include "service/replication/peers/leader_probe.h"
 #include "service/replication/peers/peer_link.h"
-#include "service/server/region_shell.h"
+#include "service/server/region_runtime.h"
 
 namespace holdfast::server {
 namespace {
@@ -292,8 +292,9 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
     }
     region->tls = *tls;
     options.member.engine.regional = true;
-    options.make_annex = [&queue, &clock, setup = *region](const engine::AnnexSite& site) {
-      return MakeRegionShell(site, queue, clock, setup);
+    options.make_interceptor = [&queue, &clock,
+                                setup = *region](const engine::InterceptorContext& site) {
+      return MakeRegionRuntime(site, queue, clock, setup);
     };
   }
   Node node;

@@ -122,8 +122,9 @@ void LockRules::NoteCommand(const core::Command& command, const core::Outcome& o
   } else if (const auto* change = std::get_if<core::ChangeNamespace>(&command.body);
              change != nullptr) {
     NoteNamespace(*change, outcome);
-  } else if (const auto* learn = std::get_if<core::LearnWorld>(&command.body); learn != nullptr) {
-    NoteWorld(learn->world);
+  } else if (const auto* learn = std::get_if<core::LearnTopology>(&command.body);
+             learn != nullptr) {
+    RecordTopology(learn->topology);
   } else if (const auto* alias = std::get_if<core::SetAlias>(&command.body); alias != nullptr) {
     NoteAlias(*alias, outcome);
   } else if (const auto* opened = std::get_if<core::SessionOpened>(&outcome); opened != nullptr) {
@@ -473,7 +474,7 @@ void LockRules::OnOutcome(const core::Command& command, const core::Outcome& out
     // Grants of this very batch came before: after it, nothing is granted at this time.
     highest_token_ = std::max(highest_token_, recover->token_floor);
     blocked_until_ = std::max(blocked_until_, now_ + recover->block);
-    world_seen_ = {};
+    tier_position_ = {};
   } else if (const auto* begin = std::get_if<core::BeginRecovery>(&command.body)) {
     OnRecovery(*begin);
   } else if (const auto* detach = std::get_if<core::Detach>(&command.body); detach != nullptr) {

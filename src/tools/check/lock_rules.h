@@ -105,7 +105,7 @@ class LockRules final : public Rules {
   void ForgetNamespace(const std::string& name);
 
   // lock_rules_domains.cc
-  void NoteWorld(const core::World& world);
+  void RecordTopology(const core::Topology& topology);
   void NoteAlias(const core::SetAlias& command, const core::Outcome& outcome);
   bool EndsWithDomain(const core::Event& event) const;
   void ForgetEndedDomains();
@@ -163,7 +163,7 @@ class LockRules final : public Rules {
   std::map<core::WaiterId, Waiter> waiters_;
   std::map<Key, std::set<core::WaiterId>> queues_;
   std::vector<std::pair<Key, core::WaiterId>> handed_over_;  // in this batch
-  std::pair<std::uint64_t, std::int64_t> world_seen_;        // era and revision of the global tier
+  std::pair<std::uint64_t, std::int64_t> tier_position_;     // era and revision of the global tier
   RequestChecker requests_;
   std::set<std::pair<std::string, std::uint64_t>> key_changes_;  // decided: front and sequence
 };

@@ -19,7 +19,7 @@
 
 #include "common/storage/testing/simulated_file_system.h"
 #include "service/core/machine.h"
-#include "service/engine/annex.h"
+#include "service/engine/request_interceptor.h"
 #include "service/replication/member.h"
 #include "service/replication/testing/fake_etcd.h"
 #include "tools/sim/site.h"
@@ -126,7 +126,8 @@ class Cluster : public Site {
   std::uint64_t applied() const { return traces_.empty() ? 0 : traces_.rbegin()->first; }
   // Changes that watches leave out, for a test of one of them.
   std::function<bool(const etcd::Change&)> loses;
-  std::function<std::unique_ptr<engine::Annex>(Node&)> make_annex;  // in a region
+  std::function<std::unique_ptr<engine::RequestInterceptor>(Node&)>
+      make_interceptor;                   // in a region
   engine::MemberOptions options;          // of nodes that are started from now on
   std::uint32_t first_feature_level = 1;  // of a log that begins
   std::uint64_t store_bytes = 0;          // how large etcd says that it is

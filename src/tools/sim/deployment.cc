@@ -6,9 +6,9 @@ namespace holdfast::sim {
 
 Deployment::Deployment(std::uint64_t seed, bool regions) : dice_(Dice(seed).Split(200)) {
   if (regions) {
-    globe_ = std::make_unique<Globe>(seed, 2, 2);
-    globe_->latency = dice_.Between(Millis(5), Millis(60));
-    globe_->options.patience = Seconds(8);
+    regions_ = std::make_unique<MultiRegionSim>(seed, 2, 2);
+    regions_->latency = dice_.Between(Millis(5), Millis(60));
+    regions_->options.takeover_delay = Seconds(8);
   } else {
     cluster_ = std::make_unique<Cluster>(seed, 3);
   }

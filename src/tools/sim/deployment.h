@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "tools/sim/cluster.h"
-#include "tools/sim/globe.h"
+#include "tools/sim/multi_region.h"
 
 namespace holdfast::sim {
 
@@ -17,12 +17,12 @@ class Deployment {
   // No node runs yet.
   Deployment(std::uint64_t seed, bool regions);
 
-  int size() const { return globe_ != nullptr ? globe_->size() : 1; }
-  Cluster& region(int number) { return globe_ != nullptr ? globe_->region(number) : *cluster_; }
+  int size() const { return regions_ != nullptr ? regions_->size() : 1; }
+  Cluster& region(int number) { return regions_ != nullptr ? regions_->region(number) : *cluster_; }
   // It has the time, the counts and the first violation of all regions.
   Site& site() { return region(0); }
   // Null without regions.
-  Globe* globe() { return globe_.get(); }
+  MultiRegionSim* regions() { return regions_.get(); }
 
   // `observer` gets each batch of the region's log, after those that were added before it.
   void Observe(int region, Observer observer);
@@ -34,7 +34,7 @@ class Deployment {
  private:
   Dice dice_;
   std::unique_ptr<Cluster> cluster_;
-  std::unique_ptr<Globe> globe_;
+  std::unique_ptr<MultiRegionSim> regions_;
 };
 
 }  // namespace holdfast::sim

@@ -17,10 +17,10 @@
 #include "common/base/log.h"
 #include "common/base/planted.h"
 #include "tools/sim/agents_life.h"
-#include "tools/sim/globe_life.h"
 #include "tools/sim/gossip_life.h"
 #include "tools/sim/mixed_run.h"
 #include "tools/sim/planted_bugs.h"
+#include "tools/sim/regions_run.h"
 #include "tools/sim/run.h"
 
 namespace holdfast::sim {

@@ -5,7 +5,7 @@
 
 #include "service/core/domains/domains.h"
 #include "service/core/limits.h"
-#include "tools/sim/trader.h"
+#include "tools/sim/region_client.h"
 
 namespace holdfast::sim {
 namespace {
@@ -266,7 +266,7 @@ void MixedAdmin::LiftBlock() {
 }
 
 void MixedAdmin::RecoverRegion() {
-  deployment_.Send(0, SteerOf(core::SteerVerb::kRecover), [this](engine::Reply&& reply) {
+  deployment_.Send(0, SteerCommand(core::SteerVerb::kRecover), [this](engine::Reply&& reply) {
     const auto* steered = region::OutcomeIn<core::Steered>(reply);
     if (steered != nullptr && steered->result == core::SteerResult::kDone &&
         std::exchange(region_needs_recovery_, false)) {

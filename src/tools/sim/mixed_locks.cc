@@ -6,7 +6,7 @@
 
 #include <fmt/core.h>
 
-#include "tools/sim/trader.h"
+#include "tools/sim/region_client.h"
 
 namespace holdfast::sim {
 namespace {
@@ -277,8 +277,8 @@ void MixedLocks::CheckAvailability() {
       while (site.violation().empty() && !Probe(placed, resource, response)) {
         if (site.now() > deadline) {
           site.Violated(fmt::format("liveness: region {} does not get {}/{}: {}",
-                                    Globe::NameOf(placed.region), placed.name_space, resource,
-                                    response));
+                                    MultiRegionSim::NameOf(placed.region), placed.name_space,
+                                    resource, response));
         }
       }
     }

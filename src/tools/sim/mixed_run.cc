@@ -9,7 +9,7 @@
 #include "tools/sim/key_load.h"
 #include "tools/sim/mixed_admin.h"
 #include "tools/sim/quota_load.h"
-#include "tools/sim/trader.h"
+#include "tools/sim/region_client.h"
 
 namespace holdfast::sim {
 namespace {
@@ -168,18 +168,19 @@ class MixedRun {
   }
 
   void DisturbRegions() {
-    Globe* globe = deployment_.globe();
-    if (globe == nullptr || !dice_.OneIn(80)) {
+    MultiRegionSim* regions = deployment_.regions();
+    if (regions == nullptr || !dice_.OneIn(80)) {
       return;
     }
     const int region = dice_.OneIn(2) ? 0 : 1;
     if (dice_.OneIn(2)) {
       site().Count("region cut off");
-      globe->CutOff(region, dice_.UpTo(kLongestFault));
-      deployment_.Send(1 - region, SteerOf(core::SteerVerb::kPromote, kMixedDomain));
+      regions->CutOff(region, dice_.UpTo(kLongestFault));
+      deployment_.Send(1 - region, SteerCommand(core::SteerVerb::kPromote, kMixedDomain));
     } else {
       site().Count("move asked for");
-      deployment_.Send(0, SteerOf(core::SteerVerb::kMove, kMixedDomain, Globe::NameOf(region)));
+      deployment_.Send(
+          0, SteerCommand(core::SteerVerb::kMove, kMixedDomain, MultiRegionSim::NameOf(region)));
     }
   }
 

@@ -42,9 +42,9 @@ void Node::StartProcess(const engine::MemberOptions& options) {
   member = std::make_unique<engine::Member>(*this, *this, options, std::move(*state),
                                             directory->log_id(), memory->loaded());
   router.emplace(*member, *this);
-  if (cluster.make_annex) {
+  if (cluster.make_interceptor) {
     watches = std::make_unique<engine::WatchHub>();
-    annex = cluster.make_annex(*this);
+    interceptor = cluster.make_interceptor(*this);
   }
   role_ = engine::Role::kJoining;
   deposed_ = false;
@@ -63,7 +63,7 @@ void Node::EndProcess() {
   if (link_.has_value()) {
     cluster.At(link_->to).OnLinkGone(number, life, link_->id);
   }
-  annex.reset();
+  interceptor.reset();
   watches.reset();
   router.reset();
   member.reset();
@@ -85,15 +85,15 @@ void Node::Turn() {
 #ifdef HOLDFAST_PLANTED_BUGS
   PlantedNode() = number;
 #endif
-  if (annex) {
-    annex->Advance();
+  if (interceptor) {
+    interceptor->Advance();
   }
   member->Advance();
   router->Flush(output);
   engine::EngineOutput own = member->TakeOutput();
   std::move(own.replies.begin(), own.replies.end(), std::back_inserter(output.replies));
-  if (annex) {
-    annex->Review(output);
+  if (interceptor) {
+    interceptor->FilterOutput(output);
   }
   if (IsZero(directory->log_id()) && !IsZero(member->log_id())) {
     (void)directory->SetLogId(member->log_id());
@@ -102,16 +102,16 @@ void Node::Turn() {
 }
 
 BootTime Node::NextWake() const {
-  return annex
-             ? std::min(member->NextWake(), std::max(annex->NextWake(), clocks.Boot(cluster.now())))
-             : member->NextWake();
+  return interceptor ? std::min(member->NextWake(),
+                                std::max(interceptor->NextWake(), clocks.Boot(cluster.now())))
+                     : member->NextWake();
 }
 
 void Node::Take(engine::EngineInput&& input, engine::Source source) {
-  if (annex) {
-    annex->Take(std::move(input), source, output);
+  if (interceptor) {
+    interceptor->HandleInput(std::move(input), source, output);
   } else {
-    router->Take(std::move(input), source == engine::Source::kSibling, output);
+    router->Take(std::move(input), source == engine::Source::kPeerNode, output);
   }
 }
 
@@ -386,10 +386,10 @@ void Node::OnForwarded(int from, int from_life, std::uint64_t link, const std::s
     output.replies.emplace_back(front->first, std::move(refused));
   }
   for (engine::Proposal& proposal : forwarded->proposals) {
-    Take({Kind::kPropose, front->first, std::move(proposal)}, engine::Source::kSibling);
+    Take({Kind::kPropose, front->first, std::move(proposal)}, engine::Source::kPeerNode);
   }
   for (const std::uint64_t tag : forwarded->abandoned) {
-    Take({Kind::kAbandon, front->first, engine::Proposal{tag, {}}}, engine::Source::kSibling);
+    Take({Kind::kAbandon, front->first, engine::Proposal{tag, {}}}, engine::Source::kPeerNode);
   }
 }
 
@@ -402,7 +402,7 @@ void Node::OnLinkGone(int from, int from_life, std::uint64_t link) {
       for (auto at = node.peer_fronts_.begin(); at != node.peer_fronts_.end(); ++at) {
         if (at->second.Is(from, from_life, link)) {
           node.Take({engine::EngineInput::Kind::kFrontGone, at->first, {}},
-                    engine::Source::kSibling);
+                    engine::Source::kPeerNode);
           node.peer_fronts_.erase(at);
           return;
         }

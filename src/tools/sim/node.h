@@ -92,7 +92,7 @@ class Node : public engine::MemberHost, public Clock, public engine::LeaderPort 
   std::optional<engine::Router> router;
   // Only in a region.
   std::unique_ptr<engine::WatchHub> watches;
-  std::unique_ptr<engine::Annex> annex;
+  std::unique_ptr<engine::RequestInterceptor> interceptor;
   engine::EngineOutput output;
   int etcd_member = number % kEtcdMembers;  // that it asks; the next one after a failure
   bool append_in_flight = false;

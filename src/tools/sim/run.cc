@@ -13,9 +13,9 @@
 #include "tools/sim/cluster.h"
 #include "tools/sim/disaster.h"
 #include "tools/sim/faults.h"
-#include "tools/sim/globe_life.h"
 #include "tools/sim/load.h"
 #include "tools/sim/mixed_run.h"
+#include "tools/sim/regions_run.h"
 #include "tools/sim/server.h"
 
 namespace holdfast::sim {
@@ -234,7 +234,7 @@ class Life {
 RunResult Run(const RunOptions& options) {
   SetCheckHandler([](const std::string& what) { throw std::logic_error("broken check: " + what); });
   try {
-    return options.lives == Lives::kRegions  ? RunGlobe(options)
+    return options.lives == Lives::kRegions  ? RunRegions(options)
            : options.lives == Lives::kAgents ? RunAgents(options)
            : options.lives == Lives::kMixed  ? RunMixed(options)
                                              : Life(options).Run();

@@ -15,7 +15,7 @@
 
 namespace holdfast::sim {
 
-// See run.cc, globe_life.h, agents_life.h and mixed_run.h.
+// See run.cc, regions_run.h, agents_life.h and mixed_run.h.
 enum class Lives { kClusters, kRegions, kAgents, kMixed };
 
 struct RunOptions {

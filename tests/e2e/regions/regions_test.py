@@ -123,7 +123,7 @@ class TwoRegions(agents.TestCase):
         self.assertEqual(self.b.json("region", "list")["aliases"], [])
 
     def test_what_cannot_be_done_is_refused_with_its_reason(self):
-        for words, reason in ((("promote", "eu"), "region a lives"), (("move", "eu", "--to", "z"), "no region z"),
+        for words, reason in ((("promote", "eu"), "region a is alive"), (("move", "eu", "--to", "z"), "no region z"),
                               (("freeze", "mars"), "no domain mars"), (("remove", "a"), "owns domain")):
             self.assertIn(reason, self.b.json("region", *words, code=75)["message"])
         self.assertIn("knows no domain mars", self.b.run("acquire", "x", "-n", "mars.rocks").err)

@@ -79,8 +79,8 @@ class Locks final : public Part {
   void SaveKeyValues(Saver& saver) const;
   void LoadKeyValues(ArchiveReader& reader);
 
-  // For the part Domains (of_domains.cc). EndAll and RevokeAll go on at the resource `next` as far
-  // as the batch may, and say whether they are through.
+  // For the part Domains (domain_support.cc). EndAll and RevokeAll go on at the resource `next` as
+  // far as the batch may, and say whether they are through.
   void SetCeiling(Token ceiling) { ceiling_ = ceiling; }
   void RaiseTokens(Token floor) { last_token_ = std::max(last_token_, floor); }
   bool EndAll(Context& context, NamespaceId id, std::string& next);
@@ -208,7 +208,7 @@ class Locks final : public Part {
   // It is renewed no more, and ends when its promise does.
   void Revoke(Context& context, Slot slot, const std::string& reason);
 
-  // of_domains.cc. For about how long a recovery or a domain keeps a namespace from granting so
+  // domain_support.cc. For about how long a recovery or a domain keeps a namespace from granting so
   // many tokens.
   std::optional<Duration> BarredFor(Timestamp now, NamespaceId id, std::size_t tokens) const;
   std::optional<Refused> WhyBarred(Context& context, NamespaceId id, std::size_t tokens,

@@ -106,8 +106,8 @@ class ForwardCall : public engine::Front {
     }
     new ForwardCall(links_);  // waits for the next one
     const bool abroad = context_.client_metadata().count(kFromRegion) > 0;
-    front_ = links_.runner.AttachPeer(*this,
-                                      abroad ? engine::Source::kAbroad : engine::Source::kSibling);
+    front_ = links_.runner.AttachPeer(
+        *this, abroad ? engine::Source::kOtherRegion : engine::Source::kPeerNode);
     stream_.Read(&in_, read_.tag());  // from here on it may be gone
   }
 
