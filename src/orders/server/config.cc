@@ -1,7 +1,7 @@
 #include "orders/server/config.h"
 
 #include <algorithm>
-#include <array>
+#include <functional>
 
 #include <fmt/format.h>
 
@@ -14,67 +14,27 @@
 namespace holdfast::orders {
 namespace {
 
-using Of = Setting::Of;
+using settings::OutOfRange;
+using settings::SettingsTable;
 
-Status Wants(const std::string& limit) {
-  return InvalidArgument("", limit, "");
-}
+constexpr Duration kShortest = Millis(1);
+constexpr Duration kLongest = std::chrono::days(30);
 
-// These take the way from the configuration to their member.
-template <auto... kWay>
-Status TakeText(Config& config, const std::string& text) {
-  (config.*....*kWay) = text;
-  return {};
-}
-
-template <auto... kWay>
-Status TakeTime(Config& config, const std::string& text) {
-  Duration& time = (config.*....*kWay);
-  time = ParseDuration(text).value_or(Duration(-1));
-  const bool off = time == Duration(0) && &time == &config.check_every;
-  return off || (time >= Millis(1) && time <= std::chrono::days(30))
-             ? Status()
-             : Wants("a time with its unit, from 1ms to 30d");
-}
-
-Status TakeWord(std::string& word, const std::string& text,
-                std::initializer_list<std::string_view> words) {
-  word = Lower(text);
-  return std::find(words.begin(), words.end(), word) != words.end()
-             ? Status()
-             : Wants(fmt::format("{}", fmt::join(words, " or ")));
-}
-
-Status TakeStore(Config& config, const std::string& text) {
-  return TakeWord(config.store, text, {"embedded", "dynamodb"});
-}
-Status TakeCredentials(Config& config, const std::string& text) {
-  return TakeWord(config.credentials, text, {"default", "instance"});
-}
-Status TakeLog(Config& config, const std::string& text) {
-  return TakeWord(config.log, text, {"debug", "info", "warning", "error"});
-}
-Status TakeInsecure(Config& config, const std::string& text) {
-  config.insecure = text == "true";
-  return config.insecure || text == "false" ? Status() : Wants("true or false");
-}
-
-Status TakeTables(Config& config, const std::string& text) {
+Status ParseTablePrefix(Config& config, const std::string& text) {
   config.tables = text;
-  const bool fits =
+  const bool valid =
       !text.empty() && text.size() <= 100 &&
       Lower(text).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_.-") == text.npos;
-  return fits ? Status() : Wants("1 to 100 letters, digits, _ . or -");
+  return valid ? Status() : OutOfRange();
 }
 
-Status TakeShards(Config& config, const std::string& text) {
-  config.service.default_shards = static_cast<std::int64_t>(ParseCount(text).value_or(0));
-  return config.service.default_shards >= 1 && config.service.default_shards <= kShardsMax
-             ? Status()
-             : Wants(fmt::format("1 .. {}", kShardsMax));
+Status ParseShards(Config& config, const std::string& text) {
+  std::int64_t& shards = config.service.default_shards;
+  shards = static_cast<std::int64_t>(ParseCount(text).value_or(0));
+  return shards >= 1 && shards <= kShardsMax ? Status() : OutOfRange();
 }
 
-Status TakeQueue(Config& config, const std::string& text) {
+Status ParseQueuedItems(Config& config, const std::string& text) {
   config.service.queued_items.clear();
   for (std::string_view rest = text; !rest.empty();) {
     const Result<std::string> item = Unescaped("queue", Trim(CutAt(rest, ',')));
@@ -87,102 +47,83 @@ Status TakeQueue(Config& config, const std::string& text) {
   return {};
 }
 
-Status TakeFaults(Config& config, const std::string& text) {
+Status ParseFaultRates(Config& config, const std::string& text) {
   const Result<Faults> faults = ParseFaults(text);
   config.faults = faults.ok() && !text.empty() ? std::optional(*faults) : std::nullopt;
   return faults.ok() ? Status() : faults.error();
 }
 
-constexpr auto kSettings = std::to_array<Setting>({
-    {"--store", Of::kStore, "embedded or dynamodb (embedded)", TakeStore},
-    {"--data-dir", Of::kStore, "Folder of the embedded store", TakeText<&Config::data_dir>},
-    {"--tables", Of::kStore, "What the names of the tables begin with (holdfast)", TakeTables},
-    {"--endpoint", Of::kStore, "URL of DynamoDB (that of the region)", TakeText<&Config::endpoint>},
-    {"--region", Of::kStore, "Of AWS, and in events (AWS_REGION, or the profile's)",
-     TakeText<&Config::region>},
-    {"--profile", Of::kStore, "Of the AWS tools (AWS_PROFILE, or default)",
-     TakeText<&Config::profile>},
-    {"--credentials", Of::kStore,
-     "default: environment, then profile; instance: those of the container or of EC2",
-     TakeCredentials},
-    {"--store-timeout", Of::kStore, "Of one request to DynamoDB (2s)",
-     TakeTime<&Config::store_timeout>},
-    {"--listen", Of::kListener, "HOST:PORT (serve: 127.0.0.1:7450, follow: 127.0.0.1:7451)",
-     TakeText<&Config::listen>},
-    {"--tls-cert", Of::kListener, "Certificate of the listener (PEM)",
-     TakeText<&Config::tls, &rpc::TlsFiles::certificate>},
-    {"--tls-key", Of::kListener, "Its private key (PEM)",
-     TakeText<&Config::tls, &rpc::TlsFiles::key>},
-    {"--tls-client-ca", Of::kListener, "Callers need a certificate that this one signed (PEM)",
-     TakeText<&Config::tls, &rpc::TlsFiles::ca>},
-    {"--insecure", Of::kListener, "Listen to other machines without TLS or identities",
-     TakeInsecure},
-    {"--log-level", Of::kListener, "debug, info, warning or error (info)", TakeLog},
-    {"--patience", Of::kListener, "How long the store is asked again while a caller waits (8s)",
-     TakeTime<&Config::service, &Settings::retry_timeout>},
-    {"--check-every", Of::kListener,
-     "Compare stock and ledger, which reads both whole; 0: never (1h)",
-     TakeTime<&Config::check_every>},
-    {"--faults", Of::kListener,
-     "Make the store seem to fail, for tests: drop-after=5%,conflict=10%", TakeFaults},
-    {"--reconcile-after", Of::kReconciler, "Age at which others go on with an operation (10s)",
-     TakeTime<&Config::service, &Settings::reconcile_after>},
-    {"--give-up-after", Of::kReconciler, "Age at which the reconciler fails it as too late (1h)",
-     TakeTime<&Config::service, &Settings::give_up_after>},
-    {"--hold", Of::kReconciler, "Of a reservation that names no time (15m)",
-     TakeTime<&Config::service, &Settings::default_hold>},
-    {"--shards", Of::kReconciler, "Of a new item that names no number (1)", TakeShards},
-    {"--look-every", Of::kHome, "For open operations, reservations and events (1s)",
-     TakeTime<&Config::service, &Settings::poll_interval>},
-    {"--queue", Of::kListener, "ITEM,...: their transactions go one after the other", TakeQueue},
-    {"--events", Of::kHome, "URL of a webhook, or a file; without it events wait in the store",
-     TakeText<&Config::events, &Remote::address>},
-    {"--events-token-file", Of::kHome, "Bearer token for the webhook",
-     TakeText<&Config::events, &Remote::token_file>},
-    {"--events-ca", Of::kHome, "Trust these certificates for it (PEM)",
-     TakeText<&Config::events, &Remote::trust, &fetch::Trust::ca>},
-    {"--events-cert", Of::kHome, "Client certificate for it (PEM)",
-     TakeText<&Config::events, &Remote::trust, &fetch::Trust::certificate>},
-    {"--events-key", Of::kHome, "Private key of that (PEM)",
-     TakeText<&Config::events, &Remote::trust, &fetch::Trust::key>},
-    {"--holdfast", Of::kHome,
-     "HOST:PORT,... of Holdfast: services elect one reconciler, and share their queues",
-     TakeText<&Config::holdfast, &Remote::address>},
-    {"--holdfast-namespace", Of::kHome, "Of the election and the locks (default)",
-     TakeText<&Config::holdfast_namespace>},
-    {"--holdfast-token-file", Of::kHome, "Bearer token for Holdfast",
-     TakeText<&Config::holdfast, &Remote::token_file>},
-    {"--holdfast-ca", Of::kHome, "Use TLS, and trust these certificates (PEM)",
-     TakeText<&Config::holdfast, &Remote::trust, &fetch::Trust::ca>},
-    {"--holdfast-cert", Of::kHome, "Client certificate for it (PEM)",
-     TakeText<&Config::holdfast, &Remote::trust, &fetch::Trust::certificate>},
-    {"--holdfast-key", Of::kHome, "Private key of that (PEM)",
-     TakeText<&Config::holdfast, &Remote::trust, &fetch::Trust::key>},
-});
-
-Status Assign(Config& config, const std::string& key, const std::string& text) {
-  std::string flag = "--" + Lower(key);
-  std::replace_if(
-      flag.begin(), flag.end(), [](char c) { return c == '_' || c == '.'; }, '-');
-  const Setting& nearest = *std::min_element(
-      kSettings.begin(), kSettings.end(), [&](const Setting& a, const Setting& b) {
-        return EditDistance(flag, a.flag) < EditDistance(flag, b.flag);
-      });
-  if (nearest.flag != flag) {
-    return InvalidArgument(
-        key, "an option of `serve --help`",
-        fmt::format("there is no option {}; did you mean {}?", key, nearest.flag + 2));
-  }
-  Status taken = nearest.take(config, std::string(Trim(text)));
-  if (!taken.ok() && taken.error().message.empty()) {
-    return InvalidArgument(
-        key, taken.error().limit,
-        fmt::format("{} is {}, and must be {}", key, Quoted(text), taken.error().limit));
-  }
-  return taken;
+void AddStoreSettings(SettingsTable& table, Config& config) {
+  table.Choice("store", config.store, {"embedded", "dynamodb"}, "embedded or dynamodb (embedded)")
+      .Text("data_dir", config.data_dir, "Folder of the embedded store")
+      .Custom("tables", "1 to 100 letters, digits, _ . or -",
+              std::bind_front(ParseTablePrefix, std::ref(config)),
+              "Prefix of the names of the tables (holdfast)")
+      .Text("endpoint", config.endpoint, "URL of DynamoDB (that of the region)")
+      .Text("region", config.region,
+            "AWS region, which events name too (AWS_REGION, or the profile's)")
+      .Text("profile", config.profile, "Profile of the AWS tools (AWS_PROFILE, or default)")
+      .Choice("credentials", config.credentials, {"default", "instance"},
+              "default: environment, then profile; instance: those of the container or of EC2")
+      .Time("store_timeout", config.store_timeout, kShortest, kLongest,
+            "Timeout of one request to DynamoDB (2s)");
 }
 
-Status CheckTogether(const Config& config) {
+void AddListenerSettings(SettingsTable& table, Config& config) {
+  table.Text("listen", config.listen, "HOST:PORT (serve: 127.0.0.1:7450, follow: 127.0.0.1:7451)")
+      .Text("tls.cert", config.tls.certificate, "Certificate of the listener (PEM)")
+      .Text("tls.key", config.tls.key, "Its private key (PEM)")
+      .Text("tls.client_ca", config.tls.ca, "Callers need a certificate that this one signed (PEM)")
+      .Boolean("insecure", config.insecure, "Listen to other machines without TLS or identities")
+      .Choice("log_level", config.log, {"debug", "info", "warning", "error"},
+              "debug, info, warning or error (info)")
+      .Time("retry_timeout", config.service.retry_timeout, kShortest, kLongest,
+            "How long requests to the store are retried while a caller waits (8s)")
+      .OlderKey("patience")
+      .Time("check_every", config.check_every, Duration(), kLongest,
+            "Compare stock and ledger, which reads both whole; 0: never (1h)")
+      .Custom("faults", "KIND=PERCENT,...", std::bind_front(ParseFaultRates, std::ref(config)),
+              "Inject faults of the store, for tests: drop-after=5%,conflict=10%")
+      .Custom("queue", "ITEM,...", std::bind_front(ParseQueuedItems, std::ref(config)),
+              "ITEM,...: transactions on these items run one at a time");
+}
+
+void AddReconcilerSettings(SettingsTable& table, Config& config) {
+  Settings& service = config.service;
+  table
+      .Time("reconcile_after", service.reconcile_after, kShortest, kLongest,
+            "Age at which the reconciler resumes a pending operation (10s)")
+      .Time("give_up_after", service.give_up_after, kShortest, kLongest,
+            "Age at which the reconciler fails it as too late (1h)")
+      .Time("hold", service.default_hold, kShortest, kLongest,
+            "Duration of a reservation that names none (15m)")
+      .Custom("shards", fmt::format("1 .. {}", kShardsMax),
+              std::bind_front(ParseShards, std::ref(config)),
+              "Shards of a new item that names no number (1)");
+}
+
+void AddHomeSettings(SettingsTable& table, Config& config) {
+  table
+      .Time("poll_interval", config.service.poll_interval, kShortest, kLongest,
+            "How often to look for open operations, reservations and events (1s)")
+      .OlderKey("look_every")
+      .Text("events", config.events.address,
+            "URL of a webhook, or a file; without it events wait in the store")
+      .Text("events.token_file", config.events.token_file, "Bearer token for the webhook")
+      .Text("events.ca", config.events.trust.ca, "Trust these certificates for it (PEM)")
+      .Text("events.cert", config.events.trust.certificate, "Client certificate for it (PEM)")
+      .Text("events.key", config.events.trust.key, "Private key of that certificate (PEM)")
+      .Text("holdfast", config.holdfast.address,
+            "HOST:PORT,... of Holdfast: services elect one reconciler, and share their queues")
+      .Text("holdfast.namespace", config.holdfast_namespace,
+            "Namespace of the election and the locks (default)")
+      .Text("holdfast.token_file", config.holdfast.token_file, "Bearer token for Holdfast")
+      .Text("holdfast.ca", config.holdfast.trust.ca, "Use TLS, and trust these certificates (PEM)")
+      .Text("holdfast.cert", config.holdfast.trust.certificate, "Client certificate for it (PEM)")
+      .Text("holdfast.key", config.holdfast.trust.key, "Private key of that certificate (PEM)");
+}
+
+Status CheckCombination(const Config& config) {
   const bool for_aws =
       !config.endpoint.empty() || !config.profile.empty() || !config.credentials.empty();
   if (config.store == "embedded" ? for_aws : !config.data_dir.empty()) {
@@ -192,7 +133,7 @@ Status CheckTogether(const Config& config) {
   }
   if (config.service.give_up_after <= config.service.reconcile_after) {
     return InvalidArgument("give-up-after", "more than reconcile-after",
-                           "operations would be given up before anybody goes on with them");
+                           "operations would be given up before the reconciler resumes them");
   }
   if (config.tls.certificate.empty() != config.tls.key.empty() ||
       (config.tls.key.empty() && !config.tls.ca.empty())) {
@@ -211,21 +152,40 @@ Status CheckTogether(const Config& config) {
 
 }  // namespace
 
-std::span<const Setting> AllSettings() {
-  return kSettings;
+SettingsTable SettingsOf(Config& config, const std::vector<SettingGroup>& groups) {
+  SettingsTable table;
+  for (const SettingGroup group : groups) {
+    switch (group) {
+      case SettingGroup::kStore:
+        AddStoreSettings(table, config);
+        break;
+      case SettingGroup::kListener:
+        AddListenerSettings(table, config);
+        break;
+      case SettingGroup::kReconciler:
+        AddReconcilerSettings(table, config);
+        break;
+      case SettingGroup::kHome:
+        AddHomeSettings(table, config);
+        break;
+    }
+  }
+  return table;
 }
 
 Result<Config> LoadConfig(const std::string& file,
-                          const std::map<std::string, std::optional<std::string>>& flags) {
+                          const std::vector<std::pair<std::string, std::string>>& overrides) {
   Config config;
+  const SettingsTable table = SettingsOf(config, {SettingGroup::kStore, SettingGroup::kListener,
+                                                  SettingGroup::kReconciler, SettingGroup::kHome});
   const auth::TakeSetting take = [&](const std::string& key, const std::string& text) {
-    return Assign(config, key, text);
+    return table.Set(key, std::string(Trim(text)));
   };
   Status status = file.empty() ? Status() : auth::ReadSettingsFile(file, config.identities, take);
-  for (const auto& [flag, text] : flags) {
-    status = status.ok() && text.has_value() ? take(flag.substr(2), *text) : status;
+  for (const auto& [key, text] : overrides) {
+    status = status.ok() ? take(key, text) : status;
   }
-  status = status.ok() ? CheckTogether(config) : status;
+  status = status.ok() ? CheckCombination(config) : status;
   if (!status.ok()) {
     const Error& error = status.error();
     return error.code == ErrorCode::kIo

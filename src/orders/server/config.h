@@ -1,32 +1,32 @@
-// The settings of holdfast-orders. Each is a flag, and a key of the file that --config names:
-// `--tls-client-ca` is `client_ca` below `[tls]`. Flags count before the file.
+// The settings of holdfast-orders. Each is a flag and a key of the file that --config names:
+// `--tls-client-ca` is `client_ca` below `[tls]`. Flags override the file.
 #pragma once
 
-#include <map>
 #include <optional>
-#include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "common/auth/authenticator.h"
 #include "common/fetch/fetch.h"
+#include "common/settings/settings_table.h"
 #include "common/tls/tls_files.h"
 #include "orders/core/settings.h"
 #include "orders/store/faulty_store.h"
 
 namespace holdfast::orders {
 
-// A server that is called, and who calls.
+// A server that this program calls, with the credentials for it.
 struct Remote {
   std::string address = {};
   std::string token_file = {};
   fetch::Trust trust = {};
 
-  // That the address is a URL, and the files can be read. `field` names the option.
+  // Checks that the address is a URL and that the files can be read. `field` names the option.
   Status Check(const std::string& field) const;
-  // As the file has it now; empty without one.
+  // Reads the token from its file on every call. It is empty if there is no file.
   Result<std::string> Token() const;
-  // With that token.
+  // Returns a request that carries the token.
   Result<fetch::Request> RequestTo(const std::string& method, const std::string& url,
                                    std::string json) const;
 };
@@ -55,19 +55,19 @@ struct Config {
   std::string holdfast_namespace;
 };
 
-struct Setting {
-  // Each verb takes some of these groups.
-  enum class Of { kStore, kListener, kReconciler, kHome };
-  const char* flag;
-  Of of;
-  const char* help;
-  // The error has only a limit, or else a message too.
-  Status (*take)(Config& config, const std::string& text);
+// A subcommand has flags only for the groups that it uses. A file may contain all of them.
+enum class SettingGroup {
+  kStore,
+  kListener,
+  kReconciler,
+  kHome  // Only the service that takes orders uses these, and a mirror does not.
 };
-std::span<const Setting> AllSettings();
 
-// `flags`: by their names with the dashes. `file` may be empty.
+// Returns the table of these groups, which refers to the members of `config`.
+settings::SettingsTable SettingsOf(Config& config, const std::vector<SettingGroup>& groups);
+
+// Reads `file`, unless its name is empty, and then applies the keys and values in `overrides`.
 Result<Config> LoadConfig(const std::string& file,
-                          const std::map<std::string, std::optional<std::string>>& flags);
+                          const std::vector<std::pair<std::string, std::string>>& overrides);
 
 }  // namespace holdfast::orders

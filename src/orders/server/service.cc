@@ -137,13 +137,6 @@ Result<auth::Authenticator> CheckAccess(const Config& config) {
       {config.identities, certificates, net::IsLoopback(config.listen)});
 }
 
-log::Level ParseLogLevel(const std::string& name) {
-  return name == "debug"     ? log::Level::kDebug
-         : name == "info"    ? log::Level::kInfo
-         : name == "warning" ? log::Level::kWarning
-                             : log::Level::kError;
-}
-
 }  // namespace
 
 Result<std::unique_ptr<ServiceHost>> ServiceHost::Open(Config config, Purpose purpose) {
@@ -198,7 +191,7 @@ void ServiceHost::Drain() {
 }
 
 Status Serve(const Config& config, const std::function<void(const std::string&)>& ready) {
-  log::SetLevel(ParseLogLevel(config.log));
+  log::SetLevel(log::ParseLevel(config.log).value_or(log::Level::kInfo));
   Result<auth::Authenticator> authenticator = CheckAccess(config);
   const auto opened = authenticator.ok() ? ServiceHost::Open(config, ServiceHost::Purpose::kServe)
                                          : authenticator.error();

@@ -14,7 +14,7 @@ namespace holdfast::orders {
 namespace {
 
 struct AdminOptions {
-  SettingFlags settings;
+  ConfigFlags settings;
   Remote service;
   std::string subject;
   std::string mirror;
@@ -88,7 +88,7 @@ Result<AdminClient> MakeClientFor(const Remote& target) {
     return AdminClient(target);
   }
   const Result<Config> config = std::filesystem::is_directory(target.address, ignored)
-                                    ? LoadConfig("", {{"--data-dir", target.address}})
+                                    ? LoadConfig("", {{"data-dir", target.address}})
                                     : LoadConfig(target.address, {});
   return config.ok() ? AdminClient::Open(*config, ServiceHost::Purpose::kInspect) : config.error();
 }
@@ -138,7 +138,7 @@ int RunResolve(const cli::Invocation& invocation, const AdminOptions& options,
   if (options.resume + options.fail + options.resend != 1) {
     return Fail(invocation,
                 InvalidArgument("action", "one of them",
-                                "say --go-on or --fail for an operation, or --resend for events"));
+                                "say --resume or --fail for an operation, or --resend for events"));
   }
   const std::string id = fetch::Escaped(SplitKey(options.subject).first);
   JsonOut body;
@@ -224,7 +224,7 @@ void AddAdminCommands(cli::CommandLine& line) {
     command.Text("--server", options->service.address,
                  "URL of a service (127.0.0.1:7450); or name a store, and no service is needed");
     options->settings.AddTo(AddAccessFlags(command, options->service),
-                            {Setting::Of::kStore, Setting::Of::kReconciler});
+                            {SettingGroup::kStore, SettingGroup::kReconciler});
     command.Run([options, to, action](const cli::Invocation& invocation) {
       const Result<AdminClient> client =
           MakeClient(*options, options->dry_run ? Purpose::kInspect : to);
@@ -254,7 +254,8 @@ void AddAdminCommands(cli::CommandLine& line) {
       Purpose::kChange, RunResolve)
       .Text("ID", options->subject, "The id that `list` shows")
       .Required()
-      .Flag("--go-on", options->resume, "Try to finish it now")
+      .Flag("--resume", options->resume, "Try to finish it now")
+      .Flag("--go-on", options->resume, "Older name of --resume")
       .Flag("--fail", options->fail, "End it as FAILED, unless it is committed first")
       .Flag("--resend", options->resend, "Send the refused events of this order again")
       .Text("--reason", options->reason, "For the audit row; with --fail its caller sees it, too")

@@ -1,12 +1,11 @@
 // The subcommands of holdfast-orders, and the helpers that they share.
 #pragma once
 
-#include <initializer_list>
-#include <map>
-#include <optional>
 #include <string>
+#include <vector>
 
 #include "common/cmdline/command_line.h"
+#include "common/cmdline/setting_flags.h"
 #include "orders/server/config.h"
 
 namespace holdfast::orders {
@@ -18,18 +17,17 @@ void AddDemoVerb(cli::CommandLine& line);
 void AddBenchCommand(cli::CommandLine& line);
 
 // The --config flag, and the flags that override the keys of that file.
-class SettingFlags {
+class ConfigFlags {
  public:
   // Adds the flags of the given groups of settings to a subcommand.
-  void AddTo(cli::Verb& command, std::initializer_list<Setting::Of> groups);
+  void AddTo(cli::Verb& command, const std::vector<SettingGroup>& groups);
   bool any_given() const;
   // Reads the file, if one was named, and applies the flags.
   Result<Config> Load();
 
  private:
   std::string file_;
-  std::map<std::string, std::optional<std::string>> flags_;
-  bool insecure_ = false;
+  cli::SettingFlags flags_;
 };
 
 // Prints `error` and returns its exit code.

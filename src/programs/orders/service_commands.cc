@@ -5,7 +5,6 @@
 #include <fmt/core.h>
 
 #include "common/base/text_file.h"
-#include "common/cmdline/words.h"
 #include "orders/api/api.h"
 #include "orders/core/consistency.h"
 #include "orders/core/mirror.h"
@@ -16,7 +15,7 @@ namespace holdfast::orders {
 namespace {
 
 struct ServiceOptions {
-  SettingFlags settings;
+  ConfigFlags settings;
   std::string from;
   bool cloudformation = false;
   bool accept = false;
@@ -145,43 +144,31 @@ int RunRepair(const cli::Invocation& invocation, const ServiceOptions& options, 
 
 }  // namespace
 
-void SettingFlags::AddTo(cli::Verb& command, std::initializer_list<Setting::Of> groups) {
+void ConfigFlags::AddTo(cli::Verb& command, const std::vector<SettingGroup>& groups) {
   command.Path("--config", file_, "TOML file with these options, and with [[identity]] tables");
-  for (const Setting& setting : AllSettings()) {
-    const std::string_view flag = setting.flag;
-    if (std::find(groups.begin(), groups.end(), setting.of) == groups.end()) {
-      continue;
-    }
-    if (flag == "--insecure") {
-      command.Flag(setting.flag, insecure_, setting.help);
-    } else if (cli::IsPathSetting(flag)) {
-      command.Path(setting.flag, flags_[setting.flag], setting.help);
-    } else {
-      command.Text(setting.flag, flags_[setting.flag], setting.help);
-    }
-    if (flag == "--events" || flag == "--holdfast") {
+  Config defaults;
+  const settings::SettingsTable table = SettingsOf(defaults, groups);
+  for (const settings::Setting& setting : table.settings()) {
+    flags_.Add(command, setting);
+    if (setting.key == "events" || setting.key == "holdfast") {
       command.AnyBytes();  // These may contain a path: a file, or unix:PATH.
     }
   }
 }
 
-bool SettingFlags::any_given() const {
-  return !file_.empty() || std::any_of(flags_.begin(), flags_.end(),
-                                       [](const auto& flag) { return flag.second.has_value(); });
+bool ConfigFlags::any_given() const {
+  return !file_.empty() || !flags_.Given().empty();
 }
 
-Result<Config> SettingFlags::Load() {
-  if (insecure_) {
-    flags_["--insecure"] = "true";
-  }
-  return LoadConfig(file_, flags_);
+Result<Config> ConfigFlags::Load() {
+  return LoadConfig(file_, flags_.Given());
 }
 
 void AddServiceCommands(cli::CommandLine& line) {
-  using Of = Setting::Of;
+  using Group = SettingGroup;
   const auto options = std::make_shared<ServiceOptions>();
-  const auto add = [&](const char* name, const char* purpose, std::initializer_list<Of> groups,
-                       ServiceAction action) {
+  const auto add = [&](const char* name, const char* purpose,
+                       const std::vector<SettingGroup>& groups, ServiceAction action) {
     cli::Verb command = line.Local(name, "Service", purpose);
     options->settings.AddTo(command, groups);
     command.Run([options, action](const cli::Invocation& invocation) {
@@ -193,25 +180,25 @@ void AddServiceCommands(cli::CommandLine& line) {
   add("serve",
       "Take orders over HTTP, reconcile, and send events. Ends on SIGTERM or SIGINT; SIGHUP reads "
       "tokens and certificates again.",
-      {Of::kStore, Of::kListener, Of::kReconciler, Of::kHome}, RunServe)
+      {Group::kStore, Group::kListener, Group::kReconciler, Group::kHome}, RunServe)
       .Example("holdfast-orders serve --data-dir orders --events events.jsonl")
       .Exits({cli::kDamaged});
   add("follow",
       "Apply the events of a service to a store in another region. It is the webhook for them at "
       "/v1/events, and serves reads.",
-      {Of::kStore, Of::kListener}, RunFollow)
+      {Group::kStore, Group::kListener}, RunFollow)
       .Path("--from", options->from,
             "Apply this file of events instead, and end; - is standard input")
       .Example("holdfast-orders follow --data-dir mirror")
       .Exits({cli::kDamaged, cli::kNotAcquired});
-  add("setup", "Create the tables that are missing.", {Of::kStore}, RunSetup)
+  add("setup", "Create the tables that are missing.", {Group::kStore}, RunSetup)
       .Flag("--cloudformation", options->cloudformation, "Print them as a template instead")
       .Example("holdfast-orders setup --store dynamodb --region eu-west-1")
       .Exits({});
   add("repair",
       "Repair tables that were restored from a backup, and recount the stock. No service may "
       "run on them meanwhile.",
-      {Of::kStore}, RunRepair)
+      {Group::kStore}, RunRepair)
       .Flag("--accept-flaws", options->accept, "Allow serving even if problems remain")
       .Flag("--mirror", options->mirror,
             "The tables belong to a mirror, and their audit table is lost")
