@@ -5,7 +5,7 @@ holdfast_proto_module(envoy_proto
 holdfast_grpc_stubs(envoy_stubs OF envoy_proto SERVICES envoy/service/ratelimit/v3/rls.proto)
 
 holdfast_module(envoy
-  SOURCES answer.cc pool_name.cc rules.cc rules_file.cc should_rate_limit.cc
+  SOURCES pool_name.cc rate_limit_handler.cc rules.cc rules_file.cc should_rate_limit.cc
   DEPS agent_quota base core envoy_proto
   LIBS fmt::fmt yaml-cpp
-  TESTS answer_test.cc rules_file_test.cc)
+  TESTS rate_limit_handler_test.cc rules_file_test.cc)

@@ -16,7 +16,7 @@
 #include <fmt/format.h>
 #include <yaml-cpp/yaml.h>
 
-#include "agent/quota/limit_answer.h"
+#include "agent/quota/limit_response.h"
 #include "service/core/checks.h"
 
 namespace holdfast::envoy {

@@ -4,7 +4,7 @@
 #include <random>
 #include <utility>
 
-#include "agent/envoy/answer.h"
+#include "agent/envoy/rate_limit_handler.h"
 #include "common/base/errors.h"
 #include "envoy/service/ratelimit/v3/rls.pb.h"
 

@@ -4,8 +4,8 @@
 #include <optional>
 
 #include "agent/envoy/rules.h"
-#include "agent/quota/bill.h"
 #include "agent/quota/grpc_front.h"
+#include "agent/quota/price_list.h"
 
 namespace holdfast::envoy {
 

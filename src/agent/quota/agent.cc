@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "client/bucket/charge.h"
-#include "client/library/end_leases.h"
+#include "client/library/release_quota_leases.h"
 #include "client/library/single_call.h"
 #include "common/base/log.h"
 #include "service/core/checks.h"

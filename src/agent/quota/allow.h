@@ -1,8 +1,8 @@
 // What the gRPC method Allow answers (holdfast/v1/agent.proto), without gRPC.
 #pragma once
 
-#include "agent/quota/bill.h"
 #include "agent/quota/grpc_front.h"
+#include "agent/quota/price_list.h"
 
 namespace holdfast::v1 {
 class AllowRequest;

@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "client/library/lease_owner.h"
+#include "client/library/quota_lease_hooks.h"
 #include "common/storage/file_system.h"
 #include "holdfast/result.h"
 

@@ -1,7 +1,8 @@
 holdfast_module(bucket
-  SOURCES adopted_bucket.cc any_bucket.cc bucket.cc charge.cc demand.cc keeper.cc refusal.cc reserve.cc
+  SOURCES any_bucket.cc bucket.cc charge.cc demand_tracker.cc foreign_bucket_adapter.cc lease_manager.cc
+          refusal.cc reserve.cc
   DEPS base
-  TESTS adopted_bucket_test.cc bucket_test.cc keeper_test.cc random_test.cc)
+  TESTS bucket_test.cc foreign_bucket_adapter_test.cc lease_manager_test.cc random_test.cc)
 
 holdfast_test(holdfast_bucket_threaded_test
   SOURCES threaded_test.cc

@@ -15,10 +15,10 @@
 #include <cstdint>
 
 #include "client/bucket/any_bucket.h"
+#include "client/bucket/bucket_params.h"
+#include "client/bucket/lease_validity.h"
 #include "client/bucket/refusal.h"
 #include "client/bucket/reserve.h"
-#include "client/bucket/terms.h"
-#include "client/bucket/validity.h"
 
 namespace holdfast::bucket {
 

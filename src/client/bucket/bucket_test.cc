@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "client/bucket/charge.h"
-#include "client/bucket/keeper.h"
+#include "client/bucket/lease_manager.h"
 #include "client/bucket/test_clock.h"
 #include "common/base/planted.h"
 

@@ -5,8 +5,8 @@
 #include <cstdint>
 
 #include "client/bucket/any_bucket.h"
-#include "client/bucket/terms.h"
-#include "client/bucket/validity.h"
+#include "client/bucket/bucket_params.h"
+#include "client/bucket/lease_validity.h"
 #include "common/base/time.h"
 
 namespace holdfast::bucket {

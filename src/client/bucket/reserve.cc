@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "client/bucket/terms.h"
+#include "client/bucket/bucket_params.h"
 
 namespace holdfast::bucket {
 namespace {

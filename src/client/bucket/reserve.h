@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "client/bucket/validity.h"
+#include "client/bucket/lease_validity.h"
 #include "common/base/clock.h"
 #include "common/base/quota_size.h"
 #include "common/base/time.h"

@@ -9,8 +9,8 @@
 
 #include <gtest/gtest.h>
 
-#include "client/bucket/adopted_bucket.h"
 #include "client/bucket/bucket.h"
+#include "client/bucket/foreign_bucket_adapter.h"
 #include "client/bucket/test_bucket.h"
 
 namespace holdfast::bucket {

@@ -6,7 +6,7 @@
 #include <stop_token>
 #include <thread>
 
-#include "client/library/leases.h"
+#include "client/library/quota_leases.h"
 #include "client/library/runner.h"
 
 namespace holdfast::client {

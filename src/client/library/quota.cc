@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "client/library/end_leases.h"
 #include "client/library/quota_impl.h"
+#include "client/library/release_quota_leases.h"
 
 namespace holdfast::client {
 namespace {

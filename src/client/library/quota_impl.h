@@ -5,9 +5,9 @@
 #include <memory>
 #include <optional>
 
-#include "client/library/leases.h"
 #include "client/library/offer_listener.h"
 #include "client/library/process_agent.h"
+#include "client/library/quota_leases.h"
 #include "client/library/runner.h"
 #include "holdfast/quota.h"
 

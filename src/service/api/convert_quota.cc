@@ -6,7 +6,7 @@
 #include "service/api/fields.h"
 #include "service/api/quota.h"
 #include "service/core/checks.h"
-#include "service/quota/desk.h"
+#include "service/quota/coordinator_thread.h"
 
 namespace holdfast::api {
 namespace {

@@ -1,5 +1,6 @@
 holdfast_module(quota
-  SOURCES allocator.cc clock_watch.cc coordinator.cc demand.cc desk.cc fair_share.cc meter.cc settle.cc
+  SOURCES allocator.cc clock_drift_detector.cc coordinator.cc coordinator_metrics.cc coordinator_thread.cc
+          demand_estimate.cc fair_share.cc rebalancer.cc
   DEPS base core engine metrics
-  TESTS allocator_test.cc clock_watch_test.cc coordinator_test.cc demand_test.cc fair_share_test.cc
-        meter_test.cc)
+  TESTS allocator_test.cc clock_drift_detector_test.cc coordinator_metrics_test.cc coordinator_test.cc
+        demand_estimate_test.cc fair_share_test.cc)

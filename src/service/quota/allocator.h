@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "common/base/quota_size.h"
-#include "service/quota/demand.h"
+#include "service/quota/demand_estimate.h"
 #include "service/quota/fair_share.h"
-#include "service/quota/settle.h"
+#include "service/quota/rebalancer.h"
 
 namespace holdfast::quota {
 

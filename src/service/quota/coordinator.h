@@ -19,7 +19,7 @@
 #include "service/core/event.h"
 #include "service/core/view.h"
 #include "service/quota/allocator.h"
-#include "service/quota/demand.h"
+#include "service/quota/demand_estimate.h"
 
 namespace holdfast::quota {
 

@@ -1,6 +1,6 @@
 holdfast_module(quota_sim
-  SOURCES agent.cc bound.cc clock.cc demand_file.cc demand_time.cc rehearsal.cc replay.cc replay_plot.cc
-          service.cc
+  SOURCES admission_bound.cc demand_fields.cc demand_file.cc drifting_clock.cc replay.cc replay_plot.cc
+          simulated_agent.cc simulated_service.cc simulation.cc
   DEPS base bucket core plot quota
   LIBS fmt::fmt
   TESTS chaos_test.cc demand_file_test.cc faults_test.cc replay_test.cc shares_test.cc

@@ -13,7 +13,7 @@
 #include <fmt/format.h>
 
 #include "common/base/text_file.h"
-#include "tools/quota_sim/demand_time.h"
+#include "tools/quota_sim/demand_fields.h"
 
 namespace holdfast::rehearsal {
 namespace {

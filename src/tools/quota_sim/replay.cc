@@ -5,7 +5,7 @@
 #include <numeric>
 
 #include "service/quota/fair_share.h"
-#include "tools/quota_sim/rehearsal.h"
+#include "tools/quota_sim/simulation.h"
 
 namespace holdfast::rehearsal {
 namespace {

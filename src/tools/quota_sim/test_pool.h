@@ -4,7 +4,7 @@
 #include <cstddef>
 
 #include "common/base/quota_size.h"
-#include "tools/quota_sim/rehearsal.h"
+#include "tools/quota_sim/simulation.h"
 
 namespace holdfast::rehearsal {
 

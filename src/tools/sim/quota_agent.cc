@@ -4,7 +4,7 @@
 #include <utility>
 #include <variant>
 
-#include "tools/quota_sim/messages.h"
+#include "tools/quota_sim/message_conversion.h"
 
 namespace holdfast::sim {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "client/bucket/keeper.h"
+#include "client/bucket/lease_manager.h"
 #include "common/base/clock.h"
 #include "service/core/command.h"
 #include "service/quota/coordinator.h"

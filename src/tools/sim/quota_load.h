@@ -11,7 +11,7 @@
 #include "tools/sim/client_log.h"
 #include "tools/sim/load.h"
 #include "tools/sim/quota_agent.h"
-#include "tools/sim/quota_meter.h"
+#include "tools/sim/quota_limit_checker.h"
 
 namespace holdfast::sim {
 

@@ -1,0 +1,154 @@
+#include "agent/quota/limit_response.h"
+
+#include <algorithm>
+#include <string>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+namespace holdfast::agent {
+namespace {
+
+constexpr const char* kTypes = "https://iana.org/assignments/http-problem-types#";
+constexpr std::uint64_t kWindow = 60;  // seconds over which the rate is told
+constexpr std::size_t kDecimals = 3;
+
+// Structured fields have integers of at most 15 digits.
+std::uint64_t Told(std::uint64_t number) {
+  return std::min<std::uint64_t>(number, 999'999'999'999'999);
+}
+
+std::uint64_t DividedUp(std::uint64_t a, std::uint64_t b) {
+  return a / b + (a % b == 0 ? 0 : 1);
+}
+
+// "rate" is what comes in within a minute, "burst" what can be saved up, and how long that takes.
+std::string PolicyOf(const QuotaSize& lease) {
+  std::string policy =
+      fmt::format("\"rate\";q={};w={}", Told(lease.rate * kWindow / kOneToken), kWindow);
+  if (lease.rate > 0) {
+    const std::uint64_t seconds = std::max<std::uint64_t>(DividedUp(lease.burst, lease.rate), 1);
+    policy += fmt::format(", \"burst\";q={};w={}", Told(lease.burst / kOneToken), Told(seconds));
+  }
+  return policy;
+}
+
+// `t` is when there is more: for who was refused, the same time as Retry-After.
+std::string LimitOf(const bucket::Decision& decision, const QuotaSize& lease,
+                    std::int64_t retry_after) {
+  const MilliTokens left = std::min(decision.left, lease.burst) / kOneToken;
+  std::string limit = fmt::format("\"rate\";r={}", Told(left));
+  if (!decision.admitted) {
+    limit += fmt::format(";t={}", retry_after);
+  } else if (lease.rate > 0) {
+    limit += fmt::format(";t={}", Told(DividedUp(kOneToken, lease.rate)));
+  }
+  return limit;
+}
+
+struct Problem {
+  int status;
+  const char* type;
+  const char* title;
+  const char* detail;
+  const char* reason;
+  const char* policy;  // that is violated; null: none is
+};
+
+Problem ProblemOf(bucket::Verdict verdict) {
+  switch (verdict) {
+    case bucket::Verdict::kAboveBurst:
+      return {429,
+              "quota-exceeded",
+              "Quota exceeded",
+              "the cost is above the burst of this agent; a larger one is asked for",
+              "ABOVE_BURST",
+              "burst"};
+    case bucket::Verdict::kNoLease:
+      return {
+          503,
+          "temporary-reduced-capacity",
+          "Temporary reduced capacity",
+          "this agent has no lease of the pool: the pool is new to it, does not exist or has no "
+          "such region, or the service is out of reach",
+          "NO_LEASE",
+          nullptr};
+    case bucket::Verdict::kPaid:
+    case bucket::Verdict::kPaidByReserve:
+    case bucket::Verdict::kEmpty:
+    case bucket::Verdict::kAbovePool:
+      break;
+  }
+  return {429, "quota-exceeded", "Quota exceeded", "the tokens are spent", "EMPTY", "rate"};
+}
+
+std::string BodyOf(const Problem& problem, std::int64_t retry_after) {
+  nlohmann::ordered_json json{{"type", std::string(kTypes) + problem.type},
+                              {"title", problem.title},
+                              {"status", problem.status},
+                              {"detail", problem.detail},
+                              {"reason", problem.reason}};
+  if (problem.policy != nullptr) {
+    json["violated-policies"] = {problem.policy};
+  }
+  json["retry_after"] = fmt::format("{}s", retry_after);
+  return json.dump();
+}
+
+}  // namespace
+
+Result<MilliTokens> ParseCost(std::string_view text) {
+  const std::size_t point = std::min(text.find('.'), text.size());
+  const std::string_view whole = text.substr(0, point);
+  std::string_view part = text.substr(std::min(point + 1, text.size()));
+  while (!part.empty() && part.back() == '0') {
+    part.remove_suffix(1);
+  }
+  std::string digits(whole);
+  digits += part;
+  const bool is_number =
+      !whole.empty() && whole.size() <= 13 && part.size() <= kDecimals &&
+      std::all_of(digits.begin(), digits.end(), [](char c) { return c >= '0' && c <= '9'; });
+  if (is_number) {
+    digits.append(kDecimals - part.size(), '0');
+    if (const MilliTokens cost = std::stoull(digits); cost <= kMilliTokensMax) {
+      return cost;
+    }
+  }
+  return InvalidArgument("cost", "0 to 1000000000000 tokens, with at most three decimals",
+                         "the cost is not a number of tokens");
+}
+
+std::int64_t RetryAfterSeconds(Duration retry_after, double chance) {
+  const double seconds =
+      static_cast<double>(std::min(retry_after, bucket::kRetryMax).count()) / 1e9;
+  const double later = seconds + chance * std::min(seconds / 10, 5.0);
+  const auto whole = static_cast<std::int64_t>(later);
+  return std::max<std::int64_t>(whole + (static_cast<double>(whole) < later ? 1 : 0), 1);
+}
+
+http::HttpResponse LimitAnswer(const bucket::Decision& decision, const QuotaSize& lease,
+                               double chance) {
+  if (!decision.admitted && decision.verdict == bucket::Verdict::kAbovePool) {
+    return http::ProblemResponse(InvalidArgument("cost", "at most the burst of the pool",
+                                                 "the pool can never pay for that cost"));
+  }
+  http::HttpResponse response;
+  const std::int64_t retry_after = RetryAfterSeconds(decision.retry_after, chance);
+  if (decision.admitted) {
+    response.body = R"({"allowed":true})";
+  } else {
+    const Problem problem = ProblemOf(decision.verdict);
+    response.status = problem.status;
+    response.content_type = "application/problem+json";
+    response.body = BodyOf(problem, retry_after);
+    response.headers.emplace_back("Retry-After", std::to_string(retry_after));
+  }
+  if (lease != QuotaSize{}) {
+    response.headers.emplace_back("RateLimit-Policy", PolicyOf(lease));
+    response.headers.emplace_back("RateLimit", LimitOf(decision, lease, retry_after));
+  }
+  return response;
+}
+
+}  // namespace holdfast::agent

@@ -1,0 +1,40 @@
+#include "client/library/decision_counter.h"
+
+namespace holdfast::client {
+
+using bucket::Verdict;
+
+void Tally::Count(MilliTokens cost, const bucket::Decision& decision) {
+  requests_[static_cast<std::size_t>(decision.verdict)].fetch_add(1, std::memory_order_relaxed);
+  if (decision.verdict == Verdict::kPaid) {
+    return;
+  }
+  if (decision.verdict == Verdict::kPaidByReserve) {
+    reserve_.fetch_add(cost, std::memory_order_relaxed);
+    return;
+  }
+  if (decision.admitted) {
+    let_through_.fetch_add(1, std::memory_order_relaxed);
+  }
+  // Nobody waits here: whoever holds it has a refusal to tell as well.
+  if (const std::unique_lock lock(mutex_, std::try_to_lock); lock.owns_lock()) {
+    last_refusal_ = PoolRefusal{decision.verdict, cost, decision.left, decision.at};
+  }
+}
+
+Tally::Counts Tally::counts() const {
+  Counts counts;
+  for (std::size_t i = 0; i < kVerdicts; ++i) {
+    counts.requests[i] = requests_[i].load(std::memory_order_relaxed);
+  }
+  counts.let_through = let_through_.load(std::memory_order_relaxed);
+  counts.reserve = reserve_.load(std::memory_order_relaxed);
+  return counts;
+}
+
+std::optional<PoolRefusal> Tally::last_refusal() const {
+  const std::lock_guard lock(mutex_);
+  return last_refusal_;
+}
+
+}  // namespace holdfast::client

@@ -1,0 +1,66 @@
+#include "service/quota/coordinator_metrics.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace holdfast::quota {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+core::PoolView PoolOf(bool acknowledged) {
+  core::PoolView pool;
+  pool.pool = "api";
+  pool.exists = true;
+  pool.in_force = {500'000, 1'000'000};
+  pool.free = {200'000, 400'000};
+  pool.pot = 100'000;
+  core::PoolLeaseView& lease = pool.leases.emplace_back();
+  lease.agent = "a";
+  lease.lease.size = {100'000, 600'000};
+  lease.offered.size = {300'000, 500'000};
+  lease.acknowledged = acknowledged;
+  return pool;
+}
+
+TEST(QuotaMeter, AddsUpWhatCounts) {
+  Meter meter;
+  meter.See("default", PoolOf(false), Timestamp(Seconds(1)));
+  meter.See("other", PoolOf(false), Timestamp(Seconds(1)));
+  meter.See("default", PoolOf(false), Timestamp(Seconds(2)));  // again
+  const std::string text = meter.Text(0);
+  EXPECT_THAT(text, HasSubstr("holdfast_quota_pools 2"));
+  EXPECT_THAT(text, HasSubstr("holdfast_quota_rate_tokens{share=\"leased\"} 600\n"));
+  EXPECT_THAT(text, HasSubstr("holdfast_quota_burst_tokens{share=\"leased\"} 1200\n"));
+  EXPECT_THAT(text, HasSubstr("holdfast_quota_burst_tokens{share=\"free\"} 800\n"));
+  EXPECT_THAT(text, HasSubstr("holdfast_quota_slack_tokens 0\n"));
+}
+
+TEST(QuotaMeter, MeasuresHowLongAnOfferWaits) {
+  Meter meter;
+  meter.See("default", PoolOf(false), Timestamp(Seconds(1)));
+  meter.See("default", PoolOf(false), Timestamp(Seconds(2)));
+  meter.See("default", PoolOf(true), Timestamp(Seconds(4)));
+  EXPECT_THAT(meter.Text(0), HasSubstr("holdfast_quota_offer_taken_seconds_sum 3\n"));
+}
+
+TEST(QuotaMeter, ABrokenLawIsNotForgotten) {
+  Meter meter;
+  core::PoolView broken = PoolOf(false);
+  broken.in_force.rate = 250'000;
+  meter.See("default", broken, Timestamp(Seconds(1)));
+  meter.See("default", PoolOf(true), Timestamp(Seconds(2)));
+  EXPECT_THAT(meter.Text(0), HasSubstr("holdfast_quota_slack_tokens -50\n"));
+}
+
+TEST(QuotaMeter, AnotherLeaderShowsThePools) {
+  Meter meter;
+  meter.See("default", PoolOf(false), Timestamp(Seconds(1)));
+  meter.ForgetPools();
+  EXPECT_THAT(meter.Text(0), HasSubstr("holdfast_quota_pools 0\n"));
+  EXPECT_THAT(meter.Text(0), Not(HasSubstr("600")));
+}
+
+}  // namespace
+}  // namespace holdfast::quota
