@@ -1,4 +1,9 @@
-// The agents' side: renewals, receipts, and what ends.
+// The life cycle of quota agents in the replicated state. An agent registers with its first
+// renewal, and each renewal extends all of its leases. The leases end when the agent leaves or
+// stops renewing, and are then freed a few per batch.
+//
+// Each run of an agent is an "incarnation", numbered by `start`. A renewal also carries the agent's
+// acknowledgements of offers; see acknowledge_offer.cc.
 #include <algorithm>
 
 #include "common/base/planted.h"
@@ -62,8 +67,8 @@ Outcome Quota::Run(Context& context, const Origin& from, const RenewQuota& comma
     if (!command.first) {
       return QuotaRefused{QuotaRefusal::kOver};
     }
-    StartAnew(context, slot, command);
-  } else if (agent.ended || agent.counts_until < context.previous ||
+    BeginIncarnation(context, slot, command);
+  } else if (agent.ended || agent.expires_at < context.previous ||
              recovery_.HasVoidedAgent(agent.number)) {
     return QuotaRefused{QuotaRefusal::kOver};
   }
@@ -72,31 +77,32 @@ Outcome Quota::Run(Context& context, const Origin& from, const RenewQuota& comma
     agent.owner = from.principal;
   }
   for (const QuotaReceipt& receipt : command.receipts) {
-    Acknowledge(slot, receipt);
+    AcknowledgeOffer(slot, receipt);
   }
-  Extend(context, slot);
+  ExtendLeases(context, slot);
   QuotaRenewed renewed;
-  renewed.length = agent.length == Duration{} ? kLengthWithoutPools : agent.length;
-  for (const std::uint64_t number : agent.open) {
-    if (renewed.offers.size() == kOffersPerAnswer) {
-      break;  // the others come with the next one
+  renewed.length = agent.lease_duration == Duration{} ? kLengthWithoutPools : agent.lease_duration;
+  for (const std::uint64_t number : agent.pending_offers) {
+    if (renewed.offers.size() == kOffersPerResponse) {
+      break;  // The remaining offers go into the next response.
     }
     Pool& pool = pools_[agent.pools.at(number)];
-    renewed.offers.push_back(OfferOf(pool, *FindLease(pool, slot)));
+    renewed.offers.push_back(PendingOffer(pool, *FindLease(pool, slot)));
   }
   return renewed;
 }
 
-// The older starts are over, with all that they had in their buckets; the sizes go on (Q7). A
-// reserve may still be spent by the process that had it, so the larger one counts (Q8). Sizes from
-// before a recovery do not go on, since the lost log may have leased them to others.
-void Quota::StartAnew(Context& context, Slot slot, const RenewQuota& command) {
+// Ends the agent's older incarnations, whose tokens are lost. The new incarnation is offered the
+// same sizes (Q7). The old process may still spend its reserve, so the larger reserve stays counted
+// (Q8). Sizes from before a recovery are not offered again, since the lost log may have leased them
+// to other agents.
+void Quota::BeginIncarnation(Context& context, Slot slot, const RenewQuota& command) {
   Agent& agent = agents_[slot];
   agent.start = command.start;
   agent.region = command.region;
   agent.ended = false;
-  agent.reserves_end = false;
-  ended_.erase(agent.number);
+  agent.reserves_ended = false;
+  agents_to_free_.erase(agent.number);
   SetTimer(context.timers, slot, context.now);
   const bool voided = recovery_.HasVoidedAgent(agent.number);
   recovery_.OnAgentGone(agent.number);
@@ -104,41 +110,21 @@ void Quota::StartAnew(Context& context, Slot slot, const RenewQuota& command) {
   for (const auto& [number, pool_slot] : pools) {
     Pool& pool = pools_[pool_slot];
     Lease& lease = *FindLease(pool, slot);
-    QuotaLease size = lease.offered.value_or(lease.size);
+    QuotaLease size = lease.offered.value_or(lease.acknowledged);
     size.size = voided ? QuotaSize{} : size.size;
-    size.reserve = Counted(lease).reserve;
-    Resize(pool, lease, size, std::nullopt);
-    Offer(pool_slot, slot, size, 0);
+    size.reserve = CountedSize(lease).reserve;
+    UpdateLease(pool, lease, size, std::nullopt);
+    CreateOffer(pool_slot, slot, size, 0);
   }
 }
 
-void Quota::Acknowledge(Slot slot, const QuotaReceipt& receipt) {
+void Quota::ExtendLeases(Context& context, Slot slot) {
   Agent& agent = agents_[slot];
-  const Slot pool_slot = FindPool(agent.name_space, receipt.pool);
-  if (pool_slot == kNoSlot) {
-    return;
-  }
-  Pool& pool = pools_[pool_slot];
-  Lease* lease = FindLease(pool, slot);
-  if (lease == nullptr || !lease->offered.has_value() || lease->epoch != receipt.epoch) {
-    return;  // of an older offer, or again
-  }
-  // More than that cannot have been cut.
-  const MilliTokens shrunk =
-      lease->size.size.burst - std::min(lease->size.size.burst, lease->offered->size.burst);
-  Resize(pool, *lease, QuotaLease(*lease->offered), std::nullopt);
-  AddTokens(pool, Planted(Bug::kReceiptMakesTokens) ? receipt.cut : std::min(receipt.cut, shrunk));
-  agent.open.erase(pool.number);
-  if (lease->size.size == QuotaSize{} && lease->size.reserve == 0) {
-    RemoveLease(pool_slot, slot);
-  }
-}
-
-void Quota::Extend(Context& context, Slot slot) {
-  Agent& agent = agents_[slot];
-  const Duration length = agent.length == Duration{} ? kLengthWithoutPools : agent.length;
-  const Duration counted = Planted(Bug::kAgentEndsWithoutDrift) ? length : CountedFor(length);
-  agent.counts_until = std::max(agent.counts_until, context.now + counted);
+  const Duration lease_duration =
+      agent.lease_duration == Duration{} ? kLengthWithoutPools : agent.lease_duration;
+  const Duration counted =
+      Planted(Bug::kAgentEndsWithoutDrift) ? lease_duration : CountedFor(lease_duration);
+  agent.expires_at = std::max(agent.expires_at, context.now + counted);
 }
 
 void Quota::SetTimer(Timers& timers, Slot slot, Timestamp at) {
@@ -148,13 +134,13 @@ void Quota::SetTimer(Timers& timers, Slot slot, Timestamp at) {
   timers.Set(Timer{at, kAgentTimer, agent.number, slot});
 }
 
-// All leases are in the log, so a new leader has nothing to wait for (Q10).
+// All leases are in the log, so a new leader has nothing to do here (Q10).
 void Quota::OnEpochStart(Context& /*context*/) {
   if (Planted(Bug::kForgetsLeasesAtFailover)) {
     for (const auto& [key, slot] : pool_by_name_) {
       for (Lease& lease : pools_[slot].leases) {
-        Resize(pools_[slot], lease, {}, std::nullopt);
-        agents_[lease.agent].open.erase(pools_[slot].number);
+        UpdateLease(pools_[slot], lease, {}, std::nullopt);
+        agents_[lease.agent].pending_offers.erase(pools_[slot].number);
       }
     }
   }
@@ -165,36 +151,37 @@ bool Quota::OnTimer(Context& context, const Timer& timer) {
     return false;
   }
   Agent& agent = agents_[timer.slot];
-  if (!agent.ended && agent.counts_until > timer.at) {
-    SetTimer(context.timers, timer.slot, agent.counts_until);  // renewed since it was set
+  if (!agent.ended && agent.expires_at > timer.at) {
+    // The agent has renewed since the timer was set.
+    SetTimer(context.timers, timer.slot, agent.expires_at);
     return true;
   }
-  agent.reserves_end = agent.ended || Planted(Bug::kReserveEndsWithLease);
+  agent.reserves_ended = agent.ended || Planted(Bug::kReserveEndsWithLease);
   agent.ended = true;
   agent.freed_to = 0;
-  ended_.insert(agent.number);
+  agents_to_free_.insert(agent.number);
   return true;
 }
 
 void Quota::Drain(Context& context) {
-  while (context.due_left > 0 && !ended_.empty()) {
+  while (context.due_left > 0 && !agents_to_free_.empty()) {
     --context.due_left;
-    const Slot slot = agent_by_number_.at(*ended_.begin());
-    if (FreeOne(context, slot)) {
+    const Slot slot = agent_by_number_.at(*agents_to_free_.begin());
+    if (FreeNextLease(context, slot)) {
       continue;
     }
     Agent& agent = agents_[slot];
-    ended_.erase(agent.number);
+    agents_to_free_.erase(agent.number);
     if (agent.pools.empty()) {
-      Forget(context, slot);
+      EraseAgent(context, slot);
     } else {
-      SetTimer(context.timers, slot, agent.counts_until + CountedFor(kReserveTime));
+      SetTimer(context.timers, slot, agent.expires_at + CountedFor(kReserveTime));
     }
   }
 }
 
-// Sizes first; reserves last longer than the leases (Q8).
-bool Quota::FreeOne(Context& context, Slot slot) {
+// Frees the rate and burst first. A reserve outlasts the lease (Q8), so a second pass frees it.
+bool Quota::FreeNextLease(Context& context, Slot slot) {
   Agent& agent = agents_[slot];
   const auto next = agent.pools.upper_bound(agent.freed_to);
   if (next == agent.pools.end()) {
@@ -204,18 +191,18 @@ bool Quota::FreeOne(Context& context, Slot slot) {
   agent.freed_to = number;
   Pool& pool = pools_[pool_slot];
   Lease& lease = *FindLease(pool, slot);
-  const QuotaLease counted = Counted(lease);
-  TellFreed(context, pool, agent);
-  if (counted.reserve == 0 || agent.reserves_end) {
+  const QuotaLease counted = CountedSize(lease);
+  EmitFreedEvent(context, pool, agent);
+  if (counted.reserve == 0 || agent.reserves_ended) {
     RemoveLease(pool_slot, slot);
   } else {
-    Resize(pool, lease, QuotaLease{{}, counted.reserve, counted.shadow}, std::nullopt);
-    agent.open.erase(number);
+    UpdateLease(pool, lease, QuotaLease{{}, counted.reserve, counted.shadow}, std::nullopt);
+    agent.pending_offers.erase(number);
   }
   return true;
 }
 
-void Quota::TellFreed(Context& context, const Pool& pool, const Agent& agent) const {
+void Quota::EmitFreedEvent(Context& context, const Pool& pool, const Agent& agent) const {
   Event& event = context.out.events.emplace_back();
   event.kind = QuotaMessages::kFreed;
   event.name_space = namespaces_.At(pool.name_space).name;
@@ -223,24 +210,24 @@ void Quota::TellFreed(Context& context, const Pool& pool, const Agent& agent) co
   event.owner = agent.id;
 }
 
-void Quota::Forget(Context& context, Slot slot) {
+void Quota::EraseAgent(Context& context, Slot slot) {
   const Agent& agent = agents_[slot];
   context.timers.Cancel(agent.timer_at, kAgentTimer, agent.number);
   --namespaces_.At(agent.name_space).others;
   agent_by_id_.erase(Key(agent.name_space, agent.id));
   agent_by_number_.erase(agent.number);
   recovery_.OnAgentGone(agent.number);
-  ended_.erase(agent.number);
+  agents_to_free_.erase(agent.number);
   agents_.Free(slot);
 }
 
 Done Quota::Run(Context& context, const Origin& from, const LeaveQuota& command) {
   const Slot slot = FindAgent(from.name_space, command.agent);
-  const bool counts = slot != kNoSlot && agents_[slot].start == command.start &&
-                      !agents_[slot].ended && agents_[slot].counts_until >= context.now &&
-                      (agents_[slot].owner.empty() || agents_[slot].owner == from.principal);
-  if (!counts && !(slot != kNoSlot && Planted(Bug::kLateFarewellCounts))) {
-    return {};  // too late: it ends by itself
+  const bool is_current = slot != kNoSlot && agents_[slot].start == command.start &&
+                          !agents_[slot].ended && agents_[slot].expires_at >= context.now &&
+                          (agents_[slot].owner.empty() || agents_[slot].owner == from.principal);
+  if (!is_current && !(slot != kNoSlot && Planted(Bug::kStaleLeaveAccepted))) {
+    return {};  // The request is stale. The leases expire on their own.
   }
   for (const QuotaBalance& balance : command.balances) {
     const Slot pool_slot = FindPool(from.name_space, balance.pool);
@@ -248,28 +235,27 @@ Done Quota::Run(Context& context, const Origin& from, const LeaveQuota& command)
     if (lease != nullptr) {
       const MilliTokens tokens = Planted(Bug::kReceiptMakesTokens)
                                      ? balance.tokens
-                                     : std::min(balance.tokens, Counted(*lease).size.burst);
-      const bool goes = pools_[pool_slot].dropped;
-      TellFreed(context, pools_[pool_slot], agents_[slot]);
+                                     : std::min(balance.tokens, CountedSize(*lease).size.burst);
+      const bool dropped = pools_[pool_slot].dropped;
+      EmitFreedEvent(context, pools_[pool_slot], agents_[slot]);
       RemoveLease(pool_slot, slot);
-      if (!goes) {
-        AddTokens(pools_[pool_slot], tokens);
+      if (!dropped) {
+        AddToPot(pools_[pool_slot], tokens);
       }
     }
   }
-  // What it did not name is free as well, without tokens.
+  // Leases that the request does not list are freed too, but return no tokens.
   Agent& agent = agents_[slot];
   agent.ended = true;
-  agent.reserves_end = true;
+  agent.reserves_ended = true;
   agent.freed_to = 0;
-  ended_.insert(agent.number);
+  agents_to_free_.insert(agent.number);
   return {};
 }
 
 Duration Quota::TimeLeft(const Look& look, const RenewQuota& command) const {
   const Slot slot = FindAgent(look.name_space, command.agent);
-  return slot == kNoSlot ? Duration{}
-                         : std::max(agents_[slot].counts_until - look.as_of, Duration{});
+  return slot == kNoSlot ? Duration{} : std::max(agents_[slot].expires_at - look.as_of, Duration{});
 }
 
 }  // namespace holdfast::core

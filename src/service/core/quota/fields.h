@@ -1,5 +1,5 @@
-// The fields of the messages of quotas: how they are stored and sent (Archive: append only), and
-// how they are shown (Show: see service/core/fields.h).
+// The fields of the quota messages. Archive defines how a message is stored and sent, so fields may
+// only be appended. Show defines how `holdfast journal` prints it (see service/core/fields.h).
 #pragma once
 
 #include "service/core/quota/messages.h"
@@ -75,11 +75,11 @@ template <typename S>
 void Show(S& /*s*/, const DropPool& /*c*/) {}
 
 template <typename A>
-void Archive(A& a, QuotaWish& w) {
+void Archive(A& a, QuotaTarget& w) {
   a(w.agent, w.size.rate, w.size.burst, w.reserve);
 }
 template <typename S>
-void Show(S& s, const QuotaWish& w) {
+void Show(S& s, const QuotaTarget& w) {
   s("agent", w.agent);
   s("rate", w.size.rate);
   s("burst", w.size.burst);
@@ -87,11 +87,11 @@ void Show(S& s, const QuotaWish& w) {
 }
 template <typename A>
 void Archive(A& a, OfferQuota& c) {
-  a(c.pool, c.wishes);
+  a(c.pool, c.targets);
 }
 template <typename S>
 void Show(S& s, const OfferQuota& c) {
-  s.List("wishes", c.wishes);
+  s.List("wishes", c.targets);
 }
 
 template <typename A>

@@ -1,3 +1,4 @@
+// Validates quota commands and queries before they are journaled or answered.
 #include "service/core/quota/messages.h"
 
 #include <algorithm>
@@ -13,7 +14,8 @@ Status CheckSize(const QuotaSize& size, const char* rate, const char* burst) {
                 CheckRange(size.burst, 0, kMilliTokensMax, burst)});
 }
 
-// Names of regions and agents are like those of local namespaces: they stand in configurations.
+// Region and agent names follow the rules for local namespaces, because they appear in
+// configuration files.
 Status CheckName(std::string_view name, const char* field) {
   if (const Status valid = ValidateLabel(name, field); !valid.ok()) {
     return InvalidArgument(field, valid.error().limit,
@@ -70,7 +72,7 @@ Status Check(const SetPool& command) {
       !valid.ok()) {
     return valid;
   }
-  // Divided, since the product may not fit.
+  // Divide instead of multiplying, since the product could overflow.
   if (spec.funded && spec.reserve > spec.limit.burst / spec.regions.size()) {
     return InvalidArgument("reserve", "at most the burst, divided by the regions",
                            "the reserves of all regions are more than the burst that funds them");
@@ -84,13 +86,14 @@ Status Check(const DropPool& command) {
 
 Status Check(const OfferQuota& command) {
   if (Status valid = First({ValidateResource(command.pool),
-                            CheckRange(command.wishes.size(), 0, kLeasesPerPoolMax, "wishes")});
+                            CheckRange(command.targets.size(), 0, kLeasesPerPoolMax, "wishes")});
       !valid.ok()) {
     return valid;
   }
-  for (const QuotaWish& wish : command.wishes) {
-    if (Status valid = First({CheckName(wish.agent, "agent"), CheckSize(wish.size, "rate", "burst"),
-                              CheckRange(wish.reserve, 0, kMilliTokensMax, "reserve")});
+  for (const QuotaTarget& target : command.targets) {
+    if (Status valid =
+            First({CheckName(target.agent, "agent"), CheckSize(target.size, "rate", "burst"),
+                   CheckRange(target.reserve, 0, kMilliTokensMax, "reserve")});
         !valid.ok()) {
       return valid;
     }

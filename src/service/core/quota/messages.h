@@ -1,8 +1,8 @@
-// Everything that the quota coordinator keeps can be asked, and what it answers. docs/QUOTA.md has
-// the rules, Q1 to Q12, which the comments name.
+// The commands, outcomes, queries and views of global quota.
 //
-// A pool is a rate and a burst that several regions share. An agent spends them in a region, from
-// leases that it renews all at once. Sizes and tokens are thousandths (common/base/quota_size.h).
+// A pool is a rate and a burst that several regions share. An agent leases a part of each pool for
+// its region, and renews all its leases with one request. Sizes and tokens are in thousandths of a
+// token (common/base/quota_size.h). Q1 to Q12 refer to the rules in docs/QUOTA.md.
 #pragma once
 
 #include <cstdint>
@@ -19,22 +19,24 @@ namespace holdfast::core {
 
 struct PoolRegion {
   std::string name;
-  std::uint32_t weight = 1;  // 1 .. 1,000
-  QuotaSize floor;           // is always theirs
+  std::uint32_t weight = 1;  // The region's relative share, from 1 to 1,000.
+  QuotaSize floor;           // The region's guaranteed minimum.
   bool operator==(const PoolRegion&) const = default;
 };
 
+// The configuration of a pool.
 struct PoolSpec {
-  QuotaSize limit;                  // R and B
-  std::vector<PoolRegion> regions;  // sorted by name, 1 .. 64
-  Duration lease = Seconds(10);     // L, 1 s .. 60 s
-  MilliTokens reserve = 0;          // E, of each region; 0: strict
-  bool funded = true;               // reserves are part of B
-  bool shadow = false;              // counts, and refuses nothing
+  QuotaSize limit;                  // The rate R and the burst B.
+  std::vector<PoolRegion> regions;  // From 1 to 64, sorted by name.
+  Duration lease = Seconds(10);     // The lease duration, from 1 s to 60 s.
+  // The tokens that each region may spend after its lease has expired.
+  MilliTokens reserve = 0;
+  bool funded = true;   // Whether the reserves come out of the burst.
+  bool shadow = false;  // Agents count refusals but admit every request.
   bool operator==(const PoolSpec&) const = default;
 };
 
-// What an agent is leased of one pool.
+// One agent's share of one pool.
 struct QuotaLease {
   QuotaSize size;
   MilliTokens reserve = 0;
@@ -42,16 +44,16 @@ struct QuotaLease {
   bool operator==(const QuotaLease&) const = default;
 };
 
-// Another size for a lease (Q4). An agent applies each epoch once, and none that is lower.
+// A new size for a lease (Q4). An agent applies each epoch once and ignores lower epochs.
 struct QuotaOffer {
   std::string pool;
   std::uint64_t epoch = 0;
   QuotaLease lease;
-  MilliTokens credit = 0;      // tokens that come with it
-  MilliTokens pool_burst = 0;  // a larger cost can never be paid for
+  MilliTokens credit = 0;      // The tokens that the agent adds to its bucket.
+  MilliTokens pool_burst = 0;  // A request that costs more can never be admitted.
 };
 
-// Makes the pool, or changes it.
+// Creates or changes a pool.
 struct SetPool {
   static constexpr CommandFacts kFacts{.name = "set_pool", .takes_space = true};
   std::string pool;
@@ -60,7 +62,7 @@ struct SetPool {
   const std::string* Subject() const { return &pool; }
 };
 
-// The pool is gone when nothing of it is leased any more.
+// Deletes a pool. It disappears when its last lease has ended.
 struct DropPool {
   static constexpr CommandFacts kFacts{.name = "drop_pool"};
   std::string pool;
@@ -68,34 +70,37 @@ struct DropPool {
   const std::string* Subject() const { return &pool; }
 };
 
-struct QuotaWish {
+// The lease size that the coordinator wants one agent to have.
+struct QuotaTarget {
   std::string agent;
   QuotaSize size;
   MilliTokens reserve = 0;
 };
 
-// What the coordinator would like the agents to have of one pool. Growth is cut to what is free.
+// The coordinator's proposal for one pool. The core limits any growth to what is free.
 struct OfferQuota {
   static constexpr CommandFacts kFacts{.name = "offer_quota", .engine_only = true};
   std::string pool;
-  std::vector<QuotaWish> wishes;
+  std::vector<QuotaTarget> targets;
 
   const std::string* Subject() const { return &pool; }
 };
 
+// An agent's acknowledgement that it has applied the offer with this epoch.
 struct QuotaReceipt {
   std::string pool;
   std::uint64_t epoch = 0;
-  MilliTokens cut = 0;  // tokens that did not fit into the new burst
+  MilliTokens cut = 0;  // The tokens that did not fit into the new burst.
 };
 
-// An agent's sign of life, for all its leases.
+// Renews all leases of an agent and delivers its acknowledgements.
 struct RenewQuota {
   static constexpr CommandFacts kFacts{.name = "renew_quota", .lane = Lane::kRenewal};
   std::string agent;
   std::string region;
-  std::uint64_t start = 0;  // rises with each start of the agent
-  bool first = false;       // of this start: the older ones are over (Q7)
+  std::uint64_t start = 0;  // The incarnation number, which rises with each restart.
+  // Marks the incarnation's first renewal, which ends older incarnations (Q7).
+  bool first = false;
   std::vector<QuotaReceipt> receipts;
 
   const std::string* Subject() const { return nullptr; }
@@ -106,7 +111,7 @@ struct QuotaBalance {
   MilliTokens tokens = 0;
 };
 
-// The agent admits nothing any more, and gives back what it has (Q6).
+// Reports that an agent has stopped admitting requests, and returns its leases and tokens (Q6).
 struct LeaveQuota {
   static constexpr CommandFacts kFacts{.name = "leave_quota"};
   std::string agent;
@@ -118,8 +123,9 @@ struct LeaveQuota {
 
 struct PoolSet {
   bool accepted = false;
-  std::string limit;   // not accepted: which, with its value
-  QuotaSize in_force;  // what is in force now: more than was asked while more is leased (Q9)
+  std::string limit;  // If not accepted, the exceeded limit and its value.
+  // The effective limit. It exceeds the new limit while more than that is still leased (Q9).
+  QuotaSize in_force;
 
   bool Succeeded() const { return accepted; }
 };
@@ -135,27 +141,29 @@ struct QuotaOffered {
     std::string agent;
     QuotaOffer offer;
   };
-  std::vector<Offer> offers;  // those that say something new
+  std::vector<Offer> offers;  // Only the targets that changed a lease.
 
   bool Succeeded() const { return true; }
 };
 
 struct QuotaRenewed {
-  Duration length{};               // from the first sending of this renewal
-  std::vector<QuotaOffer> offers;  // that wait for a receipt, at most kOffersPerAnswer
+  // The lease duration, counted from when the agent first sent this renewal.
+  Duration length{};
+  std::vector<QuotaOffer> offers;  // The pending offers, at most kOffersPerResponse.
 
   bool Succeeded() const { return true; }
 };
 
 enum class QuotaRefusal : std::uint8_t {
-  kOver = 1,        // the agent's leases have ended: it starts anew
-  kOlderStart = 2,  // another process runs under this id
-  kTooMany = 3,     // agents
+  kOver = 1,        // The leases have ended; the agent must begin a new incarnation.
+  kOlderStart = 2,  // Another process runs under this agent id.
+  kTooMany = 3,     // The service has reached its limit of agents.
 };
 constexpr bool EnumInRange(QuotaRefusal refusal) {
   return refusal >= QuotaRefusal::kOver && refusal <= QuotaRefusal::kTooMany;
 }
-const char* QuotaRefusalName(QuotaRefusal refusal);  // "OVER"
+// Returns the name that the API uses, such as "OVER".
+const char* QuotaRefusalName(QuotaRefusal refusal);
 
 struct QuotaRefused {
   QuotaRefusal reason = QuotaRefusal::kOver;
@@ -175,8 +183,8 @@ struct ListPools {
   static constexpr QueryFacts kFacts{.name = "list_pools"};
   std::string name_space;
   std::string prefix;
-  std::uint32_t page_size = 0;  // 0: 100
-  std::string after;            // the last pool of the page before; empty: from the start
+  std::uint32_t page_size = 0;  // 0 means 100.
+  std::string after;            // The last pool of the previous page, or empty for the first page.
 
   const std::string* Subject() const { return &prefix; }
 };
@@ -185,10 +193,10 @@ struct PoolLeaseView {
   std::string agent;
   std::string region;
   std::uint64_t epoch = 0;
-  QuotaLease lease;    // as last acknowledged
-  QuotaLease offered;  // the same, unless an offer waits for its receipt
+  QuotaLease lease;    // The size that the agent acknowledged last.
+  QuotaLease offered;  // Equals `lease` unless an offer is pending.
   bool acknowledged = true;
-  Duration left{};  // how much longer the agent counts; never negative
+  Duration left{};  // The time until the lease expires; never negative.
 };
 
 struct PoolView {
@@ -196,17 +204,18 @@ struct PoolView {
   bool exists = false;
   PoolSpec spec;
   QuotaSize in_force;
-  QuotaSize free;       // what no lease counts
-  MilliTokens pot = 0;  // tokens that are with no agent
+  QuotaSize free;       // What no lease or pending offer occupies.
+  MilliTokens pot = 0;  // The tokens that no agent holds.
   std::vector<PoolLeaseView> leases;
 };
 
 struct PoolsView {
   std::vector<PoolView> pools;
   bool more = false;
-  std::string last;  // with `more`: go on after this pool
+  std::string last;  // If `more` is set, the next page starts after this pool.
 };
 
+// These validate a message without looking at the state.
 Status Check(const SetPool& command);
 Status Check(const DropPool& command);
 Status Check(const OfferQuota& command);
@@ -215,6 +224,7 @@ Status Check(const LeaveQuota& command);
 Status Check(const DescribePool& query);
 Status Check(const ListPools& query);
 
+// Registers the quota messages with the core. Their order defines their stored numbers.
 struct QuotaMessages {
   static constexpr std::uint32_t kPart = 1;
   static constexpr std::uint32_t kFirstLevel = 2;
@@ -223,7 +233,7 @@ struct QuotaMessages {
   using Queries = Types<DescribePool, ListPools>;
   using Views = Types<PoolView, PoolsView>;
 
-  // An agent has ended: what it had of this pool is free.
+  // This event reports that an agent has expired or left, and that its lease in a pool is free.
   static constexpr auto kFreed = PartKind<EventKind>(kPart, 1);
   static const char* EventName(EventKind kind) { return kind == kFreed ? "QUOTA_FREED" : nullptr; }
 };

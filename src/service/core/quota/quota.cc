@@ -1,8 +1,10 @@
-// Pools, and what of them is offered.
+// Creates, changes, drops and describes pools, and turns the coordinator's target sizes into
+// offers. acknowledge_offer.cc explains offers and handles their acknowledgements.
 #include "service/core/quota/quota.h"
 
 #include <algorithm>
 
+#include "common/base/check.h"
 #include "common/base/planted.h"
 #include "service/core/quota/limits.h"
 #include "service/core/recovery/promises.h"
@@ -10,37 +12,24 @@
 namespace holdfast::core {
 namespace {
 
-MilliTokens Less(MilliTokens a, MilliTokens b) {
+MilliTokens SubtractOrZero(MilliTokens a, MilliTokens b) {
   return a > b ? a - b : 0;
 }
 
 }  // namespace
 
-QuotaLease Quota::Counted(const Lease& lease) {
-  QuotaLease counted = lease.size;
-  if (lease.offered.has_value() && Planted(Bug::kShrinksUnacknowledged)) {
-    return *lease.offered;
-  }
-  if (lease.offered.has_value()) {
-    counted.size.rate = std::max(counted.size.rate, lease.offered->size.rate);
-    counted.size.burst = std::max(counted.size.burst, lease.offered->size.burst);
-    counted.reserve = std::max(counted.reserve, lease.offered->reserve);
-  }
-  return counted;
-}
-
-MilliTokens Quota::BurstOf(const PoolSpec& spec) {
+MilliTokens Quota::BurstLimit(const PoolSpec& spec) {
   return spec.limit.burst + (spec.funded ? 0 : spec.reserve * spec.regions.size());
 }
 
-QuotaSize Quota::Free(const Pool& pool) {
-  return {Less(pool.spec.limit.rate, pool.counted.size.rate),
-          Less(BurstOf(pool.spec), pool.counted.size.burst + pool.counted.reserve)};
+QuotaSize Quota::FreeCapacity(const Pool& pool) {
+  return {SubtractOrZero(pool.spec.limit.rate, pool.counted.size.rate),
+          SubtractOrZero(BurstLimit(pool.spec), pool.counted.size.burst + pool.counted.reserve)};
 }
 
-QuotaSize Quota::InForce(const Pool& pool) {
+QuotaSize Quota::EffectiveLimit(const Pool& pool) {
   return {std::max(pool.spec.limit.rate, pool.counted.size.rate),
-          std::max(BurstOf(pool.spec), pool.counted.size.burst + pool.counted.reserve)};
+          std::max(BurstLimit(pool.spec), pool.counted.size.burst + pool.counted.reserve)};
 }
 
 Slot Quota::FindPool(NamespaceId id, const std::string& name) const {
@@ -54,30 +43,13 @@ Quota::Lease* Quota::FindLease(Pool& pool, Slot agent) const {
   return found == pool.leases.end() ? nullptr : &*found;
 }
 
-void Quota::Resize(Pool& pool, Lease& lease, const QuotaLease& size,
-                   const std::optional<QuotaLease>& offered) {
-  const QuotaLease before = Counted(lease);
-  lease.size = size;
-  lease.offered = offered;
-  const QuotaLease after = Counted(lease);
-  pool.counted.size.rate = pool.counted.size.rate - before.size.rate + after.size.rate;
-  pool.counted.size.burst = pool.counted.size.burst - before.size.burst + after.size.burst;
-  pool.counted.reserve = pool.counted.reserve - before.reserve + after.reserve;
-  AddTokens(pool, 0);
-}
-
-// What does not fit any more is destroyed (Q5).
-void Quota::AddTokens(Pool& pool, MilliTokens tokens) {
-  pool.pot = std::min(pool.pot + tokens, Free(pool).burst);
-}
-
 Status Quota::CheckLocal(NamespaceId id) const {
   const Namespace& entry = namespaces_.At(id);
   return entry.tenure.epoch == 0
              ? Status()
              : InvalidArgument(
                    "namespace", "a namespace without a dot",
-                   entry.name + " is of a domain, and pools are kept in local namespaces");
+                   entry.name + " belongs to a domain, but pools need a local namespace");
 }
 
 Status Quota::Admit(NamespaceId id, const SetPool& /*command*/) const {
@@ -91,13 +63,14 @@ bool Quota::IsBlocked(const Context& context, NamespaceId id) const {
 void Quota::AddPromises(Promises& promises) const {
   for (const auto& [key, slot] : pool_by_name_) {
     const Pool& pool = pools_[slot];
-    Duration length = std::max(pool.spec.lease, kLengthWithoutPools);
+    Duration lease_duration = std::max(pool.spec.lease, kLengthWithoutPools);
     for (const Lease& lease : pool.leases) {
-      length = std::max(length, agents_[lease.agent].length);  // The pool had longer leases before.
+      // The pool may have had a longer lease duration before.
+      lease_duration = std::max(lease_duration, agents_[lease.agent].lease_duration);
     }
     const bool has_reserve = pool.spec.reserve > 0 || pool.counted.reserve > 0;
     promises.AddQuota(pool.name_space,
-                      CountedFor(length + (has_reserve ? kReserveTime : Duration{})));
+                      CountedFor(lease_duration + (has_reserve ? kReserveTime : Duration{})));
   }
 }
 
@@ -120,21 +93,22 @@ PoolSet Quota::Run(Context& context, const Origin& from, const SetPool& command)
       return PoolSet{false, "pools=" + std::to_string(kPoolsMax), {}};
     }
     slot = pools_.Add();
-    Pool& made = pools_[slot];
-    made.number = ++last_pool_;
-    made.name_space = from.name_space;
-    made.name = command.pool;
-    made.spec = command.spec;
+    Pool& created = pools_[slot];
+    created.number = ++last_pool_;
+    created.name_space = from.name_space;
+    created.name = command.pool;
+    created.spec = command.spec;
     pool_by_name_.emplace(Key(from.name_space, command.pool), slot);
     ++namespaces_.At(from.name_space).others;
-    // Once (Q5). During a block the pool may be one of the lost state, which has had its tokens.
-    AddTokens(made, IsBlocked(context, from.name_space) ? 0 : BurstOf(made.spec));
+    // A pool gets its initial tokens only once (Q5). While a recovery blocks the namespace it gets
+    // none, because the lost state may have had the same pool.
+    AddToPot(created, IsBlocked(context, from.name_space) ? 0 : BurstLimit(created.spec));
   }
   Pool& pool = pools_[slot];
   pool.spec = command.spec;
   pool.dropped = false;
-  AddTokens(pool, Planted(Bug::kChangeRefillsPool) ? BurstOf(pool.spec) : 0);
-  return PoolSet{true, {}, InForce(pool)};
+  AddToPot(pool, Planted(Bug::kChangeRefillsPool) ? BurstLimit(pool.spec) : 0);
+  return PoolSet{true, {}, EffectiveLimit(pool)};
 }
 
 PoolDropped Quota::Run(Context& /*context*/, const Origin& from, const DropPool& command) {
@@ -146,19 +120,19 @@ PoolDropped Quota::Run(Context& /*context*/, const Origin& from, const DropPool&
   pool.dropped = true;
   pool.spec.limit = {};
   pool.spec.reserve = 0;
-  AddTokens(pool, 0);
+  AddToPot(pool, 0);
   RemoveLease(slot, kNoSlot);
   return PoolDropped{true};
 }
 
-QuotaLease Quota::Affordable(const Pool& pool, const QuotaLease& now, const QuotaWish& wish,
-                             bool may_grow) {
-  const QuotaSize free = may_grow ? Free(pool) : QuotaSize{};
+QuotaLease Quota::LimitToFreeCapacity(const Pool& pool, const QuotaLease& current,
+                                      const QuotaTarget& target, bool may_grow) {
+  const QuotaSize free = may_grow ? FreeCapacity(pool) : QuotaSize{};
   QuotaLease lease;
-  lease.size.rate = std::min(wish.size.rate, now.size.rate + free.rate);
-  lease.size.burst = std::min(wish.size.burst, now.size.burst + free.burst);
-  const MilliTokens left = free.burst - Less(lease.size.burst, now.size.burst);
-  lease.reserve = std::min(wish.reserve, now.reserve + left);
+  lease.size.rate = std::min(target.size.rate, current.size.rate + free.rate);
+  lease.size.burst = std::min(target.size.burst, current.size.burst + free.burst);
+  const MilliTokens left = free.burst - SubtractOrZero(lease.size.burst, current.size.burst);
+  lease.reserve = std::min(target.reserve, current.reserve + left);
   lease.shadow = pool.spec.shadow;
   return lease;
 }
@@ -170,33 +144,35 @@ QuotaOffered Quota::Run(Context& context, const Origin& from, const OfferQuota& 
     return offered;
   }
   const bool blocked = context.grants_blocked || IsBlocked(context, from.name_space);
-  for (const QuotaWish& wish : command.wishes) {
-    const Slot agent = FindAgent(from.name_space, wish.agent);
+  for (const QuotaTarget& target : command.targets) {
+    const Slot agent = FindAgent(from.name_space, target.agent);
     if (agent == kNoSlot || agents_[agent].ended ||
         recovery_.HasVoidedAgent(agents_[agent].number)) {
       continue;
     }
     Pool& pool = pools_[slot];
-    const Lease* known = FindLease(pool, agent);
-    if ((known != nullptr && known->offered.has_value()) ||
-        (known == nullptr && pool.leases.size() >= kLeasesPerPoolMax)) {
-      continue;  // one offer at a time
-    }
-    const QuotaLease now = known == nullptr ? QuotaLease{} : known->size;
-    const QuotaLease next = Affordable(pool, now, wish, !blocked && !pool.dropped);
-    if (next.size == now.size && next.reserve == now.reserve &&
-        (next.shadow == now.shadow || known == nullptr)) {
+    const Lease* existing = FindLease(pool, agent);
+    if ((existing != nullptr && existing->offered.has_value()) ||
+        (existing == nullptr && pool.leases.size() >= kLeasesPerPoolMax)) {
+      // A lease has one pending offer at most, and a pool a limited number of leases.
       continue;
     }
-    const MilliTokens credit = std::min(Less(next.size.burst, now.size.burst), pool.pot);
+    const QuotaLease current = existing == nullptr ? QuotaLease{} : existing->acknowledged;
+    const QuotaLease next = LimitToFreeCapacity(pool, current, target, !blocked && !pool.dropped);
+    if (next.size == current.size && next.reserve == current.reserve &&
+        (next.shadow == current.shadow || existing == nullptr)) {
+      continue;
+    }
+    const MilliTokens credit =
+        std::min(SubtractOrZero(next.size.burst, current.size.burst), pool.pot);
     pool.pot -= credit;
-    Offer(slot, agent, next, credit);
-    offered.offers.push_back({wish.agent, OfferOf(pool, *FindLease(pool, agent))});
+    CreateOffer(slot, agent, next, credit);
+    offered.offers.push_back({target.agent, PendingOffer(pool, *FindLease(pool, agent))});
   }
   return offered;
 }
 
-void Quota::Offer(Slot slot, Slot agent_slot, const QuotaLease& next, MilliTokens credit) {
+void Quota::CreateOffer(Slot slot, Slot agent_slot, const QuotaLease& next, MilliTokens credit) {
   Pool& pool = pools_[slot];
   Agent& agent = agents_[agent_slot];
   if (FindLease(pool, agent_slot) == nullptr) {
@@ -206,24 +182,26 @@ void Quota::Offer(Slot slot, Slot agent_slot, const QuotaLease& next, MilliToken
   Lease& lease = *FindLease(pool, agent_slot);
   lease.epoch = ++last_epoch_;
   lease.credit = credit;
-  Resize(pool, lease, lease.size, next);
-  agent.open.insert(pool.number);
-  agent.length =
-      agent.length == Duration{} ? pool.spec.lease : std::min(agent.length, pool.spec.lease);
+  UpdateLease(pool, lease, lease.acknowledged, next);
+  agent.pending_offers.insert(pool.number);
+  agent.lease_duration = agent.lease_duration == Duration{}
+                             ? pool.spec.lease
+                             : std::min(agent.lease_duration, pool.spec.lease);
 }
 
-QuotaOffer Quota::OfferOf(const Pool& pool, const Lease& lease) const {
+QuotaOffer Quota::PendingOffer(const Pool& pool, const Lease& lease) const {
+  HF_CHECK(lease.offered.has_value(), "the lease has no pending offer");
   return QuotaOffer{pool.name, lease.epoch, *lease.offered, lease.credit, pool.spec.limit.burst};
 }
 
-// The agent's lease goes, and with the last one a pool that was dropped.
+// Removes the agent's lease, if it has one. A dropped pool is erased with its last lease.
 void Quota::RemoveLease(Slot slot, Slot agent) {
   Pool& pool = pools_[slot];
   if (Lease* lease = FindLease(pool, agent); lease != nullptr) {
-    Resize(pool, *lease, {}, std::nullopt);
+    UpdateLease(pool, *lease, {}, std::nullopt);
     pool.leases.erase(pool.leases.begin() + (lease - pool.leases.data()));
     agents_[agent].pools.erase(pool.number);
-    agents_[agent].open.erase(pool.number);
+    agents_[agent].pending_offers.erase(pool.number);
   }
   if (pool.dropped && pool.leases.empty()) {
     --namespaces_.At(pool.name_space).others;
@@ -232,19 +210,19 @@ void Quota::RemoveLease(Slot slot, Slot agent) {
   }
 }
 
-PoolView Quota::View(const Look& look, const Pool& pool) const {
+PoolView Quota::MakeView(const Look& look, const Pool& pool) const {
   PoolView view;
   view.pool = pool.name;
   view.exists = true;
   view.spec = pool.spec;
-  view.in_force = InForce(pool);
-  view.free = Free(pool);
+  view.in_force = EffectiveLimit(pool);
+  view.free = FreeCapacity(pool);
   view.pot = pool.pot;
   for (const Lease& lease : pool.leases) {
     const Agent& agent = agents_[lease.agent];
-    view.leases.push_back({agent.id, agent.region, lease.epoch, lease.size,
-                           lease.offered.value_or(lease.size), !lease.offered.has_value(),
-                           std::max(agent.counts_until - look.as_of, Duration{})});
+    view.leases.push_back({agent.id, agent.region, lease.epoch, lease.acknowledged,
+                           lease.offered.value_or(lease.acknowledged), !lease.offered.has_value(),
+                           std::max(agent.expires_at - look.as_of, Duration{})});
   }
   return view;
 }
@@ -252,7 +230,7 @@ PoolView Quota::View(const Look& look, const Pool& pool) const {
 PoolView Quota::Answer(const Look& look, const DescribePool& query) const {
   const Slot slot = FindPool(look.name_space, query.pool);
   if (slot != kNoSlot) {
-    return View(look, pools_[slot]);
+    return MakeView(look, pools_[slot]);
   }
   PoolView view;
   view.pool = query.pool;
@@ -276,7 +254,7 @@ PoolsView Quota::Answer(const Look& look, const ListPools& query) const {
       view.last = view.pools.back().pool;
       return view;
     }
-    view.pools.push_back(View(look, pools_[at->second]));
+    view.pools.push_back(MakeView(look, pools_[at->second]));
   }
   return view;
 }

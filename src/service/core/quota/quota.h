@@ -1,10 +1,18 @@
-// The coordinator's book of quotas: pools, what of them is leased to which agent, and the tokens
-// that are with nobody. It proves conservation (I11): rates that count add up to at most R, bursts
-// and reserves to at most B, and no command makes a token. Who should have how much is decided
-// elsewhere; here it is cut to what is free.
+// The replicated state of global quota: the pools, what each agent has leased from them, and the
+// tokens that no agent holds (the "pot"). A pool has a rate R and a burst B that several regions
+// share.
 //
-// quota.cc has pools and offers, agents.cc the agents' side and what ends, snapshot.cc saves, loads
-// and checks. Not thread-safe; driven by Machine.
+// This class enforces the conservation invariant (I11): the leased rates add up to at most R, the
+// leased bursts and reserves to at most B, and no command creates tokens. It does not decide who
+// should get how much. The coordinator (service/quota) proposes sizes, and this class limits them
+// to what is free.
+//
+//   quota.cc              pools, and creating offers
+//   acknowledge_offer.cc  acknowledging offers, and the accounting of leases
+//   agents.cc             renewal, expiry and departure of agents
+//   snapshot.cc           saving, loading and the consistency check
+//
+// The class is not thread-safe. Machine drives it.
 #pragma once
 
 #include <cstdint>
@@ -31,35 +39,39 @@ class Quota final : public Part {
   Quota(Namespaces& namespaces, Recovery& recovery)
       : namespaces_(namespaces), recovery_(recovery) {}
 
+  // Each Run applies one journaled command. messages.h describes the commands.
   PoolSet Run(Context& context, const Origin& from, const SetPool& command);
   PoolDropped Run(Context& context, const Origin& from, const DropPool& command);
   QuotaOffered Run(Context& context, const Origin& from, const OfferQuota& command);
-  // Valid if the agent had not ended at the previous batch.
+  // A renewal succeeds if the agent's leases had not expired at the time of the previous batch.
   Outcome Run(Context& context, const Origin& from, const RenewQuota& command);
   Done Run(Context& context, const Origin& from, const LeaveQuota& command);
-  // A promotion would forget what is leased (I11), so a namespace of a domain has no pools.
+  // Rejects pools in a namespace that belongs to a domain. When another region takes over a domain,
+  // it would not know what is leased, and the pool could exceed its limit (I11).
   Status Admit(NamespaceId id, const SetPool& command) const;
-  // The id of an agent belongs to the principal that has renewed under it.
+  // Rejects a request if another principal has renewed under the same agent id.
   Status Admit(const Look& look, const std::string& principal, const RenewQuota& command) const;
   Status Admit(const Look& look, const std::string& principal, const LeaveQuota& command) const;
 
   PoolView Answer(const Look& look, const DescribePool& query) const;
   PoolsView Answer(const Look& look, const ListPools& query) const;
+  // Returns how long this renewal can wait before the agent's leases expire.
   Duration TimeLeft(const Look& look, const RenewQuota& command) const;
 
   void OnEpochStart(Context& context) override;
   void AddPromises(Promises& promises) const override;
-  // Empties the pots, and makes every agent start again from nothing: it may have other sizes than
-  // this state knows. What it was leased counts until its last renewal has run out.
+  // Empties the pots and makes every agent restart with leases of size 0, since an agent may hold
+  // other sizes than the restored state knows. Its old leases stay counted until its last renewal
+  // expires.
   void OnRecovery(Context& context) override;
   bool OnTimer(Context& context, const Timer& timer) override;
-  // Frees what ended agents had.
+  // Frees the leases of agents that have expired or left, within the budget of the batch.
   void Drain(Context& context) override;
-  bool HasToDrain() const override { return !ended_.empty(); }
+  bool HasToDrain() const override { return !agents_to_free_.empty(); }
 
   void Save(Saver& saver) const override;
   void Load(ArchiveReader& reader, Timers& timers) override;
-  // The owners of the agents' ids, which a snapshot has from kStrictRulesLevel on.
+  // These save and load the owners of agent ids. Snapshots include them from kStrictRulesLevel on.
   void SaveOwners(Saver& saver) const;
   void LoadOwners(ArchiveReader& reader);
   std::string FindInconsistency(const Timers& timers, const EpochFloors& floors) const override;
@@ -67,13 +79,17 @@ class Quota final : public Part {
  private:
   static constexpr auto kAgentTimer = PartKind<TimerKind>(QuotaMessages::kPart, 0);
 
-  // Numbers are of the log; whatever has an order has theirs, never that of slots.
+  // Pools and agents get a `number` in log order. Anything that must be ordered uses these numbers,
+  // because slots can differ between nodes.
+  //
+  // A Lease is one agent's share of one pool.
   struct Lease {
     Slot agent = kNoSlot;
-    std::uint64_t epoch = 0;  // of the last offer
-    QuotaLease size;          // as last acknowledged
+    std::uint64_t epoch = 0;  // Identifies the latest offer.
+    QuotaLease acknowledged;  // The size that the agent acknowledged last.
+    // The size of the pending offer, which the agent has not acknowledged yet.
     std::optional<QuotaLease> offered;
-    MilliTokens credit = 0;  // of the offer
+    MilliTokens credit = 0;  // The tokens that come with the pending offer.
   };
   struct Pool {
     std::uint64_t number = 0;
@@ -81,8 +97,9 @@ class Quota final : public Part {
     std::string name;
     PoolSpec spec;
     bool dropped = false;
+    // The tokens that no agent holds.
     MilliTokens pot = 0;
-    QuotaLease counted;  // of all leases: the larger of acknowledged and offered (Q3)
+    QuotaLease counted;  // The sum of CountedSize() over all leases.
     std::vector<Lease> leases;
   };
   struct Agent {
@@ -90,55 +107,67 @@ class Quota final : public Part {
     NamespaceId name_space = 0;
     std::string id;
     std::string region;
-    // The principal of its last renewal. Only admission may use it: no snapshot has it, so nodes
-    // can differ.
+    // The principal of the last renewal. Only admission may use it, because snapshots omit it and
+    // so nodes can disagree.
     std::string last_principal;
-    std::string owner;  // The same as replicated state, from kStrictRulesLevel on.
+    std::string owner;  // The replicated copy of that principal, from kStrictRulesLevel on.
+    // The number of the agent's current incarnation.
     std::uint64_t start = 0;
-    Duration length{};         // of its leases: the shortest that its pools ask for; 0: no pool yet
-    Timestamp counts_until{};  // Q2
-    Timestamp timer_at{};      // may be earlier
-    bool ended = false;        // its leases are being freed, or are
-    bool reserves_end = false;   // and its reserves
-    std::uint64_t freed_to = 0;  // the last pool, by number, that was looked at for that
-    absl::btree_map<std::uint64_t, Slot> pools;  // of its leases, by number
-    absl::btree_set<std::uint64_t> open;         // numbers of pools whose offer waits for a receipt
+    // The lease duration: the shortest that any of its pools specifies, or 0 before the first
+    // offer.
+    Duration lease_duration{};
+    // When the leases expire, including the margin for clock drift (Q2).
+    Timestamp expires_at{};
+    // When the agent's timer fires. This may be earlier than `expires_at`.
+    Timestamp timer_at{};
+    // The agent has expired or left. Its leases are free or are being freed.
+    bool ended = false;
+    bool reserves_ended = false;  // Its reserves are freed too.
+    // The number of the last pool that FreeNextLease() has handled.
+    std::uint64_t freed_to = 0;
+    // The pools in which the agent has a lease, by pool number.
+    absl::btree_map<std::uint64_t, Slot> pools;
+    // The numbers of the pools that have a pending offer for the agent.
+    absl::btree_set<std::uint64_t> pending_offers;
   };
   using Key = std::pair<NamespaceId, std::string>;
 
-  static QuotaLease Counted(const Lease& lease);
-  // Of the bursts and reserves together.
-  static MilliTokens BurstOf(const PoolSpec& spec);
-  static QuotaSize Free(const Pool& pool);
-  static QuotaSize InForce(const Pool& pool);
+  // Returns what a lease occupies: the larger of its acknowledged and its offered size (Q3).
+  static QuotaLease CountedSize(const Lease& lease);
+  // Returns the limit for all bursts and reserves together.
+  static MilliTokens BurstLimit(const PoolSpec& spec);
+  static QuotaSize FreeCapacity(const Pool& pool);
+  // Returns the pool's limit, or what is leased if that is still more.
+  static QuotaSize EffectiveLimit(const Pool& pool);
 
   Slot FindPool(NamespaceId id, const std::string& name) const;
   Status CheckLocal(NamespaceId id) const;
   Status CheckOwner(NamespaceId id, const std::string& principal, const std::string& agent) const;
+  // Returns whether a recent recovery forbids leases in this namespace to grow.
   bool IsBlocked(const Context& context, NamespaceId id) const;
   Slot FindAgent(NamespaceId id, const std::string& name) const;
   Lease* FindLease(Pool& pool, Slot agent) const;
 
-  // Everything that changes a lease goes through this: it keeps the sums and the pot.
-  void Resize(Pool& pool, Lease& lease, const QuotaLease& size,
-              const std::optional<QuotaLease>& offered);
-  void AddTokens(Pool& pool, MilliTokens tokens);
-  void Offer(Slot pool, Slot agent, const QuotaLease& lease, MilliTokens credit);
-  QuotaOffer OfferOf(const Pool& pool, const Lease& lease) const;
-  // The wish, with its growth cut to what is free.
-  static QuotaLease Affordable(const Pool& pool, const QuotaLease& now, const QuotaWish& wish,
-                               bool may_grow);
+  // Every change of a lease goes through this method, which keeps the pool's sums and pot correct.
+  void UpdateLease(Pool& pool, Lease& lease, const QuotaLease& acknowledged,
+                   const std::optional<QuotaLease>& offered);
+  void AddToPot(Pool& pool, MilliTokens tokens);
+  void CreateOffer(Slot pool, Slot agent, const QuotaLease& lease, MilliTokens credit);
+  QuotaOffer PendingOffer(const Pool& pool, const Lease& lease) const;
+  // Returns the target with its growth limited to what is free.
+  static QuotaLease LimitToFreeCapacity(const Pool& pool, const QuotaLease& current,
+                                        const QuotaTarget& target, bool may_grow);
   void RemoveLease(Slot pool, Slot agent);
 
-  void StartAnew(Context& context, Slot agent, const RenewQuota& command);
-  void Acknowledge(Slot agent, const QuotaReceipt& receipt);
-  void Extend(Context& context, Slot agent);
+  void BeginIncarnation(Context& context, Slot agent, const RenewQuota& command);
+  void AcknowledgeOffer(Slot agent_slot, const QuotaReceipt& receipt);
+  void ExtendLeases(Context& context, Slot agent);
   void SetTimer(Timers& timers, Slot agent, Timestamp at);
-  // False if there is nothing left to free.
-  bool FreeOne(Context& context, Slot agent);
-  void Forget(Context& context, Slot agent);
-  void TellFreed(Context& context, const Pool& pool, const Agent& agent) const;
-  PoolView View(const Look& look, const Pool& pool) const;
+  // Returns false if the agent has no lease left to free.
+  bool FreeNextLease(Context& context, Slot agent);
+  void EraseAgent(Context& context, Slot agent);
+  void EmitFreedEvent(Context& context, const Pool& pool, const Agent& agent) const;
+  PoolView MakeView(const Look& look, const Pool& pool) const;
 
   void LoadPool(ArchiveReader& reader);
   void LoadLease(ArchiveReader& reader, Slot pool);
@@ -152,10 +181,12 @@ class Quota final : public Part {
   Slab<Agent> agents_;
   absl::btree_map<Key, Slot> agent_by_id_;
   absl::btree_map<std::uint64_t, Slot> agent_by_number_;
-  absl::btree_set<std::uint64_t> ended_;  // agents with something to free
+  // The agents whose leases still have to be freed.
+  absl::btree_set<std::uint64_t> agents_to_free_;
   std::uint64_t last_pool_ = 0;
   std::uint64_t last_agent_ = 0;
-  std::uint64_t last_epoch_ = 0;  // of all offers: an agent takes only a higher one
+  // Shared by all offers, since an agent applies only rising epochs.
+  std::uint64_t last_epoch_ = 0;
 };
 
 }  // namespace holdfast::core

@@ -1,4 +1,4 @@
-// The rules of docs/QUOTA.md, as far as the coordinator keeps them.
+// Tests the rules of docs/QUOTA.md that the replicated state enforces.
 #include "service/core/quota/quota.h"
 
 #include <memory>
@@ -13,7 +13,7 @@
 namespace holdfast::core {
 namespace {
 
-constexpr MilliTokens kPerSecond = 1000;  // one token each second
+constexpr MilliTokens kPerSecond = 1000;  // One token per second.
 
 class QuotaTest : public testing::Test {
  protected:
@@ -27,7 +27,7 @@ class QuotaTest : public testing::Test {
     EXPECT_EQ(machine_->FindInconsistency(), "");
     return std::move(applied_.outcomes[0]);
   }
-  void Pass(Duration duration) {
+  void AdvanceTime(Duration duration) {
     for (const Timestamp end = now_ + duration; now_ < end;) {
       Apply(DropPool{"none"}, std::min<Duration>(end - now_, Seconds(1)));
     }
@@ -45,19 +45,19 @@ class QuotaTest : public testing::Test {
                 std::vector<QuotaReceipt> receipts = {}) {
     return Apply(RenewQuota{agent, agent, start, first, std::move(receipts)});
   }
-  // The offer that this wish led to; epoch 0: none.
-  QuotaOffer Wish(const std::string& agent, QuotaSize size, MilliTokens reserve = 0) {
+  // Proposes a size and returns the resulting offer. Its epoch is 0 if there is none.
+  QuotaOffer Propose(const std::string& agent, QuotaSize size, MilliTokens reserve = 0) {
     const Outcome outcome = Apply(OfferQuota{"p", {{agent, size, reserve}}});
     const auto& offers = std::get<QuotaOffered>(outcome).offers;
     return offers.empty() ? QuotaOffer{} : offers[0].offer;
   }
-  // Offers it, and the agent takes it.
+  // Offers a size and acknowledges the offer.
   QuotaOffer Lease(const std::string& agent, QuotaSize size, MilliTokens cut = 0) {
-    QuotaOffer offer = Wish(agent, size);
+    QuotaOffer offer = Propose(agent, size);
     Renew(agent, 1, false, {{"p", offer.epoch, cut}});
     return offer;
   }
-  PoolView Look() const {
+  PoolView Describe() const {
     return std::get<PoolView>(machine_->Answer(DescribePool{"default", "p"}, now_));
   }
 
@@ -71,9 +71,9 @@ TEST_F(QuotaTest, GrowthTakesOnlyWhatIsFree) {
   Set(100 * kPerSecond, 60'000);
   Renew("a", 1, true);
   Renew("b", 1, true);
-  EXPECT_EQ(Wish("a", {70'000, 40'000}).lease.size, (QuotaSize{70'000, 40'000}));
-  EXPECT_EQ(Wish("b", {70'000, 40'000}).lease.size, (QuotaSize{30'000, 20'000}));
-  EXPECT_EQ(Look().free, QuotaSize{});
+  EXPECT_EQ(Propose("a", {70'000, 40'000}).lease.size, (QuotaSize{70'000, 40'000}));
+  EXPECT_EQ(Propose("b", {70'000, 40'000}).lease.size, (QuotaSize{30'000, 20'000}));
+  EXPECT_EQ(Describe().free, QuotaSize{});
 }
 
 TEST_F(QuotaTest, TokensComeOutOfThePotOnce) {
@@ -82,10 +82,10 @@ TEST_F(QuotaTest, TokensComeOutOfThePotOnce) {
   Renew("b", 1, true);
   EXPECT_EQ(Lease("a", {50'000, 40'000}).credit, 40'000U);
   EXPECT_EQ(Lease("b", {50'000, 20'000}).credit, 20'000U);
-  EXPECT_EQ(Look().pot, 0U);
-  // A transfer: cut here, credited there.
+  EXPECT_EQ(Describe().pot, 0U);
+  // Tokens that one agent cuts are credited to another.
   EXPECT_EQ(Lease("a", {50'000, 10'000}, 12'000).credit, 0U);
-  EXPECT_EQ(Look().pot, 12'000U);
+  EXPECT_EQ(Describe().pot, 12'000U);
   EXPECT_EQ(Lease("b", {50'000, 50'000}).credit, 12'000U);
 }
 
@@ -94,40 +94,41 @@ TEST_F(QuotaTest, ASmallerLeaseCountsUntilItsFirstReceipt) {
   Renew("a", 1, true);
   Renew("b", 1, true);
   Lease("a", {100'000, 60'000});
-  const QuotaOffer smaller = Wish("a", {40'000, 20'000});
-  EXPECT_EQ(Wish("b", {60'000, 40'000}).epoch, 0U) << "nothing is free yet";
+  const QuotaOffer smaller = Propose("a", {40'000, 20'000});
+  EXPECT_EQ(Propose("b", {60'000, 40'000}).epoch, 0U) << "nothing is free yet";
   Renew("a", 1, false, {{"p", smaller.epoch, 5'000}});
   Renew("a", 1, false, {{"p", smaller.epoch, 5'000}});
-  EXPECT_EQ(Look().pot, 5'000U) << "a receipt counts once";
-  EXPECT_EQ(Wish("b", {60'000, 40'000}).credit, 5'000U);
+  EXPECT_EQ(Describe().pot, 5'000U) << "a receipt counts once";
+  EXPECT_EQ(Propose("b", {60'000, 40'000}).credit, 5'000U);
 }
 
-TEST_F(QuotaTest, AReceiptCannotMakeTokens) {
+TEST_F(QuotaTest, AReceiptCannotCreateTokens) {
   Set(100'000, 60'000);
   Renew("a", 1, true);
   Lease("a", {100'000, 60'000});
-  const QuotaOffer smaller = Wish("a", {100'000, 50'000});
+  const QuotaOffer smaller = Propose("a", {100'000, 50'000});
   Renew("a", 1, false, {{"p", smaller.epoch, 60'000}});
-  EXPECT_EQ(Look().pot, 10'000U);
+  EXPECT_EQ(Describe().pot, 10'000U);
 }
 
-TEST_F(QuotaTest, AnAgentThatIsSilentCountsUntilItsTimeIsSurelyOver) {
+TEST_F(QuotaTest, ASilentAgentCountsUntilTheDriftMarginHasPassed) {
   Set(100'000, 60'000);
   Renew("a", 1, true);
   Renew("b", 1, true);
   Lease("a", {100'000, 60'000});
   for (int i = 0; i < 10; ++i) {
-    Pass(Seconds(1));
+    AdvanceTime(Seconds(1));
     Renew("b");
   }
-  EXPECT_EQ(Wish("b", {50'000, 30'000}).epoch, 0U) << "10 s are over, but not for every clock";
-  Pass(Seconds(1));
-  EXPECT_EQ(Look().free, (QuotaSize{100'000, 60'000}));
-  EXPECT_EQ(Look().pot, 0U) << "its tokens are lost";
+  EXPECT_EQ(Propose("b", {50'000, 30'000}).epoch, 0U)
+      << "the margin for clock drift has not passed";
+  AdvanceTime(Seconds(1));
+  EXPECT_EQ(Describe().free, (QuotaSize{100'000, 60'000}));
+  EXPECT_EQ(Describe().pot, 0U) << "its tokens are lost";
   EXPECT_EQ(std::get<QuotaRefused>(Renew("a")).reason, QuotaRefusal::kOver);
 }
 
-TEST_F(QuotaTest, ANewStartGoesOnAtItsSizeWithEmptyBuckets) {
+TEST_F(QuotaTest, ANewIncarnationKeepsItsSizeWithEmptyBuckets) {
   Set(100'000, 60'000);
   Renew("a", 1, true);
   Lease("a", {100'000, 60'000});
@@ -137,66 +138,66 @@ TEST_F(QuotaTest, ANewStartGoesOnAtItsSizeWithEmptyBuckets) {
   EXPECT_EQ(offer.lease.size, (QuotaSize{100'000, 60'000}));
   EXPECT_EQ(offer.credit, 0U);
   EXPECT_EQ(std::get<QuotaRenewed>(Renew("a", 2, true)).offers[0].epoch, offer.epoch)
-      << "the same message again settles nothing";
+      << "a duplicate renewal changes nothing";
   EXPECT_EQ(std::get<QuotaRefused>(Renew("a", 1)).reason, QuotaRefusal::kOlderStart);
 }
 
-TEST_F(QuotaTest, AFarewellGivesTokensBackOnce) {
+TEST_F(QuotaTest, ALeaveRequestReturnsTokensOnce) {
   Set(100'000, 60'000);
   Renew("a", 1, true);
   Lease("a", {100'000, 60'000});
   Apply(LeaveQuota{"a", 1, {{"p", 25'000}}});
   Apply(LeaveQuota{"a", 1, {{"p", 25'000}}});
-  EXPECT_EQ(Look().pot, 25'000U);
-  EXPECT_EQ(Look().free, (QuotaSize{100'000, 60'000}));
+  EXPECT_EQ(Describe().pot, 25'000U);
+  EXPECT_EQ(Describe().free, (QuotaSize{100'000, 60'000}));
 }
 
 TEST_F(QuotaTest, AReserveOutlivesTheLeases) {
   Set(100'000, 60'000, 10'000);
   Renew("a", 1, true);
-  const QuotaOffer offer = Wish("a", {100'000, 50'000}, 10'000);
+  const QuotaOffer offer = Propose("a", {100'000, 50'000}, 10'000);
   EXPECT_EQ(offer.lease.reserve, 10'000U);
   Renew("a", 1, false, {{"p", offer.epoch, 0}});
-  Pass(Seconds(11));
-  EXPECT_EQ(Look().free.burst, 50'000U);
-  Pass(CountedFor(kReserveTime));
-  EXPECT_EQ(Look().free.burst, 60'000U);
+  AdvanceTime(Seconds(11));
+  EXPECT_EQ(Describe().free.burst, 50'000U);
+  AdvanceTime(CountedFor(kReserveTime));
+  EXPECT_EQ(Describe().free.burst, 60'000U);
 }
 
-TEST_F(QuotaTest, AnUnfundedReserveIsAPoolWithMore) {
+TEST_F(QuotaTest, UnfundedReservesAddToTheBurst) {
   Set(100'000, 60'000, 10'000, /*funded=*/false);
-  EXPECT_EQ(Look().free.burst, 80'000U);
+  EXPECT_EQ(Describe().free.burst, 80'000U);
 }
 
-TEST_F(QuotaTest, ASmallerLimitIsInForceWhenNoMoreCounts) {
+TEST_F(QuotaTest, ASmallerLimitTakesEffectWhenTheLeasesFitIt) {
   Set(100'000, 60'000);
   Renew("a", 1, true);
   Lease("a", {100'000, 60'000});
   Set(50'000, 30'000);
-  EXPECT_EQ(Look().in_force, (QuotaSize{100'000, 60'000}));
+  EXPECT_EQ(Describe().in_force, (QuotaSize{100'000, 60'000}));
   Lease("a", {50'000, 30'000}, 30'000);
-  EXPECT_EQ(Look().in_force, (QuotaSize{50'000, 30'000}));
-  EXPECT_EQ(Look().pot, 0U);
+  EXPECT_EQ(Describe().in_force, (QuotaSize{50'000, 30'000}));
+  EXPECT_EQ(Describe().pot, 0U);
   Set(100'000, 90'000);
-  EXPECT_EQ(Look().pot, 0U) << "a larger burst brings no tokens";
+  EXPECT_EQ(Describe().pot, 0U) << "a larger burst brings no tokens";
 }
 
-TEST_F(QuotaTest, ADroppedPoolGoesWithItsLastLease) {
+TEST_F(QuotaTest, ADroppedPoolDisappearsWithItsLastLease) {
   Set(100'000, 60'000);
   Renew("a", 1, true);
   Lease("a", {100'000, 60'000});
   EXPECT_TRUE(std::get<PoolDropped>(Apply(DropPool{"p"})).existed);
-  EXPECT_TRUE(Look().exists) << "it still counts";
+  EXPECT_TRUE(Describe().exists) << "it still counts";
   Lease("a", {});
-  EXPECT_FALSE(Look().exists);
+  EXPECT_FALSE(Describe().exists);
 }
 
-TEST_F(QuotaTest, ASnapshotGoesOnInTheSameWay) {
+TEST_F(QuotaTest, ALoadedSnapshotBehavesLikeTheOriginal) {
   Set(100'000, 60'000, 5'000);
   Renew("a", 1, true);
   Renew("b", 1, true);
   Lease("a", {60'000, 30'000});
-  Wish("b", {40'000, 20'000}, 5'000);
+  Propose("b", {40'000, 20'000}, 5'000);
   std::string bytes;
   machine_->Save([&](std::string_view piece) { bytes.append(piece); });
   auto copy = Machine::Load(bytes);
@@ -212,7 +213,7 @@ TEST_F(QuotaTest, ASnapshotGoesOnInTheSameWay) {
   }
   EXPECT_EQ((*copy)->trace(), machine_->trace());
   EXPECT_EQ((*copy)->Digest(), machine_->Digest());
-  EXPECT_EQ(Look().free.burst, 60'000U) << "all agents have ended meanwhile";
+  EXPECT_EQ(Describe().free.burst, 60'000U) << "all agents have ended meanwhile";
 }
 
 }  // namespace
