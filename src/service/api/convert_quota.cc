@@ -1,4 +1,5 @@
-// Pools of quota, and what their agents say.
+// Converts the quota API's protobuf messages to core commands and queries, and their results back.
+// It also passes the agents' demand reports to the coordinator, since these bypass the log.
 #include <algorithm>
 #include <utility>
 
@@ -213,7 +214,7 @@ Status WriteLeaveQuota(const v1::LeaveQuotaRequest& request, engine::Reply& repl
 }
 
 quota::DemandReport ReadDemand(const v1::QuotaDemand& demand) {
-  const auto tokens = [](std::uint64_t told) { return std::min(told, kMilliTokensMax); };
+  const auto tokens = [](std::uint64_t reported) { return std::min(reported, kMilliTokensMax); };
   quota::DemandReport report{.pool = demand.pool(),
                              .rate = tokens(demand.rate()),
                              .peak = tokens(demand.peak()),
@@ -262,8 +263,8 @@ bool MayLease(const Caller& caller, const std::string& pool) {
 // Any client of a quota agent can name any pool, so a forbidden pool must not fail the renewal of
 // the others. The agent is told that such a pool does not exist, and is offered nothing of it.
 //
-// It may still have a lease from before its rights were narrowed. In that case it is told to start
-// again, which empties its buckets and makes the service repeat all offers.
+// It may still have a lease from before its rights were narrowed. In that case it is told to begin
+// a new incarnation, which empties its buckets and makes the service repeat all offers.
 void RefuseForbiddenPools(const Surroundings& server, const Caller& caller,
                           const v1::RenewQuotaRequest& request, v1::RenewQuotaResponse& response) {
   v1::RenewQuotaResponse::Renewed& renewed = *response.mutable_renewed();
@@ -295,13 +296,13 @@ void RefuseForbiddenPools(const Surroundings& server, const Caller& caller,
 
 void Complete(const Surroundings& server, const Caller& /*caller*/,
               const v1::DescribePoolRequest& request, v1::PoolDescription& response) {
-  WriteUsage(server.quota.UsageOf(request.namespace_(), response.pool()), response);
+  WriteUsage(server.quota.GetUsage(request.namespace_(), response.pool()), response);
 }
 
 void Complete(const Surroundings& server, const Caller& /*caller*/,
               const v1::ListPoolsRequest& request, v1::ListPoolsResponse& response) {
   for (v1::PoolDescription& pool : *response.mutable_pools()) {
-    WriteUsage(server.quota.UsageOf(request.namespace_(), pool.pool()), pool);
+    WriteUsage(server.quota.GetUsage(request.namespace_(), pool.pool()), pool);
   }
 }
 
@@ -310,9 +311,11 @@ void Complete(const Surroundings& server, const Caller& caller,
   if (!response.has_renewed()) {
     return;
   }
-  for (const auto& [pool, exists] : server.quota.VainFor(request.namespace_(), request.agent())) {
+  for (const auto& [pool, reason] :
+       server.quota.GetUnavailablePools(request.namespace_(), request.agent())) {
     v1::RenewQuotaResponse::Renewed& renewed = *response.mutable_renewed();
     if (MayLease(caller, pool)) {
+      const bool exists = reason == quota::UnavailableReason::kUnknownRegion;
       *(exists ? renewed.add_pools_elsewhere() : renewed.add_unknown_pools()) = pool;
     }
   }
@@ -323,12 +326,13 @@ void Complete(const Surroundings& server, const Caller& caller,
     }
   }
   RefuseForbiddenPools(server, caller, request, response);
-  if (Duration counted{}; request.has_clock()) {
-    FieldReader().ReadDuration("clock", request.clock(), counted);
-    server.quota.HearClock(request.namespace_(), request.agent(), request.start(), counted,
-                           server.clock.Now());
+  if (Duration elapsed{}; request.has_clock()) {
+    FieldReader().ReadDuration("clock", request.clock(), elapsed);
+    server.quota.RecordClockReading(request.namespace_(), request.agent(), request.start(), elapsed,
+                                    server.clock.Now());
   }
-  server.quota.Report(request.namespace_(), request.agent(), request.region(), std::move(reports));
+  server.quota.RecordDemand(request.namespace_(), request.agent(), request.region(),
+                            std::move(reports));
 }
 
 Result<EngineRequest> ReadListen(v1::ListenRequest& request) {

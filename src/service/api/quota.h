@@ -1,4 +1,4 @@
-// The verbs of quota, as convert.h has those of locks.
+// The quota calls of the API, for all fronts. convert.h has the calls for locks.
 #pragma once
 
 #include "service/api/convert.h"
@@ -28,15 +28,17 @@ extern const Verb<v1::ListPoolsRequest, v1::ListPoolsResponse> kListPools;
 extern const Verb<v1::RenewQuotaRequest, v1::RenewQuotaResponse> kRenewQuota;
 extern const Verb<v1::LeaveQuotaRequest, v1::LeaveQuotaResponse> kLeaveQuota;
 
-// An agent begins to listen for offers: asks whether its namespace exists.
+// Validates an agent's request to listen for offers, and returns a query that checks that its
+// namespace exists.
 Result<EngineRequest> ReadListen(v1::ListenRequest& request);
 
-// What agents have said last.
+// These add the agents' latest demand reports to the response.
 void Complete(const Surroundings& server, const Caller& caller,
               const v1::DescribePoolRequest& request, v1::PoolDescription& response);
 void Complete(const Surroundings& server, const Caller& caller, const v1::ListPoolsRequest& request,
               v1::ListPoolsResponse& response);
-// Tells the coordinator of the demand for those pools that the caller may lease.
+// Passes the renewal's demand to the coordinator, for the pools that the caller may lease, and adds
+// the unavailable pools to the response.
 void Complete(const Surroundings& server, const Caller& caller,
               const v1::RenewQuotaRequest& request, v1::RenewQuotaResponse& response);
 

@@ -1,3 +1,4 @@
+// Maps each quota call to its gRPC method and HTTP route.
 #include "holdfast/v1/quota.pb.h"
 #include "service/api/any_verb.h"
 #include "service/api/quota.h"

@@ -1,3 +1,5 @@
+// The steps of an allocation: sum up demand by region, share the rate, weigh the bursts, split each
+// region among its agents, and turn the resulting targets into offers.
 #include "service/quota/allocator.h"
 
 #include <algorithm>
@@ -7,63 +9,54 @@
 namespace holdfast::quota {
 namespace {
 
-// The part of the agent at `place` of `agents` that share equally.
-MilliTokens EqualPart(MilliTokens share, std::size_t agents, std::size_t place) {
-  return share / agents + (place < share % agents ? 1 : 0);
+// Splits `share` equally among `agents` and returns the part with the given index.
+MilliTokens EqualPart(MilliTokens share, std::size_t agents, std::size_t index) {
+  return share / agents + (index < share % agents ? 1 : 0);
 }
 
-MilliTokens Scaled(MilliTokens floor, Wide floors, MilliTokens total) {
+MilliTokens ScaleFloor(MilliTokens floor, Wide floors, MilliTokens total) {
   return floors <= total ? floor : static_cast<MilliTokens>(Wide{total} * floor / floors);
 }
 
-// It has nothing left to live on.
-bool IsDry(const Agent& agent) {
+bool IsStarved(const Agent& agent) {
   return agent.denied && agent.balance <= agent.acknowledged.burst / 4;
 }
 
-// Its tokens lie idle.
-bool IsIdle(const Agent& agent) {
+bool HasIdleTokens(const Agent& agent) {
   return !agent.denied && agent.balance >= agent.acknowledged.burst / 2;
 }
 
-// A cost that has its burst should find it full well before its turn is over.
-MilliTokens DemandOfCost(const Agent& agent) {
+// Returns the extra rate for an agent whose burst already fits its waiting cost, so that the bucket
+// fills well before the cost loses its turn.
+MilliTokens RateForWaitingCost(const Agent& agent) {
   const MilliTokens cost = agent.waiting.cost();
   return agent.acknowledged.burst >= cost ? cost / 5 : 0;
 }
 
-Patience PatienceOf(const Agent& agent, MilliTokens rate) {
+Tolerance ToleranceOf(const Agent& agent, MilliTokens rate) {
   if (agent.denied) {
-    return Patience::kLittle;
+    return Tolerance::kLow;
   }
   const bool lives_on_rate = agent.demand.PerSecond(true) <= rate + rate / 20;
-  return lives_on_rate && IsIdle(agent) ? Patience::kMuch : Patience::kUsual;
+  return lives_on_rate && HasIdleTokens(agent) ? Tolerance::kHigh : Tolerance::kNormal;
 }
 
 }  // namespace
 
-MilliTokens LargestCost(const Pool& pool, std::size_t region) {
-  MilliTokens others = 0;
-  for (std::size_t i = 0; i < pool.regions.size(); ++i) {
-    others += i == region ? 0 : pool.regions[i].floor.burst;
-  }
-  return pool.size.burst - std::min(others, pool.size.burst);
-}
-
 const std::vector<Offer>& Allocator::Allocate(const Pool& pool) {
   offers_.clear();
   if (!pool.agents.empty()) {
-    SumUp(pool);
+    SumDemandByRegion(pool);
     ShareRate(pool);
     WeighBursts(pool);
     SplitRegions(pool);
-    ShareBurst(ServeCosts(pool));
+    ShareBurst(ReserveBurstForLargeCosts(pool));
     MakeOffers(pool);
   }
   return offers_;
 }
 
-void Allocator::SumUp(const Pool& pool) {
+void Allocator::SumDemandByRegion(const Pool& pool) {
   Wide rate_floors = 0;
   Wide burst_floors = 0;
   for (const Region& region : pool.regions) {
@@ -72,26 +65,26 @@ void Allocator::SumUp(const Pool& pool) {
   }
   regions_.clear();
   for (const Region& region : pool.regions) {
-    regions_.emplace_back().floor = {Scaled(region.floor.rate, rate_floors, pool.size.rate),
-                                     Scaled(region.floor.burst, burst_floors, pool.size.burst)};
+    regions_.emplace_back().floor = {ScaleFloor(region.floor.rate, rate_floors, pool.size.rate),
+                                     ScaleFloor(region.floor.burst, burst_floors, pool.size.burst)};
   }
   Wide demand = 0;
   bool denied = false;
-  dry_ = false;
-  // Slow estimates are for times in which there is enough for all.
+  any_starved_ = false;
+  // The slowly falling demand estimate applies only while there is enough for everyone.
   for (const Agent& agent : pool.agents) {
     demand += agent.demand.PerSecond(false);
     denied = denied || agent.denied;
-    dry_ = dry_ || IsDry(agent);
+    any_starved_ = any_starved_ || IsStarved(agent);
   }
   const bool contended = denied || demand > pool.size.rate;
   for (const Agent& agent : pool.agents) {
-    HF_CHECK(agent.region < regions_.size(), "an agent of a region of the pool");
+    HF_CHECK(agent.region < regions_.size(), "an agent belongs to no region of the pool");
     RegionPlan& region = regions_[agent.region];
     ++region.agents;
-    region.demand += agent.demand.PerSecond(contended) + DemandOfCost(agent);
+    region.demand += agent.demand.PerSecond(contended) + RateForWaitingCost(agent);
     region.demand = std::min(region.demand, pool.size.rate);
-    if (!dry_ || !IsIdle(agent)) {
+    if (!any_starved_ || !HasIdleTokens(agent)) {
       region.peak += std::min(pool.size.burst, agent.peak);
     }
   }
@@ -104,21 +97,22 @@ void Allocator::ShareRate(const Pool& pool) {
     claims_.push_back({pool.regions[i].weight, floor, std::max(floor, regions_[i].demand)});
   }
   fair_share_.Divide(pool.size.rate, claims_);
-  pressed_ = false;
+  oversubscribed_ = false;
   for (std::size_t i = 0; i < regions_.size(); ++i) {
-    pressed_ = pressed_ || claims_[i].share < regions_[i].demand;
+    oversubscribed_ = oversubscribed_ || claims_[i].share < regions_[i].demand;
   }
-  // What demand leaves is headroom of a quarter, and what that leaves lets idle regions start.
+  // Spare rate first gives each region 25 % headroom. The rest is shared, so that idle regions can
+  // start at once.
   for (const bool headroom : {true, false}) {
-    if (pressed_) {
+    if (oversubscribed_) {
       break;
     }
     for (std::size_t i = 0; i < regions_.size(); ++i) {
       Claim& claim = claims_[i];
-      claim.least = claim.share;
+      claim.minimum = claim.share;
       if (regions_[i].agents > 0) {
         const MilliTokens demand = regions_[i].demand;
-        claim.most = std::max(claim.share, headroom ? demand + demand / 4 : pool.size.rate);
+        claim.maximum = std::max(claim.share, headroom ? demand + demand / 4 : pool.size.rate);
       }
     }
     fair_share_.Divide(pool.size.rate, claims_);
@@ -139,8 +133,8 @@ void Allocator::WeighBursts(const Pool& pool) {
       ++present;
     }
   }
-  // Half by rate, half by peak. Peaks that are nothing to this pool say nothing: then all get the
-  // same.
+  // Half of the burst is shared by rate and half by peak. If the peaks are negligible for this
+  // pool, that half is shared equally.
   const MilliTokens half = pool.size.burst / 2;
   const MilliTokens whole = std::max({peaks, pool.size.burst / 20, MilliTokens{1}});
   const MilliTokens same = Portion(half, whole - peaks, whole) / present;
@@ -163,26 +157,26 @@ void Allocator::SplitRegions(const Pool& pool) {
   }
 }
 
-MilliTokens Allocator::ServeCosts(const Pool& pool) {
+MilliTokens Allocator::ReserveBurstForLargeCosts(const Pool& pool) {
   MilliTokens left = pool.size.burst;
   for (const RegionPlan& region : regions_) {
     left -= region.floor.burst;
   }
-  line_.clear();
+  cost_queue_.clear();
   for (std::size_t i = 0; i < pool.agents.size(); ++i) {
-    if (pool.agents[i].waiting.cost() > agents_[i].least.burst) {
-      line_.push_back(i);
+    if (pool.agents[i].waiting.cost() > agents_[i].minimum.burst) {
+      cost_queue_.push_back(i);
     }
   }
-  std::sort(line_.begin(), line_.end(), [&](std::size_t a, std::size_t b) {
+  std::sort(cost_queue_.begin(), cost_queue_.end(), [&](std::size_t a, std::size_t b) {
     const Timestamp since_a = pool.agents[a].waiting.since();
     const Timestamp since_b = pool.agents[b].waiting.since();
     return since_a != since_b ? since_a < since_b : a < b;
   });
-  for (const std::size_t i : line_) {
-    const MilliTokens more = pool.agents[i].waiting.cost() - agents_[i].least.burst;
+  for (const std::size_t i : cost_queue_) {
+    const MilliTokens more = pool.agents[i].waiting.cost() - agents_[i].minimum.burst;
     if (more <= left) {
-      agents_[i].least.burst += more;
+      agents_[i].minimum.burst += more;
       left -= more;
     }
   }
@@ -192,11 +186,11 @@ MilliTokens Allocator::ServeCosts(const Pool& pool) {
 void Allocator::ShareBurst(MilliTokens left) {
   MilliTokens wanted = 0;
   for (const AgentPlan& plan : agents_) {
-    wanted += plan.target.burst - std::min(plan.target.burst, plan.least.burst);
+    wanted += plan.target.burst - std::min(plan.target.burst, plan.minimum.burst);
   }
   for (AgentPlan& plan : agents_) {
-    const MilliTokens more = plan.target.burst - std::min(plan.target.burst, plan.least.burst);
-    plan.target.burst = plan.least.burst + (wanted > 0 ? Portion(left, more, wanted) : 0);
+    const MilliTokens more = plan.target.burst - std::min(plan.target.burst, plan.minimum.burst);
+    plan.target.burst = plan.minimum.burst + (wanted > 0 ? Portion(left, more, wanted) : 0);
   }
 }
 
@@ -207,26 +201,28 @@ void Allocator::MakeOffers(const Pool& pool) {
     const Agent& agent = pool.agents[i];
     const AgentPlan& plan = agents_[i];
     const QuotaSize expected = agent.offered.value_or(agent.acknowledged);
-    const bool open = agent.offered.has_value();
-    const Patience patience = PatienceOf(agent, expected.rate);
+    const bool offer_pending = agent.offered.has_value();
+    const Tolerance tolerance = ToleranceOf(agent, expected.rate);
     const RegionPlan& region = regions_[agent.region];
-    // Even a little less than it could have would be denied for ever.
-    const bool needlessly = agent.denied && region.rate >= region.demand;
-    rates_.push_back({agent.acknowledged.rate, expected.rate, plan.target.rate, open,
-                      needlessly || expected.rate < plan.least.rate ? Patience::kNone : patience});
-    // While tokens are short, bursts go only to those that can use them.
-    const Patience for_burst = agent.denied ? Patience::kUsual
-                               : pressed_   ? Patience::kEndless
-                                            : patience;
-    bursts_.push_back({agent.acknowledged.burst, expected.burst, plan.target.burst, open,
-                       expected.burst < plan.least.burst ? Patience::kNone : for_burst});
+    // The pool could serve this agent, so even a small shortfall would cause needless refusals
+    // indefinitely.
+    const bool denies_needlessly = agent.denied && region.rate >= region.demand;
+    rates_.push_back(
+        {agent.acknowledged.rate, expected.rate, plan.target.rate, offer_pending,
+         denies_needlessly || expected.rate < plan.minimum.rate ? Tolerance::kNone : tolerance});
+    // While tokens are scarce, only agents that can use more burst get it.
+    const Tolerance burst_tolerance = agent.denied      ? Tolerance::kNormal
+                                      : oversubscribed_ ? Tolerance::kUnlimited
+                                                        : tolerance;
+    bursts_.push_back({agent.acknowledged.burst, expected.burst, plan.target.burst, offer_pending,
+                       expected.burst < plan.minimum.burst ? Tolerance::kNone : burst_tolerance});
   }
-  settlement_.Settle(pool.size.rate, pool.free.rate, rates_);
-  settlement_.Settle(pool.size.burst, pool.free.burst, bursts_);
+  rebalancer_.Rebalance(pool.size.rate, pool.free.rate, rates_);
+  rebalancer_.Rebalance(pool.size.burst, pool.free.burst, bursts_);
 
   credits_.assign(pool.agents.size(), 0);
   MilliTokens pot = pool.pot;
-  for (const std::size_t i : settlement_.growing()) {
+  for (const std::size_t i : rebalancer_.growing()) {
     credits_[i] = std::min(bursts_[i].next - bursts_[i].acknowledged, pot);
     pot -= credits_[i];
   }

@@ -1,10 +1,12 @@
-// Who should have how much of a pool. It only proposes: the replicated state keeps the books, and
-// takes no more of an offer than is free. The same pool always gives the same offers.
+// Computes how much of a pool each agent should have. The allocator only proposes sizes: the
+// replicated state does the accounting and limits each offer to what is free. The result depends
+// only on the input.
 //
-// Rates follow demand, max-min: a region that wants little gets it all, the others get the same, by
-// weight, so that a flood of retries takes nothing from anybody's fair share. Bursts follow rates
-// and recent peaks. Tokens that lie idle while a region has run dry go there with the burst that
-// they lie in: a smaller lease here and, when that is acknowledged, a larger one there.
+// Rates follow demand with weighted max-min fairness. A region with little demand gets all it wants
+// and the others share the rest, so a flood of retries cannot take another region's fair share.
+// Bursts follow rates and recent peaks. When one region runs out of tokens while another has idle
+// ones, the tokens move with the burst: the idle lease shrinks, and once its agent has acknowledged
+// that, the other lease grows.
 #pragma once
 
 #include <cstddef>
@@ -21,87 +23,88 @@
 namespace holdfast::quota {
 
 struct Region {
-  std::uint32_t weight = 1;  // from 1
-  // Always its own. For a region without agents it stays free, so that the first one starts at
-  // once; leave the region out to lend it. Floors above the pool shrink in proportion.
+  std::uint32_t weight = 1;  // At least 1.
+  // The region's guaranteed minimum. It stays free while the region has no agent, so that the first
+  // agent can start at once; omit the region to lend its floor to others. Floors that add up to
+  // more than the pool are scaled down.
   QuotaSize floor;
 };
 
-// One that has a lease of the pool, as long as that counts; all sizes are 0 in the beginning. The
-// agents of a region share equally what the region gets.
+// An agent that holds or requests a lease in the pool. A new agent has size 0. The agents of a
+// region get equal parts of the region's share.
 struct Agent {
-  std::size_t region = 0;  // its place in Pool::regions
+  std::size_t region = 0;  // An index into Pool::regions.
   QuotaSize acknowledged;
-  std::optional<QuotaSize> offered;  // if an offer is open
+  std::optional<QuotaSize> offered;  // Set while an offer is pending.
   DemandEstimate demand;
-  MilliTokens peak = 0;  // most tokens that were asked for within a second lately
+  MilliTokens peak = 0;  // The most tokens recently requested within one second.
   WaitingCost waiting;
-  MilliTokens balance = 0;  // as last reported
-  bool denied = false;      // somebody was, in its last window
+  MilliTokens balance = 0;  // The tokens in its bucket, as last reported.
+  bool denied = false;      // It refused a request in its last reporting interval.
 };
 
+// The allocator's input.
 struct Pool {
-  QuotaSize size;  // R and B as they are set, without reserves
-  QuotaSize free;  // what nothing counts. Nothing while another size waits to be in force.
+  QuotaSize size;  // The configured rate and burst, without reserves.
+  // What no lease occupies. It is 0 while more is leased than a reduced limit allows.
+  QuotaSize free;
+  // The tokens that no agent holds.
   MilliTokens pot = 0;
   std::span<const Region> regions;
   std::span<const Agent> agents;
 };
 
 struct Offer {
-  std::size_t agent = 0;  // its place in Pool::agents
+  std::size_t agent = 0;  // An index into Pool::agents.
   QuotaSize size;
-  MilliTokens credit = 0;  // out of the pot
+  MilliTokens credit = 0;  // The tokens that the agent gets from the pot.
   bool operator==(const Offer&) const = default;
 };
 
-// The largest cost that a region can ever have the burst for, if it has one agent: the floors of
-// the others are theirs. What costs more would wait for ever.
-MilliTokens LargestCost(const Pool& pool, std::size_t region);
-
-// Keeps nothing from one call to the next but its buffers.
+// Only buffers are kept between calls.
 class Allocator {
  public:
-  // What to offer now, in the order of the agents. To be asked whenever something of the pool has
-  // changed: a report, an acknowledgement, the end of a lease, another size. Valid until the next
-  // call.
+  // Returns the offers to make now, ordered by agent. Call it whenever the pool changes: after a
+  // demand report, an acknowledgement, the end of a lease, or a new limit. The result is valid
+  // until the next call.
   const std::vector<Offer>& Allocate(const Pool& pool);
 
  private:
   struct RegionPlan {
     std::size_t agents = 0;
-    std::size_t served = 0;  // agents that have got their part
+    std::size_t served = 0;  // The agents that have received their part so far.
     MilliTokens demand = 0;
     MilliTokens peak = 0;
     QuotaSize floor;
     MilliTokens rate = 0;
-    MilliTokens burst = 0;  // in proportion to those of the other regions
+    MilliTokens burst = 0;  // A weight relative to the other regions.
   };
   struct AgentPlan {
-    QuotaSize least;  // floors, and a waiting cost whose turn it is
+    QuotaSize minimum;  // The floor, raised for a large cost that is being served.
     QuotaSize target;
   };
 
-  void SumUp(const Pool& pool);
+  void SumDemandByRegion(const Pool& pool);
   void ShareRate(const Pool& pool);
   void WeighBursts(const Pool& pool);
   void SplitRegions(const Pool& pool);
-  MilliTokens ServeCosts(const Pool& pool);  // how much burst is left
+  // Sets burst aside for large waiting costs, oldest first. Returns the burst that remains.
+  MilliTokens ReserveBurstForLargeCosts(const Pool& pool);
   void ShareBurst(MilliTokens left);
   void MakeOffers(const Pool& pool);
 
-  bool dry_ = false;      // an agent denies requests and has next to no tokens
-  bool pressed_ = false;  // a region wants more than its rate
+  bool any_starved_ = false;     // Some agent refuses requests and has almost no tokens.
+  bool oversubscribed_ = false;  // Some region's demand exceeds its rate.
   std::vector<RegionPlan> regions_;
   std::vector<AgentPlan> agents_;
   std::vector<Claim> claims_;
-  std::vector<std::size_t> line_;
-  std::vector<Change> rates_;
-  std::vector<Change> bursts_;
+  std::vector<std::size_t> cost_queue_;
+  std::vector<LeaseChange> rates_;
+  std::vector<LeaseChange> bursts_;
   std::vector<MilliTokens> credits_;
   std::vector<Offer> offers_;
   FairShare fair_share_;
-  Settlement settlement_;
+  Rebalancer rebalancer_;
 };
 
 }  // namespace holdfast::quota

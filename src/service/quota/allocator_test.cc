@@ -1,3 +1,4 @@
+// Tests the allocator against a simple model of the replicated state.
 #include "service/quota/allocator.h"
 
 #include <algorithm>
@@ -13,10 +14,11 @@ namespace {
 constexpr QuotaSize kSize{500'000, 6'000'000};
 constexpr Region kRegion{1, {15'000, 300'000}};
 
-// The books as the coordinator keeps them. It holds every offer against what is free.
-class Book {
+// Does the accounting of one pool like the replicated state, and checks each offer against what is
+// free.
+class PoolModel {
  public:
-  explicit Book(QuotaSize size, std::vector<Region> regions)
+  explicit PoolModel(QuotaSize size, std::vector<Region> regions)
       : size_(size), in_force_(size), pot_(size.burst), regions_(std::move(regions)) {}
 
   Agent& agent(std::size_t i) { return agents_[i]; }
@@ -37,7 +39,7 @@ class Book {
   void Resize(QuotaSize size) { size_ = size; }
   void Demand(std::size_t i, MilliTokens per_second, bool denied) {
     Agent& agent = agents_[i];
-    agent.demand.Report(per_second, Seconds(60), size_.rate);
+    agent.demand.Update(per_second, Seconds(60), size_.rate);
     agent.peak = per_second;
     agent.denied = denied;
     agent.balance = denied ? 0 : agent.balance;
@@ -53,7 +55,7 @@ class Book {
     return sum;
   }
 
-  // How many offers there were.
+  // Runs the allocator and returns the number of offers.
   std::size_t Propose() {
     const QuotaSize counted = Counted();
     Pool pool;
@@ -67,14 +69,14 @@ class Book {
     pool.regions = regions_;
     pool.agents = agents_;
     const std::vector<Offer> offers = allocator_.Allocate(pool);
-    EXPECT_EQ(offers, Allocator().Allocate(pool)) << "it remembers nothing";
+    EXPECT_EQ(offers, Allocator().Allocate(pool)) << "the allocator keeps no state";
     unfilled_ = 0;
     for (const Offer& offer : offers) {
       Check(offer, pool.free);
       agents_[offer.agent].offered = offer.size;
       credits_[offer.agent] = offer.credit;
     }
-    EXPECT_TRUE(pot_ == 0 || unfilled_ == 0) << "what grows takes what is in the pot";
+    EXPECT_TRUE(pot_ == 0 || unfilled_ == 0) << "a growing lease gets the tokens in the pot";
     const QuotaSize after = Counted();
     EXPECT_LE(after.rate, in_force_.rate);
     EXPECT_LE(after.burst, in_force_.burst);
@@ -92,8 +94,8 @@ class Book {
     }
   }
 
-  // Until nothing moves any more.
-  void Settle() {
+  // Offers and acknowledges until the leases stop changing.
+  void Converge() {
     for (int round = 0; round < 20; ++round) {
       const std::size_t offers = Propose();
       for (std::size_t i = 0; i < agents_.size(); ++i) {
@@ -103,10 +105,10 @@ class Book {
         return;
       }
     }
-    ADD_FAILURE() << "steady demand, and leases that move on and on";
+    ADD_FAILURE() << "the leases keep changing under steady demand";
   }
 
-  // Of one agent, if those of a region share equally.
+  // Returns one agent's equal part of its region's floor.
   QuotaSize Floor(std::size_t i) const {
     const auto same = static_cast<MilliTokens>(
         std::count_if(agents_.begin(), agents_.end(),
@@ -141,7 +143,7 @@ class Book {
   std::vector<Region> regions_;
   std::vector<Agent> agents_;
   std::vector<MilliTokens> credits_;
-  MilliTokens unfilled_ = 0;  // burst that grew without a token
+  MilliTokens unfilled_ = 0;  // The burst growth that came without tokens.
   Allocator allocator_;
 };
 
@@ -149,99 +151,90 @@ class AllocatorTest : public testing::Test {
  protected:
   void SetUp() override {
     for (std::size_t region = 0; region < 3; ++region) {
-      book_.Join(region);
+      model_.Join(region);
     }
   }
   std::vector<MilliTokens> Rates() {
     std::vector<MilliTokens> rates;
-    for (std::size_t i = 0; i < book_.agents(); ++i) {
-      rates.push_back(book_.agent(i).acknowledged.rate);
+    for (std::size_t i = 0; i < model_.agents(); ++i) {
+      rates.push_back(model_.agent(i).acknowledged.rate);
     }
     return rates;
   }
 
-  Book book_{kSize, {kRegion, kRegion, kRegion}};
+  PoolModel model_{kSize, {kRegion, kRegion, kRegion}};
 };
 
 TEST_F(AllocatorTest, IdleRegionsShareAllOfIt) {
-  book_.Settle();
+  model_.Converge();
   for (std::size_t i = 0; i < 3; ++i) {
-    EXPECT_EQ(book_.agent(i).acknowledged, (QuotaSize{166'666, 2'000'000}));
-    EXPECT_EQ(book_.agent(i).balance, 2'000'000u) << "the tokens that the pool began with";
+    EXPECT_EQ(model_.agent(i).acknowledged, (QuotaSize{166'666, 2'000'000}));
+    EXPECT_EQ(model_.agent(i).balance, 2'000'000u) << "the tokens that the pool began with";
   }
 }
 
 TEST_F(AllocatorTest, AFloodTakesNobodysFairShare) {
-  book_.Demand(0, 400'000'000, true);
-  book_.Demand(1, 160'000, true);
-  book_.Demand(2, 40'000, true);
-  book_.Settle();
+  model_.Demand(0, 400'000'000, true);
+  model_.Demand(1, 160'000, true);
+  model_.Demand(2, 40'000, true);
+  model_.Converge();
   EXPECT_THAT(Rates(), testing::ElementsAre(300'000, 160'000, 40'000));
 }
 
 TEST_F(AllocatorTest, AgentsOfARegionShareEqually) {
-  book_.Join(0);
-  book_.Demand(0, 400'000, true);
-  book_.Demand(1, 400'000, true);
-  book_.Demand(2, 400'000, true);
-  book_.Settle();
+  model_.Join(0);
+  model_.Demand(0, 400'000, true);
+  model_.Demand(1, 400'000, true);
+  model_.Demand(2, 400'000, true);
+  model_.Converge();
   EXPECT_THAT(Rates(), testing::ElementsAre(83'333, 166'666, 166'666, 83'333));
 }
 
 TEST_F(AllocatorTest, TheFloorOfAnAbsentRegionStaysFree) {
-  book_.Expire(2);
-  book_.Demand(0, 500'000, true);
-  book_.Demand(1, 500'000, true);
-  book_.Settle();
+  model_.Expire(2);
+  model_.Demand(0, 500'000, true);
+  model_.Demand(1, 500'000, true);
+  model_.Converge();
   EXPECT_THAT(Rates(), testing::ElementsAre(242'500, 242'500));
-  book_.Join(2);
-  book_.Propose();
-  EXPECT_EQ(book_.agent(2).offered, kRegion.floor) << "before the others have given anything";
+  model_.Join(2);
+  model_.Propose();
+  EXPECT_EQ(model_.agent(2).offered, kRegion.floor) << "before the others have given anything";
 }
 
-TEST_F(AllocatorTest, IdleTokensGoWhereARegionHasRunDry) {
-  book_.Settle();
-  book_.Demand(0, 500'000, true);
-  book_.Propose();
-  EXPECT_FALSE(book_.agent(0).offered) << "nothing is free yet";
-  EXPECT_EQ(book_.agent(1).offered, kRegion.floor);
-  book_.Acknowledge(1);
-  EXPECT_EQ(book_.pot(), 1'700'000u);
-  book_.Propose();
-  EXPECT_EQ(book_.agent(0).offered->burst, 3'700'000u);
-  EXPECT_EQ(book_.pot(), 0u);
-  book_.Acknowledge(0);
-  book_.Settle();
-  EXPECT_EQ(book_.agent(0).acknowledged, (QuotaSize{470'000, 5'400'000}));
-  EXPECT_EQ(book_.agent(0).balance, 3'400'000u);
+TEST_F(AllocatorTest, IdleTokensMoveToAStarvedRegion) {
+  model_.Converge();
+  model_.Demand(0, 500'000, true);
+  model_.Propose();
+  EXPECT_FALSE(model_.agent(0).offered) << "nothing is free yet";
+  EXPECT_EQ(model_.agent(1).offered, kRegion.floor);
+  model_.Acknowledge(1);
+  EXPECT_EQ(model_.pot(), 1'700'000u);
+  model_.Propose();
+  EXPECT_EQ(model_.agent(0).offered->burst, 3'700'000u);
+  EXPECT_EQ(model_.pot(), 0u);
+  model_.Acknowledge(0);
+  model_.Converge();
+  EXPECT_EQ(model_.agent(0).acknowledged, (QuotaSize{470'000, 5'400'000}));
+  EXPECT_EQ(model_.agent(0).balance, 3'400'000u);
 }
 
 TEST_F(AllocatorTest, LargeCostsGetTheBurstInTheirOrder) {
   const auto waits = [&](std::size_t i, MilliTokens cost, Duration since) {
-    book_.agent(i).waiting.Report(cost, 0, Timestamp(since), Seconds(10));
+    model_.agent(i).waiting.Update(cost, 0, Timestamp(since), Seconds(10));
   };
   waits(0, 4'000'000, Seconds(3));
   waits(1, 4'000'000, Seconds(2));
   waits(2, 1'000'000, Seconds(4));
-  book_.Settle();
-  EXPECT_LT(book_.agent(0).acknowledged.burst, 4'000'000u);
-  EXPECT_GE(book_.agent(1).acknowledged.burst, 4'000'000u);
-  EXPECT_GE(book_.agent(2).acknowledged.burst, 1'000'000u) << "it fits beside";
+  model_.Converge();
+  EXPECT_LT(model_.agent(0).acknowledged.burst, 4'000'000u);
+  EXPECT_GE(model_.agent(1).acknowledged.burst, 4'000'000u);
+  EXPECT_GE(model_.agent(2).acknowledged.burst, 1'000'000u) << "both costs fit";
   waits(1, 0, Seconds(5));
-  book_.Settle();
-  EXPECT_GE(book_.agent(0).acknowledged.burst, 4'000'000u);
+  model_.Converge();
+  EXPECT_GE(model_.agent(0).acknowledged.burst, 4'000'000u);
 }
 
-TEST(LargestCost, LeavesTheFloorsOfTheOthers) {
-  const std::vector<Region> regions{{1, {0, 100}}, {1, {0, 200}}, {1, {0, 0}}};
-  Pool pool;
-  pool.size = {10, 1000};
-  pool.regions = regions;
-  EXPECT_EQ(LargestCost(pool, 0), 800u);
-  EXPECT_EQ(LargestCost(pool, 2), 700u);
-}
-
-class RandomBook : public testing::TestWithParam<std::uint64_t> {
+class RandomPool : public testing::TestWithParam<std::uint64_t> {
  protected:
   MilliTokens Below(MilliTokens limit) { return random_() % limit; }
   QuotaSize RandomSize() { return {1000 + Below(1'000'000), 1000 + Below(10'000'000)}; }
@@ -249,9 +242,9 @@ class RandomBook : public testing::TestWithParam<std::uint64_t> {
   std::mt19937_64 random_{GetParam()};
 };
 
-// Offers, acknowledgements, ends of leases, new agents and other sizes, in any order. The book
+// Offers, acknowledgements, expiries, new agents and new limits occur in random order. The model
 // checks each offer.
-TEST_P(RandomBook, NeverOffersMoreThanIsFree) {
+TEST_P(RandomPool, NeverOffersMoreThanIsFree) {
   const QuotaSize smallest{200'000, 2'000'000};
   std::vector<Region> regions(1 + Below(5));
   for (Region& region : regions) {
@@ -261,60 +254,60 @@ TEST_P(RandomBook, NeverOffersMoreThanIsFree) {
   const auto other_size = [&] {
     return QuotaSize{smallest.rate + Below(1'000'000), smallest.burst + Below(10'000'000)};
   };
-  Book book(other_size(), regions);
+  PoolModel model(other_size(), regions);
   for (int step = 0; step < 2000 && !HasFailure(); ++step) {
-    const std::size_t i = book.agents() == 0 ? 0 : Below(book.agents());
+    const std::size_t i = model.agents() == 0 ? 0 : Below(model.agents());
     const MilliTokens event = Below(100);
-    if (book.agents() == 0 || (event < 3 && book.agents() < 8)) {
-      book.Join(Below(regions.size()));
+    if (model.agents() == 0 || (event < 3 && model.agents() < 8)) {
+      model.Join(Below(regions.size()));
     } else if (event < 5) {
-      book.Expire(i);
+      model.Expire(i);
     } else if (event < 7) {
-      book.Resize(other_size());
+      model.Resize(other_size());
     } else if (event < 50) {
-      book.Acknowledge(i);
+      model.Acknowledge(i);
     } else if (event < 55) {
-      book.agent(i).waiting.Report(Below(3'000'000), book.agent(i).acknowledged.burst,
-                                   Timestamp(Seconds(step)), Seconds(10));
+      model.agent(i).waiting.Update(Below(3'000'000), model.agent(i).acknowledged.burst,
+                                    Timestamp(Seconds(step)), Seconds(10));
     } else {
-      book.Demand(i, Below(1'000'000), Below(2) == 0);
+      model.Demand(i, Below(1'000'000), Below(2) == 0);
     }
-    book.Propose();
+    model.Propose();
   }
-  book.Settle();
-  EXPECT_LE(book.Counted().rate, book.size().rate);
-  EXPECT_LE(book.Counted().burst, book.size().burst);
-  for (std::size_t i = 0; i < book.agents(); ++i) {
-    EXPECT_GE(book.agent(i).acknowledged.rate, book.Floor(i).rate);
-    EXPECT_GE(book.agent(i).acknowledged.burst, book.Floor(i).burst);
+  model.Converge();
+  EXPECT_LE(model.Counted().rate, model.size().rate);
+  EXPECT_LE(model.Counted().burst, model.size().burst);
+  for (std::size_t i = 0; i < model.agents(); ++i) {
+    EXPECT_GE(model.agent(i).acknowledged.rate, model.Floor(i).rate);
+    EXPECT_GE(model.agent(i).acknowledged.burst, model.Floor(i).burst);
   }
 }
 
-// Nobody has clearly less than another, unless that is all that it wants.
-TEST_P(RandomBook, IsFair) {
+// No region gets clearly less than another, unless that covers its demand.
+TEST_P(RandomPool, IsFair) {
   std::vector<Region> regions(2 + Below(6));
-  Book book(RandomSize(), regions);
+  PoolModel model(RandomSize(), regions);
   std::vector<MilliTokens> demand;
   MilliTokens wanted = 0;
   for (std::size_t i = 0; i < regions.size(); ++i) {
-    book.Join(i);
-    book.Settle();
-    demand.push_back(Below(book.size().rate));
+    model.Join(i);
+    model.Converge();
+    demand.push_back(Below(model.size().rate));
     wanted += demand.back();
   }
   for (std::size_t i = 0; i < regions.size(); ++i) {
-    book.Demand(i, demand[i], wanted > book.size().rate);
+    model.Demand(i, demand[i], wanted > model.size().rate);
   }
-  book.Settle();
+  model.Converge();
   for (std::size_t i = 0; i < regions.size(); ++i) {
-    const MilliTokens rate = book.agent(i).acknowledged.rate;
+    const MilliTokens rate = model.agent(i).acknowledged.rate;
     for (std::size_t k = 0; k < regions.size() && rate < demand[i] * 94 / 100; ++k) {
-      EXPECT_LE(book.agent(k).acknowledged.rate * 9 / 10, rate) << "of " << demand[i];
+      EXPECT_LE(model.agent(k).acknowledged.rate * 9 / 10, rate) << "of " << demand[i];
     }
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, RandomBook, testing::Range<std::uint64_t>(0, 50));
+INSTANTIATE_TEST_SUITE_P(Seeds, RandomPool, testing::Range<std::uint64_t>(0, 50));
 
 }  // namespace
 }  // namespace holdfast::quota

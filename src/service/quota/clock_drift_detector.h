@@ -1,9 +1,10 @@
-// Finds agents whose clock runs fast: what it gains beyond 0.1 % refills their buckets too early
-// (Q1). Each renewal says what the agent's clock had counted when it was sent.
+// Detects agents whose clock runs fast. Buckets refill 0.1 % below their rate (Q1), so a clock that
+// gains more than that lets its agent admit more than its share.
 //
-// Between the two clocks lies an offset, and the way of the message on top. The least of all
-// offsets within some minutes has next to no way in it; from one such time to the next it falls by
-// what the agent's clock has gained.
+// Each renewal carries the agent's clock reading. The difference from the arrival time is the
+// offset between the two clocks plus the network delay. The smallest difference within a window of
+// some minutes contains almost no delay. From one window to the next, that minimum falls by what
+// the agent's clock has gained.
 #pragma once
 
 #include <cstddef>
@@ -16,29 +17,31 @@
 
 namespace holdfast::quota {
 
-class ClockWatch {
+class ClockDriftDetector {
  public:
   static constexpr Duration kWindow = Seconds(300);
-  static constexpr double kFast = 0.001;  // what refills are reckoned low by
+  static constexpr double kMaxDrift = 0.001;  // The margin by which buckets refill low.
 
-  // `counted`: by the agent since it began this start; `arrived` on the clock of this node. Gives
-  // the gain, as a part of the time, when it is found to be too much: at most once for each window.
-  std::optional<double> Hear(const std::string& name_space, const std::string& agent,
-                             std::uint64_t start, Duration counted, BootTime arrived);
+  // Records a renewal of incarnation `start`. `agent_elapsed` is the time on the agent's clock
+  // since that incarnation began, and `arrived` is the time on this node's clock. Returns the gain
+  // as a fraction if it exceeds kMaxDrift, at most once per window.
+  std::optional<double> RecordRenewal(const std::string& name_space, const std::string& agent,
+                                      std::uint64_t start, Duration agent_elapsed,
+                                      BootTime arrived);
 
-  // How many agents were found fast, and were heard of since.
-  std::size_t fast(BootTime now);
+  // Returns how many recently active agents have a fast clock.
+  std::size_t CountFastClocks(BootTime now);
 
  private:
   struct Agent {
     std::uint64_t start = 0;
     BootTime window_began{};
-    Duration least{};                      // offset of this window
-    std::optional<Duration> least_before;  // of the one before
-    BootTime heard{};
+    Duration min_offset{};                        // The smallest offset in this window.
+    std::optional<Duration> previous_min_offset;  // The same for the previous window.
+    BootTime last_seen{};
     bool fast = false;
   };
-  using Key = std::pair<std::string, std::string>;  // namespace and id
+  using Key = std::pair<std::string, std::string>;  // The namespace and the agent id.
 
   std::map<Key, Agent> agents_;
 };

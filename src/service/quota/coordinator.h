@@ -1,8 +1,9 @@
-// Decides who is offered how much: brings together what agents say of their demand, which nobody
-// stores, and the book of the core. A state machine without I/O; desk.h gives it a thread.
+// Decides which agent is offered how much of a pool. The coordinator combines the agents' demand
+// reports, which are kept only in the leader's memory, with the leases in the replicated state. It
+// is a state machine without I/O; coordinator_thread.h runs it.
 //
-// A new leader begins without any demand. Until an agent has reported, it is taken to want what it
-// has, so that others who report first do not get that.
+// A new leader knows no demand. It assumes that an agent needs what it has until the agent reports,
+// so that agents that report earlier cannot take its share.
 #pragma once
 
 #include <cstddef>
@@ -23,33 +24,33 @@
 
 namespace holdfast::quota {
 
-// The last request that was not paid for, for people.
+// The last request that an agent refused. It is only shown to operators.
 struct LastRefusal {
-  int reason = 0;  // as in the API; 0: there was none
+  int reason = 0;  // A v1::QuotaRefusal::Reason, or 0 if there was no refusal.
   MilliTokens cost = 0;
   MilliTokens balance = 0;
-  Duration ago{};  // at the time of the report
+  Duration ago{};  // Relative to the time of the report.
 };
 
-// Of one agent for one pool, since its report before.
+// One agent's demand for one pool since its previous report.
 struct DemandReport {
   std::string pool;
   MilliTokens rate = 0;
   MilliTokens peak = 0;
-  MilliTokens largest_cost = 0;  // that waits for a larger burst
+  MilliTokens largest_cost = 0;  // The largest cost that is waiting for a larger burst.
   MilliTokens balance = 0;
   bool denied = false;
-  MilliTokens refused = 0;  // of `rate`
+  MilliTokens refused = 0;  // The part of `rate` that was refused.
   LastRefusal last_refusal{};
 
-  // To the allocator.
-  bool SaysTheSame(const DemandReport& other) const {
+  // Compares only the fields that the allocator uses.
+  bool HasSameDemand(const DemandReport& other) const {
     return rate == other.rate && peak == other.peak && largest_cost == other.largest_cost &&
            balance == other.balance && denied == other.denied;
   }
 };
 
-// What an agent has said last of a pool.
+// An agent's latest report for a pool.
 struct Usage {
   std::string agent;
   std::string region;
@@ -57,39 +58,50 @@ struct Usage {
   Duration ago{};
 };
 
-// Of a pool that has another size now, or something free.
-struct News {
+// Reports that a pool's limit or free capacity has changed.
+struct PoolChange {
   std::string name_space;
   std::string pool;
-  std::string gone;  // the agent that had it; empty: it is there still
+  std::string departed_agent;  // The agent whose lease was freed, if any.
 };
-std::vector<News> NewsOf(const core::Batch& batch, const core::Applied& applied);
+// Returns the pool changes that an applied batch caused.
+std::vector<PoolChange> FindPoolChanges(const core::Batch& batch, const core::Applied& applied);
+
+// Why an agent can get no lease in a pool that it has asked for.
+enum class UnavailableReason {
+  kUnknownPool,    // The pool does not exist.
+  kUnknownRegion,  // The pool does not list the agent's region.
+};
 
 class Coordinator {
  public:
-  // An agent without a lease that says nothing for so long has no demand.
+  // The demand of an agent without a lease is forgotten after this much silence.
   static constexpr Duration kForgetAfter = Seconds(60);
 
-  // All that the agent was asked for since its last report: of a pool that is not named, nothing.
-  void Report(const std::string& name_space, const std::string& agent, const std::string& region,
-              const std::vector<DemandReport>& reports, Timestamp now);
-  void Hear(const News& news);
-  // The pools that an agent asks for in vain: true for those that exist, without its region.
-  using Vain = std::map<std::string, bool>;
-  Vain VainFor(const std::string& name_space, const std::string& agent) const;
-  // What is known of the pool, in the order of the agents.
-  std::vector<Usage> UsageOf(const std::string& name_space, const std::string& pool,
-                             Timestamp now) const;
+  // Records an agent's demand since its last report. A pool that is not listed has no demand.
+  void RecordDemand(const std::string& name_space, const std::string& agent,
+                    const std::string& region, const std::vector<DemandReport>& reports,
+                    Timestamp now);
+  // Marks the pool for a new decision.
+  void OnPoolChange(const PoolChange& change);
+  // The pools that an agent has asked for and cannot lease.
+  using UnavailablePools = std::map<std::string, UnavailableReason>;
+  UnavailablePools GetUnavailablePools(const std::string& name_space,
+                                       const std::string& agent) const;
+  // Returns the recent reports for a pool, ordered by agent.
+  std::vector<Usage> GetUsage(const std::string& name_space, const std::string& pool,
+                              Timestamp now) const;
 
-  // What it wants to know before it can decide, at most so many.
-  std::vector<core::DescribePool> Ask(std::size_t at_most);
-  bool HasQuestions() const { return !changed_.empty(); }
-  // The answer to one of these, and what follows from it.
-  std::optional<core::OfferQuota> Decide(const std::string& name_space, const core::PoolView& pool,
-                                         Timestamp now);
+  // Returns up to `at_most` queries for the pools that need a decision. Pass each result to
+  // DecideOffers().
+  std::vector<core::DescribePool> TakePoolQueries(std::size_t at_most);
+  // Given the current state of a pool, returns the command that resizes its leases, if any should
+  // change.
+  std::optional<core::OfferQuota> DecideOffers(const std::string& name_space,
+                                               const core::PoolView& pool, Timestamp now);
 
  private:
-  using Key = std::pair<std::string, std::string>;  // namespace, and pool or agent
+  using Key = std::pair<std::string, std::string>;  // A namespace, and a pool or agent.
   struct Demand {
     std::string region;
     DemandEstimate estimate;
@@ -97,26 +109,28 @@ class Coordinator {
     DemandReport last;
     Timestamp reported_at{};
   };
-  using Demands = std::map<std::string, Demand, std::less<>>;  // by agent
+  using Demands = std::map<std::string, Demand, std::less<>>;  // Keyed by agent.
 
-  // Of agents that have a lease and have not reported yet.
+  // Assumes that agents with a lease and without a report need their current size.
   void AssumeDemands(const std::string& name_space, const core::PoolView& view, Timestamp now);
-  // Whether the agent gets nothing of the pool, and why: see Vain.
-  void NoteVain(const std::string& name_space, const std::string& agent, const std::string& pool,
-                std::optional<bool> exists);
-  // Whoever has asked and has no lease yet stands behind those that have one. Forgets who has been
-  // silent for long.
-  static std::vector<core::PoolLeaseView> WithThoseWhoAsk(
+  // Records why the agent cannot lease the pool, or clears the record if `reason` is empty.
+  void SetUnavailable(const std::string& name_space, const std::string& agent,
+                      const std::string& pool, std::optional<UnavailableReason> reason);
+  // Returns `leases`, followed by an empty lease for each agent that has demand but no lease yet.
+  // Also forgets such agents once they have been silent for kForgetAfter.
+  static std::vector<core::PoolLeaseView> AppendWaitingAgents(
       const std::vector<core::PoolLeaseView>& leases, Demands& demands, Timestamp now);
-  Agent AgentOf(const core::PoolLeaseView& lease, const Demands& demands, std::size_t region) const;
+  Agent MakeAllocatorAgent(const core::PoolLeaseView& lease, const Demands& demands,
+                           std::size_t region) const;
 
-  std::map<Key, Demands> demands_;              // by pool
-  std::map<Key, std::set<std::string>> asked_;  // by agent: the pools of its last report
-  std::map<Key, Vain> vain_;                    // by agent
-  std::set<Key> changed_;
-  // Pools whose last decision was an offer. It has no effect during the block after a recovery, so
-  // the next report has them decided again even if the demand is the same.
-  std::set<Key> unsettled_;
+  std::map<Key, Demands> demands_;                       // Keyed by pool.
+  std::map<Key, std::set<std::string>> reported_pools_;  // The pools in each agent's last report.
+  std::map<Key, UnavailablePools> unavailable_;          // Keyed by agent.
+  // The pools that need a decision.
+  std::set<Key> changed_pools_;
+  // The pools whose last decision was an offer. Offers have no effect while a recovery blocks the
+  // namespace, so the next report triggers a new decision even if the demand is unchanged.
+  std::set<Key> offered_pools_;
   Allocator allocator_;
 };
 

@@ -1,3 +1,4 @@
+// Keeps running sums over the pools, and formats them for Prometheus.
 #include "service/quota/coordinator_metrics.h"
 
 #include <algorithm>
@@ -11,8 +12,8 @@ double Tokens(MilliTokens tokens) {
   return static_cast<double>(tokens) / kOneToken;
 }
 
-// What counts of a lease (Q3): the larger of what is acknowledged and what is offered.
-QuotaSize Counted(const core::PoolLeaseView& lease) {
+// Returns what a lease occupies: the larger of its acknowledged and its offered size (Q3).
+QuotaSize CountedSize(const core::PoolLeaseView& lease) {
   return {std::max(lease.lease.size.rate, lease.offered.size.rate),
           std::max(lease.lease.size.burst, lease.offered.size.burst) +
               std::max(lease.lease.reserve, lease.offered.reserve)};
@@ -24,7 +25,8 @@ std::int64_t Difference(MilliTokens a, MilliTokens b) {
 
 }  // namespace
 
-void Meter::See(const std::string& name_space, const core::PoolView& pool, Timestamp now) {
+void CoordinatorMetrics::RecordPool(const std::string& name_space, const core::PoolView& pool,
+                                    Timestamp now) {
   const std::lock_guard lock(mutex_);
   const Key key(name_space, pool.pool);
   std::map<std::string, Timestamp> offered;
@@ -35,45 +37,45 @@ void Meter::See(const std::string& name_space, const core::PoolView& pool, Times
   if (!pool.exists) {
     return;
   }
-  Seen seen{.leased = {}, .free = pool.free, .leases = pool.leases.size(), .offered = {}};
+  PoolStats stats{.leased = {}, .free = pool.free, .leases = pool.leases.size(), .offered = {}};
   for (const core::PoolLeaseView& lease : pool.leases) {
-    const QuotaSize counted = Counted(lease);
-    seen.leased.rate += counted.rate;
-    seen.leased.burst += counted.burst;
+    const QuotaSize counted = CountedSize(lease);
+    stats.leased.rate += counted.rate;
+    stats.leased.burst += counted.burst;
     const auto waited = offered.find(lease.agent);
     if (!lease.acknowledged) {
-      seen.offered.emplace(lease.agent, waited == offered.end() ? now : waited->second);
+      stats.offered.emplace(lease.agent, waited == offered.end() ? now : waited->second);
     } else if (waited != offered.end()) {
-      taken_after_.Record(now - waited->second);
+      acknowledgement_latency_.Record(now - waited->second);
     }
   }
-  slack_ = std::min({slack_, Difference(pool.in_force.rate, seen.leased.rate),
-                     Difference(pool.in_force.burst, seen.leased.burst + pool.pot)});
-  leased_.rate += seen.leased.rate;
-  leased_.burst += seen.leased.burst;
-  free_.rate += seen.free.rate;
-  free_.burst += seen.free.burst;
-  leases_ += seen.leases;
-  pools_.emplace(key, std::move(seen));
+  slack_ = std::min({slack_, Difference(pool.in_force.rate, stats.leased.rate),
+                     Difference(pool.in_force.burst, stats.leased.burst + pool.pot)});
+  leased_.rate += stats.leased.rate;
+  leased_.burst += stats.leased.burst;
+  free_.rate += stats.free.rate;
+  free_.burst += stats.free.burst;
+  leases_ += stats.leases;
+  pools_.emplace(key, std::move(stats));
 }
 
-void Meter::Remove(const Key& key) {
+void CoordinatorMetrics::Remove(const Key& key) {
   const auto found = pools_.find(key);
-  const Seen& seen = found->second;
-  leased_.rate -= seen.leased.rate;
-  leased_.burst -= seen.leased.burst;
-  free_.rate -= seen.free.rate;
-  free_.burst -= seen.free.burst;
-  leases_ -= seen.leases;
+  const PoolStats& stats = found->second;
+  leased_.rate -= stats.leased.rate;
+  leased_.burst -= stats.leased.burst;
+  free_.rate -= stats.free.rate;
+  free_.burst -= stats.free.burst;
+  leases_ -= stats.leases;
   pools_.erase(found);
 }
 
-void Meter::CountOffers(std::size_t offers) {
+void CoordinatorMetrics::CountOffers(std::size_t offers) {
   const std::lock_guard lock(mutex_);
   offers_ += offers;
 }
 
-void Meter::ForgetPools() {
+void CoordinatorMetrics::ForgetPools() {
   const std::lock_guard lock(mutex_);
   pools_.clear();
   leased_ = {};
@@ -81,7 +83,7 @@ void Meter::ForgetPools() {
   leases_ = 0;
 }
 
-std::string Meter::Text(std::size_t fast_clocks) const {
+std::string CoordinatorMetrics::Text(std::size_t fast_clocks) const {
   rpc::MetricFamilies families;
   const std::lock_guard lock(mutex_);
   families.Gauge("holdfast_quota_pools", "Pools that agents use; 0 on a node that does not lead.",
@@ -93,18 +95,19 @@ std::string Meter::Text(std::size_t fast_clocks) const {
     families.Add({{"share", "leased"}}, Tokens(leased));
     families.Add({{"share", "free"}}, Tokens(free));
   };
-  shares("holdfast_quota_rate_tokens", "Rates of these pools, for a second.", leased_.rate,
+  shares("holdfast_quota_rate_tokens", "Rates of these pools, per second.", leased_.rate,
          free_.rate);
   shares("holdfast_quota_burst_tokens", "Bursts and reserves of these pools.", leased_.burst,
          free_.burst);
-  families.Counter("holdfast_quota_offers_total", "Other sizes that agents were offered.", offers_);
-  families.OneHistogram("holdfast_quota_offer_taken_seconds", "From an offer until its receipt.",
-                        taken_after_.Read());
+  families.Counter("holdfast_quota_offers_total", "Lease sizes that were offered to agents.",
+                   offers_);
+  families.OneHistogram("holdfast_quota_offer_taken_seconds",
+                        "Time from an offer to its acknowledgement.",
+                        acknowledgement_latency_.Read());
   families.Gauge("holdfast_quota_slack_tokens",
-                 "0, or less if more was leased of a pool than is in force: that must not be.",
+                 "Always 0. A negative value means that a pool was leased beyond its limit.",
                  static_cast<double>(slack_) / kOneToken);
-  families.Gauge("holdfast_quota_fast_clocks",
-                 "Agents whose clock runs faster than what their refills are reckoned low by.",
+  families.Gauge("holdfast_quota_fast_clocks", "Agents whose clock runs more than 0.1 % fast.",
                  fast_clocks);
   return families.Text();
 }

@@ -1,4 +1,4 @@
-// What the coordinator measures of all pools that are in use, for metrics. Any thread.
+// The coordinator's metrics, summed over all pools in use. The class is thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -14,36 +14,37 @@
 
 namespace holdfast::quota {
 
-class Meter {
+class CoordinatorMetrics {
  public:
-  // A pool as the book of the core has it, whenever something of it has changed.
-  void See(const std::string& name_space, const core::PoolView& pool, Timestamp now);
+  // Records the state of a pool. Call it whenever the pool has changed.
+  void RecordPool(const std::string& name_space, const core::PoolView& pool, Timestamp now);
   void CountOffers(std::size_t offers);
-  // Another node leads, and shows them.
+  // Clears the pool gauges. Call it when another node is the leader and reports them.
   void ForgetPools();
 
-  // In the text format of Prometheus.
+  // Returns the metrics in the Prometheus text format.
   std::string Text(std::size_t fast_clocks) const;
 
  private:
-  using Key = std::pair<std::string, std::string>;  // namespace and pool
-  struct Seen {
+  using Key = std::pair<std::string, std::string>;  // A namespace and a pool.
+  struct PoolStats {
     QuotaSize leased;
     QuotaSize free;
     std::size_t leases = 0;
-    std::map<std::string, Timestamp> offered;  // by agent, while the offer waits for its receipt
+    // When each agent's pending offer was first seen.
+    std::map<std::string, Timestamp> offered;
   };
   void Remove(const Key& key);
 
   mutable std::mutex mutex_;
-  std::map<Key, Seen> pools_;
-  // Over all of these.
+  std::map<Key, PoolStats> pools_;
+  // Sums over `pools_`.
   QuotaSize leased_;
   QuotaSize free_;
   std::size_t leases_ = 0;
   std::uint64_t offers_ = 0;
-  std::int64_t slack_ = 0;  // the least that was seen, if that was below 0
-  Histogram taken_after_;
+  std::int64_t slack_ = 0;  // The lowest limit minus leased amount ever seen, capped at 0.
+  Histogram acknowledgement_latency_;
 };
 
 }  // namespace holdfast::quota

@@ -1,3 +1,4 @@
+// Tests the sums, the histogram and the invariant gauge of the coordinator's metrics.
 #include "service/quota/coordinator_metrics.h"
 
 #include <gmock/gmock.h>
@@ -24,12 +25,13 @@ core::PoolView PoolOf(bool acknowledged) {
   return pool;
 }
 
-TEST(QuotaMeter, AddsUpWhatCounts) {
-  Meter meter;
-  meter.See("default", PoolOf(false), Timestamp(Seconds(1)));
-  meter.See("other", PoolOf(false), Timestamp(Seconds(1)));
-  meter.See("default", PoolOf(false), Timestamp(Seconds(2)));  // again
-  const std::string text = meter.Text(0);
+TEST(CoordinatorMetrics, SumsTheCountedSizes) {
+  CoordinatorMetrics metrics;
+  metrics.RecordPool("default", PoolOf(false), Timestamp(Seconds(1)));
+  metrics.RecordPool("other", PoolOf(false), Timestamp(Seconds(1)));
+  metrics.RecordPool("default", PoolOf(false),
+                     Timestamp(Seconds(2)));  // The same pool counts once.
+  const std::string text = metrics.Text(0);
   EXPECT_THAT(text, HasSubstr("holdfast_quota_pools 2"));
   EXPECT_THAT(text, HasSubstr("holdfast_quota_rate_tokens{share=\"leased\"} 600\n"));
   EXPECT_THAT(text, HasSubstr("holdfast_quota_burst_tokens{share=\"leased\"} 1200\n"));
@@ -37,29 +39,29 @@ TEST(QuotaMeter, AddsUpWhatCounts) {
   EXPECT_THAT(text, HasSubstr("holdfast_quota_slack_tokens 0\n"));
 }
 
-TEST(QuotaMeter, MeasuresHowLongAnOfferWaits) {
-  Meter meter;
-  meter.See("default", PoolOf(false), Timestamp(Seconds(1)));
-  meter.See("default", PoolOf(false), Timestamp(Seconds(2)));
-  meter.See("default", PoolOf(true), Timestamp(Seconds(4)));
-  EXPECT_THAT(meter.Text(0), HasSubstr("holdfast_quota_offer_taken_seconds_sum 3\n"));
+TEST(CoordinatorMetrics, MeasuresHowLongAnOfferWaits) {
+  CoordinatorMetrics metrics;
+  metrics.RecordPool("default", PoolOf(false), Timestamp(Seconds(1)));
+  metrics.RecordPool("default", PoolOf(false), Timestamp(Seconds(2)));
+  metrics.RecordPool("default", PoolOf(true), Timestamp(Seconds(4)));
+  EXPECT_THAT(metrics.Text(0), HasSubstr("holdfast_quota_offer_taken_seconds_sum 3\n"));
 }
 
-TEST(QuotaMeter, ABrokenLawIsNotForgotten) {
-  Meter meter;
+TEST(CoordinatorMetrics, AnInvariantViolationStaysVisible) {
+  CoordinatorMetrics metrics;
   core::PoolView broken = PoolOf(false);
   broken.in_force.rate = 250'000;
-  meter.See("default", broken, Timestamp(Seconds(1)));
-  meter.See("default", PoolOf(true), Timestamp(Seconds(2)));
-  EXPECT_THAT(meter.Text(0), HasSubstr("holdfast_quota_slack_tokens -50\n"));
+  metrics.RecordPool("default", broken, Timestamp(Seconds(1)));
+  metrics.RecordPool("default", PoolOf(true), Timestamp(Seconds(2)));
+  EXPECT_THAT(metrics.Text(0), HasSubstr("holdfast_quota_slack_tokens -50\n"));
 }
 
-TEST(QuotaMeter, AnotherLeaderShowsThePools) {
-  Meter meter;
-  meter.See("default", PoolOf(false), Timestamp(Seconds(1)));
-  meter.ForgetPools();
-  EXPECT_THAT(meter.Text(0), HasSubstr("holdfast_quota_pools 0\n"));
-  EXPECT_THAT(meter.Text(0), Not(HasSubstr("600")));
+TEST(CoordinatorMetrics, AFollowerReportsNoPools) {
+  CoordinatorMetrics metrics;
+  metrics.RecordPool("default", PoolOf(false), Timestamp(Seconds(1)));
+  metrics.ForgetPools();
+  EXPECT_THAT(metrics.Text(0), HasSubstr("holdfast_quota_pools 0\n"));
+  EXPECT_THAT(metrics.Text(0), Not(HasSubstr("600")));
 }
 
 }  // namespace

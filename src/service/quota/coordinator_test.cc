@@ -1,3 +1,4 @@
+// Tests how the coordinator tracks demand and when it decides again.
 #include "service/quota/coordinator.h"
 
 #include <gtest/gtest.h>
@@ -24,15 +25,15 @@ class CoordinatorTest : public testing::Test {
     view_.spec.regions = {{"a", 1, {}}, {"b", 1, {}}};
   }
   void Report(const std::string& agent, std::vector<DemandReport> reports) {
-    coordinator_.Report("default", agent, agent, reports, kNow);
+    coordinator_.RecordDemand("default", agent, agent, reports, kNow);
   }
-  // The rate that the agent shall have now; nothing: what it has.
+  // Returns the rate that the agent is offered, or nothing if its lease stays as it is.
   std::optional<MilliTokens> RateOf(const std::string& agent) {
-    const auto offer = coordinator_.Decide("default", view_, kNow);
+    const auto offer = coordinator_.DecideOffers("default", view_, kNow);
     if (offer.has_value()) {
-      for (const core::QuotaWish& wish : offer->wishes) {
-        if (wish.agent == agent) {
-          return wish.size.rate;
+      for (const core::QuotaTarget& target : offer->targets) {
+        if (target.agent == agent) {
+          return target.size.rate;
         }
       }
     }
@@ -55,36 +56,36 @@ TEST_F(CoordinatorTest, AnOfferWithoutEffectIsRepeatedAlthoughTheDemandIsTheSame
   view_.free = {10'000, 10'000};
   for (int report = 0; report < 3; ++report) {
     Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
-    ASSERT_EQ(coordinator_.Ask(10).size(), 1U) << report;
+    ASSERT_EQ(coordinator_.TakePoolQueries(10).size(), 1U) << report;
     EXPECT_TRUE(RateOf("a").has_value());
   }
 }
 
-TEST_F(CoordinatorTest, NothingIsKeptForAnAgentThatIsGone) {
+TEST_F(CoordinatorTest, ADepartedAgentsDemandIsForgotten) {
   Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
   Report("b", {{.pool = "p", .rate = 50'000, .denied = true}});
   view_.leases = {LeaseOf("a", {5'000, 5'000})};
   view_.free = {5'000, 5'000};
-  coordinator_.Hear({"default", "p", "b"});
+  coordinator_.OnPoolChange({"default", "p", "b"});
   EXPECT_EQ(RateOf("a"), 10'000U);
 }
 
-TEST_F(CoordinatorTest, ANewLeaderLeavesAgentsWhatTheyHaveUntilTheyReport) {
+TEST_F(CoordinatorTest, ANewLeaderKeepsLeasesUntilTheirAgentsReport) {
   view_.leases = {LeaseOf("a", {5'000, 5'000}), LeaseOf("b", {5'000, 5'000})};
   view_.free = {0, 0};
   Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
   EXPECT_EQ(RateOf("b"), std::nullopt);
   Report("b", {});
-  EXPECT_EQ(RateOf("b"), 0U) << "it wants nothing, and says so";
+  EXPECT_EQ(RateOf("b"), 0U) << "it has reported no demand";
 }
 
-TEST_F(CoordinatorTest, APoolThatIsNotNamedWasAskedForNothing) {
+TEST_F(CoordinatorTest, APoolThatAReportOmitsHasNoDemand) {
   Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
-  EXPECT_EQ(coordinator_.Ask(9).size(), 1U);
+  EXPECT_EQ(coordinator_.TakePoolQueries(9).size(), 1U);
   Report("a", {});
-  EXPECT_EQ(coordinator_.Ask(9).size(), 1U) << "its demand is another one now";
+  EXPECT_EQ(coordinator_.TakePoolQueries(9).size(), 1U) << "its demand has changed";
   Report("a", {});
-  EXPECT_EQ(coordinator_.Ask(9).size(), 0U);
+  EXPECT_EQ(coordinator_.TakePoolQueries(9).size(), 0U);
 }
 
 }  // namespace

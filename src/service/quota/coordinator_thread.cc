@@ -1,3 +1,5 @@
+// The coordinator's thread and its inbox. Each round feeds the inbox to the Coordinator, then
+// submits the offers and pool queries that result.
 #include "service/quota/coordinator_thread.h"
 
 #include <iterator>
@@ -5,15 +7,16 @@
 
 #include <pthread.h>
 
+#include "common/base/check.h"
 #include "common/base/log.h"
 
 namespace holdfast::quota {
 namespace {
 
-constexpr std::size_t kQuestionsAtOnce = 256;
+constexpr std::size_t kQueriesPerRound = 256;
 
-// For those who listen. Only the names count.
-std::vector<core::Event> OffersOf(const core::Batch& batch, const core::Applied& applied) {
+// Returns one notification per offer in the batch. It names only the agent and the pool.
+std::vector<core::Event> MakeOfferEvents(const core::Batch& batch, const core::Applied& applied) {
   std::vector<core::Event> events;
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     if (const auto* offered = std::get_if<core::QuotaOffered>(&applied.outcomes[i])) {
@@ -30,16 +33,17 @@ std::vector<core::Event> OffersOf(const core::Batch& batch, const core::Applied&
 
 }  // namespace
 
-void Desk::Start(engine::Runner& runner) {
+void CoordinatorThread::Start(engine::Runner& runner) {
+  HF_CHECK(!thread_.joinable(), "the coordinator thread is already running");
   runner_ = &runner;
   front_ = runner.Attach(*this);
   thread_ = std::thread([this] {
     pthread_setname_np(pthread_self(), "quota");
-    Work();
+    Run();
   });
 }
 
-void Desk::Stop() {
+void CoordinatorThread::Stop() {
   if (!thread_.joinable()) {
     return;
   }
@@ -47,26 +51,28 @@ void Desk::Stop() {
     const std::lock_guard lock(mutex_);
     stop_ = true;
   }
-  work_.notify_one();
+  wake_.notify_one();
   thread_.join();
   runner_->Detach(front_);
 }
 
-void Desk::Report(const std::string& name_space, const std::string& agent,
-                  const std::string& region, std::vector<DemandReport>&& reports) {
+void CoordinatorThread::RecordDemand(const std::string& name_space, const std::string& agent,
+                                     const std::string& region,
+                                     std::vector<DemandReport>&& reports) {
   {
     const std::lock_guard lock(mutex_);
     inbox_.reports.push_back({name_space, agent, region, std::move(reports)});
   }
-  work_.notify_one();
+  wake_.notify_one();
 }
 
-void Desk::HearClock(const std::string& name_space, const std::string& agent, std::uint64_t start,
-                     Duration counted, BootTime now) {
+void CoordinatorThread::RecordClockReading(const std::string& name_space, const std::string& agent,
+                                           std::uint64_t start, Duration agent_elapsed,
+                                           BootTime now) {
   std::optional<double> gained;
   {
     const std::lock_guard lock(clocks_mutex_);
-    gained = clocks_.Hear(name_space, agent, start, counted, now);
+    gained = clocks_.RecordRenewal(name_space, agent, start, agent_elapsed, now);
   }
   if (gained.has_value()) {
     log::Warning(
@@ -76,106 +82,107 @@ void Desk::HearClock(const std::string& name_space, const std::string& agent, st
   }
 }
 
-std::string Desk::Metrics(BootTime now) {
+std::string CoordinatorThread::Metrics(BootTime now) {
   const std::lock_guard lock(clocks_mutex_);
-  return meter_.Text(clocks_.fast(now));
+  return metrics_.Text(clocks_.CountFastClocks(now));
 }
 
-Coordinator::Vain Desk::VainFor(const std::string& name_space, const std::string& agent) {
+Coordinator::UnavailablePools CoordinatorThread::GetUnavailablePools(const std::string& name_space,
+                                                                     const std::string& agent) {
   const std::lock_guard lock(coordinator_mutex_);
-  return coordinator_.VainFor(name_space, agent);
+  return coordinator_.GetUnavailablePools(name_space, agent);
 }
 
-std::vector<Usage> Desk::UsageOf(const std::string& name_space, const std::string& pool) {
+std::vector<Usage> CoordinatorThread::GetUsage(const std::string& name_space,
+                                               const std::string& pool) {
   const Timestamp now = Now();
   const std::lock_guard lock(coordinator_mutex_);
-  return coordinator_.UsageOf(name_space, pool, now);
+  return coordinator_.GetUsage(name_space, pool, now);
 }
 
-Timestamp Desk::Now() {
+Timestamp CoordinatorThread::Now() {
   const std::lock_guard lock(mutex_);
   return now_;
 }
 
-void Desk::OnReplies(std::vector<engine::Reply>&& replies) {
+void CoordinatorThread::OnReplies(std::vector<engine::Reply>&& replies) {
   {
     const std::lock_guard lock(mutex_);
     inbox_.replies.insert(inbox_.replies.end(), std::make_move_iterator(replies.begin()),
                           std::make_move_iterator(replies.end()));
   }
-  work_.notify_one();
+  wake_.notify_one();
 }
 
-void Desk::OnApplied(const core::Batch& batch, const core::Applied& applied) {
-  if (std::vector<core::Event> offers = OffersOf(batch, applied); !offers.empty()) {
-    meter_.CountOffers(offers.size());
+void CoordinatorThread::OnApplied(const core::Batch& batch, const core::Applied& applied) {
+  if (std::vector<core::Event> offers = MakeOfferEvents(batch, applied); !offers.empty()) {
+    metrics_.CountOffers(offers.size());
     offers_.Publish(batch.index, batch.wall, offers);
   }
-  std::vector<News> news = NewsOf(batch, applied);
+  std::vector<PoolChange> changes = FindPoolChanges(batch, applied);
   const std::lock_guard lock(mutex_);
   now_ = batch.time;
-  if (!news.empty()) {
-    inbox_.news.insert(inbox_.news.end(), std::make_move_iterator(news.begin()),
-                       std::make_move_iterator(news.end()));
-    work_.notify_one();
+  if (!changes.empty()) {
+    inbox_.changes.insert(inbox_.changes.end(), std::make_move_iterator(changes.begin()),
+                          std::make_move_iterator(changes.end()));
+    wake_.notify_one();
   }
 }
 
-void Desk::Work() {
+void CoordinatorThread::Run() {
   for (;;) {
     Inbox inbox;
     {
       std::unique_lock lock(mutex_);
-      work_.wait(lock, [this] { return stop_ || !inbox_.empty(); });
+      wake_.wait(lock, [this] { return stop_ || !inbox_.empty(); });
       if (stop_) {
         return;
       }
       std::swap(inbox, inbox_);
     }
-    Turn(std::move(inbox));
+    ProcessInbox(std::move(inbox));
   }
 }
 
-void Desk::Turn(Inbox&& inbox) {
+void CoordinatorThread::ProcessInbox(Inbox&& inbox) {
   const Timestamp now = Now();
   std::vector<engine::Proposal> proposals;
   {
     const std::lock_guard lock(coordinator_mutex_);
-    proposals = Decide(std::move(inbox), now);
+    proposals = MakeProposals(std::move(inbox), now);
   }
   if (!proposals.empty()) {
     runner_->Submit(front_, std::move(proposals));
   }
 }
 
-std::vector<engine::Proposal> Desk::Decide(Inbox&& inbox, Timestamp now) {
-  for (const News& news : inbox.news) {
-    coordinator_.Hear(news);
+std::vector<engine::Proposal> CoordinatorThread::MakeProposals(Inbox&& inbox, Timestamp now) {
+  for (const PoolChange& change : inbox.changes) {
+    coordinator_.OnPoolChange(change);
   }
-  for (const Reported& reported : inbox.reports) {
-    coordinator_.Report(reported.name_space, reported.agent, reported.region, reported.reports,
-                        now);
+  for (const AgentReport& report : inbox.reports) {
+    coordinator_.RecordDemand(report.name_space, report.agent, report.region, report.reports, now);
   }
   std::vector<engine::Proposal> proposals;
   for (const engine::Reply& reply : inbox.replies) {
-    const auto asked = asked_.extract(reply.tag);
+    const auto pending = pending_queries_.extract(reply.tag);
     const auto* view = std::get_if<core::View>(&reply.answer);
     const auto* pool = view == nullptr ? nullptr : std::get_if<core::PoolView>(view);
-    if (asked.empty()) {
-      continue;  // of an offer
+    if (pending.empty()) {
+      continue;  // This is the reply to an offer, which needs no handling.
     }
     if (pool == nullptr) {
-      meter_.ForgetPools();
-      continue;  // this node does not lead, and decides nothing
+      metrics_.ForgetPools();
+      continue;  // This node is not the leader, so it decides nothing.
     }
-    meter_.See(asked.mapped(), *pool, now);
-    if (auto offer = coordinator_.Decide(asked.mapped(), *pool, now)) {
-      proposals.push_back({++last_tag_, core::Command{"", asked.mapped(), std::move(*offer)}});
+    metrics_.RecordPool(pending.mapped(), *pool, now);
+    if (auto offer = coordinator_.DecideOffers(pending.mapped(), *pool, now)) {
+      proposals.push_back({++last_tag_, core::Command{"", pending.mapped(), std::move(*offer)}});
     }
   }
-  for (core::DescribePool& question : coordinator_.Ask(kQuestionsAtOnce)) {
-    asked_.emplace(++last_tag_, question.name_space);
-    proposals.push_back({last_tag_, core::Query(std::move(question))});
+  for (core::DescribePool& query : coordinator_.TakePoolQueries(kQueriesPerRound)) {
+    pending_queries_.emplace(++last_tag_, query.name_space);
+    proposals.push_back({last_tag_, core::Query(std::move(query))});
   }
   return proposals;
 }

@@ -1,6 +1,9 @@
-// Where the coordinator works: takes what agents report and what the log says, and puts its offers
-// into the log. One thread, which sleeps while nothing changes. Agents get the offers with their
-// next renewal; those that listen are told when there is one.
+// Runs the Coordinator inside a server. Demand reports and applied batches arrive from other
+// threads. One thread, which sleeps while nothing changes, reads the affected pools and submits
+// offers to the log.
+//
+// An agent receives its offers in the response to its next renewal. Agents that keep a Listen
+// stream open are notified through offers(), so that they renew at once.
 #pragma once
 
 #include <condition_variable>
@@ -22,74 +25,83 @@
 
 namespace holdfast::quota {
 
-class Desk final : public engine::Front, public engine::Observer {
+class CoordinatorThread final : public engine::Front, public engine::Observer {
  public:
-  Desk() = default;
-  // Stop must have come first.
-  ~Desk() override = default;
-  Desk(const Desk&) = delete;
-  Desk& operator=(const Desk&) = delete;
+  CoordinatorThread() = default;
+  // Stop() must be called first.
+  ~CoordinatorThread() override = default;
+  CoordinatorThread(const CoordinatorThread&) = delete;
+  CoordinatorThread& operator=(const CoordinatorThread&) = delete;
 
-  // As an observer it must be added before; the runner must live until Stop.
+  // Starts the thread. This object must already be an observer of `runner`, which must live until
+  // Stop().
   void Start(engine::Runner& runner);
   void Stop();
 
-  // Any thread.
-  // A renewal of that start of an agent arrives, whose clock has counted so much since it began.
-  void HearClock(const std::string& name_space, const std::string& agent, std::uint64_t start,
-                 Duration counted, BootTime now);
-  void Report(const std::string& name_space, const std::string& agent, const std::string& region,
-              std::vector<DemandReport>&& reports);
-  Coordinator::Vain VainFor(const std::string& name_space, const std::string& agent);
-  std::vector<Usage> UsageOf(const std::string& name_space, const std::string& pool);
+  // The remaining public methods are thread-safe.
+  //
+  // Records the clock reading in a renewal, and logs a warning if the agent's clock runs fast.
+  // `agent_elapsed` is the time on that clock since incarnation `start` began.
+  void RecordClockReading(const std::string& name_space, const std::string& agent,
+                          std::uint64_t start, Duration agent_elapsed, BootTime now);
+  // These three forward to the Coordinator methods of the same names.
+  void RecordDemand(const std::string& name_space, const std::string& agent,
+                    const std::string& region, std::vector<DemandReport>&& reports);
+  Coordinator::UnavailablePools GetUnavailablePools(const std::string& name_space,
+                                                    const std::string& agent);
+  std::vector<Usage> GetUsage(const std::string& name_space, const std::string& pool);
   void OnReplies(std::vector<engine::Reply>&& replies) override;
   void OnApplied(const core::Batch& batch, const core::Applied& applied) override;
 
-  // An event for each offer in the log: its resource is the agent, its owner the pool. Any thread.
+  // Publishes one event per committed offer. The event's `resource` is the agent and its `owner` is
+  // the pool.
   engine::WatchHub& offers() { return offers_; }
+  // Returns the quota metrics in the Prometheus text format.
   std::string Metrics(BootTime now);
 
  private:
-  struct Reported {
+  struct AgentReport {
     std::string name_space;
     std::string agent;
     std::string region;
     std::vector<DemandReport> reports;
   };
-  // What came since the thread looked last.
+  // The input that has arrived since the thread last woke up.
   struct Inbox {
-    std::vector<Reported> reports;
-    std::vector<News> news;
+    std::vector<AgentReport> reports;
+    std::vector<PoolChange> changes;
     std::vector<engine::Reply> replies;
-    bool empty() const { return reports.empty() && news.empty() && replies.empty(); }
+    bool empty() const { return reports.empty() && changes.empty() && replies.empty(); }
   };
 
-  void Work();
-  void Turn(Inbox&& inbox);
-  // With coordinator_mutex_.
-  std::vector<engine::Proposal> Decide(Inbox&& inbox, Timestamp now);
+  void Run();
+  void ProcessInbox(Inbox&& inbox);
+  // Requires coordinator_mutex_.
+  std::vector<engine::Proposal> MakeProposals(Inbox&& inbox, Timestamp now);
   Timestamp Now();
 
   engine::WatchHub offers_;
-  Meter meter_;
+  CoordinatorMetrics metrics_;
   std::mutex clocks_mutex_;
-  ClockWatch clocks_;
+  ClockDriftDetector clocks_;
   engine::Runner* runner_ = nullptr;
   engine::FrontId front_ = 0;
   std::thread thread_;
 
   std::mutex mutex_;
-  std::condition_variable work_;
+  std::condition_variable wake_;
   Inbox inbox_;
-  Timestamp now_{};  // state time of the last batch
+  Timestamp now_{};  // The state time of the last applied batch.
   bool stop_ = false;
 
-  // Only for a turn, or to look.
+  // Held while the thread processes its inbox, and by readers.
   std::mutex coordinator_mutex_;
   Coordinator coordinator_;
 
-  // Only the thread.
-  std::map<std::uint64_t, std::string> asked_;  // namespaces, by tag
+  // Only the coordinator's thread uses the remaining members.
+  //
+  // The namespace of each pending query, by tag.
+  std::map<std::uint64_t, std::string> pending_queries_;
   std::uint64_t last_tag_ = 0;
 };
 

@@ -1,3 +1,4 @@
+// Smooths reported demand, and keeps large costs in their queue order.
 #include "service/quota/demand_estimate.h"
 
 #include <algorithm>
@@ -7,26 +8,26 @@
 namespace holdfast::quota {
 namespace {
 
-// A fall is believed in proportion to the time that it has lasted, half of it after a renewal of
-// the usual lease.
-constexpr Duration kMemory = Seconds(6);
+// The estimate falls in proportion to how long the demand has been lower. One renewal interval of
+// the default lease closes half of the gap.
+constexpr Duration kDecayTime = Seconds(6);
 
 }  // namespace
 
-void DemandEstimate::Report(MilliTokens offered, Duration passed, MilliTokens rate) {
+void DemandEstimate::Update(MilliTokens offered, Duration passed, MilliTokens rate) {
   const MilliTokens last = std::min(offered, rate);
-  const bool by_chance = last < usual_ && last >= usual_ - usual_ / 4;
-  usual_ = by_chance ? (usual_ + last) / 2 : last;
-  if (last >= highest_) {
-    highest_ = last;
+  const bool is_noise = last < recent_ && last >= recent_ - recent_ / 4;
+  recent_ = is_noise ? (recent_ + last) / 2 : last;
+  if (last >= decaying_peak_) {
+    decaying_peak_ = last;
     return;
   }
-  const Duration believed = std::clamp(passed, Duration::zero(), kMemory);
-  highest_ -= Portion(highest_ - last, static_cast<MilliTokens>(believed.count()),
-                      static_cast<MilliTokens>(kMemory.count()));
+  const Duration decay = std::clamp(passed, Duration::zero(), kDecayTime);
+  decaying_peak_ -= Portion(decaying_peak_ - last, static_cast<MilliTokens>(decay.count()),
+                            static_cast<MilliTokens>(kDecayTime.count()));
 }
 
-void WaitingCost::Report(MilliTokens cost, MilliTokens burst, Timestamp now, Duration lease) {
+void WaitingCost::Update(MilliTokens cost, MilliTokens burst, Timestamp now, Duration lease) {
   if (cost == 0) {
     *this = WaitingCost();
     return;

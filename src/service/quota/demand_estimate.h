@@ -1,4 +1,4 @@
-// What the allocator remembers of the reports of one agent.
+// What the coordinator remembers from one agent's demand reports for one pool.
 #pragma once
 
 #include "common/base/quota_size.h"
@@ -6,32 +6,35 @@
 
 namespace holdfast::quota {
 
-// How much an agent would admit if it could. It rises at once. It falls slowly, so that a pause
-// costs nobody a share that no one else needs; where somebody is denied, it falls at once, and only
-// changes below a quarter, which are mostly chance, are smoothed.
+// Estimates the rate that an agent would admit without a limit. The estimate rises at once. It
+// falls slowly, so that a pause does not cost an agent a share that nobody else needs. Under
+// contention it falls at once, and only drops of less than a quarter, which are mostly noise, are
+// smoothed.
 class DemandEstimate {
  public:
-  // `offered`: tokens per second in the last window of the agent, admitted and denied, with retries
-  // discounted. The window must be one that began after the last change of load can have been
-  // reported (half a second), or it hides part of a change. `passed`: since the report before.
-  // `rate`: that of the pool. Nobody can admit more, so more is not remembered.
-  void Report(MilliTokens offered, Duration passed, MilliTokens rate);
+  // Adds a report. `offered` is the tokens per second that were requested in the agent's last
+  // measuring window, whether admitted or refused, with retries discounted. That window must be
+  // short (half a second), or it hides part of a change in load. `passed` is the time since the
+  // previous report. `rate` is the pool's rate, which caps the estimate.
+  void Update(MilliTokens offered, Duration passed, MilliTokens rate);
 
-  // `contended`: somebody in the pool is denied, or soon will be.
-  MilliTokens PerSecond(bool contended) const { return contended ? usual_ : highest_; }
+  // Returns the estimate. `contended` means that some agent of the pool refuses requests or soon
+  // will.
+  MilliTokens PerSecond(bool contended) const { return contended ? recent_ : decaying_peak_; }
 
  private:
-  MilliTokens usual_ = 0;
-  MilliTokens highest_ = 0;  // lately
+  MilliTokens recent_ = 0;
+  MilliTokens decaying_peak_ = 0;
 };
 
-// The largest cost that an agent was asked for and had no burst for, and its place in the line.
-// Costs that do not fit into the pool together get the burst one after another.
+// Tracks the largest request cost that exceeded an agent's burst, and its position in the queue of
+// such costs. Costs that do not fit into the pool together get the burst one after another.
 class WaitingCost {
  public:
-  // With each report. `cost`: 0 if none waits. `burst`: what the agent has acknowledged. A cost
-  // that has had its burst for a whole `lease` and was not spent goes to the end of the line.
-  void Report(MilliTokens cost, MilliTokens burst, Timestamp now, Duration lease);
+  // Call this with each report. `cost` is 0 if none is waiting, and `burst` is the agent's
+  // acknowledged burst. A cost that has had enough burst for a whole `lease` without being spent
+  // moves to the end of the queue.
+  void Update(MilliTokens cost, MilliTokens burst, Timestamp now, Duration lease);
 
   MilliTokens cost() const { return cost_; }
   Timestamp since() const { return since_; }
@@ -39,8 +42,8 @@ class WaitingCost {
  private:
   MilliTokens cost_ = 0;
   bool has_burst_ = false;
-  Timestamp since_{};        // of its place in the line
-  Timestamp burst_since_{};  // if it has the burst
+  Timestamp since_{};        // When the cost joined the queue.
+  Timestamp burst_since_{};  // Valid if `has_burst_` is set.
 };
 
 }  // namespace holdfast::quota

@@ -1,3 +1,4 @@
+// Finds the water level by walking through the sorted levels at which claims start or stop rising.
 #include "service/quota/fair_share.h"
 
 #include <algorithm>
@@ -7,46 +8,48 @@
 namespace holdfast::quota {
 
 void FairShare::Divide(MilliTokens total, std::vector<Claim>& claims) {
-  turns_.clear();
-  MilliTokens resting = 0;  // held by claims that do not rise at this height
+  breakpoints_.clear();
+  MilliTokens fixed = 0;  // The sum held by claims that are not rising at this level.
   for (const Claim& claim : claims) {
-    HF_CHECK(claim.weight > 0 && claim.least <= claim.most, "a claim that can be met");
-    resting += claim.least;
-    if (claim.least < claim.most) {
-      turns_.push_back({claim.least, claim.weight, true});
-      turns_.push_back({claim.most, claim.weight, false});
+    HF_CHECK(claim.weight > 0 && claim.minimum <= claim.maximum,
+             "a claim has no weight or contradictory bounds");
+    fixed += claim.minimum;
+    if (claim.minimum < claim.maximum) {
+      breakpoints_.push_back({claim.minimum, claim.weight, true});
+      breakpoints_.push_back({claim.maximum, claim.weight, false});
     }
   }
-  HF_CHECK(resting <= total, "a total that meets the least of all");
-  std::sort(turns_.begin(), turns_.end(), [](const Turn& a, const Turn& b) {
+  HF_CHECK(fixed <= total, "the minimums exceed the total");
+  std::sort(breakpoints_.begin(), breakpoints_.end(), [](const Breakpoint& a, const Breakpoint& b) {
     return Wide{a.amount} * b.weight < Wide{b.amount} * a.weight;
   });
 
-  std::uint64_t rising = 0;  // weight of the claims that rise
-  // How high the water stands at last, as a fraction. With nobody rising any more: above all.
-  Wide height = total;
+  std::uint64_t rising = 0;  // The total weight of the claims that are rising.
+  // The final level is level / weight. If every claim reaches its maximum, it stays above all of
+  // them.
+  Wide level = total;
   std::uint64_t weight = 1;
-  for (const Turn& turn : turns_) {
-    if (Wide{resting} * turn.weight + Wide{rising} * turn.amount >= Wide{total} * turn.weight) {
-      height = turn.amount;
-      weight = turn.weight;
+  for (const Breakpoint& point : breakpoints_) {
+    if (Wide{fixed} * point.weight + Wide{rising} * point.amount >= Wide{total} * point.weight) {
+      level = point.amount;
+      weight = point.weight;
       break;
     }
-    if (turn.begins) {
-      resting -= turn.amount;
-      rising += turn.weight;
+    if (point.begins) {
+      fixed -= point.amount;
+      rising += point.weight;
     } else {
-      resting += turn.amount;
-      rising -= turn.weight;
+      fixed += point.amount;
+      rising -= point.weight;
     }
   }
   if (rising > 0) {
-    height = total - resting;
+    level = total - fixed;
     weight = rising;
   }
   for (Claim& claim : claims) {
     claim.share = static_cast<MilliTokens>(
-        std::clamp<Wide>(height * claim.weight / weight, claim.least, claim.most));
+        std::clamp<Wide>(level * claim.weight / weight, claim.minimum, claim.maximum));
   }
 }
 

@@ -1,4 +1,5 @@
-// Max-min fairness: whoever wants little gets it all, the others get the same, by weight.
+// Weighted max-min fairness: small demands are met in full, and the others share the rest by
+// weight.
 #pragma once
 
 #include <cstddef>
@@ -11,34 +12,35 @@ namespace holdfast::quota {
 
 __extension__ using Wide = unsigned __int128;
 
-// total * part / whole, rounded down, without overflow.
+// Returns total * part / whole, rounded down, without overflow.
 constexpr MilliTokens Portion(MilliTokens total, MilliTokens part, MilliTokens whole) {
   return static_cast<MilliTokens>(Wide{total} * part / whole);
 }
 
+// One participant's bounds, and the share that FairShare::Divide() gives it.
 struct Claim {
-  std::uint32_t weight = 1;  // from 1
-  MilliTokens least = 0;
-  MilliTokens most = 0;   // at least `least`
-  MilliTokens share = 0;  // the answer
+  std::uint32_t weight = 1;  // At least 1.
+  MilliTokens minimum = 0;
+  MilliTokens maximum = 0;  // At least `minimum`.
+  MilliTokens share = 0;    // The output.
 };
 
-// Raises the lowest shares first, as water fills vessels: each is as high as the others, times its
-// weight, unless its `least` is higher or its `most` is lower. The shares add up to `total`, less
-// what rounding leaves (below one thousandth of a token for each claim), or to the sum of `most` if
-// that is smaller. The sum of `least` must not be above `total`.
+// Divides a total by water-filling: each share is a common level times the claim's weight, clamped
+// to the claim's minimum and maximum. The shares add up to `total` (rounding loses less than a
+// thousandth of a token per claim), or to the sum of the maximums if that is smaller. The sum of
+// the minimums must not exceed `total`.
 class FairShare {
  public:
   void Divide(MilliTokens total, std::vector<Claim>& claims);
 
  private:
-  // A height of the water at which one claim begins or ceases to rise: amount / weight.
-  struct Turn {
+  // A level, amount / weight, at which one claim starts or stops rising.
+  struct Breakpoint {
     MilliTokens amount;
     std::uint32_t weight;
     bool begins;
   };
-  std::vector<Turn> turns_;
+  std::vector<Breakpoint> breakpoints_;
 };
 
 }  // namespace holdfast::quota

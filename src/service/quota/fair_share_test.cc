@@ -1,3 +1,4 @@
+// Tests weighted max-min fairness with examples and random claims.
 #include "service/quota/fair_share.h"
 
 #include <random>
@@ -17,7 +18,7 @@ std::vector<MilliTokens> Shares(MilliTokens total, std::vector<Claim> claims) {
   return shares;
 }
 
-TEST(FairShare, WhoWantsLittleGetsItAll) {
+TEST(FairShare, SmallClaimsAreMetInFull) {
   EXPECT_THAT(Shares(500, {{1, 0, 400}, {1, 0, 50}, {1, 0, 300}}),
               testing::ElementsAre(225, 50, 225));
 }
@@ -26,7 +27,7 @@ TEST(FairShare, FollowsWeights) {
   EXPECT_THAT(Shares(400, {{3, 0, 1000}, {1, 0, 1000}}), testing::ElementsAre(300, 100));
 }
 
-TEST(FairShare, ALeastIsNoBonus) {
+TEST(FairShare, AMinimumIsNotABonus) {
   EXPECT_THAT(Shares(400, {{1, 100, 1000}, {1, 0, 1000}}), testing::ElementsAre(200, 200));
   EXPECT_THAT(Shares(400, {{1, 300, 1000}, {1, 0, 1000}}), testing::ElementsAre(300, 100));
 }
@@ -46,33 +47,33 @@ TEST(FairShare, IsExactForTheLargestSizes) {
               testing::ElementsAre(kMilliTokensMax / 2, kMilliTokensMax / 2));
 }
 
-// Max-min: nobody could have more without taking from one that stands no higher.
+// Max-min fairness means that no share can grow without taking from one that is no higher.
 TEST(FairShare, NobodyGrowsAtTheCostOfALowerOne) {
   std::mt19937_64 random(7);
   for (int round = 0; round < 20'000; ++round) {
     std::vector<Claim> claims(1 + random() % 6);
-    MilliTokens least = 0;
-    MilliTokens most = 0;
+    MilliTokens minimum = 0;
+    MilliTokens maximum = 0;
     for (Claim& claim : claims) {
       claim.weight = static_cast<std::uint32_t>(1 + random() % 4);
-      claim.least = random() % 3 == 0 ? random() % 40 : 0;
-      claim.most = claim.least + random() % 200;
-      least += claim.least;
-      most += claim.most;
+      claim.minimum = random() % 3 == 0 ? random() % 40 : 0;
+      claim.maximum = claim.minimum + random() % 200;
+      minimum += claim.minimum;
+      maximum += claim.maximum;
     }
-    const MilliTokens total = least + random() % 500;
+    const MilliTokens total = minimum + random() % 500;
     FairShare().Divide(total, claims);
     MilliTokens sum = 0;
     for (const Claim& claim : claims) {
-      ASSERT_GE(claim.share, claim.least);
-      ASSERT_LE(claim.share, claim.most);
+      ASSERT_GE(claim.share, claim.minimum);
+      ASSERT_LE(claim.share, claim.maximum);
       sum += claim.share;
     }
     ASSERT_LE(sum, total);
-    ASSERT_GT(sum + claims.size(), std::min(total, most)) << "only rounding is left over";
+    ASSERT_GT(sum + claims.size(), std::min(total, maximum)) << "only rounding is left over";
     for (const Claim& low : claims) {
       for (const Claim& high : claims) {
-        if (low.share < low.most && high.share > high.least) {
+        if (low.share < low.maximum && high.share > high.minimum) {
           ASSERT_LE(high.share * low.weight, (low.share + 1) * high.weight) << "round " << round;
         }
       }

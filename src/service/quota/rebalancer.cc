@@ -1,3 +1,4 @@
+// Chooses the leases that shrink, then the leases that grow.
 #include "service/quota/rebalancer.h"
 
 #include <algorithm>
@@ -7,27 +8,27 @@
 namespace holdfast::quota {
 namespace {
 
-// A smaller part of what an agent lacks is not worth an offer: until that is acknowledged, no
-// larger one can follow.
-constexpr MilliTokens kWorthAnOffer = 8;
-// Less than that part of a target is missed by nobody.
-constexpr MilliTokens kNothing = 500;
+// An offer must cover at least this fraction (1/N) of the shortfall, because no larger offer can
+// follow until it is acknowledged.
+constexpr MilliTokens kSmallestOfferDivisor = 8;
+// A shortfall below this fraction (1/N) of the target is always ignored.
+constexpr MilliTokens kNegligibleDivisor = 500;
 
-bool Lacks(const Change& change, MilliTokens total) {
+bool FallsShort(const LeaseChange& change, MilliTokens total) {
   if (change.expected >= change.target) {
     return false;
   }
   const MilliTokens missing = change.target - change.expected;
-  switch (change.patience) {
-    case Patience::kNone:
-      return missing > change.target / kNothing;
-    case Patience::kLittle:
+  switch (change.tolerance) {
+    case Tolerance::kNone:
+      return missing > change.target / kNegligibleDivisor;
+    case Tolerance::kLow:
       return missing > change.target / 40;
-    case Patience::kUsual:
+    case Tolerance::kNormal:
       return missing > std::min(std::max(total / 50, change.target / 20), change.target / 4);
-    case Patience::kMuch:
+    case Tolerance::kHigh:
       return missing > change.target / 4;
-    case Patience::kEndless:
+    case Tolerance::kUnlimited:
       break;
   }
   return false;
@@ -35,27 +36,28 @@ bool Lacks(const Change& change, MilliTokens total) {
 
 }  // namespace
 
-void Settlement::Settle(MilliTokens total, MilliTokens free, std::vector<Change>& changes) {
-  for (Change& change : changes) {
+void Rebalancer::Rebalance(MilliTokens total, MilliTokens free, std::vector<LeaseChange>& changes) {
+  for (LeaseChange& change : changes) {
     change.next = change.expected;
   }
   Shrink(total, free, changes);
   Grow(total, free, changes);
 }
 
-void Settlement::Shrink(MilliTokens total, MilliTokens free, std::vector<Change>& changes) {
+void Rebalancer::Shrink(MilliTokens total, MilliTokens free, std::vector<LeaseChange>& changes) {
   shrinking_.clear();
   Wide leased = 0;
   Wide missing = 0;
-  // Without what open offers will free: an agent that is cut off gives nothing for a while.
-  Wide found = free;
+  // What pending offers will free is not included, since an unreachable agent frees nothing for a
+  // while.
+  Wide available = free;
   for (std::size_t i = 0; i < changes.size(); ++i) {
-    const Change& change = changes[i];
+    const LeaseChange& change = changes[i];
     leased += change.expected;
-    if (Lacks(change, total)) {
+    if (FallsShort(change, total)) {
       missing += change.target - change.expected;
     }
-    if (!change.open && change.acknowledged > change.target) {
+    if (!change.offer_pending && change.acknowledged > change.target) {
       shrinking_.push_back(i);
     }
   }
@@ -65,21 +67,21 @@ void Settlement::Shrink(MilliTokens total, MilliTokens free, std::vector<Change>
     return more_a != more_b ? more_a > more_b : a < b;
   });
   for (const std::size_t i : shrinking_) {
-    if (leased > total || found < missing) {
-      Change& change = changes[i];
+    if (leased > total || available < missing) {
+      LeaseChange& change = changes[i];
       change.next = change.target;
-      found += change.acknowledged - change.target;
+      available += change.acknowledged - change.target;
     }
   }
 }
 
-void Settlement::Grow(MilliTokens total, MilliTokens free, std::vector<Change>& changes) {
+void Rebalancer::Grow(MilliTokens total, MilliTokens free, std::vector<LeaseChange>& changes) {
   growing_.clear();
   for (std::size_t i = 0; i < changes.size(); ++i) {
-    const Change& change = changes[i];
-    // What is free helps those that deny requests, even if they lack little.
-    const bool denies = change.patience <= Patience::kLittle && change.expected < change.target;
-    if (!change.open && (Lacks(change, total) || (denies && free >= total / 100))) {
+    const LeaseChange& change = changes[i];
+    // Agents that refuse requests get free capacity even if their shortfall is small.
+    const bool denies = change.tolerance <= Tolerance::kLow && change.expected < change.target;
+    if (!change.offer_pending && (FallsShort(change, total) || (denies && free >= total / 100))) {
       growing_.push_back(i);
     }
   }
@@ -90,10 +92,10 @@ void Settlement::Grow(MilliTokens total, MilliTokens free, std::vector<Change>& 
   });
   std::size_t kept = 0;
   for (const std::size_t i : growing_) {
-    Change& change = changes[i];
+    LeaseChange& change = changes[i];
     const MilliTokens missing = change.target - change.acknowledged;
     const MilliTokens part = std::min(missing, free);
-    if (part > 0 && part >= missing / kWorthAnOffer) {
+    if (part > 0 && part >= missing / kSmallestOfferDivisor) {
       change.next += part;
       free -= part;
       growing_[kept++] = i;

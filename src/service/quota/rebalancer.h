@@ -1,5 +1,6 @@
-// From the sizes that leases have to those that they should have: who is asked to give, and who may
-// take what is free already. Rates and bursts are settled one after the other, by the same rules.
+// Moves leases from their current sizes towards their targets. It decides which agents must shrink,
+// and which may grow into capacity that is already free. The allocator runs it once for rates and
+// once for bursts.
 #pragma once
 
 #include <cstddef>
@@ -9,39 +10,42 @@
 
 namespace holdfast::quota {
 
-// How much an agent may lack before others must give. What moves costs entries in the log, and
-// demand is never quite steady.
-enum class Patience {
-  kNone,     // it lacks what is always its own, or denies what the pool could serve
-  kLittle,   // it denies requests: a fortieth of its target
-  kUsual,    // a fiftieth of the pool or a twentieth of its target, at most a quarter of that
-  kMuch,     // it has tokens and does not live on them: a quarter of its target
-  kEndless,  // it needs nothing now, and others do
+// How far a lease may be below its target before other leases must shrink. Each change costs log
+// entries and demand is never quite steady, so small shortfalls are tolerated.
+enum class Tolerance {
+  kNone,       // The agent is below its floor, or refuses requests that the pool could serve.
+  kLow,        // 2.5 % of the target. The agent refuses requests.
+  kNormal,     // The larger of 2 % of the pool and 5 % of the target, at most 25 % of the target.
+  kHigh,       // 25 % of the target. The agent has tokens that it does not need.
+  kUnlimited,  // The agent needs nothing now, and others do.
 };
 
-struct Change {
+// The rate or the burst of one lease.
+struct LeaseChange {
   MilliTokens acknowledged = 0;
-  MilliTokens expected = 0;  // the size last offered; the acknowledged one if no offer is open
+  MilliTokens expected = 0;  // The pending offer's size, or else the acknowledged size.
   MilliTokens target = 0;
-  bool open = false;  // an offer is: nothing else can be offered
-  Patience patience = Patience::kUsual;
-  MilliTokens next = 0;  // the answer: what to offer now
+  bool offer_pending = false;  // An offer is pending, so no other can be made.
+  Tolerance tolerance = Tolerance::kNormal;
+  MilliTokens next = 0;  // The output: the size to offer now.
 };
 
-class Settlement {
+class Rebalancer {
  public:
-  // `free`: what no lease counts. Leases that have more than their target shrink to it, those with
-  // the most first, until there is enough for those that lack something; if more is leased than
-  // `total`, all of them. Leases grow only into what is free already, first those that have the
-  // smallest part of their target.
-  void Settle(MilliTokens total, MilliTokens free, std::vector<Change>& changes);
+  // Sets `next` in each change. `free` is what no lease occupies.
+  //
+  // Leases above their target shrink to it, largest excess first, until enough is freed for those
+  // that fall short. If more than `total` is leased, all of them shrink. Leases grow only into what
+  // is already free, starting with those that have the smallest fraction of their target.
+  void Rebalance(MilliTokens total, MilliTokens free, std::vector<LeaseChange>& changes);
 
-  // Which changes grow, in the order in which they took what was free. Valid until the next call.
+  // Returns the indexes of the leases that grow, in the order in which they were served. The result
+  // is valid until the next call.
   const std::vector<std::size_t>& growing() const { return growing_; }
 
  private:
-  void Shrink(MilliTokens total, MilliTokens free, std::vector<Change>& changes);
-  void Grow(MilliTokens total, MilliTokens free, std::vector<Change>& changes);
+  void Shrink(MilliTokens total, MilliTokens free, std::vector<LeaseChange>& changes);
+  void Grow(MilliTokens total, MilliTokens free, std::vector<LeaseChange>& changes);
 
   std::vector<std::size_t> shrinking_;
   std::vector<std::size_t> growing_;
