@@ -1,3 +1,4 @@
+// Implements the functions that the installed header holdfast/bucket.h declares.
 #include "client/bucket/any_bucket.h"
 
 namespace holdfast::bucket {

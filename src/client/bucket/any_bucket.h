@@ -1,5 +1,6 @@
-// What a lease is spent from: a bucket of ours (bucket.h), or one that the program had already
-// (adopted_bucket.h). Any thread takes; all else belongs to the keeper's thread.
+// The interface of a token bucket that spends a lease. Bucket (bucket.h) is the built-in
+// implementation, and ForeignBucketAdapter wraps a bucket of the application. Any thread may call
+// TryTake(). Only the thread of the LeaseManager may call the other methods.
 #pragma once
 
 #include <cstdint>
@@ -11,11 +12,11 @@
 
 namespace holdfast::bucket {
 
-// What was asked of a bucket since it was made: sums that may pass 2^64.
+// Totals since the bucket was created. They may wrap around at 2^64.
 struct Usage {
-  std::uint64_t asked = 0;
+  std::uint64_t requested = 0;
   std::uint64_t refused = 0;
-  MilliTokens largest = 0;  // cost above the burst since the last call
+  MilliTokens largest = 0;  // The largest cost above the burst since the last Refresh().
   MilliTokens balance = 0;
 };
 
@@ -23,17 +24,18 @@ class AnyBucket {
  public:
   virtual ~AnyBucket() = default;
 
-  // Any thread. A cost of 0 only looks: it is admitted while there is a lease, and takes nothing.
+  // Takes `cost` tokens if they are available. A cost of 0 only inspects the bucket: it is admitted
+  // while there is a lease.
   virtual Decision TryTake(MilliTokens cost, Clock& clock) = 0;
 
-  // The keeper's thread.
-  // Applies another size in one step, and says how many tokens did not fit into it.
+  // Applies an offer atomically, and returns the tokens that did not fit into the new size.
   virtual MilliTokens Resize(const Offer& offer, BootTime now) = 0;
-  // The leases had ended: what is in the balance does not count any more.
-  virtual void Void(BootTime now) = 0;
-  // To be called now and then, since the reserve fills only then.
-  virtual Usage Tend(BootTime now) = 0;
-  // Takes all that is left, for a farewell.
+  // Discards the balance after the leases have expired.
+  virtual void DiscardBalance(BootTime now) = 0;
+  // Fills the reserve and returns the usage. Call it periodically, since the reserve fills only
+  // here.
+  virtual Usage Refresh(BootTime now) = 0;
+  // Removes and returns the whole balance, for a leave request.
   virtual MilliTokens TakeAll(BootTime now) = 0;
 };
 

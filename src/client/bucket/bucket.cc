@@ -1,3 +1,4 @@
+// The lock-free implementation of Bucket. bucket.h explains why it never spends a token twice.
 #include "client/bucket/bucket.h"
 
 #include <algorithm>
@@ -8,13 +9,13 @@ namespace holdfast::bucket {
 namespace {
 
 MilliTokens Positive(TokenNumber difference) {
-  return Terms::After(difference, 0) ? difference : 0;
+  return BucketParams::After(difference, 0) ? difference : 0;
 }
 
 }  // namespace
 
-Bucket::Bucket(const Validity& validity) : validity_(validity) {
-  terms_.Publish(Terms{});
+Bucket::Bucket(const LeaseValidity& validity) : validity_(validity) {
+  params_.Publish(BucketParams{});
 }
 
 Bucket::Lane& Bucket::LaneOfThread(std::array<Lane, kLanes>& lanes) {
@@ -25,45 +26,45 @@ Bucket::Lane& Bucket::LaneOfThread(std::array<Lane, kLanes>& lanes) {
 
 Decision Bucket::TryTake(MilliTokens cost, Clock& clock) {
   Lane& lane = LaneOfThread(lanes_);
-  PublishedTerms::View view = terms_.Read();
+  PublishedParams::View view = params_.Read();
   for (;;) {
     Payment payment;
     if (!PayFromLane(lane, cost, payment)) {
       payment.at = clock.Now();
-      if (cost > view.terms.pool_burst) {
-        return Unpaid(lane, view.terms, cost, Verdict::kAbovePool, payment.at);
+      if (cost > view.params.pool_burst) {
+        return RefuseRequest(lane, view.params, cost, Verdict::kAbovePool, payment.at);
       }
       if (payment.at >= validity_.LeasesUntil()) {
-        return WithoutLease(lane, view.terms, cost, clock);
+        return TakeFromReserve(lane, view.params, cost, clock);
       }
-      if (!PayFromBalance(lane, view.terms, cost, payment)) {
-        const Verdict above = view.terms.burst == 0 ? Verdict::kNoLease : Verdict::kAboveBurst;
-        return Unpaid(lane, view.terms, cost, cost > view.terms.burst ? above : Verdict::kEmpty,
-                      payment.at);
+      if (!PayFromBalance(lane, view.params, cost, payment)) {
+        const Verdict above = view.params.burst == 0 ? Verdict::kNoLease : Verdict::kAboveBurst;
+        return RefuseRequest(lane, view.params, cost,
+                             cost > view.params.burst ? above : Verdict::kEmpty, payment.at);
       }
     }
-    // Only now does the clock say whether the leases still count: whoever is stopped between a look
-    // and taking the tokens would take what is leased to someone else by then.
+    // Check the lease only after taking the tokens. A thread that was paused between an earlier
+    // check and the take could spend tokens that are leased to another agent by then.
     BootTime now{};
     for (;;) {
       const BootTime until = validity_.LeasesUntil();
       now = clock.Now();
       if ((Planted(Bug::kLooksAtClockFirst) ? payment.at : now) >= until) {
-        return WithoutLease(lane, view.terms, cost, clock);
+        return TakeFromReserve(lane, view.params, cost, clock);
       }
-      if (terms_.IsCurrent(view)) {
+      if (params_.IsCurrent(view)) {
         break;
       }
-      view = terms_.Read();
-      payment.counted = false;
+      view = params_.Read();
+      payment.checked = false;
     }
-    if (payment.counted && now - payment.at <= kPromptly) {
-      return Paid(lane, view.terms, cost, now, payment.at);
+    if (payment.checked && now - payment.at <= kMaxPause) {
+      return Admit(lane, view.params, cost, now, payment.at);
     }
-    if (view.terms.Counts(payment.first, view.terms.MadeBy(now))) {
-      return Paid(lane, view.terms, cost, now, now);
+    if (view.params.IsSpendable(payment.first, view.params.ProducedBy(now))) {
+      return Admit(lane, view.params, cost, now, now);
     }
-    // The tokens have overflowed since they were taken, and so has what is left of their block.
+    // The tokens have overflowed since they were taken, and so has the rest of their block.
     TokenNumber taken = payment.first + cost;
     lane.taken.compare_exchange_strong(taken, taken + LeftOfBlock(taken),
                                        std::memory_order_acq_rel);
@@ -81,20 +82,21 @@ bool Bucket::PayFromLane(Lane& lane, MilliTokens cost, Payment& payment) {
   return false;
 }
 
-bool Bucket::PayFromBalance(Lane& lane, const Terms& terms, MilliTokens cost, Payment& payment) {
-  const TokenNumber made = terms.MadeBy(payment.at);
+bool Bucket::PayFromBalance(Lane& lane, const BucketParams& params, MilliTokens cost,
+                            Payment& payment) {
+  const TokenNumber produced = params.ProducedBy(payment.at);
   TokenNumber taken = taken_.load(std::memory_order_acquire);
-  bool alone = lane.taken.load(std::memory_order_relaxed) == 0;
-  for (;; alone = false) {
-    payment.first = terms.SpentBy(made, taken);
-    payment.counted = true;
+  bool uncontended = lane.taken.load(std::memory_order_relaxed) == 0;
+  for (;; uncontended = false) {
+    payment.first = params.SpentBy(produced, taken);
+    payment.checked = true;
     if (cost == 0) {
       return true;
     }
-    if (Positive(made - payment.first) < cost) {
+    if (Positive(produced - payment.first) < cost) {
       return false;
     }
-    if (!alone && PayFromBlock(lane, terms, made, cost, payment)) {
+    if (!uncontended && PayFromBlock(lane, params, produced, cost, payment)) {
       return true;
     }
     if (taken_.compare_exchange_strong(taken, payment.first + cost, std::memory_order_acq_rel)) {
@@ -103,26 +105,27 @@ bool Bucket::PayFromBalance(Lane& lane, const Terms& terms, MilliTokens cost, Pa
   }
 }
 
-bool Bucket::PayFromBlock(Lane& lane, const Terms& terms, TokenNumber made, MilliTokens cost,
-                          Payment& payment) {
+bool Bucket::PayFromBlock(Lane& lane, const BucketParams& params, TokenNumber produced,
+                          MilliTokens cost, Payment& payment) {
   if (cost > kBlock / 4 || lane.refilling.exchange(true, std::memory_order_acquire)) {
     return false;
   }
-  const TokenNumber soon = made + Terms::MadeIn(kBlockLife, terms.refill);
+  const TokenNumber soon = produced + BucketParams::ProducedIn(kBlockLife, params.refill);
   TokenNumber taken = taken_.load(std::memory_order_acquire);
-  const TokenNumber first = terms.SpentBy(soon, taken);
+  const TokenNumber first = params.SpentBy(soon, taken);
   const TokenNumber end = first + cost + LeftOfBlock(first + cost);
   TokenNumber old = lane.taken.load(std::memory_order_relaxed);
   // A lane can describe only one block, so a request that spans two is paid from the balance.
   const bool in_one_block = end - first <= kBlock;
-  const bool done = in_one_block && Positive(made - first) >= kPlenty && LeftOfBlock(old) < cost &&
+  const bool done = in_one_block && Positive(produced - first) >= kMinBalanceForBlocks &&
+                    LeftOfBlock(old) < cost &&
                     taken_.compare_exchange_strong(taken, end, std::memory_order_acq_rel);
   if (done) {
-    // What is left of the old block pays first. Others may use it up meanwhile, but only this
-    // thread brings another one.
+    // Spend the rest of the old block first. Other threads may use it up meanwhile, but only this
+    // thread installs a new block.
     TokenNumber next = 0;
     do {
-      const std::uint64_t rest = terms.Counts(old, made) ? LeftOfBlock(old) : 0;
+      const std::uint64_t rest = params.IsSpendable(old, produced) ? LeftOfBlock(old) : 0;
       payment.first = rest > 0 ? old : first;
       next = first + cost - rest;
     } while (!lane.taken.compare_exchange_weak(old, next, std::memory_order_acq_rel));
@@ -131,58 +134,60 @@ bool Bucket::PayFromBlock(Lane& lane, const Terms& terms, TokenNumber made, Mill
   return done;
 }
 
-void Bucket::Crowd() {
+void Bucket::SimulateContention() {
   for (Lane& lane : lanes_) {
-    TokenNumber alone = 0;
-    lane.taken.compare_exchange_strong(alone, kBlock, std::memory_order_acq_rel);
+    TokenNumber uncontended = 0;
+    lane.taken.compare_exchange_strong(uncontended, kBlock, std::memory_order_acq_rel);
   }
 }
 
-MilliTokens Bucket::Left(const Terms& terms, BootTime now) const {
-  const TokenNumber made = terms.MadeBy(now);
-  return Positive(made - terms.SpentBy(made, taken_.load(std::memory_order_relaxed)));
+MilliTokens Bucket::BalanceAt(const BucketParams& params, BootTime now) const {
+  const TokenNumber produced = params.ProducedBy(now);
+  return Positive(produced - params.SpentBy(produced, taken_.load(std::memory_order_relaxed)));
 }
 
-Decision Bucket::Paid(Lane& lane, const Terms& terms, MilliTokens cost, BootTime now, BootTime at) {
-  lane.asked.all.fetch_add(cost, std::memory_order_relaxed);
-  return {.admitted = true, .verdict = Verdict::kPaid, .left = Left(terms, now), .at = at};
+Decision Bucket::Admit(Lane& lane, const BucketParams& params, MilliTokens cost, BootTime now,
+                       BootTime at) {
+  lane.counters.all.fetch_add(cost, std::memory_order_relaxed);
+  return {.admitted = true, .verdict = Verdict::kPaid, .left = BalanceAt(params, now), .at = at};
 }
 
-Decision Bucket::WithoutLease(Lane& lane, const Terms& terms, MilliTokens cost, Clock& clock) {
+Decision Bucket::TakeFromReserve(Lane& lane, const BucketParams& params, MilliTokens cost,
+                                 Clock& clock) {
   const Decision decision = reserve_.TryTake(cost, validity_, clock);
   if (!decision.admitted) {
-    return Unpaid(lane, terms, cost, decision.verdict, decision.at);
+    return RefuseRequest(lane, params, cost, decision.verdict, decision.at);
   }
-  lane.asked.all.fetch_add(cost, std::memory_order_relaxed);
+  lane.counters.all.fetch_add(cost, std::memory_order_relaxed);
   return decision;
 }
 
-Decision Bucket::Unpaid(Lane& lane, const Terms& terms, MilliTokens cost, Verdict verdict,
-                        BootTime now) {
-  return Refuse({.verdict = verdict, .cost = cost, .left = Left(terms, now), .now = now}, terms,
-                validity_, lane.asked);
+Decision Bucket::RefuseRequest(Lane& lane, const BucketParams& params, MilliTokens cost,
+                               Verdict verdict, BootTime now) {
+  return Refuse({.verdict = verdict, .cost = cost, .left = BalanceAt(params, now), .now = now},
+                params, validity_, lane.counters);
 }
 
-Terms Bucket::TermsAt(BootTime now) const {
-  Terms terms = terms_.Read().terms;
-  terms.made = terms.MadeBy(now);
-  terms.since = std::max(terms.since, now.time_since_epoch().count());
-  const TokenNumber overflowed = terms.made - terms.burst;
-  terms.void_to = Terms::After(overflowed, terms.void_to) ? overflowed : terms.void_to;
-  return terms;
+BucketParams Bucket::ParamsAt(BootTime now) const {
+  BucketParams params = params_.Read().params;
+  params.produced = params.ProducedBy(now);
+  params.since = std::max(params.since, now.time_since_epoch().count());
+  const TokenNumber overflowed = params.produced - params.burst;
+  params.discarded_to =
+      BucketParams::After(overflowed, params.discarded_to) ? overflowed : params.discarded_to;
+  return params;
 }
 
-void Bucket::Publish(Terms terms) {
-  terms.refill = reserve_.Leave(Terms::Refill(rate_));
-  terms_.Publish(terms);
+void Bucket::Publish(BucketParams params) {
+  params.refill = reserve_.SplitRefill(BucketParams::Refill(rate_));
+  params_.Publish(params);
 }
 
-// Takes what is more than `fits`, and says how much that was.
-MilliTokens Bucket::Cut(const Terms& terms, MilliTokens fits) {
+MilliTokens Bucket::Cut(const BucketParams& params, MilliTokens fits) {
   TokenNumber taken = taken_.load(std::memory_order_acquire);
   for (;;) {
-    const TokenNumber spent = terms.SpentBy(terms.made, taken);
-    const MilliTokens balance = Positive(terms.made - spent);
+    const TokenNumber spent = params.SpentBy(params.produced, taken);
+    const MilliTokens balance = Positive(params.produced - spent);
     const MilliTokens cut = balance - std::min(balance, fits);
     if (taken_.compare_exchange_weak(taken, spent + cut, std::memory_order_acq_rel)) {
       return cut;
@@ -192,59 +197,59 @@ MilliTokens Bucket::Cut(const Terms& terms, MilliTokens fits) {
 
 MilliTokens Bucket::Resize(const Offer& offer, BootTime now) {
   if (now >= validity_.LeasesUntil()) {
-    Void(now);
+    DiscardBalance(now);
   }
   FillReserve(now);
-  Terms terms = TermsAt(now);
+  BucketParams params = ParamsAt(now);
   const MilliTokens burst = std::min(offer.size.burst, kMilliTokensMax);
-  const MilliTokens grown = burst - std::min(burst, terms.burst);
-  const MilliTokens cut = Cut(terms, burst);
-  terms.made += Planted(Bug::kGrowthBringsTokens) ? grown : std::min(offer.credit, burst);
-  terms.burst = Planted(Bug::kTransferKeepsBurst) ? std::max(burst, terms.burst) : burst;
-  terms.pool_burst = std::min(offer.pool_burst, kMilliTokensMax);
-  terms.shadow = offer.shadow ? 1 : 0;
+  const MilliTokens grown = burst - std::min(burst, params.burst);
+  const MilliTokens cut = Cut(params, burst);
+  params.produced += Planted(Bug::kGrowthBringsTokens) ? grown : std::min(offer.credit, burst);
+  params.burst = Planted(Bug::kTransferKeepsBurst) ? std::max(burst, params.burst) : burst;
+  params.pool_burst = std::min(offer.pool_burst, kMilliTokensMax);
+  params.shadow = offer.shadow ? 1 : 0;
   rate_ = std::min(offer.size.rate, kMilliTokensMax);
   const MilliTokens cut_reserve = reserve_.Resize(std::min(offer.reserve, kMilliTokensMax));
-  Publish(terms);
+  Publish(params);
   return cut + cut_reserve;
 }
 
-void Bucket::Void(BootTime now) {
-  Terms terms = TermsAt(now);
-  Cut(terms, 0);
-  terms.void_to = terms.made;
-  reserve_.Void(now >= validity_.ReservesUntil());
-  Publish(terms);
+void Bucket::DiscardBalance(BootTime now) {
+  BucketParams params = ParamsAt(now);
+  Cut(params, 0);
+  params.discarded_to = params.produced;
+  reserve_.DiscardBalance(now >= validity_.ReservesUntil());
+  Publish(params);
 }
 
 void Bucket::FillReserve(BootTime now) {
-  reserve_.Fill(now, now < validity_.LeasesUntil(), Terms::Refill(rate_));
-  if (reserve_.ChangesPace()) {
-    Publish(TermsAt(now));
+  reserve_.Fill(now, now < validity_.LeasesUntil(), BucketParams::Refill(rate_));
+  if (reserve_.FillingChanged()) {
+    Publish(ParamsAt(now));
   }
 }
 
-Usage Bucket::Tend(BootTime now) {
+Usage Bucket::Refresh(BootTime now) {
   FillReserve(now);
-  // Numbers are compared by their difference, so none may stay behind for ever.
-  const Terms terms = TermsAt(now);
-  Cut(terms, terms.burst);
-  if (terms.made - terms_.Read().terms.made > std::uint64_t{1} << 61U) {
-    Publish(terms);
+  // Token numbers are compared by their difference, so none may fall too far behind.
+  const BucketParams params = ParamsAt(now);
+  Cut(params, params.burst);
+  if (params.produced - params_.Read().params.produced > std::uint64_t{1} << 61U) {
+    Publish(params);
   }
-  Usage usage{.balance = Left(terms, now)};
+  Usage usage{.balance = BalanceAt(params, now)};
   for (Lane& lane : lanes_) {
     TokenNumber taken = lane.taken.load(std::memory_order_relaxed);
-    if (LeftOfBlock(taken) == 0 || !terms.Counts(taken, terms.made)) {
+    if (LeftOfBlock(taken) == 0 || !params.IsSpendable(taken, params.produced)) {
       lane.taken.compare_exchange_strong(taken, 0, std::memory_order_acq_rel);
     }
-    lane.asked.AddTo(usage);
+    lane.counters.AddTo(usage);
   }
   return usage;
 }
 
 MilliTokens Bucket::TakeAll(BootTime now) {
-  return Cut(TermsAt(now), 0);
+  return Cut(ParamsAt(now), 0);
 }
 
 }  // namespace holdfast::bucket

@@ -1,12 +1,13 @@
-// The local token bucket of one pool. Any thread asks it, one thread (the keeper's) changes it, and
-// nobody waits for anybody: no locks, no allocation, no I/O.
+// The built-in token bucket for one pool. Any thread takes tokens while one thread (the
+// LeaseManager's) changes its size. No call blocks, allocates or does I/O.
 //
-// Why no token is made while threads take, refill runs and another size is applied: every token has
-// a number (terms.h), `taken_` only rises, and whoever moves it from a to b owns the tokens
-// between, once and for all. At its moment `at` each admitted token is among the last `burst` that
-// were made by then. So what is admitted from s to t lies between made(s) - burst and made(t),
-// which are burst + rate * (t - s) numbers. Another size continues the numbers; it raises `taken_`
-// over what it cuts before it says how much that was, so nobody else has it.
+// No token is ever spent twice, even while takes, refills and resizes race. Every token has a
+// sequence number (bucket_params.h). `taken_` only rises, and the thread that moves it from a to b
+// owns the tokens in between. At the time `at` of a decision, each admitted token is among the last
+// `burst` tokens produced. So the tokens admitted from time s to t lie between produced(s) - burst
+// and produced(t), which are burst + rate * (t - s) numbers. A resize continues the numbering. It
+// raises `taken_` past the tokens that it cuts before it reports them, so no thread can spend
+// those.
 #pragma once
 
 #include <array>
@@ -24,69 +25,74 @@ namespace holdfast::bucket {
 
 class Bucket final : public AnyBucket {
  public:
-  // The validity is that of the agent and outlives the bucket.
-  explicit Bucket(const Validity& validity);
+  // `validity` is shared by all buckets of the agent and must outlive this one.
+  explicit Bucket(const LeaseValidity& validity);
   Bucket(const Bucket&) = delete;
   Bucket& operator=(const Bucket&) = delete;
 
   Decision TryTake(MilliTokens cost, Clock& clock) override;
   MilliTokens Resize(const Offer& offer, BootTime now) override;
-  void Void(BootTime now) override;
-  Usage Tend(BootTime now) override;
+  void DiscardBalance(BootTime now) override;
+  Usage Refresh(BootTime now) override;
   MilliTokens TakeAll(BootTime now) override;
 
-  // Any thread, for tests: as if threads had got in each other's way, until the next Tend.
-  void Crowd();
+  // For tests: makes all threads behave as under contention, until the next Refresh(). It is
+  // thread-safe.
+  void SimulateContention();
 
  private:
-  // Tokens that a thread has taken for later, because others were in its way: when they fight for
-  // `taken_`, each takes a whole block and comes back when it is used up. Blocks end at multiples
-  // of their size, so one number says what is left of one.
-  static constexpr std::uint64_t kBlock = 1U << 16U;  // 65.5 tokens
+  // When threads contend for `taken_`, each takes a whole block of tokens into its lane and returns
+  // only when the block is used up. Blocks end at multiples of their size, so one number describes
+  // what is left of a block.
+  static constexpr std::uint64_t kBlock = 1U << 16U;  // 65.5 tokens.
   static constexpr std::uint64_t kLanes = 4;
-  // With less than that in the balance nobody takes tokens for later.
-  static constexpr std::uint64_t kPlenty = kBlock * kLanes * 16;
-  // Tokens that would overflow so soon are not worth to be taken for later.
+  // No thread takes a block while the balance is below this.
+  static constexpr std::uint64_t kMinBalanceForBlocks = kBlock * kLanes * 16;
+  // Tokens that would overflow within this time are not put into a block.
   static constexpr Duration kBlockLife = std::chrono::microseconds(100);
-  // Who was stopped for longer between two looks at the clock looks again whether its tokens count.
-  static constexpr Duration kPromptly = Millis(1);
+  // A thread that was paused for longer between two clock readings checks its tokens again.
+  static constexpr Duration kMaxPause = Millis(1);
 
   struct alignas(64) Lane {
-    std::atomic<TokenNumber> taken{0};  // within its block; a multiple of kBlock: none is left
+    // The position in the block. A multiple of kBlock means that it is used up.
+    std::atomic<TokenNumber> taken{0};
     std::atomic<bool> refilling{false};
-    Asked asked;
+    RequestCounters counters;
   };
 
-  // Tokens that are taken for a request that is not admitted yet.
+  // The tokens that were taken for a request that is not admitted yet.
   struct Payment {
-    TokenNumber first = 0;  // the number before the oldest of them
-    BootTime at{};          // when they were seen to count
-    bool counted = false;   // whether they were
+    TokenNumber first = 0;  // The number just before the oldest token.
+    BootTime at{};          // When the tokens were seen to be valid.
+    bool checked = false;   // Whether they were checked at all.
   };
 
   static Lane& LaneOfThread(std::array<Lane, kLanes>& lanes);
   static std::uint64_t LeftOfBlock(TokenNumber taken) { return (0 - taken) % kBlock; }
 
   bool PayFromLane(Lane& lane, MilliTokens cost, Payment& payment);
-  bool PayFromBalance(Lane& lane, const Terms& terms, MilliTokens cost, Payment& payment);
-  bool PayFromBlock(Lane& lane, const Terms& terms, TokenNumber made, MilliTokens cost,
+  bool PayFromBalance(Lane& lane, const BucketParams& params, MilliTokens cost, Payment& payment);
+  bool PayFromBlock(Lane& lane, const BucketParams& params, TokenNumber produced, MilliTokens cost,
                     Payment& payment);
-  MilliTokens Left(const Terms& terms, BootTime now) const;
+  MilliTokens BalanceAt(const BucketParams& params, BootTime now) const;
 
-  Decision Paid(Lane& lane, const Terms& terms, MilliTokens cost, BootTime now, BootTime at);
-  Decision WithoutLease(Lane& lane, const Terms& terms, MilliTokens cost, Clock& clock);
-  Decision Unpaid(Lane& lane, const Terms& terms, MilliTokens cost, Verdict verdict, BootTime now);
+  Decision Admit(Lane& lane, const BucketParams& params, MilliTokens cost, BootTime now,
+                 BootTime at);
+  Decision TakeFromReserve(Lane& lane, const BucketParams& params, MilliTokens cost, Clock& clock);
+  Decision RefuseRequest(Lane& lane, const BucketParams& params, MilliTokens cost, Verdict verdict,
+                         BootTime now);
 
-  Terms TermsAt(BootTime now) const;
-  MilliTokens Cut(const Terms& terms, MilliTokens fits);
+  BucketParams ParamsAt(BootTime now) const;
+  // Removes the balance above `fits`, and returns how much that was.
+  MilliTokens Cut(const BucketParams& params, MilliTokens fits);
   void FillReserve(BootTime now);
-  void Publish(Terms terms);
+  void Publish(BucketParams params);
 
-  const Validity& validity_;
-  PublishedTerms terms_;
+  const LeaseValidity& validity_;
+  PublishedParams params_;
 
   Reserve reserve_;
-  MilliTokens rate_ = 0;  // for the keeper's thread
+  MilliTokens rate_ = 0;  // Only the LeaseManager's thread uses this.
 
   alignas(64) std::atomic<TokenNumber> taken_{0};
   std::array<Lane, kLanes> lanes_;

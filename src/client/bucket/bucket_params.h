@@ -1,9 +1,10 @@
-// What a bucket reckons with, and how one thread replaces it while others reckon.
+// The parameters from which a bucket computes its balance, and a way for one thread to replace them
+// while others read them.
 //
-// Every token has a number. Refill and credits make the next ones, and a token that was taken,
-// cut or has overflowed is never there again. So a balance is not stored: it is what was made less
-// what was taken, and at most the burst, because older tokens have overflowed. Numbers may pass
-// 2^64 and are compared by their difference.
+// Every token has a sequence number. Refills and credits produce the next numbers, and a token that
+// was taken, cut or lost to overflow never returns. So the balance is not stored: it is the
+// produced tokens minus the taken ones, capped at the burst. Numbers may wrap around at 2^64 and
+// are compared by their difference.
 #pragma once
 
 #include <algorithm>
@@ -20,40 +21,41 @@ namespace holdfast::bucket {
 
 using TokenNumber = std::uint64_t;
 
-struct Terms {
-  std::int64_t since = 0;    // boot time in nanoseconds
-  TokenNumber made = 0;      // the last token that was made by then
-  TokenNumber void_to = 0;   // this token and older ones do not count, however large the burst is
-  std::uint64_t refill = 0;  // see Refill
+struct BucketParams {
+  std::int64_t since = 0;        // A boot time in nanoseconds.
+  TokenNumber produced = 0;      // The last token that was produced by `since`.
+  TokenNumber discarded_to = 0;  // Tokens up to this one are invalid, whatever the burst.
+  std::uint64_t refill = 0;      // The refill speed; see Refill().
   MilliTokens burst = 0;
   MilliTokens pool_burst = kMilliTokensMax;
-  std::uint64_t shadow = 0;  // 1: what is not paid for is let through
+  std::uint64_t shadow = 0;  // 1 in shadow mode, which admits unpaid requests.
 
-  // The last token that is made by `now`. A clock that steps back makes none, and takes none.
-  TokenNumber MadeBy(BootTime now) const {
+  // Returns the last token produced by `now`. A clock that steps back neither adds nor removes
+  // tokens.
+  TokenNumber ProducedBy(BootTime now) const {
     const std::int64_t elapsed = now.time_since_epoch().count() - since;
-    return made + MadeIn(Duration(elapsed), refill);
+    return produced + ProducedIn(Duration(elapsed), refill);
   }
-  // The last token that is taken or has overflowed.
-  TokenNumber SpentBy(TokenNumber made_now, TokenNumber taken) const {
-    const TokenNumber overflowed = made_now - burst;
+  // Returns the last token that was taken or has overflowed.
+  TokenNumber SpentBy(TokenNumber produced_now, TokenNumber taken) const {
+    const TokenNumber overflowed = produced_now - burst;
     return After(overflowed, taken) ? overflowed : taken;
   }
-  // Whether the token after `number` counts.
-  bool Counts(TokenNumber number, TokenNumber made_now) const {
-    return !After(made_now - burst, number) && !After(void_to, number);
+  // Returns whether the token after `number` may still be spent.
+  bool IsSpendable(TokenNumber number, TokenNumber produced_now) const {
+    return !After(produced_now - burst, number) && !After(discarded_to, number);
   }
 
   static bool After(TokenNumber a, TokenNumber b) { return static_cast<std::int64_t>(a - b) > 0; }
 
-  // How fast a rate refills, in 2^-40 milli-tokens for a nanosecond: 0.1 % low, for a clock that is
-  // fast. Rounded up, which is less than that even for the lowest rate.
+  // Converts a rate to a refill speed in 2^-40 MilliTokens per nanosecond. The speed is 0.1 % low,
+  // to allow for a fast clock. Rounding up adds less than that, even at the lowest rate.
   static std::uint64_t Refill(MilliTokens rate) {
     constexpr std::uint64_t kUnit = 1'000'000'000'000;
     return static_cast<std::uint64_t>(((static_cast<Wide>(rate) * 999 << kRefillBits) + kUnit - 1) /
                                       kUnit);
   }
-  static std::uint64_t MadeIn(Duration elapsed, std::uint64_t refill) {
+  static std::uint64_t ProducedIn(Duration elapsed, std::uint64_t refill) {
     const auto nanoseconds = static_cast<std::uint64_t>(std::max<std::int64_t>(elapsed.count(), 0));
     return static_cast<std::uint64_t>(static_cast<Wide>(nanoseconds) * refill >> kRefillBits);
   }
@@ -63,13 +65,14 @@ struct Terms {
   __extension__ using Wide = unsigned __int128;
 };
 
-// One thread publishes, any thread reads. Nobody waits: the terms that are not in force are the
-// ones that are overwritten, and a reader that was stopped for so long reads again.
-class PublishedTerms {
+// Lets one thread publish parameters that any thread reads, without locks. There are two copies,
+// and the writer overwrites the one not in use. A reader retries if the version changed while it
+// was reading.
+class PublishedParams {
  public:
   struct View {
     std::uint64_t version = 0;
-    Terms terms;
+    BucketParams params;
   };
 
   View Read() const {
@@ -81,7 +84,7 @@ class PublishedTerms {
         words[i] = from[i].load(std::memory_order_acquire);
       }
       if (version_.load(std::memory_order_relaxed) == version) {
-        return {version, std::bit_cast<Terms>(words)};
+        return {version, std::bit_cast<BucketParams>(words)};
       }
     }
   }
@@ -89,9 +92,9 @@ class PublishedTerms {
     return version_.load(std::memory_order_acquire) == view.version;
   }
 
-  void Publish(const Terms& terms) {
+  void Publish(const BucketParams& params) {
     const std::uint64_t version = version_.load(std::memory_order_relaxed) + 1;
-    const auto words = std::bit_cast<Words>(terms);
+    const auto words = std::bit_cast<Words>(params);
     auto& to = words_[version % 2];
     for (std::size_t i = 0; i < words.size(); ++i) {
       to[i].store(words[i], std::memory_order_release);
@@ -100,10 +103,11 @@ class PublishedTerms {
   }
 
  private:
-  using Words = std::array<std::uint64_t, sizeof(Terms) / sizeof(std::uint64_t)>;
+  using Words = std::array<std::uint64_t, sizeof(BucketParams) / sizeof(std::uint64_t)>;
 
   std::atomic<std::uint64_t> version_{0};
-  std::array<std::array<std::atomic<std::uint64_t>, sizeof(Terms) / sizeof(std::uint64_t)>, 2>
+  std::array<std::array<std::atomic<std::uint64_t>, sizeof(BucketParams) / sizeof(std::uint64_t)>,
+             2>
       words_{};
 };
 

@@ -1,3 +1,4 @@
+// Tests the built-in bucket on one thread, with a clock that the test controls.
 #include "client/bucket/bucket.h"
 
 #include <optional>
@@ -18,7 +19,7 @@ constexpr MilliTokens WholeTokens(std::uint64_t tokens) {
 
 class BucketTest : public testing::Test {
  protected:
-  // Leases that count for ten seconds.
+  // The leases are valid for ten seconds.
   BucketTest() { Renew(Seconds(10)); }
 
   void Renew(Duration valid_for) { validity.Extend(clock.time + valid_for, Seconds(60)); }
@@ -30,19 +31,19 @@ class BucketTest : public testing::Test {
     offer.reserve = reserve;
     return bucket.Resize(offer, clock.time);
   }
-  // As the keeper does it, and with leases that do not end.
-  void Pass(Duration time) {
+  // Advances the clock while renewing and refreshing, as the LeaseManager does.
+  void AdvanceTime(Duration time) {
     for (const BootTime end = clock.time + time; clock.time < end;) {
       clock.time = std::min(end, clock.time + Millis(500));
       Renew(Seconds(10));
-      bucket.Tend(clock.time);
+      bucket.Refresh(clock.time);
     }
   }
   Decision Take(MilliTokens cost) { return bucket.TryTake(cost, clock); }
   MilliTokens Left() { return Take(0).left; }
 
   TestClock clock;
-  Validity validity;
+  LeaseValidity validity;
   Bucket bucket{validity};
   Offer offer;
 };
@@ -59,7 +60,7 @@ TEST_F(BucketTest, BeginsEmptyAndFillsAtItsRate) {
   Resize({WholeTokens(100), WholeTokens(50)});
   EXPECT_EQ(Take(1).verdict, Verdict::kEmpty);
   clock.time += Millis(100);
-  EXPECT_EQ(Left(), 9'990);  // 0.1 % low
+  EXPECT_EQ(Left(), 9'990);  // The refill is 0.1 % low.
   EXPECT_TRUE(Take(WholeTokens(9)).admitted);
   EXPECT_EQ(Left(), 990);
 }
@@ -72,7 +73,7 @@ TEST_F(BucketTest, FillsUpToItsBurst) {
   EXPECT_FALSE(Take(1).admitted);
 }
 
-// A fixed window lets twice its limit through around its edge.
+// A fixed-window limiter would admit twice its limit around a window's edge.
 TEST_F(BucketTest, NoIntervalHasMoreThanRateAndBurst) {
   Resize({WholeTokens(10), WholeTokens(60)}, WholeTokens(60));
   MilliTokens admitted = 0;
@@ -93,10 +94,10 @@ TEST_F(BucketTest, AMillionASecondIsExact) {
 
 TEST_F(BucketTest, TheSlowestRateAndTheFastestWork) {
   Resize({1, WholeTokens(1)});
-  Pass(Seconds(10'011));
+  AdvanceTime(Seconds(10'011));
   EXPECT_EQ(Left(), WholeTokens(1));
   Resize({kMilliTokensMax, kMilliTokensMax});
-  Pass(Seconds(2));
+  AdvanceTime(Seconds(2));
   EXPECT_TRUE(Take(kMilliTokensMax).admitted);
   EXPECT_FALSE(Take(kMilliTokensMax).admitted);
 }
@@ -104,7 +105,7 @@ TEST_F(BucketTest, TheSlowestRateAndTheFastestWork) {
 TEST_F(BucketTest, HalfADayWithoutARequestOverflowsNothing) {
   for (const MilliTokens rate : {WholeTokens(500), kMilliTokensMax}) {
     Resize({rate, rate});
-    Pass(Seconds(12 * 3600));
+    AdvanceTime(Seconds(12 * 3600));
     EXPECT_EQ(Left(), rate);
     EXPECT_TRUE(Take(rate).admitted);
     EXPECT_FALSE(Take(rate).admitted);
@@ -123,7 +124,7 @@ TEST_F(BucketTest, AClockThatStepsBackNeitherGivesNorTakes) {
   EXPECT_EQ(Left(), 0);
 }
 
-TEST_F(BucketTest, ACostOfZeroOnlyLooks) {
+TEST_F(BucketTest, ACostOfZeroTakesNothing) {
   Resize({WholeTokens(1), WholeTokens(5)}, WholeTokens(3));
   for (int i = 0; i < 3; ++i) {
     const Decision look = Take(0);
@@ -141,11 +142,11 @@ TEST_F(BucketTest, ACostAboveTheBurstIsRefusedAndRemembered) {
   EXPECT_EQ(decision.verdict, Verdict::kAboveBurst);
   EXPECT_GT(decision.retry_after, Duration{});
   EXPECT_EQ(Left(), WholeTokens(50));
-  EXPECT_EQ(bucket.Tend(clock.time).largest, WholeTokens(51));
-  EXPECT_EQ(bucket.Tend(clock.time).largest, 0);
+  EXPECT_EQ(bucket.Refresh(clock.time).largest, WholeTokens(51));
+  EXPECT_EQ(bucket.Refresh(clock.time).largest, 0);
 }
 
-TEST_F(BucketTest, ACostAboveThePoolTakesNothingAndNeverHelpsToRepeat) {
+TEST_F(BucketTest, ACostAboveThePoolTakesNothingAndIsNotRetried) {
   offer.pool_burst = WholeTokens(6'000);
   Resize({WholeTokens(100), WholeTokens(50)}, WholeTokens(50));
   for (const MilliTokens cost : {WholeTokens(6'001), kMilliTokensMax + 1, ~MilliTokens{0}}) {
@@ -156,10 +157,10 @@ TEST_F(BucketTest, ACostAboveThePoolTakesNothingAndNeverHelpsToRepeat) {
   }
   EXPECT_EQ(Take(WholeTokens(6'000)).verdict, Verdict::kAboveBurst);
   EXPECT_EQ(Left(), WholeTokens(50));
-  EXPECT_EQ(bucket.Tend(clock.time).asked, WholeTokens(6'000));
+  EXPECT_EQ(bucket.Refresh(clock.time).requested, WholeTokens(6'000));
 }
 
-TEST_F(BucketTest, WhoWaitsAsLongAsHeIsToldIsAdmitted) {
+TEST_F(BucketTest, ARetryAfterTheAdvisedTimeIsAdmitted) {
   for (const MilliTokens rate :
        {MilliTokens{7}, WholeTokens(3), WholeTokens(166), WholeTokens(1'000'000)}) {
     Resize({rate, WholeTokens(60)}, WholeTokens(1));
@@ -194,25 +195,26 @@ TEST_F(BucketTest, TokensThatAreTakenAfterTheEndAreRefusedAndGone) {
   Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
   clock.StopBefore(2, [this] { clock.time += Seconds(10); });
   EXPECT_EQ(Take(WholeTokens(20)).verdict, Verdict::kNoLease);
-  Renew(Seconds(10));  // as if it had been renewed in time
+  Renew(Seconds(10));  // As if the lease had been renewed in time.
   EXPECT_EQ(Left(), WholeTokens(50));
   clock.StopBefore(2, [this] { clock.time += Seconds(10); });
-  bucket.Tend(clock.time);
+  bucket.Refresh(clock.time);
   EXPECT_FALSE(Take(WholeTokens(50)).admitted);
   clock.time -= Seconds(10);
   EXPECT_EQ(Left(), 0);
 }
 
-TEST_F(BucketTest, AThreadThatWasStoppedPaysWithTokensThatStillCount) {
+TEST_F(BucketTest, APausedThreadPaysWithValidTokens) {
   Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
-  // Its token overflows while it is stopped: without another one, 51 would be admitted at once.
+  // The token overflows while the thread is paused. Unless it takes another, 51 are admitted at
+  // once.
   clock.StopBefore(2, [this] { clock.time += Seconds(5); });
   EXPECT_TRUE(Take(WholeTokens(1)).admitted);
   EXPECT_FALSE(Take(WholeTokens(50)).admitted);
   EXPECT_TRUE(Take(WholeTokens(49)).admitted);
 }
 
-TEST_F(BucketTest, AnotherRateBringsNoTokensAndRefusesNobody) {
+TEST_F(BucketTest, ANewRateKeepsTheBalance) {
   Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(20));
   clock.time += Seconds(1);
   Resize({WholeTokens(1'000), WholeTokens(50)});
@@ -234,12 +236,12 @@ TEST_F(BucketTest, ASmallerBurstCutsWhatDoesNotFitOnce) {
 
 TEST_F(BucketTest, ALargerBurstBringsTheCreditAndNothingElse) {
   Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
-  clock.time += Seconds(5);  // 50 tokens have overflowed, and stay away
+  clock.time += Seconds(5);  // 50 tokens overflow and are lost.
   Resize({WholeTokens(10), WholeTokens(100)}, WholeTokens(20));
   EXPECT_EQ(Left(), WholeTokens(70));
 }
 
-TEST_F(BucketTest, AStoppedThreadDoesNotTakeWhatWasCut) {
+TEST_F(BucketTest, APausedThreadDoesNotTakeCutTokens) {
   Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
   MilliTokens cut = 0;
   clock.StopBefore(2, [&] { cut = Resize({WholeTokens(10), 0}); });
@@ -248,34 +250,35 @@ TEST_F(BucketTest, AStoppedThreadDoesNotTakeWhatWasCut) {
   EXPECT_EQ(cut, WholeTokens(20));
 }
 
-TEST_F(BucketTest, WhatAThreadTookForLaterIsNeitherLostNorThereTwice) {
+TEST_F(BucketTest, BlocksAreNeitherLostNorSpentTwice) {
   for (const MilliTokens cost :
        {MilliTokens{99}, MilliTokens{777}, WholeTokens(1), WholeTokens(3), WholeTokens(16)}) {
     const MilliTokens all = WholeTokens(10'000);
     Resize({0, all}, all);
     MilliTokens taken = 0;
     do {
-      bucket.Crowd();
+      bucket.SimulateContention();
     } while (Take(cost).admitted && (taken += cost) < WholeTokens(9'000));
-    // Less than a block is with the thread, and is there for it.
+    // The thread's lane holds less than a block, which it can still spend.
     EXPECT_LE(Left(), all - taken);
     EXPECT_GT(Left() + WholeTokens(66), all - taken);
     while (Take(cost).admitted) {
       taken += cost;
     }
     EXPECT_LE(taken, all);
-    // What is left with the thread and in the balance are each less than a cost.
+    // The remainders in the lane and in the balance are each less than one cost.
     EXPECT_GE(taken + 2 * cost, all);
     Resize({}, 0);
   }
 }
 
 TEST_F(BucketTest, NoBlockIsLostWhereverTheBalanceBegins) {
-  // The large request is paid from the balance, and so moves its beginning through a whole block.
+  // The large request is paid from the balance, which shifts the balance's start through a whole
+  // block.
   for (MilliTokens large = WholeTokens(70); large < WholeTokens(140); large += 250) {
     const MilliTokens all = WholeTokens(5'000);
     Resize({0, all}, all);
-    bucket.Crowd();
+    bucket.SimulateContention();
     ASSERT_TRUE(Take(WholeTokens(1)).admitted);
     ASSERT_TRUE(Take(large).admitted);
     MilliTokens taken = WholeTokens(1) + large;
@@ -288,10 +291,10 @@ TEST_F(BucketTest, NoBlockIsLostWhereverTheBalanceBegins) {
   }
 }
 
-TEST_F(BucketTest, WhatAThreadTookForLaterOverflowsAndIsVoidLikeTheRest) {
+TEST_F(BucketTest, BlocksOverflowAndExpireLikeTheBalance) {
   const QuotaSize size{WholeTokens(10'000), WholeTokens(10'000)};
   Resize(size, size.burst);
-  bucket.Crowd();
+  bucket.SimulateContention();
   Take(WholeTokens(1));
   clock.time += Seconds(2);
   std::uint64_t admitted = 0;
@@ -301,9 +304,9 @@ TEST_F(BucketTest, WhatAThreadTookForLaterOverflowsAndIsVoidLikeTheRest) {
   EXPECT_LE(admitted, 10'000);
   EXPECT_GT(admitted, 9'990);
 
-  // Nor does a larger burst bring it back.
+  // A larger burst does not bring the block back.
   Resize(size, size.burst);
-  bucket.Crowd();
+  bucket.SimulateContention();
   Take(WholeTokens(1));
   clock.time += Seconds(2);
   Resize({0, WholeTokens(40'000)});
@@ -313,34 +316,34 @@ TEST_F(BucketTest, WhatAThreadTookForLaterOverflowsAndIsVoidLikeTheRest) {
   EXPECT_LE(admitted, 10'000);
 
   Resize(size, size.burst);
-  bucket.Crowd();
+  bucket.SimulateContention();
   Take(WholeTokens(1));
-  bucket.Void(clock.time);
+  bucket.DiscardBalance(clock.time);
   EXPECT_FALSE(Take(1).admitted);
 }
 
-TEST_F(BucketTest, WhatWasLeftBeforeAGapIsVoid) {
+TEST_F(BucketTest, TheBalanceIsDiscardedAfterALeaseGap) {
   Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
   clock.time += Seconds(11);
-  bucket.Void(clock.time);
+  bucket.DiscardBalance(clock.time);
   Renew(Seconds(10));
   EXPECT_EQ(Left(), 0);
   clock.time += Seconds(1);
   EXPECT_EQ(Left(), 9'990);
 }
 
-TEST_F(BucketTest, AThreadThatIsStoppedOverAGapHasNothingLeft) {
+TEST_F(BucketTest, AThreadPausedOverALeaseGapGetsNothing) {
   Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
   clock.StopBefore(2, [this] {
     clock.time += Seconds(11);
-    bucket.Void(clock.time);
+    bucket.DiscardBalance(clock.time);
     Renew(Seconds(10));
   });
   EXPECT_FALSE(Take(WholeTokens(30)).admitted);
   EXPECT_EQ(Left(), 0);
 }
 
-TEST_F(BucketTest, TheFarewellTakesAllThatIsLeft) {
+TEST_F(BucketTest, TakeAllEmptiesTheBucket) {
   Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
   Take(WholeTokens(8));
   EXPECT_EQ(bucket.TakeAll(clock.time), WholeTokens(42));
@@ -350,17 +353,19 @@ TEST_F(BucketTest, TheFarewellTakesAllThatIsLeft) {
 
 TEST_F(BucketTest, TheReserveFillsWithATenthOfTheRefill) {
   Resize({WholeTokens(100), WholeTokens(1'000)}, 0, WholeTokens(20));
-  Pass(Seconds(1));
+  AdvanceTime(Seconds(1));
   EXPECT_NEAR(static_cast<double>(Left()), 90e3, 200);
   clock.time += Seconds(10);
-  EXPECT_NEAR(static_cast<double>(Left()), 5e3, 100);  // half a second of filling was not seen yet
+  // The last half second of filling has not been applied yet.
+  EXPECT_NEAR(static_cast<double>(Left()), 5e3, 100);
 }
 
 TEST_F(BucketTest, TheReserveIsSpentOnceAfterTheEndAndForAMinute) {
   Resize({WholeTokens(100), WholeTokens(50)}, 0, WholeTokens(20));
-  Pass(Seconds(5));
+  AdvanceTime(Seconds(5));
   EXPECT_TRUE(Take(WholeTokens(50)).admitted);
-  EXPECT_EQ(Take(WholeTokens(5)).verdict, Verdict::kEmpty);  // not while there is a lease
+  // The reserve is not spent while there is a lease.
+  EXPECT_EQ(Take(WholeTokens(5)).verdict, Verdict::kEmpty);
   clock.time += Seconds(10);
   EXPECT_EQ(Take(WholeTokens(15)).verdict, Verdict::kPaidByReserve);
   EXPECT_EQ(Take(WholeTokens(6)).verdict, Verdict::kNoLease);
@@ -369,24 +374,24 @@ TEST_F(BucketTest, TheReserveIsSpentOnceAfterTheEndAndForAMinute) {
   EXPECT_FALSE(Take(1).admitted);
 }
 
-TEST_F(BucketTest, ASecondGapFindsTheReserveAsFullAsItHasBecomeAgain) {
+TEST_F(BucketTest, ASecondGapSpendsOnlyWhatTheReserveRegained) {
   Resize({WholeTokens(100), WholeTokens(50)}, 0, WholeTokens(20));
-  Pass(Seconds(5));
+  AdvanceTime(Seconds(5));
   clock.time += Seconds(10);
   EXPECT_TRUE(Take(WholeTokens(20)).admitted);
-  bucket.Void(clock.time);
+  bucket.DiscardBalance(clock.time);
   Renew(Seconds(10));
   clock.time += Seconds(10);
   EXPECT_FALSE(Take(1).admitted);
-  bucket.Void(clock.time);
-  Pass(Millis(1'500));
+  bucket.DiscardBalance(clock.time);
+  AdvanceTime(Millis(1'500));
   clock.time += Seconds(10);
   EXPECT_NEAR(static_cast<double>(Left()), 10e3, 100);
 }
 
 TEST_F(BucketTest, ASmallerReserveIsCutWithTheBurst) {
   Resize({WholeTokens(100), WholeTokens(50)}, 0, WholeTokens(20));
-  Pass(Seconds(5));
+  AdvanceTime(Seconds(5));
   EXPECT_EQ(Resize({WholeTokens(100), WholeTokens(45)}, 0, WholeTokens(12)), WholeTokens(5 + 8));
 }
 
@@ -399,7 +404,7 @@ TEST_F(BucketTest, ShadowLetsThroughCountsAndTakesNothingMore) {
   EXPECT_EQ(decision.verdict, Verdict::kEmpty);
   EXPECT_EQ(decision.retry_after, Duration{});
   EXPECT_EQ(Left(), WholeTokens(5));
-  EXPECT_EQ(bucket.Tend(clock.time).refused, WholeTokens(10));
+  EXPECT_EQ(bucket.Refresh(clock.time).refused, WholeTokens(10));
   clock.time += Seconds(20);
   EXPECT_TRUE(Take(WholeTokens(1)).admitted);
   offer.shadow = false;
@@ -426,27 +431,27 @@ TEST_F(BucketTest, ARefusedRequestChargesNoneOfItsPools) {
   EXPECT_EQ(Left(), 0);
 }
 
-TEST(FirstLease, IsAskedForAgainSoon) {
+TEST(FirstLease, IsFetchedByAnEarlyRenewal) {
   TestClock clock;
-  Keeper keeper({});
-  keeper.Begin(1, clock.time);
+  LeaseManager manager({});
+  manager.BeginIncarnation(1, clock.time);
   const auto renew = [&] {
-    const std::optional<Renew> sent = keeper.Poll(clock.time);
+    const std::optional<RenewRequest> sent = manager.Poll(clock.time);
     if (sent.has_value()) {
-      keeper.Take({.start = 1, .seq = sent->seq, .valid_for = Seconds(10), .offers = {}},
-                  clock.time);
+      manager.OnResponse({.start = 1, .seq = sent->seq, .valid_for = Seconds(10), .offers = {}},
+                         clock.time);
     }
     clock.time += Seconds(1);
     return sent;
   };
   ASSERT_TRUE(renew().has_value());
-  EXPECT_FALSE(keeper.Add("api").TryTake(kOneToken, clock).admitted);
-  const std::optional<Renew> asks = renew();
+  EXPECT_FALSE(manager.Add("api").TryTake(kOneToken, clock).admitted);
+  const std::optional<RenewRequest> asks = renew();
   ASSERT_TRUE(asks.has_value());
   ASSERT_EQ(asks->demand.size(), 1U);
   EXPECT_EQ(asks->demand[0].largest, kOneToken);
-  EXPECT_TRUE(renew().has_value()) << "what it is given comes with the next answer";
-  EXPECT_FALSE(renew().has_value()) << "a pool that does not exist would never give peace";
+  EXPECT_TRUE(renew().has_value()) << "the first offer comes with the next response";
+  EXPECT_FALSE(renew().has_value()) << "an unknown pool must not cause fast renewals forever";
 }
 
 }  // namespace

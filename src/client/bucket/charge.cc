@@ -1,3 +1,5 @@
+// Inspects all buckets first and takes tokens afterwards, so that a refused request charges no
+// pool.
 #include "client/bucket/charge.h"
 
 namespace holdfast::bucket {
@@ -10,8 +12,8 @@ Charge* TryTakeAll(std::span<Charge> charges, Clock& clock) {
   };
   if (charges.size() > 1) {
     for (Charge& charge : charges) {
-      const Decision look = charge.bucket->TryTake(0, clock);
-      if ((!look.admitted || look.left < charge.cost) && refused(charge)) {
+      const Decision peek = charge.bucket->TryTake(0, clock);
+      if ((!peek.admitted || peek.left < charge.cost) && refused(charge)) {
         return &charge;
       }
     }

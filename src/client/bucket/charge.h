@@ -1,4 +1,4 @@
-// One request that several pools have to pay for.
+// Charges one request to several pools.
 #pragma once
 
 #include <span>
@@ -7,16 +7,18 @@
 
 namespace holdfast::bucket {
 
+// What the request costs in one pool.
 struct Charge {
   AnyBucket* bucket = nullptr;
   MilliTokens cost = 0;
-  Decision decision{};  // filled in, if the bucket was asked
+  Decision decision{};  // The output, if `taken` is set.
+  // Whether TryTake() was called with the full cost.
   bool taken = false;
 };
 
-// All pay, or none: a pool that cannot is asked first, so that the others keep their tokens. Only
-// if another thread empties one at this very moment, those that were asked before it have lost
-// theirs. Returns the charge that was refused, or nothing.
+// Charges all pools or none. A pool that lacks tokens is tried first, so that the others keep
+// theirs. Only if another thread empties a pool at the same moment do the pools charged before it
+// lose their tokens. Returns the charge that was refused, or null.
 Charge* TryTakeAll(std::span<Charge> charges, Clock& clock);
 
 }  // namespace holdfast::bucket

@@ -1,3 +1,4 @@
+// Turns samples of a bucket's counters into rates, and detects demand that needs an early renewal.
 #include "client/bucket/demand_tracker.h"
 
 #include <algorithm>
@@ -6,9 +7,10 @@
 namespace holdfast::bucket {
 namespace {
 
-// A balance that lasts longer than that can wait for a renewal.
+// A balance that lasts longer than this can wait for the regular renewal.
 constexpr std::uint64_t kSecondsToLast = 4;
-constexpr Duration kCostWaits = Seconds(20);
+// A large cost that nobody retries is forgotten after this time.
+constexpr Duration kLargeCostTimeout = Seconds(20);
 
 MilliTokens PerSecond(std::uint64_t tokens, Duration elapsed) {
   if (elapsed <= Duration{}) {
@@ -18,49 +20,50 @@ MilliTokens PerSecond(std::uint64_t tokens, Duration elapsed) {
   return static_cast<MilliTokens>(std::min(rate, static_cast<double>(kMilliTokensMax)));
 }
 
-// Whether it is more by a tenth: less is no news.
+// Returns whether `a` exceeds `b` by more than 10 %. Smaller differences are not worth reporting.
 bool ClearlyMore(MilliTokens a, MilliTokens b) {
   return a > b + b / 10;
 }
 
 }  // namespace
 
-bool DemandWatch::Look(const Usage& usage, const QuotaSize& lease, Duration elapsed) {
-  const Sum more{usage.asked - seen_.asked, usage.refused - seen_.refused};
-  seen_ = {usage.asked, usage.refused};
-  untold_.asked += more.asked;
-  untold_.refused += more.refused;
-  untold_for_ += elapsed;
-  before_ = std::exchange(latest_.asked, PerSecond(more.asked, elapsed));
-  latest_.refused = PerSecond(more.refused, elapsed);
+bool DemandTracker::Sample(const Usage& usage, const QuotaSize& lease, Duration elapsed) {
+  const Sum delta{usage.requested - seen_.requested, usage.refused - seen_.refused};
+  seen_ = {usage.requested, usage.refused};
+  unreported_.requested += delta.requested;
+  unreported_.refused += delta.refused;
+  unreported_for_ += elapsed;
+  previous_rate_ = std::exchange(latest_.requested, PerSecond(delta.requested, elapsed));
+  latest_.refused = PerSecond(delta.refused, elapsed);
   waited_ += elapsed;
   if (usage.largest > 0 && usage.largest >= waiting_) {
     waiting_ = usage.largest;
     waited_ = {};
-  } else if (waited_ >= kCostWaits ||
-             (waiting_ <= lease.burst && more.asked - more.refused >= waiting_)) {
+  } else if (waited_ >= kLargeCostTimeout ||
+             (waiting_ <= lease.burst && delta.requested - delta.refused >= waiting_)) {
     waiting_ = 0;
   }
 
-  const bool hungry = ClearlyMore(latest_.asked, lease.rate) &&
-                      usage.balance / kSecondsToLast < latest_.asked - lease.rate &&
-                      ClearlyMore(latest_.asked, told_.asked);
-  idle_looks_ = latest_.asked < lease.rate / 2 ? idle_looks_ + 1 : 0;
-  const bool idle = idle_looks_ >= 2 && told_.asked >= lease.rate / 2 && lease.rate > 0;
-  const bool large = waiting_ > lease.burst && waiting_ > told_.largest;
-  const bool dry = latest_.refused > 0 && told_.refused == 0;
-  return hungry || idle || large || dry;
+  const bool running_low = ClearlyMore(latest_.requested, lease.rate) &&
+                           usage.balance / kSecondsToLast < latest_.requested - lease.rate &&
+                           ClearlyMore(latest_.requested, reported_.requested);
+  idle_samples_ = latest_.requested < lease.rate / 2 ? idle_samples_ + 1 : 0;
+  const bool idle = idle_samples_ >= 2 && reported_.requested >= lease.rate / 2 && lease.rate > 0;
+  const bool large = waiting_ > lease.burst && waiting_ > reported_.largest;
+  const bool newly_refusing = latest_.refused > 0 && reported_.refused == 0;
+  return running_low || idle || large || newly_refusing;
 }
 
-Demand DemandWatch::Tell() {
-  // Once it is idle, what was asked earlier says nothing any more.
-  told_.asked =
-      std::max(latest_.asked, idle_looks_ >= 2 ? before_ : PerSecond(untold_.asked, untold_for_));
-  told_.refused = std::max(latest_.refused, PerSecond(untold_.refused, untold_for_));
-  told_.largest = waiting_;
-  untold_ = {};
-  untold_for_ = {};
-  return told_;
+Demand DemandTracker::TakeReport() {
+  // Once the pool is idle, older demand is irrelevant.
+  reported_.requested = std::max(
+      latest_.requested,
+      idle_samples_ >= 2 ? previous_rate_ : PerSecond(unreported_.requested, unreported_for_));
+  reported_.refused = std::max(latest_.refused, PerSecond(unreported_.refused, unreported_for_));
+  reported_.largest = waiting_;
+  unreported_ = {};
+  unreported_for_ = {};
+  return reported_;
 }
 
 }  // namespace holdfast::bucket

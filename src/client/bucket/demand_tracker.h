@@ -1,5 +1,5 @@
-// How much one pool is asked for, and whether the coordinator should hear of it before the next
-// renewal.
+// Measures the demand for one pool at an agent, and decides whether the coordinator should learn of
+// it before the next regular renewal.
 #pragma once
 
 #include <cstdint>
@@ -11,32 +11,33 @@
 
 namespace holdfast::bucket {
 
-class DemandWatch {
+class DemandTracker {
  public:
-  // What was used since the last look, `elapsed` ago. True if it does not fit the lease, and the
-  // coordinator was not told so yet: more is asked than comes in and the balance ends soon or has
-  // ended, less than half of the rate is used, or a single cost is above the burst. Such a cost
-  // waits until it is paid: whoever was refused it tries again when it was told to, which may be
-  // after renewals.
-  bool Look(const Usage& usage, const QuotaSize& lease, Duration elapsed);
-  // For the next renewal, which then counts as told. The name of the pool is left out.
-  Demand Tell();
+  // Records the bucket's usage, `elapsed` after the previous sample. Returns true if the demand
+  // does not match the lease and the coordinator does not know that yet. This is the case when:
+  // - demand exceeds the rate, and the balance has run out or soon will;
+  // - less than half of the rate is used; or
+  // - a single cost exceeds the burst. Such a cost is remembered until it is paid, since its caller
+  //   may retry only after several renewals.
+  bool Sample(const Usage& usage, const QuotaSize& lease, Duration elapsed);
+  // Returns the demand for the next renewal and marks it as reported. `pool` is left empty.
+  Demand TakeReport();
 
  private:
   struct Sum {
-    std::uint64_t asked = 0;
+    std::uint64_t requested = 0;
     std::uint64_t refused = 0;
   };
 
-  Sum seen_;    // of the bucket, at the last look
-  Sum untold_;  // since the last renewal
-  Duration untold_for_{};
-  Demand latest_;           // between the last two looks
-  MilliTokens before_ = 0;  // asked between the two looks before
-  Demand told_;
-  int idle_looks_ = 0;
-  MilliTokens waiting_ = 0;  // a cost that was above the burst
-  Duration waited_{};        // since it was refused for that
+  Sum seen_;        // The bucket's totals at the last sample.
+  Sum unreported_;  // The usage since the last report.
+  Duration unreported_for_{};
+  Demand latest_;                  // The rates between the last two samples.
+  MilliTokens previous_rate_ = 0;  // The requested rate in the interval before that.
+  Demand reported_;
+  int idle_samples_ = 0;
+  MilliTokens waiting_ = 0;  // A cost that exceeded the burst.
+  Duration waited_{};        // The time since that cost was refused.
 };
 
 }  // namespace holdfast::bucket

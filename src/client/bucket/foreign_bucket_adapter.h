@@ -1,6 +1,6 @@
-// A token bucket of the program itself, kept within a lease: it has the tokens, and this has what
-// the rules ask for beyond that. The end of the leases, the reserve, shadow mode and the demand are
-// not left to it, and what it gives back is never more than it can have had.
+// Keeps an application's own token bucket (a ForeignBucket) within a lease. That bucket stores the
+// tokens. The adapter adds what the quota rules require on top: lease expiry, the reserve, shadow
+// mode and demand counting. It never trusts the bucket to return more tokens than it can have held.
 #pragma once
 
 #include <memory>
@@ -13,43 +13,46 @@
 
 namespace holdfast::bucket {
 
-class AdoptedBucket final : public AnyBucket {
+class ForeignBucketAdapter final : public AnyBucket {
  public:
-  // Empties the bucket: what is in it belongs to nobody's lease. The validity outlives this.
-  AdoptedBucket(const Validity& validity, std::shared_ptr<ForeignBucket> bucket);
-  AdoptedBucket(const AdoptedBucket&) = delete;
-  AdoptedBucket& operator=(const AdoptedBucket&) = delete;
+  // Empties `bucket`, because no lease covers its tokens. `validity` must outlive the adapter.
+  ForeignBucketAdapter(const LeaseValidity& validity, std::shared_ptr<ForeignBucket> bucket);
+  ForeignBucketAdapter(const ForeignBucketAdapter&) = delete;
+  ForeignBucketAdapter& operator=(const ForeignBucketAdapter&) = delete;
 
   Decision TryTake(MilliTokens cost, Clock& clock) override;
   MilliTokens Resize(const Offer& offer, BootTime now) override;
-  void Void(BootTime now) override;
-  Usage Tend(BootTime now) override;
+  void DiscardBalance(BootTime now) override;
+  Usage Refresh(BootTime now) override;
   MilliTokens TakeAll(BootTime now) override;
 
  private:
-  // Whoever was stopped for longer while it asked the bucket takes other tokens: the first may have
-  // overflowed since. Waiting for other threads is not that long.
-  static constexpr Duration kPromptly = Millis(10);
+  // If a call to the bucket takes longer than this, the thread takes tokens again, since the first
+  // ones may have overflowed meanwhile. Ordinary lock contention is much shorter.
+  static constexpr Duration kMaxPause = Millis(10);
   static constexpr int kAttempts = 3;
 
-  Decision WithoutLease(const Terms& terms, MilliTokens cost, Clock& clock);
-  Decision Unpaid(const Terms& terms, MilliTokens cost, Verdict verdict, BootTime now);
-  MilliTokens Change(MilliTokens credit);
+  Decision TakeFromReserve(const BucketParams& params, MilliTokens cost, Clock& clock);
+  Decision RefuseRequest(const BucketParams& params, MilliTokens cost, Verdict verdict,
+                         BootTime now);
+  // Passes the current terms to the bucket, and returns the tokens that no longer fit.
+  MilliTokens PushTerms(MilliTokens credit);
+  // Empties the bucket by setting its size to 0, and returns the tokens.
   MilliTokens Empty();
   void FillReserve(BootTime now);
 
-  const Validity& validity_;
+  const LeaseValidity& validity_;
   const std::shared_ptr<ForeignBucket> bucket_;
-  // Sizes only: the tokens have no numbers here.
-  PublishedTerms terms_;
+  // Only the sizes are used here, not the token numbers.
+  PublishedParams params_;
   Reserve reserve_;
-  Asked asked_;
+  RequestCounters counters_;
 
-  // For the keeper's thread.
-  Terms next_;
+  // Only the LeaseManager's thread uses the remaining members.
+  BucketParams next_;
   MilliTokens rate_ = 0;
   BootTime valid_from_{};
-  BootTime told_until_{};
+  BootTime pushed_until_{};
 };
 
 }  // namespace holdfast::bucket

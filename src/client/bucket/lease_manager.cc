@@ -1,3 +1,9 @@
+// Renews an agent's quota leases, and applies and acknowledges the service's offers.
+//
+// An offer is a new size for one lease. ApplyOffers() resizes the bucket once per offer epoch and
+// notes that an acknowledgement is due. MakeRenewal() puts it into each renewal until OnRenewed()
+// sees that the service has committed it. The service handles it in
+// service/core/quota/acknowledge_offer.cc.
 #include "client/bucket/lease_manager.h"
 
 #include <algorithm>
@@ -10,176 +16,179 @@
 namespace holdfast::bucket {
 namespace {
 
-// How often demand is measured.
-constexpr Duration kLookEach = Millis(500);
-constexpr Duration kUrgentEach = Seconds(1);
-constexpr Duration kPromptEach = Millis(100);
-constexpr Duration kSendEachAtLeast = Millis(10);
-// The coordinator sends at most so many offers at once (core::kOffersPerAnswer), so more may
-// follow.
+// How often demand is sampled.
+constexpr Duration kSampleInterval = Millis(500);
+// The shortest intervals between renewals: after a change of demand, and for an offer.
+constexpr Duration kDemandRenewalInterval = Seconds(1);
+constexpr Duration kOfferRenewalInterval = Millis(100);
+constexpr Duration kMinSendInterval = Millis(10);
+// A response holds at most this many offers (core::kOffersPerResponse), so a full one may be
+// followed by more.
 constexpr std::size_t kFullResponse = 1000;
 
 }  // namespace
 
-void Keeper::Begin(std::uint64_t start, BootTime now) {
-  HF_CHECK(start > start_, "the number of a start rises");
+void LeaseManager::BeginIncarnation(std::uint64_t start, BootTime now) {
+  HF_CHECK(start > start_, "incarnation numbers must rise");
   start_ = start;
   seq_ = 0;
   state_ = State::kServing;
-  unanswered_.reset();
-  urgent_ = false;
-  waited_for_ = false;
-  expects_size_ = false;
-  looked_ = now;
+  pending_renewal_.reset();
+  demand_changed_ = false;
+  offer_in_flight_ = false;
+  expects_first_offer_ = false;
+  sampled_at_ = now;
   validity_.EndLeases();
   for (auto& [pool, lease] : leases_) {
-    // The coordinator may have leased to others what is not offered again.
+    // The service may have given the old size to other agents, so wait for a new offer.
     lease.applied.epoch = 0;
     lease.applied.size = {};
     lease.applied.credit = 0;
     lease.bucket->Resize(lease.applied, now);
     lease.cut = 0;
-    lease.owes_receipt = false;
-    lease.asked_for = false;
+    lease.acknowledgement_due = false;
+    lease.demand_reported = false;
   }
   SendNextAt(now);
 }
 
-Keeper::Lease::Lease(const Validity& validity) {
-  auto made = std::make_unique<Bucket>(validity);
-  own = made.get();
-  bucket = std::move(made);
+LeaseManager::Lease::Lease(const LeaseValidity& validity) {
+  auto created = std::make_unique<Bucket>(validity);
+  built_in = created.get();
+  bucket = std::move(created);
 }
 
-Keeper::Lease& Keeper::LeaseOf(const std::string& pool) {
+LeaseManager::Lease& LeaseManager::FindOrCreateLease(const std::string& pool) {
   return leases_.try_emplace(pool, validity_).first->second;
 }
 
-Bucket& Keeper::Add(const std::string& pool) {
-  Lease& lease = LeaseOf(pool);
-  HF_CHECK(lease.own != nullptr, "the pool has a bucket of the program");
+Bucket& LeaseManager::Add(const std::string& pool) {
+  Lease& lease = FindOrCreateLease(pool);
+  HF_CHECK(lease.built_in != nullptr, "the pool uses a bucket of the application");
   lease.in_use = true;
-  return *lease.own;
+  return *lease.built_in;
 }
 
-AnyBucket* Keeper::Adopt(const std::string& pool, std::shared_ptr<ForeignBucket> bucket,
-                         BootTime now) {
-  Lease& lease = LeaseOf(pool);
+AnyBucket* LeaseManager::Adopt(const std::string& pool, std::shared_ptr<ForeignBucket> bucket,
+                               BootTime now) {
+  Lease& lease = FindOrCreateLease(pool);
   if (std::exchange(lease.in_use, true)) {
     return nullptr;
   }
-  // It may have been offered something before: the tokens move with it.
+  // The pool may already have a lease. Its tokens move to the new bucket.
   Offer offer = lease.applied;
   offer.credit = now < validity_.LeasesUntil() ? lease.bucket->TakeAll(now) : 0;
-  lease.bucket = std::make_unique<AdoptedBucket>(validity_, std::move(bucket));
-  lease.own = nullptr;
+  lease.bucket = std::make_unique<ForeignBucketAdapter>(validity_, std::move(bucket));
+  lease.built_in = nullptr;
   lease.bucket->Resize(offer, now);
   return lease.bucket.get();
 }
 
-AnyBucket* Keeper::Find(std::string_view pool) {
+AnyBucket* LeaseManager::Find(std::string_view pool) {
   const auto found = leases_.find(pool);
   return found == leases_.end() ? nullptr : found->second.bucket.get();
 }
 
-const Offer* Keeper::Applied(std::string_view pool) const {
+const Offer* LeaseManager::FindAppliedOffer(std::string_view pool) const {
   const auto found = leases_.find(pool);
   return found == leases_.end() ? nullptr : &found->second.applied;
 }
 
-std::optional<Renew> Keeper::Poll(BootTime now) {
+std::optional<RenewRequest> LeaseManager::Poll(BootTime now) {
   if (state_ != State::kServing) {
     return std::nullopt;
   }
-  if (now >= looked_ + kLookEach) {
-    Look(now);
+  if (now >= sampled_at_ + kSampleInterval) {
+    SampleDemand(now);
   }
   if (now < std::min(next_send_, SendEarlyAt())) {
     return std::nullopt;
   }
-  if (!unanswered_) {
-    unanswered_ = NextRenewal();
+  if (!pending_renewal_) {
+    pending_renewal_ = MakeRenewal();
     first_sent_ = now;
   }
   SendNextAt(now + Jittered(valid_for_ / 10));
-  return unanswered_;
+  return pending_renewal_;
 }
 
-BootTime Keeper::NextWake() const {
+BootTime LeaseManager::NextWake() const {
   if (state_ != State::kServing) {
     return BootTime::max();
   }
-  return std::min({next_send_, SendEarlyAt(), looked_ + kLookEach});
+  return std::min({next_send_, SendEarlyAt(), sampled_at_ + kSampleInterval});
 }
 
-BootTime Keeper::SendEarlyAt() const {
-  if (unanswered_ || !(urgent_ || waited_for_)) {
+BootTime LeaseManager::SendEarlyAt() const {
+  if (pending_renewal_ || !(demand_changed_ || offer_in_flight_)) {
     return BootTime::max();
   }
-  return first_sent_ + (waited_for_ ? kPromptEach : kUrgentEach);
+  return first_sent_ + (offer_in_flight_ ? kOfferRenewalInterval : kDemandRenewalInterval);
 }
 
-void Keeper::Look(BootTime now) {
+void LeaseManager::SampleDemand(BootTime now) {
   for (auto& [pool, lease] : leases_) {
-    const Usage usage = lease.bucket->Tend(now);
-    urgent_ = lease.demand.Look(usage, lease.applied.size, now - looked_) || urgent_;
+    const Usage usage = lease.bucket->Refresh(now);
+    demand_changed_ =
+        lease.demand.Sample(usage, lease.applied.size, now - sampled_at_) || demand_changed_;
   }
-  looked_ = now;
+  sampled_at_ = now;
 }
 
-Renew Keeper::NextRenewal() {
-  Renew renew{.start = start_, .seq = ++seq_, .acknowledged = {}, .demand = {}};
+RenewRequest LeaseManager::MakeRenewal() {
+  RenewRequest renew{.start = start_, .seq = ++seq_, .acknowledged = {}, .demand = {}};
   for (auto& [pool, lease] : leases_) {
-    if (lease.owes_receipt) {
+    if (lease.acknowledgement_due) {
       renew.acknowledged.push_back({pool, lease.applied.epoch, lease.cut});
     }
-    Demand demand = lease.demand.Tell();
-    if (demand.asked > 0 || demand.largest > 0) {
-      // Once: a pool that does not exist never gets one.
-      expects_size_ = expects_size_ || (lease.applied.epoch == 0 && !lease.asked_for);
-      lease.asked_for = true;
+    Demand demand = lease.demand.TakeReport();
+    if (demand.requested > 0 || demand.largest > 0) {
+      // Renew early only once, since an unknown pool never gets an offer.
+      expects_first_offer_ =
+          expects_first_offer_ || (lease.applied.epoch == 0 && !lease.demand_reported);
+      lease.demand_reported = true;
       demand.pool = pool;
       renew.demand.push_back(std::move(demand));
     } else if (lease.applied.epoch > 0) {
       renew.idle.push_back(pool);
     }
   }
-  urgent_ = false;
-  waited_for_ = false;
+  demand_changed_ = false;
+  offer_in_flight_ = false;
   return renew;
 }
 
-void Keeper::Take(const Answer& answer, BootTime now) {
-  if (state_ != State::kServing || answer.start != start_) {
+void LeaseManager::OnResponse(const RenewResponse& response, BootTime now) {
+  if (state_ != State::kServing || response.start != start_) {
     return;
   }
-  const bool is_awaited = unanswered_ && answer.seq == unanswered_->seq;
-  if (answer.over || (is_awaited && MayBeForgotten(now))) {
-    state_ = State::kOver;
+  const bool is_awaited = pending_renewal_ && response.seq == pending_renewal_->seq;
+  if (response.expired || (is_awaited && MayBeForgotten(now))) {
+    state_ = State::kExpired;
     validity_.EndLeases();
     return;
   }
   if (!is_awaited) {
-    return;  // Its offers may be from before this agent was forgotten. Open ones come again.
+    return;  // Its offers may be stale. The service repeats those that are still pending.
   }
-  Renewed(answer.valid_for, now);
-  Apply(answer.offers, now);
-  if (answer.offers.size() < kFullResponse) {
+  OnRenewed(response.valid_for, now);
+  ApplyOffers(response.offers, now);
+  if (response.offers.size() < kFullResponse) {
     DropUnconfirmedReserves(now);
   }
 }
 
-// Once the leases have run out, the coordinator may forget this agent and lease its sizes to
-// others. A late copy of the first renewal then registers the same start again, without them, so a
-// successful renewal no longer proves that they are counted.
-bool Keeper::MayBeForgotten(BootTime now) const {
+// Once the leases have expired, the service may forget this agent and lease its sizes to others. A
+// late copy of the first renewal then registers the same incarnation again without them. So a
+// successful renewal no longer proves that the service counts them.
+bool LeaseManager::MayBeForgotten(BootTime now) const {
   return now >= validity_.LeasesUntil() &&
          std::ranges::any_of(leases_, [](const auto& any) { return any.second.applied.epoch > 0; });
 }
 
-// The first responses of a start offer every reserve that the coordinator counts. After a restore
-// it may not know one, and renewals must not keep that one alive.
-void Keeper::DropUnconfirmedReserves(BootTime now) {
+// The first responses of an incarnation offer every reserve that the service counts. After a
+// restore the service may not know a reserve, and renewals must not keep that one alive.
+void LeaseManager::DropUnconfirmedReserves(BootTime now) {
   for (auto& [pool, lease] : leases_) {
     if (lease.applied.epoch == 0 && lease.applied.reserve > 0) {
       lease.applied.reserve = 0;
@@ -188,25 +197,26 @@ void Keeper::DropUnconfirmedReserves(BootTime now) {
   }
 }
 
-void Keeper::Take(const Offers& offers, BootTime now) {
+void LeaseManager::OnOffers(const Offers& offers, BootTime now) {
   if (state_ == State::kServing && offers.start == start_) {
-    Apply(offers.offers, now);
+    ApplyOffers(offers.offers, now);
   }
 }
 
-void Keeper::Renewed(Duration valid_for, BootTime now) {
-  // What is answered is in the log (Q10), so it need not be said again.
-  for (const Acknowledged& receipt : unanswered_->acknowledged) {
-    Lease& lease = LeaseOf(receipt.pool);
-    lease.owes_receipt = lease.owes_receipt && lease.applied.epoch != receipt.epoch;
+void LeaseManager::OnRenewed(Duration valid_for, BootTime now) {
+  HF_CHECK(pending_renewal_.has_value(), "no renewal is pending");
+  // The service responds only after committing (Q10), so these acknowledgements need no retry.
+  for (const Acknowledgement& receipt : pending_renewal_->acknowledged) {
+    Lease& lease = FindOrCreateLease(receipt.pool);
+    lease.acknowledgement_due = lease.acknowledgement_due && lease.applied.epoch != receipt.epoch;
   }
-  unanswered_.reset();
-  urgent_ = std::exchange(expects_size_, false) || urgent_;
-  valid_for_ = std::max(valid_for, 10 * kSendEachAtLeast);
+  pending_renewal_.reset();
+  demand_changed_ = std::exchange(expects_first_offer_, false) || demand_changed_;
+  valid_for_ = std::max(valid_for, 10 * kMinSendInterval);
   if (now >= validity_.LeasesUntil()) {
-    // Before the leases count again, so that no thread finds the old balance.
+    // Discard the old balance before the leases become valid again, so that no thread spends it.
     for (auto& [pool, lease] : leases_) {
-      lease.bucket->Void(now);
+      lease.bucket->DiscardBalance(now);
     }
   }
   const BootTime from = Planted(Bug::kLeasesFromReceipt) ? now : first_sent_;
@@ -221,44 +231,47 @@ void Keeper::Renewed(Duration valid_for, BootTime now) {
   SendNextAt(first_sent_ + Jittered(valid_for_ / 3));
 }
 
-void Keeper::Apply(const std::vector<Offer>& offers, BootTime now) {
+void LeaseManager::ApplyOffers(const std::vector<Offer>& offers, BootTime now) {
   for (const Offer& offer : offers) {
-    Lease& lease = LeaseOf(offer.pool);
+    Lease& lease = FindOrCreateLease(offer.pool);
     if (offer.epoch < lease.applied.epoch) {
       continue;
     }
-    lease.owes_receipt = true;  // also if it comes again: then the receipt was not heard
+    // A repeated offer means that the service has not received the acknowledgement, so send it
+    // again.
+    lease.acknowledgement_due = true;
     if (offer.epoch == lease.applied.epoch) {
       continue;
     }
     lease.applied = offer;
     lease.cut = lease.bucket->Resize(offer, now);
-    // Until this is acknowledged others do not get what it frees, and this agent gets nothing else.
-    waited_for_ = true;
+    // Acknowledge soon. Until then, other agents cannot get what this offer frees, and this lease
+    // cannot get another offer.
+    offer_in_flight_ = true;
   }
 }
 
-void Keeper::SendNextAt(BootTime time) {
+void LeaseManager::SendNextAt(BootTime time) {
   next_send_ = time;
   validity_.ExpectRenewal(time);
 }
 
-Farewell Keeper::End(BootTime now) {
+LeaveRequest LeaseManager::Leave(BootTime now) {
   const bool valid = state_ == State::kServing && now < validity_.LeasesUntil();
-  state_ = State::kEnded;
+  state_ = State::kLeft;
   validity_.EndLeases();
   validity_.EndReserves();
-  Farewell farewell{.start = start_, .balances = {}};
+  LeaveRequest request{.start = start_, .balances = {}};
   for (auto& [pool, lease] : leases_) {
     if (valid && lease.applied.epoch > 0) {
-      farewell.balances.push_back({pool, lease.bucket->TakeAll(now)});
+      request.balances.push_back({pool, lease.bucket->TakeAll(now)});
     }
   }
-  return farewell;
+  return request;
 }
 
-Duration Keeper::Jittered(Duration duration) {
-  // splitmix64
+Duration LeaseManager::Jittered(Duration duration) {
+  // This is the splitmix64 generator.
   std::uint64_t bits = (random_ += 0x9e3779b97f4a7c15U);
   bits = (bits ^ (bits >> 30U)) * 0xbf58476d1ce4e5b9U;
   bits = (bits ^ (bits >> 27U)) * 0x94d049bb133111ebU;

@@ -1,11 +1,15 @@
-// Keeps an agent's leases on its pools: says what to send and when, and takes what comes back, in
-// any order, again, late or never. No I/O, and one thread; only its buckets are for all.
+// The agent's side of the quota protocol. It decides when to renew the agent's leases, applies the
+// service's offers to the buckets, and acknowledges them in the next renewal. Responses may arrive
+// late, twice, out of order or never. The service's side is
+// service/core/quota/acknowledge_offer.cc.
 //
-//   keeper.Begin(start, now);                       the number of this start, from the agent's file
-//   if (auto renew = keeper.Poll(now)) Send(*renew)     at each NextWake()
-//   keeper.Take(answer, now);                       answers and pushed offers
-//   if (keeper.over()) keeper.Begin(next_start, now);
-//   Send(keeper.End(now));
+// The class does no I/O and belongs to one thread. Only its buckets are thread-safe.
+//
+//   manager.BeginIncarnation(start, now);                  // `start` rises with each incarnation
+//   if (auto request = manager.Poll(now)) Send(*request);  // at each NextWake()
+//   manager.OnResponse(response, now);
+//   if (manager.expired()) manager.BeginIncarnation(next_start, now);
+//   Send(manager.Leave(now));
 #pragma once
 
 #include <cstdint>
@@ -23,90 +27,98 @@
 
 namespace holdfast::bucket {
 
-struct KeeperOptions {
-  // How much longer than the leases a reserve may be spent. The coordinator counts with the same.
+struct LeaseManagerOptions {
+  // How long a reserve outlasts the leases. It must match the service's value.
   Duration reserve_longer = Seconds(60);
-  std::uint64_t seed = 0;  // of the jitter: another one for each agent
+  std::uint64_t seed = 0;  // Seeds the jitter. Each agent should use its own.
 };
 
-class Keeper {
+class LeaseManager {
  public:
-  explicit Keeper(KeeperOptions options) : options_(options), random_(options.seed) {}
+  explicit LeaseManager(LeaseManagerOptions options) : options_(options), random_(options.seed) {}
 
-  // A new start, with a higher number than any before: leases are asked for anew. Of what an older
-  // start in this process had only the reserves stay.
-  void Begin(std::uint64_t start, BootTime now);
-  // The coordinator has said that this start is over, or has responded only after its leases ran
-  // out. Nothing is sent until another one begins.
-  bool over() const { return state_ == State::kOver; }
+  // Begins an incarnation, whose number `start` must be higher than all before. All leases are
+  // requested again. Only the reserves carry over from an older incarnation in this process.
+  void BeginIncarnation(std::uint64_t start, BootTime now);
+  // Returns whether this incarnation has ended: the service said so, or responded only after the
+  // leases had expired. Nothing is sent until the next incarnation begins.
+  bool expired() const { return state_ == State::kExpired; }
 
-  // The bucket of a pool, which lives as long as the keeper. A new one gets a lease when it is
-  // first asked for tokens. Not for a pool that has a bucket of the program.
+  // Returns the built-in bucket of a pool, which lives as long as the manager. A new bucket gets a
+  // lease after tokens are first requested from it. The pool must not have been passed to Adopt().
   Bucket& Add(const std::string& pool);
-  // The same with a bucket that the program had already. Null if the pool has one in use.
+  // Like Add(), but uses a bucket of the application. Returns null if the pool already has a bucket
+  // in use.
   AnyBucket* Adopt(const std::string& pool, std::shared_ptr<ForeignBucket> bucket, BootTime now);
-  // Null if the keeper has not heard of the pool.
+  // Returns the pool's bucket, or null if the pool is unknown.
   AnyBucket* Find(std::string_view pool);
-  // The offer in use. Its epoch is 0 if this start had none yet; nothing if the pool is unknown.
-  const Offer* Applied(std::string_view pool) const;
+  // Returns the offer in use, or null if the pool is unknown. Its epoch is 0 if this incarnation
+  // has had no offer yet.
+  const Offer* FindAppliedOffer(std::string_view pool) const;
 
-  // The renewal to send now, if any. It is repeated, unchanged, until it is answered.
-  std::optional<Renew> Poll(BootTime now);
+  // Returns the renewal to send now, if one is due. The same renewal is returned again until its
+  // response arrives.
+  std::optional<RenewRequest> Poll(BootTime now);
+  // Returns when to call Poll() next.
   BootTime NextWake() const;
 
-  void Take(const Answer& answer, BootTime now);
-  void Take(const Offers& offers, BootTime now);
-  // The coordinator has an offer for this agent, which comes with the next answer: so ask soon.
-  void Nudge() { waited_for_ = true; }
+  // Extends the leases and applies the offers in a response. Stale responses are ignored.
+  void OnResponse(const RenewResponse& response, BootTime now);
+  // Applies offers that arrive outside of a response. They do not extend the leases.
+  void OnOffers(const Offers& offers, BootTime now);
+  // Schedules an early renewal. Call it when the service signals that an offer is pending.
+  void RenewSoon() { offer_in_flight_ = true; }
 
-  // From here on nothing is admitted. The farewell may be sent more than once.
-  Farewell End(BootTime now);
+  // Stops admitting requests and returns the leave request, which may be sent more than once.
+  LeaveRequest Leave(BootTime now);
 
-  const Validity& validity() const { return validity_; }
+  const LeaseValidity& validity() const { return validity_; }
 
  private:
-  enum class State { kNotBegun, kServing, kOver, kEnded };
+  enum class State { kNotStarted, kServing, kExpired, kLeft };
   struct Lease {
-    explicit Lease(const Validity& validity);
+    explicit Lease(const LeaseValidity& validity);
     std::unique_ptr<AnyBucket> bucket;
-    Bucket* own = nullptr;  // the same, unless it is one of the program
-    bool in_use = false;    // somebody may have it
-    Offer applied;          // epoch 0: none in this start
+    Bucket* built_in = nullptr;  // Equals `bucket`, or is null for an application's bucket.
+    bool in_use = false;         // A caller may hold a pointer to the bucket.
+    Offer applied;               // Its epoch is 0 before this incarnation's first offer.
+    // The tokens that did not fit when `applied` was applied.
     MilliTokens cut = 0;
-    bool owes_receipt = false;
-    DemandWatch demand;
-    bool asked_for = false;  // the coordinator knows that this agent wants it
+    bool acknowledgement_due = false;
+    DemandTracker demand;
+    bool demand_reported = false;  // The demand for this pool has been reported.
   };
 
-  Lease& LeaseOf(const std::string& pool);
-  void Look(BootTime now);
-  Renew NextRenewal();
+  Lease& FindOrCreateLease(const std::string& pool);
+  void SampleDemand(BootTime now);
+  RenewRequest MakeRenewal();
   bool MayBeForgotten(BootTime now) const;
-  void Renewed(Duration valid_for, BootTime now);
-  void Apply(const std::vector<Offer>& offers, BootTime now);
+  void OnRenewed(Duration valid_for, BootTime now);
+  void ApplyOffers(const std::vector<Offer>& offers, BootTime now);
   void DropUnconfirmedReserves(BootTime now);
   void SendNextAt(BootTime time);
-  // When to renew before it is time; never, if nobody is in a hurry.
+  // Returns the time of an early renewal, or BootTime::max() if none is needed.
   BootTime SendEarlyAt() const;
-  // Up to a tenth less, so that agents do not stay in step.
+  // Shortens a duration by up to 10 %, so that agents do not renew in step.
   Duration Jittered(Duration duration);
 
-  KeeperOptions options_;
+  LeaseManagerOptions options_;
   std::uint64_t random_;
-  Validity validity_;
+  LeaseValidity validity_;
   std::map<std::string, Lease, std::less<>> leases_;
 
-  State state_ = State::kNotBegun;
+  State state_ = State::kNotStarted;
   std::uint64_t start_ = 0;
   std::uint64_t seq_ = 0;
-  std::optional<Renew> unanswered_;
-  BootTime first_sent_{};  // of the latest renewal
+  std::optional<RenewRequest> pending_renewal_;
+  BootTime first_sent_{};  // When the latest renewal was first sent.
   BootTime next_send_{};
-  Duration valid_for_ = Seconds(10);  // as answered last
-  BootTime looked_{};
-  bool urgent_ = false;        // the demand does not fit the leases
-  bool waited_for_ = false;    // an offer waits, or its receipt is waited for
-  bool expects_size_ = false;  // the answer comes too soon for a lease that it asks for
+  Duration valid_for_ = Seconds(10);  // The lease duration in the last response.
+  BootTime sampled_at_{};
+  bool demand_changed_ = false;   // The demand does not match the leases.
+  bool offer_in_flight_ = false;  // An offer or its acknowledgement is waiting to be delivered.
+  // The pending renewal requests a new lease. Its response will be too early to contain the offer.
+  bool expects_first_offer_ = false;
 };
 
 }  // namespace holdfast::bucket

@@ -1,3 +1,4 @@
+// Tests the agent's side of the quota protocol: renewal timing, offers, incarnations and leaving.
 #include "client/bucket/lease_manager.h"
 
 #include <vector>
@@ -17,7 +18,7 @@ constexpr MilliTokens Tokens(std::uint64_t tokens) {
 }
 constexpr Duration kValidFor = Seconds(10);
 
-Offer KeeperOffer(std::uint64_t epoch, QuotaSize size, MilliTokens credit = 0) {
+Offer MakeOffer(std::uint64_t epoch, QuotaSize size, MilliTokens credit = 0) {
   Offer offer;
   offer.pool = "api";
   offer.epoch = epoch;
@@ -26,62 +27,62 @@ Offer KeeperOffer(std::uint64_t epoch, QuotaSize size, MilliTokens credit = 0) {
   return offer;
 }
 
-class KeeperTest : public testing::Test {
+class LeaseManagerTest : public testing::Test {
  protected:
-  KeeperTest() { keeper.Begin(1, clock.time); }
+  LeaseManagerTest() { manager.BeginIncarnation(1, clock.time); }
 
-  // What is sent until then, each with the time since the beginning.
+  // A renewal that was sent, with the time since the test began.
   struct Sent {
     Duration at;
-    Renew renew;
+    RenewRequest renew;
   };
   std::vector<Sent> SentWithin(Duration time) {
     std::vector<Sent> sent;
-    for (const BootTime end = clock.time + time; keeper.NextWake() < end;) {
-      clock.time = std::max(clock.time, keeper.NextWake());
-      if (const auto renew = keeper.Poll(clock.time)) {
+    for (const BootTime end = clock.time + time; manager.NextWake() < end;) {
+      clock.time = std::max(clock.time, manager.NextWake());
+      if (const auto renew = manager.Poll(clock.time)) {
         sent.push_back({clock.time - begin, *renew});
       }
     }
     clock.time = std::max(clock.time, begin);
     return sent;
   }
-  void Answer(const Renew& renew, std::vector<Offer> offers = {}) {
-    keeper.Take({.start = renew.start,
-                 .seq = renew.seq,
-                 .valid_for = kValidFor,
-                 .offers = std::move(offers)},
-                clock.time);
+  void Respond(const RenewRequest& renew, std::vector<Offer> offers = {}) {
+    manager.OnResponse({.start = renew.start,
+                        .seq = renew.seq,
+                        .valid_for = kValidFor,
+                        .offers = std::move(offers)},
+                       clock.time);
   }
-  // Answers the renewal that is due.
-  Renew Renewed(std::vector<Offer> offers = {}) {
+  // Waits for the next renewal and responds to it.
+  RenewRequest CompleteRenewal(std::vector<Offer> offers = {}) {
     while (true) {
-      clock.time = std::max(clock.time, keeper.NextWake());
-      if (const auto renew = keeper.Poll(clock.time)) {
-        Answer(*renew, std::move(offers));
+      clock.time = std::max(clock.time, manager.NextWake());
+      if (const auto renew = manager.Poll(clock.time)) {
+        Respond(*renew, std::move(offers));
         return *renew;
       }
     }
   }
-  // The first offer, which is acknowledged at once.
+  // Delivers the first offer, which is acknowledged at once.
   void Lease(QuotaSize size, MilliTokens credit = 0) {
-    Renewed({KeeperOffer(1, size, credit)});
-    Renewed();
+    CompleteRenewal({MakeOffer(1, size, credit)});
+    CompleteRenewal();
     EXPECT_EQ(clock.time - begin, Millis(100));
   }
   Decision Take(MilliTokens cost) { return pool.TryTake(cost, clock); }
 
   TestClock clock;
   const BootTime begin = clock.time;
-  Keeper keeper{KeeperOptions{}};
-  Bucket& pool = keeper.Add("api");
+  LeaseManager manager{LeaseManagerOptions{}};
+  Bucket& pool = manager.Add("api");
 };
 
-TEST_F(KeeperTest, RenewsAtOnceAndThenEachThirdJitteredByATenth) {
+TEST_F(LeaseManagerTest, RenewsAtOnceAndThenEachThirdJitteredByATenth) {
   Lease({Tokens(10), Tokens(50)});
   BootTime last = clock.time;
   for (std::uint64_t seq = 3; seq < 50; ++seq) {
-    const Renew renew = Renewed();
+    const RenewRequest renew = CompleteRenewal();
     EXPECT_EQ(renew.seq, seq);
     EXPECT_GE(clock.time - last, kValidFor / 3 * 9 / 10);
     EXPECT_LE(clock.time - last, kValidFor / 3);
@@ -90,20 +91,20 @@ TEST_F(KeeperTest, RenewsAtOnceAndThenEachThirdJitteredByATenth) {
   }
 }
 
-TEST_F(KeeperTest, RepeatsARenewalUnchangedUntilItIsAnswered) {
+TEST_F(LeaseManagerTest, RepeatsARenewalUnchangedUntilItIsAnswered) {
   const auto sent = SentWithin(Seconds(5));
   ASSERT_GE(sent.size(), 5);
   for (const Sent& each : sent) {
     EXPECT_EQ(each.renew, sent.front().renew);
   }
-  Answer(sent.front().renew);
-  EXPECT_EQ(Renewed().seq, 2);
+  Respond(sent.front().renew);
+  EXPECT_EQ(CompleteRenewal().seq, 2);
 }
 
-TEST_F(KeeperTest, LeasesCountFromTheFirstSending) {
+TEST_F(LeaseManagerTest, LeasesCountFromTheFirstSending) {
   const auto sent = SentWithin(Seconds(5));
-  Answer(sent.back().renew, {KeeperOffer(1, {Tokens(10), Tokens(50)}, Tokens(50))});
-  EXPECT_EQ(keeper.validity().LeasesUntil(), begin + kValidFor);
+  Respond(sent.back().renew, {MakeOffer(1, {Tokens(10), Tokens(50)}, Tokens(50))});
+  EXPECT_EQ(manager.validity().LeasesUntil(), begin + kValidFor);
   EXPECT_TRUE(Take(Tokens(1)).admitted);
   clock.time = begin + kValidFor - Duration(1);
   EXPECT_TRUE(Take(Tokens(1)).admitted);
@@ -111,157 +112,159 @@ TEST_F(KeeperTest, LeasesCountFromTheFirstSending) {
   EXPECT_EQ(Take(Tokens(1)).verdict, Verdict::kNoLease);
 }
 
-TEST_F(KeeperTest, AnAnswerThatComesAgainOrAfterTheEndExtendsNothing) {
-  const Renew first = Renewed({KeeperOffer(1, {Tokens(10), Tokens(50)}, Tokens(50))});
+TEST_F(LeaseManagerTest, ADuplicateOrLateResponseExtendsNothing) {
+  const RenewRequest first = CompleteRenewal({MakeOffer(1, {Tokens(10), Tokens(50)}, Tokens(50))});
   clock.time = begin + Seconds(3);
-  Answer(first);
-  EXPECT_EQ(keeper.validity().LeasesUntil(), begin + kValidFor);
-  const Renew second = *keeper.Poll(begin + Seconds(4));
-  Answer(first);
-  EXPECT_EQ(keeper.validity().LeasesUntil(), begin + kValidFor);
+  Respond(first);
+  EXPECT_EQ(manager.validity().LeasesUntil(), begin + kValidFor);
+  const RenewRequest second = *manager.Poll(begin + Seconds(4));
+  Respond(first);
+  EXPECT_EQ(manager.validity().LeasesUntil(), begin + kValidFor);
   clock.time = begin + Seconds(60);
-  Answer(second);
+  Respond(second);
   EXPECT_FALSE(Take(1).admitted);
 }
 
-TEST_F(KeeperTest, ARenewalChangesNoSizeAndNoBalance) {
-  Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
+TEST_F(LeaseManagerTest, ARenewalChangesNoSizeAndNoBalance) {
+  CompleteRenewal({MakeOffer(1, {0, Tokens(50)}, Tokens(50))});
   Take(Tokens(20));
-  for (int i = 0; i < 20; ++i) {  // more than 30 seconds
-    Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
+  for (int i = 0; i < 20; ++i) {  // This takes more than 30 seconds.
+    CompleteRenewal({MakeOffer(1, {0, Tokens(50)}, Tokens(50))});
     EXPECT_EQ(Take(0).left, Tokens(30));
   }
 }
 
-TEST_F(KeeperTest, BalancesAreVoidAfterAGap) {
-  Renewed({KeeperOffer(1, {Tokens(10), Tokens(50)}, Tokens(50))});
+TEST_F(LeaseManagerTest, BalancesAreDiscardedAfterAGap) {
+  CompleteRenewal({MakeOffer(1, {Tokens(10), Tokens(50)}, Tokens(50))});
   clock.time += Seconds(11);
-  Renewed();
-  ASSERT_TRUE(keeper.over()) << "the coordinator may have forgotten the lease";
+  CompleteRenewal();
+  ASSERT_TRUE(manager.expired()) << "the coordinator may have forgotten the lease";
   EXPECT_EQ(Take(1).verdict, Verdict::kNoLease);
-  keeper.Begin(2, clock.time);
-  Renewed({KeeperOffer(2, {Tokens(10), Tokens(50)})});
+  manager.BeginIncarnation(2, clock.time);
+  CompleteRenewal({MakeOffer(2, {Tokens(10), Tokens(50)})});
   EXPECT_EQ(Take(0).left, 0);
   clock.time += Seconds(1);
   EXPECT_EQ(Take(0).left, 9'990);
 }
 
-TEST_F(KeeperTest, AGapWithoutLeasesNeedsNoNewStart) {
-  Renewed();
+TEST_F(LeaseManagerTest, AGapWithoutLeasesNeedsNoNewIncarnation) {
+  CompleteRenewal();
   clock.time += Seconds(11);
-  Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
+  CompleteRenewal({MakeOffer(1, {0, Tokens(50)}, Tokens(50))});
   EXPECT_TRUE(Take(Tokens(1)).admitted);
 }
 
-TEST_F(KeeperTest, OffersInTheResponseToAnEarlierCopyAreIgnored) {
-  const Renew first = Renewed();
-  Answer(first, {KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
+TEST_F(LeaseManagerTest, OffersInTheResponseToAnEarlierCopyAreIgnored) {
+  const RenewRequest first = CompleteRenewal();
+  Respond(first, {MakeOffer(1, {0, Tokens(50)}, Tokens(50))});
   EXPECT_EQ(Take(1).verdict, Verdict::kNoLease);
 }
 
-TEST_F(KeeperTest, AnOfferIsAppliedOnceAndAcknowledgedUntilThatIsHeard) {
-  Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
-  const Offers smaller{.start = 1, .offers = {KeeperOffer(2, {0, Tokens(30)})}};
-  keeper.Take(smaller, clock.time);
-  keeper.Take(smaller, clock.time);
-  const Acknowledged receipt{"api", 2, Tokens(20)};
+TEST_F(LeaseManagerTest, AnOfferIsAppliedOnceAndAcknowledgedUntilConfirmed) {
+  CompleteRenewal({MakeOffer(1, {0, Tokens(50)}, Tokens(50))});
+  const Offers smaller{.start = 1, .offers = {MakeOffer(2, {0, Tokens(30)})}};
+  manager.OnOffers(smaller, clock.time);
+  manager.OnOffers(smaller, clock.time);
+  const Acknowledgement receipt{"api", 2, Tokens(20)};
   for (const Sent& sent : SentWithin(Seconds(4))) {
     EXPECT_THAT(sent.renew.acknowledged, ElementsAre(receipt)) << "it was not answered";
   }
-  EXPECT_THAT(Renewed().acknowledged, ElementsAre(receipt));
-  EXPECT_THAT(Renewed(smaller.offers).acknowledged, IsEmpty());
-  EXPECT_THAT(Renewed().acknowledged, ElementsAre(receipt)) << "the offer came again";
-  const Offers larger{.start = 1, .offers = {KeeperOffer(3, {0, Tokens(40)}, Tokens(10))}};
-  keeper.Take(larger, clock.time);
-  keeper.Take(smaller, clock.time);
-  keeper.Take(larger, clock.time);
+  EXPECT_THAT(CompleteRenewal().acknowledged, ElementsAre(receipt));
+  EXPECT_THAT(CompleteRenewal(smaller.offers).acknowledged, IsEmpty());
+  EXPECT_THAT(CompleteRenewal().acknowledged, ElementsAre(receipt)) << "the offer came again";
+  const Offers larger{.start = 1, .offers = {MakeOffer(3, {0, Tokens(40)}, Tokens(10))}};
+  manager.OnOffers(larger, clock.time);
+  manager.OnOffers(smaller, clock.time);
+  manager.OnOffers(larger, clock.time);
   EXPECT_EQ(Take(0).left, Tokens(40));
-  EXPECT_THAT(Renewed().acknowledged, ElementsAre(Acknowledged{"api", 3, 0}));
-  EXPECT_EQ(keeper.Applied("api")->size.burst, Tokens(40));
-  EXPECT_EQ(keeper.Applied("other"), nullptr);
+  EXPECT_THAT(CompleteRenewal().acknowledged, ElementsAre(Acknowledgement{"api", 3, 0}));
+  EXPECT_EQ(manager.FindAppliedOffer("api")->size.burst, Tokens(40));
+  EXPECT_EQ(manager.FindAppliedOffer("other"), nullptr);
 }
 
-TEST_F(KeeperTest, AnOfferExtendsNothing) {
-  Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
+TEST_F(LeaseManagerTest, AnOfferExtendsNothing) {
+  CompleteRenewal({MakeOffer(1, {0, Tokens(50)}, Tokens(50))});
   clock.time += kValidFor;
-  keeper.Take(Offers{.start = 1, .offers = {KeeperOffer(2, {0, Tokens(60)}, Tokens(10))}},
-              clock.time);
+  manager.OnOffers(Offers{.start = 1, .offers = {MakeOffer(2, {0, Tokens(60)}, Tokens(10))}},
+                   clock.time);
   EXPECT_EQ(Take(1).verdict, Verdict::kNoLease);
 }
 
-TEST_F(KeeperTest, OffersForAPoolThatNobodyAskedForAreKept) {
-  Offer other = KeeperOffer(1, {0, Tokens(5)}, Tokens(5));
+TEST_F(LeaseManagerTest, OffersForAPoolThatNobodyAskedForAreKept) {
+  Offer other = MakeOffer(1, {0, Tokens(5)}, Tokens(5));
   other.pool = "other";
-  Renewed({other});
-  EXPECT_TRUE(keeper.Add("other").TryTake(Tokens(5), clock).admitted);
+  CompleteRenewal({other});
+  EXPECT_TRUE(manager.Add("other").TryTake(Tokens(5), clock).admitted);
   EXPECT_EQ(Take(1).verdict, Verdict::kNoLease);
 }
 
-TEST_F(KeeperTest, ASmallerLeaseIsAcknowledgedSoonSinceOthersWait) {
-  Renewed({KeeperOffer(1, {Tokens(10), Tokens(50)})});
-  keeper.Take(Offers{.start = 1, .offers = {KeeperOffer(2, {Tokens(5), Tokens(50)})}}, clock.time);
-  EXPECT_THAT(Renewed().acknowledged, ElementsAre(Acknowledged{"api", 2, 0}));
+TEST_F(LeaseManagerTest, ASmallerLeaseIsAcknowledgedSoonSinceOthersWait) {
+  CompleteRenewal({MakeOffer(1, {Tokens(10), Tokens(50)})});
+  manager.OnOffers(Offers{.start = 1, .offers = {MakeOffer(2, {Tokens(5), Tokens(50)})}},
+                   clock.time);
+  EXPECT_THAT(CompleteRenewal().acknowledged, ElementsAre(Acknowledgement{"api", 2, 0}));
   EXPECT_EQ(clock.time - begin, Millis(100));
 }
 
-TEST_F(KeeperTest, AnOfferThatWaitsIsAskedForAtMostTenTimesASecond) {
-  Renewed();
+TEST_F(LeaseManagerTest, PendingOffersAreFetchedAtMostTenTimesASecond) {
+  CompleteRenewal();
   for (int i = 1; i <= 10; ++i) {
-    keeper.Nudge();
-    Renewed();
+    manager.RenewSoon();
+    CompleteRenewal();
     EXPECT_EQ(clock.time - begin, i * Millis(100));
   }
 }
 
-TEST_F(KeeperTest, AFirstRequestAsksForALease) {
-  Renewed();
+TEST_F(LeaseManagerTest, AFirstRequestAsksForALease) {
+  CompleteRenewal();
   clock.time += Millis(100);
   EXPECT_EQ(Take(Tokens(3)).verdict, Verdict::kNoLease);
-  const Renew renew = Renewed();
+  const RenewRequest renew = CompleteRenewal();
   EXPECT_EQ(clock.time - begin, Seconds(1));
   ASSERT_EQ(renew.demand.size(), 1);
   EXPECT_EQ(renew.demand[0], (Demand{"api", Tokens(3), Tokens(3), Tokens(3)}));
 }
 
-TEST_F(KeeperTest, ACostAboveTheBurstGoesWithAnUrgentRenewal) {
+TEST_F(LeaseManagerTest, ACostAboveTheBurstGoesWithAnUrgentRenewal) {
   Lease({0, Tokens(50)}, Tokens(50));
   EXPECT_EQ(Take(Tokens(2'500)).verdict, Verdict::kAboveBurst);
-  EXPECT_EQ(Renewed().demand.at(0).largest, Tokens(2'500));
+  EXPECT_EQ(CompleteRenewal().demand.at(0).largest, Tokens(2'500));
   EXPECT_EQ(clock.time - begin, Millis(1'100));
-  Renewed();
+  CompleteRenewal();
   EXPECT_GE(clock.time - begin, Seconds(4));
 }
 
-TEST_F(KeeperTest, ACostAboveTheBurstWaitsUntilItIsPaid) {
+TEST_F(LeaseManagerTest, ACostAboveTheBurstWaitsUntilItIsPaid) {
   Lease({0, Tokens(50)}, Tokens(50));
   Take(Tokens(60));
-  Renewed();
-  EXPECT_EQ(Renewed({KeeperOffer(2, {0, Tokens(60)}, Tokens(10))}).demand.at(0).largest,
+  CompleteRenewal();
+  EXPECT_EQ(CompleteRenewal({MakeOffer(2, {0, Tokens(60)}, Tokens(10))}).demand.at(0).largest,
             Tokens(60));
-  EXPECT_EQ(Renewed().demand.at(0).largest, Tokens(60)) << "it has the burst, and was not back yet";
+  EXPECT_EQ(CompleteRenewal().demand.at(0).largest, Tokens(60))
+      << "the burst fits, but the caller has not retried yet";
   EXPECT_TRUE(Take(Tokens(60)).admitted);
-  EXPECT_EQ(Renewed().demand.at(0).largest, 0);
+  EXPECT_EQ(CompleteRenewal().demand.at(0).largest, 0);
 }
 
-TEST_F(KeeperTest, ACostThatNobodyTriesAgainIsForgotten) {
+TEST_F(LeaseManagerTest, ACostThatNobodyTriesAgainIsForgotten) {
   Lease({0, Tokens(50)}, Tokens(50));
   Take(Tokens(60));
-  while (!Renewed().demand.empty()) {
+  while (!CompleteRenewal().demand.empty()) {
   }
   EXPECT_GE(clock.time - begin, Seconds(20));
   EXPECT_LE(clock.time - begin, Seconds(25));
 }
 
-TEST_F(KeeperTest, AStepOfDemandIsToldAtMostOnceASecondAndOnlyOnce) {
+TEST_F(LeaseManagerTest, AStepInDemandCausesOneEarlyRenewal) {
   Lease({Tokens(100), Tokens(50)});
   std::vector<Duration> sent;
   while (clock.time < begin + Seconds(20)) {
     clock.time += Millis(2);
-    Take(Tokens(1));  // 500 a second
-    if (const auto renew = keeper.Poll(clock.time)) {
-      EXPECT_NEAR(static_cast<double>(renew->demand.at(0).asked), 500e3, 10e3);
+    Take(Tokens(1));  // 500 per second.
+    if (const auto renew = manager.Poll(clock.time)) {
+      EXPECT_NEAR(static_cast<double>(renew->demand.at(0).requested), 500e3, 10e3);
       sent.push_back(clock.time - begin);
-      Answer(*renew);
+      Respond(*renew);
     }
   }
   EXPECT_EQ(sent.at(0), Millis(1'100));
@@ -269,98 +272,98 @@ TEST_F(KeeperTest, AStepOfDemandIsToldAtMostOnceASecondAndOnlyOnce) {
   EXPECT_LE(sent.size(), 7);
 }
 
-TEST_F(KeeperTest, ALeaseThatIsNotUsedAnyMoreIsToldSoon) {
-  Renewed({KeeperOffer(1, {Tokens(100), Tokens(50)})});
+TEST_F(LeaseManagerTest, AnIdleLeaseIsReportedSoon) {
+  CompleteRenewal({MakeOffer(1, {Tokens(100), Tokens(50)})});
   for (int i = 0; i < 3'500; ++i) {
     clock.time += Millis(10);
     Take(Tokens(1));
-    if (const auto renew = keeper.Poll(clock.time)) {
-      Answer(*renew);
+    if (const auto renew = manager.Poll(clock.time)) {
+      Respond(*renew);
     }
   }
   const BootTime stopped = clock.time;
-  while (!Renewed().demand.empty()) {
+  while (!CompleteRenewal().demand.empty()) {
   }
   EXPECT_LE(clock.time - stopped, Millis(3'100));
-  Renewed();
+  CompleteRenewal();
   EXPECT_GE(clock.time - stopped, Seconds(4));
 }
 
-TEST_F(KeeperTest, MessagesOfAnOlderStartChangeNothing) {
-  const Renew old = Renewed({KeeperOffer(5, {0, Tokens(50)}, Tokens(50))});
-  keeper.Begin(2, clock.time);
+TEST_F(LeaseManagerTest, MessagesOfAnOlderIncarnationChangeNothing) {
+  const RenewRequest old = CompleteRenewal({MakeOffer(5, {0, Tokens(50)}, Tokens(50))});
+  manager.BeginIncarnation(2, clock.time);
   EXPECT_FALSE(Take(1).admitted);
-  Answer(old, {KeeperOffer(6, {0, Tokens(60)}, Tokens(10))});
-  keeper.Take(Offers{.start = 1, .offers = {KeeperOffer(7, {0, Tokens(70)})}}, clock.time);
-  EXPECT_EQ(keeper.Applied("api")->epoch, 0);
-  const Renew renew = Renewed({KeeperOffer(1, {Tokens(10), Tokens(50)})});
+  Respond(old, {MakeOffer(6, {0, Tokens(60)}, Tokens(10))});
+  manager.OnOffers(Offers{.start = 1, .offers = {MakeOffer(7, {0, Tokens(70)})}}, clock.time);
+  EXPECT_EQ(manager.FindAppliedOffer("api")->epoch, 0);
+  const RenewRequest renew = CompleteRenewal({MakeOffer(1, {Tokens(10), Tokens(50)})});
   EXPECT_EQ(renew.start, 2);
   EXPECT_EQ(renew.seq, 1);
   EXPECT_TRUE(renew.acknowledged.empty());
   EXPECT_EQ(Take(0).left, 0);
 }
 
-TEST_F(KeeperTest, WhoIsToldThatItIsOverStopsAndBeginsAnew) {
-  Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
-  keeper.Take({.start = 1, .seq = 1, .valid_for = kValidFor, .offers = {}, .over = true},
-              clock.time);
-  EXPECT_TRUE(keeper.over());
+TEST_F(LeaseManagerTest, AnExpiredIncarnationStopsUntilTheNextBegins) {
+  CompleteRenewal({MakeOffer(1, {0, Tokens(50)}, Tokens(50))});
+  manager.OnResponse({.start = 1, .seq = 1, .valid_for = kValidFor, .offers = {}, .expired = true},
+                     clock.time);
+  EXPECT_TRUE(manager.expired());
   EXPECT_FALSE(Take(1).admitted);
-  EXPECT_EQ(keeper.Poll(clock.time + Seconds(60)), std::nullopt);
-  keeper.Begin(2, clock.time);
-  EXPECT_FALSE(keeper.over());
-  Renewed();
-  // Nobody has offered it again.
+  EXPECT_EQ(manager.Poll(clock.time + Seconds(60)), std::nullopt);
+  manager.BeginIncarnation(2, clock.time);
+  EXPECT_FALSE(manager.expired());
+  CompleteRenewal();
+  // The service has not offered the lease again.
   EXPECT_EQ(Take(1).verdict, Verdict::kNoLease);
 }
 
-TEST_F(KeeperTest, TheReserveOutlivesANewStart) {
-  Offer offer = KeeperOffer(1, {Tokens(100), Tokens(50)});
+TEST_F(LeaseManagerTest, TheReserveSurvivesANewIncarnation) {
+  Offer offer = MakeOffer(1, {Tokens(100), Tokens(50)});
   offer.reserve = Tokens(10);
-  Renewed({offer});
+  CompleteRenewal({offer});
   for (int i = 0; i < 5; ++i) {
-    Renewed();
+    CompleteRenewal();
   }
-  keeper.Begin(2, clock.time);
+  manager.BeginIncarnation(2, clock.time);
   EXPECT_EQ(Take(Tokens(4)).verdict, Verdict::kPaidByReserve);
-  Renewed({offer});
+  CompleteRenewal({offer});
   EXPECT_EQ(Take(Tokens(6)).verdict, Verdict::kEmpty);
   clock.time += kValidFor;
   EXPECT_EQ(Take(Tokens(6)).verdict, Verdict::kPaidByReserve);
   EXPECT_FALSE(Take(Tokens(6)).admitted);
 }
 
-TEST_F(KeeperTest, AReserveThatANewStartIsNotOfferedAgainIsDropped) {
-  Offer offer = KeeperOffer(1, {Tokens(100), Tokens(50)});
+TEST_F(LeaseManagerTest, AReserveThatIsNotOfferedAgainIsDropped) {
+  Offer offer = MakeOffer(1, {Tokens(100), Tokens(50)});
   offer.reserve = Tokens(10);
-  Renewed({offer});
+  CompleteRenewal({offer});
   for (int i = 0; i < 5; ++i) {
-    Renewed();
+    CompleteRenewal();
   }
-  keeper.Begin(2, clock.time);
-  Renewed();  // The service was restored from a backup that does not have this agent.
+  manager.BeginIncarnation(2, clock.time);
+  CompleteRenewal();  // The service was restored from a backup that does not have this agent.
   clock.time += kValidFor;
   EXPECT_FALSE(Take(Tokens(1)).admitted);
 }
 
-TEST_F(KeeperTest, TheFarewellHasTheBalancesAndEndsEverything) {
-  Offer offer = KeeperOffer(1, {Tokens(10), Tokens(50)}, Tokens(50));
+TEST_F(LeaseManagerTest, LeavingReturnsTheBalancesAndStopsEverything) {
+  Offer offer = MakeOffer(1, {Tokens(10), Tokens(50)}, Tokens(50));
   offer.reserve = Tokens(10);
-  Renewed({offer});
+  CompleteRenewal({offer});
   Take(Tokens(8));
-  const Farewell farewell = keeper.End(clock.time);
-  EXPECT_EQ(farewell.start, 1);
-  EXPECT_THAT(farewell.balances, ElementsAre(Balance{"api", Tokens(42)}));
+  const LeaveRequest request = manager.Leave(clock.time);
+  EXPECT_EQ(request.start, 1);
+  EXPECT_THAT(request.balances, ElementsAre(Balance{"api", Tokens(42)}));
   clock.time += Seconds(1);
   EXPECT_FALSE(Take(1).admitted);
-  EXPECT_EQ(keeper.Poll(clock.time + Seconds(60)), std::nullopt);
-  EXPECT_EQ(keeper.NextWake(), BootTime::max());
+  EXPECT_EQ(manager.Poll(clock.time + Seconds(60)), std::nullopt);
+  EXPECT_EQ(manager.NextWake(), BootTime::max());
 }
 
-TEST_F(KeeperTest, AFarewellAfterTheEndReturnsNothing) {
-  Renewed({KeeperOffer(1, {0, Tokens(50)}, Tokens(50))});
+TEST_F(LeaseManagerTest, LeavingAfterExpiryReturnsNothing) {
+  CompleteRenewal({MakeOffer(1, {0, Tokens(50)}, Tokens(50))});
   clock.time += kValidFor;
-  EXPECT_TRUE(keeper.End(clock.time).balances.empty());
+  EXPECT_TRUE(manager.Leave(clock.time).balances.empty());
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
-// Until when an agent's leases count: one time for all its pools, which its keeper moves and every
-// decision reads.
+// The expiry time of an agent's leases, which all its pools share. The LeaseManager's thread writes
+// it, and every admission decision reads it.
 #pragma once
 
 #include <algorithm>
@@ -9,16 +9,17 @@
 
 namespace holdfast::bucket {
 
-class Validity {
+class LeaseValidity {
  public:
-  // Any thread. The first moment at which they count no more; the beginning of time if they never
-  // did.
+  // These return the first moment at which the leases or reserves are invalid, or time zero if they
+  // never were valid. Any thread may call them.
   BootTime LeasesUntil() const { return Load(leases_until_); }
   BootTime ReservesUntil() const { return Load(reserves_until_); }
-  // When the keeper tries again to renew. For advice only.
+  // Returns when the next renewal will be sent. It is only used for retry advice.
   BootTime NextRenewal() const { return Load(next_renewal_); }
 
-  // The keeper's thread. An answer that comes late shortens nothing.
+  // Only the LeaseManager's thread may call the remaining methods. Extend() never shortens the
+  // validity, even for a late response.
   void Extend(BootTime until, Duration reserves_longer) {
     Store(leases_until_, std::max(until, LeasesUntil()));
     Store(reserves_until_, std::max(until + reserves_longer, ReservesUntil()));

@@ -1,5 +1,6 @@
-// What an agent and the coordinator of a quota tell each other, without any protocol. Each may
-// come late, again or never. Who the agent is, the transport says.
+// The messages between a quota agent and the service, independent of any wire format. Each may
+// arrive late, twice or never. The transport adds the agent's identity. Each run of an agent is an
+// "incarnation", numbered by `start`.
 #pragma once
 
 #include <cstdint>
@@ -11,58 +12,60 @@
 
 namespace holdfast::bucket {
 
-// Another size of the lease on one pool.
+// A new size for the agent's lease in one pool.
 struct Offer {
   std::string pool;
-  std::uint64_t epoch = 0;  // rises with each offer for this pool, within a start of the agent
+  std::uint64_t epoch = 0;  // Rises with each offer for this pool within an incarnation.
   QuotaSize size;
   MilliTokens reserve = 0;
-  MilliTokens credit = 0;  // tokens that come with the offer
-  // The burst of the whole pool: a cost above it can never be paid for.
+  MilliTokens credit = 0;  // The tokens to add to the bucket.
+  // The burst of the whole pool. A request that costs more can never be admitted.
   MilliTokens pool_burst = kMilliTokensMax;
-  bool shadow = false;  // what the balance does not pay for is let through
+  bool shadow = false;  // Requests are admitted even if the balance does not cover them.
   bool operator==(const Offer&) const = default;
 };
 
-// The offer that an agent has applied last, and the tokens that did not fit into it.
-struct Acknowledged {
+// Confirms that the agent has applied an offer. `cut` is the tokens that did not fit into the new
+// size.
+struct Acknowledgement {
   std::string pool;
   std::uint64_t epoch = 0;
   MilliTokens cut = 0;
-  bool operator==(const Acknowledged&) const = default;
+  bool operator==(const Acknowledgement&) const = default;
 };
 
-// What was asked of a pool, in milli-tokens for a second: since the last renewal or within the last
-// moment, whichever is more. A pool that is not named was asked for nothing.
+// The demand for a pool in thousandths of a token per second: the average since the last renewal or
+// the latest sample, whichever is higher. A pool that a renewal omits has no demand.
 struct Demand {
   std::string pool;
-  MilliTokens asked = 0;    // admitted or not
-  MilliTokens refused = 0;  // of that, what the balance did not pay for
-  MilliTokens largest =
-      0;  // the largest single cost that was above the agent's burst and waits, or 0
+  MilliTokens requested = 0;  // Includes refused requests.
+  MilliTokens refused = 0;    // The part that the balance did not cover.
+  MilliTokens largest = 0;    // The largest cost that is waiting for a larger burst, or 0.
   bool operator==(const Demand&) const = default;
 };
 
-struct Renew {
-  std::uint64_t start = 0;  // of the agent: the first renewal of a start ends the older ones
-  std::uint64_t seq = 0;    // from 1 in each start
-  std::vector<Acknowledged> acknowledged;  // what no answer has confirmed yet
+struct RenewRequest {
+  std::uint64_t start = 0;  // An incarnation's first renewal ends the older incarnations.
+  std::uint64_t seq = 0;    // Starts at 1 in each incarnation.
+  std::vector<Acknowledgement> acknowledged;  // Repeated until a response confirms them.
   std::vector<Demand> demand;
-  std::vector<std::string> idle{};  // pools that it has a lease of, and that nobody asks for
-  bool operator==(const Renew&) const = default;
+  std::vector<std::string> idle{};  // The pools that have a lease but no demand.
+  bool operator==(const RenewRequest&) const = default;
 };
 
-struct Answer {
+struct RenewResponse {
   std::uint64_t start = 0;
   std::uint64_t seq = 0;
-  Duration valid_for{};  // from the first sending of the renewal
+  Duration valid_for{};  // The lease duration, counted from when the renewal was first sent.
   std::vector<Offer> offers;
-  // Pools that were asked for in vain: they do not exist, or have no region of this agent.
-  std::vector<std::string> unknown{};
-  std::vector<std::string> elsewhere{};
-  bool over = false;  // this start is over: the agent has to begin another one
+  // The requested pools that do not exist.
+  std::vector<std::string> unknown_pools{};
+  // The requested pools that do not list this agent's region.
+  std::vector<std::string> pools_without_region{};
+  bool expired = false;  // This incarnation has ended, and the agent must begin another.
 };
 
+// Offers that are delivered outside of a renewal's response.
 struct Offers {
   std::uint64_t start = 0;
   std::vector<Offer> offers;
@@ -74,8 +77,8 @@ struct Balance {
   bool operator==(const Balance&) const = default;
 };
 
-// The agent admits nothing more.
-struct Farewell {
+// Reports that the agent has stopped admitting requests, and returns its tokens.
+struct LeaveRequest {
   std::uint64_t start = 0;
   std::vector<Balance> balances;
 };

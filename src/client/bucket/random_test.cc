@@ -1,8 +1,8 @@
-// Agents and a coordinator over a network that loses, repeats and delays, in virtual time, with
-// clocks that are as wrong as they may be. The coordinator keeps its book as simply as the rules
-// allow and leases at random, so any allocator is among what it does. The checker knows nothing of
-// the book: it looks at what the agents admit, and at what they would. Agents have our bucket, or
-// one of their own that keeps the contract of ForeignBucket.
+// A randomized simulation of agents and a coordinator in virtual time. The network loses,
+// duplicates and delays messages, and clocks drift as far as the rules allow. The coordinator is a
+// minimal model that resizes leases at random, which covers any allocator. The checker ignores the
+// coordinator's accounting and looks only at what the agents admit or could admit. Agents use the
+// built-in bucket or a ForeignBucket.
 #include <algorithm>
 #include <array>
 #include <functional>
@@ -30,15 +30,14 @@ constexpr Duration kReserveLonger = Seconds(60);
 constexpr Duration kStep = Millis(20);
 constexpr std::size_t kAgents = 3;
 
-// How much longer the coordinator counts: both clocks may be wrong by 2.5 %.
-constexpr Duration Guarded(Duration duration) {
+// Adds the coordinator's margin for two clocks that may each drift by 2.5 %.
+constexpr Duration WithDriftMargin(Duration duration) {
   return duration * 1025 / 975 + Duration(1);
 }
 
 class Random {
  public:
   explicit Random(std::uint64_t seed) : state_(seed) {}
-  // Below `limit`.
   std::uint64_t Below(std::uint64_t limit) {
     std::uint64_t bits = (state_ += 0x9e3779b97f4a7c15U);
     bits = (bits ^ (bits >> 30U)) * 0xbf58476d1ce4e5b9U;
@@ -58,19 +57,20 @@ struct Size {
   MilliTokens reserve = 0;
 };
 
-// The coordinator's book of one pool.
+// A model of the service's accounting for one pool.
 class Coordinator {
  public:
   explicit Coordinator(Random& random) : random_(random) {}
 
-  Duration time{};  // state time
+  Duration time{};  // The state time.
 
-  Answer Take(std::size_t agent, const Renew& renew) {
+  RenewResponse Handle(std::size_t agent, const RenewRequest& renew) {
     Lease& lease = leases_[agent];
-    Answer answer{.start = renew.start, .seq = renew.seq, .valid_for = kValidFor, .offers = {}};
+    RenewResponse response{
+        .start = renew.start, .seq = renew.seq, .valid_for = kValidFor, .offers = {}};
     if (renew.start < lease.start || (renew.start == lease.start && !lease.known)) {
-      answer.over = true;
-      return answer;
+      response.expired = true;
+      return response;
     }
     if (renew.start > lease.start) {
       const MilliTokens reserve = std::max(lease.held.reserve, lease.next.reserve);
@@ -82,39 +82,39 @@ class Coordinator {
       lease.offered = true;
       lease.credit = 0;
     }
-    lease.until = time + Guarded(kValidFor);
-    for (const Acknowledged& acknowledged : renew.acknowledged) {
+    lease.until = time + WithDriftMargin(kValidFor);
+    for (const Acknowledgement& acknowledged : renew.acknowledged) {
       if (lease.offered && acknowledged.epoch == lease.epoch) {
         lease.offered = false;
         lease.held = lease.next;
         pot_ += acknowledged.cut;
       }
     }
-    Fit();
-    answer.offers = OffersFor(agent);
-    return answer;
+    CapPot();
+    response.offers = OffersFor(agent);
+    return response;
   }
 
-  void Take(std::size_t agent, const Farewell& farewell) {
+  void Handle(std::size_t agent, const LeaveRequest& request) {
     Lease& lease = leases_[agent];
-    if (farewell.start != lease.start || !lease.known) {
+    if (request.start != lease.start || !lease.known) {
       return;
     }
-    for (const Balance& balance : farewell.balances) {
+    for (const Balance& balance : request.balances) {
       pot_ += balance.tokens;
     }
     End(lease);
     lease.held.reserve = lease.next.reserve = 0;
-    Fit();
+    CapPot();
   }
 
-  // Leases that are surely over, and sometimes another size for one.
+  // Ends the expired leases, and sometimes resizes one.
   void Step() {
     for (Lease& lease : leases_) {
       if (lease.known && time >= lease.until) {
         End(lease);
       }
-      if (!lease.known && time >= lease.until + Guarded(kReserveLonger)) {
+      if (!lease.known && time >= lease.until + WithDriftMargin(kReserveLonger)) {
         lease.held.reserve = lease.next.reserve = 0;
       }
     }
@@ -122,7 +122,7 @@ class Coordinator {
     if (lease.known && !lease.offered && random_.OneIn(10)) {
       Resize(lease);
     }
-    Fit();
+    CapPot();
   }
 
   std::vector<Offer> OffersFor(std::size_t agent) const {
@@ -146,14 +146,14 @@ class Coordinator {
     std::uint64_t start = 0;
     bool known = false;
     Duration until{};
-    Size held;  // as acknowledged
-    Size next;  // as offered
+    Size held;  // The acknowledged size.
+    Size next;  // The offered size.
     bool offered = false;
     std::uint64_t epoch = 0;
     MilliTokens credit = 0;
   };
 
-  // Without its tokens, and the reserve lives on.
+  // Ends a lease. Its tokens are lost, and its reserve stays counted.
   static void End(Lease& lease) {
     lease.known = false;
     lease.offered = false;
@@ -191,7 +191,7 @@ class Coordinator {
     lease.offered = true;
   }
 
-  void Fit() { pot_ = std::min(pot_, Free().burst); }
+  void CapPot() { pot_ = std::min(pot_, Free().burst); }
 
   Random& random_;
   std::array<Lease, kAgents> leases_;
@@ -201,23 +201,31 @@ class Coordinator {
 enum class Link { kGood, kSlow, kCut };
 enum class Kind { kOurBucket, kForeignBucket };
 
-// A process of a region, which may die and come back.
+// An agent process, which may die and restart.
 struct Agent {
-  std::unique_ptr<Keeper> keeper;
-  TestClock clock;                 // set from true time, at its own speed
-  std::int64_t speed = 1'000'000;  // millionths
+  std::unique_ptr<LeaseManager> manager;
+  TestClock clock;                 // Derived from true time, at its own speed.
+  std::int64_t speed = 1'000'000;  // In millionths.
   std::uint64_t start = 0;
-  Duration away_until{};  // the process is stopped, or there is none
+  Duration away_until{};  // Until then the process is paused or dead.
   Link link = Link::kGood;
   bool in_decision = false;
-  int greed = 0;  // 0: asks for nothing, 1: for less than comes in, 2: for all
+  int demand_level = 0;  // The demand: 0 is none, 1 is below the rate, 2 is unlimited.
 };
+
+void DeliverTo(LeaseManager& manager, const RenewResponse& response, BootTime now) {
+  manager.OnResponse(response, now);
+}
+
+void DeliverTo(LeaseManager& manager, const Offers& offers, BootTime now) {
+  manager.OnOffers(offers, now);
+}
 
 class World {
  public:
   World(std::uint64_t seed, Kind kind) : random_(seed), kind_(kind), coordinator_(random_) {
     for (Agent& agent : agents_) {
-      // Slow by up to 2.5 %, fast by up to 0.1 %.
+      // The clock is up to 2.5 % slow or 0.1 % fast.
       agent.speed = 975'000 + static_cast<std::int64_t>(random_.UpTo(26'000));
       Begin(agent);
     }
@@ -225,8 +233,8 @@ class World {
   }
 
   void Run(Duration time) {
-    for (const Duration end = now_ + time; now_ < end && wrong_.empty();) {
-      Pass(kStep);
+    for (const Duration end = now_ + time; now_ < end && violation_.empty();) {
+      AdvanceTime(kStep);
       Deliver();
       if (now_ >= stalled_until_) {
         coordinator_.Step();
@@ -238,8 +246,8 @@ class World {
     }
   }
 
-  // What rule was broken first; empty if none was.
-  const std::string& wrong() const { return wrong_; }
+  // Returns the first violated rule, or an empty string.
+  const std::string& violation() const { return violation_; }
   MilliTokens admitted() const { return admitted_; }
   MilliTokens from_reserves() const { return from_reserves_; }
 
@@ -250,16 +258,16 @@ class World {
   };
 
   void Begin(Agent& agent) {
-    agent.keeper = std::make_unique<Keeper>(
-        KeeperOptions{.reserve_longer = kReserveLonger, .seed = random_.Below(1U << 30U)});
-    agent.keeper->Begin(++agent.start, agent.clock.time);
+    agent.manager = std::make_unique<LeaseManager>(
+        LeaseManagerOptions{.reserve_longer = kReserveLonger, .seed = random_.Below(1U << 30U)});
+    agent.manager->BeginIncarnation(++agent.start, agent.clock.time);
     if (kind_ == Kind::kForeignBucket) {
-      agent.keeper->Adopt("api", std::make_shared<TestBucket>(agent.clock), agent.clock.time);
+      agent.manager->Adopt("api", std::make_shared<TestBucket>(agent.clock), agent.clock.time);
     }
   }
 
-  void Pass(Duration time) {
-    // Only leases that count bring tokens.
+  void AdvanceTime(Duration time) {
+    // Only valid leases produce tokens.
     const auto refill = InUse().rate * static_cast<std::uint64_t>(ToMillis(time));
     spent_ -= std::min(spent_, refill);
     now_ += time;
@@ -271,7 +279,8 @@ class World {
     }
   }
 
-  // Late by milliseconds or, sometimes, by more than leases live; again; or never.
+  // Delivers a message once, twice or never, after milliseconds or sometimes after more than a
+  // lease duration.
   void Send(const Agent& agent, const std::function<void()>& deliver) {
     if (agent.link == Link::kCut) {
       return;
@@ -295,25 +304,25 @@ class World {
     }
   }
 
-  template <typename Text>
-  void ToCoordinator(std::size_t i, const Text& message) {
+  template <typename Payload>
+  void ToCoordinator(std::size_t i, const Payload& message) {
     Send(agents_[i], [this, i, message] {
       if (now_ < stalled_until_) {
         return;
       }
-      if constexpr (std::is_same_v<Text, Renew>) {
-        ToAgent(i, coordinator_.Take(i, message));
+      if constexpr (std::is_same_v<Payload, RenewRequest>) {
+        ToAgent(i, coordinator_.Handle(i, message));
       } else {
-        coordinator_.Take(i, message);
+        coordinator_.Handle(i, message);
       }
     });
   }
-  template <typename Text>
-  void ToAgent(std::size_t i, const Text& message) {
+  template <typename Payload>
+  void ToAgent(std::size_t i, const Payload& message) {
     Send(agents_[i], [this, i, message] {
       Agent& agent = agents_[i];
-      if (agent.keeper != nullptr && now_ >= agent.away_until) {
-        agent.keeper->Take(message, agent.clock.time);
+      if (agent.manager != nullptr && now_ >= agent.away_until) {
+        DeliverTo(*agent.manager, message, agent.clock.time);
       }
     });
   }
@@ -323,62 +332,62 @@ class World {
     if (now_ < agent.away_until) {
       return;
     }
-    if (agent.keeper == nullptr) {
+    if (agent.manager == nullptr) {
       Begin(agent);
     }
-    if (agent.keeper->over()) {
-      agent.keeper->Begin(++agent.start, agent.clock.time);
+    if (agent.manager->expired()) {
+      agent.manager->BeginIncarnation(++agent.start, agent.clock.time);
     }
-    if (const auto renew = agent.keeper->Poll(agent.clock.time)) {
+    if (const auto renew = agent.manager->Poll(agent.clock.time)) {
       ToCoordinator(i, *renew);
     }
     if (random_.OneIn(20)) {
       ToAgent(i, Offers{coordinator_.StartOf(i), coordinator_.OffersFor(i)});
     }
     if (random_.OneIn(200)) {
-      agent.greed = static_cast<int>(std::min<std::uint64_t>(random_.Below(4), 2));
+      agent.demand_level = static_cast<int>(std::min<std::uint64_t>(random_.Below(4), 2));
     }
     if (random_.OneIn(500)) {
       constexpr std::array kLinks{Link::kGood, Link::kGood, Link::kSlow, Link::kCut};
       agent.link = kLinks[random_.Below(kLinks.size())];
     }
     if (!agent.in_decision) {
-      Ask(agent);
-      Disturb(i);
+      SendRequests(agent);
+      InjectFault(i);
     }
   }
 
-  void Disturb(std::size_t i) {
+  void InjectFault(std::size_t i) {
     Agent& agent = agents_[i];
     const auto some_time = [this] {
       return now_ +
              Millis(static_cast<std::int64_t>(random_.UpTo(random_.OneIn(3) ? 90'000 : 5'000)));
     };
     if (random_.OneIn(4'000)) {
-      agent.away_until = some_time();  // stopped, and goes on
+      agent.away_until = some_time();  // The process pauses and later resumes.
     } else if (random_.OneIn(4'000)) {
       if (random_.OneIn(2)) {
-        ToCoordinator(i, agent.keeper->End(agent.clock.time));
+        ToCoordinator(i, agent.manager->Leave(agent.clock.time));
       }
-      agent.keeper.reset();
+      agent.manager.reset();
       agent.away_until = some_time();
     } else if (random_.OneIn(8'000)) {
       stalled_until_ = some_time();
     }
   }
 
-  void Ask(Agent& agent) {
+  void SendRequests(Agent& agent) {
     if (kind_ == Kind::kOurBucket) {
-      Bucket& ours = agent.keeper->Add("api");
+      Bucket& ours = agent.manager->Add("api");
       if (random_.OneIn(2)) {
-        ours.Crowd();
+        ours.SimulateContention();
       }
     }
-    AnyBucket& bucket = *agent.keeper->Find("api");
-    for (int i = 0; agent.greed > 0 && i < 10; ++i) {
+    AnyBucket& bucket = *agent.manager->Find("api");
+    for (int i = 0; agent.demand_level > 0 && i < 10; ++i) {
       Take(agent, bucket, random_.UpTo(15 * kOneToken));
     }
-    for (int i = 0; agent.greed == 2 && i < 3; ++i) {
+    for (int i = 0; agent.demand_level == 2 && i < 3; ++i) {
       const MilliTokens left = bucket.TryTake(0, agent.clock).left;
       Take(agent, bucket, i == 0 ? random_.UpTo(left) : left);
     }
@@ -386,7 +395,7 @@ class World {
 
   void Take(Agent& agent, AnyBucket& bucket, MilliTokens cost) {
     if (depth_ == 0 && random_.OneIn(2'000)) {
-      // This thread is stopped before its last look at the clock, sometimes with the whole process.
+      // Pause this thread before its last clock reading, sometimes with the whole process.
       agent.clock.StopBefore(2, [this, &agent] {
         const Duration time = Millis(static_cast<std::int64_t>(random_.UpTo(20'000)));
         agent.away_until = random_.OneIn(2) ? now_ + time : now_;
@@ -398,36 +407,37 @@ class World {
     const Decision decision = bucket.TryTake(cost, agent.clock);
     agent.in_decision = false;
     --depth_;
-    agent.clock.Go();
+    agent.clock.CancelStop();
     if (!decision.admitted) {
       return;
     }
     const bool by_reserve = decision.verdict == Verdict::kPaidByReserve;
-    const Validity& validity = agent.keeper->validity();
+    const LeaseValidity& validity = agent.manager->validity();
     if (agent.clock.time >= (by_reserve ? validity.ReservesUntil() : validity.LeasesUntil())) {
-      wrong_ = "admitted after the end";
+      violation_ = "admitted after the end";
     }
     admitted_ += cost;
     from_reserves_ += by_reserve ? cost : 0;
     spent_ += cost * 1000;
     if (spent_ > kBurst * 1000) {
-      wrong_ = "admitted more than R t + B";
+      violation_ = "admitted more than R t + B";
     }
   }
 
-  // What the agents would admit now.
+  // Returns the sum of the sizes that the agents are using now.
   Size InUse() const {
     Size sum;
     for (const Agent& agent : agents_) {
-      const Offer* offer = agent.keeper == nullptr ? nullptr : agent.keeper->Applied("api");
+      const Offer* offer =
+          agent.manager == nullptr ? nullptr : agent.manager->FindAppliedOffer("api");
       if (offer == nullptr) {
         continue;
       }
-      if (agent.clock.time < agent.keeper->validity().LeasesUntil()) {
+      if (agent.clock.time < agent.manager->validity().LeasesUntil()) {
         sum.rate += offer->size.rate;
         sum.burst += offer->size.burst;
       }
-      if (agent.clock.time < agent.keeper->validity().ReservesUntil()) {
+      if (agent.clock.time < agent.manager->validity().ReservesUntil()) {
         sum.reserve += offer->reserve;
       }
     }
@@ -437,10 +447,10 @@ class World {
   void CheckSizes() {
     const Size sum = InUse();
     if (sum.rate > kRate) {
-      wrong_ = "rates add up to more than R";
+      violation_ = "rates add up to more than R";
     }
     if (sum.burst + sum.reserve > kBurst) {
-      wrong_ = "bursts and reserves add up to more than B";
+      violation_ = "bursts and reserves add up to more than B";
     }
   }
 
@@ -453,15 +463,15 @@ class World {
   Duration now_{};
   Duration stalled_until_{};
   int depth_ = 0;
-  // The most that any interval that ends now has admitted beyond what was refilled in it, which is
-  // at most R t. In thousandths.
+  // The largest excess of admitted over refilled tokens in any interval that ends now, in
+  // thousandths of a MilliToken. The refill is at most R t.
   std::uint64_t spent_ = 0;
   MilliTokens admitted_ = 0;
   MilliTokens from_reserves_ = 0;
-  std::string wrong_;
+  std::string violation_;
 };
 
-constexpr Duration kLife = Seconds(600);
+constexpr Duration kRunLength = Seconds(600);
 
 class RandomTest : public testing::TestWithParam<Kind> {};
 
@@ -471,34 +481,34 @@ TEST_P(RandomTest, NoIntervalAdmitsMoreThanRateAndBurst) {
   MilliTokens from_reserves = 0;
   for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
     World world(seed, GetParam());
-    world.Run(kLife);
-    ASSERT_EQ(world.wrong(), "") << "seed " << seed;
+    world.Run(kRunLength);
+    ASSERT_EQ(world.violation(), "") << "seed " << seed;
     admitted += world.admitted();
     from_reserves += world.from_reserves();
   }
-  // Otherwise these lives would say little.
+  // The runs must admit enough to be meaningful.
   EXPECT_GT(admitted, kSeeds * 600 * kRate / 10);
   EXPECT_GT(from_reserves, kSeeds * kReserve / 2);
 }
 
 #ifdef HOLDFAST_PLANTED_BUGS
-std::string FirstWrong(Bug bug, Kind kind) {
+std::string FirstViolation(Bug bug, Kind kind) {
   PlantBug planted(bug);
   for (std::uint64_t seed = 1; seed <= 100; ++seed) {
     World world(seed, kind);
-    world.Run(kLife);
-    if (!world.wrong().empty()) {
-      return world.wrong();
+    world.Run(kRunLength);
+    if (!world.violation().empty()) {
+      return world.violation();
     }
   }
   return "";
 }
 
 TEST_P(RandomTest, PlantedBugsAreFound) {
-  EXPECT_EQ(FirstWrong(Bug::kRenewalRefills, GetParam()), "admitted more than R t + B");
-  EXPECT_EQ(FirstWrong(Bug::kGrowthBringsTokens, GetParam()), "admitted more than R t + B");
-  EXPECT_EQ(FirstWrong(Bug::kLooksAtClockFirst, GetParam()), "admitted after the end");
-  EXPECT_NE(FirstWrong(Bug::kLeasesFromReceipt, GetParam()), "");
+  EXPECT_EQ(FirstViolation(Bug::kRenewalRefills, GetParam()), "admitted more than R t + B");
+  EXPECT_EQ(FirstViolation(Bug::kGrowthBringsTokens, GetParam()), "admitted more than R t + B");
+  EXPECT_EQ(FirstViolation(Bug::kLooksAtClockFirst, GetParam()), "admitted after the end");
+  EXPECT_NE(FirstViolation(Bug::kLeasesFromReceipt, GetParam()), "");
 }
 #endif
 

@@ -1,4 +1,4 @@
-// What a bucket was asked for, and what it says when it does not pay.
+// Counts the requests to a bucket, and builds the decision for a request that it cannot pay for.
 #pragma once
 
 #include <atomic>
@@ -11,15 +11,17 @@
 
 namespace holdfast::bucket {
 
-// Any thread counts, the keeper's reads.
-struct Asked {
+// Any thread increments these counters, and the LeaseManager's thread reads them.
+struct RequestCounters {
   std::atomic<std::uint64_t> all{0};
   std::atomic<std::uint64_t> refused{0};
   std::atomic<MilliTokens> largest{0};
 
+  // Adds the counters to `usage`, and resets `largest`.
   void AddTo(Usage& usage);
 };
 
+// Describes a request that the bucket could not pay for.
 struct Shortage {
   Verdict verdict = Verdict::kEmpty;
   MilliTokens cost = 0;
@@ -27,9 +29,9 @@ struct Shortage {
   BootTime now{};
 };
 
-// Counts it, unless no pool could ever pay for it, and says when it may be worth to ask again. In
-// shadow mode it is admitted all the same.
-Decision Refuse(const Shortage& shortage, const Terms& terms, const Validity& validity,
-                Asked& asked);
+// Counts the request, unless it exceeds the whole pool, and returns a decision that says when to
+// retry. In shadow mode the request is admitted anyway.
+Decision Refuse(const Shortage& shortage, const BucketParams& params, const LeaseValidity& validity,
+                RequestCounters& counters);
 
 }  // namespace holdfast::bucket

@@ -1,3 +1,4 @@
+// Fills and spends the reserve. One thread fills it while any thread may spend it.
 #include "client/bucket/reserve.h"
 
 #include <algorithm>
@@ -7,13 +8,13 @@
 namespace holdfast::bucket {
 namespace {
 
-// The reserve gets one part of so many of the refill, until it is full.
-constexpr std::uint64_t kPart = 10;
+// The reserve gets 1/N of the refill until it is full.
+constexpr std::uint64_t kRefillDivisor = 10;
 
 }  // namespace
 
-// The tokens are taken first, and the clock has the last word.
-Decision Reserve::TryTake(MilliTokens cost, const Validity& validity, Clock& clock) {
+// As in Bucket, the validity is checked after the tokens are taken.
+Decision Reserve::TryTake(MilliTokens cost, const LeaseValidity& validity, Clock& clock) {
   MilliTokens tokens = tokens_.load(std::memory_order_acquire);
   bool taken = false;
   while (!taken && tokens > 0 && tokens >= cost) {
@@ -41,32 +42,33 @@ MilliTokens Reserve::Resize(MilliTokens size) {
   return Cut(size);
 }
 
-void Reserve::Void(bool over) {
-  Cut(over ? 0 : size_);
+void Reserve::DiscardBalance(bool expired) {
+  Cut(expired ? 0 : size_);
   filled_to_.reset();
 }
 
-// What it gets was kept from the balance since the last call.
-void Reserve::Fill(BootTime now, bool leases_count, std::uint64_t refill) {
-  if (leases_count && fills_ && filled_to_) {
-    const MilliTokens gained = Terms::MadeIn(now - *filled_to_, refill / kPart);
+// The added tokens were withheld from the balance since the last call.
+void Reserve::Fill(BootTime now, bool leases_valid, std::uint64_t refill) {
+  if (leases_valid && fills_ && filled_to_) {
+    const MilliTokens gained = BucketParams::ProducedIn(now - *filled_to_, refill / kRefillDivisor);
     const MilliTokens filled = seen_ + std::min(gained, size_ - seen_);
-    // Who spends it knows that the leases have ended: then it gets nothing.
+    // If this fails, a thread is spending the reserve. The leases have then expired, so nothing is
+    // added.
     if (tokens_.compare_exchange_strong(seen_, filled, std::memory_order_acq_rel)) {
       seen_ = filled;
     }
   } else {
     seen_ = tokens_.load(std::memory_order_acquire);
   }
-  filled_to_ = leases_count ? std::optional(now) : std::nullopt;
+  filled_to_ = leases_valid ? std::optional(now) : std::nullopt;
 }
 
-std::uint64_t Reserve::Leave(std::uint64_t refill) {
-  if (ChangesPace()) {
+std::uint64_t Reserve::SplitRefill(std::uint64_t refill) {
+  if (FillingChanged()) {
     fills_ = !fills_;
     filled_to_.reset();
   }
-  return fills_ ? refill - refill / kPart : refill;
+  return fills_ ? refill - refill / kRefillDivisor : refill;
 }
 
 }  // namespace holdfast::bucket

@@ -1,5 +1,5 @@
-// What may still be spent of a pool when its leases have ended (Q8 of docs/QUOTA.md). It fills with
-// a tenth of the refill, with which the balance has to do without meanwhile.
+// The tokens that an agent may still spend after its leases have expired (Q8 in docs/QUOTA.md).
+// Until the reserve is full, it gets a tenth of the refill and the balance gets the rest.
 #pragma once
 
 #include <atomic>
@@ -16,22 +16,23 @@ namespace holdfast::bucket {
 
 class Reserve {
  public:
-  // Any thread, when the leases have ended. kPaidByReserve, or kNoLease if it does not pay.
-  Decision TryTake(MilliTokens cost, const Validity& validity, Clock& clock);
+  // Takes tokens after the leases have expired. The verdict is kPaidByReserve or kNoLease. This is
+  // the only thread-safe method; the others belong to the LeaseManager's thread.
+  Decision TryTake(MilliTokens cost, const LeaseValidity& validity, Clock& clock);
 
-  // The rest belongs to the keeper's thread.
-
-  // Returns the tokens that do not fit.
+  // Sets the capacity, and returns the tokens that no longer fit.
   MilliTokens Resize(MilliTokens size);
-  // The leases had ended. `over`: so long ago that the reserve has ended too.
-  void Void(bool over);
-  // To be called now and then. `refill` is that of the whole rate.
-  void Fill(BootTime now, bool leases_count, std::uint64_t refill);
+  // Restarts filling after a gap between leases. If the reserve has `expired` too, it is emptied.
+  void DiscardBalance(bool expired);
+  // Adds the reserve's part of the refill since the last call. Call it periodically. `refill` is
+  // the whole leased rate.
+  void Fill(BootTime now, bool leases_valid, std::uint64_t refill);
 
-  // Whether the balance goes on at another pace now: then it has to ask for it.
-  bool ChangesPace() const { return fills_ != (seen_ < size_); }
-  // What it leaves of a refill to the balance from now on.
-  std::uint64_t Leave(std::uint64_t refill);
+  // Returns whether filling has started or stopped. If so, the bucket must call SplitRefill()
+  // again.
+  bool FillingChanged() const { return fills_ != (seen_ < size_); }
+  // Returns the part of `refill` that goes to the balance from now on.
+  std::uint64_t SplitRefill(std::uint64_t refill);
 
  private:
   MilliTokens Cut(MilliTokens fits);
@@ -40,7 +41,7 @@ class Reserve {
   MilliTokens size_ = 0;
   MilliTokens seen_ = 0;
   bool fills_ = false;
-  // Nothing until the first Fill after the balance has begun to get less.
+  // Unset until the first Fill() after the balance's refill was reduced.
   std::optional<BootTime> filled_to_;
 };
 

@@ -1,4 +1,5 @@
-// A token bucket as programs have them: what is in it, and when that was true.
+// A typical application token bucket for tests: a balance, and the time up to which it was
+// refilled.
 #pragma once
 
 #include <algorithm>
@@ -37,7 +38,7 @@ class TestBucket : public ForeignBucket {
 
  private:
   void Fill() {
-    // Not by a look at the clock: a test may stop the thread there.
+    // This avoids Now(), where a test may pause the thread.
     const std::chrono::duration<double> elapsed = clock_.time - filled_to_;
     tokens_ = std::min(tokens_ + std::max(elapsed.count(), 0.0) * terms.rate,
                        std::max(tokens_, static_cast<double>(terms.burst)));

@@ -1,4 +1,4 @@
-// A clock that a test sets, and that can be late: a thread may be stopped between two looks at it.
+// A clock that a test sets. It can also simulate a thread that is paused between two readings.
 #pragma once
 
 #include <functional>
@@ -11,23 +11,23 @@ namespace holdfast::bucket {
 class TestClock : public Clock {
  public:
   BootTime Now() override {
-    if (looks_left_ > 0 && --looks_left_ == 0) {
+    if (readings_left_ > 0 && --readings_left_ == 0) {
       std::exchange(stop_, nullptr)();
     }
     return time;
   }
 
-  // Calls `stop` right before the given look from now: 1 is the next one.
-  void StopBefore(int look, std::function<void()> stop) {
-    looks_left_ = look;
+  // Calls `stop` just before the given reading, where 1 is the next one.
+  void StopBefore(int reading, std::function<void()> stop) {
+    readings_left_ = reading;
     stop_ = std::move(stop);
   }
-  void Go() { looks_left_ = 0; }
+  void CancelStop() { readings_left_ = 0; }
 
   BootTime time{Seconds(1000)};
 
  private:
-  int looks_left_ = 0;
+  int readings_left_ = 0;
   std::function<void()> stop_;
 };
 

@@ -1,4 +1,5 @@
-// Threads that take from one bucket, with the real clock, while its keeper changes it.
+// Tests several threads that take from one bucket, on the real clock, while another thread resizes
+// it.
 #include <algorithm>
 #include <atomic>
 #include <functional>
@@ -34,8 +35,8 @@ class ThreadedTest : public testing::Test {
     return bucket.Resize(offer, clock.Now());
   }
 
-  // Each thread takes until `until`, or until it is refused; this one does `meanwhile` again and
-  // again. Returns what was admitted, by time.
+  // Each thread takes tokens until `until`, or optionally until it is refused. The calling thread
+  // runs `meanwhile` in a loop. Returns the admitted requests in time order.
   std::vector<Admitted> TakeAll(BootTime until, bool until_refused, MilliTokens cost,
                                 const std::function<void()>& meanwhile) {
     std::vector<std::vector<Admitted>> of_threads(kThreads);
@@ -71,10 +72,10 @@ class ThreadedTest : public testing::Test {
     return all;
   }
 
-  // Of all intervals, the most that one has admitted beyond its R t.
+  // Returns the largest amount that any interval admitted above its refill.
   static MilliTokens MostBeyondRate(const std::vector<Admitted>& all, MilliTokens rate) {
     constexpr std::uint64_t kUnit = 1'000'000'000;
-    std::uint64_t beyond = 0;  // in billionths
+    std::uint64_t beyond = 0;  // In billionths.
     std::uint64_t most = 0;
     BootTime last{};
     for (const Admitted& admitted : all) {
@@ -89,7 +90,7 @@ class ThreadedTest : public testing::Test {
 
   SystemClock clock;
   const BootTime begin = clock.Now();
-  Validity validity;
+  LeaseValidity validity;
   Bucket bucket{validity};
 };
 
@@ -98,7 +99,7 @@ TEST_F(ThreadedTest, EveryTokenIsTakenOnce) {
   Resize({0, kTokens * kOneToken}, kTokens * kOneToken);
   const auto all = TakeAll(BootTime::max(), true, kOneToken, [] {});
   EXPECT_LE(all.size(), kTokens);
-  // What is left of a block may be less than a token.
+  // Each lane may keep less than one token.
   EXPECT_GE(all.size(), kTokens - kThreads);
 }
 
@@ -107,8 +108,8 @@ TEST_F(ThreadedTest, NoIntervalAdmitsMoreThanRateAndBurst) {
                                QuotaSize{100'000 * kOneToken, 50 * kOneToken}}) {
     Resize(size, size.burst);
     const auto all = TakeAll(clock.Now() + Millis(200), false, 3 * kOneToken, [&] {
-      bucket.Tend(clock.Now());
-      bucket.Crowd();
+      bucket.Refresh(clock.Now());
+      bucket.SimulateContention();
     });
     EXPECT_LE(MostBeyondRate(all, size.rate), size.burst);
     EXPECT_GE(all.size() * 3 * kOneToken, size.burst / 2);
@@ -116,7 +117,7 @@ TEST_F(ThreadedTest, NoIntervalAdmitsMoreThanRateAndBurst) {
   }
 }
 
-TEST_F(ThreadedTest, NorDoesItWhileSizesChange) {
+TEST_F(ThreadedTest, TheLimitHoldsWhileSizesChange) {
   constexpr MilliTokens kRate = 2'000'000 * kOneToken;
   constexpr MilliTokens kBurst = 30'000 * kOneToken;
   QuotaSize size{kRate, kBurst};
@@ -124,21 +125,21 @@ TEST_F(ThreadedTest, NorDoesItWhileSizesChange) {
   MilliTokens pot = 0;
   std::uint64_t changes = 0;
   const auto all = TakeAll(clock.Now() + Millis(300), false, kOneToken, [&] {
-    // Smaller and larger in turn. What is cut comes back as credit, if it still has room.
+    // Shrink and grow in turn. The cut tokens return as credit if they still fit.
     const bool smaller = ++changes % 2 == 1;
     const MilliTokens credit = smaller ? 0 : pot;
     size = smaller ? QuotaSize{kRate / 3, kBurst / (1 + changes % 7)} : QuotaSize{kRate, kBurst};
     pot = Resize(size, credit);
-    bucket.Crowd();
+    bucket.SimulateContention();
     if (changes % 64 == 0) {
-      bucket.Void(clock.Now());
+      bucket.DiscardBalance(clock.Now());
     }
   });
   EXPECT_LE(MostBeyondRate(all, kRate), kBurst);
   EXPECT_GT(changes, 100);
 }
 
-// As programs have them: one at a time.
+// A typical application bucket, guarded by a mutex.
 class LockedBucket final : public ForeignBucket {
  public:
   bool TryTake(std::uint64_t cost) override {
@@ -156,13 +157,13 @@ class LockedBucket final : public ForeignBucket {
 
  private:
   std::mutex mutex_;
-  const TestClock standing_{};  // no refill
+  const TestClock standing_{};  // The clock stands still, so nothing refills.
   TestBucket bucket_{standing_};
 };
 
 TEST_F(ThreadedTest, NoTokenOfAForeignBucketIsSpentTwice) {
   constexpr MilliTokens kAll = 30'000 * kOneToken;
-  AdoptedBucket adopted(validity, std::make_shared<LockedBucket>());
+  ForeignBucketAdapter adopted(validity, std::make_shared<LockedBucket>());
   Offer offer;
   offer.size.burst = kAll;
   offer.credit = kAll;
@@ -180,40 +181,40 @@ TEST_F(ThreadedTest, NoTokenOfAForeignBucketIsSpentTwice) {
     });
   }
   while (running == kThreads) {
-    // What is cut comes back as credit.
+    // The cut tokens return as credit.
     offer.size.burst = kAll / 2;
     offer.credit = 0;
     const MilliTokens cut = adopted.Resize(offer, clock.Now());
     offer.size.burst = kAll;
     offer.credit = cut;
     adopted.Resize(offer, clock.Now());
-    adopted.Tend(clock.Now());
+    adopted.Refresh(clock.Now());
   }
   for (std::thread& thread : threads) {
     thread.join();
   }
-  // Who was refused while the credit was on its way has left it there.
+  // Threads that were refused before the credit arrived have left it in the bucket.
   const MilliTokens spent_or_left = admitted + adopted.TakeAll(clock.Now());
   EXPECT_LE(spent_or_left, kAll);
-  EXPECT_GT(spent_or_left, kAll / 10 * 9);  // threads that were stopped have lost some
+  EXPECT_GT(spent_or_left, kAll / 10 * 9);  // Paused threads lose some tokens.
 }
 
 class CountingClock : public Clock {
  public:
   BootTime Now() override {
-    ++looks;
+    ++readings;
     return clock_.Now();
   }
-  int looks = 0;
+  int readings = 0;
 
  private:
   SystemClock clock_;
 };
 
-TEST_F(ThreadedTest, WhatAThreadTookForLaterDelaysNobodyWhenItHasOverflowed) {
+TEST_F(ThreadedTest, AnOverflowedBlockDelaysNoRequest) {
   constexpr QuotaSize kSize{10'000'000 * kOneToken, 100'000 * kOneToken};
   Resize(kSize, kSize.burst);
-  TakeAll(clock.Now() + Millis(20), false, kOneToken, [this] { bucket.Crowd(); });
+  TakeAll(clock.Now() + Millis(20), false, kOneToken, [this] { bucket.SimulateContention(); });
   const BootTime overflowed = clock.Now() + Millis(20);
   while (clock.Now() < overflowed) {
   }
@@ -221,7 +222,7 @@ TEST_F(ThreadedTest, WhatAThreadTookForLaterDelaysNobodyWhenItHasOverflowed) {
     std::thread([this] {
       CountingClock counting;
       EXPECT_TRUE(bucket.TryTake(1, counting).admitted);
-      EXPECT_LE(counting.looks, 8);
+      EXPECT_LE(counting.readings, 8);
     }).join();
   }
 }

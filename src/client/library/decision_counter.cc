@@ -1,10 +1,11 @@
+// Counts decisions without ever blocking the thread that serves a request.
 #include "client/library/decision_counter.h"
 
 namespace holdfast::client {
 
 using bucket::Verdict;
 
-void Tally::Count(MilliTokens cost, const bucket::Decision& decision) {
+void DecisionCounter::Count(MilliTokens cost, const bucket::Decision& decision) {
   requests_[static_cast<std::size_t>(decision.verdict)].fetch_add(1, std::memory_order_relaxed);
   if (decision.verdict == Verdict::kPaid) {
     return;
@@ -16,13 +17,14 @@ void Tally::Count(MilliTokens cost, const bucket::Decision& decision) {
   if (decision.admitted) {
     let_through_.fetch_add(1, std::memory_order_relaxed);
   }
-  // Nobody waits here: whoever holds it has a refusal to tell as well.
+  // Do not wait for the mutex. Its holder is most likely recording a refusal that is just as
+  // recent.
   if (const std::unique_lock lock(mutex_, std::try_to_lock); lock.owns_lock()) {
     last_refusal_ = PoolRefusal{decision.verdict, cost, decision.left, decision.at};
   }
 }
 
-Tally::Counts Tally::counts() const {
+DecisionCounter::Counts DecisionCounter::counts() const {
   Counts counts;
   for (std::size_t i = 0; i < kVerdicts; ++i) {
     counts.requests[i] = requests_[i].load(std::memory_order_relaxed);
@@ -32,7 +34,7 @@ Tally::Counts Tally::counts() const {
   return counts;
 }
 
-std::optional<PoolRefusal> Tally::last_refusal() const {
+std::optional<PoolRefusal> DecisionCounter::last_refusal() const {
   const std::lock_guard lock(mutex_);
   return last_refusal_;
 }

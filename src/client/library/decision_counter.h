@@ -1,5 +1,5 @@
-// What an agent has answered for one pool: for metrics, and for whoever asks why a request was
-// refused. Any thread.
+// Counts an agent's admission decisions for one pool and remembers the last refusal, for metrics
+// and for `holdfast quota explain`. The class is thread-safe.
 #pragma once
 
 #include <array>
@@ -14,6 +14,7 @@
 
 namespace holdfast::client {
 
+// A request that the bucket could not pay for.
 struct PoolRefusal {
   bucket::Verdict verdict = bucket::Verdict::kEmpty;
   MilliTokens cost = 0;
@@ -21,19 +22,19 @@ struct PoolRefusal {
   BootTime at{};
 };
 
-class Tally {
+class DecisionCounter {
  public:
   static constexpr std::size_t kVerdicts = 6;
   struct Counts {
-    std::array<std::uint64_t, kVerdicts> requests{};  // by bucket::Verdict
-    std::uint64_t let_through = 0;  // of those that nothing has paid for: a shadow's
-    MilliTokens reserve = 0;        // that was spent
+    std::array<std::uint64_t, kVerdicts> requests{};  // Indexed by bucket::Verdict.
+    std::uint64_t let_through = 0;  // The unpaid requests that shadow mode admitted.
+    MilliTokens reserve = 0;        // The tokens spent from the reserve.
   };
 
   void Count(MilliTokens cost, const bucket::Decision& decision);
 
   Counts counts() const;
-  // The last one, or one of the last if several threads were refused at once.
+  // Returns the last refusal, or one of the last if several threads were refused at once.
   std::optional<PoolRefusal> last_refusal() const;
 
  private:

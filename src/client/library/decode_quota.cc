@@ -1,3 +1,4 @@
+// Decodes the responses to the pool administration calls into the public types of holdfast/pools.h.
 #include "client/library/decode_parts.h"
 #include "client/library/wire.h"
 #include "holdfast/v1/quota.pb.h"

@@ -65,7 +65,6 @@ class HeldLease {
 
   // kConfirming, kHeld, kRevoking, kReleasing, kReleased or kLost.
   LockState state() const { return state_; }
-  bool was_held() const { return was_held_; }
   BootTime deadline() const;
   const LeasePromise& promise() const { return promise_; }
   const Grant& grant() const { return grant_; }

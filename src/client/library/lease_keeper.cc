@@ -1,3 +1,5 @@
+// Implements the installed LeaseKeeper: QuotaLeases without a thread, for applications that bring
+// their own transport.
 #include "holdfast/lease_keeper.h"
 
 #include <algorithm>
@@ -16,21 +18,19 @@ class LeaseKeeper::Impl {
   explicit Impl(const LeaseKeeperOptions& options)
       : shared(random, 1),
         leases(shared, agent,
-               Speaker{options.namespace_name.empty() ? "default" : options.namespace_name,
-                       agent.id(), options.region},
+               QuotaAgentInfo{options.namespace_name.empty() ? "default" : options.namespace_name,
+                              agent.id(), options.region},
                agent, clock.Now()) {}
 
-  // The machine expects to hear of each attempt, at its deadline at the latest.
-  void GiveUp(BootTime now) {
+  // Fails the attempts whose deadline has passed, since QuotaLeases needs an outcome for each one.
+  void FailOverdueAttempts(BootTime now) {
     for (auto sent = deadlines.begin(); sent != deadlines.end();) {
       if (now < sent->second) {
         ++sent;
         continue;
       }
-      leases.OnFailure(
-          sent->first,
-          {.error = MakeError(ErrorCode::kUnavailable, "no answer to a renewal came in time")},
-          now);
+      leases.OnFailure(sent->first,
+                       {.error = MakeError(ErrorCode::kUnavailable, "a renewal timed out")}, now);
       sent = deadlines.erase(sent);
     }
   }
@@ -39,8 +39,8 @@ class LeaseKeeper::Impl {
   SystemRandom random;
   CallShared shared;
   ProcessAgent agent;
-  Leases leases;
-  std::map<AttemptId, BootTime> deadlines;  // of what is not answered
+  QuotaLeases leases;
+  std::map<AttemptId, BootTime> deadlines;  // The attempts that are in flight.
 };
 
 LeaseKeeper::LeaseKeeper(const LeaseKeeperOptions& options)
@@ -58,7 +58,7 @@ Result<bucket::Share> LeaseKeeper::Add(const std::string& pool,
 
 std::optional<LeaseMessage> LeaseKeeper::Poll() {
   const BootTime now = impl_->clock.Now();
-  impl_->GiveUp(now);
+  impl_->FailOverdueAttempts(now);
   std::vector<Outgoing> out;
   impl_->leases.Advance(now, out);
   if (out.empty()) {
@@ -82,8 +82,8 @@ void LeaseKeeper::Take(std::uint64_t id, std::string_view answer) {
 }
 
 LeaseMessage LeaseKeeper::End() {
-  RawRequest farewell = impl_->leases.End(impl_->clock.Now());
-  return {0, farewell.method, std::move(farewell.body)};
+  RawRequest request = impl_->leases.Leave(impl_->clock.Now());
+  return {0, request.method, std::move(request.body)};
 }
 
 Status LeaseKeeper::Renewed() const {

@@ -1,3 +1,4 @@
+// Tests the installed LeaseKeeper by playing the service's part with serialized messages.
 #include "holdfast/lease_keeper.h"
 
 #include <algorithm>
@@ -14,8 +15,8 @@ namespace {
 
 constexpr std::uint64_t kToken = 1000;
 
-// Never refilled, so that a test knows what is in it.
-class Purse final : public bucket::ForeignBucket {
+// A bucket that never refills, so that a test knows its balance.
+class FixedBucket final : public bucket::ForeignBucket {
  public:
   bool TryTake(std::uint64_t cost) override {
     const bool enough = tokens >= cost;
@@ -57,13 +58,13 @@ std::string Refusing(v1::RenewQuotaResponse::Refusal refusal) {
   return response.SerializeAsString();
 }
 
-TEST(LeaseKeeper, MessagesAreAllThatItNeeds) {
+TEST(LeaseKeeper, WorksWithMessagesAlone) {
   LeaseKeeper keeper({.namespace_name = {}, .region = "eu"});
-  const auto purse = std::make_shared<Purse>();
-  purse->tokens = 7 * kToken;
-  const auto api = keeper.Add("api", purse);
+  const auto fixed = std::make_shared<FixedBucket>();
+  fixed->tokens = 7 * kToken;
+  const auto api = keeper.Add("api", fixed);
   ASSERT_TRUE(api.ok());
-  EXPECT_EQ(purse->tokens, 0) << "what was in it is nobody's lease";
+  EXPECT_EQ(fixed->tokens, 0) << "no lease covers the initial tokens";
   EXPECT_EQ(api->TryTake().verdict, bucket::Verdict::kNoLease);
   EXPECT_FALSE(keeper.Renewed().ok());
 
@@ -79,19 +80,19 @@ TEST(LeaseKeeper, MessagesAreAllThatItNeeds) {
   keeper.Take(message->id, Offering(1, 50 * kToken, 20 * kToken));
   EXPECT_TRUE(keeper.Renewed().ok());
   EXPECT_TRUE(api->TryTake(8 * kToken).admitted);
-  EXPECT_EQ(purse->tokens, 12 * kToken);
+  EXPECT_EQ(fixed->tokens, 12 * kToken);
   keeper.Take(message->id, Offering(2, 50 * kToken, 20 * kToken));
-  EXPECT_EQ(purse->tokens, 12 * kToken) << "an answer counts once";
+  EXPECT_EQ(fixed->tokens, 12 * kToken) << "a response is applied once";
 
-  v1::LeaveQuotaRequest farewell;
-  ASSERT_TRUE(farewell.ParseFromString(keeper.End().body));
-  ASSERT_EQ(farewell.balances_size(), 1);
-  EXPECT_EQ(farewell.balances(0).tokens(), 12 * kToken);
+  v1::LeaveQuotaRequest leave;
+  ASSERT_TRUE(leave.ParseFromString(keeper.End().body));
+  ASSERT_EQ(leave.balances_size(), 1);
+  EXPECT_EQ(leave.balances(0).tokens(), 12 * kToken);
   EXPECT_FALSE(api->TryTake().admitted);
   EXPECT_FALSE(keeper.Poll().has_value());
 }
 
-TEST(LeaseKeeper, BeginsAnewWhenItWasGoneForTooLong) {
+TEST(LeaseKeeper, BeginsANewIncarnationAfterExpiry) {
   LeaseKeeper keeper({.namespace_name = "shop", .region = "eu"});
   const auto api = keeper.Add("api");
   const auto first = keeper.Poll();
@@ -104,7 +105,7 @@ TEST(LeaseKeeper, BeginsAnewWhenItWasGoneForTooLong) {
   EXPECT_TRUE(api->TryTake().admitted);
 }
 
-TEST(LeaseKeeper, SaysWhatIsWrong) {
+TEST(LeaseKeeper, ReportsErrors) {
   LeaseKeeper keeper({.namespace_name = {}, .region = "eu"});
   for (const char* name : {"", "API", "a b", "-a", "caf\xc3\xa9"}) {
     const auto refused = keeper.Add(name);
@@ -113,7 +114,8 @@ TEST(LeaseKeeper, SaysWhatIsWrong) {
   }
   EXPECT_TRUE(keeper.Add("api").ok());
   EXPECT_TRUE(keeper.Add("api").ok());
-  EXPECT_EQ(keeper.Add("api", std::make_shared<Purse>()).error().code, ErrorCode::kAlreadyExists);
+  EXPECT_EQ(keeper.Add("api", std::make_shared<FixedBucket>()).error().code,
+            ErrorCode::kAlreadyExists);
 
   keeper.Take(keeper.Poll()->id, Refusing(v1::RenewQuotaResponse::AGENT_LIMIT));
   EXPECT_EQ(keeper.Renewed().error().code, ErrorCode::kOverloaded);

@@ -1,5 +1,5 @@
-// Renews leases when the service has an offer for them, instead of finding it with the next
-// renewal: a thread that waits for the service to say so.
+// A thread that listens for the service's offer notifications and triggers an early renewal for
+// each. Without it, an agent would see an offer only at its next regular renewal.
 #pragma once
 
 #include <memory>
@@ -13,18 +13,18 @@ namespace holdfast::client {
 
 class OfferListener {
  public:
-  // `runner` must outlive it, and has the leases.
-  OfferListener(Runner& runner, std::shared_ptr<Leases> leases);
+  // `runner` runs `leases` and must outlive this object.
+  OfferListener(Runner& runner, std::shared_ptr<QuotaLeases> leases);
 
-  // Any thread: renews soon.
-  void Nudge();
+  // Schedules an early renewal. Any thread may call it.
+  void RenewSoon();
 
  private:
   void Listen(const std::stop_token& stop);
 
   Runner& runner_;
-  const std::shared_ptr<Leases> leases_;
-  std::jthread thread_;  // last: it uses the others
+  const std::shared_ptr<QuotaLeases> leases_;
+  std::jthread thread_;  // Declared last, because it uses the other members.
 };
 
 }  // namespace holdfast::client

@@ -1,3 +1,4 @@
+// Implements the installed Quota class, which keeps quota leases on the client's background thread.
 #include "holdfast/quota.h"
 
 #include <utility>
@@ -8,8 +9,8 @@
 namespace holdfast::client {
 namespace {
 
-// The machine, which keeps alive what it uses.
-std::shared_ptr<Leases> LeasesOf(const std::shared_ptr<Quota::Impl>& impl) {
+// Returns a pointer to the leases that keeps the whole Impl alive.
+std::shared_ptr<QuotaLeases> LeasesOf(const std::shared_ptr<Quota::Impl>& impl) {
   return {impl, &impl->leases};
 }
 
@@ -27,7 +28,7 @@ Quota::Quota(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Quota::~Quota() {
   impl_->offers.reset();
   if (!impl_->ended) {
-    EndLeases(impl_->runner, LeasesOf(impl_));
+    ReleaseQuotaLeases(impl_->runner, LeasesOf(impl_));
   }
 }
 
@@ -46,7 +47,7 @@ Status Quota::Renewed() const {
 
 Status Quota::End() {
   impl_->ended = true;
-  return EndLeases(impl_->runner, LeasesOf(impl_)).get();
+  return ReleaseQuotaLeases(impl_->runner, LeasesOf(impl_)).get();
 }
 
 }  // namespace holdfast::client

@@ -1,4 +1,4 @@
-// The inside of Quota, for the file that makes it.
+// The state behind the installed Quota class, and the function with which Client creates one.
 #pragma once
 
 #include <atomic>
@@ -17,14 +17,15 @@ class Quota::Impl {
  public:
   Impl(Runner& owner, const QuotaGoal& goal)
       : runner(owner),
-        leases(owner.shared(), agent, Speaker{goal.namespace_name, agent.id(), goal.region}, agent,
-               owner.Now()) {}
+        leases(owner.shared(), agent, QuotaAgentInfo{goal.namespace_name, agent.id(), goal.region},
+               agent, owner.Now()) {}
 
   Runner& runner;
   ProcessAgent agent;
-  Leases leases;
+  QuotaLeases leases;
   std::atomic<bool> ended{false};
-  std::optional<OfferListener> offers;  // as long as the Quota lives: it keeps this alive
+  // Holds a reference to this Impl, so ~Quota() must reset it.
+  std::optional<OfferListener> offers;
 };
 
 std::unique_ptr<Quota> StartQuota(Runner& runner, const QuotaGoal& goal);

@@ -1,4 +1,4 @@
-// What the leases of an agent need of whoever runs it.
+// The interfaces that the owner of a QuotaLeases object implements.
 #pragma once
 
 #include <cstdint>
@@ -7,28 +7,30 @@
 
 namespace holdfast::client {
 
-// The starts of an agent, which are numbered (Q7 of docs/QUOTA.md).
-class Starts {
+// Numbers the incarnations of an agent. The service ignores an incarnation once it has seen a
+// higher one (Q7 in docs/QUOTA.md).
+class IncarnationCounter {
  public:
-  virtual ~Starts() = default;
-  // The last one; 0 before the first.
+  virtual ~IncarnationCounter() = default;
+  // Returns the number of the current incarnation, or 0 before the first.
   virtual std::uint64_t start() const = 0;
-  // Its number is higher than that of any start before, whatever happens to this process. After an
-  // error it has not begun.
-  virtual Status BeginStart() = 0;
+  // Begins an incarnation whose number is higher than all before, even across crashes. On error,
+  // none has begun.
+  virtual Status BeginIncarnation() = 0;
 };
 
-// Hears what becomes of the leases, on the thread of the client.
-class LeaseListener {
+// Receives changes in the state of the leases, on the client's background thread.
+class QuotaLeaseListener {
  public:
-  virtual ~LeaseListener() = default;
-  // For the first time, or again after trouble.
+  virtual ~QuotaLeaseListener() = default;
+  // Called after the first successful renewal, and after the first success that follows a failure.
   virtual void OnRenewed() = 0;
-  // They are not renewed; the next attempt comes by itself. Once for each kind of trouble.
-  virtual void OnTrouble(const Error& error) = 0;
-  // They had ended, and begin again without their tokens.
-  virtual void OnBegunAnew(std::uint64_t start) = 0;
-  // Once: this agent cannot go on. It still has to be ended.
+  // Called when a renewal fails with another error code than the last. The renewal is retried
+  // automatically.
+  virtual void OnRenewalFailed(const Error& error) = 0;
+  // Called when the leases had expired and a new incarnation begins without their tokens.
+  virtual void OnNewIncarnation(std::uint64_t start) = 0;
+  // Called when the agent cannot continue. The owner must still release the leases.
   virtual void OnFatal(const Error& error) = 0;
 };
 

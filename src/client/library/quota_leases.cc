@@ -1,3 +1,5 @@
+// Connects the LeaseManager to the client's attempts and replies, and publishes each pool's state
+// for other threads.
 #include "client/library/quota_leases.h"
 
 #include <cstring>
@@ -8,9 +10,9 @@
 namespace holdfast::client {
 namespace {
 
-// The keeper sends again sooner than that: a lease of 10 s survives an endpoint that is silent.
+// The manager retries sooner than this, so a 10 s lease survives an endpoint that does not respond.
 constexpr Duration kAttemptTimeout = Seconds(2);
-constexpr Duration kBeginAgainEach = Seconds(1);
+constexpr Duration kIncarnationRetryInterval = Seconds(1);
 
 std::uint64_t Seed() {
   const Id128 bits = RandomId();
@@ -19,124 +21,126 @@ std::uint64_t Seed() {
   return seed;
 }
 
-Error TooMany() {
+Error TooManyPoolsError() {
   return MakeError(ErrorCode::kOverloaded, "this agent was asked for " +
-                                               std::to_string(Leases::kPoolsMax) +
+                                               std::to_string(QuotaLeases::kPoolsMax) +
                                                " pools already, and takes no more");
 }
 
 }  // namespace
 
-Leases::Leases(client::CallShared& shared, Starts& starts, Speaker speaker, LeaseListener& listener,
-               BootTime now)
+QuotaLeases::QuotaLeases(client::CallShared& shared, IncarnationCounter& incarnations,
+                         QuotaAgentInfo agent_info, QuotaLeaseListener& listener, BootTime now)
     : shared_(shared),
-      starts_(starts),
-      speaker_(std::move(speaker)),
+      incarnations_(incarnations),
+      agent_info_(std::move(agent_info)),
       listener_(listener),
-      keeper_({.seed = Seed()}) {
-  keeper_.Begin(starts_.start(), now);
+      manager_({.seed = Seed()}) {
+  manager_.BeginIncarnation(incarnations_.start(), now);
   begun_at_ = now;
 }
 
-Result<LeasedPool*> Leases::Find(std::string_view name) {
+Result<LeasedPool*> QuotaLeases::Find(std::string_view name) {
   {
     const std::shared_lock lock(pools_mutex_);
     if (const auto found = pools_.find(name); found != pools_.end()) {
       return &found->second;
     }
   }
-  const std::lock_guard keeper_lock(keeper_mutex_);
+  const std::lock_guard manager_lock(manager_mutex_);
   const std::unique_lock lock(pools_mutex_);
   if (const auto found = pools_.find(name); found != pools_.end()) {
     return &found->second;
   }
   if (IsFull()) {
-    return TooMany();
+    return TooManyPoolsError();
   }
   const std::string key(name);
-  return Keep(key, keeper_.Add(key));
+  return AddPool(key, manager_.Add(key));
 }
 
-Result<LeasedPool*> Leases::Adopt(const std::string& name,
-                                  std::shared_ptr<bucket::ForeignBucket> bucket, BootTime now) {
-  const std::lock_guard keeper_lock(keeper_mutex_);
+Result<LeasedPool*> QuotaLeases::Adopt(const std::string& name,
+                                       std::shared_ptr<bucket::ForeignBucket> bucket,
+                                       BootTime now) {
+  const std::lock_guard manager_lock(manager_mutex_);
   const std::unique_lock lock(pools_mutex_);
   if (IsFull()) {
-    return TooMany();
+    return TooManyPoolsError();
   }
-  bucket::AnyBucket* const adopted = keeper_.Adopt(name, std::move(bucket), now);
+  bucket::AnyBucket* const adopted = manager_.Adopt(name, std::move(bucket), now);
   if (adopted == nullptr) {
     return MakeError(ErrorCode::kAlreadyExists, "the pool " + name + " has a bucket already");
   }
-  return Keep(name, *adopted);
+  return AddPool(name, *adopted);
 }
 
-std::size_t Leases::pools() const {
+std::size_t QuotaLeases::pools() const {
   const std::shared_lock lock(pools_mutex_);
   return pools_.size();
 }
 
-// With both mutexes.
-LeasedPool* Leases::Keep(const std::string& name, bucket::AnyBucket& bucket) {
+// Requires both mutexes.
+LeasedPool* QuotaLeases::AddPool(const std::string& name, bucket::AnyBucket& bucket) {
   LeasedPool& pool = pools_.try_emplace(name, pools_.size(), bucket).first->second;
-  ShowSize(name, pool);
+  PublishSize(name, pool);
   return &pool;
 }
 
-void Leases::Nudge() {
-  const std::lock_guard lock(keeper_mutex_);
-  keeper_.Nudge();
+void QuotaLeases::RenewSoon() {
+  const std::lock_guard lock(manager_mutex_);
+  manager_.RenewSoon();
 }
 
-client::RawRequest Leases::End(BootTime now) {
-  const std::lock_guard lock(keeper_mutex_);
+client::RawRequest QuotaLeases::Leave(BootTime now) {
+  const std::lock_guard lock(manager_mutex_);
   ended_ = true;
-  return Encode(speaker_, keeper_.End(now));
+  return Encode(agent_info_, manager_.Leave(now));
 }
 
-void Leases::Advance(BootTime now, std::vector<client::Outgoing>& out) {
+void QuotaLeases::Advance(BootTime now, std::vector<client::Outgoing>& out) {
   if (ended_) {
     return;
   }
-  const std::lock_guard lock(keeper_mutex_);
-  if (keeper_.over() && now >= begin_at_) {
-    BeginAnew(now);
+  const std::lock_guard lock(manager_mutex_);
+  if (manager_.expired() && now >= begin_at_) {
+    BeginNextIncarnation(now);
   }
-  const std::optional<bucket::Renew> renew = keeper_.Poll(now);
+  const std::optional<bucket::RenewRequest> renew = manager_.Poll(now);
   if (!renew.has_value()) {
     return;
   }
   SystemClock clock;
   const std::shared_lock pools_lock(pools_mutex_);
-  const auto local_of = [&](const std::string& name) {
+  const auto get_local_state = [&](const std::string& name) {
     const auto pool = pools_.find(name);
-    return Local{keeper_.Find(name)->TryTake(0, clock).left,
-                 pool == pools_.end() ? std::nullopt : pool->second.tally.last_refusal()};
+    return LocalPoolState{
+        manager_.Find(name)->TryTake(0, clock).left,
+        pool == pools_.end() ? std::nullopt : pool->second.decisions.last_refusal()};
   };
   const client::AttemptId id{++shared_.attempts_made};
   const std::size_t endpoint = shared_.endpoints.current();
   sent_[id] = {renew->start, renew->seq, endpoint};
   out.push_back({{id, endpoint, now + kAttemptTimeout},
-                 Encode(speaker_, *renew, local_of, now, now - begun_at_)});
+                 Encode(agent_info_, *renew, get_local_state, now, now - begun_at_)});
 }
 
-BootTime Leases::NextWake() const {
-  const std::lock_guard lock(keeper_mutex_);
-  return keeper_.over() ? begin_at_ : keeper_.NextWake();
+BootTime QuotaLeases::NextWake() const {
+  const std::lock_guard lock(manager_mutex_);
+  return manager_.expired() ? begin_at_ : manager_.NextWake();
 }
 
-// With keeper_mutex_. The number must be on the disk before the service hears of it.
-void Leases::BeginAnew(BootTime now) {
-  if (const Status begun = starts_.BeginStart(); !begun.ok()) {
-    begin_at_ = now + kBeginAgainEach;
-    return Troubled(begun.error());
+// Requires manager_mutex_. The new number must be durable before the service sees it.
+void QuotaLeases::BeginNextIncarnation(BootTime now) {
+  if (const Status begun = incarnations_.BeginIncarnation(); !begun.ok()) {
+    begin_at_ = now + kIncarnationRetryInterval;
+    return ReportFailure(begun.error());
   }
-  listener_.OnBegunAnew(starts_.start());
-  keeper_.Begin(starts_.start(), now);
+  listener_.OnNewIncarnation(incarnations_.start());
+  manager_.BeginIncarnation(incarnations_.start(), now);
   begun_at_ = now;
 }
 
-void Leases::OnReply(client::AttemptId attempt, const client::Reply& reply, BootTime now) {
+void QuotaLeases::OnReply(client::AttemptId attempt, const client::Reply& reply, BootTime now) {
   const auto found = sent_.find(attempt);
   if (found == sent_.end()) {
     return;
@@ -144,73 +148,77 @@ void Leases::OnReply(client::AttemptId attempt, const client::Reply& reply, Boot
   const Sent sent = found->second;
   sent_.erase(found);
   renewals_answered_.fetch_add(1, std::memory_order_relaxed);
-  const Result<bucket::Answer> answer =
-      Decode(speaker_, sent.start, sent.seq, std::get<client::RawReply>(reply).body);
-  if (!answer.ok()) {
-    Troubled(answer.error());
-    // One that was late: this process has begun another start since.
-    if (answer.error().code == ErrorCode::kBusy && sent.start == starts_.start()) {
-      listener_.OnFatal(answer.error());
+  const Result<bucket::RenewResponse> response =
+      Decode(agent_info_, sent.start, sent.seq, std::get<client::RawReply>(reply).body);
+  if (!response.ok()) {
+    ReportFailure(response.error());
+    // Ignore a late refusal of an older incarnation of this process.
+    if (response.error().code == ErrorCode::kBusy && sent.start == incarnations_.start()) {
+      listener_.OnFatal(response.error());
     }
     return;
   }
-  const std::lock_guard lock(keeper_mutex_);
-  keeper_.Take(*answer, now);
+  const std::lock_guard lock(manager_mutex_);
+  manager_.OnResponse(*response, now);
   const std::shared_lock pools_lock(pools_mutex_);
-  if (sent.seq == 1) {  // of a new start: what an older one had is not shown any more
+  if (sent.seq == 1) {  // A new incarnation no longer has the sizes of the old one.
     for (auto& [name, pool] : pools_) {
-      ShowSize(name, pool);
+      PublishSize(name, pool);
     }
   }
-  for (const bucket::Offer& offer : answer->offers) {
+  for (const bucket::Offer& offer : response->offers) {
     if (const auto pool = pools_.find(offer.pool); pool != pools_.end()) {
-      ShowSize(pool->first, pool->second);
+      PublishSize(pool->first, pool->second);
     }
   }
-  ShowVain(std::exchange(in_vain_, answer->unknown), InVain::kNo);
-  ShowVain(answer->unknown, InVain::kNoPool);
-  ShowVain(answer->elsewhere, InVain::kNoRegion);
-  in_vain_.insert(in_vain_.end(), answer->elsewhere.begin(), answer->elsewhere.end());
-  if (!answer->over && (!std::exchange(renewed_, true) || !trouble_.empty())) {
-    trouble_.clear();
+  SetAvailability(std::exchange(unavailable_pools_, response->unknown_pools),
+                  PoolAvailability::kAvailable);
+  SetAvailability(response->unknown_pools, PoolAvailability::kUnknownPool);
+  SetAvailability(response->pools_without_region, PoolAvailability::kUnknownRegion);
+  unavailable_pools_.insert(unavailable_pools_.end(), response->pools_without_region.begin(),
+                            response->pools_without_region.end());
+  if (!response->expired && (!std::exchange(renewed_, true) || !last_error_code_.empty())) {
+    last_error_code_.clear();
     listener_.OnRenewed();
   }
 }
 
-// With pools_mutex_.
-void Leases::ShowVain(const std::vector<std::string>& pools, InVain why) {
+// Requires pools_mutex_.
+void QuotaLeases::SetAvailability(const std::vector<std::string>& pools,
+                                  PoolAvailability availability) {
   for (const std::string& name : pools) {
     if (const auto pool = pools_.find(name); pool != pools_.end()) {
-      pool->second.in_vain.store(why, std::memory_order_relaxed);
+      pool->second.availability.store(availability, std::memory_order_relaxed);
     }
   }
 }
 
-// With keeper_mutex_.
-void Leases::ShowSize(const std::string& name, LeasedPool& pool) const {
-  const bucket::Offer* offer = keeper_.Applied(name);
+// Requires manager_mutex_.
+void QuotaLeases::PublishSize(const std::string& name, LeasedPool& pool) const {
+  const bucket::Offer* offer = manager_.FindAppliedOffer(name);
   const QuotaSize size = offer == nullptr ? QuotaSize{} : offer->size;
   pool.rate.store(size.rate, std::memory_order_relaxed);
   pool.burst.store(size.burst, std::memory_order_relaxed);
 }
 
-void Leases::OnFailure(client::AttemptId attempt, const client::Failure& failure, BootTime now) {
+void QuotaLeases::OnFailure(client::AttemptId attempt, const client::Failure& failure,
+                            BootTime now) {
   const auto found = sent_.find(attempt);
   if (found == sent_.end()) {
     return;
   }
-  renewals_lost_.fetch_add(1, std::memory_order_relaxed);
+  renewals_failed_.fetch_add(1, std::memory_order_relaxed);
   shared_.endpoints.Failed(found->second.endpoint, now);
   sent_.erase(found);
-  Troubled(failure.error);
+  ReportFailure(failure.error);
 }
 
-// Once for each kind of trouble.
-void Leases::Troubled(const Error& error) {
+// Notifies the listener, unless the error code is the same as last time.
+void QuotaLeases::ReportFailure(const Error& error) {
   const std::string kind = ErrorCodeName(error.code);
-  if (trouble_ != kind) {
-    trouble_ = kind;
-    listener_.OnTrouble(error);
+  if (last_error_code_ != kind) {
+    last_error_code_ = kind;
+    listener_.OnRenewalFailed(error);
   }
 }
 

@@ -1,5 +1,6 @@
-// Drives the keeper of an agent's leases over the client's transport: renews, starts anew when the
-// service says that a start is over, and takes leave. The pools are for any thread.
+// Runs a bucket::LeaseManager over the client's transport. It sends renewals, begins a new
+// incarnation when the service has ended the old one, and builds the leave request. Any thread may
+// use the pools.
 #pragma once
 
 #include <atomic>
@@ -22,65 +23,67 @@
 
 namespace holdfast::client {
 
-// Why an agent will have nothing of a pool, if it knows.
-enum class InVain { kNo, kNoPool, kNoRegion };
+// Whether the service has reported that the agent cannot lease a pool, and why.
+enum class PoolAvailability { kAvailable, kUnknownPool, kUnknownRegion };
 
-// What this agent has of a pool, and what it has answered.
+// The agent's bucket, lease and counters for one pool.
 struct LeasedPool {
-  LeasedPool(std::size_t number_of_pool, bucket::AnyBucket& bucket_of_keeper)
-      : number(number_of_pool), bucket(bucket_of_keeper) {}
-  const std::size_t number;  // in the order in which they were first asked for, from 0
+  LeasedPool(std::size_t pool_number, bucket::AnyBucket& pool_bucket)
+      : number(pool_number), bucket(pool_bucket) {}
+  const std::size_t number;  // Pools are numbered from 0 in the order of their first use.
   bucket::AnyBucket& bucket;
-  Tally tally;
-  // The lease, to be shown; both 0 while there was none. Each may be newer than the other.
+  DecisionCounter decisions;
+  // The leased size, for display only. Both are 0 before the first lease, and they are not updated
+  // together.
   std::atomic<MilliTokens> rate{0};
   std::atomic<MilliTokens> burst{0};
-  std::atomic<InVain> in_vain{InVain::kNo};
+  std::atomic<PoolAvailability> availability{PoolAvailability::kAvailable};
 };
 
-class Leases final : public client::Machine {
+class QuotaLeases final : public client::Machine {
  public:
-  // Names that nobody has heard of take places too, so there is an end.
+  // Limits the number of pools, since names of unknown pools use memory too.
   static constexpr std::size_t kPoolsMax = 10'000;
 
-  // `starts` has begun one. `shared` is that of the runner; it, `starts` and `listener` must live
-  // as long as the runner has this machine.
-  Leases(client::CallShared& shared, Starts& starts, Speaker speaker, LeaseListener& listener,
-         BootTime now);
+  // `incarnations` must have begun an incarnation, and `shared` belongs to the runner. These two
+  // and `listener` must live as long as the runner holds this machine.
+  QuotaLeases(client::CallShared& shared, IncarnationCounter& incarnations,
+              QuotaAgentInfo agent_info, QuotaLeaseListener& listener, BootTime now);
 
-  // Any thread. A pool that was never asked for before gets a lease soon; it lives as long as this
-  // does. kOverloaded if there are too many.
+  // Returns the pool, which lives as long as this object. A new pool gets a lease soon after its
+  // first use. Fails with kOverloaded if there are too many pools. Any thread may call it.
   Result<LeasedPool*> Find(std::string_view name);
-  // The same for a new pool with a bucket of the program; kAlreadyExists if it is not new.
+  // Like Find(), but uses a bucket of the application. Fails with kAlreadyExists unless the pool is
+  // new.
   Result<LeasedPool*> Adopt(const std::string& name, std::shared_ptr<bucket::ForeignBucket> bucket,
                             BootTime now);
 
   struct Renewals {
     std::uint64_t answered = 0;
-    std::uint64_t lost = 0;  // the answer, or they were refused
+    std::uint64_t failed = 0;  // The attempts that timed out or failed.
   };
-  Renewals renewals() const { return {renewals_answered_, renewals_lost_}; }
-  const bucket::Validity& validity() const { return keeper_.validity(); }
+  Renewals renewals() const { return {renewals_answered_, renewals_failed_}; }
+  const bucket::LeaseValidity& validity() const { return manager_.validity(); }
   std::size_t pools() const;
-  // Calls `look(name, pool)` for each pool, by name. It must not ask for another one.
-  template <typename Look>
-  void ForEachPool(const Look& look) const {
+  // Calls `visit(name, pool)` for each pool in name order. `visit` must not call Find() or Adopt().
+  template <typename Visitor>
+  void ForEachPool(const Visitor& visit) const {
     const std::shared_lock lock(pools_mutex_);
     for (const auto& [name, pool] : pools_) {
-      look(name, pool);
+      visit(name, pool);
     }
   }
 
-  // To hear of offers with.
-  client::RawRequest ListenRequest() const { return EncodeListen(speaker_); }
+  // Returns the request that opens the stream of offer notifications.
+  client::RawRequest ListenRequest() const { return EncodeListen(agent_info_); }
 
-  // The rest belongs to the thread of the client.
+  // Only the client's background thread may call the remaining methods.
+  //
+  // Schedules an early renewal, because the service has a pending offer.
+  void RenewSoon();
 
-  // The service has something for this agent.
-  void Nudge();
-
-  // From here on nothing is admitted, and this is Done. What to tell the service.
-  client::RawRequest End(BootTime now);
+  // Stops admitting requests, makes Done() true, and returns the leave request to send.
+  client::RawRequest Leave(BootTime now);
 
   void Advance(BootTime now, std::vector<client::Outgoing>& out) override;
   BootTime NextWake() const override;
@@ -96,29 +99,29 @@ class Leases final : public client::Machine {
   };
 
   bool IsFull() const { return pools_.size() >= kPoolsMax; }
-  LeasedPool* Keep(const std::string& name, bucket::AnyBucket& bucket);
-  void BeginAnew(BootTime now);
-  void ShowVain(const std::vector<std::string>& pools, InVain why);
-  void ShowSize(const std::string& name, LeasedPool& pool) const;
-  void Troubled(const Error& error);
+  LeasedPool* AddPool(const std::string& name, bucket::AnyBucket& bucket);
+  void BeginNextIncarnation(BootTime now);
+  void SetAvailability(const std::vector<std::string>& pools, PoolAvailability availability);
+  void PublishSize(const std::string& name, LeasedPool& pool) const;
+  void ReportFailure(const Error& error);
 
   client::CallShared& shared_;
-  Starts& starts_;
-  const Speaker speaker_;
-  LeaseListener& listener_;
+  IncarnationCounter& incarnations_;
+  const QuotaAgentInfo agent_info_;
+  QuotaLeaseListener& listener_;
   std::map<client::AttemptId, Sent> sent_;
-  BootTime begun_at_{};  // this start
-  BootTime begin_at_{};  // if the start is over: when to try to begin another one
+  BootTime begun_at_{};  // When this incarnation began.
+  BootTime begin_at_{};  // After expiry, when to try to begin the next incarnation.
   std::atomic<std::uint64_t> renewals_answered_{0};
-  std::atomic<std::uint64_t> renewals_lost_{0};  // or refused
-  std::string trouble_;               // that was told last; empty: the leases are renewed
-  std::vector<std::string> in_vain_;  // pools of the last answer
+  std::atomic<std::uint64_t> renewals_failed_{0};
+  std::string last_error_code_;  // The error code reported last, or empty while renewals succeed.
+  std::vector<std::string> unavailable_pools_;  // The unavailable pools in the last response.
   bool renewed_ = false;
   bool ended_ = false;
 
-  // The client's thread, and whoever asks for a new pool: only for as long as that takes.
-  mutable std::mutex keeper_mutex_;
-  bucket::Keeper keeper_;
+  // Taken by the client's thread, and briefly by a thread that adds a pool.
+  mutable std::mutex manager_mutex_;
+  bucket::LeaseManager manager_;
 
   mutable std::shared_mutex pools_mutex_;
   std::map<std::string, LeasedPool, std::less<>> pools_;

@@ -1,3 +1,4 @@
+// Encodes an agent's renewals and leave requests as protobuf messages, and decodes the responses.
 #include "client/library/quota_messages.h"
 
 #include <chrono>
@@ -49,18 +50,19 @@ v1::QuotaRefusal RefusalOf(const PoolRefusal& refusal, BootTime now) {
 
 }  // namespace
 
-client::RawRequest Encode(const Speaker& speaker, const bucket::Renew& renew,
-                          const LocalOf& local_of, BootTime now, Duration counted) {
+client::RawRequest Encode(const QuotaAgentInfo& agent_info, const bucket::RenewRequest& renew,
+                          const LocalStateFunction& get_local_state, BootTime now,
+                          Duration elapsed) {
   v1::RenewQuotaRequest to;
-  to.set_namespace_(speaker.name_space);
-  to.set_agent(speaker.id);
-  to.set_region(speaker.region);
+  to.set_namespace_(agent_info.name_space);
+  to.set_agent(agent_info.id);
+  to.set_region(agent_info.region);
   to.set_start(renew.start);
   to.set_first(renew.seq == 1);
-  WriteDuration(counted, *to.mutable_clock());
-  // Also of pools that nobody asks for: what lies idle there may help another region.
+  WriteDuration(elapsed, *to.mutable_clock());
+  // Idle pools are reported too, since another region may need their tokens.
   std::map<std::string, bucket::Demand> demands;
-  for (const bucket::Acknowledged& acknowledged : renew.acknowledged) {
+  for (const bucket::Acknowledgement& acknowledged : renew.acknowledged) {
     v1::QuotaReceipt& receipt = *to.add_receipts();
     receipt.set_pool(acknowledged.pool);
     receipt.set_epoch(acknowledged.epoch);
@@ -73,70 +75,70 @@ client::RawRequest Encode(const Speaker& speaker, const bucket::Renew& renew,
     demands.insert_or_assign(demand.pool, demand);
   }
   for (const auto& [pool, demand] : demands) {
-    v1::QuotaDemand& told = *to.add_demand();
-    told.set_pool(pool);
-    told.set_rate(demand.asked);
-    told.set_peak(demand.asked);
-    told.set_largest_cost(demand.largest);
-    told.set_denied(demand.refused > 0);
-    told.set_refused(demand.refused);
-    const Local local = local_of(pool);
-    told.set_balance(local.balance);
+    v1::QuotaDemand& report = *to.add_demand();
+    report.set_pool(pool);
+    report.set_rate(demand.requested);
+    report.set_peak(demand.requested);
+    report.set_largest_cost(demand.largest);
+    report.set_denied(demand.refused > 0);
+    report.set_refused(demand.refused);
+    const LocalPoolState local = get_local_state(pool);
+    report.set_balance(local.balance);
     if (local.last_refusal.has_value()) {
-      *told.mutable_last_refusal() = RefusalOf(*local.last_refusal, now);
+      *report.mutable_last_refusal() = RefusalOf(*local.last_refusal, now);
     }
   }
   return {"/holdfast.v1.Quota/Renew", to.SerializeAsString()};
 }
 
-client::RawRequest Encode(const Speaker& speaker, const bucket::Farewell& farewell) {
+client::RawRequest Encode(const QuotaAgentInfo& agent_info, const bucket::LeaveRequest& leave) {
   v1::LeaveQuotaRequest to;
-  to.set_namespace_(speaker.name_space);
-  to.set_agent(speaker.id);
-  to.set_start(farewell.start);
-  for (const bucket::Balance& balance : farewell.balances) {
-    v1::LeaveQuotaRequest::Balance& given = *to.add_balances();
-    given.set_pool(balance.pool);
-    given.set_tokens(balance.tokens);
+  to.set_namespace_(agent_info.name_space);
+  to.set_agent(agent_info.id);
+  to.set_start(leave.start);
+  for (const bucket::Balance& balance : leave.balances) {
+    v1::LeaveQuotaRequest::Balance& returned = *to.add_balances();
+    returned.set_pool(balance.pool);
+    returned.set_tokens(balance.tokens);
   }
   return {"/holdfast.v1.Quota/Leave", to.SerializeAsString()};
 }
 
-client::RawRequest EncodeListen(const Speaker& speaker) {
+client::RawRequest EncodeListen(const QuotaAgentInfo& agent_info) {
   v1::ListenRequest to;
-  to.set_namespace_(speaker.name_space);
-  to.set_agent(speaker.id);
+  to.set_namespace_(agent_info.name_space);
+  to.set_agent(agent_info.id);
   return {"/holdfast.v1.Quota/Listen", to.SerializeAsString()};
 }
 
-Result<bucket::Answer> Decode(const Speaker& speaker, std::uint64_t start, std::uint64_t seq,
-                              std::string_view body) {
+Result<bucket::RenewResponse> Decode(const QuotaAgentInfo& agent_info, std::uint64_t start,
+                                     std::uint64_t seq, std::string_view body) {
   v1::RenewQuotaResponse from;
   if (!from.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-    return InternalError("the answer to a renewal cannot be read");
+    return InternalError("the response to a renewal cannot be parsed");
   }
-  bucket::Answer answer{.start = start, .seq = seq, .valid_for = {}, .offers = {}};
+  bucket::RenewResponse response{.start = start, .seq = seq, .valid_for = {}, .offers = {}};
   if (from.has_renewed()) {
-    answer.valid_for = DurationOf(from.renewed().length());
+    response.valid_for = DurationOf(from.renewed().length());
     for (const v1::RenewQuotaResponse::Offer& offer : from.renewed().offers()) {
-      answer.offers.push_back(OfferOf(offer));
+      response.offers.push_back(OfferOf(offer));
     }
-    answer.unknown.assign(from.renewed().unknown_pools().begin(),
-                          from.renewed().unknown_pools().end());
-    answer.elsewhere.assign(from.renewed().pools_elsewhere().begin(),
-                            from.renewed().pools_elsewhere().end());
-    return answer;
+    response.unknown_pools.assign(from.renewed().unknown_pools().begin(),
+                                  from.renewed().unknown_pools().end());
+    response.pools_without_region.assign(from.renewed().pools_elsewhere().begin(),
+                                         from.renewed().pools_elsewhere().end());
+    return response;
   }
   if (from.refused() == v1::RenewQuotaResponse::OVER) {
-    answer.over = true;
-    return answer;
+    response.expired = true;
+    return response;
   }
   if (from.refused() == v1::RenewQuotaResponse::OLDER_START) {
-    return BusyError("another process runs as the agent " + speaker.id +
+    return BusyError("another process runs as the agent " + agent_info.id +
                      ", from a copy of the state directory");
   }
   if (from.refused() == v1::RenewQuotaResponse::AGENT_LIMIT) {
-    return OverloadedError("the service has as many agents as it can");
+    return OverloadedError("the service has reached its limit of agents");
   }
   return InternalError("the service refuses for an unknown reason");
 }

@@ -1,4 +1,5 @@
-// Between the keeper's messages and those of holdfast.v1.Quota.
+// Converts between the LeaseManager's messages (client/bucket/messages.h) and the protobuf messages
+// of holdfast.v1.Quota.
 #pragma once
 
 #include <cstdint>
@@ -14,29 +15,31 @@
 
 namespace holdfast::client {
 
-// Who speaks.
-struct Speaker {
+// Identifies the agent in each request.
+struct QuotaAgentInfo {
   std::string name_space;
   std::string id;
   std::string region;
 };
 
-// What only the agent knows of a pool.
-struct Local {
+// The state of a pool that the agent adds to its demand report.
+struct LocalPoolState {
   MilliTokens balance = 0;
   std::optional<PoolRefusal> last_refusal;
 };
-using LocalOf = std::function<Local(const std::string& pool)>;
+using LocalStateFunction = std::function<LocalPoolState(const std::string& pool)>;
 
-// `counted`: by the agent's clock since this start began.
-client::RawRequest Encode(const Speaker& speaker, const bucket::Renew& renew,
-                          const LocalOf& local_of, BootTime now, Duration counted);
-client::RawRequest Encode(const Speaker& speaker, const bucket::Farewell& farewell);
-client::RawRequest EncodeListen(const Speaker& speaker);
+// Encodes a renewal. `elapsed` is the time on the agent's clock since its incarnation began.
+client::RawRequest Encode(const QuotaAgentInfo& agent_info, const bucket::RenewRequest& renew,
+                          const LocalStateFunction& get_local_state, BootTime now,
+                          Duration elapsed);
+client::RawRequest Encode(const QuotaAgentInfo& agent_info, const bucket::LeaveRequest& leave);
+// Encodes the request that opens the stream of offer notifications.
+client::RawRequest EncodeListen(const QuotaAgentInfo& agent_info);
 
-// The answer to that renewal. An error for what this agent cannot go on with: kBusy if another
-// process runs under its id, kOverloaded if the service has too many agents.
-Result<bucket::Answer> Decode(const Speaker& speaker, std::uint64_t start, std::uint64_t seq,
-                              std::string_view body);
+// Decodes the response to the renewal with this `start` and `seq`. Fails with kBusy if another
+// process runs under the agent's id, and with kOverloaded if the service has too many agents.
+Result<bucket::RenewResponse> Decode(const QuotaAgentInfo& agent_info, std::uint64_t start,
+                                     std::uint64_t seq, std::string_view body);
 
 }  // namespace holdfast::client

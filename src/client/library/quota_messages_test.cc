@@ -1,3 +1,4 @@
+// Tests the conversion between the LeaseManager's messages and protobuf messages.
 #include "client/library/quota_messages.h"
 
 #include <gtest/gtest.h>
@@ -7,34 +8,34 @@
 namespace holdfast::client {
 namespace {
 
-const Speaker kSpeaker{"shop", "agent-1", "eu"};
+const QuotaAgentInfo kAgent{"shop", "agent-1", "eu"};
 
-v1::RenewQuotaRequest Encoded(const bucket::Renew& renew) {
+v1::RenewQuotaRequest Encoded(const bucket::RenewRequest& renew) {
   const BootTime now{Seconds(100)};
-  const auto local_of = [&](const std::string& pool) {
-    Local local{.balance = 7, .last_refusal = {}};
+  const auto get_local_state = [&](const std::string& pool) {
+    LocalPoolState local{.balance = 7, .last_refusal = {}};
     if (pool == "api") {
       local.last_refusal = PoolRefusal{bucket::Verdict::kEmpty, 1000, 20, now - Millis(1500)};
     }
     return local;
   };
-  const client::RawRequest raw = Encode(kSpeaker, renew, local_of, now, Millis(2500));
+  const client::RawRequest raw = Encode(kAgent, renew, get_local_state, now, Millis(2500));
   v1::RenewQuotaRequest request;
   EXPECT_TRUE(request.ParseFromString(raw.body));
   return request;
 }
 
-TEST(LeaseMessages, OnlyTheFirstRenewalEndsOlderStarts) {
+TEST(QuotaMessages, OnlyTheFirstRenewalIsMarkedFirst) {
   EXPECT_TRUE(Encoded({.start = 3, .seq = 1, .acknowledged = {}, .demand = {}}).first());
   EXPECT_FALSE(Encoded({.start = 3, .seq = 2, .acknowledged = {}, .demand = {}}).first());
 }
 
-TEST(LeaseMessages, TellsOfIdlePoolsToo) {
+TEST(QuotaMessages, ReportsIdlePoolsToo) {
   const auto request =
       Encoded({.start = 1,
                .seq = 5,
                .acknowledged = {{"api", 4, 20}, {"idle", 2, 0}},
-               .demand = {{.pool = "api", .asked = 90, .refused = 1, .largest = 50}},
+               .demand = {{.pool = "api", .requested = 90, .refused = 1, .largest = 50}},
                .idle = {"idle"}});
   EXPECT_EQ(request.namespace_(), "shop");
   EXPECT_EQ(request.region(), "eu");
@@ -58,7 +59,7 @@ TEST(LeaseMessages, TellsOfIdlePoolsToo) {
   EXPECT_EQ(request.demand(1).rate(), 0U);
 }
 
-TEST(LeaseMessages, ReadsAnswers) {
+TEST(QuotaMessages, DecodesResponses) {
   v1::RenewQuotaResponse response;
   response.mutable_renewed()->mutable_length()->set_seconds(10);
   auto& offer = *response.mutable_renewed()->add_offers();
@@ -66,27 +67,27 @@ TEST(LeaseMessages, ReadsAnswers) {
   offer.set_epoch(4);
   offer.mutable_lease()->mutable_size()->set_burst(60);
   offer.set_pool_burst(100);
-  const auto answer = Decode(kSpeaker, 2, 9, response.SerializeAsString());
-  ASSERT_TRUE(answer.ok());
-  EXPECT_EQ(answer->start, 2U);
-  EXPECT_EQ(answer->seq, 9U);
-  EXPECT_EQ(answer->valid_for, Seconds(10));
-  ASSERT_EQ(answer->offers.size(), 1U);
-  EXPECT_EQ(answer->offers[0].size.burst, 60U);
-  EXPECT_EQ(answer->offers[0].pool_burst, 100U);
+  const auto decoded = Decode(kAgent, 2, 9, response.SerializeAsString());
+  ASSERT_TRUE(decoded.ok());
+  EXPECT_EQ(decoded->start, 2U);
+  EXPECT_EQ(decoded->seq, 9U);
+  EXPECT_EQ(decoded->valid_for, Seconds(10));
+  ASSERT_EQ(decoded->offers.size(), 1U);
+  EXPECT_EQ(decoded->offers[0].size.burst, 60U);
+  EXPECT_EQ(decoded->offers[0].pool_burst, 100U);
 }
 
-TEST(LeaseMessages, TellsRefusalsApart) {
+TEST(QuotaMessages, DistinguishesRefusals) {
   v1::RenewQuotaResponse response;
   response.set_refused(v1::RenewQuotaResponse::OVER);
-  EXPECT_TRUE(Decode(kSpeaker, 1, 1, response.SerializeAsString())->over);
+  EXPECT_TRUE(Decode(kAgent, 1, 1, response.SerializeAsString())->expired);
   response.set_refused(v1::RenewQuotaResponse::OLDER_START);
-  EXPECT_EQ(Decode(kSpeaker, 1, 1, response.SerializeAsString()).error().code, ErrorCode::kBusy);
+  EXPECT_EQ(Decode(kAgent, 1, 1, response.SerializeAsString()).error().code, ErrorCode::kBusy);
   response.set_refused(v1::RenewQuotaResponse::AGENT_LIMIT);
-  EXPECT_EQ(Decode(kSpeaker, 1, 1, response.SerializeAsString()).error().code,
+  EXPECT_EQ(Decode(kAgent, 1, 1, response.SerializeAsString()).error().code,
             ErrorCode::kOverloaded);
-  EXPECT_FALSE(Decode(kSpeaker, 1, 1, "").ok());
-  EXPECT_FALSE(Decode(kSpeaker, 1, 1, "\xff\xff").ok());
+  EXPECT_FALSE(Decode(kAgent, 1, 1, "").ok());
+  EXPECT_FALSE(Decode(kAgent, 1, 1, "\xff\xff").ok());
 }
 
 }  // namespace

@@ -1,3 +1,4 @@
+// Sends the leave request from the client's background thread.
 #include "client/library/release_quota_leases.h"
 
 #include "client/library/single_call.h"
@@ -5,20 +6,20 @@
 namespace holdfast::client {
 namespace {
 
-// Without a service nobody wants to wait for the end of an agent.
-constexpr Duration kFarewellTime = Seconds(2);
+// An unreachable service must not delay a shutdown for long.
+constexpr Duration kLeaveTimeout = Seconds(2);
 
 }  // namespace
 
-std::future<Status> EndLeases(Runner& runner, const std::shared_ptr<Leases>& leases) {
+std::future<Status> ReleaseQuotaLeases(Runner& runner, const std::shared_ptr<QuotaLeases>& leases) {
   const auto promise = std::make_shared<std::promise<Status>>();
   runner.Post([&runner, leases, promise] {
     const BootTime now = runner.Now();
-    const RawRequest farewell = leases->End(now);
+    const RawRequest request = leases->Leave(now);
     runner.Touch(*leases);
-    const CallOptions call{.attempt_timeout = kFarewellTime, .deadline = now + kFarewellTime};
+    const CallOptions call{.attempt_timeout = kLeaveTimeout, .deadline = now + kLeaveTimeout};
     runner.Add(std::make_shared<SingleCall>(
-        runner.shared(), farewell, call,
+        runner.shared(), request, call,
         [promise](const Result<SingleCall::Answer>& answer) {
           promise->set_value(answer.ok() ? Status() : Status(answer.error()));
         },

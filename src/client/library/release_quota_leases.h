@@ -1,4 +1,4 @@
-// The orderly end of an agent's leases.
+// Releases an agent's quota leases on shutdown.
 #pragma once
 
 #include <future>
@@ -10,9 +10,9 @@
 
 namespace holdfast::client {
 
-// Any thread. Nothing more is admitted, soon; the future says whether the service knows it, and is
-// ready after two seconds at the latest. An error costs the tokens only: the leases end by
-// themselves.
-std::future<Status> EndLeases(Runner& runner, const std::shared_ptr<Leases>& leases);
+// Stops admitting requests shortly after the call, and sends the leave request. Any thread may call
+// it. The future becomes ready within two seconds and says whether the service confirmed. After an
+// error the leases expire on their own, and only their tokens are lost.
+std::future<Status> ReleaseQuotaLeases(Runner& runner, const std::shared_ptr<QuotaLeases>& leases);
 
 }  // namespace holdfast::client
