@@ -1,4 +1,4 @@
-# Far fewer fields than Envoy's own files, which need those of others.
+# A subset of Envoy's definitions. The originals would pull in many other .proto files.
 holdfast_proto_module(envoy_proto
   ROOT "${CMAKE_CURRENT_SOURCE_DIR}/proto"
   PROTOS envoy/service/ratelimit/v3/rls.proto)
@@ -7,5 +7,5 @@ holdfast_grpc_stubs(envoy_stubs OF envoy_proto SERVICES envoy/service/ratelimit/
 holdfast_module(envoy
   SOURCES pool_name.cc rate_limit_handler.cc rules.cc rules_file.cc should_rate_limit.cc
   DEPS agent_quota base core envoy_proto
-  LIBS fmt::fmt yaml-cpp
+  LIBS absl::strings fmt::fmt yaml-cpp
   TESTS rate_limit_handler_test.cc rules_file_test.cc)

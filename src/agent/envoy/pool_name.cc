@@ -1,8 +1,11 @@
+// Parses, escapes and expands the templates of pool names.
 #include "agent/envoy/pool_name.h"
 
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "common/base/check.h"
 #include "service/core/checks.h"
 #include "service/core/limits.h"
 
@@ -13,22 +16,16 @@ bool IsPlain(char c) {
   return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '_' || c == '-';
 }
 
-void Escape(char c, std::string& out) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  const auto byte = static_cast<unsigned char>(c);
-  out += {':', kDigits[byte / 16], kDigits[byte % 16]};
-}
-
 void AppendEscaped(std::string_view value, std::string& out) {
   if (value.empty()) {
-    out += ':';  // a name has no empty segments
+    out += ':';  // A pool name cannot have an empty segment.
   }
-  const bool has_meaning = value == "." || value == "..";
+  const bool is_dot_segment = value == "." || value == "..";
   for (const char c : value) {
-    if (IsPlain(c) && !has_meaning) {
+    if (IsPlain(c) && !is_dot_segment) {
       out += c;
     } else {
-      Escape(c, out);
+      absl::StrAppend(&out, ":", absl::Hex(static_cast<unsigned char>(c), absl::kZeroPad2));
     }
   }
 }
@@ -37,7 +34,7 @@ void AppendEscaped(std::string_view value, std::string& out) {
 
 Result<PoolName> PoolName::Parse(std::string_view text, const std::vector<std::string>& keys) {
   PoolName name;
-  std::string example;  // with a value that is allowed everywhere
+  std::string example;  // The name with a harmless value in each placeholder, for validation.
   std::string_view left = text;
   while (!left.empty()) {
     const std::size_t open = std::min(left.find('{'), left.size());
@@ -79,23 +76,24 @@ void PoolName::AddEscaped(std::string_view value) {
 }
 
 void PoolName::AddValue(std::size_t entry, std::string_view key) {
-  places_.push_back({std::exchange(end_, {}), entry, std::string(key)});
+  placeholders_.push_back({std::exchange(end_, {}), entry, std::string(key)});
 }
 
-std::string PoolName::For(const std::vector<Entry>& entries) const {
+std::string PoolName::Expand(const std::vector<Entry>& entries) const {
   std::string name;
-  for (const Place& place : places_) {
-    name += place.before;
-    AppendEscaped(entries[place.entry].value, name);
+  for (const Placeholder& placeholder : placeholders_) {
+    HF_CHECK(placeholder.entry < entries.size(), "the descriptor is shorter than its rule");
+    name += placeholder.before;
+    AppendEscaped(entries[placeholder.entry].value, name);
   }
   name += end_;
   return name.size() <= core::kResourceBytesMax ? name : std::string();
 }
 
-std::string PoolName::Shown() const {
+std::string PoolName::ToString() const {
   std::string shown;
-  for (const Place& place : places_) {
-    shown += place.before + "{" + place.key + "}";
+  for (const Placeholder& placeholder : placeholders_) {
+    shown += placeholder.before + "{" + placeholder.key + "}";
   }
   return shown + end_;
 }

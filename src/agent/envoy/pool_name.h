@@ -1,5 +1,5 @@
-// How the pool of a rule is called: fixed text, and places for the values that a request has. A
-// value can be any text and a name has few characters, so others are written as ":" with two
+// The template for a rule's pool name: fixed text, and placeholders for the values in a request. A
+// value can contain any byte while a pool name cannot, so other bytes are written as ":" and two
 // hexadecimal digits. Different values never give the same pool.
 #pragma once
 
@@ -12,7 +12,7 @@
 
 namespace holdfast::envoy {
 
-// One step of a descriptor.
+// One key and value of a descriptor.
 struct Entry {
   std::string_view key;
   std::string_view value;
@@ -20,31 +20,33 @@ struct Entry {
 
 class PoolName {
  public:
-  // "tenants/{tenant}": {KEY} stands for the value of this key. `keys` are those of the rule's
-  // descriptor, in their order.
+  // Parses a template such as "tenants/{tenant}", where {KEY} stands for the value of that key.
+  // `keys` are the keys of the rule's descriptor, in order.
   static Result<PoolName> Parse(std::string_view text, const std::vector<std::string>& keys);
 
+  // These append fixed text, either as it is or escaped.
   void AddText(std::string_view text);
   void AddEscaped(std::string_view value);
-  // The value of a request's entry with this number. `key` is only for Shown.
+  // Appends a placeholder for the value of the request's entry with this index. `key` is used only
+  // by ToString().
   void AddValue(std::size_t entry, std::string_view key);
 
-  // Empty if it is too long: then nobody can have made this pool. There must be an entry for each
-  // place.
-  std::string For(const std::vector<Entry>& entries) const;
+  // Fills in the placeholders, each of which must have an entry. Returns an empty string if the
+  // name is too long, in which case no such pool can exist.
+  std::string Expand(const std::vector<Entry>& entries) const;
 
-  // The same for all requests.
-  bool IsFixed() const { return places_.empty(); }
-  // As Parse takes it.
-  std::string Shown() const;
+  // Returns whether the name is the same for all requests.
+  bool IsFixed() const { return placeholders_.empty(); }
+  // Returns the template in the syntax of Parse().
+  std::string ToString() const;
 
  private:
-  struct Place {
-    std::string before;  // the text in front of it
+  struct Placeholder {
+    std::string before;  // The fixed text before the placeholder.
     std::size_t entry = 0;
     std::string key;
   };
-  std::vector<Place> places_;
+  std::vector<Placeholder> placeholders_;
   std::string end_;
 };
 

@@ -1,3 +1,5 @@
+// Evaluates one rate limit request: matches rules, checks what is refused without a charge, charges
+// the pools, and then consults the rules that are in shadow mode.
 #include "agent/envoy/rate_limit_handler.h"
 
 #include <algorithm>
@@ -23,7 +25,7 @@ using RateLimit = rls::RateLimitResponse::RateLimit;
 constexpr std::int64_t kNanos = 1'000'000'000;
 constexpr std::uint64_t kMinute = 60;
 
-std::uint32_t Told(std::uint64_t number) {
+std::uint32_t ClampToUint32(std::uint64_t number) {
   return static_cast<std::uint32_t>(
       std::min<std::uint64_t>(number, std::numeric_limits<std::uint32_t>::max()));
 }
@@ -35,20 +37,22 @@ Duration TimeToEarn(MilliTokens tokens, MilliTokens rate) {
       std::min(nanoseconds, static_cast<double>(bucket::kRetryMax.count()))));
 }
 
-// One descriptor of the request.
-struct Wish {
-  const Rule* rule = nullptr;        // null: nothing limits it
-  MilliTokens cost = 0;              // 0: only looks
-  std::optional<std::size_t> place;  // of its pool in the bill; nothing: there is no pool to ask
-  agent::Taken taken{};
-  bool over = false;
+// One descriptor of the request, with its rule and its result.
+struct DescriptorState {
+  const Rule* rule = nullptr;  // Null if no rule limits the descriptor.
+  MilliTokens cost = 0;        // 0 only checks whether a hit would pass.
+  // The index of its pool in the price list, if it has a pool.
+  std::optional<std::size_t> price_index;
+  agent::TakeResult taken{};
+  bool over_limit = false;
 
-  bool Asks(bool shadow) const { return place.has_value() && rule->shadow == shadow; }
+  bool UsesPool(bool shadow) const { return price_index.has_value() && rule->shadow == shadow; }
 };
 
-class Trial {
+class RequestEvaluator {
  public:
-  Trial(const rls::RateLimitRequest& request, const Rules& rules, const agent::Take& take)
+  RequestEvaluator(const rls::RateLimitRequest& request, const Rules& rules,
+                   const agent::TakeFunction& take)
       : take_(take) {
     std::set<std::string_view> replaced;
     std::vector<std::vector<Entry>> entries;
@@ -57,20 +61,20 @@ class Trial {
       for (const auto& entry : descriptor.entries()) {
         steps.push_back({entry.key(), entry.value()});
       }
-      Wish& wish = wishes_.emplace_back();
-      wish.rule = rules.Find(request.domain(), steps);
-      if (wish.rule != nullptr) {
-        replaced.insert(wish.rule->replaces.begin(), wish.rule->replaces.end());
+      DescriptorState& state = states_.emplace_back();
+      state.rule = rules.Find(request.domain(), steps);
+      if (state.rule != nullptr) {
+        replaced.insert(state.rule->replaces.begin(), state.rule->replaces.end());
       }
     }
-    for (std::size_t i = 0; i < wishes_.size(); ++i) {
-      Wish& wish = wishes_[i];
-      if (wish.rule != nullptr && replaced.contains(wish.rule->name)) {
-        wish.rule = nullptr;
+    for (std::size_t i = 0; i < states_.size(); ++i) {
+      DescriptorState& state = states_[i];
+      if (state.rule != nullptr && replaced.contains(state.rule->name)) {
+        state.rule = nullptr;
       }
-      if (wish.rule != nullptr && wish.rule->kind != Rule::Kind::kUnlimited) {
+      if (state.rule != nullptr && state.rule->kind != Rule::Kind::kUnlimited) {
         const rls::RateLimitDescriptor& descriptor = request.descriptors(static_cast<int>(i));
-        Add(wish, entries[i],
+        Add(state, entries[i],
             descriptor.has_hits_addend() ? descriptor.hits_addend().value()
                                          : std::max<std::uint64_t>(request.hits_addend(), 1));
       }
@@ -78,65 +82,71 @@ class Trial {
   }
 
   Status Run() {
-    // What is refused anyway and what only looks comes first, so that nobody pays in vain.
-    const bool looks = std::any_of(wishes_.begin(), wishes_.end(), [](const Wish& wish) {
-      return wish.over || (wish.cost == 0 && wish.Asks(/*shadow=*/false));
-    });
-    if (looks) {
-      if (Status looked = Look(); !looked.ok()) {
-        return looked;
+    // First handle the descriptors that are refused outright or only check, so that no pool is
+    // charged for a request that fails anyway.
+    const bool needs_inspection =
+        std::any_of(states_.begin(), states_.end(), [](const DescriptorState& state) {
+          return state.over_limit || (state.cost == 0 && state.UsesPool(/*shadow=*/false));
+        });
+    if (needs_inspection) {
+      if (Status inspected = Inspect(); !inspected.ok()) {
+        return inspected;
       }
     }
-    if (!IsOver()) {
+    if (!IsOverLimit()) {
       if (Status charged = Charge(); !charged.ok()) {
         return charged;
       }
     }
-    return AskInShadow();
+    return ChargeShadowRules();
   }
 
-  void Tell(double chance, rls::RateLimitResponse& response) const {
+  void WriteResponse(double jitter, rls::RateLimitResponse& response) const {
     std::optional<Duration> retry_after = Duration{};
-    for (const Wish& wish : wishes_) {
+    for (const DescriptorState& state : states_) {
       auto& status = *response.add_statuses();
-      status.set_code(wish.over ? rls::RateLimitResponse::OVER_LIMIT : rls::RateLimitResponse::OK);
-      if (wish.rule == nullptr) {
+      status.set_code(state.over_limit ? rls::RateLimitResponse::OVER_LIMIT
+                                       : rls::RateLimitResponse::OK);
+      if (state.rule == nullptr) {
         continue;
       }
-      const std::optional<Duration> reset = TellLimit(wish, status);
-      if (wish.over) {
+      const std::optional<Duration> reset = WriteLimit(state, status);
+      if (state.over_limit) {
         retry_after =
             reset && retry_after ? std::optional(std::max(*reset, *retry_after)) : std::nullopt;
       }
     }
-    response.set_overall_code(IsOver() ? rls::RateLimitResponse::OVER_LIMIT
-                                       : rls::RateLimitResponse::OK);
-    if (IsOver() && retry_after) {
+    response.set_overall_code(IsOverLimit() ? rls::RateLimitResponse::OVER_LIMIT
+                                            : rls::RateLimitResponse::OK);
+    if (IsOverLimit() && retry_after) {
       auto& header = *response.add_response_headers_to_add();
       header.set_key("retry-after");
-      header.set_value(std::to_string(agent::RetryAfterSeconds(*retry_after, chance)));
+      header.set_value(std::to_string(agent::RetryAfterSeconds(*retry_after, jitter)));
     }
   }
 
  private:
-  void Add(Wish& wish, const std::vector<Entry>& entries, std::uint64_t hits) {
-    const Rule& rule = *wish.rule;
-    std::string pool = rule.kind == Rule::Kind::kPool ? rule.pool.For(entries) : std::string();
+  void Add(DescriptorState& state, const std::vector<Entry>& entries, std::uint64_t hits) {
+    const Rule& rule = *state.rule;
+    std::string pool = rule.kind == Rule::Kind::kPool ? rule.pool.Expand(entries) : std::string();
     if (pool.empty()) {
-      wish.over = !rule.shadow;
+      state.over_limit = !rule.shadow;
       return;
     }
-    wish.cost = hits > agent::Bill::kCostMax / rule.cost ? agent::Bill::kCostMax : hits * rule.cost;
-    wish.place = (rule.shadow ? shadow_bill_ : bill_).Add(std::move(pool), wish.cost);
+    state.cost = hits > agent::PriceList::kCostMax / rule.cost ? agent::PriceList::kCostMax
+                                                               : hits * rule.cost;
+    state.price_index = (rule.shadow ? shadow_prices_ : prices_).Add(std::move(pool), state.cost);
   }
 
-  bool IsOver() const {
-    return std::any_of(wishes_.begin(), wishes_.end(), [](const Wish& wish) { return wish.over; });
+  bool IsOverLimit() const {
+    return std::any_of(states_.begin(), states_.end(),
+                       [](const DescriptorState& state) { return state.over_limit; });
   }
 
-  // Takes nothing. Whoever only looks wants to know whether one hit would pass.
-  Status Look() {
-    std::vector<agent::Price> prices = bill_.prices();
+  // Inspects the pools without charging them. A descriptor with 0 hits asks whether one hit would
+  // pass.
+  Status Inspect() {
+    std::vector<agent::Price> prices = prices_.prices();
     for (agent::Price& price : prices) {
       price.cost = 0;
     }
@@ -144,73 +154,76 @@ class Trial {
     if (!taken.ok()) {
       return taken.error();
     }
-    for (Wish& wish : wishes_) {
-      if (!wish.Asks(/*shadow=*/false)) {
+    for (DescriptorState& state : states_) {
+      if (!state.UsesPool(/*shadow=*/false)) {
         continue;
       }
-      wish.taken = (*taken)[*wish.place];
-      const bucket::Decision& decision = wish.taken.decision;
-      if (wish.cost > 0) {
+      state.taken = (*taken)[*state.price_index];
+      const bucket::Decision& decision = state.taken.decision;
+      if (state.cost > 0) {
         continue;
       }
-      if (!decision.admitted || wish.taken.lease.burst == 0) {
-        // Only what somebody wants to spend brings a lease. Without one this takes nothing.
-        wish.over = !AskOne(wish, wish.rule->cost);
-      } else if (decision.left < wish.rule->cost) {
-        // Only a pool in shadow mode admits what no pool can hold, and nothing counts that.
-        wish.over = !AskOne(wish, agent::Bill::kCostMax);
+      if (!decision.admitted || state.taken.lease.burst == 0) {
+        // Only real demand gets the agent a lease. Without a lease this takes nothing.
+        state.over_limit = !TryOne(state, state.rule->cost);
+      } else if (decision.left < state.rule->cost) {
+        // Only a pool in shadow mode admits a cost that no pool can hold, and such a cost is not
+        // counted.
+        state.over_limit = !TryOne(state, agent::PriceList::kCostMax);
       }
     }
     return {};
   }
 
-  bool AskOne(const Wish& wish, MilliTokens cost) const {
-    const auto taken = take_({{bill_.prices()[*wish.place].pool, cost}});
+  bool TryOne(const DescriptorState& state, MilliTokens cost) const {
+    const auto taken = take_({{prices_.prices()[*state.price_index].pool, cost}});
     return taken.ok() && taken->front().decision.admitted;
   }
 
   Status Charge() {
-    if (bill_.prices().empty()) {
+    if (prices_.prices().empty()) {
       return {};
     }
-    const auto taken = take_(bill_.prices());
+    const auto taken = take_(prices_.prices());
     if (!taken.ok()) {
       return taken.error();
     }
-    for (Wish& wish : wishes_) {
-      if (wish.Asks(/*shadow=*/false)) {
-        wish.taken = (*taken)[*wish.place];
-        wish.over = !wish.taken.decision.admitted;
+    for (DescriptorState& state : states_) {
+      if (state.UsesPool(/*shadow=*/false)) {
+        state.taken = (*taken)[*state.price_index];
+        state.over_limit = !state.taken.decision.admitted;
       }
     }
     return {};
   }
 
-  // Each by itself: what one of them refuses is let through, and the others are charged.
-  Status AskInShadow() {
-    std::vector<agent::Taken> answers;
-    for (agent::Price price : shadow_bill_.prices()) {
-      price.cost = IsOver() ? 0 : price.cost;
+  // Charges each shadow rule's pool separately. A refusal is ignored and does not affect the
+  // others.
+  Status ChargeShadowRules() {
+    std::vector<agent::TakeResult> results;
+    for (agent::Price price : shadow_prices_.prices()) {
+      price.cost = IsOverLimit() ? 0 : price.cost;
       const auto taken = take_({price});
       if (!taken.ok()) {
         return taken.error();
       }
-      answers.push_back(taken->front());
+      results.push_back(taken->front());
     }
-    for (Wish& wish : wishes_) {
-      if (wish.Asks(/*shadow=*/true)) {
-        wish.taken = answers[*wish.place];
+    for (DescriptorState& state : states_) {
+      if (state.UsesPool(/*shadow=*/true)) {
+        state.taken = results[*state.price_index];
       }
     }
     return {};
   }
 
-  // When there is enough again, or for who was admitted, one hit more. Nothing if that is unknown.
-  static std::optional<Duration> TellLimit(const Wish& wish,
-                                           rls::RateLimitResponse::DescriptorStatus& status) {
-    const Rule& rule = *wish.rule;
-    const QuotaSize& lease = wish.taken.lease;
-    const bucket::Decision& decision = wish.taken.decision;
+  // Writes the limit into `status`. Returns the time until a refused descriptor would pass, or
+  // until an admitted one gains another hit, if that is known.
+  static std::optional<Duration> WriteLimit(const DescriptorState& state,
+                                            rls::RateLimitResponse::DescriptorStatus& status) {
+    const Rule& rule = *state.rule;
+    const QuotaSize& lease = state.taken.lease;
+    const bucket::Decision& decision = state.taken.decision;
     if (rule.kind == Rule::Kind::kUnlimited) {
       status.set_limit_remaining(std::numeric_limits<std::uint32_t>::max());
       return std::nullopt;
@@ -219,16 +232,16 @@ class Trial {
     limit.set_name(rule.name);
     limit.set_unit(rule.limit ? static_cast<RateLimit::Unit>(rule.limit->unit) : RateLimit::MINUTE);
     limit.set_requests_per_unit(rule.limit ? rule.limit->requests
-                                           : Told(lease.rate * kMinute / rule.cost));
-    if (!wish.place) {
+                                           : ClampToUint32(lease.rate * kMinute / rule.cost));
+    if (!state.price_index) {
       return std::nullopt;
     }
-    status.set_limit_remaining(Told(decision.left / rule.cost));
+    status.set_limit_remaining(ClampToUint32(decision.left / rule.cost));
     std::optional<Duration> reset;
     if (!decision.admitted) {
       reset = decision.retry_after;
     } else if (lease.rate > 0) {
-      reset = TimeToEarn(wish.over ? rule.cost - decision.left : rule.cost, lease.rate);
+      reset = TimeToEarn(state.over_limit ? rule.cost - decision.left : rule.cost, lease.rate);
     }
     if (!reset || *reset == Duration{}) {
       return std::nullopt;
@@ -239,29 +252,30 @@ class Trial {
     return reset;
   }
 
-  const agent::Take& take_;
-  std::vector<Wish> wishes_;
-  agent::Bill bill_;
-  agent::Bill shadow_bill_;
+  const agent::TakeFunction& take_;
+  std::vector<DescriptorState> states_;
+  agent::PriceList prices_;
+  agent::PriceList shadow_prices_;
 };
 
 }  // namespace
 
-Status Answer(const rls::RateLimitRequest& request, const Rules& rules, const agent::Take& take,
-              double chance, rls::RateLimitResponse& response) {
+Status HandleRateLimitRequest(const rls::RateLimitRequest& request, const Rules& rules,
+                              const agent::TakeFunction& take, double jitter,
+                              rls::RateLimitResponse& response) {
   if (request.domain().empty()) {
     return InvalidArgument("domain", "not empty", "the domain is missing");
   }
   const auto count = static_cast<std::size_t>(request.descriptors_size());
-  if (count == 0 || count > agent::Bill::kLinesMax) {
-    return InvalidArgument("descriptors", "1 to " + std::to_string(agent::Bill::kLinesMax),
+  if (count == 0 || count > agent::PriceList::kEntriesMax) {
+    return InvalidArgument("descriptors", "1 to " + std::to_string(agent::PriceList::kEntriesMax),
                            std::to_string(count) + " descriptors");
   }
-  Trial trial(request, rules, take);
-  if (Status run = trial.Run(); !run.ok()) {
+  RequestEvaluator evaluator(request, rules, take);
+  if (Status run = evaluator.Run(); !run.ok()) {
     return run;
   }
-  trial.Tell(chance, response);
+  evaluator.WriteResponse(jitter, response);
   return {};
 }
 

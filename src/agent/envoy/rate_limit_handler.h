@@ -1,5 +1,6 @@
-// What ShouldRateLimit answers, without gRPC: finds the rules for the descriptors of a request,
-// asks their pools, and tells what they say. All pools pay, or none does.
+// The logic of Envoy's ShouldRateLimit call, independent of gRPC. It finds the rule for each
+// descriptor of a request, charges the rules' pools, and reports the result. Either all pools are
+// charged or none is.
 #pragma once
 
 #include "agent/envoy/rules.h"
@@ -13,10 +14,10 @@ class RateLimitResponse;
 
 namespace holdfast::envoy {
 
-// `chance`, from 0 to 1: as for agent::RetryAfterSeconds. kInvalidArgument for a request without a
-// domain or descriptors; what `take` fails with.
-Status Answer(const ::envoy::service::ratelimit::v3::RateLimitRequest& request, const Rules& rules,
-              const agent::Take& take, double chance,
-              ::envoy::service::ratelimit::v3::RateLimitResponse& response);
+// Handles one request. `jitter`, from 0 to 1, spreads the retry-after header. Fails with
+// kInvalidArgument for a request without a domain or descriptors, and with any error from `take`.
+Status HandleRateLimitRequest(const ::envoy::service::ratelimit::v3::RateLimitRequest& request,
+                              const Rules& rules, const agent::TakeFunction& take, double jitter,
+                              ::envoy::service::ratelimit::v3::RateLimitResponse& response);
 
 }  // namespace holdfast::envoy

@@ -1,3 +1,4 @@
+// Tests the responses to Envoy's rate limit requests, with fake pools.
 #include "agent/envoy/rate_limit_handler.h"
 
 #include <algorithm>
@@ -10,6 +11,7 @@
 
 #include <gtest/gtest.h>
 
+#include "absl/strings/escaping.h"
 #include "agent/envoy/rules_file.h"
 #include "envoy/service/ratelimit/v3/rls.pb.h"
 
@@ -19,15 +21,7 @@ namespace {
 namespace rls = ::envoy::service::ratelimit::v3;
 using Response = rls::RateLimitResponse;
 
-std::string BytesOf(std::string_view hex) {
-  std::string bytes;
-  for (std::size_t i = 0; i + 1 < hex.size(); i += 2) {
-    bytes += static_cast<char>(std::stoi(std::string(hex.substr(i, 2)), nullptr, 16));
-  }
-  return bytes;
-}
-
-// Pools as an agent has them: all pay or none does, and a cost of 0 only looks.
+// Behaves like an agent's pools: all are charged or none, and a cost of 0 takes nothing.
 struct Pools {
   struct Pool {
     MilliTokens balance = 0;
@@ -37,8 +31,8 @@ struct Pools {
 
   static constexpr QuotaSize kLease{2000, 10'000};
 
-  Result<std::vector<agent::Taken>> operator()(const std::vector<agent::Price>& prices) {
-    std::vector<agent::Taken> taken;
+  Result<std::vector<agent::TakeResult>> operator()(const std::vector<agent::Price>& prices) {
+    std::vector<agent::TakeResult> taken;
     bool all = true;
     for (const agent::Price& price : prices) {
       const auto found = pools.find(price.pool);
@@ -78,12 +72,12 @@ descriptors:
   - {key: vip, pool: vip, rate_limit: {unit: hour, requests_per_unit: 9, replaces: [{name: t}]}}
 )";
 
-class AnswerTest : public testing::Test {
+class RateLimitHandlerTest : public testing::Test {
  protected:
   using Descriptor = std::pair<std::string, std::string>;
 
-  Response Ask(const std::vector<Descriptor>& descriptors, std::uint32_t hits = 0,
-               std::vector<int> own_hits = {}) {
+  Response Send(const std::vector<Descriptor>& descriptors, std::uint32_t hits = 0,
+                std::vector<int> own_hits = {}) {
     rls::RateLimitRequest request;
     request.set_domain("shop");
     request.set_hits_addend(hits);
@@ -97,18 +91,18 @@ class AnswerTest : public testing::Test {
         own_hits.erase(own_hits.begin());
       }
     }
-    return Answered(request);
+    return Handle(request);
   }
 
-  Response Answered(const rls::RateLimitRequest& request) {
+  Response Handle(const rls::RateLimitRequest& request) {
     Response response;
-    const Status status = Answer(
+    const Status status = HandleRateLimitRequest(
         request, rules_, [this](const auto& prices) { return pools_(prices); }, 0, response);
     EXPECT_TRUE(status.ok()) << status.error().message;
     return response;
   }
 
-  // "OK OVER": of each descriptor, behind that of the request.
+  // Returns the overall code followed by each descriptor's code, such as "OVER: OK OVER".
   static std::string CodesOf(const Response& response) {
     const auto name = [](int code) { return code == Response::OK ? "OK" : "OVER"; };
     std::string codes = std::string(name(response.overall_code())) + ":";
@@ -124,26 +118,26 @@ class AnswerTest : public testing::Test {
   Pools pools_{{{"all", {5000}}, {"t/acme", {3000}}, {"soft", {0}}, {"vip", {1000}}}};
 };
 
-TEST_F(AnswerTest, ReadsWhatEnvoySends) {
+TEST_F(RateLimitHandlerTest, ReadsWhatEnvoySends) {
   rls::RateLimitRequest request;
-  ASSERT_TRUE(request.ParseFromString(
-      BytesOf("0a0473686f70"  // domain: shop
-                              // (cluster, proxy), (user_id, 42)
-              "12210a100a07636c7573746572120570726f78790a0d0a07757365725f696412023432"
-              // (tenant, acme), with a limit of its own and 3 hits
-              "121a0a0e0a0674656e616e74120461636d651204080510021a020803"
-              // (tenant, acme), with 0 hits: google.protobuf.UInt64Value leaves the 0 out
-              "12120a0e0a0674656e616e74120461636d651a00"
-              "7a056c61746572")));  // a field that nobody knows yet
-  const Response response = Answered(request);
+  ASSERT_TRUE(request.ParseFromString(absl::HexStringToBytes(
+      "0a0473686f70"  // domain: shop
+                      // (cluster, proxy), (user_id, 42)
+      "12210a100a07636c7573746572120570726f78790a0d0a07757365725f696412023432"
+      // (tenant, acme), with a limit of its own and 3 hits
+      "121a0a0e0a0674656e616e74120461636d651204080510021a020803"
+      // (tenant, acme), with 0 hits: google.protobuf.UInt64Value leaves the 0 out
+      "12120a0e0a0674656e616e74120461636d651a00"
+      "7a056c61746572")));  // An unknown field.
+  const Response response = Handle(request);
   EXPECT_EQ(CodesOf(response), "OK: OK OK OK");
   EXPECT_EQ(Left("t/acme"), 0U);
   EXPECT_FALSE(response.statuses(0).has_current_limit());
   EXPECT_EQ(response.statuses(1).current_limit().requests_per_unit(), 120U);
 }
 
-TEST_F(AnswerTest, TellsTheLimitAndWhatIsLeft) {
-  const Response response = Ask({{"tenant", "acme"}, {"big", "x"}, {"free", "x"}, {"none", "x"}});
+TEST_F(RateLimitHandlerTest, ReportsTheLimitAndTheRemainder) {
+  const Response response = Send({{"tenant", "acme"}, {"big", "x"}, {"free", "x"}, {"none", "x"}});
   EXPECT_EQ(CodesOf(response), "OK: OK OK OK OK");
   EXPECT_EQ(response.response_headers_to_add_size(), 0);
   const auto& tenant = response.statuses(0);
@@ -158,8 +152,8 @@ TEST_F(AnswerTest, TellsTheLimitAndWhatIsLeft) {
   EXPECT_FALSE(response.statuses(3).has_current_limit());
 }
 
-TEST_F(AnswerTest, AllPoolsPayOrNone) {
-  const Response response = Ask({{"all", "x"}, {"tenant", "acme"}}, 4);
+TEST_F(RateLimitHandlerTest, AllPoolsPayOrNone) {
+  const Response response = Send({{"all", "x"}, {"tenant", "acme"}}, 4);
   EXPECT_EQ(CodesOf(response), "OVER: OK OVER");
   EXPECT_EQ(Left("all"), 5000U);
   EXPECT_EQ(Left("t/acme"), 3000U);
@@ -170,36 +164,37 @@ TEST_F(AnswerTest, AllPoolsPayOrNone) {
   EXPECT_EQ(response.response_headers_to_add(0).value(), "2");
 }
 
-TEST_F(AnswerTest, AddsUpWhatOnePoolPaysTwice) {
-  EXPECT_EQ(CodesOf(Ask({{"all", "x"}, {"big", "x"}}, 2)), "OVER: OVER OVER") << "2 + 4 of 5";
+TEST_F(RateLimitHandlerTest, AddsUpWhatOnePoolPaysTwice) {
+  EXPECT_EQ(CodesOf(Send({{"all", "x"}, {"big", "x"}}, 2)), "OVER: OVER OVER") << "2 + 4 of 5";
   EXPECT_EQ(Left("all"), 5000U);
-  EXPECT_EQ(CodesOf(Ask({{"all", "x"}, {"big", "x"}}, 0, {1, 2})), "OK: OK OK");
+  EXPECT_EQ(CodesOf(Send({{"all", "x"}, {"big", "x"}}, 0, {1, 2})), "OK: OK OK");
   EXPECT_EQ(Left("all"), 0U);
 }
 
-TEST_F(AnswerTest, ZeroHitsOfADescriptorOnlyLook) {
-  EXPECT_EQ(CodesOf(Ask({{"tenant", "acme"}}, 7, {0})), "OK: OK");
+TEST_F(RateLimitHandlerTest, ZeroHitsOnlyCheck) {
+  EXPECT_EQ(CodesOf(Send({{"tenant", "acme"}}, 7, {0})), "OK: OK");
   EXPECT_EQ(Left("t/acme"), 3000U);
-  EXPECT_EQ(CodesOf(Ask({{"tenant", "acme"}}, 3)), "OK: OK");
-  const Response empty = Ask({{"all", "x"}, {"tenant", "acme"}}, 0, {1, 0});
+  EXPECT_EQ(CodesOf(Send({{"tenant", "acme"}}, 3)), "OK: OK");
+  const Response empty = Send({{"all", "x"}, {"tenant", "acme"}}, 0, {1, 0});
   EXPECT_EQ(CodesOf(empty), "OVER: OK OVER") << "one hit would not pass";
   EXPECT_EQ(Left("all"), 5000U) << "nobody pays for a request that is refused";
   EXPECT_EQ(empty.response_headers_to_add(0).value(), "1");
   pools_.pools["t/acme"].shadow = true;
-  EXPECT_EQ(CodesOf(Ask({{"tenant", "acme"}}, 0, {0})), "OK: OK");
+  EXPECT_EQ(CodesOf(Send({{"tenant", "acme"}}, 0, {0})), "OK: OK");
 }
 
-TEST_F(AnswerTest, WithoutALeaseNothingIsAdmitted) {
-  const Response response = Ask({{"tenant", "new"}});
+TEST_F(RateLimitHandlerTest, WithoutALeaseNothingIsAdmitted) {
+  const Response response = Send({{"tenant", "new"}});
   EXPECT_EQ(CodesOf(response), "OVER: OVER");
   EXPECT_EQ(response.response_headers_to_add(0).value(), "3");
-  EXPECT_EQ(CodesOf(Ask({{"tenant", "new"}}, 0, {0})), "OVER: OVER");
+  EXPECT_EQ(CodesOf(Send({{"tenant", "new"}}, 0, {0})), "OVER: OVER");
 }
 
-TEST_F(AnswerTest, PromisesNothingThatNeverComes) {
+TEST_F(RateLimitHandlerTest, OmitsRetryAfterWhenARetryCannotHelp) {
   for (const Response& response :
-       {Ask({{"banned", "x"}, {"all", "x"}}), Ask({{"tenant", std::string(300, 'a')}}),
-        Ask({{"all", "x"}}, 11), Ask({{"all", "x"}}, std::numeric_limits<std::uint32_t>::max())}) {
+       {Send({{"banned", "x"}, {"all", "x"}}), Send({{"tenant", std::string(300, 'a')}}),
+        Send({{"all", "x"}}, 11),
+        Send({{"all", "x"}}, std::numeric_limits<std::uint32_t>::max())}) {
     EXPECT_EQ(CodesOf(response).substr(0, 10), "OVER: OVER");
     EXPECT_EQ(response.response_headers_to_add_size(), 0);
     EXPECT_FALSE(response.statuses(0).has_duration_until_reset());
@@ -207,27 +202,27 @@ TEST_F(AnswerTest, PromisesNothingThatNeverComes) {
   EXPECT_EQ(Left("all"), 5000U);
 }
 
-TEST_F(AnswerTest, RulesInShadowModeRefuseNothing) {
-  EXPECT_EQ(CodesOf(Ask({{"soft", "x"}, {"all", "x"}})), "OK: OK OK");
+TEST_F(RateLimitHandlerTest, RulesInShadowModeRefuseNothing) {
+  EXPECT_EQ(CodesOf(Send({{"soft", "x"}, {"all", "x"}})), "OK: OK OK");
   EXPECT_EQ(Left("all"), 4000U);
   pools_.pools["soft"].balance = 1000;
-  EXPECT_EQ(CodesOf(Ask({{"soft", "x"}, {"banned", "x"}})), "OVER: OK OVER");
+  EXPECT_EQ(CodesOf(Send({{"soft", "x"}, {"banned", "x"}})), "OVER: OK OVER");
   EXPECT_EQ(Left("soft"), 1000U);
-  EXPECT_EQ(CodesOf(Ask({{"soft", "x"}})), "OK: OK");
+  EXPECT_EQ(CodesOf(Send({{"soft", "x"}})), "OK: OK");
   EXPECT_EQ(Left("soft"), 0U);
 }
 
-TEST_F(AnswerTest, ARuleReplacesAnother) {
-  EXPECT_EQ(CodesOf(Ask({{"tenant", "acme"}, {"vip", "x"}})), "OK: OK OK");
+TEST_F(RateLimitHandlerTest, ARuleReplacesAnother) {
+  EXPECT_EQ(CodesOf(Send({{"tenant", "acme"}, {"vip", "x"}})), "OK: OK OK");
   EXPECT_EQ(Left("t/acme"), 3000U);
   EXPECT_EQ(Left("vip"), 0U);
 }
 
-TEST_F(AnswerTest, RefusesRequestsThatSayNothing) {
+TEST_F(RateLimitHandlerTest, RejectsEmptyAndOversizedRequests) {
   rls::RateLimitRequest request;
   const auto field = [&] {
     Response response;
-    const Status status = Answer(request, rules_, pools_, 0, response);
+    const Status status = HandleRateLimitRequest(request, rules_, pools_, 0, response);
     return status.ok() ? "" : status.error().field;
   };
   EXPECT_EQ(field(), "domain");

@@ -1,3 +1,4 @@
+// Builds the rule tree and matches descriptors against it.
 #include "agent/envoy/rules.h"
 
 #include <algorithm>
@@ -5,8 +6,9 @@
 namespace holdfast::envoy {
 namespace {
 
-// Where a "*" did not take enough, it takes one character more: only the last one has to.
-bool Fits(std::string_view pattern, std::string_view text) {
+// Matches a pattern in which "*" stands for any text. On a mismatch the last "*" consumes one more
+// character; earlier ones never need to.
+bool MatchesPattern(std::string_view pattern, std::string_view text) {
   std::size_t at = 0;
   std::size_t star = std::string_view::npos;
   std::size_t after_star = 0;
@@ -38,54 +40,55 @@ std::string Rules::NameOf(std::string_view key, std::string_view value) {
   return name;
 }
 
-std::optional<Rules::Place> Rules::Add(Place above, std::string_view key, std::string_view value) {
-  const Place place = steps_.size();
-  if (!steps_[above].below.emplace(NameOf(key, value), place).second) {
+std::optional<Rules::NodeId> Rules::Add(NodeId parent, std::string_view key,
+                                        std::string_view value) {
+  const NodeId id = nodes_.size();
+  if (!nodes_[parent].children.emplace(NameOf(key, value), id).second) {
     return std::nullopt;
   }
   if (value.find('*') != std::string_view::npos) {
-    steps_[above].patterns.push_back({std::string(key), std::string(value), place});
+    nodes_[parent].patterns.push_back({std::string(key), std::string(value), id});
   }
-  steps_.emplace_back();
-  return place;
+  nodes_.emplace_back();
+  return id;
 }
 
-std::optional<Rules::Place> Rules::Next(Place from, const Entry& entry) const {
-  const Step& step = steps_[from];
-  if (const auto exact = step.below.find(NameOf(entry.key, entry.value));
-      exact != step.below.end()) {
+std::optional<Rules::NodeId> Rules::Next(NodeId from, const Entry& entry) const {
+  const Node& node = nodes_[from];
+  if (const auto exact = node.children.find(NameOf(entry.key, entry.value));
+      exact != node.children.end()) {
     return exact->second;
   }
-  for (const Pattern& pattern : step.patterns) {
-    if (pattern.key == entry.key && Fits(pattern.value, entry.value)) {
-      return pattern.place;
+  for (const Pattern& pattern : node.patterns) {
+    if (pattern.key == entry.key && MatchesPattern(pattern.value, entry.value)) {
+      return pattern.id;
     }
   }
-  const auto any = step.below.find(entry.key);
-  return any == step.below.end() ? std::nullopt : std::optional(any->second);
+  const auto any = node.children.find(entry.key);
+  return any == node.children.end() ? std::nullopt : std::optional(any->second);
 }
 
 const Rule* Rules::Find(std::string_view domain, const std::vector<Entry>& entries) const {
-  const auto top = steps_[kTop].below.find(domain);
-  if (top == steps_[kTop].below.end() || entries.empty()) {
+  const auto top = nodes_[kRoot].children.find(domain);
+  if (top == nodes_[kRoot].children.end() || entries.empty()) {
     return nullptr;
   }
-  Place place = top->second;
+  NodeId id = top->second;
   for (const Entry& entry : entries) {
-    const std::optional<Place> next = Next(place, entry);
+    const std::optional<NodeId> next = Next(id, entry);
     if (!next) {
       return nullptr;
     }
-    place = *next;
+    id = *next;
   }
-  return steps_[place].rule ? &*steps_[place].rule : nullptr;
+  return nodes_[id].rule ? &*nodes_[id].rule : nullptr;
 }
 
 std::vector<const Rule*> Rules::All() const {
   std::vector<const Rule*> all;
-  for (const Step& step : steps_) {
-    if (step.rule) {
-      all.push_back(&*step.rule);
+  for (const Node& node : nodes_) {
+    if (node.rule) {
+      all.push_back(&*node.rule);
     }
   }
   return all;

@@ -1,7 +1,6 @@
-// Which pool pays for a descriptor of Envoy's rate limit protocol. Descriptors find their rule as
-// in envoyproxy/ratelimit: a domain has keys, by one value, by values with a "*" or by any value,
-// in this order; each can have further keys below it. A rule is for descriptors that end where it
-// is.
+// The tree of rules that maps a descriptor of Envoy's rate limit protocol to a pool. Matching works
+// as in envoyproxy/ratelimit: below a domain, each entry matches an exact value first, then a value
+// with "*", then a key without a value. A rule applies to the descriptors that end at its node.
 #pragma once
 
 #include <cstddef>
@@ -17,12 +16,13 @@
 
 namespace holdfast::envoy {
 
-// As the protocol numbers them.
+// The values equal those of Envoy's protocol.
 enum class Unit { kSecond = 1, kMinute, kHour, kDay, kMonth, kYear, kWeek };
 
-// What is told about a rule, and what its pool should be made with. The pool alone decides.
+// The limit that is reported to Envoy and suggested for the rule's pool. Only the pool's own limit
+// is enforced.
 struct Limit {
-  std::uint32_t requests = 0;  // for each unit
+  std::uint32_t requests = 0;  // Per unit.
   Unit unit = Unit::kSecond;
 };
 
@@ -30,49 +30,50 @@ struct Rule {
   enum class Kind : std::uint8_t { kPool, kUnlimited, kForbidden };
   Kind kind = Kind::kPool;
   PoolName pool;
-  MilliTokens cost = kOneToken;  // of one hit
+  MilliTokens cost = kOneToken;  // The cost of one hit.
   std::optional<Limit> limit;
-  bool shadow = false;  // asks its pool, and lets through what that refuses
+  bool shadow = false;  // The pool is charged, but its refusals are ignored.
   std::string name;
-  std::vector<std::string> replaces;  // names of rules that do not count in the same request
-  std::string where;                  // file and line
+  // The names of the rules that this one disables within the same request.
+  std::vector<std::string> replaces;
+  std::string where;  // The file and line that define the rule.
 };
 
 class Rules {
  public:
-  // A place for a rule, and for others below it.
-  using Place = std::size_t;
-  static constexpr Place kTop = 0;
+  // Identifies a node, which can hold a rule and have children.
+  using NodeId = std::size_t;
+  static constexpr NodeId kRoot = 0;
 
-  Rules() : steps_(1) {}
+  Rules() : nodes_(1) {}
 
-  // `value`: empty for any, or with "*" for any text there. Domains are keys at the top. Nothing if
-  // there is one already.
-  std::optional<Place> Add(Place above, std::string_view key, std::string_view value);
-  void Set(Place place, Rule rule) { steps_[place].rule = std::move(rule); }
+  // Adds a child node, or returns nothing if it already exists. An empty `value` matches any value,
+  // and "*" within it matches any text. Domains are the keys below kRoot.
+  std::optional<NodeId> Add(NodeId parent, std::string_view key, std::string_view value);
+  void Set(NodeId id, Rule rule) { nodes_[id].rule = std::move(rule); }
 
-  // Null if none is for this descriptor: then nothing limits it.
+  // Returns the rule for a descriptor, or null if nothing limits it.
   const Rule* Find(std::string_view domain, const std::vector<Entry>& entries) const;
 
-  // All, in the order in which their places were added.
+  // Returns all rules in the order in which their nodes were added.
   std::vector<const Rule*> All() const;
 
  private:
   struct Pattern {
     std::string key;
     std::string value;
-    Place place;
+    NodeId id;
   };
-  struct Step {
+  struct Node {
     std::optional<Rule> rule;
-    std::map<std::string, Place, std::less<>> below;  // see NameOf
-    std::vector<Pattern> patterns;                    // the first that fits counts
+    std::map<std::string, NodeId, std::less<>> children;  // Keyed by NameOf(key, value).
+    std::vector<Pattern> patterns;                        // The first match wins.
   };
 
   static std::string NameOf(std::string_view key, std::string_view value);
-  std::optional<Place> Next(Place from, const Entry& entry) const;
+  std::optional<NodeId> Next(NodeId from, const Entry& entry) const;
 
-  std::vector<Step> steps_;
+  std::vector<Node> nodes_;
 };
 
 }  // namespace holdfast::envoy

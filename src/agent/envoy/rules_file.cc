@@ -1,3 +1,4 @@
+// Validates the YAML of rule files and builds the rule tree from it.
 #include "agent/envoy/rules_file.h"
 
 #include <algorithm>
@@ -16,27 +17,28 @@
 #include <fmt/format.h>
 #include <yaml-cpp/yaml.h>
 
+#include "absl/strings/ascii.h"
 #include "agent/quota/limit_response.h"
 #include "service/core/checks.h"
 
 namespace holdfast::envoy {
 namespace {
 
-// An alias that contains itself would go on for ever.
+// These limits stop a YAML alias that contains itself.
 constexpr std::size_t kDepthMax = 32;
 constexpr std::size_t kDescriptorsMax = 100'000;
 
 using Fields = std::map<std::string, YAML::Node, std::less<>>;
 
-// One list of descriptors, and what lies above it.
+// A list of descriptors that is still to be read, with the context of its parent.
 struct List {
   YAML::Node descriptors;
-  Rules::Place above = Rules::kTop;
+  Rules::NodeId parent = Rules::kRoot;
   std::vector<std::string> keys;
-  PoolName pool;  // of a rule that names none
+  PoolName pool;  // The default pool name, for rules that name none.
 };
 
-// Goes on behind a mistake with what is left, and tells the first one in the end.
+// Reads one YAML document. It continues after a mistake and reports the first one at the end.
 class Reader {
  public:
   Reader(const std::string& file, Rules& rules) : file_(file), rules_(rules) {}
@@ -61,7 +63,7 @@ class Reader {
 
   const std::string& file_;
   Rules& rules_;
-  std::vector<List> lists_;  // still to be read
+  std::vector<List> lists_;  // The lists that are still to be read.
   std::size_t descriptors_ = 0;
   std::optional<Error> error_;
 };
@@ -72,7 +74,7 @@ void Reader::Fail(const YAML::Node& node, const std::string& limit, const std::s
   }
 }
 
-// Without those that are empty: "descriptors:" with nothing behind it.
+// Returns the fields of a map, omitting those without a value, such as a bare "descriptors:".
 Fields Reader::FieldsOf(const YAML::Node& node, const std::string& what,
                         std::initializer_list<std::string_view> known) {
   Fields fields;
@@ -119,13 +121,13 @@ Status Reader::Read(const YAML::Node& document) {
   if (domain.empty()) {
     Fail(document, "domain: NAME", "the domain is missing");
   }
-  const auto place = rules_.Add(Rules::kTop, domain, "");
-  if (!place) {
+  const auto node_id = rules_.Add(Rules::kRoot, domain, "");
+  if (!node_id) {
     Fail(document, "each domain in one file",
          fmt::format("there are rules for the domain {} already", core::Quoted(domain)));
   }
-  if (const auto descriptors = fields.find("descriptors"); place && descriptors != fields.end()) {
-    List list{.descriptors = descriptors->second, .above = *place, .keys = {}, .pool = {}};
+  if (const auto descriptors = fields.find("descriptors"); node_id && descriptors != fields.end()) {
+    List list{.descriptors = descriptors->second, .parent = *node_id, .keys = {}, .pool = {}};
     list.pool.AddText("envoy/");
     list.pool.AddEscaped(domain);
     lists_.push_back(std::move(list));
@@ -163,38 +165,39 @@ void Reader::ReadDescriptor(const YAML::Node& node, const List& list) {
     return Fail(node, fmt::format("{} levels, {} descriptors", kDepthMax, kDescriptorsMax),
                 "there are too many descriptors");
   }
-  const auto place = rules_.Add(list.above, key, value);
-  if (!place) {
+  const auto node_id = rules_.Add(list.parent, key, value);
+  if (!node_id) {
     return Fail(node, "once", fmt::format("{} {} is there twice", key, value));
   }
-  List below{.descriptors = {}, .above = *place, .keys = list.keys, .pool = list.pool};
-  below.keys.push_back(key);
-  below.pool.AddText("/");
-  below.pool.AddEscaped(key);
-  below.pool.AddText("/");
+  List children{.descriptors = {}, .parent = *node_id, .keys = list.keys, .pool = list.pool};
+  children.keys.push_back(key);
+  children.pool.AddText("/");
+  children.pool.AddEscaped(key);
+  children.pool.AddText("/");
   if (value.empty() || (has_star && !shares)) {
-    below.pool.AddValue(list.keys.size(), key);
+    children.pool.AddValue(list.keys.size(), key);
   } else {
-    below.pool.AddEscaped(value);
+    children.pool.AddEscaped(value);
   }
-  Flag(fields, "detailed_metric");  // both are about metrics of the other service
+  // These two only affect the metrics of envoyproxy/ratelimit.
+  Flag(fields, "detailed_metric");
   Flag(fields, "value_to_metric");
   if (fields.contains("rate_limit") || fields.contains("pool")) {
     Rule rule;
-    rule.pool = below.pool;
+    rule.pool = children.pool;
     rule.shadow = shadow;
     rule.where = WhereOf(node);
     if (const auto limit = fields.find("rate_limit"); limit != fields.end()) {
       ReadLimit(limit->second, rule);
     }
-    ReadPool(node, fields, below.keys, rule);
-    rules_.Set(*place, std::move(rule));
+    ReadPool(node, fields, children.keys, rule);
+    rules_.Set(*node_id, std::move(rule));
   } else if (fields.contains("cost")) {
     Fail(node, "pool or rate_limit", "a cost without a pool");
   }
   if (const auto descriptors = fields.find("descriptors"); descriptors != fields.end()) {
-    below.descriptors.reset(descriptors->second);
-    lists_.push_back(std::move(below));
+    children.descriptors.reset(descriptors->second);
+    lists_.push_back(std::move(children));
   }
 }
 
@@ -241,9 +244,7 @@ void Reader::ReadLimit(const YAML::Node& node, Rule& rule) {
     rule.kind = Rule::Kind::kUnlimited;
     return;
   }
-  std::transform(unit.begin(), unit.end(), unit.begin(), [](char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  });
+  absl::AsciiStrToLower(&unit);
   const auto known = kUnits.find(unit);
   if (known == kUnits.end()) {
     return Fail(node, "second, minute, hour, day, week, month or year",
@@ -275,7 +276,8 @@ void Reader::ReadReplaces(const YAML::Node& node, Rule& rule) {
   }
 }
 
-// YAML indents with blanks only, and its parser says that in a way that nobody understands.
+// Finds a line that is indented with a tab. YAML forbids that, and the parser's message for it is
+// obscure.
 std::optional<std::size_t> LineWithTab(const std::string& text) {
   std::size_t number = 1;
   for (std::size_t at = 0; at < text.size(); ++number) {

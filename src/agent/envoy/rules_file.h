@@ -1,5 +1,5 @@
-// Reads the configuration files of envoyproxy/ratelimit, with two keys of ours beside `rate_limit`:
-// `pool` and `cost` (docs/ENVOY.md).
+// Reads the configuration files of envoyproxy/ratelimit, extended by the keys `pool` and `cost`
+// (docs/ENVOY.md).
 #pragma once
 
 #include <string>
@@ -11,14 +11,14 @@
 namespace holdfast::envoy {
 
 struct RulesText {
-  std::string name;  // for messages
-  std::string text;  // as it was saved: with a byte order mark, or with the line ends of Windows
+  std::string name;  // The file's name, for error messages.
+  std::string text;  // It may have a byte order mark and Windows line endings.
 };
 
-// kInvalidArgument names file and line.
+// Parses the files. A kInvalidArgument error names the file and the line.
 Result<Rules> ParseRules(const std::vector<RulesText>& files);
 
-// A file, or all *.yaml and *.yml of a folder.
+// Reads one file, or all *.yaml and *.yml files in a directory.
 Result<Rules> ReadRules(const std::string& path);
 
 }  // namespace holdfast::envoy

@@ -1,3 +1,4 @@
+// Tests the reading of rule files and the matching of descriptors.
 #include "agent/envoy/rules_file.h"
 
 #include <string>
@@ -21,13 +22,13 @@ std::string Problem(const std::string& text) {
   return rules.ok() ? "" : rules.error().message + " | " + rules.error().limit;
 }
 
-// The pool that pays for a descriptor; "-" if nothing limits it.
+// Returns the pool that pays for a descriptor, or "-" if nothing limits it.
 std::string PoolOf(const Rules& rules, const Entries& entries) {
   const Rule* const rule = rules.Find("shop", entries);
   return rule == nullptr                        ? "-"
          : rule->kind == Rule::Kind::kUnlimited ? "unlimited"
          : rule->kind == Rule::Kind::kForbidden ? "forbidden"
-                                                : rule->pool.For(entries);
+                                                : rule->pool.Expand(entries);
 }
 
 constexpr const char* kShop = R"(---
@@ -88,7 +89,7 @@ TEST(RulesFile, TakesAStarForAnyText) {
   EXPECT_EQ(PoolOf(rules, {{"path", "/api/v1"}}), "envoy/shop/path/:2fapi:2fv1");
 }
 
-TEST(RulesFile, KeepsWhatIsToldAndCharged) {
+TEST(RulesFile, KeepsLimitsCostsAndFlags) {
   const Rules rules = Parsed(kShop);
   const Rule* const user = rules.Find("shop", {{"cluster", "proxy"}, {"user_id", "42"}});
   ASSERT_NE(user, nullptr);
@@ -113,7 +114,7 @@ TEST(RulesFile, DifferentValuesHaveDifferentPools) {
   EXPECT_EQ(PoolOf(rules, {{"t", std::string(254, 'a')}}), "") << "longer than any pool's name";
 }
 
-TEST(RulesFile, ReadsFilesAsTheyAreSaved) {
+TEST(RulesFile, AcceptsByteOrderMarksAndWindowsLineEndings) {
   std::string text = kShop;
   for (std::size_t at = 0; (at = text.find('\n', at)) != std::string::npos; at += 2) {
     text.insert(at, "\r");

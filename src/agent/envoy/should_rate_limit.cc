@@ -1,3 +1,4 @@
+// Connects the rate limit handler to the gRPC listener, and supplies its random jitter.
 #include "agent/envoy/should_rate_limit.h"
 
 #include <memory>
@@ -12,7 +13,7 @@ namespace holdfast::envoy {
 
 namespace rls = ::envoy::service::ratelimit::v3;
 
-agent::GrpcFront::Method ShouldRateLimit(std::optional<Rules> rules, agent::Take take) {
+agent::GrpcFront::Method ShouldRateLimit(std::optional<Rules> rules, agent::TakeFunction take) {
   const auto shared = std::make_shared<const std::optional<Rules>>(std::move(rules));
   return agent::MethodOf<rls::RateLimitRequest, rls::RateLimitResponse>(
       [shared, take = std::move(take)](const rls::RateLimitRequest& request,
@@ -22,8 +23,8 @@ agent::GrpcFront::Method ShouldRateLimit(std::optional<Rules> rules, agent::Take
               "this agent has no rules for descriptors: start it with --rules FILE");
         }
         thread_local std::minstd_rand random{std::random_device{}()};
-        const double chance = std::uniform_real_distribution<double>(0, 1)(random);
-        return Answer(request, **shared, take, chance, response);
+        const double jitter = std::uniform_real_distribution<double>(0, 1)(random);
+        return HandleRateLimitRequest(request, **shared, take, jitter, response);
       });
 }
 

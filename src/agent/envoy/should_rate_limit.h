@@ -1,4 +1,4 @@
-// Envoy's rate limit service as a method of an agent's gRPC listener.
+// Envoy's rate limit service, as a method for the agent's gRPC listener.
 #pragma once
 
 #include <optional>
@@ -12,7 +12,7 @@ namespace holdfast::envoy {
 inline constexpr const char* kShouldRateLimit =
     "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit";
 
-// Without rules every call fails: nothing must be admitted because somebody forgot them.
-agent::GrpcFront::Method ShouldRateLimit(std::optional<Rules> rules, agent::Take take);
+// Returns the method. Without rules every call fails, so that forgetting --rules admits nothing.
+agent::GrpcFront::Method ShouldRateLimit(std::optional<Rules> rules, agent::TakeFunction take);
 
 }  // namespace holdfast::envoy

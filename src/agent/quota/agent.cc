@@ -1,3 +1,5 @@
+// Wires the agent's identity, its connection and its leases together, and charges requests to the
+// buckets.
 #include "agent/quota/agent.h"
 
 #include <utility>
@@ -11,18 +13,20 @@
 namespace holdfast::agent {
 namespace {
 
-class LeaseLog final : public client::LeaseListener {
+// Logs the state of the leases.
+class LeaseLog final : public client::QuotaLeaseListener {
  public:
   LeaseLog(std::string agent, std::string region, std::function<void(const Error&)> on_fatal)
       : agent_(std::move(agent)), region_(std::move(region)), on_fatal_(std::move(on_fatal)) {}
 
   void OnRenewed() override { log::Info("leases are renewed agent={} region={}", agent_, region_); }
-  void OnTrouble(const Error& error) override {
+  void OnRenewalFailed(const Error& error) override {
     log::Warning("leases are not renewed code={} error=\"{}\"", ErrorCodeName(error.code),
                  error.message);
   }
-  void OnBegunAnew(std::uint64_t start) override {
-    log::Warning("the leases had ended, and begin anew agent={} start={}", agent_, start);
+  void OnNewIncarnation(std::uint64_t start) override {
+    log::Warning("the leases had expired and restart without their tokens agent={} start={}",
+                 agent_, start);
   }
   void OnFatal(const Error& error) override { on_fatal_(error); }
 
@@ -36,7 +40,7 @@ class LeaseLog final : public client::LeaseListener {
 
 Result<std::unique_ptr<Agent>> Agent::Start(storage::FileSystem& files, AgentOptions options) {
   if (const Status valid = core::ValidateLabel(options.region, "region"); !valid.ok()) {
-    return InvalidArgument("region", valid.error().limit, "a region cannot be named that");
+    return InvalidArgument("region", valid.error().limit, "that is not a valid region name");
   }
   auto connection = client::Connect(options.service);
   if (!connection.ok()) {
@@ -46,7 +50,7 @@ Result<std::unique_ptr<Agent>> Agent::Start(storage::FileSystem& files, AgentOpt
   if (!identity.ok()) {
     return identity.error();
   }
-  if (Status begun = identity->BeginStart(); !begun.ok()) {
+  if (Status begun = identity->BeginIncarnation(); !begun.ok()) {
     return begun.error();
   }
   return std::unique_ptr<Agent>(
@@ -59,9 +63,9 @@ Agent::Agent(Identity identity, client::Connection connection, AgentOptions opti
           std::make_unique<LeaseLog>(identity_.id(), options.region, std::move(options.on_fatal))),
       runner_(std::move(connection.transport), connection.options.endpoints,
               connection.options.metrics),
-      leases_(std::make_shared<client::Leases>(
+      leases_(std::make_shared<client::QuotaLeases>(
           runner_.shared(), identity_,
-          client::Speaker{connection.options.namespace_name, identity_.id(), options.region},
+          client::QuotaAgentInfo{connection.options.namespace_name, identity_.id(), options.region},
           *listener_, runner_.Now())),
       offers_(runner_, leases_) {
   if (options.token_source) {
@@ -72,7 +76,7 @@ Agent::Agent(Identity identity, client::Connection connection, AgentOptions opti
 
 Agent::~Agent() = default;
 
-Result<std::vector<Taken>> Agent::Take(const std::vector<Price>& prices) {
+Result<std::vector<TakeResult>> Agent::Take(const std::vector<Price>& prices) {
   std::vector<client::LeasedPool*> pools;
   std::vector<bucket::Charge> charges;
   for (const Price& price : prices) {
@@ -87,10 +91,10 @@ Result<std::vector<Taken>> Agent::Take(const std::vector<Price>& prices) {
   const bucket::Charge* const refused = bucket::TryTakeAll(charges, clock);
   for (std::size_t i = 0; i < charges.size(); ++i) {
     if (&charges[i] == refused || (refused == nullptr && charges[i].cost > 0)) {
-      pools[i]->tally.Count(charges[i].cost, charges[i].decision);
+      pools[i]->decisions.Count(charges[i].cost, charges[i].decision);
     }
   }
-  std::vector<Taken> taken;
+  std::vector<TakeResult> taken;
   for (std::size_t i = 0; i < charges.size(); ++i) {
     bucket::Charge& charge = charges[i];
     if (refused != nullptr && &charge != refused) {
@@ -99,16 +103,16 @@ Result<std::vector<Taken>> Agent::Take(const std::vector<Price>& prices) {
     taken.push_back({charge.decision,
                      {pools[i]->rate.load(std::memory_order_relaxed),
                       pools[i]->burst.load(std::memory_order_relaxed)},
-                     pools[i]->in_vain.load(std::memory_order_relaxed)});
+                     pools[i]->availability.load(std::memory_order_relaxed)});
   }
   return taken;
 }
 
-void Agent::Hurry() {
-  offers_.Nudge();
+void Agent::RenewSoon() {
+  offers_.RenewSoon();
 }
 
-void Agent::Ask(client::RawRequest request, Duration timeout, Answered done) {
+void Agent::CallService(client::RawRequest request, Duration timeout, ResponseCallback done) {
   runner_.Post([this, request = std::move(request), timeout, done = std::move(done)] {
     const BootTime now = runner_.Now();
     const client::CallOptions call{.attempt_timeout = timeout, .deadline = now + timeout};
@@ -121,8 +125,8 @@ void Agent::Ask(client::RawRequest request, Duration timeout, Answered done) {
   });
 }
 
-Status Agent::End() {
-  return client::EndLeases(runner_, leases_).get();
+Status Agent::Leave() {
+  return client::ReleaseQuotaLeases(runner_, leases_).get();
 }
 
 }  // namespace holdfast::agent

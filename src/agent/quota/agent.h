@@ -1,5 +1,6 @@
-// One agent of the global quota: it keeps the leases of its region (leases.h) and decides for the
-// processes around it without asking anybody. It begins without leases and never waits for them.
+// The quota part of `holdfast agent`. It keeps its region's leases renewed in the background
+// (client/library/quota_leases.h), and admits or refuses the requests of local processes from
+// memory. It starts without leases and never waits for one.
 #pragma once
 
 #include <functional>
@@ -23,63 +24,67 @@ namespace holdfast::agent {
 struct AgentOptions {
   client::ClientOptions service;
   std::string region;
-  std::string state_directory;  // empty: another agent with each start
+  std::string state_directory;  // If this is empty, each process is a new agent.
+  // The agent's id. If this is empty, the stored id or a random one is used.
   std::string name;
-  std::function<std::string()> token_source;  // as Client::SetTokenSource
-  // Called once, on a thread of the agent, if it cannot go on.
+  std::function<std::string()> token_source;  // See Client::SetTokenSource().
+  // Called once, on one of the agent's threads, if the agent cannot continue.
   std::function<void(const Error&)> on_fatal;
 };
 
-// What a request costs of one pool.
+// What a request costs in one pool.
 struct Price {
-  std::string pool;  // a name of core::ValidateResource
+  std::string pool;  // Must pass core::ValidateResource().
   MilliTokens cost = kOneToken;
 };
 
-struct Taken {
-  // Where another pool did not pay, this one was only looked at: admitted, and nothing taken.
+// One pool's result for a request.
+struct TakeResult {
+  // If another pool refused the request, this one was only inspected: it reports "admitted" but
+  // took nothing.
   bucket::Decision decision;
-  QuotaSize lease;  // what the agent has of the pool; all 0: nothing
-  client::InVain in_vain = client::InVain::kNo;
+  QuotaSize lease;  // The leased size, or 0 without a lease.
+  client::PoolAvailability availability = client::PoolAvailability::kAvailable;
 };
 
 class Agent {
  public:
   static Result<std::unique_ptr<Agent>> Start(storage::FileSystem& files, AgentOptions options);
-  // End should have come first: the leases are free a while later otherwise.
+  // Call Leave() first. Otherwise the leases are freed only when they expire.
   ~Agent();
   Agent(const Agent&) = delete;
   Agent& operator=(const Agent&) = delete;
 
   const std::string& id() const { return identity_.id(); }
 
-  // Any thread, until the destructor. All pools pay, or none does: one that cannot is asked first.
-  // An answer for each; kOverloaded if the agent has too many pools.
-  Result<std::vector<Taken>> Take(const std::vector<Price>& prices);
+  // The remaining methods are thread-safe.
+  //
+  // Charges all pools or none, and returns one result per price. Fails with kOverloaded if the
+  // agent has too many pools.
+  Result<std::vector<TakeResult>> Take(const std::vector<Price>& prices);
 
-  // In the text format of Prometheus. Any thread, until the destructor.
+  // Returns the agent's metrics in the Prometheus text format.
   std::string Metrics() const;
 
-  // Any thread. Somebody waits for the first lease of a pool: it is asked for now, and not with the
-  // next renewal.
-  void Hurry();
+  // Renews early, because a caller is waiting for the first lease of a pool.
+  void RenewSoon();
 
-  // Any thread. Asks the service for something else than leases. `done` is called once, on a thread
-  // of the agent, unless the agent ends before.
-  using Answered = std::function<void(const Result<std::string>&)>;
-  void Ask(client::RawRequest request, Duration timeout, Answered done);
+  // Sends any other request to the service. `done` is called once, on one of the agent's threads,
+  // unless the agent is destroyed first.
+  using ResponseCallback = std::function<void(const Result<std::string>&)>;
+  void CallService(client::RawRequest request, Duration timeout, ResponseCallback done);
 
-  // Admits nothing more, and gives the leases back. Waits for the service, but not for long.
-  Status End();
+  // Stops admitting requests and releases the leases. Waits up to two seconds for the service.
+  Status Leave();
 
  private:
   Agent(Identity identity, client::Connection connection, AgentOptions options);
 
   Identity identity_;
-  const std::unique_ptr<client::LeaseListener> listener_;
+  const std::unique_ptr<client::QuotaLeaseListener> listener_;
   client::Runner runner_;
-  std::shared_ptr<client::Leases> leases_;
-  client::OfferListener offers_;  // last: it uses all of the above
+  std::shared_ptr<client::QuotaLeases> leases_;
+  client::OfferListener offers_;  // Declared last, because it uses the other members.
 };
 
 }  // namespace holdfast::agent

@@ -1,3 +1,4 @@
+// Validates an Allow request, charges its pools, and writes one result per price.
 #include "agent/quota/allow.h"
 
 #include <string>
@@ -41,7 +42,7 @@ v1::AllowResponse::Refusal RefusalOf(const bucket::Decision& decision) {
   return v1::AllowResponse::EMPTY;
 }
 
-void Tell(const Taken& taken, v1::AllowResponse::Answer& answer) {
+void WriteResult(const TakeResult& taken, v1::AllowResponse::Answer& answer) {
   const bucket::Decision& decision = taken.decision;
   answer.set_refusal(RefusalOf(decision));
   answer.set_left(decision.left);
@@ -58,42 +59,44 @@ void Tell(const Taken& taken, v1::AllowResponse::Answer& answer) {
 
 }  // namespace
 
-Status AnswerAllow(const v1::AllowRequest& request, const Take& take, v1::AllowResponse& response) {
+Status HandleAllow(const v1::AllowRequest& request, const TakeFunction& take,
+                   v1::AllowResponse& response) {
   const auto count = static_cast<std::size_t>(request.prices_size());
-  if (count == 0 || count > Bill::kLinesMax) {
-    return InvalidArgument("prices", "1 to " + std::to_string(Bill::kLinesMax),
+  if (count == 0 || count > PriceList::kEntriesMax) {
+    return InvalidArgument("prices", "1 to " + std::to_string(PriceList::kEntriesMax),
                            std::to_string(count) + " prices");
   }
-  Bill bill;
-  std::vector<std::size_t> places;
+  PriceList price_list;
+  std::vector<std::size_t> indexes;
   for (const v1::AllowRequest::Price& price : request.prices()) {
     if (Status valid = CheckPrice(price); !valid.ok()) {
       return valid;
     }
-    places.push_back(bill.Add(price.pool(), price.has_cost() ? price.cost() : kOneToken));
+    indexes.push_back(price_list.Add(price.pool(), price.has_cost() ? price.cost() : kOneToken));
   }
-  const Result<std::vector<Taken>> taken = take(bill.prices());
+  const Result<std::vector<TakeResult>> taken = take(price_list.prices());
   if (!taken.ok()) {
     return taken.error();
   }
   bool allowed = true;
-  for (const std::size_t place : places) {
-    const bucket::Decision& decision = (*taken)[place].decision;
+  for (const std::size_t index : indexes) {
+    const bucket::Decision& decision = (*taken)[index].decision;
     if (!decision.admitted && decision.verdict == bucket::Verdict::kAbovePool) {
-      return InvalidArgument("cost", "at most the burst of the pool",
-                             "pool " + bill.prices()[place].pool + " can never pay for that cost");
+      return InvalidArgument(
+          "cost", "at most the burst of the pool",
+          "pool " + price_list.prices()[index].pool + " can never pay for that cost");
     }
     allowed = allowed && decision.admitted;
-    Tell((*taken)[place], *response.add_answers());
+    WriteResult((*taken)[index], *response.add_answers());
   }
   response.set_allowed(allowed);
   return {};
 }
 
-GrpcFront::Method Allow(Take take) {
+GrpcFront::Method Allow(TakeFunction take) {
   return MethodOf<v1::AllowRequest, v1::AllowResponse>(
       [take = std::move(take)](const v1::AllowRequest& request, v1::AllowResponse& response) {
-        return AnswerAllow(request, take, response);
+        return HandleAllow(request, take, response);
       });
 }
 

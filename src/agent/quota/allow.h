@@ -1,4 +1,5 @@
-// What the gRPC method Allow answers (holdfast/v1/agent.proto), without gRPC.
+// The gRPC method Allow (holdfast/v1/agent.proto), with which a program takes tokens from one or
+// more pools. The code is independent of gRPC.
 #pragma once
 
 #include "agent/quota/grpc_front.h"
@@ -12,9 +13,12 @@ class AllowResponse;
 namespace holdfast::agent {
 
 inline constexpr const char* kAllow = "/holdfast.v1.Agent/Allow";
-GrpcFront::Method Allow(Take take);
+// Returns the method for a GrpcFront.
+GrpcFront::Method Allow(TakeFunction take);
 
-// kInvalidArgument for a wrong pool or cost, also for one that the pool can never pay.
-Status AnswerAllow(const v1::AllowRequest& request, const Take& take, v1::AllowResponse& response);
+// Handles one request. Fails with kInvalidArgument for a bad pool name or cost, including a cost
+// above the pool's burst.
+Status HandleAllow(const v1::AllowRequest& request, const TakeFunction& take,
+                   v1::AllowResponse& response);
 
 }  // namespace holdfast::agent

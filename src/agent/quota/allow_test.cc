@@ -1,3 +1,4 @@
+// Tests the Allow method with a fake in place of the agent.
 #include "agent/quota/allow.h"
 
 #include <string>
@@ -12,24 +13,24 @@ namespace {
 
 using v1::AllowResponse;
 
-void Ask(v1::AllowRequest& request, const std::string& pool, std::uint64_t cost) {
+void AddPrice(v1::AllowRequest& request, const std::string& pool, std::uint64_t cost) {
   auto& price = *request.add_prices();
   price.set_pool(pool);
   price.set_cost(cost);
 }
 
-TEST(Allow, AsksAPoolOnceAndAnswersEachPrice) {
+TEST(Allow, ChargesAPoolOnceAndReportsEachPrice) {
   v1::AllowRequest request;
-  Ask(request, "a", 2000);
+  AddPrice(request, "a", 2000);
   request.add_prices()->set_pool("b");
-  Ask(request, "a", 500);
+  AddPrice(request, "a", 500);
   std::vector<Price> asked;
   AllowResponse response;
-  const Status status = AnswerAllow(
+  const Status status = HandleAllow(
       request,
-      [&](const std::vector<Price>& prices) -> Result<std::vector<Taken>> {
+      [&](const std::vector<Price>& prices) -> Result<std::vector<TakeResult>> {
         asked = prices;
-        return std::vector<Taken>{
+        return std::vector<TakeResult>{
             {{.verdict = bucket::Verdict::kAboveBurst, .left = 300, .retry_after = Millis(1500)},
              {1000, 2000}},
             {{.admitted = true, .verdict = bucket::Verdict::kPaid}, {}}};
@@ -53,25 +54,27 @@ TEST(Allow, AsksAPoolOnceAndAnswersEachPrice) {
 }
 
 TEST(Allow, RefusesWhatCanNeverBePaid) {
-  const Take never = [](const std::vector<Price>& prices) -> Result<std::vector<Taken>> {
-    return std::vector<Taken>(prices.size(), Taken{{.verdict = bucket::Verdict::kAbovePool}, {}});
+  const TakeFunction never =
+      [](const std::vector<Price>& prices) -> Result<std::vector<TakeResult>> {
+    return std::vector<TakeResult>(prices.size(),
+                                   TakeResult{{.verdict = bucket::Verdict::kAbovePool}, {}});
   };
   const auto field = [&](const v1::AllowRequest& request) {
     AllowResponse response;
-    const Status status = AnswerAllow(request, never, response);
+    const Status status = HandleAllow(request, never, response);
     return status.ok() ? "" : status.error().field;
   };
   v1::AllowRequest request;
   EXPECT_EQ(field(request), "prices");
-  Ask(request, "a", 1);
+  AddPrice(request, "a", 1);
   EXPECT_EQ(field(request), "cost");
-  Ask(request, "b", kMilliTokensMax + 1);
+  AddPrice(request, "b", kMilliTokensMax + 1);
   EXPECT_EQ(field(request), "cost");
-  Ask(request, "No Pool", 1);
+  AddPrice(request, "No Pool", 1);
   request.mutable_prices()->SwapElements(0, 2);
   EXPECT_EQ(field(request), "pool");
   while (request.prices_size() <= 256) {
-    Ask(request, "a", 1);
+    AddPrice(request, "a", 1);
   }
   EXPECT_EQ(field(request), "prices");
 }

@@ -1,3 +1,4 @@
+// Serves unary calls through gRPC's generic asynchronous API, on one completion queue.
 #include "agent/quota/grpc_front.h"
 
 #include <algorithm>
@@ -19,11 +20,11 @@
 namespace holdfast::agent {
 namespace {
 
-// Far above what anybody asks in one request.
+// This is far more than any real request needs.
 constexpr int kRequestBytesMax = 256 * 1024;
-// Of one connection. More wait at the client.
+// The limit per connection. Further calls wait at the client.
 constexpr int kCallsMax = 1000;
-// A connection that is quiet for this long is pinged, which finds clients that have hung.
+// A connection that is idle for this long is pinged, to detect clients that hang.
 constexpr int kKeepaliveMillis = 60'000;
 constexpr const char* kCheck = "/grpc.health.v1.Health/Check";
 
@@ -42,7 +43,7 @@ grpc::Status RpcStatusOf(const Status& status) {
   return {static_cast<grpc::StatusCode>(api::RpcCode(error.code)), message};
 }
 
-// An agent serves as long as it runs.
+// Returns the health check method. An agent is healthy as long as it runs.
 GrpcFront::Method HealthOf(const GrpcFront::Methods& methods) {
   std::vector<std::string> services{"", "grpc.health.v1.Health"};
   for (const auto& [path, method] : methods) {
@@ -64,7 +65,7 @@ struct Shared {
   std::unique_ptr<grpc::ServerCompletionQueue> queue;
 };
 
-// From waiting for a call to its end. Deletes itself.
+// One call, from waiting for its arrival to its end. It deletes itself.
 class Call {
  public:
   explicit Call(Shared& shared) : shared_(shared), stream_(&context_) {
@@ -74,12 +75,12 @@ class Call {
 
   void Proceed(bool ok) {
     if (step_ == Step::kArrive && ok) {
-      new Call(shared_);  // waits for the next one
+      new Call(shared_);  // Wait for the next call.
       step_ = Step::kRead;
       stream_.Read(&request_, this);
     } else if (step_ == Step::kRead) {
       step_ = Step::kFinish;
-      Answer(ok);
+      Respond(ok);
     } else {
       delete this;
     }
@@ -88,7 +89,7 @@ class Call {
  private:
   enum class Step { kArrive, kRead, kFinish };
 
-  void Answer(bool has_request) {
+  void Respond(bool has_request) {
     const auto method = shared_.methods.find(context_.method());
     if (method == shared_.methods.end()) {
       return stream_.Finish({grpc::StatusCode::UNIMPLEMENTED, "an agent has no such method"}, this);
@@ -126,7 +127,7 @@ class GrpcFront::Impl {
   ~Impl() {
     if (thread_.joinable()) {
       listener_.Stop();
-      server_->Shutdown(std::chrono::system_clock::now());  // returns when there is no call left
+      server_->Shutdown(std::chrono::system_clock::now());  // Returns once no call is left.
       shared_.queue->Shutdown();
       thread_.join();
     }
@@ -136,14 +137,14 @@ class GrpcFront::Impl {
 
   Status Listen(const std::string& listen) {
     if (listen.find(':') == std::string::npos) {
-      return InvalidArgument("grpc", "HOST:PORT", listen + " is no address to listen on");
+      return InvalidArgument("grpc", "HOST:PORT", listen + " is not an address to listen on");
     }
     grpc::ServerBuilder builder;
     builder.SetMaxReceiveMessageSize(kRequestBytesMax);
     builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMillis);
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
     builder.AddChannelArgument(GRPC_ARG_MAX_CONCURRENT_STREAMS, kCallsMax);
-    // A proxy that is idle may look each second whether the connection is still there.
+    // An idle proxy may ping once per second.
     builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 1000);
     const Result<int> port = listener_.Listen(listen, builder, grpc::InsecureServerCredentials());

@@ -1,5 +1,6 @@
-// gRPC in plain text for the processes around an agent, on a thread of its own. Answers come from
-// memory, so nothing waits. It carries bytes: what a method means is in its function.
+// The agent's plaintext gRPC listener for local processes. It has one thread, which never blocks
+// because responses come from memory. It handles only bytes; each method's function parses and
+// serializes its own messages.
 #pragma once
 
 #include <functional>
@@ -15,20 +16,20 @@ namespace holdfast::agent {
 
 class GrpcFront {
  public:
-  // Answers a request with a response, both as protobuf writes them.
+  // Handles one call. The request and the response are serialized protobuf messages.
   using Method = std::function<Status(std::string_view request, std::string& response)>;
-  // By their paths, such as "/holdfast.v1.Agent/Allow".
+  // The methods by path, such as "/holdfast.v1.Agent/Allow".
   using Methods = std::map<std::string, Method, std::less<>>;
 
-  // HOST:PORT; port 0 takes a free one. Health checks (grpc.health.v1.Health/Check) come by
-  // themselves: a service is there if it has a method.
+  // Listens on HOST:PORT, where port 0 picks a free port. It also serves
+  // grpc.health.v1.Health/Check, which reports every service that has a method as serving.
   static Result<std::unique_ptr<GrpcFront>> Start(const std::string& listen, Methods methods);
-  // Cuts the connections.
+  // Closes all connections.
   ~GrpcFront();
   GrpcFront(const GrpcFront&) = delete;
   GrpcFront& operator=(const GrpcFront&) = delete;
 
-  // HOST:PORT with the port that it has.
+  // Returns HOST:PORT with the actual port.
   const std::string& address() const;
 
  private:
@@ -37,21 +38,21 @@ class GrpcFront {
   std::unique_ptr<Impl> impl_;
 };
 
-// `answer(request, response)` with messages of protobuf gives a Status.
-template <typename Request, typename Response, typename Answer>
-GrpcFront::Method MethodOf(Answer answer) {
-  return [answer = std::move(answer)](std::string_view bytes, std::string& out) -> Status {
+// Wraps `handler(request, response)`, which takes protobuf messages and returns a Status.
+template <typename Request, typename Response, typename Handler>
+GrpcFront::Method MethodOf(Handler handler) {
+  return [handler = std::move(handler)](std::string_view bytes, std::string& out) -> Status {
     Request request;
     if (!request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
       return InvalidArgument("request", Request::descriptor()->full_name(),
                              "the request cannot be read");
     }
     Response response;
-    Status answered = answer(request, response);
-    if (answered.ok()) {
+    Status status = handler(request, response);
+    if (status.ok()) {
       response.SerializeToString(&out);
     }
-    return answered;
+    return status;
   };
 }
 

@@ -1,3 +1,4 @@
+// Routes and validates the HTTP requests to a quota agent.
 #include "agent/quota/http_api.h"
 
 #include <utility>
@@ -13,7 +14,7 @@ namespace {
 using http::HttpResponse;
 using http::ProblemResponse;
 
-Result<Wish> WishIn(const std::string& body) {
+Result<TokenRequest> ParseAllowBody(const std::string& body) {
   const nlohmann::json json = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
   if (!json.is_object()) {
     return InvalidArgument("body", "a JSON object", "the body is not a JSON object");
@@ -28,31 +29,33 @@ Result<Wish> WishIn(const std::string& body) {
                              "the " + key + " has the wrong type");
     }
   }
-  return WishOf(json.value("pool", ""), json.contains("cost") ? json["cost"].dump() : "");
+  return ParseTokenRequest(json.value("pool", ""),
+                           json.contains("cost") ? json["cost"].dump() : "");
 }
 
-struct ProxyWish {
-  Wish wish;
-  int refusal = 429;  // the status
+struct CheckRequest {
+  TokenRequest wanted;
+  int refusal = 429;  // The HTTP status of a refusal.
 };
 
-Result<ProxyWish> WishOfProxy(const Question& question) {
-  const Result<std::string> query = http::QueryToJson(question.target);
+Result<CheckRequest> ParseCheckRequest(const HttpApiRequest& request) {
+  const Result<std::string> query = http::QueryToJson(request.target);
   if (!query.ok()) {
     return query.error();
   }
   const auto parameters = nlohmann::json::parse(*query);
-  const Result<Wish> wish = parameters.contains("pool")
-                                ? WishOf(parameters["pool"], parameters.value("cost", ""))
-                                : WishOf(question.pool_header, question.cost_header);
-  if (!wish.ok()) {
-    return wish.error();
+  const Result<TokenRequest> wanted =
+      parameters.contains("pool")
+          ? ParseTokenRequest(parameters["pool"], parameters.value("cost", ""))
+          : ParseTokenRequest(request.pool_header, request.cost_header);
+  if (!wanted.ok()) {
+    return wanted.error();
   }
   const std::string refusal = parameters.value("refuse", "429");
   if (refusal != "401" && refusal != "403" && refusal != "429") {
     return InvalidArgument("refuse", "401, 403 or 429", "a refusal cannot have that status");
   }
-  return ProxyWish{*wish, std::stoi(refusal)};
+  return CheckRequest{*wanted, std::stoi(refusal)};
 }
 
 HttpResponse WrongMethod(const char* path, const char* allowed) {
@@ -62,33 +65,33 @@ HttpResponse WrongMethod(const char* path, const char* allowed) {
   return response;
 }
 
-HttpResponse AllowOverHttp(const Question& question, const Decide& decide) {
-  if (question.method != "POST") {
+HttpResponse HandleHttpAllow(const HttpApiRequest& request, const DecideFunction& decide) {
+  if (request.method != "POST") {
     return WrongMethod("/v1/allow", "POST");
   }
-  // Also keeps web pages out: a browser asks before it sends this type elsewhere.
-  if (!http::IsJson(question.content_type)) {
+  // This also keeps web pages out, since a browser needs a CORS preflight to send this type.
+  if (!http::IsJson(request.content_type)) {
     return ProblemResponse(
         InvalidArgument("content-type", "application/json", "the body must be application/json"),
         415);
   }
-  const Result<Wish> wish = WishIn(question.body);
-  return wish.ok() ? decide(wish->pool, wish->cost) : ProblemResponse(wish.error());
+  const Result<TokenRequest> wanted = ParseAllowBody(request.body);
+  return wanted.ok() ? decide(wanted->pool, wanted->cost) : ProblemResponse(wanted.error());
 }
 
-// Proxies know yes and no. For many anything but 2xx, 401, 403 and 429 is a failure of their own,
-// and some let everybody in then.
-HttpResponse Check(const Question& question, const Decide& decide) {
-  if (question.method != "GET") {
+// Handles /v1/check. Many proxies treat any status other than 2xx, 401, 403 and 429 as their own
+// failure, and some then admit everyone. So every refusal gets the same status.
+HttpResponse HandleHttpCheck(const HttpApiRequest& request, const DecideFunction& decide) {
+  if (request.method != "GET") {
     return WrongMethod("/v1/check", "GET");
   }
-  const Result<ProxyWish> asked = WishOfProxy(question);
-  if (!asked.ok()) {
-    return ProblemResponse(asked.error());
+  const Result<CheckRequest> parsed = ParseCheckRequest(request);
+  if (!parsed.ok()) {
+    return ProblemResponse(parsed.error());
   }
-  HttpResponse response = decide(asked->wish.pool, asked->wish.cost);
+  HttpResponse response = decide(parsed->wanted.pool, parsed->wanted.cost);
   if (response.status != 400) {
-    response.status = response.status == 200 ? 200 : asked->refusal;
+    response.status = response.status == 200 ? 200 : parsed->refusal;
     response.content_type = "text/plain";
     response.body.clear();
   }
@@ -104,28 +107,28 @@ HttpResponse Text(std::string&& text) {
 
 }  // namespace
 
-Result<Wish> WishOf(const std::string& pool, const std::string& cost) {
+Result<TokenRequest> ParseTokenRequest(const std::string& pool, const std::string& cost) {
   if (const Status valid = core::ValidateResource(pool); !valid.ok()) {
     return InvalidArgument("pool", valid.error().limit, "that is not the name of a pool");
   }
   const Result<MilliTokens> tokens = cost.empty() ? kOneToken : ParseCost(cost);
-  return tokens.ok() ? Result<Wish>(Wish{pool, *tokens}) : tokens.error();
+  return tokens.ok() ? Result<TokenRequest>(TokenRequest{pool, *tokens}) : tokens.error();
 }
 
-HttpResponse AnswerQuestion(const Question& question, const Decide& decide,
-                            const Metrics& metrics) {
-  const std::string_view path = http::PathOf(question.target);
+HttpResponse HandleHttpApiRequest(const HttpApiRequest& request, const DecideFunction& decide,
+                                  const MetricsFunction& metrics) {
+  const std::string_view path = http::PathOf(request.target);
   if (path == "/v1/allow") {
-    return AllowOverHttp(question, decide);
+    return HandleHttpAllow(request, decide);
   }
   if (path == "/v1/check") {
-    return Check(question, decide);
+    return HandleHttpCheck(request, decide);
   }
   if (path == "/metrics") {
-    return question.method == "GET" ? Text(metrics()) : WrongMethod("/metrics", "GET");
+    return request.method == "GET" ? Text(metrics()) : WrongMethod("/metrics", "GET");
   }
   if (path == "/healthz") {
-    return question.method == "GET" ? Text("ok\n") : WrongMethod("/healthz", "GET");
+    return request.method == "GET" ? Text("ok\n") : WrongMethod("/healthz", "GET");
   }
   return ProblemResponse(
       {ErrorCode::kNotFound, "an agent has /v1/allow, /v1/check, /healthz and /metrics", {}, {}});

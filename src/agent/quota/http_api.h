@@ -1,12 +1,13 @@
-// The HTTP API of an agent, without sockets:
+// The HTTP API of a quota agent, independent of sockets:
 //
 //   POST /v1/allow {"pool": "api", "cost": 1}    for programs
-//   GET  /v1/check?pool=api&cost=1               for reverse proxies: status and headers are all
+//   GET  /v1/check?pool=api&cost=1               for reverse proxies; the response has no body
 //   GET  /metrics                                for Prometheus
+//   GET  /healthz                                for health checks
 //
-// With `refuse=403` that is the status of a refusal, for proxies that pass on no other than that.
-// A proxy may name the pool in X-Holdfast-Pool and the cost in X-Holdfast-Cost instead. If the
-// query names a pool these do not count: many proxies pass on what their own clients have sent.
+// On /v1/check, `refuse=403` sets the status of a refusal, for proxies that forward no other. A
+// proxy may also pass the pool in X-Holdfast-Pool and the cost in X-Holdfast-Cost. These headers
+// are ignored if the query names a pool, since many proxies forward their own clients' headers.
 #pragma once
 
 #include <functional>
@@ -19,7 +20,8 @@
 
 namespace holdfast::agent {
 
-struct Question {
+// The parts of an HTTP request that the API reads.
+struct HttpApiRequest {
   std::string method;
   std::string target;
   std::string content_type;
@@ -28,20 +30,20 @@ struct Question {
   std::string body;
 };
 
-struct Wish {
+struct TokenRequest {
   std::string pool;
   MilliTokens cost = kOneToken;
 };
-// As people write them; no cost is one token.
-Result<Wish> WishOf(const std::string& pool, const std::string& cost);
+// Validates a pool name and parses a cost in tokens. An empty cost means one token.
+Result<TokenRequest> ParseTokenRequest(const std::string& pool, const std::string& cost);
 
-// Decides, and answers as for /v1/allow.
-using Decide = std::function<http::HttpResponse(const std::string& pool, MilliTokens cost)>;
+// Takes the tokens, and returns the response of /v1/allow.
+using DecideFunction = std::function<http::HttpResponse(const std::string& pool, MilliTokens cost)>;
 
-// What /metrics says.
-using Metrics = std::function<std::string()>;
+// Returns the body of /metrics.
+using MetricsFunction = std::function<std::string()>;
 
-http::HttpResponse AnswerQuestion(const Question& question, const Decide& decide,
-                                  const Metrics& metrics);
+http::HttpResponse HandleHttpApiRequest(const HttpApiRequest& request, const DecideFunction& decide,
+                                        const MetricsFunction& metrics);
 
 }  // namespace holdfast::agent

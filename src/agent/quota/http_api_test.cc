@@ -1,3 +1,4 @@
+// Tests the agent's HTTP API with a fake in place of the agent.
 #include "agent/quota/http_api.h"
 
 #include <utility>
@@ -9,9 +10,9 @@
 namespace holdfast::agent {
 namespace {
 
-class Questions : public testing::Test {
+class HttpApiTest : public testing::Test {
  protected:
-  http::HttpResponse AskOverHttp(const Question& question) {
+  http::HttpResponse Send(const HttpApiRequest& request) {
     const auto decide = [this](const std::string& pool, MilliTokens cost) {
       asked.emplace_back(pool, cost);
       http::HttpResponse response;
@@ -20,31 +21,31 @@ class Questions : public testing::Test {
       response.body = "{}";
       return response;
     };
-    return AnswerQuestion(question, decide, [] { return std::string("metrics"); });
+    return HandleHttpApiRequest(request, decide, [] { return std::string("metrics"); });
   }
   http::HttpResponse Allow(const std::string& body) {
-    return AskOverHttp({.method = "POST",
-                        .target = "/v1/allow",
-                        .content_type = "application/json",
-                        .pool_header = {},
-                        .cost_header = {},
-                        .body = body});
+    return Send({.method = "POST",
+                 .target = "/v1/allow",
+                 .content_type = "application/json",
+                 .pool_header = {},
+                 .cost_header = {},
+                 .body = body});
   }
   http::HttpResponse Check(const std::string& target, const std::string& pool = {},
                            const std::string& cost = {}) {
-    return AskOverHttp({.method = "GET",
-                        .target = target,
-                        .content_type = {},
-                        .pool_header = pool,
-                        .cost_header = cost,
-                        .body = {}});
+    return Send({.method = "GET",
+                 .target = target,
+                 .content_type = {},
+                 .pool_header = pool,
+                 .cost_header = cost,
+                 .body = {}});
   }
 
   int status = 200;
   std::vector<std::pair<std::string, MilliTokens>> asked;
 };
 
-TEST_F(Questions, ACostIsOneTokenUnlessItIsGiven) {
+TEST_F(HttpApiTest, ACostIsOneTokenUnlessItIsGiven) {
   EXPECT_EQ(Allow(R"({"pool":"api"})").status, 200);
   EXPECT_EQ(Allow(R"({"pool":"api","cost":0.5})").status, 200);
   EXPECT_EQ(Allow(R"({"pool":"api","cost":0})").status, 200);
@@ -52,7 +53,7 @@ TEST_F(Questions, ACostIsOneTokenUnlessItIsGiven) {
                        {"api", 1000}, {"api", 500}, {"api", 0}}));
 }
 
-TEST_F(Questions, BadInputNamesTheField) {
+TEST_F(HttpApiTest, BadInputNamesTheField) {
   const std::pair<const char*, const char*> cases[] = {{"", "body"},
                                                        {"[]", "body"},
                                                        {R"({"pool":"api","price":1})", "body"},
@@ -70,7 +71,7 @@ TEST_F(Questions, BadInputNamesTheField) {
   EXPECT_TRUE(asked.empty());
 }
 
-TEST_F(Questions, AProxyGetsYesOrNoWithoutABody) {
+TEST_F(HttpApiTest, AProxyGetsYesOrNoWithoutABody) {
   EXPECT_EQ(Check("/v1/check?pool=api&cost=2").status, 200);
   for (const int refused : {429, 503}) {
     status = refused;
@@ -83,7 +84,7 @@ TEST_F(Questions, AProxyGetsYesOrNoWithoutABody) {
   EXPECT_EQ(asked.front(), asked.back());
 }
 
-TEST_F(Questions, AProxyMayChooseTheStatusOfARefusal) {
+TEST_F(HttpApiTest, AProxyMayChooseTheStatusOfARefusal) {
   EXPECT_EQ(Check("/v1/check?pool=api&refuse=403").status, 200);
   status = 429;
   EXPECT_EQ(Check("/v1/check?pool=api&refuse=403").status, 403);
@@ -97,28 +98,28 @@ TEST_F(Questions, AProxyMayChooseTheStatusOfARefusal) {
   EXPECT_EQ(asked.size(), 3U);
 }
 
-TEST_F(Questions, HeadersDoNotCountBesideAQuery) {
+TEST_F(HttpApiTest, HeadersDoNotCountBesideAQuery) {
   Check("/v1/check?pool=api", "other", "0");
   EXPECT_EQ(asked.at(0), (std::pair<std::string, MilliTokens>{"api", 1000}));
 }
 
-TEST_F(Questions, RefusesWhatItDoesNotKnow) {
+TEST_F(HttpApiTest, RefusesWhatItDoesNotKnow) {
   EXPECT_EQ(Check("/v1/check").status, 400);
   EXPECT_EQ(Check("/v1/check?pool=%zz").status, 400);
   EXPECT_EQ(Check("/v1/allow").status, 405);
   EXPECT_EQ(Check("/").status, 404);
-  EXPECT_EQ(AskOverHttp({.method = "POST",
-                         .target = "/v1/allow",
-                         .content_type = "text/plain",
-                         .pool_header = {},
-                         .cost_header = {},
-                         .body = "{}"})
+  EXPECT_EQ(Send({.method = "POST",
+                  .target = "/v1/allow",
+                  .content_type = "text/plain",
+                  .pool_header = {},
+                  .cost_header = {},
+                  .body = "{}"})
                 .status,
             415);
   EXPECT_TRUE(asked.empty());
 }
 
-TEST_F(Questions, MetricsAreRead) {
+TEST_F(HttpApiTest, MetricsAreRead) {
   const http::HttpResponse response = Check("/metrics");
   EXPECT_EQ(response.status, 200);
   EXPECT_EQ(response.body, "metrics");

@@ -1,3 +1,4 @@
+// Reads and atomically replaces the file that holds an agent's id and incarnation number.
 #include "agent/quota/identity.h"
 
 #include <optional>
@@ -20,7 +21,7 @@ constexpr std::size_t kFileBytesMax = 256;
 
 Status CheckId(const std::string& id) {
   if (const Status valid = core::ValidateLabel(id, "name"); !valid.ok()) {
-    return InvalidArgument("name", valid.error().limit, "an agent cannot be named that");
+    return InvalidArgument("name", valid.error().limit, "that is not a valid agent name");
   }
   return {};
 }
@@ -64,7 +65,7 @@ Result<Identity> Identity::Open(storage::FileSystem& files, const std::string& d
   return identity;
 }
 
-// Two lines: the id, and the number of the start.
+// The file has two lines: the id and the incarnation number.
 Status Identity::Read(const std::string& path) {
   const Result<std::unique_ptr<storage::File>> file = files_->Open(path, true);
   if (!file.ok()) {
@@ -91,7 +92,7 @@ Status Identity::Write(std::uint64_t start) const {
       [&] { return Result<std::string>(id_ + "\n" + std::to_string(start) + "\n"); });
 }
 
-Status Identity::BeginStart() {
+Status Identity::BeginIncarnation() {
   if (!directory_.empty()) {
     if (Status written = Write(start_ + 1); !written.ok()) {
       return written;

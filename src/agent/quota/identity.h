@@ -1,6 +1,6 @@
-// Who an agent is: an id, and the number of its start, which rises with each one (Q7 of
-// docs/QUOTA.md). Both are in a directory that only one agent has at a time, so that the service
-// knows a restarted agent again and gives it what it had.
+// A quota agent's identity: an id, and an incarnation number that rises with each start (Q7 in
+// docs/QUOTA.md). Both are stored in a directory that one agent locks at a time, so that the
+// service recognizes a restarted agent and gives it its previous lease sizes.
 #pragma once
 
 #include <cstdint>
@@ -13,18 +13,18 @@
 
 namespace holdfast::agent {
 
-class Identity final : public client::Starts {
+class Identity final : public client::IncarnationCounter {
  public:
-  // Creates and locks the directory. `name`: the id of a new agent, empty for one by chance. An
-  // agent that has another name already keeps it, and this is an error.
-  // Without a directory each process is an agent of its own.
+  // Creates and locks the directory. `name` is the id for a new agent; if it is empty, a random id
+  // is used. It is an error if the directory already belongs to another id. With an empty
+  // `directory`, each process is a new agent.
   static Result<Identity> Open(storage::FileSystem& files, const std::string& directory,
                                const std::string& name);
 
   const std::string& id() const { return id_; }
   std::uint64_t start() const override { return start_; }
-  // Durable before it returns.
-  Status BeginStart() override;
+  // The new number is durable before this returns.
+  Status BeginIncarnation() override;
 
  private:
   explicit Identity(storage::FileSystem& files) : files_(&files) {}
@@ -32,7 +32,7 @@ class Identity final : public client::Starts {
   Status Write(std::uint64_t start) const;
 
   storage::FileSystem* files_;
-  std::string directory_;  // empty: none
+  std::string directory_;  // Empty if nothing is stored.
   std::unique_ptr<storage::DirectoryLock> lock_;
   std::string id_;
   std::uint64_t start_ = 0;

@@ -1,3 +1,5 @@
+// Tests that an agent's identity survives restarts and power cuts, and that only one process holds
+// it.
 #include "agent/quota/identity.h"
 
 #include <gtest/gtest.h>
@@ -16,15 +18,15 @@ class IdentityTest : public testing::Test {
   storage::SimulatedFileSystem files;
 };
 
-TEST_F(IdentityTest, KeepsItsIdAndCountsItsStarts) {
+TEST_F(IdentityTest, KeepsItsIdAndCountsItsIncarnations) {
   std::string id;
   {
     Result<Identity> first = Open();
     ASSERT_TRUE(first.ok());
     id = first->id();
     EXPECT_EQ(first->start(), 0U);
-    EXPECT_TRUE(first->BeginStart().ok());
-    EXPECT_TRUE(first->BeginStart().ok());
+    EXPECT_TRUE(first->BeginIncarnation().ok());
+    EXPECT_TRUE(first->BeginIncarnation().ok());
   }
   Result<Identity> second = Open();
   ASSERT_TRUE(second.ok());
@@ -32,10 +34,10 @@ TEST_F(IdentityTest, KeepsItsIdAndCountsItsStarts) {
   EXPECT_EQ(second->start(), 2U);
 }
 
-TEST_F(IdentityTest, TheNumberOfAStartSurvivesAPowerCut) {
+TEST_F(IdentityTest, TheIncarnationNumberSurvivesAPowerCut) {
   {
     Result<Identity> identity = Open("shop-1");
-    ASSERT_TRUE(identity.ok() && identity->BeginStart().ok());
+    ASSERT_TRUE(identity.ok() && identity->BeginIncarnation().ok());
   }
   files.CrashPower(1, [](const storage::Unsynced&) { return storage::Fate::kDropped; });
   const Result<Identity> again = Open();
@@ -56,7 +58,7 @@ TEST_F(IdentityTest, OneAgentHasTheDirectory) {
 TEST_F(IdentityTest, ADirectoryHasOneName) {
   {
     Result<Identity> identity = Open("shop-1");
-    ASSERT_TRUE(identity.ok() && identity->BeginStart().ok());
+    ASSERT_TRUE(identity.ok() && identity->BeginIncarnation().ok());
   }
   EXPECT_TRUE(Open("shop-1").ok());
   const Result<Identity> other = Open("shop-2");
@@ -65,12 +67,12 @@ TEST_F(IdentityTest, ADirectoryHasOneName) {
   EXPECT_FALSE(Open("Shop 1").ok());
 }
 
-TEST_F(IdentityTest, WithoutADirectoryEachIsAnother) {
+TEST_F(IdentityTest, WithoutADirectoryEachProcessIsANewAgent) {
   Result<Identity> one = Identity::Open(files, "", "");
   const Result<Identity> two = Identity::Open(files, "", "");
   ASSERT_TRUE(one.ok() && two.ok());
   EXPECT_NE(one->id(), two->id());
-  EXPECT_TRUE(one->BeginStart().ok());
+  EXPECT_TRUE(one->BeginIncarnation().ok());
   EXPECT_EQ(one->start(), 1U);
   EXPECT_FALSE(Identity::Open(files, "", "shop-1").ok());
 }

@@ -1,3 +1,4 @@
+// Formats the RateLimit headers and the problem body of an admission decision.
 #include "agent/quota/limit_response.h"
 
 #include <algorithm>
@@ -10,38 +11,43 @@ namespace holdfast::agent {
 namespace {
 
 constexpr const char* kTypes = "https://iana.org/assignments/http-problem-types#";
-constexpr std::uint64_t kWindow = 60;  // seconds over which the rate is told
+// The window, in seconds, for which the rate is reported.
+constexpr std::uint64_t kWindow = 60;
 constexpr std::size_t kDecimals = 3;
 
-// Structured fields have integers of at most 15 digits.
-std::uint64_t Told(std::uint64_t number) {
+// HTTP structured fields allow integers of at most 15 digits.
+std::uint64_t ClampToFieldInteger(std::uint64_t number) {
   return std::min<std::uint64_t>(number, 999'999'999'999'999);
 }
 
-std::uint64_t DividedUp(std::uint64_t a, std::uint64_t b) {
+std::uint64_t DivideRoundingUp(std::uint64_t a, std::uint64_t b) {
   return a / b + (a % b == 0 ? 0 : 1);
 }
 
-// "rate" is what comes in within a minute, "burst" what can be saved up, and how long that takes.
+// Formats RateLimit-Policy. "rate" is the refill per minute. "burst" is the capacity, with the time
+// that it takes to fill.
 std::string PolicyOf(const QuotaSize& lease) {
-  std::string policy =
-      fmt::format("\"rate\";q={};w={}", Told(lease.rate * kWindow / kOneToken), kWindow);
+  std::string policy = fmt::format("\"rate\";q={};w={}",
+                                   ClampToFieldInteger(lease.rate * kWindow / kOneToken), kWindow);
   if (lease.rate > 0) {
-    const std::uint64_t seconds = std::max<std::uint64_t>(DividedUp(lease.burst, lease.rate), 1);
-    policy += fmt::format(", \"burst\";q={};w={}", Told(lease.burst / kOneToken), Told(seconds));
+    const std::uint64_t seconds =
+        std::max<std::uint64_t>(DivideRoundingUp(lease.burst, lease.rate), 1);
+    policy += fmt::format(", \"burst\";q={};w={}", ClampToFieldInteger(lease.burst / kOneToken),
+                          ClampToFieldInteger(seconds));
   }
   return policy;
 }
 
-// `t` is when there is more: for who was refused, the same time as Retry-After.
+// Formats RateLimit. `t` is the time until more tokens are available, which equals Retry-After for
+// a refusal.
 std::string LimitOf(const bucket::Decision& decision, const QuotaSize& lease,
                     std::int64_t retry_after) {
   const MilliTokens left = std::min(decision.left, lease.burst) / kOneToken;
-  std::string limit = fmt::format("\"rate\";r={}", Told(left));
+  std::string limit = fmt::format("\"rate\";r={}", ClampToFieldInteger(left));
   if (!decision.admitted) {
     limit += fmt::format(";t={}", retry_after);
   } else if (lease.rate > 0) {
-    limit += fmt::format(";t={}", Told(DividedUp(kOneToken, lease.rate)));
+    limit += fmt::format(";t={}", ClampToFieldInteger(DivideRoundingUp(kOneToken, lease.rate)));
   }
   return limit;
 }
@@ -52,7 +58,7 @@ struct Problem {
   const char* title;
   const char* detail;
   const char* reason;
-  const char* policy;  // that is violated; null: none is
+  const char* policy;  // The violated policy, or null.
 };
 
 Problem ProblemOf(bucket::Verdict verdict) {
@@ -119,22 +125,22 @@ Result<MilliTokens> ParseCost(std::string_view text) {
                          "the cost is not a number of tokens");
 }
 
-std::int64_t RetryAfterSeconds(Duration retry_after, double chance) {
+std::int64_t RetryAfterSeconds(Duration retry_after, double jitter) {
   const double seconds =
       static_cast<double>(std::min(retry_after, bucket::kRetryMax).count()) / 1e9;
-  const double later = seconds + chance * std::min(seconds / 10, 5.0);
+  const double later = seconds + jitter * std::min(seconds / 10, 5.0);
   const auto whole = static_cast<std::int64_t>(later);
   return std::max<std::int64_t>(whole + (static_cast<double>(whole) < later ? 1 : 0), 1);
 }
 
-http::HttpResponse LimitAnswer(const bucket::Decision& decision, const QuotaSize& lease,
-                               double chance) {
+http::HttpResponse MakeLimitResponse(const bucket::Decision& decision, const QuotaSize& lease,
+                                     double jitter) {
   if (!decision.admitted && decision.verdict == bucket::Verdict::kAbovePool) {
     return http::ProblemResponse(InvalidArgument("cost", "at most the burst of the pool",
                                                  "the pool can never pay for that cost"));
   }
   http::HttpResponse response;
-  const std::int64_t retry_after = RetryAfterSeconds(decision.retry_after, chance);
+  const std::int64_t retry_after = RetryAfterSeconds(decision.retry_after, jitter);
   if (decision.admitted) {
     response.body = R"({"allowed":true})";
   } else {

@@ -1,6 +1,6 @@
-// What a decision says over HTTP: status, Retry-After, the RateLimit headers of the IETF's draft
-// (draft-ietf-httpapi-ratelimit-headers-10) and its problem types. All of it is what this agent
-// sees: other regions have tokens of their own.
+// Turns an admission decision into an HTTP response: the status, Retry-After, and the RateLimit
+// headers and problem types of draft-ietf-httpapi-ratelimit-headers-10. The numbers describe only
+// this agent's share; other regions have their own tokens.
 #pragma once
 
 #include <cstdint>
@@ -13,18 +13,18 @@
 
 namespace holdfast::agent {
 
-// "2.5" tokens as 2500. kInvalidArgument unless it is a number from 0 to 10^12 with at most three
-// decimals.
+// Parses a cost in tokens, so "2.5" gives 2500. Fails with kInvalidArgument unless it is a number
+// from 0 to 10^12 with at most three decimals.
 Result<MilliTokens> ParseCost(std::string_view text);
 
-// Whole seconds, rounded up, from 1. `chance`, from 0 to 1, adds up to a tenth and at most 5 s, so
-// that those who were refused together do not come back together.
-std::int64_t RetryAfterSeconds(Duration retry_after, double chance);
+// Rounds a delay up to whole seconds, at least 1. `jitter`, from 0 to 1, adds up to 10 % and at
+// most 5 s, so that callers that were refused together do not retry together.
+std::int64_t RetryAfterSeconds(Duration retry_after, double jitter);
 
-// `lease`: what the agent has of the pool; all 0: nothing, and then nothing is said about it.
-// 200; 429 if the balance or the burst does not pay for it; 503 without a lease; 400 for a cost
-// that the pool can never pay for.
-http::HttpResponse LimitAnswer(const bucket::Decision& decision, const QuotaSize& lease,
-                               double chance);
+// Returns 200 if the request is admitted, 429 if the balance or the burst is too small, 503 without
+// a lease, and 400 if the cost exceeds the pool's burst. `lease` is the agent's leased size. If it
+// is 0, the RateLimit headers are omitted.
+http::HttpResponse MakeLimitResponse(const bucket::Decision& decision, const QuotaSize& lease,
+                                     double jitter);
 
 }  // namespace holdfast::agent

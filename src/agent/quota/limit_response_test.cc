@@ -1,3 +1,4 @@
+// Tests cost parsing, and the status, headers and body for each kind of decision.
 #include "agent/quota/limit_response.h"
 
 #include <algorithm>
@@ -20,7 +21,7 @@ std::string Header(const http::HttpResponse& response, const std::string& name) 
   return found == response.headers.end() ? "" : found->second;
 }
 
-TEST(LimitAnswer, ReadsCostsExactly) {
+TEST(LimitResponse, ReadsCostsExactly) {
   EXPECT_EQ(*ParseCost("1"), 1000U);
   EXPECT_EQ(*ParseCost("0"), 0U);
   EXPECT_EQ(*ParseCost("0.001"), 1U);
@@ -34,7 +35,7 @@ TEST(LimitAnswer, ReadsCostsExactly) {
   }
 }
 
-TEST(LimitAnswer, RoundsUpWhenToRetry) {
+TEST(LimitResponse, RoundsUpWhenToRetry) {
   EXPECT_EQ(RetryAfterSeconds({}, 0), 1);
   EXPECT_EQ(RetryAfterSeconds(Millis(1), 0), 1);
   EXPECT_EQ(RetryAfterSeconds(Seconds(2), 0), 2);
@@ -44,8 +45,8 @@ TEST(LimitAnswer, RoundsUpWhenToRetry) {
   EXPECT_EQ(RetryAfterSeconds(Duration::max(), 0), 300);
 }
 
-TEST(LimitAnswer, AdmitsWithTheStateOfTheBucket) {
-  const auto response = LimitAnswer(
+TEST(LimitResponse, AdmitsWithTheStateOfTheBucket) {
+  const auto response = MakeLimitResponse(
       Decision{.admitted = true, .verdict = Verdict::kPaid, .left = 1'742'999}, kLease, 0);
   EXPECT_EQ(response.status, 200);
   EXPECT_EQ(Header(response, "RateLimit-Policy"), R"("rate";q=30000;w=60, "burst";q=6000;w=12)");
@@ -53,8 +54,8 @@ TEST(LimitAnswer, AdmitsWithTheStateOfTheBucket) {
   EXPECT_EQ(Header(response, "Retry-After"), "");
 }
 
-TEST(LimitAnswer, RefusesWithAProblem) {
-  const auto response = LimitAnswer(
+TEST(LimitResponse, RefusesWithAProblem) {
+  const auto response = MakeLimitResponse(
       Decision{.verdict = Verdict::kEmpty, .left = 200, .retry_after = Millis(1600)}, kLease, 0);
   EXPECT_EQ(response.status, 429);
   EXPECT_EQ(response.content_type, "application/problem+json");
@@ -66,21 +67,21 @@ TEST(LimitAnswer, RefusesWithAProblem) {
   EXPECT_EQ(problem["violated-policies"], nlohmann::json::array({"rate"}));
 }
 
-TEST(LimitAnswer, TellsWhichLimitACostIsAbove) {
-  const auto above_burst =
-      LimitAnswer(Decision{.verdict = Verdict::kAboveBurst, .retry_after = Seconds(3)}, kLease, 0);
+TEST(LimitResponse, TellsWhichLimitACostIsAbove) {
+  const auto above_burst = MakeLimitResponse(
+      Decision{.verdict = Verdict::kAboveBurst, .retry_after = Seconds(3)}, kLease, 0);
   EXPECT_EQ(above_burst.status, 429);
   EXPECT_EQ(nlohmann::json::parse(above_burst.body)["violated-policies"],
             nlohmann::json::array({"burst"}));
-  const auto above_pool = LimitAnswer(Decision{.verdict = Verdict::kAbovePool}, kLease, 0);
+  const auto above_pool = MakeLimitResponse(Decision{.verdict = Verdict::kAbovePool}, kLease, 0);
   EXPECT_EQ(above_pool.status, 400);
   EXPECT_EQ(Header(above_pool, "Retry-After"), "");
   EXPECT_EQ(nlohmann::json::parse(above_pool.body)["field"], "cost");
 }
 
-TEST(LimitAnswer, WithoutALeaseSaysNothingOfLimits) {
+TEST(LimitResponse, WithoutALeaseSaysNothingOfLimits) {
   const auto response =
-      LimitAnswer(Decision{.verdict = Verdict::kNoLease, .retry_after = Seconds(1)}, {}, 0);
+      MakeLimitResponse(Decision{.verdict = Verdict::kNoLease, .retry_after = Seconds(1)}, {}, 0);
   EXPECT_EQ(response.status, 503);
   EXPECT_EQ(Header(response, "Retry-After"), "1");
   EXPECT_EQ(Header(response, "RateLimit"), "");

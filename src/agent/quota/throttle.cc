@@ -1,3 +1,4 @@
+// Parses CL.THROTTLE, escapes its key into a pool name, and writes its reply.
 #include "agent/quota/throttle.h"
 
 #include <algorithm>
@@ -5,17 +6,18 @@
 
 #include <fmt/format.h>
 
+#include "common/base/check.h"
 #include "common/base/id.h"
 #include "service/core/checks.h"
 
 namespace holdfast::agent {
 namespace {
 
-constexpr std::uint64_t kNumberMax = 1'000'000'000;  // of requests, and of seconds
+constexpr std::uint64_t kNumberMax = 1'000'000'000;  // For counts and for seconds.
 constexpr MilliTokens kPriceStep = 1000;
 constexpr MilliTokens kPriceMax = kOneToken * kPriceStep * kPriceStep;
 
-std::string FolderOf(MilliTokens price) {
+std::string PrefixOf(MilliTokens price) {
   return price == kOneToken                ? "throttle/"
          : price == kOneToken * kPriceStep ? "throttle-1k/"
                                            : "throttle-1m/";
@@ -43,20 +45,21 @@ std::int64_t SecondsUp(Duration duration) {
 }  // namespace
 
 std::string PoolOfKey(std::string_view key, MilliTokens price) {
-  const std::string folder = FolderOf(price);
-  std::string name = folder + std::string(key);
+  const std::string prefix = PrefixOf(price);
+  std::string name = prefix + std::string(key);
   if (!key.starts_with('_') && core::ValidateResource(name).ok()) {
     return name;
   }
-  name = folder + "_";
+  name = prefix + "_";
   for (const char c : key) {
     name += IsPlain(c) ? std::string(1, c) : fmt::format("_{:02x}", static_cast<unsigned char>(c));
   }
-  // No byte is written as _h.
-  return core::ValidateResource(name).ok() ? name : folder + "__h" + ToHex(Hash128(key));
+  // No escaped byte begins with _h, so hashed names cannot collide with escaped ones.
+  return core::ValidateResource(name).ok() ? name : prefix + "__h" + ToHex(Hash128(key));
 }
 
-Result<Throttle> ReadThrottle(const std::vector<std::string_view>& arguments) {
+Result<Throttle> ParseThrottle(const std::vector<std::string_view>& arguments) {
+  HF_CHECK(arguments.size() >= 4, "CL.THROTTLE needs four arguments");
   const auto max_burst = Number(arguments[1], "max_burst", 0);
   const auto count = Number(arguments[2], "count", 1);
   const auto period = Number(arguments[3], "period", 1);
@@ -69,7 +72,7 @@ Result<Throttle> ReadThrottle(const std::vector<std::string_view>& arguments) {
   }
   Throttle throttle;
   throttle.most_at_once = *max_burst + 1;
-  // Off by a thousandth at most, if the burst leaves room for that.
+  // Raise the price until the rate is accurate to 0.1 %, as far as the burst allows.
   while (throttle.price < kPriceMax && *count * throttle.price / *period < kPriceStep &&
          *count * throttle.price % *period != 0 &&
          throttle.most_at_once <= kMilliTokensMax / throttle.price / kPriceStep) {
@@ -85,8 +88,8 @@ Result<Throttle> ReadThrottle(const std::vector<std::string_view>& arguments) {
   return throttle;
 }
 
-void WriteThrottled(const Throttle& throttle, const bucket::Decision& decision,
-                    resp::RespWriter& writer) {
+void WriteThrottleReply(const Throttle& throttle, const bucket::Decision& decision,
+                        resp::RespWriter& writer) {
   const MilliTokens left = std::min(decision.left, throttle.limit.burst);
   const bool never = throttle.cost > throttle.limit.burst;
   const MilliTokens rate = throttle.limit.rate;

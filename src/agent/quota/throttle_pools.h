@@ -1,8 +1,9 @@
-// Sees to it that the pools of CL.THROTTLE are there, and as large as its commands say. No I/O, no
-// clock: what it wants from the service it gives out as calls. One thread.
+// Creates and resizes the pools behind CL.THROTTLE, so that they match the limits that its commands
+// name. It is a state machine for one thread, without I/O or a clock: its owner sends the calls
+// that it returns.
 //
-// Programs may disagree about the limit of a key, for good or while a new version of one is rolled
-// out. So a pool changes only when nobody has sent what it has now for a while.
+// Programs may disagree about the limit of a key, permanently or during a rollout. So a pool is
+// resized only after no command has named its current limit for kResizeAfter.
 #pragma once
 
 #include <cstddef>
@@ -23,59 +24,66 @@ class ThrottlePools {
  public:
   static constexpr std::size_t kPoolsMax = 10'000;
   // How long a command waits for the first lease of its pool.
-  static constexpr Duration kPatience = Seconds(1);
-  // How long after the last command with the limit that it has a pool may get another one.
-  static constexpr Duration kChangeAfter = Seconds(5);
+  static constexpr Duration kFirstLeaseTimeout = Seconds(1);
+  // How long no command must have named a pool's limit before the pool is resized.
+  static constexpr Duration kResizeAfter = Seconds(5);
 
   struct Options {
-    std::vector<std::string> regions;  // of the pools that it makes; empty: it makes none
-    std::string region;                // of the agent, for the message that says what to type
+    // The regions of the pools that it creates. If this is empty, it creates none.
+    std::vector<std::string> regions;
+    std::string region;  // The agent's own region, for the hint in error messages.
   };
 
   explicit ThrottlePools(Options options) : options_(std::move(options)) {}
 
-  struct Standing {
-    bool exists = false;  // tokens may be taken from it
-    bool is_new = false;  // if it does not exist, or has no lease: ask again soon
+  struct PoolState {
+    bool exists = false;  // Tokens may be taken from the pool.
+    // The pool is recent, so a command should wait if the pool or its lease is missing.
+    bool is_new = false;
   };
-  // To be asked before each command. An error if the pool is not there and cannot be made.
-  Result<Standing> Look(const std::string& pool, const QuotaSize& limit, BootTime now);
-  // There should be a lease of it, and is none: maybe somebody has deleted it.
-  void Missed(const std::string& pool, BootTime now);
+  // Call this before each command. It starts to create or resize the pool if needed, and fails if
+  // the pool is missing and cannot be created.
+  Result<PoolState> EnsurePool(const std::string& pool, const QuotaSize& limit, BootTime now);
+  // Call this when an existing pool has no lease. It checks whether the pool was deleted.
+  void OnLeaseMissing(const std::string& pool, BootTime now);
 
-  // To be made now. Each must be answered by one of the functions below.
+  // A call to send to the service. Report each result through OnDescribed() or OnSet().
   struct Call {
     std::string pool;
-    std::optional<client::PoolSpec> set;  // nothing: describe it
+    // The configuration to set. Without one, describe the pool.
+    std::optional<client::PoolSpec> set;
   };
   std::vector<Call> TakeCalls() { return std::exchange(calls_, {}); }
-  void OnDescribed(const std::string& pool, const Result<client::Pool>& answer, BootTime now);
-  void OnSet(const std::string& pool, const Result<client::SetPoolResult>& answer, BootTime now);
+  void OnDescribed(const std::string& pool, const Result<client::Pool>& response, BootTime now);
+  void OnSet(const std::string& pool, const Result<client::SetPoolResult>& response, BootTime now);
 
  private:
   struct Entry {
-    QuotaSize wanted;            // by the latest command
-    QuotaSize limit;             // that it has, as far as is known here
-    QuotaSize setting;           // that it gets by the call that is on its way
-    BootTime limit_wanted_at{};  // by the latest command that agreed
+    QuotaSize wanted;            // The limit in the latest command.
+    QuotaSize limit;             // The pool's limit, as far as it is known.
+    QuotaSize setting;           // The limit in the pending SetPool call.
+    BootTime limit_wanted_at{};  // When a command last named `limit`.
     bool exists = false;
-    bool is_asked = false;  // a call is on its way
-    BootTime ask_again_at{};
+    bool call_pending = false;  // A call is pending.
+    BootTime next_call_at{};
     BootTime new_until{};
-    std::optional<Error> refusal;
+    std::optional<Error> error;
   };
 
-  void Ask(const std::string& pool, Entry& entry, BootTime now);
-  void Refused(Entry& entry, const Error& error, BootTime now);
-  void Found(Entry& entry, const QuotaSize& limit, BootTime now);
+  void StartDescribe(const std::string& pool, Entry& entry, BootTime now);
+  void OnCallFailed(Entry& entry, const Error& error, BootTime now);
+  void OnPoolFound(Entry& entry, const QuotaSize& limit, BootTime now);
+  // Adds this agent's configured regions to `spec`, and returns whether any were missing. Regions
+  // that other agents have added stay.
   bool AddRegions(client::PoolSpec& spec) const;
-  Error NoPool(const std::string& pool, const QuotaSize& limit) const;
-  bool MakeRoom(BootTime now);
+  Error MissingPoolError(const std::string& pool, const QuotaSize& limit) const;
+  // Forgets the keys that have no pool, and returns whether there were any.
+  bool EvictUnused(BootTime now);
 
   const Options options_;
   std::map<std::string, Entry, std::less<>> entries_;
   std::vector<Call> calls_;
-  BootTime make_room_at_{};
+  BootTime next_eviction_at_{};
 };
 
 }  // namespace holdfast::agent

@@ -1,3 +1,4 @@
+// Tests how the pools of CL.THROTTLE are created, resized and recreated.
 #include "agent/quota/throttle_pools.h"
 
 #include <gtest/gtest.h>
@@ -10,19 +11,19 @@ namespace {
 constexpr QuotaSize kSmall{500, 16'000};
 constexpr QuotaSize kLarge{5000, 160'000};
 
-// The service beside it has at most one pool.
+// The fixture plays a service that has at most one pool.
 class ThrottlePoolsTest : public testing::Test {
  protected:
   explicit ThrottlePoolsTest(std::vector<std::string> regions = {"eu", "us"})
       : pools({.regions = std::move(regions), .region = "eu"}) {}
 
-  Result<ThrottlePools::Standing> Look(const QuotaSize& limit) {
-    auto standing = pools.Look("throttle/k", limit, now);
+  Result<ThrottlePools::PoolState> EnsurePool(const QuotaSize& limit) {
+    auto state = pools.EnsurePool("throttle/k", limit, now);
     Serve();
-    return standing;
+    return state;
   }
 
-  void Command(const QuotaSize& limit) { static_cast<void>(Look(limit)); }
+  void Command(const QuotaSize& limit) { static_cast<void>(EnsurePool(limit)); }
 
   void Serve() {
     for (auto calls = pools.TakeCalls(); !calls.empty(); calls = pools.TakeCalls()) {
@@ -30,7 +31,7 @@ class ThrottlePoolsTest : public testing::Test {
         EXPECT_EQ(call.pool, "throttle/k");
         if (!call.set.has_value()) {
           ++described;
-          pools.OnDescribed(call.pool, trouble.ok() ? Result<client::Pool>(pool) : trouble.error(),
+          pools.OnDescribed(call.pool, failure.ok() ? Result<client::Pool>(pool) : failure.error(),
                             now);
           continue;
         }
@@ -47,23 +48,23 @@ class ThrottlePoolsTest : public testing::Test {
 
   ThrottlePools pools;
   client::Pool pool;
-  Status trouble;
+  Status failure;
   BootTime now{Seconds(1000)};
   int described = 0;
   int set = 0;
 };
 
-TEST_F(ThrottlePoolsTest, MakesAPoolOnFirstUse) {
-  const auto first = Look(kSmall);
+TEST_F(ThrottlePoolsTest, CreatesAPoolOnFirstUse) {
+  const auto first = EnsurePool(kSmall);
   ASSERT_TRUE(first.ok());
   EXPECT_FALSE(first->exists);
   EXPECT_TRUE(first->is_new);
   EXPECT_EQ(limit(), kSmall);
   ASSERT_EQ(pool.spec.regions.size(), 2U);
   EXPECT_EQ(pool.spec.regions[1].name, "us");
-  EXPECT_TRUE(Look(kSmall)->exists);
-  now += ThrottlePools::kPatience;
-  EXPECT_FALSE(Look(kSmall)->is_new);
+  EXPECT_TRUE(EnsurePool(kSmall)->exists);
+  now += ThrottlePools::kFirstLeaseTimeout;
+  EXPECT_FALSE(EnsurePool(kSmall)->is_new);
   EXPECT_EQ(set, 1);
 }
 
@@ -81,7 +82,7 @@ TEST_F(ThrottlePoolsTest, AddsItsRegionsAndKeepsTheRest) {
 
 TEST_F(ThrottlePoolsTest, ANewLimitComesWhenNobodySendsTheOldOne) {
   Command(kSmall);
-  for (int i = 0; i < 100; ++i) {  // two programs that disagree
+  for (int i = 0; i < 100; ++i) {  // Two programs disagree about the limit.
     now += Seconds(1);
     Command(i % 2 == 0 ? kLarge : kSmall);
     ASSERT_EQ(limit(), kSmall);
@@ -98,70 +99,71 @@ TEST_F(ThrottlePoolsTest, ANewLimitComesWhenNobodySendsTheOldOne) {
   EXPECT_EQ(limit(), kSmall) << "a key that was idle changes at once";
 }
 
-TEST_F(ThrottlePoolsTest, MakesAPoolAgainThatSomebodyHasDeleted) {
+TEST_F(ThrottlePoolsTest, RecreatesADeletedPool) {
   Command(kSmall);
   pool = {};
-  now += ThrottlePools::kChangeAfter;
-  pools.Missed("throttle/k", now);
-  pools.Missed("throttle/k", now);
+  now += ThrottlePools::kResizeAfter;
+  pools.OnLeaseMissing("throttle/k", now);
+  pools.OnLeaseMissing("throttle/k", now);
   Serve();
   EXPECT_TRUE(pool.exists);
   EXPECT_EQ(described, 2) << "it asks once for both";
 }
 
 TEST_F(ThrottlePoolsTest, WithoutTheServiceNobodyWaitsForLong) {
-  trouble = UnavailableError("no connection");
-  EXPECT_TRUE(Look(kSmall)->is_new);
-  now += ThrottlePools::kPatience;
+  failure = UnavailableError("no connection");
+  EXPECT_TRUE(EnsurePool(kSmall)->is_new);
+  now += ThrottlePools::kFirstLeaseTimeout;
   for (int i = 0; i < 10; ++i) {
     now += Millis(300);
-    const auto standing = Look(kSmall);
-    ASSERT_TRUE(standing.ok());
-    EXPECT_FALSE(standing->exists || standing->is_new);
+    const auto state = EnsurePool(kSmall);
+    ASSERT_TRUE(state.ok());
+    EXPECT_FALSE(state->exists || state->is_new);
   }
-  trouble = {};
+  failure = {};
   now += Millis(300);
   Command(kSmall);
-  EXPECT_TRUE(Look(kSmall)->exists);
+  EXPECT_TRUE(EnsurePool(kSmall)->exists);
 }
 
 TEST_F(ThrottlePoolsTest, ARefusalIsShownAndTriedAgain) {
-  trouble = PermissionDeniedError("only administrators");
+  failure = PermissionDeniedError("only administrators");
   Command(kSmall);
-  EXPECT_EQ(Look(kSmall).error().code, ErrorCode::kPermissionDenied);
+  EXPECT_EQ(EnsurePool(kSmall).error().code, ErrorCode::kPermissionDenied);
   EXPECT_EQ(described, 1);
-  trouble = {};
+  failure = {};
   now += Seconds(1);
-  EXPECT_TRUE(Look(kSmall).ok());
-  EXPECT_TRUE(Look(kSmall)->exists);
+  EXPECT_TRUE(EnsurePool(kSmall).ok());
+  EXPECT_TRUE(EnsurePool(kSmall)->exists);
 }
 
 TEST_F(ThrottlePoolsTest, SaysHowToRaiseTheFeatureLevel) {
-  trouble = Error{ErrorCode::kUnsupported, "set_pool needs feature level 2", "level", {}};
+  failure = Error{ErrorCode::kUnsupported, "set_pool needs feature level 2", "level", {}};
   Command(kSmall);
-  EXPECT_EQ(Look(kSmall).error().message,
+  EXPECT_EQ(EnsurePool(kSmall).error().message,
             "set_pool needs feature level 2: type `holdfast feature-level 2`");
 }
 
-TEST_F(ThrottlePoolsTest, HasAnEnd) {
+TEST_F(ThrottlePoolsTest, LimitsTheNumberOfKeys) {
   for (std::size_t i = 0; i < ThrottlePools::kPoolsMax; ++i) {
-    ASSERT_TRUE(pools.Look(std::to_string(i), kSmall, now).ok());
+    ASSERT_TRUE(pools.EnsurePool(std::to_string(i), kSmall, now).ok());
   }
-  EXPECT_EQ(pools.Look("more", kSmall, now).error().code, ErrorCode::kOverloaded);
+  EXPECT_EQ(pools.EnsurePool("more", kSmall, now).error().code, ErrorCode::kOverloaded);
   for (const ThrottlePools::Call& call : pools.TakeCalls()) {
     pools.OnDescribed(call.pool, UnavailableError({}), now);
   }
-  EXPECT_TRUE(pools.Look("more", kSmall, now + Seconds(1)).ok()) << "keys without a pool make room";
+  EXPECT_TRUE(pools.EnsurePool("more", kSmall, now + Seconds(1)).ok())
+      << "keys without a pool make room";
 }
 
-class ThatMakesNone : public ThrottlePoolsTest {
+class PoolCreationDisabled : public ThrottlePoolsTest {
  protected:
-  ThatMakesNone() : ThrottlePoolsTest({}) {}
+  PoolCreationDisabled() : ThrottlePoolsTest({}) {}
 };
 
-TEST_F(ThatMakesNone, SaysWhatToType) {
+TEST_F(PoolCreationDisabled, SuggestsTheCreateCommand) {
   Command(kSmall);
-  const auto refused = Look(kSmall);
+  const auto refused = EnsurePool(kSmall);
   ASSERT_FALSE(refused.ok());
   EXPECT_EQ(refused.error().code, ErrorCode::kNotFound);
   EXPECT_NE(
@@ -171,10 +173,10 @@ TEST_F(ThatMakesNone, SaysWhatToType) {
   pool.exists = true;
   pool.spec.limit = {kLarge.rate, kLarge.burst};
   now += Seconds(1);
-  EXPECT_TRUE(Look(kSmall).ok());
-  EXPECT_TRUE(Look(kSmall)->exists);
+  EXPECT_TRUE(EnsurePool(kSmall).ok());
+  EXPECT_TRUE(EnsurePool(kSmall)->exists);
   now += Seconds(100);
-  EXPECT_TRUE(Look(kSmall)->exists);
+  EXPECT_TRUE(EnsurePool(kSmall)->exists);
   EXPECT_EQ(limit(), kLarge) << "what an administrator has made is left alone";
   EXPECT_EQ(set, 0);
 }

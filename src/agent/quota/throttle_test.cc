@@ -1,3 +1,4 @@
+// Tests the pool names, the prices and the replies of CL.THROTTLE.
 #include "agent/quota/throttle.h"
 
 #include <map>
@@ -29,9 +30,9 @@ TEST(PoolOfKey, IsTheKeyItselfWhereThatIsAName) {
 }
 
 TEST(PoolOfKey, APoolHasOnePrice) {
-  EXPECT_EQ(ReadThrottle({"k", "4", "30", "60"})->pool, "throttle/k");
-  EXPECT_EQ(ReadThrottle({"k", "4", "5", "3600"})->pool, "throttle-1k/k");
-  EXPECT_EQ(ReadThrottle({"K", "4", "1", "86400"})->pool, "throttle-1m/__4b");
+  EXPECT_EQ(ParseThrottle({"k", "4", "30", "60"})->pool, "throttle/k");
+  EXPECT_EQ(ParseThrottle({"k", "4", "5", "3600"})->pool, "throttle-1k/k");
+  EXPECT_EQ(ParseThrottle({"K", "4", "1", "86400"})->pool, "throttle-1m/__4b");
 }
 
 TEST(PoolOfKey, NoTwoKeysShareAPool) {
@@ -49,7 +50,7 @@ TEST(PoolOfKey, NoTwoKeysShareAPool) {
   }
 }
 
-TEST(ReadThrottle, ARateIsExactToAThousandth) {
+TEST(ParseThrottle, ARateIsExactToAThousandth) {
   struct Case {
     const char* words[3];
     QuotaSize limit;
@@ -63,7 +64,7 @@ TEST(ReadThrottle, ARateIsExactToAThousandth) {
       {{"0", "1", "1000"}, {1, 1000}, 1000},
   };
   for (const Case& c : cases) {
-    const auto throttle = ReadThrottle({"key", c.words[0], c.words[1], c.words[2], "2"});
+    const auto throttle = ParseThrottle({"key", c.words[0], c.words[1], c.words[2], "2"});
     ASSERT_TRUE(throttle.ok()) << c.words[1];
     EXPECT_EQ(throttle->limit, c.limit) << c.words[1];
     EXPECT_EQ(throttle->price, c.price) << c.words[1];
@@ -71,7 +72,7 @@ TEST(ReadThrottle, ARateIsExactToAThousandth) {
   }
 }
 
-TEST(ReadThrottle, NamesWhatIsWrong) {
+TEST(ParseThrottle, NamesWhatIsWrong) {
   const std::pair<std::vector<std::string_view>, const char*> cases[] = {
       {{"key", "-1", "30", "60"}, "max_burst"},
       {{"key", "15", "0", "60"}, "count"},
@@ -81,7 +82,7 @@ TEST(ReadThrottle, NamesWhatIsWrong) {
       {{"key", "1000000000", "1", "1000000000"}, "count"},
   };
   for (const auto& [words, field] : cases) {
-    const auto throttle = ReadThrottle(words);
+    const auto throttle = ParseThrottle(words);
     ASSERT_FALSE(throttle.ok()) << field;
     EXPECT_EQ(throttle.error().field, field);
     EXPECT_FALSE(throttle.error().limit.empty());
@@ -91,16 +92,16 @@ TEST(ReadThrottle, NamesWhatIsWrong) {
 std::string Written(const char* quantity, const bucket::Decision& decision) {
   std::string out;
   resp::RespWriter writer(out, 2);
-  WriteThrottled(*ReadThrottle({"key", "15", "30", "60", quantity}), decision, writer);
+  WriteThrottleReply(*ParseThrottle({"key", "15", "30", "60", quantity}), decision, writer);
   return out;
 }
 
-TEST(WriteThrottled, FiveIntegersAsRedisCell) {
+TEST(WriteThrottleReply, FiveIntegersAsRedisCell) {
   EXPECT_EQ(Written("1", {.admitted = true, .left = 15'000}),
             "*5\r\n:0\r\n:16\r\n:15\r\n:-1\r\n:2\r\n");
   EXPECT_EQ(Written("1", {.left = 250, .retry_after = Millis(1500)}),
             "*5\r\n:1\r\n:16\r\n:0\r\n:2\r\n:32\r\n");
-  // Never, since it is more than the burst.
+  // A retry never helps, since the quantity exceeds the burst.
   EXPECT_EQ(Written("17", {.left = 16'000, .retry_after = Millis(1500)}),
             "*5\r\n:1\r\n:16\r\n:16\r\n:-1\r\n:0\r\n");
 }
