@@ -1,3 +1,5 @@
+// Replays the quota commands of each batch on a model of the pools, and reports the first
+// violation.
 #include "tools/check/quota_rules.h"
 
 #include <algorithm>
@@ -14,7 +16,7 @@ void QuotaRules::Fail(const std::string& rule) {
   }
 }
 
-core::QuotaLease QuotaRules::Counted(const Lease& lease) {
+core::QuotaLease QuotaRules::CountedSize(const Lease& lease) {
   core::QuotaLease counted = lease.size;
   if (lease.offered.has_value()) {
     counted.size.rate = std::max(counted.size.rate, lease.offered->size.rate);
@@ -24,10 +26,10 @@ core::QuotaLease QuotaRules::Counted(const Lease& lease) {
   return counted;
 }
 
-core::QuotaLease QuotaRules::Counted(const Pool& pool) {
+core::QuotaLease QuotaRules::CountedSize(const Pool& pool) {
   core::QuotaLease sum;
   for (const auto& [agent, lease] : pool.leases) {
-    const core::QuotaLease counted = Counted(lease);
+    const core::QuotaLease counted = CountedSize(lease);
     sum.size.rate += counted.size.rate;
     sum.size.burst += counted.size.burst;
     sum.reserve += counted.reserve;
@@ -35,18 +37,19 @@ core::QuotaLease QuotaRules::Counted(const Pool& pool) {
   return sum;
 }
 
-MilliTokens QuotaRules::BurstOf(const core::PoolSpec& spec) {
+MilliTokens QuotaRules::BurstLimit(const core::PoolSpec& spec) {
   return spec.limit.burst + (spec.funded ? 0 : spec.reserve * spec.regions.size());
 }
 
-void QuotaRules::AddTokens(Pool& pool, MilliTokens tokens) {
-  const core::QuotaLease counted = Counted(pool);
+void QuotaRules::AddToPot(Pool& pool, MilliTokens tokens) {
+  const core::QuotaLease counted = CountedSize(pool);
   const MilliTokens taken = counted.size.burst + counted.reserve;
-  const MilliTokens burst = BurstOf(pool.spec);
+  const MilliTokens burst = BurstLimit(pool.spec);
   pool.pot = std::min(pool.pot + tokens, burst - std::min(burst, taken));
 }
 
-// As a batch applies them: renewals, what is due, the others, what farewells leave over.
+// Follows the order in which the core applies a batch: renewals, expiries, other commands, and then
+// the leases that leave requests did not list.
 std::string QuotaRules::Observe(const core::Batch& batch, const core::Applied& applied,
                                 bool /*backlog*/) {
   index_ = batch.index;
@@ -62,7 +65,7 @@ std::string QuotaRules::Observe(const core::Batch& batch, const core::Applied& a
   for (const core::Command& command : batch.commands) {
     if (const auto* leave = std::get_if<core::LeaveQuota>(&command.body)) {
       const Key key(command.name_space, leave->agent);
-      if (agents_[key].start == leave->start && agents_[key].counts_until >= now_) {
+      if (agents_[key].start == leave->start && agents_[key].expires_at >= now_) {
         leaving.insert(key);
       }
     }
@@ -99,7 +102,7 @@ void QuotaRules::OnOther(const core::Command& command, const core::Outcome& outc
     Pool& pool = pools_[Key(command.name_space, drop->pool)];
     pool.spec.limit = {};
     pool.spec.reserve = 0;
-    AddTokens(pool, 0);
+    AddToPot(pool, 0);
   }
 }
 
@@ -115,11 +118,11 @@ void QuotaRules::OnRecovery() {
 void QuotaRules::OnSetPool(const core::Command& command, const core::SetPool& set) {
   const auto [at, is_new] = pools_.try_emplace(Key(command.name_space, set.pool));
   Pool& pool = at->second;
-  // A pool that was dropped and is gone begins anew; one that still counts goes on.
+  // A dropped pool without leases is created afresh. One that still has leases continues.
   const bool begins = is_new || (pool.spec.limit == QuotaSize{} && pool.leases.empty());
   pool.spec = set.spec;
   const bool blocked = blocks_.Left(command.name_space, now_).quota > Duration{};
-  AddTokens(pool, begins && !blocked ? BurstOf(set.spec) : 0);
+  AddToPot(pool, begins && !blocked ? BurstLimit(set.spec) : 0);
 }
 
 void QuotaRules::OnOffered(const core::Command& command, const core::QuotaOffered& offered) {
@@ -134,12 +137,12 @@ void QuotaRules::OnOffered(const core::Command& command, const core::QuotaOffere
     if (lease.offered.has_value()) {
       Fail("a second offer of " + offer.pool + " before the first is acknowledged");
     }
-    const core::QuotaLease before = Counted(pool);
+    const core::QuotaLease before = CountedSize(pool);
     const MilliTokens grown =
         offer.lease.size.burst - std::min(offer.lease.size.burst, lease.size.size.burst);
     lease.offered = offer.lease;
     lease.epoch = offer.epoch;
-    const core::QuotaLease after = Counted(pool);
+    const core::QuotaLease after = CountedSize(pool);
     if (blocks_.Left(command.name_space, now_).quota > Duration{} && after != before) {
       Fail("a lease of " + offer.pool + " grows while a recovery blocks its namespace");
     }
@@ -147,33 +150,33 @@ void QuotaRules::OnOffered(const core::Command& command, const core::QuotaOffere
       Fail("rates of " + offer.pool + " add up to more than R");
     }
     const MilliTokens bursts = after.size.burst + after.reserve;
-    if (bursts > before.size.burst + before.reserve && bursts > BurstOf(pool.spec)) {
+    if (bursts > before.size.burst + before.reserve && bursts > BurstLimit(pool.spec)) {
       Fail("bursts of " + offer.pool + " add up to more than B");
     }
     if (offer.credit > std::min(grown, pool.pot)) {
       Fail("an offer of " + offer.pool + " makes tokens");
     }
     pool.pot -= std::min(pool.pot, offer.credit);
-    AddTokens(pool, 0);
+    AddToPot(pool, 0);
   }
 }
 
 void QuotaRules::OnRenewed(const core::Command& command, const core::RenewQuota& renew,
                            const core::QuotaRenewed& renewed) {
   Agent& agent = agents_[Key(command.name_space, renew.agent)];
-  if (renew.start < agent.start && !agent.left && agent.counts_until > now_) {
+  if (renew.start < agent.start && !agent.left && agent.expires_at > now_) {
     Fail("an older start of " + renew.agent + " is renewed");
   }
   const bool voided = std::exchange(agent.voided, false);
   if (voided && !renew.first) {
     Fail("the leases of " + renew.agent + " from before a recovery are renewed");
   }
-  // An agent that is over may be forgotten, and begin again with any start.
+  // The core may forget an agent that has ended, which can then return with any incarnation number.
   if (renew.start != agent.start || agent.left) {
     agent.start = renew.start;
-    agent.counts_until = agent.left ? Timestamp{} : agent.counts_until;
+    agent.expires_at = agent.left ? Timestamp{} : agent.expires_at;
     agent.left = false;
-    StartAnew(command, renew, voided);
+    BeginIncarnation(command, renew, voided);
   }
   for (const core::QuotaReceipt& receipt : renew.receipts) {
     OnReceipt(command, renew.agent, receipt);
@@ -184,20 +187,20 @@ void QuotaRules::OnRenewed(const core::Command& command, const core::RenewQuota&
       pool->second.leases[renew.agent].epoch = offer.epoch;
     }
   }
-  agent.counts_until = std::max(agent.counts_until, now_ + core::CountedFor(renewed.length));
+  agent.expires_at = std::max(agent.expires_at, now_ + core::CountedFor(renewed.length));
 }
 
-// It goes on at the sizes that were offered last, and has to acknowledge them.
-void QuotaRules::StartAnew(const core::Command& command, const core::RenewQuota& renew,
-                           bool voided) {
+// A new incarnation keeps the sizes that were offered last, and must acknowledge them.
+void QuotaRules::BeginIncarnation(const core::Command& command, const core::RenewQuota& renew,
+                                  bool voided) {
   for (auto& [key, pool] : pools_) {
     const auto lease = pool.leases.find(renew.agent);
     if (key.first == command.name_space && lease != pool.leases.end()) {
       core::QuotaLease size = lease->second.offered.value_or(lease->second.size);
       size.size = voided ? QuotaSize{} : size.size;
-      size.reserve = Counted(lease->second).reserve;
+      size.reserve = CountedSize(lease->second).reserve;
       lease->second = Lease{size, size, 0, false};
-      AddTokens(pool, 0);
+      AddToPot(pool, 0);
     }
   }
 }
@@ -214,11 +217,11 @@ void QuotaRules::OnReceipt(const core::Command& command, const std::string& agen
       lease->second.epoch != receipt.epoch) {
     return;
   }
-  const MilliTokens was = lease->second.size.size.burst;
+  const MilliTokens old_burst = lease->second.size.size.burst;
   lease->second.size = *lease->second.offered;
   lease->second.offered.reset();
-  const MilliTokens is = lease->second.size.size.burst;
-  AddTokens(pool, std::min(receipt.cut, was - std::min(was, is)));
+  const MilliTokens new_burst = lease->second.size.size.burst;
+  AddToPot(pool, std::min(receipt.cut, old_burst - std::min(old_burst, new_burst)));
   if (lease->second.size.size == QuotaSize{} && lease->second.size.reserve == 0) {
     pool.leases.erase(lease);
   }
@@ -226,7 +229,7 @@ void QuotaRules::OnReceipt(const core::Command& command, const std::string& agen
 
 void QuotaRules::OnLeave(const core::Command& command, const core::LeaveQuota& leave) {
   Agent& agent = agents_[Key(command.name_space, leave.agent)];
-  if (leave.start != agent.start || agent.left || agent.counts_until < now_) {
+  if (leave.start != agent.start || agent.left || agent.expires_at < now_) {
     return;
   }
   agent.left = true;
@@ -237,9 +240,10 @@ void QuotaRules::OnLeave(const core::Command& command, const core::LeaveQuota& l
     }
     Pool& pool = found->second;
     const auto lease = pool.leases.find(leave.agent);
-    const MilliTokens burst = lease == pool.leases.end() ? 0 : Counted(lease->second).size.burst;
+    const MilliTokens burst =
+        lease == pool.leases.end() ? 0 : CountedSize(lease->second).size.burst;
     pool.leases.erase(leave.agent);
-    AddTokens(pool, std::min(balance.tokens, burst));
+    AddToPot(pool, std::min(balance.tokens, burst));
   }
 }
 
@@ -252,10 +256,10 @@ void QuotaRules::OnFreed(const core::Event& event) {
   }
   Lease& lease = found->second;
   const Duration longer = lease.reserve_only ? core::CountedFor(core::kReserveTime) : Duration{};
-  if (!agent.left && agent.counts_until + longer > now_) {
+  if (!agent.left && agent.expires_at + longer > now_) {
     Fail("what " + event.owner + " has of " + event.resource + " is free too early");
   }
-  const core::QuotaLease counted = Counted(lease);
+  const core::QuotaLease counted = CountedSize(lease);
   if (agent.left || lease.reserve_only || counted.reserve == 0) {
     pool.leases.erase(found);
   } else {

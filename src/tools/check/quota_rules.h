@@ -1,6 +1,7 @@
-// The rules of quotas, as a history shows them (I11): of each pool the rates that count add up to
-// at most R, the bursts and reserves to at most B, and no message makes a token. An agent counts
-// until its time is surely over.
+// Checks a history of batches against the quota invariant (I11), with accounting that is
+// independent of the core's. In each pool the counted rates add up to at most R, the bursts and
+// reserves to at most B, and no message creates tokens. An agent's leases stay counted until they
+// have certainly expired.
 #pragma once
 
 #include <cstdint>
@@ -25,30 +26,28 @@ class QuotaRules final : public Rules {
     core::QuotaLease size;
     std::optional<core::QuotaLease> offered;
     std::uint64_t epoch = 0;
-    bool reserve_only = false;  // the sizes ended with the agent's leases
+    bool reserve_only = false;  // The lease has expired, and only its reserve remains.
   };
   struct Pool {
     core::PoolSpec spec;
-    MilliTokens pot = 0;                  // at most so many tokens can be with nobody
-    std::map<std::string, Lease> leases;  // by agent
-    std::map<std::string, MilliTokens>
-        left_by;  // burst of agents that left: so much they give back
+    MilliTokens pot = 0;                  // An upper bound on the tokens that no agent holds.
+    std::map<std::string, Lease> leases;  // Keyed by agent.
   };
   struct Agent {
     std::uint64_t start = 0;
-    Timestamp counts_until{};
-    bool left = false;                            // with a farewell
-    bool voided = false;                          // by a recovery, until it starts again
-    std::map<std::string, std::uint64_t> epochs;  // of the last offers, by pool
+    Timestamp expires_at{};
+    bool left = false;    // The agent has sent a leave request.
+    bool voided = false;  // A recovery has voided its leases, until its next incarnation.
+    std::map<std::string, std::uint64_t> epochs;  // The epoch of the last offer in each pool.
   };
-  using Key = std::pair<std::string, std::string>;  // namespace, and pool or agent
+  using Key = std::pair<std::string, std::string>;  // A namespace, and a pool or agent.
 
   void Fail(const std::string& rule);
-  static core::QuotaLease Counted(const Lease& lease);
-  static core::QuotaLease Counted(const Pool& pool);
-  static MilliTokens BurstOf(const core::PoolSpec& spec);
-  // What does not fit beside the leases is destroyed.
-  static void AddTokens(Pool& pool, MilliTokens tokens);
+  static core::QuotaLease CountedSize(const Lease& lease);
+  static core::QuotaLease CountedSize(const Pool& pool);
+  static MilliTokens BurstLimit(const core::PoolSpec& spec);
+  // Adds tokens to the pot, and drops those that do not fit beside the leases.
+  static void AddToPot(Pool& pool, MilliTokens tokens);
 
   void OnOther(const core::Command& command, const core::Outcome& outcome);
   void OnRecovery();
@@ -56,7 +55,7 @@ class QuotaRules final : public Rules {
   void OnOffered(const core::Command& command, const core::QuotaOffered& offered);
   void OnRenewed(const core::Command& command, const core::RenewQuota& renew,
                  const core::QuotaRenewed& renewed);
-  void StartAnew(const core::Command& command, const core::RenewQuota& renew, bool voided);
+  void BeginIncarnation(const core::Command& command, const core::RenewQuota& renew, bool voided);
   void OnReceipt(const core::Command& command, const std::string& agent,
                  const core::QuotaReceipt& receipt);
   void OnLeave(const core::Command& command, const core::LeaveQuota& leave);

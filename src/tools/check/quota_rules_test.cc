@@ -1,5 +1,5 @@
-// Random histories of quotas: agents whose messages are late, come again or are lost, that restart
-// and leave, under pools that change. Every rule holds, and each planted bug breaks one.
+// Checks random quota histories in which messages are late, duplicated or lost, agents restart and
+// leave, and pools change. Every rule must hold, and each planted bug must break one.
 #include "tools/check/quota_rules.h"
 
 #include <deque>
@@ -26,7 +26,7 @@ class History {
     }
   }
 
-  // The first broken rule, or empty.
+  // Returns the first violated rule, or an empty string.
   std::string Run(int batches) {
     for (int i = 0; i < batches && violation_.empty(); ++i) {
       core::Batch batch;
@@ -51,7 +51,7 @@ class History {
   struct Agent {
     std::string id;
     std::uint64_t start = 0;
-    bool started = false;  // its first renewal was answered
+    bool started = false;  // Its first renewal has got a response.
     std::vector<core::QuotaReceipt> receipts;
   };
 
@@ -80,7 +80,7 @@ class History {
       case 3:
       case 4:
         if (!sent_.empty()) {
-          return sent_[Pick(sent_.size())];  // late, or again
+          return sent_[Pick(sent_.size())];  // A late or duplicate renewal.
         }
         break;
       case 5:
@@ -111,7 +111,7 @@ class History {
     return core::SetPool{AnyPool(), spec};
   }
 
-  // One answer in four is lost.
+  // One response in four is lost.
   void Deliver(const core::Batch& batch) {
     for (std::size_t i = 0; i < batch.commands.size(); ++i) {
       const auto* renew = std::get_if<core::RenewQuota>(&batch.commands[i].body);
@@ -156,7 +156,7 @@ TEST(QuotaRules, HoldInRandomHistories) {
     ASSERT_EQ(history.Run(600), "") << "seed " << seed;
     offers += history.offers();
   }
-  EXPECT_GT(offers, 10'000) << "the histories say little";
+  EXPECT_GT(offers, 10'000) << "the histories have too few offers";
 }
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -2,6 +2,6 @@ holdfast_module(quota_sim
   SOURCES admission_bound.cc demand_fields.cc demand_file.cc drifting_clock.cc replay.cc replay_plot.cc
           simulated_agent.cc simulated_service.cc simulation.cc
   DEPS base bucket core plot quota
-  LIBS fmt::fmt
+  LIBS absl::strings fmt::fmt
   TESTS chaos_test.cc demand_file_test.cc faults_test.cc replay_test.cc shares_test.cc
   TEST_LABELS scenario)

@@ -1,5 +1,5 @@
-// What all regions together have admitted, against what they may: B + R t in any interval of length
-// t (docs/QUOTA.md), for all intervals at once.
+// Checks the quota guarantee for all intervals at once: in any interval of length t, all regions
+// together admit at most B + R t (docs/QUOTA.md).
 #pragma once
 
 #include <cstdint>
@@ -7,32 +7,34 @@
 #include "common/base/quota_size.h"
 #include "common/base/time.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 
-class Bound {
+class AdmissionBound {
  public:
-  explicit Bound(QuotaSize in_force)
+  explicit AdmissionBound(QuotaSize in_force)
       : in_force_(in_force), margin_(Wide{in_force.burst} * kNanos) {}
 
-  // So much was admitted since the last call, `passed` ago; the size was in force all the time.
+  // Records the tokens admitted since the last call, which was `passed` ago. The limit must not
+  // have changed in between.
   void Admit(MilliTokens tokens, Duration passed);
-  // From now on. Intervals that have begun keep the burst that was in force then.
+  // Changes the limit. Intervals that have already begun keep the burst that applied at their
+  // start.
   void SetInForce(QuotaSize size) { in_force_ = size; }
 
   bool broken() const { return broken_; }
-  // The most that any interval has admitted above its refill.
+  // Returns the largest amount that any interval has admitted above its refill.
   MilliTokens worst_burst() const { return static_cast<MilliTokens>(worst_ / kNanos); }
 
  private:
-  // In milli-tokens and nanoseconds, so that nothing is rounded.
+  // Amounts are MilliTokens times nanoseconds per second, so that nothing is rounded.
   __extension__ using Wide = __int128;
   static constexpr std::int64_t kNanos = 1'000'000'000;
 
   QuotaSize in_force_;
-  Wide burst_ = 0;  // of the interval that ends now and has the most
-  Wide worst_ = 0;  // of all
-  Wide margin_;     // what the interval that ends now and has the least left may still admit
+  Wide burst_ = 0;  // The largest excess of any interval that ends now.
+  Wide worst_ = 0;  // The largest excess of any interval so far.
+  Wide margin_;     // The least that any interval that ends now may still admit.
   bool broken_ = false;
 };
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

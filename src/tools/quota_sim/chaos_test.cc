@@ -1,4 +1,5 @@
-// Random faults over many seeds. HOLDFAST_QUOTA_SEEDS runs more of them.
+// Runs the quota simulator with random faults over many seeds. Set HOLDFAST_QUOTA_SEEDS to run
+// more.
 #include <algorithm>
 #include <cstdlib>
 #include <string>
@@ -11,7 +12,7 @@
 #include "service/core/hash.h"
 #include "tools/quota_sim/test_pool.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 namespace {
 
 std::uint64_t Seeds() {
@@ -27,11 +28,11 @@ Options LossyLinks(std::uint64_t seed) {
   return options;
 }
 
-// Demand that moves each minute, in all as much as the pool has.
+// The demand moves between regions every minute, and its total equals the pool's rate.
 TEST(Chaos, LossyLinksBreakNoRuleAndCostLittle) {
   double least = 1;
   for (std::uint64_t seed = 1; seed <= Seeds(); ++seed) {
-    Rehearsal run(LossyLinks(seed));
+    Simulation run(LossyLinks(seed));
     for (int minute = 0; minute < 10; ++minute) {
       SetLoads(run, minute % 2 == 0 ? 400 : 50, minute % 2 == 0 ? 50 : 400, 50);
       run.Run(Seconds(60));
@@ -49,7 +50,7 @@ struct ChaosResult {
 };
 
 // Injects every kind of fault in one run.
-ChaosResult LiveThrough(std::uint64_t seed) {
+ChaosResult RunWithAllFaults(std::uint64_t seed) {
   Options options = LossyLinks(seed);
   std::mt19937_64 random(seed);
   const auto one_in = [&](std::uint64_t many) { return random() % many == 0; };
@@ -59,7 +60,7 @@ ChaosResult LiveThrough(std::uint64_t seed) {
   options.link.jitter = Millis(static_cast<std::int64_t>(random() % 2000));
   options.spec.reserve = Tokens(random() % 3 * 200);
   options.spec.funded = one_in(2);
-  Rehearsal run(options);
+  Simulation run(options);
   std::uint64_t trace = 0;
   for (int step = 0; step < 300; ++step) {
     const std::size_t region = random() % 3;
@@ -80,7 +81,7 @@ ChaosResult LiveThrough(std::uint64_t seed) {
     if (one_in(40)) {
       run.Stop();
     } else if (one_in(5)) {
-      run.Lead();
+      run.FailOver();
     }
     run.Run(Millis(static_cast<std::int64_t>(random() % 4000)));
     for (const std::uint64_t value :
@@ -93,7 +94,7 @@ ChaosResult LiveThrough(std::uint64_t seed) {
 
 TEST(Chaos, EverythingAtOnceBreaksNoRule) {
   for (std::uint64_t seed = 1; seed <= Seeds(); ++seed) {
-    ASSERT_EQ(LiveThrough(seed).violation, "") << "seed " << seed;
+    ASSERT_EQ(RunWithAllFaults(seed).violation, "") << "seed " << seed;
   }
 }
 
@@ -102,7 +103,7 @@ TEST(Chaos, EverythingAtOnceBreaksNoRule) {
 TEST(Chaos, TracesAreTheRecordedOnes) {
   std::vector<std::uint64_t> traces;
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
-    traces.push_back(LiveThrough(seed).trace);
+    traces.push_back(RunWithAllFaults(seed).trace);
   }
   EXPECT_THAT(traces, testing::ElementsAre(4530450442825542215U, 4297653712167393401U,
                                            5783483427520646872U, 3003493049861973018U,
@@ -111,7 +112,7 @@ TEST(Chaos, TracesAreTheRecordedOnes) {
 }
 
 #ifdef HOLDFAST_PLANTED_BUGS
-// Without kReceiptMakesTokens: these agents are honest.
+// kReceiptMakesTokens is left out, because these agents never overstate what they cut.
 TEST(Chaos, PlantedBugsAreNoticed) {
   for (const Bug planted :
        {Bug::kRenewalRefills, Bug::kGrowthBringsTokens, Bug::kLeasesFromReceipt,
@@ -119,7 +120,7 @@ TEST(Chaos, PlantedBugsAreNoticed) {
         Bug::kChangeRefillsPool, Bug::kForgetsLeasesAtFailover, Bug::kTransferKeepsBurst}) {
     const PlantBug bug(planted);
     std::uint64_t seed = 1;
-    while (seed <= 200 && LiveThrough(seed).violation.empty()) {
+    while (seed <= 200 && RunWithAllFaults(seed).violation.empty()) {
       ++seed;
     }
     RecordProperty("seeds_" + std::to_string(static_cast<int>(planted)), static_cast<int>(seed));
@@ -129,4 +130,4 @@ TEST(Chaos, PlantedBugsAreNoticed) {
 #endif
 
 }  // namespace
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,3 +1,4 @@
+// Small parsers that each consume a prefix of a time or count field.
 #include "tools/quota_sim/demand_fields.h"
 
 #include <algorithm>
@@ -6,20 +7,20 @@
 #include <cmath>
 #include <string>
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 namespace {
 
 constexpr std::int64_t kMinute = 60;
 constexpr std::int64_t kHour = 3600;
 constexpr std::int64_t kSecondsPerDay = 86'400;
-// As seconds that would be after the year 5000.
+// As Unix seconds, this would be after the year 5000.
 constexpr std::int64_t kMillisFrom = 100'000'000'000;
 
 bool IsDigit(char c) {
   return c >= '0' && c <= '9';
 }
 
-// Takes a whole number of `least` to `most` digits off the front.
+// Consumes an integer of `least` to `most` digits.
 std::optional<std::int64_t> TakeNumber(std::string_view& left, std::size_t least,
                                        std::size_t most) {
   std::size_t digits = 0;
@@ -43,23 +44,23 @@ void SkipFraction(std::string_view& left) {
   }
 }
 
-// "12:01:01.5" or "12:01", as the second of the day.
+// Consumes "12:01:01.5" or "12:01", and returns the second of the day.
 std::optional<std::int64_t> TakeTimeOfDay(std::string_view& left) {
   const auto hour = TakeNumber(left, 1, 2);
-  const bool parted = Take(left, ":");
+  const bool separated = Take(left, ":");
   const auto minute = TakeNumber(left, 2, 2);
   std::optional<std::int64_t> second = 0;
   if (Take(left, ":")) {
     second = TakeNumber(left, 2, 2);
     SkipFraction(left);
   }
-  if (!parted || !hour || !minute || !second || *hour > 23 || *minute > 59 || *second > 60) {
+  if (!separated || !hour || !minute || !second || *hour > 23 || *minute > 59 || *second > 60) {
     return std::nullopt;
   }
   return *hour * kHour + *minute * kMinute + std::min<std::int64_t>(*second, 59);
 }
 
-// "Z", "+02:00", "+0200" or nothing.
+// Consumes "Z", "+02:00", "+0200" or nothing, and returns the seconds to add for UTC.
 std::optional<std::int64_t> TakeZone(std::string_view& left) {
   if (left.empty() || Take(left, "Zz")) {
     return 0;
@@ -79,11 +80,11 @@ std::optional<std::int64_t> TakeZone(std::string_view& left) {
 
 std::optional<std::int64_t> TakeDate(std::string_view& left) {
   const auto year = TakeNumber(left, 4, 4);
-  const bool parted = Take(left, "-/");
+  const bool separated = Take(left, "-/");
   const auto month = TakeNumber(left, 1, 2);
-  const bool parted_again = Take(left, "-/");
+  const bool separated_again = Take(left, "-/");
   const auto day = TakeNumber(left, 1, 2);
-  if (!parted || !parted_again || !year || !month || !day) {
+  if (!separated || !separated_again || !year || !month || !day) {
     return std::nullopt;
   }
   const std::chrono::year_month_day date(std::chrono::year(static_cast<int>(*year)),
@@ -95,7 +96,7 @@ std::optional<std::int64_t> TakeDate(std::string_view& left) {
   return std::chrono::sys_days(date).time_since_epoch().count() * kSecondsPerDay;
 }
 
-// "1,234,567" with that character between its thousands.
+// Returns whether the text looks like "1,234,567" with `between` as its thousands separator.
 bool HasGroups(std::string_view text, char between) {
   const std::size_t head = text.find(between);
   if (head == 0 || head > 3 || text.front() == '0' || (text.size() - head) % 4 != 0) {
@@ -148,7 +149,7 @@ std::optional<double> ParseCount(std::string_view text, char separator) {
   const std::size_t comma = text.rfind(',');
   const std::size_t point = text.rfind('.');
   if (comma != std::string_view::npos && point != std::string_view::npos) {
-    std::erase(plain, comma < point ? ',' : '.');  // the last one is before the decimals
+    std::erase(plain, comma < point ? ',' : '.');  // The last mark is the decimal separator.
   } else if (HasGroups(text, ',') && (separator == ',' || text.find(',') != comma)) {
     std::erase(plain, ',');
   } else if (text.find('.') != point && HasGroups(text, '.')) {
@@ -162,4 +163,4 @@ std::optional<double> ParseCount(std::string_view text, char separator) {
   return number ? std::optional(value) : std::nullopt;
 }
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,3 +1,4 @@
+// A tolerant CSV reader for demand files as spreadsheets and log tools write them.
 #include "tools/quota_sim/demand_file.h"
 
 #include <algorithm>
@@ -12,37 +13,35 @@
 #include <boost/tokenizer.hpp>
 #include <fmt/format.h>
 
+#include "absl/strings/ascii.h"
 #include "common/base/text_file.h"
 #include "tools/quota_sim/demand_fields.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 namespace {
 
 constexpr std::int64_t kDay = 86'400;
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-constexpr std::string_view kBlanks = " \t\r";
+
+std::string_view Trimmed(std::string_view text) {
+  const absl::string_view trimmed = absl::StripAsciiWhitespace({text.data(), text.size()});
+  return {trimmed.data(), trimmed.size()};
+}
 
 enum Column : std::size_t { kSecond, kRegion, kRequests };
 constexpr std::size_t kColumns = 3;
 constexpr std::array<const char*, kColumns> kNames{"second", "region", "requests"};
 
-std::string_view Trimmed(std::string_view text) {
-  const std::size_t begin = std::min(text.find_first_not_of(kBlanks), text.size());
-  return text.substr(begin, text.find_last_not_of(kBlanks) + 1 - begin);
-}
-
-// What the column of that name has; nothing if the name says nothing.
+// Returns the column that a header name stands for, if it is known.
 std::optional<Column> ColumnNamed(std::string_view name) {
-  std::string lower(name);
-  std::transform(lower.begin(), lower.end(), lower.begin(),
-                 [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; });
   static const std::map<std::string, Column> kKnown{
       {"second", kSecond},    {"seconds", kSecond},   {"sec", kSecond},    {"s", kSecond},
       {"time", kSecond},      {"timestamp", kSecond}, {"date", kSecond},   {"region", kRegion},
       {"zone", kRegion},      {"location", kRegion},  {"site", kRegion},   {"requests", kRequests},
       {"request", kRequests}, {"count", kRequests},   {"hits", kRequests}, {"value", kRequests},
       {"tokens", kRequests},  {"rps", kRequests}};
-  const auto known = kKnown.find(lower);
+  const auto known =
+      kKnown.find(absl::AsciiStrToLower(absl::string_view(name.data(), name.size())));
   return known == kKnown.end() ? std::nullopt : std::optional(known->second);
 }
 
@@ -53,23 +52,24 @@ class Reader {
  private:
   using Fields = std::vector<std::string>;
 
-  // A line that is none, a head, or a row.
+  // Handles a blank line, a comment, the header or a row.
   Status ReadLine(std::string_view line);
-  Status ReadHead(const Fields& fields);
+  Status ReadHeader(const Fields& fields);
   Status ReadRow(const Fields& fields);
   Result<std::uint32_t> RegionOf(const std::string& name);
-  // A time of day that goes back by more than half a day is of the next day.
-  std::int64_t OnItsDay(std::int64_t second, std::uint32_t region);
+  // Adds the day to a time of day. A step back of more than half a day means that midnight has
+  // passed.
+  std::int64_t AddDay(std::int64_t second, std::uint32_t region);
   Status Finish();
-  Error Wrong(Column column, std::string_view value, const std::string& limit,
-              const std::string& why) const;
+  Error FieldError(Column column, std::string_view value, const std::string& limit,
+                   const std::string& why) const;
 
   char separator_ = 0;
   std::size_t line_ = 0;
   bool began_ = false;
-  std::array<std::size_t, kColumns> places_{kSecond, kRegion, kRequests};
-  std::size_t fields_least_ = kColumns;
-  bool more_fields_ = false;  // a head says which ones count
+  std::array<std::size_t, kColumns> positions_{kSecond, kRegion, kRequests};
+  std::size_t min_fields_ = kColumns;
+  bool allows_extra_fields_ = false;  // Extra fields are allowed, since a header names the columns.
 
   struct Row {
     std::int64_t second;
@@ -78,12 +78,13 @@ class Reader {
   };
   std::vector<Row> rows_;
   std::map<std::string, std::uint32_t, std::less<>> regions_;
-  std::vector<std::pair<std::int64_t, std::int64_t>> days_;  // of each region: latest second, day
+  // The latest second and the day, for each region.
+  std::vector<std::pair<std::int64_t, std::int64_t>> days_;
   Demand demand_;
 };
 
-Error Reader::Wrong(Column column, std::string_view value, const std::string& limit,
-                    const std::string& why) const {
+Error Reader::FieldError(Column column, std::string_view value, const std::string& limit,
+                         const std::string& why) const {
   return InvalidArgument(
       kNames[column], limit,
       fmt::format("line {}: {} \"{}\" {}", line_, kNames[column], value.substr(0, 40), why));
@@ -92,7 +93,8 @@ Error Reader::Wrong(Column column, std::string_view value, const std::string& li
 Result<Demand> Reader::Read(std::string_view text) {
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff") ||
       text.substr(0, 1000).find('\0') != std::string_view::npos) {
-    return InvalidArgument("file", "CSV in UTF-8", "this is no CSV in UTF-8: save it as that");
+    return InvalidArgument("file", "CSV in UTF-8",
+                           "the file is not UTF-8: save it as CSV in UTF-8");
   }
   if (text.starts_with(kByteOrderMark)) {
     text.remove_prefix(kByteOrderMark.size());
@@ -130,21 +132,22 @@ Status Reader::ReadLine(std::string_view line) {
     }
     separator_ = separator_ == 0 ? ',' : separator_;
   }
-  // Without an escape: a name has neither quotes nor backslashes.
-  const boost::escaped_list_separator<char> parted(std::string(), std::string(1, separator_), "\"");
+  // There is no escape character, since names contain neither quotes nor backslashes.
+  const boost::escaped_list_separator<char> splitter(std::string(), std::string(1, separator_),
+                                                     "\"");
   Fields fields;
   const std::string whole(line);
-  for (const std::string& field : boost::tokenizer(whole, parted)) {
+  for (const std::string& field : boost::tokenizer(whole, splitter)) {
     fields.emplace_back(Trimmed(field));
   }
-  const bool head = !std::exchange(began_, true) &&
-                    (content.find_first_of("0123456789") == std::string_view::npos ||
-                     std::any_of(fields.begin(), fields.end(),
-                                 [](const std::string& field) { return ColumnNamed(field); }));
-  return head ? ReadHead(fields) : ReadRow(fields);
+  const bool is_header = !std::exchange(began_, true) &&
+                         (content.find_first_of("0123456789") == std::string_view::npos ||
+                          std::any_of(fields.begin(), fields.end(),
+                                      [](const std::string& field) { return ColumnNamed(field); }));
+  return is_header ? ReadHeader(fields) : ReadRow(fields);
 }
 
-Status Reader::ReadHead(const Fields& fields) {
+Status Reader::ReadHeader(const Fields& fields) {
   std::array<std::optional<std::size_t>, kColumns> found;
   for (std::size_t i = 0; i < fields.size(); ++i) {
     if (const auto column = ColumnNamed(fields[i]); column && !found[*column]) {
@@ -153,10 +156,10 @@ Status Reader::ReadHead(const Fields& fields) {
   }
   if (std::all_of(found.begin(), found.end(), [](const auto& place) { return place; })) {
     for (std::size_t i = 0; i < kColumns; ++i) {
-      places_[i] = *found[i];
+      positions_[i] = *found[i];
     }
-    fields_least_ = *std::max_element(places_.begin(), places_.end()) + 1;
-    more_fields_ = true;
+    min_fields_ = *std::max_element(positions_.begin(), positions_.end()) + 1;
+    allows_extra_fields_ = true;
     return {};
   }
   if (fields.size() != kColumns) {
@@ -169,12 +172,12 @@ Status Reader::ReadHead(const Fields& fields) {
 }
 
 Status Reader::ReadRow(const Fields& fields) {
-  if (fields.size() < fields_least_ || (fields.size() > kColumns && !more_fields_)) {
+  if (fields.size() < min_fields_ || (fields.size() > kColumns && !allows_extra_fields_)) {
     const Column missing = fields.size() < kColumns ? Column{fields.size()} : kRequests;
     return InvalidArgument(
         kNames[missing], "second, region, requests",
         fmt::format("line {}: {} fields are needed, and it has {}{}", line_,
-                    std::max(fields_least_, kColumns), fields.size(),
+                    std::max(min_fields_, kColumns), fields.size(),
                     fields.size() > kColumns && separator_ == ','
                         ? "; a number with a comma needs quotes, or semicolons between fields"
                         : ""));
@@ -185,34 +188,34 @@ Status Reader::ReadRow(const Fields& fields) {
                                        "or take a part",
                                        line_, kDemandRowsMax));
   }
-  const std::string& time = fields[places_[kSecond]];
+  const std::string& time = fields[positions_[kSecond]];
   const std::optional<Moment> moment = ParseMoment(time);
   if (!moment.has_value()) {
-    return Wrong(kSecond, time, "61, 12:01:01 or 2026-01-31T12:01:01Z", "is no second");
+    return FieldError(kSecond, time, "61, 12:01:01 or 2026-01-31T12:01:01Z", "is not a valid time");
   }
   if (rows_.empty()) {
     demand_.time = moment->time;
   } else if (moment->time != demand_.time) {
-    return Wrong(kSecond, time, "written like those before", "is written in another way");
+    return FieldError(kSecond, time, "the format of the rows before", "uses a different format");
   }
-  const auto region = RegionOf(fields[places_[kRegion]]);
+  const auto region = RegionOf(fields[positions_[kRegion]]);
   if (!region.ok()) {
     return region.error();
   }
-  const std::string& typed = fields[places_[kRequests]];
-  const std::optional<double> count = ParseCount(typed, separator_);
-  if (IsAmbiguous(typed, separator_)) {
-    return Wrong(kRequests, typed, "a number whose thousands are not parted",
-                 "may be a thousand times as much: write it without that mark");
+  const std::string& count_text = fields[positions_[kRequests]];
+  const std::optional<double> count = ParseCount(count_text, separator_);
+  if (IsAmbiguous(count_text, separator_)) {
+    return FieldError(kRequests, count_text, "a number without a thousands separator",
+                      "may be a thousand times as much: write it without that mark");
   }
   if (!count.has_value() || *count < 0 || *count > static_cast<double>(kDemandRequestsMax)) {
-    return Wrong(kRequests, typed, fmt::format("0 to {}", kDemandRequestsMax),
-                 !count.has_value() ? "is no number"
-                 : *count < 0       ? "is too low"
-                                    : "is too high");
+    return FieldError(kRequests, count_text, fmt::format("0 to {}", kDemandRequestsMax),
+                      !count.has_value() ? "is not a number"
+                      : *count < 0       ? "is too low"
+                                         : "is too high");
   }
   const std::int64_t second =
-      demand_.time == Demand::Time::kTimeOfDay ? OnItsDay(moment->second, *region) : moment->second;
+      demand_.time == Demand::Time::kTimeOfDay ? AddDay(moment->second, *region) : moment->second;
   rows_.push_back({second, *region, static_cast<MilliTokens>(std::llround(*count * kOneToken))});
   return {};
 }
@@ -222,10 +225,11 @@ Result<std::uint32_t> Reader::RegionOf(const std::string& name) {
     return known->second;
   }
   if (name.empty()) {
-    return Wrong(kRegion, name, "a name", "is empty");
+    return FieldError(kRegion, name, "a name", "is empty");
   }
   if (regions_.size() == kDemandRegionsMax) {
-    return Wrong(kRegion, name, fmt::format("{} regions", kDemandRegionsMax), "is one too many");
+    return FieldError(kRegion, name, fmt::format("{} regions", kDemandRegionsMax),
+                      "is one too many");
   }
   const auto number = static_cast<std::uint32_t>(regions_.size());
   regions_.emplace(name, number);
@@ -234,7 +238,7 @@ Result<std::uint32_t> Reader::RegionOf(const std::string& name) {
   return number;
 }
 
-std::int64_t Reader::OnItsDay(std::int64_t second, std::uint32_t region) {
+std::int64_t Reader::AddDay(std::int64_t second, std::uint32_t region) {
   auto& [latest, day] = days_[region];
   if (latest >= 0 && second < latest - kDay / 2) {
     ++day;
@@ -250,9 +254,9 @@ std::int64_t Reader::OnItsDay(std::int64_t second, std::uint32_t region) {
 Status Reader::Finish() {
   if (rows_.empty()) {
     return InvalidArgument("file", "rows with a second, a region and a number of requests",
-                           "there is no row in it");
+                           "the file has no rows");
   }
-  // Places in the order of names.
+  // Number the regions in name order.
   std::vector<std::uint32_t> place(regions_.size());
   std::vector<std::size_t> first_lines;
   for (const auto& [name, number] : regions_) {
@@ -317,4 +321,4 @@ Result<Demand> ReadDemand(const std::string& path) {
   return demand.ok() ? std::move(demand) : demand.error().WithContext(path);
 }
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,5 +1,5 @@
-// How many requests came when and where, as people save it: CSV with a second, a region and a
-// number in each row. docs/CLI.md says what is understood.
+// Reads recorded demand for `holdfast quota simulate`: a CSV file whose rows each hold a second, a
+// region and a number of requests. docs/CLI.md lists the accepted variants.
 #pragma once
 
 #include <cstddef>
@@ -11,36 +11,40 @@
 #include "common/base/quota_size.h"
 #include "holdfast/result.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 
 inline constexpr std::size_t kDemandBytesMax = 256 << 20U;
 inline constexpr std::size_t kDemandRowsMax = 1'000'000;
-inline constexpr std::uint32_t kDemandSecondsMax = 1'000'000;  // from the first to the last
+// From the first row to the last.
+inline constexpr std::uint32_t kDemandSecondsMax = 1'000'000;
 inline constexpr std::size_t kDemandRegionsMax = 64;
-inline constexpr std::uint64_t kDemandRequestsMax = 1'000'000'000;  // of a row
+inline constexpr std::uint64_t kDemandRequestsMax = 1'000'000'000;  // Per row.
 
 struct Demand {
+  // The notation that the file uses for its times.
   enum class Time { kNumber, kTimeOfDay, kDate };
   struct Row {
-    std::uint32_t second = 0;  // since the first
-    std::uint32_t region = 0;  // its place in `regions`
-    MilliTokens requests = 0;  // one token each
+    std::uint32_t second = 0;  // Relative to the first row.
+    std::uint32_t region = 0;  // An index into `regions`.
+    MilliTokens requests = 0;  // Each request costs one token.
   };
 
-  std::vector<std::string> regions;      // sorted
-  std::vector<std::size_t> first_lines;  // where each is named first, from 1
-  std::vector<Row> rows;                 // sorted, with one for each second and region at most
-  std::uint32_t seconds = 0;             // from the first to the last, both included
+  std::vector<std::string> regions;  // Sorted by name.
+  // The line on which each region first appears, from 1.
+  std::vector<std::size_t> first_lines;
+  std::vector<Row> rows;      // Sorted, with at most one row per second and region.
+  std::uint32_t seconds = 0;  // The length, including the first and last second.
   Time time = Time::kNumber;
-  std::int64_t first = 0;  // second, of the day or since 1970, or as it was numbered
+  // The first second, as a plain number, a second of the day, or Unix time.
+  std::int64_t first = 0;
 
-  // That second as the file writes it: "61", "12:01:01" or "2026-01-31T12:01:01Z".
+  // Formats a second in the file's notation: "61", "12:01:01" or "2026-01-31T12:01:01Z".
   std::string ShowSecond(std::uint32_t second) const;
 };
 
-// The second holds the requests that came within it; rows of the same second and region add up.
-// kInvalidArgument names the line, the field and what it may be.
+// Parses the CSV text. Rows for the same second and region are added up. A kInvalidArgument error
+// names the line, the field and the allowed values.
 Result<Demand> ParseDemand(std::string_view text);
 Result<Demand> ReadDemand(const std::string& path);
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,11 +1,12 @@
+// Tests the accepted variants of demand files, and the error messages for bad ones.
 #include "tools/quota_sim/demand_file.h"
 
 #include <gtest/gtest.h>
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 namespace {
 
-// Each row as "second region requests", in thousandths.
+// Formats each row as "second region requests", with requests in thousandths.
 std::string Rows(std::string_view text) {
   const auto demand = ParseDemand(text);
   if (!demand.ok()) {
@@ -19,7 +20,7 @@ std::string Rows(std::string_view text) {
   return rows;
 }
 
-TEST(DemandFile, IsReadAsPeopleSaveIt) {
+TEST(DemandFile, AcceptsCommonCsvVariants) {
   const std::string expected = "0 eu 100000\n0 us 5000\n2 eu 1500\n";
   for (const char* text : {
            "0,eu,100\n0,us,5\n2,eu,1.5\n",
@@ -37,7 +38,7 @@ TEST(DemandFile, IsReadAsPeopleSaveIt) {
   }
 }
 
-TEST(DemandFile, ThousandsArePartedAsTheFileDoes) {
+TEST(DemandFile, UnderstandsThousandsSeparators) {
   EXPECT_EQ(Rows("0,a,\"1,234\"\n"), "0 a 1234000\n");
   EXPECT_EQ(Rows("0,a,\"1,234.5\"\n"), "0 a 1234500\n");
   EXPECT_EQ(Rows("0;a;1.234,5\n"), "0 a 1234500\n");
@@ -50,7 +51,7 @@ TEST(DemandFile, ThousandsArePartedAsTheFileDoes) {
   EXPECT_EQ(Rows("0\ta\t1,234\n").substr(0, 26), "line 1: requests \"1,234\" m");
 }
 
-TEST(DemandFile, TimesMayBeTimes) {
+TEST(DemandFile, AcceptsTimesOfDayAndDates) {
   EXPECT_EQ(Rows("12:01:01,a,1\n12:00:59,a,2\n"), "12:00:59 a 2000\n12:01:01 a 1000\n");
   EXPECT_EQ(Rows("23:59:59,a,1\n00:00:00,a,2\n23:59:59,b,3\n00:00:01,b,4\n"),
             "23:59:59 a 1000\n23:59:59 b 3000\n00:00:00 a 2000\n00:00:01 b 4000\n");
@@ -58,22 +59,22 @@ TEST(DemandFile, TimesMayBeTimes) {
             "2026-01-31T23:59:59Z a 1000\n2026-02-01T00:00:00Z a 2000\n");
   EXPECT_EQ(Rows("1766387804123,a,1\n"), "1766387804 a 1000\n");
   EXPECT_EQ(Rows("2026-02-30T00:00:00Z,a,1\n"),
-            "line 1: second \"2026-02-30T00:00:00Z\" is no second");
+            "line 1: second \"2026-02-30T00:00:00Z\" is not a valid time");
 }
 
 TEST(DemandFile, AWrongLineIsNamedWithItsField) {
   for (const auto& [text, field, message] :
        std::vector<std::tuple<std::string, std::string, std::string>>{
            {"second,region,requests\n0,a,1\nx,a,1\n", "second",
-            "line 3: second \"x\" is no second"},
-           {"0,a,1\n-1,a,1\n", "second", "line 2: second \"-1\" is no second"},
+            "line 3: second \"x\" is not a valid time"},
+           {"0,a,1\n-1,a,1\n", "second", "line 2: second \"-1\" is not a valid time"},
            {"0,a,1\n12:00:00,a,1\n", "second",
-            "line 2: second \"12:00:00\" is written in another way"},
+            "line 2: second \"12:00:00\" uses a different format"},
            {"0,,1\n", "region", "line 1: region \"\" is empty"},
-           {"0,a,l00\n", "requests", "line 1: requests \"l00\" is no number"},
-           {"0,a,\n", "requests", "line 1: requests \"\" is no number"},
+           {"0,a,l00\n", "requests", "line 1: requests \"l00\" is not a number"},
+           {"0,a,\n", "requests", "line 1: requests \"\" is not a number"},
            {"0,a,-5\n", "requests", "line 1: requests \"-5\" is too low"},
-           {"0,a,nan\n", "requests", "line 1: requests \"nan\" is no number"},
+           {"0,a,nan\n", "requests", "line 1: requests \"nan\" is not a number"},
            {"0,a,1e99\n", "requests", "line 1: requests \"1e99\" is too high"},
            {"0,a\n", "requests", "line 1: 3 fields are needed, and it has 2"},
            {"0,a,1,5\n", "requests",
@@ -84,9 +85,10 @@ TEST(DemandFile, AWrongLineIsNamedWithItsField) {
             "line 1: the head has 2 columns and does not name all of second, region and requests"},
            {"0,a,1\n1000000,a,1\n", "second",
             "there are 1000000 seconds between the first row and the last"},
-           {"", "file", "there is no row in it"},
-           {"second,region,requests\n", "file", "there is no row in it"},
-           {std::string("0\0,\0a\0", 6), "file", "this is no CSV in UTF-8: save it as that"}}) {
+           {"", "file", "the file has no rows"},
+           {"second,region,requests\n", "file", "the file has no rows"},
+           {std::string("0\0,\0a\0", 6), "file",
+            "the file is not UTF-8: save it as CSV in UTF-8"}}) {
     const auto demand = ParseDemand(text);
     ASSERT_FALSE(demand.ok()) << text;
     EXPECT_EQ(demand.error().message, message);
@@ -109,4 +111,4 @@ TEST(DemandFile, HasBounds) {
 }
 
 }  // namespace
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

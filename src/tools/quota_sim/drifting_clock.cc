@@ -1,21 +1,22 @@
+// Converts between true time and a machine's time in fixed-point arithmetic.
 #include "tools/quota_sim/drifting_clock.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 
-OwnClock::OwnClock(Duration began, std::int32_t error)
-    : began_(began), speed_(kSame + kSame * error / 1'000'000) {}
+DriftingClock::DriftingClock(Duration began, std::int32_t error)
+    : began_(began), speed_(kUnitSpeed + kUnitSpeed * error / 1'000'000) {}
 
-BootTime OwnClock::At(BootTime truth) const {
-  const Nanos passed = Nanos{truth.time_since_epoch().count()} * speed_ / kSame;
+BootTime DriftingClock::At(BootTime true_time) const {
+  const Nanos passed = Nanos{true_time.time_since_epoch().count()} * speed_ / kUnitSpeed;
   return BootTime(began_ + Duration(static_cast<std::int64_t>(passed)));
 }
 
-BootTime OwnClock::WhenItShows(BootTime own) const {
+BootTime DriftingClock::TrueTimeOf(BootTime own) const {
   if (own == BootTime::max()) {
     return own;
   }
-  const Nanos passed = Nanos{(own - BootTime(began_)).count()} * kSame;
+  const Nanos passed = Nanos{(own - BootTime(began_)).count()} * kUnitSpeed;
   return BootTime(Duration(static_cast<std::int64_t>((passed + speed_ - 1) / speed_)));
 }
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

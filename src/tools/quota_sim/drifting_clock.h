@@ -1,5 +1,5 @@
-// Clocks of a rehearsal. There is one true time, which nobody in it can see: each machine has a
-// clock of its own, which began at another moment and may run too fast or too slow.
+// The clock of one simulated machine. The simulation has one true time, which no machine can see.
+// Each machine's clock has its own offset and may run fast or slow.
 #pragma once
 
 #include <cstdint>
@@ -7,28 +7,29 @@
 #include "common/base/clock.h"
 #include "common/base/time.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 
-class OwnClock final : public Clock {
+class DriftingClock final : public Clock {
  public:
-  // `error` in millionths: -25,000 is 2.5 % slow.
-  OwnClock(Duration began, std::int32_t error);
+  // The clock shows `began` at true time 0. `error` is in millionths: -25,000 is 2.5 % slow.
+  DriftingClock(Duration began, std::int32_t error);
 
-  // What it shows until the next call.
-  void Set(BootTime truth) { now_ = At(truth); }
+  // Sets the true time for the following calls to Now().
+  void Set(BootTime true_time) { now_ = At(true_time); }
   BootTime Now() override { return now_; }
 
-  BootTime At(BootTime truth) const;
-  // The first moment at which it shows that time. The end of time stays so.
-  BootTime WhenItShows(BootTime own) const;
+  // Returns what the clock shows at a true time.
+  BootTime At(BootTime true_time) const;
+  // Returns the first true time at which the clock shows `own`. BootTime::max() maps to itself.
+  BootTime TrueTimeOf(BootTime own) const;
 
  private:
-  __extension__ using Nanos = __int128;  // products with the speed
-  static constexpr std::int64_t kSame = std::int64_t{1} << 30U;
+  __extension__ using Nanos = __int128;  // Wide enough for products with the speed.
+  static constexpr std::int64_t kUnitSpeed = std::int64_t{1} << 30U;
 
   Duration began_;
-  std::int64_t speed_;  // in parts of kSame
+  std::int64_t speed_;  // In units of 1 / kUnitSpeed.
   BootTime now_{};
 };
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,4 +1,4 @@
-// What users get, with numbers, while messages are lost and regions, processes and leaders fail.
+// Measures what a pool admits while messages are lost and regions, processes and leaders fail.
 #include <algorithm>
 #include <array>
 
@@ -8,7 +8,7 @@
 #include "service/core/quota/limits.h"
 #include "tools/quota_sim/test_pool.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 namespace {
 
 constexpr Duration kLease = Seconds(10);
@@ -18,8 +18,8 @@ class Faults : public testing::Test {
  protected:
   void TearDown() override { EXPECT_EQ(run_.violation(), ""); }
 
-  // Demand moves from A to B; how long it took until B had 95 % of its target.
-  static Duration Moved(Rehearsal& run) {
+  // Moves the demand from A to B, and returns how long B takes to get 95 % of its target.
+  static Duration MoveDemand(Simulation& run) {
     SetLoads(run, 50, 400, 50);
     return run.RunUntil([&] { return run.size(kB).rate >= Tokens(380); }, Seconds(60));
   }
@@ -28,27 +28,27 @@ class Faults : public testing::Test {
       run_.link(region).cut = cut;
     }
   }
-  // What all regions admit from now on.
+  // Runs for `time`, and returns what all regions admitted meanwhile.
   MilliTokens AdmittedWithin(Duration time) {
     const MilliTokens before = run_.total().admitted;
     run_.Run(time);
     return run_.total().admitted - before;
   }
 
-  Rehearsal run_{ThreeRegions()};
+  Simulation run_{ThreeRegions()};
 };
 
-TEST_F(Faults, WhatARegionHadThatIsCutOffIsFreeWhenItsLeaseSurelyEnded) {
+TEST_F(Faults, ACutOffRegionsShareIsFreedAfterItsLeaseExpires) {
   Duration fastest = Seconds(60);
   Duration slowest{};
   for (int phase = 0; phase < 34; ++phase) {
     Options options = ThreeRegions();
     options.seed = static_cast<std::uint64_t>(phase);
-    Rehearsal run(options);
+    Simulation run(options);
     SetLoads(run, 400, 50, 50);
     run.Run(Seconds(60) + phase * Millis(100));
     run.link(kA).cut = true;
-    const Duration took = Moved(run);
+    const Duration took = MoveDemand(run);
     fastest = std::min(fastest, took);
     slowest = std::max(slowest, took);
     run.Run(kLease - std::min(took, kLease));
@@ -62,33 +62,33 @@ TEST_F(Faults, WhatARegionHadThatIsCutOffIsFreeWhenItsLeaseSurelyEnded) {
   RecordProperty("slowest_ms", static_cast<int>(ToMillis(slowest)));
 }
 
-// Offers and receipts come with renewals as well.
-TEST_F(Faults, RateFollowsDemandWhenAgentsAreNotTold) {
+// Without notifications, offers still arrive with the regular renewals.
+TEST_F(Faults, RateFollowsDemandWithoutNotifications) {
   Duration slowest{};
   for (int phase = 0; phase < 34; ++phase) {
     Options options = ThreeRegions();
     options.seed = static_cast<std::uint64_t>(phase);
-    options.link.pushes = false;
-    Rehearsal run(options);
+    options.link.notifies = false;
+    Simulation run(options);
     SetLoads(run, 400, 50, 50);
     run.Run(Seconds(60) + phase * Millis(100));
-    slowest = std::max(slowest, Moved(run));
+    slowest = std::max(slowest, MoveDemand(run));
     EXPECT_EQ(run.violation(), "");
   }
   EXPECT_LE(slowest, 4 * (kLease / 3 + Millis(40))) << "one reports, one gives, one takes";
   RecordProperty("slowest_ms", static_cast<int>(ToMillis(slowest)));
 }
 
-// Receipts that come again free nothing twice, offers that come again bring no tokens.
-TEST_F(Faults, MessagesThatComeAgainChangeNothing) {
+// A duplicate acknowledgement frees nothing twice, and a duplicate offer brings no tokens.
+TEST_F(Faults, DuplicateMessagesChangeNothing) {
   Options options = ThreeRegions();
   options.link.repeated = 100;
   options.link.late = Seconds(9);
-  Rehearsal run(options);
+  Simulation run(options);
   for (int i = 0; i < 20; ++i) {
     SetLoads(run, 400, 50, 50);
     run.Run(Seconds(20));
-    EXPECT_LE(Moved(run), Seconds(5));
+    EXPECT_LE(MoveDemand(run), Seconds(5));
     run.Run(Seconds(20));
   }
   EXPECT_EQ(run.violation(), "");
@@ -110,13 +110,13 @@ TEST_F(Faults, TokensOfAProcessThatDiesBeforeItsReceiptAreLostAndNotDoubled) {
   EXPECT_GT(run_.size(kB).burst, before.burst) << "it goes on at the size that was offered";
 }
 
-// The new leader has the leases in its log: it needs no silence.
+// The new leader has the leases in its log, so it needs no waiting period.
 TEST_F(Faults, AFailoverEndsNoLease) {
   SetLoads(run_, 400, 300, 200);
   run_.Run(Seconds(60));
   run_.Stop();
   MilliTokens admitted = AdmittedWithin(Seconds(3));
-  run_.Lead();
+  run_.FailOver();
   admitted += AdmittedWithin(Seconds(27));
   EXPECT_GE(admitted, Tokens(500) * 30 * 99 / 100);
 }
@@ -135,15 +135,14 @@ TEST_F(Faults, StrictRegionsStopWhenAllAreCutOff) {
   EXPECT_GE(AdmittedWithin(Seconds(10)), Tokens(4900));
 }
 
-// A region that is cut off for longer than L spends its reserve. It fills again as long as there
-// are leases: with a tenth of the refill, so that it has little when the region is cut off soon
-// again.
+// A region that is cut off for longer than a lease spends its reserve. The reserve then refills at
+// a tenth of the rate, so it holds little if the region is cut off again soon.
 TEST_F(Faults, BestEffortRegionsSpendTheirReservesOnce) {
   for (const bool funded : {true, false}) {
     Options options = ThreeRegions();
     options.spec.reserve = Tokens(500);
     options.spec.funded = funded;
-    Rehearsal run(options);
+    Simulation run(options);
     SetLoads(run, 100, 100, 100);
     run.Run(Seconds(120));
     SetLoads(run, 4000, 4000, 4000);
@@ -152,11 +151,11 @@ TEST_F(Faults, BestEffortRegionsSpendTheirReservesOnce) {
       std::array<MilliTokens, 3> before{};
       for (const std::size_t region : regions) {
         run.link(region).cut = true;
-        before[region] = run.agent(region).counts().of_reserve;
+        before[region] = run.agent(region).counts().from_reserve;
       }
       run.Run(Seconds(60));
       for (const std::size_t region : regions) {
-        const MilliTokens spent = run.agent(region).counts().of_reserve - before[region];
+        const MilliTokens spent = run.agent(region).counts().from_reserve - before[region];
         EXPECT_LE(spent, most);
         EXPECT_GE(spent, most == Tokens(500) ? Tokens(499) : 0);
         run.link(region).cut = false;
@@ -168,15 +167,15 @@ TEST_F(Faults, BestEffortRegionsSpendTheirReservesOnce) {
   }
 }
 
-// No time of day is anywhere in it; boot clocks may be wrong by 2.5 % each.
-TEST_F(Faults, ClocksMayBeWrongByAFortiethAndNotByATwelfth) {
+// The protocol uses no wall clock. Each boot clock may drift by 2.5 %.
+TEST_F(Faults, ToleratesClockDriftOnlyWithinTheMargin) {
   const auto violation = [](std::int32_t region, std::int32_t service) {
     std::string first;
     for (int phase = 0; phase < 10 && first.empty(); ++phase) {
       Options options = ThreeRegions();
       options.clock_errors = {region};
       options.service_clock_error = service;
-      Rehearsal run(options);
+      Simulation run(options);
       SetLoads(run, 400, 50, 50);
       run.Run(Seconds(60) + phase * Millis(300));
       run.link(kA).cut = true;
@@ -235,22 +234,22 @@ TEST_F(Faults, ALargerPoolBringsNoTokens) {
   EXPECT_LE(AdmittedWithin(Seconds(10)), Tokens(5200)) << "little was in the pot";
 }
 
-// A new leader that has lost the log and leases all anew, while a region is cut off.
-TEST(FaultsSeen, AForgottenLogIsNoticed) {
-  Rehearsal run(ThreeRegions());
+// A leader that has lost the log leases everything again while a region is cut off.
+TEST(ViolationDetection, DetectsALostLog) {
+  Simulation run(ThreeRegions());
   SetLoads(run, 400, 300, 200);
   run.Run(Seconds(60));
   run.link(kA).cut = true;
-  run.Forget();
+  run.LoseLog();
   run.Run(Seconds(5));
   EXPECT_GT(run.size(kA).rate + run.size(kB).rate + run.size(kC).rate, kSize.rate);
   EXPECT_NE(run.violation(), "");
 }
 
 #ifdef HOLDFAST_PLANTED_BUGS
-TEST(FaultsSeen, BucketsThatARenewalFillsAreNoticed) {
+TEST(ViolationDetection, DetectsRenewalsThatRefillBuckets) {
   const PlantBug bug(Bug::kRenewalRefills);
-  Rehearsal run(ThreeRegions());
+  Simulation run(ThreeRegions());
   SetLoads(run, 4000, 4000, 4000);
   run.Run(Seconds(60));
   EXPECT_GT(run.worst_burst(), Tokens(60'000));
@@ -259,4 +258,4 @@ TEST(FaultsSeen, BucketsThatARenewalFillsAreNoticed) {
 #endif
 
 }  // namespace
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

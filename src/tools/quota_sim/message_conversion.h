@@ -1,11 +1,12 @@
-// What agents and the service tell each other where no network lies between them.
+// Converts between the agent's and the service's message types. Simulators use this in place of the
+// wire format.
 #pragma once
 
 #include "client/bucket/messages.h"
 #include "service/core/quota/messages.h"
 #include "service/quota/coordinator.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 
 inline bucket::Offer OfferOf(const core::QuotaOffer& offer) {
   return {.pool = offer.pool,
@@ -19,11 +20,11 @@ inline bucket::Offer OfferOf(const core::QuotaOffer& offer) {
 
 inline quota::DemandReport ReportOf(const bucket::Demand& demand, MilliTokens balance) {
   return {.pool = demand.pool,
-          .rate = demand.asked,
-          .peak = demand.asked,
+          .rate = demand.requested,
+          .peak = demand.requested,
           .largest_cost = demand.largest,
           .balance = balance,
           .denied = demand.refused > 0};
 }
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,20 +1,22 @@
+// Feeds a demand file to the quota simulator second by second, and searches for a sufficient rate.
 #include "tools/quota_sim/replay.h"
 
 #include <algorithm>
 #include <array>
 #include <numeric>
 
+#include "common/base/check.h"
 #include "service/quota/fair_share.h"
 #include "tools/quota_sim/simulation.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 namespace {
 
-constexpr std::uint32_t kPointsMost = 1000;
+constexpr std::uint32_t kPointsMax = 1000;
 constexpr Duration kWarmUp = Seconds(30);
-constexpr MilliTokens kPartBefore = 10;  // of the rate
+constexpr MilliTokens kWarmUpDivisor = 10;  // The warm-up load is 1/N of the rate.
 
-// The pool with the demand of one second after the other.
+// Runs the pool against the demand, one second at a time.
 class Player {
  public:
   Player(const core::PoolSpec& spec, const Demand& demand)
@@ -22,18 +24,19 @@ class Player {
     for (const std::string& name : demand.regions) {
       const auto found = std::find_if(spec.regions.begin(), spec.regions.end(),
                                       [&](const core::PoolRegion& r) { return r.name == name; });
-      place_.push_back(static_cast<std::size_t>(found - spec.regions.begin()));
+      HF_CHECK(found != spec.regions.end(), "the demand names a region that the pool lacks");
+      pool_region_.push_back(static_cast<std::size_t>(found - spec.regions.begin()));
     }
     WarmUp(spec.limit.rate);
     before_.resize(spec.regions.size());
     Measure();
   }
 
-  // What each region was asked for and admitted in the next second.
+  // Runs the next second, and returns each region's requested and admitted tokens.
   const std::vector<Counts>& Next() {
-    Quiet();
+    ClearLoads();
     for (; row_ != demand_.rows.end() && row_->second == second_; ++row_) {
-      run_.agent(place_[row_->region]).SetLoad(row_->requests, kOneToken);
+      run_.agent(pool_region_[row_->region]).SetLoad(row_->requests, kOneToken);
     }
     ++second_;
     run_.Run(Seconds(1));
@@ -47,13 +50,13 @@ class Player {
     options.spec = spec;
     return options;
   }
-  void Quiet() {
+  void ClearLoads() {
     for (std::size_t i = 0; i < before_.size(); ++i) {
       run_.agent(i).SetLoad(0, kOneToken);
     }
   }
-  // A lease comes with the first request. Before the file begins there is a little demand, parted
-  // like all of it, and a full burst.
+  // A lease needs a first request. So a light load runs before the file begins, split among the
+  // regions like the file's total. It leaves the burst full.
   void WarmUp(MilliTokens rate) {
     std::vector<MilliTokens> asked(demand_.regions.size());
     for (const Demand::Row& row : demand_.rows) {
@@ -62,7 +65,8 @@ class Player {
     const MilliTokens all =
         std::max<MilliTokens>(std::accumulate(asked.begin(), asked.end(), MilliTokens{0}), 1);
     for (std::size_t i = 0; i < asked.size(); ++i) {
-      run_.agent(place_[i]).SetLoad(quota::Portion(rate / kPartBefore, asked[i], all) + 1, 1);
+      run_.agent(pool_region_[i])
+          .SetLoad(quota::Portion(rate / kWarmUpDivisor, asked[i], all) + 1, 1);
     }
     run_.Run(kWarmUp);
   }
@@ -77,15 +81,15 @@ class Player {
   }
 
   const Demand& demand_;
-  Rehearsal run_;
+  Simulation run_;
   std::vector<Demand::Row>::const_iterator row_;
-  std::vector<std::size_t> place_;  // in the pool, by region of the demand
+  std::vector<std::size_t> pool_region_;  // The pool's index for each region of the demand.
   std::vector<Counts> before_;
   std::vector<Counts> passed_;
   std::uint32_t second_ = 0;
 };
 
-void Add(Served& served, const Counts& passed, std::uint32_t second) {
+void Add(ReplayTotals& served, const Counts& passed, std::uint32_t second) {
   served.asked += passed.asked;
   served.admitted += passed.admitted;
   if (passed.refused() > served.worst_refused) {
@@ -94,10 +98,10 @@ void Add(Served& served, const Counts& passed, std::uint32_t second) {
   }
 }
 
-// Finds the longest time of refusals while seconds pass.
-class Stretch {
+// Tracks the longest run of seconds with refusals.
+class RefusalRun {
  public:
-  void Next(Served& served, bool refused, std::uint32_t second) {
+  void Next(ReplayTotals& served, bool refused, std::uint32_t second) {
     length_ = refused ? length_ + 1 : 0;
     if (length_ > served.longest) {
       served.longest = length_;
@@ -114,11 +118,11 @@ MilliTokens Refilled(MilliTokens level, QuotaSize size, std::uint32_t seconds) {
   return full ? size.burst : level + size.rate * seconds;
 }
 
-// What one bucket for all regions would refuse: less than any number of them can.
+// Returns what a single bucket for all regions would refuse, which is a lower bound for any split.
 MilliTokens RefusedByOneBucket(const Demand& demand, QuotaSize size) {
   MilliTokens level = size.burst;
   MilliTokens refused = 0;
-  std::uint32_t next = 0;  // second
+  std::uint32_t next = 0;  // The next second to process.
   for (auto row = demand.rows.begin(); row != demand.rows.end();) {
     const std::uint32_t second = row->second;
     level = Refilled(level, size, second - next);
@@ -145,7 +149,7 @@ bool RefusesAtMost(MilliTokens allowed, const core::PoolSpec& spec, const Demand
   return refused <= allowed;
 }
 
-// Three digits, so that people can type it.
+// Rounds up to three significant digits, so that the rate is easy to type.
 MilliTokens RoundedUp(MilliTokens rate) {
   MilliTokens step = 1;
   while (rate / step >= 1000) {
@@ -161,16 +165,16 @@ Replay Play(const core::PoolSpec& spec, const Demand& demand) {
   Player player(spec, demand);
   Replay replay;
   replay.regions.resize(regions);
-  replay.point_seconds = (demand.seconds + kPointsMost - 1) / kPointsMost;
+  replay.point_seconds = (demand.seconds + kPointsMax - 1) / kPointsMax;
   replay.points.assign(regions, std::vector<Point>((demand.seconds + replay.point_seconds - 1) /
                                                    replay.point_seconds));
-  std::vector<Stretch> stretches(regions + 1);
+  std::vector<RefusalRun> runs(regions + 1);
   for (std::uint32_t second = 0; second < demand.seconds; ++second) {
     const std::vector<Counts>& passed = player.Next();
     Counts all;
     for (std::size_t i = 0; i < regions; ++i) {
       Add(replay.regions[i], passed[i], second);
-      stretches[i].Next(replay.regions[i], passed[i].refused() > 0, second);
+      runs[i].Next(replay.regions[i], passed[i].refused() > 0, second);
       Point& point = replay.points[i][second / replay.point_seconds];
       point.asked += passed[i].asked;
       point.admitted += passed[i].admitted;
@@ -179,7 +183,7 @@ Replay Play(const core::PoolSpec& spec, const Demand& demand) {
       all.admitted += passed[i].admitted;
     }
     Add(replay.all, all, second);
-    stretches[regions].Next(replay.all, all.refused() > 0, second);
+    runs[regions].Next(replay.all, all.refused() > 0, second);
   }
   return replay;
 }
@@ -191,13 +195,13 @@ std::optional<MilliTokens> FindRate(const core::PoolSpec& spec, const Demand& de
     all += row.requests;
   }
   const MilliTokens allowed = all / 1000 * thousandths;
-  // The least that any pool of that burst could do with.
+  // Find the lowest rate that any pool with this burst could get by with.
   MilliTokens too_low = 0;
   MilliTokens enough = std::min(all, kMilliTokensMax);
   while (enough - too_low > 1) {
     const MilliTokens middle = too_low + (enough - too_low) / 2;
-    const bool does = RefusedByOneBucket(demand, {middle, spec.limit.burst}) <= allowed;
-    (does ? enough : too_low) = middle;
+    const bool suffices = RefusedByOneBucket(demand, {middle, spec.limit.burst}) <= allowed;
+    (suffices ? enough : too_low) = middle;
   }
   MilliTokens floors = 1;
   for (const core::PoolRegion& region : spec.regions) {
@@ -215,4 +219,4 @@ std::optional<MilliTokens> FindRate(const core::PoolSpec& spec, const Demand& de
   return std::nullopt;
 }
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,5 +1,5 @@
-// A demand file against a pool that does not exist yet: who would be refused how much, and which
-// rate would be enough.
+// Replays recorded demand against a simulated pool, for `holdfast quota simulate`. It shows how
+// much each region would refuse, and which rate would be enough.
 #pragma once
 
 #include <cstdint>
@@ -10,44 +10,45 @@
 #include "service/core/quota/messages.h"
 #include "tools/quota_sim/demand_file.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 
-// Of one region, or of all together.
-struct Served {
+// The totals of one region, or of all regions together.
+struct ReplayTotals {
   MilliTokens asked = 0;
-  MilliTokens admitted = 0;       // paid for; in shadow mode the others are let through
-  MilliTokens worst_refused = 0;  // the most within a second
+  // What the buckets paid for. Shadow mode would also let the rest through.
+  MilliTokens admitted = 0;
+  MilliTokens worst_refused = 0;  // The most refused within one second.
   std::uint32_t worst_second = 0;
-  std::uint32_t longest = 0;  // seconds in a row, each with refusals
+  std::uint32_t longest = 0;  // The longest run of seconds that each had refusals.
   std::uint32_t longest_from = 0;
   MilliTokens refused() const { return asked - admitted; }
 };
 
-// Of one region: sums over some seconds.
+// One region's sums over `point_seconds` seconds, for the plot.
 struct Point {
   MilliTokens asked = 0;
   MilliTokens admitted = 0;
-  MilliTokens leased = 0;  // what the rate brought
+  MilliTokens leased = 0;  // The tokens that the leased rate provided.
 };
 
 struct Replay {
-  Served all;
-  std::vector<Served> regions;  // as in the pool
+  ReplayTotals all;
+  std::vector<ReplayTotals> regions;  // In the order of the pool's regions.
   std::uint32_t point_seconds = 1;
-  std::vector<std::vector<Point>> points;  // by region: a thousand at most
+  std::vector<std::vector<Point>> points;  // At most 1,000 points for each region.
 };
 
-// The pool must be valid and have all regions of the demand. It begins with its leases in equal
-// parts and with a full burst; requests of a second come evenly within it.
+// Replays the demand. The pool must be valid and must list every region of the demand. It starts
+// with leases in place and a full burst. The requests of a second arrive evenly within it.
 Replay Play(const core::PoolSpec& spec, const Demand& demand);
 
-// The lowest rate, in round numbers, at which the same pool refuses at most so many thousandths of
-// the demand. Nothing: its burst or its regions are in the way, and four times what a single
-// bucket would need is not enough.
+// Returns the lowest round rate at which the pool refuses at most `thousandths` of the demand.
+// Returns nothing if even four times the rate that a single bucket would need is too low, which
+// means that the burst or the regions are the obstacle.
 std::optional<MilliTokens> FindRate(const core::PoolSpec& spec, const Demand& demand,
                                     std::uint32_t thousandths);
 
-// As SVG.
+// Draws the replay as SVG.
 std::string ToPlot(const core::PoolSpec& spec, const Demand& demand, const Replay& replay);
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,10 +1,11 @@
+// Tests replaying a demand file, and the search for a sufficient rate.
 #include "tools/quota_sim/replay.h"
 
 #include <gtest/gtest.h>
 
 #include "tools/quota_sim/test_pool.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 namespace {
 
 core::PoolSpec PoolOf(QuotaSize limit, const std::vector<std::string>& regions) {
@@ -22,7 +23,7 @@ Demand DemandOf(const std::string& text) {
   return demand.ok() ? std::move(*demand) : Demand{};
 }
 
-// The same number in each second.
+// Returns rows with the same number of requests in each second.
 std::string Steady(const std::string& region, int from, int to, int requests) {
   std::string rows;
   for (int second = from; second < to; ++second) {
@@ -41,7 +42,7 @@ TEST(Replay, RefusesNothingWithinTheLimit) {
   EXPECT_EQ(replay.all.longest, 0);
 }
 
-// 380 a second above the rate: the burst lasts for nearly 16 s.
+// The demand is 380 per second above the rate, so the burst lasts nearly 16 s.
 TEST(Replay, SaysWhenAndHowMuchIsRefused) {
   const Demand demand = DemandOf(Steady("eu", 100, 140, 880) + "159,eu,1\n");
   const Replay replay = Play(PoolOf(kSize, {"eu"}), demand);
@@ -62,7 +63,7 @@ TEST(Replay, LongFilesHaveAThousandPointsAtMost) {
 }
 
 TEST(Replay, FindsTheRateThatIsEnough) {
-  // A burst of 6,000 pays for 300 a second while this lasts.
+  // Over these 20 s, a burst of 6,000 covers 300 per second.
   const Demand demand = DemandOf(Steady("eu", 0, 20, 900) + Steady("us", 0, 60, 100));
   const core::PoolSpec spec = PoolOf({Tokens(100), Tokens(6000)}, {"eu", "us"});
   const std::optional<MilliTokens> rate = FindRate(spec, demand, 0);
@@ -86,4 +87,4 @@ TEST(Replay, IsDrawn) {
 }
 
 }  // namespace
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,4 +1,4 @@
-// Who gets how much, with numbers, while nothing fails.
+// Measures how a pool is shared among regions when nothing fails.
 #include <algorithm>
 #include <array>
 
@@ -6,14 +6,14 @@
 
 #include "tools/quota_sim/test_pool.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 namespace {
 
 class Shares : public testing::Test {
  protected:
   void TearDown() override { EXPECT_EQ(run_.violation(), ""); }
 
-  Rehearsal run_{ThreeRegions()};
+  Simulation run_{ThreeRegions()};
 };
 
 TEST_F(Shares, SteadySkewIsServed) {
@@ -33,7 +33,7 @@ TEST_F(Shares, RegionsThatWantMoreThanThereIsGetAllOfIt) {
   EXPECT_GE(run_.total().admitted - before.admitted, Tokens(500) * 600 * 97 / 100);
 }
 
-// Leases come with the first request, so a pool that nobody uses has none.
+// A lease needs a first request, so the test begins with a light load.
 TEST_F(Shares, AllRegionsTogetherGetOneBurst) {
   SetLoads(run_, 1, 1, 1);
   run_.Run(Seconds(60));
@@ -63,13 +63,13 @@ TEST_F(Shares, AHotRegionGetsTheIdleTokensOfTheOthers) {
   RecordProperty("admitted", static_cast<int>(admitted / kOneToken));
 }
 
-// At any moment between two renewals.
+// The demand moves at each phase between two renewals.
 TEST_F(Shares, RateFollowsDemandThatMoves) {
   Duration slowest{};
   for (int phase = 0; phase < 34; ++phase) {
     Options options = ThreeRegions();
     options.seed = static_cast<std::uint64_t>(phase);
-    Rehearsal run(options);
+    Simulation run(options);
     SetLoads(run, 400, 50, 50);
     run.Run(Seconds(60) + phase * Millis(100));
     SetLoads(run, 50, 400, 50);
@@ -85,20 +85,20 @@ TEST_F(Shares, RateFollowsDemandThatMoves) {
 TEST_F(Shares, ALargeCostGetsItsBurst) {
   SetLoads(run_, 1, 1, 1);
   run_.Run(Seconds(60));
-  run_.agent(kA).Ask(Tokens(2500));
+  run_.agent(kA).AddRetriedRequest(Tokens(2500));
   run_.Run(Seconds(4));
-  EXPECT_FALSE(run_.agent(kA).asks());
+  EXPECT_FALSE(run_.agent(kA).has_pending_request());
 }
 
 TEST_F(Shares, LargeCostsGetTheBurstOneAfterAnother) {
   SetLoads(run_, 1, 1, 1);
   run_.Run(Seconds(60));
-  run_.agent(kA).Ask(Tokens(4000));
+  run_.agent(kA).AddRetriedRequest(Tokens(4000));
   run_.Run(Millis(100));
-  run_.agent(kB).Ask(Tokens(4000));
+  run_.agent(kB).AddRetriedRequest(Tokens(4000));
   run_.Run(Seconds(30));
-  EXPECT_FALSE(run_.agent(kA).asks());
-  EXPECT_FALSE(run_.agent(kB).asks());
+  EXPECT_FALSE(run_.agent(kA).has_pending_request());
+  EXPECT_FALSE(run_.agent(kB).has_pending_request());
 }
 
 TEST_F(Shares, ARegionThatWasHotLeavesTheOthersTheirBursts) {
@@ -131,19 +131,19 @@ TEST_F(Shares, SteadyDemandMovesNothing) {
   }
 }
 
-// Requests that come at random cost less than an offer a second, and next to no capacity.
+// A fluctuating load causes less than one offer per second and loses almost no capacity.
 TEST_F(Shares, UnevenDemandMovesLittle) {
   for (const auto& [a, b, c] : kSteadyLoads) {
     Options options = ThreeRegions();
     options.uneven = true;
-    Rehearsal run(options);
+    Simulation run(options);
     SetLoads(run, a, b, c);
     run.Run(Seconds(120));
     const std::uint64_t offers = run.offers();
     const MilliTokens admitted = run.total().admitted;
     run.Run(Seconds(120));
     EXPECT_LE(run.offers() - offers, 120u) << a << " " << b << " " << c;
-    // Floors of 15 are not for others.
+    // The floors of idle regions, 15 each, are not lent.
     const MilliTokens could = std::min<MilliTokens>(a + b + c, b + c == 0 ? 470 : 500);
     EXPECT_GE(run.total().admitted - admitted, Tokens(could * 120) * 97 / 100)
         << a << " " << b << " " << c;
@@ -151,4 +151,4 @@ TEST_F(Shares, UnevenDemandMovesLittle) {
 }
 
 }  // namespace
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

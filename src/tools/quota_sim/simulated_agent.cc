@@ -1,3 +1,5 @@
+// Turns a steady load into calls to the bucket. Requests are batched where that cannot change the
+// result, so that high rates simulate quickly.
 #include "tools/quota_sim/simulated_agent.h"
 
 #include <algorithm>
@@ -8,63 +10,63 @@
 #include "tools/quota_sim/message_conversion.h"
 #include "tools/quota_sim/simulated_service.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 namespace {
 
 using quota::Wide;
 
-// Requests that come close together ask as one for the tokens of all, as long as these are a small
-// part of the burst.
+// Requests that arrive close together are batched into one take, up to 1/N of the burst.
 constexpr MilliTokens kPartOfBurst = 8;
-constexpr std::uint64_t kGroupsMost = 256;
+constexpr std::uint64_t kGroupsMax = 256;
 constexpr std::uint64_t kNanosPerSecond = 1'000'000'000;
-constexpr std::uint64_t kApart = kNanosPerSecond / 200;
-// A bucket need not hear of more refusals to report more demand than any pool has.
-constexpr int kRefusalsMost = 64;
-constexpr Duration kTryAgainAtLeast = Millis(20);
+constexpr std::uint64_t kGroupSpacingNanos = kNanosPerSecond / 200;
+// This many refused batches already report more demand than any pool can serve.
+constexpr int kRefusalsMax = 64;
+constexpr Duration kMinRetryDelay = Millis(20);
 
 }  // namespace
 
-Agent::Agent(std::string name, std::int32_t clock_error, std::uint64_t seed, BootTime truth)
+SimulatedAgent::SimulatedAgent(std::string name, std::int32_t clock_error, std::uint64_t seed,
+                               BootTime true_time)
     : name_(std::move(name)), clock_(Seconds(1000), clock_error), seed_(seed) {
-  Begin(truth);
+  StartProcess(true_time);
 }
 
-void Agent::Begin(BootTime truth) {
-  keeper_ = std::make_unique<bucket::Keeper>(bucket::KeeperOptions{.seed = seed_});
-  bucket_ = &keeper_->Add(kPool);
-  clock_.Set(truth);
-  keeper_->Begin(++start_, clock_.Now());
+void SimulatedAgent::StartProcess(BootTime true_time) {
+  manager_ = std::make_unique<bucket::LeaseManager>(bucket::LeaseManagerOptions{.seed = seed_});
+  bucket_ = &manager_->Add(kPool);
+  clock_.Set(true_time);
+  manager_->BeginIncarnation(++start_, clock_.Now());
 }
 
-void Agent::Kill(BootTime truth) {
-  Begin(truth);
+void SimulatedAgent::Kill(BootTime true_time) {
+  StartProcess(true_time);
 }
 
-void Agent::SetLoad(MilliTokens per_second, MilliTokens cost) {
-  HF_CHECK(cost > 0, "a request costs something");
+void SimulatedAgent::SetLoad(MilliTokens per_second, MilliTokens cost) {
+  HF_CHECK(cost > 0, "the cost must be positive");
   load_ = per_second;
   cost_ = cost;
 }
 
-MilliTokens Agent::Serve(BootTime from, BootTime to, std::uint64_t part) {
+MilliTokens SimulatedAgent::Serve(BootTime from, BootTime to, std::uint64_t load_percent) {
   const auto passed = static_cast<std::uint64_t>((to - from).count());
-  arrived_ += Wide{load_} * passed * part / 100;
+  arrived_ += Wide{load_} * passed * load_percent / 100;
   const Wide one = Wide{cost_} * kNanosPerSecond;
   const auto requests = static_cast<std::uint64_t>(arrived_ / one);
   arrived_ -= requests * one;
   if (requests == 0) {
-    return TryAgain(to);
+    return RetryPendingRequest(to);
   }
   const QuotaSize size = Size(to);
   const MilliTokens burst = std::max(size.burst, cost_);
   const Wide at_once = Wide{requests} * cost_ * kPartOfBurst / burst;
-  // What comes in while a bucket is full is lost, so there it counts when each request comes.
+  // A full bucket loses its refill, so the arrival time of each request matters there.
   const MilliTokens refill = quota::Portion(size.rate, passed, kNanosPerSecond);
-  const std::uint64_t apart = Balance(from) + refill >= burst ? passed / kApart : 0;
+  const std::uint64_t apart = Balance(from) + refill >= burst ? passed / kGroupSpacingNanos : 0;
   const std::uint64_t groups = std::min(
-      {std::max(static_cast<std::uint64_t>(std::min<Wide>(at_once, kGroupsMost)), apart) + 1,
-       requests, kGroupsMost});
+      {std::max(static_cast<std::uint64_t>(std::min<Wide>(at_once, kGroupsMax)), apart) + 1,
+       requests, kGroupsMax});
   MilliTokens admitted = 0;
   for (std::uint64_t i = 0; i < groups; ++i) {
     const std::uint64_t group = requests / groups + (i < requests % groups ? 1 : 0);
@@ -72,24 +74,24 @@ MilliTokens Agent::Serve(BootTime from, BootTime to, std::uint64_t part) {
         from + (to - from) * static_cast<std::int64_t>(i + 1) / static_cast<std::int64_t>(groups),
         group);
   }
-  return admitted + TryAgain(to);
+  return admitted + RetryPendingRequest(to);
 }
 
-MilliTokens Agent::ServeAt(BootTime truth, std::uint64_t requests) {
-  clock_.Set(truth);
+MilliTokens SimulatedAgent::ServeAt(BootTime true_time, std::uint64_t requests) {
+  clock_.Set(true_time);
   counts_.asked += requests * cost_;
   const std::uint64_t paid = std::min(requests, bucket_->TryTake(0, clock_).left / cost_);
   MilliTokens admitted = 0;
   if (paid > 0) {
     const bucket::Decision decision = bucket_->TryTake(paid * cost_, clock_);
-    HF_CHECK(decision.admitted, "nobody else takes tokens");
+    HF_CHECK(decision.admitted, "the bucket refused tokens that it had");
     admitted = paid * cost_;
-    counts_.of_reserve += decision.verdict == bucket::Verdict::kPaidByReserve ? admitted : 0;
+    counts_.from_reserve += decision.verdict == bucket::Verdict::kPaidByReserve ? admitted : 0;
   }
-  const bucket::Offer* offer = keeper_->Applied(kPool);
+  const bucket::Offer* offer = manager_->FindAppliedOffer(kPool);
   const std::uint64_t together = std::max<std::uint64_t>(offer->size.burst / cost_, 1);
   std::uint64_t refused = requests - paid;
-  for (int i = 0; i < kRefusalsMost && refused > 0; ++i) {
+  for (int i = 0; i < kRefusalsMax && refused > 0; ++i) {
     const std::uint64_t group = std::min(refused, together);
     bucket_->TryTake(group * cost_, clock_);
     refused -= group;
@@ -98,64 +100,66 @@ MilliTokens Agent::ServeAt(BootTime truth, std::uint64_t requests) {
   return admitted;
 }
 
-MilliTokens Agent::TryAgain(BootTime truth) {
-  if (asked_ == 0 || truth < ask_at_) {
+MilliTokens SimulatedAgent::RetryPendingRequest(BootTime true_time) {
+  if (pending_cost_ == 0 || true_time < retry_at_) {
     return 0;
   }
-  clock_.Set(truth);
-  const bucket::Decision decision = bucket_->TryTake(asked_, clock_);
+  clock_.Set(true_time);
+  const bucket::Decision decision = bucket_->TryTake(pending_cost_, clock_);
   if (!decision.admitted) {
-    ask_at_ = truth + std::max(decision.retry_after, kTryAgainAtLeast);
+    retry_at_ = true_time + std::max(decision.retry_after, kMinRetryDelay);
     return 0;
   }
-  counts_.asked += asked_;
-  counts_.admitted += asked_;
-  return std::exchange(asked_, 0);
+  counts_.asked += pending_cost_;
+  counts_.admitted += pending_cost_;
+  return std::exchange(pending_cost_, 0);
 }
 
-std::optional<bucket::Renew> Agent::Poll(BootTime truth) {
-  clock_.Set(truth);
-  if (keeper_->over()) {
-    reserve_until_ = keeper_->validity().ReservesUntil();
-    keeper_->Begin(++start_, clock_.Now());
+std::optional<bucket::RenewRequest> SimulatedAgent::Poll(BootTime true_time) {
+  clock_.Set(true_time);
+  if (manager_->expired()) {
+    reserve_until_ = manager_->validity().ReservesUntil();
+    manager_->BeginIncarnation(++start_, clock_.Now());
   }
-  return keeper_->Poll(clock_.Now());
+  return manager_->Poll(clock_.Now());
 }
 
-BootTime Agent::NextWake() const {
-  return keeper_->over() ? BootTime{} : clock_.WhenItShows(keeper_->NextWake());
+BootTime SimulatedAgent::NextWake() const {
+  return manager_->expired() ? BootTime{} : clock_.TrueTimeOf(manager_->NextWake());
 }
 
-// As client/library/lease_messages.h writes it: also of a pool that nobody asks for.
-std::vector<quota::DemandReport> Agent::Report(const bucket::Renew& renew, BootTime truth) {
+// Like client/library/quota_messages.cc, this reports an idle pool too.
+std::vector<quota::DemandReport> SimulatedAgent::MakeDemandReport(const bucket::RenewRequest& renew,
+                                                                  BootTime true_time) {
   if (renew.idle.empty() && renew.demand.empty()) {
     return {};
   }
   const bucket::Demand demand =
       renew.demand.empty() ? bucket::Demand{.pool = kPool} : renew.demand.front();
-  clock_.Set(truth);
+  clock_.Set(true_time);
   return {ReportOf(demand, bucket_->TryTake(0, clock_).left)};
 }
 
-void Agent::Take(const bucket::Answer& answer, BootTime truth) {
-  clock_.Set(truth);
-  keeper_->Take(answer, clock_.Now());
+void SimulatedAgent::OnResponse(const bucket::RenewResponse& response, BootTime true_time) {
+  clock_.Set(true_time);
+  manager_->OnResponse(response, clock_.Now());
 }
 
-QuotaSize Agent::Size(BootTime truth) const {
-  return clock_.At(truth) < keeper_->validity().LeasesUntil() ? keeper_->Applied(kPool)->size
-                                                              : QuotaSize{};
+QuotaSize SimulatedAgent::Size(BootTime true_time) const {
+  return clock_.At(true_time) < manager_->validity().LeasesUntil()
+             ? manager_->FindAppliedOffer(kPool)->size
+             : QuotaSize{};
 }
 
-MilliTokens Agent::Reserve(BootTime truth) const {
-  const bucket::Offer& offer = *keeper_->Applied(kPool);
-  const BootTime until = offer.epoch == 0 ? reserve_until_ : keeper_->validity().ReservesUntil();
-  return clock_.At(truth) < until ? offer.reserve : 0;
+MilliTokens SimulatedAgent::Reserve(BootTime true_time) const {
+  const bucket::Offer& offer = *manager_->FindAppliedOffer(kPool);
+  const BootTime until = offer.epoch == 0 ? reserve_until_ : manager_->validity().ReservesUntil();
+  return clock_.At(true_time) < until ? offer.reserve : 0;
 }
 
-MilliTokens Agent::Balance(BootTime truth) {
-  clock_.Set(truth);
+MilliTokens SimulatedAgent::Balance(BootTime true_time) {
+  clock_.Set(true_time);
   return bucket_->TryTake(0, clock_).left;
 }
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

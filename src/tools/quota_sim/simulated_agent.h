@@ -1,5 +1,5 @@
-// The agent of one region in a rehearsal: the keeper and the bucket of the real one, and requests
-// that ask it for tokens.
+// One region's agent in the quota simulator. It runs the real LeaseManager and Bucket, and
+// generates the requests that take tokens from them. All times in its interface are true time.
 #pragma once
 
 #include <cstdint>
@@ -15,70 +15,77 @@
 #include "service/quota/fair_share.h"
 #include "tools/quota_sim/drifting_clock.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 
-// In milli-tokens, since the beginning.
+// Totals since the simulation began, in thousandths of a token.
 struct Counts {
   MilliTokens asked = 0;
-  MilliTokens admitted = 0;  // paid for by the bucket: in shadow mode the others are let through
-  MilliTokens of_reserve = 0;
+  // What the bucket paid for. Shadow mode would also let the rest through.
+  MilliTokens admitted = 0;
+  // The part of `admitted` that the reserve paid for.
+  MilliTokens from_reserve = 0;
   MilliTokens refused() const { return asked - admitted; }
 };
 
-class Agent {
+class SimulatedAgent {
  public:
-  Agent(std::string name, std::int32_t clock_error, std::uint64_t seed, BootTime truth);
+  // `clock_error` is in millionths; see DriftingClock.
+  SimulatedAgent(std::string name, std::int32_t clock_error, std::uint64_t seed,
+                 BootTime true_time);
 
   const std::string& name() const { return name_; }
   const Counts& counts() const { return counts_; }
 
-  // Requests of that cost come evenly from now on, so many tokens a second.
+  // From now on, requests of the given cost arrive evenly at `per_second` tokens per second.
   void SetLoad(MilliTokens per_second, MilliTokens cost);
-  // One more request, which is tried again as it is told, until it is admitted.
-  void Ask(MilliTokens cost) { asked_ = cost; }
-  bool asks() const { return asked_ > 0; }
+  // Adds one request that is retried, after the advised delay, until it is admitted.
+  void AddRetriedRequest(MilliTokens cost) { pending_cost_ = cost; }
+  bool has_pending_request() const { return pending_cost_ > 0; }
 
-  // The process is gone, and its successor has nothing but the number of the start.
-  void Kill(BootTime truth);
+  // Restarts the process. Only the incarnation number survives.
+  void Kill(BootTime true_time);
 
-  // Serves what is asked for from one moment to another, with `part` hundredths of the load, and
-  // says how much it admitted.
-  MilliTokens Serve(BootTime from, BootTime to, std::uint64_t part);
+  // Serves the requests between two times at `part` percent of the load, and returns the tokens
+  // admitted.
+  MilliTokens Serve(BootTime from, BootTime to, std::uint64_t load_percent);
 
-  // At NextWake: the renewal to send.
-  std::optional<bucket::Renew> Poll(BootTime truth);
+  // Returns the renewal to send, if one is due. Call it at NextWake().
+  std::optional<bucket::RenewRequest> Poll(BootTime true_time);
   BootTime NextWake() const;
-  // What it says of its pool with a renewal.
-  std::vector<quota::DemandReport> Report(const bucket::Renew& renew, BootTime truth);
-  void Take(const bucket::Answer& answer, BootTime truth);
-  void Nudge() { keeper_->Nudge(); }
+  // Returns the demand report that goes with a renewal.
+  std::vector<quota::DemandReport> MakeDemandReport(const bucket::RenewRequest& renew,
+                                                    BootTime true_time);
+  void OnResponse(const bucket::RenewResponse& response, BootTime true_time);
+  void RenewSoon() { manager_->RenewSoon(); }
 
-  // What it would admit by at that moment; nothing when its leases have ended.
-  QuotaSize Size(BootTime truth) const;
-  // The burst that it may spend when they have.
-  MilliTokens Reserve(BootTime truth) const;
-  // Without a reserve that cannot be spent yet.
-  MilliTokens Balance(BootTime truth);
+  // Returns the size that the agent is using, which is 0 once its lease has expired.
+  QuotaSize Size(BootTime true_time) const;
+  // Returns the size of the reserve that it may spend after expiry.
+  MilliTokens Reserve(BootTime true_time) const;
+  // Returns the tokens that it can spend now.
+  MilliTokens Balance(BootTime true_time);
 
  private:
-  void Begin(BootTime truth);
-  MilliTokens ServeAt(BootTime truth, std::uint64_t requests);
-  MilliTokens TryAgain(BootTime truth);
+  void StartProcess(BootTime true_time);
+  MilliTokens ServeAt(BootTime true_time, std::uint64_t requests);
+  MilliTokens RetryPendingRequest(BootTime true_time);
 
   const std::string name_;
-  OwnClock clock_;
+  DriftingClock clock_;
   const std::uint64_t seed_;
-  std::uint64_t start_ = 0;  // in its file
-  std::unique_ptr<bucket::Keeper> keeper_;
-  BootTime reserve_until_{};  // of an older start, which counts until there is a new offer
+  std::uint64_t start_ = 0;  // The incarnation number, which a real agent keeps on disk.
+  std::unique_ptr<bucket::LeaseManager> manager_;
+  // The expiry of an older incarnation's reserve, which applies until a new offer arrives.
+  BootTime reserve_until_{};
   bucket::Bucket* bucket_ = nullptr;
 
   MilliTokens load_ = 0;
   MilliTokens cost_ = kOneToken;
-  quota::Wide arrived_ = 0;  // of the next request, times nanoseconds
-  MilliTokens asked_ = 0;
-  BootTime ask_at_{};
+  // The part of the next request that has arrived, times nanoseconds per second.
+  quota::Wide arrived_ = 0;
+  MilliTokens pending_cost_ = 0;
+  BootTime retry_at_{};
   Counts counts_;
 };
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,3 +1,5 @@
+// Applies commands to the core one at a time, and runs the coordinator until it has nothing left to
+// decide.
 #include "tools/quota_sim/simulated_service.h"
 
 #include <algorithm>
@@ -6,7 +8,7 @@
 #include "service/core/limits.h"
 #include "tools/quota_sim/message_conversion.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 namespace {
 
 constexpr const char* kNameSpace = "default";
@@ -14,21 +16,22 @@ constexpr Duration kGrace = Seconds(10);
 
 }  // namespace
 
-Service::Service(const core::PoolSpec& spec, std::int32_t clock_error, BootTime truth)
+SimulatedService::SimulatedService(const core::PoolSpec& spec, std::int32_t clock_error,
+                                   BootTime true_time)
     : clock_(Seconds(1), clock_error),
       machine_(std::make_unique<core::Machine>(core::QuotaMessages::kFirstLevel)) {
-  stamped_ = clock_.At(truth);
-  Set(spec, truth);
+  stamped_ = clock_.At(true_time);
+  Set(spec, true_time);
 }
 
-void Service::Set(const core::PoolSpec& spec, BootTime truth) {
-  Apply(core::SetPool{kPool, spec}, truth);
-  Decide(truth);
+void SimulatedService::Set(const core::PoolSpec& spec, BootTime true_time) {
+  Apply(core::SetPool{kPool, spec}, true_time);
+  Decide(true_time);
 }
 
-// Stamped as service/engine/state_timer.h does it: a stall makes state time late.
-core::Outcome Service::Apply(core::CommandBody&& body, BootTime truth) {
-  const BootTime now = clock_.At(truth);
+// Like the engine's state timer, this limits each time step, so a stall delays the state time.
+core::Outcome SimulatedService::Apply(core::CommandBody&& body, BootTime true_time) {
+  const BootTime now = clock_.At(true_time);
   time_ += std::min(now - stamped_, core::kTimeStepMax);
   stamped_ = now;
   core::Batch batch;
@@ -37,66 +40,69 @@ core::Outcome Service::Apply(core::CommandBody&& body, BootTime truth) {
   batch.time = time_;
   batch.commands.push_back({"", kNameSpace, std::move(body)});
   machine_->Apply(batch, applied_);
-  for (const quota::News& news : quota::NewsOf(batch, applied_)) {
-    coordinator_.Hear(news);
+  for (const quota::PoolChange& change : quota::FindPoolChanges(batch, applied_)) {
+    coordinator_.OnPoolChange(change);
   }
   return std::move(applied_.outcomes[0]);
 }
 
-bucket::Answer Service::Renew(const std::string& agent, const bucket::Renew& renew,
-                              const std::vector<quota::DemandReport>& demand, BootTime truth) {
+bucket::RenewResponse SimulatedService::Renew(const std::string& agent,
+                                              const bucket::RenewRequest& renew,
+                                              const std::vector<quota::DemandReport>& demand,
+                                              BootTime true_time) {
   core::RenewQuota command{agent, agent, renew.start, renew.seq == 1, {}};
-  for (const bucket::Acknowledged& receipt : renew.acknowledged) {
+  for (const bucket::Acknowledgement& receipt : renew.acknowledged) {
     command.receipts.push_back({receipt.pool, receipt.epoch, receipt.cut});
   }
-  const core::Outcome outcome = Apply(std::move(command), truth);
-  bucket::Answer answer{.start = renew.start, .seq = renew.seq, .valid_for = {}, .offers = {}};
+  const core::Outcome outcome = Apply(std::move(command), true_time);
+  bucket::RenewResponse response{
+      .start = renew.start, .seq = renew.seq, .valid_for = {}, .offers = {}};
   if (const auto* renewed = std::get_if<core::QuotaRenewed>(&outcome)) {
-    answer.valid_for = renewed->length;
+    response.valid_for = renewed->length;
     for (const core::QuotaOffer& offer : renewed->offers) {
-      answer.offers.push_back(OfferOf(offer));
+      response.offers.push_back(OfferOf(offer));
     }
-    coordinator_.Report(kNameSpace, agent, agent, demand, time_);
+    coordinator_.RecordDemand(kNameSpace, agent, agent, demand, time_);
   } else {
-    answer.over = true;
+    response.expired = true;
   }
-  Decide(truth);
-  return answer;
+  Decide(true_time);
+  return response;
 }
 
-void Service::Tick(BootTime truth) {
-  // Nothing has that name: only time moves.
-  Apply(core::DropPool{"none"}, truth);
-  Decide(truth);
+void SimulatedService::Tick(BootTime true_time) {
+  // No pool has this name, so the command only advances the time.
+  Apply(core::DropPool{"none"}, true_time);
+  Decide(true_time);
 }
 
-void Service::Lead(BootTime truth) {
+void SimulatedService::FailOver(BootTime true_time) {
   coordinator_ = quota::Coordinator();
   ++epoch_;
-  Apply(core::EpochStart{epoch_, kGrace}, truth);
-  coordinator_.Hear({kNameSpace, kPool, {}});
-  Decide(truth);
+  Apply(core::EpochStart{epoch_, kGrace}, true_time);
+  coordinator_.OnPoolChange({kNameSpace, kPool, {}});
+  Decide(true_time);
 }
 
-void Service::Forget(BootTime truth) {
+void SimulatedService::LoseLog(BootTime true_time) {
   const core::PoolSpec spec = pool_.spec;
   machine_ = std::make_unique<core::Machine>(core::QuotaMessages::kFirstLevel);
   time_ = {};
   coordinator_ = quota::Coordinator();
-  Set(spec, truth);
+  Set(spec, true_time);
 }
 
-void Service::Decide(BootTime truth) {
+void SimulatedService::Decide(BootTime true_time) {
   for (bool decided = false; !decided;) {
     decided = true;
-    for (const core::DescribePool& question : coordinator_.Ask(1)) {
+    for (const core::DescribePool& query : coordinator_.TakePoolQueries(1)) {
       decided = false;
-      const core::View view = machine_->Answer(question, time_);
-      auto offer = coordinator_.Decide(kNameSpace, std::get<core::PoolView>(view), time_);
+      const core::View view = machine_->Answer(query, time_);
+      auto offer = coordinator_.DecideOffers(kNameSpace, std::get<core::PoolView>(view), time_);
       if (!offer.has_value()) {
         continue;
       }
-      const core::Outcome outcome = Apply(std::move(*offer), truth);
+      const core::Outcome outcome = Apply(std::move(*offer), true_time);
       for (const auto& [agent, offered] : std::get<core::QuotaOffered>(outcome).offers) {
         offered_.push_back(agent);
         ++offers_;
@@ -106,4 +112,4 @@ void Service::Decide(BootTime truth) {
   pool_ = std::get<core::PoolView>(machine_->Answer(core::DescribePool{kNameSpace, kPool}, time_));
 }
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,5 +1,5 @@
-// The service in a rehearsal: the replicated state with the book of quotas, and the coordinator
-// that decides on offers. Its log is durable at once, and there is one pool.
+// The service in the quota simulator: the real replicated state and coordinator, with one pool.
+// Every command commits instantly. All times in its interface are true time.
 #pragma once
 
 #include <cstdint>
@@ -13,37 +13,37 @@
 #include "service/quota/coordinator.h"
 #include "tools/quota_sim/drifting_clock.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 
 inline constexpr const char* kPool = "pool";
 
-class Service {
+class SimulatedService {
  public:
-  // The size must be valid (core::Check).
-  Service(const core::PoolSpec& spec, std::int32_t clock_error, BootTime truth);
+  // `spec` must pass core::Check().
+  SimulatedService(const core::PoolSpec& spec, std::int32_t clock_error, BootTime true_time);
 
-  void Set(const core::PoolSpec& spec, BootTime truth);
-  // `agent` is also the name of its region.
-  bucket::Answer Renew(const std::string& agent, const bucket::Renew& renew,
-                       const std::vector<quota::DemandReport>& demand, BootTime truth);
-  // Time passes: what nobody has renewed ends.
-  void Tick(BootTime truth);
-  // Another node leads: it has the log, and its coordinator has heard of no demand.
-  void Lead(BootTime truth);
-  // The log is lost, and the pool is made anew.
-  void Forget(BootTime truth);
+  void Set(const core::PoolSpec& spec, BootTime true_time);
+  // Handles a renewal. `agent` is also the name of the agent's region.
+  bucket::RenewResponse Renew(const std::string& agent, const bucket::RenewRequest& renew,
+                              const std::vector<quota::DemandReport>& demand, BootTime true_time);
+  // Advances the state time, so that leases expire.
+  void Tick(BootTime true_time);
+  // Fails over to a leader that has the log but knows no demand.
+  void FailOver(BootTime true_time);
+  // Discards the log and creates the pool again.
+  void LoseLog(BootTime true_time);
 
-  // After the last of these calls.
+  // Returns the pool's state after the most recent call.
   const core::PoolView& pool() const { return pool_; }
   std::uint64_t offers() const { return offers_; }
-  // Agents for which an offer waits since the last call.
+  // Returns the agents that were offered something since the last call.
   std::vector<std::string> TakeOffered() { return std::exchange(offered_, {}); }
 
  private:
-  core::Outcome Apply(core::CommandBody&& body, BootTime truth);
-  void Decide(BootTime truth);
+  core::Outcome Apply(core::CommandBody&& body, BootTime true_time);
+  void Decide(BootTime true_time);
 
-  OwnClock clock_;
+  DriftingClock clock_;
   std::unique_ptr<core::Machine> machine_;
   core::Applied applied_;
   quota::Coordinator coordinator_;
@@ -53,7 +53,7 @@ class Service {
   std::uint64_t index_ = 0;
   std::uint64_t epoch_ = 0;
   Timestamp time_{};
-  BootTime stamped_{};  // by its own clock
+  BootTime stamped_{};  // When the last batch was stamped, on the service's clock.
 };
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,3 +1,4 @@
+// The quota simulator's event loop, its network, and its invariant checks.
 #include "tools/quota_sim/simulation.h"
 
 #include <algorithm>
@@ -5,46 +6,47 @@
 
 #include <fmt/format.h>
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 namespace {
 
-constexpr Duration kTickEach = Millis(200);  // as the service makes batches when nothing else does
-constexpr Duration kUnevenEach = Millis(10);
-constexpr Duration kLookEach = Millis(10);
+// An idle server also commits an empty batch this often.
+constexpr Duration kTickInterval = Millis(200);
+constexpr Duration kFluctuationInterval = Millis(10);
+constexpr Duration kPollInterval = Millis(10);
 
 }  // namespace
 
-Rehearsal::Rehearsal(const Options& options)
+Simulation::Simulation(const Options& options)
     : uneven_(options.uneven),
       random_(options.seed),
-      next_tick_(now_ + kTickEach),
+      next_tick_(now_ + kTickInterval),
       service_(options.spec, options.service_clock_error, now_),
       bound_(service_.pool().in_force) {
   for (const core::PoolRegion& region : options.spec.regions) {
     const std::size_t i = agents_.size();
     const std::int32_t error = i < options.clock_errors.size() ? options.clock_errors[i] : 0;
-    agents_.push_back(std::make_unique<Agent>(region.name, error, random_(), now_));
+    agents_.push_back(std::make_unique<SimulatedAgent>(region.name, error, random_(), now_));
     links_.push_back(options.link);
   }
 }
 
-void Rehearsal::Lead() {
+void Simulation::FailOver() {
   up_ = true;
-  service_.Lead(now_);
-  TellOffered();
+  service_.FailOver(now_);
+  NotifyOfferedAgents();
 }
 
-Counts Rehearsal::total() const {
+Counts Simulation::total() const {
   Counts sum;
   for (const auto& agent : agents_) {
     sum.asked += agent->counts().asked;
     sum.admitted += agent->counts().admitted;
-    sum.of_reserve += agent->counts().of_reserve;
+    sum.from_reserve += agent->counts().from_reserve;
   }
   return sum;
 }
 
-MilliTokens Rehearsal::tokens() const {
+MilliTokens Simulation::tokens() const {
   MilliTokens sum = service_.pool().pot;
   for (const auto& agent : agents_) {
     sum += agent->Balance(now_);
@@ -52,15 +54,15 @@ MilliTokens Rehearsal::tokens() const {
   return sum;
 }
 
-Duration Rehearsal::RunUntil(const std::function<bool()>& done, Duration limit) {
+Duration Simulation::RunUntil(const std::function<bool()>& done, Duration limit) {
   const BootTime begin = now_;
   while (!done() && now_ - begin < limit) {
-    Run(kLookEach);
+    Run(kPollInterval);
   }
   return now_ - begin;
 }
 
-void Rehearsal::Run(Duration duration) {
+void Simulation::Run(Duration duration) {
   const BootTime end = now_ + duration;
   while (now_ < end) {
     Serve(NextMoment(end));
@@ -69,10 +71,10 @@ void Rehearsal::Run(Duration duration) {
       message.mapped()();
     }
     if (now_ >= next_tick_) {
-      next_tick_ = now_ + kTickEach;
+      next_tick_ = now_ + kTickInterval;
       if (up_) {
         service_.Tick(now_);
-        TellOffered();
+        NotifyOfferedAgents();
       }
     }
     for (std::size_t i = 0; i < agents_.size(); ++i) {
@@ -80,15 +82,15 @@ void Rehearsal::Run(Duration duration) {
         Poll(i);
       }
     }
-    Check();
+    CheckInvariants();
   }
 }
 
-// Between two of these moments nothing happens but requests.
-BootTime Rehearsal::NextMoment(BootTime end) const {
+// Returns the time of the next event. Only requests occur between events.
+BootTime Simulation::NextMoment(BootTime end) const {
   BootTime next = std::min(end, next_tick_);
   if (uneven_) {
-    next = std::min(next, now_ + kUnevenEach);
+    next = std::min(next, now_ + kFluctuationInterval);
   }
   if (!arriving_.empty()) {
     next = std::min(next, arriving_.begin()->first);
@@ -99,7 +101,7 @@ BootTime Rehearsal::NextMoment(BootTime end) const {
   return std::max(next, now_ + Duration(1));
 }
 
-void Rehearsal::Serve(BootTime to) {
+void Simulation::Serve(BootTime to) {
   MilliTokens admitted = 0;
   for (const auto& agent : agents_) {
     admitted += agent->Serve(now_, to, uneven_ ? random_() % 201 : 100);
@@ -108,37 +110,38 @@ void Rehearsal::Serve(BootTime to) {
   now_ = to;
 }
 
-void Rehearsal::Poll(std::size_t region) {
-  Agent& agent = *agents_[region];
+void Simulation::Poll(std::size_t region) {
+  SimulatedAgent& agent = *agents_[region];
   const auto renew = agent.Poll(now_);
   if (renew.has_value()) {
-    Send(region, [this, region, renew = *renew, demand = agent.Report(*renew, now_)] {
+    Send(region, [this, region, renew = *renew, demand = agent.MakeDemandReport(*renew, now_)] {
       OnRenewal(region, renew, demand);
     });
   }
 }
 
-void Rehearsal::OnRenewal(std::size_t region, const bucket::Renew& renew,
-                          const std::vector<quota::DemandReport>& demand) {
+void Simulation::OnRenewal(std::size_t region, const bucket::RenewRequest& renew,
+                           const std::vector<quota::DemandReport>& demand) {
   if (!up_) {
     return;
   }
-  const bucket::Answer answer = service_.Renew(agents_[region]->name(), renew, demand, now_);
-  Send(region, [this, region, answer] { agents_[region]->Take(answer, now_); });
-  TellOffered();
+  const bucket::RenewResponse response =
+      service_.Renew(agents_[region]->name(), renew, demand, now_);
+  Send(region, [this, region, response] { agents_[region]->OnResponse(response, now_); });
+  NotifyOfferedAgents();
 }
 
-void Rehearsal::TellOffered() {
+void Simulation::NotifyOfferedAgents() {
   for (const std::string& name : service_.TakeOffered()) {
     for (std::size_t i = 0; i < agents_.size(); ++i) {
-      if (agents_[i]->name() == name && links_[i].pushes) {
-        Send(i, [this, i] { agents_[i]->Nudge(); });
+      if (agents_[i]->name() == name && links_[i].notifies) {
+        Send(i, [this, i] { agents_[i]->RenewSoon(); });
       }
     }
   }
 }
 
-void Rehearsal::Send(std::size_t region, const std::function<void()>& arrive) {
+void Simulation::Send(std::size_t region, const std::function<void()>& arrive) {
   const Link& link = links_[region];
   const auto up_to = [this](Duration most) {
     return most == Duration{} ? most
@@ -167,7 +170,7 @@ void Rehearsal::Send(std::size_t region, const std::function<void()>& arrive) {
   }
 }
 
-void Rehearsal::Check() {
+void Simulation::CheckInvariants() {
   const QuotaSize in_force = service_.pool().in_force;
   QuotaSize sum;
   for (const auto& agent : agents_) {
@@ -177,23 +180,23 @@ void Rehearsal::Check() {
   }
   bound_.SetInForce(in_force);
   if (sum.rate > in_force.rate) {
-    Violated(fmt::format("I1: rates add up to {} of {}", sum.rate, in_force.rate));
+    RecordViolation(fmt::format("I1: rates add up to {} of {}", sum.rate, in_force.rate));
   }
   if (sum.burst > in_force.burst) {
-    Violated(fmt::format("I2: bursts add up to {} of {}", sum.burst, in_force.burst));
+    RecordViolation(fmt::format("I2: bursts add up to {} of {}", sum.burst, in_force.burst));
   }
   if (tokens() > in_force.burst) {
-    Violated(fmt::format("I4: there are {} tokens of {}", tokens(), in_force.burst));
+    RecordViolation(fmt::format("I4: there are {} tokens of {}", tokens(), in_force.burst));
   }
   if (bound_.broken()) {
-    Violated(fmt::format("I3: an interval has {} above its refill", bound_.worst_burst()));
+    RecordViolation(fmt::format("I3: an interval has {} above its refill", bound_.worst_burst()));
   }
 }
 
-void Rehearsal::Violated(const std::string& rule) {
+void Simulation::RecordViolation(const std::string& rule) {
   if (violation_.empty()) {
     violation_ = fmt::format("{} at {} ms", rule, ToMillis(now_.time_since_epoch()));
   }
 }
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,10 +1,13 @@
-// One pool of quota in virtual time, made of the real parts: the replicated state, the coordinator,
-// and a keeper with its bucket in each region. No I/O, one thread; the same options and calls give
-// the same run. Links delay, lose and repeat messages, clocks run wrong, processes die.
+// The quota simulator: one pool in virtual time. It runs the real replicated state and coordinator,
+// and a real LeaseManager and Bucket in each region. Links delay, lose and duplicate messages,
+// clocks drift, and processes die. It has one thread and no I/O, and the same options and calls
+// give the same run.
 //
-// At each moment it is checked what all regions together would admit by then: rates at most R (I1),
-// bursts at most B (I2), tokens at most B (I4), and what they did admit at most R t + B in any
-// interval (I3).
+// After every step it checks these invariants over all regions together:
+// - I1: the rates in use add up to at most the pool's rate R.
+// - I2: the bursts in use add up to at most the pool's burst B.
+// - I3: no interval of length t has admitted more than R t + B.
+// - I4: at most B tokens exist.
 #pragma once
 
 #include <cstdint>
@@ -22,84 +25,85 @@
 #include "tools/quota_sim/simulated_agent.h"
 #include "tools/quota_sim/simulated_service.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 
-// Between a region and the service, both ways.
+// The network between one region and the service, in both directions.
 struct Link {
   Duration delay = Millis(40);
-  Duration jitter{};           // at most so much longer
-  std::uint64_t lost = 0;      // of 100 messages
-  std::uint64_t repeated = 0;  // of 100
-  Duration late{};             // a repeated message comes up to so much later
+  Duration jitter{};           // The largest extra delay.
+  std::uint64_t lost = 0;      // The percentage of lost messages.
+  std::uint64_t repeated = 0;  // The percentage of duplicated messages.
+  Duration late{};             // The largest extra delay of a duplicate.
   bool cut = false;
-  // Agents are told that an offer waits. If not, they see it with their next renewal.
-  bool pushes = true;
+  // Whether the agent is notified of pending offers. Otherwise it sees them at its next renewal.
+  bool notifies = true;
 };
 
 struct Options {
   core::PoolSpec spec;
   Link link;
-  // In millionths; those that are missing run right.
+  // Each region's clock error in millionths. Missing entries are 0.
   std::vector<std::int32_t> clock_errors;
   std::int32_t service_clock_error = 0;
-  bool uneven = false;  // requests come in bursts of chance
+  bool uneven = false;  // The load fluctuates at random.
   std::uint64_t seed = 1;
 };
 
-class Rehearsal {
+class Simulation {
  public:
-  // The pool must be valid (core::Check).
-  explicit Rehearsal(const Options& options);
+  // The pool must pass core::Check().
+  explicit Simulation(const Options& options);
 
-  // Regions are numbered in the order of their names.
-  Agent& agent(std::size_t region) { return *agents_[region]; }
+  // Regions are numbered in name order.
+  SimulatedAgent& agent(std::size_t region) { return *agents_[region]; }
   Link& link(std::size_t region) { return links_[region]; }
   void SetPool(const core::PoolSpec& spec) { service_.Set(spec, now_); }
-  // Of the whole service: nothing is answered.
+  // Stops the service, so that no renewal gets a response.
   void Stop() { up_ = false; }
-  // Another node leads from here on.
-  void Lead();
-  // The log is lost, which no fault that Holdfast bears does.
-  void Forget() { service_.Forget(now_); }
+  // Continues the service under a new leader.
+  void FailOver();
+  // Discards the service's log. Holdfast does not tolerate this fault, so it tests the checks.
+  void LoseLog() { service_.LoseLog(now_); }
 
   void Run(Duration duration);
-  // Until it is so, looking each 10 ms; how long that took, at most `limit`.
+  // Runs until `done` holds, checking every 10 ms. Returns the time that took, at most `limit`.
   Duration RunUntil(const std::function<bool()>& done, Duration limit);
 
   BootTime now() const { return now_; }
-  // What the region would admit by now.
+  // Returns the size that the region is using now.
   QuotaSize size(std::size_t region) const { return agents_[region]->Size(now_); }
   Counts total() const;
   const core::PoolView& pool() const { return service_.pool(); }
   std::uint64_t offers() const { return service_.offers(); }
-  // All that could be spent by now, somewhere or after a transfer.
+  // Returns all tokens in buckets and in the pot.
   MilliTokens tokens() const;
   MilliTokens worst_burst() const { return bound_.worst_burst(); }
-  // The first rule that was broken; empty: none.
+  // Returns the first violated invariant, or an empty string.
   const std::string& violation() const { return violation_; }
 
  private:
   BootTime NextMoment(BootTime end) const;
   void Serve(BootTime to);
   void Poll(std::size_t region);
-  void OnRenewal(std::size_t region, const bucket::Renew& renew,
+  void OnRenewal(std::size_t region, const bucket::RenewRequest& renew,
                  const std::vector<quota::DemandReport>& demand);
-  void TellOffered();
+  void NotifyOfferedAgents();
   void Send(std::size_t region, const std::function<void()>& arrive);
-  void Check();
-  void Violated(const std::string& rule);
+  void CheckInvariants();
+  void RecordViolation(const std::string& rule);
 
   const bool uneven_;
   std::mt19937_64 random_;
   BootTime now_{Seconds(1)};
   BootTime next_tick_;
   bool up_ = true;
-  Service service_;
-  std::vector<std::unique_ptr<Agent>> agents_;
+  SimulatedService service_;
+  std::vector<std::unique_ptr<SimulatedAgent>> agents_;
   std::vector<Link> links_;
+  // The virtual-time queue: the messages in flight, by arrival time.
   std::multimap<BootTime, std::function<void()>> arriving_;
-  Bound bound_;
+  AdmissionBound bound_;
   std::string violation_;
 };
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

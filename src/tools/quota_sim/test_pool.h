@@ -1,4 +1,5 @@
-// The example of docs/QUOTA.md: 500 tokens a second and a burst of 6,000 for three regions.
+// The test fixture from docs/QUOTA.md: three regions share 500 tokens per second and a burst of
+// 6,000.
 #pragma once
 
 #include <cstddef>
@@ -6,7 +7,7 @@
 #include "common/base/quota_size.h"
 #include "tools/quota_sim/simulation.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 
 constexpr MilliTokens Tokens(MilliTokens tokens) {
   return tokens * kOneToken;
@@ -25,10 +26,10 @@ inline Options ThreeRegions() {
   return options;
 }
 
-inline void SetLoads(Rehearsal& run, MilliTokens a, MilliTokens b, MilliTokens c) {
+inline void SetLoads(Simulation& run, MilliTokens a, MilliTokens b, MilliTokens c) {
   run.agent(kA).SetLoad(Tokens(a), kOneToken);
   run.agent(kB).SetLoad(Tokens(b), kOneToken);
   run.agent(kC).SetLoad(Tokens(c), kOneToken);
 }
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

@@ -1,3 +1,4 @@
+// Sends the simulated agent's renewals and leave requests, and spends its tokens.
 #include "tools/sim/quota_agent.h"
 
 #include <algorithm>
@@ -9,9 +10,9 @@
 namespace holdfast::sim {
 namespace {
 
-constexpr int kFarewells = 3;  // if nobody answers; the leases end by themselves
-constexpr Duration kFarewellEach = Millis(500);
-constexpr Duration kRequestsEach = Millis(50);
+constexpr int kLeaveAttempts = 3;  // Without a response, the leases expire on their own.
+constexpr Duration kLeaveRetryInterval = Millis(500);
+constexpr Duration kRequestInterval = Millis(50);
 
 }  // namespace
 
@@ -20,59 +21,60 @@ QuotaAgent::QuotaAgent(Site& site, ClientLog& log, Options options, const Dice& 
 
 void QuotaAgent::Start() {
   ended_ = false;
-  farewells_left_ = 0;
-  keeper_ = std::make_unique<bucket::Keeper>(bucket::KeeperOptions{.seed = dice_.Next()});
+  leave_attempts_left_ = 0;
+  manager_ =
+      std::make_unique<bucket::LeaseManager>(bucket::LeaseManagerOptions{.seed = dice_.Next()});
   for (const std::string& pool : options_.pools) {
-    keeper_->Add(pool);
+    manager_->Add(pool);
   }
-  keeper_->Begin(++start_, Now());
+  manager_->BeginIncarnation(++start_, Now());
   next_request_ = Now();
   WakeAt(site_.now());
 }
 
 void QuotaAgent::Finish() {
-  const bucket::Farewell farewell = keeper_->End(Now());
-  farewell_ = core::LeaveQuota{options_.id, farewell.start, {}};
-  for (const bucket::Balance& balance : farewell.balances) {
-    farewell_.balances.push_back({balance.pool, balance.tokens});
+  const bucket::LeaveRequest request = manager_->Leave(Now());
+  leave_ = core::LeaveQuota{options_.id, request.start, {}};
+  for (const bucket::Balance& balance : request.balances) {
+    leave_.balances.push_back({balance.pool, balance.tokens});
   }
-  farewells_left_ = kFarewells;
+  leave_attempts_left_ = kLeaveAttempts;
   WakeAt(site_.now());
 }
 
 std::string QuotaAgent::Describe() const {
-  return options_.id + (farewells_left_ > 0 ? " says farewell" : " renews its quota");
+  return options_.id + (leave_attempts_left_ > 0 ? " is leaving" : " renews its quota");
 }
 
 void QuotaAgent::Turn() {
   if (ended_) {
     return;
   }
-  if (farewells_left_ > 0) {
-    SayFarewell();
+  if (leave_attempts_left_ > 0) {
+    SendLeave();
     return;
   }
-  if (keeper_->over()) {
-    site_.Count("agent began anew");
-    keeper_->Begin(++start_, Now());
+  if (manager_->expired()) {
+    site_.Count("agent began a new incarnation");
+    manager_->BeginIncarnation(++start_, Now());
   }
   Spend();
-  if (const auto renew = keeper_->Poll(Now())) {
+  if (const auto renew = manager_->Poll(Now())) {
     Renew(*renew);
   }
-  WakeAt(site_.now() + (std::min(keeper_->NextWake(), next_request_) - Now()));
+  WakeAt(site_.now() + (std::min(manager_->NextWake(), next_request_) - Now()));
 }
 
-// Requests come evenly. Those that were missed while the process stood still are not made up for.
+// Requests arrive evenly. Those missed while the process was paused are skipped.
 void QuotaAgent::Spend() {
   if (Now() < next_request_) {
     return;
   }
-  next_request_ = Now() + kRequestsEach;
-  const auto of_turn = static_cast<std::uint64_t>(Seconds(1) / kRequestsEach);
+  next_request_ = Now() + kRequestInterval;
+  const auto turns_per_second = static_cast<std::uint64_t>(Seconds(1) / kRequestInterval);
   for (const std::string& pool : options_.pools) {
-    bucket::Bucket& bucket = keeper_->Add(pool);
-    for (std::uint64_t i = dice_.Below(2 * demand_ / of_turn + 1); i > 0; --i) {
+    bucket::Bucket& bucket = manager_->Add(pool);
+    for (std::uint64_t i = dice_.Below(2 * demand_ / turns_per_second + 1); i > 0; --i) {
       const bucket::Decision decision = bucket.TryTake(kOneToken, clock_);
       if (decision.verdict == bucket::Verdict::kPaidByReserve) {
         site_.Count("reserve spent");
@@ -84,56 +86,57 @@ void QuotaAgent::Spend() {
   }
 }
 
-// The same one as long as it answers.
+// Stays with one node as long as it responds.
 int QuotaAgent::NextNode() {
-  node_ = unheard_ ? (node_ + 1) % site_.size() : node_;
-  unheard_ = true;
+  node_ = awaits_response_ ? (node_ + 1) % site_.size() : node_;
+  awaits_response_ = true;
   return node_;
 }
 
-void QuotaAgent::Renew(const bucket::Renew& renew) {
+void QuotaAgent::Renew(const bucket::RenewRequest& renew) {
   core::RenewQuota command{options_.id, options_.region, renew.start, renew.seq == 1, {}};
-  for (const bucket::Acknowledged& receipt : renew.acknowledged) {
+  for (const bucket::Acknowledgement& receipt : renew.acknowledged) {
     command.receipts.push_back({receipt.pool, receipt.epoch, receipt.cut});
   }
   Ask(NextNode(), core::Command{name_, "default", std::move(command)},
       [this, renew](const engine::Reply& reply) { OnRenewal(renew, reply); });
 }
 
-void QuotaAgent::OnRenewal(const bucket::Renew& renew, const engine::Reply& reply) {
+void QuotaAgent::OnRenewal(const bucket::RenewRequest& renew, const engine::Reply& reply) {
   const auto* outcome = std::get_if<core::Outcome>(&reply.answer);
-  if (outcome == nullptr || keeper_ == nullptr) {
+  if (outcome == nullptr || manager_ == nullptr) {
     return;
   }
-  unheard_ = false;
-  bucket::Answer answer;
-  answer.start = renew.start;
-  answer.seq = renew.seq;
+  awaits_response_ = false;
+  bucket::RenewResponse response;
+  response.start = renew.start;
+  response.seq = renew.seq;
   if (const auto* renewed = std::get_if<core::QuotaRenewed>(outcome)) {
-    answer.valid_for = renewed->length;
+    response.valid_for = renewed->length;
     for (const core::QuotaOffer& offer : renewed->offers) {
-      answer.offers.push_back(rehearsal::OfferOf(offer));
+      response.offers.push_back(quota_sim::OfferOf(offer));
     }
     std::vector<quota::DemandReport> reports;
     for (const bucket::Demand& demand : renew.demand) {
-      reports.push_back(rehearsal::ReportOf(demand, 0));
+      reports.push_back(quota_sim::ReportOf(demand, 0));
     }
     on_reported(options_, reports);
   } else {
-    answer.over = true;
+    response.expired = true;
   }
-  keeper_->Take(answer, Now());
+  manager_->OnResponse(response, Now());
 }
 
-void QuotaAgent::SayFarewell() {
-  if (--farewells_left_ == 0) {
+void QuotaAgent::SendLeave() {
+  if (--leave_attempts_left_ == 0) {
     ended_ = true;
     return;
   }
-  Ask(NextNode(), core::Command{name_, "default", farewell_}, [this](const engine::Reply& reply) {
-    ended_ = ended_ || (farewells_left_ > 0 && std::holds_alternative<core::Outcome>(reply.answer));
+  Ask(NextNode(), core::Command{name_, "default", leave_}, [this](const engine::Reply& reply) {
+    ended_ =
+        ended_ || (leave_attempts_left_ > 0 && std::holds_alternative<core::Outcome>(reply.answer));
   });
-  WakeAt(site_.now() + kFarewellEach);
+  WakeAt(site_.now() + kLeaveRetryInterval);
 }
 
 }  // namespace holdfast::sim

@@ -1,5 +1,5 @@
-// A simulated agent of quotas: the keeper and the buckets of the real one, and requests that ask
-// them for tokens.
+// A quota agent in the cluster simulator. It runs the real LeaseManager and buckets, and generates
+// the requests that take tokens from them.
 #pragma once
 
 #include <cstdint>
@@ -31,19 +31,19 @@ class QuotaAgent final : public Client {
   bool Idle() const override { return ended_; }
   std::string Describe() const override;
 
-  // The requests of a second, of one token each.
+  // Sets the requests per second. Each costs one token.
   void SetDemand(std::uint64_t requests) { demand_ = requests; }
 
-  // A request was admitted, now.
+  // Called for each admitted request.
   std::function<void(const std::string& pool, MilliTokens cost)> on_admitted;
-  // A renewal has been answered: what it said of the demand.
+  // Called with the demand of each successful renewal.
   std::function<void(const Options& agent, const std::vector<quota::DemandReport>& demand)>
       on_reported;
 
  private:
-  class OwnClock final : public Clock {
+  class AgentClock final : public Clock {
    public:
-    explicit OwnClock(const QuotaAgent& agent) : agent_(agent) {}
+    explicit AgentClock(const QuotaAgent& agent) : agent_(agent) {}
     BootTime Now() override { return agent_.Now(); }
 
    private:
@@ -52,24 +52,24 @@ class QuotaAgent final : public Client {
 
   void Turn() override;
   client::Machine* MachineOf(std::uint64_t /*job*/) override { return nullptr; }
-  void Forget() override { keeper_.reset(); }
+  void Forget() override { manager_.reset(); }
 
   int NextNode();
   void Spend();
-  void Renew(const bucket::Renew& renew);
-  void OnRenewal(const bucket::Renew& renew, const engine::Reply& reply);
-  void SayFarewell();
+  void Renew(const bucket::RenewRequest& renew);
+  void OnRenewal(const bucket::RenewRequest& renew, const engine::Reply& reply);
+  void SendLeave();
 
   const Options options_;
-  OwnClock clock_;
-  std::unique_ptr<bucket::Keeper> keeper_;
-  std::uint64_t start_ = 0;  // in a file
+  AgentClock clock_;
+  std::unique_ptr<bucket::LeaseManager> manager_;
+  std::uint64_t start_ = 0;  // The incarnation number, which a real agent keeps on disk.
   int node_ = 0;
-  bool unheard_ = false;  // nothing came back from it since
+  bool awaits_response_ = false;  // `node_` has not responded since the last request.
   std::uint64_t demand_ = 100;
   BootTime next_request_{};
-  core::LeaveQuota farewell_;
-  int farewells_left_ = 0;
+  core::LeaveQuota leave_;
+  int leave_attempts_left_ = 0;
   bool ended_ = false;
 };
 

@@ -1,3 +1,4 @@
+// The token bucket behind QuotaLimitChecker.
 #include "tools/sim/quota_limit_checker.h"
 
 #include <algorithm>
@@ -6,31 +7,31 @@ namespace holdfast::sim {
 namespace {
 
 constexpr std::uint64_t kMillion = 1'000'000;
-// Simulated clocks are up to 1 % fast, and whoever has one refills so much more.
+// Simulated clocks run up to 1 % fast, and an agent with such a clock refills that much more.
 constexpr std::uint64_t kFastClock = 100;
 
 }  // namespace
 
-void QuotaMeter::Look(BootTime now) {
-  const auto micros = static_cast<std::uint64_t>((now - looked_).count()) / 1000 + 1;
+void QuotaLimitChecker::Refill(BootTime now) {
+  const auto micros = static_cast<std::uint64_t>((now - refilled_at_).count()) / 1000 + 1;
   allowance_ = std::min(allowance_ + micros * (size_.rate + size_.rate / kFastClock + 1),
                         size_.burst * kMillion);
-  looked_ = now;
+  refilled_at_ = now;
 }
 
-void QuotaMeter::SetInForce(BootTime now, QuotaSize size) {
-  if (looked_ == BootTime{}) {
+void QuotaLimitChecker::SetInForce(BootTime now, QuotaSize size) {
+  if (refilled_at_ == BootTime{}) {
     allowance_ = size.burst * kMillion;
   } else {
-    Look(now);
-    // An interval that begins now may have more; those that have begun may not.
+    Refill(now);
+    // A larger burst adds no allowance, since intervals that have begun keep the old one.
   }
   size_ = size;
-  looked_ = now;
+  refilled_at_ = now;
 }
 
-bool QuotaMeter::Admit(BootTime now, MilliTokens cost) {
-  Look(now);
+bool QuotaLimitChecker::Admit(BootTime now, MilliTokens cost) {
+  Refill(now);
   admitted_ += cost;
   if (cost * kMillion > allowance_) {
     return false;

@@ -1,5 +1,5 @@
-// What the agents of one quota have admitted, all together, against what they may (I11): at most
-// R t + B in any interval, for every interval at once.
+// Checks what all agents of one pool admit against the pool's limit (I11): at most R t + B in any
+// interval of length t. One token bucket checks all intervals at once.
 #pragma once
 
 #include <cstdint>
@@ -9,19 +9,19 @@
 
 namespace holdfast::sim {
 
-class QuotaMeter {
+class QuotaLimitChecker {
  public:
   void SetInForce(BootTime now, QuotaSize size);
-  // False: that is more than the least that any interval which has begun still allows.
+  // Records an admitted request. Returns false if it exceeds the limit of some interval.
   bool Admit(BootTime now, MilliTokens cost);
   std::uint64_t admitted() const { return admitted_; }
 
  private:
-  void Look(BootTime now);
+  void Refill(BootTime now);
 
   QuotaSize size_;
-  std::uint64_t allowance_ = 0;  // in millionths of a milli-token
-  BootTime looked_{};
+  std::uint64_t allowance_ = 0;  // In millionths of a MilliToken.
+  BootTime refilled_at_{};
   std::uint64_t admitted_ = 0;
 };
 

@@ -1,3 +1,5 @@
+// Plays the administrator and the coordinator of the quota workload, and checks what the agents
+// admit.
 #include "tools/sim/quota_load.h"
 
 #include <algorithm>
@@ -11,13 +13,14 @@
 namespace holdfast::sim {
 namespace {
 
-constexpr std::size_t kQuestions = 16;
+constexpr std::size_t kQueriesPerRound = 16;
 constexpr Duration kDecideEach = Millis(100);
 constexpr Duration kSetEach = Seconds(2);
 constexpr Duration kLastRun = Seconds(30);
-constexpr Duration kMeasured = Seconds(10);  // of it, when shares have moved
+// The last part of kLastRun, after the shares have moved.
+constexpr Duration kMeasured = Seconds(10);
 
-constexpr std::uint64_t kDemand = 100;  // requests of an agent in a second, at most
+constexpr std::uint64_t kDemand = 100;  // The most requests per second of one agent.
 
 }  // namespace
 
@@ -37,7 +40,7 @@ QuotaLoad::QuotaLoad(Site& site, const Dice& dice, Reserve reserve)
     };
     agents_.back()->on_reported = [this](const QuotaAgent::Options& agent,
                                          const std::vector<quota::DemandReport>& demand) {
-      coordinator_.Report("default", agent.id, agent.region, demand, now_);
+      coordinator_.RecordDemand("default", agent.id, agent.region, demand, now_);
     };
   }
 }
@@ -58,36 +61,36 @@ core::PoolSpec QuotaLoad::AnySpec() {
   return spec;
 }
 
-void QuotaLoad::Do(const core::CommandBody& body) {
+void QuotaLoad::SubmitAsAdmin(const core::CommandBody& body) {
   site_.Serve(node_, core::Command{"admin", "default", body}, [](engine::Reply&& /*reply*/) {});
 }
 
 void QuotaLoad::Prepare() {
   while (!prepared_) {
     for (node_ = site_.size() - 1; node_ >= 0; --node_) {
-      Do(core::SetFeatureLevel{core::QuotaMessages::kFirstLevel});
-      Do(core::SetPool{"strict", pools_["strict"].spec});
+      SubmitAsAdmin(core::SetFeatureLevel{core::QuotaMessages::kFirstLevel});
+      SubmitAsAdmin(core::SetPool{"strict", pools_["strict"].spec});
     }
     node_ = 0;
     site_.RunFor(Millis(500));
   }
-  Operate();
+  UpdatePools();
   Coordinate();
 }
 
 void QuotaLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) {
   now_ = batch.time;
   if (std::exchange(epoch_, batch.epoch) != batch.epoch) {
-    coordinator_ = quota::Coordinator();  // another node's, or another life
+    coordinator_ = quota::Coordinator();  // A new leader knows no demand.
   }
-  for (const quota::News& news : quota::NewsOf(batch, applied)) {
-    coordinator_.Hear(news);
+  for (const quota::PoolChange& change : quota::FindPoolChanges(batch, applied)) {
+    coordinator_.OnPoolChange(change);
   }
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     const auto* set = std::get_if<core::SetPool>(&batch.commands[i].body);
-    const auto* is = std::get_if<core::PoolSet>(&applied.outcomes[i]);
-    if (set != nullptr && is != nullptr && is->accepted) {
-      OnPoolSet(pools_[set->pool], is->in_force);
+    const auto* outcome = std::get_if<core::PoolSet>(&applied.outcomes[i]);
+    if (set != nullptr && outcome != nullptr && outcome->accepted) {
+      OnPoolSet(pools_[set->pool], outcome->in_force);
       prepared_ = true;
     }
     if (const auto* offered = std::get_if<core::QuotaOffered>(&applied.outcomes[i]);
@@ -100,7 +103,7 @@ void QuotaLoad::OnApplied(const core::Batch& batch, const core::Applied& applied
 void QuotaLoad::OnPoolSet(Pool& pool, const QuotaSize& in_force) {
   pool.largest = {std::max(pool.largest.rate, in_force.rate),
                   std::max(pool.largest.burst, in_force.burst)};
-  pool.meter.SetInForce(site_.now(), pool.awaits_offer ? pool.largest : in_force);
+  pool.checker.SetInForce(site_.now(), pool.awaits_offer ? pool.largest : in_force);
 }
 
 void QuotaLoad::OnStateLost() {
@@ -108,11 +111,11 @@ void QuotaLoad::OnStateLost() {
   site_.Count(kRestoredLimit);
   for (auto& [name, pool] : pools_) {
     pool.awaits_offer = true;
-    pool.meter.SetInForce(site_.now(), pool.largest);
+    pool.checker.SetInForce(site_.now(), pool.largest);
   }
 }
 
-void QuotaLoad::Operate() {
+void QuotaLoad::UpdatePools() {
   for (auto& [name, pool] : pools_) {
     if (!ending_ && dice_.OneIn(10)) {
       pool.spec = AnySpec();
@@ -122,20 +125,20 @@ void QuotaLoad::Operate() {
       site_.Count("quota changed");
     }
     if (site_.IsUp(node_) && !site_.IsPaused(node_)) {
-      Do(core::SetPool{name, pool.spec});
+      SubmitAsAdmin(core::SetPool{name, pool.spec});
     }
   }
-  site_.scheduler().In(kSetEach, [this] { Operate(); });
+  site_.scheduler().In(kSetEach, [this] { UpdatePools(); });
 }
 
-// As quota::Desk does it beside the leader, which alone takes offers.
+// Does what quota::CoordinatorThread does in a server. Only the leader accepts offers.
 void QuotaLoad::Coordinate() {
   for (int node = 0; node < site_.size(); ++node) {
     if (!site_.IsUp(node) || site_.IsPaused(node)) {
       continue;
     }
-    for (const core::DescribePool& question : coordinator_.Ask(kQuestions)) {
-      site_.Serve(node, core::Query(question), [this, node](engine::Reply&& reply) {
+    for (const core::DescribePool& query : coordinator_.TakePoolQueries(kQueriesPerRound)) {
+      site_.Serve(node, core::Query(query), [this, node](engine::Reply&& reply) {
         if (const auto* view = std::get_if<core::View>(&reply.answer)) {
           node_ = node;
           Decide(std::get<core::PoolView>(*view));
@@ -147,7 +150,7 @@ void QuotaLoad::Coordinate() {
 }
 
 void QuotaLoad::Decide(const core::PoolView& pool) {
-  const auto offer = coordinator_.Decide("default", pool, now_);
+  const auto offer = coordinator_.DecideOffers("default", pool, now_);
   for (int node = 0; offer.has_value() && node < site_.size(); ++node) {
     if (site_.IsUp(node) && !site_.IsPaused(node)) {
       site_.Serve(node, core::Command{"", "default", *offer}, [](engine::Reply&& /*reply*/) {});
@@ -156,7 +159,7 @@ void QuotaLoad::Decide(const core::PoolView& pool) {
 }
 
 void QuotaLoad::Admit(const std::string& pool, MilliTokens cost) {
-  if (!pools_[pool].meter.Admit(site_.now(), cost)) {
+  if (!pools_[pool].checker.Admit(site_.now(), cost)) {
     site_.Violated(fmt::format("I11: all agents together admit more of {} than R t + B", pool));
   }
 }
@@ -169,9 +172,9 @@ void QuotaLoad::CheckAtEnd() {
     agent->Start();
   }
   site_.RunFor(kLastRun - kMeasured);
-  const std::uint64_t before = pool.meter.admitted();
+  const std::uint64_t before = pool.checker.admitted();
   site_.RunFor(kMeasured);
-  const std::uint64_t admitted = pool.meter.admitted() - before;
+  const std::uint64_t admitted = pool.checker.admitted() - before;
   const std::uint64_t allowed =
       pool.spec.limit.rate * static_cast<std::uint64_t>(kMeasured / Seconds(1));
   if (admitted < allowed / 10 * 9) {

@@ -1,5 +1,6 @@
-// The load of quotas: agents in three regions spend two pools whose size changes, and a coordinator
-// moves their shares. All that they admit is held against I11.
+// The quota workload of the cluster simulator. Agents in three regions spend two pools whose limits
+// change, and a coordinator moves their shares. Everything that they admit is checked against the
+// limit R t + B (I11).
 #pragma once
 
 #include <map>
@@ -17,7 +18,7 @@ namespace holdfast::sim {
 
 class QuotaLoad final : public Load {
  public:
-  // When one of the two pools has a reserve.
+  // When the second pool has a reserve.
   enum class Reserve { kAfterFirstChange, kAlways, kNever };
 
   QuotaLoad(Site& site, const Dice& dice, Reserve reserve = Reserve::kAfterFirstChange);
@@ -26,23 +27,22 @@ class QuotaLoad final : public Load {
   void Prepare() override;
   void OnApplied(const core::Batch& batch, const core::Applied& applied) override;
   void OnStateLost() override;
-  // Agents that want more than there is get what there is.
+  // Checks liveness: agents with excess demand must get at least 90 % of the rate.
   void CheckAtEnd() override;
 
  private:
   struct Pool {
     core::PoolSpec spec;
-    QuotaMeter meter;
-    QuotaSize largest;  // that has ever been in force
+    QuotaLimitChecker checker;
+    QuotaSize largest;  // The largest limit that has ever been in force.
     // After a restore, agents may spend lost leases while the pool has a size from the backup. The
-    // largest size counts until the pool has been leased and set again.
+    // largest size applies until the pool has been leased and set again.
     bool awaits_offer = false;
   };
 
-  void Do(const core::CommandBody& body);
-  // Sets the pools again and again, now and then to another size: each answer says what is in
-  // force.
-  void Operate();
+  void SubmitAsAdmin(const core::CommandBody& body);
+  // Sets the pools periodically, sometimes to a new size. Each outcome reports the limit in force.
+  void UpdatePools();
   void Coordinate();
   void Decide(const core::PoolView& pool);
   core::PoolSpec AnySpec();
@@ -52,15 +52,15 @@ class QuotaLoad final : public Load {
   Site& site_;
   Dice dice_;
   const Reserve reserve_;
-  ClientLog log_;  // of requests that agents do not make
+  ClientLog log_;  // Client needs a log, but quota agents record nothing in it.
   std::vector<std::unique_ptr<QuotaAgent>> agents_;
   std::map<std::string, Pool> pools_;
-  quota::Coordinator coordinator_;  // of the node that leads
+  quota::Coordinator coordinator_;  // Stands for the leader's coordinator.
   std::uint64_t epoch_ = 0;
   Timestamp now_{};
-  int node_ = 0;  // that answered last
+  int node_ = 0;  // The node that responded last.
   bool prepared_ = false;
-  bool ending_ = false;  // sizes stay
+  bool ending_ = false;  // The limits no longer change.
 };
 
 }  // namespace holdfast::sim
