@@ -1,5 +1,6 @@
-// Decisions of a local quota bucket, with the boot clock. `items_per_second` counts those of all
-// threads in wall time, so two threads need two idle cores; the column CPU does not mind others.
+// Benchmarks the decisions of a local quota bucket, using the boot clock. `items_per_second` counts
+// all threads in wall time, so two threads need two idle cores. The CPU column is not affected by
+// other load.
 #include <algorithm>
 #include <cstdint>
 #include <memory>
@@ -15,10 +16,10 @@ namespace {
 
 using bucket::Bucket;
 using bucket::Decision;
+using bucket::LeaseValidity;
 using bucket::Offer;
-using bucket::Validity;
 
-// A pool that is never empty, or one that always is.
+// A pool that is never empty if `full` is set, and otherwise always is.
 struct Pool {
   explicit Pool(bool full) : bucket(validity) {
     SystemClock clock;
@@ -32,7 +33,7 @@ struct Pool {
     bucket.Resize(offer, now);
   }
 
-  Validity validity;
+  LeaseValidity validity;
   Bucket bucket;
 };
 
@@ -47,7 +48,7 @@ void Decide(benchmark::State& state, bool full) {
     admitted += pool->bucket.TryTake(kOneToken, clock).admitted ? 1 : 0;
   }
   HF_CHECK(admitted == (full ? state.iterations() : 0),
-           "a decision that this benchmark does not mean");
+           "the bucket did not decide as the benchmark intends");
   state.SetItemsProcessed(state.iterations());
 }
 
@@ -58,14 +59,14 @@ void Refused(benchmark::State& state) {
   Decide(state, false);
 }
 
-// What a caller waits for a decision, with one of the two looks at the clock that time it.
+// Measures the latency of one decision. It includes one of the two clock readings that time it.
 void Latency(benchmark::State& state) {
   static std::unique_ptr<Pool> pool;
   if (state.thread_index() == 0) {
     pool = std::make_unique<Pool>(true);
   }
   SystemClock clock;
-  std::vector<std::int64_t> counts(100'000);  // by nanoseconds
+  std::vector<std::int64_t> counts(100'000);  // Indexed by nanoseconds.
   for (auto _ : state) {
     const BootTime begin = clock.Now();
     benchmark::DoNotOptimize(pool->bucket.TryTake(kOneToken, clock));

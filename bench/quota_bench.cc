@@ -1,5 +1,5 @@
-// What the leader does for a quota pool of which something has changed, on one thread. The argument
-// is the number of regions, with one agent each.
+// Benchmarks one run of the leader's allocator for a changed pool, on one thread. The argument is
+// the number of regions, with one agent each.
 #include <cstdint>
 #include <vector>
 
@@ -13,8 +13,8 @@ namespace {
 
 constexpr QuotaSize kSize{500'000, 6'000'000};
 
-// Demand moves to and fro between the first region and the last. Each time one that denies requests
-// has less than its share, so that the others are asked to give.
+// The demand alternates between the first and the last region. Each time, the agent that refuses
+// requests has less than its share, so the others must shrink.
 void DemandMoves(benchmark::State& state) {
   const auto count = static_cast<std::size_t>(state.range(0));
   const std::vector<quota::Region> regions(
@@ -34,18 +34,18 @@ void DemandMoves(benchmark::State& state) {
   std::size_t hot = 0;
   for (auto _ : state) {
     quota::Agent& before = agents[hot];
-    before.demand.Report(0, Seconds(10), kSize.rate);
+    before.demand.Update(0, Seconds(10), kSize.rate);
     before.peak = 0;
     before.denied = false;
     before.balance = before.acknowledged.burst;
     hot = count - 1 - hot;
     quota::Agent& now = agents[hot];
-    now.demand.Report(kSize.rate, Seconds(10), kSize.rate);
+    now.demand.Update(kSize.rate, Seconds(10), kSize.rate);
     now.peak = kSize.rate;
     now.denied = true;
     now.balance = 0;
     const std::vector<quota::Offer>& offers = allocator.Allocate(pool);
-    HF_CHECK(!offers.empty(), "a pool that changed");
+    HF_CHECK(!offers.empty(), "the changed pool produced no offer");
   }
 }
 BENCHMARK(DemandMoves)->Arg(3)->Arg(30)->Arg(300);

@@ -1,7 +1,8 @@
-// Decisions about a quota, three ways in one run: a token-bucket script in Redis, `holdfast agent`
-// over the same protocol, and the bucket in the process itself. Starts its servers on loopback.
+// Compares three ways to make a rate limit decision in one run: a token-bucket script in Redis,
+// `holdfast agent` over the same protocol, and the in-process bucket. It starts its own servers on
+// loopback, takes about 10 s, and fails if any request is refused.
 //
-//   quota_beside_redis [HOLDFAST [REDIS-SERVER]]     10 s; every decision has to admit
+//   quota_beside_redis [HOLDFAST [REDIS-SERVER]]
 #include <algorithm>
 #include <ctime>
 #include <deque>
@@ -27,7 +28,7 @@ namespace {
 constexpr Duration kWarmUp = Millis(200);
 constexpr Duration kMeasured = Millis(800);
 
-// What nearly everybody writes: the bucket is a hash, filled up to the time of the server.
+// The usual script: the bucket is a hash, which is refilled up to the server's time.
 constexpr const char* kTokenBucket = R"(
 local rate, burst, cost = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3])
 local time = redis.call('TIME')
@@ -47,45 +48,45 @@ struct System {
   std::string name;
   int port = 0;
   pid_t pid = 0;
-  std::string command;  // one decision, as it is sent
-  std::string admits;   // how the answer to it begins
+  std::string command;  // The encoded command for one decision.
+  std::string admits;   // The prefix of a reply that admits.
 };
 
 struct Shape {
   int connections;
-  int outstanding;  // on each
+  int outstanding;  // Per connection.
 };
 constexpr Shape kShapes[] = {{1, 1}, {16, 1}, {16, 16}};
 
-class Asker final : public LoadConnection {
+class DecisionConnection final : public LoadConnection {
  public:
-  Asker(FileDescriptor socket, const System& system)
+  DecisionConnection(FileDescriptor socket, const System& system)
       : LoadConnection(std::move(socket)), system_(system) {}
 
   void Begin(Recorder& recorder, int outstanding, LoadTime now) {
     recorder_ = &recorder;
     for (int i = 0; i < outstanding; ++i) {
-      Ask(now);
+      SendCommand(now);
     }
   }
-  bool Idle() const { return asked_at_.empty(); }
+  bool Idle() const { return sent_at_.empty(); }
 
  private:
-  void Ask(LoadTime now) {
+  void SendCommand(LoadTime now) {
     out() += system_.command;
-    asked_at_.push_back(now);
+    sent_at_.push_back(now);
   }
 
   Status OnInput(std::string_view& in, LoadTime now) override {
     while (const std::optional<Reply> reply = TakeReply(in)) {
       if (reply->kind == '*' && reply->text.starts_with(system_.admits)) {
-        recorder_->Operation(Verb::kAcquire, asked_at_.front(), now);
+        recorder_->Operation(Verb::kAcquire, sent_at_.front(), now);
       } else {
         recorder_->Refused(reply->text, now);
       }
-      asked_at_.pop_front();
+      sent_at_.pop_front();
       if (!recorder_->Over(now)) {
-        Ask(now);
+        SendCommand(now);
       }
     }
     return {};
@@ -93,10 +94,10 @@ class Asker final : public LoadConnection {
 
   const System& system_;
   Recorder* recorder_ = nullptr;
-  std::deque<LoadTime> asked_at_;
+  std::deque<LoadTime> sent_at_;
 };
 
-// `cpu_us`: what a decision takes of a core, in the server. Other programs change it little.
+// Prints one row. `cpu_us` is the server's CPU time per decision, which other load barely affects.
 void Print(const std::string& system, const std::string& shape, double per_second, double p50_us,
            double p99_us, double cpu_us) {
   fmt::print("| {} | {} | {:.0f} | {:.2f} | {:.2f} | {:.2f} |\n", system, shape, per_second, p50_us,
@@ -104,14 +105,15 @@ void Print(const std::string& system, const std::string& shape, double per_secon
 }
 
 Status Load(const System& system, const Shape& shape) {
-  std::vector<std::unique_ptr<Asker>> askers;
+  std::vector<std::unique_ptr<DecisionConnection>> connections;
   LoadLoop loop;
   for (int i = 0; i < shape.connections; ++i) {
     Result<FileDescriptor> socket = ConnectTo(system.port);
     if (!socket.ok()) {
       return socket.error();
     }
-    loop.Add(*askers.emplace_back(std::make_unique<Asker>(std::move(*socket), system)));
+    loop.Add(*connections.emplace_back(
+        std::make_unique<DecisionConnection>(std::move(*socket), system)));
   }
   const LoadTime begin = LoadClock::now();
   Recorder recorder({.begin = begin,
@@ -119,14 +121,15 @@ Status Load(const System& system, const Shape& shape) {
                      .duration = kMeasured,
                      .server_pid = system.pid,
                      .label = {}});
-  for (const auto& asker : askers) {
-    asker->Begin(recorder, shape.outstanding, begin);
-    if (Status sent = loop.Flush(*asker); !sent.ok()) {
+  for (const auto& connection : connections) {
+    connection->Begin(recorder, shape.outstanding, begin);
+    if (Status sent = loop.Flush(*connection); !sent.ok()) {
       return sent;
     }
   }
-  const Result<LoadResult> result = loop.Run(recorder, [&askers] {
-    return std::all_of(askers.begin(), askers.end(), [](const auto& one) { return one->Idle(); });
+  const Result<LoadResult> result = loop.Run(recorder, [&connections] {
+    return std::all_of(connections.begin(), connections.end(),
+                       [](const auto& one) { return one->Idle(); });
   });
   if (!result.ok()) {
     return result.error();
@@ -142,7 +145,7 @@ Status Load(const System& system, const Shape& shape) {
 
 void MeasureLibrary() {
   SystemClock clock;
-  bucket::Validity validity;
+  bucket::LeaseValidity validity;
   validity.Extend(clock.Now() + Seconds(3600), Duration{});
   bucket::Bucket tokens(validity);
   const QuotaSize size{100'000'000 * kOneToken, 10'000'000 * kOneToken};
@@ -155,7 +158,7 @@ void MeasureLibrary() {
     latencies.Record(then - now);
     now = then;
   }
-  // Without the look at the clock between two of them.
+  // Measure the throughput without reading the clock between decisions.
   constexpr int kDecisions = 5'000'000;
   const BootTime begin = clock.Now();
   const std::clock_t cpu_at_begin = std::clock();
@@ -184,7 +187,7 @@ Result<System> PrepareRedis(int port, pid_t pid) {
   return redis;
 }
 
-// The first lease of a pool takes a moment.
+// Waits until the agent has its first lease.
 Result<System> PrepareAgent(int port, pid_t pid) {
   System agent{.name = "holdfast agent",
                .port = port,
@@ -196,7 +199,7 @@ Result<System> PrepareAgent(int port, pid_t pid) {
   if (!socket.ok()) {
     return socket.error();
   }
-  // As a new key of CL.THROTTLE it would wait here; a pool that was made by hand is asked again.
+  // HOLDFAST.ALLOW does not wait for a lease as CL.THROTTLE does, so retry.
   const LoadTime end = LoadClock::now() + Seconds(10);
   for (Result<std::string> answer = std::string(); LoadClock::now() < end;) {
     answer = Call(*socket, {"HOLDFAST.ALLOW", "api"});
@@ -221,7 +224,7 @@ Status Run(const std::string& holdfast, const std::string& redis_server) {
     return [port = (*ports)[i]] { return RespAnswers(port); };
   };
   const std::string& folder = scratch->path();
-  std::deque<LocalServer> servers;  // the last one to start is the first to end
+  std::deque<LocalServer> servers;  // Servers stop in the reverse order of their start.
   for (LocalServer::Options& options : std::vector<LocalServer::Options>{
            {.name = "redis",
             .command = {redis_server, "--port", std::to_string((*ports)[0]), "--bind", "127.0.0.1",

@@ -1,6 +1,6 @@
-// Many pools at once: agents of several regions that lease all of them from a running server, and
-// whose demand moves. Says what that costs the server; `holdfast bench locks` beside it says what
-// it costs those who lock.
+// A load generator for many pools. Agents in several regions lease all pools from a running server
+// and keep changing their demand. It reports what that costs the server. Run `holdfast bench locks`
+// beside it to see the effect on locks.
 //
 //   quota_load HOST:PORT SERVER_PID POOLS REGIONS SECONDS
 #include <algorithm>
@@ -34,17 +34,17 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr int kMakers = 16;
+constexpr int kCreatorThreads = 16;
 constexpr std::chrono::milliseconds kRenewEach{3333};
-constexpr int kMovesEach = 100;  // one pool of so many has another demand in each renewal
+constexpr int kMovesEach = 100;  // Each renewal changes the demand of one pool in this many.
 constexpr std::uint64_t kRate = 500'000;
 
 std::string NameOf(int pool) {
   return fmt::format("tenant/{}", pool);
 }
 
-// Of the thread that decides about quota.
-Duration DeskTime(pid_t server) {
+// Returns the CPU time of the server's coordinator thread.
+Duration CoordinatorCpuTime(pid_t server) {
   for (const auto& task :
        std::filesystem::directory_iterator(fmt::format("/proc/{}/task", server))) {
     std::string name;
@@ -59,7 +59,7 @@ Duration DeskTime(pid_t server) {
   return {};
 }
 
-// One agent, which has a region of its own.
+// An agent that is alone in its region.
 class Agent {
  public:
   Agent(const std::string& address, int region, int pools)
@@ -70,7 +70,7 @@ class Agent {
     request_.set_first(true);
   }
 
-  // Gives false if the service refuses.
+  // Returns false if the service refuses.
   bool Renew() {
     v1::RenewQuotaResponse response;
     grpc::ClientContext context;
@@ -93,7 +93,7 @@ class Agent {
     return true;
   }
 
-  void Ask(int pool, std::uint64_t rate) {
+  void ReportDemand(int pool, std::uint64_t rate) {
     v1::QuotaDemand& demand = *request_.add_demand();
     demand.set_pool(NameOf(pool));
     demand.set_rate(rate);
@@ -103,10 +103,10 @@ class Agent {
     ++asked_;
   }
 
-  // Until it has something of every pool.
+  // Renews until the agent has a lease in every pool.
   bool LeaseAll() {
     for (int pool = 0; pool < pools_; ++pool) {
-      Ask(pool, kRate / 10);
+      ReportDemand(pool, kRate / 10);
     }
     while (taken_.size() < static_cast<std::size_t>(pools_)) {
       if (!Renew()) {
@@ -116,11 +116,11 @@ class Agent {
     return true;
   }
 
-  bool Live(Clock::time_point end) {
+  bool RunUntil(Clock::time_point end) {
     for (int round = 0; Clock::now() < end; ++round) {
       const auto next = Clock::now() + kRenewEach;
       for (int pool = round % kMovesEach; pool < pools_; pool += kMovesEach) {
-        Ask(pool, kRate / 10 * (1 + static_cast<std::uint64_t>(pool + round) % 8));
+        ReportDemand(pool, kRate / 10 * (1 + static_cast<std::uint64_t>(pool + round) % 8));
       }
       if (!Renew()) {
         return false;
@@ -142,18 +142,18 @@ class Agent {
   Histogram latencies_;
 };
 
-Status MakePools(const std::string& address, int pools, int regions) {
+Status CreatePools(const std::string& address, int pools, int regions) {
   grpc::ClientContext context;
   v1::SetFeatureLevelRequest level;
   level.set_level(2);
   v1::SetFeatureLevelResponse raised;
   v1::Admin::NewStub(MakeChannel(address, 0))->SetFeatureLevel(&context, level, &raised);
-  std::vector<std::thread> makers;
+  std::vector<std::thread> creators;
   std::atomic<int> failed = 0;
-  for (int maker = 0; maker < kMakers; ++maker) {
-    makers.emplace_back([&, maker] {
-      const auto stub = v1::Quota::NewStub(MakeChannel(address, maker));
-      for (int pool = maker; pool < pools; pool += kMakers) {
+  for (int creator = 0; creator < kCreatorThreads; ++creator) {
+    creators.emplace_back([&, creator] {
+      const auto stub = v1::Quota::NewStub(MakeChannel(address, creator));
+      for (int pool = creator; pool < pools; pool += kCreatorThreads) {
         v1::SetPoolRequest request;
         request.set_pool(NameOf(pool));
         request.mutable_spec()->mutable_limit()->set_rate(kRate);
@@ -167,8 +167,8 @@ Status MakePools(const std::string& address, int pools, int regions) {
       }
     });
   }
-  for (std::thread& maker : makers) {
-    maker.join();
+  for (std::thread& creator : creators) {
+    creator.join();
   }
   return failed == 0 ? Status() : UnavailableError(fmt::format("{} pools failed", failed));
 }
@@ -194,7 +194,7 @@ int Main(const std::vector<std::string>& words) {
   }
   const std::int64_t empty = SampleProcess(server).value_or(ProcessUsage{}).resident_bytes;
   const auto begun = Clock::now();
-  if (const Status made = MakePools(words[1], pools, regions); !made.ok()) {
+  if (const Status made = CreatePools(words[1], pools, regions); !made.ok()) {
     fmt::print(stderr, "{}\n", made.error().message);
     return 69;
   }
@@ -204,18 +204,18 @@ int Main(const std::vector<std::string>& words) {
   for (int region = 0; region < regions; ++region) {
     agents.push_back(std::make_unique<Agent>(words[1], region, pools));
   }
-  // Runs all agents, and says what a pool of which something has changed has cost the desk.
-  std::atomic<bool> fine = true;
+  // Runs all agents, and prints the coordinator's CPU time per change of demand.
+  std::atomic<bool> ok = true;
   const auto phase = [&](const char* name, const auto& run) {
     const auto from = Clock::now();
-    const Duration desk = DeskTime(server);
+    const Duration cpu_before = CoordinatorCpuTime(server);
     std::uint64_t asked = 0;
     for (const auto& agent : agents) {
       asked -= agent->asked();
     }
     std::vector<std::thread> threads;
     for (const auto& agent : agents) {
-      threads.emplace_back([&] { fine = run(*agent) && fine; });
+      threads.emplace_back([&] { ok = run(*agent) && ok; });
     }
     for (std::thread& thread : threads) {
       thread.join();
@@ -225,20 +225,20 @@ int Main(const std::vector<std::string>& words) {
     }
     fmt::print("{}: {:.1f} s, {} changes of demand, {:.1f} us of the quota thread for each\n", name,
                Seconds(Clock::now() - from), asked,
-               Seconds(DeskTime(server) - desk) * 1e6 /
+               Seconds(CoordinatorCpuTime(server) - cpu_before) * 1e6 /
                    static_cast<double>(std::max<std::uint64_t>(asked, 1)));
   };
   phase("all leased", [](Agent& agent) { return agent.LeaseAll(); });
   const std::int64_t full = SampleProcess(server).value_or(ProcessUsage{}).resident_bytes;
   fmt::print("memory of the server: {} bytes for each pool\n", (full - empty) / pools);
   const auto end = Clock::now() + std::chrono::seconds(seconds);
-  phase("moving", [end](Agent& agent) { return agent.Live(end); });
+  phase("moving", [end](Agent& agent) { return agent.RunUntil(end); });
   for (const auto& agent : agents) {
     fmt::print("renewals: {}, p50 {:.1f} ms, max {:.1f} ms\n", agent->latencies().count(),
                Seconds(agent->latencies().Quantile(0.5)) * 1e3,
                Seconds(agent->latencies().max()) * 1e3);
   }
-  return fine ? 0 : 1;
+  return ok ? 0 : 1;
 }
 
 }  // namespace

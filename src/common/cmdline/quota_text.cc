@@ -1,3 +1,4 @@
+// Converts quota amounts to and from text in integer arithmetic, so that nothing is rounded.
 #include "common/cmdline/quota_text.h"
 
 #include <algorithm>
@@ -12,14 +13,14 @@ namespace {
 __extension__ using Wide = unsigned __int128;
 
 constexpr std::string_view kBlanks = " \t";
-// Beyond every limit, for whatever time a rate is typed.
+// This exceeds every limit, whatever the period of a rate.
 constexpr Wide kHuge = Wide{kMilliTokensMax} * 1'000'000;
 
 struct Period {
   std::string_view name;
   std::uint64_t seconds;
 };
-// The first of each length is how it is written back.
+// The first name for each length is the one used in output.
 constexpr std::array<Period, 18> kPeriods{{{"s", 1},
                                            {"sec", 1},
                                            {"secs", 1},
@@ -39,10 +40,10 @@ constexpr std::array<Period, 18> kPeriods{{{"s", 1},
                                            {"day", 86'400},
                                            {"days", 86'400}}};
 
-// Thousandths, as they were typed.
+// A parsed number, in thousandths.
 struct Amount {
-  Wide thousandths = 0;  // at most kHuge
-  bool whole = true;     // nothing was cut off
+  Wide thousandths = 0;  // At most kHuge.
+  bool whole = true;     // No decimals were cut off.
 };
 
 std::string_view Trimmed(std::string_view text) {
@@ -56,7 +57,7 @@ std::string_view TakeAll(std::string_view& left, std::string_view characters) {
   return taken;
 }
 
-// "30,000" without its commas; nothing if they do not part thousands, as in "1,5".
+// Removes the commas from "30,000". Returns nothing if they do not separate thousands, as in "1,5".
 std::optional<std::string> Ungrouped(std::string_view text) {
   std::string digits(text.substr(0, text.find(',')));
   if (digits.size() == text.size()) {
@@ -75,7 +76,7 @@ std::optional<std::string> Ungrouped(std::string_view text) {
   return digits;
 }
 
-// "1.5k": takes a number off the front.
+// Consumes a number such as "1.5k".
 std::optional<Amount> TakeAmount(std::string_view& left) {
   std::optional<std::string> digits = Ungrouped(TakeAll(left, "0123456789,"));
   std::string fraction;
@@ -116,8 +117,8 @@ const Period* PeriodNamed(std::string_view text) {
   return found == kPeriods.end() ? nullptr : found;
 }
 
-Error Wrong(const std::string& field, std::string_view text, const std::string& limit,
-            const std::string& why) {
+Error FieldError(const std::string& field, std::string_view text, const std::string& limit,
+                 const std::string& why) {
   return InvalidArgument(field, limit, fmt::format("{} \"{}\" {}", field, text, why));
 }
 
@@ -126,8 +127,8 @@ Result<MilliTokens> InRange(const std::string& field, std::string_view text, Wid
   if (amount >= least && amount <= kMilliTokensMax) {
     return static_cast<MilliTokens>(amount);
   }
-  return Wrong(field, text, fmt::format("{} to {}", show(least), show(kMilliTokensMax)),
-               amount < least ? "is too low" : "is too high");
+  return FieldError(field, text, fmt::format("{} to {}", show(least), show(kMilliTokensMax)),
+                    amount < least ? "is too low" : "is too high");
 }
 
 }  // namespace
@@ -140,10 +141,11 @@ Result<MilliTokens> ParseTokens(const std::string& field, std::string_view text,
   }
   const std::optional<Amount> amount = TakeAmount(left);
   if (!amount.has_value() || !left.empty()) {
-    return Wrong(field, text, "a number such as 500, 6,000 or 1.5k", "is not a number of tokens");
+    return FieldError(field, text, "a number such as 500, 6,000 or 1.5k",
+                      "is not a number of tokens");
   }
   if (!amount->whole) {
-    return Wrong(field, text, "whole thousandths of a token", "has too many decimals");
+    return FieldError(field, text, "whole thousandths of a token", "has too many decimals");
   }
   return InRange(field, text, amount->thousandths, least, ShowTokens);
 }
@@ -157,20 +159,22 @@ Result<MilliTokens> ParseRate(const std::string& field, std::string_view text, M
   const std::string_view number = left;
   const std::optional<Amount> amount = TakeAmount(left);
   if (!amount.has_value()) {
-    return Wrong(field, text, kLimit, "is not a rate");
+    return FieldError(field, text, kLimit, "is not a rate");
   }
   if (left.empty()) {
     if (amount->thousandths == 0 && amount->whole) {
       return InRange(field, text, 0, least, ShowRate);
     }
-    return Wrong(field, text, kLimit, fmt::format("has no time: write {0}/s or {0}/min", number));
+    return FieldError(field, text, kLimit,
+                      fmt::format("has no time: write {0}/s or {0}/min", number));
   }
   left = Trimmed(left);
-  const bool parted = left.starts_with('/');
-  const Period* period = parted ? PeriodNamed(Trimmed(left.substr(1))) : nullptr;
+  const bool has_slash = left.starts_with('/');
+  const Period* period = has_slash ? PeriodNamed(Trimmed(left.substr(1))) : nullptr;
   if (period == nullptr) {
-    return Wrong(field, text, kLimit,
-                 parted ? "is for a time that is none of s, min, h and d" : "is not a rate");
+    return FieldError(
+        field, text, kLimit,
+        has_slash ? "is for a time that is none of s, min, h and d" : "is not a rate");
   }
   const Wide rate = amount->thousandths / period->seconds;
   if (rate > kMilliTokensMax || (amount->whole && amount->thousandths % period->seconds == 0)) {
@@ -181,9 +185,9 @@ Result<MilliTokens> ParseRate(const std::string& field, std::string_view text, M
     return other.seconds == period->seconds;
   });
   const auto whole = static_cast<MilliTokens>(std::max<Wide>(nearest, 1) * period->seconds);
-  return Wrong(field, text, "whole thousandths of a token a second",
-               fmt::format("is no whole number of thousandths a second; the nearest is {}/{}",
-                           ShowTokens(whole), written->name));
+  return FieldError(field, text, "whole thousandths of a token a second",
+                    fmt::format("is no whole number of thousandths a second; the nearest is {}/{}",
+                                ShowTokens(whole), written->name));
 }
 
 std::string ShowTokens(MilliTokens tokens) {

@@ -1,6 +1,6 @@
-// Amounts of quota as people type and read them: rates such as 30000/min, 30k/min or 500/s, tokens
-// such as 6,000 or 0.5. Inside they are thousandths of a token (common/base/quota_size.h), a rate
-// those of one second.
+// Parses and formats quota amounts for the command line: rates such as 30000/min, 30k/min or 500/s,
+// and tokens such as 6,000 or 0.5. Internally, amounts are thousandths of a token
+// (common/base/quota_size.h), and rates are per second.
 #pragma once
 
 #include <string>
@@ -11,14 +11,15 @@
 
 namespace holdfast::cli {
 
-// kInvalidArgument names `field` and its limit; `least` is the lowest amount that is allowed. A
-// rate that is no whole number of thousandths a second is refused with the nearest that is.
+// These parse an amount of at least `least`. A kInvalidArgument error names `field` and its limit.
+// A rate that is not a whole number of thousandths per second is rejected, and the error suggests
+// the nearest one that is.
 Result<MilliTokens> ParseRate(const std::string& field, std::string_view text, MilliTokens least);
 Result<MilliTokens> ParseTokens(const std::string& field, std::string_view text, MilliTokens least);
 
-// Exact: what they show can be typed again.
+// Formats tokens exactly, so that the result can be parsed again.
 std::string ShowTokens(MilliTokens tokens);
-// For the shortest time that gives a whole number: "500/s", "90/min".
+// Formats a rate exactly, for the shortest period that gives a whole number: "500/s", "90/min".
 std::string ShowRate(MilliTokens rate);
 
 }  // namespace holdfast::cli

@@ -1,3 +1,4 @@
+// Tests the parsing and formatting of rates and tokens.
 #include "common/cmdline/quota_text.h"
 
 #include <gtest/gtest.h>
@@ -43,7 +44,7 @@ TEST(QuotaText, ReadsRatesAsPeopleTypeThem) {
   EXPECT_EQ(*ParseRate("floor", "0/min", 0), 0U);
 }
 
-TEST(QuotaText, RefusesRatesThatAreNone) {
+TEST(QuotaText, RejectsMalformedRates) {
   ExpectNoRate("500", "has no time: write 500/s or 500/min", kRates);
   for (const char* text : {"", "fast", "/s", "1,5k/s", "30,00/min", "3,0000/s", ",500/s", "5./s",
                            "1.2.3/s", "500 s", "5m/s", "0x10/s", "1e3/s", "+5/s"}) {

@@ -1,3 +1,4 @@
+// Declares the pool options and applies them to a pool's configuration.
 #include "programs/holdfast/pool_options.h"
 
 #include <algorithm>
@@ -24,7 +25,7 @@ Result<std::uint32_t> ParseWeight(const std::string& text) {
 
 using Regions = std::vector<client::PoolRegion>;
 
-// Sets something of each region that is named: "a=2" by --weight.
+// Applies REGION=VALUE pairs, such as "a=2" from --weight, to the named regions.
 template <typename Parse, typename Set>
 Status SetEach(Regions& regions, const char* field, const std::map<std::string, std::string>& pairs,
                const Parse& parse, const Set& set) {
@@ -49,7 +50,7 @@ Status SetEach(Regions& regions, const char* field, const std::map<std::string, 
   return {};
 }
 
-// Regions that stay keep what they have.
+// Replaces the list of regions. Those that remain keep their weight and floor.
 void SetRegions(Regions& regions, const std::vector<std::string>& names) {
   Regions next;
   for (const std::string& name : names) {
@@ -101,23 +102,25 @@ void AddPoolOptions(Verb& verb, PoolOptions& options, bool create) {
       verb.Required();
     }
   };
-  verb.Rate("--rate", options.rate, 1, "What all regions share: 500/s, 30000/min, 30k/min");
+  verb.Rate("--rate", options.rate, 1, "Rate that all regions share: 500/s, 30000/min, 30k/min");
   needed();
-  verb.Tokens("--burst", options.burst, kOneToken, "What may come at once, on top of the rate");
+  verb.Tokens("--burst", options.burst, kOneToken,
+              "Tokens that may be spent at once, beyond the rate");
   needed();
   verb.Names("--regions", options.regions,
-             create ? "Where agents spend it" : "All of them; those that stay keep their weight");
+             create ? "Regions whose agents may spend the pool"
+                    : "New list of regions; those that remain keep their weight");
   needed();
-  verb.Time("--lease", options.lease, "How long a region goes on without the service (10s)")
+  verb.Time("--lease", options.lease, "How long a region keeps admitting without the service (10s)")
       .Tokens("--reserve", options.reserve, 0,
-              "For each region, for when it is cut off for longer; 0: it refuses then")
+              "Tokens that each region may spend after its lease expires; 0: none")
       .Flag(create ? "--unfunded" : "--unfunded,!--funded", options.unfunded,
             "The reserves come on top of the burst instead of out of it")
       .Flag(create ? "--shadow" : "--shadow,!--no-shadow", options.shadow,
             "Count what would be refused, and refuse nothing")
-      .Pairs("--weight", options.weights, "Share of a region beside the others: a=2 (1)")
-      .Pairs("--floor", options.floors, "A rate that a region always has: a=15/s")
-      .Pairs("--floor-burst", options.burst_floors, "A burst that it always has: a=100");
+      .Pairs("--weight", options.weights, "Relative share of a region: a=2 (1)")
+      .Pairs("--floor", options.floors, "Guaranteed rate of a region: a=15/s")
+      .Pairs("--floor-burst", options.burst_floors, "Guaranteed burst of a region: a=100");
 }
 
 }  // namespace holdfast::cli

@@ -1,5 +1,5 @@
-// What a pool of quota is made of, as it is typed: for the verbs that make one, change one, or try
-// what one would do.
+// The command-line options that describe a quota pool. `quota create`, `quota set` and `quota
+// simulate` share them.
 #pragma once
 
 #include <map>
@@ -29,10 +29,11 @@ struct PoolOptions {
   std::map<std::string, std::string> burst_floors;
 };
 
-// All but the name. A pool that is made must be told its rate, burst and regions.
+// Registers all options except the pool's name. With `create`, the rate, burst and regions are
+// required.
 void AddPoolOptions(Verb& verb, PoolOptions& options, bool create);
 
-// Changes what was typed, and nothing else.
+// Applies the options that were given to `spec`, and leaves the rest unchanged.
 Status Apply(const PoolOptions& options, client::PoolSpec& spec);
 
 }  // namespace holdfast::cli

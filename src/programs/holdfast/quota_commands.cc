@@ -1,4 +1,4 @@
-// Pools of quota: a rate and a burst that several regions share.
+// The subcommands that create, change, show, list and delete quota pools.
 #include <memory>
 #include <string>
 #include <utility>
@@ -18,8 +18,8 @@ namespace {
 
 constexpr std::uint32_t kLevel = core::QuotaMessages::kFirstLevel;
 
-// One that is deleted has no rate, until nothing of it is leased any more.
-bool IsThere(const client::Pool& pool) {
+// A deleted pool remains, with a rate of 0, until its last lease has ended.
+bool IsLive(const client::Pool& pool) {
   return pool.exists && pool.spec.limit.rate > 0;
 }
 
@@ -51,7 +51,7 @@ int PrintSet(const Invocation& invocation, const std::string& name, const client
   pool.name = name;
   pool.spec = spec;
   pool.in_force = result.in_force;
-  PrintOk(invocation, PoolAnswer(invocation.format, pool), raised);
+  PrintOk(invocation, PoolSummary(invocation.format, pool), raised);
   return kDone;
 }
 
@@ -65,7 +65,7 @@ int CreatePool(const Invocation& invocation, const PoolOptions& options) {
     if (!present.ok()) {
       return Fail(invocation, present.error());
     }
-    if (IsThere(*present)) {
+    if (IsLive(*present)) {
       return RefusePool(invocation, "POOL_EXISTS", options.name);
     }
     auto result = client.SetPool(options.name, spec);
@@ -91,7 +91,7 @@ int SetPool(const Invocation& invocation, const PoolOptions& options) {
     if (!present.ok()) {
       return Fail(invocation, present.error());
     }
-    if (!IsThere(*present)) {
+    if (!IsLive(*present)) {
       return RefusePool(invocation, "POOL_NOT_FOUND", options.name);
     }
     if (const Status valid = Apply(options, present->spec); !valid.ok()) {
@@ -120,7 +120,7 @@ int GetPool(const Invocation& invocation, const std::string& name) {
 int DeletePool(const Invocation& invocation, const std::string& name) {
   return WithClient(invocation, [&](client::Client& client) {
     const auto existed = client.DropPool(name);
-    // Below that level there are no pools.
+    // No pools exist below the feature level of quota.
     const bool none = existed.ok() ? !*existed : NeedsLevel(existed.error());
     if (none) {
       return RefusePool(invocation, "POOL_NOT_FOUND", name);
@@ -157,7 +157,7 @@ void AddWithOptions(CommandLine& line, const char* path, const char* purpose, co
                     bool create) {
   auto options = std::make_shared<PoolOptions>();
   Verb verb = line.OnService(path, "", purpose);
-  verb.Text("POOL", options->name, "Its name, like that of a resource").Required();
+  verb.Text("POOL", options->name, "Name of the pool, in the form of a resource name").Required();
   AddPoolOptions(verb, *options, create);
   verb.Example(example)
       .Exits({kOutcomeUnknown, kNotAcquired})
@@ -166,12 +166,12 @@ void AddWithOptions(CommandLine& line, const char* path, const char* purpose, co
       });
 }
 
-void AddPoolVerb(CommandLine& line, const char* path, const char* purpose,
-                 const std::vector<ExitCode>& exits,
-                 int (*action)(const Invocation&, const std::string&)) {
+void AddPoolCommand(CommandLine& line, const char* path, const char* purpose,
+                    const std::vector<ExitCode>& exits,
+                    int (*action)(const Invocation&, const std::string&)) {
   auto name = std::make_shared<std::string>();
   line.OnService(path, "", purpose)
-      .Text("POOL", *name, "Its name")
+      .Text("POOL", *name, "Name of the pool")
       .Required()
       .Example(std::string("holdfast ") + path + " api")
       .Exits(exits)
@@ -180,29 +180,30 @@ void AddPoolVerb(CommandLine& line, const char* path, const char* purpose,
 
 }  // namespace
 
-void AddQuotaVerbs(CommandLine& line) {
+void AddQuotaCommands(CommandLine& line) {
   line.DescribeGroup("quota", "Administration",
                      "Pools of quota: a rate and a burst that several regions share.");
   AddWithOptions(line, "quota create",
                  "Create a pool. In any one minute all regions together may admit a minute of the "
-                 "rate and the burst on top. A single server that has no quotas yet begins with "
-                 "them, and the answer says so.",
+                 "rate plus the burst. On a single server this raises the feature level if quota "
+                 "needs it, and the output says so.",
                  "holdfast quota create api --rate 30000/min --burst 6000 --regions a,b,c", true);
   AddWithOptions(line, "quota set",
-                 "Change the given fields of a pool. It reads the pool and writes it back: of two "
-                 "that do so at the same time, the last one counts. Safe to repeat.",
+                 "Change the given fields of a pool. It reads the pool and writes it back, so the "
+                 "last of two concurrent changes wins. Safe to repeat.",
                  "holdfast quota set api --rate 600/s --weight a=2 --floor b=15/s", false);
-  AddPoolVerb(line, "quota get",
-              "Show a pool: its size, its regions, and which agent has how much.", {}, GetPool);
+  AddPoolCommand(line, "quota get",
+                 "Show a pool: its size, its regions, and which agent has how much.", {}, GetPool);
   auto prefix = std::make_shared<std::string>();
   line.OnService("quota list", "", "Show all pools, in the order of their names.")
-      .Text("PREFIX", *prefix, "Only those that begin with this")
+      .Text("PREFIX", *prefix, "Only pools whose name begins with this")
       .Example("holdfast quota list")
       .Exits({})
       .Run([prefix](const Invocation& invocation) { return ListPools(invocation, *prefix); });
-  AddPoolVerb(line, "quota delete",
-              "Delete a pool. Agents get nothing new of it, and it is gone when their leases are.",
-              {kOutcomeUnknown}, DeletePool);
+  AddPoolCommand(
+      line, "quota delete",
+      "Delete a pool. Agents get no new leases, and it disappears when the last one ends.",
+      {kOutcomeUnknown}, DeletePool);
   AddQuotaSimulate(line);
 }
 

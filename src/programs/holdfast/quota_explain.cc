@@ -1,3 +1,4 @@
+// Sums up a region's leases and demand, and puts the cause of its last refusal into words.
 #include "programs/holdfast/quota_explain.h"
 
 #include <algorithm>
@@ -31,73 +32,73 @@ const char* ReasonName(RefusalOfPool reason) {
   return "NONE";
 }
 
-// Measured ones have digits that nobody wants to read.
-std::string About(std::uint64_t rate) {
+// Formats a measured rate with four significant digits.
+std::string FormatMeasuredRate(std::uint64_t rate) {
   return fmt::format("{:.4g}/s", static_cast<double>(rate) / 1000);
 }
 
-// What the region has, and what everybody is asked for.
-struct Situation {
-  PoolSize leased;   // as acknowledged
-  PoolSize counted;  // the larger of acknowledged and offered
+// One region's leases and demand, and the demand of all regions.
+struct RegionSummary {
+  PoolSize leased;   // The acknowledged size.
+  PoolSize counted;  // The larger of the acknowledged and the offered size.
   std::optional<PoolSize> offered;
   std::uint64_t asked = 0;
   std::uint64_t asked_of_all = 0;
-  const client::PoolUsage* refused = nullptr;  // the agent with the latest refusal
+  const client::PoolUsage* refused = nullptr;  // The agent with the latest refusal.
   bool has_agent = false;
 };
 
-Situation Look(const client::Pool& pool, const std::string& region) {
-  Situation situation;
+RegionSummary SummarizeRegion(const client::Pool& pool, const std::string& region) {
+  RegionSummary summary;
   for (const client::PoolAgent& agent : pool.leases) {
     if (agent.region != region) {
       continue;
     }
-    situation.has_agent = true;
+    summary.has_agent = true;
     const PoolSize& size = agent.lease.size;
     const PoolSize next = agent.offered.has_value() ? agent.offered->size : size;
-    situation.leased.rate += size.rate;
-    situation.leased.burst += size.burst;
-    situation.counted.rate += std::max(size.rate, next.rate);
-    situation.counted.burst += std::max(size.burst, next.burst);
+    summary.leased.rate += size.rate;
+    summary.leased.burst += size.burst;
+    summary.counted.rate += std::max(size.rate, next.rate);
+    summary.counted.burst += std::max(size.burst, next.burst);
     if (next != size) {
-      situation.offered = next;
+      summary.offered = next;
     }
   }
   for (const client::PoolUsage& usage : pool.usage) {
-    situation.asked_of_all += usage.asked;
+    summary.asked_of_all += usage.asked;
     if (usage.region != region) {
       continue;
     }
-    situation.has_agent = true;
-    situation.asked += usage.asked;
+    summary.has_agent = true;
+    summary.asked += usage.asked;
     const bool refused = usage.last_refusal != RefusalOfPool::kNone;
     if (refused &&
-        (situation.refused == nullptr || usage.refused_ago < situation.refused->refused_ago)) {
-      situation.refused = &usage;
+        (summary.refused == nullptr || usage.refused_ago < summary.refused->refused_ago)) {
+      summary.refused = &usage;
     }
   }
-  return situation;
+  return summary;
 }
 
-std::string WhyEmpty(const client::Pool& pool, const Situation& now) {
+std::string ExplainEmptyBucket(const client::Pool& pool, const RegionSummary& now) {
   if (now.asked_of_all > pool.spec.limit.rate) {
     return fmt::format(
         "the tokens were spent: all regions together are asked for {}, and the pool "
         "has {}",
-        About(now.asked_of_all), ShowRate(pool.spec.limit.rate));
+        FormatMeasuredRate(now.asked_of_all), ShowRate(pool.spec.limit.rate));
   }
   if (now.asked > now.leased.rate) {
     return fmt::format(
         "the tokens were spent: the region is asked for {} and has {}, and gets more "
         "within seconds, since the pool has it",
-        About(now.asked), About(now.leased.rate));
+        FormatMeasuredRate(now.asked), FormatMeasuredRate(now.leased.rate));
   }
   return fmt::format("the tokens were spent by more requests at once than the burst of {} pays for",
                      ShowTokens(now.leased.burst));
 }
 
-std::string Why(const client::Pool& pool, const Situation& now) {
+std::string ExplainRefusal(const client::Pool& pool, const RegionSummary& now) {
   if (!now.has_agent) {
     return "no agent of this region has asked for the pool lately";
   }
@@ -106,7 +107,7 @@ std::string Why(const client::Pool& pool, const Situation& now) {
   }
   switch (now.refused->last_refusal) {
     case RefusalOfPool::kEmpty:
-      return WhyEmpty(pool, now);
+      return ExplainEmptyBucket(pool, now);
     case RefusalOfPool::kNoLease:
       if (now.leased.burst > 0) {
         return "the agent had no lease then: the pool was new to it, or the service was out of "
@@ -127,11 +128,11 @@ std::string Why(const client::Pool& pool, const Situation& now) {
   return "for a reason that this program is too old to know";
 }
 
-// Nothing if there is nothing to wait for.
-std::string Next(const Situation& now) {
+// Describes what will happen next, or returns an empty string if there is nothing to wait for.
+std::string DescribeNextStep(const RegionSummary& now) {
   if (now.offered.has_value()) {
     return fmt::format("the agent takes {} and a burst of {} with its next renewal",
-                       About(now.offered->rate), ShowTokens(now.offered->burst));
+                       FormatMeasuredRate(now.offered->rate), ShowTokens(now.offered->burst));
   }
   if (now.refused == nullptr || now.refused->last_refusal != RefusalOfPool::kEmpty ||
       now.leased.rate == 0) {
@@ -177,27 +178,27 @@ std::vector<Object> AgentsOf(const client::Pool& pool, const std::string& region
 }  // namespace
 
 Object ExplainRegion(Format format, const client::Pool& pool, const std::string& region) {
-  const Situation now = Look(pool, region);
-  Object answer = {{"pool", pool.name}, {"region", region}, {"why", Why(pool, now)}};
-  if (const std::string next = Next(now); !next.empty()) {
-    answer.push_back({"next", next});
+  const RegionSummary now = SummarizeRegion(pool, region);
+  Object output = {{"pool", pool.name}, {"region", region}, {"why", ExplainRefusal(pool, now)}};
+  if (const std::string next = DescribeNextStep(now); !next.empty()) {
+    output.push_back({"next", next});
   }
   if (now.refused != nullptr) {
-    answer.push_back({"reason", ReasonName(now.refused->last_refusal)});
-    answer.push_back({"refused_ago_ms", ToMillis(now.refused->refused_ago)});
-    answer.push_back({"cost_milli", now.refused->refused_cost});
-    answer.push_back({"balance_then_milli", now.refused->balance_then});
+    output.push_back({"reason", ReasonName(now.refused->last_refusal)});
+    output.push_back({"refused_ago_ms", ToMillis(now.refused->refused_ago)});
+    output.push_back({"cost_milli", now.refused->refused_cost});
+    output.push_back({"balance_then_milli", now.refused->balance_then});
   }
   if (format == Format::kJson || now.has_agent) {
-    answer.push_back({"counted", SizeOf(now.counted)});
-    answer.push_back({"limit", SizeOf(pool.spec.limit)});
-    answer.push_back({"free", SizeOf(pool.free)});
-    answer.push_back({"agents", AgentsOf(pool, region)});
+    output.push_back({"counted", SizeOf(now.counted)});
+    output.push_back({"limit", SizeOf(pool.spec.limit)});
+    output.push_back({"free", SizeOf(pool.free)});
+    output.push_back({"agents", AgentsOf(pool, region)});
   }
-  return answer;
+  return output;
 }
 
-std::uint64_t AskedOf(const client::Pool& pool) {
+std::uint64_t RequestedRate(const client::Pool& pool) {
   std::uint64_t asked = 0;
   for (const client::PoolUsage& usage : pool.usage) {
     asked += usage.asked;
@@ -214,14 +215,18 @@ Object UsageRow(Format format, const client::Pool& pool) {
   const std::uint64_t leased = limit - std::min(limit, pool.free.rate);
   if (format == Format::kJson) {
     return {{"pool", pool.name},
-            {"asked_rate_milli", AskedOf(pool)},
+            {"asked_rate_milli", RequestedRate(pool)},
             {"refused_rate_milli", refused},
             {"leased_rate_milli", leased},
             {"rate_milli", limit},
             {"agents", pool.usage.size()}};
   }
-  return {{"asked", About(AskedOf(pool))}, {"refused", About(refused)},   {"leased", About(leased)},
-          {"limit", ShowRate(limit)},      {"agents", pool.usage.size()}, {"pool", pool.name}};
+  return {{"asked", FormatMeasuredRate(RequestedRate(pool))},
+          {"refused", FormatMeasuredRate(refused)},
+          {"leased", FormatMeasuredRate(leased)},
+          {"limit", ShowRate(limit)},
+          {"agents", pool.usage.size()},
+          {"pool", pool.name}};
 }
 
 }  // namespace holdfast::cli

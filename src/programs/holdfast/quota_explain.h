@@ -1,4 +1,5 @@
-// Why an agent refuses requests, and when that ends, from what the service knows of the pool.
+// The logic of `quota explain` and `quota top`. It derives from the service's view of a pool why a
+// region refuses requests and when that will end.
 #pragma once
 
 #include <string>
@@ -8,11 +9,12 @@
 
 namespace holdfast::cli {
 
-// The last refusal of a region, which the pool has.
+// Explains the last refusal in a region. The pool must list the region.
 Object ExplainRegion(Format format, const client::Pool& pool, const std::string& region);
 
-// One row of `quota top`: what all regions are asked for, and what they have.
+// Formats one row of `quota top`: the demand of all regions and what they have leased.
 Object UsageRow(Format format, const client::Pool& pool);
-std::uint64_t AskedOf(const client::Pool& pool);
+// Returns the rate that is requested of the pool in all regions together.
+std::uint64_t RequestedRate(const client::Pool& pool);
 
 }  // namespace holdfast::cli

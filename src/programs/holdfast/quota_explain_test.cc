@@ -1,3 +1,4 @@
+// Tests the explanations of `quota explain` and the rows of `quota top`.
 #include "programs/holdfast/quota_explain.h"
 
 #include <gmock/gmock.h>
@@ -35,7 +36,7 @@ std::string Explained(const client::Pool& pool, const char* region = "eu") {
   return ToJson(ExplainRegion(Format::kJson, pool, region));
 }
 
-TEST(QuotaExplain, TellsTheRegionFromThePool) {
+TEST(QuotaExplain, DistinguishesRegionalFromGlobalShortage) {
   EXPECT_THAT(Explained(PoolOf(100'000, 300'000)), HasSubstr("gets more within seconds"));
   EXPECT_THAT(Explained(PoolOf(500'000, 800'000)),
               HasSubstr("all regions together are asked for 800/s, and the pool has 500/s"));
@@ -46,7 +47,7 @@ TEST(QuotaExplain, SaysWhenTheTokensAreThere) {
   EXPECT_THAT(Explained(PoolOf(2'000, 3'000)), HasSubstr("comes in within 501ms"));
 }
 
-TEST(QuotaExplain, AnOfferThatWaitsComesNext) {
+TEST(QuotaExplain, MentionsAPendingOffer) {
   client::Pool pool = PoolOf(100'000, 300'000);
   pool.leases[0].offered = client::PoolLease{{300'000, 2'000'000}, 0, false};
   const std::string text = Explained(pool);
@@ -64,7 +65,7 @@ TEST(QuotaExplain, TheLatestRefusalCounts) {
   EXPECT_THAT(Explained(pool), HasSubstr(R"("reason":"ABOVE_POOL")"));
 }
 
-TEST(QuotaExplain, KnowsWhatItDoesNotKnow) {
+TEST(QuotaExplain, ReportsMissingInformation) {
   client::Pool pool = PoolOf(100'000, 300'000);
   EXPECT_THAT(Explained(pool, "us"), HasSubstr("no agent of this region"));
   pool.usage[0].last_refusal = RefusalOfPool::kNone;
@@ -77,7 +78,7 @@ TEST(QuotaTop, AddsUpTheRegions) {
   client::Pool pool = PoolOf(100'000, 300'000);
   pool.usage.push_back(pool.usage[0]);
   pool.free.rate = 400'000;
-  EXPECT_EQ(AskedOf(pool), 600'000U);
+  EXPECT_EQ(RequestedRate(pool), 600'000U);
   EXPECT_EQ(ToJson(UsageRow(Format::kJson, pool)),
             R"({"pool":"api","asked_rate_milli":600000,"refused_rate_milli":20000,)"
             R"("leased_rate_milli":100000,"rate_milli":500000,"agents":2})");

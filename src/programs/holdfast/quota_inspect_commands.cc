@@ -1,4 +1,5 @@
-// What happens to pools of quota: which are busy, and why requests are refused.
+// The subcommands `quota top` and `quota explain`, which show the busiest pools and why requests
+// are refused.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -34,14 +35,14 @@ Result<Object> Busiest(const Invocation& invocation, client::Client& client,
       return result.error();
     }
     for (client::Pool& pool : result->pools) {
-      if (AskedOf(pool) > 0) {
+      if (RequestedRate(pool) > 0) {
         busy.push_back(std::move(pool));
       }
     }
     page = result->next_page_token;
   } while (!page.empty());
   std::stable_sort(busy.begin(), busy.end(), [](const client::Pool& a, const client::Pool& b) {
-    return AskedOf(a) > AskedOf(b);
+    return RequestedRate(a) > RequestedRate(b);
   });
   const std::uint64_t limit = options.limit.value_or(kPoolsShown);
   if (limit != 0 && busy.size() > limit) {
@@ -77,23 +78,23 @@ int Explain(const Invocation& invocation, const std::string& name, const std::st
                                               "nothing of it",
                                               region)));
     }
-    Object answer = ExplainRegion(invocation.format, *pool, region);
-    answer.insert(answer.begin(), {"outcome", "OK"});
-    Print(invocation.format, answer);
+    Object output = ExplainRegion(invocation.format, *pool, region);
+    output.insert(output.begin(), {"outcome", "OK"});
+    Print(invocation.format, output);
     return static_cast<int>(kDone);
   });
 }
 
 }  // namespace
 
-void AddQuotaLookVerbs(CommandLine& line) {
+void AddQuotaInspectCommands(CommandLine& line) {
   auto top = std::make_shared<PoolTopOptions>();
-  Verb verb = line.OnService("quota top", "",
-                             "Show the pools that are asked for most: by all regions, within a "
-                             "second, as their agents have said last. On a terminal it refreshes "
-                             "until interrupted.");
+  Verb verb =
+      line.OnService("quota top", "",
+                     "Show the pools with the highest demand per second in all regions, as their "
+                     "agents last reported it. On a terminal it refreshes until interrupted.");
   AddRefreshOptions(verb, top->refresh);
-  verb.Text("PREFIX", top->prefix, "Only those that begin with this")
+  verb.Text("PREFIX", top->prefix, "Only pools whose name begins with this")
       .Number("--limit", top->limit, "At most this many; 0: all (20)")
       .Example("holdfast quota top --once")
       .Exits({})
@@ -107,9 +108,9 @@ void AddQuotaLookVerbs(CommandLine& line) {
   auto region = std::make_shared<std::string>();
   line.OnService("quota explain", "",
                  "Say why the last request of a region was refused, and what comes next.")
-      .Text("POOL", *name, "Its name")
+      .Text("POOL", *name, "Name of the pool")
       .Required()
-      .Text("--region", *region, "Where it was refused")
+      .Text("--region", *region, "Region that refused the request")
       .Required()
       .Example("holdfast quota explain api --region eu")
       .Exits({})

@@ -1,3 +1,4 @@
+// Builds the output objects for pools, regions and leases.
 #include "programs/holdfast/quota_output.h"
 
 #include <utility>
@@ -14,28 +15,29 @@ Object SizeFields(const client::PoolSize& size) {
   return {{"rate_milli", size.rate}, {"burst_milli", size.burst}};
 }
 
-// What all regions together may admit in any one minute: the burst, and what the rate brings.
-std::uint64_t InAMinute(const client::PoolSize& size) {
+// Returns the most that all regions may admit in any one minute: the burst plus a minute of the
+// rate.
+std::uint64_t MaxPerMinute(const client::PoolSize& size) {
   return size.burst + 60 * size.rate;
 }
 
-// When nothing more than the limit is leased any more.
-client::PoolSize AtLast(const client::PoolSpec& spec) {
+// Returns the limit that applies once no more than the configured size is leased.
+client::PoolSize EventualLimit(const client::PoolSpec& spec) {
   client::PoolSize size = spec.limit;
   size.burst += spec.unfunded ? spec.reserve * spec.regions.size() : 0;
   return size;
 }
 
 std::string MinuteInWords(const client::Pool& pool) {
-  const std::string now = ShowTokens(InAMinute(pool.in_force));
-  const std::string at_last = ShowTokens(InAMinute(AtLast(pool.spec)));
+  const std::string now = ShowTokens(MaxPerMinute(pool.in_force));
+  const std::string eventually = ShowTokens(MaxPerMinute(EventualLimit(pool.spec)));
   const std::string limit = fmt::format("up to {} in any one minute", now);
   if (pool.spec.shadow) {
     return "everything, since it is a shadow; without that " + limit;
   }
-  return now == at_last
+  return now == eventually
              ? limit
-             : fmt::format("{}; {} when the agents have taken the new size", limit, at_last);
+             : fmt::format("{}; {} when the agents have taken the new size", limit, eventually);
 }
 
 Object RegionRow(const client::PoolRegion& region) {
@@ -82,7 +84,7 @@ Object PoolRow(const client::Pool& pool) {
   for (Field& field : SizeFields(spec.limit)) {
     row.push_back(std::move(field));
   }
-  row.push_back({"any_minute_milli", InAMinute(pool.in_force)});
+  row.push_back({"any_minute_milli", MaxPerMinute(pool.in_force)});
   row.push_back({"lease_ms", ToMillis(spec.lease)});
   row.push_back({"reserve_milli", spec.reserve});
   row.push_back({"unfunded", spec.unfunded});
@@ -91,29 +93,29 @@ Object PoolRow(const client::Pool& pool) {
   return row;
 }
 
-Object PoolAnswer(Format format, const client::Pool& pool) {
-  Object answer = PoolRow(pool);
+Object PoolSummary(Format format, const client::Pool& pool) {
+  Object output = PoolRow(pool);
   if (format == Format::kText) {
-    for (Field& field : answer) {
+    for (Field& field : output) {
       if (field.key == "any_minute_milli") {
         field = {"admits", MinuteInWords(pool)};
       }
     }
   }
-  answer.push_back({"in_force", SizeFields(pool.in_force)});
-  return answer;
+  output.push_back({"in_force", SizeFields(pool.in_force)});
+  return output;
 }
 
 Object PoolWithLeases(Format format, const client::Pool& pool) {
-  Object answer = PoolAnswer(format, pool);
+  Object output = PoolSummary(format, pool);
   std::vector<Object> leases;
   for (const client::PoolAgent& agent : pool.leases) {
     leases.push_back(AgentRow(agent));
   }
-  answer.push_back({"free", SizeFields(pool.free)});
-  answer.push_back({"pot_milli", pool.pot});
-  answer.push_back({"leases", std::move(leases)});
-  return answer;
+  output.push_back({"free", SizeFields(pool.free)});
+  output.push_back({"pot_milli", pool.pot});
+  output.push_back({"leases", std::move(leases)});
+  return output;
 }
 
 }  // namespace holdfast::cli

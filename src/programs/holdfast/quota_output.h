@@ -1,4 +1,4 @@
-// Pools of quota as what is printed. Schema: docs/CLI.md.
+// Formats quota pools for the output of the command line. docs/CLI.md has the schema.
 #pragma once
 
 #include <string>
@@ -8,12 +8,12 @@
 
 namespace holdfast::cli {
 
-// A pool without its leases. It says what the pool may admit in a minute: text in a sentence, since
-// that is more than the rate and surprises people.
-Object PoolAnswer(Format format, const client::Pool& pool);
-// What is leased of it, and what is not.
+// Formats a pool without its leases. The result includes how much the pool may admit in one minute.
+// Text output says so in a sentence, because the amount exceeds the rate and surprises users.
+Object PoolSummary(Format format, const client::Pool& pool);
+// Formats a pool with its leases and its free capacity.
 Object PoolWithLeases(Format format, const client::Pool& pool);
-// One of many.
+// Formats a pool as one row of a list.
 Object PoolRow(const client::Pool& pool);
 
 }  // namespace holdfast::cli

@@ -1,4 +1,5 @@
-// `holdfast quota simulate`: what a pool would do with a recorded demand, without any service.
+// The subcommand `quota simulate`, which replays recorded demand against a simulated pool. It needs
+// no service.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -24,12 +25,12 @@ struct SimulateOptions {
   std::string json;
 };
 
-struct Simulation {
+struct SimulationReport {
   core::PoolSpec spec;
-  rehearsal::Demand demand;
-  rehearsal::Replay replay;
-  std::optional<MilliTokens> refuses_nothing;  // the rate that would
-  std::optional<MilliTokens> refuses_little;   // a hundredth at most
+  quota_sim::Demand demand;
+  quota_sim::Replay replay;
+  std::optional<MilliTokens> refuses_nothing;  // The rate at which nothing is refused.
+  std::optional<MilliTokens> refuses_little;   // The rate at which at most 1 % is refused.
 };
 
 core::PoolSpec StateSpecOf(const client::PoolSpec& spec) {
@@ -47,10 +48,10 @@ core::PoolSpec StateSpecOf(const client::PoolSpec& spec) {
   return out;
 }
 
-Status CheckRegions(const SimulateOptions& options, const Simulation& simulation) {
-  const std::vector<core::PoolRegion>& regions = simulation.spec.regions;
-  for (std::size_t i = 0; i < simulation.demand.regions.size(); ++i) {
-    const std::string& name = simulation.demand.regions[i];
+Status CheckRegions(const SimulateOptions& options, const SimulationReport& report) {
+  const std::vector<core::PoolRegion>& regions = report.spec.regions;
+  for (std::size_t i = 0; i < report.demand.regions.size(); ++i) {
+    const std::string& name = report.demand.regions[i];
     if (std::none_of(regions.begin(), regions.end(),
                      [&](const core::PoolRegion& region) { return region.name == name; })) {
       std::string known;
@@ -59,61 +60,61 @@ Status CheckRegions(const SimulateOptions& options, const Simulation& simulation
       }
       return InvalidArgument("region", "one of --regions " + known,
                              fmt::format("{}: line {}: the pool has no region \"{}\"", options.file,
-                                         simulation.demand.first_lines[i], name));
+                                         report.demand.first_lines[i], name));
     }
   }
   return {};
 }
 
-Result<Simulation> Simulate(const SimulateOptions& options) {
-  client::PoolSpec typed;
-  if (const Status valid = Apply(options.pool, typed); !valid.ok()) {
+Result<SimulationReport> Simulate(const SimulateOptions& options) {
+  client::PoolSpec given;
+  if (const Status valid = Apply(options.pool, given); !valid.ok()) {
     return valid.error();
   }
-  Simulation simulation;
-  simulation.spec = StateSpecOf(typed);
-  if (const Status valid = core::Check(core::SetPool{"simulated", simulation.spec}); !valid.ok()) {
+  SimulationReport report;
+  report.spec = StateSpecOf(given);
+  if (const Status valid = core::Check(core::SetPool{"simulated", report.spec}); !valid.ok()) {
     return valid.error();
   }
-  auto demand = rehearsal::ReadDemand(options.file);
+  auto demand = quota_sim::ReadDemand(options.file);
   if (!demand.ok()) {
     return demand.error();
   }
-  simulation.demand = std::move(*demand);
-  if (const Status valid = CheckRegions(options, simulation); !valid.ok()) {
+  report.demand = std::move(*demand);
+  if (const Status valid = CheckRegions(options, report); !valid.ok()) {
     return valid.error();
   }
-  simulation.replay = rehearsal::Play(simulation.spec, simulation.demand);
-  simulation.refuses_nothing = rehearsal::FindRate(simulation.spec, simulation.demand, 0);
-  simulation.refuses_little = rehearsal::FindRate(simulation.spec, simulation.demand, 10);
-  return simulation;
+  report.replay = quota_sim::Play(report.spec, report.demand);
+  report.refuses_nothing = quota_sim::FindRate(report.spec, report.demand, 0);
+  report.refuses_little = quota_sim::FindRate(report.spec, report.demand, 10);
+  return report;
 }
 
-double PercentRefused(const rehearsal::Served& served) {
+double PercentRefused(const quota_sim::ReplayTotals& served) {
   return served.asked == 0
              ? 0
              : 100 * static_cast<double>(served.refused()) / static_cast<double>(served.asked);
 }
 
-Object FieldsOf(const Simulation& simulation, const rehearsal::Served& served) {
+Object FieldsOf(const SimulationReport& report, const quota_sim::ReplayTotals& served) {
   Object fields = {{"asked_milli", served.asked},
                    {"admitted_milli", served.admitted},
                    {"refused_milli", served.refused()},
                    {"refused_percent", PercentRefused(served)}};
   if (served.refused() > 0) {
-    fields.push_back({"worst_second", simulation.demand.ShowSecond(served.worst_second)});
+    fields.push_back({"worst_second", report.demand.ShowSecond(served.worst_second)});
     fields.push_back({"worst_refused_milli", served.worst_refused});
-    fields.push_back({"longest_from", simulation.demand.ShowSecond(served.longest_from)});
+    fields.push_back({"longest_from", report.demand.ShowSecond(served.longest_from)});
     fields.push_back({"longest_ms", ToMillis(Seconds(served.longest))});
   }
   return fields;
 }
 
-std::vector<Object> RegionRows(const Simulation& simulation) {
+std::vector<Object> RegionRows(const SimulationReport& report) {
   std::vector<Object> rows;
-  for (std::size_t i = 0; i < simulation.spec.regions.size(); ++i) {
-    Object row = {{"region", simulation.spec.regions[i].name}};
-    for (Field& field : FieldsOf(simulation, simulation.replay.regions[i])) {
+  for (std::size_t i = 0; i < report.spec.regions.size(); ++i) {
+    Object row = {{"region", report.spec.regions[i].name}};
+    for (Field& field : FieldsOf(report, report.replay.regions[i])) {
       row.push_back(std::move(field));
     }
     rows.push_back(std::move(row));
@@ -121,101 +122,99 @@ std::vector<Object> RegionRows(const Simulation& simulation) {
   return rows;
 }
 
-Object JsonAnswer(const Simulation& simulation) {
-  Object answer = {{"outcome", "OK"},
-                   {"rate_milli", simulation.spec.limit.rate},
-                   {"burst_milli", simulation.spec.limit.burst},
-                   {"shadow", simulation.spec.shadow},
-                   {"first_second", simulation.demand.ShowSecond(0)},
-                   {"length_ms", ToMillis(Seconds(simulation.demand.seconds))}};
-  for (Field& field : FieldsOf(simulation, simulation.replay.all)) {
-    answer.push_back(std::move(field));
+Object JsonOutput(const SimulationReport& report) {
+  Object output = {{"outcome", "OK"},
+                   {"rate_milli", report.spec.limit.rate},
+                   {"burst_milli", report.spec.limit.burst},
+                   {"shadow", report.spec.shadow},
+                   {"first_second", report.demand.ShowSecond(0)},
+                   {"length_ms", ToMillis(Seconds(report.demand.seconds))}};
+  for (Field& field : FieldsOf(report, report.replay.all)) {
+    output.push_back(std::move(field));
   }
-  answer.push_back({"regions", RegionRows(simulation)});
+  output.push_back({"regions", RegionRows(report)});
   Object enough;
-  if (simulation.refuses_nothing.has_value()) {
-    enough.push_back({"refuses_nothing_rate_milli", *simulation.refuses_nothing});
+  if (report.refuses_nothing.has_value()) {
+    enough.push_back({"refuses_nothing_rate_milli", *report.refuses_nothing});
   }
-  if (simulation.refuses_little.has_value()) {
-    enough.push_back({"refuses_1_percent_rate_milli", *simulation.refuses_little});
+  if (report.refuses_little.has_value()) {
+    enough.push_back({"refuses_1_percent_rate_milli", *report.refuses_little});
   }
-  answer.push_back({"enough", std::move(enough)});
-  return answer;
+  output.push_back({"enough", std::move(enough)});
+  return output;
 }
 
-std::string EnoughInWords(const Simulation& simulation) {
-  if (!simulation.refuses_little.has_value()) {
+std::string EnoughInWords(const SimulationReport& report) {
+  if (!report.refuses_little.has_value()) {
     return "no rate with that burst: try a larger one";
   }
-  const std::string little = ShowRate(*simulation.refuses_little) + " would refuse 1 % at most";
-  return simulation.refuses_nothing.has_value()
-             ? fmt::format("{} would refuse nothing, {}", ShowRate(*simulation.refuses_nothing),
-                           little)
+  const std::string little = ShowRate(*report.refuses_little) + " would refuse 1 % at most";
+  return report.refuses_nothing.has_value()
+             ? fmt::format("{} would refuse nothing, {}", ShowRate(*report.refuses_nothing), little)
              : little + "; to refuse nothing, try a larger burst";
 }
 
-Object TextAnswer(const Simulation& simulation) {
-  const rehearsal::Served& all = simulation.replay.all;
-  const rehearsal::Demand& demand = simulation.demand;
-  Object answer = {
-      {"pool", fmt::format("{} with a burst of {}", ShowRate(simulation.spec.limit.rate),
-                           ShowTokens(simulation.spec.limit.burst))},
-      {"asked",
-       fmt::format("{} within {}", ShowTokens(all.asked), ShowDuration(Seconds(demand.seconds)))},
-      {"admitted",
-       simulation.spec.shadow ? "everything, since it is a shadow" : ShowTokens(all.admitted)},
-      {"refused", fmt::format("{}{} ({:.2f} %)", simulation.spec.shadow ? "would be " : "",
-                              ShowTokens(all.refused()), PercentRefused(all))}};
+Object TextOutput(const SimulationReport& report) {
+  const quota_sim::ReplayTotals& all = report.replay.all;
+  const quota_sim::Demand& demand = report.demand;
+  Object output = {{"pool", fmt::format("{} with a burst of {}", ShowRate(report.spec.limit.rate),
+                                        ShowTokens(report.spec.limit.burst))},
+                   {"asked", fmt::format("{} within {}", ShowTokens(all.asked),
+                                         ShowDuration(Seconds(demand.seconds)))},
+                   {"admitted", report.spec.shadow ? "everything, since it is a shadow"
+                                                   : ShowTokens(all.admitted)},
+                   {"refused", fmt::format("{}{} ({:.2f} %)", report.spec.shadow ? "would be " : "",
+                                           ShowTokens(all.refused()), PercentRefused(all))}};
   if (all.refused() > 0) {
-    answer.push_back({"worst", fmt::format("{} refused in second {}", ShowTokens(all.worst_refused),
+    output.push_back({"worst", fmt::format("{} refused in second {}", ShowTokens(all.worst_refused),
                                            demand.ShowSecond(all.worst_second))});
-    answer.push_back({"longest", fmt::format("{} with refusals in each second, from {}",
+    output.push_back({"longest", fmt::format("{} with refusals in each second, from {}",
                                              ShowDuration(Seconds(all.longest)),
                                              demand.ShowSecond(all.longest_from))});
   }
-  answer.push_back({"enough", EnoughInWords(simulation)});
-  answer.push_back({"regions", RegionRows(simulation)});
-  return answer;
+  output.push_back({"enough", EnoughInWords(report)});
+  output.push_back({"regions", RegionRows(report)});
+  return output;
 }
 
-// Rates of the plot, for one second each.
-std::vector<Object> PointsOf(const Simulation& simulation) {
-  const rehearsal::Replay& replay = simulation.replay;
+// Returns the points of the plot as rates per second.
+std::vector<Object> PointsOf(const SimulationReport& report) {
+  const quota_sim::Replay& replay = report.replay;
   std::vector<Object> points;
   for (std::uint32_t i = 0; i < replay.points.front().size(); ++i) {
     const std::uint32_t begin = i * replay.point_seconds;
-    const std::uint32_t seconds = std::min(replay.point_seconds, simulation.demand.seconds - begin);
+    const std::uint32_t seconds = std::min(replay.point_seconds, report.demand.seconds - begin);
     std::vector<Object> regions;
     for (std::size_t region = 0; region < replay.points.size(); ++region) {
-      const rehearsal::Point& point = replay.points[region][i];
-      regions.push_back({{"region", simulation.spec.regions[region].name},
+      const quota_sim::Point& point = replay.points[region][i];
+      regions.push_back({{"region", report.spec.regions[region].name},
                          {"offered_rate_milli", point.asked / seconds},
                          {"admitted_rate_milli", point.admitted / seconds},
                          {"leased_rate_milli", point.leased / seconds}});
     }
     points.push_back(
-        {{"second", simulation.demand.ShowSecond(begin)}, {"regions", std::move(regions)}});
+        {{"second", report.demand.ShowSecond(begin)}, {"regions", std::move(regions)}});
   }
   return points;
 }
 
 int RunSimulate(const Invocation& invocation, const SimulateOptions& options) {
-  const auto simulation = Simulate(options);
-  if (!simulation.ok()) {
-    PrintError(invocation.format, simulation.error());
-    return ExitCodeOf(simulation.error());
+  const auto report = Simulate(options);
+  if (!report.ok()) {
+    PrintError(invocation.format, report.error());
+    return ExitCodeOf(report.error());
   }
   Print(invocation.format,
-        invocation.format == Format::kJson ? JsonAnswer(*simulation) : TextAnswer(*simulation));
+        invocation.format == Format::kJson ? JsonOutput(*report) : TextOutput(*report));
   Status written;
   if (!options.plot.empty()) {
-    written = WriteFile(
-        options.plot, rehearsal::ToPlot(simulation->spec, simulation->demand, simulation->replay));
+    written =
+        WriteFile(options.plot, quota_sim::ToPlot(report->spec, report->demand, report->replay));
   }
   if (written.ok() && !options.json.empty()) {
-    Object answer = JsonAnswer(*simulation);
-    answer.push_back({"points", PointsOf(*simulation)});
-    written = WriteFile(options.json, ToJson(answer) + "\n");
+    Object output = JsonOutput(*report);
+    output.push_back({"points", PointsOf(*report)});
+    written = WriteFile(options.json, ToJson(output) + "\n");
   }
   if (!written.ok()) {
     PrintError(invocation.format, written.error());
@@ -228,17 +227,17 @@ int RunSimulate(const Invocation& invocation, const SimulateOptions& options) {
 
 void AddQuotaSimulate(CommandLine& line) {
   auto options = std::make_shared<SimulateOptions>();
-  Verb verb = line.Local("quota simulate", "",
-                         "Try a pool with a recorded demand, to size it before it is made: who "
-                         "would be refused how much, and which rate would be enough. Needs no "
-                         "service.");
+  Verb verb = line.Local(
+      "quota simulate", "",
+      "Replay recorded demand against a simulated pool, to size the pool before creating it. Shows "
+      "how much each region would refuse and which rate would be enough. Needs no service.");
   verb.Path("FILE", options->file,
             "CSV with a second, a region and a number of requests in each row")
       .Required();
   AddPoolOptions(verb, options->pool, true);
   verb.Path("--plot", options->plot, "Write what was offered, admitted and leased as SVG")
       .Path("--json", options->json,
-            "Write the answer to this file as JSON, with the plot's points")
+            "Write the result to this file as JSON, with the plot's points")
       .Example("holdfast quota simulate demand.csv --rate 30000/min --burst 6000 --regions eu,us")
       .Exits({})
       .Run([options](const Invocation& invocation) { return RunSimulate(invocation, *options); });
