@@ -9,6 +9,9 @@ std::optional<double> ClockDriftDetector::RecordRenewal(const std::string& name_
                                                         const std::string& agent,
                                                         std::uint64_t start, Duration agent_elapsed,
                                                         BootTime arrived) {
+  if (arrived >= next_cleanup_) {
+    ForgetSilentAgents(arrived);
+  }
   Agent& state = agents_[Key(name_space, agent)];
   state.last_seen = arrived;
   const Duration offset = arrived.time_since_epoch() - agent_elapsed;
@@ -39,8 +42,13 @@ std::optional<double> ClockDriftDetector::RecordRenewal(const std::string& name_
   return excess_drift;
 }
 
-std::size_t ClockDriftDetector::CountFastClocks(BootTime now) {
+void ClockDriftDetector::ForgetSilentAgents(BootTime now) {
   std::erase_if(agents_, [&](const auto& entry) { return entry.second.last_seen + kWindow < now; });
+  next_cleanup_ = now + kWindow;
+}
+
+std::size_t ClockDriftDetector::CountFastClocks(BootTime now) {
+  ForgetSilentAgents(now);
   return static_cast<std::size_t>(std::count_if(
       agents_.begin(), agents_.end(), [](const auto& entry) { return entry.second.fast; }));
 }

@@ -32,6 +32,8 @@ class ClockDriftDetector {
   // Returns how many recently active agents have a fast clock.
   std::size_t CountFastClocks(BootTime now);
 
+  std::size_t tracked_agents() const { return agents_.size(); }
+
  private:
   struct Agent {
     std::uint64_t start = 0;
@@ -43,7 +45,11 @@ class ClockDriftDetector {
   };
   using Key = std::pair<std::string, std::string>;  // The namespace and the agent id.
 
+  // Forgets the agents that have not renewed for a whole window.
+  void ForgetSilentAgents(BootTime now);
+
   std::map<Key, Agent> agents_;
+  BootTime next_cleanup_{};
 };
 
 }  // namespace holdfast::quota

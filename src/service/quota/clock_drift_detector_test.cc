@@ -2,6 +2,7 @@
 #include "service/quota/clock_drift_detector.h"
 
 #include <random>
+#include <string>
 
 #include <gtest/gtest.h>
 
@@ -49,6 +50,16 @@ TEST(ClockDriftDetector, ANewIncarnationResetsTheMeasurement) {
     EXPECT_FALSE(detector.RecordRenewal("default", "a", start, Duration{},
                                         begin + static_cast<std::int64_t>(start) * Seconds(200)));
   }
+}
+
+// Every process that uses the client library's quota is a new agent.
+TEST(ClockDriftDetector, ForgetsAgentsEvenIfNobodyReadsTheMetrics) {
+  ClockDriftDetector detector;
+  for (int i = 0; i < 1000; ++i) {
+    detector.RecordRenewal("default", "process-" + std::to_string(i), 1, Duration{},
+                           BootTime(i * Seconds(60)));
+  }
+  EXPECT_LE(detector.tracked_agents(), 11U) << "only those of the last two windows";
 }
 
 }  // namespace
