@@ -15,7 +15,7 @@ holdfast_pattern(HOLDFAST_SMOKE_TESTS e2e.readme$ e2e.bench_program$ e2e.dynamod
 # `./dev test PRODUCT`. A test that matches none of these belongs to the product locks.
 set(HOLDFAST_PRODUCTS locks quota agent regions fencing orders dynamodb)
 holdfast_pattern(HOLDFAST_TESTS_OF_quota
-  quota bucket rehearsal envoy agent[.] core[.] check[.] client[.] sim.seeds sim.planted sim.mixed
+  quota bucket envoy agent[.] core[.] check[.] client[.] sim.seeds sim.planted sim.mixed
   e2e.restore e2e.quota_ e2e.agent$ e2e.agent_envoy e2e.agent_resp e2e.agent_rights e2e.reverse_proxies
   e2e.shortage_agent)
 holdfast_pattern(HOLDFAST_TESTS_OF_agent agent relay gossip cluster[.] sim.agents sim.mixed e2e.agent e2e.gossip

@@ -50,7 +50,7 @@ QuotaSize SizeFor(const envoy::Rule& rule) {
 
 std::string CommandFor(const envoy::Rule& rule, const std::string& region,
                        const std::string& service) {
-  const std::string pool = rule.pool.Shown();
+  const std::string pool = rule.pool.ToString();
   const std::string create = "holdfast quota create " + pool;
   if (!rule.limit) {
     return fmt::format("# {} --rate RATE --burst TOKENS --regions {}{}  # {} has no rate_limit",
@@ -71,7 +71,7 @@ std::vector<const envoy::Rule*> RulesWithPools(const envoy::Rules& rules) {
   std::set<std::string> seen;
   std::vector<const envoy::Rule*> found;
   for (const envoy::Rule* rule : rules.All()) {
-    if (rule->kind == envoy::Rule::Kind::kPool && seen.insert(rule->pool.Shown()).second) {
+    if (rule->kind == envoy::Rule::Kind::kPool && seen.insert(rule->pool.ToString()).second) {
       found.push_back(rule);
     }
   }
@@ -113,7 +113,7 @@ int PrintPoolsOf(const Invocation& invocation, const std::optional<envoy::Rules>
   for (const envoy::Rule* rule : RulesWithPools(*rules)) {
     const std::string command = CommandFor(*rule, region, service);
     lines += command + "\n";
-    Object pool{{"pool", rule->pool.Shown()}, {"rule", rule->where}, {"command", command}};
+    Object pool{{"pool", rule->pool.ToString()}, {"rule", rule->where}, {"command", command}};
     if (rule->limit) {
       pool.push_back({"rate_milli", SizeFor(*rule).rate});
       pool.push_back({"burst_milli", SizeFor(*rule).burst});
@@ -138,13 +138,13 @@ std::size_t PoolsOf(const std::optional<envoy::Rules>& rules) {
 
 Result<agent::GrpcFront::Methods> MethodsOf(std::optional<envoy::Rules> rules,
                                             agent::Agent& agent) {
-  const agent::Take take = [&agent](const auto& prices) { return agent.Take(prices); };
+  const agent::TakeFunction take = [&agent](const auto& prices) { return agent.Take(prices); };
   if (rules) {
     // Nobody has a token yet, but the agent asks for a lease of what somebody wanted to spend: it
     // is there when the first request comes.
     for (const envoy::Rule* rule : RulesWithPools(*rules)) {
       if (rule->pool.IsFixed()) {
-        if (const auto taken = take({{rule->pool.For({}), rule->cost}}); !taken.ok()) {
+        if (const auto taken = take({{rule->pool.Expand({}), rule->cost}}); !taken.ok()) {
           return taken.error();
         }
       }

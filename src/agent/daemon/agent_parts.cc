@@ -134,7 +134,7 @@ Status AgentParts::Open(std::optional<envoy::Rules> rules) {
 }
 
 AgentParts::~AgentParts() {
-  if (const Status left = quota_ != nullptr ? quota_->End() : Status(); !left.ok()) {
+  if (const Status left = quota_ != nullptr ? quota_->Leave() : Status(); !left.ok()) {
     log::Warning("the leases are not given back, and end by themselves error=\"{}\"",
                  left.error().message);
   }
@@ -290,7 +290,7 @@ Status AgentParts::StartQuotaListeners() {
   return status;
 }
 
-http::HttpResponse AgentParts::Answer(const agent::Question& question) const {
+http::HttpResponse AgentParts::Answer(const agent::HttpApiRequest& question) const {
   if (host_ != nullptr && http::PathOf(question.target) == "/healthz") {
     if (const Status socket = host_->CheckSocket(); !socket.ok()) {
       return http::ProblemResponse(socket.error());
@@ -303,7 +303,7 @@ http::HttpResponse AgentParts::Answer(const agent::Question& question) const {
     return http::ProblemResponse(
         InvalidArgument("region", "--region", "this agent was started without quota"));
   };
-  return agent::AnswerQuestion(question, no_quota, [this] {
+  return agent::HandleHttpApiRequest(question, no_quota, [this] {
     std::string text = quota_ != nullptr ? quota_->Metrics() : "";
     text += host_ != nullptr ? host_->runner().Metrics() : "";
     WithGossiper([&](gossiper::Gossiper& gossiper) { text += gossiper.Metrics(); });

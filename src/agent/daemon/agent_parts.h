@@ -71,7 +71,7 @@ class AgentParts {
   bool IsShared(const std::string& address) const;
   std::string FileFor(const char* name) const;
   agent::RespFront::Options RespOptions() const;
-  http::HttpResponse Answer(const agent::Question& question) const;
+  http::HttpResponse Answer(const agent::HttpApiRequest& question) const;
   void SayReady() const;
 
   const Connection connection_;

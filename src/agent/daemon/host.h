@@ -17,7 +17,7 @@
 #include "service/front/http/http_front.h"
 #include "service/front/resp/guest.h"
 #include "service/observe/telemetry.h"
-#include "service/quota/desk.h"
+#include "service/quota/coordinator_thread.h"
 
 namespace holdfast::agent_host {
 
@@ -73,7 +73,7 @@ class Host final : private front::Agency {
   std::unique_ptr<api::Authenticator> authenticator_;
   // Fronts want them. They stay empty: what they would answer, the service does not let through.
   observe::Telemetry telemetry_{{}};
-  quota::Desk desk_;
+  quota::CoordinatorThread desk_;
   // Of the runner and the gRPC front, so it goes after them. It commits nothing, so it does not
   // look for company.
   rpc::Queue queue_{/*empty_polls=*/0};

@@ -14,7 +14,7 @@
 #include <boost/beast/http/read.hpp>
 #include <boost/beast/http/string_body.hpp>
 
-#include "agent/quota/limit_answer.h"
+#include "agent/quota/limit_response.h"
 #include "agent/quota/listener.h"
 
 namespace holdfast::agent {
@@ -141,8 +141,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::string out_;
 };
 
-Error WhyInVain(const std::string& pool, client::InVain why) {
-  return why == client::InVain::kNoPool
+Error WhyInVain(const std::string& pool, client::PoolAvailability why) {
+  return why == client::PoolAvailability::kUnknownPool
              ? Error{ErrorCode::kNotFound,
                      "there is no pool " + pool + ": make it with `holdfast quota create`", "pool",
                      "a pool of the service"}
@@ -188,20 +188,20 @@ const std::string& HttpFront::address() const {
 
 HttpFront::Answer AnswersOf(Agent& agent) {
   const auto decide = [&agent](const std::string& pool, MilliTokens cost) {
-    const Result<std::vector<Taken>> taken = agent.Take({{pool, cost}});
+    const Result<std::vector<TakeResult>> taken = agent.Take({{pool, cost}});
     if (!taken.ok()) {
       return http::ProblemResponse(taken.error());
     }
-    const Taken& answer = taken->front();
-    if (!answer.decision.admitted && answer.in_vain != client::InVain::kNo) {
-      return http::ProblemResponse(WhyInVain(pool, answer.in_vain));
+    const TakeResult& answer = taken->front();
+    if (!answer.decision.admitted && answer.availability != client::PoolAvailability::kAvailable) {
+      return http::ProblemResponse(WhyInVain(pool, answer.availability));
     }
     thread_local std::minstd_rand random{std::random_device{}()};
     const double chance = std::uniform_real_distribution<double>(0, 1)(random);
-    return LimitAnswer(answer.decision, answer.lease, chance);
+    return MakeLimitResponse(answer.decision, answer.lease, chance);
   };
-  return [&agent, decide](const Question& question) {
-    return AnswerQuestion(question, decide, [&agent] { return agent.Metrics(); });
+  return [&agent, decide](const HttpApiRequest& question) {
+    return HandleHttpApiRequest(question, decide, [&agent] { return agent.Metrics(); });
   };
 }
 

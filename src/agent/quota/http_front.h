@@ -7,14 +7,14 @@
 #include <string>
 
 #include "agent/quota/agent.h"
-#include "agent/quota/questions.h"
+#include "agent/quota/http_api.h"
 #include "holdfast/result.h"
 
 namespace holdfast::agent {
 
 class HttpFront {
  public:
-  using Answer = std::function<http::HttpResponse(const Question&)>;
+  using Answer = std::function<http::HttpResponse(const HttpApiRequest&)>;
 
   // HOST:PORT; port 0 takes a free one. `answer` runs on the thread of the front.
   static Result<std::unique_ptr<HttpFront>> Start(const std::string& listen, Answer answer);
@@ -32,7 +32,7 @@ class HttpFront {
   std::unique_ptr<Impl> impl_;
 };
 
-// What AnswerQuestion says of the leases of this agent, which has to outlive it.
+// What HandleHttpApiRequest says of the leases of this agent, which has to outlive it.
 HttpFront::Answer AnswersOf(Agent& agent);
 
 }  // namespace holdfast::agent

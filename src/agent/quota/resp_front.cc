@@ -30,7 +30,7 @@ constexpr std::chrono::milliseconds kRetryEach{10};
 constexpr Duration kHurryEach = Millis(50);
 constexpr std::chrono::seconds kRespLingerTime{1};
 constexpr Duration kStallCheckInterval = Seconds(1);
-constexpr Duration kCallTime = ThrottlePools::kPatience;
+constexpr Duration kCallTime = ThrottlePools::kFirstLeaseTimeout;
 
 // What the service has said, on its way from the thread of the agent to that of the front.
 class Mailbox {
@@ -57,9 +57,9 @@ class Clerk {
   Clerk(Agent& agent, const RespFront::Options& options)
       : agent_(agent),
         name_space_(options.name_space),
-        desk_{[&agent](const std::string& pool, MilliTokens cost) -> Result<Taken> {
+        desk_{[&agent](const std::string& pool, MilliTokens cost) -> Result<TakeResult> {
                 auto taken = agent.Take({{pool, cost}});
-                return taken.ok() ? Result<Taken>(taken->front()) : taken.error();
+                return taken.ok() ? Result<TakeResult>(taken->front()) : taken.error();
               },
               ThrottlePools(options.pools)} {}
 
@@ -84,7 +84,7 @@ class Clerk {
   void Hurry(BootTime now) {
     if (now >= hurry_at_) {
       hurry_at_ = now + kHurryEach;
-      agent_.Hurry();
+      agent_.RenewSoon();
     }
   }
 
@@ -110,7 +110,7 @@ class Clerk {
   void Ask(const std::string& pool, client::RawRequest&& request,
            Result<Answer> (*decode)(std::string_view),
            void (ThrottlePools::*deliver)(const std::string&, const Result<Answer>&, BootTime)) {
-    agent_.Ask(
+    agent_.CallService(
         std::move(request), kCallTime,
         [mailbox = mailbox_, pool, decode, deliver](const Result<std::string>& body) {
           mailbox->Post(

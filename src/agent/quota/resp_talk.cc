@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "agent/quota/limit_answer.h"
-#include "agent/quota/questions.h"
+#include "agent/quota/http_api.h"
+#include "agent/quota/limit_response.h"
 #include "service/front/resp/resp_error.h"
 
 namespace holdfast::agent {
@@ -88,12 +88,12 @@ void RespTalk::Execute(const Arguments& arguments, BootTime now) {
 // HOLDFAST.ALLOW pool [cost]
 void RespTalk::Allow(const Arguments& arguments) {
   resp::RespWriter writer = Writer();
-  const Result<Wish> wish =
-      WishOf(std::string(arguments[1]), arguments.size() > 2 ? std::string(arguments[2]) : "");
+  const Result<TokenRequest> wish = ParseTokenRequest(
+      std::string(arguments[1]), arguments.size() > 2 ? std::string(arguments[2]) : "");
   if (!wish.ok()) {
     return WriteError(wish.error(), writer);
   }
-  const Result<Taken> taken = desk_.take(wish->pool, wish->cost);
+  const Result<TakeResult> taken = desk_.take(wish->pool, wish->cost);
   if (!taken.ok()) {
     return WriteError(taken.error(), writer);
   }
@@ -117,7 +117,7 @@ void RespTalk::Allow(const Arguments& arguments) {
 // CL.THROTTLE key max_burst count period [quantity]
 void RespTalk::StartThrottle(const Arguments& arguments, BootTime now) {
   resp::RespWriter writer = Writer();
-  Result<Throttle> throttle = ReadThrottle({arguments.begin() + 1, arguments.end()});
+  Result<Throttle> throttle = ParseThrottle({arguments.begin() + 1, arguments.end()});
   if (!throttle.ok()) {
     return WriteError(throttle.error(), writer);
   }
@@ -130,7 +130,7 @@ void RespTalk::StartThrottle(const Arguments& arguments, BootTime now) {
 
 bool RespTalk::Answer(Question& question, BootTime now, resp::RespWriter& writer) {
   const Throttle& throttle = question.throttle;
-  const auto standing = desk_.pools.Look(throttle.pool, throttle.limit, now);
+  const auto standing = desk_.pools.EnsurePool(throttle.pool, throttle.limit, now);
   if (!standing.ok()) {
     WriteError(standing.error(), writer);
     return true;
@@ -138,7 +138,7 @@ bool RespTalk::Answer(Question& question, BootTime now, resp::RespWriter& writer
   bucket::Decision decision{.retry_after = Seconds(1)};
   bool has_lease = false;
   if (standing->exists) {
-    const Result<Taken> taken = Take(question);
+    const Result<TakeResult> taken = Take(question);
     if (!taken.ok()) {
       WriteError(taken.error(), writer);
       return true;
@@ -146,7 +146,7 @@ bool RespTalk::Answer(Question& question, BootTime now, resp::RespWriter& writer
     decision = taken->decision;
     has_lease = taken->lease.burst > 0;
     if (!has_lease) {
-      desk_.pools.Missed(throttle.pool, now);
+      desk_.pools.OnLeaseMissing(throttle.pool, now);
     }
   }
   // More than the burst is never there, however long it waits.
@@ -154,24 +154,24 @@ bool RespTalk::Answer(Question& question, BootTime now, resp::RespWriter& writer
       throttle.cost <= throttle.limit.burst) {
     return false;
   }
-  WriteThrottled(throttle, decision, writer);
+  WriteThrottleReply(throttle, decision, writer);
   return true;
 }
 
 // A pool without a lease is told once what is wanted of it, and then only looked at: else all that
 // this asks while it waits would count as demand.
-Result<Taken> RespTalk::Take(Question& question) {
+Result<TakeResult> RespTalk::Take(Question& question) {
   const Throttle& throttle = question.throttle;
   const auto take = [&](MilliTokens cost) { return desk_.take(throttle.pool, cost); };
-  const auto has_lease = [](const Result<Taken>& taken) {
+  const auto has_lease = [](const Result<TakeResult>& taken) {
     return taken.ok() && taken->lease.burst > 0;
   };
   const bool is_possible = throttle.cost <= throttle.limit.burst;
   if (is_possible && !std::exchange(question.is_told, true)) {
-    Result<Taken> taken = take(throttle.cost);
+    Result<TakeResult> taken = take(throttle.cost);
     return throttle.cost > 0 || has_lease(taken) ? taken : take(throttle.price);
   }
-  Result<Taken> taken = take(0);
+  Result<TakeResult> taken = take(0);
   if (is_possible && throttle.cost > 0 && has_lease(taken)) {
     return take(throttle.cost);
   }

@@ -26,7 +26,7 @@ namespace holdfast::agent {
 
 // What all connections share.
 struct RespDesk {
-  std::function<Result<Taken>(const std::string& pool, MilliTokens cost)> take;
+  std::function<Result<TakeResult>(const std::string& pool, MilliTokens cost)> take;
   ThrottlePools pools;
 };
 
@@ -69,7 +69,7 @@ class RespTalk {
   void StartThrottle(const Arguments& arguments, BootTime now);
   // False: not yet.
   bool Answer(Question& question, BootTime now, resp::RespWriter& writer);
-  Result<Taken> Take(Question& question);
+  Result<TakeResult> Take(Question& question);
   resp::RespWriter Writer() {
     return {held_.empty() ? answers_ : held_.back().answers, session_.version};
   }

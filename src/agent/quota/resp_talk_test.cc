@@ -13,7 +13,7 @@ constexpr const char* kAdmitted = "*5\r\n:0\r\n:16\r\n:15\r\n:-1\r\n:2\r\n";
 class RespTalkTest : public testing::Test {
  protected:
   // Pools have 15 tokens left after each request, as soon as there is a lease.
-  Result<Taken> Take(const std::string& pool, MilliTokens cost) {
+  Result<TakeResult> Take(const std::string& pool, MilliTokens cost) {
     asked.emplace_back(pool, cost);
     const QuotaSize lease = has_lease ? QuotaSize{500, 16'000} : QuotaSize{};
     bucket::Decision decision{.admitted = has_lease || cost == 0, .left = has_lease ? 15'000U : 0U};
@@ -22,7 +22,7 @@ class RespTalkTest : public testing::Test {
     } else if (cost > lease.burst) {
       decision = {.verdict = bucket::Verdict::kAbovePool};
     }
-    return Taken{decision, lease};
+    return TakeResult{decision, lease};
   }
 
   // Says yes to all that the pools want.
@@ -107,7 +107,7 @@ TEST_F(RespTalkTest, WithoutALeaseItIsRefusedAfterASecond) {
   has_lease = false;
   talk.Read(kNew, now);
   Serve();
-  talk.Retry(now += ThrottlePools::kPatience);
+  talk.Retry(now += ThrottlePools::kFirstLeaseTimeout);
   ASSERT_FALSE(talk.waits());
   EXPECT_EQ(talk.TakeAnswers().substr(0, 8), "*5\r\n:1\r\n");
   EXPECT_EQ(Say(kNew), "*5\r\n:1\r\n:16\r\n:0\r\n:2\r\n:32\r\n") << "later ones do not wait";

@@ -31,7 +31,7 @@ ProcessAgent::ProcessAgent()
     : id_("process-" + ToHex(RandomId()).substr(0, 16)),
       trouble_(MakeError(ErrorCode::kUnavailable, "the service has not answered yet")) {}
 
-Result<bucket::Share> ProcessAgent::Add(Leases& leases, const std::string& pool,
+Result<bucket::Share> ProcessAgent::Add(QuotaLeases& leases, const std::string& pool,
                                         std::shared_ptr<bucket::ForeignBucket> bucket) {
   if (!IsPoolName(pool)) {
     return InvalidArgument("pool",
@@ -51,7 +51,7 @@ Status ProcessAgent::Renewed() const {
   return trouble_.has_value() ? Status(*trouble_) : Status();
 }
 
-Status ProcessAgent::BeginStart() {
+Status ProcessAgent::BeginIncarnation() {
   ++start_;
   return {};
 }

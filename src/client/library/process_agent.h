@@ -8,31 +8,31 @@
 #include <optional>
 #include <string>
 
-#include "client/library/leases.h"
+#include "client/library/quota_leases.h"
 #include "common/base/clock.h"
 #include "holdfast/bucket.h"
 #include "holdfast/result.h"
 
 namespace holdfast::client {
 
-class ProcessAgent final : public Starts, public LeaseListener {
+class ProcessAgent final : public IncarnationCounter, public QuotaLeaseListener {
  public:
   ProcessAgent();
 
   const std::string& id() const { return id_; }
 
   // Any thread. What this agent has of a pool, in a bucket of ours or in `bucket`.
-  Result<bucket::Share> Add(Leases& leases, const std::string& pool,
+  Result<bucket::Share> Add(QuotaLeases& leases, const std::string& pool,
                             std::shared_ptr<bucket::ForeignBucket> bucket);
   // Any thread. Why the leases are not renewed, if they are not.
   Status Renewed() const;
 
   // For the leases.
   std::uint64_t start() const override { return start_; }
-  Status BeginStart() override;
+  Status BeginIncarnation() override;
   void OnRenewed() override { Tell(std::nullopt); }
-  void OnTrouble(const Error& error) override { Tell(error); }
-  void OnBegunAnew(std::uint64_t /*start*/) override {}
+  void OnRenewalFailed(const Error& error) override { Tell(error); }
+  void OnNewIncarnation(std::uint64_t /*start*/) override {}
   void OnFatal(const Error& error) override { Tell(error); }
 
  private:

@@ -44,7 +44,7 @@ enum class Bug {
   kReserveEndsWithLease,     // a reserve is free with the leases of an agent that is out of reach
   kChangeRefillsPool,        // a pool that is changed has all its tokens again
   kForgetsLeasesAtFailover,  // what agents are leased is free when an epoch starts
-  kLateFarewellCounts,       // a farewell ends a later start of its agent
+  kStaleLeaveAccepted,       // a stale leave request ends a later incarnation of its agent
   kTransferKeepsBurst,       // an agent gives tokens back, and not the burst that they lay in
   kKeepsOldEntry,            // an item that moves within an index stays at its old place, too
   kDecidesOnCommitted,       // a request does not see those before it in its turn

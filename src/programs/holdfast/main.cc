@@ -24,8 +24,8 @@ int main(int argc, char** argv) {
   AddNamespaceVerbs(line);
   AddNamespaceTransfer(line);
   AddBlockVerbs(line);
-  AddQuotaVerbs(line);
-  AddQuotaLookVerbs(line);
+  AddQuotaCommands(line);
+  AddQuotaInspectCommands(line);
   AddQuotaDemoVerb(line);
   AddRegionVerbs(line);
   AddRegionDemoVerb(line);

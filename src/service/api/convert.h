@@ -30,7 +30,7 @@ class Telemetry;
 }  // namespace holdfast::observe
 
 namespace holdfast::quota {
-class Desk;
+class CoordinatorThread;
 }  // namespace holdfast::quota
 
 namespace holdfast::v1 {
@@ -146,7 +146,7 @@ struct Surroundings {
   engine::Runner& runner;
   Clock& clock;
   const observe::Telemetry& telemetry;
-  quota::Desk& quota;
+  quota::CoordinatorThread& quota;
   const MemberList& members;  // empty: it does not gossip
   bool is_agent = false;
   // Writes an audit line for a part of a request that the caller had no right to.

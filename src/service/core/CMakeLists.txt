@@ -3,6 +3,7 @@ holdfast_module(core
           domains/domains.cc domains/messages.cc keys/keys.cc keys/messages.cc locks/acquire.cc locks/as_keys.cc
           locks/changes.cc locks/locks.cc locks/messages.cc locks/reads.cc locks/of_domains.cc locks/snapshot.cc
           log/messages.cc namespaces/messages.cc namespaces/namespaces.cc namespaces/policy.cc quota/agents.cc
+          quota/acknowledge_offer.cc
           quota/messages.cc quota/quota.cc quota/snapshot.cc recovery/messages.cc recovery/promises.cc
           recovery/recovery.cc requests/requests.cc requests/snapshot.cc sessions/messages.cc
           sessions/sessions.cc

@@ -16,7 +16,7 @@ class Telemetry;
 }  // namespace holdfast::observe
 
 namespace holdfast::quota {
-class Desk;
+class CoordinatorThread;
 }  // namespace holdfast::quota
 
 namespace holdfast::front {
@@ -28,7 +28,7 @@ struct FrontContext {
   const api::Authenticator& authenticator;
   observe::AuditLog* audit;  // null without one
   observe::Telemetry* telemetry;
-  quota::Desk* quota;
+  quota::CoordinatorThread* quota;
   std::size_t max_calls = 0;
   Agency* agency = nullptr;  // of an agent
 };

@@ -38,7 +38,7 @@ class Telemetry;
 }  // namespace holdfast::observe
 
 namespace holdfast::quota {
-class Desk;
+class CoordinatorThread;
 }  // namespace holdfast::quota
 
 namespace holdfast::front {
@@ -47,7 +47,7 @@ struct LoopOptions {
   std::size_t max_calls = 100'000;
   // Of the whole server; both outlive the loop.
   observe::Telemetry* telemetry = nullptr;
-  quota::Desk* quota = nullptr;
+  quota::CoordinatorThread* quota = nullptr;
   api::MemberList members = {};
   Agency* agency = nullptr;  // of an agent; outlives the loop
 };

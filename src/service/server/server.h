@@ -19,7 +19,7 @@
 #include "service/front/http/http_front.h"
 #include "service/observe/audit.h"
 #include "service/observe/telemetry.h"
-#include "service/quota/desk.h"
+#include "service/quota/coordinator_thread.h"
 #include "service/server/config.h"
 #include "service/server/node.h"
 
@@ -75,7 +75,7 @@ class Server {
   std::unique_ptr<api::Authenticator> resp_authenticator_;
   std::unique_ptr<observe::AuditLog> audit_;  // null without one
   std::unique_ptr<observe::Telemetry> telemetry_;
-  quota::Desk quota_;
+  quota::CoordinatorThread quota_;
   rpc::Queue queue_;  // of the runner, its peers and the gRPC front, so it goes after them
   std::unique_ptr<engine::Runner> runner_;
   std::unique_ptr<peers::PeerServer> peers_;      // null when embedded

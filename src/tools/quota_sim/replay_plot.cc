@@ -11,7 +11,7 @@
 #include "common/plot/svg.h"
 #include "tools/quota_sim/replay.h"
 
-namespace holdfast::rehearsal {
+namespace holdfast::quota_sim {
 namespace {
 
 constexpr double kPlotWidth = 1200;
@@ -111,7 +111,7 @@ class ReplayPlot {
     return fmt::format("stroke=\"{}\" stroke-width=\"1.2\" stroke-dasharray=\"6 4\"", kLimit);
   }
 
-  void DrawPanel(double top, const std::string& name, const Served& served,
+  void DrawPanel(double top, const std::string& name, const ReplayTotals& served,
                  const std::vector<Point>& points, bool all) {
     const double bottom = top + kPanel;
     const double ceiling = top + kGap;
@@ -202,4 +202,4 @@ std::string ToPlot(const core::PoolSpec& spec, const Demand& demand, const Repla
   return ReplayPlot(spec, demand, replay).Draw();
 }
 
-}  // namespace holdfast::rehearsal
+}  // namespace holdfast::quota_sim

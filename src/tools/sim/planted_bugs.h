@@ -47,7 +47,7 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"quota-receipt-makes-tokens", Bug::kReceiptMakesTokens},
       {"quota-change-refills", Bug::kChangeRefillsPool},
       {"quota-forgotten-at-failover", Bug::kForgetsLeasesAtFailover},
-      {"quota-late-farewell", Bug::kLateFarewellCounts},
+      {"quota-stale-leave", Bug::kStaleLeaveAccepted},
       {"key-guard-ignored", Bug::kKeyGuardIgnored},
       {"key-change-decided-twice", Bug::kKeyChangeDecidedTwice},
       {"glance-testifies", Bug::kGlanceTestifies},

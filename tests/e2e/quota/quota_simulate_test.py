@@ -49,7 +49,7 @@ class QuotaSimulate(harness.TestCase):
         self.assertRegex(self.simulate(EXAMPLE, *POOL, "--shadow").out, r"(?m)^refused +would be [1-9]")
 
     def test_wrong_input_is_named(self) -> None:
-        for text, field, contains in (("0,eu,1\n1,eu,many\n", "requests", 'line 2: requests "many" is no number'),
+        for text, field, contains in (("0,eu,1\n1,eu,many\n", "requests", 'line 2: requests "many" is not a number'),
                                       ("0,eu,1\n1,asia,1\n", "region", 'line 2: the pool has no region "asia"'),
                                       ("", "file", "no row")):
             answer = self.simulate(self.write(text), *POOL, "-o", "json")

@@ -17,7 +17,7 @@
 #include "service/front/grpc/lasting_call.h"
 #include "service/front/grpc/rpc.h"
 #include "service/front/leader_feed.h"
-#include "service/quota/desk.h"
+#include "service/quota/coordinator_thread.h"
 
 namespace holdfast::grpc_front {
 namespace {

@@ -6,7 +6,7 @@
 #include "common/net/listen.h"
 #include "holdfast/v1/admin.pb.h"
 #include "service/observe/metrics.h"
-#include "service/quota/desk.h"
+#include "service/quota/coordinator_thread.h"
 
 namespace holdfast::http {
 namespace {
