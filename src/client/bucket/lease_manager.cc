@@ -1,0 +1,283 @@
+// Renews an agent's quota leases, and applies and acknowledges the service's offers.
+//
+// An offer is a new size for one lease. ApplyOffers() resizes the bucket once per offer epoch and
+// notes that an acknowledgement is due. MakeRenewal() puts it into each renewal until OnRenewed()
+// sees that the service has committed it. The service handles it in
+// service/core/quota/acknowledge_offer.cc.
+#include "client/bucket/lease_manager.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "client/bucket/foreign_bucket_adapter.h"
+#include "common/base/check.h"
+#include "common/base/planted.h"
+
+namespace holdfast::bucket {
+namespace {
+
+// How often demand is sampled.
+constexpr Duration kSampleInterval = Millis(500);
+// The shortest intervals between renewals: after a change of demand, and for an offer.
+constexpr Duration kDemandRenewalInterval = Seconds(1);
+constexpr Duration kOfferRenewalInterval = Millis(100);
+constexpr Duration kMinSendInterval = Millis(10);
+// A response holds at most this many offers (core::kOffersPerResponse), so a full one may be
+// followed by more.
+constexpr std::size_t kFullResponse = 1000;
+
+}  // namespace
+
+void LeaseManager::BeginIncarnation(std::uint64_t start, BootTime now) {
+  HF_CHECK(start > start_, "incarnation numbers must rise");
+  start_ = start;
+  seq_ = 0;
+  state_ = State::kServing;
+  pending_renewal_.reset();
+  demand_changed_ = false;
+  offer_in_flight_ = false;
+  expects_first_offer_ = false;
+  sampled_at_ = now;
+  validity_.EndLeases();
+  for (auto& [pool, lease] : leases_) {
+    // The service may have given the old size to other agents, so wait for a new offer.
+    lease.applied.epoch = 0;
+    lease.applied.size = {};
+    lease.applied.credit = 0;
+    lease.bucket->Resize(lease.applied, now);
+    lease.cut = 0;
+    lease.acknowledgement_due = false;
+    lease.demand_reported = false;
+  }
+  SendNextAt(now);
+}
+
+LeaseManager::Lease::Lease(const LeaseValidity& validity) {
+  auto created = std::make_unique<Bucket>(validity);
+  built_in = created.get();
+  bucket = std::move(created);
+}
+
+LeaseManager::Lease& LeaseManager::FindOrCreateLease(const std::string& pool) {
+  return leases_.try_emplace(pool, validity_).first->second;
+}
+
+Bucket& LeaseManager::Add(const std::string& pool) {
+  Lease& lease = FindOrCreateLease(pool);
+  HF_CHECK(lease.built_in != nullptr, "the pool uses a bucket of the application");
+  lease.in_use = true;
+  return *lease.built_in;
+}
+
+AnyBucket* LeaseManager::Adopt(const std::string& pool, std::shared_ptr<ForeignBucket> bucket,
+                               BootTime now) {
+  Lease& lease = FindOrCreateLease(pool);
+  if (std::exchange(lease.in_use, true)) {
+    return nullptr;
+  }
+  // The pool may already have a lease. Its tokens move to the new bucket.
+  Offer offer = lease.applied;
+  offer.credit = now < validity_.LeasesUntil() ? lease.bucket->TakeAll(now) : 0;
+  lease.bucket = std::make_unique<ForeignBucketAdapter>(validity_, std::move(bucket));
+  lease.built_in = nullptr;
+  lease.bucket->Resize(offer, now);
+  return lease.bucket.get();
+}
+
+AnyBucket* LeaseManager::Find(std::string_view pool) {
+  const auto found = leases_.find(pool);
+  return found == leases_.end() ? nullptr : found->second.bucket.get();
+}
+
+const Offer* LeaseManager::FindAppliedOffer(std::string_view pool) const {
+  const auto found = leases_.find(pool);
+  return found == leases_.end() ? nullptr : &found->second.applied;
+}
+
+std::optional<RenewRequest> LeaseManager::Poll(BootTime now) {
+  if (state_ != State::kServing) {
+    return std::nullopt;
+  }
+  if (now >= sampled_at_ + kSampleInterval) {
+    SampleDemand(now);
+  }
+  if (now < std::min(next_send_, SendEarlyAt())) {
+    return std::nullopt;
+  }
+  if (!pending_renewal_) {
+    pending_renewal_ = MakeRenewal();
+    first_sent_ = now;
+  }
+  SendNextAt(now + Jittered(valid_for_ / 10));
+  return pending_renewal_;
+}
+
+BootTime LeaseManager::NextWake() const {
+  if (state_ != State::kServing) {
+    return BootTime::max();
+  }
+  return std::min({next_send_, SendEarlyAt(), sampled_at_ + kSampleInterval});
+}
+
+BootTime LeaseManager::SendEarlyAt() const {
+  if (pending_renewal_ || !(demand_changed_ || offer_in_flight_)) {
+    return BootTime::max();
+  }
+  return first_sent_ + (offer_in_flight_ ? kOfferRenewalInterval : kDemandRenewalInterval);
+}
+
+void LeaseManager::SampleDemand(BootTime now) {
+  for (auto& [pool, lease] : leases_) {
+    const Usage usage = lease.bucket->Refresh(now);
+    demand_changed_ =
+        lease.demand.Sample(usage, lease.applied.size, now - sampled_at_) || demand_changed_;
+  }
+  sampled_at_ = now;
+}
+
+RenewRequest LeaseManager::MakeRenewal() {
+  RenewRequest renew{.start = start_, .seq = ++seq_, .acknowledged = {}, .demand = {}};
+  for (auto& [pool, lease] : leases_) {
+    if (lease.acknowledgement_due) {
+      renew.acknowledged.push_back({pool, lease.applied.epoch, lease.cut});
+    }
+    Demand demand = lease.demand.TakeReport();
+    if (demand.requested > 0 || demand.largest > 0) {
+      // Renew early only once, since an unknown pool never gets an offer.
+      expects_first_offer_ =
+          expects_first_offer_ || (lease.applied.epoch == 0 && !lease.demand_reported);
+      lease.demand_reported = true;
+      demand.pool = pool;
+      renew.demand.push_back(std::move(demand));
+    } else if (lease.applied.epoch > 0) {
+      renew.idle.push_back(pool);
+    }
+  }
+  demand_changed_ = false;
+  offer_in_flight_ = false;
+  return renew;
+}
+
+void LeaseManager::OnResponse(const RenewResponse& response, BootTime now) {
+  if (state_ != State::kServing || response.start != start_) {
+    return;
+  }
+  const bool is_awaited = pending_renewal_ && response.seq == pending_renewal_->seq;
+  if (response.expired || (is_awaited && MayBeForgotten(now))) {
+    state_ = State::kExpired;
+    validity_.EndLeases();
+    return;
+  }
+  if (!is_awaited) {
+    return;  // Its offers may be stale. The service repeats those that are still pending.
+  }
+  OnRenewed(response.valid_for, now);
+  ApplyOffers(response.offers, now);
+  if (response.offers.size() < kFullResponse) {
+    DropUnconfirmedReserves(now);
+  }
+}
+
+// Once the leases have expired, the service may forget this agent and lease its sizes to others. A
+// late copy of the first renewal then registers the same incarnation again without them. So a
+// successful renewal no longer proves that the service counts them.
+bool LeaseManager::MayBeForgotten(BootTime now) const {
+  return now >= validity_.LeasesUntil() &&
+         std::ranges::any_of(leases_, [](const auto& any) { return any.second.applied.epoch > 0; });
+}
+
+// The first responses of an incarnation offer every reserve that the service counts. After a
+// restore the service may not know a reserve, and renewals must not keep that one alive.
+void LeaseManager::DropUnconfirmedReserves(BootTime now) {
+  for (auto& [pool, lease] : leases_) {
+    if (lease.applied.epoch == 0 && lease.applied.reserve > 0) {
+      lease.applied.reserve = 0;
+      lease.bucket->Resize(lease.applied, now);
+    }
+  }
+}
+
+void LeaseManager::OnOffers(const Offers& offers, BootTime now) {
+  if (state_ == State::kServing && offers.start == start_) {
+    ApplyOffers(offers.offers, now);
+  }
+}
+
+void LeaseManager::OnRenewed(Duration valid_for, BootTime now) {
+  HF_CHECK(pending_renewal_.has_value(), "no renewal is pending");
+  // The service responds only after committing (Q10), so these acknowledgements need no retry.
+  for (const Acknowledgement& receipt : pending_renewal_->acknowledged) {
+    Lease& lease = FindOrCreateLease(receipt.pool);
+    lease.acknowledgement_due = lease.acknowledgement_due && lease.applied.epoch != receipt.epoch;
+  }
+  pending_renewal_.reset();
+  demand_changed_ = std::exchange(expects_first_offer_, false) || demand_changed_;
+  valid_for_ = std::max(valid_for, 10 * kMinSendInterval);
+  if (now >= validity_.LeasesUntil()) {
+    // Discard the old balance before the leases become valid again, so that no thread spends it.
+    for (auto& [pool, lease] : leases_) {
+      lease.bucket->DiscardBalance(now);
+    }
+  }
+  const BootTime from = Planted(Bug::kLeasesFromReceipt) ? now : first_sent_;
+  validity_.Extend(from + valid_for, options_.reserve_longer);
+  if (Planted(Bug::kRenewalRefills)) {
+    for (auto& [pool, lease] : leases_) {
+      Offer full = lease.applied;
+      full.credit = full.size.burst;
+      lease.bucket->Resize(full, now);
+    }
+  }
+  SendNextAt(first_sent_ + Jittered(valid_for_ / 3));
+}
+
+void LeaseManager::ApplyOffers(const std::vector<Offer>& offers, BootTime now) {
+  for (const Offer& offer : offers) {
+    Lease& lease = FindOrCreateLease(offer.pool);
+    if (offer.epoch < lease.applied.epoch) {
+      continue;
+    }
+    // A repeated offer means that the service has not received the acknowledgement, so send it
+    // again.
+    lease.acknowledgement_due = true;
+    if (offer.epoch == lease.applied.epoch) {
+      continue;
+    }
+    lease.applied = offer;
+    lease.cut = lease.bucket->Resize(offer, now);
+    // Acknowledge soon. Until then, other agents cannot get what this offer frees, and this lease
+    // cannot get another offer.
+    offer_in_flight_ = true;
+  }
+}
+
+void LeaseManager::SendNextAt(BootTime time) {
+  next_send_ = time;
+  validity_.ExpectRenewal(time);
+}
+
+LeaveRequest LeaseManager::Leave(BootTime now) {
+  const bool valid = state_ == State::kServing && now < validity_.LeasesUntil();
+  state_ = State::kLeft;
+  validity_.EndLeases();
+  validity_.EndReserves();
+  LeaveRequest request{.start = start_, .balances = {}};
+  for (auto& [pool, lease] : leases_) {
+    if (valid && lease.applied.epoch > 0) {
+      request.balances.push_back({pool, lease.bucket->TakeAll(now)});
+    }
+  }
+  return request;
+}
+
+Duration LeaseManager::Jittered(Duration duration) {
+  // This is the splitmix64 generator.
+  std::uint64_t bits = (random_ += 0x9e3779b97f4a7c15U);
+  bits = (bits ^ (bits >> 30U)) * 0xbf58476d1ce4e5b9U;
+  bits = (bits ^ (bits >> 27U)) * 0x94d049bb133111ebU;
+  const Duration most = duration / 10;
+  return duration - Duration(static_cast<std::int64_t>(
+                        (bits >> 32U) * static_cast<std::uint64_t>(most.count()) >> 32U));
+}
+
+}  // namespace holdfast::bucket

@@ -1,0 +1,124 @@
+// The agent's side of the quota protocol. It decides when to renew the agent's leases, applies the
+// service's offers to the buckets, and acknowledges them in the next renewal. Responses may arrive
+// late, twice, out of order or never. The service's side is
+// service/core/quota/acknowledge_offer.cc.
+//
+// The class does no I/O and belongs to one thread. Only its buckets are thread-safe.
+//
+//   manager.BeginIncarnation(start, now);                  // `start` rises with each incarnation
+//   if (auto request = manager.Poll(now)) Send(*request);  // at each NextWake()
+//   manager.OnResponse(response, now);
+//   if (manager.expired()) manager.BeginIncarnation(next_start, now);
+//   Send(manager.Leave(now));
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "client/bucket/bucket.h"
+#include "client/bucket/demand_tracker.h"
+#include "client/bucket/lease_validity.h"
+#include "client/bucket/messages.h"
+#include "common/base/time.h"
+
+namespace holdfast::bucket {
+
+struct LeaseManagerOptions {
+  // How long a reserve outlasts the leases. It must match the service's value.
+  Duration reserve_longer = Seconds(60);
+  std::uint64_t seed = 0;  // Seeds the jitter. Each agent should use its own.
+};
+
+class LeaseManager {
+ public:
+  explicit LeaseManager(LeaseManagerOptions options) : options_(options), random_(options.seed) {}
+
+  // Begins an incarnation, whose number `start` must be higher than all before. All leases are
+  // requested again. Only the reserves carry over from an older incarnation in this process.
+  void BeginIncarnation(std::uint64_t start, BootTime now);
+  // Returns whether this incarnation has ended: the service said so, or responded only after the
+  // leases had expired. Nothing is sent until the next incarnation begins.
+  bool expired() const { return state_ == State::kExpired; }
+
+  // Returns the built-in bucket of a pool, which lives as long as the manager. A new bucket gets a
+  // lease after tokens are first requested from it. The pool must not have been passed to Adopt().
+  Bucket& Add(const std::string& pool);
+  // Like Add(), but uses a bucket of the application. Returns null if the pool already has a bucket
+  // in use.
+  AnyBucket* Adopt(const std::string& pool, std::shared_ptr<ForeignBucket> bucket, BootTime now);
+  // Returns the pool's bucket, or null if the pool is unknown.
+  AnyBucket* Find(std::string_view pool);
+  // Returns the offer in use, or null if the pool is unknown. Its epoch is 0 if this incarnation
+  // has had no offer yet.
+  const Offer* FindAppliedOffer(std::string_view pool) const;
+
+  // Returns the renewal to send now, if one is due. The same renewal is returned again until its
+  // response arrives.
+  std::optional<RenewRequest> Poll(BootTime now);
+  // Returns when to call Poll() next.
+  BootTime NextWake() const;
+
+  // Extends the leases and applies the offers in a response. Stale responses are ignored.
+  void OnResponse(const RenewResponse& response, BootTime now);
+  // Applies offers that arrive outside of a response. They do not extend the leases.
+  void OnOffers(const Offers& offers, BootTime now);
+  // Schedules an early renewal. Call it when the service signals that an offer is pending.
+  void RenewSoon() { offer_in_flight_ = true; }
+
+  // Stops admitting requests and returns the leave request, which may be sent more than once.
+  LeaveRequest Leave(BootTime now);
+
+  const LeaseValidity& validity() const { return validity_; }
+
+ private:
+  enum class State { kNotStarted, kServing, kExpired, kLeft };
+  struct Lease {
+    explicit Lease(const LeaseValidity& validity);
+    std::unique_ptr<AnyBucket> bucket;
+    Bucket* built_in = nullptr;  // Equals `bucket`, or is null for an application's bucket.
+    bool in_use = false;         // A caller may hold a pointer to the bucket.
+    Offer applied;               // Its epoch is 0 before this incarnation's first offer.
+    // The tokens that did not fit when `applied` was applied.
+    MilliTokens cut = 0;
+    bool acknowledgement_due = false;
+    DemandTracker demand;
+    bool demand_reported = false;  // The demand for this pool has been reported.
+  };
+
+  Lease& FindOrCreateLease(const std::string& pool);
+  void SampleDemand(BootTime now);
+  RenewRequest MakeRenewal();
+  bool MayBeForgotten(BootTime now) const;
+  void OnRenewed(Duration valid_for, BootTime now);
+  void ApplyOffers(const std::vector<Offer>& offers, BootTime now);
+  void DropUnconfirmedReserves(BootTime now);
+  void SendNextAt(BootTime time);
+  // Returns the time of an early renewal, or BootTime::max() if none is needed.
+  BootTime SendEarlyAt() const;
+  // Shortens a duration by up to 10 %, so that agents do not renew in step.
+  Duration Jittered(Duration duration);
+
+  LeaseManagerOptions options_;
+  std::uint64_t random_;
+  LeaseValidity validity_;
+  std::map<std::string, Lease, std::less<>> leases_;
+
+  State state_ = State::kNotStarted;
+  std::uint64_t start_ = 0;
+  std::uint64_t seq_ = 0;
+  std::optional<RenewRequest> pending_renewal_;
+  BootTime first_sent_{};  // When the latest renewal was first sent.
+  BootTime next_send_{};
+  Duration valid_for_ = Seconds(10);  // The lease duration in the last response.
+  BootTime sampled_at_{};
+  bool demand_changed_ = false;   // The demand does not match the leases.
+  bool offer_in_flight_ = false;  // An offer or its acknowledgement is waiting to be delivered.
+  // The pending renewal requests a new lease. Its response will be too early to contain the offer.
+  bool expects_first_offer_ = false;
+};
+
+}  // namespace holdfast::bucket
