@@ -1,4 +1,4 @@
-"""Rights of identities at agents and in quota pools, where rights_paths_test.py cannot see them in one request."""
+"""Tests rights at agents and in quota pools that a single request of rights_paths_test.py cannot show."""
 
 import hashlib
 import json
@@ -125,7 +125,7 @@ class Pools(Case):
         harness.wait_until(lambda: [allow("other/api") for _ in range(50)] == [404] * 50 and allow("mine/api") == 200,
                            "only one pool admits")
 
-    def test_the_offer_stream_tells_only_of_visible_pools(self):
+    def test_the_offer_stream_reports_only_visible_pools(self):
         self.start_pools('allow = [{ prefix = "mine/", verbs = "look" }]')
         classes = api_fronts.rpc_classes.messages_of("proto", "holdfast/v1/quota.proto")
         endpoint = api_fronts.Endpoint(self.service.address)
@@ -134,7 +134,7 @@ class Pools(Case):
             classes["holdfast.v1.ListenRequest"](agent="x").SerializeToString(), timeout=harness.DEADLINE,
             metadata=[("authorization", "Bearer " + self.token(name))]) for name in ("root", "user")}
         for stream in streams.values():
-            next(stream)  # it has begun
+            next(stream)  # The stream has started.
         renewal = api_fronts.json_format.Parse(json.dumps(
             {"agent": "x", "region": "eu", "start": 1, "first": True, "demand": [{"pool": "other/api", "rate": 5000}]}),
             classes["holdfast.v1.RenewQuotaRequest"]())
@@ -142,7 +142,7 @@ class Pools(Case):
             renewal.SerializeToString(), metadata=[("authorization", "Bearer " + self.token("root"))])
         next(streams["root"])
         self.service.stop()
-        with self.assertRaises(api_fronts.grpc.RpcError):  # the end of the stream, and no message before it
+        with self.assertRaises(api_fronts.grpc.RpcError):  # The stream ends without a message.
             next(streams["user"])
 
 

@@ -1,4 +1,4 @@
-"""`holdfast agent --sessions` with real processes: every front, processes that end or stand still, restarts,
+"""Tests `holdfast agent --sessions` with real processes: every front, processes that exit or are paused, restarts,
 identities, quota on the same listeners, and the socket."""
 
 import os
@@ -17,7 +17,7 @@ from lib import agents
 from lib import harness
 from lib.resp import Resp
 
-# Far below the ttl of 30 s, and far above what a busy machine takes.
+# This limit is far below the TTL of 30 s, and far above what a busy machine needs.
 AT_ONCE = 10.0
 
 
@@ -37,14 +37,14 @@ class Case(agents.TestCase):
         harness.wait_until(lambda: self.describe(name)["queue_length"] == length, f"{length} wait", AT_ONCE)
 
     def hang_up(self, connection: Any) -> None:
-        """Returns when the agent has seen it. The scrape itself is a process."""
+        """Closes the connection and waits until the agent notices. The scrape itself counts as a process."""
         before = self.host.metric("holdfast_agent_processes")
         connection.close()
         harness.wait_until(lambda: self.host.metric("holdfast_agent_processes") < before, "its close")
 
 
 class Fronts(Case):
-    def test_the_verbs_of_a_script_outlive_their_processes(self) -> None:
+    def test_locks_and_sessions_of_a_script_outlive_its_processes(self) -> None:
         lease = self.host.json("acquire", "a")["lease_id"]
         session = self.host.json("session", "open")["session_id"]
         self.host.json("acquire", "b", "--session", session)
@@ -59,7 +59,7 @@ class Fronts(Case):
         self.assertEqual(self.host.json("list")["resources"], [])
         self.assertEqual(self.host.metric("holdfast_agent_log_entries_saved_total"), 4)
 
-    def test_what_the_service_refuses_comes_in_its_words(self) -> None:
+    def test_errors_of_the_service_are_passed_on_unchanged(self) -> None:
         for words in (("acquire", "a", "--ttl", "1ms"), ("acquire", "a", "--ttl", "1h"), ("acquire", "a", "-n", "none"),
                       ("session", "open", "--ttl", "1h"), ("acquire", "a", "--wait", "2h")):
             self.assertEqual(self.host.json(*words, code=64)["error"], self.service.json(*words, code=64)["error"])
@@ -144,7 +144,7 @@ class Processes(Case):
         self.service.json("acquire", "a", "--wait", f"{AT_ONCE}s")
         self.assertFalse(os.path.exists(f"/proc/{command}"))
 
-    def test_and_the_lock_with_it(self) -> None:
+    def test_the_lock_of_a_killed_wrapper_ends_with_its_command(self) -> None:
         wrapper = self.behind(self.host, "lock", "a", "--stop-time", "12s", "--", "sh", "-c", "echo runs; sleep 600")
         wrapper.wait_line(lambda line: line == "runs", "the command")
         wrapper.send(signal.SIGKILL)
@@ -188,7 +188,7 @@ class Restarts(Case):
         self.assertEqual((script.wait().code, rival.wait().code), (0, 0))
         self.assertEqual(self.service.json("status")["sessions"], 1)
 
-    def test_jeopardy_and_expiry_are_told_in_order(self) -> None:
+    def test_jeopardy_and_expiry_are_logged_in_order(self) -> None:
         host = self.agent(self.service.address, "--session-ttl", "2s", "--grace", "1s", name="hasty")
         holder = self.resp(host)
         lease = holder.outcome("HOLDFAST.ACQUIRE", "a", "TTL", 1000)["lease_id"]
@@ -215,7 +215,7 @@ class Restarts(Case):
 class Identities(agents.TestCase):
     openssl, certificate = access_test.Access.openssl, access_test.Access.certificate
 
-    def test_the_certificate_of_the_agent_is_who_its_processes_are(self) -> None:
+    def test_processes_get_the_identity_of_the_agents_certificate(self) -> None:
         self.certificate("ca", "/CN=test ca")
         self.certificate("server", "/CN=server", "subjectAltName=IP:127.0.0.1")
         self.certificate("host", "/CN=host-7", "extendedKeyUsage=clientAuth")
@@ -261,7 +261,7 @@ class Identities(agents.TestCase):
         with open(agent.path + ".sessions", "rb") as file:
             self.assertNotIn(b"the-token-of", file.read())
 
-        # Both tokens are withdrawn. The agent finds its own new one.
+        # Both tokens are revoked. The agent reads its own new token from the file.
         self.write("host", "the-next-token-of-host-0123456789")
         self.write("web", "the-next-token-of-web-0123456789")
         service.process.send_signal(signal.SIGHUP)
@@ -307,7 +307,7 @@ class Socket(Case):
         self.assertIn("another agent serves", self.refused(69, "--sessions", "--socket", self.host.path))
         self.host.json("acquire", "a")
 
-    def test_what_is_in_the_way_stays(self) -> None:
+    def test_a_file_at_the_socket_path_is_not_replaced(self) -> None:
         self.assertIn("is no socket", self.refused(64, "--sessions", "--socket", self.write("file", "mine")))
         with socket.socket(socket.AF_UNIX) as other:
             other.bind(self.path("other"))
@@ -316,13 +316,13 @@ class Socket(Case):
 
     def test_options_that_do_not_fit(self) -> None:
         path = self.path("new.sock")
-        for words, told in (((), "--region is required"), (("--sessions",), "needs --socket"),
-                            (("--region", "eu", "--socket", path), "needs --sessions"),
-                            (("--sessions", "--socket", "x" * 108), "too long"),
-                            (("--sessions", "--socket", path, "--socket-mode", "rw"), "octal"),
-                            (("--sessions", "--socket", path, "--session-ttl", "1h"), "session-ttl"),
-                            (("--sessions", "--socket", path, "--resp", "0.0.0.0:0"), "this machine")):
-            self.assertIn(told, self.refused(64, *words))
+        for words, message in (((), "--region is required"), (("--sessions",), "needs --socket"),
+                               (("--region", "eu", "--socket", path), "needs --sessions"),
+                               (("--sessions", "--socket", "x" * 108), "too long"),
+                               (("--sessions", "--socket", path, "--socket-mode", "rw"), "octal"),
+                               (("--sessions", "--socket", path, "--session-ttl", "1h"), "session-ttl"),
+                               (("--sessions", "--socket", path, "--resp", "0.0.0.0:0"), "this machine")):
+            self.assertIn(message, self.refused(64, *words))
         itself = harness.run("agent", "--sessions", "--socket", path, env={"HOLDFAST_ENDPOINTS": "unix:" + path})
         self.assertIn("would ask itself", itself.err)
         self.assertIn("no such socket", harness.run("list", "--endpoints", f"unix:{path}2", "--timeout", "1s").err)
@@ -344,7 +344,7 @@ class Socket(Case):
         self.assertIn("Permission denied", agent.stderr)
 
     def test_socket_activation(self) -> None:
-        """As systemd does it: descriptor 3, and the pid of the agent in its environment."""
+        """Starts the agent as systemd does: the socket is descriptor 3, and the environment has the agent's pid."""
         activate = ("import os, sys; os.dup2(0, 3); os.environ.update(LISTEN_PID=str(os.getpid()), LISTEN_FDS='1'); "
                     "os.execv(sys.argv[1], sys.argv[1:])")
         with socket.socket(socket.AF_UNIX) as listener:

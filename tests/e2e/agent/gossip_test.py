@@ -1,4 +1,4 @@
-"""Gossip of real nodes and agents: who is shown, keys that are wrong or change, and the routes of an agent."""
+"""Tests gossip between real nodes and agents: the member list, wrong and rotated keys, and an agent's routes."""
 
 import os
 import secrets
@@ -22,7 +22,7 @@ class Case(agents.TestCase):
         self.write("key", self.key + "\n")
         self.seed = udp()
 
-    def node_words(self, listen: str) -> list[str]:
+    def node_options(self, listen: str) -> list[str]:
         return ["--set", f"gossip.listen={listen}", "--set", f"gossip.key_file={self.path('key')}",
                 "--set", f"gossip.join={self.seed}"]
 
@@ -31,18 +31,18 @@ class Case(agents.TestCase):
                           "--name", name, name=name)
 
     @staticmethod
-    def members(asked: Any) -> dict[str, dict[str, Any]]:
-        return {member["name"]: member for member in asked.json("members")["members"]}
+    def members(observer: Any) -> dict[str, dict[str, Any]]:
+        return {member["name"]: member for member in observer.json("members")["members"]}
 
-    def wait_state(self, asked: Any, name: str, state: str) -> None:
-        harness.wait_until(lambda: self.members(asked).get(name, {}).get("state") == state,
-                           lambda: f"{name} is {state} in {self.members(asked)}", 60)
+    def wait_state(self, observer: Any, name: str, state: str) -> None:
+        harness.wait_until(lambda: self.members(observer).get(name, {}).get("state") == state,
+                           lambda: f"{name} is {state} in {self.members(observer)}", 60)
 
 
 class Members(Case):
     def setUp(self) -> None:
         super().setUp()
-        self.service = self.server(*self.node_words(self.seed))
+        self.service = self.server(*self.node_options(self.seed))
         self.a, self.b = (self.member(self.service.address, name) for name in "ab")
         self.wait_state(self.a, "b", "ALIVE")
 
@@ -64,7 +64,7 @@ class Members(Case):
         self.wait_state(self.a, "b", "ALIVE")
         self.assertGreater(self.members(self.a)["b"]["incarnation"], 2)
 
-    def test_one_that_stood_still_refutes(self) -> None:
+    def test_a_paused_member_refutes_the_suspicion(self) -> None:
         self.b.process.send_signal(signal.SIGSTOP)
         self.wait_state(self.a, "b", "SUSPECT")
         self.b.process.send_signal(signal.SIGCONT)
@@ -78,7 +78,7 @@ class Members(Case):
         harness.wait_until(lambda: "or have another key" in stranger.logged(), stranger.logged)
         self.assertEqual(list(self.members(stranger)), ["stranger"])
         self.assertNotIn("stranger", self.members(self.service))
-        stranger.json("acquire", "x")  # the configured endpoint works all the same
+        stranger.json("acquire", "x")  # The configured endpoint still works.
 
     def test_the_key_is_changed_while_all_run(self) -> None:
         new = secrets.token_urlsafe(32)
@@ -93,7 +93,7 @@ class Members(Case):
         self.wait_state(self.a, "c", "ALIVE")
         self.assertEqual(self.a.metric("holdfast_gossip_refused_total"), 0)
 
-    def test_the_page_of_metrics_names_what_there_is(self) -> None:
+    def test_the_metrics_match_their_documentation(self) -> None:
         documented = metrics_test.documented("## Sessions of an agent", "## Connections of an agent", "## Gossip")
         self.assertEqual({line.split()[2] for line in self.a.scrape().splitlines() if line.startswith("# TYPE")},
                          set(documented))
@@ -103,7 +103,7 @@ class BadInput(Case):
     def test_settings(self) -> None:
         agent = ["agent", "--state-dir", self.path("state"), "--gossip"]
         server = ["server", "--data-dir", self.path("data"), "--listen", udp(), "--set"]
-        for words, told in (([*agent, udp()], "gossip needs a shared key"),
+        for words, text in (([*agent, udp()], "gossip needs a shared key"),
                             ([*agent, udp(), "--gossip-key-file", self.write("short", "secret")], "only 6 characters"),
                             ([*agent, udp(), "--gossip-key-file", self.path("key"), "--gossip-address", "0.0.0.0"],
                              "nobody can send to"),
@@ -111,7 +111,7 @@ class BadInput(Case):
                             ([*server, f"gossip.join={udp()}"], "gossip needs an address")):
             answer = harness.run(*words)
             self.assertEqual(answer.code, 64, answer)
-            self.assertIn(told, answer.err)
+            self.assertIn(text, answer.err)
         self.assertIn("does not gossip", self.server().json("members", code=64)["error"]["message"])
 
 
@@ -119,9 +119,9 @@ class Routes(Case):
     def test_an_agent_finds_the_nodes_that_nobody_told_it_of(self) -> None:
         etcd = cluster.Etcd(self.folder, 1)
         self.addCleanup(etcd.close)
-        stranger = self.server(*self.node_words(udp()), name="stranger")
+        stranger = self.server(*self.node_options(udp()), name="stranger")
         first, second = (self.server("--etcd", etcd.clients[0], "--node", name, "--node-listen", udp(),
-                                     *self.node_words(listen), name=name)
+                                     *self.node_options(listen), name=name)
                          for name, listen in (("first", self.seed), ("second", udp())))
         agent = self.member(first.address, "a")
         lease = agent.json("acquire", "x")["lease_id"]

@@ -1,4 +1,4 @@
-"""`holdfast agent` without descriptors, on a full disk, with slow clients, and when its files are deleted."""
+"""Tests `holdfast agent` without descriptors, on a full disk, with slow clients, and when its files are deleted."""
 
 import glob
 import os
@@ -18,7 +18,7 @@ class Sessions(agents.TestCase):
         self.service = self.server()
 
     def hold(self, agent: agents.Agent, name: str) -> Resp:
-        """A lock that is released when its connection closes."""
+        """Acquires a lock that is released when the returned connection closes."""
         holder = self.resp(agent)
         self.assertEqual(holder.outcome("HOLDFAST.ACQUIRE", name, "TTL", 29000)["outcome"], "GRANTED")
         return holder
@@ -68,7 +68,7 @@ class Sessions(agents.TestCase):
         lease = agent.json("acquire", "kept", "--ttl", "29s")["lease_id"]
         client = self.resp(agent)
         with shortages.full(disk):
-            # The file goes when a write fails, so these records must not fit into the space that this frees.
+            # A failed write deletes the file, so these records must not fit into the space that this frees.
             for number in range(100):
                 self.assertEqual(client.outcome("HOLDFAST.ACQUIRE", f"{number:0200}")["outcome"], "GRANTED")
             harness.wait_until(lambda: agent.metric("holdfast_agent_sessions_saved") == 0, agent.logged)
