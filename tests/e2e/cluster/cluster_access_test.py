@@ -1,5 +1,5 @@
-"""How nodes get at etcd and at each other where both want to know who they are: logins and certificates,
-a proxy in the environment, and certificates that are not those of nodes."""
+"""Tests how nodes authenticate to etcd and to each other: logins, certificates, a proxy in the environment, and
+certificates that do not belong to a node."""
 
 import itertools
 import os
@@ -18,7 +18,7 @@ MEGABYTE = 1 << 20
 
 
 class SecureEtcd(Etcd):
-    """One member that also listens with TLS, at `secure`. What the test asks itself goes in plain text."""
+    """One etcd member that also listens with TLS, at `secure`. The test's own requests use plain text."""
 
     def __init__(self, folder: str, certificate: str, *words: str) -> None:
         self.certificate = certificate
@@ -27,7 +27,7 @@ class SecureEtcd(Etcd):
         super().__init__(folder, size=1)
 
     def start(self, number: int) -> None:
-        # Given twice: the last one counts.
+        # The option is given twice, and the last value wins.
         self.words = ("--listen-client-urls", f"http://{self.clients[number]},https://{self.secure}",
                       "--cert-file", self.certificate + ".pem", "--key-file", self.certificate + ".key",
                       *self.own_words)
@@ -51,7 +51,7 @@ class NodeCase(Overlapping, harness.TestCase):
                            f"127.0.0.1:{harness.free_port()}", *words, name=f"node{number}", **options)
 
     def status(self, node: harness.Server) -> dict:
-        """Empty as long as it does not answer."""
+        """Returns the node's status, or an empty dictionary if it does not respond."""
         answer = node.run("status", "-o", "json", "--timeout", "1s")
         return answer.json if answer.code == 0 else {}
 
@@ -61,17 +61,17 @@ class NodeCase(Overlapping, harness.TestCase):
 
     def wait_served(self, nodes: Iterable[harness.Server]) -> None:
         for node in nodes:
-            name = f"served/{next(self.numbers)}"  # another one each time: a grant that is over is not repeated
+            name = f"served/{next(self.numbers)}"  # A new id each time, because an ended grant is not repeated.
             harness.wait_until(lambda n=node, name=name: n.run("acquire", name, "--request-id", name,
                                                                "--timeout", "1s").code == 0,
                                lambda n=node: f"a grant\n{n.logged()}", PATIENCE)
 
-    def wait_told(self, node: harness.Server, *causes: str) -> None:
-        """That log and status both have all of the causes, and that the node does not serve."""
-        def told() -> bool:
+    def wait_problem(self, node: harness.Server, *causes: str) -> None:
+        """Waits until both the log and the status name all causes, and checks that the node does not serve."""
+        def reported() -> bool:
             problem = self.status(node).get("problem", "")
             return all(cause in problem and cause in node.logged() for cause in causes)
-        harness.wait_until(told, lambda: f"{causes} in log and status\n{self.status(node)}\n{node.logged()}")
+        harness.wait_until(reported, lambda: f"{causes} in log and status\n{self.status(node)}\n{node.logged()}")
         self.assertNotIn("Deadline Exceeded", self.status(node)["problem"])
         self.assertFalse(self.status(node)["accepting_writes"])
         self.assertIn(node.run("acquire", "a", "--timeout", "1s").code, REFUSED_OR_UNKNOWN)
@@ -104,14 +104,14 @@ class Login(NodeCase):
         nodes = [self.node(number, self.store.clients[0], *self.log_in("node"), "--set", "etcd.quota_bytes=16MiB")
                  for number in range(2)]
         self.wait_served(nodes)
-        # Logins end after three seconds here; a holder does not notice.
+        # Logins expire after three seconds here, and a lock holder must not notice.
         lease = nodes[0].json("acquire", "held", "--ttl", "5s")
         logged = nodes[0].logged()
         begun = int(self.status(nodes[0])["state_time_ms"])
         while int(nodes[1].json("status")["state_time_ms"]) < begun + 10_000:
             nodes[1].json("renew", "held", "--lease-id", lease["lease_id"])
         self.assertNotIn("takes over", nodes[0].logged()[len(logged):])
-        # Version and space are watched, or the log says why they are not.
+        # The node monitors etcd's version and space, or its log says why it cannot.
         member = self.status(nodes[0])["node"]["etcd"][0]
         self.assertTrue(member["answers"], member)
         if not member["version"]:
@@ -130,7 +130,7 @@ class Login(NodeCase):
 
     def test_a_wrong_password(self) -> None:
         node = self.node(0, self.store.clients[0], *self.log_in("node", "guest"))
-        self.wait_told(node, "authentication failed")
+        self.wait_problem(node, "authentication failed")
 
     def test_a_refused_login_does_not_fill_the_log(self) -> None:
         node = self.node(0, self.store.clients[0], *self.log_in("node", "guest"))
@@ -138,12 +138,12 @@ class Login(NodeCase):
         self.assertIn(node.logged().count("authentication failed"), range(1, 6), node.logged())
 
     def test_a_user_without_rights(self) -> None:
-        self.wait_told(self.node(0, self.store.clients[0], *self.log_in("guest")), "permission denied", "prefix")
+        self.wait_problem(self.node(0, self.store.clients[0], *self.log_in("guest")), "permission denied", "prefix")
 
     def test_no_user(self) -> None:
-        self.wait_told(self.node(0, self.store.clients[0]), "etcd.user")
+        self.wait_problem(self.node(0, self.store.clients[0]), "etcd.user")
 
-    def test_a_node_waits_until_it_may(self) -> None:
+    def test_a_node_waits_until_it_is_granted_rights(self) -> None:
         node = self.node(0, self.store.clients[0], *self.log_in("guest"))
         self.etcdctl("--user", f"root:{PASSWORDS['root']}", "user", "grant-role", "guest", "holdfast")
         self.wait_served([node])
@@ -159,7 +159,7 @@ class Certificates(NodeCase):
         self.certificate("etcd", "/CN=etcd", "subjectAltName=IP:127.0.0.1")
 
     def files(self, section: str, name: str = "") -> tuple[str, ...]:
-        """Options: the CA, and a certificate unless there is none."""
+        """Returns the options for the CA and, if `name` is given, for that certificate."""
         files = {"ca": "ca.pem"} | ({"cert": name + ".pem", "key": name + ".key"} if name else {})
         return tuple(word for option, file in files.items()
                      for word in ("--set", f"{section}.{option}={self.path(file)}"))
@@ -167,7 +167,7 @@ class Certificates(NodeCase):
 
 class EtcdWithTls(Certificates):
     def secure(self, *words: str, name: str = "etcd") -> SecureEtcd:
-        # A copy: etcd may read it only after its plain listener has answered, and a test replaces the CA.
+        # etcd gets a copy: it may read the CA only after its plain listener responds, and a test replaces the CA.
         trusted = shutil.copy(self.path("ca.pem"), self.path("trusted.pem"))
         store = self.owned(SecureEtcd(self.folder, self.path(name), "--trusted-ca-file", trusted, *words))
         self.let_next_case_begin()  # a node that cannot reach etcd waits three seconds for it before it is ready
@@ -179,16 +179,16 @@ class EtcdWithTls(Certificates):
         self.certificate("other", "/CN=other", "subjectAltName=DNS:other.example")
         self.wait_served([self.node(0, store.secure, *self.files("etcd", "node"))])
         with self.subTest("no certificate"):
-            self.wait_told(self.node(1, store.secure, *self.files("etcd")), "etcd.cert")
+            self.wait_problem(self.node(1, store.secure, *self.files("etcd")), "etcd.cert")
         with self.subTest("a certificate for another name"):
-            self.wait_told(self.node(2, store.secure, *self.files("etcd", "other")), "etcd.cert")
+            self.wait_problem(self.node(2, store.secure, *self.files("etcd", "other")), "etcd.cert")
         with self.subTest("no TLS"):
-            self.wait_told(self.node(3, store.secure), "etcd.ca")
+            self.wait_problem(self.node(3, store.secure), "etcd.ca")
 
     def test_an_etcd_whose_certificate_is_for_another_name(self) -> None:
         self.certificate("elsewhere", "/CN=etcd", "subjectAltName=DNS:etcd.example")
         store = self.secure(name="elsewhere")
-        self.wait_told(self.node(0, store.secure, *self.files("etcd")), "does not name the host")
+        self.wait_problem(self.node(0, store.secure, *self.files("etcd")), "does not name the host")
 
     def test_a_node_that_has_never_reached_etcd_shows_its_members(self) -> None:
         node = self.node(0, self.secure().secure)
@@ -204,11 +204,11 @@ class EtcdWithTls(Certificates):
     def test_an_etcd_of_another_ca(self) -> None:
         store = self.secure()
         self.certificate("ca", "/CN=another ca")
-        self.wait_told(self.node(0, store.secure, *self.files("etcd")), "not signed by etcd.ca")
+        self.wait_problem(self.node(0, store.secure, *self.files("etcd")), "not signed by etcd.ca")
 
 
 class Proxies(NodeCase):
-    def test_a_proxy_for_the_web_is_none_for_etcd_and_nodes(self) -> None:
+    def test_a_web_proxy_is_not_used_for_etcd_and_nodes(self) -> None:
         closed = f"http://127.0.0.1:{harness.free_port()}"
         proxies = {name: closed for proxy in ("http_proxy", "https_proxy", "grpc_proxy")
                    for name in (proxy, proxy.upper())}
@@ -217,7 +217,7 @@ class Proxies(NodeCase):
         nodes = [self.node(number, etcd, env=environment) for number in range(2)]
         harness.wait_until(lambda: ["leader", "standby"] == sorted(self.status(node)["role"] for node in nodes),
                            "one leads")
-        self.wait_served(nodes)  # one of them over the other
+        self.wait_served(nodes)  # One node forwards to the other.
         nodes[0].json("status", env=environment)
 
 
@@ -242,7 +242,7 @@ class Peers(Certificates):
             return sum(line.count("is refused") for node in nodes for line in node.logged().splitlines()
                        if "client" in line and "certificate" in line)
         stranger = self.start(2, etcd, "client")
-        self.wait_role(stranger, "standby")  # it reads etcd, and what it asks the leader is refused
+        self.wait_role(stranger, "standby")  # It can read etcd, but the leader refuses its requests.
         answer = stranger.run("acquire", "a", "--timeout", "2s", "-o", "json")
         self.assertIn(answer.code, REFUSED_OR_UNKNOWN, answer)
         self.assertEqual("FREE", nodes[0].json("describe", "a")["state"])
@@ -267,7 +267,7 @@ class Peers(Certificates):
         self.wait_served(nodes)
 
     def test_a_node_whose_certificate_is_refused_says_why(self) -> None:
-        """Whoever set it up looks into its own log first."""
+        """The operator who set up the node looks at its own log first."""
         etcd = self.etcd().clients[0]
         first = self.start(0, etcd, "n0")
         self.wait_served([first])

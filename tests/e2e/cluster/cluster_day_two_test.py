@@ -1,6 +1,5 @@
-"""What an operator does with a cluster that has been running for a while: nodes that are gone for good,
-backups, the move from one server to a cluster, policies as a file, one audit log of all nodes, and what
-health checks say when etcd is gone."""
+"""Tests day-two operations on a cluster: removing nodes, backups, migrating a single server to a cluster, policies as a
+file, merging audit logs, and health checks while etcd is down."""
 
 import json
 import os
@@ -18,12 +17,12 @@ from cluster.cluster_case import PATIENCE
 from lib.overlap import Overlapping
 
 HTTP = ("--http", "127.0.0.1:0")  # each node takes a free port
-# Promises that are short keep the pause after a restore short; long enough for a busy machine.
+# Short TTLs keep the pause after a restore short. These are still long enough for a busy machine.
 POLICY = ("--ttl-default", "15s", "--ttl-min", "100ms", "--ttl-max", "15s", "--lock-delay", "0s")
 
 
 class ContinuedCluster(Cluster):
-    """Whose log somebody begins before its nodes start: begin(etcd, data directory of n0)."""
+    """A cluster whose log is created before its nodes start, by begin(etcd, data directory of n0)."""
 
     def __init__(self, begin: Callable[[str, str], object], *words: str) -> None:
         self.begin = begin
@@ -35,7 +34,7 @@ class ContinuedCluster(Cluster):
 
 
 def http(node: harness.Server, path: str) -> tuple[int, str]:
-    """Status and text of what a node answers now; its port is in its log."""
+    """Returns the status and body of a GET request to the node. The HTTP port is read from the node's log."""
     address = re.findall(r"holdfast is ready .*http=(\S+)", node.logged())[-1]
     try:
         with urllib.request.urlopen(f"http://{address}{path}", timeout=harness.DEADLINE) as answer:
@@ -54,17 +53,17 @@ def http2_frame(kind: int, flags: int, stream: int, body: bytes) -> bytes:
 
 
 def http2_frames(connection: socket.socket) -> Iterator[tuple[int, int, bytes]]:
-    """Kind, stream and body of each frame until the other side closes."""
+    """Yields the type, stream and body of each frame until the peer closes the connection."""
     with connection.makefile("rb") as stream:
         while len(head := stream.read(9)) == 9:
             yield head[3], int.from_bytes(head[5:], "big"), stream.read(int.from_bytes(head[:3], "big"))
 
 
 def grpc_health(address: str) -> int:
-    """What grpc.health.v1.Health/Check answers about the whole server: 1 serves, 2 does not."""
+    """Returns the status of grpc.health.v1.Health/Check for the whole server: 1 is SERVING, 2 is NOT_SERVING."""
     headers = {":method": "POST", ":scheme": "http", ":path": "/grpc.health.v1.Health/Check",
                ":authority": address, "content-type": "application/grpc", "te": "trailers"}
-    # Each as a literal, in plain letters.
+    # Each header is an HPACK literal without Huffman coding.
     block = b"".join(b"\0" + bytes((len(name),)) + name.encode() + bytes((len(value),)) + value.encode()
                      for name, value in headers.items())
     host, port = address.rsplit(":", 1)
@@ -73,7 +72,7 @@ def grpc_health(address: str) -> int:
                            http2_frame(1, 4, 1, block) + http2_frame(0, 1, 1, bytes(5)))
         for kind, stream, body in http2_frames(connection):
             if (kind, stream) == (0, 1):
-                # A message of one field: 08 and the status. Without it the status is 0.
+                # The message has one field: the tag 08 and the status. If the field is absent, the status is 0.
                 return body[6] if len(body) == 7 else 0
             if (kind, stream) == (3, 1) or kind == 7:
                 break
@@ -111,7 +110,7 @@ class NodeRemove(DayTwo):
         return sorted(row["name"] for row in (cluster.status(number) or {"node": {"nodes": []}})["node"]["nodes"])
 
     def wait_nodes(self, cluster: Cluster, numbers: Iterable[int], names: list[str]) -> None:
-        """That these nodes list, and expect as many."""
+        """Waits until each of these nodes lists exactly `names` and expects that many nodes."""
         for number in numbers:
             harness.wait_until(
                 lambda n=number: self.nodes(cluster, n) == names and
@@ -223,21 +222,21 @@ class Migrate(DayTwo):
     def migrate(self, source: str, directory: str, etcd: str) -> harness.Answer:
         return harness.run("migrate", source, directory, "--etcd", etcd, "-o", "json")
 
-    def start_to_move(self, server: harness.Server, etcd: Etcd) -> subprocess.Popen:
-        """Says what it does in move.log."""
+    def start_migration(self, server: harness.Server, etcd: Etcd) -> subprocess.Popen:
+        """Starts `holdfast migrate`, which writes its output to move.log."""
         with open(self.path("move.log"), "wb") as log:
-            moving = subprocess.Popen([harness.BINARY, "migrate", server.data_dir, self.path("n0"), "--etcd",
-                                       etcd.clients[0]], stdout=log, stderr=log, env=harness.clean_environment())
-        self.addCleanup(moving.wait)
-        self.addCleanup(moving.kill)
-        return moving
+            migration = subprocess.Popen([harness.BINARY, "migrate", server.data_dir, self.path("n0"), "--etcd",
+                                          etcd.clients[0]], stdout=log, stderr=log, env=harness.clean_environment())
+        self.addCleanup(migration.wait)
+        self.addCleanup(migration.kill)
+        return migration
 
-    def moved(self) -> str:
+    def migration_log(self) -> str:
         with open(self.path("move.log"), encoding="utf-8") as log:
             return log.read()
 
-    def code_of_start(self, server: harness.Server) -> int | None:
-        """Of a server that was stopped; None: it serves."""
+    def try_start(self, server: harness.Server) -> int | None:
+        """Starts a stopped server. Returns its exit code, or None if it serves."""
         before = server.logged().count("holdfast is ready")
         server.start(ready=False)
         harness.wait_until(lambda: server.process.poll() is not None or
@@ -247,8 +246,8 @@ class Migrate(DayTwo):
     def test_a_server_becomes_a_cluster(self) -> None:
         old = self.server()
         old.json("namespace", "create", "kept", "--ttl-max", "20m", "--protection", "fenced")
-        wish = ("--ttl", "300s", "--owner", "me", "--request-id", "a-wish")
-        held = old.json("acquire", "held", *wish)
+        request = ("--ttl", "300s", "--owner", "me", "--request-id", "a-wish")
+        held = old.json("acquire", "held", *request)
         fenced = old.json("acquire", "held", "--namespace", "kept", "--ttl", "20m")
         session = old.json("session", "open", "--ttl", "300s")
         hung = old.json("acquire", "hung", "--session", session["session_id"])
@@ -263,7 +262,7 @@ class Migrate(DayTwo):
             self.assertEqual(0, done.json["blocked_ms"], done)
 
         cluster = self.continued(begin)
-        again = cluster.json("acquire", "held", *wish)
+        again = cluster.json("acquire", "held", *request)
         self.assertEqual((held["lease_id"], held["fencing_token"], True),
                          (again["lease_id"], again["fencing_token"], again["repeated"]))
         for name, lease, words in (("held", held, ()), ("held", fenced, ("--namespace", "kept"))):
@@ -277,8 +276,8 @@ class Migrate(DayTwo):
         self.assertGreater(int(cluster.json("acquire", "new")["fencing_token"]), max(tokens))
         self.assertEqual("HELD", cluster.json("acquire", "held", code=75)["outcome"])
 
-        # Two that both go on would grant the same tokens.
-        self.assertEqual(77, self.code_of_start(old), old.logged())
+        # If both the old server and the cluster served, they would grant the same tokens.
+        self.assertEqual(77, self.try_start(old), old.logged())
         why = old.logged().splitlines()[-1]
         self.assertRegex(why, "migrated|moved|cluster")
         self.assertNotIn("holdfast recover", why)
@@ -294,16 +293,16 @@ class Migrate(DayTwo):
         old.json("renew", "held", "--lease-id", held["lease_id"])
 
     def test_the_old_server_cannot_be_started_meanwhile(self) -> None:
-        """Such as by a supervisor: it would grant the tokens that the cluster grants too."""
+        """A supervisor might restart it, and it would then grant the same tokens as the cluster."""
         etcd = Etcd(self.folder, size=1)
         self.addCleanup(etcd.close)
         old = self.server()
         old.json("acquire", "held", "--ttl", "300s")
         self.assertEqual(0, old.stop())
-        etcd.processes[0].send_signal(signal.SIGSTOP)  # so that the move takes a while
-        self.start_to_move(old, etcd)
-        harness.wait_until(lambda: "recovered snapshot=" in self.moved(), "the old state is read")
-        self.assertEqual(69, self.code_of_start(old), f"the old server serves while it is moved\n{self.moved()}")
+        etcd.processes[0].send_signal(signal.SIGSTOP)  # This slows the migration down.
+        self.start_migration(old, etcd)
+        harness.wait_until(lambda: "recovered snapshot=" in self.migration_log(), "the old state is read")
+        self.assertEqual(69, self.try_start(old), f"the old server serves while it is moved\n{self.migration_log()}")
 
     def test_a_move_that_was_killed_leaves_one_that_serves(self) -> None:
         etcd = Etcd(self.folder, size=1)
@@ -311,13 +310,13 @@ class Migrate(DayTwo):
         old = self.server()
         old.json("acquire", "held", "--ttl", "300s")
         self.assertEqual(0, old.stop())
-        moving = self.start_to_move(old, etcd)
-        while moving.poll() is None and not etcd.entries():
-            pass  # the moment is short
-        moving.kill()
-        moving.wait()
-        self.assertTrue(etcd.entries(), self.moved())
-        self.assertEqual(77, self.code_of_start(old), "the log in etcd has begun, and the old server serves as well")
+        migration = self.start_migration(old, etcd)
+        while migration.poll() is None and not etcd.entries():
+            pass  # The window is short, so poll without a pause.
+        migration.kill()
+        migration.wait()
+        self.assertTrue(etcd.entries(), self.migration_log())
+        self.assertEqual(77, self.try_start(old), "the log in etcd has begun, and the old server serves as well")
 
     def test_two_servers_do_not_become_one_cluster(self) -> None:
         etcd = Etcd(self.folder, size=1)
@@ -359,7 +358,7 @@ class NamespaceTransfer(DayTwo):
         self.assertEqual(after, namespaces(second))
         self.assertEqual({"default": "CHANGED", "orders": "CHANGED"}, imported(file))
         self.assertEqual(after, namespaces(second))
-        # As an editor on Windows saves it.
+        # An editor on Windows saves the file with a byte order mark and CRLF.
         with open(file, "rb") as saved:
             text = saved.read()
         marked = self.write("marked.json", b"\xef\xbb\xbf" + text.replace(b"\n", b"\r\n"))
@@ -381,12 +380,12 @@ class NamespaceTransfer(DayTwo):
             "another protection": (of(protection="STRONG"), "protection"),
             "no name": (json.dumps({"namespaces": [{"strict": True}]}), "name"),
         }
-        for number, (what, (text, told)) in enumerate(wrong.items()):
+        for number, (what, (text, expected)) in enumerate(wrong.items()):
             with self.subTest(what):
                 file = self.write(f"{number}.json", text.encode())
                 answer = holdfast.run("namespace", "import", file, "-o", "json")
                 error = self.assert_error(answer, 64)
-                self.assertIn(told, error["message"] + error["field"])
+                self.assertIn(expected, error["message"] + error["field"])
                 self.assertEqual(before, holdfast.json("namespace", "list"))
         missing = holdfast.run("namespace", "import", self.path("none.json"), "-o", "json")
         self.assert_error(missing, 64, contains="none.json")
@@ -404,7 +403,7 @@ class AuditMerge(DayTwo):
         for node, log in zip(cluster.nodes, logs, strict=True):
             node.words = (*node.words, "--audit-log", log)
             node.restart()
-        self.wait_all_follow(cluster)  # and so write what comes now
+        self.wait_all_follow(cluster)  # From here on, every node writes audit lines.
         names = []
 
         def use(count: int) -> None:

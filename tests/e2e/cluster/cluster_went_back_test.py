@@ -1,5 +1,5 @@
-"""The log under a cluster goes back, with the cluster token that etcd has by default: docs/FAULTS.md,
-"When the log goes back". No token may be granted twice."""
+"""Tests a cluster whose log is rolled back, with etcd's default cluster token. No fencing token may be granted twice.
+See "When the log goes back" in docs/FAULTS.md."""
 
 import os
 import shutil
@@ -10,15 +10,15 @@ from lib import harness
 from lib.cluster import Cluster
 from cluster.cluster_case import PATIENCE, REFUSED_OR_UNKNOWN
 
-# From about a thousand on a restore shows in etcd's own log.
-REVISIONS_TO_TELL = 1300
+# From about a thousand revisions on, a restore shows in etcd's own log.
+REVISIONS_TO_DETECT_RESTORE = 1300
 
 
 class WentBack(unittest.TestCase):
     maxDiff = None
 
     def setUp(self) -> None:
-        # Given twice: the last one counts. It is what etcd takes where nobody says anything.
+        # The option is given twice, and the last value wins. This value is etcd's default.
         self.cluster = Cluster(etcd_words=("--initial-cluster-token", "etcd-cluster"))
         self.addCleanup(self.cluster.close)
         self.nodes, self.etcd = self.cluster.nodes, self.cluster.etcd
@@ -64,7 +64,7 @@ class WentBack(unittest.TestCase):
             self.assertIn(answer.code, REFUSED_OR_UNKNOWN, answer)
 
     def recover(self) -> None:
-        """As the manual says; tokens go on above the floor."""
+        """Recovers as the manual describes. Tokens continue above the floor."""
         self.kill_nodes()
         words = ("recover", "--etcd", ",".join(self.etcd.clients), "--block", "1s")
         refused = harness.run(*words)
@@ -87,9 +87,9 @@ class WentBack(unittest.TestCase):
         self.recover()
         self.assertGreater(int(self.cluster.leader_status()["fencing_token"]), self.token - 1)
 
-    def test_so_it_is_by_nodes_with_empty_directories(self) -> None:
+    def test_a_restored_etcd_is_refused_by_nodes_with_empty_directories(self) -> None:
         self.grant("before")
-        while self.etcd.revision() < REVISIONS_TO_TELL:
+        while self.etcd.revision() < REVISIONS_TO_DETECT_RESTORE:
             self.assertTrue(self.etcd.commits())
         self.save()
         self.grant("lost")
@@ -100,7 +100,7 @@ class WentBack(unittest.TestCase):
         self.start_nodes()
         self.assert_refused("restored from a backup")
 
-    def test_a_deleted_log_is_not_begun_anew(self) -> None:
+    def test_a_deleted_log_is_not_started_again(self) -> None:
         self.grant("before")
         self.etcdctl("--endpoints", self.etcd.clients[0], "del", "--prefix", "/holdfast/")
         harness.wait_until(lambda: (self.cluster.status(0) or {}).get("role") == "failed",
