@@ -1,4 +1,4 @@
-"""How the programs treat their arguments and print text of users: the order of options, paths that are not UTF-8,
+"""Tests how the programs treat their arguments and print user text: the order of options, paths that are not UTF-8,
 empty owners, and characters that would mislead a terminal."""
 
 import json
@@ -17,7 +17,7 @@ from locks import security_test
 
 LATIN_1 = os.fsdecode(b"gr\xfc\xdfe")
 TOKEN = security_test.token("admin")
-# In the help: the names, the type of the value if there is one, and the description.
+# Matches an option in the help: its names, the type of its value if it has one, and its description.
 OPTION = re.compile(r"^  (?:-\w,)?(--[a-z-]+)[a-z,-]*(?: (\S+))?.*?(?:  +|\n +)(\S.*(?:\n {32}.*)*)", re.M)
 
 
@@ -31,7 +31,8 @@ def balanced_orders(items: list) -> list[list]:
 
 class Case(security_test.WithCertificates):
     def secure_server(self, folder: str = "") -> harness.Server:
-        """With TLS and an identity. Its files are in `folder`, and `self.access` has the options of a client."""
+        """Starts a server with TLS and an identity. Its files are in `folder`; `self.access` gets the client
+        options."""
         os.makedirs(self.path(folder), exist_ok=True)
         self.certificate("tls")
         cert, key = (self.write(os.path.join(folder, name), self.read(name)) for name in ("tls.pem", "tls.key"))
@@ -44,40 +45,40 @@ class Case(security_test.WithCertificates):
 
 class OptionOrder(Case):
     def test_every_option_in_every_position(self) -> None:
-        """The verbs and their options come from --help. A new option with a value needs a sample here."""
+        """The subcommands and their options come from --help. A new option with a value needs a sample here."""
         holdfast = self.secure_server()
         samples = self.access | {
             "--endpoints": holdfast.address, "--namespace": "default", "--output": "json", "--timeout": "20s",
             "--ttl": "3s", "--longest-ttl": "3s", "--wait": "20s", "--stop-time": "100ms", "--owner": "me",
             "--value": "v", "--conflict-exit-code": "9", "--metadata": "a=b", "--fence": "1@job",
             "--redis": redlock_test.Master(self.addCleanup).url, "--redis-timeout": "1s"}
-        verbs = {verb: one for verb, one in pages_test.all_verbs().items() if "COMMAND [" in one.usage}
-        self.assertLessEqual({"lock", "elect", "redlock", "fence check"}, set(verbs))
-        for verb, one in sorted(verbs.items()):
+        helps = {subcommand: one for subcommand, one in pages_test.all_verbs().items() if "COMMAND [" in one.usage}
+        self.assertLessEqual({"lock", "elect", "redlock", "fence check"}, set(helps))
+        for subcommand, one in sorted(helps.items()):
             options = {name: kind for name, kind, _ in OPTION.findall(one.text)}
             self.assertEqual(one.options, set(options))
             items = [(name, samples[name]) if kind else (name,) for name, kind in options.items() if name != "--help"]
-            name = self.path("file") if verb == "fence check" else verb
+            name = self.path("file") if subcommand == "fence check" else subcommand
             for order in balanced_orders([(name,), *items]):
                 for dashes in (["--"], []):
-                    words = [*verb.split(), *(word for item in order for word in item), *dashes]
+                    words = [*subcommand.split(), *(word for item in order for word in item), *dashes]
                     answer = harness.run(*words, "echo", "ran", "--tls", "--ca")
                     self.assertEqual((0, "ran --tls --ca\n"), (answer.code, answer.out), f"{words}\n{answer}")
 
 
 class Paths(Case):
     def run_program(self, program: str, *words: str) -> str:
-        """The output of a program beside `holdfast`, which must succeed."""
+        """Runs a program from the folder of `holdfast` and returns its output. The program must succeed."""
         done = subprocess.run([os.path.join(os.path.dirname(harness.BINARY), program), *words], capture_output=True,
                               env=harness.clean_environment(), timeout=harness.DEADLINE, check=False)
         self.assertEqual(0, done.returncode, done)
         return done.stdout.decode()
 
     def test_every_option_that_the_help_describes_as_a_path(self) -> None:
-        """Values are checked before --help is answered, so no verb runs."""
-        helps = {("holdfast", *verb.split()): one.text for verb, one in pages_test.all_verbs().items()}
-        for verb in re.findall(r"^  ([a-z]+)  +\S", self.run_program("holdfast-orders", "--help"), re.M):
-            helps["holdfast-orders", verb] = self.run_program("holdfast-orders", verb, "--help")
+        """Values are validated before --help is handled, so no subcommand runs."""
+        helps = {("holdfast", *subcommand.split()): one.text for subcommand, one in pages_test.all_verbs().items()}
+        for subcommand in re.findall(r"^  ([a-z]+)  +\S", self.run_program("holdfast-orders", "--help"), re.M):
+            helps["holdfast-orders", subcommand] = self.run_program("holdfast-orders", subcommand, "--help")
         self.assertIn(("holdfast-orders", "serve"), helps)
         looks_like_path = re.compile(r"-(dir|file)$|\b(file|folder|PEM|SVG|Program)\b", re.I)
         checked = 0
@@ -100,8 +101,8 @@ class Paths(Case):
         access = [word for pair in self.access.items() for word in pair]
         file = {name: self.path(f"{LATIN_1}/{name}") for name in ("policies", "backup", "restored", "audit", "report")}
         holdfast.json("acquire", "a", *access)
-        for verb in ("export", "import"):
-            holdfast.json("namespace", verb, file["policies"], *access)
+        for subcommand in ("export", "import"):
+            holdfast.json("namespace", subcommand, file["policies"], *access)
         self.assertEqual(0, holdfast.stop())
         for words in (("backup", holdfast.data_dir, file["backup"]), ("restore", file["backup"], file["restored"]),
                       ("journal", "verify", holdfast.data_dir), ("audit", "merge", file["audit"]),

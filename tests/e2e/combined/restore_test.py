@@ -1,5 +1,5 @@
-"""A restore while clients and agents keep running: nothing that they still believe may contradict the restored
-state. The simulator's mixed runs do the same to clusters and regions."""
+"""Tests a restore while clients and agents keep running. Nothing that they still believe may contradict the restored
+state. The simulator's mixed runs do the same for clusters and regions."""
 
 import http.client
 import json
@@ -21,7 +21,7 @@ class Case(agents.TestCase):
         self.assertEqual(harness.run("backup", self.service.data_dir, self.path("backup")).code, 0)
 
     def restore(self):
-        """The server continues at its address, from the backup."""
+        """Restores the backup and restarts the server from it, at the same address."""
         self.service.stop()
         self.service.data_dir = self.path("restored")
         answer = harness.run("restore", self.path("backup"), self.service.data_dir, "--token-floor", "1000")

@@ -18,8 +18,8 @@ from lib import agents
 from lib import harness
 from lib.cluster import Etcd
 
-# The methods that a path does not carry, and the error that it gives instead. The test fails if a listed method is
-# carried, and if another one is not.
+# These are the methods that a path does not carry, and the error that it returns instead. The test fails if a listed
+# method is carried, or if an unlisted one is not.
 NOT_CARRIED = {
     "agent": ("FAILED_PRECONDITION", {
         "Admin.StepDown", "Admin.RemoveNode", "Admin.ListHotResources", "Quota.SetPool", "Quota.DropPool",
@@ -122,7 +122,7 @@ class Deployment:
         self.endpoints[path] = api_fronts.Endpoint(node.address, http, resp)
 
     def wait(self, path, words, condition=lambda answer: True):
-        """Repeats a command of the administrator until it succeeds and its answer meets the condition."""
+        """Repeats a command as the administrator until it succeeds and its output meets the condition."""
         last = None
 
         def met():
@@ -152,8 +152,9 @@ class Deployment:
         return number
 
     def audit_by_mark(self):
-        """The lines that all nodes have written since the last call, by the number of the next mark in their file.
-        The agent opens and closes sessions of its own when it sees fit, so those lines are left out."""
+        """Returns the lines that all nodes wrote since the last call, keyed by the next mark in their file.
+
+        The agent opens and closes its own sessions at any time, so those lines are left out."""
         last = self.mark()
         lines = collections.defaultdict(list)
         for path, file in self.audits.items():
@@ -184,7 +185,7 @@ class Deployment:
 
 
 class Batch:
-    """Requests of one identity over one front of one path. They use names of their own, so every batch meets the
+    """The requests of one identity over one front of one path. Each batch uses its own names, so all batches see the
     same state."""
 
     def __init__(self, deployment, identity, namespace, path, front):
@@ -233,7 +234,8 @@ class Batch:
         return self
 
     def lines(self, audit, method=None):
-        """What the batch has caused, in a comparable form. Leases and sessions of earlier batches end meanwhile."""
+        """Returns the batch's audit lines in a comparable form. Leases and sessions of earlier batches end meanwhile,
+        so their lines are left out."""
         lines = []
         for line in audit[self.marks[method]]:
             is_foreign = self.tag not in line.get("resource", self.tag)
@@ -253,7 +255,7 @@ class Case(unittest.TestCase):
         cls.addClassCleanup(cleanups.close)
         cls.deployment = Deployment(cleanups)
         cls.methods = cls.deployment.api.methods
-        cls.ways = list(itertools.product(cls.deployment.endpoints, api_fronts.FRONTS))
+        cls.paths_and_fronts = list(itertools.product(cls.deployment.endpoints, api_fronts.FRONTS))
 
     def batch(self, identity, namespace, path, front):
         return Batch(self.deployment, identity, namespace, path, front)
@@ -262,10 +264,10 @@ class Case(unittest.TestCase):
 class Paths(Case):
     def compare_methods(self, identity, namespace):
         """Returns the decisions at the leader."""
-        # A StepDown that is permitted would change the paths. It has the last test to itself.
+        # A permitted StepDown would change the paths, so it is left to the last test.
         methods = [method for method in self.methods if (identity, method.name) != ("root", "Admin.StepDown")]
         reference = self.batch(identity, namespace, "direct", "grpc").send(methods, mark_each=True)
-        batches = [self.batch(identity, namespace, *way).send(methods) for way in self.ways[1:]]
+        batches = [self.batch(identity, namespace, *pair).send(methods) for pair in self.paths_and_fronts[1:]]
         audit = self.deployment.audit_by_mark()
         for name, decision in reference.decisions.items():
             verbs = re.findall(r"^kind=denied .*?verb=(\S+)", "\n".join(reference.lines(audit, name)), re.M)
@@ -357,7 +359,7 @@ class Paths(Case):
     # which would add lines to the batches of other tests.
 
     def test_with_a_wrong_token_nothing_is_done(self):
-        for path, front in self.ways:
+        for path, front in self.paths_and_fronts:
             not_carried = NOT_CARRIED["agent"][1] if path == "agent" else ()
             methods = [method for method in self.methods if method.name not in not_carried]
             batch = self.batch("nobody", "eu.default", path, front).send(methods)

@@ -1,4 +1,4 @@
-"""Secrets that are replaced under running clients and nodes, and a standby that cannot reach its leader.
+"""Tests the rotation of secrets under running clients and nodes, and a standby that cannot reach its leader.
 
 The tokens and certificates of listeners are in security_test.py and orders_access_test.py, the keys of gossip in
 gossip_test.py, and those of AWS in orders_credentials_test.py."""
@@ -97,13 +97,13 @@ class Orders(Case):
         file = self.path
         mirror = self.service("follow", "--data-dir", file("mirror"), "--tls-cert", file("server.pem"), "--tls-key",
                               file("server.key"), "--tls-client-ca", file("ca.pem"))
-        shop = self.service("serve", "--data-dir", file("home"), "--look-every", "50ms", "--events",
+        home = self.service("serve", "--data-dir", file("home"), "--look-every", "50ms", "--events",
                             f"https://127.0.0.1:{mirror.port}/v1/events", "--events-ca", file("ca.pem"),
                             "--events-cert", file("client.pem"), "--events-key", file("client.key"))
 
         def deliver_an_event() -> None:
-            self.assertEqual(201, shop.post("/v1/items/rope/receipts", {"quantity": 1}).status)
-            harness.wait_until(lambda: shop.get("/v1/status").json["unsent"] == 0, shop.logged)
+            self.assertEqual(201, home.post("/v1/items/rope/receipts", {"quantity": 1}).status)
+            harness.wait_until(lambda: home.get("/v1/status").json["unsent"] == 0, home.logged)
         deliver_an_event()
         self.issue("server", "client")
         mirror.kill()
@@ -146,7 +146,7 @@ class EtcdLogin(Case):
         node = self.node(0, local.clients[0], "--region", "a", "--global", self.store.clients[0],
                          *(word.replace("etcd.", "global.") for word in self.login))
         harness.wait_until(lambda: node.run("namespace", "create", "eu.jobs").code == 0, node.logged)
-        # The node must not meet the new etcd before that has users.
+        # The node must not reach the new etcd before the users exist there.
         node.process.send_signal(signal.SIGSTOP)
         self.store.replace()
         self.enable_logins()
@@ -180,7 +180,7 @@ class Nodes(Case):
         leader = self.start(0, etcd)
         self.wait_served([leader])
         standby = self.start(1, etcd)
-        self.wait_told(standby, "cannot forward to the leader")  # No client has asked it to forward anything yet.
+        self.wait_problem(standby, "cannot forward to the leader")  # No client has asked it to forward anything yet.
         self.wait_readiness(standby, 503)
         self.wait_readiness(leader, 200)
         self.certificate("n0", "/CN=n0", "subjectAltName=IP:127.0.0.1")
@@ -193,13 +193,13 @@ class Nodes(Case):
         leader = self.start(0, etcd, "--config", self.write("holdfast.toml", "node.peers = 'n0'\n"))
         self.wait_served([leader])
         standby = self.start(1, etcd)
-        self.wait_told(standby, "node.peers")
+        self.wait_problem(standby, "node.peers")
         for text, logged in (("node.peers = 'n0", "holdfast.toml"), ("", "node.peers is empty now")):
             self.write("holdfast.toml", text)
             leader.process.send_signal(signal.SIGHUP)
             harness.wait_until(lambda logged=logged: logged in leader.logged(), leader.logged)
-        self.wait_told(standby, "node.peers")
-        self.write("holdfast.toml", "node.peers = 'n0,n1'\n")  # Without a signal.
+        self.wait_problem(standby, "node.peers")
+        self.write("holdfast.toml", "node.peers = 'n0,n1'\n")  # The node reads it without a signal.
         self.let_next_case_begin()
         self.wait_readiness(standby, 200)
         self.wait_served([standby])

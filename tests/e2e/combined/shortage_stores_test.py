@@ -1,5 +1,5 @@
-"""`holdfast-dynamodb` and `holdfast-orders` without descriptors and with clients that do not authenticate, and
-`holdfast-dynamodb` on a full disk. orders_disk_test.py has the full disk of the order service."""
+"""Tests `holdfast-dynamodb` and `holdfast-orders` without descriptors and with clients that do not authenticate, and
+`holdfast-dynamodb` on a full disk. orders_disk_test.py tests the order service on a full disk."""
 
 import hashlib
 import pathlib
