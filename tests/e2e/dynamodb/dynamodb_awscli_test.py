@@ -1,5 +1,4 @@
-"""`holdfast-dynamodb` through the AWS command line as it is. Each call starts an interpreter, so there are
-few of them."""
+"""Tests `holdfast-dynamodb` with the unmodified AWS CLI. Each call starts an interpreter, so there are few calls."""
 
 import json
 import os
@@ -18,25 +17,25 @@ class AwsCli(harness.TestCase):
     def aws(self, *words, fails=False):
         done = subprocess.run(
             ["aws", "dynamodb", *words, "--endpoint-url", self.server.url, "--output", "json"], text=True,
-            env={**os.environ, **dynamodb.surroundings(self.folder)}, stdin=subprocess.DEVNULL,
+            env={**os.environ, **dynamodb.client_environment(self.folder)}, stdin=subprocess.DEVNULL,
             capture_output=True, timeout=harness.DEADLINE, check=False)
         self.assertEqual(done.returncode != 0, fails, f"{words}: {done.stdout}\n{done.stderr}")
         return done.stderr if fails else json.loads(done.stdout or "null")
 
-    def test_a_shop(self):
-        made = self.aws(
+    def test_the_lifecycle_of_an_orders_table(self):
+        created = self.aws(
             "create-table", "--table-name", "orders", "--billing-mode", "PAY_PER_REQUEST",
             "--attribute-definitions", "AttributeName=id,AttributeType=S", "AttributeName=buyer,AttributeType=S",
             "--key-schema", "AttributeName=id,KeyType=HASH",
             "--global-secondary-indexes",
             "IndexName=by_buyer,KeySchema=[{AttributeName=buyer,KeyType=HASH}],Projection={ProjectionType=ALL}")
-        self.assertEqual(made["TableDescription"]["TableStatus"], "CREATING")
+        self.assertEqual(created["TableDescription"]["TableStatus"], "CREATING")
         self.aws("wait", "table-exists", "--table-name", "orders")
 
         self.aws("update-time-to-live", "--table-name", "orders", "--time-to-live-specification",
                  "Enabled=true,AttributeName=end")
 
-        # Without binaries: versions 1 and 2 read them differently.
+        # The items have no binary values, because versions 1 and 2 of the CLI read those differently.
         items = [{"id": {"S": "1"}, "buyer": {"S": "ann"}, "n": {"N": "1.5"}, "tags": {"SS": ["a", "b"]},
                   "more": {"M": {"x": {"L": [{"NULL": True}, {"BOOL": False}]}}}},
                  {"id": {"S": "2"}, "buyer": {"S": "ann"}},

@@ -1,4 +1,4 @@
-"""`holdfast-dynamodb` through boto3 as it is: that of Debian 12, or a newer one that comes first."""
+"""Tests `holdfast-dynamodb` with unmodified boto3: that of Debian 12, or a newer one earlier on the path."""
 
 import datetime
 import decimal
@@ -23,7 +23,7 @@ INDEX = {"IndexName": "by_group", "KeySchema": [{"AttributeName": "g", "KeyType"
 class Boto3(harness.TestCase):
     def setUp(self):
         super().setUp()
-        patched = unittest.mock.patch.dict(os.environ, dynamodb.surroundings(self.folder))
+        patched = unittest.mock.patch.dict(os.environ, dynamodb.client_environment(self.folder))
         patched.start()
         self.addCleanup(patched.stop)
         session = boto3.session.Session()
@@ -52,9 +52,9 @@ class Boto3(harness.TestCase):
 
 
 class Tables(Boto3):
-    def test_life_of_a_table(self):
+    def test_lifecycle_of_a_table(self):
         table = self.table(Tags=[{"Key": "team", "Value": "orders"}])
-        self.assertEqual(table.table_status, "CREATING")  # as it was answered
+        self.assertEqual(table.table_status, "CREATING")  # This is the status in the response.
         table.reload()
         self.assertEqual(table.table_status, "ACTIVE")
         self.assertEqual(table.table_arn, f"arn:aws:dynamodb:{dynamodb.REGION}:{dynamodb.ACCOUNT}:table/{self.name}")
@@ -75,7 +75,7 @@ class Tables(Boto3):
         listed = [name for page in pages for name in page["TableNames"]]
         self.assertEqual([name for name in listed if name in names], names)
 
-    def test_an_index_for_items_that_are_there(self):
+    def test_an_index_is_backfilled(self):
         table = self.table()
         with table.batch_writer() as batch:
             for number in range(40):
@@ -116,8 +116,8 @@ class Items(Boto3):
         self.assertEqual(table.get_item(Key={"p": item["p"], "c": item["c"]})["Item"], item)
         self.assertEqual(table.scan()["Items"], [item])
 
-    def test_answers_have_the_right_checksum(self):
-        """boto3 sends a request again when it does not."""
+    def test_responses_have_the_right_checksum(self):
+        """boto3 retries a request if the checksum of the response is wrong."""
         table = self.table()
         table.put_item(Item={"p": "a", "c": 1, "text": "x" * 20000})
         bodies = []
@@ -169,7 +169,7 @@ class Items(Boto3):
     def test_pages_and_batches(self):
         table = self.table(AttributeDefinitions=[*DEFINITIONS, {"AttributeName": "g", "AttributeType": "S"}],
                            GlobalSecondaryIndexes=[INDEX])
-        with table.batch_writer() as batch:  # 25 in a request
+        with table.batch_writer() as batch:  # It sends 25 items per request.
             for number in range(60):
                 batch.put_item({"p": f"p{number % 3}", "c": number, "g": "one", "more": "x" * 100})
         self.assertEqual(len(self.all_items("scan", 7, TableName=self.name)), 60)

@@ -1,4 +1,4 @@
-"""`holdfast-dynamodb` through the AWS SDK for JavaScript as it is."""
+"""Tests `holdfast-dynamodb` with the unmodified AWS SDK for JavaScript."""
 
 import os
 import subprocess
@@ -17,7 +17,7 @@ class JavaScript(harness.TestCase):
         self.addCleanup(server.kill)
         done = subprocess.run(
             ["node", os.path.join(folder, "client.mjs"), server.url], text=True,
-            env={**os.environ, **dynamodb.surroundings(self.folder)}, stdin=subprocess.DEVNULL,
+            env={**os.environ, **dynamodb.client_environment(self.folder)}, stdin=subprocess.DEVNULL,
             capture_output=True, timeout=120, check=False)
         self.assertEqual((done.returncode, done.stdout), (0, "all as expected\n"), done.stderr)
 

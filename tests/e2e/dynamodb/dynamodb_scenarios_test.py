@@ -1,5 +1,5 @@
-"""What programs rely on when they keep orders, stock and payments in transactions: each test is one promise,
-with its exact result, asked for through boto3."""
+"""Tests the transaction guarantees that programs rely on for orders, stock and payments. Each test checks one guarantee
+and its exact result through boto3."""
 
 import concurrent.futures
 import os
@@ -39,10 +39,10 @@ class Scenario(harness.TestCase):
         self.create(self.name, "S")
 
     def connect(self, server):
-        patched = unittest.mock.patch.dict(os.environ, dynamodb.surroundings(self.folder))
+        patched = unittest.mock.patch.dict(os.environ, dynamodb.client_environment(self.folder))
         patched.start()
         self.addCleanup(patched.stop)
-        # Requests that boto3 itself would refuse have to arrive, too.
+        # Requests that boto3 itself would reject must reach the server too.
         config = Config(parameter_validation=False, max_pool_connections=CLIENTS)
         self.client = boto3.session.Session().client("dynamodb", endpoint_url=server.url, config=config)
         self.addCleanup(self.client.close)
@@ -52,7 +52,7 @@ class Scenario(harness.TestCase):
                                  AttributeDefinitions=[{"AttributeName": "p", "AttributeType": key_type}],
                                  KeySchema=[{"AttributeName": "p", "KeyType": "HASH"}])
 
-    # Actions of transactions, and what is there.
+    # These helpers build transaction actions and read stored items.
 
     def put(self, key, **attributes):
         return {"Put": {"TableName": self.name, "Item": {"p": text(key), **attributes}}}
@@ -94,11 +94,11 @@ class Scenario(harness.TestCase):
 
 class Tokens(Scenario):
     def test_a_repeated_transaction_runs_once(self):
-        raise_by_one = self.update("a", "ADD n :one", one=number(1))
+        increment = self.update("a", "ADD n :one", one=number(1))
         once = {"ClientRequestToken": "t", "ReturnConsumedCapacity": "TOTAL"}
-        first = self.write(raise_by_one, **once)["ConsumedCapacity"]
+        first = self.write(increment, **once)["ConsumedCapacity"]
         self.assertEqual(first, [{"TableName": self.name, "CapacityUnits": 2.0, "WriteCapacityUnits": 2.0}])
-        second = self.write(raise_by_one, **once)["ConsumedCapacity"]
+        second = self.write(increment, **once)["ConsumedCapacity"]
         self.assertEqual(second, [{"TableName": self.name, "CapacityUnits": 2.0, "ReadCapacityUnits": 2.0}])
         self.assertEqual(self.item("a")["n"], number(1))
 
@@ -119,10 +119,10 @@ class Tokens(Scenario):
         self.server.admin("POST", "clock", {"advance": "11s"})
         self.assertEqual(again(), "2")
 
-    def test_an_answer_that_is_lost_after_the_commit(self):
+    def test_a_response_that_is_lost_after_the_commit(self):
         rule = self.server.admin("POST", "faults", {"rule": f"drop-after table={self.name} times=1"})
-        answer = self.write(self.put("order"), self.update("stock", "ADD sold :n", n=number(1)))
-        self.assertEqual(answer["ResponseMetadata"]["RetryAttempts"], 1)
+        response = self.write(self.put("order"), self.update("stock", "ADD sold :n", n=number(1)))
+        self.assertEqual(response["ResponseMetadata"]["RetryAttempts"], 1)
         self.assertEqual(self.item("stock")["sold"], number(1))
         self.server.admin("DELETE", f"faults/{rule['id']}")
 
@@ -137,25 +137,25 @@ class Killed(Scenario):
         self.create(self.name, "S")
 
     def test_a_server_that_is_killed_before_it_answers(self):
-        """Whatever it had done, a repetition with the same token leaves one effect."""
+        """Whatever the server had done, a retry with the same token takes effect exactly once."""
         for rule in ("drop-after", "drop"):
             with self.subTest(rule):
                 token = {"ClientRequestToken": rule}
-                raise_by_one = self.update(rule, "ADD n :n", n=number(1))
+                increment = self.update(rule, "ADD n :n", n=number(1))
                 self.server.admin("POST", "faults", {"rule": f"hold token={rule} times=1"})
                 with concurrent.futures.ThreadPoolExecutor(1) as background:
-                    asked = background.submit(self.write, raise_by_one, **token)
+                    pending = background.submit(self.write, increment, **token)
                     harness.wait_until(lambda: self.server.admin("GET", "held")["held"], "a held transaction")
                     if rule == "drop-after":
                         self.server.admin("POST", "held/release")
-                        asked.result()
+                        pending.result()
                     self.server.kill()
                     self.server.start()
-                    asked.result()
-                self.write(raise_by_one, **token)
+                    pending.result()
+                self.write(increment, **token)
                 self.assertEqual(self.item(rule)["n"], number(1))
 
-    def test_what_was_answered_survives(self):
+    def test_acknowledged_writes_survive(self):
         for key in range(20):
             self.store(str(key), n=number(key))
         self.server.kill()
@@ -182,7 +182,7 @@ class Contention(Scenario):
         self.assertEqual((bought, self.item("sku")["stock"]), (1000, number(0)))
 
     def test_writes_beside_a_transaction(self):
-        """Its items are closed to others until it is done, but for reads of one item."""
+        """Until a transaction ends, its items are closed to other requests, except for single-item reads."""
         self.store("a", n=number(1))
         rule = self.server.admin("POST", "faults", {"rule": f"hold table={self.name} times=1"})
         self.addCleanup(self.server.admin, "DELETE", f"faults/{rule['id']}")
@@ -237,13 +237,13 @@ class Limits(Scenario):
         too_large = text(largest + "x")
         self.invalid("Item size has exceeded the maximum allowed size", self.write, self.put("a", x=too_large))
         self.invalid("Item size has exceeded the maximum allowed size", self.store, "a", x=too_large)
-        for key in "ab":  # one that is there, and a new one
+        for key in "ab":  # an existing item and a new one
             self.canceled([{"Code": "ValidationError",
                             "Message": "Item size to update has exceeded the maximum allowed size"}],
                           self.update(key, "SET x = :x", x=too_large))
 
     def test_the_largest_transaction(self):
-        """What is sent counts, not what is stored."""
+        """The limit applies to the size of the request, not to the size of the stored items."""
         puts = [self.put(str(key), x=text("x" * 100_000)) for key in range(50)]
         response = self.refused("ValidationException", self.write, *puts)
         self.assertIn("size cannot exceed", response["Error"]["Message"])

@@ -1,4 +1,4 @@
-"""holdfast-dynamodb as a test suite uses it: start it, read its first line, sign requests, end it."""
+"""Uses holdfast-dynamodb as a test suite would: starts it, reads its first line, signs requests and stops it."""
 
 import datetime
 import hashlib
@@ -17,7 +17,7 @@ KEY = ("tester", "a secret")
 
 
 def signed_headers(operation, body, host, key=KEY):
-    """Signature version 4, from its description."""
+    """Returns headers signed with Signature Version 4, implemented from its specification."""
     date = datetime.datetime.now(datetime.timezone.utc).strftime("%Y%m%dT%H%M%SZ")
     headers = {"content-type": "application/x-amz-json-1.0", "host": host, "x-amz-date": date,
                "x-amz-target": "DynamoDB_20120810." + operation}
@@ -44,26 +44,26 @@ class Server:
         self.line = self.process.stdout.readline()
         self.address = self.line.strip().rpartition("//")[2]
 
-    def ask(self, method, path, body=b"", headers=None):
+    def send(self, method, path, body=b"", headers=None):
         connection = http.client.HTTPConnection(self.address, timeout=harness.DEADLINE)
         try:
             connection.request(method, path, body, headers or {})
-            answer = connection.getresponse()
-            return answer.status, answer.read().decode()
+            response = connection.getresponse()
+            return response.status, response.read().decode()
         finally:
             connection.close()
 
     def call(self, operation, request, key=KEY):
         body = json.dumps(request).encode()
-        status, text = self.ask("POST", "/", body, signed_headers(operation, body, self.address, key))
+        status, text = self.send("POST", "/", body, signed_headers(operation, body, self.address, key))
         return status, json.loads(text)
 
     def admin(self, path, body):
-        return self.ask("POST", "/admin/" + path, json.dumps(body),
-                        {"Content-Type": "application/json"})
+        return self.send("POST", "/admin/" + path, json.dumps(body),
+                         {"Content-Type": "application/json"})
 
     def end(self):
-        """Its exit code, and what it wrote to standard error."""
+        """Stops the server. Returns its exit code and its standard error."""
         self.process.send_signal(signal.SIGTERM)
         _, err = self.process.communicate(timeout=harness.DEADLINE)
         return self.process.returncode, err
@@ -97,7 +97,7 @@ class DynamoDbTest(unittest.TestCase):
         server = self.start("--memory", "--log", "requests")
         self.assertRegex(server.line, r"^holdfast-dynamodb listening on http://127\.0\.0\.1:\d+\n$")
         self.put_and_get(server)
-        self.assertEqual(server.ask("POST", "/admin/reset")[0], 200)
+        self.assertEqual(server.send("POST", "/admin/reset")[0], 200)
         self.assertEqual(server.call("ListTables", {}), (200, {"TableNames": []}))
         code, err = server.end()
         self.assertEqual(code, 0)
@@ -123,9 +123,9 @@ class DynamoDbTest(unittest.TestCase):
         server = self.start("--memory", "--access-key", ":".join(KEY))
         self.assertEqual(server.call("ListTables", {})[0], 200)
         for key, error in ((KEY[0], "wrong"), "InvalidSignature"), (("who", "x"), "UnrecognizedClient"):
-            status, answer = server.call("ListTables", {}, key)
+            status, response = server.call("ListTables", {}, key)
             self.assertEqual(status, 400)
-            self.assertIn(error, answer["__type"])
+            self.assertIn(error, response["__type"])
 
     def test_wrong_options_are_named(self):
         server = self.start("--memry")
