@@ -1,4 +1,4 @@
-"""The contract of docs/FENCING.md, which every guard passes."""
+"""Defines the tests for the contract of docs/FENCING.md, which every guard must pass."""
 
 import concurrent.futures
 import contextlib
@@ -14,8 +14,8 @@ KEYS = itertools.count(100)
 
 
 class Contract:
-    """For a test case that has `put(fence, data)`, which raises Refused, `get()` and `crash()`. The first two are
-    about the resource `self.key`, whose lock is `self.lock`."""
+    """A mixin for a test case that has `put(fence, data)`, `get()` and `crash()`. `put` raises Refused. `put` and `get`
+    act on the resource `self.key`, whose lock is `self.lock`."""
 
     codes = (None,) * len(REASONS)
     rounds = 40
@@ -45,7 +45,7 @@ class Contract:
         self.assertEqual(self.get(), data)
 
     def assert_refuses(self, reason, *fences):
-        """And that they leave neither data nor a token."""
+        """Checks that each fence is refused and leaves neither data nor a token behind."""
         self.write(42, "B")
         for fence in fences:
             with self.subTest(fence=fence), self.refused(reason):
@@ -78,7 +78,7 @@ class Contract:
 
         for turn in range(self.rounds):
             self.next_resource()
-            if turn % 4 < 2:  # else they race for the first write
+            if turn % 4 < 2:  # Otherwise they race for the first write.
                 self.write(40, "before")
             writes = {token: self.threads.submit(race, token) for token in ((41, 42) if turn % 2 else (42, 41))}
             writes[42].result()

@@ -1,5 +1,5 @@
-"""`holdfast guard`: the service never has writes of two tokens at work together. The tests play both the
-client and the service, step by step."""
+"""Tests `holdfast guard`: the upstream service never handles writes of two tokens at the same time. The tests play both
+the client and the service, step by step."""
 
 import contextlib
 import http.client
@@ -31,19 +31,19 @@ def chunk(piece):
 
 
 class Wire:
-    """Either end of a connection. `line` and `fields` are of the head that came last."""
+    """Either end of a connection. `line` and `fields` hold the start line and headers that were received last."""
 
     def __init__(self, connection):
         connection.settimeout(harness.DEADLINE)
         self.socket, self.file, self.send = connection, connection.makefile("rb"), connection.sendall
         self.line = self.fields = None
 
-    def say(self, *lines, body=b""):
+    def send_head(self, *lines, body=b""):
         self.send("\r\n".join((*lines, "", "")).encode() + body)
         return self
 
-    def answer(self, status=200, body=b""):
-        self.say(f"HTTP/1.1 {status} So", f"Content-Length: {len(body)}", "Connection: close", body=body)
+    def respond(self, status=200, body=b""):
+        self.send_head(f"HTTP/1.1 {status} So", f"Content-Length: {len(body)}", "Connection: close", body=body)
 
     def head(self):
         self.line = self.file.readline().decode().strip()
@@ -67,7 +67,7 @@ class Wire:
         self.file.close()
         self.socket.close()
 
-    def vanish(self):
+    def reset(self):
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         self.close()
 
@@ -88,7 +88,7 @@ class GuardTest(harness.TestCase):
         return ["guard", *(f"--{key.replace('_', '-')}={value}" for key, value in options.items() if value)]
 
     def start(self, *words, limit="1h", restore_signals=True, **options):
-        """With a limit of an hour, whatever passes has not waited for it."""
+        """Starts the guard. With the default limit of an hour, a write that passes has not waited for the limit."""
         with self.log.open("wb") as log:
             self.guard = subprocess.Popen(
                 [harness.BINARY, *self.words(upstream_limit=limit, control="127.0.0.1:0", **options), *words],
@@ -111,22 +111,22 @@ class GuardTest(harness.TestCase):
     def dial(self, port=None):
         return contextlib.closing(Wire(socket.create_connection(("127.0.0.1", port or self.port))))
 
-    def ask(self, *lines, body=b"", port=None):
-        return self.enterContext(self.dial(port)).say(*lines, body=body)
+    def request(self, *lines, body=b"", port=None):
+        return self.enterContext(self.dial(port)).send_head(*lines, body=body)
 
     def put(self, fence, *fields, path="/a", body=b""):
-        return self.ask(f"PUT {path} HTTP/1.1", "Host: shop", f"Holdfast-Fence: {fence}", *fields, body=body)
+        return self.request(f"PUT {path} HTTP/1.1", "Host: shop", f"Holdfast-Fence: {fence}", *fields, body=body)
 
-    def arrival(self, fence=None):
-        """The next connection to the service, which must have this fence."""
+    def accept(self, fence=None):
+        """Accepts the next connection to the service. Its request must carry this fence."""
         wire = self.enterContext(contextlib.closing(Wire(self.service.accept()[0]))).head()
         self.assertEqual(wire.fields["Holdfast-Fence"], fence)
         return wire
 
     def passes(self, fence, path="/a"):
-        """When it had reached the service."""
-        client, work, at = self.put(fence, path=path), self.arrival(fence), time.monotonic()
-        work.answer()
+        """Sends a write that must pass. Returns the time at which it reached the service."""
+        client, work, at = self.put(fence, path=path), self.accept(fence), time.monotonic()
+        work.respond()
         self.assertEqual(client.status(), 200)
         return at
 
@@ -138,7 +138,7 @@ class GuardTest(harness.TestCase):
 
     def metrics(self):
         with self.dial(self.control) as wire:
-            lines = wire.say("GET /metrics HTTP/1.1").head().body().decode().splitlines()
+            lines = wire.send_head("GET /metrics HTTP/1.1").head().body().decode().splitlines()
         return {name.split('"')[1] if '"' in name else name.removeprefix("holdfast_guard_"): float(value)
                 for name, value in (line.split() for line in lines if line.startswith("holdfast"))}
 
@@ -158,16 +158,16 @@ class Verdicts(GuardTest):
             "type": "about:blank", "title": "Conflict", "status": 409, "code": "FENCE_STALE", "lock": "a",
             "detail": "token 41 of a is below 42", "fencing_token": "41", "highest_token": "42"})
         for method in ("POST", "DELETE", "PATCH", "MOVE"):
-            self.assertEqual(self.ask(f"{method} /a HTTP/1.1").verdict(), (428, "FENCE_MISSING"))
+            self.assertEqual(self.request(f"{method} /a HTTP/1.1").verdict(), (428, "FENCE_MISSING"))
         for fence in ("43", "0@a", "043@a", "-1@a", f"{2**53}@a", "43@" + "a" * 256, "43@a\r\nHoldfast-Fence: 44@a"):
             self.assertEqual(self.put(fence).verdict(), (400, "FENCE_MALFORMED"), fence)
         self.assertEqual(self.put("43@b").verdict(), (403, "FENCE_OTHER_LOCK"))
         for method in ("GET", "HEAD", "OPTIONS"):
-            self.ask(f"{method} /a HTTP/1.1")
-            self.arrival().answer()
+            self.request(f"{method} /a HTTP/1.1")
+            self.accept().respond()
         self.wait_metrics(ACCEPTED=4, FENCE_STALE=1, FENCE_MISSING=4, FENCE_MALFORMED=7, FENCE_OTHER_LOCK=1, locks=2)
         for path, status in (("/healthz", 200), ("/a", 404)):
-            self.assertEqual(self.ask(f"GET {path} HTTP/1.1", port=self.control).status(), status)
+            self.assertEqual(self.request(f"GET {path} HTTP/1.1", port=self.control).status(), status)
 
     def test_routes(self):
         self.start("--route", "/v1/all=all", "--route", "/v1/{id}=orders/{id}", "--route", "/login=")
@@ -194,17 +194,18 @@ class Verdicts(GuardTest):
                 ("GET /docs/1", "41@docs/1", "X-HTTP-Method-Override: PUT", (409, "FENCE_STALE")),
                 ("PUT /spool/a", "41@docs/1", "X-Rewrite-URL: /docs/1", (409, "FENCE_STALE")),
                 ("PUT http://shop/docs/1", "42@docs/1", "Host: shop", (400, "BAD_REQUEST"))):
-            self.assertEqual(self.ask(f"{line} HTTP/1.1", f"Holdfast-Fence: {fence}", field).verdict(), verdict, line)
+            self.assertEqual(self.request(f"{line} HTTP/1.1", f"Holdfast-Fence: {fence}", field).verdict(),
+                             verdict, line)
         self.assert_nothing_arrived()
-        self.ask("MOVE /spool/a HTTP/1.1", "Holdfast-Fence: 43@docs/1", onto)
-        self.arrival("43@docs/1")
+        self.request("MOVE /spool/a HTTP/1.1", "Holdfast-Fence: 43@docs/1", onto)
+        self.accept("43@docs/1")
         self.assert_stale(self.put("42@docs/1", path="/docs/1"))
 
     def test_another_header(self):
         self.start(header="X-Fence")
         self.assertIn(b"X-Fence", self.put("1@a").head().body())
-        self.ask("PUT /a HTTP/1.1", "x-fence: 1@a")
-        self.arrival()
+        self.request("PUT /a HTTP/1.1", "x-fence: 1@a")
+        self.accept()
 
     def test_malformed_requests(self):
         self.start()
@@ -212,16 +213,16 @@ class Verdicts(GuardTest):
                        ["Content-Length: 1", "Content-Length: 2"], ["Content-Length: 1", CHUNKED],
                        [CHUNKED, "Content-Length: 1"], ["Transfer-Encoding: gzip"], [CHUNKED]):
             self.assertEqual(self.put("1@a", *fields, body=b"zz\r\n").verdict(), (400, "BAD_REQUEST"), fields[:2])
-        self.assertEqual(self.ask("hello").verdict(), (400, "BAD_REQUEST"))
+        self.assertEqual(self.request("hello").verdict(), (400, "BAD_REQUEST"))
         self.assert_nothing_arrived()
 
-    def test_most_locks(self):
+    def test_max_locks(self):
         self.start(max_locks=1)
         self.passes("1@a")
         self.assertEqual(self.put("2@b", path="/b").verdict(), (503, "UNAVAILABLE"))
         self.passes("3@a")
 
-    def test_most_connections(self):
+    def test_max_connections(self):
         self.start(max_connections=4)
         clients = [self.put("").head() for _ in range(4)]
         self.assertEqual(self.put("").verdict(), (503, "UNAVAILABLE"))
@@ -230,11 +231,11 @@ class Verdicts(GuardTest):
         clients[0].file.read()
         self.passes("1@a")
 
-    def test_who_vanishes_while_it_waits_takes_no_connection(self):
+    def test_a_waiter_that_disconnects_frees_its_connection(self):
         self.start()
-        _, _, waiter = self.put("1@a"), self.arrival("1@a"), self.put("2@a")
+        _, _, waiter = self.put("1@a"), self.accept("1@a"), self.put("2@a")
         self.wait_metrics(waiting=1)
-        waiter.vanish()
+        waiter.reset()
         harness.wait_until(lambda: self.metrics()["waiting"] == 0, "it is forgotten", deadline=5)
         self.assert_stale(self.put("1@a"))
 
@@ -263,15 +264,15 @@ class Verdicts(GuardTest):
         self.addCleanup(nginx.close)
         harness.wait_until(pathlib.Path(self.path("nginx.pid")).exists, lambda: nginx.wait(1))
         self.put("41@a", "Content-Length: 4", body=b"paid")
-        self.assertEqual(self.arrival("41@a").body(), b"paid")
-        self.passes("42@a")  # while 41 is at work: the gap that the docs name
+        self.assertEqual(self.accept("41@a").body(), b"paid")
+        self.passes("42@a")  # 41 is still in progress. The docs name this gap.
         for fence, code in (("41@a", "FENCE_STALE"), ("", "FENCE_MISSING"), ("43@b", "FENCE_OTHER_LOCK")):
             self.assertEqual(self.put(fence, "X-Original-Method: GET", "X-Original-URI: /b").verdict(), (403, code))
         for line, field in (("COPY /b", "Destination: http://shop/a"), ("GET /a", "X-HTTP-Method-Override: PUT")):
-            late = self.ask(f"{line} HTTP/1.1", "Host: shop", "Holdfast-Fence: 41@a", field)
+            late = self.request(f"{line} HTTP/1.1", "Host: shop", "Holdfast-Fence: 41@a", field)
             self.assertEqual(late.verdict(), (403, "FENCE_STALE"), line)
-        self.ask("GET /a HTTP/1.1", "Host: shop")
-        self.arrival().answer()
+        self.request("GET /a HTTP/1.1", "Host: shop")
+        self.accept().respond()
         self.kill()
         self.assertEqual(self.put("42@a").status(), 500)
         self.assert_nothing_arrived()
@@ -280,46 +281,46 @@ class Verdicts(GuardTest):
 class Succession(GuardTest):
     def test_a_newer_token_waits_for_all_older_writes(self):
         self.start()
-        gone, first, _, second = self.put("41@a"), self.arrival("41@a"), self.put("41@a"), self.arrival("41@a")
-        gone.vanish()
+        gone, first, _, second = self.put("41@a"), self.accept("41@a"), self.put("41@a"), self.accept("41@a")
+        gone.reset()
         overtaken = self.put("42@a")
         self.wait_metrics(running=2, waiting=1)
         self.assert_stale(self.put("41@a"))
         self.put("43@a")
         self.assert_stale(overtaken)
-        second.answer(500)
-        first.say("HTTP/1.1 200 OK", CHUNKED, body=chunk(MIB))
+        second.respond(500)
+        first.send_head("HTTP/1.1 200 OK", CHUNKED, body=chunk(MIB))
         self.passes("1@b", "/b")
         self.wait_metrics(running=1, waiting=1)
         self.assert_nothing_arrived()
         first.send(chunk(b""))
-        self.arrival("43@a")
+        self.accept("43@a")
         self.assertIn("\t43@a", self.file.read_text())
 
     def test_an_unanswered_write_keeps_out_newer_tokens_only(self):
         self.start()
         for lock, (end, verdict) in enumerate((
-                (Wire.close, (502, "OUTCOME_UNKNOWN")), (Wire.vanish, (502, "OUTCOME_UNKNOWN")),
-                (lambda work: work.say("hello there"), (502, "OUTCOME_UNKNOWN")),
-                (lambda work: work.answer(502), (502, None)), (lambda work: work.answer(504), (504, None))), 1):
+                (Wire.close, (502, "OUTCOME_UNKNOWN")), (Wire.reset, (502, "OUTCOME_UNKNOWN")),
+                (lambda work: work.send_head("hello there"), (502, "OUTCOME_UNKNOWN")),
+                (lambda work: work.respond(502), (502, None)), (lambda work: work.respond(504), (504, None))), 1):
             client = self.put(f"1@{lock}", path=f"/{lock}")
-            end(self.arrival(f"1@{lock}"))
+            end(self.accept(f"1@{lock}"))
             self.assertEqual(client.verdict(), verdict)
             self.put(f"1@{lock}", path=f"/{lock}")
-            self.arrival(f"1@{lock}").answer()
+            self.accept(f"1@{lock}").respond()
             self.put(f"2@{lock}", path=f"/{lock}")
             self.wait_metrics(unanswered_total=lock, waiting=lock, running=0)
         self.passes("1@a")
 
     def test_silence_counts_for_the_limit(self):
         self.start(limit=SHORT)
-        sent, client, _ = time.monotonic(), self.put("1@a"), self.arrival("1@a")
+        sent, client, _ = time.monotonic(), self.put("1@a"), self.accept("1@a")
         self.assert_successor_waits(sent + LIMIT)
         self.assertEqual(client.verdict(), (504, "OUTCOME_UNKNOWN"))
 
     def assert_successor_waits(self, until):
         self.put("2@a")
-        self.arrival("2@a")
+        self.accept("2@a")
         self.assertGreaterEqual(time.monotonic(), until)
 
     def test_nothing_sent_is_no_reason_to_wait(self):
@@ -330,35 +331,35 @@ class Succession(GuardTest):
 
     def test_a_body_cut_short_never_looks_whole(self):
         self.start()
-        client, work = self.put("1@a", CHUNKED, body=chunk(b"half")), self.arrival("1@a")
+        client, work = self.put("1@a", CHUNKED, body=chunk(b"half")), self.accept("1@a")
         client.close()
         self.assertRaises(ConnectionError, work.body)
-        client, work = self.put("1@a"), self.arrival("1@a")
-        work.say("HTTP/1.1 200 OK", CHUNKED, body=chunk(b"half")).close()
+        client, work = self.put("1@a"), self.accept("1@a")
+        work.send_head("HTTP/1.1 200 OK", CHUNKED, body=chunk(b"half")).close()
         self.assertRaises(ConnectionError, lambda: client.head().body())
         self.wait_metrics(unanswered_total=2, running=0)
 
     def test_a_slow_sender_is_cut_off(self):
         self.start(limit=SHORT)
-        sent, client, work = time.monotonic(), self.put("1@a", CHUNKED), self.arrival("1@a")
+        sent, client, work = time.monotonic(), self.put("1@a", CHUNKED), self.accept("1@a")
         self.threads.submit(harness.wait_until, lambda: client.send(chunk(b"x")), "cut off")
         self.assert_successor_waits(sent + 2 * LIMIT)
         self.assertRaises(ConnectionError, work.body)
 
     def test_a_slow_reader_is_cut_off(self):
-        """The service was held up in the middle of its answer, and can do the rest of its work only then."""
+        """The service is blocked in the middle of its response, and can finish its work only after the cut-off."""
         self.start(limit=SHORT)
-        sent, _, work = time.monotonic(), self.put("1@a"), self.arrival("1@a")
-        work.say("HTTP/1.1 200 OK")
-        answering = self.threads.submit(list, map(work.send, [MIB] * 999))
+        sent, _, work = time.monotonic(), self.put("1@a"), self.accept("1@a")
+        work.send_head("HTTP/1.1 200 OK")
+        responding = self.threads.submit(list, map(work.send, [MIB] * 999))
         self.assert_successor_waits(sent + 2 * LIMIT)
-        self.assertRaises(ConnectionError, answering.result)
+        self.assertRaises(ConnectionError, responding.result)
 
     def test_kills_and_a_shorter_limit_do_not_shorten_the_wait(self):
         self.start(limit="1s")
         sent = time.monotonic()
         self.put("1@a")
-        self.arrival("1@a")
+        self.accept("1@a")
         for end in (self.kill, self.kill, self.stop):
             end()
             self.start(limit="100ms")
@@ -378,11 +379,11 @@ class Succession(GuardTest):
 
     def test_a_stop_lets_writes_end_and_leaves_no_wait(self):
         self.start(max_locks=2)
-        client, work = self.put("1@a"), self.arrival("1@a")
+        client, work = self.put("1@a"), self.accept("1@a")
         self.passes("1@b", "/b")
         self.guard.terminate()
         harness.wait_until(lambda: b"stopping" in self.put("1@c", path="/c").head().body(), "it is stopping")
-        work.answer()
+        work.respond()
         self.assertEqual((client.status(), self.guard.wait(harness.DEADLINE)), (200, 0))
         self.start()
         self.passes("2@a")
@@ -390,7 +391,7 @@ class Succession(GuardTest):
     def test_a_stop_remembers_the_unanswered_and_tells_who_waits(self):
         self.start()
         self.put("1@a")
-        self.arrival("1@a").close()
+        self.accept("1@a").close()
         self.stop()
         self.start()
         waiter = self.put("2@a")
@@ -406,7 +407,8 @@ class Succession(GuardTest):
         def write():
             while not over.wait(0.002):
                 with contextlib.suppress(OSError), self.dial() as wire:
-                    wire.say(f"PUT /a?{time.monotonic()} HTTP/1.1", f"Holdfast-Fence: {next(turns) // 8}@a").head()
+                    wire.send_head(f"PUT /a?{time.monotonic()} HTTP/1.1",
+                                   f"Holdfast-Fence: {next(turns) // 8}@a").head()
 
         def work(connection):
             with contextlib.suppress(OSError), contextlib.closing(Wire(connection)) as wire:
@@ -415,7 +417,7 @@ class Succession(GuardTest):
                 over.wait(0.2 if len(writes) % 80 == 40 else token % 5 / 1000)  # some outlast a restart
                 # Work beyond the limit breaks the service's promise, not the guard's.
                 writes.append((token, begun, min(time.monotonic(), sent + LIMIT)))
-                wire.answer()
+                wire.respond()
 
         def serve():
             while not over.is_set():
@@ -449,10 +451,10 @@ class Streams(GuardTest):
         before, body = self.peak_kib(), MIB * 32
         sized, chunked = (f"Content-Length: {len(body)}", body), (CHUNKED, chunk(body) + chunk(b""))
         for up, down in ((sized, chunked), (chunked, sized), (sized, ("Connection: close", body))):
-            client, work = self.put("1@a", up[0]), self.arrival("1@a")
+            client, work = self.put("1@a", up[0]), self.accept("1@a")
             self.threads.submit(client.send, up[1])
             self.assertTrue(work.body() == body, up[0])
-            work.say("HTTP/1.1 200 OK", down[0])
+            work.send_head("HTTP/1.1 200 OK", down[0])
             self.assertEqual(client.status(), 200)
             reading = self.threads.submit(client.body)
             work.send(down[1])
@@ -465,11 +467,11 @@ class Streams(GuardTest):
         self.assertLess(self.peak_kib() - before, 16 << 10)
 
     def test_pipelined_requests_and_answers_without_a_body(self):
-        client = self.ask("HEAD /a HTTP/1.1\r\n\r\nGET /a HTTP/1.1\r\n\r\nPUT /a HTTP/1.1", "Holdfast-Fence: 2@a",
-                          body=b"PUT /a HTTP/1.1\r\nHoldfast-Fence: 1@a\r\nContent-Length: 1\r\n\r\nx" * 500)
+        client = self.request("HEAD /a HTTP/1.1\r\n\r\nGET /a HTTP/1.1\r\n\r\nPUT /a HTTP/1.1", "Holdfast-Fence: 2@a",
+                              body=b"PUT /a HTTP/1.1\r\nHoldfast-Fence: 1@a\r\nContent-Length: 1\r\n\r\nx" * 500)
         for fence, status, length in ((None, 200, "7"), (None, 304, "7"), ("2@a", 204, None)):
-            self.arrival(fence).say(f"HTTP/1.1 {status} So", "Connection: close",
-                                    *([f"Content-Length: {length}"] if length else []))
+            self.accept(fence).send_head(f"HTTP/1.1 {status} So", "Connection: close",
+                                         *([f"Content-Length: {length}"] if length else []))
             self.assertEqual((client.status(), client.fields["Content-Length"]), (status, length))
         for _ in range(500):
             self.assert_stale(client)
@@ -479,52 +481,53 @@ class Streams(GuardTest):
     def test_fields_of_one_hop_and_trailers_are_dropped(self):
         self.put("1@a", "Connection: X-Hop", "X-Hop: 1", "Upgrade: h2c", "X-Kept: 1", CHUNKED, path="/a?b=%20",
                  body=b"2;x=y\r\nhi\r\n0\r\nX-Late: 1\r\n\r\n")
-        work = self.arrival("1@a")
+        work = self.accept("1@a")
         self.assertEqual((work.line, work.body()), ("PUT /a?b=%20 HTTP/1.1", b"hi"))
         self.assertEqual(dict(work.fields), {"Host": "shop", "Holdfast-Fence": "1@a", "X-Kept": "1",
                                              "X-Forwarded-For": "127.0.0.1", "Transfer-Encoding": "chunked"})
 
     def test_a_connection_that_the_service_has_closed_is_not_used_again(self):
         client = self.put("1@a")
-        self.arrival("1@a").say("HTTP/1.1 204 So").close()
-        client.head().say("PUT /a HTTP/1.1", "Holdfast-Fence: 2@a")
-        self.arrival("2@a")
+        self.accept("1@a").send_head("HTTP/1.1 204 So").close()
+        client.head().send_head("PUT /a HTTP/1.1", "Holdfast-Fence: 2@a")
+        self.accept("2@a")
 
     def test_after_a_whole_answer_the_service_sees_no_reset(self):
         self.put("1@a", "Connection: close")
-        self.assertEqual(self.arrival("1@a").say("HTTP/1.1 204 So").file.read(), b"")
+        self.assertEqual(self.accept("1@a").send_head("HTTP/1.1 204 So").file.read(), b"")
 
     def test_expect(self):
         fields = ("Expect: 100-continue", "Content-Length: 4")
-        client, work = self.put("2@a", *fields), self.arrival("2@a")
+        client, work = self.put("2@a", *fields), self.accept("2@a")
         self.assertEqual(client.status(), 100)
         client.send(b"paid")
         self.assertEqual(work.body(), b"paid")
-        work.say("HTTP/1.1 103 Early Hints").answer(201)
+        work.send_head("HTTP/1.1 103 Early Hints").respond(201)
         self.assertEqual(client.status(), 201)
         self.assert_stale(self.put("1@a", *fields))
 
     def test_answers_before_the_end_of_the_body(self):
-        client, work = self.put("2@a", f"Content-Length: {1 << 30}"), self.arrival("2@a")
+        client, work = self.put("2@a", f"Content-Length: {1 << 30}"), self.accept("2@a")
         self.threads.submit(client.send, MIB * 16)
         work.file.read(len(MIB))
-        work.answer(413, b"too large")
+        work.respond(413, b"too large")
         self.assertEqual((client.status(), client.fields["Connection"], client.body()), (413, "close", b"too large"))
         self.assert_stale(self.put("1@a", f"Content-Length: {len(MIB)}", body=MIB))
         self.passes("3@a")
 
     def test_http_1_0(self):
-        client, work = self.ask("PUT /a HTTP/1.0", "Holdfast-Fence: 1@a", "Connection: keep-alive"), self.arrival("1@a")
+        client, work = self.request(
+            "PUT /a HTTP/1.0", "Holdfast-Fence: 1@a", "Connection: keep-alive"), self.accept("1@a")
         client.socket.shutdown(socket.SHUT_WR)
         self.assertEqual(work.fields["Host"], self.upstream)
-        work.say("HTTP/1.1 200 OK", CHUNKED, body=chunk(b"hello") + chunk(b""))
+        work.send_head("HTTP/1.1 200 OK", CHUNKED, body=chunk(b"hello") + chunk(b""))
         self.assertEqual(client.head().file.read(), b"hello")
 
 
 class Files(GuardTest):
     def setUp(self):
         super().setUp()
-        self.start(restore_signals=False)  # SIGXFSZ stays ignored, so a write beyond the limit of size just fails
+        self.start(restore_signals=False)  # SIGXFSZ stays ignored, so a write beyond the size limit just fails.
         self.passes("42@a")
 
     def test_a_torn_line_is_dropped_and_other_damage_refused(self):
@@ -551,9 +554,9 @@ class Files(GuardTest):
         self.start()
         self.passes("43@a")
 
-    def test_a_token_that_was_stored_by_half_is_dropped(self):
+    def test_a_partly_stored_token_is_dropped(self):
         self.put("1@b", f"Content-Length: {len(MIB)}", path="/b", body=MIB)
-        unread = self.arrival("1@b")
+        unread = self.accept("1@b")
         self.passes("42@a")
         resource.prlimit(self.guard.pid, resource.RLIMIT_FSIZE, (self.file.stat().st_size + 5,) * 2)
         self.assertEqual(self.put("43@a").verdict(), (503, "UNAVAILABLE"))
@@ -573,13 +576,13 @@ class Shortages(GuardTest):
         name = "x" * 250
 
         def is_refused(fence, path):
-            """Otherwise the write has passed."""
+            """Sends a write. Returns True if it is refused, and False if it passes."""
             client = self.put(fence, path=path)
             if client.socket in select.select([client.socket, self.service], [], [], harness.DEADLINE)[0]:
                 self.assertEqual(client.verdict(), (503, "UNAVAILABLE"))
                 self.assertIn(b"No space left", client.body())
                 return True
-            self.arrival(fence).answer()
+            self.accept(fence).respond()
             self.assertEqual(client.status(), 200)
             return False
 
@@ -603,9 +606,9 @@ class Shortages(GuardTest):
         admitted = clients[:len(clients) - int(self.metrics()["turned_away_total"])]
         self.assertGreater(len(admitted), 10)
         for client in admitted:
-            client.say("PUT /a HTTP/1.1", "Holdfast-Fence: 1@a")
-        for work in [self.arrival("1@a") for _ in admitted]:
-            work.answer()
+            client.send_head("PUT /a HTTP/1.1", "Holdfast-Fence: 1@a")
+        for work in [self.accept("1@a") for _ in admitted]:
+            work.respond()
         self.assertEqual({client.status() for client in admitted}, {200})
         for client in clients:
             client.close()

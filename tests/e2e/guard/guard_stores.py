@@ -1,4 +1,4 @@
-"""The stores that guards are tested in, each on a port and in a folder of its own until its test class ends."""
+"""Runs the stores in which guards are tested. Each has its own port and folder until its test class ends."""
 
 import contextlib
 import getpass
@@ -22,7 +22,7 @@ GUARDS = ROOT / "guards"
 
 
 class Refused(Exception):
-    """With the words of the store, and its SQLSTATE, HTTP status or exit code."""
+    """A refused write, with the store's message and its SQLSTATE, HTTP status or exit code."""
 
     def __init__(self, text, code=None):
         super().__init__(text)
@@ -30,7 +30,7 @@ class Refused(Exception):
 
 
 def call(*words, stdin="", env=None, **options):
-    """What a program prints, if it succeeds."""
+    """Runs a program and returns its output. Raises Refused if it fails."""
     done = subprocess.run(words, input=stdin, env=harness.clean_environment() | (env or {}), encoding="utf-8",
                           capture_output=True, timeout=4 * harness.DEADLINE, check=False, **options)
     if done.returncode != 0:
@@ -39,7 +39,7 @@ def call(*words, stdin="", env=None, **options):
 
 
 def documented(heading, client=(), cwd=ROOT, env=None):
-    """Runs the commands of a section of FENCING.md. `client` is a program in them, and options that it gets."""
+    """Runs the commands in a section of FENCING.md. `client` names a program that they call, and extra options."""
     section = (ROOT / "docs/FENCING.md").read_text("utf-8").split(f"\n## {heading}\n")[1]
     wrapper = f'{client[0]}() {{ command {shlex.join(client)} "$@"; }}\n' if client else ""
     return call("bash", "-euo", "pipefail", "-c", wrapper + re.search(r"```sh\n(.*?)```", section, re.S)[1],
@@ -100,7 +100,7 @@ class Redis(Daemon):
 
 
 class Connection(subprocess.Popen):
-    """The client program of a database. A call runs statements until one fails, and gives the last answer."""
+    """A database's client program. A call runs statements until one fails, and returns the last result."""
 
     def __init__(self, words, echo):
         super().__init__(words, encoding="utf-8", stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -120,7 +120,7 @@ class Connection(subprocess.Popen):
 
 
 def living_processes():
-    """The parent of each."""
+    """Returns the parent pid of each living process, by pid."""
     parents = {}
     for pid in filter(str.isdigit, os.listdir("/proc")):
         with contextlib.suppress(OSError):
@@ -131,9 +131,9 @@ def living_processes():
 
 
 class PostgreSql(Daemon):
-    """Without fsync, which only a crash of the machine would miss."""
+    """PostgreSQL without fsync, which would matter only if the machine crashed."""
 
-    account = {"user": "postgres", "group": "postgres"} if os.geteuid() == 0 else {}  # it refuses root
+    account = {"user": "postgres", "group": "postgres"} if os.geteuid() == 0 else {}  # It refuses to run as root.
     last_signal = signal.SIGQUIT  # frees its shared memory
 
     def __init__(self, case, standby_of=None):
@@ -159,7 +159,7 @@ class PostgreSql(Daemon):
         return Connection(self.client, r"\echo end-of-answer")
 
     def kill(self):
-        """With its children, which are in no process group with it."""
+        """Kills the server and its children, which are not in its process group."""
         self.process.send_signal(signal.SIGSTOP)
         os.waitpid(self.process.pid, os.WUNTRACED)
         children = {pid for pid, parent in living_processes().items() if parent == self.process.pid}
@@ -195,8 +195,8 @@ class MariaDb(Daemon):
 
 
 class Objects(http.server.ThreadingHTTPServer):
-    """An object store whose ETag is the MD5 of the content. `before_put[path]` is called once, and may give a
-    status to answer with."""
+    """An object store whose ETag is the MD5 of the content. `before_put[path]` is called once, and may return the
+    status of the response."""
 
     def __init__(self, case):
         super().__init__(("127.0.0.1", 0), ObjectRequest)
@@ -241,5 +241,5 @@ class ObjectRequest(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def handle(self):
-        with contextlib.suppress(ConnectionError):  # of a client that was killed
+        with contextlib.suppress(ConnectionError):  # The client may have been killed.
             super().handle()

@@ -1,4 +1,4 @@
-"""The workers of examples/redis, with their real libraries."""
+"""Tests the workers of examples/redis with their real libraries."""
 
 import os
 import subprocess
@@ -43,11 +43,11 @@ class Workers(harness.TestCase):
                                                   stderr=subprocess.STDOUT))
         self.addCleanup(late.kill)
         self.assertEqual(late.stdout.readline(), PROMPT)
-        self.holdfast.run("break", lock, "--now", "--unsafe", "--reason", "paused")  # unless it has expired by now
+        self.holdfast.run("break", lock, "--now", "--unsafe", "--reason", "paused")  # It may have expired already.
         self.assert_writes(guarded, self.port, "paid")
-        said, _ = late.communicate("late\n", timeout=harness.DEADLINE)
+        output, _ = late.communicate("late\n", timeout=harness.DEADLINE)
         highest = self.sql("SELECT token FROM holdfast.fences")
-        self.assertRegex(said, rf"FENCE_STALE: token \d+ of orders/17 is below {highest}\b")
+        self.assertRegex(output, rf"FENCE_STALE: token \d+ of orders/17 is below {highest}\b")
         self.assertNotEqual(late.returncode, 0)
         self.assertEqual(self.sql("SELECT state FROM orders"), "paid")
 

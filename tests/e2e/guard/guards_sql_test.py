@@ -1,4 +1,4 @@
-"""guards/postgresql.sql and guards/mysql.sql in real servers."""
+"""Tests guards/postgresql.sql and guards/mysql.sql in real servers."""
 
 import queue
 
@@ -14,7 +14,7 @@ def literal(text):
 
 
 class InSql(Contract):
-    """`items` has a lock for each row. Other tables belong to one test."""
+    """The tests for both databases. Table `items` has one lock per row. Every other table belongs to one test."""
 
     codes = "LF001", "LF002", "LF003", "LF004"
 
@@ -41,17 +41,17 @@ class InSql(Contract):
         self.sql(f"CREATE TABLE {name} {COLUMNS}", f"INSERT INTO {name} VALUES (1, 'new'), (2, 'new')")
         self.guard(name, pattern)
 
-    def show(self, fence):
+    def set_fence(self, fence):
         return f"SET {self.variable} = {literal(fence)}"
 
     def fenced(self, fence, *statements):
-        """A transaction on another connection than `self.sql`. It commits whatever a refusal has left."""
+        """Runs a transaction on a connection other than `self.sql`. It commits even after a refusal."""
         try:
             sql = self.idle.get_nowait()
         except queue.Empty:
             sql = self.enterContext(self.store.connect())
         try:
-            sql("BEGIN", self.show(fence), *statements)
+            sql("BEGIN", self.set_fence(fence), *statements)
         finally:
             sql("COMMIT")
             self.idle.put(sql)
@@ -70,7 +70,7 @@ class InSql(Contract):
         self.connect()
 
     def waiting(self, *task):
-        """Starts what then waits for a lock in the server."""
+        """Starts a task, and returns its future once the task waits for a lock in the server."""
         future = self.threads.submit(*task)
         with self.store.connect() as sql:
             harness.wait_until(lambda: future.done() or sql(self.lock_waits).split()[-1] == "1", "a wait for a lock")
@@ -78,7 +78,7 @@ class InSql(Contract):
         return future
 
     def assert_guarded(self, lock, *statements):
-        """Each is refused for every reason, and then passes."""
+        """Checks that each statement is refused for every reason, and then passes with a valid fence."""
         self.fenced(f"42@{lock}", f"{self.check}({literal(lock)})")
         for statement in statements:
             for reason, fence in zip(REASONS, ("", "42", "42@other", f"41@{lock}")):
@@ -91,7 +91,7 @@ class InSql(Contract):
             self.next_resource()
             if before:
                 self.write(before, "before")
-            self.sql("BEGIN", self.show(f"41@{self.lock}"), f"{self.check}('{self.lock}')")
+            self.sql("BEGIN", self.set_fence(f"41@{self.lock}"), f"{self.check}('{self.lock}')")
             successor = self.waiting(self.write, 42, "B")
             self.sql("COMMIT")
             successor.result()
@@ -100,14 +100,14 @@ class InSql(Contract):
     def test_open_write_makes_the_successor_wait_at_another_row(self):
         self.table("shelf", "shelf")
         for token in 41, 42, 50:  # the first, an equal and a higher one
-            self.sql("BEGIN", self.show(f"{token}@shelf"), "UPDATE shelf SET state = 'A' WHERE id = 1")
+            self.sql("BEGIN", self.set_fence(f"{token}@shelf"), "UPDATE shelf SET state = 'A' WHERE id = 1")
             successor = self.waiting(self.fenced, f"{token + 1}@shelf", "UPDATE shelf SET state = 'B' WHERE id = 2")
             self.sql("COMMIT")
             successor.result()
 
     def test_late_one_that_has_waited_is_refused(self):
         self.write(41, "A")
-        self.sql("BEGIN", self.show(f"42@{self.lock}"), f"{self.check}('{self.lock}')")
+        self.sql("BEGIN", self.set_fence(f"42@{self.lock}"), f"{self.check}('{self.lock}')")
         late = self.waiting(self.write, 41, "late")
         self.sql("COMMIT")
         with self.refused("FENCE_STALE"):
@@ -138,11 +138,12 @@ class InSql(Contract):
         self.write(41, "A")
         old, new = f"41@{self.lock}", f"42@{self.lock}"
         with self.refused("FENCE_STALE"):
-            self.fenced(old, self.upsert("A"), self.show(new), self.upsert("B"), self.show(old), self.upsert("late"))
+            self.fenced(old, self.upsert("A"), self.set_fence(new), self.upsert("B"),
+                        self.set_fence(old), self.upsert("late"))
 
     def test_old_snapshot_does_not_hide_the_successor(self):
         self.write(41, "A")
-        self.sql(self.repeatable_read, "BEGIN", self.show(f"41@{self.lock}"), "SELECT count(*) FROM items")
+        self.sql(self.repeatable_read, "BEGIN", self.set_fence(f"41@{self.lock}"), "SELECT count(*) FROM items")
         self.fenced(f"42@{self.lock}", f"{self.check}('{self.lock}')")
         self.assertRaisesRegex(Refused, "FENCE_STALE|40001", self.sql, self.upsert("late"))
         self.sql("COMMIT")
@@ -208,12 +209,12 @@ class InPostgreSql(InSql, harness.TestCase):
         documented("PostgreSQL", ["psql", "-X", "-v", "ON_ERROR_STOP=1", "-d", self.store.url])
 
     def test_fence_and_check_end_with_the_transaction(self):
-        self.sql("BEGIN", self.show(f"41@{self.lock}"), self.upsert("A"), "COMMIT")
+        self.sql("BEGIN", self.set_fence(f"41@{self.lock}"), self.upsert("A"), "COMMIT")
         with self.refused("FENCE_MISSING"):
             self.sql(self.upsert("without"))
         self.sql(f"SELECT holdfast.check_fence('{self.lock}', '42@{self.lock}')")
         with self.refused("FENCE_STALE"):
-            self.sql("BEGIN", self.show(f"41@{self.lock}"), self.upsert("late"))
+            self.sql("BEGIN", self.set_fence(f"41@{self.lock}"), self.upsert("late"))
 
     def test_truncate_and_merge(self):
         self.table("cart", "cart")
@@ -235,7 +236,7 @@ class InPostgreSql(InSql, harness.TestCase):
         self.guard("log_a", "log_a")
         self.assert_guarded("log_a", "INSERT INTO log VALUES (1, 'a')")
 
-    def test_heirs_and_guarded_tables_that_are_attached(self):
+    def test_inherited_and_attached_tables(self):
         self.sql("CREATE TABLE elder (id int); CREATE TABLE heir () INHERITS (elder); INSERT INTO heir VALUES (1)",
                  "CREATE TABLE trunk (id int) PARTITION BY LIST (id); CREATE TABLE twig (id int)")
         for table in "elder", "trunk", "twig":
@@ -272,7 +273,7 @@ class InPostgreSql(InSql, harness.TestCase):
         self.addCleanup((primary.folder / "data/postgresql.auto.conf").write_text, "")
         self.sql("ALTER SYSTEM SET synchronous_standby_names = '*'", "SELECT pg_reload_conf()")
         harness.wait_until(lambda: self.sql("SELECT sync_state FROM pg_stat_replication") == "sync", "a standby")
-        self.sql("CHECKPOINT")  # it is the checkpointer that tells commits to wait
+        self.sql("CHECKPOINT")  # The checkpointer is the process that tells commits to wait.
         self.write(41, "A")
         self.write(42, "B")
         primary.kill()
@@ -303,7 +304,7 @@ class InMariaDb(InSql, harness.TestCase):
         documented("MySQL and MariaDB", self.store.client)
 
     def test_fence_lasts_until_it_is_unset(self):
-        self.sql("BEGIN", self.show(f"42@{self.lock}"), "COMMIT", self.upsert("B"), self.show(None))
+        self.sql("BEGIN", self.set_fence(f"42@{self.lock}"), "COMMIT", self.upsert("B"), self.set_fence(None))
         with self.refused("FENCE_MISSING", "1644"):
             self.sql(self.upsert("without"))
 

@@ -1,4 +1,4 @@
-"""The guards of docs/FENCING.md for Redis, DynamoDB, files, object stores and HTTP services."""
+"""Tests the guards of docs/FENCING.md for Redis, DynamoDB, files, object stores and HTTP services."""
 
 import contextlib
 import http.client
@@ -22,7 +22,7 @@ LUA = (GUARDS / "redis.lua").read_text("utf-8")
 
 
 class InRedis(Contract):
-    codes = 1, 1, 1, 1  # of redis-cli
+    codes = 1, 1, 1, 1  # exit codes of redis-cli
     rounds = 20
 
     @classmethod
@@ -33,7 +33,7 @@ class InRedis(Contract):
         return call(*self.store.client, *map(str, words))
 
     def fenced(self, keys, *arguments):
-        return self.redis(*self.verb, len(keys), *keys, *arguments)
+        return self.redis(*self.invocation, len(keys), *keys, *arguments)
 
     def put(self, fence, data):
         self.fenced([f"fence:{self.key}", self.key], fence, "SET", data)
@@ -50,7 +50,7 @@ class InRedis(Contract):
         harness.wait_until(lambda: "master_link_status:up" in call(*replica.client, "INFO"), "a replica")
         self.write(41, "A")
         self.write(42, "B")
-        # WAIT is for all up to the last write of its own connection.
+        # WAIT covers everything up to the last write of its own connection.
         self.assertEqual(call(*primary.client, stdin="SET mark 1\nWAIT 1 0\n"), "OK\n1")
         primary.kill()
         self.addCleanup(primary.restart)
@@ -78,11 +78,11 @@ class InRedis(Contract):
 
 
 class RedisScript(InRedis, harness.TestCase):
-    verb = "EVAL", LUA.split("\n", 1)[1]
+    invocation = "EVAL", LUA.split("\n", 1)[1]
 
 
 class RedisFunction(InRedis, harness.TestCase):
-    verb = "FCALL", "fenced"
+    invocation = "FCALL", "fenced"
 
     @classmethod
     def setUpClass(cls):
@@ -99,7 +99,7 @@ class DynamoDb(Contract, harness.TestCase):
     @classmethod
     def setUpClass(cls):
         folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-        cls.enterClassContext(unittest.mock.patch.dict(os.environ, dynamodb.surroundings(folder)))
+        cls.enterClassContext(unittest.mock.patch.dict(os.environ, dynamodb.client_environment(folder)))
         cls.store = dynamodb.Server("--data-dir", os.path.join(folder, "data"))
         cls.addClassCleanup(cls.store.kill)
         cls.client = boto3.session.Session().client("dynamodb", endpoint_url=cls.store.url)
@@ -150,7 +150,7 @@ class Files(Contract, harness.TestCase):
         return self.file.read_text()
 
     def begin(self, token, script='echo; read -r line; printf A > "$0"'):
-        """A command that has printed a line, and goes on when its input is closed."""
+        """Starts a guarded command and waits for its first line. The command continues when its input is closed."""
         writer = self.enterContext(subprocess.Popen(self.check(f"{token}@{self.lock}", script),
                                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         self.assertEqual(writer.stdout.readline(), b"\n")
@@ -226,7 +226,7 @@ class ObjectStore(Contract, harness.TestCase):
         self.store.before_put[f"/{self.lock}"] = action
 
     def crash(self):
-        """Of the script, within a write: how well objects last is up to the store."""
+        """Kills the script during a write. The durability of objects is the store's concern."""
         self.before_put(lambda: os.killpg(writer.pid, signal.SIGKILL) or 500)
         writer = subprocess.Popen(["sh", "-c", 'read -r go; exec "$@"', "sh", *self.command(f"42@{self.lock}", "lost")],
                                   stdin=subprocess.PIPE, process_group=0, env=os.environ | {"TMPDIR": self.folder})
