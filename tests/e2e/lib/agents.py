@@ -1,4 +1,4 @@
-"""`holdfast agent --sessions` on a socket of its own, for tests and for bench/agent_figures.py."""
+"""Runs `holdfast agent --sessions` on its own socket, for tests and for bench/agent_figures.py."""
 
 import http.client
 import json
@@ -34,7 +34,7 @@ class Http(http.client.HTTPConnection):
 
 
 class Agent(harness.Daemon):
-    """Ready when the constructor returns."""
+    """An agent process. It is ready when the constructor returns."""
 
     def __init__(self, path: str, service: str, *words: str) -> None:
         self.path = path
@@ -63,7 +63,7 @@ class Agent(harness.Daemon):
             connection.close()
 
     def metric(self, sample: str) -> float:
-        """`sample`: a name with its labels, as the scrape has it."""
+        """Returns the value of `sample`, which is a metric name with its labels, spelled as in the scrape."""
         return next(float(line.split()[-1]) for line in self.scrape().splitlines() if line.startswith(sample + " "))
 
 
@@ -84,7 +84,7 @@ class TestCase(harness.TestCase):
         return call
 
     def write(self, name: str, text: str) -> str:
-        """In the place of what is there, in one step."""
+        """Replaces the file atomically and returns its path."""
         with open(self.path(name + ".new"), "w", encoding="utf-8") as file:
             file.write(text)
         os.replace(self.path(name + ".new"), self.path(name))

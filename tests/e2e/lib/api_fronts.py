@@ -31,8 +31,8 @@ RESP_FEEDS = {"Watch": ("HOLDFAST.WATCH", ""), "Observe": ("HOLDFAST.OBSERVE", "
 class Method:
     descriptor: object
     admin: bool = False
-    path: str = ""   # of HTTP; empty if it has none
-    resp: str = ""   # its command; empty if it has none
+    path: str = ""   # the HTTP route; empty if there is none
+    resp: str = ""   # the RESP command; empty if there is none
     usage: str = ""
 
     @property
@@ -94,7 +94,7 @@ class Endpoint:
 
 
 class Unary:
-    """gRPC, one call for each request."""
+    """A gRPC client that makes one call per request."""
 
     def __init__(self, api, endpoint, token):
         self.api, self.channel = api, endpoint.channel
@@ -123,14 +123,14 @@ class Unary:
         return "REFUSED" if method.can_refuse and response.HasField("refused") else "OK"
 
     def close(self):
-        """The channel belongs to the endpoint."""
+        """Does nothing, because the channel belongs to the endpoint."""
 
 
 class Stream(Unary):
-    """The operations of the bidirectional gRPC stream."""
+    """A client that sends requests as operations of the bidirectional gRPC stream."""
 
     def field_of(self, method):
-        """An operation is named like its method, and those of sessions may end with `session`."""
+        """Returns the operation's field, or None. It is named like the method, and may end with `session`."""
         names = (method.descriptor.name.lower(), method.descriptor.name.lower() + "session")
         operation = self.api.pool.FindMessageTypeByName("holdfast.v1.Operation")
         return next((field.name for field in operation.fields

@@ -1,4 +1,4 @@
-"""`holdfast-dynamodb` for end-to-end tests, and surroundings in which its clients look nowhere else."""
+"""Runs `holdfast-dynamodb` for end-to-end tests, and provides an environment that confines its clients to it."""
 
 import http.client
 import json
@@ -15,8 +15,8 @@ def program():
     return os.path.join(os.path.dirname(harness.BINARY), "holdfast-dynamodb")
 
 
-def surroundings(folder):
-    """What SDKs and the AWS command line read: made-up keys, a region, and no other place to ask."""
+def client_environment(folder):
+    """Returns the environment for SDKs and the AWS CLI: made-up keys, a region, and no other source of credentials."""
     return {
         "HOME": folder,
         "AWS_CONFIG_FILE": os.path.join(folder, "config"),
@@ -32,7 +32,7 @@ def surroundings(folder):
 
 
 class Server(harness.Daemon):
-    """Ready when the constructor returns. It keeps its port when it is started again."""
+    """A server process. It is ready when the constructor returns, and keeps its port across restarts."""
 
     def __init__(self, *words):
         self.words = words
@@ -46,7 +46,7 @@ class Server(harness.Daemon):
         self.launch([program(), *self.words, "--listen", f"127.0.0.1:{self.port}"], "listening on " + self.url)
 
     def admin(self, method, path, body=None):
-        """The answer of the admin API."""
+        """Calls the admin API and returns the decoded response."""
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=harness.DEADLINE)
         try:
             connection.request(method, "/admin/" + path, json.dumps(body) if body else None,

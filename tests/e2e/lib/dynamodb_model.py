@@ -1,4 +1,4 @@
-"""A proxy that holds all that passes to botocore's service model of DynamoDB, and to its signatures."""
+"""Provides a proxy that checks all traffic against botocore's service model of DynamoDB and its request signing."""
 
 import base64
 import dataclasses
@@ -26,20 +26,20 @@ AUTHORIZATION = re.compile(r"AWS4-HMAC-SHA256 Credential=(?P<key>[^/]+)/(?P<day>
                            r"aws4_request, ?SignedHeaders=(?P<signed>[^,]+), ?Signature=(?P<signature>[0-9a-f]{64})")
 TYPES = {"structure": (dict,), "map": (dict,), "list": (list,), "string": (str,), "blob": (str,), "boolean": (bool,),
          "integer": (int,), "long": (int,), "double": (int, float), "timestamp": (int, float)}
-# Errors of all services of AWS, which no model lists.
+# These errors are common to all AWS services, and no model lists them.
 COMMON_ERRORS = {"InvalidSignatureException", "UnrecognizedClientException"}
-# Members of answers that DynamoDB got after Debian 12's botocore (1.29) was made.
+# DynamoDB added these response members after the release of Debian 12's botocore (1.29).
 NEWER = {"TableDescription": {"DeletionProtectionEnabled", "WarmThroughput"},
          "GlobalSecondaryIndexDescription": {"WarmThroughput"}}
 
 
 @functools.cache
 def model():
-    """That of Debian's botocore, whichever Python runs the test."""
+    """Returns the service model of Debian's botocore, whichever Python runs the test."""
     dump = ("import json, botocore.loaders as l;"
             "print(json.dumps(l.Loader().load_service_model('dynamodb', 'service-2')))")
     loaded = json.loads(subprocess.check_output(["/usr/bin/python3", "-I", "-c", dump]))
-    # The model wants 1 at least; the answers in the examples of the AWS command line have 0.
+    # The model requires at least 1, but the responses in the examples of the AWS CLI have 0.
     throughput = loaded["shapes"]["ProvisionedThroughputDescription"]
     throughput["members"]["NumberOfDecreasesToday"]["shape"] = "NonNegativeLongObject"
     return loaded
@@ -87,11 +87,11 @@ def request_faults(operation, request):
     return list(shape_faults(model()["operations"][operation]["input"]["shape"], request, operation))
 
 
-def answer_faults(operation, status, answer):
+def response_faults(operation, status, response_body):
     described = model()["operations"][operation]
     if status == 200:
-        return list(shape_faults(described["output"]["shape"], answer, f"answer to {operation}"))
-    members = dict(answer)
+        return list(shape_faults(described["output"]["shape"], response_body, f"answer to {operation}"))
+    members = dict(response_body)
     error = members.pop("__type", "").rpartition("#")[2]
     if status != (500 if error == "InternalServerError" else 400):
         return [f"{error} with the status {status}"]
@@ -103,34 +103,34 @@ def answer_faults(operation, status, answer):
 
 
 def signature_faults(headers, body, secret_of):
-    """`headers` have names in lower case."""
-    said = AUTHORIZATION.fullmatch(headers.get("authorization", ""))
-    if not said:
+    """Returns what is wrong with a request's signature. The names in `headers` must be in lower case."""
+    parsed = AUTHORIZATION.fullmatch(headers.get("authorization", ""))
+    if not parsed:
         return ["no signature of version 4"]
-    signed = said["signed"].split(";")
+    signed = parsed["signed"].split(";")
     faults = [f"{name} is not signed" for name in headers
               if (name == "host" or name.startswith("x-amz-")) and name not in signed]
     request = AWSRequest("POST", f"http://{headers['host']}/", {name: headers[name] for name in signed}, body)
     request.context["timestamp"] = headers["x-amz-date"]
-    signer = SigV4Auth(Credentials(said["key"], secret_of(said["key"])), "dynamodb", said["region"])
+    signer = SigV4Auth(Credentials(parsed["key"], secret_of(parsed["key"])), "dynamodb", parsed["region"])
     expected = signer.signature(signer.string_to_sign(request, signer.canonical_request(request)), request)
-    right = (said["signature"], said["day"]) == (expected, headers["x-amz-date"][:8])
-    return faults + ([] if right else [f"wrong signature of {said['key']}"])
+    right = (parsed["signature"], parsed["day"]) == (expected, headers["x-amz-date"][:8])
+    return faults + ([] if right else [f"wrong signature of {parsed['key']}"])
 
 
 def call(server, operation, **request):
-    """The answer of a store without keys, for a test that reads or changes records itself."""
+    """Calls a store that has no access keys and returns the response, for tests that read or change records."""
     connection = http.client.HTTPConnection("127.0.0.1", server.port, timeout=harness.DEADLINE)
     try:
         body = json.dumps(request).encode()
         connection.request("POST", "/", body, signed_headers(server.port, operation, body))
         response = connection.getresponse()
-        answer = json.load(response)
+        response_body = json.load(response)
     finally:
         connection.close()
     if response.status != 200:
-        raise AssertionError(f"{operation}: {answer}")
-    return answer
+        raise AssertionError(f"{operation}: {response_body}")
+    return response_body
 
 
 def signed_headers(port, operation, body):
@@ -157,7 +157,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Listener(http.server.ThreadingHTTPServer):
-    """Serves on loopback until it is closed. What its handler raises is among the `faults`."""
+    """Serves on loopback until it is closed. Exceptions of its handler are collected in `faults`."""
 
     request_queue_size = 256
 
@@ -182,9 +182,9 @@ class Exchange:
     operation: str
     headers: dict
     body: bytes
-    status: int = 0  # no answer
-    answer_headers: dict = None
-    answer: bytes = b""
+    status: int = 0  # 0 until there is a response
+    response_headers: dict = None
+    response_body: bytes = b""
 
     @property
     def request(self):
@@ -192,9 +192,9 @@ class Exchange:
 
     @property
     def signer(self):
-        """Key, session token and region."""
-        said = AUTHORIZATION.fullmatch(self.headers["authorization"])
-        return said["key"], self.headers.get("x-amz-security-token"), said["region"]
+        """Returns the access key, session token and region of the request."""
+        parsed = AUTHORIZATION.fullmatch(self.headers["authorization"])
+        return parsed["key"], self.headers.get("x-amz-security-token"), parsed["region"]
 
 
 class Relay(Handler):
@@ -220,19 +220,19 @@ class Relay(Handler):
         proxy.exchanges.append(exchange)
         self.store.request("POST", "/", body, headers)
         response = self.store.getresponse()  # if the store drops the connection, so does the proxy
-        exchange.answer, exchange.status = response.read(), response.status
-        exchange.answer_headers = {name.lower(): value for name, value in response.getheaders()}
-        proxy.faults += answer_faults(exchange.operation, exchange.status, json.loads(exchange.answer))
-        if exchange.answer_headers["x-amz-crc32"] != str(zlib.crc32(exchange.answer)):
-            proxy.faults.append(f"wrong x-amz-crc32 of {exchange.answer}")
-        if meddle := proxy.once.pop(exchange.operation, None):
-            meddle(exchange)
-        self.reply(exchange.status, exchange.answer, exchange.answer_headers)
+        exchange.response_body, exchange.status = response.read(), response.status
+        exchange.response_headers = {name.lower(): value for name, value in response.getheaders()}
+        proxy.faults += response_faults(exchange.operation, exchange.status, json.loads(exchange.response_body))
+        if exchange.response_headers["x-amz-crc32"] != str(zlib.crc32(exchange.response_body)):
+            proxy.faults.append(f"wrong x-amz-crc32 of {exchange.response_body}")
+        if tamper := proxy.once.pop(exchange.operation, None):
+            tamper(exchange)
+        self.reply(exchange.status, exchange.response_body, exchange.response_headers)
 
 
 class Proxy(Listener):
-    """`once[operation]` gets the next such exchange when its answer is checked. It may change the answer,
-    or lose it by raising a ConnectionError."""
+    """The checking proxy. `once[operation]` is called with the next such exchange, after its response is checked. It
+    may change the response, or drop it by raising a ConnectionError."""
 
     def __init__(self, store, secret_of=lambda key: "any"):
         model()
@@ -247,7 +247,7 @@ class Proxy(Listener):
 
 
 def checked_store(case, *words, **more):
-    """A proxy before a new store. In the end the test fails if the proxy has found anything."""
+    """Starts a store behind a proxy and returns the proxy. The test fails at its end if the proxy found a fault."""
     store = dynamodb.Server("--memory", *words)
     case.addCleanup(store.kill)
     proxy = Proxy(store, **more)

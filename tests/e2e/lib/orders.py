@@ -1,4 +1,4 @@
-"""`holdfast-orders` for end-to-end tests, in surroundings in which it looks for no account."""
+"""Runs `holdfast-orders` for end-to-end tests, in an environment in which it looks for no AWS account."""
 
 import http.client
 import itertools
@@ -34,7 +34,7 @@ class Reply:
 
 
 class Service(harness.Daemon):
-    """`serve` or `follow`, ready when the constructor returns. It keeps its port when it is started again."""
+    """A `serve` or `follow` process. It is ready when the constructor returns, and keeps its port across restarts."""
 
     def __init__(self, words, environment, folder):
         self.words = words
@@ -48,8 +48,8 @@ class Service(harness.Daemon):
         self.launch([program(), *self.words, "--listen", f"127.0.0.1:{self.port}", *more],
                     "holdfast-orders listening on", self.environment)
 
-    def ask(self, method, path, body=None, headers=None, tls=None):
-        """`body`: bytes, or what becomes JSON. A header that is None is left out. `tls`: an SSLContext."""
+    def request(self, method, path, body=None, headers=None, tls=None):
+        """Sends a request. `body` is bytes or a JSON value, and `tls` is an SSLContext. None omits a header."""
         where = ("127.0.0.1", self.port)
         connection = (http.client.HTTPSConnection(*where, timeout=harness.DEADLINE, context=tls) if tls
                       else http.client.HTTPConnection(*where, timeout=harness.DEADLINE))
@@ -62,14 +62,14 @@ class Service(harness.Daemon):
             connection.close()
 
     def get(self, path, **more):
-        return self.ask("GET", path, **more)
+        return self.request("GET", path, **more)
 
     def post(self, path, body=None, key=None, headers=None, **more):
-        """With a new key, unless one is given."""
-        return self.ask("POST", path, body, {"Idempotency-Key": key or next(KEYS)} | (headers or {}), **more)
+        """Sends a POST with a new idempotency key, unless `key` is given."""
+        return self.request("POST", path, body, {"Idempotency-Key": key or next(KEYS)} | (headers or {}), **more)
 
     def metric(self, name, **labels):
-        """The sum of the series of holdfast_orders_NAME that have these labels."""
+        """Returns the sum of the series of holdfast_orders_NAME that have these labels."""
         samples = (line.rsplit(" ", 1) for line in self.get("/metrics").text.splitlines())
         return sum(float(value) for series, value in samples
                    if series.split("{")[0] == "holdfast_orders_" + name
@@ -78,9 +78,9 @@ class Service(harness.Daemon):
 
 class TestCase(harness.TestCase):
     def environment(self, changes=None):
-        """A variable that is None is left out."""
+        """Returns the test environment with `changes` applied. A variable that is None is left out."""
         ours = {name: value for name, value in harness.clean_environment().items() if not name.startswith("AWS_")}
-        ours |= dynamodb.surroundings(self.folder) | (changes or {})
+        ours |= dynamodb.client_environment(self.folder) | (changes or {})
         return {name: value for name, value in ours.items() if value is not None}
 
     def service(self, *words, env=None, kind=Service):
@@ -89,14 +89,14 @@ class TestCase(harness.TestCase):
         return service
 
     def tool(self, *words, code=0, env=None, timeout=harness.DEADLINE):
-        """What it prints with `-o json`."""
+        """Runs a subcommand with `-o json` and returns its decoded output."""
         done = subprocess.run([program(), *words, "-o", "json"], env=self.environment(env), cwd=self.folder, text=True,
                               stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout, check=False)
         self.assertEqual(code, done.returncode, done.stdout + done.stderr)
         return json.loads(done.stdout)
 
     def tables(self):
-        """A holdfast-dynamodb with the tables, and the options that name it."""
+        """Starts a holdfast-dynamodb and creates the tables. Returns it and the options that select it."""
         store = dynamodb.Server("--memory")
         self.addCleanup(store.kill)
         options = ("--store", "dynamodb", "--endpoint", store.url)

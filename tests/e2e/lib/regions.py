@@ -1,5 +1,5 @@
-"""Two regions and a witness on loopback: an etcd and some nodes in each region, and the global tier, whose
-voters stand at all three sites. Whatever passes between two sites passes a link that can lose it."""
+"""Runs two regions and a witness on loopback. Each region has an etcd and some nodes, and the global tier has voters at
+all three sites. All traffic between two sites passes a link that can drop it."""
 
 import contextlib
 import os
@@ -33,8 +33,8 @@ class Region:
     def run(self, *words, **options):
         return harness.run(*harness.with_options(words, "--endpoints", self.endpoints), **options)
 
-    def ask(self, *words, timeout="2s"):
-        """The answer of a verb that succeeds, else None."""
+    def try_json(self, *words, timeout="2s"):
+        """Returns the JSON output of a subcommand, or None if it fails."""
         answer = self.run(*words, "-o", "json", "--timeout", timeout)
         return answer.json if answer.code == 0 else None
 
@@ -45,8 +45,8 @@ class Region:
         return answer.json
 
     def domain(self, name):
-        """Its row in `region status`; empty if there is none."""
-        status = self.ask("region", "status") or {"domains": []}
+        """Returns the domain's row in `region status`, or an empty dictionary if there is none."""
+        status = self.try_json("region", "status") or {"domains": []}
         return next((row for row in status["domains"] if row["domain"] == name), {})
 
     def wait(self, condition, what, deadline=2 * harness.DEADLINE):
@@ -56,36 +56,37 @@ class Region:
         self.wait(lambda: self.domain(domain).get("state") == state, f"{domain} is {state}")
 
     def wait_alarm(self, words):
-        self.wait(lambda: words in str((self.ask("region", "status") or {}).get("alarms")), f"the alarm '{words}'")
+        self.wait(lambda: words in str((self.try_json("region", "status") or {}).get("alarms")), f"the alarm '{words}'")
 
-    def wait_calm(self):
-        def calm():
-            status = self.ask("region", "status")
+    def wait_healthy(self):
+        def healthy():
+            status = self.try_json("region", "status")
             return status and status["renewed"] and not status["alarms"] and len(status["regions"]) == len(REGIONS)
-        self.wait(calm, "renewals and no alarm", ELECTION_PATIENCE)
+        self.wait(healthy, "renewals and no alarm", ELECTION_PATIENCE)
 
     def logged(self):
         return "\n".join(f"--- {node.log}\n{node.logged()[-2500:]}" for node in self.nodes)
 
 
 class World:
-    """Both regions have joined when the constructor returns: `world["a"]`."""
+    """The whole deployment. Both regions have joined when the constructor returns, and `world["a"]` is a region."""
 
     def __init__(self, *words, voters=THREE_VOTERS, nodes=2, members=1, delay=0.0):
-        """`words`: for every node. `members`: of each region's own etcd. `delay`: between sites, each way."""
+        """`words` are options for every node. `members` is the size of each region's own etcd. `delay` is the one-way
+        delay between sites."""
         self.folder = tempfile.mkdtemp(prefix="holdfast-regions-")
         self.links, self.voters, self.delay = Links(), voters, delay
-        self.ways = []  # (from, to, link)
+        self.site_links = []  # (from, to, link)
         self.tier, self.regions = None, {}
         with harness.undone_if_it_fails(self.close):
             self.tier = Etcd(self.subfolder("tier"), len(voters), self.links, WAN_ELECTIONS)
             for caller, links in zip(voters, self.tier.peer_links):
                 for called, link in zip(voters, links):
-                    self._note(caller, called, link)
+                    self._register_link(caller, called, link)
             for name in REGIONS:
                 self._start(name, nodes, members, words)
             for region in self.regions.values():
-                region.wait_calm()
+                region.wait_healthy()
 
     def __getitem__(self, name):
         return self.regions[name]
@@ -94,44 +95,44 @@ class World:
         os.mkdir(path := os.path.join(self.folder, name))
         return path
 
-    def _note(self, caller, called, link):
+    def _register_link(self, caller, called, link):
         if caller != called:
-            self.ways.append((caller, called, link))
+            self.site_links.append((caller, called, link))
             self.links.slow(link, self.delay)
 
-    def _way(self, caller, called, address):
+    def _address_from(self, caller, called, address):
         if caller == called:
             return address
         listener = self.links.add(address, f"{caller}->{called}")
-        self._note(caller, called, listener.links[None])
+        self._register_link(caller, called, listener.links[None])
         return listener.address
 
     def _start(self, name, nodes, members, words):
         folder = self.subfolder(name)
         region = self.regions[name] = Region(name, Etcd(folder, members))
-        tier = [self._way(name, site, address) for site, address in zip(self.voters, self.tier.clients)]
+        tier = [self._address_from(name, site, address) for site, address in zip(self.voters, self.tier.clients)]
         listens = [f"127.0.0.1:{harness.free_port()}" for _ in range(nodes)]
-        from_abroad = [self._way(other(name), name, listen) for listen in listens]
+        remote_addresses = [self._address_from(other(name), name, listen) for listen in listens]
         for number, listen in enumerate(listens):
             resp, http = (f"127.0.0.1:{harness.free_port()}" for _ in range(2))
             node = harness.Server(
                 os.path.join(folder, f"node{number}"), "--etcd", ",".join(region.etcd.clients),
                 "--node", f"{name}{number}", "--zone", f"zone{number}", "--node-listen", listen, "--resp", resp,
                 "--http", http, "--region", name, "--global", ",".join(tier),
-                "--set", f"global.addresses={','.join(from_abroad)}", *words,
+                "--set", f"global.addresses={','.join(remote_addresses)}", *words,
                 log=os.path.join(folder, f"node{number}.log"))
             node.resp, node.http = resp, http
             region.nodes.append(node)
 
     def create(self, region, namespace, *words):
-        """Both regions know it when this returns."""
+        """Creates a namespace and waits until both regions know it."""
         self[region].json("namespace", "create", namespace, *words)
         for each in self.regions.values():
-            each.wait(lambda at=each: f"'{namespace}'" in str(at.ask("region", "list")), f"{namespace} is known")
+            each.wait(lambda at=each: f"'{namespace}'" in str(at.try_json("region", "list")), f"{namespace} is known")
 
     def lose(self, *pairs):
-        """Nothing passes from the first site of each pair to the second, until heal()."""
-        for caller, called, link in self.ways:
+        """Drops all traffic from the first site of each pair to the second, until heal()."""
+        for caller, called, link in self.site_links:
             directions = ["out"] * ((caller, called) in pairs) + ["in"] * ((called, caller) in pairs)
             if directions:
                 self.links.deafen(link, *directions)
@@ -141,10 +142,10 @@ class World:
         self.lose(*[(site, each) for each in rest if not sends], *[(each, site) for each in rest if not hears])
 
     def lost_bytes(self):
-        return sum(link.lost for _, _, link in self.ways)
+        return sum(link.lost for _, _, link in self.site_links)
 
     def heal(self):
-        for _, _, link in self.ways:
+        for _, _, link in self.site_links:
             self.links.heal(link)
             self.links.slow(link, self.delay)
 

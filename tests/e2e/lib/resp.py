@@ -1,4 +1,4 @@
-"""The one RESP client of the tests. It speaks versions 2 and 3 by hand, so that tests see every byte."""
+"""Provides the RESP client of all tests. It implements versions 2 and 3 itself, so that tests see every byte."""
 
 import io
 import socket
@@ -13,8 +13,8 @@ def command(*words: object) -> bytes:
 
 
 def read_frame(file: BinaryIO) -> tuple[str, Any]:
-    """The type character of the next value, and its content: bytes, a list of frames, or None for a null.
-    Raises EOFError if the input ends first."""
+    """Returns the type character of the next value and its content: bytes, a list of frames, or None for a null. Raises
+    EOFError if the input ends first."""
     line = file.readline()
     if not line.endswith(b"\r\n"):
         raise EOFError
@@ -32,8 +32,8 @@ def read_frame(file: BinaryIO) -> tuple[str, Any]:
 
 
 def parse(data: bytes, at: int = 0) -> tuple[Any, int]:
-    """For callers that read the socket themselves: the value at `at` as bytes or lists, and where it ends.
-    Raises IndexError if it is not complete, and ValueError if it is an error reply."""
+    """Returns the value at offset `at`, as bytes or lists, and the offset of its end. It is for callers that read the
+    socket themselves. Raises IndexError if the value is incomplete, and ValueError if it is an error reply."""
     def value_of(kind: str, content: Any) -> Any:
         if kind == "-":
             raise ValueError(content)
@@ -74,12 +74,12 @@ class Resp:
         return self.reply()
 
     def outcome(self, *words: object) -> dict[str, Any]:
-        """The reply to a command of Holdfast, as a dictionary in either version."""
+        """Sends a Holdfast command and returns the reply as a dictionary, in either protocol version."""
         reply = self.call(*words)
         return reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2]))
 
     def reply(self) -> Any:
-        """The next value that is not a push. Pushes are kept for push()."""
+        """Returns the next value that is not a push. Pushes are kept for push()."""
         while True:
             kind, value = self.read()
             if kind != ">":

@@ -1,5 +1,5 @@
-"""Calls over gRPC with classes that protoc makes from .proto files now, as a client of another language has
-them. grpcio is a package of Debian, so a test that imports this goes on in Debian's interpreter."""
+"""Makes gRPC calls with classes that protoc generates from the .proto files at run time, as a client in another
+language would. grpcio is a Debian package, so a test that imports this module continues in Debian's interpreter."""
 
 import importlib.util
 import os
@@ -19,31 +19,31 @@ from google.protobuf import descriptor_pb2, message_factory  # noqa: E402
 
 
 def messages_of(root: str, file: str) -> dict[str, Any]:
-    """The classes of a file and of those that it imports, by their full names. It lies below `root` in the
-    repository."""
+    """Returns the message classes of a file and its imports, by full name. `file` is relative to `root`, which is a
+    folder of the repository."""
     described = subprocess.run(["protoc", "--proto_path", os.path.join(REPOSITORY, root), "--include_imports",
                                 "--descriptor_set_out=/dev/stdout", file], check=True, stdout=subprocess.PIPE)
     return message_factory.GetMessages(descriptor_pb2.FileDescriptorSet.FromString(described.stdout).file)
 
 
 class Caller:
-    """One connection. `timeout` is for each call."""
+    """One gRPC connection. `timeout` applies to each call."""
 
     def __init__(self, address: str, timeout: float = 10) -> None:
         self.channel = grpc.insecure_channel(address)
         self.timeout = timeout
 
-    def call(self, method: str, request: Any, answer: Any) -> Any:
+    def call(self, method: str, request: Any, response_type: Any) -> Any:
         """`request` is a message, or its bytes."""
         call = self.channel.unary_unary(
             method, request_serializer=lambda it: it if isinstance(it, bytes) else it.SerializeToString(),
-            response_deserializer=answer.FromString)
+            response_deserializer=response_type.FromString)
         return call(request, timeout=self.timeout, wait_for_ready=True)
 
-    def code(self, method: str, request: Any, answer: Any) -> tuple[str, str]:
-        """How a call fails: the name of the code, and the message."""
+    def code(self, method: str, request: Any, response_type: Any) -> tuple[str, str]:
+        """Makes a call that is expected to fail. Returns the name of the status code and the message."""
         try:
-            return "OK", str(self.call(method, request, answer))
+            return "OK", str(self.call(method, request, response_type))
         except grpc.RpcError as error:
             return error.code().name, error.details()
 

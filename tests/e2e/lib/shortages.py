@@ -12,7 +12,7 @@ from typing import Any, Iterator
 from lib import harness
 
 LIMIT = 128
-# The client's half of the HTTP/2 handshake: the preface and an empty SETTINGS frame.
+# This is the client's half of the HTTP/2 handshake: the preface and an empty SETTINGS frame.
 HTTP2_HELLO = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
 
 
@@ -56,7 +56,7 @@ def read_until_closed(connection: socket.socket) -> bytes:
 
 
 def first_reply(case: unittest.TestCase, address: str, request: bytes) -> bytes:
-    """What a new connection receives first; empty if it is closed."""
+    """Sends the request on a new connection. Returns the first bytes received, or none if the connection is closed."""
     with connect(case, address, request) as connection, contextlib.suppress(ConnectionResetError):
         return connection.recv(4096)
     return b""
@@ -104,7 +104,7 @@ def send_without_reading(connection: socket.socket, command: bytes) -> None:
 
 
 def sample(scrape: str, series: str) -> float:
-    """The sum of the samples that begin with `series`, of which there must be one."""
+    """Returns the sum of the samples that begin with `series`. There must be at least one."""
     values = [float(line.split()[-1]) for line in scrape.splitlines() if line.startswith(series)]
     assert values, f"{series} is not in\n{scrape}"
     return sum(values)

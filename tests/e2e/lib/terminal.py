@@ -1,5 +1,5 @@
-"""Programs at a terminal of their own, as people use them: what it shows, and what is typed there.
-And the same calls without one, as scripts make them."""
+"""Runs programs on their own pseudo-terminal, so that tests can type input and read the screen. It also runs them
+without a terminal, as scripts do."""
 
 import fcntl
 import os
@@ -18,13 +18,13 @@ DEADLINE = 15.0
 
 
 class Terminal:
-    """A program that leads a session at a new terminal. `process` is that program itself, so its end
-    is what a caller would see."""
+    """A program that is the session leader of a new terminal. `process` is the program itself, so its exit status is
+    the one that a caller would see."""
 
     def __init__(self, words: list[str], folder: str, env: dict[str, str]) -> None:
         self.seen = ""
         self.master, slave = os.openpty()
-        fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", 50, 500, 0, 0))  # no line is broken
+        fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", 50, 500, 0, 0))  # So wide that no line wraps.
         try:
             self.process = subprocess.Popen(["setsid", "--ctty", *words], cwd=folder, env=env,
                                             stdin=slave, stdout=slave, stderr=slave)
@@ -38,11 +38,11 @@ class Terminal:
         while select.select([self.master], [], [], 0)[0]:
             try:
                 self.seen += os.read(self.master, 65536).decode(errors="replace")
-            except OSError:  # nobody has it open any more
+            except OSError:  # No process has the terminal open any more.
                 return
 
     def expect(self, text: str, deadline: float = DEADLINE) -> str:
-        """Reads on until the terminal has shown this. What came before it; both are forgotten."""
+        """Reads until the terminal has shown `text`. Returns the output before it, and discards both."""
         def shown() -> bool:
             self._read()
             return text in self.seen
@@ -52,9 +52,9 @@ class Terminal:
         return before
 
     def ended(self, deadline: float = DEADLINE) -> tuple[int, str]:
-        """The exit code as subprocess has it (-n: signal n ended it), and what was shown until then."""
+        """Waits for the exit. Returns the exit code (-n if signal n ended the program) and the remaining output."""
         def over() -> bool:
-            self._read()  # else a program that shows much would wait for us
+            self._read()  # Otherwise a program with much output would block.
             return self.process.poll() is not None
 
         harness.wait_until(over, lambda: f"ended, but shown {self.seen!r}", deadline)
@@ -62,7 +62,7 @@ class Terminal:
         return self.process.returncode, self.seen
 
     def hang_up(self) -> None:
-        """As when its window is closed, or its connection breaks."""
+        """Hangs up, as when the terminal's window is closed or its connection breaks."""
         if self.master >= 0:
             os.close(self.master)
             self.master = -1
@@ -84,12 +84,12 @@ class Shell(Terminal):
             self.expect(PROMPT)
 
     def start(self, line: str) -> None:
-        """Types a line at the prompt. What it shows can be waited for."""
+        """Types a line at the prompt and consumes its echo, so that the caller can wait for its output."""
         self.type(line + "\n")
         self.expect(line + "\r\n")
 
     def prompt(self) -> str:
-        """What was shown until the shell asks again."""
+        """Waits for the next prompt and returns the output before it."""
         return self.expect(PROMPT).replace("\r\n", "\n")
 
     def run(self, line: str) -> str:
@@ -98,7 +98,7 @@ class Shell(Terminal):
 
 
 class Gate:
-    """A file that `cat` waits at, until it is opened."""
+    """A FIFO at which `cat` blocks until open() is called."""
 
     def __init__(self, path: str) -> None:
         self.path = path
@@ -109,19 +109,19 @@ class Gate:
             try:
                 os.close(os.open(self.path, os.O_WRONLY | os.O_NONBLOCK))
                 return True
-            except OSError:  # nobody waits there yet
+            except OSError:  # There is no reader yet.
                 return False
 
         harness.wait_until(opened, f"somebody waits at {self.path}", DEADLINE)
 
 
 class TerminalCase(harness.TestCase):
-    """With a server, and `holdfast` on the PATH of what it starts."""
+    """A test case with a server. The programs that it starts have `holdfast` on their PATH."""
 
     def setUp(self) -> None:
         super().setUp()
-        # What is ignored here, as in the background of some shells or under nohup, would be so in what we
-        # start. What has a handler is not.
+        # Child processes inherit ignored signals, as under nohup or in the background of some shells. They do not
+        # inherit handlers, so install one that does nothing.
         for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
             if signal.getsignal(number) == signal.SIG_IGN:
                 signal.signal(number, lambda *_: None)
@@ -134,8 +134,8 @@ class TerminalCase(harness.TestCase):
         self.addCleanup(self.end_what_is_left)
 
     def left(self, word: str = "") -> list[int]:
-        """Processes that a test has started, wherever they went: their environment names its folder.
-        With `word`, only those that were called with it."""
+        """Returns the pids of the test's remaining processes, even detached ones: their environment names its folder.
+        With `word`, it returns only those that have this argument."""
         found = []
         for pid in filter(str.isdigit, os.listdir("/proc")):
             try:
@@ -167,14 +167,14 @@ class TerminalCase(harness.TestCase):
         return shell
 
     def script(self, *lines: str) -> str:
-        """A file with these lines."""
+        """Writes these lines to a file and returns its path."""
         path = self.path("script")
         with open(path, "w", encoding="utf-8") as file:
             file.write("\n".join(lines) + "\n")
         return path
 
     def call(self, line: str, env: dict[str, str] | None = None) -> harness.Answer:
-        """A line of a script that has no terminal, to its end."""
+        """Runs a shell line without a terminal and waits for it to end."""
         done = subprocess.run(["setsid", "--wait", "bash", "-c", line], cwd=self.folder,
                               env={**self.env, **(env or {})}, text=True, errors="replace",
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
@@ -182,7 +182,7 @@ class TerminalCase(harness.TestCase):
         return harness.Answer(done.returncode, done.stdout, done.stderr)
 
     def begin(self, line: str) -> harness.Background:
-        """A program without a terminal that goes on. Its lines are those of both outputs."""
+        """Starts a program in the background without a terminal. Its lines include stdout and stderr."""
         call = harness.Background(["bash", "-c", f"cd {self.folder}; exec {line} 2>&1"], env=self.env,
                                   program="setsid")
         self.addCleanup(call.close)
@@ -195,12 +195,12 @@ class TerminalCase(harness.TestCase):
         return self.holdfast.json("describe", name)
 
     def is_free(self, name: str = "x") -> bool:
-        """And nobody waits for it."""
+        """Returns whether the lock is free and has no waiters."""
         lock = self.describe(name)
         return lock["state"] == "FREE" and lock["queue_length"] == 0
 
     def take(self, name: str) -> str:
-        """Takes a lock, so that others have to wait. The lease."""
+        """Acquires a lock, so that others have to wait. Returns the lease id."""
         return self.holdfast.json("acquire", name, "--ttl", "10m", "--owner", "somebody")["lease_id"]
 
     def wait_for_queue(self, name: str, length: int = 1) -> None:
