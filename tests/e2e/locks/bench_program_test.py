@@ -1,5 +1,5 @@
-"""`holdfast bench` is holdfast-bench: the same answers, exit codes and signals, and what is said where
-that program is missing."""
+"""Tests that `holdfast bench` and holdfast-bench have the same output, exit codes and signal handling, and tests the
+error message when holdfast-bench is missing."""
 
 import os
 import shutil
@@ -10,7 +10,7 @@ from lib import harness
 from lib.terminal import CTRL_C, TerminalCase
 
 
-def answer_of(program: str, *words: str, env: dict[str, str] | None = None) -> harness.Answer:
+def run_program(program: str, *words: str, env: dict[str, str] | None = None) -> harness.Answer:
     done = subprocess.run([program, *words], env={**harness.clean_environment(), **(env or {})}, text=True,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                           timeout=harness.DEADLINE, check=False)
@@ -26,7 +26,7 @@ class Together(TerminalCase):
         for line, code in (("", 64), ("--help", 0), ("locks --help", 0), ("lokcs", 64), ("locks --ttl 5", 64),
                            ("locks --ttl 5 -o json", 64), ("capacity --etcd /nonexistent/etcd", 69)):
             with self.subTest(line=line):
-                both = [answer_of(harness.BINARY, "bench", *line.split()), answer_of(self.bench, *line.split())]
+                both = [run_program(harness.BINARY, "bench", *line.split()), run_program(self.bench, *line.split())]
                 self.assertEqual(both[0].code, code, both)
                 self.assertEqual(repr(both[0]), repr(both[1]))
 
@@ -43,7 +43,7 @@ class Together(TerminalCase):
     def test_both_load_a_server(self) -> None:
         load = ("locks", "--endpoints", self.holdfast.address, "--warm-up", "10ms", "--duration", "200ms",
                 "--quiet", "-o", "json")
-        for answer in (answer_of(harness.BINARY, "bench", *load), answer_of(self.bench, *load)):
+        for answer in (run_program(harness.BINARY, "bench", *load), run_program(self.bench, *load)):
             self.assertEqual(answer.code, 0, answer)
             self.assertEqual(answer.json["bench"], "locks")
 
@@ -56,7 +56,7 @@ class Together(TerminalCase):
 
 
 class Apart(harness.TestCase):
-    """`holdfast` in a folder without holdfast-bench."""
+    """Tests `holdfast` in a folder without holdfast-bench."""
 
     def setUp(self) -> None:
         super().setUp()
@@ -66,21 +66,21 @@ class Apart(harness.TestCase):
         self.env = {"PATH": self.path("bin")}
 
     def test_a_missing_program_is_named(self) -> None:
-        answer = answer_of(self.alone, "bench", "locks", env=self.env)
+        answer = run_program(self.alone, "bench", "locks", env=self.env)
         self.assertEqual((answer.code, answer.out), (69, ""), answer)
         self.assertIn(f"holdfast-bench is not installed: it is neither {self.alone}-bench nor in PATH", answer.err)
-        answer = answer_of(self.alone, "bench", "locks", "-o", "json", env=self.env)
+        answer = run_program(self.alone, "bench", "locks", "-o", "json", env=self.env)
         self.assert_error(answer, 69, contains="holdfast-bench is not installed")
 
     def test_the_rest_does_not_need_it(self) -> None:
-        self.assertIn("\n  bench ", answer_of(self.alone, "--help", env=self.env).out)
-        answer = answer_of(self.alone, "__complete", env={**self.env, "COMP_LINE": "holdfast bench "})
+        self.assertIn("\n  bench ", run_program(self.alone, "--help", env=self.env).out)
+        answer = run_program(self.alone, "__complete", env={**self.env, "COMP_LINE": "holdfast bench "})
         self.assertEqual((answer.code, answer.out, answer.err), (0, "", ""))
 
     def test_one_that_cannot_run_is_named(self) -> None:
         with open(f"{self.alone}-bench", "w", encoding="utf-8"):
             pass
-        answer = answer_of(self.alone, "bench", "locks", env=self.env)
+        answer = run_program(self.alone, "bench", "locks", env=self.env)
         self.assertEqual(answer.code, 69, answer)
         self.assertIn("cannot run holdfast-bench: Permission denied", answer.err)
 
@@ -89,7 +89,7 @@ class Apart(harness.TestCase):
         with open(program, "w", encoding="utf-8") as file:
             file.write('#!/bin/sh\necho "$HOLDFAST_PROGRAM" "$@"\nexit 7\n')
         os.chmod(program, 0o755)
-        answer = answer_of(self.alone, "bench", "peers", "--redis", "", "a b", env=self.env)
+        answer = run_program(self.alone, "bench", "peers", "--redis", "", "a b", env=self.env)
         self.assertEqual((answer.code, answer.out), (7, f"{self.alone} peers --redis  a b\n"), answer)
 
 

@@ -1,4 +1,4 @@
-"""The tools for a data directory, beside the server that writes it and after it."""
+"""Tests the tools for a data directory, both while the server writes to it and after the server has stopped."""
 
 from lib import harness
 
@@ -7,17 +7,17 @@ class BesideAServer(harness.TestCase):
     def test_a_log_that_is_being_written_is_not_called_damaged(self) -> None:
         holdfast = self.server("--set", "segment_bytes=64KiB", "--set", "snapshot_bytes=1MiB")
         load = self.background(holdfast, "bench", "locks", "--warm-up", "10ms", "--duration", "8s", "--quiet")
-        looks = 0
-        while load.process.poll() is None and looks < 120:
-            for verb in ("verify", "inspect"):
-                answer = harness.run("journal", verb, holdfast.data_dir, "-o", "json",
-                                     *(["--from", "1", "--to", "2"] if verb == "inspect" else []))
-                summary = (answer.json if verb == "verify"
+        checks = 0
+        while load.process.poll() is None and checks < 120:
+            for subcommand in ("verify", "inspect"):
+                answer = harness.run("journal", subcommand, holdfast.data_dir, "-o", "json",
+                                     *(["--from", "1", "--to", "2"] if subcommand == "inspect" else []))
+                summary = (answer.json if subcommand == "verify"
                            else harness.json.loads(answer.out.splitlines()[-1])["summary"])
                 self.assertIs(summary["sound"], True, summary)
                 self.assertEqual(answer.code, 0, answer)
-            looks += 1
-        self.assertGreater(looks, 5)
+            checks += 1
+        self.assertGreater(checks, 5)
 
     def test_a_backup_knows_the_tokens_that_it_has_granted(self) -> None:
         holdfast = self.server()

@@ -1,5 +1,5 @@
-"""How the examples end: at SIGTERM and Ctrl-C they leave the queue, or stop the work and give the lock
-back. The C++ ones are built against the installed client library, and say in a line what went wrong."""
+"""Tests how the examples exit. On SIGTERM and Ctrl-C they leave the queue, or stop working and release the lock. The
+C++ examples are built against the installed client library, and report an error in one line."""
 
 import os
 import shutil
@@ -15,7 +15,7 @@ from lib.links import Proxy
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 
 
-class Both:
+class SignalTests:
     def test_it_leaves_the_queue(self) -> None:
         self.holdfast.json("acquire", "orders/7", "--namespace", "jobs", "--ttl", "60s")
         for number in STOP_SIGNALS:
@@ -27,7 +27,7 @@ class Both:
                 self.assertEqual([line for _, line in waiting.lines], ["WITHDRAWN"])
                 self.assertEqual(self.describe()["queue_length"], 0)
 
-    def test_it_gives_the_lock_back(self) -> None:
+    def test_it_releases_the_lock(self) -> None:
         for number in STOP_SIGNALS:
             with self.subTest(number):
                 holder = self.worker("--interval", "60")
@@ -37,7 +37,7 @@ class Both:
                 self.assertEqual(holder.lines[-1][1], f"RELEASED {token}")
                 self.assertEqual(self.describe()["state"], "FREE")
 
-    def test_a_grant_whose_answer_is_on_its_way_is_given_back(self) -> None:
+    def test_a_grant_whose_response_is_in_flight_is_released(self) -> None:
         proxy = Proxy(self.holdfast.port)
         self.addCleanup(proxy.close)
         proxy.delay = 0.3
@@ -56,11 +56,11 @@ class Both:
         self.assertEqual(waiting.lines[-1][1], "WITHDRAWN")
 
 
-class PythonSignals(Both, examples_test.ExampleTest):
+class PythonSignals(SignalTests, examples_test.ExampleTest):
     example = examples_test.Python
 
 
-class NodeSignals(Both, examples_test.ExampleTest):
+class NodeSignals(SignalTests, examples_test.ExampleTest):
     example = examples_test.Node
 
 
@@ -123,7 +123,7 @@ class CppExamples(examples_test.ExampleTest):
                     self.assertEqual(waiting.wait(), code, waiting.lines)
                     self.assertEqual(self.state(resource), ("TAKEN", 0))
 
-    def test_they_give_the_lock_back(self) -> None:
+    def test_they_release_the_lock(self) -> None:
         for example, resource, words, line in (
                 ("fenced_writer", "examples/store", (self.store, "anna"), "anna holds token"),
                 ("leader", "examples/leader", ("anna",), "anna leads with token")):

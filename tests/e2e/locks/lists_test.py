@@ -1,4 +1,4 @@
-"""Lists can be followed to their end over every front, also behind many names that nobody holds."""
+"""Tests that a list can be paged to its end over every front, even past many names that nobody holds."""
 
 import json
 import urllib.parse
@@ -35,7 +35,7 @@ class LongList(harness.TestCase):
             return None
 
     def leave_idle_names(self) -> None:
-        """Locked and given back: the name and its history stay for a while."""
+        """Acquires and releases many locks. Their names and histories stay for a while."""
         for start in range(0, IDLE, PIPELINED):
             names = [f"idle/{number:05}" for number in range(start, start + PIPELINED)]
             for name in names:

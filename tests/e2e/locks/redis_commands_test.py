@@ -1,4 +1,4 @@
-"""What docs/REDIS.md says of the commands of Redis locks, where they are unlike those of Redis."""
+"""Tests what docs/REDIS.md says about the Redis lock commands where they differ from those of Redis."""
 
 import hashlib
 import json
@@ -16,7 +16,7 @@ TAKE = "return redis.call('EXISTS', KEYS[1]) == 0 and redis.call('SET', KEYS[1],
 
 
 def blind_changes(key):
-    """Commands that do not look at the value, and their answers to a stranger."""
+    """Returns the commands that do not check the value, and their replies to a client that is not the holder."""
     return ([f"DEL {key}", f"UNLINK {key}", f"DELEX {key}", f"PEXPIRE {key} 100", f"EXPIRE {key} 0", f"PERSIST {key}",
              ("EVAL", "return redis.call('DEL', KEYS[1])", 1, key), f"SET {key} theirs XX"], [0] * 7 + [None])
 
@@ -62,10 +62,10 @@ class Locks(ServerCase):
         self.holdfast.json("break", "job:%4dy%54ask", "-n", "redis-1", "--reason", "stuck", "--now", "--unsafe")
         self.assertIsNone(self.call("GET job:MyTask#v"))
 
-    def test_what_can_be_no_lock_is_absent(self):
+    def test_a_key_that_cannot_be_a_lock_is_absent(self):
         for key in ("", "a" * 256, "A" * 86, "#" * 300):
             self.refused(self.call.lock(key), "^ERR .*255 bytes")
-            self.assertEqual([self.call(verb, key) for verb in ("GET", "EXISTS", "PTTL", "DEL")], [None, 0, -2, 0])
+            self.assertEqual([self.call(name, key) for name in ("GET", "EXISTS", "PTTL", "DEL")], [None, 0, -2, 0])
 
     def test_a_step_has_up_to_100_keys_all_or_none(self):
         keys = [f"many/{number}" for number in range(101)]
@@ -75,13 +75,13 @@ class Locks(ServerCase):
         self.assertEqual(self.call.pipeline(("MSETNX", *pairs[:200]), ("MSETNX", *pairs[2:]), "EXISTS many/100",
                                             ("DEL", *keys[:100])), [1, 0, 0, 100])
 
-    def test_a_database_is_made_by_its_first_lock(self):
-        def made():
+    def test_a_database_is_created_by_its_first_lock(self):
+        def created():
             return "redis-15" in [each["namespace"] for each in self.holdfast.json("namespace", "list")["namespaces"]]
         self.assertEqual(self.call.pipeline("SETNX db zero", "SELECT 15", "GET db", "DEL db"), [1, "OK", None, 0])
-        self.assertFalse(made())
+        self.assertFalse(created())
         self.assertEqual(self.call.pipeline("SETNX db last", "SELECT 0", "GET db"), [1, "OK", b"zero"])
-        self.assertTrue(made())
+        self.assertTrue(created())
 
     def test_nothing_changes_a_native_lock_or_its_delay(self):
         self.holdfast.json("namespace", "create", "redis-2", "--lock-delay", "60s", "--ttl-min", "100ms")
@@ -188,7 +188,7 @@ class Connections(ServerCase):
             (f"GET p#{n}", None))]
         self.assertEqual(self.call.pipeline(*(command for command, _ in steps)), [answer for _, answer in steps])
 
-    def test_a_pipeline_with_native_verbs(self):
+    def test_a_pipeline_with_native_commands(self):
         for key in (f"mixed/{number}" for number in range(10)):
             taken, held, deleted, granted, refused = self.call.pipeline(
                 f"SETNX {key} v", f"HOLDFAST.ACQUIRE {key}", f"DEL {key}", f"HOLDFAST.ACQUIRE {key}", f"SETNX {key} v")
@@ -337,7 +337,7 @@ class Rights(ServerCase):
         self.refused(narrow.pipeline("SELECT 2", "SETNX job:MyTask v")[1], "^NOPERM ")
         self.refused(user("HOLDFAST.ACQUIRE a NAMESPACE redis-2"), "^NOTFOUND ")
 
-    def test_who_may_only_look_changes_nothing(self):
+    def test_a_read_only_identity_changes_nothing(self):
         self.login("user").lock("seen/2")
         for name in ("reader", "narrow"):
             for answer in self.login(name).pipeline("DELEX seen/2 IFEQ v", "SET seen/2 v XX", "SETNX seen/3 v"):

@@ -1,4 +1,4 @@
-"""What the tests of Redis locks share: a client that keeps bytes and types, and servers for a whole class."""
+"""Provides what the Redis lock tests share: a client that preserves bytes and types, and servers for a whole class."""
 
 import os
 import subprocess
@@ -22,7 +22,7 @@ class Client(Resp):
         return self.pipeline(words if len(words) > 1 else words[0])[0]
 
     def send(self, *commands):
-        """In one write. A command is its words, or a text of them."""
+        """Sends the commands in one write. Each is a sequence of words, or a string to be split into words."""
         self.raw(b"".join(command(*(words.split() if isinstance(words, str) else words)) for words in commands))
 
     def pipeline(self, *commands):
@@ -50,12 +50,12 @@ class Client(Resp):
         return self("SET", key, value, "NX", "PX", ttl)
 
     def state(self, *keys):
-        """Value and expiry, in units of LONG, of each."""
+        """Returns the value and the expiry, in units of LONG, of each key."""
         return [(self("GET", key), round(self("PTTL", key) / LONG)) for key in keys]
 
 
 def comparable(answer):
-    """Of an error its code, of a time its units of LONG."""
+    """Normalizes a reply: an error is reduced to its code, and a time is rounded to units of LONG."""
     if isinstance(answer, list):
         return [comparable(item) for item in answer]
     if isinstance(answer, Error):
@@ -77,7 +77,7 @@ class Case(harness.TestCase):
 
 
 class ServerCase(Case):
-    """The tests of a class share `holdfast`, and keep to their own keys. Each has a new client, `call`."""
+    """The tests of a class share the server `holdfast` and use distinct keys. Each gets a new client, `call`."""
 
     CONFIG = ""
 
@@ -98,7 +98,7 @@ class ServerCase(Case):
         self.call = self.connect()
 
     def real_redis(self):
-        """Starts one. Its address."""
+        """Starts a real Redis and returns its address."""
         port = harness.free_port()
         redis = harness.Background(["--bind", "127.0.0.1", "--port", str(port), "--save", "", "--dir", self.folder],
                                    program="redis-server")

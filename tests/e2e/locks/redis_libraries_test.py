@@ -1,4 +1,5 @@
-"""Redis lock libraries as they are, at a server and at a cluster; their scripts and commands beside a real Redis."""
+"""Tests unmodified Redis lock libraries against a server and a cluster, and compares the results of their scripts and
+commands with those of a real Redis."""
 
 import hashlib
 import itertools
@@ -14,7 +15,7 @@ from lib.cluster import Cluster
 from locks.redis_lib_case import LONG, Case, Error, ServerCase, comparable
 
 DEBIAN_PYTHON = "/usr/bin/python3"  # which has python3-redis
-PATIENCE = 2.0  # seconds for which an answer waits for a leader
+LEADER_WAIT = 2.0  # seconds for which a command waits for a leader
 REDIS_PY = """
 import sys, redis
 client = redis.from_url(sys.argv[1])
@@ -35,7 +36,7 @@ $lock = fn ($owner, $seconds = 86400) => new Illuminate\Cache\PhpRedisLock($redi
 echo json_encode([$lock('a')->get(), $lock('a')->get(), $lock('b')->release(), $lock('a')->release(),
                   $lock('b', 0)->get(), $lock('c')->forceRelease(), $lock('c')->get()]);
 """
-# How the SHA1s of the released texts begin.
+# These are the prefixes of the SHA1 digests of the libraries' released scripts.
 SHA1S = {"redlock3": "862f31bf38 a7aba3bc5d cf0e94b2e9", "redlock4": "0f0f23b904 ce46f80993 e5a322e263",
          "redlock5": "96da70f771 aed6f382e4 e4612211c9", "redis-py": "1cac51482a a4e8783852 c3f8721cbb",
          "laravel": "647c65a442"}
@@ -77,7 +78,8 @@ class BesideRedis(ServerCase):
         return ours
 
     def compare_script(self, text, *arguments):
-        """With one and two keys, each absent, mine or another's. From another address: only the value counts."""
+        """Runs the script on one and on two keys, each absent, mine or another client's. It is sent from another
+        address, so only the value counts."""
         sha1 = self.same(("SCRIPT", "LOAD", text))[0][0]
         answers = set()
         for count in (1, 2):
@@ -147,22 +149,22 @@ class BesideRedis(ServerCase):
         self.same("SUBSCRIBE a", "PING", "PING word", "UNSUBSCRIBE", "PING")
 
     def test_random_commands_and_transactions(self):
-        dice, keys, units = random.Random(1), ["r/1", "R//2", b"\xff\0\r\n"], itertools.cycle(range(1, 80))
+        rng, keys, units = random.Random(1), ["r/1", "R//2", b"\xff\0\r\n"], itertools.cycle(range(1, 80))
 
         def command():
-            key, other, value = dice.choice(keys), dice.choice(keys), dice.choice(["v", "", b"\0long\xfe"])
+            key, other, value = rng.choice(keys), rng.choice(keys), rng.choice(["v", "", b"\0long\xfe"])
             ttl = next(units) * LONG
-            return dice.choice([
+            return rng.choice([
                 ("SET", key, value, "NX", "PX", ttl), ("set", key, value, "ex", ttl // 1000, "nx"),
                 ("SET", key, value, "XX", "PX", ttl), ("GET", key), ("MGET", key, other), ("EXISTS", key, other),
-                ("GETRANGE", key, dice.randint(-8, 8), dice.randint(-8, 8)), ("PTTL", key), ("TTL", key),
-                ("DEL", key, other), ("UNLINK", key), ("PEXPIRE", key, dice.choice([ttl, ttl, 0, -1])),
+                ("GETRANGE", key, rng.randint(-8, 8), rng.randint(-8, 8)), ("PTTL", key), ("TTL", key),
+                ("DEL", key, other), ("UNLINK", key), ("PEXPIRE", key, rng.choice([ttl, ttl, 0, -1])),
                 ("EXPIRE", key, ttl // 1000)])
 
         for _ in range(200):
             self.same(*(command() for _ in range(3)), keys=keys)
-            self.same(("WATCH", dice.choice(keys)), command(), dice.choice(["PING", "PING", "UNWATCH"]), "MULTI",
-                      *(command() for _ in range(dice.randrange(4))), dice.choice(["EXEC", "EXEC", "DISCARD"]),
+            self.same(("WATCH", rng.choice(keys)), command(), rng.choice(["PING", "PING", "UNWATCH"]), "MULTI",
+                      *(command() for _ in range(rng.randrange(4))), rng.choice(["EXEC", "EXEC", "DISCARD"]),
                       keys=keys)
 
 
@@ -190,17 +192,17 @@ class Replicated(Case):
         clients[leader - 1].send("GET a", "GET a", "GET a")
         clients[leader - 2].send("SET b v NX")
         self.refused(clients[leader - 1].read(), "^LOADING ")
-        self.assertGreaterEqual(time.monotonic() - begun, PATIENCE)
+        self.assertGreaterEqual(time.monotonic() - begun, LEADER_WAIT)
         with self.subTest("the waits of a pipeline do not add up"):
             begun = time.monotonic()
             for _ in range(2):
                 self.refused(clients[leader - 1].read(), "^LOADING ")
-            self.assertLess(time.monotonic() - begun, 1.9 * PATIENCE)
+            self.assertLess(time.monotonic() - begun, 1.9 * LEADER_WAIT)
         self.refused(clients[leader - 2].read(), "^(LOADING|UNKNOWNOUTCOME) ")
 
     @staticmethod
     def served(client, *words):
-        """On a busy machine a cluster may be without a leader at any time."""
+        """Retries while the reply is LOADING, because on a busy machine a cluster may lose its leader at any time."""
         def answered():
             answer = client(*words)
             return [] if isinstance(answer, Error) and answer.startswith("LOADING") else [answer]
@@ -232,7 +234,7 @@ class Replicated(Case):
         holder.send(signal.SIGUSR2)
         ended = holder.wait()
         self.assertEqual((ended.code, answers), (0, [1] * 20),
-                         f"the failover took {took:.1f} s, and a command waits {PATIENCE} s for it: {ended}")
+                         f"the failover took {took:.1f} s, and a command waits {LEADER_WAIT} s for it: {ended}")
 
 
 if __name__ == "__main__":

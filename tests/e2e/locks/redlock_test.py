@@ -1,4 +1,4 @@
-"""`holdfast redlock` over real Redis masters, and the tokens that Holdfast allots for it."""
+"""Tests `holdfast redlock` over real Redis masters, and the tokens that Holdfast allots for it."""
 
 import contextlib
 import os
@@ -12,11 +12,11 @@ from lib import harness
 from quota.agent_test import Peer
 
 TTL = 3
-MASTERS = []  # shared, since each has to run for a ttl before it has a vote
+MASTERS = []  # The tests share them, because each must run for a TTL before it has a vote.
 
 
 def read(file):
-    """As text; None for a nil, and pairs as a dict."""
+    """Reads a reply. Returns text, None for a nil, or a dictionary for an array of pairs."""
     kind, line = file.read(1), file.readline().decode().strip()
     if kind == b"*":
         return {read(file): read(file) for _ in range(int(line) // 2)}
@@ -103,7 +103,7 @@ class RedlockTest(harness.TestCase):
 
 
 class Beginnings(RedlockTest):
-    """These need no vote of the shared masters, and run while those come of age."""
+    """These tests need no vote from the shared masters, so they run while those wait out their first TTL."""
 
     def test_allotted_tokens_rise_over_kills(self):
         self.post("/v1/feature-level/set", level=3)
@@ -161,20 +161,20 @@ class Locks(RedlockTest):
         return sum(int(master(f"EXISTS {self.name}")) for master in MASTERS)
 
     def hold(self, **options):
-        """Its first line is its fence."""
+        """Starts a holder. The first line of its output is its fence."""
         holder = self.start(command=("sh", "-c", "printenv HOLDFAST_FENCE; exec tail -f /dev/null"), **options)
         holder.wait_line(bool, "the command runs")
         return holder
 
     def assert_fenced_off(self, holder, **options):
-        """A successor writes. Then a write of the holder, which was under way, is refused."""
+        """Checks that after a successor has written, a delayed write of the holder is refused."""
         check = ("fence", "check", self.path("report"))
         self.ends(self.start("--wait", "1m", command=(harness.BINARY, *check), **options), 0)
         late = harness.run(*check, "--", "echo", "written", env={"HOLDFAST_FENCE": holder.lines[0]})
         self.assertEqual((late.code, late.out), (76, ""), late)
         self.assertIn("FENCE_STALE", late.err)
 
-    def test_tokens_rise_and_keys_are_given_back(self):
+    def test_tokens_rise_and_keys_are_released(self):
         first = self.token(self.start())
         self.assertLess(self.keys(), 2)
         answer = self.ends(self.start(command=("sh", "-c", "echo $HOLDFAST_FENCING_TOKEN; exit 7")), 7)
@@ -230,7 +230,7 @@ class Locks(RedlockTest):
         self.refused(self.start(urls=[master.url + "/99"]), 69, "out of range")
 
     def test_no_token_no_lock(self):
-        self.urls.pop()  # of two, both must answer
+        self.urls.pop()  # With two masters, both must respond.
         self.holdfast.json("acquire", self.name, "--ttl", "1m")
         self.refused(self.start(), 75)
         self.assertEqual(self.keys(), 0)
@@ -262,7 +262,7 @@ class Locks(RedlockTest):
         self.ends(holder, 76)
 
     def test_the_clock_of_a_master_jumps(self):
-        """Each reaches two masters, and the one that they share lets the key expire early."""
+        """Each client reaches two masters, and the master that they share expires the key early."""
         holder = self.hold(urls=[*self.urls[:2], absent()])
         MASTERS[1](f"PEXPIRE {self.name} 0")
         self.assert_fenced_off(holder, urls=[absent(), *self.urls[1:]])

@@ -1,4 +1,4 @@
-"""One request id in the cron lines of several hosts: only one of them is told that it may work."""
+"""Tests one request id in the cron lines of several hosts. Only one host may be told to do the work."""
 
 import json
 import subprocess
@@ -8,7 +8,7 @@ from lib import harness
 
 class OneLineOnTwoHosts(harness.TestCase):
     def acquire_at(self, host: str, server: harness.Server) -> tuple[int, dict[str, object]]:
-        """On a machine with this name."""
+        """Acquires the lock under this host name. Returns the exit code and the JSON output."""
         script = 'hostname "$1"; shift; exec "$@"'
         done = subprocess.run(["unshare", "--uts", "sh", "-c", script, "sh", host, harness.BINARY, "acquire", "nightly",
                                "--request-id", "job-17", "--endpoints", server.address, "-o", "json"],

@@ -1,5 +1,5 @@
-"""`holdfast` in scripts: where a command begins, what is said about it, a service that is away, signals
-of timeout(1), users and pipes, and what a mistake leads to."""
+"""Tests `holdfast` in scripts: where a command begins, the messages about it, an unavailable service, signals from
+timeout(1), other users, pipes, and usage errors."""
 
 import fcntl
 import os
@@ -12,7 +12,7 @@ import unittest
 from lib import harness
 from lib.terminal import TerminalCase
 
-# Seconds in which something ends that does not wait for anything.
+# A program that waits for nothing ends within this many seconds.
 SOON = 3.0
 
 
@@ -78,11 +78,11 @@ class FullPipes(TerminalCase):
         self.size = os.write(self.writer, b"x" * fcntl.fcntl(self.writer, fcntl.F_GETPIPE_SZ))
 
     def begin_into_it(self, line: str) -> harness.Background:
-        """What it writes to standard output waits behind what is in the pipe."""
+        """Starts a program whose standard output is the full pipe, so that its writes block."""
         return self.begin(f"bash -c \"exec {line} >/proc/{os.getpid()}/fd/{self.writer}\"")
 
     def rest(self) -> str:
-        """What came behind it, to the end."""
+        """Drains the pipe and returns everything after the filler."""
         os.close(self.writer)
         with os.fdopen(os.dup(self.reader), "rb") as file:
             return file.read()[self.size:].decode()
@@ -106,7 +106,7 @@ class FullPipes(TerminalCase):
 class Suspended(TerminalCase):
     COMMAND = "-- sh -c 'echo $$; kill -STOP $$; echo on'"
 
-    def test_is_said(self) -> None:
+    def test_is_reported(self) -> None:
         call = self.begin(f"holdfast lock x {self.COMMAND}")
         line = call.wait_line(lambda line: "suspended" in line, "it says so")
         self.assertIn("x stays locked", line)
@@ -122,7 +122,7 @@ class Suspended(TerminalCase):
         self.assertEqual(call.wait().code, 0)
 
     def test_ends_by_a_signal(self) -> None:
-        """As under timeout(1), which lets a command go on that it ends."""
+        """This matches timeout(1), which continues a stopped command when it terminates it."""
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             with self.subTest(number=number):
                 name = number.name.lower()
@@ -135,7 +135,7 @@ class Suspended(TerminalCase):
 
 
 class Leftovers(TerminalCase):
-    # As an init script does it.
+    # This starts a daemon as an init script does.
     START = "sh -c 'setsid nohup sleep 300 >/dev/null 2>&1 & echo $!'"
 
     def test_are_stopped_and_named(self) -> None:
@@ -152,9 +152,9 @@ class Leftovers(TerminalCase):
                                                           "names": f"sleep ({answer.out.strip()})"})
 
     def test_may_be_left_alone(self) -> None:
-        for verb in ("lock x", "elect x --value me"):
-            with self.subTest(verb=verb):
-                answer = self.call(f"holdfast {verb} --leave-daemons -- {self.START}")
+        for subcommand in ("lock x", "elect x --value me"):
+            with self.subTest(subcommand=subcommand):
+                answer = self.call(f"holdfast {subcommand} --leave-daemons -- {self.START}")
                 self.assertEqual((answer.code, answer.err), (0, ""))
                 self.assertTrue(self.is_free())
                 self.assertEqual(self.left("sleep"), [int(answer.out)])
@@ -162,7 +162,7 @@ class Leftovers(TerminalCase):
                 harness.wait_until(lambda: not self.left("sleep"), "it has ended")
 
 
-class AwayService(TerminalCase):
+class UnavailableService(TerminalCase):
     CALLS = ("lock b --wait 1m -- echo done", "lock b2 --wait 1m --ttl 20s -- echo done",
              "elect c --value x -- echo done", "elect c2 --value x", "acquire d --wait 1m -o json")
 
@@ -189,7 +189,7 @@ class AwayService(TerminalCase):
         for line in self.CALLS:
             with self.subTest(line=line):
                 call = self.begin(f"holdfast {line}")
-                # From then on it hears signals: its client has threads.
+                # Once its client has started threads, it handles signals.
                 harness.wait_until(lambda: len(os.listdir(f"/proc/{call.process.pid}/task")) > 2, "it asks")
                 begin = time.monotonic()
                 call.send(signal.SIGTERM)
@@ -218,7 +218,7 @@ class Elections(TerminalCase):
         self.assertTrue(self.is_free("demo"))
 
     def test_timeout_makes_a_leader_resign(self) -> None:
-        """It sends two signals, one of them to the whole group."""
+        """timeout(1) sends two signals, one of them to the whole process group."""
         calls = {f"demo{i}": self.begin(f"timeout 2 holdfast elect demo{i} --value x") for i in range(6)}
         for name, call in calls.items():
             answer = call.wait()
@@ -244,15 +244,15 @@ class Mistakes(TerminalCase):
         self.assertEqual(self.call("holdfast status --json").json["role"], "leader")
 
     def test_words_that_do_not_exist(self) -> None:
-        for line, said in (("holdfast nonsense", "there is no command nonsense"),
-                           ("holdfast stauts", "did you mean status?"),
-                           ("holdfast session opne", "did you mean open?"),
-                           ("holdfast acquire x --tll 5s", "did you mean --ttl?"),
-                           ("holdfast lock x --wiat 5s -- true", "did you mean --wait?")):
+        for line, message in (("holdfast nonsense", "there is no command nonsense"),
+                              ("holdfast stauts", "did you mean status?"),
+                              ("holdfast session opne", "did you mean open?"),
+                              ("holdfast acquire x --tll 5s", "did you mean --ttl?"),
+                              ("holdfast lock x --wiat 5s -- true", "did you mean --wait?")):
             with self.subTest(line=line):
                 answer = self.call(line)
                 self.assertEqual((answer.code, answer.out), (64, ""), answer)
-                self.assertIn(said, answer.err)
+                self.assertIn(message, answer.err)
 
     def test_durations(self) -> None:
         for text, milliseconds in (("1m30s", 90_000), ("0.5s", 500), ("2 h", 7_200_000), ("2H", 7_200_000)):
@@ -272,7 +272,7 @@ class Mistakes(TerminalCase):
                 self.assertNotIn("[a-z", answer.err)
 
     def test_bytes_that_are_no_text_are_refused_at_once(self) -> None:
-        self.holdfast.kill()  # asking it would take seconds
+        self.holdfast.kill()  # A request to it would now take seconds.
         lines = ("holdfast acquire $'\\xff'", "holdfast acquire x --owner $'\\xff'", "holdfast $'\\xff'",
                  "holdfast elect x --value $'a\\xff'", "holdfast lock x --metadata a=$'\\xff' -- true",
                  "holdfast describe $'\\xff'", "holdfast acquire x --ttl $'\\xff'")
@@ -285,7 +285,7 @@ class Mistakes(TerminalCase):
         self.assertLess((time.monotonic() - begin) / len(lines), 0.7, "seconds for each")
 
     def test_a_command_may_have_any_bytes(self) -> None:
-        """Names of files are not always text."""
+        """File names are not always valid UTF-8."""
         self.assertEqual(self.call("holdfast lock x -- printf %s $'\\xff' | od -An -tx1").out, " ff\n")
 
     def test_endpoints(self) -> None:
@@ -298,7 +298,7 @@ class Mistakes(TerminalCase):
         self.assertEqual(answer.code, 64, answer)
         self.assertIn('"127.0.0.1:port" is not HOST:PORT', answer.err)
 
-    # A loopback device of its own, where the default port is nobody else's.
+    # This script brings up loopback in a private network namespace, where the default port is free.
     ALONE = """
 import fcntl, os, socket, struct, sys
 with socket.socket() as any_socket:

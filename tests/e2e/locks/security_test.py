@@ -1,5 +1,5 @@
-"""What docs/SECURITY.md promises, on real processes: several tokens for one identity, rights on prefixes
-in every front, secrets that are replaced while the server runs, `--check-config`, and `doctor`."""
+"""Tests the promises of docs/SECURITY.md on real processes: several tokens for one identity, rights on prefixes in
+every front, secrets that are replaced while the server runs, `--check-config`, and `doctor`."""
 
 import hashlib
 import http.client
@@ -18,8 +18,8 @@ from lib import harness
 from lib.resp import Resp
 from lib.overlap import Overlapping
 
-LOOKS_EVERY = 10.0  # seconds between two readings of tokens and certificates
-SOON = 5.0  # "at once", on a machine that has other work
+RELOAD_EVERY = 10.0  # seconds between two reloads of tokens and certificates
+SOON = 5.0  # the limit for "at once" on a busy machine
 
 
 def token(name: str) -> str:
@@ -35,10 +35,10 @@ def bearer(secret: str) -> dict[str, str]:
 
 
 class Secured(harness.TestCase):
-    """A server with identities, which listens in every front."""
+    """A test case for a server that has identities and listens on every front."""
 
     def write(self, name: str, content: str | bytes) -> str:
-        """In the place of what is there, in one step."""
+        """Replaces the file atomically and returns its path."""
         path = self.path(name)
         with open(path + ".new", "wb") as file:
             file.write(content.encode() if isinstance(content, str) else content)
@@ -46,7 +46,7 @@ class Secured(harness.TestCase):
         return path
 
     def identity(self, name: str, *lines: str) -> str:
-        """One table. Without other lines about tokens it has token(name)."""
+        """Returns one [[identity]] table. Its token is token(name), unless `lines` set one."""
         if not any(line.startswith("token_") for line in lines):
             lines += (f"token_sha256 = '{sha256(token(name))}'",)
         return "\n".join(["[[identity]]", f"name = '{name}'", *lines, ""])
@@ -59,14 +59,14 @@ class Secured(harness.TestCase):
                            self.resp_address, *words)
 
     def with_token(self, secret: str) -> dict[str, str]:
-        """The environment of a client that has it in a file."""
+        """Returns the environment of a client that has this secret in its token file."""
         return {"HOLDFAST_TOKEN_FILE": self.write("client-" + sha256(secret)[:8], secret + "\n")}
 
     def code_of(self, holdfast: harness.Server, secret: str) -> int:
         return holdfast.run("status", env=self.with_token(secret)).code
 
     def work(self, holdfast: harness.Server, *options: str, env: dict[str, str] | None = None) -> harness.Background:
-        """`holdfast lock work` with a command that goes on until it is ended."""
+        """Starts `holdfast lock work` with a command that runs until it is killed."""
         call = harness.Background(["lock", "work", "--ttl", "3s", "--endpoints", holdfast.address, *options, "--", "sh",
                                    "-c", "echo at work; exec tail -f /dev/null"], env=env)
         self.addCleanup(call.close)
@@ -88,7 +88,7 @@ class Secured(harness.TestCase):
         return connection
 
     def http(self, secret: str, target: str, fields: dict[str, Any] | None = None) -> int:
-        """The status of the answer: a POST if there are fields."""
+        """Sends a GET, or a POST if there are fields, and returns the status of the response."""
         connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=harness.DEADLINE)
         try:
             body = None if fields is None else json.dumps(fields)
@@ -135,7 +135,7 @@ class Tokens(Secured):
         holdfast.process.send_signal(signal.SIGHUP)
         self.until_unknown(holdfast, old)
 
-        # Renewed since: it lives longer than the ttl lasts.
+        # The lock outlives its TTL, so it must have been renewed since the rotation.
         until = self.held_for(holdfast, "work", new) + 6000
         harness.wait_until(lambda: self.held_for(holdfast, "work", new) > until, "the lock is renewed")
         holder = holdfast.json("describe", "work", env=self.with_token(new))["holder"]
@@ -151,7 +151,7 @@ class Tokens(Secured):
         lines = self.write("lines", token("old"))
         holdfast = self.serve(self.identity("billing", f"token_file = '{lines}'"))
         self.write("lines", token("new"))
-        self.until_known(holdfast, token("new"), LOOKS_EVERY + SOON)
+        self.until_known(holdfast, token("new"), RELOAD_EVERY + SOON)
         self.assertEqual(self.code_of(holdfast, token("old")), 77)
 
     def test_a_file_that_cannot_be_used_changes_nothing(self) -> None:
@@ -163,17 +163,17 @@ class Tokens(Secured):
                 seen = len(holdfast.logged())
                 break_it()
                 holdfast.process.send_signal(signal.SIGHUP)
-                said = harness.wait_until(lambda: holdfast.logged()[seen:], "a line in the log", SOON)
-                self.assertIn("billing", said)
-                self.assertIn(lines, said)
-                self.assertNotIn("short\n", said)
+                logged = harness.wait_until(lambda: holdfast.logged()[seen:], "a line in the log", SOON)
+                self.assertIn("billing", logged)
+                self.assertIn(lines, logged)
+                self.assertNotIn("short\n", logged)
                 self.assertEqual(self.code_of(holdfast, token("old")), 0)
         self.write("lines", token("new"))
         holdfast.process.send_signal(signal.SIGHUP)
         self.until_known(holdfast, token("new"), SOON)
 
     def test_a_folder_in_the_place_of_a_token_file(self) -> None:
-        """As a mount that went wrong leaves it."""
+        """A failed mount leaves a folder like this."""
         lines, mine = self.write("lines", token("old")), self.write("mine", token("old"))
         holdfast = self.serve(self.identity("billing", f"token_file = '{lines}'"))
         os.remove(lines)
@@ -194,8 +194,8 @@ class Tokens(Secured):
         self.assertTrue(str(connection.call("AUTH", token("old"))).startswith("WRONGPASS"))
         self.resp(token("new"))
 
-    def test_files_as_people_save_them(self) -> None:
-        """For the server and for its clients, and each with the plain form of the other."""
+    def test_token_files_as_editors_save_them(self) -> None:
+        """The server and its clients accept each form, also when the other side has the plain form."""
         forms: dict[str, Callable[[str], str]] = {
             "plain": lambda text: text, "mark": lambda text: "\ufeff" + text + "\n",
             "windows": lambda text: text + "\r\n", "mark-windows": lambda text: f"\ufeff{text}\r\n\r\n",
@@ -211,12 +211,12 @@ class Tokens(Secured):
                 self.assertEqual(self.http(token(name), "/v1/status"), 200)
 
     def no_tokens(self) -> dict[str, bytes]:
-        """Files with a line that no client can send: a token has printable characters and no blanks."""
+        """Returns file contents that no client can send, since a token has printable characters and no blanks."""
         return {"utf-16": (token("a") + "\r\n").encode("utf-16"), "assignment": f"TOKEN = {token('a')}\n".encode(),
                 "no text": bytes(range(128, 160)), "accents": "clé-très-secrète-été".encode()}
 
     def test_lines_that_cannot_be_tokens(self) -> None:
-        """Taken as they are they would refuse everybody. Blanks are allowed: other clients may send them."""
+        """Taken literally, they would lock everybody out. Blanks are allowed, because other clients may send them."""
         for name, content in self.no_tokens().items():
             if name == "assignment":
                 continue
@@ -246,48 +246,48 @@ class Tokens(Secured):
 
 
 class Rights(Secured):
-    """Asked in every front: the command line (gRPC), HTTP and RESP."""
+    """Checks rights on every front: the command line (gRPC), HTTP and RESP."""
 
-    def by_command_line(self, secret: str, verb: str, name: str) -> bool:
+    def by_command_line(self, secret: str, action: str, name: str) -> bool:
         env = self.with_token(secret)
-        if verb == "watch":
+        if action == "watch":
             call = self.background(self.holdfast, "watch", name, "-o", "json", env=env)
             harness.wait_until(lambda: call.lines, "the first line of a watch")
             return json.loads(call.lines[0]).get("kind") == "STARTED"
-        verb = {"lock": "acquire", "look": "describe"}.get(verb, verb)
-        answer = self.holdfast.run(verb, name, "-o", "json", env=env)
+        action = {"lock": "acquire", "look": "describe"}.get(action, action)
+        answer = self.holdfast.run(action, name, "-o", "json", env=env)
         self.assertIn(answer.code, (0, 75, 77), answer)
         if answer.code == 77:
             self.assert_error(answer, 77)
             self.assertEqual(answer.json["error"]["code"], "PERMISSION_DENIED")
         return answer.code != 77
 
-    def by_http(self, secret: str, verb: str, name: str) -> bool:
-        if verb == "lock":
+    def by_http(self, secret: str, action: str, name: str) -> bool:
+        if action == "lock":
             status = self.http(secret, "/v1/locks/acquire", {"resource": name})
-        elif verb == "look":
+        elif action == "look":
             status = self.http(secret, "/v1/locks/describe?resource=" + name)
         else:
-            status = self.http(secret, f"/v1/locks/{verb}?prefix={name}")
+            status = self.http(secret, f"/v1/locks/{action}?prefix={name}")
         self.assertIn(status, (200, 403))
         return status == 200
 
-    def by_resp(self, secret: str, verb: str, name: str) -> bool:
+    def by_resp(self, secret: str, action: str, name: str) -> bool:
         words = {"lock": ("HOLDFAST.ACQUIRE", name), "look": ("HOLDFAST.DESCRIBE", name),
-                 "list": ("HOLDFAST.LIST", "PREFIX", name), "watch": ("HOLDFAST.WATCH", "PREFIX", name)}[verb]
+                 "list": ("HOLDFAST.LIST", "PREFIX", name), "watch": ("HOLDFAST.WATCH", "PREFIX", name)}[action]
         reply = self.resp(secret, version=3).call(*words)
         if isinstance(reply, Exception):
             self.assertTrue(str(reply).startswith("NOPERM "), reply)
         return not isinstance(reply, Exception)
 
     def assert_may(self, who: str, expected: dict[tuple[str, str], bool]) -> None:
-        for (verb, name), may in expected.items():
-            for ask in (self.by_command_line, self.by_http, self.by_resp):
-                with self.subTest(who=who, verb=verb, name=name, front=ask.__name__):
-                    self.assertEqual(ask(token(who), verb, name), may)
+        for (action, name), may in expected.items():
+            for attempt in (self.by_command_line, self.by_http, self.by_resp):
+                with self.subTest(who=who, action=action, name=name, front=attempt.__name__):
+                    self.assertEqual(attempt(token(who), action, name), may)
 
     def start(self, *identities: str) -> dict[str, str]:
-        """The environment of an administrator."""
+        """Starts the server and returns the environment of an administrator."""
         self.holdfast = self.serve(self.identity("root", "role = 'admin'"), *identities)
         return self.with_token(token("root"))
 
@@ -302,7 +302,7 @@ class Rights(Secured):
             with self.subTest(words=words):
                 self.holdfast.json(*words, env=reader)
         self.assertEqual(self.http(token("grafana"), "/metrics"), 200)
-        mine = ("--lease-id", lease["lease_id"])  # even if it gets to know one
+        mine = ("--lease-id", lease["lease_id"])  # Even a leaked lease id is of no use.
         touched = self.path("touched")
         for words in (("release", "a", *mine), ("renew", "a", *mine), ("break", "a", "--reason", "r"),
                       ("cancel", "a", "--request-id", "r-1"), ("session", "open"),
@@ -333,9 +333,9 @@ class Rights(Secured):
         expected = {("lock", "orders/1"): True, ("lock", "stock/1"): False, ("lock", "other"): False,
                     ("lock", "orders"): False, ("look", "orders/1"): True, ("look", "stock/1"): True,
                     ("look", "payroll"): False}
-        for verb in ("list", "watch"):
-            expected |= {(verb, "orders/"): True, (verb, "orders/2026/"): True, (verb, "stock/"): True,
-                         (verb, ""): False, (verb, "orders"): False, (verb, "payroll"): False}
+        for action in ("list", "watch"):
+            expected |= {(action, "orders/"): True, (action, "orders/2026/"): True, (action, "stock/"): True,
+                         (action, ""): False, (action, "orders"): False, (action, "payroll"): False}
         self.assert_may("billing", expected)
 
         billing = self.with_token(token("billing"))
@@ -369,7 +369,7 @@ class WithCertificates(Secured):
             self.skipTest("there is no openssl to make certificates with")
 
     def certificate(self, name: str, days: int = 2) -> tuple[str, str]:
-        """Certificate and key. It is its own CA, so that whoever trusts another one does not take it."""
+        """Creates a certificate and a key. It is self-signed, so a client that trusts another one rejects it."""
         certificate, key = self.path(name + ".pem"), self.path(name + ".key")
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                         "-keyout", key, "-out", certificate, "-subj", "/CN=" + name, "-days", str(days), "-addext",
@@ -377,7 +377,7 @@ class WithCertificates(Secured):
         return certificate, key
 
     def install(self, name: str) -> None:
-        """As the certificate of the server."""
+        """Installs this certificate and its key as the server's."""
         for kind in ("key", "pem"):
             self.write("tls." + kind, self.read(f"{name}.{kind}"))
 
@@ -391,7 +391,7 @@ class WithCertificates(Secured):
 
 class Certificates(Overlapping, WithCertificates):
     def shown(self, port: int) -> str:
-        """The name in the certificate that a new connection sees, or why there is none."""
+        """Returns the name of the certificate that a new connection sees, or why the handshake failed."""
         context = ssl.create_default_context()
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
@@ -409,7 +409,7 @@ class Certificates(Overlapping, WithCertificates):
         return {"grpc": holdfast.port, "http": self.http_port}
 
     def days_left(self, trusted: str) -> float:
-        """As the metric shows it."""
+        """Returns the days until the certificate expires, according to the metric."""
         context = ssl.create_default_context(cafile=self.path(trusted + ".pem"))
         connection = http.client.HTTPSConnection("127.0.0.1", self.http_port, timeout=harness.DEADLINE, context=context)
         try:
@@ -453,20 +453,20 @@ class Certificates(Overlapping, WithCertificates):
         self.install("second")
         self.let_next_case_begin()
         for port in self.ports(holdfast).values():
-            harness.wait_until(lambda port=port: self.shown(port) == "second", "the new certificate", 2 * LOOKS_EVERY)
+            harness.wait_until(lambda port=port: self.shown(port) == "second", "the new certificate", 2 * RELOAD_EVERY)
 
     def moments(self, seconds: float) -> Iterator[None]:
-        """Many of them, for what must not happen meanwhile."""
+        """Yields repeatedly for this long, to check that something does not happen in the meantime."""
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             yield
 
     def check_that_the_old_one_stays(self, holdfast: harness.Server, ports: dict[str, int]) -> None:
-        """While the files are bad. Then they are mended."""
+        """Checks that the old certificate stays while the files are bad, and that the new one follows a fix."""
         seen = len(holdfast.logged())
         holdfast.process.send_signal(signal.SIGHUP)
         answers: dict[str, set[str]] = {front: set() for front in ports}
-        for _ in self.moments(LOOKS_EVERY + 1):
+        for _ in self.moments(RELOAD_EVERY + 1):
             for front, port in ports.items():
                 answers[front].add(self.shown(port))
         for front, shown in answers.items():
@@ -489,7 +489,7 @@ class Certificates(Overlapping, WithCertificates):
         self.check_that_the_old_one_stays(holdfast, self.ports(holdfast))
 
     def test_a_key_of_another_certificate_changes_nothing(self) -> None:
-        """Here without the HTTP listener."""
+        """This test runs without the HTTP listener."""
         self.certificate("first")
         self.certificate("second")
         self.install("first")
@@ -499,7 +499,7 @@ class Certificates(Overlapping, WithCertificates):
 
 
 class CheckConfig(WithCertificates):
-    """`holdfast server --check-config` says what a start says."""
+    """Tests that `holdfast server --check-config` reports the same as a real start."""
 
     def files(self) -> dict[str, tuple[int, int]]:
         found = {}
@@ -516,12 +516,12 @@ class CheckConfig(WithCertificates):
         return answer
 
     def assert_both_refuse(self, *words: str, names: str) -> None:
-        """With the same answer, which says `names`."""
+        """Checks that --check-config and a real start fail with the same error, which contains `names`."""
         if "--listen" not in words:
             words = ("--listen", f"127.0.0.1:{harness.free_port()}", *words)
         checked = self.check(*words)
         try:
-            started = harness.run("server", *words, "-o", "json", timeout=LOOKS_EVERY)
+            started = harness.run("server", *words, "-o", "json", timeout=RELOAD_EVERY)
         except subprocess.TimeoutExpired:
             self.fail(f"a start accepts it, the check says: {checked}")
         self.assertIn(started.code, (64, 69, 77), started)
@@ -602,7 +602,7 @@ class CheckConfig(WithCertificates):
                                         names=address)
 
     def test_nodes(self) -> None:
-        """Over an etcd that nobody has started: what is wrong here is said before."""
+        """No etcd is running, because these errors are reported before the node connects."""
         cert, key = self.certificate("first")
         other_key, missing = self.certificate("second")[1], self.path("missing")
         node = ("--data-dir", self.path("data"), "--etcd", f"127.0.0.1:{harness.free_port()}", "--node", "n0",
@@ -616,9 +616,9 @@ class CheckConfig(WithCertificates):
                 "missing key": ((*mutual, "--set", "node.key=" + missing), missing)}.items():
             with self.subTest(what):
                 self.assert_both_refuse(*node, *words, names=names)
-        sound = self.check(*node, *mutual, "--set", "node.key=" + key)
-        self.assertEqual(sound.code, 0, sound)
-        self.assertIn("node.peers", sound.json["notes"][-1]["note"])
+        valid = self.check(*node, *mutual, "--set", "node.key=" + key)
+        self.assertEqual(valid.code, 0, valid)
+        self.assertIn("node.peers", valid.json["notes"][-1]["note"])
 
     def test_beside_a_running_server(self) -> None:
         self.certificate("first", days=3)
@@ -628,14 +628,14 @@ class CheckConfig(WithCertificates):
                              "--check-config", "-o", "json")
         self.assertEqual(answer.code, 0, answer)
         self.assertTrue(answer.json["sound"])
-        self.assertIn("tls.cert", answer.json["notes"][0]["note"])  # it ends soon
+        self.assertIn("tls.cert", answer.json["notes"][0]["note"])  # It expires soon.
         env = self.with_token(token("billing"))
         self.assertEqual(holdfast.run("status", "--ca", self.path("first.pem"), env=env).code, 0)
 
 
 class Doctor(WithCertificates):
     def doctor(self, address: str, *words: str, secret: str = "") -> dict[str, Any]:
-        """What it says, which fits its exit code."""
+        """Runs `doctor`, checks that its exit code matches its report, and returns the report."""
         env = self.with_token(secret) if secret else {}
         answer = harness.run("doctor", "--endpoints", address, *words, "-o", "json", env=env)
         self.assertEqual(answer.code, 0 if answer.json["sound"] else 69, answer)
@@ -648,7 +648,7 @@ class Doctor(WithCertificates):
         self.assertIn(found, wrong[0]["found"])
         self.assertIn(step, wrong[0]["next"])
 
-    def test_all_is_sound(self) -> None:
+    def test_all_is_healthy(self) -> None:
         holdfast = self.server()
         report = self.doctor(holdfast.address)
         self.assertTrue(report["sound"], report)
@@ -656,9 +656,9 @@ class Doctor(WithCertificates):
 
     def test_nobody_listens(self) -> None:
         self.assert_finds(self.doctor(f"127.0.0.1:{harness.free_port()}"), "address", "refused", "holdfast server")
-        told = harness.run("doctor", "--endpoints", f"127.0.0.1:{harness.free_port()}")
-        self.assertEqual(told.code, 69)
-        self.assertIn("holdfast server", told.out)
+        result = harness.run("doctor", "--endpoints", f"127.0.0.1:{harness.free_port()}")
+        self.assertEqual(result.code, 69)
+        self.assertIn("holdfast server", result.out)
 
     def test_the_port_of_another_front(self) -> None:
         self.serve()

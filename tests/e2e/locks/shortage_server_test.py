@@ -1,5 +1,5 @@
-"""`holdfast server` without descriptors and with slow clients, and `holdfast bench` without descriptors.
-directory_test.py has the full disk of a single server."""
+"""Tests `holdfast server` without descriptors and with slow clients, and `holdfast bench` without descriptors.
+directory_test.py tests a single server on a full disk."""
 
 import hashlib
 import pathlib

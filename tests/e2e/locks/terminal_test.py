@@ -1,5 +1,5 @@
-"""`holdfast` at a terminal: keys, jobs, pagers and prompts as with flock(1), a terminal that is closed,
-completion, the manual page."""
+"""Tests `holdfast` at a terminal: keys, jobs, pagers and prompts as with flock(1), a closed terminal, completion, and
+the manual page."""
 
 import os
 import re
@@ -21,7 +21,7 @@ def needs(program: str) -> None:
 
 
 class Keys(TerminalCase):
-    # Each with what it shows when it is at work, or nothing if it waits for the lock `held`.
+    # Each command maps to what it prints once it runs, or to "" if it waits for the lock `held`.
     COMMANDS = {
         "holdfast lock x -- sh -c 'echo begun; exec sleep 60'": "begun",
         "holdfast lock x --wait 1m -- holdfast lock y -- sh -c 'echo begun; exec sleep 60'": "begun",
@@ -30,7 +30,7 @@ class Keys(TerminalCase):
         "holdfast acquire held --wait 10m": "",
     }
     CAMPAIGN = {"holdfast elect x --value me": "LEADING"}
-    LOOKS = {
+    OBSERVERS = {
         "holdfast watch": "STARTED",
         "holdfast leader x --follow": "vacant",
         "holdfast top": "window",
@@ -40,7 +40,7 @@ class Keys(TerminalCase):
         super().setUp()
         self.lease = self.take("held")
 
-    def at_work(self, terminal: Terminal, sign: str) -> None:
+    def wait_started(self, terminal: Terminal, sign: str) -> None:
         if sign:
             terminal.expect(sign)
         else:
@@ -50,7 +50,7 @@ class Keys(TerminalCase):
         for name in ("x", "y"):
             self.assertTrue(self.is_free(name), shown)
         queue = self.describe("held")["queue"]
-        if queue:  # for the next case
+        if queue:  # Clean up for the next case.
             self.holdfast.json("release", "held", "--lease-id", self.lease)
             harness.wait_until(lambda: self.holdfast.run("acquire", "held").code == 0, "the queue is over")
         self.assertEqual(queue, [], "nobody waits")
@@ -61,15 +61,15 @@ class Keys(TerminalCase):
             for line, sign in self.COMMANDS.items():
                 with self.subTest(shell=shell, line=line):
                     terminal = self.terminal(shell, self.script(line, "echo next"))
-                    self.at_work(terminal, sign)
+                    self.wait_started(terminal, sign)
                     terminal.type(CTRL_C)
                     code, shown = terminal.ended()
                     self.assertEqual(code, -signal.SIGINT, shown)
                     self.assertNotIn("next", shown)
                     self.assert_nothing_is_left(shown)
 
-    def test_ctrl_c_ends_a_script_that_looks_on(self) -> None:
-        for line, sign in (self.CAMPAIGN | self.LOOKS).items():
+    def test_ctrl_c_ends_a_script_that_observes(self) -> None:
+        for line, sign in (self.CAMPAIGN | self.OBSERVERS).items():
             with self.subTest(line=line):
                 terminal = self.terminal("bash", self.script(line, "echo next"))
                 terminal.expect(sign)
@@ -84,7 +84,7 @@ class Keys(TerminalCase):
             for line, sign in self.COMMANDS.items():
                 with self.subTest(key=key, line=line):
                     terminal = self.terminal("bash", "-c", f"exec {line}")
-                    self.at_work(terminal, sign)
+                    self.wait_started(terminal, sign)
                     terminal.type(key)
                     code, shown = terminal.ended()
                     self.assertEqual(code, -number, shown)
@@ -114,7 +114,7 @@ class Keys(TerminalCase):
         for line, sign in self.COMMANDS.items():
             with self.subTest(line=line):
                 terminal = self.terminal("bash", "-c", f"exec {line}")
-                self.at_work(terminal, sign)
+                self.wait_started(terminal, sign)
                 terminal.process.send_signal(signal.SIGINT)
                 code, shown = terminal.ended()
                 self.assertEqual(code, 75 if "acquire" in line else 130, shown)
@@ -137,7 +137,7 @@ class Keys(TerminalCase):
         self.assertTrue(self.is_free(), shown)
 
     def test_ctrl_z_does_nothing_where_no_shell_could_resume(self) -> None:
-        """Such as in `ssh -t HOST holdfast lock ...`."""
+        """This happens in `ssh -t HOST holdfast lock ...`, for example."""
         terminal = self.terminal("holdfast", "lock", "x", "--", "bash", "-c", "echo begun; read line; echo got $line")
         terminal.expect("begun")
         terminal.type(CTRL_Z)
@@ -201,7 +201,7 @@ class Jobs(TerminalCase):
             self.assertIn("Stopped", shell.run("jobs"))
             self.assertEqual(self.describe()["state"], "TAKEN")
             shell.start("fg")
-        # It is renewed again: else it would be over by now.
+        # The lock is being renewed again. Otherwise it would expire within this time.
         harness.wait_until(lambda: self.describe()["holder"]["held_for_ms"] > 7000, "it is held for long")
         gate.open()
         self.assertIn("\ndone\n", shell.prompt())
@@ -277,14 +277,14 @@ class Jobs(TerminalCase):
 
 
 class HangUp(TerminalCase):
-    """The window is closed, or the connection of `ssh -t` breaks."""
+    """Tests a terminal whose window is closed, or whose `ssh -t` connection breaks."""
 
     def assert_over(self, name: str = "x") -> None:
         harness.wait_until(lambda: self.is_free(name), lambda: f"free: {self.describe(name)}", deadline=5)
         harness.wait_until(lambda: not self.left("sleep"), "the command has ended", deadline=5)
 
     def test_of_a_lock(self) -> None:
-        """It may lead the session itself, as in `ssh -t HOST holdfast lock ...`."""
+        """`holdfast lock` may be the session leader itself, as in `ssh -t HOST holdfast lock ...`."""
         command = "-- sh -c 'echo begun; sleep 60; :'"
         for name, words in (("of-a-script", ["bash", self.script(f"holdfast lock of-a-script {command}", ":")]),
                             ("leads", ["bash", "-c", f"exec holdfast lock leads {command}"])):
@@ -302,11 +302,11 @@ class HangUp(TerminalCase):
         self.assert_over()
 
     def test_of_one_that_waits(self) -> None:
-        for number, verb in enumerate(("lock held{} --wait 10m -- true", "acquire held{} --wait 10m")):
-            with self.subTest(verb=verb):
+        for number, command in enumerate(("lock held{} --wait 10m -- true", "acquire held{} --wait 10m")):
+            with self.subTest(command=command):
                 name = f"held{number}"
                 lease = self.take(name)
-                terminal = self.terminal("holdfast", *verb.format(number).split())
+                terminal = self.terminal("holdfast", *command.format(number).split())
                 self.wait_for_queue(name)
                 terminal.hang_up()
                 terminal.process.wait(harness.DEADLINE)
@@ -380,7 +380,7 @@ class Manual(unittest.TestCase):
             self.page = file.read().replace("\\-", "-")
 
     def entries(self, section: str) -> dict[str, str]:
-        """What each paragraph of a section begins with, and that whole line."""
+        """Returns the tag line of each paragraph in a section, keyed by its first word."""
         text = self.page.partition(f"\n.SH {section}\n")[2].partition("\n.SH ")[0]
         return {line.split()[1]: line for line in re.findall(r"^\.TP\n(\..*)$", text, re.M)}
 
@@ -389,7 +389,7 @@ class Manual(unittest.TestCase):
         done = subprocess.run(["groff", "-man", "-ww", "-z", MANUAL], capture_output=True, text=True, check=False)
         self.assertEqual((done.returncode, done.stderr), (0, ""))
 
-    def test_verbs(self) -> None:
+    def test_subcommands(self) -> None:
         entries = self.entries("VERBS")
         self.assertEqual(set(entries), set(pages_test.Help(()).below()))
         for path in pages_test.all_verbs():
@@ -406,8 +406,8 @@ class Manual(unittest.TestCase):
         page = pages_test.text_of("docs/CLI.md")
         written = re.findall(r"^\| (\d+) \|", page.partition("**Exit codes**")[2].partition("\n## ")[0], re.M)
         self.assertLessEqual({"0", "64", "70", "126", "127", *written}, found)
-        for verb in pages_test.all_verbs().values():
-            self.assertLessEqual(verb.codes, found, verb.usage)
+        for command in pages_test.all_verbs().values():
+            self.assertLessEqual(command.codes, found, command.usage)
 
 
 if __name__ == "__main__":
