@@ -1,4 +1,4 @@
-"""Who gets into `holdfast-orders` and may do what; its settings, and its signals."""
+"""Tests authentication and authorization in `holdfast-orders`, its settings, and its signal handling."""
 
 import concurrent.futures
 import hashlib
@@ -35,7 +35,7 @@ class Case(openapi.TestCase):
         return "--config", self.write("orders.toml", "".join(tables))
 
     def tls(self):
-        """Of a new authority each time."""
+        """Creates a new CA and server certificate on each call, and returns the server's options."""
         self.certificate("ca", "/CN=authority")
         self.certificate("server", "/CN=server", "subjectAltName=IP:127.0.0.1")
         return "--tls-cert", self.path("server.pem"), "--tls-key", self.path("server.key")
@@ -49,92 +49,94 @@ class Case(openapi.TestCase):
         return context
 
     def status(self, **more):
-        """None: there is no answer."""
+        """Returns the HTTP status of /v1/status, or None if there is no response."""
         try:
-            return self.shop.get("/v1/status", **more).status
+            return self.api.get("/v1/status", **more).status
         except (OSError, http.client.HTTPException):
             return None
 
 
 class Identities(Case):
     def test_strangers_get_only_the_health(self):
-        shop = self.serve(*self.identities())
+        api = self.serve(*self.identities())
         for headers in ({}, by("stranger"), {"Authorization": "Bearer"}, {"Authorization": "Basic " + token("root")}):
-            for reply in (shop.get("/metrics", headers=headers), shop.post(*RECEIPT, headers=headers)):
+            for reply in (api.get("/metrics", headers=headers), api.post(*RECEIPT, headers=headers)):
                 self.assert_reply(reply, 401, reason="UNAUTHENTICATED")
                 self.assertEqual("Bearer", reply.headers["WWW-Authenticate"])
         self.assert_read("/healthz")
-        self.assert_reply(shop.get("/v1/books", headers=by("root")), entries=0, pending=0)
-        self.assertNotIn("the-token-of", shop.logged())
+        self.assert_reply(api.get("/v1/books", headers=by("root")), entries=0, pending=0)
+        self.assertNotIn("the-token-of", api.logged())
 
     def test_the_roles_on_every_route(self):
-        shop = self.serve(*self.identities())
+        api = self.serve(*self.identities())
         special = {"listOpen": {"admin", "reader"}, "applyEvent": set(),
                    **dict.fromkeys(("reconcile", "resolve", "resend", "checkBooks"), {"admin"})}
         for (method, template), operation in openapi.OPERATIONS.items():
             path = template.format(id=openapi.NO_ID, sku="rope", list="events")
             body, usual = ({}, {"admin", "user"}) if method == "POST" else (None, set(ROLES.values()))
             with self.subTest(operation["operationId"]):
-                let_in = {role for name, role in ROLES.items() if shop.ask(method, path, body, by(name)).status != 403}
+                let_in = {role for name, role in ROLES.items()
+                          if api.request(method, path, body, by(name)).status != 403}
                 self.assertEqual(special.get(operation["operationId"], usual), let_in)
-                self.assertEqual(200 if operation.get("security") == [] else 401, shop.ask(method, path, body).status)
+                self.assertEqual(200 if operation.get("security") == [] else 401,
+                                 api.request(method, path, body).status)
 
     def test_keys_and_operations_belong_to_the_principal_and_orders_to_all(self):
-        shop = self.serve(*self.identities())
-        self.make(*RECEIPT, headers=by("root"))
-        sold = {name: self.make("/v1/orders", order("rope"), key="k", headers=by(name)) for name in ("till", "web")}
-        self.assert_reply(shop.get("/v1/items/rope", headers=by("web")), sold=2)
+        api = self.serve(*self.identities())
+        self.commit(*RECEIPT, headers=by("root"))
+        sold = {name: self.commit("/v1/orders", order("rope"), key="k", headers=by(name)) for name in ("till", "web")}
+        self.assert_reply(api.get("/v1/items/rope", headers=by("web")), sold=2)
         find = "/v1/operations?idempotency_key=k"
         for name, operation in sold.items():
-            self.assert_reply(shop.get(find, headers=by(name)), operation=operation, principal=name)
-        self.assert_reply(shop.get(find, headers=by("root")), 404)
+            self.assert_reply(api.get(find, headers=by(name)), operation=operation, principal=name)
+        self.assert_reply(api.get(find, headers=by("root")), 404)
         for path, status in ((find + "&principal=till", 403), ("/v1/operations/" + sold["till"], 404)):
-            self.assert_reply(shop.get(path, headers=by("web")), status)
+            self.assert_reply(api.get(path, headers=by("web")), status)
             for name in ("till", "grafana", "root"):
-                self.assert_reply(shop.get(path, headers=by(name)), operation=sold["till"])
-        self.assert_reply(shop.post(f"/v1/orders/{sold['till']}/cancel", headers=by("web")), principal="web")
+                self.assert_reply(api.get(path, headers=by(name)), operation=sold["till"])
+        self.assert_reply(api.post(f"/v1/orders/{sold['till']}/cancel", headers=by("web")), principal="web")
 
     def test_a_token_by_its_hash_is_a_user(self):
         digest = hashlib.sha256(token("till").encode()).hexdigest()
-        shop = self.serve("--config", self.write("c.toml", f"[[identity]]\nname = 'till'\ntoken_sha256 = '{digest}'"))
-        self.assert_reply(shop.post(*RECEIPT, headers=by("till")), 201, principal="till")
-        self.assert_reply(shop.get("/v1/books", headers=by("till")), 403)
+        api = self.serve("--config", self.write("c.toml", f"[[identity]]\nname = 'till'\ntoken_sha256 = '{digest}'"))
+        self.assert_reply(api.post(*RECEIPT, headers=by("till")), 201, principal="till")
+        self.assert_reply(api.get("/v1/books", headers=by("till")), 403)
         self.assertEqual(401, self.status(headers={"Authorization": "Bearer " + digest}))
 
     def test_sighup_replaces_a_token_and_keys_stay(self):
-        shop = self.serve(*self.identities())
-        receipt = self.make(*RECEIPT, key="k", headers=by("till"))
+        api = self.serve(*self.identities())
+        receipt = self.commit(*RECEIPT, key="k", headers=by("till"))
         for names, old in ((("till", "next"), 200), (("next",), 401)):
             self.write("till", "\n".join(map(token, names)))
-            shop.process.send_signal(signal.SIGHUP)
+            api.process.send_signal(signal.SIGHUP)
             harness.wait_until(lambda: [self.status(headers=by(name)) for name in ("till", "next")] == [old, 200],
                                "the file is read before it would be anyway", deadline=8)
         os.remove(self.path("till"))
-        shop.process.send_signal(signal.SIGHUP)
-        harness.wait_until(lambda: "stays in force" in shop.logged(), "a warning")
-        self.assertEqual(receipt, self.make(*RECEIPT, key="k", headers=by("next")))
+        api.process.send_signal(signal.SIGHUP)
+        harness.wait_until(lambda: "stays in force" in api.logged(), "a warning")
+        self.assertEqual(receipt, self.commit(*RECEIPT, key="k", headers=by("next")))
 
     def test_without_identities_the_host_has_to_be_this_machine(self):
-        shop = self.serve()
+        api = self.serve()
         for host in ("shop.example", "localhost.example", "127.0.0.1.example"):
-            self.assert_reply(shop.post(*RECEIPT, headers={"Host": host}), 421, field="host")
-        for host in ("localhost", f"localhost:{shop.port}", f"[::1]:{shop.port}"):
-            self.assert_reply(shop.post(*RECEIPT, headers={"Host": host}), 201, principal="anonymous")
-        shop.restart(*self.identities())
-        self.assert_reply(shop.get("/v1/books", headers=by("root") | {"Host": "shop.example"}), entries=3)
+            self.assert_reply(api.post(*RECEIPT, headers={"Host": host}), 421, field="host")
+        for host in ("localhost", f"localhost:{api.port}", f"[::1]:{api.port}"):
+            self.assert_reply(api.post(*RECEIPT, headers={"Host": host}), 201, principal="anonymous")
+        api.restart(*self.identities())
+        self.assert_reply(api.get("/v1/books", headers=by("root") | {"Host": "shop.example"}), entries=3)
 
 
 class Tls(Case):
     def connect(self):
         plain = socket.socket()
-        plain.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8192)  # so that large answers have to wait
+        plain.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8192)  # This makes large responses block.
         plain.settimeout(harness.DEADLINE)
         link = self.enterContext(self.trust().wrap_socket(plain, server_hostname="127.0.0.1"))
-        link.connect(("127.0.0.1", self.shop.port))
+        link.connect(("127.0.0.1", self.api.port))
         return link, self.enterContext(link.makefile("rb"))
 
     @staticmethod
-    def answer(stream):
+    def read_response(stream):
         status = int(stream.readline().split()[1])
         return status, stream.read(int(http.client.parse_headers(stream).get("Content-Length", 0)))
 
@@ -145,59 +147,59 @@ class Tls(Case):
         head = (b"POST /v1/items/rope/receipts HTTP/1.1\r\nHost: localhost\r\nIdempotency-Key: k\r\n"
                 b"Content-Type: application/json\r\nExpect: 100-continue\r\nContent-Length: %d\r\n\r\n")
         link.sendall(head % 200_000)
-        self.assertEqual((100, b""), self.answer(stream))
+        self.assertEqual((100, b""), self.read_response(stream))
         link.sendall(b'{"quantity": 3}'.rjust(200_000))
-        self.assertEqual(201, self.answer(stream)[0])
+        self.assertEqual(201, self.read_response(stream)[0])
         link.sendall(head % 300_000)
-        self.assertEqual(413, self.answer(stream)[0])
+        self.assertEqual(413, self.read_response(stream)[0])
 
     def test_large_answers_arrive_whole(self):
-        shop, trust = self.serve(*self.tls()), self.trust()
+        api, trust = self.serve(*self.tls()), self.trust()
         for _ in range(20):
-            self.make(f"/v1/items/{'r' * 128}/receipts", {"quantity": 64, "shards": 64}, tls=trust)
-        ledger = shop.get("/v1/ledger", tls=trust).text.encode()
+            self.commit(f"/v1/items/{'r' * 128}/receipts", {"quantity": 64, "shards": 64}, tls=trust)
+        ledger = api.get("/v1/ledger", tls=trust).text.encode()
         self.assertGreater(len(ledger), 200_000)
         link, stream = self.connect()
         link.sendall(b"GET /v1/ledger HTTP/1.1\r\nHost: localhost\r\n\r\n" * 25)
         self.assertEqual(200, self.status(tls=trust))
-        self.assertEqual([True] * 25, [self.answer(stream) == (200, ledger) for _ in range(25)])
+        self.assertEqual([True] * 25, [self.read_response(stream) == (200, ledger) for _ in range(25)])
 
     def test_client_certificates(self):
         self.tls()
         foreign = self.trust("root")
         config = self.write("c.toml", "[[identity]]\nname = 'root'\nrole = 'admin'\n")
-        shop = self.serve(*self.tls(), "--tls-client-ca", self.path("ca.pem"), "--config", config)
+        api = self.serve(*self.tls(), "--tls-client-ca", self.path("ca.pem"), "--config", config)
         foreign.load_verify_locations(self.path("ca.pem"))
         self.assertIsNone(self.status(tls=foreign))
         self.assertIsNone(self.status(tls=self.trust()))
-        self.assert_reply(shop.post(*RECEIPT, tls=self.trust("till")), 201, principal="till")  # no table: a user
-        self.assert_reply(shop.get("/v1/books", tls=self.trust("root")), entries=1)
-        check = ("check", "--server", f"https://127.0.0.1:{shop.port}", "--ca", "ca.pem")
+        self.assert_reply(api.post(*RECEIPT, tls=self.trust("till")), 201, principal="till")  # no table: a user
+        self.assert_reply(api.get("/v1/books", tls=self.trust("root")), entries=1)
+        check = ("check", "--server", f"https://127.0.0.1:{api.port}", "--ca", "ca.pem")
         self.assert_has(self.tool(*check, "--cert", "root.pem", "--key", "root.key"), entries=1)
         self.tool(*check, "--cert", "till.pem", "--key", "till.key", code=77)
 
     def test_sighup_replaces_the_certificate_and_connections_stay(self):
-        shop, old = self.serve(*self.tls()), self.trust()
+        api, old = self.serve(*self.tls()), self.trust()
         link, stream = self.connect()
         self.write("server.pem", "half a file")
-        shop.process.send_signal(signal.SIGHUP)
-        harness.wait_until(lambda: "stays in force" in shop.logged(), "a warning")
+        api.process.send_signal(signal.SIGHUP)
+        harness.wait_until(lambda: "stays in force" in api.logged(), "a warning")
         self.assertEqual(200, self.status(tls=old))
         self.tls()
-        shop.process.send_signal(signal.SIGHUP)
+        api.process.send_signal(signal.SIGHUP)
         harness.wait_until(lambda: self.status(tls=self.trust()) == 200, "the new certificate", deadline=8)
         self.assertIsNone(self.status(tls=old))
         link.sendall(b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
-        self.assertEqual((200, b"ok\n"), self.answer(stream))
+        self.assertEqual((200, b"ok\n"), self.read_response(stream))
 
     def test_tools_and_events_with_token_and_authority(self):
         protection = (*self.tls(), *self.identities())
         mirror = f"https://127.0.0.1:{self.follow(*protection).port}"
-        shop = self.serve(*protection, "--events", mirror + "/v1/events", "--events-ca", self.path("ca.pem"),
-                          "--events-token-file", self.path("till"), "--look-every", "50ms")
-        home, root = f"https://127.0.0.1:{shop.port}", {"headers": by("root"), "tls": self.trust()}
-        self.make(*RECEIPT, **root)
-        harness.wait_until(lambda: shop.get("/v1/status", **root).json["unsent"] == 0, shop.logged)
+        api = self.serve(*protection, "--events", mirror + "/v1/events", "--events-ca", self.path("ca.pem"),
+                         "--events-token-file", self.path("till"), "--look-every", "50ms")
+        home, root = f"https://127.0.0.1:{api.port}", {"headers": by("root"), "tls": self.trust()}
+        self.commit(*RECEIPT, **root)
+        harness.wait_until(lambda: api.get("/v1/status", **root).json["unsent"] == 0, api.logged)
         compare = ("compare", home, mirror, "--ca", "ca.pem", "--token-file", "root")
         self.assert_has(self.tool(*compare), equal=True, same=1)
         self.tool(*compare, "--mirror-token-file", "till", code=77)
@@ -210,7 +212,7 @@ class Tls(Case):
 
 class Process(Case):
     def refusal(self, *words, host="127.0.0.1"):
-        """Its port is taken: it could not listen there, and would tell of another error if it tried."""
+        """Returns the start-up error. The port is taken, so an attempt to listen would cause a different error."""
         with socket.create_server(("127.0.0.1", harness.free_port())) as taken:
             listen = f"{host}:{taken.getsockname()[1]}"
             return self.tool(*words, "--data-dir", "home", "--listen", listen, code=64)["error"]
@@ -243,31 +245,31 @@ class Process(Case):
             with self.subTest(words[0]):
                 self.assertIn("gone", self.refusal("serve", "--events", events, *words)["message"])
 
-    def test_flags_count_before_the_file(self):
+    def test_flags_override_the_file(self):
         self.serve("--config", self.write("c.toml", "shards = 3\nregion = 'north'"), "--region", "south")
-        self.make(*RECEIPT)
+        self.commit(*RECEIPT)
         self.assertEqual(3, len(self.assert_read("/v1/items/rope")["shards"]))
         self.assert_read("/v1/status", region="south")
 
     def test_signals_end_it_although_a_connection_is_idle(self):
-        shop = self.serve()
+        api = self.serve()
         for number in (signal.SIGTERM, signal.SIGINT):
-            with socket.create_connection(("127.0.0.1", shop.port)):
-                self.make(*RECEIPT)
-                shop.process.send_signal(number)
-                self.assertEqual(0, shop.process.wait(timeout=9), shop.logged())
-            shop.restart()
+            with socket.create_connection(("127.0.0.1", api.port)):
+                self.commit(*RECEIPT)
+                api.process.send_signal(number)
+                self.assertEqual(0, api.process.wait(timeout=9), api.logged())
+            api.restart()
         self.assert_read("/v1/items/rope", available=200)
 
     def test_sigterm_lets_an_open_request_be_answered(self):
-        shop = self.serve("--faults", "drop=100%", "--patience", "1s")
+        api = self.serve("--faults", "drop=100%", "--patience", "1s")
         trace = f"00-{'a' * 32}-{'b' * 16}-01"
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            reply = pool.submit(shop.post, *RECEIPT, headers={"traceparent": trace})
-            harness.wait_until(lambda: trace in shop.logged(), "the request is at work")
-            shop.process.terminate()
+            reply = pool.submit(api.post, *RECEIPT, headers={"traceparent": trace})
+            harness.wait_until(lambda: trace in api.logged(), "the request is at work")
+            api.process.terminate()
             self.assert_reply(reply.result(), 504)
-        self.assertEqual(0, shop.process.wait(timeout=harness.DEADLINE), shop.logged())
+        self.assertEqual(0, api.process.wait(timeout=harness.DEADLINE), api.logged())
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The HTTP API of `holdfast-orders` on the embedded store. Every answer is checked against the OpenAPI file."""
+"""Tests the HTTP API of `holdfast-orders` on the embedded store. Each response is checked against the OpenAPI file."""
 
 import collections
 import concurrent.futures
@@ -30,7 +30,7 @@ class Documents(openapi.TestCase):
     def test_the_routes_are_those_of_the_file(self):
         routes = re.findall(r'{"([A-Z]+)",\s+"(/[^"]*)",\s+For::\w+,\s+\w+(?:,\s+"([^"]*)")?',
                             openapi.source("src/orders/api/api.cc"))
-        routes.append(("GET", "/healthz", ""))  # answered before anybody is asked who they are
+        routes.append(("GET", "/healthz", ""))  # It is handled before authentication.
         self.assertEqual({(method, path): set(query.split()) for method, path, query in routes},
                          {route: {one["name"] for one in operation["parameters"] if one["in"] == "query"}
                           for route, operation in openapi.OPERATIONS.items()})
@@ -42,11 +42,11 @@ class Documents(openapi.TestCase):
             self.assertRaises(AssertionError, openapi.validate, row | wrong, openapi.SCHEMAS["AuditRow"])
 
     def test_every_operation_of_the_file_succeeds(self):
-        shop, mirror = self.serve(), self.follow()
+        api, mirror = self.serve(), self.follow()
         receipt = self.receive("rope", 9)
-        self.make("/v1/items/rope/adjustments", {"quantity": -1})
-        sold = self.make("/v1/orders", order("rope"), key="cart")
-        kept, dropped = (self.make("/v1/reservations", order("rope")) for _ in range(2))
+        self.commit("/v1/items/rope/adjustments", {"quantity": -1})
+        sold = self.commit("/v1/orders", order("rope"), key="cart")
+        kept, dropped = (self.commit("/v1/reservations", order("rope")) for _ in range(2))
         for path in ("orders?customer=c-1", f"orders/{sold}", f"reservations/{kept}", "items", "items/rope",
                      "operations?idempotency_key=cart", f"operations/{sold}", "ledger", "books", "status",
                      "lists/attention", "lists/operations", "lists/events", "lists/reservations"):
@@ -57,16 +57,16 @@ class Documents(openapi.TestCase):
                            (f"reservations/{dropped}/release", {"note": "n"}), ("reconcile", {"limit": 5}),
                            (f"operations/{sold}/resolve", {"action": "go_on", "reason": "r"}),
                            (f"events/{sold}/resend", {"reason": "r"})):
-            self.assert_reply(shop.post("/v1/" + path, body))
+            self.assert_reply(api.post("/v1/" + path, body))
         event = {"id": receipt + "/1", "aggregatetype": "stock", "aggregateid": receipt, "type": "receive", "seq": 1,
                  "region": "local", "schema_version": 1, "payload": self.assert_read("/v1/ledger/" + receipt)}
         self.assert_reply(mirror.post("/v1/events", event), result="applied")
-        self.assertEqual({one["operationId"] for one in openapi.OPERATIONS.values()}, shop.succeeded | mirror.succeeded)
+        self.assertEqual({one["operationId"] for one in openapi.OPERATIONS.values()}, api.succeeded | mirror.succeeded)
 
     def test_the_example_prints_what_its_comments_say(self):
         block = re.search(r"```sh\n(.*?)```", openapi.source("docs/ORDERS.md"), re.DOTALL)[1]
         block = block.replace("http://127.0.0.1:7450", self.serve().url)
-        self.assertEqual({self.shop.url}, set(re.findall(r"https?://[\w.:-]+", block)))
+        self.assertEqual({self.api.url}, set(re.findall(r"https?://[\w.:-]+", block)))
         comment = re.compile(r" +# (.*)")
         done = subprocess.run(["sh", "-ec", comment.sub("; echo ====", block)], env=self.environment(), text=True,
                               capture_output=True, timeout=harness.DEADLINE, check=True)
@@ -92,17 +92,18 @@ class WithRope(openapi.TestCase):
 
 class Keys(WithRope):
     def test_repeats_get_the_same_bytes_also_after_a_kill(self):
-        sold = self.make("/v1/orders", order("rope"))
-        kept, dropped = (self.make("/v1/reservations", order("rope")) for _ in range(2))
-        wishes = [("/v1/orders", order("rope", note="für \"Zoë\"\n"), "buy"), ("/v1/orders", order("rope", 200), "big"),
-                  ("/v1/reservations", order("rope"), "reserve"), (f"/v1/orders/{sold}/cancel", None, "cancel"),
-                  (f"/v1/reservations/{kept}/confirm", None, "confirm"),
-                  (f"/v1/reservations/{dropped}/release", None, "release"),
-                  ("/v1/items/rope/receipts", {"quantity": 500, "shards": 2}, "receive"),
-                  ("/v1/items/rope/adjustments", {"quantity": -1}, "adjust")]
+        sold = self.commit("/v1/orders", order("rope"))
+        kept, dropped = (self.commit("/v1/reservations", order("rope")) for _ in range(2))
+        requests = [("/v1/orders", order("rope", note="für \"Zoë\"\n"), "buy"),
+                    ("/v1/orders", order("rope", 200), "big"),
+                    ("/v1/reservations", order("rope"), "reserve"), (f"/v1/orders/{sold}/cancel", None, "cancel"),
+                    (f"/v1/reservations/{kept}/confirm", None, "confirm"),
+                    (f"/v1/reservations/{dropped}/release", None, "release"),
+                    ("/v1/items/rope/receipts", {"quantity": 500, "shards": 2}, "receive"),
+                    ("/v1/items/rope/adjustments", {"quantity": -1}, "adjust")]
 
         def answers(replayed):
-            replies = [self.shop.post(*wish) for wish in wishes]
+            replies = [self.api.post(*request) for request in requests]
             self.assertEqual({replayed}, {reply.headers["Idempotent-Replayed"] for reply in replies})
             return [(reply.status, reply.headers["Location"], reply.text) for reply in replies]
 
@@ -111,73 +112,73 @@ class Keys(WithRope):
         self.receive("rope", 1, shards=4)  # as new requests, "big" would now succeed and "receive" would not
         books = self.assert_read("/v1/books")
         self.assertEqual(first, answers("true"))
-        self.shop.restart()
+        self.api.restart()
         self.assertEqual(first, answers("true"))
-        self.assertEqual(len(wishes), self.shop.metric("replays_total", layer="record"))
+        self.assertEqual(len(requests), self.api.metric("replays_total", layer="record"))
         self.assertEqual(books, self.assert_read("/v1/books"))
 
     def test_requests_are_compared_by_what_they_say(self):
-        first = self.make("/v1/orders", order("rope"), key="k")
+        first = self.commit("/v1/orders", order("rope"), key="k")
         spelled = json.dumps(order("rope", currency="eur"), indent=3, sort_keys=True).replace("rope", r"\u0072ope")
-        self.assertEqual(first, self.make("/v1/orders", spelled.encode(), key='"k"'))
+        self.assertEqual(first, self.commit("/v1/orders", spelled.encode(), key='"k"'))
         for path, body in (("/v1/orders", order("rope", 2)), ("/v1/orders", order("rope", note="n")),
                            ("/v1/orders", order("unknown")), ("/v1/reservations", order("rope"))):
-            self.assert_reply(self.shop.post(path, body, "k"), 422, reason="KEY_REUSED", operation=first, state=None)
-        self.assertEqual(4, self.shop.metric("mismatches_total", of="key"))
+            self.assert_reply(self.api.post(path, body, "k"), 422, reason="KEY_REUSED", operation=first, state=None)
+        self.assertEqual(4, self.api.metric("mismatches_total", of="key"))
         self.assert_read("/v1/items/rope", available=99)
 
     def test_one_key_from_many_callers_sells_once(self):
-        replies = at_once(lambda: self.shop.post("/v1/orders", order("rope"), "k"), 16)
+        replies = at_once(lambda: self.api.post("/v1/orders", order("rope"), "k"), 16)
         self.assertLessEqual({reply.status for reply in replies}, {201, 409})
         self.assertEqual(1, len({reply.text for reply in replies if reply.status == 201}))
         self.assert_read("/v1/items/rope", sold=1)
 
     def test_202_ends_without_the_caller(self):
-        self.shop.restart("--faults", "in-progress=100%", "--patience", "20ms")
-        reply = self.shop.post("/v1/orders", order("rope"), "k")
+        self.api.restart("--faults", "in-progress=100%", "--patience", "20ms")
+        reply = self.api.post("/v1/orders", order("rope"), "k")
         operation = self.assert_reply(reply, 202, kind="buy")["operation"]
-        self.assertEqual(1, self.shop.metric("unknown_outcomes_total"))
+        self.assertEqual(1, self.api.metric("unknown_outcomes_total"))
         evidence = harness.wait_until(lambda: self.assert_read(reply.headers["Location"])["evidence"], "evidence")
         self.assertIn("in_progress", [attempt["answer"] for attempt in evidence[0]["attempts"]])
-        self.shop.restart("--reconcile-after", "1ms")
+        self.api.restart("--reconcile-after", "1ms")
         self.assert_has(self.ended(operation), state="COMMITTED")
-        self.assertEqual(operation, self.make("/v1/orders", order("rope"), key="k"))
+        self.assertEqual(operation, self.commit("/v1/orders", order("rope"), key="k"))
         self.assert_read("/v1/items/rope", sold=1)
 
     def test_409_while_it_is_pending_and_422_when_it_is_too_late(self):
         key, operation = self.leave_pending(1)[0]
-        reply = self.shop.post("/v1/orders", order("rope"), key)
+        reply = self.api.post("/v1/orders", order("rope"), key)
         self.assert_reply(reply, 409, reason="STILL_RUNNING", operation=operation)
         self.assert_read(reply.headers["Location"], state="PENDING", idempotency_key=key)
-        self.shop.restart("--reconcile-after", "1ms", "--give-up-after", "2ms")
+        self.api.restart("--reconcile-after", "1ms", "--give-up-after", "2ms")
         self.assertEqual(["PENDING", "RECONCILING", "FAILED"], [at["state"] for at in self.ended(operation)["history"]])
-        self.assert_reply(self.shop.post("/v1/orders", order("rope"), key), 422, reason="TOO_LATE", state="FAILED")
-        self.assert_reply(self.shop.get("/v1/orders/" + operation), 404)
+        self.assert_reply(self.api.post("/v1/orders", order("rope"), key), 422, reason="TOO_LATE", state="FAILED")
+        self.assert_reply(self.api.get("/v1/orders/" + operation), 404)
 
-    def test_504_is_mended_by_the_same_key(self):
-        self.shop.restart("--faults", "drop=100%", "--patience", "20ms")
-        self.assert_reply(self.shop.post("/v1/orders", order("rope"), "k"), 504, reason="UNKNOWN_OUTCOME", state=None)
-        self.assert_reply(self.shop.get("/v1/items/rope"), 503)
+    def test_504_is_resolved_by_a_retry_with_the_same_key(self):
+        self.api.restart("--faults", "drop=100%", "--patience", "20ms")
+        self.assert_reply(self.api.post("/v1/orders", order("rope"), "k"), 504, reason="UNKNOWN_OUTCOME", state=None)
+        self.assert_reply(self.api.get("/v1/items/rope"), 503)
         self.assert_read("/healthz")
-        self.assertIn("\nholdfast_orders_store_up 0\n", self.shop.get("/metrics").text)
-        self.shop.restart("--faults", "drop-after=100%", "--patience", "20ms")
-        self.assert_reply(self.shop.post("/v1/orders", order("rope"), "k"), 504)
-        self.shop.restart("--reconcile-after", "1ms")
-        self.make("/v1/orders", order("rope"), key="k")
+        self.assertIn("\nholdfast_orders_store_up 0\n", self.api.get("/metrics").text)
+        self.api.restart("--faults", "drop-after=100%", "--patience", "20ms")
+        self.assert_reply(self.api.post("/v1/orders", order("rope"), "k"), 504)
+        self.api.restart("--reconcile-after", "1ms")
+        self.commit("/v1/orders", order("rope"), key="k")
         self.assert_read("/v1/items/rope", sold=1)
 
 
 class Orders(WithRope):
     def test_an_order_and_its_cancellation(self):
         trace = f"00-{'a' * 32}-{'b' * 16}-01"
-        reply = self.shop.post("/v1/orders", basket(line(), line(quantity=2), line(unit_price=100)),
-                               headers={"traceparent": trace})
-        made = self.assert_read(reply.headers["Location"], state="SOLD", total=850, id=reply.json["operation"])
-        self.assertEqual([(3, 250), (1, 100)], [(one["quantity"], one["unit_price"]) for one in made["lines"]])
-        sold = made["id"]
+        reply = self.api.post("/v1/orders", basket(line(), line(quantity=2), line(unit_price=100)),
+                              headers={"traceparent": trace})
+        created = self.assert_read(reply.headers["Location"], state="SOLD", total=850, id=reply.json["operation"])
+        self.assertEqual([(3, 250), (1, 100)], [(one["quantity"], one["unit_price"]) for one in created["lines"]])
+        sold = created["id"]
         self.assert_read("/v1/operations/" + sold, traceparent=trace, result=self.assert_read("/v1/ledger/" + sold))
-        self.assert_has(self.assert_reply(self.shop.post(f"/v1/orders/{sold}/cancel"))["order"], state="BACK", seq=2)
-        self.assert_reply(self.shop.post(f"/v1/orders/{sold}/cancel"), 422, reason="WRONG_STATE")
+        self.assert_has(self.assert_reply(self.api.post(f"/v1/orders/{sold}/cancel"))["order"], state="BACK", seq=2)
+        self.assert_reply(self.api.post(f"/v1/orders/{sold}/cancel"), 422, reason="WRONG_STATE")
         self.assertEqual([{"receivable": 850, "sales": -850}, {"receivable": -850, "sales": 850}],
                          [{one["account"]: one["amount"] for one in entry["postings"]}
                           for entry in self.assert_read("/v1/ledger?order=" + sold)["entries"]])
@@ -187,31 +188,31 @@ class Orders(WithRope):
         self.receive("tent", 1)
         for path, body in (("/v1/orders", basket(line(), line("tent"), line("tent", unit_price=1))),
                            ("/v1/reservations", order("tent", 2)), ("/v1/items/tent/adjustments", {"quantity": -2})):
-            self.assert_reply(self.shop.post(path, body), 422, reason="OUT_OF_STOCK", item="tent", state="FAILED")
+            self.assert_reply(self.api.post(path, body), 422, reason="OUT_OF_STOCK", item="tent", state="FAILED")
         self.assert_read("/v1/books", failed=3, entries=2, orders=0)
 
     def test_reservations_are_confirmed_released_or_expire(self):
-        forgotten = self.make("/v1/reservations", order("rope", 7, hold_seconds=1))
-        kept, dropped = (self.make("/v1/reservations", order("rope", units)) for units in (2, 3))
+        forgotten = self.commit("/v1/reservations", order("rope", 7, hold_seconds=1))
+        kept, dropped = (self.commit("/v1/reservations", order("rope", units)) for units in (2, 3))
         harness.wait_until(lambda: self.assert_read("/v1/reservations/" + forgotten)["state"] == "BACK", "expiry")
         self.assert_has(self.assert_read("/v1/ledger?order=" + forgotten)["entries"][1], kind="expire", principal="")
         self.assert_read("/v1/items/rope", available=95, reserved=5)
         self.assertIn("expires", self.assert_read("/v1/reservations/" + kept, state="HELD"))
-        self.assert_reply(self.shop.post(f"/v1/orders/{kept}/cancel"), 422, reason="WRONG_STATE")
-        self.assert_reply(self.shop.post(f"/v1/reservations/{kept}/confirm"))
-        self.assert_reply(self.shop.post(f"/v1/reservations/{dropped}/release"), postings=[])
+        self.assert_reply(self.api.post(f"/v1/orders/{kept}/cancel"), 422, reason="WRONG_STATE")
+        self.assert_reply(self.api.post(f"/v1/reservations/{kept}/confirm"))
+        self.assert_reply(self.api.post(f"/v1/reservations/{dropped}/release"), postings=[])
         for path in (f"{kept}/release", f"{dropped}/confirm", f"{forgotten}/confirm"):
-            self.assert_reply(self.shop.post("/v1/reservations/" + path), 422, reason="WRONG_STATE")
+            self.assert_reply(self.api.post("/v1/reservations/" + path), 422, reason="WRONG_STATE")
         self.assert_read("/v1/orders/" + kept, state="SOLD", expires=None)
         self.assert_read("/v1/items/rope", available=98, reserved=0, sold=2)
 
     def test_a_late_confirmation_fails_before_the_reconciler_has_looked(self):
-        self.shop.kill()
+        self.api.kill()
         self.serve("--look-every", "1h", "--hold", "1ms")
-        held, _ = (self.make("/v1/reservations", order("rope")) for _ in range(2))
-        harness.wait_until(lambda: self.shop.post("/v1/reconcile", {"dry_run": True}).json["count"] == 2, "both due")
-        self.assert_reply(self.shop.post(f"/v1/reservations/{held}/confirm"), 422, reason="EXPIRED")
-        self.assert_reply(self.shop.post("/v1/reconcile", {}), count=2)
+        held, _ = (self.commit("/v1/reservations", order("rope")) for _ in range(2))
+        harness.wait_until(lambda: self.api.post("/v1/reconcile", {"dry_run": True}).json["count"] == 2, "both due")
+        self.assert_reply(self.api.post(f"/v1/reservations/{held}/confirm"), 422, reason="EXPIRED")
+        self.assert_reply(self.api.post("/v1/reconcile", {}), count=2)
         self.assert_read("/v1/items/rope", available=100)
 
     def pages(self, path, member):
@@ -225,8 +226,8 @@ class Orders(WithRope):
 
     def test_pages_have_everything_once(self):
         receipt = self.receive("tent", 9, shards=5)
-        sold = [self.make("/v1/orders", order("tent")) for _ in range(7)]
-        self.make("/v1/orders", order("rope", customer="c-10"))
+        sold = [self.commit("/v1/orders", order("tent")) for _ in range(7)]
+        self.commit("/v1/orders", order("rope", customer="c-10"))
         listed = list(self.pages("/v1/orders?customer=c-1&", "orders"))
         self.assertCountEqual(sold, [one["id"] for one in listed])
         self.assertEqual(sorted(listed, key=lambda one: one["created"], reverse=True), listed)
@@ -238,7 +239,7 @@ class Orders(WithRope):
     def test_the_last_units_of_all_shards_are_sold(self):
         self.receive("ticket", 24, shards=8)
         self.assertEqual([3] * 8, [shard["available"] for shard in self.assert_read("/v1/items/ticket")["shards"]])
-        replies = at_once(lambda: self.shop.post("/v1/orders", order("ticket", 2)), 24)
+        replies = at_once(lambda: self.api.post("/v1/orders", order("ticket", 2)), 24)
         self.assertEqual({(201, None): 12, (422, "OUT_OF_STOCK"): 12},
                          collections.Counter((reply.status, reply.json.get("reason")) for reply in replies))
         self.assertEqual([3] * 8, [shard["sold"] for shard in self.assert_read("/v1/items/ticket")["shards"]])
@@ -246,9 +247,9 @@ class Orders(WithRope):
     def test_units_of_too_many_shards_are_gathered(self):
         for item in "ab":
             self.receive(item, 64, shards=64)
-        sold = self.make("/v1/orders", basket(line("a", 64), line("b", 64)))
+        sold = self.commit("/v1/orders", basket(line("a", 64), line("b", 64)))
         self.assertIn("gather", [entry["kind"] for entry in self.assert_read("/v1/ledger")["entries"]])
-        self.assert_reply(self.shop.post(f"/v1/orders/{sold}/cancel"))
+        self.assert_reply(self.api.post(f"/v1/orders/{sold}/cancel"))
         for item in "ab":
             self.assert_read("/v1/items/" + item, received=64, sold=64, returned=64, available=64)
 
@@ -298,19 +299,19 @@ class Input(WithRope):
                   (404, "path", "/v1/items/a/b/receipts", {"quantity": 1}, {})]
         for status, field, path, body, headers in cases:
             with self.subTest(path=path, body=str(body)[:200], headers=headers):
-                self.assert_reply(self.shop.post(path, body, "k", headers), status, field=field)
+                self.assert_reply(self.api.post(path, body, "k", headers), status, field=field)
         self.assertEqual(books, self.assert_read("/v1/books"))
-        self.make("/v1/orders", order("rope"), key="k")
+        self.commit("/v1/orders", order("rope"), key="k")
 
     def test_bad_reads(self):
         for path, field in (("orders", "customer"), ("operations", "idempotency_key"), ("items?limit=0", "limit"),
                             ("items?limit=1001", "limit"), ("items?limit=1&limit=2", "limit"), ("items?page=2", "page"),
                             ("ledger?order=7", "order"), ("ledger?sku=rope", "query"), ("ledger?item=", "item")):
             with self.subTest(path):
-                self.assert_reply(self.shop.get("/v1/" + path), 400, field=field)
+                self.assert_reply(self.api.get("/v1/" + path), 400, field=field)
         for path in ("items/tent", f"orders/{NO_ID}", f"ledger/{NO_ID}", f"operations/{NO_ID}", "lists/all",
                      "operations?idempotency_key=k"):
-            self.assert_reply(self.shop.get("/v1/" + path), 404, reason="NOT_FOUND")
+            self.assert_reply(self.api.get("/v1/" + path), 404, reason="NOT_FOUND")
 
     def test_odd_names_stay_as_they_are(self):
         names = ["rope/0", "rope#0", "Rope", "a b+c", "100%", "%2F", "?&=", '"\\', "<b>", "..", "0", "receipts",
@@ -318,20 +319,20 @@ class Input(WithRope):
         for name in names:
             with self.subTest(name):
                 self.receive(name, 3, shards=2)
-                sold = self.make("/v1/orders", order(name, customer=name))
+                sold = self.commit("/v1/orders", order(name, customer=name))
                 self.assert_read("/v1/items/" + quote(name, safe=""), item=name, available=2)
                 listed = self.assert_read("/v1/orders?customer=" + quote(name))["orders"]
                 self.assertEqual([(sold, name)], [(one["id"], one["customer"]) for one in listed])
         self.assertCountEqual(["rope", *names], [one["item"] for one in self.assert_read("/v1/items")["items"]])
         for key in ("k" * 255, "a b+c&d=%", 'a"b\\', "expire/1"):
-            sold = self.make("/v1/orders", order("rope"), key=key)
+            sold = self.commit("/v1/orders", order("rope"), key=key)
             self.assert_read("/v1/operations?idempotency_key=" + quote(key), operation=sold, idempotency_key=key)
 
     def test_values_at_their_limits(self):
         self.receive("sand", 10**9, note="n" * 256)
-        self.make("/v1/reservations", basket(line("sand", 10**9, 0)) | {"hold_seconds": 30 * 86400})
-        self.make("/v1/orders", basket(*(line(unit_price=price, currency="eur") for price in range(64))))
-        self.make("/v1/orders", json.dumps(basket(line(unit_price=2**53 - 1))).encode().ljust(256 * 1024))
+        self.commit("/v1/reservations", basket(line("sand", 10**9, 0)) | {"hold_seconds": 30 * 86400})
+        self.commit("/v1/orders", basket(*(line(unit_price=price, currency="eur") for price in range(64))))
+        self.commit("/v1/orders", json.dumps(basket(line(unit_price=2**53 - 1))).encode().ljust(256 * 1024))
         self.assertIn({"account": "receivable", "currency": "EUR", "balance": str(2**53 - 1 + sum(range(64)))},
                       self.assert_read("/v1/books")["accounts"])
 

@@ -1,5 +1,5 @@
-"""Where `holdfast-orders` finds keys, region and endpoint. Each run names mocks on loopback for the store
-and for metadata, so that no default address is asked even if the program is wrong."""
+"""Tests where `holdfast-orders` finds its keys, region and endpoint. Each run names mocks on loopback for the store and
+for metadata, so that no default address is contacted even if the program is wrong."""
 
 import datetime
 import json
@@ -46,9 +46,9 @@ def after(seconds):
     return (datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=seconds)).isoformat()
 
 
-def document(key, token_name="SessionToken", life=3600):
+def document(key, token_name="SessionToken", ttl=3600):
     return json.dumps({"Version": 1, "AccessKeyId": key, "SecretAccessKey": secret_of(key),
-                       token_name: token_of(key), "Expiration": after(life)})
+                       token_name: token_of(key), "Expiration": after(ttl)})
 
 
 class MetadataHandler(dynamodb_model.Handler):
@@ -56,7 +56,7 @@ class MetadataHandler(dynamodb_model.Handler):
         self.answer("x-aws-ec2-metadata-token-ttl-seconds" in self.headers, {"/latest/api/token": token_of("session")})
 
     def do_GET(self):
-        given = document(self.server.key, "Token", self.server.life)
+        given = document(self.server.key, "Token", self.server.ttl)
         if self.path == "/container":
             self.answer(self.headers["Authorization"] == self.server.authorization, {self.path: given})
         else:
@@ -64,16 +64,16 @@ class MetadataHandler(dynamodb_model.Handler):
                         {ROLES: "shop\n", ROLES + "shop": given})
 
     def answer(self, allowed, pages):
-        self.server.asked.append(f"{self.command} {self.path}")
+        self.server.requests.append(f"{self.command} {self.path}")
         self.reply(self.server.status if allowed else 401, pages[self.path].encode())
 
 
 class Metadata(dynamodb_model.Listener):
-    """Of a container, and of an instance that insists on version 2."""
+    """A mock of the metadata services of a container and of an instance that requires IMDSv2."""
 
     def __init__(self):
-        self.asked = []
-        self.key, self.life, self.status, self.authorization = "ROLE", 3600, 200, None
+        self.requests = []
+        self.key, self.ttl, self.status, self.authorization = "ROLE", 3600, 200, None
         super().__init__(MetadataHandler)
 
 
@@ -93,7 +93,7 @@ class Case(orders.TestCase):
             "AWS_CONTAINER_CREDENTIALS_FULL_URI": self.metadata.url + "/container"} | (changes or {}))
 
     def write(self, name, text):
-        """In one step, since a service may be reading."""
+        """Replaces the file atomically, because a service may be reading it."""
         pathlib.Path(self.path("new")).write_bytes(text.encode())
         os.renames(self.path("new"), self.path(name))
         return self.path(name)
@@ -110,7 +110,7 @@ class Case(orders.TestCase):
         return done
 
     def signer(self, *words, env=None):
-        """Key, token and region of a run. The proxy checks that the secret is that of the key."""
+        """Runs `setup` and returns the key, token and region that it signed with. The proxy checks the secret."""
         done = self.run_setup(words, env)
         self.assertEqual(0, done.returncode, done.stdout)
         signer, = {exchange.signer for exchange in self.proxy.exchanges}
@@ -139,7 +139,7 @@ class Environment(Case):
         token = token_of("x" * 4000)
         self.assertEqual(token, self.signer(env=variables("A", AWS_SESSION_TOKEN=token))[1])
 
-    def test_unfit_keys_are_not_passed_over(self):
+    def test_invalid_keys_are_not_skipped(self):
         self.write("credentials", "[default]\n" + keys("FILE"))
         self.assert_refused("lacks the secret", env={"AWS_ACCESS_KEY_ID": "A"})
         self.assert_refused("expired", env=variables("A", AWS_CREDENTIAL_EXPIRATION=after(-60)))
@@ -231,8 +231,8 @@ class Profiles(Case):
         self.write("config", "[default]\ncredential_process = yes\n")
         self.assert_refused("prints more than")
 
-    def test_unfit_output_of_a_process(self):
-        for output, cause in ((document("A")[:-1], "no JSON"), (document("A", life=-60), "expired"),
+    def test_invalid_output_of_a_process(self):
+        for output, cause in ((document("A")[:-1], "no JSON"), (document("A", ttl=-60), "expired"),
                               (document(""), "lacks the access key id")):
             with self.subTest(cause):
                 self.write("config", "[default]\n" + self.process(output))
@@ -240,15 +240,15 @@ class Profiles(Case):
 
 
 class Machines(Case):
-    def test_never_asked_without_the_flag(self):
+    def test_never_contacted_without_the_flag(self):
         for env in ({}, NO_CONTAINER):
             self.assert_refused("--credentials instance", env=env)
             self.assertEqual("A", self.signer(env=env | variables("A"))[0])
-        self.assertEqual([], self.metadata.asked)
+        self.assertEqual([], self.metadata.requests)
 
     def test_container(self):
         self.assertEqual(temporary("ROLE"), self.signer(*INSTANCE, env=variables("A")))
-        self.assertEqual(["GET /container"], self.metadata.asked)
+        self.assertEqual(["GET /container"], self.metadata.requests)
 
     def test_container_that_wants_a_token(self):
         token = self.metadata.authorization = token_of("pod")
@@ -261,20 +261,20 @@ class Machines(Case):
 
     def test_instance(self):
         self.assertEqual(temporary("ROLE"), self.signer(*INSTANCE, env=NO_CONTAINER))
-        self.assertEqual(["PUT /latest/api/token", f"GET {ROLES}", f"GET {ROLES}shop"], self.metadata.asked)
+        self.assertEqual(["PUT /latest/api/token", f"GET {ROLES}", f"GET {ROLES}shop"], self.metadata.requests)
 
     def test_no_fall_back_to_version_1(self):
         self.metadata.status = 403
         self.assert_refused("the instance: HTTP 403", *INSTANCE, env=NO_CONTAINER)
-        self.assertEqual(["PUT /latest/api/token"], self.metadata.asked)
+        self.assertEqual(["PUT /latest/api/token"], self.metadata.requests)
 
-    def test_instance_that_is_not_to_be_asked(self):
+    def test_instance_metadata_that_is_disabled(self):
         self.assert_refused("forbids", *INSTANCE, env=NO_CONTAINER | {"AWS_EC2_METADATA_DISABLED": "true"})
-        self.assertEqual([], self.metadata.asked)
+        self.assertEqual([], self.metadata.requests)
 
     def test_renewal_expiry_and_return(self):
         self.signer(*INSTANCE)
-        self.metadata.life = 3
+        self.metadata.ttl = 3
         service = self.serve(*INSTANCE)
         self.metadata.key = "SECOND"
         self.await_signer(service, temporary("SECOND"))
@@ -284,7 +284,7 @@ class Machines(Case):
         self.proxy.exchanges.clear()
         reply = service.post("/v1/items/rope/receipts", {"quantity": 1}, key="patient")
         self.assertEqual((504, []), (reply.status, self.proxy.exchanges), reply)
-        self.metadata.key, self.metadata.life, self.metadata.status = "THIRD", 3600, 200
+        self.metadata.key, self.metadata.ttl, self.metadata.status = "THIRD", 3600, 200
         self.await_signer(service, temporary("THIRD"))
         self.assertIn(service.post("/v1/items/rope/receipts", {"quantity": 1}, key="patient").status, (200, 201))
         self.assertNotIn(SECRET, reply.text + service.logged())
@@ -301,7 +301,7 @@ class UnsupportedSources(Case):
         for words in ((), INSTANCE, (*INSTANCE, "--profile", "default")):
             for env in (self.pod, self.pod | NO_CONTAINER):
                 self.assert_refused("web identity is not supported", *words, env=env)
-        self.assertEqual([], self.metadata.asked)
+        self.assertEqual([], self.metadata.requests)
 
     def test_keys_that_botocore_prefers_to_web_identity(self):
         self.write("config", "[profile exported]\n" + self.process(document("PROCESS")))
@@ -314,14 +314,14 @@ class UnsupportedSources(Case):
             self.write("config", f"[default]\n{keys('A')}{setting} = something\n")
             for words in ((), INSTANCE):
                 self.assert_refused(setting, *words)
-        self.assertEqual([], self.metadata.asked)
+        self.assertEqual([], self.metadata.requests)
 
     def test_legacy_files_come_before_the_machine(self):
         legacy = self.write("legacy", "[Credentials]\n" + keys("BOTO"))
         self.assert_refused("AWS_CREDENTIAL_FILE", *INSTANCE, env={"AWS_CREDENTIAL_FILE": legacy})
         self.assert_refused(legacy, *INSTANCE, env={"BOTO_CONFIG": legacy})
         self.assert_refused(self.write(".boto", "[Credentials]\n" + keys("BOTO")), *INSTANCE)
-        self.assertEqual([], self.metadata.asked)
+        self.assertEqual([], self.metadata.requests)
         self.write(".boto", "[Boto]\ndebug = 0\n")
         self.assertEqual("ROLE", self.signer(*INSTANCE)[0])
 
@@ -337,10 +337,11 @@ class Rejections(Case):
         self.assert_refused("InvalidSignatureException", requests=1,
                             env=variables("WRONG", AWS_SESSION_TOKEN=token_of("WRONG")))
         rejection, = self.proxy.exchanges
-        self.assertIn(SECRET, rejection.answer.decode())
+        self.assertIn(SECRET, rejection.response_body.decode())
 
         def reject(exchange):
-            exchange.status, exchange.answer, exchange.answer_headers = 400, rejection.answer, rejection.answer_headers
+            exchange.status, exchange.response_body, exchange.response_headers = (
+                400, rejection.response_body, rejection.response_headers)
 
         self.write("config", "[default]\n" + self.process(document("OLD")))
         self.assertEqual(temporary("OLD"), self.signer())

@@ -1,4 +1,4 @@
-"""`holdfast-orders demo` and `bench`, and the table of faults against its scenarios."""
+"""Tests `holdfast-orders demo` and `bench`, and checks the documented table of faults against the scenarios."""
 
 import json
 import os
@@ -17,9 +17,9 @@ def read(*path):
 
 
 class Demo(orders.TestCase):
-    ON_DISK = True  # the bench measures nothing in memory
+    ON_DISK = True  # The benchmark refuses to measure on a file system in memory.
 
-    def test_the_books_balance_on_both_stores(self):
+    def test_the_consistency_check_passes_on_both_stores(self):
         for store in ("embedded", "dynamodb"):
             with self.subTest(store):
                 result = self.tool("demo", "--store", store, "--operations", "600", "--json", "run.json",
@@ -51,7 +51,8 @@ class Demo(orders.TestCase):
     def test_each_fault_has_its_scenario(self):
         table = read(orders.REPOSITORY, "docs/ORDERS.md").partition("## What happens when")[2].partition("\n## ")[0]
         named = set(re.findall(r"`(\w+)` \|$", table, re.M))
-        cases = re.findall(r"TEST_F\(Scenario, (\w+)\)", read(orders.REPOSITORY, "src/tools/orders_sim/scenario_test.cc"))
+        cases = re.findall(r"TEST_F\(Scenario, (\w+)\)",
+                           read(orders.REPOSITORY, "src/tools/orders_sim/scenario_test.cc"))
         self.assertGreater(len(named), 10)
         self.assertEqual(set(), named - set(cases))
 

@@ -1,4 +1,4 @@
-"""The embedded store of the order service: what it keeps for later releases, and a full disk."""
+"""Tests the embedded store of the order service: the hashes that later releases rely on, and a full disk."""
 
 import os
 
@@ -16,7 +16,7 @@ class Disk(orders.TestCase):
         self.assertEqual(("11c9f881690727d847505ca84e6ac153", "be023fb7b04d47d5712ea324d5ad545c"),
                          (operation["operation"][:-16], operation["fingerprint"]))
 
-    def test_full_disk_commits_nothing_by_half_and_comes_back(self):
+    def test_full_disk_commits_nothing_partly_and_recovers(self):
         disk = self.path("disk")
         os.mkdir(disk)
         self.enterContext(harness.mounted(disk, "-t", "tmpfs", "-o", "size=16m", "none"))
@@ -27,7 +27,8 @@ class Disk(orders.TestCase):
                 pass
         last = next(n for n in range(1, 20000) if service.post("/v1/orders", order("rope"), key=str(n)).status != 201)
         os.remove(disk + "/filler")
-        harness.wait_until(lambda: service.post("/v1/orders", order("rope"), key=str(last)).status == 201, service.logged)
+        harness.wait_until(lambda: service.post("/v1/orders", order("rope"), key=str(last)).status == 201,
+                           service.logged)
         books = service.get("/v1/books").json
         self.assertEqual((True, last), (books["balanced"], books["orders"]))
 

@@ -1,4 +1,4 @@
-"""`holdfast-orders --store dynamodb`, with each request and answer held to botocore's service model."""
+"""Tests `holdfast-orders --store dynamodb`. Each request and response is checked against botocore's service model."""
 
 import concurrent.futures
 import json
@@ -15,8 +15,8 @@ REPOSITORY = pathlib.Path(orders.REPOSITORY)
 TABLES = ("operations", "stock", "orders", "ledger", "events", "audit")
 TRANSACT = "TransactWriteItems"
 TRACEPARENT = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
-# On a slow machine too, the store gets only what the test has caused.
-CALM = {"store_timeout": "25s", "patience": "25s", "reconcile_after": "10m", "look_every": "10m"}
+# With these settings the store gets only the requests that the test causes, even on a slow machine.
+QUIET_SETTINGS = {"store_timeout": "25s", "patience": "25s", "reconcile_after": "10m", "look_every": "10m"}
 
 
 class Checker(harness.TestCase):
@@ -34,14 +34,14 @@ class Checker(harness.TestCase):
             with self.subTest(wrong):
                 self.assertIn(fault, str(dynamodb_model.request_faults("Scan", {"TableName": "abc"} | wrong)))
 
-    def test_objects_to_wrong_answers(self):
+    def test_objects_to_wrong_responses(self):
         cancelled = {"__type": "x#TransactionCanceledException", "CancellationReasons": [{"Code": "None"}]}
-        self.assertEqual([], dynamodb_model.answer_faults(TRANSACT, 400, cancelled))
+        self.assertEqual([], dynamodb_model.response_faults(TRANSACT, 400, cancelled))
         for *wrong, fault in ((TRANSACT, 200, {"ConsumedCapacity": {}}, "no list"), (TRANSACT, 400, {}, "no error"),
                               (TRANSACT, 400, cancelled | {"CancellationReasons": [{"code": ""}]}, "unknown member"),
                               (TRANSACT, 500, cancelled, "status"), ("GetItem", 400, cancelled, "no error")):
             with self.subTest(wrong):
-                self.assertIn(fault, str(dynamodb_model.answer_faults(*wrong)))
+                self.assertIn(fault, str(dynamodb_model.response_faults(*wrong)))
 
     def test_objects_to_wrong_signatures(self):
         def faults(more, body=b"{}"):
@@ -69,26 +69,26 @@ class OnDynamoDb(orders.TestCase):
         self.proxy = dynamodb_model.checked_store(self)
         self.store = self.proxy.store
         self.options = ("--store", "dynamodb", "--endpoint", self.proxy.url)
-        self.made = self.tool("setup", *self.options, "--store-timeout", "25s")
+        self.first_setup = self.tool("setup", *self.options, "--store-timeout", "25s")
 
     def serve(self, **settings):
-        flags = (f"--{name.replace('_', '-')}={value}" for name, value in (CALM | settings).items())
+        flags = (f"--{name.replace('_', '-')}={value}" for name, value in (QUIET_SETTINGS | settings).items())
         return self.service("serve", *self.options, *flags)
 
-    def shop(self, units=5, **settings):
-        """A service that has rope."""
+    def stocked_service(self, units=5, **settings):
+        """Starts a service that has `units` of rope in stock."""
         service = self.serve(**settings)
         self.commit(service, "/v1/items/rope/receipts", {"quantity": units})
         return service
 
     def commit(self, service, path="/v1/orders", body=None, **more):
-        """The id of the operation; by default of an order for one rope."""
+        """Commits an operation, by default an order for one rope, and returns its id."""
         reply = service.post(path, orders.order("rope") if body is None else body, **more)
         self.assertIn(reply.status, (200, 201), reply)
         return reply.json["operation"]
 
     def crowd(self, *services):
-        """24 orders, 6 at once."""
+        """Places 24 orders, 6 at a time."""
         with concurrent.futures.ThreadPoolExecutor(6) as pool:
             list(pool.map(lambda n: self.commit(services[n % len(services)], key=f"crowd-{n}"), range(24)))
 
@@ -109,7 +109,7 @@ class OnDynamoDb(orders.TestCase):
 
 class Requests(OnDynamoDb):
     def test_setup_twice(self):
-        for created, answer in ((True, self.made), (False, self.tool("setup", *self.options))):
+        for created, answer in ((True, self.first_setup), (False, self.tool("setup", *self.options))):
             self.assertCountEqual([{"table": f"holdfast-{name}", "created": created} for name in TABLES],
                                   answer["tables"])
         self.assertEqual(1, len(self.proxy.seen("UpdateTimeToLive")))
@@ -125,7 +125,7 @@ class Requests(OnDynamoDb):
         self.assertEqual([], self.proxy.exchanges)
 
     def test_all_kinds_of_operations_and_all_that_the_adapter_sends(self):
-        service = self.shop(10, events=self.path("events"), look_every="300ms")
+        service = self.stocked_service(10, events=self.path("events"), look_every="300ms")
         self.commit(service, "/v1/reservations", orders.order("rope", hold_seconds=1))
         self.commit(service, "/v1/items/rope/adjustments", {"quantity": -1, "note": 'naß "#pk" \\ :v0 🪢'})
         sold = self.commit(service)
@@ -154,7 +154,7 @@ class Requests(OnDynamoDb):
         rows = re.findall(r"^\| `(\w+)` \| (\d+) \| (\d+) \|", page, re.M)
         self.assertEqual(["begin", "commit", "mark"], [row[0] for row in rows])
         settings = {"events": self.path("events"), "look_every": "200ms"}
-        first = self.shop(**settings)
+        first = self.stocked_service(**settings)
         harness.wait_until(lambda: first.metric("unsent_events") == 0, "the receipt's event is marked")
         first.kill()
         service = self.serve(**settings)
@@ -166,7 +166,7 @@ class Requests(OnDynamoDb):
             self.assertEqual((int(tables), int(indexes)), (of_tables, whole - of_tables), cause)
 
     def test_only_a_failed_record_goes_after_30_days(self):
-        service = self.shop(1)
+        service = self.stocked_service(1)
         self.commit(service, key="won")
         self.assertEqual(422, service.post("/v1/orders", orders.order("rope"), key="lost").status)
         for advance, statuses in (("719h", [200, 200]), ("2h", [200, 404])):
@@ -177,15 +177,15 @@ class Requests(OnDynamoDb):
 
 
 class Faults(OnDynamoDb):
-    def order_in_spite_of(self, rule=None, meddle=None, **settings):
-        """Buys the last unit while the first copy of the transaction meets a fault."""
-        service = self.shop(1)
+    def order_with_fault(self, rule=None, tamper=None, **settings):
+        """Buys the last unit while the first attempt of the transaction hits a fault."""
+        service = self.stocked_service(1)
         if settings:
             service = self.serve(**settings)
         self.proxy.exchanges.clear()
         if rule:
             self.fault(f"{rule} op={TRANSACT} times=1")
-        self.proxy.once[TRANSACT] = meddle
+        self.proxy.once[TRANSACT] = tamper
         self.commit(service)
         copies = self.proxy.seen(TRANSACT)
         self.assertGreater(len(copies), 1)
@@ -197,30 +197,30 @@ class Faults(OnDynamoDb):
         self.assertEqual([token, guard], [service.metric("replays_total", layer=one) for one in ("token", "guard")])
 
     def test_reply_dropped_after_the_commit(self):
-        self.assert_replays(self.order_in_spite_of("drop-after"), token=1)
+        self.assert_replays(self.order_with_fault("drop-after"), token=1)
 
     def test_request_dropped(self):
-        self.assert_replays(self.order_in_spite_of("drop"))
+        self.assert_replays(self.order_with_fault("drop"))
 
     def test_token_forgotten_and_no_unit_left(self):
         def forget(_):
             self.store.admin("POST", "clock", {"advance": "11m"})
             raise ConnectionResetError
 
-        self.assert_replays(self.order_in_spite_of(meddle=forget), guard=1)
-        reasons = json.loads(self.proxy.seen(TRANSACT)[-1].answer)["CancellationReasons"]
+        self.assert_replays(self.order_with_fault(tamper=forget), guard=1)
+        reasons = json.loads(self.proxy.seen(TRANSACT)[-1].response_body)["CancellationReasons"]
         self.assertEqual(["ConditionalCheckFailed"] * 2, [reason["Code"] for reason in reasons[:2]])
 
     def test_500_before_the_commit(self):
-        service = self.order_in_spite_of("error")
+        service = self.order_with_fault("error")
         self.assert_replays(service)
         self.assertEqual(1, service.metric("store_answers_total", cause="commit", answer="unknown"))
 
     def test_500_after_the_commit(self):
-        self.assert_replays(self.order_in_spite_of("error-after"), token=1)
+        self.assert_replays(self.order_with_fault("error-after"), token=1)
 
     def test_500_after_the_first_put(self):
-        service = self.shop()
+        service = self.stocked_service()
         self.fault("error-after op=PutItem table=holdfast-operations times=1")
         self.commit(service)
         self.assertEqual(1, service.metric("store_answers_total", cause="begin", answer="guard_failed"))
@@ -229,27 +229,27 @@ class Faults(OnDynamoDb):
     def test_timeout(self):
         ended = threading.Event()
         self.addCleanup(ended.set)
-        service = self.order_in_spite_of(meddle=lambda _: ended.wait(), store_timeout="700ms")
+        service = self.order_with_fault(tamper=lambda _: ended.wait(), store_timeout="700ms")
         self.assert_replays(service, token=1)
         self.assertRegex(service.logged(), "step=commit attempt=1 answer=unknown .*(timed out|Timeout)")
 
     def test_wrong_checksum(self):
-        service = self.order_in_spite_of(meddle=lambda exchange: exchange.answer_headers.update({"x-amz-crc32": "1"}))
+        service = self.order_with_fault(tamper=lambda exchange: exchange.response_headers.update({"x-amz-crc32": "1"}))
         self.assert_replays(service, token=1)
         self.assertRegex(service.logged(), "answer=unknown .*x-amz-crc32")
 
     def test_conflict_is_counted_by_key(self):
-        service = self.order_in_spite_of('conflict table=holdfast-stock key=pk="rope/0"')
+        service = self.order_with_fault('conflict table=holdfast-stock key=pk="rope/0"')
         self.assertEqual(1, service.metric("conflicts_total", key="stock/rope/0"))
         self.assertEqual(1, service.metric("conflicts_total"))
 
     def test_throttle(self):
-        service = self.order_in_spite_of("throttle")
+        service = self.order_with_fault("throttle")
         self.assertEqual(1, service.metric("store_answers_total", cause="commit", answer="throttled"))
 
     def test_a_hot_item_has_conflicts(self):
-        service = self.shop(24)
-        self.fault("hold times=1")  # until it has met another, however slow the machine is
+        service = self.stocked_service(24)
+        self.fault("hold times=1")  # It is held until another one conflicts with it, however slow the machine is.
         self.fault("hold=5ms")
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             crowd = pool.submit(self.crowd, service)
@@ -261,14 +261,14 @@ class Faults(OnDynamoDb):
         self.assert_sold(service, 24)
 
     def test_a_queued_item_has_none(self):
-        service = self.shop(24, queue="rope")
+        service = self.stocked_service(24, queue="rope")
         self.fault("hold=5ms")
         self.crowd(service)
         self.assertEqual([200] * 25, [copy.status for copy in self.proxy.seen(TRANSACT)])
         self.assert_sold(service, 24)
 
-    def test_a_missing_table_needs_people(self):
-        service = self.shop()
+    def test_a_missing_table_needs_manual_review(self):
+        service = self.stocked_service()
         receipt, = self.records("holdfast-ledger").values()
         dynamodb_model.call(self.store, "DeleteTable", TableName="holdfast-ledger")
         reply = service.post("/v1/orders", orders.order("rope"), headers={"traceparent": TRACEPARENT})
@@ -280,7 +280,7 @@ class Faults(OnDynamoDb):
         self.assertIn("ResourceNotFoundException", row["why"])
         expected = {"step": "commit", "attempt": 1, "answer": "rejected", "key": f"operations/{operation[:32]}",
                     "condition": f"id = {operation} and state = PENDING",
-                    "request_id": self.proxy.seen(TRANSACT)[-1].answer_headers["x-amzn-requestid"]}
+                    "request_id": self.proxy.seen(TRANSACT)[-1].response_headers["x-amzn-requestid"]}
         self.assertEqual(expected, {name: row["evidence"][0]["attempts"][0][name] for name in expected})
         line = harness.wait_until(lambda: re.search(".*answer=rejected.*\n", service.logged()), service.logged)[0]
         for name, value in (expected | {"operation": operation, "traceparent": TRACEPARENT}).items():
@@ -294,13 +294,13 @@ class Faults(OnDynamoDb):
         self.assert_sold(service, 1)
 
 
-class Books(OnDynamoDb):
+class Consistency(OnDynamoDb):
     def add_to_rope(self, table, **amounts):
         shard = self.records(table)["rope/0"]
         self.put(table, shard | {name: {"N": str(int(shard[name]["N"]) + by)} for name, by in amounts.items()})
 
     def test_restored_tables_serve_only_after_a_repair(self):
-        service = self.shop()
+        service = self.stocked_service()
         before = {table: self.records(f"holdfast-{table}") for table in TABLES}
         first = service.post("/v1/orders", orders.order("rope"), key="torn")
         before["operations"]["pending"] = self.proxy.seen("PutItem")[-1].request["Item"]
@@ -322,7 +322,7 @@ class Books(OnDynamoDb):
                 self.assert_sold(restored, 1)
 
     def test_check_finds_doubled_and_different(self):
-        sold = self.commit(self.shop())
+        sold = self.commit(self.stocked_service())
         self.assertEqual([], self.tool("check", *self.options)["flaws"])
         self.add_to_rope("holdfast-stock", available=-1, sold=1, entries=1)
         event = self.records("holdfast-events")[f"{sold}/1"]
@@ -334,20 +334,20 @@ class Books(OnDynamoDb):
     def test_compare_finds_doubled_and_different(self):
         self.tool("setup", *self.options, "--tables", "mirror")
         mirror = self.service("follow", *self.options, "--tables", "mirror")
-        home = self.shop(events=f"{mirror.url}/v1/events", look_every="200ms")
+        home = self.stocked_service(events=f"{mirror.url}/v1/events", look_every="200ms")
         sold = self.commit(home)
         harness.wait_until(lambda: home.metric("unsent_events") == 0, "the mirror has all")
         self.assertEqual(2, self.tool("compare", home.url, mirror.url)["same"])
         self.add_to_rope("mirror-stock", available=-1, sold=1, entries=1)
         for table in ("mirror-operations", "mirror-orders", "mirror-ledger", "mirror-events"):
-            for record in self.records(table).values():  # all copies, so that only the home can tell
+            for record in self.records(table).values():  # all copies, so that only the home store differs
                 self.put(table, record | {"entry": {"S": record["entry"]["S"].replace("c-1", "c-2")}})
         found = self.tool("compare", home.url, mirror.url, code=1)["differences"]
         self.assertCountEqual([("mirror", "doubled", "stock/rope/0"), ("mirror", "different", f"ledger/{sold}")],
                               [(one["in"], one["is"], one["key"]) for one in found])
 
     def test_drift_comes_and_goes(self):
-        service = self.shop(check_every="100ms")
+        service = self.stocked_service(check_every="100ms")
         harness.wait_until(lambda: service.metric("checked_timestamp_seconds"), "a check")
         self.assertEqual(0, service.metric("drift_units"))
         self.add_to_rope("holdfast-stock", received=3, available=3)
@@ -361,9 +361,9 @@ class TwoServices(OnDynamoDb):
     ELECTED = "this service is the reconciler now"
 
     def pair(self, **settings):
-        """Holdfast, the service that leads, and the other."""
+        """Starts and returns a Holdfast server, the leading order service and a second order service."""
         holdfast = self.server()
-        first = self.shop(24, holdfast=holdfast.address, **settings)
+        first = self.stocked_service(24, holdfast=holdfast.address, **settings)
         harness.wait_until(lambda: self.ELECTED in first.logged(), first.logged)
         second = self.serve(holdfast=holdfast.address, **settings)
         harness.wait_until(lambda: (first.metric("leader"), second.metric("leader")) == (1, 0), "one leads")
@@ -393,7 +393,8 @@ class TwoServices(OnDynamoDb):
         _, first, second = self.pair(queue="rope")
         self.fault("hold=5ms")
         self.crowd(first, second)
-        self.assertEqual([200] * 25, [copy.status for copy in self.proxy.seen(TRANSACT)], first.logged() + second.logged())
+        self.assertEqual([200] * 25, [copy.status for copy in self.proxy.seen(TRANSACT)],
+                         first.logged() + second.logged())
         self.assert_sold(first, 24)
 
 

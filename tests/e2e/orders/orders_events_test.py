@@ -1,4 +1,4 @@
-"""The events of `holdfast-orders` on their way to a webhook, a file and a mirror; and the tools of operators."""
+"""Tests how `holdfast-orders` delivers events to a webhook, a file and a mirror, and tests the operator tools."""
 
 import collections
 import http.server
@@ -26,7 +26,7 @@ class Hook(http.server.BaseHTTPRequestHandler):
 
 
 class Webhook(http.server.HTTPServer):
-    """`answer` gives the status for an event, or None to hang up."""
+    """A webhook receiver. `answer` returns the status for an event, or None to close the connection."""
 
     request_queue_size = 64
 
@@ -42,21 +42,21 @@ class Webhook(http.server.HTTPServer):
 
 
 class Case(openapi.TestCase):
-    def open_shop(self, *words):
+    def start_stocked(self, *words):
         self.serve("--look-every", "20ms", *words)
         return self.receive("rope", 100)
 
-    def whole_life(self):
-        """An order with three events."""
-        held = self.make("/v1/reservations", order("rope"))
-        self.assert_reply(self.shop.post(f"/v1/reservations/{held}/confirm"))
-        self.assert_reply(self.shop.post(f"/v1/orders/{held}/cancel"))
+    def full_order(self):
+        """Reserves, confirms and cancels an order, which produces three events. Returns its id."""
+        held = self.commit("/v1/reservations", order("rope"))
+        self.assert_reply(self.api.post(f"/v1/reservations/{held}/confirm"))
+        self.assert_reply(self.api.post(f"/v1/orders/{held}/cancel"))
         return held
 
     def until_sent(self, refused=0):
         wanted = {"unsent": 0, "refused": refused}
         harness.wait_until(lambda: wanted.items() <= self.assert_read("/v1/status").items(),
-                           lambda: f"{wanted}: {self.shop.logged()}")
+                           lambda: f"{wanted}: {self.api.logged()}")
 
     def events_in(self, name):
         lines = pathlib.Path(self.path(name)).read_bytes().splitlines()
@@ -71,13 +71,13 @@ class ToWebhook(Case):
         self.events = ("--events", self.hook.url)
 
     def test_events_wait_for_a_webhook_and_come_in_their_order(self):
-        self.open_shop("--region", "north")
-        lives = [self.whole_life() for _ in range(7)]
-        self.assert_reply(self.shop.post("/v1/orders", order("rope", 101)), 422)
+        self.start_stocked("--region", "north")
+        order_ids = [self.full_order() for _ in range(7)]
+        self.assert_reply(self.api.post("/v1/orders", order("rope", 101)), 422)
         self.assert_read("/v1/status", unsent=22)
-        self.shop.restart(*self.events, "--events-token-file", self.write("token", "0123456789abcdef\n"))
+        self.api.restart(*self.events, "--events-token-file", self.write("token", "0123456789abcdef\n"))
         self.until_sent()
-        self.assertEqual([[(1, 200), (2, 200), (3, 200)]] * 7, [self.hook.calls_of(life) for life in lives])
+        self.assertEqual([[(1, 200), (2, 200), (3, 200)]] * 7, [self.hook.calls_of(order_id) for order_id in order_ids])
         self.assertCountEqual(self.assert_read("/v1/ledger")["entries"],
                               [call.event["payload"] for call in self.hook.calls])
         for event, headers, _ in self.hook.calls:
@@ -90,18 +90,18 @@ class ToWebhook(Case):
         failures = [500, None, 503, 429, 401, 404, 409, 302]
         answers = iter(failures)
         self.hook.answer = lambda event: next(answers, 204) if event["type"] == "confirm" else 200
-        self.open_shop(*self.events)
-        life = self.whole_life()
+        self.start_stocked(*self.events)
+        order_id = self.full_order()
         self.until_sent()
-        self.assertEqual([(1, 200), *((2, one) for one in failures), (2, 204), (3, 200)], self.hook.calls_of(life))
-        self.assertEqual(len(failures), self.shop.metric("events_total", result="failed"))
+        self.assertEqual([(1, 200), *((2, one) for one in failures), (2, 204), (3, 200)], self.hook.calls_of(order_id))
+        self.assertEqual(len(failures), self.api.metric("events_total", result="failed"))
 
     def test_lag_shows_until_the_webhook_is_back(self):
         self.hook.answer = lambda event: 503
-        receipt = self.open_shop(*self.events)
-        harness.wait_until(lambda: self.hook.calls and self.shop.metric("outbox_lag_seconds") > 0.1, "lag")
-        self.assertEqual(1, self.shop.metric("unsent_events"))
-        row, = self.tool("list", "events", "--server", self.shop.url)["rows"]
+        receipt = self.start_stocked(*self.events)
+        harness.wait_until(lambda: self.hook.calls and self.api.metric("outbox_lag_seconds") > 0.1, "lag")
+        self.assertEqual(1, self.api.metric("unsent_events"))
+        row, = self.tool("list", "events", "--server", self.api.url)["rows"]
         self.assert_has(row, id=receipt + "/1", state="UNSENT")
         self.assert_read("/v1/lists/attention", count=0)
         self.hook.answer = lambda event: 200
@@ -109,30 +109,31 @@ class ToWebhook(Case):
         self.assert_read("/v1/status", lag_ms=0)
 
     def test_a_refusal_holds_up_one_order_until_it_is_resent(self):
-        self.open_shop(*self.events)
-        server = ("--server", self.shop.url)
+        self.start_stocked(*self.events)
+        server = ("--server", self.api.url)
         for status in (400, 413, 422):
             self.hook.answer = lambda event: status if event["type"] == "confirm" else 200
-            life, other = self.whole_life(), self.make("/v1/orders", order("rope"))
+            order_id, other = self.full_order(), self.commit("/v1/orders", order("rope"))
             self.until_sent(refused=2)
             self.assertEqual([(1, 200)], self.hook.calls_of(other))
-            self.assertEqual({(1, 200), (2, status)}, set(self.hook.calls_of(life)))
-            self.assertEqual(2, self.shop.metric("refused_events"))
+            self.assertEqual({(1, 200), (2, status)}, set(self.hook.calls_of(order_id)))
+            self.assertEqual(2, self.api.metric("refused_events"))
             rows = {row["id"]: row for row in self.tool("list", *server)["rows"]}
-            self.assertIn(f"HTTP {status}", self.assert_has(rows[life + "/2"], state="REFUSED")["why"])
-            self.assertIn(life + "/2", rows[life + "/3"]["why"])
+            self.assertIn(f"HTTP {status}", self.assert_has(rows[order_id + "/2"], state="REFUSED")["why"])
+            self.assertIn(order_id + "/2", rows[order_id + "/3"]["why"])
             self.hook.answer = lambda event: 200
-            self.assert_has(self.tool("resolve", life + "/2", "--resend", "--reason", "mended", *server), resent=2)
+            self.assert_has(self.tool("resolve", order_id + "/2", "--resend", "--reason", "mended", *server), resent=2)
             self.until_sent()
-            self.assertEqual([(2, 200), (3, 200)], self.hook.calls_of(life)[-2:])
-            self.assert_has(self.assert_read("/v1/operations/" + life)["evidence"][0], decision="resend", why="mended")
+            self.assertEqual([(2, 200), (3, 200)], self.hook.calls_of(order_id)[-2:])
+            self.assert_has(self.assert_read("/v1/operations/" + order_id)["evidence"][0],
+                            decision="resend", why="mended")
 
 
 class ToFile(Case):
     def setUp(self):
         super().setUp()
         os.mkdir(self.path("out"))
-        self.receipt = self.open_shop("--events", self.path("out/events"))
+        self.receipt = self.start_stocked("--events", self.path("out/events"))
         self.until_sent()
 
     def operations_in(self, name):
@@ -141,20 +142,20 @@ class ToFile(Case):
     def test_a_torn_last_line_goes_and_a_whole_one_stays(self):
         line = pathlib.Path(self.path("out/events")).read_text(encoding="utf-8")
         for text in (line + line[:3], line + line[:-2], line[:-1]):
-            self.shop.kill()
+            self.api.kill()
             self.write("out/events", text)
-            self.shop.start()
-            sold = self.make("/v1/orders", order("rope"))
+            self.api.start()
+            sold = self.commit("/v1/orders", order("rope"))
             self.until_sent()
             self.assertEqual([self.receipt, sold], self.operations_in("out/events"))
 
     def test_the_file_may_be_moved_away_and_events_wait_for_its_folder(self):
         os.rename(self.path("out/events"), self.path("out/events.1"))
-        first = self.make("/v1/orders", order("rope"))
+        first = self.commit("/v1/orders", order("rope"))
         self.until_sent()
         os.rename(self.path("out"), self.path("old"))
-        second = self.make("/v1/orders", order("rope"))
-        harness.wait_until(lambda: "cannot append" in self.shop.logged(), "a warning")
+        second = self.commit("/v1/orders", order("rope"))
+        harness.wait_until(lambda: "cannot append" in self.api.logged(), "a warning")
         os.mkdir(self.path("out"))
         self.until_sent()
         self.assertEqual([[self.receipt], [first], [second]],
@@ -163,19 +164,19 @@ class ToFile(Case):
     def test_kills_lose_no_event(self):
         for _ in range(4):
             for _ in range(3):
-                self.whole_life()
-            self.shop.restart()
+                self.full_order()
+            self.api.restart()
         self.until_sent()
         self.assert_has(self.tool("follow", "--data-dir", "mirror", "--from", "out/events"), applied=37, too_early=0)
-        self.assert_has(self.tool("compare", self.shop.url, "mirror"), equal=True, same=37)
+        self.assert_has(self.tool("compare", self.api.url, "mirror"), equal=True, same=37)
 
 
 class ToMirror(Case):
     def history(self):
-        """The events of a receipt, and of an order that is held, confirmed and cancelled."""
-        self.open_shop("--events", self.path("events"))
+        """Returns the events of a receipt, and of an order that is reserved, confirmed and cancelled."""
+        self.start_stocked("--events", self.path("events"))
         self.until_sent()
-        self.whole_life()
+        self.full_order()
         self.until_sent()
         return self.events_in("events")
 
@@ -185,23 +186,24 @@ class ToMirror(Case):
 
     def test_a_mirror_catches_up_answers_reads_and_sells_nothing(self):
         mirror = self.follow()
-        self.open_shop("--events", mirror.url + "/v1/events")
+        self.start_stocked("--events", mirror.url + "/v1/events")
         mirror.restart("--faults", "drop-after=100%", "--patience", "1ms")
-        life, sold = self.whole_life(), self.make("/v1/orders", order("rope"))
+        order_id, sold = self.full_order(), self.commit("/v1/orders", order("rope"))
         self.receive("rope", 8, shards=4)
         mirror.restart()
         self.until_sent()
         for path, body in (("/v1/orders", order("rope")), ("/v1/reservations", order("rope")),
                            (f"/v1/orders/{sold}/cancel", None), ("/v1/items/rope/receipts", {"quantity": 1})):
             self.assert_reply(mirror.post(path, body), 403)
-        for path in ("/v1/items/rope", "/v1/orders/" + life, "/v1/orders?customer=c-1", "/v1/ledger?order=" + life):
+        for path in ("/v1/items/rope", "/v1/orders/" + order_id, "/v1/orders?customer=c-1",
+                     "/v1/ledger?order=" + order_id):
             self.assertEqual(self.assert_read(path), mirror.get(path).json)
         self.assert_reply(mirror.get("/v1/status"), role="mirror", unsent=0)
-        self.assert_has(self.tool("compare", self.shop.url, mirror.url), equal=True, same=6, differences=[])
+        self.assert_has(self.tool("compare", self.api.url, mirror.url), equal=True, same=6, differences=[])
 
     def test_a_store_keeps_its_role(self):
         self.apply(*self.history())
-        self.shop.kill()
+        self.api.kill()
         for words in (("serve", "--data-dir", "mirror", "--listen", f"127.0.0.1:{harness.free_port()}"),
                       ("follow", "--data-dir", "home", "--from", "events")):
             self.assertRegex(self.tool(*words, code=64)["error"]["message"], "^this store ")
@@ -222,7 +224,7 @@ class ToMirror(Case):
             self.assert_reply(mirror.post("/v1/events", held | change), status, field=field)
         self.assertEqual([4, 3, 2], [mirror.metric("events_total", result=result)
                                      for result in ("applied", "repeated", "too_early")])
-        self.assert_has(self.tool("compare", self.shop.url, mirror.url), equal=True)
+        self.assert_has(self.tool("compare", self.api.url, mirror.url), equal=True)
 
     def test_a_file_is_applied_as_far_as_it_can_be(self):
         receipt, held, confirmed, cancelled = events = self.history()
@@ -230,14 +232,14 @@ class ToMirror(Case):
         self.assert_has(self.apply(confirmed, tail='{"id":"', code=75), applied=1, last_line_unfinished=True)
         self.assertIn("some:2", self.apply(held, tail="no event\n", code=64)["error"]["message"])
         self.assert_has(self.apply(*events), applied=1, repeated=3, too_early=0)
-        self.shop.kill()
+        self.api.kill()
         self.assert_has(self.tool("compare", "home", self.write("m.toml", "data_dir = 'mirror'")), equal=True, same=4)
 
     def test_compare_names_what_is_missing_or_different(self):
         receipt, held, confirmed, cancelled = self.history()
         receipt["payload"]["note"] = "changed on its way"
         self.apply(receipt, held, confirmed)
-        found = self.tool("compare", self.shop.url, "mirror", code=1)
+        found = self.tool("compare", self.api.url, "mirror", code=1)
         self.assert_has(found, equal=False, same=2, missing=1, different=1, doubled=0)
         self.assertCountEqual([("mirror", what, "ledger/" + event["payload"]["operation"])
                                for what, event in (("missing", cancelled), ("different", receipt))],
@@ -252,14 +254,14 @@ class Tools(Case):
 
     def test_through_a_service(self):
         pending = self.leave_pending(2)
-        held = self.make("/v1/reservations", order("rope"))
-        self.assert_tools_work(pending, held, "--server", self.shop.url)
-        self.assert_reply(self.shop.post("/v1/orders", order("rope"), pending[1][0]), 422, reason="GIVEN_UP")
+        held = self.commit("/v1/reservations", order("rope"))
+        self.assert_tools_work(pending, held, "--server", self.api.url)
+        self.assert_reply(self.api.post("/v1/orders", order("rope"), pending[1][0]), 422, reason="GIVEN_UP")
 
     def test_through_the_store(self):
         pending = self.leave_pending(3)
-        held = self.make("/v1/reservations", order("rope"))
-        self.shop.kill()
+        held = self.commit("/v1/reservations", order("rope"))
+        self.api.kill()
         self.assert_tools_work(pending, held, "--data-dir", "home", "--reconcile-after", "30m")
         reconcile = ("reconcile", "--data-dir", "home", "--reconcile-after", "1ms", "--limit", "1")
         for words, state in ((("--dry-run",), None), ((), "COMMITTED")):
@@ -287,7 +289,7 @@ class Tools(Case):
         self.assert_has(tool("Books", "check"), balanced=True, failed=1, pending=len(ids) - 2)
 
     def test_mistakes(self):
-        server = ("--server", self.shop.url)
+        server = ("--server", self.api.url)
         for words, code, named in ((("check", "--data-dir", "home"), 69, "running service"),
                                    (("check", "--data-dir", "typo"), 64, "no store in typo"),
                                    (("check", "--data-dir", "home", *server), 64, "either"),

@@ -1,4 +1,4 @@
-"""The metrics of `holdfast-orders` against their table, the dashboard, the alert rules and the page at /."""
+"""Checks the metrics of `holdfast-orders` against their table, the dashboard, the alert rules and the page at /."""
 
 import html
 import json
@@ -18,7 +18,7 @@ PREFIX = "holdfast_orders_"
 LABEL = re.compile(r'(\w+)=~?"((?:[^"\\]|\\.)*)"')
 ITEM = '<img src=x alt="ü">&amp;\\'
 
-# alert -> whether it fires after 10 minutes, and series with a value for each minute.
+# Each alert has cases: whether it fires after 10 minutes, and the input series with one value per minute.
 REJECTED = 'store_answers_total{cause="commit",answer="rejected"}'
 CASES = {
     "OrdersStoreDown": [(True, {"store_up": "1x6 0x3"}), (False, {"store_up": "1x8 0 0"})],
@@ -47,12 +47,12 @@ def quoted(cell):
 
 
 def documented():
-    """name -> type, labels"""
+    """Returns the type and labels of each documented metric, by name."""
     return {name: (kind, quoted(labels)) for name, kind, labels, _ in table()}
 
 
 def scraped(text):
-    """name -> type, labels"""
+    """Returns the type and labels of each metric in a scrape, by name."""
     families = {name: (kind, set()) for name, kind in re.findall(r"^# TYPE (\w+) (\w+)$", text, re.M)}
     for name, labels in re.findall(r"^(\w+)(.*) \S+$", text, re.M):
         family = name if name in families else re.sub("_(bucket|sum|count)$", "", name)
@@ -73,24 +73,24 @@ class Live(Case):
         self.proxy = dynamodb_model.checked_store(self)
         options = ("--store", "dynamodb", "--endpoint", self.proxy.url, "--store-timeout", "25s")
         self.tool("setup", *options)
-        self.shop = self.service("serve", *options, "--events", self.path("events"), "--look-every", "300ms")
+        self.api = self.service("serve", *options, "--events", self.path("events"), "--look-every", "300ms")
 
     def meet_a_conflict_and_a_throttle(self):
         def throttle(exchange):  # the store has no fault that throttles a single record
-            exchange.answer = exchange.answer.replace(b"TransactionConflict", b"ThrottlingError")
-            del exchange.answer_headers["x-amz-crc32"]
+            exchange.response_body = exchange.response_body.replace(b"TransactionConflict", b"ThrottlingError")
+            del exchange.response_headers["x-amz-crc32"]
 
         self.proxy.store.admin("POST", "faults", {"rule": "conflict table=holdfast-stock times=2"})
         self.proxy.once["TransactWriteItems"] = throttle
-        reply = self.shop.post(f"/v1/items/{urllib.parse.quote(ITEM)}/receipts", {"quantity": 1})
+        reply = self.api.post(f"/v1/items/{urllib.parse.quote(ITEM)}/receipts", {"quantity": 1})
         self.assertIn(reply.status, (200, 201), reply)
 
     def test_a_scrape_is_what_the_table_says(self):
         self.meet_a_conflict_and_a_throttle()
-        self.assertEqual(201, self.shop.post("/v1/reservations", orders.order(ITEM, hold_seconds=1)).status)
+        self.assertEqual(201, self.api.post("/v1/reservations", orders.order(ITEM, hold_seconds=1)).status)
         harness.wait_until(lambda: '"expire"' in pathlib.Path(self.path("events")).read_text("utf-8"), "the expiry")
-        self.tool("check", "--server", self.shop.url)
-        text = self.shop.get("/metrics").text
+        self.tool("check", "--server", self.api.url)
+        text = self.api.get("/metrics").text
         self.assertEqual(documented(), scraped(text))
         self.assert_promtool("check", "metrics", text=text)
         meanings = {name.removeprefix(PREFIX): meaning for name, _, _, meaning in table()}
@@ -101,10 +101,10 @@ class Live(Case):
             self.assertIn(f"{name}{{key={json.dumps(f'stock/{ITEM}/0', ensure_ascii=False)}}} 1\n", text)
 
     def test_what_is_not_known_is_missing(self):
-        before = scraped(self.shop.get("/metrics").text).keys()
+        before = scraped(self.api.get("/metrics").text).keys()
         self.assertFalse({PREFIX + "drift_units", PREFIX + "checked_timestamp_seconds"} & before)
         dynamodb_model.call(self.proxy.store, "DeleteTable", TableName="holdfast-operations")
-        text = self.shop.get("/metrics").text
+        text = self.api.get("/metrics").text
         self.assertIn(f"\n{PREFIX}store_up 0\n", text)
         self.assertEqual({"open_operations", "oldest_open_seconds", "attention", "unsent_events", "refused_events",
                           "outbox_lag_seconds"}, {name.removeprefix(PREFIX) for name in before - scraped(text).keys()})
@@ -112,7 +112,7 @@ class Live(Case):
 
     def test_the_page_escapes_the_text_of_users(self):
         self.meet_a_conflict_and_a_throttle()
-        page = self.shop.get("/")
+        page = self.api.get("/")
         self.assertEqual("text/html; charset=utf-8", page.headers["Content-Type"])
         self.assertIn("default-src 'none'", page.headers["Content-Security-Policy"])
         self.assertNotIn("<img", page.text)
@@ -121,7 +121,7 @@ class Live(Case):
 
 class Deployed(Case):
     def file(self, content):
-        """JSON is YAML."""
+        """Writes the content as JSON, which is valid YAML, and returns the path."""
         pathlib.Path(self.path("file.yml")).write_text(json.dumps(content), "utf-8")
         return self.path("file.yml")
 

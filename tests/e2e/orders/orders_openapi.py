@@ -1,5 +1,5 @@
-"""An order service on the embedded store whose every answer has to fit docs/orders.openapi.yaml, as has
-every request that it accepts. Needs jsonschema and yaml: those of Debian 12, or newer ones that come first."""
+"""Runs an order service on the embedded store, and checks every response and every accepted request against
+docs/orders.openapi.yaml. It needs jsonschema and yaml: those of Debian 12, or newer ones earlier on the path."""
 
 import json
 import os
@@ -26,21 +26,21 @@ def source(name):
         return file.read()
 
 
-def closed(node, root):
-    """With what references name in their place, and with objects that take no other members than their own."""
+def strict_schema(node, root):
+    """Returns the node with its references inlined, and with additional properties forbidden in its objects."""
     if isinstance(node, list):
-        return [closed(one, root) for one in node]
+        return [strict_schema(one, root) for one in node]
     if not isinstance(node, dict):
         return node
     if "$ref" in node:
         _, section, kind, name = node["$ref"].split("/")
-        return closed(root[section][kind][name], root)
-    members = {name: closed(value, root) for name, value in node.items()}
+        return strict_schema(root[section][kind][name], root)
+    members = {name: strict_schema(value, root) for name, value in node.items()}
     return {"additionalProperties": False} | members if "properties" in node else members
 
 
 WRITTEN = yaml.safe_load(source("docs/orders.openapi.yaml"))
-FILE = closed(WRITTEN, WRITTEN)
+FILE = strict_schema(WRITTEN, WRITTEN)
 SCHEMAS = FILE["components"]["schemas"]
 OPERATIONS = {(method.upper(), path): one | {"parameters": item.get("parameters", []) + one.get("parameters", [])}
               for path, item in FILE["paths"].items() for method, one in item.items() if method != "parameters"}
@@ -59,7 +59,7 @@ def validate(value, schema):
 
 
 def check_text(name, text, rule):
-    """Of a header or a parameter."""
+    """Checks the text of a header or a parameter against its rule."""
     if text is None:
         require(not rule.get("required"), f"{name} is missing")
     else:
@@ -67,14 +67,14 @@ def check_text(name, text, rule):
 
 
 def find(method, path):
-    """The operation, and the parameters in its path. Where there is none, only problems may come."""
+    """Returns the operation and its path parameters. An unknown route may respond only with a problem."""
     for (its_method, template), operation in OPERATIONS.items():
         if its_method == method and (match := re.fullmatch(re.sub(r"{(\w+)}", r"(?P<\1>[^/]+)", template), path)):
             return operation, {name: urllib.parse.unquote(text) for name, text in match.groupdict().items()}
     return {"responses": {"default": FILE["components"]["responses"]["Problem"]}}, {}
 
 
-def check_answer(operation, reply):
+def check_response(operation, reply):
     rule = operation["responses"].get(str(reply.status), operation["responses"]["default"])
     media = reply.headers.get_content_type()
     require(media in rule["content"], f"{media} in {reply}")
@@ -100,14 +100,14 @@ def check_request(operation, given, body):
 
 class Service(orders.Service):
     def __init__(self, *arguments):
-        self.succeeded = set()  # ids of operations of the file
+        self.succeeded = set()  # the operationIds that have succeeded
         super().__init__(*arguments)
 
-    def ask(self, method, path, body=None, headers=None, tls=None):
-        reply = super().ask(method, path, body, headers, tls)
+    def request(self, method, path, body=None, headers=None, tls=None):
+        reply = super().request(method, path, body, headers, tls)
         path, _, query = path.partition("?")
         operation, in_path = find(method, path)
-        check_answer(operation, reply)
+        check_response(operation, reply)
         if reply.status < 300 or "state" in reply.json:
             given = {"path": in_path, "query": dict(urllib.parse.parse_qsl(query, True)), "header": dict(headers or {})}
             check_request(operation, given, body)
@@ -122,14 +122,14 @@ class Service(orders.Service):
 
 class TestCase(orders.TestCase):
     def serve(self, *words):
-        self.shop = self.service("serve", "--data-dir", self.path("home"), *words, kind=Service)
-        return self.shop
+        self.api = self.service("serve", "--data-dir", self.path("home"), *words, kind=Service)
+        return self.api
 
     def follow(self, *words):
         return self.service("follow", "--data-dir", self.path("mirror"), *words, kind=Service)
 
     def write(self, name, text):
-        """In the place of what is there, in one step."""
+        """Replaces the file atomically and returns its path."""
         with open(self.path("new"), "w", encoding="utf-8") as file:
             file.write(text)
         os.replace(self.path("new"), self.path(name))
@@ -144,25 +144,27 @@ class TestCase(orders.TestCase):
         return self.assert_has(reply.json, **members)
 
     def assert_read(self, path, **members):
-        return self.assert_reply(self.shop.get(path), **members)
+        return self.assert_reply(self.api.get(path), **members)
 
-    def make(self, path, body, **more):
-        """The id of an operation that has to commit."""
-        return self.assert_reply(self.shop.post(path, body, **more), 201, state="COMMITTED")["operation"]
+    def commit(self, path, body, **more):
+        """Posts an operation that must commit, and returns its id."""
+        return self.assert_reply(self.api.post(path, body, **more), 201, state="COMMITTED")["operation"]
 
     def receive(self, item, quantity, **more):
-        return self.make(f"/v1/items/{urllib.parse.quote(item, safe='')}/receipts", {"quantity": quantity} | more)
+        return self.commit(f"/v1/items/{urllib.parse.quote(item, safe='')}/receipts", {"quantity": quantity} | more)
 
     def leave_pending(self, count):
-        """Keys and ids of at least so many orders of one rope, in a service that will not go on with them.
-        A transaction that seems to be in progress arrives within 2 s, unless the service is killed before."""
+        """Leaves at least `count` orders for one rope pending, in a service that will not continue them.
+
+        Returns their keys and ids. A transaction that appears to be in progress arrives within 2 s, unless the service
+        is killed first."""
         begun = {}
 
         def enough():
-            self.shop.restart("--faults", "in-progress=100%", "--patience", "20ms", "--reconcile-after", "30m")
+            self.api.restart("--faults", "in-progress=100%", "--patience", "20ms", "--reconcile-after", "30m")
             for key in [next(orders.KEYS) for _ in range(count + 1)]:
-                begun[key] = self.shop.post("/v1/orders", orders.order("rope"), key).json.get("operation")
-            self.shop.restart("--reconcile-after", "30m")
+                begun[key] = self.api.post("/v1/orders", orders.order("rope"), key).json.get("operation")
+            self.api.restart("--reconcile-after", "30m")
             still = {row["id"] for row in self.assert_read("/v1/lists/operations")["rows"]}
             return len(still) >= count and [(key, its) for key, its in begun.items() if its in still]
 
