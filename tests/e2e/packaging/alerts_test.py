@@ -1,4 +1,4 @@
-"""The alert rules: the cases of tests/alerts with promtool, and what every rule must keep to."""
+"""Runs the cases of tests/alerts with promtool, and checks the conventions that every alert rule must follow."""
 
 import glob
 import os
@@ -16,13 +16,13 @@ AGGREGATION = re.compile(r"\b(?:sum|min|max|avg|group|count|stddev|stdvar|topk|b
 
 
 def expressions() -> dict[str, str]:
-    """alert -> expr"""
+    """Returns the expression of each alert, by name."""
     document, = deploy_test.documents(RULES)
     return {rule["alert"]: rule["expr"] for group in document["groups"] for rule in group["rules"]}
 
 
 def kinds() -> dict[str, str]:
-    """Every series that docs/METRICS.md promises -> type of its metric."""
+    """Returns the metric type of every series that docs/METRICS.md promises."""
     series = {}
     for name, (kind, _) in metrics_test.documented().items():
         endings = metrics_test.ENDINGS if kind == "histogram" else ("",)
@@ -54,7 +54,7 @@ class Alerts(harness.TestCase):
             self.assertEqual(set(), names - set(kinds()), alert)
 
     def test_no_counter_is_compared_by_its_value(self) -> None:
-        """It stays above 0 once it has risen."""
+        """A counter stays above 0 once it has risen, so such an alert would never clear."""
         counters = {name for name, kind in kinds().items() if kind != "gauge"}
         for alert, text in expressions().items():
             for name, behind in re.findall(r"\b(holdfast_[a-z0-9_]+)(?:\{[^}]*\})?(\[| offset )?", text):

@@ -1,5 +1,5 @@
-"""The client library as a part of another project: the lines of docs/CLIENT.md, with a git repository
-of this checkout."""
+"""Tests the client library as part of another project. It uses the CMake lines of docs/CLIENT.md and a git repository
+made from this checkout."""
 
 import os
 import re
@@ -9,8 +9,8 @@ import tempfile
 from lib import harness
 from packaging.library_test import EXAMPLES, REPOSITORY, run
 
-# The files of gRPC's package look for them too.
-OF_GRPC = {"Threads", "absl", "PkgConfig"}
+# gRPC's package files look for these packages too.
+GRPC_DEPENDENCIES = {"Threads", "absl", "PkgConfig"}
 
 PLAIN = f"""
 cmake_minimum_required(VERSION 3.25)
@@ -19,7 +19,7 @@ add_executable(app "{EXAMPLES}/cron_once.cc")
 @HOLDFAST@
 """
 
-# It has built itself what Holdfast needs.
+# This project has built Holdfast's dependencies itself.
 WITH_LIBRARIES = PLAIN.replace("@HOLDFAST@", """
 add_executable(protobuf::protoc IMPORTED)
 set_target_properties(protobuf::protoc PROPERTIES IMPORTED_LOCATION /bin/false)
@@ -29,7 +29,7 @@ endforeach()
 @HOLDFAST@
 """)
 
-# It has rules of its own, and names that Holdfast has too. Its settings stay as they are.
+# This project has its own build rules, and target names that Holdfast has too. Its settings must not change.
 WITH_RULES = f"""
 cmake_minimum_required(VERSION 3.25)
 project(app LANGUAGES CXX)
@@ -89,7 +89,7 @@ exec {shutil.which("ccache") or ""} "$@"
 class EmbedTest(harness.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
-        """A repository with one commit: the files of this checkout as they are now."""
+        """Creates a repository with one commit, which has the current files of this checkout."""
         cls.repository = tempfile.mkdtemp(prefix="holdfast-embed-")
         cls.addClassCleanup(shutil.rmtree, cls.repository)
         run("git", "init", "--quiet", cls.repository)
@@ -111,7 +111,7 @@ class EmbedTest(harness.TestCase):
         os.chmod(path, mode)
 
     def configure(self, source: str, without: set[str], *options: str) -> str:
-        """The build folder. The packages `without` cannot be found."""
+        """Runs CMake with the packages in `without` hidden, and returns the build folder."""
         built = tempfile.mkdtemp(dir=self.folder)
         run("cmake", "-S", source, "-B", built, *options,
             *(f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON" for name in without))
@@ -120,7 +120,7 @@ class EmbedTest(harness.TestCase):
     def test_only_what_the_client_needs_is_looked_for(self) -> None:
         with open(os.path.join(REPOSITORY, "cmake", "HoldfastDependencies.cmake"), encoding="utf-8") as file:
             text = file.read()
-        others = set(re.findall(r"find_package\((\w+)", text)) - OF_GRPC
+        others = set(re.findall(r"find_package\((\w+)", text)) - GRPC_DEPENDENCIES
         self.assertIn("GTest", others)
         self.write("project/CMakeLists.txt", PLAIN.replace("@HOLDFAST@", self.lines_of_the_page()))
         part = self.configure(self.path("project"), others)
@@ -130,7 +130,7 @@ class EmbedTest(harness.TestCase):
                 cache = file.read()
             for module in re.findall(r"pkg_check_modules\((\w+)", text):
                 self.assertNotIn(module, cache)
-        # Distributions allow no rpath to a folder of the system.
+        # Distributions allow no rpath to a system folder.
         with open(os.path.join(alone, "holdfast-client.pc"), encoding="utf-8") as file:
             self.assertNotIn("rpath", file.read())
 
@@ -148,7 +148,7 @@ class EmbedTest(harness.TestCase):
                        f'add_subdirectory("{there}-src" "{there}-build")', fetched, flags=re.M)
         self.assertNotEqual(added, fetched)
         server = self.server()
-        # The second time, what is compiled already is linked in another way.
+        # The second pass links the already compiled objects in another way.
         for shared, lines in (("OFF", fetched), ("ON", added)):
             self.write("project/CMakeLists.txt", WITH_RULES.replace("@HOLDFAST@", lines))
             built, prefix = self.path("built"), self.path(f"installed-{shared}")
