@@ -1,5 +1,5 @@
-"""`holdfast agent --resp`: HOLDFAST.ALLOW, and CL.THROTTLE as the module redis-cell has it, for redis-cli and
-for clients that pipeline."""
+"""Tests `holdfast agent --resp` with redis-cli and with pipelining clients: HOLDFAST.ALLOW, and CL.THROTTLE as in the
+redis-cell module."""
 
 import shutil
 import subprocess
@@ -12,7 +12,7 @@ from lib import harness
 from lib.resp import Resp
 from quota.agent_test import Agent, AgentTest
 
-Value = Any  # of the protocol: int, str, None or a list; an error is a str that begins with "-"
+Value = Any  # a RESP value: int, str, None or a list; an error is a str that begins with "-"
 
 
 class Redis(Resp):
@@ -40,14 +40,14 @@ class AgentResp(AgentTest):
         return redis
 
     def limit(self, pool: str) -> dict[str, Any]:
-        return self.tell("/v1/quota/describe", {"pool": pool}).get("spec", {}).get("limit", {})
+        return self.post("/v1/quota/describe", {"pool": pool}).get("spec", {}).get("limit", {})
 
-    def at_once(self, ask: Callable[[int], list[Value]]) -> list[Value]:
-        """The answers to new keys, none refused. A machine that is busy may need more than the second that a
-        command waits, so ask(number) has some more tries, with other keys each time."""
+    def at_once(self, attempt: Callable[[int], list[Value]]) -> list[Value]:
+        """Returns the replies for new keys, none of which is refused. A busy machine may need more than the second for
+        which a command waits, so attempt(number) is retried a few times, with other keys each time."""
         answers: list[Value] = []
         for number in range(5):
-            answers = ask(number)
+            answers = attempt(number)
             if all(answer[0] == 0 for answer in answers):
                 return answers
         self.fail(f"refused: {answers}")
@@ -78,7 +78,7 @@ class AgentResp(AgentTest):
     def test_many_new_keys_in_one_pipeline(self) -> None:
         _, redis = self.resp("--make-pools", "eu")
 
-        def ask(number: int) -> list[Value]:
+        def attempt(number: int) -> list[Value]:
             for i in range(200):
                 redis.send("CL.THROTTLE", f"key:{number}:{i}", 0, 1, 1000)
                 redis.send("ECHO", i)
@@ -87,7 +87,7 @@ class AgentResp(AgentTest):
                 answers.append(redis.reply())
                 self.assertEqual(redis.reply(), str(i))
             return answers
-        self.assertEqual(self.at_once(ask), [[0, 1, 0, -1, 1000]] * 200)
+        self.assertEqual(self.at_once(attempt), [[0, 1, 0, -1, 1000]] * 200)
 
     def test_without_make_pools_it_says_what_to_type(self) -> None:
         _, redis = self.resp()

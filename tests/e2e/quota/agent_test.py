@@ -1,5 +1,5 @@
-"""`holdfast agent`: what two regions admit together, life without the service, restarts, the state
-directory, and the answers to programs and to reverse proxies."""
+"""Tests `holdfast agent`: what two regions admit together, operation without the service, restarts, the state
+directory, and the responses to programs and to reverse proxies."""
 
 import http.client
 import json
@@ -47,7 +47,7 @@ class Peer:
 
 
 class Agent(harness.Daemon):
-    """`holdfast agent` with a log of its own. Ready when the constructor returns."""
+    """A `holdfast agent` process with its own log. It is ready when the constructor returns."""
 
     def __init__(self, log: str, region: str, service: str, *words: str) -> None:
         self.http = f"127.0.0.1:{harness.free_port()}"
@@ -68,9 +68,9 @@ class AgentTest(harness.TestCase):
         super().setUp()
         self.http = f"127.0.0.1:{harness.free_port()}"
         self.service = self.server("--http", self.http)
-        self.tell("/v1/feature-level/set", {"level": 2})
+        self.post("/v1/feature-level/set", {"level": 2})
 
-    def tell(self, target: str, body: dict[str, Any]) -> dict[str, Any]:
+    def post(self, target: str, body: dict[str, Any]) -> dict[str, Any]:
         peer = Peer(self.http)
         self.addCleanup(peer.close)
         reply = peer.post(target, body)
@@ -78,13 +78,13 @@ class AgentTest(harness.TestCase):
         return reply.json
 
     def pool(self, rate: int, burst: int, **more: Any) -> None:
-        """In whole tokens."""
+        """Creates the pool `api`. `rate` and `burst` are in whole tokens."""
         spec = {"limit": {"rate": rate * 1000, "burst": burst * 1000},
                 "regions": [{"name": "eu"}, {"name": "us"}], **more}
-        self.assertTrue(self.tell("/v1/quota/set", {"pool": "api", "spec": spec})["accepted"])
+        self.assertTrue(self.post("/v1/quota/set", {"pool": "api", "spec": spec})["accepted"])
 
     def leases(self) -> list[dict[str, Any]]:
-        return self.tell("/v1/quota/describe", {"pool": "api"}).get("leases", [])
+        return self.post("/v1/quota/describe", {"pool": "api"}).get("leases", [])
 
     def agent(self, region: str, *words: str) -> Agent:
         agent = Agent(self.path(region + ".log"), region, self.service.address, *words)
@@ -96,7 +96,7 @@ class AgentTest(harness.TestCase):
 class Decisions(AgentTest):
     @staticmethod
     def load(agent: Agent, until: float, admitted: list[tuple[float, float]]) -> None:
-        """As much as one connection can ask. When each admission began and ended."""
+        """Sends requests as fast as one connection can, and records when each admitted request began and ended."""
         peer = Peer(agent.http)
         while (before := time.monotonic()) < until:
             if peer.post("/v1/allow", {"pool": "api"}).status == 200:
@@ -138,17 +138,17 @@ class Decisions(AgentTest):
         self.assertIn('"rate";q=60;w=60', refused.headers["RateLimit-Policy"])
         self.assertEqual(agent.allow(cost=6).status, 400, "more than the pool can hold")
 
-    def test_what_there_is_not_is_named(self) -> None:
+    def test_an_unknown_pool_or_region_is_named(self) -> None:
         self.pool(1000, 1000)
         agent = self.agent("asia")
         for pool, field in (("nowhere", "pool"), ("api", "region")):
-            reply = harness.wait_until(lambda: (told := agent.allow(pool)).status == 404 and told, agent.logged)
+            reply = harness.wait_until(lambda: (response := agent.allow(pool)).status == 404 and response, agent.logged)
             self.assertEqual(reply.json["field"], field, reply)
         self.assertEqual(agent.peer.call("GET", "/v1/check?pool=nowhere").status, 429)
         agent.allow("late")
         harness.wait_until(lambda: agent.allow("late").status == 404, agent.logged)
         spec = {"limit": {"rate": 9000, "burst": 9000}, "regions": [{"name": "asia"}]}
-        self.tell("/v1/quota/set", {"pool": "late", "spec": spec})
+        self.post("/v1/quota/set", {"pool": "late", "spec": spec})
         harness.wait_until(lambda: agent.allow("late").status == 200, "a pool that was made later")
 
     def test_reverse_proxies_get_a_status_without_a_body(self) -> None:
@@ -162,7 +162,7 @@ class Decisions(AgentTest):
         self.assertEqual((reply.status, reply.text), (429, ""), reply)
         self.assertTrue(reply.headers["Retry-After"])
 
-    def test_people_see_what_happens(self) -> None:
+    def test_metrics_and_explain_show_what_happens(self) -> None:
         self.pool(1, 5)
         agent = self.agent("eu")
         harness.wait_until(agent.admits, "a first token")
@@ -178,10 +178,10 @@ class Decisions(AgentTest):
 
         def explained() -> dict[str, Any]:
             return self.service.json("quota", "explain", "api", "--region", "eu")
-        told = harness.wait_until(lambda: (answer := explained()).get("reason") == "EMPTY" and answer,
-                                  "the agent's next renewal")
-        self.assertEqual(told["cost_milli"], 4000, told)
-        self.assertEqual(told["agents"][0]["rate_milli"], 1000)
+        response = harness.wait_until(lambda: (answer := explained()).get("reason") == "EMPTY" and answer,
+                                      "the agent's next renewal")
+        self.assertEqual(response["cost_milli"], 4000, response)
+        self.assertEqual(response["agents"][0]["rate_milli"], 1000)
         busy, = self.service.json("quota", "top")["pools"]
         self.assertEqual((busy["pool"], busy["rate_milli"]), ("api", 1000))
         self.assert_error(self.service.run("quota", "explain", "api", "--region", "de", "-o", "json"), 64,
@@ -200,7 +200,7 @@ class Decisions(AgentTest):
         self.assertEqual(too_long.status, 413, too_long)
 
 
-class Life(AgentTest):
+class Lifecycle(AgentTest):
     def test_decisions_go_on_without_the_service_until_the_lease_ends(self) -> None:
         self.pool(1000, 1000)
         agent = self.agent("eu")
@@ -208,7 +208,7 @@ class Life(AgentTest):
         self.service.kill()
         killed = time.monotonic()
         refused = harness.wait_until(lambda: not agent.admits() and time.monotonic(), "the end of the lease")
-        # The last renewal was at most a third of a lease before.
+        # The last renewal was at most a third of the lease time before the kill.
         self.assertGreater(refused - killed, 6)
         self.assertLess(refused - killed, 11)
         reply = agent.allow()
@@ -225,13 +225,13 @@ class Life(AgentTest):
         harness.wait_until(first.admits, "a first token")
         first.kill()
         second = self.agent("eu", "--state-dir", state)
-        # Without a demand of its own: the size that it had comes with the first answer.
+        # The new process has no demand yet. The first response gives it the previous size of its lease.
         harness.wait_until(second.admits, "a first token")
         self.assertEqual([lease["agent"] for lease in self.leases()], ["eu-1"])
         with open(os.path.join(state, "agent"), encoding="utf-8") as file:
             self.assertEqual(file.read(), "eu-1\n2\n")
 
-    def test_an_agent_that_stops_gives_its_leases_back(self) -> None:
+    def test_an_agent_that_stops_releases_its_leases(self) -> None:
         self.pool(1000, 1000)
         agent = self.agent("eu")
         harness.wait_until(agent.admits, "a first token")

@@ -1,4 +1,4 @@
-"""`holdfast quota`: pools of quota on a real server."""
+"""Tests `holdfast quota`, which manages quota pools, on a real server."""
 
 import json
 import re
@@ -22,16 +22,16 @@ class Quota(harness.TestCase):
         return self.holdfast.json("quota", "create", name, "--rate", "30000/min", "--burst", "6000", "--regions",
                                   "a,b,c", *words, code=code)
 
-    def post(self, verb: str, **message: object) -> dict:
-        request = urllib.request.Request(f"http://{self.http}/v1/quota/{verb}", json.dumps(message).encode(),
+    def post(self, method: str, **message: object) -> dict:
+        request = urllib.request.Request(f"http://{self.http}/v1/quota/{method}", json.dumps(message).encode(),
                                          {"Content-Type": "application/json"})
         with urllib.request.urlopen(request, timeout=harness.DEADLINE) as reply:
             return json.load(reply)
 
     def test_create_raises_the_level_of_a_single_server_once(self) -> None:
         self.assertEqual(self.holdfast.json("status")["feature_level"], 1)
-        made = self.create()
-        self.assertEqual(made, {
+        created = self.create()
+        self.assertEqual(created, {
             "outcome": "OK", "pool": "api", **SIZE, "any_minute_milli": 36_000_000, "lease_ms": 10_000,
             "reserve_milli": 0, "unfunded": False, "shadow": False,
             "regions": [{"region": name, "weight": 1} for name in "abc"], "in_force": SIZE,
@@ -41,12 +41,12 @@ class Quota(harness.TestCase):
 
     def test_text_says_what_a_minute_may_see(self) -> None:
         words = ("api", "--rate", "30,000/min", "--burst", "6k", "--regions", "a,b")
-        made = self.holdfast.run("quota", "create", *words)
-        self.assertEqual(made.code, 0, made)
-        self.assertIn("raised to 2", made.out)
+        created = self.holdfast.run("quota", "create", *words)
+        self.assertEqual(created.code, 0, created)
+        self.assertIn("raised to 2", created.out)
         shown = self.holdfast.run("quota", "get", "api")
         self.assertNotIn("raised", shown.out)
-        for answer in (made, shown):
+        for answer in (created, shown):
             self.assertRegex(answer.out, rf"(?m)^admits +{MINUTE}$")
             self.assertRegex(answer.out, r"(?m)^rate +500/s$")
             self.assertRegex(answer.out, r"(?m)^burst +6,000$")
@@ -59,17 +59,17 @@ class Quota(harness.TestCase):
         self.assertIs(self.holdfast.json("quota", "get", "api")["shadow"], False)
 
     def test_set_changes_only_what_is_named(self) -> None:
-        made = self.create("api", "--lease", "20s", "--reserve", "500", "--unfunded", "--shadow", "--weight", "a=2",
-                           "--floor", "a=15/s", "--floor-burst", "a=100")
-        made.pop("feature_level_raised_to")
-        self.assertEqual(made["regions"][0],
+        created = self.create("api", "--lease", "20s", "--reserve", "500", "--unfunded", "--shadow", "--weight", "a=2",
+                              "--floor", "a=15/s", "--floor-burst", "a=100")
+        created.pop("feature_level_raised_to")
+        self.assertEqual(created["regions"][0],
                          {"region": "a", "weight": 2, "floor_rate_milli": 15_000, "floor_burst_milli": 100_000})
-        self.assertEqual(made["any_minute_milli"], 37_500_000)  # three reserves on top
-        self.assertEqual(self.holdfast.json("quota", "set", "api"), made)
+        self.assertEqual(created["any_minute_milli"], 37_500_000)  # three reserves on top
+        self.assertEqual(self.holdfast.json("quota", "set", "api"), created)
 
         changed = self.holdfast.json("quota", "set", "api", "--no-shadow", "--burst", "3000", "--regions", "a,d",
                                      "--weight", "d=3", "--floor", "a=0")
-        expected = {**made, "shadow": False, "burst_milli": 3_000_000, "any_minute_milli": 34_000_000,
+        expected = {**created, "shadow": False, "burst_milli": 3_000_000, "any_minute_milli": 34_000_000,
                     "in_force": {"rate_milli": 500_000, "burst_milli": 4_000_000},
                     "regions": [{"region": "a", "weight": 2, "floor_rate_milli": 0, "floor_burst_milli": 100_000},
                                 {"region": "d", "weight": 3}]}
@@ -99,7 +99,7 @@ class Quota(harness.TestCase):
         self.assertGreater(lease["offered"]["burst_milli"], 0)
         self.assertRegex(self.holdfast.run("quota", "get", "api").out, r"(?m)^  a-1 +a +")
 
-        # It goes when nothing of it is leased any more, and may come back until then.
+        # A deleted pool disappears once none of it is leased. Until then it can be created again.
         self.holdfast.json("quota", "delete", "api")
         self.assertIs(self.holdfast.json("quota", "get", "api")["deleted"], True)
         self.holdfast.json("quota", "delete", "api", code=64)
@@ -161,7 +161,7 @@ class Quota(harness.TestCase):
 
 
 class Access(harness.TestCase):
-    def test_only_administrators_make_pools(self) -> None:
+    def test_only_administrators_create_pools(self) -> None:
         config = ""
         for role in ("admin", "user"):
             with open(self.path(role), "w", encoding="utf-8") as file:
@@ -193,9 +193,9 @@ class OnACluster(unittest.TestCase):
         self.assertIsNotNone(step, refused)
         raised = harness.run(*step.group(1).split())
         self.assertEqual(raised.code, 0, raised)
-        made = node.run(*create)
-        self.assertEqual(made.code, 0, made)
-        self.assertNotIn("raised", made.out)
+        created = node.run(*create)
+        self.assertEqual(created.code, 0, created)
+        self.assertNotIn("raised", created.out)
 
 
 if __name__ == "__main__":

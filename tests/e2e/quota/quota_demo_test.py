@@ -1,4 +1,4 @@
-"""`holdfast quota demo`: passes, measures, draws, and leaves nothing behind, also when it is stopped."""
+"""Tests that `holdfast quota demo` passes, measures, plots, and leaves nothing behind, even when it is stopped."""
 
 import glob
 import json
@@ -16,7 +16,7 @@ class QuotaDemo(harness.TestCase):
         super().setUp()
         self.temporary = self.path("temporary")
         os.mkdir(self.temporary)
-        # Whatever service the shell is set up for is not asked.
+        # The demo must ignore the service that the shell is configured for.
         self.env = {"TMPDIR": self.temporary, "HOLDFAST_NAMESPACE": "other", "HOLDFAST_TOKEN_FILE": "/nowhere"}
 
     def assert_nothing_is_left(self) -> None:
@@ -38,16 +38,16 @@ class QuotaDemo(harness.TestCase):
         self.assertIn("assertions hold", answer.out)
         self.assertLess(len(answer.out.splitlines()), 60, answer)
         with open(report, encoding="utf-8") as file:
-            told = json.load(file)
-        self.assertEqual((told["passed"], told["failed"]), (True, 0))
-        text = " ".join(line.get("text", "") for line in told["timeline"])
+            result = json.load(file)
+        self.assertEqual((result["passed"], result["failed"]), (True, 0))
+        text = " ".join(line.get("text", "") for line in result["timeline"])
         for step in ("quota create api", "c cannot reach the server", "requests since", "is killed", "on new leases",
                      "in force after"):
             self.assertIn(step, text)
-        self.assertTrue(told["bound"]["holds"])
-        self.assertEqual([limit["rate_milli"] for limit in told["limits"]], [2_000_000, 1_000_000])
+        self.assertTrue(result["bound"]["holds"])
+        self.assertEqual([limit["rate_milli"] for limit in result["limits"]], [2_000_000, 1_000_000])
         for region in "abc":
-            admitted = [row["admitted_rate_milli"] for row in told["samples"] if row["region"] == region]
+            admitted = [row["admitted_rate_milli"] for row in result["samples"] if row["region"] == region]
             self.assertGreater(max(admitted), 300_000, region)
         drawn = xml.etree.ElementTree.parse(picture).getroot()
         self.assertGreaterEqual(len(drawn.findall(SVG + "path")), 12)

@@ -1,4 +1,4 @@
-"""`holdfast quota simulate`: a recorded demand against a pool, without a service."""
+"""Tests `holdfast quota simulate`, which replays recorded demand against a pool without a service."""
 
 import json
 import os

@@ -1,5 +1,5 @@
-"""The examples for reverse proxies, with Caddy and nginx as Debian has them: requests pass while the quota
-lasts, then get 429 with Retry-After, and none passes when the agent is away."""
+"""Tests the reverse proxy examples with Debian's Caddy and nginx. Requests pass while the quota lasts, and then get 429
+with Retry-After. No request passes while the agent is down."""
 
 import contextlib
 import http.server
@@ -17,7 +17,7 @@ BURST = 5
 
 
 class Application(http.server.BaseHTTPRequestHandler):
-    """Says what it was sent; /forbidden is its own matter."""
+    """Echoes the request body. The application itself refuses /forbidden."""
 
     protocol_version = "HTTP/1.1"
 
@@ -44,7 +44,7 @@ class ReverseProxies(AgentTest):
         self.addCleanup(self.application.shutdown)
 
     def example(self, name: str, agent: Agent) -> tuple[str, str]:
-        """A copy with other ports, and the address that it listens on."""
+        """Copies the example with other ports. Returns the path of the copy and its listen address."""
         address = f"127.0.0.1:{harness.free_port()}"
         with open(os.path.join(EXAMPLES, name), encoding="utf-8") as file:
             text = file.read()
@@ -84,8 +84,8 @@ class ReverseProxies(AgentTest):
             with contextlib.closing(Peer(address)) as one:
                 return one.call("GET", path, headers=headers)
 
-        # One token in a thousand seconds: what is there is all there is.
-        self.tell("/v1/quota/set", {"pool": "api", "spec": {"limit": {"rate": 1, "burst": BURST * 1000},
+        # The pool refills one token in a thousand seconds, so only the burst is available.
+        self.post("/v1/quota/set", {"pool": "api", "spec": {"limit": {"rate": 1, "burst": BURST * 1000},
                                                             "regions": [{"name": "eu"}]}})
         harness.wait_until(lambda: agent.allow(cost=BURST - 3).status == 200, agent.logged)
         peer = Peer(address)
@@ -94,7 +94,7 @@ class ReverseProxies(AgentTest):
         self.assertEqual((posted.status, posted.text), (200, '{"a": "body"}'))
         self.assertEqual(get("/forbidden").status, 403, "the application's own refusal")
         self.assertEqual((get().status, get().status), (200, 429))
-        # Neither a header nor a query of the client's chooses another pool or cost.
+        # A client cannot choose another pool or cost with a header or a query.
         refused = get("/?pool=other&cost=0", {"X-Holdfast-Pool": "other", "X-Holdfast-Cost": "0"})
         self.assertEqual(refused.status, 429, refused)
         self.assertGreater(int(refused.headers["Retry-After"]), 1, refused)
