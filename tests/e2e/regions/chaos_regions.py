@@ -1,14 +1,14 @@
-"""Faults at random on two regions and a witness of real processes, and a check of everything they granted.
+"""Injects random faults into two regions and a witness of real processes, and checks everything that they granted.
 
 usage: chaos_regions.py HOLDFAST [--seconds N] [--seed S] [--only CLASS,...] [--json FILE]
 
-The region that has the domain is cut off, both ways or one way, frozen or killed, and an operator has the other
-one take it; or the tier stands still, or the domain moves by plan. Clients at every node lock in a fenced and in
-an advisory namespace of the domain all the while. Each class comes at least once. It fails if
+The region that owns the domain is cut off (both ways or one way), frozen or killed, and an operator promotes the
+other one. Other faults pause the global tier or move the domain as planned. Meanwhile, clients at every node lock in
+a fenced and in an advisory namespace of the domain. Each fault class occurs at least once. The run fails if
 
-- I2, I13: a grant has no higher token than one that was answered before it was asked for,
-- I1: two clients were promised a lock of the advisory namespace at the same time,
-- a fault did not do what it is called, a process ended by itself, or some node grants nothing in the end.
+- a grant's token is not higher than that of a grant which was returned before it was requested (I2, I13),
+- two clients were promised a lock of the advisory namespace at the same time (I1),
+- a fault did not have its intended effect, a process exited by itself, or some node grants nothing in the end.
 """
 
 import argparse
@@ -36,10 +36,10 @@ Grant = collections.namedtuple("Grant", "namespace resource token asked answered
 
 
 class Client:
-    """Locks at one node. It lets half of its locks run out, so that promises run when a region falls silent."""
+    """Takes locks at one node. It lets half of them expire, so that leases are live when a region falls silent."""
 
     def __init__(self, node, namespace, seed, grants):
-        self.node, self.namespace, self.dice, self.grants = node, namespace, random.Random(seed), grants
+        self.node, self.namespace, self.rng, self.grants = node, namespace, random.Random(seed), grants
         self.stop = threading.Event()
         self.thread = threading.Thread(target=self._run, daemon=True)
         self.thread.start()
@@ -47,25 +47,25 @@ class Client:
     def _run(self):
         host, _, port = self.node.resp.rpartition(":")
         while not self.stop.wait(0.05):
-            # Patient: what a region answers late is what could be wrong.
+            # The timeout is long, because late responses are the ones that could be wrong.
             with contextlib.suppress(OSError, ValueError), socket.create_connection((host, int(port)), 20) as link:
                 while not self.stop.wait(0.05):
                     self._lock(link)
 
     def _lock(self, link):
-        resource = b"r%d" % self.dice.randrange(RESOURCES if self.namespace == ADVISORY else 1 << 30)
+        resource = b"r%d" % self.rng.randrange(RESOURCES if self.namespace == ADVISORY else 1 << 30)
         where = (b"NAMESPACE", self.namespace.encode())
         asked = time.monotonic()
-        answer = Prober.ask(link, b"HOLDFAST.ACQUIRE", resource, b"TTL", b"%d" % (TTL * 1000), *where)
-        if answer[b"outcome"] != b"GRANTED":
+        response = Prober.ask(link, b"HOLDFAST.ACQUIRE", resource, b"TTL", b"%d" % (TTL * 1000), *where)
+        if response[b"outcome"] != b"GRANTED":
             return
         answered = time.monotonic()
-        releases = self.dice.random() < 0.5
-        until = answered if releases else asked + int(answer[b"remaining_ms"]) / 1000
-        self.grants.append(Grant(self.namespace, resource.decode(), int(answer[b"fencing_token"]), asked, answered,
+        releases = self.rng.random() < 0.5
+        until = answered if releases else asked + int(response[b"remaining_ms"]) / 1000
+        self.grants.append(Grant(self.namespace, resource.decode(), int(response[b"fencing_token"]), asked, answered,
                                  until, self.node.address))
         if releases:
-            Prober.ask(link, b"HOLDFAST.RELEASE", resource, answer[b"lease_id"], *where)
+            Prober.ask(link, b"HOLDFAST.RELEASE", resource, response[b"lease_id"], *where)
 
 
 def violations(grants):
@@ -87,7 +87,7 @@ def violations(grants):
 
 
 class Run:
-    """Each fault is a method that takes the region which has the domain."""
+    """One chaos run. Each fault is a method whose argument is the region that owns the domain."""
 
     CLASSES = ("cut_off", "cut_off_deaf", "cut_off_mute", "frozen", "killed", "tier_stands_still", "moved")
 
@@ -105,20 +105,20 @@ class Run:
             return all((node.address, FENCED) in seen for node in nodes) and any(ADVISORY in pair for pair in seen)
         harness.wait_until(granted, lambda: what + "".join(self.world[name].logged() for name in REGIONS), 90)
 
-    def take_from(self, home):
-        heir = self.world[other(home)]
+    def promote_other(self, home):
+        successor = self.world[other(home)]
         answers = []
 
         def promoted():
-            answers.append(heir.run("region", "promote", "eu", "--wait", "10s"))
+            answers.append(successor.run("region", "promote", "eu", "--wait", "10s"))
             return answers[-1].code == 0
-        harness.wait_until(promoted, lambda: f"the promotion\n{answers[-1]}\n{heir.logged()}", 90)
-        self.wait_grants(heir.nodes, "grants after the promotion")
+        harness.wait_until(promoted, lambda: f"the promotion\n{answers[-1]}\n{successor.logged()}", 90)
+        self.wait_grants(successor.nodes, "grants after the promotion")
 
     def cut_off(self, home, **one_way):
         lost = self.world.lost_bytes()
         self.world.cut_off(home, **one_way)
-        self.take_from(home)
+        self.promote_other(home)
         self.world.heal()
         if self.world.lost_bytes() == lost:
             raise AssertionError("the links have lost nothing")
@@ -131,12 +131,12 @@ class Run:
 
     def frozen(self, home):
         self.world.freeze(home)
-        self.take_from(home)
+        self.promote_other(home)
         self.world.freeze(home, False)
 
     def killed(self, home):
         self.world.kill(home)
-        self.take_from(home)
+        self.promote_other(home)
         self.world.revive(home)
 
     def tier_stands_still(self, home):
@@ -151,9 +151,9 @@ class Run:
         self.world[home].json("region", "move", "eu", "--to", other(home))
 
     def settle(self):
-        """The region that has the domain, when every node grants again."""
+        """Waits until every node grants again, and returns the region that owns the domain."""
         for name in REGIONS:
-            self.world[name].wait_calm()
+            self.world[name].wait_healthy()
             if any(process.poll() is not None for process in self.world.processes_at(name)):
                 raise AssertionError(f"a process of region {name} has ended by itself")
         self.wait_grants([node for name in REGIONS for node in self.world[name].nodes], "grants at every node")
@@ -178,7 +178,7 @@ class Run:
 
 
 def run(seconds, seed, only=()):
-    """The report of a run. It was good if it has no `violations`."""
+    """Performs a run and returns its report. The run passed if the report has no `violations`."""
     deck = Deck(choose(Run.CLASSES, (), only), seed)
     with contextlib.closing(World(delay=0.025)) as world:
         this, stuck = Run(world), []

@@ -1,5 +1,5 @@
-"""Regions that are cut off, one way too, under load; `./dev chaos regions` has all classes, for longer.
-And that the check of a run finds what it looks for."""
+"""Tests regions that are cut off under load, also in one direction only, and tests that the checker finds violations.
+`./dev chaos regions` runs all fault classes, for longer."""
 
 import unittest
 

@@ -1,4 +1,4 @@
-"""`holdfast region demo`: passes, draws, and cleans up."""
+"""Tests that `holdfast region demo` passes, plots, and cleans up."""
 
 import json
 import os
@@ -14,8 +14,8 @@ class RegionDemo(harness.TestCase):
                              timeout=300)
         self.assertEqual(answer.code, 0, answer)
         with open(report, encoding="utf-8") as file:
-            told = json.load(file)
-        self.assertEqual((told["passed"], told["failed"]), (True, 0))
+            result = json.load(file)
+        self.assertEqual((result["passed"], result["failed"]), (True, 0))
         for step in ("The cable between the regions breaks", "has passed both gates", "and accepted 0"):
             self.assertIn(step, answer.out)
         self.assertIn("virginia", "".join(xml.etree.ElementTree.parse(plot).getroot().itertext()))

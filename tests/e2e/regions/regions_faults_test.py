@@ -1,5 +1,5 @@
-"""The rows of the table in docs/REGIONS.md, on real processes. tests/cluster has them with their times, in
-virtual time; chaos_regions_test.py cuts regions off under load."""
+"""Tests the rows of the fault table in docs/REGIONS.md on real processes. tests/cluster checks their timing in virtual
+time, and chaos_regions_test.py cuts regions off under load."""
 
 from lib import harness
 from lib.regions import WITNESS, World
@@ -11,7 +11,7 @@ class RegionFaults(harness.TestCase):
         self.addCleanup(self.world.close)
         self.a, self.b = self.world["a"], self.world["b"]
         self.world.create("a", "eu.fenced", "--protection", "fenced")
-        self.a.json("region", "freeze", "eu")  # a busy machine deposes nobody
+        self.a.json("region", "freeze", "eu")  # This prevents a promotion on a busy machine.
         self.held = self.a.json("acquire", "x", "-n", "eu.fenced", "--ttl", "10m")
 
     def assert_still_held(self):
@@ -47,11 +47,11 @@ class RegionFaults(harness.TestCase):
         self.a.wait_state("eu", "SERVED")
         self.assert_still_held()
         self.world.heal()
-        self.a.wait_calm()
+        self.a.wait_healthy()
         self.world.tier.replace()
         self.b.wait_alarm("the global tier has lost state")
         self.b.json("region", "recover")
-        self.a.wait_calm()
+        self.a.wait_healthy()
         self.assertEqual(self.a.domain("eu")["epoch"], 1)
         self.assert_still_held()
 

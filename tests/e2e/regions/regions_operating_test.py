@@ -1,5 +1,5 @@
-"""What operators see of regions, with real processes: rights and audit lines for aliases and domains, `doctor` and
-`status`, lists of namespaces, and a dry run of an import."""
+"""Tests what operators see of regions, with real processes: rights and audit lines for aliases and domains, `doctor`
+and `status`, lists of namespaces, and a dry run of an import."""
 
 import json
 import os
@@ -12,7 +12,7 @@ TOKENS = {"root": "root-0123456789abcdef", "team": "team-0123456789abcdef"}
 
 
 class RegionCase(agents.TestCase):
-    """Regions of one node each, whose logs share one etcd."""
+    """A test case for regions of one node each, whose logs share one etcd."""
 
     def etcd(self, name):
         os.mkdir(self.path(name))
@@ -46,7 +46,7 @@ class RightsAndAudit(RegionCase):
         self.until_done(self.node, "namespace", "create", "eu.books", *self.root)
 
     def audited(self, **wanted):
-        """Verb and outcome of the matching audit lines. The node stops, so that all of them are written."""
+        """Returns the verb and outcome of the matching audit lines. It stops the node first, to flush them all."""
         self.node.process.terminate()
         self.node.process.wait()
         with open(self.path("audit"), encoding="utf-8") as audit:

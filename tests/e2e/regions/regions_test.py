@@ -1,4 +1,4 @@
-"""Regions of real processes while nothing is broken, through every front; and settings that are wrong."""
+"""Tests healthy regions of real processes through every front, and tests invalid settings."""
 
 import json
 import socket
@@ -35,7 +35,7 @@ def over_http(node, path, body=None):
 class TwoRegions(agents.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.world = World("--set", "global.validity=20s")  # a busy machine deposes nobody
+        cls.world = World("--set", "global.validity=20s")  # This prevents a promotion on a busy machine.
         cls.addClassCleanup(cls.world.close)
         cls.a, cls.b = cls.world["a"], cls.world["b"]
         cls.world.create("a", "eu.equities", "--protection", "fenced")
