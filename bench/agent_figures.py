@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
-"""What agents save the log, and what they cost a lock.
+"""Measures how many log entries agents save, and how much latency they add to a lock.
 
 usage: bench/agent_figures.py HOLDFAST [crowd|latency ...] [--connections N] [--times N] [--json FILE]
 
-crowd    connections that open a session, lock, work and leave, every second one without a word, and one process
-         of `holdfast lock` for each fifty of them: straight at a server, and behind 20 agents
-latency  p50 of an acquire of one client over gRPC and over RESP, straight and through an agent, in runs that take
-         turns; and the difference of each pair
+crowd    Each connection opens a session, locks, works and leaves; every second one does not close its session.
+         One `holdfast lock` process runs per fifty connections. The load goes to a server directly, and then
+         through 20 agents.
+latency  The p50 of one client's acquire over gRPC and over RESP, directly and through an agent, in alternating
+         runs, and the difference within each pair of runs.
 
-Standard library only.
+The script needs only the standard library.
 """
 
 import argparse
@@ -39,11 +40,11 @@ AGENTS = 20
 ARRIVE_FOR = 24.0  # seconds
 WORK_AT_MOST = 5.0
 TTL = 6.0
-OF_SESSIONS = ("open_session", "keep_alive", "close_session", "renew")
+SESSION_COMMANDS = ("open_session", "keep_alive", "close_session", "renew")
 
 
-class Stage:
-    """A server with all its fronts, and agents before it."""
+class Fixture:
+    """A server with all of its fronts, and agents in front of it."""
 
     def __init__(self, stack: contextlib.ExitStack, count: int) -> None:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-agents-"))
@@ -59,10 +60,10 @@ class Stage:
     def commands(self) -> Counter[str]:
         with urllib.request.urlopen(f"http://{self.http}/metrics") as response:
             text = response.read().decode()
-        verbs: Counter[str] = Counter()
-        for verb, count in re.findall(r'^holdfast_requests_total\{.*verb="(\w+)".*\} (\d+)$', text, re.M):
-            verbs[verb] += int(count)
-        return Counter({verb: verbs[verb] for verb in ("acquire", "release", "cancel", *OF_SESSIONS)})
+        totals: Counter[str] = Counter()
+        for name, count in re.findall(r'^holdfast_requests_total\{.*verb="(\w+)".*\} (\d+)$', text, re.M):
+            totals[name] += int(count)
+        return Counter({name: totals[name] for name in ("acquire", "release", "cancel", *SESSION_COMMANDS)})
 
 
 async def call(streams: Streams, *words: object) -> dict[str, str]:
@@ -78,8 +79,8 @@ async def call(streams: Streams, *words: object) -> dict[str, str]:
     return dict(zip(items[::2], items[1::2]))
 
 
-async def visit(connect: Callable[[], Awaitable[Streams]], number: int, work: float) -> bool:
-    """Whether it had its lock from the grant to the end of its work."""
+async def run_client(connect: Callable[[], Awaitable[Streams]], number: int, work: float) -> bool:
+    """Runs one client. Returns whether it held its lock from the grant to the end of its work."""
     streams = await connect()
     session = (await call(streams, "HOLDFAST.SESSION.OPEN", "TTL", int(TTL * 1000)))["session_id"]
     token = (await call(streams, "HOLDFAST.ACQUIRE", f"job/{number}", "SESSION", session))["fencing_token"]
@@ -103,41 +104,41 @@ async def script(endpoint: str, number: int, work: float) -> bool:
     return await process.wait() == 0
 
 
-async def send_crowd(stage: Stage, connections: int) -> int:
-    """How many have lost their locks."""
+async def run_clients(fixture: Fixture, connections: int) -> int:
+    """Starts the clients at a steady rate. Returns how many of them lost their locks."""
     def connector(number: int) -> Callable[[], Awaitable[Streams]]:
-        if stage.agents:
-            return lambda: asyncio.open_unix_connection(stage.agents[number // 2 % AGENTS].path)
-        return lambda: asyncio.open_connection("127.0.0.1", int(stage.resp.split(":")[1]))
+        if fixture.agents:
+            return lambda: asyncio.open_unix_connection(fixture.agents[number // 2 % AGENTS].path)
+        return lambda: asyncio.open_connection("127.0.0.1", int(fixture.resp.split(":")[1]))
 
-    chance = random.Random(1)
+    rng = random.Random(1)
     begun = time.monotonic()
     tasks = []
     for number in range(connections):
         await asyncio.sleep(begun + ARRIVE_FOR * number / connections - time.monotonic())
-        tasks.append(asyncio.create_task(visit(connector(number), number, chance.uniform(0, WORK_AT_MOST))))
+        tasks.append(asyncio.create_task(run_client(connector(number), number, rng.uniform(0, WORK_AT_MOST))))
         if number % 50 == 0:
-            endpoint = stage.agents[number // 50 % AGENTS].address if stage.agents else stage.server.address
-            tasks.append(asyncio.create_task(script(endpoint, number, chance.uniform(0, WORK_AT_MOST))))
+            endpoint = fixture.agents[number // 50 % AGENTS].address if fixture.agents else fixture.server.address
+            tasks.append(asyncio.create_task(script(endpoint, number, rng.uniform(0, WORK_AT_MOST))))
     return (await asyncio.gather(*tasks)).count(False)
 
 
-def one_crowd(count: int, connections: int) -> Figures:
+def measure_crowd(count: int, connections: int) -> Figures:
     with contextlib.ExitStack() as stack:
-        stage = Stage(stack, count)
-        first = stage.server.json("status")["index"]
+        fixture = Fixture(stack, count)
+        first = fixture.server.json("status")["index"]
         begun = time.monotonic()
-        lost = asyncio.run(send_crowd(stage, connections))
+        lost = asyncio.run(run_clients(fixture, connections))
         took = time.monotonic() - begun
-        status = stage.server.json("status")
-        commands = stage.commands()
+        status = fixture.server.json("status")
+        commands = fixture.commands()
     return {"seconds": round(took, 1), "locks_lost": lost, "locks_left_behind": status["holds"],
             "entries": status["index"] - first, "commands": sum(commands.values()),
-            "commands_of_sessions": sum(commands[verb] for verb in OF_SESSIONS), "by_verb": dict(commands)}
+            "commands_of_sessions": sum(commands[name] for name in SESSION_COMMANDS), "by_verb": dict(commands)}
 
 
 def crowd(options: argparse.Namespace) -> Figures:
-    direct, behind = one_crowd(0, options.connections), one_crowd(AGENTS, options.connections)
+    direct, behind = measure_crowd(0, options.connections), measure_crowd(AGENTS, options.connections)
     return {"direct": direct, "behind_agents": behind,
             "times_fewer": {name: round(direct[name] / behind[name], 1)
                             for name in ("commands_of_sessions", "commands", "entries")}}
@@ -165,11 +166,11 @@ def over_resp(connection: Any) -> float:
 
 def latency(options: argparse.Namespace) -> Figures:
     with contextlib.ExitStack() as stack:
-        stage = Stage(stack, 1)
-        agent = stage.agents[0]
+        fixture = Fixture(stack, 1)
+        agent = fixture.agents[0]
         fronts: dict[str, list[Callable[[], float]]] = {
-            "grpc": [lambda: over_grpc(stage.server.address), lambda: over_grpc(agent.address)],
-            "resp": [lambda: over_resp(Resp(stage.resp)), lambda: over_resp(Resp(agent.address))]}
+            "grpc": [lambda: over_grpc(fixture.server.address), lambda: over_grpc(agent.address)],
+            "resp": [lambda: over_resp(Resp(fixture.resp)), lambda: over_resp(Resp(agent.address))]}
         figures: Figures = {}
         for front, sides in fronts.items():
             pairs = []

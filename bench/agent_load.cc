@@ -1,5 +1,5 @@
-// Decisions of `holdfast agent` over Envoy's protocol, at a fixed rate whether or not answers come.
-// A latency counts from the moment at which the request was due.
+// Sends rate limit requests to `holdfast agent` over Envoy's protocol at a fixed rate, whether or
+// not responses arrive. Latency is measured from the moment at which a request was due.
 //
 //   agent_load HOST:PORT RATE SECONDS DOMAIN KEY=VALUE
 #include <charconv>
@@ -26,7 +26,7 @@ namespace {
 
 namespace rls = ::envoy::service::ratelimit::v3;
 
-// Envoy has one for each of its worker threads.
+// Envoy opens one connection for each of its worker threads.
 constexpr int kConnections = 4;
 constexpr std::chrono::milliseconds kWarmUp{500};
 constexpr std::chrono::seconds kCallTime{2};

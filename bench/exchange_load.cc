@@ -1,3 +1,5 @@
+// Implements the closed-loop load generator of exchange_load.h.
+
 #include "exchange_load.h"
 
 #include <algorithm>
@@ -50,14 +52,14 @@ class Client final : public LoadConnection {
   Keys& keys_;
   Recorder& recorder_;
   LoadTime from_;
-  std::size_t next_ = 0;  // message; 0: nothing is outstanding
+  std::size_t next_ = 0;  // The index of the next message; 0 if nothing is outstanding.
   bool good_ = true;
 };
 
 }  // namespace
 
 void WritePartition(std::uint64_t partition, char* to) {
-  // An odd factor gives each number another one.
+  // Multiplying by an odd factor maps distinct numbers to distinct numbers.
   std::uint64_t scattered = partition * 0x9E3779B97F4A7C15U;
   for (std::size_t i = 0; i < kPartitionMark.size(); ++i, scattered <<= 4U) {
     to[i] = "0123456789abcdef"[scattered >> 60U];
@@ -73,7 +75,7 @@ ItemKey Keys::Next() {
   if (partitions_ == 0) {
     return {next_++, 0};
   }
-  const std::uint64_t item = dice_() % (partitions_ * kItemsInPartition);
+  const std::uint64_t item = random_() % (partitions_ * kItemsInPartition);
   return {item / kItemsInPartition, static_cast<int>(item % kItemsInPartition)};
 }
 

@@ -1,6 +1,7 @@
-// Load by clients that have a connection each and send the next message when they have the answer,
-// whatever the protocol: a message is bytes with places for keys. One thread that does as little
-// as it can, since it shares the machine with the servers.
+// A closed-loop load generator for any protocol. Each client has one connection and sends its next
+// message when the response arrives. A message is a byte string with placeholders for keys. The
+// generator uses one thread and does as little as it can, since it shares the machine with the
+// servers.
 #pragma once
 
 #include <cstddef>
@@ -21,9 +22,9 @@
 
 namespace holdfast::bench {
 
-// An item has a partition and a place in it.
+// An item is identified by its partition and its place within that partition.
 inline constexpr int kItemsInPartition = 100;
-// Of equal length in every message, so that it can be prepared once.
+// The placeholders are as long as their values, so a message is prepared only once.
 inline constexpr std::string_view kPartitionMark = "################";
 inline constexpr std::string_view kPlaceMark = "@@";
 
@@ -31,17 +32,17 @@ struct ItemKey {
   std::uint64_t partition = 0;
   int place = 0;
 };
-// Replace the marks at `to`. Neighbours are far apart in the order of the digits, as those of most
-// ids are.
+// These functions overwrite the placeholder at `to`. Consecutive partitions get keys that sort far
+// apart, as most real ids do.
 void WritePartition(std::uint64_t partition, char* to);
 void WritePlace(int place, char* to);
 
-// Which items a load is about.
+// Chooses the items that a load accesses.
 class Keys {
  public:
-  // Any item of the first so many partitions.
+  // Picks random items from the first `partitions` partitions.
   static Keys Any(std::uint64_t partitions) { return Keys(partitions, 0); }
-  // Each in a partition of its own that was never used before.
+  // Puts each item into its own partition, which was never used before.
   static Keys New() { return Keys(0, std::uint64_t{1} << 40U); }
 
   ItemKey Next();
@@ -51,16 +52,16 @@ class Keys {
 
   const std::uint64_t partitions_;
   std::uint64_t next_;
-  std::minstd_rand dice_;
+  std::minstd_rand random_;
 };
 
 class Message {
  public:
-  // For each item the mark of its partition, and behind it that of its place. Marks of a partition
-  // behind all places stand alone, as that in a query does.
+  // For each item, `marked` has a partition placeholder followed by a place placeholder. Partition
+  // placeholders after the last place placeholder stand alone, as in a query.
   explicit Message(std::string marked);
 
-  // Valid until the next call.
+  // Fills in the next keys and returns the message, which is valid until the next call.
   std::string_view With(Keys& keys);
 
  private:
@@ -70,10 +71,10 @@ class Message {
 };
 
 struct Exchange {
-  std::vector<Message> messages;  // one operation: each is sent when the one before is answered
-  // Takes a complete answer off the front of what has come; nothing: it is not complete.
+  std::vector<Message> messages;  // One operation; each is sent after the previous response.
+  // Removes one complete response from the front of `in`. Returns nothing if it is incomplete.
   std::optional<Answer> (*take)(std::string_view& in) = nullptr;
-  std::size_t answer_bytes_min = 0;  // a shorter one is an error
+  std::size_t answer_bytes_min = 0;  // A shorter response counts as an error.
 };
 
 struct LoadTimes {
@@ -81,7 +82,8 @@ struct LoadTimes {
   Duration measured{0};
 };
 
-// Operations count as acquires. Those that were answered with an error are `refusals`, by its text.
+// Runs the load. Operations are recorded as acquires. Error responses are counted in `refusals`, by
+// their text.
 Result<LoadResult> RunExchanges(std::vector<FileDescriptor> clients, Exchange& exchange, Keys& keys,
                                 const LoadTimes& times, pid_t server);
 

@@ -4,7 +4,7 @@
 usage: bench/instructions.py BUILD_DIRECTORY [locks|orders|puts ...]
 
 Each server runs under callgrind (Debian's valgrind), which counts all of its threads, but not the kernel.
-Counting starts after a warm-up. Work that a server does by the clock is counted too, so compare two builds on a
+Counting starts after a warm-up. Timer-driven work is counted too, so compare two builds on a
 machine that is equally busy.
 """
 
@@ -28,7 +28,7 @@ ROUNDS = 1000
 WARM_UP = 100
 PIPELINE = 64  # locks per round
 
-# Sends the requests of one round, and returns how many operations they were.
+# A round sends its requests and returns the number of operations.
 Round = Callable[[int], int]
 
 
@@ -88,7 +88,7 @@ def puts(port: int) -> Iterator[Round]:
         yield lambda number: call("PutItem", {"Item": {"p": {"S": f"key-{number}"}, "v": {"S": "x" * 200}}})
 
 
-# For each load: the server, whose last option takes the address.
+# Each load has a server command line, whose last option takes the listen address.
 LOADS = {
     "locks": (locks, ["holdfast", "server", "--log-level", "warning", "--listen", f"127.0.0.1:{harness.free_port()}",
                       "--resp"]),

@@ -1,3 +1,5 @@
+// Implements the PostgreSQL load of postgres_rows.h.
+
 #include "postgres_rows.h"
 
 #include <array>
@@ -29,7 +31,7 @@ constexpr std::string_view kInsert = "insert";
 constexpr std::string_view kInsertAll = "insert_all";
 constexpr std::string_view kCommit = "commit";
 
-// With the columns of that many rows.
+// Returns the messages that execute a prepared statement with the columns of `rows` rows.
 std::string Run(std::string_view statement, int rows) {
   std::vector<std::string_view> columns;
   for (int row = 0; row < rows; ++row) {

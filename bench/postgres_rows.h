@@ -1,5 +1,6 @@
-// The same items as rows in PostgreSQL, a few in each transaction. libpq opens the sessions; the
-// load speaks the protocol by hand, which costs the generator less than libpq does.
+// Writes the benchmark's items as rows to PostgreSQL, a few per transaction. libpq opens the
+// sessions. The load then speaks the wire protocol directly, which costs the generator less than
+// libpq.
 #pragma once
 
 #include <string>
@@ -20,11 +21,11 @@ struct RowServer {
 
 Status CreateRowTable(const RowServer& server);
 
-// All statements are prepared.
+// Selects how a transaction is sent. All forms use prepared statements.
 enum class RowForm {
-  kRoundTrips,   // BEGIN, INSERTs of a row and COMMIT, each sent after the answer to the one before
-  kPipelined,    // the same in one packet
-  kOneStatement  // an INSERT of all rows
+  kRoundTrips,   // BEGIN, one INSERT per row and COMMIT, each in its own round trip.
+  kPipelined,    // The same statements in one packet.
+  kOneStatement  // One INSERT of all rows.
 };
 
 Result<LoadResult> RunRowLoad(const RowServer& server, int clients, RowForm form, int rows,

@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
-"""What regions cost, and how long a promotion and a move take, with 150 ms between any two sites and back.
+"""Measures the cost of regions and the duration of a promotion and a move, with a 150 ms round trip between sites.
 
 usage: bench/region_figures.py HOLDFAST [cpu|latency|lost|move ...] [--times N] [--json FILE]
 
-cpu      CPU time of a leader for each operation: of a cluster without regions, and of a region in a namespace of
-         its domain, in runs that take turns; and the ratio of each pair. Each has one node and one etcd member.
-latency  of an acquire in the home region, which has three zones, and from the other one
-lost     from `kill -9` of all that stands in a region to the first grant in the other; every second time
-         the lost region leads the global tier
-move     from `holdfast region move`, of a domain that has nothing to drain: the time without a grant
+cpu      The leader's CPU time per operation, in a cluster without regions and in a namespace of a region's own
+         domain, in alternating runs, and the ratio within each pair. Each has one node and one etcd member.
+latency  The latency of an acquire in the home region, which has three zones, and from the other region.
+lost     The time from `kill -9` of all processes of a region to the first grant in the other. In every second run,
+         the lost region leads the global tier.
+move     The time without a grant during `holdfast region move` of a domain that has nothing to drain.
 
-Standard library only.
+The script needs only the standard library.
 """
 
 import argparse
@@ -38,10 +38,10 @@ FENCED = ("--protection", "fenced", "--lock-delay", "0s")
 
 
 def load(endpoint: str, namespace: str, *words: str) -> Figures:
-    answer = harness.run("bench", "locks", "--endpoints", endpoint, "-n", namespace, "--quiet", "-o", "json", *words)
-    if answer.code != 0 or answer.json["errors"] or answer.json["refusals"]:
-        raise AssertionError(f"the load has failed: {answer}")
-    return dict(answer.json)
+    response = harness.run("bench", "locks", "--endpoints", endpoint, "-n", namespace, "--quiet", "-o", "json", *words)
+    if response.code != 0 or response.json["errors"] or response.json["refusals"]:
+        raise AssertionError(f"the load has failed: {response}")
+    return dict(response.json)
 
 
 def spread(values: list[float]) -> Figures:
@@ -84,20 +84,20 @@ def latency(times: int) -> Figures:
 
 @contextlib.contextmanager
 def grants_at(node: Any, namespace: str) -> Iterator[list[tuple[float, int]]]:
-    """When a client of this node, which asks all the time, was granted something, and with which token."""
+    """Acquires locks at this node continuously. Yields a list that collects the time and token of each grant."""
     grants: list[tuple[float, int]] = []
     stop = threading.Event()
     host, _, port = node.resp.rpartition(":")
 
-    def ask() -> None:
+    def acquire_in_a_loop() -> None:
         while not stop.wait(0.005):
             with contextlib.suppress(OSError, ValueError), socket.create_connection((host, int(port)), 0.02) as link:
                 while not stop.wait(0.005):
-                    answer = Prober.ask(link, b"HOLDFAST.ACQUIRE", os.urandom(8).hex().encode(), b"TTL", b"1000",
-                                        b"NAMESPACE", namespace.encode())
-                    if answer[b"outcome"] == b"GRANTED":
-                        grants.append((time.monotonic(), int(answer[b"fencing_token"])))
-    thread = threading.Thread(target=ask)
+                    response = Prober.ask(link, b"HOLDFAST.ACQUIRE", os.urandom(8).hex().encode(), b"TTL", b"1000",
+                                          b"NAMESPACE", namespace.encode())
+                    if response[b"outcome"] == b"GRANTED":
+                        grants.append((time.monotonic(), int(response[b"fencing_token"])))
+    thread = threading.Thread(target=acquire_in_a_loop)
     thread.start()
     try:
         yield grants
@@ -106,7 +106,7 @@ def grants_at(node: Any, namespace: str) -> Iterator[list[tuple[float, int]]]:
         thread.join()
 
 
-def let_lead(world: Any, site: str) -> None:
+def move_tier_leader(world: Any, site: str) -> None:
     def leads() -> bool:
         leader, wanted = world.tier.leader(), world.voters_at(site)
         if leader is not None and leader not in wanted:
@@ -118,12 +118,12 @@ def let_lead(world: Any, site: str) -> None:
 
 
 def lost(times: int) -> Figures:
-    """A new domain each time, since none is promoted twice in a minute."""
+    """Each run uses a new domain, because no domain is promoted twice within a minute."""
     took: dict[bool, list[float]] = {True: [], False: []}
     with contextlib.closing(regions.World(voters=regions.FIVE_VOTERS, nodes=1, delay=ONE_WAY)) as world:
         for turn in range(times):
             leads, namespace = turn % 2 == 0, f"d{turn}.bench"
-            let_lead(world, "a" if leads else ("b", regions.WITNESS)[turn // 2 % 2])
+            move_tier_leader(world, "a" if leads else ("b", regions.WITNESS)[turn // 2 % 2])
             world.create("a", namespace, *FENCED)
             before = int(world["a"].json("acquire", "x", "-n", namespace)["fencing_token"])
             threading.Event().wait(1.5 * turn / times)  # at any time between two renewals
@@ -137,24 +137,24 @@ def lost(times: int) -> Figures:
             print(f"{at - killed:6.2f} s{', it led the tier' if leads else ''}", flush=True)
             world.revive("a")
             for name in regions.REGIONS:
-                world[name].wait_calm()
+                world[name].wait_healthy()
     return {"leading_the_tier_s": spread(took[True]), "not_leading_s": spread(took[False] or took[True])}
 
 
 def move(times: int) -> Figures:
-    """A client gives up after 20 ms, so it sees only the grants of its own region. Each site leads the tier."""
+    """A client times out after 20 ms, so it sees only its own region's grants. The sites lead the tier in turn."""
     gaps = []
     with contextlib.closing(regions.World(voters=regions.FIVE_VOTERS, nodes=1, delay=ONE_WAY)) as world:
         world.create("a", "eu.bench", *FENCED)
         for turn in range(times):
             home = regions.REGIONS[turn % 2]
-            heir = regions.other(home)
-            let_lead(world, ("a", "b", regions.WITNESS)[turn * 3 // times])
+            target = regions.other(home)
+            move_tier_leader(world, ("a", "b", regions.WITNESS)[turn * 3 // times])
             with (grants_at(world[home].nodes[0], "eu.bench") as old,
-                  grants_at(world[heir].nodes[0], "eu.bench") as new):
+                  grants_at(world[target].nodes[0], "eu.bench") as new):
                 threading.Event().wait(3 + 1.5 * turn / times)  # at any time between two renewals
-                world[home].json("region", "move", "eu", "--to", heir)
-                world[heir].wait(lambda: new, "a grant")
+                world[home].json("region", "move", "eu", "--to", target)
+                world[target].wait(lambda: new, "a grant")
             gaps.append((new[0][0] - old[-1][0]) * 1e3)
     return {"without_a_grant_ms": spread(gaps)}
 
