@@ -1,4 +1,4 @@
-// Steps that tests of a simulated cluster begin with.
+// Common steps for the tests of a simulated cluster.
 #pragma once
 
 #include <optional>
@@ -51,7 +51,7 @@ inline ErrorCode ErrorOf(const std::optional<Reply>& reply) {
   return error != nullptr ? error->code : ErrorCode::kInternal;
 }
 
-// How long until another node than `before` leads and answers.
+// Returns the time until a node other than `before` leads and responds.
 inline Duration GapAfter(sim::Cluster& cluster, int before) {
   const BootTime begun = cluster.now();
   EXPECT_TRUE(cluster.RunUntil([&] { return cluster.Leader() >= 0 && cluster.Leader() != before; },

@@ -1,4 +1,5 @@
-// What nodes do about an etcd that is down, slow, full, another one or damaged, and about its log.
+// Tests how nodes handle an etcd that is down, slow, full, replaced or damaged, and how they manage
+// the log in it.
 #include <algorithm>
 #include <vector>
 
@@ -32,8 +33,8 @@ TEST(Member, WhenEtcdIsDownNobodyIsConvictedAndRequestsAreRefused) {
   EXPECT_EQ(cluster.violation(), "");
 }
 
-// Its members sit on what they are sent until they have a leader, so a probe that was sent
-// meanwhile succeeds at last: late, as the leader's next entry will be.
+// etcd's members hold requests until they have a leader. A probe sent meanwhile therefore succeeds
+// in the end, but late, as the leader's next entry will.
 TEST(Member, AnElectionOfEtcdDeposesNobody) {
   for (Duration outage = Millis(100); outage <= Seconds(6); outage += Millis(30)) {
     sim::Cluster cluster(static_cast<std::uint64_t>(ToMillis(outage)), 3);
@@ -48,7 +49,7 @@ TEST(Member, AnElectionOfEtcdDeposesNobody) {
   }
 }
 
-// Its own state time stands still: no wait would end there.
+// The state time of that leader stands still, so no wait would ever end there.
 TEST(Member, WhoWaitsForALockAtALeaderWithoutEtcdIsSentElsewhereAndKeepsItsPlace) {
   sim::Cluster cluster(20, 3);
   StartAll(cluster, 3);
@@ -86,7 +87,7 @@ TEST(Member, NobodySpinsWhileEtcdIsSilent) {
   sim::Cluster cluster(17, 3);
   StartAll(cluster, 2);
   cluster.StopEtcd(Seconds(10));
-  cluster.Start(2);  // which cannot join
+  cluster.Start(2);  // This node cannot join.
   for (int i = 0; i < 90; ++i) {
     cluster.RunFor(Millis(100));
     for (int node = 0; node < 3; ++node) {
@@ -96,7 +97,7 @@ TEST(Member, NobodySpinsWhileEtcdIsSilent) {
   }
 }
 
-// An etcd that answers nothing, and what a node does about it.
+// A host whose etcd never responds. It records the node's calls and their timeouts.
 class Silence : public MemberHost, public Clock {
  public:
   BootTime Now() override { return now; }
@@ -122,8 +123,8 @@ class Silence : public MemberHost, public Clock {
   std::vector<Duration> timeouts;
 };
 
-// A member of etcd without a leader sits on what it is sent until the time is over. When it has one
-// again, a call that had two seconds would still wait, and the cluster with it.
+// An etcd member without a leader holds requests until they time out. When it has a leader again, a
+// call with a two-second timeout would still be waiting, and the cluster with it.
 TEST(Member, EveryOtherTryOfACallIsShort) {
   Silence silence;
   const MemberOptions options;
@@ -250,7 +251,7 @@ TEST(Member, BeforeEtcdIsFullNothingNewIsGrantedAndTheRestGoesOn) {
   ASSERT_TRUE(renewed.has_value());
   EXPECT_TRUE(std::holds_alternative<core::Outcome>(renewed->answer));
   EXPECT_TRUE(cluster.member(cluster.Leader()).Look().store_full);
-  // The file stays as large as it once was; its pages are free.
+  // The database file keeps its size, but its pages are free.
   cluster.store_file_bytes = cluster.store_bytes;
   cluster.store_bytes = 0;
   cluster.RunFor(Seconds(6));
@@ -381,7 +382,7 @@ TEST(Member, ALogThatWentBackIsRefused) {
   EXPECT_EQ(cluster.member(standby).role(), Role::kFailed);
 }
 
-// Some versions of etcd answer reads from an old state after a pause.
+// Some versions of etcd serve reads from a stale state after a pause.
 TEST(Member, AnOldAnswerToANodeThatStartsIsNotTakenForALogThatWentBack) {
   sim::Cluster cluster(14, 2);
   cluster.options.snapshot_bytes = 1000;

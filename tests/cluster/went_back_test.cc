@@ -1,5 +1,5 @@
-// The log under the nodes goes back: every way, and who notices (docs/FAULTS.md, "When the log goes
-// back").
+// Tests each way in which the log under the nodes can be rolled back, and which nodes notice. See
+// "When the log goes back" in docs/FAULTS.md.
 #include <string>
 
 #include <gtest/gtest.h>
@@ -40,7 +40,7 @@ class WentBack : public testing::Test {
     }
   }
 
-  // Nobody serves it, and each node says why.
+  // Expects that no node serves the log, and that each node reports the reason.
   void ExpectRefused(const std::string& why) {
     cluster_.RunFor(Seconds(10));
     EXPECT_EQ(cluster_.Leader(), -1);

@@ -1,5 +1,5 @@
-# The core with one part more, to see what a new part takes. The lines that it needs outside of this
-# folder are inserted here; docs/HACKING.md ("Add a part") lists the same files.
+# Builds the core with one extra part, to show what a new part requires. The lines that the part
+# needs outside this folder are inserted here. "Add a part" in docs/HACKING.md lists the same files.
 if(NOT HOLDFAST_TESTS)
   return()
 endif()

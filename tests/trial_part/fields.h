@@ -1,4 +1,4 @@
-// How the messages of tallies are stored and sent, and how they are shown.
+// Defines how the tally messages are serialized and displayed.
 #pragma once
 
 #include "tests/trial_part/messages.h"

@@ -1,5 +1,5 @@
-// The smallest part that has everything: tallies that are counted up and read, and forgotten when
-// nobody counts any more.
+// The messages of a minimal but complete part. A tally is incremented and read, and is forgotten
+// when nobody has incremented it for a while.
 #pragma once
 
 #include <cstdint>

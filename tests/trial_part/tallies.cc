@@ -1,3 +1,5 @@
+// Implements the commands, the query, the timer and the snapshot section of the tallies part.
+
 #include "tests/trial_part/tallies.h"
 
 #include <algorithm>

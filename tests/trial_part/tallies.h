@@ -1,3 +1,5 @@
+// The state of the trial part: named counters that are forgotten kMemory after their last change.
+
 #pragma once
 
 #include <cstdint>
@@ -19,7 +21,7 @@ class Tallies final : public Part {
   Done Run(Context& context, const Origin& from, const DropTally& command);
   TallyView Answer(const Look& look, const ReadTally& query) const;
 
-  // A tally promises nothing to anybody, so an old one does no harm.
+  // A tally makes no promise to any client, so a stale one does no harm after a recovery.
   void AddPromises(Promises& /*promises*/) const override {}
   void OnRecovery(Context& /*context*/) override {}
   bool OnTimer(Context& context, const Timer& timer) override;

@@ -1,4 +1,4 @@
-// What a part gets from the core by being in its lists.
+// Tests what the core does for a part once the part is registered in its lists.
 #include <memory>
 #include <string>
 #include <utility>
