@@ -181,7 +181,7 @@ paths:
       - {name: list, in: path, required: true, schema: {type: string, enum: [attention, operations, events, reservations]}}
     get:
       operationId: listOpen
-      summary: What waits for people, or is open; for readers and administrators
+      summary: What needs manual review, or is open; for readers and administrators
       parameters: [$ref: "#/components/parameters/Limit"]
       responses:
         "200": {description: Oldest first, content: {application/json: {schema: {$ref: "#/components/schemas/OpenList"}}}}
@@ -203,7 +203,7 @@ paths:
       operationId: checkBooks
       summary: Read all tables and add them up; for administrators
       responses:
-        "200": {description: The books, content: {application/json: {schema: {$ref: "#/components/schemas/Books"}}}}
+        "200": {description: The result of the consistency check, content: {application/json: {schema: {$ref: "#/components/schemas/Books"}}}}
         default: *problem
   /v1/status:
     get:
@@ -489,7 +489,7 @@ components:
         request: {$ref: "#/components/schemas/Request"}
         result: {$ref: "#/components/schemas/Entry"}
         failure: {$ref: "#/components/schemas/Failure"}
-        attention: {type: string, description: Why it is on the list for people}
+        attention: {type: string, description: Why it needs manual review}
         history:
           type: array
           items:

@@ -1,6 +1,6 @@
 # kubectl apply -n holdfast -f deploy/agent/daemonset.yaml
 # One agent on each node, for the cluster of deploy/kubernetes. It has no identity of its own: each pod
-# brings its token. A pod mounts the folder, not the socket, which is made anew at each start:
+# brings its token. A pod mounts the folder, not the socket, which is recreated at each start:
 #
 #   env:          [{name: HOLDFAST_ENDPOINTS, value: "unix:/run/holdfast/agent.sock"}]
 #   volumeMounts: [{name: holdfast, mountPath: /run/holdfast, readOnly: true}]
