@@ -3,8 +3,8 @@
 #pragma once
 
 #include "dynamodb/expression/condition.h"
-#include "dynamodb/expression/references.h"
-#include "dynamodb/expression/script.h"
+#include "dynamodb/expression/postfix.h"
+#include "dynamodb/expression/resolver.h"
 #include "dynamodb/expression/update.h"
 #include "holdfast/result.h"
 

@@ -10,8 +10,8 @@
 
 #include "common/base/base64.h"
 #include "dynamodb/expression/build.h"
+#include "dynamodb/expression/errors.h"
 #include "dynamodb/expression/parse.h"
-#include "dynamodb/expression/wrong.h"
 
 namespace holdfast::expression {
 namespace {

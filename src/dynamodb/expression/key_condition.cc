@@ -7,8 +7,8 @@
 
 #include "common/base/overloaded.h"
 #include "dynamodb/expression/condition.h"
-#include "dynamodb/expression/references.h"
-#include "dynamodb/expression/wrong.h"
+#include "dynamodb/expression/errors.h"
+#include "dynamodb/expression/resolver.h"
 
 namespace holdfast::expression {
 namespace {

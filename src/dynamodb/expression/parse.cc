@@ -7,10 +7,10 @@
 #include <fmt/format.h>
 
 #include "dynamodb/expression/build.h"
+#include "dynamodb/expression/errors.h"
 #include "dynamodb/expression/lexer.h"
-#include "dynamodb/expression/references.h"
-#include "dynamodb/expression/script.h"
-#include "dynamodb/expression/wrong.h"
+#include "dynamodb/expression/postfix.h"
+#include "dynamodb/expression/resolver.h"
 
 namespace holdfast::expression {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "dynamodb/expression/wrong.h"
+#include "dynamodb/expression/errors.h"
 
 namespace holdfast::expression {
 namespace {

@@ -6,7 +6,7 @@
 #include <tuple>
 #include <utility>
 
-#include "dynamodb/expression/wrong.h"
+#include "dynamodb/expression/errors.h"
 
 namespace holdfast::expression {
 namespace {

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "dynamodb/items/schema.h"
-#include "dynamodb/items/turn.h"
+#include "dynamodb/items/write_buffer.h"
 
 namespace holdfast::items {
 

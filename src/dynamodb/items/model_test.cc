@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "common/base/planted.h"
-#include "dynamodb/items/check.h"
+#include "dynamodb/items/consistency_check.h"
 #include "dynamodb/items/test_store.h"
 
 namespace holdfast::items {

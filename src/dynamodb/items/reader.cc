@@ -8,12 +8,12 @@
 #include <fmt/ranges.h>
 
 #include "dynamodb/items/catalog.h"
-#include "dynamodb/items/derived.h"
+#include "dynamodb/items/index_updates.h"
 #include "dynamodb/items/keys.h"
 #include "dynamodb/items/layout.h"
+#include "dynamodb/items/range_read.h"
 #include "dynamodb/items/tables.h"
 #include "dynamodb/items/transaction.h"
-#include "dynamodb/items/walk.h"
 #include "dynamodb/values/codec.h"
 
 namespace holdfast::items {

@@ -6,12 +6,12 @@
 
 #include "common/base/planted.h"
 #include "dynamodb/items/catalog.h"
-#include "dynamodb/items/chores.h"
 #include "dynamodb/items/layout.h"
+#include "dynamodb/items/maintenance.h"
 #include "dynamodb/items/tokens.h"
 #include "dynamodb/items/transaction.h"
-#include "dynamodb/items/turn.h"
 #include "dynamodb/items/write.h"
+#include "dynamodb/items/write_buffer.h"
 
 namespace holdfast::items {
 namespace {

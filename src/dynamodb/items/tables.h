@@ -9,7 +9,7 @@
 
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/schema.h"
-#include "dynamodb/items/turn.h"
+#include "dynamodb/items/write_buffer.h"
 #include "dynamodb/keyspace/keyspace.h"
 #include "holdfast/result.h"
 

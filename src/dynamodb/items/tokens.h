@@ -9,7 +9,7 @@
 
 #include "common/base/time.h"
 #include "dynamodb/items/requests.h"
-#include "dynamodb/items/turn.h"
+#include "dynamodb/items/write_buffer.h"
 #include "holdfast/result.h"
 
 namespace holdfast::items {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "common/base/planted.h"
-#include "dynamodb/items/derived.h"
+#include "dynamodb/items/index_updates.h"
 #include "dynamodb/items/write.h"
 
 namespace holdfast::items {

@@ -7,7 +7,7 @@
 
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/tables.h"
-#include "dynamodb/items/turn.h"
+#include "dynamodb/items/write_buffer.h"
 
 namespace holdfast::items {
 

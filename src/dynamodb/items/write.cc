@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "common/base/overloaded.h"
-#include "dynamodb/items/derived.h"
+#include "dynamodb/items/index_updates.h"
 #include "dynamodb/values/codec.h"
 
 namespace holdfast::items {

@@ -8,7 +8,7 @@
 #include "dynamodb/items/keys.h"
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/schema.h"
-#include "dynamodb/items/turn.h"
+#include "dynamodb/items/write_buffer.h"
 
 namespace holdfast::items {
 

@@ -1,4 +1,4 @@
-#include "dynamodb/protocol/service_spec.h"
+#include "dynamodb/protocol/test_service.h"
 
 namespace holdfast::dynamodb {
 namespace {

@@ -4,10 +4,10 @@
 #include <fmt/format.h>
 
 #include "dynamodb/items/keys.h"
-#include "dynamodb/protocol/batch_parts.h"
+#include "dynamodb/protocol/batch_common.h"
 #include "dynamodb/protocol/item_operations.h"
-#include "dynamodb/protocol/item_replies.h"
-#include "dynamodb/protocol/request_parts.h"
+#include "dynamodb/protocol/item_request_parser.h"
+#include "dynamodb/protocol/item_responses.h"
 #include "dynamodb/protocol/value_json.h"
 
 namespace holdfast::dynamodb {

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 
 namespace holdfast::dynamodb {
 

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 #include "dynamodb/expression/condition.h"
 #include "dynamodb/expression/path.h"
 #include "dynamodb/expression/update.h"

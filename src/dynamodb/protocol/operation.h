@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/store.h"
 #include "dynamodb/protocol/service.h"

@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "dynamodb/protocol/item_operations.h"
-#include "dynamodb/protocol/item_replies.h"
-#include "dynamodb/protocol/request_parts.h"
+#include "dynamodb/protocol/item_request_parser.h"
+#include "dynamodb/protocol/item_responses.h"
 #include "dynamodb/protocol/value_json.h"
 
 namespace holdfast::dynamodb {

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 #include "dynamodb/keyspace/memory_keyspace.h"
 #include "dynamodb/protocol/service.h"
 

@@ -3,7 +3,7 @@
 #include <map>
 #include <utility>
 
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 #include "dynamodb/protocol/item_operations.h"
 #include "dynamodb/protocol/operation.h"
 

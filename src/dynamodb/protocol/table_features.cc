@@ -1,5 +1,5 @@
 // Time to live, and continuous backups, which are only remembered.
-#include "dynamodb/protocol/request_members.h"
+#include "dynamodb/protocol/member_reader.h"
 #include "dynamodb/protocol/table_description.h"
 #include "dynamodb/protocol/table_operations.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "dynamodb/protocol/request_members.h"
+#include "dynamodb/protocol/member_reader.h"
 #include "dynamodb/protocol/table_description.h"
 #include "dynamodb/protocol/table_schema.h"
 

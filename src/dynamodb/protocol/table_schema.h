@@ -9,7 +9,7 @@
 
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/schema.h"
-#include "dynamodb/protocol/request_members.h"
+#include "dynamodb/protocol/member_reader.h"
 
 namespace holdfast::dynamodb {
 

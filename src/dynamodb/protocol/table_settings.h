@@ -10,8 +10,8 @@
 
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/schema.h"
+#include "dynamodb/protocol/member_reader.h"
 #include "dynamodb/protocol/operation.h"
-#include "dynamodb/protocol/request_members.h"
 
 namespace holdfast::dynamodb {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "dynamodb/items/requests.h"
-#include "dynamodb/protocol/request_members.h"
+#include "dynamodb/protocol/member_reader.h"
 
 namespace holdfast::dynamodb {
 

@@ -2,8 +2,8 @@
 // is a SerializationException, and comes before every other fault.
 #pragma once
 
-#include "common/json/json.h"
-#include "dynamodb/protocol/request_members.h"
+#include "common/json/reader/reader.h"
+#include "dynamodb/protocol/member_reader.h"
 
 namespace holdfast::dynamodb {
 

@@ -15,7 +15,7 @@
 #include "common/base/text.h"
 #include "common/base/time_text.h"
 #include "common/base/value_text.h"
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 #include "dynamodb/server/front.h"
 
 namespace holdfast::dynamodb_server {

@@ -18,7 +18,7 @@
 #include "common/base/time_text.h"
 #include "common/net/connection_limiter.h"
 #include "dynamodb/server/admin.h"
-#include "dynamodb/server/fault_reply.h"
+#include "dynamodb/server/fault_response.h"
 #include "dynamodb/server/protocol.h"
 
 namespace holdfast::dynamodb_server {

@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 
 #include "common/base/text.h"
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 #include "dynamodb/server/content_coding.h"
 
 namespace holdfast::dynamodb_server {

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "common/base/time.h"
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 
 namespace holdfast::orders {
 

@@ -12,7 +12,7 @@
 #include "dynamodb/expression/path.h"
 #include "dynamodb/expression/substitutions.h"
 #include "dynamodb/expression/update.h"
-#include "dynamodb/protocol/request_members.h"
+#include "dynamodb/protocol/member_reader.h"
 #include "dynamodb/protocol/service.h"
 #include "dynamodb/protocol/value_json.h"
 #include "dynamodb/values/value.h"

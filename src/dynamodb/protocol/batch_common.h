@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 #include "dynamodb/items/schema.h"
-#include "dynamodb/protocol/request_members.h"
+#include "dynamodb/protocol/member_reader.h"
 #include "dynamodb/protocol/service.h"
 #include "dynamodb/values/value.h"
 

@@ -1,5 +1,5 @@
 holdfast_module(json
-  SOURCES json.cc
+  SOURCES reader.cc
   DEPS base
   LIBS fmt::fmt PkgConfig::simdjson
-  TESTS json_test.cc)
+  TESTS reader_test.cc)

@@ -1,4 +1,4 @@
-#include "dynamodb/expression/script.h"
+#include "dynamodb/expression/postfix.h"
 
 #include <utility>
 

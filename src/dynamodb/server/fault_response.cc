@@ -1,4 +1,4 @@
-#include "dynamodb/server/fault_reply.h"
+#include "dynamodb/server/fault_response.h"
 
 #include <algorithm>
 #include <string>
@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 
 namespace holdfast::dynamodb_server {
 namespace {

@@ -1,4 +1,4 @@
-#include "dynamodb/items/derived.h"
+#include "dynamodb/items/index_updates.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "dynamodb/items/turn.h"
+#include "dynamodb/items/write_buffer.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "dynamodb/protocol/request_parts.h"
+#include "dynamodb/protocol/item_request_parser.h"
 
 #include <algorithm>
 #include <array>

@@ -10,7 +10,7 @@
 #include "common/base/time.h"
 #include "dynamodb/items/tables.h"
 #include "dynamodb/items/transaction.h"
-#include "dynamodb/items/turn.h"
+#include "dynamodb/items/write_buffer.h"
 #include "dynamodb/keyspace/keyspace.h"
 
 namespace holdfast::items {

@@ -1,9 +1,9 @@
-#include "dynamodb/items/walk.h"
+#include "dynamodb/items/range_read.h"
 
 #include <memory>
 #include <utility>
 
-#include "dynamodb/items/derived.h"
+#include "dynamodb/items/index_updates.h"
 #include "dynamodb/items/keys.h"
 #include "dynamodb/values/codec.h"
 

@@ -1,4 +1,4 @@
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 
 #include <string>
 #include <utility>

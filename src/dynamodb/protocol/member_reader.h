@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 #include "dynamodb/protocol/constraints.h"
 #include "dynamodb/protocol/service.h"
 

@@ -17,7 +17,7 @@
 
 #include <gtest/gtest.h>
 
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 #include "dynamodb/items/test_store.h"
 #include "dynamodb/protocol/service.h"
 

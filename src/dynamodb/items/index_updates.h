@@ -8,7 +8,7 @@
 
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/schema.h"
-#include "dynamodb/items/turn.h"
+#include "dynamodb/items/write_buffer.h"
 #include "dynamodb/values/value.h"
 
 namespace holdfast::items {

@@ -10,7 +10,7 @@
 
 #include "dynamodb/expression/lexer.h"
 #include "dynamodb/expression/path.h"
-#include "dynamodb/expression/script.h"
+#include "dynamodb/expression/postfix.h"
 #include "dynamodb/expression/substitutions.h"
 #include "dynamodb/values/value.h"
 #include "holdfast/result.h"

@@ -1,4 +1,4 @@
-#include "dynamodb/protocol/request_members.h"
+#include "dynamodb/protocol/member_reader.h"
 
 #include <algorithm>
 #include <charconv>

@@ -1,10 +1,10 @@
-#include "dynamodb/items/chores.h"
+#include "dynamodb/items/maintenance.h"
 
 #include <algorithm>
 #include <memory>
 #include <vector>
 
-#include "dynamodb/items/derived.h"
+#include "dynamodb/items/index_updates.h"
 #include "dynamodb/items/keys.h"
 #include "dynamodb/items/layout.h"
 #include "dynamodb/items/tokens.h"

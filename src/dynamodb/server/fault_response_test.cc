@@ -1,4 +1,4 @@
-#include "dynamodb/server/fault_reply.h"
+#include "dynamodb/server/fault_response.h"
 
 #include <string>
 #include <vector>

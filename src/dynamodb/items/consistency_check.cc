@@ -1,11 +1,11 @@
-#include "dynamodb/items/check.h"
+#include "dynamodb/items/consistency_check.h"
 
 #include <memory>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "dynamodb/items/derived.h"
+#include "dynamodb/items/index_updates.h"
 #include "dynamodb/items/keys.h"
 #include "dynamodb/items/layout.h"
 #include "dynamodb/items/tables.h"

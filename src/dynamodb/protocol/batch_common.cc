@@ -1,4 +1,4 @@
-#include "dynamodb/protocol/batch_parts.h"
+#include "dynamodb/protocol/batch_common.h"
 
 #include <utility>
 

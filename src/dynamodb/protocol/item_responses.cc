@@ -1,4 +1,4 @@
-#include "dynamodb/protocol/item_replies.h"
+#include "dynamodb/protocol/item_responses.h"
 
 #include <algorithm>
 #include <utility>

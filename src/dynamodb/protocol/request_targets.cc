@@ -2,7 +2,7 @@
 
 #include "dynamodb/items/keys.h"
 #include "dynamodb/items/schema.h"
-#include "dynamodb/protocol/item_replies.h"
+#include "dynamodb/protocol/item_responses.h"
 #include "dynamodb/protocol/service.h"
 #include "dynamodb/protocol/value_json.h"
 

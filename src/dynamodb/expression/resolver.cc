@@ -1,4 +1,4 @@
-#include "dynamodb/expression/references.h"
+#include "dynamodb/expression/resolver.h"
 
 #include <algorithm>
 #include <array>
@@ -11,8 +11,8 @@
 
 #include <fmt/format.h>
 
+#include "dynamodb/expression/errors.h"
 #include "dynamodb/expression/reserved_words.h"
-#include "dynamodb/expression/wrong.h"
 
 namespace holdfast::expression {
 namespace {
