@@ -16,41 +16,54 @@
 #include "common/base/escape.h"
 #include "common/base/overloaded.h"
 #include "common/cmdline/quota_text.h"
+#include "common/json/writer.h"
 
 namespace holdfast::cli {
 namespace {
 
 const char* program_name = "holdfast";
 
-using Json = nlohmann::ordered_json;
-
 constexpr std::string_view kMillis = "_ms";
 constexpr std::string_view kThousandths = "_milli";
 
-// Objects are three deep at most: answer, holder, metadata.
-Json JsonOf(const Object& object);  // NOLINT(misc-no-recursion)
-
-Json JsonOf(const Value& value) {  // NOLINT(misc-no-recursion)
-  return std::visit(Overloaded{
-                        [](const Object& object) { return JsonOf(object); },
-                        [](const std::vector<Object>& list) {
-                          Json array = Json::array();
-                          for (const Object& item : list) {
-                            array.push_back(JsonOf(item));
-                          }
-                          return array;
-                        },
-                        [](const auto& scalar) { return Json(scalar); },
-                    },
-                    value.data);
+std::string ValidUtf8(std::string_view text) {
+  return json::ReplaceInvalidUtf8(text, json::Replacement::kPerSequence);
 }
 
-Json JsonOf(const Object& object) {  // NOLINT(misc-no-recursion)
-  Json json = Json::object();
-  for (const Field& field : object) {
-    json[field.key] = JsonOf(field.value);
+// Objects are three deep at most: answer, holder, metadata.
+void WriteObject(const Object& object, json::JsonWriter& out);  // NOLINT(misc-no-recursion)
+
+void WriteValue(const Value& value, json::JsonWriter& out) {  // NOLINT(misc-no-recursion)
+  std::visit(Overloaded{
+                 [&](bool flag) { out.Bool(flag); },
+                 [&](std::int64_t number) { out.Integer(number); },
+                 [&](std::uint64_t number) { out.Unsigned(number); },
+                 // fmt sometimes chooses other digits than the released output has.
+                 [&](double number) { out.Raw(nlohmann::json(number).dump()); },
+                 [&](const std::string& text) { out.String(ValidUtf8(text)); },
+                 [&](const Object& object) { WriteObject(object, out); },
+                 [&](const std::vector<Object>& list) {
+                   out.BeginArray();
+                   for (const Object& item : list) {
+                     WriteObject(item, out);
+                   }
+                   out.EndArray();
+                 },
+             },
+             value.data);
+}
+
+// A repeated key is written once, at its first position and with its last value.
+void WriteObject(const Object& object, json::JsonWriter& out) {  // NOLINT(misc-no-recursion)
+  out.BeginObject();
+  for (auto field = object.begin(); field != object.end(); ++field) {
+    const auto has_same_key = [&](const Field& other) { return other.key == field->key; };
+    if (std::none_of(object.begin(), field, has_same_key)) {
+      out.Name(ValidUtf8(field->key));
+      WriteValue(std::find_if(object.rbegin(), object.rend(), has_same_key)->value, out);
+    }
   }
-  return json;
+  out.EndObject();
 }
 
 bool Counts(const Field& field, std::string_view unit) {
@@ -213,7 +226,9 @@ Value& Value::operator=(Value&& other) noexcept = default;
 Value::~Value() = default;
 
 std::string ToJson(const Object& object) {
-  return EscapeDocument(JsonOf(object).dump(-1, ' ', false, Json::error_handler_t::replace));
+  json::JsonWriter out(json::ShortEscapes::kAll);
+  WriteObject(object, out);
+  return EscapeDocument(out.Take());
 }
 
 std::string ToLine(const Object& object) {

@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
-#include "common/base/base64.h"
 #include "dynamodb/expression/build.h"
 #include "dynamodb/expression/errors.h"
 #include "dynamodb/expression/parse.h"
@@ -88,7 +88,7 @@ std::string Show(const values::Value& value) {
   if (const auto* const number = value.As<values::Decimal>()) {
     return fmt::format("{{{}:{}}}", type, number->Text());
   }
-  return fmt::format("{{{}:{}}}", type, Base64(value.As<values::Binary>()->bytes));
+  return fmt::format("{{{}:{}}}", type, absl::Base64Escape(value.As<values::Binary>()->bytes));
 }
 
 Status CheckBounds(const Operand& low, const Operand& high) {

@@ -4,8 +4,8 @@ holdfast_module(dynamodb
           query_operations.cc request_targets.cc responses.cc service.cc table_description.cc table_features.cc
           table_operations.cc table_schema.cc table_settings.cc tags.cc transact_operations.cc update_table.cc
           value_json.cc value_types.cc
-  DEPS base expression items json values
-  LIBS fmt::fmt PkgConfig::simdjson OpenSSL::Crypto
+  DEPS base expression items json json_reader values
+  LIBS absl::strings fmt::fmt OpenSSL::Crypto
   TESTS batch_operations_test.cc item_operations_test.cc legacy_test.cc query_operations_test.cc
         table_operations_test.cc transact_operations_test.cc value_json_test.cc
   TEST_LIBS GTest::gmock)

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "common/json/reader/reader.h"
 #include "dynamodb/items/schema.h"
+#include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/member_reader.h"
 #include "dynamodb/protocol/service.h"
 #include "dynamodb/values/value.h"

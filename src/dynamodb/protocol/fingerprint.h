@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "common/json/reader/reader.h"
+#include "dynamodb/protocol/json.h"
 
 namespace holdfast::dynamodb {
 

@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "common/json/reader/reader.h"
+#include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/operation.h"
 
 namespace holdfast::dynamodb {

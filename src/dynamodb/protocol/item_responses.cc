@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/strings/escaping.h>
+
 #include "common/base/overloaded.h"
 #include "dynamodb/items/keys.h"
 #include "dynamodb/items/write.h"
@@ -14,7 +16,7 @@ namespace {
 
 void WriteUnits(std::string_view name, items::HalfUnits units, JsonWriter& out) {
   out.Name(name);
-  out.Halves(units);
+  out.Raw(std::to_string(units / 2) + (units % 2 == 0 ? ".0" : ".5"));
 }
 
 void WriteIndexes(std::string_view name, const std::map<std::string, items::HalfUnits>& indexes,
@@ -37,7 +39,7 @@ void WriteTableCapacity(const items::Consumed& consumed, Capacity capacity, bool
                         JsonWriter& out) {
   out.BeginObject();
   out.Name("TableName");
-  out.Text(consumed.table);
+  out.String(consumed.table);
   WriteUnits("CapacityUnits", consumed.total(), out);
   if (transaction) {
     WriteUnits(consumed.writes ? "WriteCapacityUnits" : "ReadCapacityUnits", consumed.total(), out);
@@ -56,11 +58,11 @@ void WriteTableCapacity(const items::Consumed& consumed, Capacity capacity, bool
 void AppendKeyValue(const values::Value& value, std::string& out) {
   JsonWriter json;
   if (const auto* text = value.As<std::string>()) {
-    json.Text(*text);
+    json.String(*text);
   } else if (const auto* number = value.As<values::Decimal>()) {
     json.Raw(number->Text());
   } else if (const auto* binary = value.As<values::Binary>()) {
-    json.Base64(binary->bytes);
+    json.String(absl::Base64Escape(binary->bytes));
   }
   out += json.Take();
 }

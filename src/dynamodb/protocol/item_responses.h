@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "common/json/reader/reader.h"
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/store.h"
 #include "dynamodb/protocol/item_request_parser.h"
+#include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/service.h"
 
 namespace holdfast::dynamodb {

@@ -7,10 +7,10 @@
 #include <string_view>
 #include <vector>
 
-#include "common/json/reader/reader.h"
 #include "dynamodb/expression/condition.h"
 #include "dynamodb/expression/path.h"
 #include "dynamodb/expression/update.h"
+#include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/value_json.h"
 #include "holdfast/result.h"
 

@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
-#include "common/json/reader/reader.h"
 #include "dynamodb/protocol/constraints.h"
+#include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/service.h"
 
 namespace holdfast::dynamodb {

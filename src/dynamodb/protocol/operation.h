@@ -5,9 +5,9 @@
 #include <string>
 #include <string_view>
 
-#include "common/json/reader/reader.h"
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/store.h"
+#include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/service.h"
 
 namespace holdfast::dynamodb {

@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
-#include "common/json/reader/reader.h"
 #include "dynamodb/keyspace/memory_keyspace.h"
+#include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/service.h"
 
 namespace holdfast::dynamodb {

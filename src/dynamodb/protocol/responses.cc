@@ -54,10 +54,10 @@ std::string ReasonsMember(const std::vector<items::Reason>& reasons) {
       WriteItem(*reason.item, out);
     }
     out.Name("Code");
-    out.Text(items::ReasonName(reason.code));
+    out.String(items::ReasonName(reason.code));
     if (reason.code != items::ReasonCode::kNone) {
       out.Name("Message");
-      out.Text(reason.message);
+      out.String(reason.message);
     }
     out.EndObject();
   }
@@ -102,10 +102,10 @@ Reply ErrorReply(int status, std::string_view type, std::string_view message,
   JsonWriter out;
   out.BeginObject();
   out.Name("__type");
-  out.Text(name == type ? fmt::format("{}{}", fault.space, name) : std::string(type));
+  out.String(name == type ? fmt::format("{}{}", fault.space, name) : std::string(type));
   if (!message.empty()) {
     out.Name(fault.capital ? "Message" : "message");
-    out.Text(message);
+    out.String(message);
   }
   Reply reply;
   reply.status = status;

@@ -3,8 +3,8 @@
 #include <map>
 #include <utility>
 
-#include "common/json/reader/reader.h"
 #include "dynamodb/protocol/item_operations.h"
+#include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/operation.h"
 
 namespace holdfast::dynamodb {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 #include "dynamodb/protocol/table_schema.h"
 
 namespace holdfast::dynamodb {
@@ -9,7 +11,7 @@ namespace {
 
 void WriteText(std::string_view name, std::string_view text, JsonWriter& out) {
   out.Name(name);
-  out.Text(text);
+  out.String(text);
 }
 
 void WriteInteger(std::string_view name, std::int64_t number, JsonWriter& out) {
@@ -89,7 +91,7 @@ void WriteProjection(const items::Index& index, JsonWriter& out) {
     out.Name("NonKeyAttributes");
     out.BeginArray();
     for (const std::string& name : index.included) {
-      out.Text(name);
+      out.String(name);
     }
     out.EndArray();
   }
@@ -190,9 +192,8 @@ std::string NameOfIndexSetting(std::string_view index, std::string_view setting)
 }
 
 std::string SecondsOf(WallTime time) {
-  JsonWriter out;
-  out.Seconds(ToMillis(time.time_since_epoch()));
-  return out.Take();
+  const std::int64_t millis = ToMillis(time.time_since_epoch());
+  return fmt::format("{}.{:03}", millis / 1000, millis % 1000);
 }
 
 std::string_view Remembered(const items::Table& table, std::string_view name) {

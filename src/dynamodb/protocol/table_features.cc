@@ -53,11 +53,11 @@ Reply BackupsReply(const items::Table& table) {
   out.Name("ContinuousBackupsDescription");
   out.BeginObject();
   out.Name("ContinuousBackupsStatus");
-  out.Text("ENABLED");  // of every table, since they can be turned on
+  out.String("ENABLED");  // of every table, since they can be turned on
   out.Name("PointInTimeRecoveryDescription");
   out.BeginObject();
   out.Name("PointInTimeRecoveryStatus");
-  out.Text(days.empty() ? "DISABLED" : "ENABLED");
+  out.String(days.empty() ? "DISABLED" : "ENABLED");
   if (!days.empty()) {
     out.Name(kRecoveryPeriod);
     out.Raw(days);
@@ -97,7 +97,7 @@ Reply UpdateTimeToLive(const Context& context, const JsonObject& json) {
   out.Name("Enabled");
   out.Bool(request.enabled);
   out.Name("AttributeName");
-  out.Text(request.attribute);
+  out.String(request.attribute);
   out.EndObject();
   out.EndObject();
   return OkReply(std::move(out));
@@ -108,10 +108,10 @@ Reply DescribeTimeToLive(const Context& context, const JsonObject& json) {
     out.Name("TimeToLiveDescription");
     out.BeginObject();
     out.Name("TimeToLiveStatus");
-    out.Text(table.expiry_attribute.empty() ? "DISABLED" : "ENABLED");
+    out.String(table.expiry_attribute.empty() ? "DISABLED" : "ENABLED");
     if (!table.expiry_attribute.empty()) {
       out.Name("AttributeName");
-      out.Text(table.expiry_attribute);
+      out.String(table.expiry_attribute);
     }
     out.EndObject();
   });

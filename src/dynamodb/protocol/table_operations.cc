@@ -53,11 +53,11 @@ Reply ListTables(const Context& context, const JsonObject& json) {
   out.BeginObject();
   out.Name("TableNames");
   out.BeginArray();
-  std::for_each(begin, end, [&out](const std::string& name) { out.Text(name); });
+  std::for_each(begin, end, [&out](const std::string& name) { out.String(name); });
   out.EndArray();
   if (end != names.end()) {
     out.Name("LastEvaluatedTableName");
-    out.Text(*(end - 1));
+    out.String(*(end - 1));
   }
   out.EndObject();
   return OkReply(std::move(out));
@@ -81,7 +81,7 @@ Reply DescribeEndpoints(const Context& context, const JsonObject& /*json*/) {
   out.BeginArray();
   out.BeginObject();
   out.Name("Address");
-  out.Text(context.call.host);
+  out.String(context.call.host);
   out.Name("CachePeriodInMinutes");
   out.Integer(1440);
   out.EndObject();
@@ -93,16 +93,16 @@ Reply DescribeEndpoints(const Context& context, const JsonObject& /*json*/) {
 Reply DescribeContributorInsights(const Context& context, const JsonObject& json) {
   return AboutTable(context, json, [](const items::Table& table, JsonWriter& out) {
     out.Name("TableName");
-    out.Text(table.name);
+    out.String(table.name);
     out.Name("ContributorInsightsStatus");
-    out.Text("DISABLED");
+    out.String("DISABLED");
   });
 }
 
 Reply DescribeKinesisStreamingDestination(const Context& context, const JsonObject& json) {
   return AboutTable(context, json, [](const items::Table& table, JsonWriter& out) {
     out.Name("TableName");
-    out.Text(table.name);
+    out.String(table.name);
     out.Name("KinesisDataStreamDestinations");
     out.Raw("[]");
   });
@@ -113,9 +113,9 @@ Reply DescribeTableReplicaAutoScaling(const Context& context, const JsonObject& 
     out.Name("TableAutoScalingDescription");
     out.BeginObject();
     out.Name("TableName");
-    out.Text(table.name);
+    out.String(table.name);
     out.Name("TableStatus");
-    out.Text(StatusOf(table));
+    out.String(StatusOf(table));
     out.Name("Replicas");
     out.Raw("[]");
     out.EndObject();

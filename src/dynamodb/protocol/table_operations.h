@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "common/json/reader/reader.h"
 #include "dynamodb/items/requests.h"
+#include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/operation.h"
 
 namespace holdfast::dynamodb {

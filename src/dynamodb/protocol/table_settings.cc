@@ -55,11 +55,11 @@ items::Answer<std::string> DescribeEncryption(const SettingsRequest::Encryption&
   JsonWriter out;
   out.BeginObject();
   out.Name("Status");
-  out.Text("ENABLED");
+  out.String("ENABLED");
   out.Name("SSEType");
-  out.Text("KMS");
+  out.String("KMS");
   out.Name("KMSMasterKeyArn");
-  out.Text(KeyArn(context, encryption.key.value_or("alias/aws/dynamodb")));
+  out.String(KeyArn(context, encryption.key.value_or("alias/aws/dynamodb")));
   out.EndObject();
   return out.Take();
 }
@@ -69,10 +69,10 @@ std::string DescribeClass(const std::string& table_class, const Context& context
   JsonWriter out;
   out.BeginObject();
   out.Name("TableClass");
-  out.Text(table_class);
+  out.String(table_class);
   if (changed) {
     out.Name("LastUpdateDateTime");
-    out.Seconds(ToMillis(context.now.time_since_epoch()));
+    out.Raw(SecondsOf(context.now));
   }
   out.EndObject();
   return out.Take();

@@ -186,9 +186,9 @@ Reply ListTagsOfResource(const Context& context, const JsonObject& json) {
   for (const auto& [key, value] : std::get<items::Table>(found).tags) {
     out.BeginObject();
     out.Name("Key");
-    out.Text(key);
+    out.String(key);
     out.Name("Value");
-    out.Text(value);
+    out.String(value);
     out.EndObject();
   }
   out.EndArray();

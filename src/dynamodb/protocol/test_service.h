@@ -17,8 +17,8 @@
 
 #include <gtest/gtest.h>
 
-#include "common/json/reader/reader.h"
 #include "dynamodb/items/test_store.h"
+#include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/service.h"
 
 namespace holdfast::dynamodb {

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
 #include "common/base/overloaded.h"
@@ -357,9 +358,9 @@ Result<values::Map> ItemFromJson(const JsonObject& json, Wording wording) {
 void WriteValue(const Value& value, JsonWriter& out) {
   out.BeginObject();
   out.Name(values::TypeName(value.type()));
-  const auto text = [&out](const std::string& member) { out.Text(member); };
-  const auto number = [&out](const values::Decimal& member) { out.Text(member.Text()); };
-  const auto binary = [&out](const std::string& member) { out.Base64(member); };
+  const auto text = [&out](const std::string& member) { out.String(member); };
+  const auto number = [&out](const values::Decimal& member) { out.String(member.Text()); };
+  const auto binary = [&out](const std::string& member) { out.String(absl::Base64Escape(member)); };
   std::visit(Overloaded{
                  text,
                  number,

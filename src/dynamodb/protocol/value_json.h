@@ -3,7 +3,7 @@
 
 #include <string_view>
 
-#include "common/json/reader/reader.h"
+#include "dynamodb/protocol/json.h"
 #include "dynamodb/values/value.h"
 #include "holdfast/result.h"
 

@@ -2,7 +2,7 @@
 // is a SerializationException, and comes before every other fault.
 #pragma once
 
-#include "common/json/reader/reader.h"
+#include "dynamodb/protocol/json.h"
 #include "dynamodb/protocol/member_reader.h"
 
 namespace holdfast::dynamodb {

@@ -21,14 +21,14 @@
 namespace holdfast::dynamodb_server {
 namespace {
 
-using dynamodb::JsonWriter;
+using json::JsonWriter;
 
 constexpr std::string_view kRoot = "/admin/";
 
 struct Task {
   Front& front;
   std::shared_ptr<httpd::Exchange> exchange;
-  dynamodb::JsonObject body;
+  json::JsonObject body;
   std::string_view rest;  // of the path, behind that of the route
 
   void Answer(int status, std::string_view type, std::string text) const {
@@ -43,32 +43,32 @@ struct Task {
     JsonWriter json;
     json.BeginObject();
     json.Name("error");
-    json.Text(why);
+    json.String(why);
     json.EndObject();
     Answer(status, "application/json", json.Take() + "\n");
   }
   // Null: the body has no such text.
   const std::string* Text(std::string_view name) const {
-    const dynamodb::Json* value = body.Find(name);
+    const json::Json* value = body.Find(name);
     return value == nullptr ? nullptr : value->As<std::string>();
   }
 };
 
 void WriteCount(JsonWriter& json, std::string_view name, std::uint64_t count) {
   json.Name(name);
-  json.Integer(static_cast<std::int64_t>(count));
+  json.Unsigned(count);
 }
 
 void WriteTime(JsonWriter& json, WallTime time) {
   json.Name("time");
-  json.Text(FormatRfc3339Seconds(time));
+  json.String(FormatRfc3339Seconds(time));
 }
 
 void GetStatus(const Task& task) {
   JsonWriter json;
   json.BeginObject();
   json.Name("version");
-  json.Text(HOLDFAST_VERSION);
+  json.String(HOLDFAST_VERSION);
   WriteTime(json, task.front.now());
   WriteCount(json, "faults", task.front.faults().rules().size());
   WriteCount(json, "held", task.front.held().size());
@@ -105,7 +105,7 @@ void Backup(const Task& task) {
     JsonWriter json;
     json.BeginObject();
     json.Name("folder");
-    json.Text(name);
+    json.String(name);
     json.EndObject();
     task.Answer(std::move(json));
   });
@@ -120,7 +120,7 @@ void GetFaults(const Task& task) {
     json.BeginObject();
     WriteCount(json, "id", rule.id);
     json.Name("rule");
-    json.Text(rule.text);
+    json.String(rule.text);
     WriteCount(json, "seen", rule.seen);
     WriteCount(json, "acted", rule.acted);
     json.EndObject();
@@ -164,9 +164,9 @@ void GetHeld(const Task& task) {
     json.BeginObject();
     WriteCount(json, "id", held.id);
     json.Name("table");
-    json.Text(held.table);
+    json.String(held.table);
     json.Name("key");
-    json.Text(held.key);
+    json.String(held.key);
     json.EndObject();
   }
   json.EndArray();
@@ -175,8 +175,8 @@ void GetHeld(const Task& task) {
 }
 
 void ReleaseHeld(const Task& task) {
-  const dynamodb::Json* wanted = task.body.Find("id");
-  const auto* number = wanted == nullptr ? nullptr : wanted->As<dynamodb::JsonNumber>();
+  const json::Json* wanted = task.body.Find("id");
+  const auto* number = wanted == nullptr ? nullptr : wanted->As<json::JsonNumber>();
   if (wanted != nullptr && number == nullptr) {
     return task.Refuse(400, R"(say which: {"id": 1}, or nothing for all)");
   }
@@ -261,8 +261,8 @@ bool ReadBody(Task& task) {
     task.Refuse(415, "the body has to be JSON: Content-Type: application/json");
     return false;
   }
-  Result<dynamodb::Json> json = dynamodb::ParseJson(request.body);
-  auto* object = json.ok() ? std::get_if<dynamodb::JsonObject>(&json->data) : nullptr;
+  Result<json::Json> json = json::ParseJson(request.body);
+  auto* object = json.ok() ? std::get_if<json::JsonObject>(&json->data) : nullptr;
   if (object == nullptr) {
     task.Refuse(400, "the body is no JSON object");
     return false;

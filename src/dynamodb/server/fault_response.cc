@@ -14,9 +14,9 @@ namespace {
 
 using dynamodb::ErrorReply;
 
-using dynamodb::Json;
-using dynamodb::JsonArray;
-using dynamodb::JsonObject;
+using json::Json;
+using json::JsonArray;
+using json::JsonObject;
 
 // Null: there is none, or it is of another type.
 template <typename T>
@@ -42,7 +42,7 @@ std::vector<std::string> TablesOf(const Json& request) {
                            : TextOf(kinds->members.front().value, "TableName"));
     }
   } else if (const auto* batch = Member<JsonObject>(request, "RequestItems")) {
-    for (const dynamodb::JsonMember& table : batch->members) {
+    for (const json::JsonMember& table : batch->members) {
       const auto* reads = Member<JsonArray>(table.value, "Keys");
       const auto* keys = reads != nullptr ? reads : table.value.As<JsonArray>();
       tables.insert(tables.end(), keys == nullptr ? 1 : keys->size(), table.name);
@@ -95,7 +95,7 @@ dynamodb::Reply ReplyOf(const Fault& fault, const Subject& subject) {
 }  // namespace
 
 Subject SubjectOf(const dynamodb::Call& call, const dynamodb::About& about) {
-  const Result<Json> request = dynamodb::ParseJson(call.body);
+  const Result<Json> request = json::ParseJson(call.body);
   if (!request.ok()) {
     return {.operation = call.operation, .targets = {}, .token = {}};
   }

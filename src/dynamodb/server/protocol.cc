@@ -103,8 +103,7 @@ Received Receive(httpd::HttpRequest& request, Signatures& signatures, WallTime n
   const auto* bad = std::get_if<BadSignature>(&signer);
   if (!target.starts_with(kTarget) || bad != nullptr) {
     // DynamoDB parses the body first.
-    if (coding == Coding::kNone && !request.body.empty() &&
-        !dynamodb::ParseJson(request.body).ok()) {
+    if (coding == Coding::kNone && !request.body.empty() && !json::ParseJson(request.body).ok()) {
       return ErrorReply(400, "SerializationException", "");
     }
     return target.starts_with(kTarget) ? ErrorReply(400, bad->type, bad->message)

@@ -6,14 +6,13 @@
 #include <fmt/core.h>
 
 #include "common/base/time_text.h"
-#include "common/base/utf8.h"
 
 namespace holdfast::orders {
 namespace {
 
 template <typename Number>
-bool ReadWhole(const Json& json, Number& value) {
-  const auto* number = json.As<dynamodb::JsonNumber>();
+bool ParseNumber(const Json& json, Number& value) {
+  const auto* number = json.As<json::JsonNumber>();
   if (number == nullptr) {
     return false;
   }
@@ -42,14 +41,8 @@ std::string TimeText(WallTime time) {
 }
 
 std::string Quoted(std::string_view text) {
-  std::string valid;
-  while (!text.empty()) {
-    const std::size_t length = Utf8Length(text);
-    valid += length == 0 ? "\ufffd" : text.substr(0, length);
-    text.remove_prefix(std::max<std::size_t>(length, 1));
-  }
-  dynamodb::JsonWriter out;
-  out.Text(valid);
+  json::JsonWriter out;
+  out.String(json::ReplaceInvalidUtf8(text, json::Replacement::kPerByte));
   return out.Take();
 }
 
@@ -61,9 +54,10 @@ Status JsonIn::status() const {
   if (object_ == nullptr) {
     return InvalidArgument("body", "a JSON object", "this is not a JSON object");
   }
-  return wrong_.empty() ? Status()
-                        : InvalidArgument(wrong_, "as in docs/formats/orders.md",
-                                          wrong_ + " is missing or not of its form");
+  return invalid_member_.empty()
+             ? Status()
+             : InvalidArgument(invalid_member_, "as in docs/formats/orders.md",
+                               invalid_member_ + " is missing or not of its form");
 }
 
 bool JsonIn::Get(const Json& json, std::string& value) {
@@ -73,10 +67,10 @@ bool JsonIn::Get(const Json& json, bool& value) {
   return CopyOut(json, value);
 }
 bool JsonIn::Get(const Json& json, std::int64_t& value) {
-  return ReadWhole(json, value);
+  return ParseNumber(json, value);
 }
 bool JsonIn::Get(const Json& json, double& value) {
-  return ReadWhole(json, value);
+  return ParseNumber(json, value);
 }
 
 bool JsonIn::Get(const Json& json, WallTime& value) {
@@ -91,7 +85,7 @@ bool JsonIn::Get(const Json& json, WallTime& value) {
 }
 
 bool JsonIn::Get(const Json& json, Verbatim& value) {
-  dynamodb::JsonWriter out;
+  json::JsonWriter out;
   WriteJson(json, out);
   value.text = out.Take();
   return true;

@@ -1,8 +1,9 @@
-// Structs as JSON. Each names its members once, for both directions:
+// Maps structs to and from JSON. A struct lists its members once, for both directions:
 //
 //   static void Fields(auto& self, auto& io) { io("id", self.id).Maybe("note", self.note); }
 //
-// Maybe is left out where it is empty or zero. An enum has its words in NamesOf.
+// A Maybe member is optional: it is not written if it is empty or zero. An enum needs a function
+// NamesOf that returns the names of its values.
 #pragma once
 
 #include <algorithm>
@@ -15,12 +16,13 @@
 
 #include "common/base/time.h"
 #include "common/json/reader/reader.h"
+#include "common/json/writer.h"
 
 namespace holdfast::orders {
 
-using dynamodb::Json;
-using dynamodb::JsonArray;
-using dynamodb::JsonObject;
+using json::Json;
+using json::JsonArray;
+using json::JsonObject;
 
 // JSON that is written and read as it is.
 struct Verbatim {
@@ -28,6 +30,7 @@ struct Verbatim {
   bool empty() const { return text.empty(); }
 };
 
+// These convert an enum value to and from its name. Named returns nullopt for an unknown name.
 template <typename Enum>
 const char* NameOf(Enum value) {
   return NamesOf(value)[static_cast<std::size_t>(value)];
@@ -66,6 +69,7 @@ class JsonOut {
       return value == T() ? *this : (*this)(name, value);
     }
   }
+  // These finish the object. Nested returns it in a form that another JsonOut can embed.
   std::string Take() {
     out_.EndObject();
     return out_.Take();
@@ -75,7 +79,7 @@ class JsonOut {
  private:
   void Put(bool value) { out_.Bool(value); }
   void Put(double value);
-  void Put(WallTime value) { out_.Text(TimeText(value)); }
+  void Put(WallTime value) { out_.String(TimeText(value)); }
   void Put(const Verbatim& value) { out_.Raw(value.text); }
   template <typename T>
   void Put(const std::vector<T>& values) {
@@ -88,11 +92,11 @@ class JsonOut {
   template <typename T>
   void Put(const T& value) {
     if constexpr (std::is_convertible_v<T, std::string_view>) {
-      out_.Text(value);
+      out_.String(value);
     } else if constexpr (std::is_integral_v<T>) {
       out_.Integer(static_cast<std::int64_t>(value));
     } else if constexpr (std::is_enum_v<T>) {
-      out_.Text(NameOf(value));
+      out_.String(NameOf(value));
     } else {
       out_.BeginObject();
       T::Fields(value, *this);
@@ -100,7 +104,7 @@ class JsonOut {
     }
   }
 
-  dynamodb::JsonWriter out_;
+  json::JsonWriter out_;
 };
 
 // Reads one object. Members that nobody asks for are passed over.
@@ -111,8 +115,8 @@ class JsonIn {
   template <typename T>
   JsonIn& operator()(std::string_view name, T& value) {
     const Json* member = Find(name);
-    if (wrong_.empty() && (member == nullptr || !Get(*member, value))) {
-      wrong_ = std::string(name) + (wrong_.empty() ? "" : ".") + wrong_;
+    if (invalid_member_.empty() && (member == nullptr || !Get(*member, value))) {
+      invalid_member_ = std::string(name) + (invalid_member_.empty() ? "" : ".") + invalid_member_;
     }
     return *this;
   }
@@ -158,13 +162,13 @@ class JsonIn {
     } else {
       JsonIn inner(json);
       T::Fields(value, inner);
-      wrong_ = inner.wrong_;
-      return inner.object_ != nullptr && wrong_.empty();
+      invalid_member_ = inner.invalid_member_;
+      return inner.object_ != nullptr && invalid_member_.empty();
     }
   }
 
   const JsonObject* object_;
-  std::string wrong_;
+  std::string invalid_member_;  // the path of the first invalid member
 };
 
 template <typename T>
@@ -176,7 +180,7 @@ std::string ToJson(const T& value) {
 
 template <typename T>
 Result<T> FromJson(std::string_view text) {
-  const Result<Json> json = dynamodb::ParseJson(text);
+  const Result<Json> json = json::ParseJson(text);
   if (!json.ok()) {
     return json.error().WithContext("not JSON");
   }

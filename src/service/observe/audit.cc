@@ -9,13 +9,13 @@
 #include <utility>
 
 #include <fcntl.h>
-#include <fmt/format.h>
 #include <unistd.h>
 
 #include "common/base/errors.h"
 #include "common/base/escape.h"
 #include "common/base/log.h"
 #include "common/base/time_text.h"
+#include "common/json/writer.h"
 #include "service/core/event.h"
 #include "service/core/fields.h"
 #include "service/core/released_names.h"
@@ -23,26 +23,31 @@
 namespace holdfast::observe {
 namespace {
 
-void AppendText(std::string& line, const char* key, std::string_view text) {
-  if (text.empty()) {
-    return;
+void WriteIfAny(json::JsonWriter& out, const char* key, std::string_view text) {
+  if (!text.empty()) {
+    out.Name(key);
+    out.String(text);
   }
-  // EscapeDocument keeps these four characters, which a JSON string cannot contain.
-  std::string quoted;
-  for (const char c : text) {
-    if (c == '\n' || c == '\t') {
-      quoted.append(c == '\n' ? "\\u000a" : "\\u0009");
-    } else if (c == '"' || c == '\\') {
-      quoted.append({'\\', c});
-    } else {
-      quoted.push_back(c);
-    }
-  }
-  line.append(",\"").append(key).append("\":\"").append(EscapeDocument(quoted)).push_back('"');
 }
 
-void AppendTime(std::string& line, WallTime at) {
-  line.append("{\"time\":\"").append(FormatRfc3339(at)).push_back('"');
+json::JsonWriter BeginLine(WallTime at, const char* kind) {
+  json::JsonWriter out(json::ShortEscapes::kNone);
+  out.BeginObject();
+  WriteIfAny(out, "time", FormatRfc3339(at));
+  WriteIfAny(out, "kind", kind);
+  return out;
+}
+
+std::string EndLine(json::JsonWriter& out) {
+  out.EndObject();
+  return EscapeDocument(out.Take()) + "\n";
+}
+
+std::string GapLine(WallTime at, std::uint64_t dropped) {
+  json::JsonWriter out = BeginLine(at, "gap");
+  out.Name("dropped");
+  out.Unsigned(dropped);
+  return EndLine(out);
 }
 
 const char* KindName(AuditRecord::Kind kind) {
@@ -173,34 +178,32 @@ Result<int> OpenForAppend(const std::string& path) {
 }  // namespace
 
 std::string AuditLine(const AuditRecord& record) {
-  std::string line;
-  line.reserve(384);
-  AppendTime(line, record.at);
-  AppendText(line, "kind", KindName(record.kind));
+  json::JsonWriter out = BeginLine(record.at, KindName(record.kind));
   if (record.index != 0) {
-    fmt::format_to(std::back_inserter(line), ",\"index\":{}", record.index);
+    out.Name("index");
+    out.Unsigned(record.index);
   }
-  AppendText(line, "principal", record.principal);
-  AppendText(line, "namespace", record.name_space);
-  AppendText(line, "resource", record.resource);
-  AppendText(line, "verb", record.verb);
-  AppendText(line, "outcome", record.outcome);
-  AppendText(line, "cause", record.cause);
+  WriteIfAny(out, "principal", record.principal);
+  WriteIfAny(out, "namespace", record.name_space);
+  WriteIfAny(out, "resource", record.resource);
+  WriteIfAny(out, "verb", record.verb);
+  WriteIfAny(out, "outcome", record.outcome);
+  WriteIfAny(out, "cause", record.cause);
   if (record.token != 0) {
-    fmt::format_to(std::back_inserter(line), ",\"token\":\"{}\"", record.token);
+    WriteIfAny(out, "token", std::to_string(record.token));
   }
-  AppendText(line, "owner", record.owner);
-  AppendText(line, "reason", record.reason);
+  WriteIfAny(out, "owner", record.owner);
+  WriteIfAny(out, "reason", record.reason);
   if (!IsZero(record.lease)) {
-    AppendText(line, "lease_fp", Fingerprint(record.lease));
+    WriteIfAny(out, "lease_fp", Fingerprint(record.lease));
   }
   if (!IsZero(record.session)) {
-    AppendText(line, "session_fp", Fingerprint(record.session));
+    WriteIfAny(out, "session_fp", Fingerprint(record.session));
   }
   if (!record.request_id.empty()) {
-    AppendText(line, "request_fp", Fingerprint(record.request_id));
+    WriteIfAny(out, "request_fp", Fingerprint(record.request_id));
   }
-  return line.append("}\n");
+  return EndLine(out);
 }
 
 Result<std::unique_ptr<AuditLog>> AuditLog::Open(Clock& clock, const AuditOptions& options) {
@@ -322,16 +325,14 @@ void AuditLog::WriteRecords(const std::vector<AuditRecord>& records, std::uint64
   }
   // What was dropped came after what was queued.
   if (dropped > 0) {
-    AppendTime(text, clock_.Wall());
-    fmt::format_to(std::back_inserter(text), ",\"kind\":\"gap\",\"dropped\":{}}}\n", dropped);
+    text += GapLine(clock_.Wall(), dropped);
   }
   if (text.empty()) {
     return;
   }
   std::string lead = torn_ ? "\n" : "";
   if (unwritten_ > 0) {
-    AppendTime(lead, clock_.Wall());
-    fmt::format_to(std::back_inserter(lead), ",\"kind\":\"gap\",\"dropped\":{}}}\n", unwritten_);
+    lead += GapLine(clock_.Wall(), unwritten_);
   }
   if (WriteText(lead + text)) {
     unwritten_ = 0;

@@ -1,5 +1,5 @@
-holdfast_module(json
+holdfast_module(json_reader
   SOURCES reader.cc
-  DEPS base
+  DEPS base json
   LIBS fmt::fmt PkgConfig::simdjson
   TESTS reader_test.cc)

@@ -1,79 +1,59 @@
-// JSON for the DynamoDB protocol: requests as a small tree, bounded in depth, and answers written
-// straight into a string.
+// Parses JSON into a small tree of bounded depth. The parser is simdjson, which the program
+// `holdfast` does not link.
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <variant>
 #include <vector>
 
+#include "common/json/writer.h"
 #include "holdfast/result.h"
 
-namespace holdfast::dynamodb {
+namespace holdfast::json {
 
 struct Json;
 using JsonArray = std::vector<Json>;
 struct JsonMember;
 
+// A number as text, so that the caller can choose its type. The text contains "." or "e" exactly if
+// the input was not written as an integer.
 struct JsonNumber {
-  std::string text;  // as it was sent
+  std::string text;
 };
-struct JsonObject {
-  std::vector<JsonMember>
-      members;  // in the order in which they came; of equal names the last counts
 
+struct JsonObject {
+  std::vector<JsonMember> members;  // in input order, including duplicates
+
+  // Returns the value of the last member with this name, or null if there is none.
   const Json* Find(std::string_view name) const;
 };
 
+// Any JSON value.
 struct Json {
   std::variant<std::nullptr_t, bool, JsonNumber, std::string, JsonArray, JsonObject> data;
 
+  // Returns null if the value has another type.
   template <typename T>
   const T* As() const {
     return std::get_if<T>(&data);
   }
 };
+
 struct JsonMember {
   std::string name;
   Json value;
 };
 
-// Three times as deep as any valid request, which has 32 levels of values and two of JSON for each:
-// DynamoDB has a message of its own for values that are nested too deeply.
+// The limit is about three times the depth of any valid DynamoDB request (32 levels of values, with
+// two levels of JSON each), so that values that are nested too deeply get DynamoDB's own message.
 constexpr int kJsonDepthMax = 250;
 
-// kInvalidArgument: not JSON, not UTF-8, or nested too deeply.
+// Fails with kInvalidArgument if the text is not JSON, is not UTF-8, or is nested too deeply.
 Result<Json> ParseJson(std::string_view text);
 
-// Writes one value. Commas come by themselves.
-class JsonWriter {
- public:
-  void BeginObject();
-  void EndObject();
-  void BeginArray();
-  void EndArray();
-  void Name(std::string_view name);
-  void Text(std::string_view text);
-  void Base64(std::string_view bytes);
-  void Integer(std::int64_t number);
-  void Halves(std::int64_t halves);         // 3 is written 1.5
-  void Seconds(std::int64_t milliseconds);  // 1700000000.123
-  void Bool(bool value);
-  void Null();
-  void Raw(std::string_view json);
+// Writes a parsed value again, with its members in the same order.
+void WriteJson(const Json& value, JsonWriter& out);
 
-  std::string Take() { return std::move(out_); }
-
- private:
-  void Separate();
-  std::string out_;
-  bool first_ = true;
-};
-
-// As it was read.
-void WriteJson(const Json& json, JsonWriter& out);
-
-}  // namespace holdfast::dynamodb
+}  // namespace holdfast::json

@@ -1,3 +1,4 @@
+// Tests the JSON parser, and writing what it has parsed.
 #include "common/json/reader/reader.h"
 
 #include <string>
@@ -5,45 +6,21 @@
 
 #include <gtest/gtest.h>
 
-#include "common/base/overloaded.h"
-
-namespace holdfast::dynamodb {
+namespace holdfast::json {
 namespace {
 
-void Write(const Json& json, JsonWriter& out) {
-  std::visit(Overloaded{[&](std::nullptr_t) { out.Null(); }, [&](bool flag) { out.Bool(flag); },
-                        [&](const JsonNumber& number) { out.Raw(number.text); },
-                        [&](const std::string& text) { out.Text(text); },
-                        [&](const JsonArray& array) {
-                          out.BeginArray();
-                          for (const Json& member : array) {
-                            Write(member, out);
-                          }
-                          out.EndArray();
-                        },
-                        [&](const JsonObject& object) {
-                          out.BeginObject();
-                          for (const JsonMember& member : object.members) {
-                            out.Name(member.name);
-                            Write(member.value, out);
-                          }
-                          out.EndObject();
-                        }},
-             json.data);
-}
-
-// What is read, written again.
-std::string Read(const std::string& text) {
+// Parses the text and writes it again.
+std::string RoundTrip(const std::string& text) {
   const Result<Json> json = ParseJson(text);
   if (!json.ok()) {
-    return "refused";
+    return "rejected";
   }
   JsonWriter out;
-  Write(*json, out);
+  WriteJson(*json, out);
   return out.Take();
 }
 
-TEST(Json, WhatIsReadIsWrittenAgain) {
+TEST(JsonReaderTest, WritesWhatItParsed) {
   const std::pair<std::string, std::string> cases[] = {
       {" { \"a\" : [ 1 , true , false , null , { } , [ ] ] ,\n\"\" : \"\" }\t\r",
        R"({"a":[1,true,false,null,{},[]],"":""})"},
@@ -54,20 +31,20 @@ TEST(Json, WhatIsReadIsWrittenAgain) {
       {"\"" + std::string(100'000, 'x') + "\"", "\"" + std::string(100'000, 'x') + "\""},
   };
   for (const auto& [text, written] : cases) {
-    EXPECT_EQ(Read(text), written) << text.substr(0, 80);
+    EXPECT_EQ(RoundTrip(text), written) << text.substr(0, 80);
   }
 }
 
-TEST(Json, WhatIsNotJsonIsRefused) {
+TEST(JsonReaderTest, RejectsInvalidJson) {
   for (const char* text :
        {"",     "{",      "{]",       "{\"a\"}",  "{\"a\":1,}", "{a:1}",      "[1 2]",
         "[1,]", "1 2",    "01",       "-",        "1.",         "+1",         "truth",
         "\"a",  "\"\n\"", "\"\xff\"", "\"\xc3\"", "'a'",        "\"\\ud83d\""}) {
-    EXPECT_EQ(Read(text), "refused") << text;
+    EXPECT_EQ(RoundTrip(text), "rejected") << text;
   }
 }
 
-TEST(Json, ItsDepthIsBounded) {
+TEST(JsonReaderTest, LimitsDepth) {
   const auto nested = [](std::size_t depth) {
     return std::string(depth, '[') + std::string(depth, ']');
   };
@@ -76,11 +53,11 @@ TEST(Json, ItsDepthIsBounded) {
   EXPECT_FALSE(ParseJson(std::string(1'000'000, '[')).ok());
 }
 
-TEST(Json, OfEqualNamesTheLastCounts) {
+TEST(JsonReaderTest, FindsTheLastOfDuplicateNames) {
   const Result<Json> json = ParseJson(R"({"a":"1","b":"2","a":"3"})");
   ASSERT_TRUE(json.ok());
   EXPECT_EQ(*json->As<JsonObject>()->Find("a")->As<std::string>(), "3");
 }
 
 }  // namespace
-}  // namespace holdfast::dynamodb
+}  // namespace holdfast::json
