@@ -1,5 +1,5 @@
-// From steps to what is evaluated, with all checks that need no item. Errors lack the name of the
-// parameter.
+// Builds conditions and updates from a postfix program, and performs all checks that do not need an
+// item. The caller adds the name of the request parameter to error messages.
 #pragma once
 
 #include "dynamodb/expression/condition.h"
@@ -10,7 +10,7 @@
 
 namespace holdfast::expression {
 
-Result<Condition> BuildCondition(const Script& script, References& references);
-Result<Update> BuildUpdate(const Script& script, References& references);
+Result<Condition> BuildCondition(const Program& program, Resolver& resolver);
+Result<Update> BuildUpdate(const Program& program, Resolver& resolver);
 
 }  // namespace holdfast::expression

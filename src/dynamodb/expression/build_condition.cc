@@ -1,3 +1,4 @@
+// Builds a Condition tree from a postfix program and validates its operands.
 #include <algorithm>
 #include <compare>
 #include <iterator>
@@ -16,26 +17,27 @@
 namespace holdfast::expression {
 namespace {
 
-using Kind = Step::Kind;
+using Kind = Instruction::Kind;
 
 constexpr std::size_t kChoicesMax = 100;
 
-std::size_t CountOperators(const Script& script) {
-  return static_cast<std::size_t>(std::count_if(script.begin(), script.end(), [](const Step& step) {
-    return step.kind != Kind::kPath && step.kind != Kind::kValue;
-  }));
+std::size_t CountOperators(const Program& program) {
+  return static_cast<std::size_t>(
+      std::count_if(program.begin(), program.end(), [](const Instruction& instruction) {
+        return instruction.kind != Kind::kPath && instruction.kind != Kind::kValue;
+      }));
 }
 
-Comparison ComparisonOf(TokenKind symbol) {
+Comparison ToComparison(TokenKind symbol) {
   return static_cast<Comparison>(static_cast<int>(symbol) - static_cast<int>(TokenKind::kEqual));
 }
 
-// Known before there is an item: of a value, and of size().
-std::optional<values::Type> TypeOf(const Operand& operand) {
-  if (const auto* const value = std::get_if<values::Value>(&operand.what)) {
+// Returns the type of a literal or of size(). The type of a path depends on the item.
+std::optional<values::Type> StaticType(const Operand& operand) {
+  if (const auto* const value = std::get_if<values::Value>(&operand.node)) {
     return value->type();
   }
-  if (std::holds_alternative<Operand::SizeOf>(operand.what)) {
+  if (std::holds_alternative<Operand::SizeOf>(operand.node)) {
     return values::Type::kNumber;
   }
   return std::nullopt;
@@ -57,43 +59,43 @@ using Operands = std::vector<Operand>;
 
 Status CheckTypes(const Operands& operands, std::string_view function, bool (*fits)(values::Type)) {
   for (const Operand& operand : operands) {
-    const std::optional<values::Type> type = TypeOf(operand);
+    const std::optional<values::Type> type = StaticType(operand);
     if (type && !fits(*type)) {
-      return WrongOperandType(function, values::TypeName(*type));
+      return OperandTypeError(function, values::TypeName(*type));
     }
   }
   return {};
 }
 
 Status CheckDistinct(const Operands& operands, std::string_view function) {
-  const Path* const first = std::get_if<Path>(&operands.front().what);
+  const Path* const first = std::get_if<Path>(&operands.front().node);
   if (first == nullptr ||
       std::none_of(operands.begin() + 1, operands.end(), [&](const Operand& other) {
-        const Path* const path = std::get_if<Path>(&other.what);
+        const Path* const path = std::get_if<Path>(&other.node);
         return path != nullptr && *path == *first;
       })) {
     return {};
   }
-  return Wrong(
+  return ValidationError(
       fmt::format("The first operand must be distinct from the remaining operands for this "
                   "operator or function; operator: {}, first operand: {}",
-                  function, Describe(*first)));
+                  function, FormatPath(*first)));
 }
 
-std::string Show(const values::Value& value) {
+std::string FormatBound(const values::Value& value) {
   const char* const type = values::TypeName(value.type());
   if (const auto* const text = value.As<std::string>()) {
     return fmt::format("{{{}:{}}}", type, *text);
   }
   if (const auto* const number = value.As<values::Decimal>()) {
-    return fmt::format("{{{}:{}}}", type, number->Text());
+    return fmt::format("{{{}:{}}}", type, number->ToString());
   }
   return fmt::format("{{{}:{}}}", type, absl::Base64Escape(value.As<values::Binary>()->bytes));
 }
 
 Status CheckBounds(const Operand& low, const Operand& high) {
-  const auto* const from = std::get_if<values::Value>(&low.what);
-  const auto* const to = std::get_if<values::Value>(&high.what);
+  const auto* const from = std::get_if<values::Value>(&low.node);
+  const auto* const to = std::get_if<values::Value>(&high.node);
   if (from == nullptr || to == nullptr) {
     return {};
   }
@@ -101,63 +103,63 @@ Status CheckBounds(const Operand& low, const Operand& high) {
   if (order && std::is_lteq(*order)) {
     return {};
   }
-  return Wrong(fmt::format(
+  return ValidationError(fmt::format(
       "The BETWEEN operator requires {}; lower bound operand: AttributeValue: {}, upper bound "
       "operand: AttributeValue: {}",
       order ? "upper bound to be greater than or equal to lower bound"
             : "same data type for lower and upper bounds",
-      Show(*from), Show(*to)));
+      FormatBound(*from), FormatBound(*to)));
 }
 
 Operand SizeOperand(Operand operand) {
-  if (const auto* const value = std::get_if<values::Value>(&operand.what)) {
+  if (const auto* const value = std::get_if<values::Value>(&operand.node)) {
     return {values::Number(*LengthOf(*value))};
   }
-  return {Operand::SizeOf{std::move(std::get<Path>(operand.what))}};
+  return {Operand::SizeOf{std::move(std::get<Path>(operand.node))}};
 }
 
 class ConditionBuilder {
  public:
-  explicit ConditionBuilder(References& references) : references_(references) {}
+  explicit ConditionBuilder(Resolver& resolver) : resolver_(resolver) {}
 
-  Result<Condition> Run(const Script& script) {
-    const std::size_t operators = CountOperators(script);
-    for (const Step& step : script) {
-      if (const Status status = Take(step); !status) {
+  Result<Condition> Run(const Program& program) {
+    const std::size_t operators = CountOperators(program);
+    for (const Instruction& instruction : program) {
+      if (const Status status = Process(instruction); !status) {
         return status.error();
       }
-      // Such a condition is refused once everything else in it was checked; until then it must not
-      // grow deeper than the stack bears.
+      // A condition with too many operators is rejected only after all other checks. Until then the
+      // tree is truncated, so that its depth cannot overflow the stack.
       if (operators > kOperatorsMax && !conditions_.empty()) {
         conditions_.back() = Condition{};
       }
     }
     if (operators > kOperatorsMax) {
-      return Wrong(
+      return ValidationError(
           fmt::format("The expression contains too many operators; operator count: {}", operators));
     }
     return std::move(conditions_.back());
   }
 
  private:
-  Status Take(const Step& step);
-  Status TakeCall(const Step& step);
-  Status TakeTypeTest(Operands operands);
-  Status TakeCompare(const Step& step);
-  Status TakeBetween();
-  Status TakeIn(const Step& step);
+  Status Process(const Instruction& instruction);
+  Status ProcessCall(const Instruction& instruction);
+  Status ProcessTypeTest(Operands operands);
+  Status ProcessCompare(const Instruction& instruction);
+  Status ProcessBetween();
+  Status ProcessIn(const Instruction& instruction);
 
   template <typename T>
-  Status Push(Result<T> what) {
-    if (!what) {
-      return what.error();
+  Status PushOperand(Result<T> node) {
+    if (!node) {
+      return node.error();
     }
-    operands_.push_back({std::move(*what)});
+    operands_.push_back({std::move(*node)});
     return {};
   }
   template <typename T>
-  Status Have(T what) {
-    conditions_.push_back({std::move(what)});
+  Status PushCondition(T node) {
+    conditions_.push_back({std::move(node)});
     return {};
   }
   Operands PopOperands(std::size_t count) {
@@ -171,49 +173,49 @@ class ConditionBuilder {
     conditions_.pop_back();
     return popped;
   }
-  // One of AND or OR, with as many conditions as stand side by side.
+  // Combines the last two conditions with And or Or. A chain of the same operator becomes one node.
   template <typename T>
-  Status Join() {
+  Status CombineConditions() {
     Condition right = PopCondition();
-    if (auto* const left = std::get_if<T>(&conditions_.back().what);
-        left != nullptr && !left->inner.empty()) {
-      left->inner.push_back(std::move(right));
+    if (auto* const left = std::get_if<T>(&conditions_.back().node);
+        left != nullptr && !left->children.empty()) {
+      left->children.push_back(std::move(right));
       return {};
     }
     T joined;
-    joined.inner.push_back(PopCondition());
-    joined.inner.push_back(std::move(right));
-    return Have(std::move(joined));
+    joined.children.push_back(PopCondition());
+    joined.children.push_back(std::move(right));
+    return PushCondition(std::move(joined));
   }
 
-  References& references_;
+  Resolver& resolver_;
   Operands operands_;
   std::vector<Condition> conditions_;
 };
 
-Status ConditionBuilder::Take(const Step& step) {
-  switch (step.kind) {
+Status ConditionBuilder::Process(const Instruction& instruction) {
+  switch (instruction.kind) {
     case Kind::kPath:
-      return Push(references_.PathOf(step));
+      return PushOperand(resolver_.ResolvePath(instruction));
     case Kind::kValue:
-      return Push(references_.ValueOf(step));
+      return PushOperand(resolver_.ResolveValue(instruction));
     case Kind::kCall:
-      return TakeCall(step);
+      return ProcessCall(instruction);
     case Kind::kCompare:
-      return TakeCompare(step);
+      return ProcessCompare(instruction);
     case Kind::kBetween:
-      return TakeBetween();
+      return ProcessBetween();
     case Kind::kIn:
-      return TakeIn(step);
+      return ProcessIn(instruction);
     case Kind::kNot: {
       Not inverse;
-      inverse.inner.push_back(PopCondition());
-      return Have(std::move(inverse));
+      inverse.children.push_back(PopCondition());
+      return PushCondition(std::move(inverse));
     }
     case Kind::kAnd:
-      return Join<All>();
+      return CombineConditions<And>();
     case Kind::kOr:
-      return Join<Any>();
+      return CombineConditions<Or>();
     case Kind::kSum:
     case Kind::kAssign:
     case Kind::kRemove:
@@ -225,18 +227,19 @@ Status ConditionBuilder::Take(const Step& step) {
   return Error{};
 }
 
-Status ConditionBuilder::TakeCompare(const Step& step) {
+Status ConditionBuilder::ProcessCompare(const Instruction& instruction) {
   Operands operands = PopOperands(2);
-  const std::string_view text = references_.Text(step);
-  const Comparison how = ComparisonOf(references_.Symbol(step));
+  const std::string_view text = resolver_.Text(instruction);
+  const Comparison op = ToComparison(resolver_.KindOfToken(instruction));
   Status status = CheckDistinct(operands, text);
-  if (status && how != Comparison::kEqual && how != Comparison::kNotEqual) {
+  if (status && op != Comparison::kEqual && op != Comparison::kNotEqual) {
     status = CheckTypes(operands, text, HasOrder);
   }
-  return status ? Have(Compare{how, std::move(operands[0]), std::move(operands[1])}) : status;
+  return status ? PushCondition(Compare{op, std::move(operands[0]), std::move(operands[1])})
+                : status;
 }
 
-Status ConditionBuilder::TakeBetween() {
+Status ConditionBuilder::ProcessBetween() {
   Operands operands = PopOperands(3);
   const std::string_view text = "BETWEEN";
   Status status = CheckDistinct(operands, text);
@@ -246,48 +249,49 @@ Status ConditionBuilder::TakeBetween() {
   if (status) {
     status = CheckBounds(operands[1], operands[2]);
   }
-  return status
-             ? Have(Between{std::move(operands[0]), std::move(operands[1]), std::move(operands[2])})
-             : status;
+  return status ? PushCondition(Between{std::move(operands[0]), std::move(operands[1]),
+                                        std::move(operands[2])})
+                : status;
 }
 
-Status ConditionBuilder::TakeIn(const Step& step) {
-  Operands choices = PopOperands(step.operands);
-  Operand what = PopOperands(1).front();
+Status ConditionBuilder::ProcessIn(const Instruction& instruction) {
+  Operands choices = PopOperands(instruction.operands);
+  Operand subject = PopOperands(1).front();
   if (choices.size() > kChoicesMax) {
-    return Wrong(
+    return ValidationError(
         fmt::format("The IN operator is provided with too many operands; number of operands: {}",
                     choices.size()));
   }
-  return Have(In{std::move(what), std::move(choices)});
+  return PushCondition(In{std::move(subject), std::move(choices)});
 }
 
-Status ConditionBuilder::TakeCall(const Step& step) {
-  const std::string_view name = references_.Text(step);
-  const Result<Function> function = FunctionOf(step, name, Dialect::kCondition);
+Status ConditionBuilder::ProcessCall(const Instruction& instruction) {
+  const std::string_view name = resolver_.Text(instruction);
+  const Result<Function> function = ResolveFunction(instruction, name, Dialect::kCondition);
   if (!function) {
     return function.error();
   }
-  Operands operands = PopOperands(step.operands);
+  Operands operands = PopOperands(instruction.operands);
   if (const Status status = CheckDistinct(operands, name); !status) {
     return status;
   }
   switch (*function) {
     case Function::kAttributeExists:
     case Function::kAttributeNotExists: {
-      Path* const path = std::get_if<Path>(&operands[0].what);
+      Path* const path = std::get_if<Path>(&operands[0].node);
       return path == nullptr
-                 ? NeedsPath(name)
-                 : Have(Exists{std::move(*path), *function == Function::kAttributeExists});
+                 ? PathRequiredError(name)
+                 : PushCondition(Exists{std::move(*path), *function == Function::kAttributeExists});
     }
     case Function::kAttributeType:
-      return TakeTypeTest(std::move(operands));
+      return ProcessTypeTest(std::move(operands));
     case Function::kBeginsWith: {
       const Status status = CheckTypes(operands, name, HasBytes);
-      return status ? Have(BeginsWith{std::move(operands[0]), std::move(operands[1])}) : status;
+      return status ? PushCondition(BeginsWith{std::move(operands[0]), std::move(operands[1])})
+                    : status;
     }
     case Function::kContains:
-      return Have(Contains{std::move(operands[0]), std::move(operands[1])});
+      return PushCondition(Contains{std::move(operands[0]), std::move(operands[1])});
     case Function::kSize: {
       const Status status = CheckTypes(operands, name, HasSize);
       if (!status) {
@@ -303,26 +307,26 @@ Status ConditionBuilder::TakeCall(const Step& step) {
   return Error{};
 }
 
-Status ConditionBuilder::TakeTypeTest(Operands operands) {
+Status ConditionBuilder::ProcessTypeTest(Operands operands) {
   constexpr std::string_view kTypes = "{S,SS,N,NS,B,BS,BOOL,NULL,L,M}";
-  const auto* const value = std::get_if<values::Value>(&operands[1].what);
+  const auto* const value = std::get_if<values::Value>(&operands[1].node);
   const auto* const name = value == nullptr ? nullptr : value->As<std::string>();
   if (name == nullptr) {
-    return WrongOperandType("attribute_type",
+    return OperandTypeError("attribute_type",
                             value == nullptr ? kTypes : values::TypeName(value->type()));
   }
-  const std::optional<values::Type> type = values::TypeNamed(*name);
+  const std::optional<values::Type> type = values::ParseType(*name);
   if (!type) {
-    return Wrong(
+    return ValidationError(
         fmt::format("Invalid attribute type name found; type: {}, valid types: {}", *name, kTypes));
   }
-  return Have(HasType{std::move(operands[0]), *type});
+  return PushCondition(HasType{std::move(operands[0]), *type});
 }
 
 }  // namespace
 
-Result<Condition> BuildCondition(const Script& script, References& references) {
-  return ConditionBuilder(references).Run(script);
+Result<Condition> BuildCondition(const Program& program, Resolver& resolver) {
+  return ConditionBuilder(resolver).Run(program);
 }
 
 }  // namespace holdfast::expression

@@ -1,9 +1,11 @@
+// Builds an Update from a postfix program and validates its operands and paths.
 #include <algorithm>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include "dynamodb/expression/build.h"
@@ -12,9 +14,9 @@
 namespace holdfast::expression {
 namespace {
 
-using Kind = Step::Kind;
+using Kind = Instruction::Kind;
 
-// The names that DynamoDB has for types in this one message.
+// Returns the type name that DynamoDB uses in the error message for ADD and DELETE.
 const char* LongTypeName(values::Type type) {
   switch (type) {
     case values::Type::kString:
@@ -48,33 +50,33 @@ bool IsSet(values::Type type) {
 
 class UpdateBuilder {
  public:
-  explicit UpdateBuilder(References& references) : references_(references) {}
+  explicit UpdateBuilder(Resolver& resolver) : resolver_(resolver) {}
 
-  Result<Update> Run(const Script& script) {
-    for (const Step& step : script) {
-      if (const Status status = Take(step); !status) {
+  Result<Update> Run(const Program& program) {
+    for (const Instruction& instruction : program) {
+      if (const Status status = Process(instruction); !status) {
         return status.error();
       }
     }
-    if (const Status status = CheckApart(TargetsAsWritten(script)); !status) {
+    if (const Status status = CheckDisjoint(TargetsAsWritten(program)); !status) {
       return status.error();
     }
     return std::move(update_);
   }
 
  private:
-  Status Take(const Step& step);
-  Status TakeCall(const Step& step);
-  Status TakeAmount(const Step& step);
-  Status TakeSection(const Step& step);
-  std::vector<const Path*> TargetsAsWritten(const Script& script) const;
+  Status Process(const Instruction& instruction);
+  Status ProcessCall(const Instruction& instruction);
+  Status ProcessAddOrDelete(const Instruction& instruction);
+  Status ProcessSection(const Instruction& instruction);
+  std::vector<const Path*> TargetsAsWritten(const Program& program) const;
 
   template <typename T>
-  Status Push(Result<T> what) {
-    if (!what) {
-      return what.error();
+  Status PushOperand(Result<T> node) {
+    if (!node) {
+      return node.error();
     }
-    terms_.push_back({std::move(*what)});
+    terms_.push_back({std::move(*node)});
     return {};
   }
   Term Pop() {
@@ -82,11 +84,11 @@ class UpdateBuilder {
     terms_.pop_back();
     return popped;
   }
-  Path PopPath() { return std::get<Path>(Pop().what); }
-  // The last two, of which values must have the type.
+  Path PopPath() { return std::get<Path>(Pop().node); }
+  // Pops two operands. Those that are literals must have the given type.
   Result<std::vector<Term>> PopPair(std::string_view function, values::Type type);
 
-  References& references_;
+  Resolver& resolver_;
   std::vector<Term> terms_;
   Update update_;
   std::set<TokenKind> sections_;
@@ -97,28 +99,29 @@ Result<std::vector<Term>> UpdateBuilder::PopPair(std::string_view function, valu
   pair[1] = Pop();
   pair[0] = Pop();
   for (const Term& term : pair) {
-    const auto* const value = std::get_if<values::Value>(&term.what);
+    const auto* const value = std::get_if<values::Value>(&term.node);
     if (value != nullptr && value->type() != type) {
-      return WrongOperandType(function, values::TypeName(value->type()));
+      return OperandTypeError(function, values::TypeName(value->type()));
     }
   }
   return pair;
 }
 
-Status UpdateBuilder::Take(const Step& step) {
-  switch (step.kind) {
+Status UpdateBuilder::Process(const Instruction& instruction) {
+  switch (instruction.kind) {
     case Kind::kPath:
-      return Push(references_.PathOf(step));
+      return PushOperand(resolver_.ResolvePath(instruction));
     case Kind::kValue:
-      return Push(references_.ValueOf(step));
+      return PushOperand(resolver_.ResolveValue(instruction));
     case Kind::kCall:
-      return TakeCall(step);
+      return ProcessCall(instruction);
     case Kind::kSum: {
-      Result<std::vector<Term>> parts = PopPair(references_.Text(step), values::Type::kNumber);
+      Result<std::vector<Term>> parts = PopPair(resolver_.Text(instruction), values::Type::kNumber);
       if (!parts) {
         return parts.error();
       }
-      terms_.push_back({Sum{std::move(*parts), references_.Symbol(step) == TokenKind::kMinus}});
+      terms_.push_back(
+          {Sum{std::move(*parts), resolver_.KindOfToken(instruction) == TokenKind::kMinus}});
       return {};
     }
     case Kind::kAssign: {
@@ -131,9 +134,9 @@ Status UpdateBuilder::Take(const Step& step) {
       return {};
     case Kind::kAdd:
     case Kind::kDelete:
-      return TakeAmount(step);
+      return ProcessAddOrDelete(instruction);
     case Kind::kSection:
-      return TakeSection(step);
+      return ProcessSection(instruction);
     case Kind::kCompare:
     case Kind::kBetween:
     case Kind::kIn:
@@ -145,9 +148,9 @@ Status UpdateBuilder::Take(const Step& step) {
   return Error{};
 }
 
-Status UpdateBuilder::TakeCall(const Step& step) {
-  const std::string_view name = references_.Text(step);
-  const Result<Function> function = FunctionOf(step, name, Dialect::kUpdate);
+Status UpdateBuilder::ProcessCall(const Instruction& instruction) {
+  const std::string_view name = resolver_.Text(instruction);
+  const Result<Function> function = ResolveFunction(instruction, name, Dialect::kUpdate);
   if (!function) {
     return function.error();
   }
@@ -156,27 +159,27 @@ Status UpdateBuilder::TakeCall(const Step& step) {
     if (!parts) {
       return parts.error();
     }
-    terms_.push_back({Join{std::move(*parts)}});
+    terms_.push_back({ListAppend{std::move(*parts)}});
     return {};
   }
   IfNotExists choice;
   choice.otherwise.push_back(Pop());
   Term first = Pop();
-  Path* const path = std::get_if<Path>(&first.what);
+  Path* const path = std::get_if<Path>(&first.node);
   if (path == nullptr) {
-    return NeedsPath(name);
+    return PathRequiredError(name);
   }
   choice.path = std::move(*path);
   terms_.push_back({std::move(choice)});
   return {};
 }
 
-Status UpdateBuilder::TakeAmount(const Step& step) {
-  values::Value value = std::get<values::Value>(Pop().what);
-  const bool add = step.kind == Kind::kAdd;
+Status UpdateBuilder::ProcessAddOrDelete(const Instruction& instruction) {
+  values::Value value = std::get<values::Value>(Pop().node);
+  const bool add = instruction.kind == Kind::kAdd;
   if (!IsSet(value.type()) && !(add && value.type() == values::Type::kNumber)) {
     const char* const section = add ? "ADD" : "DELETE";
-    return Wrong(
+    return ValidationError(
         fmt::format("Incorrect operand type for operator or function; operator: {}, operand type: "
                     "{}, typeSet: ALLOWED_FOR_{}_OPERAND",
                     section, LongTypeName(value.type()), section));
@@ -185,31 +188,29 @@ Status UpdateBuilder::TakeAmount(const Step& step) {
   return {};
 }
 
-Status UpdateBuilder::TakeSection(const Step& step) {
-  if (sections_.insert(references_.Symbol(step)).second) {
+Status UpdateBuilder::ProcessSection(const Instruction& instruction) {
+  if (sections_.insert(resolver_.KindOfToken(instruction)).second) {
     return {};
   }
-  std::string name(references_.Text(step));
-  std::transform(name.begin(), name.end(), name.begin(),
-                 [](char c) { return c >= 'a' ? static_cast<char>(c - 'a' + 'A') : c; });
-  return Wrong(
+  const std::string name = absl::AsciiStrToUpper(std::string(resolver_.Text(instruction)));
+  return ValidationError(
       fmt::format("The \"{}\" section can only be used once in an update expression;", name));
 }
 
-std::vector<const Path*> UpdateBuilder::TargetsAsWritten(const Script& script) const {
+std::vector<const Path*> UpdateBuilder::TargetsAsWritten(const Program& program) const {
   std::vector<const Path*> paths;
   auto set = update_.set.begin();
   auto remove = update_.remove.begin();
   auto add = update_.add.begin();
   auto erase = update_.erase.begin();
-  for (const Step& step : script) {
-    if (step.kind == Kind::kAssign) {
+  for (const Instruction& instruction : program) {
+    if (instruction.kind == Kind::kAssign) {
       paths.push_back(&(set++)->path);
-    } else if (step.kind == Kind::kRemove) {
+    } else if (instruction.kind == Kind::kRemove) {
       paths.push_back(&*remove++);
-    } else if (step.kind == Kind::kAdd) {
+    } else if (instruction.kind == Kind::kAdd) {
       paths.push_back(&(add++)->path);
-    } else if (step.kind == Kind::kDelete) {
+    } else if (instruction.kind == Kind::kDelete) {
       paths.push_back(&(erase++)->path);
     }
   }
@@ -218,8 +219,8 @@ std::vector<const Path*> UpdateBuilder::TargetsAsWritten(const Script& script) c
 
 }  // namespace
 
-Result<Update> BuildUpdate(const Script& script, References& references) {
-  return UpdateBuilder(references).Run(script);
+Result<Update> BuildUpdate(const Program& program, Resolver& resolver) {
+  return UpdateBuilder(resolver).Run(program);
 }
 
 }  // namespace holdfast::expression

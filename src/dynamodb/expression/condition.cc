@@ -1,3 +1,4 @@
+// Evaluates conditions on items.
 #include "dynamodb/expression/condition.h"
 
 #include <algorithm>
@@ -12,16 +13,17 @@ namespace {
 
 using values::Value;
 
-// The value of an operand for one item. Points into the item or the condition, but for size().
-class Operated {
+// The value of an operand for one item. It points into the item or the condition, except for the
+// result of size(), which it owns.
+class OperandValue {
  public:
-  Operated(const Operand& operand, const values::Map& item) {
-    if (const auto* const path = std::get_if<Path>(&operand.what)) {
+  OperandValue(const Operand& operand, const values::Map& item) {
+    if (const auto* const path = std::get_if<Path>(&operand.node)) {
       value_ = Find(item, *path);
-    } else if (const auto* const value = std::get_if<Value>(&operand.what)) {
+    } else if (const auto* const value = std::get_if<Value>(&operand.node)) {
       value_ = value;
     } else {
-      const Value* const sized = Find(item, std::get<Operand::SizeOf>(operand.what).path);
+      const Value* const sized = Find(item, std::get<Operand::SizeOf>(operand.node).path);
       const std::optional<std::int64_t> length = sized == nullptr ? std::nullopt : LengthOf(*sized);
       if (length) {
         length_ = values::Number(*length);
@@ -29,8 +31,8 @@ class Operated {
       }
     }
   }
-  Operated(const Operated&) = delete;
-  Operated& operator=(const Operated&) = delete;
+  OperandValue(const OperandValue&) = delete;
+  OperandValue& operator=(const OperandValue&) = delete;
 
   explicit operator bool() const { return value_ != nullptr; }
   const Value& operator*() const { return *value_; }
@@ -40,27 +42,27 @@ class Operated {
   Value length_;
 };
 
-bool Holds(const Compare& compare, const values::Map& item) {
-  const Operated left(compare.left, item);
-  const Operated right(compare.right, item);
+bool Matches(const Compare& compare, const values::Map& item) {
+  const OperandValue left(compare.left, item);
+  const OperandValue right(compare.right, item);
   if (!left || !right) {
-    return compare.how == Comparison::kNotEqual;
+    return compare.op == Comparison::kNotEqual;
   }
-  if (compare.how == Comparison::kEqual || compare.how == Comparison::kNotEqual) {
-    return (*left == *right) == (compare.how == Comparison::kEqual);
+  if (compare.op == Comparison::kEqual || compare.op == Comparison::kNotEqual) {
+    return (*left == *right) == (compare.op == Comparison::kEqual);
   }
   const auto order = values::Compare(*left, *right);
   if (!order) {
     return false;
   }
-  switch (compare.how) {
+  switch (compare.op) {
     case Comparison::kLess:
       return std::is_lt(*order);
-    case Comparison::kAtMost:
+    case Comparison::kLessOrEqual:
       return std::is_lteq(*order);
     case Comparison::kGreater:
       return std::is_gt(*order);
-    case Comparison::kAtLeast:
+    case Comparison::kGreaterOrEqual:
       return std::is_gteq(*order);
     case Comparison::kEqual:
     case Comparison::kNotEqual:
@@ -69,36 +71,36 @@ bool Holds(const Compare& compare, const values::Map& item) {
   return false;
 }
 
-bool Holds(const Between& between, const values::Map& item) {
-  const Operated what(between.what, item);
-  const Operated low(between.low, item);
-  const Operated high(between.high, item);
-  if (!what || !low || !high) {
+bool Matches(const Between& between, const values::Map& item) {
+  const OperandValue subject(between.subject, item);
+  const OperandValue low(between.low, item);
+  const OperandValue high(between.high, item);
+  if (!subject || !low || !high) {
     return false;
   }
-  const auto to_low = values::Compare(*what, *low);
-  const auto to_high = values::Compare(*what, *high);
+  const auto to_low = values::Compare(*subject, *low);
+  const auto to_high = values::Compare(*subject, *high);
   return to_low && to_high && std::is_gteq(*to_low) && std::is_lteq(*to_high);
 }
 
-bool Holds(const In& in, const values::Map& item) {
-  const Operated what(in.what, item);
-  return what && std::any_of(in.choices.begin(), in.choices.end(), [&](const Operand& choice) {
-           const Operated one(choice, item);
-           return one && *one == *what;
+bool Matches(const In& in, const values::Map& item) {
+  const OperandValue subject(in.subject, item);
+  return subject && std::any_of(in.choices.begin(), in.choices.end(), [&](const Operand& choice) {
+           const OperandValue one(choice, item);
+           return one && *one == *subject;
          });
 }
 
-bool Holds(const Exists& exists, const values::Map& item) {
+bool Matches(const Exists& exists, const values::Map& item) {
   return (Find(item, exists.path) != nullptr) == exists.wanted;
 }
 
-bool Holds(const HasType& has_type, const values::Map& item) {
-  const Operated what(has_type.what, item);
-  return what && (*what).type() == has_type.type;
+bool Matches(const HasType& has_type, const values::Map& item) {
+  const OperandValue subject(has_type.subject, item);
+  return subject && (*subject).type() == has_type.type;
 }
 
-// Of a string or a binary.
+// Returns the bytes of a string or binary, and nullopt for other types.
 std::optional<std::string_view> BytesOf(const Value& value) {
   if (const auto* const text = value.As<std::string>()) {
     return *text;
@@ -109,13 +111,13 @@ std::optional<std::string_view> BytesOf(const Value& value) {
   return std::nullopt;
 }
 
-bool Holds(const BeginsWith& begins_with, const values::Map& item) {
-  const Operated what(begins_with.what, item);
-  const Operated prefix(begins_with.prefix, item);
-  if (!what || !prefix || (*what).type() != (*prefix).type()) {
+bool Matches(const BeginsWith& begins_with, const values::Map& item) {
+  const OperandValue subject(begins_with.subject, item);
+  const OperandValue prefix(begins_with.prefix, item);
+  if (!subject || !prefix || (*subject).type() != (*prefix).type()) {
     return false;
   }
-  const auto bytes = BytesOf(*what);
+  const auto bytes = BytesOf(*subject);
   return bytes && bytes->starts_with(*BytesOf(*prefix));
 }
 
@@ -124,7 +126,7 @@ bool HasMember(const std::vector<T>& members, const T* wanted) {
   return wanted != nullptr && std::binary_search(members.begin(), members.end(), *wanted);
 }
 
-bool HasPart(const Value& whole, const Value& part) {
+bool ContainsValue(const Value& whole, const Value& part) {
   if (const auto* const strings = whole.As<values::StringSet>()) {
     return HasMember(strings->members, part.As<std::string>());
   }
@@ -142,32 +144,32 @@ bool HasPart(const Value& whole, const Value& part) {
   if (!bytes || whole.type() != part.type()) {
     return false;
   }
-  // Unlike std::string::find, in linear time whatever the two are.
+  // Unlike std::string::find, memmem takes linear time for any input.
   const std::string_view wanted = *BytesOf(part);
   return memmem(bytes->data(), bytes->size(), wanted.data(), wanted.size()) != nullptr;
 }
 
-bool Holds(const Contains& contains, const values::Map& item) {
-  const Operated what(contains.what, item);
-  const Operated part(contains.part, item);
-  return what && part && HasPart(*what, *part);
+bool Matches(const Contains& contains, const values::Map& item) {
+  const OperandValue subject(contains.subject, item);
+  const OperandValue part(contains.part, item);
+  return subject && part && ContainsValue(*subject, *part);
 }
 
-bool Holds(const Not& inverse, const values::Map& item) {
-  return !Holds(inverse.inner.front(), item);
+bool Matches(const Not& inverse, const values::Map& item) {
+  return !Matches(inverse.children.front(), item);
 }
 
-bool Holds(const All& all, const values::Map& item) {
-  return std::all_of(all.inner.begin(), all.inner.end(),
-                     [&](const Condition& inner) { return Holds(inner, item); });
+bool Matches(const And& all, const values::Map& item) {
+  return std::all_of(all.children.begin(), all.children.end(),
+                     [&](const Condition& child) { return Matches(child, item); });
 }
 
-bool Holds(const Any& any, const values::Map& item) {
-  return std::any_of(any.inner.begin(), any.inner.end(),
-                     [&](const Condition& inner) { return Holds(inner, item); });
+bool Matches(const Or& any, const values::Map& item) {
+  return std::any_of(any.children.begin(), any.children.end(),
+                     [&](const Condition& child) { return Matches(child, item); });
 }
 
-// DynamoDB measures strings in UTF-16: two units for what takes four bytes in UTF-8.
+// DynamoDB measures strings in UTF-16 code units. A four-byte UTF-8 sequence counts as two.
 std::int64_t CodeUnits(std::string_view text) {
   std::int64_t units = 0;
   for (const char c : text) {
@@ -180,7 +182,7 @@ std::int64_t CodeUnits(std::string_view text) {
 class AttributeCollector {
  public:
   void Add(const Condition& condition) {
-    std::visit([this](const auto& what) { Add(what); }, condition.what);
+    std::visit([this](const auto& node) { Add(node); }, condition.node);
   }
   std::set<std::string> Take() { return std::move(attributes_); }
 
@@ -189,11 +191,11 @@ class AttributeCollector {
   void Add(const Value& /*value*/) {}
   void Add(const Operand::SizeOf& size) { Add(size.path); }
   void Add(const Operand& operand) {
-    std::visit([this](const auto& what) { Add(what); }, operand.what);
+    std::visit([this](const auto& node) { Add(node); }, operand.node);
   }
   template <typename T>
-  void Add(const std::vector<T>& several) {
-    for (const T& one : several) {
+  void Add(const std::vector<T>& nodes) {
+    for (const T& one : nodes) {
       Add(one);
     }
   }
@@ -203,15 +205,15 @@ class AttributeCollector {
     Add(second, more...);
   }
   void Add(const Compare& compare) { Add(compare.left, compare.right); }
-  void Add(const Between& between) { Add(between.what, between.low, between.high); }
-  void Add(const In& in) { Add(in.what, in.choices); }
+  void Add(const Between& between) { Add(between.subject, between.low, between.high); }
+  void Add(const In& in) { Add(in.subject, in.choices); }
   void Add(const Exists& exists) { Add(exists.path); }
-  void Add(const HasType& has_type) { Add(has_type.what); }
-  void Add(const BeginsWith& begins_with) { Add(begins_with.what, begins_with.prefix); }
-  void Add(const Contains& contains) { Add(contains.what, contains.part); }
-  void Add(const Not& inverse) { Add(inverse.inner); }
-  void Add(const All& all) { Add(all.inner); }
-  void Add(const Any& any) { Add(any.inner); }
+  void Add(const HasType& has_type) { Add(has_type.subject); }
+  void Add(const BeginsWith& begins_with) { Add(begins_with.subject, begins_with.prefix); }
+  void Add(const Contains& contains) { Add(contains.subject, contains.part); }
+  void Add(const Not& inverse) { Add(inverse.children); }
+  void Add(const And& all) { Add(all.children); }
+  void Add(const Or& any) { Add(any.children); }
 
   std::set<std::string> attributes_;
 };
@@ -234,11 +236,11 @@ std::optional<std::int64_t> LengthOf(const Value& value) {
                     value.data);
 }
 
-bool Holds(const Condition& condition, const values::Map& item) {
-  return std::visit([&item](const auto& what) { return Holds(what, item); }, condition.what);
+bool Matches(const Condition& condition, const values::Map& item) {
+  return std::visit([&item](const auto& node) { return Matches(node, item); }, condition.node);
 }
 
-std::set<std::string> AttributesOf(const Condition& condition) {
+std::set<std::string> ReferencedAttributes(const Condition& condition) {
   AttributeCollector collector;
   collector.Add(condition);
   return collector.Take();

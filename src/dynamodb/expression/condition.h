@@ -1,5 +1,5 @@
-// Conditions: what ConditionExpression, FilterExpression and KeyConditionExpression say, as a tree
-// that is evaluated on items.
+// The parsed form of ConditionExpression, FilterExpression and KeyConditionExpression: a tree that
+// can be evaluated on an item.
 #pragma once
 
 #include <cstdint>
@@ -15,68 +15,69 @@
 
 namespace holdfast::expression {
 
-// What a comparison looks at. An operand without a value (nothing at its path) makes every
-// comparison false, but <> true.
+// An operand of a comparison or function. If an item has no value at the path, every comparison is
+// false, except for <>, which is true.
 struct Operand {
   struct SizeOf {
     Path path;
   };
-  std::variant<Path, values::Value, SizeOf> what;
+  std::variant<Path, values::Value, SizeOf> node;
 };
 
-enum class Comparison { kEqual, kNotEqual, kLess, kAtMost, kGreater, kAtLeast };
+enum class Comparison { kEqual, kNotEqual, kLess, kLessOrEqual, kGreater, kGreaterOrEqual };
 
 struct Condition;
 
+// The nodes of the tree, one for each operator or function.
 struct Compare {
-  Comparison how = Comparison::kEqual;
+  Comparison op = Comparison::kEqual;
   Operand left, right;
 };
 struct Between {
-  Operand what, low, high;
+  Operand subject, low, high;
 };
 struct In {
-  Operand what;
+  Operand subject;
   std::vector<Operand> choices;
 };
 struct Exists {
   Path path;
-  bool wanted = true;  // false: attribute_not_exists
+  bool wanted = true;  // false for attribute_not_exists
 };
 struct HasType {
-  Operand what;
+  Operand subject;
   values::Type type = values::Type::kString;
 };
 struct BeginsWith {
-  Operand what, prefix;
+  Operand subject, prefix;
 };
 struct Contains {
-  Operand what, part;
+  Operand subject, part;
 };
 struct Not {
-  std::vector<Condition> inner;  // one
+  std::vector<Condition> children;  // exactly one
 };
-struct All {
-  std::vector<Condition> inner;  // none: always true
+struct And {
+  std::vector<Condition> children;  // An empty And is true.
 };
-struct Any {
-  std::vector<Condition> inner;
+struct Or {
+  std::vector<Condition> children;
 };
 
 struct Condition {
-  std::variant<All, Any, Not, Compare, Between, In, Exists, HasType, BeginsWith, Contains> what;
+  std::variant<And, Or, Not, Compare, Between, In, Exists, HasType, BeginsWith, Contains> node;
 };
 
-// What size() says of a value. Nothing: a number, a boolean and null have no size.
+// Returns the result of size(), or nullopt for a number, boolean or null, which have no size.
 std::optional<std::int64_t> LengthOf(const values::Value& value);
 
-// An item that does not exist is an empty one.
-bool Holds(const Condition& condition, const values::Map& item);
+// Evaluates the condition. Pass an empty map for an item that does not exist.
+bool Matches(const Condition& condition, const values::Map& item);
 
-// The attributes of items that it looks at.
-std::set<std::string> AttributesOf(const Condition& condition);
+// Returns the top-level attributes that the condition reads.
+std::set<std::string> ReferencedAttributes(const Condition& condition);
 
-// Of a Query: one partition, and a range of its sort keys.
+// The keys that a Query selects: one partition, and a range of its sort keys.
 struct KeyRange {
   struct Bound {
     values::Value value;
@@ -84,16 +85,17 @@ struct KeyRange {
   };
   values::Value partition;
   std::optional<Bound> low, high;
-  std::optional<values::Value> prefix;  // begins_with, instead of bounds
+  std::optional<values::Value> prefix;  // set by begins_with, instead of bounds
 };
 struct KeyNames {
   std::string partition;
-  std::string sort;  // empty: there is none
+  std::string sort;  // empty if there is no sort key
 };
-// What a Query refuses whatever the table. ParseCondition has checked it for a
-// KeyConditionExpression. Errors are kInvalidArgument as in substitutions.h.
+// Rejects conditions that are invalid in a Query on any table. ParseCondition already calls it for
+// a KeyConditionExpression. Errors are kInvalidArgument with DynamoDB's message.
 Status CheckKeyCondition(const Condition& condition);
-// As well for conditions that do not fit the keys. Types are not compared with the schema here.
-Result<KeyRange> KeyRangeOf(const Condition& condition, const KeyNames& names);
+// Converts a key condition to a range. It performs the checks of CheckKeyCondition, and also fails
+// if the attributes are not the given keys. The caller must check the types against the schema.
+Result<KeyRange> ToKeyRange(const Condition& condition, const KeyNames& names);
 
 }  // namespace holdfast::expression

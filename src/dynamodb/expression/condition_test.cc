@@ -1,3 +1,4 @@
+// Tests the evaluation of conditions.
 #include "dynamodb/expression/condition.h"
 
 #include <set>
@@ -19,7 +20,7 @@ const values::Map& Item() {
       {"word", S("hello")},
       {"photo", B("\x80\x01")},
       {"happy", Bool(true)},
-      {"blank", Nothing()},
+      {"blank", NullValue()},
       {"basket", L({N("5"), S("x"), Strings({"a", "b"})})},
       {"tree", M({{"branch", M({{"and", N("1")}})}, {"basket", L({N("-1"), N("2")})}})},
       {"tags", Strings({"a", "b", "c"})},
@@ -35,7 +36,7 @@ bool Evaluate(const std::string& text, const values::Map& values,
   Substitutions substitutions({{"#and", "and"}}, values);
   const Result<Condition> condition = ParseCondition("ConditionExpression", text, substitutions);
   EXPECT_EQ(Outcome(condition), "OK") << text;
-  return condition && Holds(*condition, item);
+  return condition && Matches(*condition, item);
 }
 
 struct Case {
@@ -64,7 +65,7 @@ TEST(Condition, Compares) {
       {"photo > :b", true},
       {"word > :s", true},
       {"tree.basket[0] < tree.basket[1]", true},
-      // Another type is not equal, and has no order.
+      // Values of different types are unequal and unordered.
       {"five = :s", false},
       {"five <> :s", true},
       {"five < :s", false},
@@ -75,7 +76,7 @@ TEST(Condition, Compares) {
   ExpectAll(values, cases);
 }
 
-TEST(Condition, IsFalseWithoutAValueButForNotEqual) {
+TEST(Condition, MissingValueMatchesOnlyNotEqual) {
   const std::vector<Case> cases = {
       {"gone = :v", false},           {"gone = gone2", false},
       {"gone <> :v", true},           {"gone <> gone2", true},
@@ -90,7 +91,7 @@ TEST(Condition, IsFalseWithoutAValueButForNotEqual) {
   ExpectAll({{":v", N("5")}}, cases);
 }
 
-TEST(Condition, FindsWhatIsBetweenAndAmong) {
+TEST(Condition, EvaluatesBetweenAndIn) {
   const values::Map values = {
       {":low", N("4")}, {":v", N("5")}, {":s", S("x")}, {":set", Strings({"b", "a"})}};
   const std::vector<Case> cases = {
@@ -121,7 +122,7 @@ TEST(Condition, TestsAttributes) {
   ExpectAll(values, cases);
 }
 
-TEST(Condition, LooksIntoValues) {
+TEST(Condition, EvaluatesBeginsWithAndContains) {
   const values::Map values = {{":he", S("he")},
                               {":ll", S("ll")},
                               {":a", S("a")},
@@ -145,7 +146,7 @@ TEST(Condition, LooksIntoValues) {
   ExpectAll(values, cases);
 }
 
-TEST(Condition, KnowsSizes) {
+TEST(Condition, EvaluatesSize) {
   const values::Map values = {{":5", N("5")}, {":3", N("3")}, {":2", N("2")}, {":s", S("x")}};
   const std::vector<Case> cases = {
       {"size(word) = :5", true},   {"size(word) = five", true}, {"size(word) = :s", false},
@@ -179,7 +180,7 @@ TEST(Condition, SearchesLongValuesInLinearTime) {
   EXPECT_TRUE(Evaluate("contains(word, :v)", {{":v", S("")}}, item));
 }
 
-TEST(Condition, NamesItsAttributes) {
+TEST(Condition, ListsReferencedAttributes) {
   Substitutions substitutions({{"#and", "and"}}, {{":v", S("S")}});
   const Result<Condition> condition = ParseCondition(
       "FilterExpression",
@@ -187,17 +188,17 @@ TEST(Condition, NamesItsAttributes) {
       "AND attribute_type(g, :v) AND begins_with(h, i) AND contains(a, j)",
       substitutions);
   ASSERT_TRUE(condition);
-  EXPECT_EQ(AttributesOf(*condition),
+  EXPECT_EQ(ReferencedAttributes(*condition),
             (std::set<std::string>{"a", "and", "c", "d", "e", "f", "g", "h", "i", "j"}));
 }
 
-// A condition as text, and whether it holds.
+// The text of a condition and its expected result.
 struct Formula {
   std::string text;
   bool holds = false;
 };
 
-// Parentheses only where the grammar needs them, so that precedence is tested.
+// Uses parentheses only where the grammar needs them, so that precedence is tested.
 Formula MakeFormula(int depth, int outer) {
   const int kind = depth == 0 ? 0 : *rc::gen::inRange(0, 4);
   if (kind == 0) {
@@ -218,7 +219,7 @@ Formula MakeFormula(int depth, int outer) {
   return strength < outer ? Formula{"(" + made.text + ")", made.holds} : made;
 }
 
-RC_GTEST_PROP(Condition, MeansWhatItsTextSays, ()) {
+RC_GTEST_PROP(Condition, RandomFormulasEvaluateCorrectly, ()) {
   const Formula formula = MakeFormula(5, 0);
   RC_ASSERT(Evaluate(formula.text, {}) == formula.holds);
 }

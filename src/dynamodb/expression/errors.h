@@ -1,4 +1,4 @@
-// How this module refuses something: with the text that DynamoDB sends.
+// The error that this library returns for an invalid expression. Its message is DynamoDB's.
 #pragma once
 
 #include <string>
@@ -8,7 +8,7 @@
 
 namespace holdfast::expression {
 
-inline Error Wrong(std::string message) {
+inline Error ValidationError(std::string message) {
   return InvalidArgument({}, {}, std::move(message));
 }
 

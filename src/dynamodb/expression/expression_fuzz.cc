@@ -1,5 +1,5 @@
-// Fuzz target: whatever text an expression has, parsing ends with a result or a message, and what
-// it gives can be evaluated.
+// Fuzz target: parsing any text gives an expression or an error message, and each parsed expression
+// can be evaluated.
 #include <cstdint>
 #include <cstdlib>
 #include <string_view>
@@ -41,9 +41,9 @@ void Parse(std::string_view text) {
       RequireMessage(condition.error());
       continue;
     }
-    expression::Holds(*condition, Item());
-    expression::AttributesOf(*condition);
-    if (const auto range = expression::KeyRangeOf(*condition, {"a", "b"}); !range) {
+    expression::Matches(*condition, Item());
+    expression::ReferencedAttributes(*condition);
+    if (const auto range = expression::ToKeyRange(*condition, {"a", "b"}); !range) {
       RequireMessage(range.error());
     }
   }

@@ -1,4 +1,4 @@
-// Key conditions: which condition a Query may have, and the range of keys that it stands for.
+// Validates the key condition of a Query and converts it to a range of keys.
 #include <algorithm>
 #include <string_view>
 #include <utility>
@@ -23,56 +23,56 @@ constexpr std::string_view kComparators[] = {"=", "<>", "<", "<=", ">", ">="};
 struct KeyClause {
   const Condition* condition;
   std::string_view operation;
-  bool for_keys = false;  // a Query can have it
+  bool allowed_in_query = false;  // A Query may use this operator.
   std::vector<const Path*> paths;
   bool has_size = false;
 
   KeyClause(const Condition& from, std::string_view name) : condition(&from), operation(name) {}
 
-  void Take(const Operand& operand) {
-    if (const auto* const path = std::get_if<Path>(&operand.what)) {
+  void AddOperand(const Operand& operand) {
+    if (const auto* const path = std::get_if<Path>(&operand.node)) {
       paths.push_back(path);
     }
-    has_size = has_size || std::holds_alternative<Operand::SizeOf>(operand.what);
+    has_size = has_size || std::holds_alternative<Operand::SizeOf>(operand.node);
   }
   template <typename... More>
   KeyClause With(const Operand& operand, const More&... more) && {
-    Take(operand);
-    (Take(more), ...);
+    AddOperand(operand);
+    (AddOperand(more), ...);
     return std::move(*this);
   }
-  // Of a path on the left and values on the right.
-  KeyClause ForKeys(const Operand& left) && {
-    for_keys = std::holds_alternative<Path>(left.what);
+  // Allows the clause in a Query if its first operand is a path.
+  KeyClause AllowIfPath(const Operand& left) && {
+    allowed_in_query = std::holds_alternative<Path>(left.node);
     return std::move(*this);
   }
 
   const std::string& attribute() const { return paths.front()->attribute; }
 };
 
-KeyClause ClauseOf(const Condition& from) {
+KeyClause ToClause(const Condition& from) {
   return std::visit(
       Overloaded{
           [&](const Compare& compare) {
-            KeyClause clause = KeyClause(from, kComparators[static_cast<std::size_t>(compare.how)])
+            KeyClause clause = KeyClause(from, kComparators[static_cast<std::size_t>(compare.op)])
                                    .With(compare.left, compare.right);
-            clause.for_keys = compare.how != Comparison::kNotEqual;
+            clause.allowed_in_query = compare.op != Comparison::kNotEqual;
             return clause;
           },
           [&](const Between& between) {
             return KeyClause(from, "BETWEEN")
-                .With(between.what, between.low, between.high)
-                .ForKeys(between.what);
+                .With(between.subject, between.low, between.high)
+                .AllowIfPath(between.subject);
           },
           [&](const BeginsWith& begins_with) {
             return KeyClause(from, "begins_with")
-                .With(begins_with.what, begins_with.prefix)
-                .ForKeys(begins_with.what);
+                .With(begins_with.subject, begins_with.prefix)
+                .AllowIfPath(begins_with.subject);
           },
           [&](const In& in) {
-            KeyClause clause = KeyClause(from, "IN").With(in.what);
+            KeyClause clause = KeyClause(from, "IN").With(in.subject);
             std::for_each(in.choices.begin(), in.choices.end(),
-                          [&](const Operand& choice) { clause.Take(choice); });
+                          [&](const Operand& choice) { clause.AddOperand(choice); });
             return clause;
           },
           [&](const Exists& exists) {
@@ -81,49 +81,49 @@ KeyClause ClauseOf(const Condition& from) {
             return clause;
           },
           [&](const HasType& has_type) {
-            return KeyClause(from, "attribute_type").With(has_type.what);
+            return KeyClause(from, "attribute_type").With(has_type.subject);
           },
           [&](const Contains& contains) {
-            return KeyClause(from, "contains").With(contains.what, contains.part);
+            return KeyClause(from, "contains").With(contains.subject, contains.part);
           },
-          [&](const Any& /*any*/) { return KeyClause(from, "OR"); },
+          [&](const Or& /*any*/) { return KeyClause(from, "OR"); },
           [&](const Not& /*inverse*/) { return KeyClause(from, "NOT"); },
-          [&](const All& /*all*/) { return KeyClause(from, "AND"); },
+          [&](const And& /*all*/) { return KeyClause(from, "AND"); },
       },
-      from.what);
+      from.node);
 }
 
 void SplitClauses(const Condition& condition, std::vector<KeyClause>& clauses) {
-  if (const auto* const all = std::get_if<All>(&condition.what)) {
-    for (const Condition& inner : all->inner) {
-      SplitClauses(inner, clauses);
+  if (const auto* const all = std::get_if<And>(&condition.node)) {
+    for (const Condition& child : all->children) {
+      SplitClauses(child, clauses);
     }
   } else {
-    clauses.push_back(ClauseOf(condition));
+    clauses.push_back(ToClause(condition));
   }
 }
 
 Status CheckClause(const KeyClause& clause) {
-  if (std::holds_alternative<Any>(clause.condition->what) ||
-      std::holds_alternative<Not>(clause.condition->what)) {
-    return Wrong(fmt::format(kNoOperator, clause.operation));
+  if (std::holds_alternative<Or>(clause.condition->node) ||
+      std::holds_alternative<Not>(clause.condition->node)) {
+    return ValidationError(fmt::format(kNoOperator, clause.operation));
   }
   if (clause.has_size) {
-    return Wrong("KeyConditionExpressions cannot contain nested operations");
+    return ValidationError("KeyConditionExpressions cannot contain nested operations");
   }
   if (clause.paths.size() != 1) {
-    return Wrong(fmt::format("Invalid condition in KeyConditionExpression: {}",
-                             clause.paths.empty()
-                                 ? "No attribute names used in a condition"
-                                 : "Multiple attribute names used in one condition"));
+    return ValidationError(fmt::format("Invalid condition in KeyConditionExpression: {}",
+                                       clause.paths.empty()
+                                           ? "No attribute names used in a condition"
+                                           : "Multiple attribute names used in one condition"));
   }
   if (!clause.paths.front()->steps.empty()) {
-    return Wrong("KeyConditionExpressions cannot have conditions on nested attributes");
+    return ValidationError("KeyConditionExpressions cannot have conditions on nested attributes");
   }
   return {};
 }
 
-Result<std::vector<KeyClause>> ClausesOf(const Condition& condition) {
+Result<std::vector<KeyClause>> CollectClauses(const Condition& condition) {
   std::vector<KeyClause> clauses;
   SplitClauses(condition, clauses);
   std::set<std::string_view> attributes;
@@ -132,80 +132,80 @@ Result<std::vector<KeyClause>> ClausesOf(const Condition& condition) {
       return status.error();
     }
     if (!attributes.insert(clause.attribute()).second) {
-      return Wrong("KeyConditionExpressions must only contain one condition per key");
+      return ValidationError("KeyConditionExpressions must only contain one condition per key");
     }
   }
   for (const KeyClause& clause : clauses) {
-    if (!clause.for_keys) {
-      return Wrong(fmt::format(kNoOperator, clause.operation));
+    if (!clause.allowed_in_query) {
+      return ValidationError(fmt::format(kNoOperator, clause.operation));
     }
   }
   return clauses;
 }
 
 const Value& ValueOf(const Operand& operand) {
-  return std::get<Value>(operand.what);
+  return std::get<Value>(operand.node);
 }
 
-// With the attribute on the left.
-std::pair<Comparison, const Value*> Turn(const Compare& compare) {
-  if (std::holds_alternative<Path>(compare.left.what)) {
-    return {compare.how, &ValueOf(compare.right)};
+// Returns the operator and the literal, mirrored if necessary so that the attribute is on the left.
+std::pair<Comparison, const Value*> WithAttributeOnLeft(const Compare& compare) {
+  if (std::holds_alternative<Path>(compare.left.node)) {
+    return {compare.op, &ValueOf(compare.right)};
   }
   const Value* const value = &ValueOf(compare.left);
-  switch (compare.how) {
+  switch (compare.op) {
     case Comparison::kLess:
       return {Comparison::kGreater, value};
-    case Comparison::kAtMost:
-      return {Comparison::kAtLeast, value};
+    case Comparison::kLessOrEqual:
+      return {Comparison::kGreaterOrEqual, value};
     case Comparison::kGreater:
       return {Comparison::kLess, value};
-    case Comparison::kAtLeast:
-      return {Comparison::kAtMost, value};
+    case Comparison::kGreaterOrEqual:
+      return {Comparison::kLessOrEqual, value};
     case Comparison::kEqual:
     case Comparison::kNotEqual:
       break;
   }
-  return {compare.how, value};
+  return {compare.op, value};
 }
 
-void Bound(const KeyClause& clause, KeyRange& range) {
-  if (const auto* const between = std::get_if<Between>(&clause.condition->what)) {
+void ApplySortKeyClause(const KeyClause& clause, KeyRange& range) {
+  if (const auto* const between = std::get_if<Between>(&clause.condition->node)) {
     range.low = {ValueOf(between->low), true};
     range.high = {ValueOf(between->high), true};
-  } else if (const auto* const begins_with = std::get_if<BeginsWith>(&clause.condition->what)) {
+  } else if (const auto* const begins_with = std::get_if<BeginsWith>(&clause.condition->node)) {
     range.prefix = ValueOf(begins_with->prefix);
   } else {
-    const auto [how, value] = Turn(std::get<Compare>(clause.condition->what));
-    const bool inclusive = how != Comparison::kLess && how != Comparison::kGreater;
-    if (how != Comparison::kLess && how != Comparison::kAtMost) {
+    const auto [op, value] = WithAttributeOnLeft(std::get<Compare>(clause.condition->node));
+    const bool inclusive = op != Comparison::kLess && op != Comparison::kGreater;
+    if (op != Comparison::kLess && op != Comparison::kLessOrEqual) {
       range.low = {*value, inclusive};
     }
-    if (how != Comparison::kGreater && how != Comparison::kAtLeast) {
+    if (op != Comparison::kGreater && op != Comparison::kGreaterOrEqual) {
       range.high = {*value, inclusive};
     }
   }
 }
 
-Error Missed(const std::string& key) {
-  return Wrong("Query condition missed key schema element: " + key);
+Error MissingKeyError(const std::string& key) {
+  return ValidationError("Query condition missed key schema element: " + key);
 }
 
 }  // namespace
 
 Status CheckKeyCondition(const Condition& condition) {
-  const Result<std::vector<KeyClause>> clauses = ClausesOf(condition);
+  const Result<std::vector<KeyClause>> clauses = CollectClauses(condition);
   return clauses ? Status() : clauses.error();
 }
 
-Result<KeyRange> KeyRangeOf(const Condition& condition, const KeyNames& names) {
-  const Result<std::vector<KeyClause>> clauses = ClausesOf(condition);
+Result<KeyRange> ToKeyRange(const Condition& condition, const KeyNames& names) {
+  const Result<std::vector<KeyClause>> clauses = CollectClauses(condition);
   if (!clauses) {
     return clauses.error();
   }
   const std::size_t keys = names.sort.empty() ? 1 : 2;
   if (clauses->size() > keys) {
-    return Wrong(
+    return ValidationError(
         fmt::format("The number of query conditions ({}) exceeds the number of key attributes "
                     "defined in the schema ({})",
                     clauses->size(), keys));
@@ -214,22 +214,22 @@ Result<KeyRange> KeyRangeOf(const Condition& condition, const KeyNames& names) {
       std::find_if(clauses->begin(), clauses->end(),
                    [&](const KeyClause& clause) { return clause.attribute() == names.partition; });
   if (partition == clauses->end()) {
-    return Missed(names.partition);
+    return MissingKeyError(names.partition);
   }
-  const auto* const equal = std::get_if<Compare>(&partition->condition->what);
-  if (equal == nullptr || equal->how != Comparison::kEqual) {
-    return Wrong("Query key condition not supported");
+  const auto* const equal = std::get_if<Compare>(&partition->condition->node);
+  if (equal == nullptr || equal->op != Comparison::kEqual) {
+    return ValidationError("Query key condition not supported");
   }
   KeyRange range;
-  range.partition = *Turn(*equal).second;
+  range.partition = *WithAttributeOnLeft(*equal).second;
   for (const KeyClause& clause : *clauses) {
     if (&clause == &*partition) {
       continue;
     }
     if (clause.attribute() != names.sort) {
-      return Missed(names.sort);
+      return MissingKeyError(names.sort);
     }
-    Bound(clause, range);
+    ApplySortKeyClause(clause, range);
   }
   return range;
 }

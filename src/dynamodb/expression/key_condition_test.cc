@@ -1,3 +1,4 @@
+// Tests the validation of key conditions and their conversion to ranges.
 #include <string>
 #include <vector>
 
@@ -18,12 +19,12 @@ struct KeyCase {
   std::string outcome;
 };
 
-TEST(KeyCondition, RefusesWhatNoQueryHas) {
+TEST(KeyCondition, RejectsUnsupportedConditions) {
   const std::string one = "KeyConditionExpressions must only contain one condition per key";
   const std::string nested = "KeyConditionExpressions cannot have conditions on nested attributes";
   const std::string no_operator = "Invalid operator used in KeyConditionExpression: ";
   const std::string attributes = "Invalid condition in KeyConditionExpression: ";
-  for (const KeyCase& wrong : std::vector<KeyCase>{
+  for (const KeyCase& invalid : std::vector<KeyCase>{
            {"p = :a AND p = :b", one},
            {"p = :a AND #p > :b", one},
            {"p = :a AND s <> :b AND s = :a", one},
@@ -45,12 +46,12 @@ TEST(KeyCondition, RefusesWhatNoQueryHas) {
             "type: BOOL"},
            {"p = :a AND dog(s, :b)", "Invalid function name; function: dog"},
        }) {
-    EXPECT_EQ(Outcome(Parse(wrong.text)), "Invalid KeyConditionExpression: " + wrong.outcome)
-        << wrong.text;
+    EXPECT_EQ(Outcome(Parse(invalid.text)), "Invalid KeyConditionExpression: " + invalid.outcome)
+        << invalid.text;
   }
 }
 
-TEST(KeyCondition, FitsTheKeys) {
+TEST(KeyCondition, MustMatchTheKeySchema) {
   const std::string missed = "Query condition missed key schema element: ";
   const std::string unsupported = "Query key condition not supported";
   for (const KeyCase& one : std::vector<KeyCase>{
@@ -68,14 +69,14 @@ TEST(KeyCondition, FitsTheKeys) {
        }) {
     const Result<Condition> condition = Parse(one.text);
     ASSERT_TRUE(condition) << one.text;
-    EXPECT_EQ(Outcome(KeyRangeOf(*condition, {"p", "s"})), one.outcome) << one.text;
+    EXPECT_EQ(Outcome(ToKeyRange(*condition, {"p", "s"})), one.outcome) << one.text;
   }
-  EXPECT_EQ(Outcome(KeyRangeOf(*Parse("p = :a AND s = :b"), {"p", ""})),
+  EXPECT_EQ(Outcome(ToKeyRange(*Parse("p = :a AND s = :b"), {"p", ""})),
             "The number of query conditions (2) exceeds the number of key attributes defined in "
             "the schema (1)");
 }
 
-// In the notation of intervals.
+// Formats the range in interval notation.
 std::string Show(const KeyRange& range) {
   const auto text = [](const Value& value) { return *value.As<std::string>(); };
   std::string shown = text(range.partition) + " ";
@@ -87,7 +88,7 @@ std::string Show(const KeyRange& range) {
   return shown + (range.high ? text(range.high->value) + (range.high->inclusive ? "]" : ")") : ")");
 }
 
-TEST(KeyCondition, IsARange) {
+TEST(KeyCondition, ConvertsToARange) {
   for (const KeyCase& one : std::vector<KeyCase>{
            {"p = :a", "a (,)"},
            {":a = p AND s = :b", "a [b,b]"},
@@ -102,7 +103,7 @@ TEST(KeyCondition, IsARange) {
            {"p = :b AND s BETWEEN :a AND :b", "b [a,b]"},
            {"p = :a AND begins_with(s, :b)", "a b*"},
        }) {
-    const Result<KeyRange> range = KeyRangeOf(*Parse(one.text), {"p", "s"});
+    const Result<KeyRange> range = ToKeyRange(*Parse(one.text), {"p", "s"});
     ASSERT_TRUE(range) << one.text;
     EXPECT_EQ(Show(*range), one.outcome) << one.text;
   }

@@ -1,8 +1,10 @@
+// Splits an expression into tokens.
 #include "dynamodb/expression/lexer.h"
 
 #include <algorithm>
 #include <array>
 
+#include <absl/strings/match.h>
 #include <fmt/format.h>
 
 namespace holdfast::expression {
@@ -42,20 +44,29 @@ struct Symbol {
   std::string_view text;
   TokenKind kind;
 };
-// Longer ones before those that they begin with.
+// A symbol comes before its prefixes, so that the first match is the longest.
 constexpr std::array kSymbols = {
-    Symbol{"<>", TokenKind::kNotEqual}, Symbol{"<=", TokenKind::kAtMost},
-    Symbol{">=", TokenKind::kAtLeast},  Symbol{"<", TokenKind::kLess},
-    Symbol{">", TokenKind::kGreater},   Symbol{"=", TokenKind::kEqual},
-    Symbol{"(", TokenKind::kOpen},      Symbol{")", TokenKind::kClose},
-    Symbol{"[", TokenKind::kOpenIndex}, Symbol{"]", TokenKind::kCloseIndex},
-    Symbol{".", TokenKind::kDot},       Symbol{",", TokenKind::kComma},
-    Symbol{"+", TokenKind::kPlus},      Symbol{"-", TokenKind::kMinus},
+    Symbol{"<>", TokenKind::kNotEqual},
+    Symbol{"<=", TokenKind::kLessOrEqual},
+    Symbol{">=", TokenKind::kGreaterOrEqual},
+    Symbol{"<", TokenKind::kLess},
+    Symbol{">", TokenKind::kGreater},
+    Symbol{"=", TokenKind::kEqual},
+    Symbol{"(", TokenKind::kOpen},
+    Symbol{")", TokenKind::kClose},
+    Symbol{"[", TokenKind::kOpenIndex},
+    Symbol{"]", TokenKind::kCloseIndex},
+    Symbol{".", TokenKind::kDot},
+    Symbol{",", TokenKind::kComma},
+    Symbol{"+", TokenKind::kPlus},
+    Symbol{"-", TokenKind::kMinus},
 };
 
 TokenKind NameOrKeyword(std::string_view word, Dialect dialect) {
   for (const Keyword& keyword : kKeywords) {
-    if (keyword.dialect == dialect && EqualsIgnoringCase(word, keyword.text)) {
+    if (keyword.dialect == dialect &&
+        absl::EqualsIgnoreCase({word.data(), word.size()},
+                               {keyword.text.data(), keyword.text.size()})) {
       return keyword.kind;
     }
   }
@@ -68,13 +79,13 @@ std::size_t LengthWhile(std::string_view text, Predicate predicate) {
                                   text.begin());
 }
 
-// One character of UTF-8, which a message can show.
+// Returns the length of the first UTF-8 character, so that a message never shows half of one.
 std::size_t CharacterLength(std::string_view text) {
   return 1 + LengthWhile(text.substr(1),
                          [](char c) { return (static_cast<unsigned char>(c) & 0xC0U) == 0x80U; });
 }
 
-// Of a text that is not empty and does not begin with a blank.
+// `text` must not be empty or begin with whitespace.
 Token FirstToken(std::string_view text, Dialect dialect) {
   const char c = text.front();
   if (IsLetter(c)) {
@@ -100,12 +111,6 @@ Token FirstToken(std::string_view text, Dialect dialect) {
 }
 
 }  // namespace
-
-bool EqualsIgnoringCase(std::string_view text, std::string_view upper) {
-  return std::equal(text.begin(), text.end(), upper.begin(), upper.end(), [](char a, char b) {
-    return a == b || (a >= 'a' && a <= 'z' && a - 'a' + 'A' == b);
-  });
-}
 
 std::vector<Token> Tokenize(std::string_view text, Dialect dialect) {
   std::vector<Token> tokens;

@@ -1,4 +1,4 @@
-// Expressions as tokens, and the words in which DynamoDB refuses one that is not well-formed.
+// The tokens of expressions, and DynamoDB's message for a syntax error.
 #pragma once
 
 #include <cstddef>
@@ -22,12 +22,12 @@ enum class TokenKind : std::uint8_t {
   kComma,
   kPlus,
   kMinus,
-  kEqual,  // from here to kAtLeast in the order of Comparison
+  kEqual,  // kEqual to kGreaterOrEqual have the same order as Comparison.
   kNotEqual,
   kLess,
-  kAtMost,
+  kLessOrEqual,
   kGreater,
-  kAtLeast,
+  kGreaterOrEqual,
   kAnd,
   kOr,
   kNot,
@@ -43,19 +43,18 @@ enum class TokenKind : std::uint8_t {
 
 struct Token {
   TokenKind kind = TokenKind::kEnd;
-  std::string_view text;  // within the expression, for kEnd an empty text at its end
+  // Points into the expression. For kEnd, it is the empty string at its end.
+  std::string_view text;
 };
 
-// Which words are keywords; elsewhere they are names.
+// The kind of expression. It determines which words are keywords rather than names.
 enum class Dialect { kCondition, kUpdate, kProjection };
 
-// The last token is kEnd. They refer to `text`.
+// The tokens point into `text`. The last one is always kEnd.
 std::vector<Token> Tokenize(std::string_view text, Dialect dialect);
 
-// `Syntax error; token: "!", near: "a !b"`: near are the tokens around it, as they were written.
+// Returns a message such as `Syntax error; token: "!", near: "a !b"`, which quotes the token at
+// index `at` and its two neighbors.
 std::string SyntaxError(const std::vector<Token>& tokens, std::size_t at);
-
-// ASCII only, as DynamoDB's keywords are.
-bool EqualsIgnoringCase(std::string_view text, std::string_view upper);
 
 }  // namespace holdfast::expression

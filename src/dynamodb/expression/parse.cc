@@ -1,3 +1,4 @@
+// Runs the stages of parsing: the lexer, the postfix parser and a builder.
 #include "dynamodb/expression/parse.h"
 
 #include <string>
@@ -17,39 +18,39 @@ namespace {
 
 Status CheckSize(std::string_view text, const std::vector<Token>& tokens) {
   if (text.size() > kExpressionBytesMax) {
-    return Wrong(fmt::format(
+    return ValidationError(fmt::format(
         "Expression size has exceeded the maximum allowed size; expression size: {}", text.size()));
   }
   if (tokens.size() == 1) {
-    return Wrong("The expression can not be empty;");
+    return ValidationError("The expression can not be empty;");
   }
   return {};
 }
 
 template <typename T>
 Result<T> Parse(std::string_view parameter, std::string_view text, Dialect dialect,
-                Substitutions& substitutions, Result<T> (*build)(const Script&, References&)) {
-  const auto refuse = [&](std::string_view message) {
-    return Wrong(fmt::format("Invalid {}: {}", parameter, message));
+                Substitutions& substitutions, Result<T> (*build)(const Program&, Resolver&)) {
+  const auto reject = [&](std::string_view message) {
+    return ValidationError(fmt::format("Invalid {}: {}", parameter, message));
   };
   const std::vector<Token> tokens = Tokenize(text.substr(0, kExpressionBytesMax + 1), dialect);
   if (const Status status = CheckSize(text, tokens); !status) {
-    return refuse(status.error().message);
+    return reject(status.error().message);
   }
-  const std::variant<Script, std::string> script = ScriptOf(tokens, dialect);
-  if (const auto* const fault = std::get_if<std::string>(&script)) {
-    return refuse(*fault);
+  const std::variant<Program, std::string> program = ParseToPostfix(tokens, dialect);
+  if (const auto* const error = std::get_if<std::string>(&program)) {
+    return reject(*error);
   }
-  References references(tokens, substitutions);
-  Result<T> built = build(std::get<Script>(script), references);
+  Resolver resolver(tokens, substitutions);
+  Result<T> built = build(std::get<Program>(program), resolver);
   if (!built) {
-    return refuse(built.error().message);
+    return reject(built.error().message);
   }
   return built;
 }
 
-Result<Condition> BuildKeyCondition(const Script& script, References& references) {
-  Result<Condition> condition = BuildCondition(script, references);
+Result<Condition> BuildKeyCondition(const Program& program, Resolver& resolver) {
+  Result<Condition> condition = BuildCondition(program, resolver);
   if (condition) {
     if (const Status status = CheckKeyCondition(*condition); !status) {
       return status.error();
@@ -58,19 +59,19 @@ Result<Condition> BuildKeyCondition(const Script& script, References& references
   return condition;
 }
 
-Result<std::vector<Path>> BuildProjection(const Script& script, References& references) {
+Result<std::vector<Path>> BuildProjection(const Program& program, Resolver& resolver) {
   std::vector<Path> paths;
-  paths.reserve(script.size());
+  paths.reserve(program.size());
   std::vector<const Path*> pointers;
-  for (const Step& step : script) {
-    Result<Path> path = references.PathOf(step);
+  for (const Instruction& instruction : program) {
+    Result<Path> path = resolver.ResolvePath(instruction);
     if (!path) {
       return path.error();
     }
     paths.push_back(std::move(*path));
     pointers.push_back(&paths.back());
   }
-  if (const Status status = CheckApart(pointers); !status) {
+  if (const Status status = CheckDisjoint(pointers); !status) {
     return status.error();
   }
   return paths;

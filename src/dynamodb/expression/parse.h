@@ -1,5 +1,5 @@
-// Expressions as text. Bounded: at most 4096 bytes, 300 operators, and a depth that the stack
-// bears. Errors are kInvalidArgument, and their message is the text that DynamoDB sends with a
+// The entry points for parsing expressions. An expression has at most 4096 bytes and 300 operators,
+// and no nesting can overflow the stack. Errors are kInvalidArgument with the message of DynamoDB's
 // ValidationException, such as `Invalid UpdateExpression: Syntax error; token: "!", near: "a !"`.
 #pragma once
 
@@ -17,7 +17,7 @@ namespace holdfast::expression {
 constexpr std::size_t kExpressionBytesMax = 4096;
 constexpr int kOperatorsMax = 300;
 
-// `parameter`: the one that it came in, such as "ConditionExpression".
+// `parameter` names the request member that holds the text, such as "ConditionExpression".
 Result<Condition> ParseCondition(std::string_view parameter, std::string_view text,
                                  Substitutions& substitutions);
 Result<Update> ParseUpdate(std::string_view text, Substitutions& substitutions);

@@ -1,3 +1,4 @@
+// Tests the parsing of conditions, reserved words and placeholders.
 #include <string>
 #include <vector>
 
@@ -15,7 +16,7 @@ Substitutions Defined() {
            {":m", N("10")},
            {":b", B("hi")},
            {":true", Bool(true)},
-           {":null", Nothing()},
+           {":null", NullValue()},
            {":l", L({})},
            {":ss", Strings({"x"})}}};
 }
@@ -39,7 +40,7 @@ std::string Syntax(std::string_view token, std::string_view near) {
   return "Syntax error; token: \"" + std::string(token) + "\", near: \"" + std::string(near) + "\"";
 }
 
-TEST(ParseCondition, TakesTheWholeGrammar) {
+TEST(ParseCondition, AcceptsTheWholeGrammar) {
   for (const char* const text : {
            "a = :s",
            ":s=a",
@@ -83,7 +84,7 @@ TEST(ParseCondition, TakesTheWholeGrammar) {
   }
 }
 
-TEST(ParseCondition, NamesTheTokenThatDoesNotFit) {
+TEST(ParseCondition, ReportsTheUnexpectedToken) {
   ExpectOutcomes({
       {"", "The expression can not be empty;"},
       {"  ", "The expression can not be empty;"},
@@ -132,12 +133,12 @@ TEST(ParseCondition, NamesTheTokenThatDoesNotFit) {
       {"() = :s", Syntax(")", "() =")},
       {"# = :s", Syntax("#", "# =")},
       {"a = :", Syntax(":", "= :")},
-      // Nothing else is said before the whole text is well-formed.
+      // Syntax errors are reported before all other errors.
       {"foo(:missing) AND year =", Syntax("<EOF>", "=")},
   });
 }
 
-TEST(ParseCondition, RefusesParenthesesAroundParentheses) {
+TEST(ParseCondition, RejectsRedundantParentheses) {
   const std::string redundant = "The expression has redundant parentheses;";
   ExpectOutcomes({
       {"((a = :s))", redundant},
@@ -149,7 +150,7 @@ TEST(ParseCondition, RefusesParenthesesAroundParentheses) {
   });
 }
 
-TEST(ParseCondition, ResolvesWordsInTheirOrder) {
+TEST(ParseCondition, ResolvesNamesFromLeftToRight) {
   const std::string value =
       "An expression attribute value used in expression is not defined; attribute value: ";
   const std::string name =
@@ -174,7 +175,7 @@ TEST(ParseCondition, ResolvesWordsInTheirOrder) {
   });
 }
 
-TEST(ParseCondition, KnowsWhichFunctionGoesWhere) {
+TEST(ParseCondition, ChecksThePositionOfFunctions) {
   const std::string place =
       "The function is not allowed to be used this way in an expression; function: ";
   const std::string path = "Operator or function requires a document path; operator or function: ";
@@ -236,7 +237,7 @@ TEST(ParseCondition, ChecksTheTypesOfValues) {
   });
 }
 
-TEST(ParseCondition, CountsBytesOperatorsAndChoices) {
+TEST(ParseCondition, LimitsBytesOperatorsAndChoices) {
   const auto operators = [](int count) {
     return "The expression contains too many operators; operator count: " + std::to_string(count);
   };
@@ -245,7 +246,7 @@ TEST(ParseCondition, CountsBytesOperatorsAndChoices) {
       {longest, "OK"},
       {"b" + longest,
        "Expression size has exceeded the maximum allowed size; expression size: 4097"},
-      {"a = :s" + Repeat(" OR a = :s", 149), "OK"},  // 299
+      {"a = :s" + Repeat(" OR a = :s", 149), "OK"},  // 299 operators
       {"NOT a = :s" + Repeat(" OR a = :s", 149), "OK"},
       {"a = :s" + Repeat(" OR a = :s", 150), operators(301)},
       {Repeat("NOT ", 299) + "a = :s", "OK"},
@@ -257,7 +258,7 @@ TEST(ParseCondition, CountsBytesOperatorsAndChoices) {
   });
 }
 
-TEST(ParseCondition, TakesAnyDepth) {
+TEST(ParseCondition, HandlesDeepNesting) {
   const std::string missing =
       "An expression attribute value used in expression is not defined; attribute value: :u";
   const auto nested = [](std::string_view open, std::string_view inner, int depth) {
@@ -279,7 +280,7 @@ TEST(ParseCondition, TakesAnyDepth) {
   });
 }
 
-TEST(ParseCondition, BoundsWhatReferencesStandFor) {
+TEST(ParseCondition, LimitsTheExpansionOfPlaceholders) {
   Substitutions substitutions({{"#long", std::string(65'535, 'x')}},
                               {{":large", S(std::string(400'000, 'x'))}, {":s", S("x")}});
   EXPECT_EQ(Outcome(ParseCondition("ConditionExpression", "#long=:s" + Repeat(" OR #long=:s", 20),
@@ -290,7 +291,7 @@ TEST(ParseCondition, BoundsWhatReferencesStandFor) {
             "Invalid ConditionExpression: Expression size has exceeded the maximum allowed size;");
 }
 
-TEST(ReservedWords, InAnyCase) {
+TEST(ReservedWords, IgnoresLetterCase) {
   for (const char* const word : {"ABORT", "abort", "Name", "status", "ZONE", "TIMESTAMP", "ttl"}) {
     EXPECT_TRUE(IsReserved(word)) << word;
   }
@@ -320,7 +321,7 @@ TEST(Substitutions, ChecksPlaceholders) {
   EXPECT_NE(check({{"#a", std::string(65'536, 'a')}}, {}).find("65535"), std::string::npos);
 }
 
-TEST(Substitutions, KnowsWhatWasNotUsed) {
+TEST(Substitutions, ReportsUnusedPlaceholders) {
   Substitutions substitutions = {{{"#a", "a"}, {"#b", "b"}}, {{":v", S("x")}, {":w", S("x")}}};
   ASSERT_TRUE(ParseCondition("ConditionExpression", "#a = :v OR #a = :v", substitutions));
   EXPECT_EQ(substitutions.CheckAllUsed().error().message,

@@ -1,3 +1,4 @@
+// Tests the parsing of updates and projections.
 #include <string>
 #include <vector>
 
@@ -26,7 +27,7 @@ std::string Syntax(std::string_view token, std::string_view near) {
   return "Syntax error; token: \"" + std::string(token) + "\", near: \"" + std::string(near) + "\"";
 }
 
-TEST(ParseUpdate, TakesTheWholeGrammar) {
+TEST(ParseUpdate, AcceptsTheWholeGrammar) {
   for (const char* const text : {
            "SET a = :n",
            "set a=b,#n=:s , c.d[1] = e[2].f",
@@ -43,7 +44,7 @@ TEST(ParseUpdate, TakesTheWholeGrammar) {
   }
 }
 
-TEST(ParseUpdate, NamesTheTokenThatDoesNotFit) {
+TEST(ParseUpdate, ReportsTheUnexpectedToken) {
   ExpectOutcomes({
       {"", "The expression can not be empty;"},
       {"INVALID SYNTAX HERE", Syntax("INVALID", "INVALID SYNTAX")},
@@ -112,9 +113,9 @@ TEST(ParseUpdate, ChecksInTheOrderOfTheText) {
   });
 }
 
-TEST(ParseUpdate, RefusesPathsThatAreNotApart) {
-  const auto clash = [](const std::string& what, const std::string& one, const std::string& two) {
-    return "Two document paths " + what +
+TEST(ParseUpdate, RejectsOverlappingPaths) {
+  const auto clash = [](const std::string& node, const std::string& one, const std::string& two) {
+    return "Two document paths " + node +
            " with each other; must remove or rewrite one of these paths; path one: [" + one +
            "], path two: [" + two + "]";
   };
@@ -132,7 +133,7 @@ TEST(ParseUpdate, RefusesPathsThatAreNotApart) {
   });
 }
 
-TEST(ParseUpdate, TakesAnyDepth) {
+TEST(ParseUpdate, HandlesDeepNesting) {
   ExpectOutcomes({
       {"SET a = " + Repeat("f(", 1361) + "x" + Repeat(")", 1361),
        "Invalid function name; function: f"},

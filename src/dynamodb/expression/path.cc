@@ -1,3 +1,4 @@
+// Looks up document paths in items and projects items onto paths.
 #include "dynamodb/expression/path.h"
 
 #include <algorithm>
@@ -10,7 +11,7 @@ namespace {
 using PathStep = std::variant<std::string, std::uint32_t>;
 using Paths = std::vector<const Path*>;
 
-const values::Value* Enter(const values::Value& value, const PathStep& step) {
+const values::Value* FindChild(const values::Value& value, const PathStep& step) {
   if (const auto* const name = std::get_if<std::string>(&step)) {
     const auto* const map = value.As<values::Map>();
     return map == nullptr ? nullptr : map->Find(*name);
@@ -20,7 +21,7 @@ const values::Value* Enter(const values::Value& value, const PathStep& step) {
   return list == nullptr || index >= list->size() ? nullptr : &(*list)[index];
 }
 
-// Calls with each part of the range that has the same key.
+// Calls `function` for each run of paths with the same key.
 template <typename Key, typename Function>
 void ForEachGroup(Paths::const_iterator begin, Paths::const_iterator end, Key key,
                   Function function) {
@@ -32,9 +33,9 @@ void ForEachGroup(Paths::const_iterator begin, Paths::const_iterator end, Key ke
   }
 }
 
-// What lies at the paths, which are ascending and lead to the value with their first `depth` steps.
-std::optional<values::Value> Pick(const values::Value& value, Paths::const_iterator begin,
-                                  Paths::const_iterator end, std::size_t depth) {
+// Projects `value` onto the paths. They are sorted, and their first `depth` steps lead to `value`.
+std::optional<values::Value> ProjectValue(const values::Value& value, Paths::const_iterator begin,
+                                          Paths::const_iterator end, std::size_t depth) {
   if ((*begin)->steps.size() == depth) {
     return value;
   }
@@ -44,9 +45,9 @@ std::optional<values::Value> Pick(const values::Value& value, Paths::const_itera
       begin, end, [depth](const Path& path) -> const PathStep& { return path.steps[depth]; },
       [&](Paths::const_iterator first, Paths::const_iterator last) {
         const PathStep& step = (*first)->steps[depth];
-        const values::Value* const inner = Enter(value, step);
+        const values::Value* const inner = FindChild(value, step);
         std::optional<values::Value> picked =
-            inner == nullptr ? std::nullopt : Pick(*inner, first, last, depth + 1);
+            inner == nullptr ? std::nullopt : ProjectValue(*inner, first, last, depth + 1);
         if (!picked) {
           return;
         }
@@ -70,7 +71,7 @@ std::optional<values::Value> Pick(const values::Value& value, Paths::const_itera
 const values::Value* Find(const values::Map& item, const Path& path) {
   const values::Value* value = item.Find(path.attribute);
   for (auto step = path.steps.begin(); value != nullptr && step != path.steps.end(); ++step) {
-    value = Enter(*value, *step);
+    value = FindChild(*value, *step);
   }
   return value;
 }
@@ -92,7 +93,7 @@ values::Map Project(const values::Map& item, const std::vector<Path>& paths) {
         const std::string& name = (*first)->attribute;
         const values::Value* const value = item.Find(name);
         std::optional<values::Value> picked =
-            value == nullptr ? std::nullopt : Pick(*value, first, last, 0);
+            value == nullptr ? std::nullopt : ProjectValue(*value, first, last, 0);
         if (picked) {
           projected.Set(name, *std::move(picked));
         }

@@ -1,4 +1,4 @@
-// Where something lies within an item: a.b[3].c
+// A document path, such as a.b[3].c, which addresses a value inside an item.
 #pragma once
 
 #include <cstdint>
@@ -11,15 +11,16 @@
 namespace holdfast::expression {
 
 struct Path {
-  std::string attribute;                                        // of the item
-  std::vector<std::variant<std::string, std::uint32_t>> steps;  // into maps and lists
+  std::string attribute;                                        // the top-level attribute
+  std::vector<std::variant<std::string, std::uint32_t>> steps;  // map keys and list indexes
   friend bool operator==(const Path&, const Path&) = default;
 };
 
-// Null: nothing is there.
+// Returns null if the item has no value at the path.
 const values::Value* Find(const values::Map& item, const Path& path);
 
-// The item with nothing but what lies at the paths: within their maps, and lists closed up.
+// Returns the item with only the values at the paths. Enclosing maps are kept, and the selected
+// elements of a list become adjacent.
 values::Map Project(const values::Map& item, const std::vector<Path>& paths);
 
 }  // namespace holdfast::expression

@@ -1,3 +1,4 @@
+// Tests the projection of items onto document paths.
 #include "dynamodb/expression/path.h"
 
 #include <string>

@@ -1,3 +1,4 @@
+// Checks the syntax of an expression and converts its tokens to postfix order.
 #include "dynamodb/expression/postfix.h"
 
 #include <utility>
@@ -5,148 +6,149 @@
 namespace holdfast::expression {
 namespace {
 
-using Kind = Step::Kind;
+using Kind = Instruction::Kind;
 
 bool IsComparator(TokenKind kind) {
-  return kind >= TokenKind::kEqual && kind <= TokenKind::kAtLeast;
+  return kind >= TokenKind::kEqual && kind <= TokenKind::kGreaterOrEqual;
 }
 
-// Takes tokens from left to right. Where a function returns false, the token at `at_` does not fit,
-// and nothing behind it was looked at.
-class Grammar {
+// An operator-precedence parser with an explicit stack. When a method returns false, the token at
+// `position_` is the syntax error, and no later token has been examined.
+class PostfixParser {
  public:
-  Grammar(const std::vector<Token>& tokens, Dialect dialect) : tokens_(tokens), dialect_(dialect) {
-    script_.reserve(tokens.size());
+  PostfixParser(const std::vector<Token>& tokens, Dialect dialect)
+      : tokens_(tokens), dialect_(dialect) {
+    program_.reserve(tokens.size());
   }
 
-  std::variant<Script, std::string> Run() {
-    if (!Whole()) {
-      return SyntaxError(tokens_, at_);
+  std::variant<Program, std::string> Run() {
+    if (!ParseAll()) {
+      return SyntaxError(tokens_, position_);
     }
-    if (redundant_) {
+    if (redundant_parentheses_) {
       return "The expression has redundant parentheses;";
     }
-    return std::move(script_);
+    return std::move(program_);
   }
 
  private:
-  // What waits for an operand, or for its other end.
+  // An operator that waits for an operand, or a parenthesis that is still open.
   struct Pending {
-    enum class What : std::uint8_t {
-      kGroup,         // a parenthesis around an operand or around more
-      kOperandGroup,  // a parenthesis where only an operand can be
+    enum class Type : std::uint8_t {
+      kGroup,         // a parenthesis that may contain an operand or a formula
+      kOperandGroup,  // a parenthesis that may contain only an operand
       kCall,
-      kList,  // of IN
+      kList,  // the list of IN
       kNot,
       kAnd,
       kOr,
       kCompare,
-      kLow,   // bound of BETWEEN
-      kHigh,  // bound of BETWEEN
+      kLowerBound,  // BETWEEN, after its AND
+      kUpperBound,  // BETWEEN, after its AND
       kSum,
     };
-    What what;
+    Type type;
     std::uint32_t token;
     std::uint32_t operands = 1;
   };
-  using What = Pending::What;
+  using Type = Pending::Type;
 
-  // What was read last.
-  enum class Read : std::uint8_t { kNothing, kOperand, kCall, kFormula };
+  // The kind of the last parsed element. A formula is a complete condition or sum.
+  enum class Parsed : std::uint8_t { kNothing, kOperand, kCall, kFormula };
 
-  const Token& token() const { return tokens_[at_]; }
-  bool Take(TokenKind kind) {
+  const Token& token() const { return tokens_[position_]; }
+  bool Accept(TokenKind kind) {
     if (token().kind != kind) {
       return false;
     }
-    ++at_;
+    ++position_;
     return true;
   }
   void Emit(Kind kind, std::size_t token, std::uint32_t operands = 0) {
-    script_.push_back({kind, false, static_cast<std::uint32_t>(token), operands});
+    program_.push_back({kind, false, static_cast<std::uint32_t>(token), operands});
   }
-  void Push(What what) {
-    pending_.push_back({what, static_cast<std::uint32_t>(at_)});
-    ++at_;
-    read_ = Read::kNothing;
+  void Push(Type type) {
+    pending_.push_back({type, static_cast<std::uint32_t>(position_)});
+    ++position_;
+    last_ = Parsed::kNothing;
   }
-  // Another operand has to come.
-  bool Next() {
-    ++at_;
-    read_ = Read::kNothing;
+  // Skips a separator, after which another operand must follow.
+  bool ExpectOperand() {
+    ++position_;
+    last_ = Parsed::kNothing;
     return true;
   }
-  bool Waits(What what) const { return !pending_.empty() && pending_.back().what == what; }
-  // Else there is place for an operand only.
-  bool TakesFormula() const {
-    return pending_.empty() || Waits(What::kGroup) || WaitsForCondition();
+  bool IsPending(Type type) const { return !pending_.empty() && pending_.back().type == type; }
+  // Returns false if only a plain operand is allowed at this position.
+  bool AllowsFormula() const {
+    return pending_.empty() || IsPending(Type::kGroup) || IsLogicalOperatorPending();
   }
-  bool WaitsForCondition() const {
-    return Waits(What::kNot) || Waits(What::kAnd) || Waits(What::kOr);
+  bool IsLogicalOperatorPending() const {
+    return IsPending(Type::kNot) || IsPending(Type::kAnd) || IsPending(Type::kOr);
   }
 
-  bool Whole();
-  bool Update();
-  bool Clause(TokenKind section);
-  bool Path();
-  bool Formula();
-  bool Begin();
-  bool Continue();
-  bool Operator(What what);
-  bool Junction(What what);
-  bool Close();
-  void Have(Read read, bool grouped = false);
-  bool Complete();
-  void Join(What weakest);
+  bool ParseAll();
+  bool ParseSections();
+  bool ParseClause(TokenKind section);
+  bool ParsePath();
+  bool ParseFormula();
+  bool ParseOperand();
+  bool ParseOperator();
+  bool PushOperator(Type type);
+  bool PushLogicalOperator(Type type);
+  bool CloseParenthesis();
+  void FinishOperand(Parsed parsed, bool grouped = false);
+  bool FinishTerm();
+  void ReduceLogicalOperators(Type weakest);
 
   const std::vector<Token>& tokens_;
   const Dialect dialect_;
-  std::size_t at_ = 0;
-  Script script_;
+  std::size_t position_ = 0;
+  Program program_;
   std::vector<Pending> pending_;
-  Read read_ = Read::kNothing;
-  bool grouped_ = false;  // what was read last is a parenthesis and nothing else
-  bool redundant_ = false;
+  Parsed last_ = Parsed::kNothing;
+  bool grouped_ = false;  // The last parsed element is a parenthesized group.
+  bool redundant_parentheses_ = false;
 };
 
-bool Grammar::Whole() {
+bool PostfixParser::ParseAll() {
   switch (dialect_) {
     case Dialect::kCondition:
-      return Formula() && token().kind == TokenKind::kEnd;
+      return ParseFormula() && token().kind == TokenKind::kEnd;
     case Dialect::kUpdate:
-      return Update();
+      return ParseSections();
     case Dialect::kProjection:
       do {
-        if (!Path()) {
+        if (!ParsePath()) {
           return false;
         }
-      } while (Take(TokenKind::kComma));
+      } while (Accept(TokenKind::kComma));
       return token().kind == TokenKind::kEnd;
   }
   return false;
 }
 
-bool Grammar::Update() {
+bool PostfixParser::ParseSections() {
   do {
-    const std::size_t section = at_;
+    const std::size_t section = position_;
     const TokenKind kind = token().kind;
-    if (!Take(TokenKind::kSet) && !Take(TokenKind::kRemove) && !Take(TokenKind::kAdd) &&
-        !Take(TokenKind::kDelete)) {
+    if (!Accept(TokenKind::kSet) && !Accept(TokenKind::kRemove) && !Accept(TokenKind::kAdd) &&
+        !Accept(TokenKind::kDelete)) {
       return false;
     }
     do {
-      if (!Clause(kind)) {
+      if (!ParseClause(kind)) {
         return false;
       }
-    } while (Take(TokenKind::kComma));
+    } while (Accept(TokenKind::kComma));
     Emit(Kind::kSection, section);
   } while (token().kind != TokenKind::kEnd);
   return true;
 }
 
-bool Grammar::Clause(TokenKind section) {
-  const std::size_t begin = at_;
-  if (!Path()) {
+bool PostfixParser::ParseClause(TokenKind section) {
+  const std::size_t begin = position_;
+  if (!ParsePath()) {
     return false;
   }
   if (section == TokenKind::kRemove) {
@@ -154,180 +156,182 @@ bool Grammar::Clause(TokenKind section) {
     return true;
   }
   if (section == TokenKind::kSet) {
-    if (!Take(TokenKind::kEqual) || !Formula()) {
+    if (!Accept(TokenKind::kEqual) || !ParseFormula()) {
       return false;
     }
     Emit(Kind::kAssign, begin);
     return true;
   }
-  if (!Take(TokenKind::kValueReference)) {
+  if (!Accept(TokenKind::kValueReference)) {
     return false;
   }
-  Emit(Kind::kValue, at_ - 1);
+  Emit(Kind::kValue, position_ - 1);
   Emit(section == TokenKind::kAdd ? Kind::kAdd : Kind::kDelete, begin);
   return true;
 }
 
-bool Grammar::Path() {
-  const std::size_t begin = at_;
+bool PostfixParser::ParsePath() {
+  const std::size_t begin = position_;
   do {
-    if (!Take(TokenKind::kName) && !Take(TokenKind::kNameReference)) {
+    if (!Accept(TokenKind::kName) && !Accept(TokenKind::kNameReference)) {
       return false;
     }
-    while (Take(TokenKind::kOpenIndex)) {
-      if (!Take(TokenKind::kDigits) || !Take(TokenKind::kCloseIndex)) {
+    while (Accept(TokenKind::kOpenIndex)) {
+      if (!Accept(TokenKind::kDigits) || !Accept(TokenKind::kCloseIndex)) {
         return false;
       }
     }
-  } while (Take(TokenKind::kDot));
+  } while (Accept(TokenKind::kDot));
   Emit(Kind::kPath, begin);
   return true;
 }
 
-// A condition, or the value of an assignment: as much as fits. What follows is for the caller.
-bool Grammar::Formula() {
-  read_ = Read::kNothing;
-  while (read_ == Read::kNothing ? Begin() : Continue()) {
+// Parses a condition or the value of an assignment. It stops at the first token that cannot
+// continue the formula, and leaves that token to the caller.
+bool PostfixParser::ParseFormula() {
+  last_ = Parsed::kNothing;
+  while (last_ == Parsed::kNothing ? ParseOperand() : ParseOperator()) {
   }
-  if (read_ == Read::kNothing || !Complete()) {
+  if (last_ == Parsed::kNothing || !FinishTerm()) {
     return false;
   }
-  Join(What::kOr);
+  ReduceLogicalOperators(Type::kOr);
   return pending_.empty();
 }
 
-// Where an operand has to come.
-bool Grammar::Begin() {
+// Parses one token or path at a position where an operand must begin.
+bool PostfixParser::ParseOperand() {
   const TokenKind kind = token().kind;
-  if (kind == TokenKind::kName && tokens_[at_ + 1].kind == TokenKind::kOpen) {
-    Push(What::kCall);
-    ++at_;
+  if (kind == TokenKind::kName && tokens_[position_ + 1].kind == TokenKind::kOpen) {
+    Push(Type::kCall);
+    ++position_;
     return true;
   }
   if (kind == TokenKind::kOpen) {
-    Push(TakesFormula() ? What::kGroup : What::kOperandGroup);
+    Push(AllowsFormula() ? Type::kGroup : Type::kOperandGroup);
     return true;
   }
-  if (kind == TokenKind::kNot && TakesFormula()) {
-    Push(What::kNot);
+  if (kind == TokenKind::kNot && AllowsFormula()) {
+    Push(Type::kNot);
     return true;
   }
   if (kind == TokenKind::kValueReference) {
-    Emit(Kind::kValue, at_++);
-  } else if (!Path()) {
+    Emit(Kind::kValue, position_++);
+  } else if (!ParsePath()) {
     return false;
   }
-  Have(Read::kOperand);
+  FinishOperand(Parsed::kOperand);
   return true;
 }
 
-// Behind an operand, or behind more.
-bool Grammar::Continue() {
+// Parses the token that follows an operand or formula.
+bool PostfixParser::ParseOperator() {
   const TokenKind kind = token().kind;
   if (dialect_ == Dialect::kUpdate && (kind == TokenKind::kPlus || kind == TokenKind::kMinus)) {
-    return Operator(What::kSum);
+    return PushOperator(Type::kSum);
   }
   if (dialect_ == Dialect::kCondition && IsComparator(kind)) {
-    return Operator(What::kCompare);
+    return PushOperator(Type::kCompare);
   }
   if (kind == TokenKind::kBetween) {
-    return Operator(What::kLow);
+    return PushOperator(Type::kLowerBound);
   }
   if (kind == TokenKind::kIn) {
-    return Operator(What::kList) && Take(TokenKind::kOpen);
+    return PushOperator(Type::kList) && Accept(TokenKind::kOpen);
   }
-  if (kind == TokenKind::kAnd && Waits(What::kLow)) {
-    pending_.back().what = What::kHigh;
-    return Next();
+  if (kind == TokenKind::kAnd && IsPending(Type::kLowerBound)) {
+    pending_.back().type = Type::kUpperBound;
+    return ExpectOperand();
   }
   if (kind == TokenKind::kAnd || kind == TokenKind::kOr) {
-    return Junction(kind == TokenKind::kAnd ? What::kAnd : What::kOr);
+    return PushLogicalOperator(kind == TokenKind::kAnd ? Type::kAnd : Type::kOr);
   }
-  if (kind == TokenKind::kComma && (Waits(What::kCall) || Waits(What::kList))) {
+  if (kind == TokenKind::kComma && (IsPending(Type::kCall) || IsPending(Type::kList))) {
     ++pending_.back().operands;
-    return Next();
+    return ExpectOperand();
   }
-  return kind == TokenKind::kClose && Close();
+  return kind == TokenKind::kClose && CloseParenthesis();
 }
 
-// One that stands behind an operand and makes more of it.
-bool Grammar::Operator(What what) {
-  if (read_ == Read::kFormula || !TakesFormula()) {
+// Pushes a comparison, BETWEEN, IN or arithmetic operator, which must follow an operand.
+bool PostfixParser::PushOperator(Type type) {
+  if (last_ == Parsed::kFormula || !AllowsFormula()) {
     return false;
   }
-  Push(what);
+  Push(type);
   return true;
 }
 
-bool Grammar::Junction(What what) {
-  if (!TakesFormula() || !Complete()) {
+bool PostfixParser::PushLogicalOperator(Type type) {
+  if (!AllowsFormula() || !FinishTerm()) {
     return false;
   }
-  Join(what);
-  Push(what);
+  ReduceLogicalOperators(type);
+  Push(type);
   return true;
 }
 
-bool Grammar::Close() {
-  if (WaitsForCondition()) {
-    if (!Complete()) {
+bool PostfixParser::CloseParenthesis() {
+  if (IsLogicalOperatorPending()) {
+    if (!FinishTerm()) {
       return false;
     }
-    Join(What::kOr);
+    ReduceLogicalOperators(Type::kOr);
   }
   if (pending_.empty()) {
     return false;
   }
   const Pending pending = pending_.back();
-  if (pending.what == What::kLow) {
+  if (pending.type == Type::kLowerBound) {
     return false;
   }
   pending_.pop_back();
-  ++at_;
-  if (pending.what == What::kCall) {
+  ++position_;
+  if (pending.type == Type::kCall) {
     Emit(Kind::kCall, pending.token, pending.operands);
-    Have(Read::kCall);
-  } else if (pending.what == What::kList) {
+    FinishOperand(Parsed::kCall);
+  } else if (pending.type == Type::kList) {
     Emit(Kind::kIn, pending.token, pending.operands);
-    Have(Read::kFormula);
+    FinishOperand(Parsed::kFormula);
   } else {
-    redundant_ = redundant_ || grouped_;
-    Have(read_, true);
+    redundant_parentheses_ = redundant_parentheses_ || grouped_;
+    FinishOperand(last_, true);
   }
   return true;
 }
 
-// An operand ends what waited for it.
-void Grammar::Have(Read read, bool grouped) {
-  read_ = read;
+// Records a parsed operand, and emits the pending operator that it completes, if any.
+void PostfixParser::FinishOperand(Parsed parsed, bool grouped) {
+  last_ = parsed;
   grouped_ = grouped;
-  if (Waits(What::kCompare) || Waits(What::kHigh) || Waits(What::kSum)) {
-    const What what = pending_.back().what;
-    Emit(what == What::kCompare ? Kind::kCompare
-         : what == What::kHigh  ? Kind::kBetween
-                                : Kind::kSum,
+  if (IsPending(Type::kCompare) || IsPending(Type::kUpperBound) || IsPending(Type::kSum)) {
+    const Type type = pending_.back().type;
+    Emit(type == Type::kCompare      ? Kind::kCompare
+         : type == Type::kUpperBound ? Kind::kBetween
+                                     : Kind::kSum,
          pending_.back().token);
     pending_.pop_back();
-    read_ = Read::kFormula;
+    last_ = Parsed::kFormula;
     grouped_ = false;
   }
 }
 
-// Nothing more can be made of what was read. A path or a value is no condition.
-bool Grammar::Complete() {
-  if (read_ == Read::kCall) {
-    script_.back().alone = true;
-    read_ = Read::kFormula;
+// Ends the current term. Returns false if a condition is required but the term is a bare path or
+// value.
+bool PostfixParser::FinishTerm() {
+  if (last_ == Parsed::kCall) {
+    program_.back().standalone = true;
+    last_ = Parsed::kFormula;
   }
-  return read_ == Read::kFormula || dialect_ == Dialect::kUpdate;
+  return last_ == Parsed::kFormula || dialect_ == Dialect::kUpdate;
 }
 
-// Ends the operators that bind as strongly as `weakest`, or more.
-void Grammar::Join(What weakest) {
-  while (WaitsForCondition() && pending_.back().what <= weakest) {
+// Emits the pending NOT, AND and OR operators that bind at least as tightly as `weakest`.
+void PostfixParser::ReduceLogicalOperators(Type weakest) {
+  while (IsLogicalOperatorPending() && pending_.back().type <= weakest) {
     const Pending& pending = pending_.back();
-    Emit(pending.what == What::kNot   ? Kind::kNot
-         : pending.what == What::kAnd ? Kind::kAnd
+    Emit(pending.type == Type::kNot   ? Kind::kNot
+         : pending.type == Type::kAnd ? Kind::kAnd
                                       : Kind::kOr,
          pending.token);
     pending_.pop_back();
@@ -337,8 +341,9 @@ void Grammar::Join(What weakest) {
 
 }  // namespace
 
-std::variant<Script, std::string> ScriptOf(const std::vector<Token>& tokens, Dialect dialect) {
-  return Grammar(tokens, dialect).Run();
+std::variant<Program, std::string> ParseToPostfix(const std::vector<Token>& tokens,
+                                                  Dialect dialect) {
+  return PostfixParser(tokens, dialect).Run();
 }
 
 }  // namespace holdfast::expression

@@ -1,5 +1,5 @@
-// Expressions as a list of steps in which operands come before what is made of them. So one pass
-// checks everything in the order in which DynamoDB does, and no depth of nesting costs stack.
+// An expression as a postfix program, in which operands precede their operator. One pass over it
+// validates everything in the same order as DynamoDB, and nesting needs no recursion.
 #pragma once
 
 #include <cstddef>
@@ -12,37 +12,40 @@
 
 namespace holdfast::expression {
 
-struct Step {
+struct Instruction {
   enum class Kind : std::uint8_t {
     // Operands.
     kPath,
     kValue,
-    kCall,  // of `operands`, one at least
+    kCall,  // a function with `operands` arguments, at least one
     // Conditions.
     kCompare,
     kBetween,
-    kIn,  // the first operand, and `operands` others
+    kIn,  // takes the tested operand and `operands` choices
     kNot,
     kAnd,
     kOr,
     // The value of an assignment.
     kSum,
-    // Clauses of an update: a path and, but for kRemove, a value.
+    // The clauses of an update take a path and, except for kRemove, a value.
     kAssign,
     kRemove,
     kAdd,
     kDelete,
-    kSection,  // the end of one
+    kSection,  // marks the end of a SET, REMOVE, ADD or DELETE section
   };
   Kind kind = Kind::kPath;
-  // A call that is a condition, or the whole value of an assignment, and no operand.
-  bool alone = false;
-  std::uint32_t token = 0;  // the first one of a path, the name of a function, the operator
+  // True for a call that is a whole condition or the whole value of an assignment, not an operand.
+  bool standalone = false;
+  // The index of the first token of a path, of a function name, or of an operator.
+  std::uint32_t token = 0;
   std::uint32_t operands = 0;
 };
-using Script = std::vector<Step>;
+using Program = std::vector<Instruction>;
 
-// Or what is wrong, without the name of the parameter. `tokens` must be of the same dialect.
-std::variant<Script, std::string> ScriptOf(const std::vector<Token>& tokens, Dialect dialect);
+// Returns the program, or an error message without the name of the request parameter. `tokens` must
+// have been produced for the same dialect.
+std::variant<Program, std::string> ParseToPostfix(const std::vector<Token>& tokens,
+                                                  Dialect dialect);
 
 }  // namespace holdfast::expression

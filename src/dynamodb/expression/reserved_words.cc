@@ -1,13 +1,16 @@
+// The list of DynamoDB's reserved words.
 #include "dynamodb/expression/reserved_words.h"
 
 #include <algorithm>
 #include <array>
 #include <cstddef>
 
+#include <absl/strings/ascii.h>
+
 namespace holdfast::expression {
 namespace {
 
-// Ascending. SIZE is on the published list too, but the service takes it as a name.
+// The words are sorted. SIZE is on the published list too, but DynamoDB accepts it as a name.
 constexpr std::string_view kText =
     "ABORT ABSOLUTE ACTION ADD AFTER AGENT AGGREGATE ALL ALLOCATE ALTER ANALYZE AND ANY ARCHIVE "
     "ARE ARRAY AS ASC ASCII ASENSITIVE ASSERTION ASYMMETRIC AT ATOMIC ATTACH ATTRIBUTE AUTH "
@@ -79,9 +82,8 @@ bool IsReserved(std::string_view name) {
     return false;
   }
   std::array<char, kLongest> upper{};
-  std::transform(name.begin(), name.end(), upper.begin(), [](char c) {
-    return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-  });
+  std::transform(name.begin(), name.end(), upper.begin(),
+                 [](char c) { return absl::ascii_toupper(static_cast<unsigned char>(c)); });
   return std::binary_search(kWords.begin(), kWords.end(),
                             std::string_view(upper.data(), name.size()));
 }

@@ -1,11 +1,11 @@
-// The words that DynamoDB takes as attribute names only behind a #name.
+// DynamoDB's reserved words, which can be attribute names only through a #name placeholder.
 #pragma once
 
 #include <string_view>
 
 namespace holdfast::expression {
 
-// In upper or lower case.
+// Ignores letter case.
 bool IsReserved(std::string_view name);
 
 }  // namespace holdfast::expression

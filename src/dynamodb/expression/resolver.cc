@@ -1,3 +1,4 @@
+// Resolves and validates the paths, values and functions of an expression.
 #include "dynamodb/expression/resolver.h"
 
 #include <algorithm>
@@ -17,7 +18,8 @@
 namespace holdfast::expression {
 namespace {
 
-// An expression of 4096 bytes could have a thousand copies of something large.
+// These limits bound expansion: an expression of 4096 bytes could refer to a large name or value a
+// thousand times.
 constexpr std::size_t kExpandedNameBytesMax = std::size_t{1} << 20U;
 constexpr std::size_t kValueBytesMax = std::size_t{16} << 20U;
 constexpr const char* kTooLong = "Expression size has exceeded the maximum allowed size;";
@@ -39,18 +41,19 @@ constexpr std::array kFunctions = {
     FunctionRule{"list_append", Function::kListAppend, Dialect::kUpdate, 2},
 };
 
-// size() is a number and no condition, and the others the reverse. A list that was put together
-// cannot be an operand.
-bool FitsPlace(Function function, bool alone) {
-  return function == Function::kIfNotExists || alone == (function != Function::kSize);
+// size() may only be an operand, and if_not_exists may appear anywhere. All other functions,
+// including list_append, must stand alone.
+bool IsAllowedInPosition(Function function, bool standalone) {
+  return function == Function::kIfNotExists || standalone == (function != Function::kSize);
 }
 
-Result<std::uint32_t> IndexOf(std::string_view digits) {
+Result<std::uint32_t> ParseListIndex(std::string_view digits) {
   std::uint32_t index = 0;
   const auto end = digits.data() + digits.size();
   if (std::from_chars(digits.data(), end, index).ec != std::errc() ||
       index > static_cast<std::uint32_t>(std::numeric_limits<std::int32_t>::max())) {
-    return Wrong(fmt::format("List index is not within the allowable range; index: [{}]", digits));
+    return ValidationError(
+        fmt::format("List index is not within the allowable range; index: [{}]", digits));
   }
   return index;
 }
@@ -61,8 +64,8 @@ struct PathLess {
   }
 };
 
-// Of two different paths: what is wrong with having both, or nothing.
-const char* Clash(const Path& a, const Path& b) {
+// Returns "overlap" or "conflict" if the two paths cannot be used together, and null otherwise.
+const char* FindConflict(const Path& a, const Path& b) {
   if (a.attribute != b.attribute) {
     return nullptr;
   }
@@ -76,30 +79,30 @@ const char* Clash(const Path& a, const Path& b) {
 
 }  // namespace
 
-Result<std::string_view> References::NameOf(const Token& token) {
+Result<std::string_view> Resolver::ResolveName(const Token& token) {
   if (token.kind != TokenKind::kNameReference) {
     if (IsReserved(token.text)) {
-      return Wrong(
+      return ValidationError(
           fmt::format("Attribute name is a reserved keyword; reserved keyword: {}", token.text));
     }
     return token.text;
   }
   const std::string* const name = substitutions_.Name(token.text);
   if (name == nullptr) {
-    return Wrong(fmt::format(
+    return ValidationError(fmt::format(
         "An expression attribute name used in the document path is not defined; attribute name: {}",
         token.text));
   }
   name_bytes_ += name->size();
   if (name_bytes_ > kExpandedNameBytesMax) {
-    return Wrong(kTooLong);
+    return ValidationError(kTooLong);
   }
   return std::string_view(*name);
 }
 
-Result<Path> References::PathOf(const Step& step) {
-  const Token* token = &tokens_[step.token];
-  Result<std::string_view> name = NameOf(*token);
+Result<Path> Resolver::ResolvePath(const Instruction& instruction) {
+  const Token* token = &tokens_[instruction.token];
+  Result<std::string_view> name = ResolveName(*token);
   if (!name) {
     return name.error();
   }
@@ -108,14 +111,14 @@ Result<Path> References::PathOf(const Step& step) {
     ++token;
     if (token->kind == TokenKind::kDot) {
       ++token;
-      name = NameOf(*token);
+      name = ResolveName(*token);
       if (!name) {
         return name.error();
       }
       path.steps.emplace_back(std::string(*name));
     } else if (token->kind == TokenKind::kOpenIndex) {
       ++token;
-      const Result<std::uint32_t> index = IndexOf(token->text);
+      const Result<std::uint32_t> index = ParseListIndex(token->text);
       if (!index) {
         return index.error();
       }
@@ -127,36 +130,37 @@ Result<Path> References::PathOf(const Step& step) {
   }
 }
 
-Result<values::Value> References::ValueOf(const Step& step) {
-  const values::Value* const value = substitutions_.Value(Text(step));
+Result<values::Value> Resolver::ResolveValue(const Instruction& instruction) {
+  const values::Value* const value = substitutions_.Value(Text(instruction));
   if (value == nullptr) {
-    return Wrong(fmt::format(
+    return ValidationError(fmt::format(
         "An expression attribute value used in expression is not defined; attribute value: {}",
-        Text(step)));
+        Text(instruction)));
   }
   value_bytes_ += values::SizeOf(*value);
   if (value_bytes_ > kValueBytesMax) {
-    return Wrong(kTooLong);
+    return ValidationError(kTooLong);
   }
   return *value;
 }
 
-Result<Function> FunctionOf(const Step& call, std::string_view name, Dialect dialect) {
+Result<Function> ResolveFunction(const Instruction& call, std::string_view name, Dialect dialect) {
   const auto* const rule = std::find_if(kFunctions.begin(), kFunctions.end(),
                                         [&](const FunctionRule& one) { return one.name == name; });
   if (rule == kFunctions.end()) {
-    return Wrong(fmt::format("Invalid function name; function: {}", name));
+    return ValidationError(fmt::format("Invalid function name; function: {}", name));
   }
   if (rule->dialect != dialect) {
-    return Wrong(fmt::format("The function is not allowed in {} expression; function: {}",
-                             dialect == Dialect::kUpdate ? "an update" : "a condition", name));
+    return ValidationError(fmt::format("The function is not allowed in {} expression; function: {}",
+                                       dialect == Dialect::kUpdate ? "an update" : "a condition",
+                                       name));
   }
-  if (!FitsPlace(rule->function, call.alone)) {
-    return Wrong(fmt::format(
+  if (!IsAllowedInPosition(rule->function, call.standalone)) {
+    return ValidationError(fmt::format(
         "The function is not allowed to be used this way in an expression; function: {}", name));
   }
   if (call.operands != rule->operands) {
-    return Wrong(
+    return ValidationError(
         fmt::format("Incorrect number of operands for operator or function; operator or function: "
                     "{}, number of operands: {}",
                     name, call.operands));
@@ -164,19 +168,19 @@ Result<Function> FunctionOf(const Step& call, std::string_view name, Dialect dia
   return rule->function;
 }
 
-Error WrongOperandType(std::string_view function, std::string_view type) {
-  return Wrong(
+Error OperandTypeError(std::string_view function, std::string_view type) {
+  return ValidationError(
       fmt::format("Incorrect operand type for operator or function; operator or function: {}, "
                   "operand type: {}",
                   function, type));
 }
 
-Error NeedsPath(std::string_view function) {
-  return Wrong(fmt::format(
+Error PathRequiredError(std::string_view function) {
+  return ValidationError(fmt::format(
       "Operator or function requires a document path; operator or function: {}", function));
 }
 
-std::string Describe(const Path& path) {
+std::string FormatPath(const Path& path) {
   std::string text = "[" + path.attribute;
   for (const auto& step : path.steps) {
     const std::uint32_t* const index = std::get_if<std::uint32_t>(&step);
@@ -185,20 +189,20 @@ std::string Describe(const Path& path) {
   return text + "]";
 }
 
-// Among paths that are apart, whatever clashes with a new one is next to it in their order: a
-// prefix stands right before what it begins, and names stand before indexes.
-Status CheckApart(const std::vector<const Path*>& paths) {
+// In a sorted set of disjoint paths, only the neighbors of a new path can conflict with it: a
+// prefix sorts directly before its extensions, and names sort before indexes.
+Status CheckDisjoint(const std::vector<const Path*>& paths) {
   std::set<const Path*, PathLess> seen;
   for (const Path* const path : paths) {
     const auto next = seen.lower_bound(path);
     const Path* const neighbors[] = {next == seen.begin() ? nullptr : *std::prev(next),
                                      next == seen.end() ? nullptr : *next};
     for (const Path* const other : neighbors) {
-      if (const char* const clash = other == nullptr ? nullptr : Clash(*other, *path)) {
-        return Wrong(
+      if (const char* const conflict = other == nullptr ? nullptr : FindConflict(*other, *path)) {
+        return ValidationError(
             fmt::format("Two document paths {} with each other; must remove or rewrite one of "
                         "these paths; path one: {}, path two: {}",
-                        clash, Describe(*other), Describe(*path)));
+                        conflict, FormatPath(*other), FormatPath(*path)));
       }
     }
     seen.insert(next, path);

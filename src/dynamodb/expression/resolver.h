@@ -1,5 +1,5 @@
-// What the words of an expression stand for: paths, values and functions. Errors lack the name of
-// the parameter, which the parser puts in front.
+// Resolves the tokens of an expression to paths, values and functions. The caller adds the name of
+// the request parameter to error messages.
 #pragma once
 
 #include <cstddef>
@@ -17,22 +17,29 @@
 
 namespace holdfast::expression {
 
-class References {
+class Resolver {
  public:
-  References(const std::vector<Token>& tokens, Substitutions& substitutions)
+  Resolver(const std::vector<Token>& tokens, Substitutions& substitutions)
       : tokens_(tokens), substitutions_(substitutions) {}
 
-  std::string_view Text(const Step& step) const { return tokens_[step.token].text; }
-  TokenKind Symbol(const Step& step) const { return tokens_[step.token].kind; }
-  Result<Path> PathOf(const Step& step);
-  Result<values::Value> ValueOf(const Step& step);
+  // These return the text and the kind of the token that the instruction refers to.
+  std::string_view Text(const Instruction& instruction) const {
+    return tokens_[instruction.token].text;
+  }
+  TokenKind KindOfToken(const Instruction& instruction) const {
+    return tokens_[instruction.token].kind;
+  }
+  // These substitute placeholders. They fail for an undefined placeholder or a reserved word, and
+  // if the substitutions grow too large.
+  Result<Path> ResolvePath(const Instruction& instruction);
+  Result<values::Value> ResolveValue(const Instruction& instruction);
 
  private:
-  Result<std::string_view> NameOf(const Token& token);
+  Result<std::string_view> ResolveName(const Token& token);
 
   const std::vector<Token>& tokens_;
   Substitutions& substitutions_;
-  // What was put in place of references, each time anew.
+  // The total size of all substitutions so far. Each use of a placeholder counts.
   std::size_t name_bytes_ = 0;
   std::size_t value_bytes_ = 0;
 };
@@ -48,18 +55,18 @@ enum class Function : std::uint8_t {
   kListAppend,
 };
 
-// Refused: a function that does not exist, not in this dialect, not in this place, or not with so
-// many operands.
-Result<Function> FunctionOf(const Step& call, std::string_view name, Dialect dialect);
+// Fails if the function is unknown, belongs to another dialect, is not allowed in this position, or
+// has the wrong number of operands.
+Result<Function> ResolveFunction(const Instruction& call, std::string_view name, Dialect dialect);
 
-Error WrongOperandType(std::string_view function, std::string_view type);
-Error NeedsPath(std::string_view function);
+Error OperandTypeError(std::string_view function, std::string_view type);
+Error PathRequiredError(std::string_view function);
 
-// `[a, [3], b]`, as messages show it.
-std::string Describe(const Path& path);
+// Formats a path as in DynamoDB's messages: `[a, [3], b]`.
+std::string FormatPath(const Path& path);
 
-// Refuses paths of which one lies within the other, or that want the same value to be a map and a
+// Fails if one path is a prefix of another, or if two paths treat the same value as a map and as a
 // list.
-Status CheckApart(const std::vector<const Path*>& paths);
+Status CheckDisjoint(const std::vector<const Path*>& paths);
 
 }  // namespace holdfast::expression

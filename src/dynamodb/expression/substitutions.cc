@@ -1,3 +1,4 @@
+// Validates the placeholders of a request and tracks which of them are used.
 #include "dynamodb/expression/substitutions.h"
 
 #include <algorithm>
@@ -25,24 +26,25 @@ bool IsPlaceholder(std::string_view key, char mark) {
 
 Status CheckPlaceholder(const char* parameter, std::string_view key, char mark) {
   if (key.size() > kPlaceholderBytesMax) {
-    return Wrong(
+    return ValidationError(
         fmt::format("{} contains invalid key: The expression attribute map contains a key that is "
                     "too long; size of key: {}",
                     parameter, key.size()));
   }
   if (!IsPlaceholder(key, mark)) {
-    return Wrong(fmt::format("{} contains invalid key: Syntax error; key: \"{}\"", parameter, key));
+    return ValidationError(
+        fmt::format("{} contains invalid key: Syntax error; key: \"{}\"", parameter, key));
   }
   return {};
 }
 
 Status CheckName(std::string_view key, std::string_view name) {
   if (name.empty()) {
-    return Wrong(
+    return ValidationError(
         fmt::format("{} contains invalid value: Empty attribute name for key {}", kNames, key));
   }
   if (name.size() > kNameBytesMax) {
-    return Wrong(
+    return ValidationError(
         fmt::format("{} contains invalid value: An attribute name has at most {} bytes; key: {}",
                     kNames, kNameBytesMax, key));
   }
@@ -103,8 +105,8 @@ Status Substitutions::CheckAllUsed() const {
     if (unused.empty()) {
       return {};
     }
-    return Wrong(fmt::format("Value provided in {} unused in expressions: keys: {{{}}}", parameter,
-                             fmt::join(unused, ", ")));
+    return ValidationError(fmt::format("Value provided in {} unused in expressions: keys: {{{}}}",
+                                       parameter, fmt::join(unused, ", ")));
   };
   const Status status =
       check(kNames, names_, [](const auto& one) { return std::string_view(one.first); });

@@ -1,5 +1,5 @@
-// What a request puts in place of #names and :values in its expressions, and whether each was used:
-// DynamoDB refuses what is defined and never mentioned.
+// The #name and :value placeholders of a request. Their use is tracked, because DynamoDB rejects a
+// placeholder that is defined but not used.
 #pragma once
 
 #include <map>
@@ -12,27 +12,23 @@
 
 namespace holdfast::expression {
 
-// Errors of this module are kInvalidArgument, and their message is the text that DynamoDB sends
-// with a ValidationException.
+// Errors are kInvalidArgument with the message of DynamoDB's ValidationException.
 class Substitutions {
  public:
   Substitutions() = default;
-  // Names with their # and values with their : in front, checked by Check.
+  // The keys include the leading # or :. Call Check to validate them.
   Substitutions(std::map<std::string, std::string> names, values::Map values)
       : names_(std::move(names)), values_(std::move(values)) {}
 
-  // What is wrong with them by themselves: `ExpressionAttributeNames contains invalid key: ...`.
+  // Validates the definitions, with errors such as `ExpressionAttributeNames contains invalid key`.
   Status Check() const;
 
-  // Null: not defined. Else it counts as used.
+  // These return null if the placeholder is undefined, and otherwise mark it as used.
   const std::string* Name(std::string_view placeholder);
   const values::Value* Value(std::string_view placeholder);
 
-  // After all expressions of the request are parsed.
+  // Fails if a placeholder is unused. Call it after parsing all expressions of the request.
   Status CheckAllUsed() const;
-
-  bool has_names() const { return !names_.empty(); }
-  bool has_values() const { return !values_.empty(); }
 
  private:
   void Use(std::string_view placeholder);

@@ -1,4 +1,4 @@
-// Values and expressions in few characters, for the tests of this module.
+// Short constructors of values, for the tests of expressions.
 #pragma once
 
 #include <map>
@@ -34,7 +34,7 @@ inline Value M(values::Map map) {
 inline Value Bool(bool value) {
   return {value};
 }
-inline Value Nothing() {
+inline Value NullValue() {
   return {values::Null{}};
 }
 inline Value Strings(std::vector<std::string> members) {
@@ -62,7 +62,7 @@ inline std::string Repeat(std::string_view text, int times) {
   return repeated;
 }
 
-// "OK", or the message.
+// Returns "OK" or the error message.
 template <typename T>
 std::string Outcome(const Result<T>& result) {
   return result ? "OK" : result.error().message;

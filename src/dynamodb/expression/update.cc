@@ -1,3 +1,4 @@
+// Applies a parsed update expression to an item.
 #include "dynamodb/expression/update.h"
 
 #include <algorithm>
@@ -16,43 +17,46 @@ using values::List;
 using values::Map;
 using values::Value;
 
-Error WrongType() {
-  return Wrong("An operand in the update expression has an incorrect data type");
+Error DataTypeError() {
+  return ValidationError("An operand in the update expression has an incorrect data type");
 }
-Error NoAttribute() {
-  return Wrong("The provided expression refers to an attribute that does not exist in the item");
+Error MissingAttributeError() {
+  return ValidationError(
+      "The provided expression refers to an attribute that does not exist in the item");
 }
-Error WrongPath() {
-  return Wrong("The document path provided in the update expression is invalid for update");
+Error InvalidPathError() {
+  return ValidationError(
+      "The document path provided in the update expression is invalid for update");
 }
 
 // ---- Terms.
 
 Result<Value> Evaluate(const Term& term, const Map& item);
 
-// A term where it lies in the item or in the update, if it does. Else it is made.
-class Evaluated {
+// The value of a term. It points into the item or the update if possible, and otherwise owns the
+// computed value.
+class TermValue {
  public:
-  Evaluated(const Term& term, const Map& item) {
-    if (const auto* const value = std::get_if<Value>(&term.what)) {
+  TermValue(const Term& term, const Map& item) {
+    if (const auto* const value = std::get_if<Value>(&term.node)) {
       value_ = value;
-    } else if (const auto* const path = std::get_if<Path>(&term.what)) {
+    } else if (const auto* const path = std::get_if<Path>(&term.node)) {
       value_ = Find(item, *path);
       if (value_ == nullptr) {
-        status_ = NoAttribute();
+        status_ = MissingAttributeError();
       }
     } else {
-      Result<Value> made = Evaluate(term, item);
-      if (made) {
-        made_ = std::move(*made);
-        value_ = &made_;
+      Result<Value> computed = Evaluate(term, item);
+      if (computed) {
+        computed_ = std::move(*computed);
+        value_ = &computed_;
       } else {
-        status_ = made.error();
+        status_ = computed.error();
       }
     }
   }
-  Evaluated(const Evaluated&) = delete;
-  Evaluated& operator=(const Evaluated&) = delete;
+  TermValue(const TermValue&) = delete;
+  TermValue& operator=(const TermValue&) = delete;
 
   const Status& status() const { return status_; }
   template <typename T>
@@ -60,74 +64,76 @@ class Evaluated {
     return value_->As<T>();
   }
   Value Take() {
-    if (value_ == &made_) {
-      return std::move(made_);
+    if (value_ == &computed_) {
+      return std::move(computed_);
     }
     return *value_;
   }
 
  private:
   const Value* value_ = nullptr;
-  Value made_;
+  Value computed_;
   Status status_;
 };
 
 Result<Value> Calculate(const Decimal& a, const Decimal& b, bool minus) {
   const auto result = minus ? Decimal::Subtract(a, b) : Decimal::Add(a, b);
-  if (const auto* const fault = std::get_if<values::NumberFault>(&result)) {
-    return Wrong(values::Describe(*fault, {}));
+  if (const auto* const error = std::get_if<values::NumberError>(&result)) {
+    return ValidationError(values::ErrorMessage(*error, {}));
   }
   return Value{std::get<Decimal>(result)};
 }
 
-// Of the two parts of a sum or a list.
+// Evaluates the two operands of a sum or list_append, checks that both have type T, and passes them
+// to `function`.
 template <typename T, typename Function>
 Result<Value> Combine(const std::vector<Term>& parts, const Map& item, Function function) {
-  Evaluated first(parts[0], item);
+  TermValue first(parts[0], item);
   if (!first.status()) {
     return first.status().error();
   }
-  Evaluated second(parts[1], item);
+  TermValue second(parts[1], item);
   if (!second.status()) {
     return second.status().error();
   }
   if (first.As<T>() == nullptr || second.As<T>() == nullptr) {
-    return WrongType();
+    return DataTypeError();
   }
   return function(first, second);
 }
 
 Result<Value> Evaluate(const Term& term, const Map& item) {
-  if (const auto* const choice = std::get_if<IfNotExists>(&term.what)) {
+  if (const auto* const choice = std::get_if<IfNotExists>(&term.node)) {
     const Value* const value = Find(item, choice->path);
     return value != nullptr ? Result<Value>(*value) : Evaluate(choice->otherwise.front(), item);
   }
-  if (const auto* const sum = std::get_if<Sum>(&term.what)) {
-    return Combine<Decimal>(sum->parts, item, [&](Evaluated& a, Evaluated& b) {
+  if (const auto* const sum = std::get_if<Sum>(&term.node)) {
+    return Combine<Decimal>(sum->parts, item, [&](TermValue& a, TermValue& b) {
       return Calculate(*a.As<Decimal>(), *b.As<Decimal>(), sum->minus);
     });
   }
-  if (const auto* const join = std::get_if<Join>(&term.what)) {
-    return Combine<List>(join->parts, item, [](Evaluated& a, Evaluated& b) -> Result<Value> {
+  if (const auto* const append = std::get_if<ListAppend>(&term.node)) {
+    return Combine<List>(append->parts, item, [](TermValue& a, TermValue& b) -> Result<Value> {
       Value joined = a.Take();
       const List& more = *b.As<List>();
       joined.As<List>()->insert(joined.As<List>()->end(), more.begin(), more.end());
       return joined;
     });
   }
-  Evaluated plain(term, item);
+  TermValue plain(term, item);
   return plain.status() ? Result<Value>(plain.Take()) : plain.status().error();
 }
 
-// ---- Places.
+// ---- Slots.
 
-// Where something lies, or will lie, in the map or list that is there for it.
-class Place {
+// The position that a path addresses in its parent map or list. The parent must exist, but the slot
+// may be empty.
+class Slot {
  public:
-  // An item of lists that are too short is their next one.
-  Place(Map& item, const Path& path) : path_(path), map_(&item) {
+  // An index past the end of a list addresses the position after its last element.
+  Slot(Map& item, const Path& path) : path_(path), map_(&item) {
     for (std::size_t i = 0; i < path.steps.size(); ++i) {
-      Value* const value = Here();
+      Value* const value = Get();
       map_ = value == nullptr ? nullptr : value->As<Map>();
       list_ = value == nullptr ? nullptr : value->As<List>();
       step_ = &path.steps[i];
@@ -141,8 +147,8 @@ class Place {
 
   bool exists() const { return map_ != nullptr || list_ != nullptr; }
 
-  // Null: nothing yet.
-  Value* Here() {
+  // Returns null if the slot is empty.
+  Value* Get() {
     if (map_ != nullptr) {
       return map_->Find(name());
     }
@@ -151,8 +157,8 @@ class Place {
   void Set(Value value) {
     if (map_ != nullptr) {
       map_->Set(name(), std::move(value));
-    } else if (Value* const here = Here()) {
-      *here = std::move(value);
+    } else if (Value* const existing = Get()) {
+      *existing = std::move(value);
     } else {
       list_->push_back(std::move(value));
     }
@@ -172,18 +178,19 @@ class Place {
   std::uint32_t index() const { return std::get<std::uint32_t>(*step_); }
 
   const Path& path_;
-  const std::variant<std::string, std::uint32_t>* step_ = nullptr;  // null: the attribute
+  // The last step of the path, or null for a top-level attribute.
+  const std::variant<std::string, std::uint32_t>* step_ = nullptr;
   Map* map_;
   List* list_ = nullptr;
 };
 
-// ---- Amounts.
+// ---- ADD and DELETE.
 
 template <typename Set>
-void Merge(Value& value, const Value& amount) {
+void MergeSet(Value& value, const Value& operand) {
   if (auto* const set = value.As<Set>()) {
     auto& members = set->members;
-    const auto& more = amount.As<Set>()->members;
+    const auto& more = operand.As<Set>()->members;
     const auto old = static_cast<std::ptrdiff_t>(members.size());
     members.insert(members.end(), more.begin(), more.end());
     std::inplace_merge(members.begin(), members.begin() + old, members.end());
@@ -191,52 +198,53 @@ void Merge(Value& value, const Value& amount) {
   }
 }
 
-// True: no member is left, which no set can be.
+// Returns true if no member is left. The caller must then remove the set, since sets cannot be
+// empty.
 template <typename Set>
-bool Reduce(Value& value, const Value& amount) {
+bool SubtractSet(Value& value, const Value& operand) {
   auto* const set = value.As<Set>();
   if (set == nullptr) {
     return false;
   }
-  std::erase_if(set->members, [&less = amount.As<Set>()->members](const auto& member) {
+  std::erase_if(set->members, [&less = operand.As<Set>()->members](const auto& member) {
     return std::binary_search(less.begin(), less.end(), member);
   });
   return set->members.empty();
 }
 
-// Of the same type.
-Status AddTo(Value& value, const Value& amount) {
+// Both values must have the same type.
+Status AddTo(Value& value, const Value& operand) {
   if (const auto* const number = value.As<Decimal>()) {
-    Result<Value> sum = Calculate(*number, *amount.As<Decimal>(), false);
+    Result<Value> sum = Calculate(*number, *operand.As<Decimal>(), false);
     if (!sum) {
       return sum.error();
     }
     value = std::move(*sum);
   } else if (auto* const list = value.As<List>()) {
-    const List& more = *amount.As<List>();
+    const List& more = *operand.As<List>();
     list->insert(list->end(), more.begin(), more.end());
   } else {
-    Merge<values::StringSet>(value, amount);
-    Merge<values::NumberSet>(value, amount);
-    Merge<values::BinarySet>(value, amount);
+    MergeSet<values::StringSet>(value, operand);
+    MergeSet<values::NumberSet>(value, operand);
+    MergeSet<values::BinarySet>(value, operand);
   }
   return {};
 }
 
-// ---- Changes, in an order in which none moves what another one is about: indexes are those that
-// the item had at first.
+// ---- Applying an update. List indexes refer to the original item, so changes are made in an order
+// in which none shifts the target of another.
 
 bool Precedes(const Path& a, const Path& b) {
   return std::tie(a.attribute, a.steps) < std::tie(b.attribute, b.steps);
 }
 
-class Changes {
+class UpdateApplier {
  public:
-  Changes(const Update& update, Map& item)
+  UpdateApplier(const Update& update, Map& item)
       : update_(update), item_(item), existed_(!item.empty()) {}
 
-  Status Take();
-  Status Make();
+  Status Prepare();
+  Status Finish();
 
  private:
   struct Write {
@@ -244,22 +252,23 @@ class Changes {
     Value value;
   };
 
-  Status Add(const Amount& amount);
-  Status Erase(const Amount& amount);
+  Status Add(const PathValue& operand);
+  Status Erase(const PathValue& operand);
   Status Remove(const Path& path);
 
-  Error Mismatch() const {
-    return update_.legacy ? Wrong("Type mismatch for attribute to update") : WrongType();
+  Error TypeMismatchError() const {
+    return update_.legacy ? ValidationError("Type mismatch for attribute to update")
+                          : DataTypeError();
   }
 
   const Update& update_;
   Map& item_;
   const bool existed_;
   std::vector<Write> writes_;
-  std::vector<const Path*> removals_;  // of what is there
+  std::vector<const Path*> removals_;  // paths that exist in the item
 };
 
-Status Changes::Take() {
+Status UpdateApplier::Prepare() {
   writes_.reserve(update_.set.size());
   for (const Assignment& assignment : update_.set) {
     Result<Value> value = Evaluate(assignment.value, item_);
@@ -269,11 +278,11 @@ Status Changes::Take() {
     writes_.push_back({&assignment.path, std::move(*value)});
   }
   Status status;
-  for (auto amount = update_.add.begin(); status && amount != update_.add.end(); ++amount) {
-    status = Add(*amount);
+  for (auto operand = update_.add.begin(); status && operand != update_.add.end(); ++operand) {
+    status = Add(*operand);
   }
-  for (auto amount = update_.erase.begin(); status && amount != update_.erase.end(); ++amount) {
-    status = Erase(*amount);
+  for (auto operand = update_.erase.begin(); status && operand != update_.erase.end(); ++operand) {
+    status = Erase(*operand);
   }
   for (auto path = update_.remove.begin(); status && path != update_.remove.end(); ++path) {
     status = Remove(*path);
@@ -281,66 +290,67 @@ Status Changes::Take() {
   return status;
 }
 
-Status Changes::Add(const Amount& amount) {
-  Place place(item_, amount.path);
-  if (!place.exists()) {
-    return WrongPath();
+Status UpdateApplier::Add(const PathValue& operand) {
+  Slot slot(item_, operand.path);
+  if (!slot.exists()) {
+    return InvalidPathError();
   }
-  if (Value* const value = place.Here()) {
-    return value->type() == amount.value.type() ? AddTo(*value, amount.value) : Mismatch();
+  if (Value* const value = slot.Get()) {
+    return value->type() == operand.value.type() ? AddTo(*value, operand.value)
+                                                 : TypeMismatchError();
   }
-  writes_.push_back({&amount.path, amount.value});
+  writes_.push_back({&operand.path, operand.value});
   return {};
 }
 
-Status Changes::Erase(const Amount& amount) {
-  Place place(item_, amount.path);
-  if (!place.exists()) {
-    return WrongPath();
+Status UpdateApplier::Erase(const PathValue& operand) {
+  Slot slot(item_, operand.path);
+  if (!slot.exists()) {
+    return InvalidPathError();
   }
-  Value* const value = place.Here();
+  Value* const value = slot.Get();
   if (value == nullptr) {
     return {};
   }
-  if (value->type() != amount.value.type()) {
-    return Mismatch();
+  if (value->type() != operand.value.type()) {
+    return TypeMismatchError();
   }
-  if (Reduce<values::StringSet>(*value, amount.value) ||
-      Reduce<values::NumberSet>(*value, amount.value) ||
-      Reduce<values::BinarySet>(*value, amount.value)) {
-    removals_.push_back(&amount.path);
+  if (SubtractSet<values::StringSet>(*value, operand.value) ||
+      SubtractSet<values::NumberSet>(*value, operand.value) ||
+      SubtractSet<values::BinarySet>(*value, operand.value)) {
+    removals_.push_back(&operand.path);
   }
   return {};
 }
 
-Status Changes::Remove(const Path& path) {
-  Place place(item_, path);
-  if (!place.exists()) {
-    return existed_ ? Status(WrongPath()) : Status();
+Status UpdateApplier::Remove(const Path& path) {
+  Slot slot(item_, path);
+  if (!slot.exists()) {
+    return existed_ ? Status(InvalidPathError()) : Status();
   }
-  if (place.Here() != nullptr) {
+  if (slot.Get() != nullptr) {
     removals_.push_back(&path);
   }
   return {};
 }
 
-Status Changes::Make() {
+Status UpdateApplier::Finish() {
   if (writes_.size() > 1) {
     std::sort(writes_.begin(), writes_.end(),
               [](const Write& a, const Write& b) { return Precedes(*a.path, *b.path); });
   }
   for (Write& write : writes_) {
-    Place place(item_, *write.path);
-    if (!place.exists()) {
-      return WrongPath();
+    Slot slot(item_, *write.path);
+    if (!slot.exists()) {
+      return InvalidPathError();
     }
-    place.Set(std::move(write.value));
+    slot.Set(std::move(write.value));
   }
   std::sort(removals_.begin(), removals_.end(),
             [](const Path* a, const Path* b) { return Precedes(*b, *a); });
   for (const Path* const path : removals_) {
-    if (Place place(item_, *path); place.exists()) {
-      place.Remove();
+    if (Slot slot(item_, *path); slot.exists()) {
+      slot.Remove();
     }
   }
   return {};
@@ -349,21 +359,21 @@ Status Changes::Make() {
 }  // namespace
 
 Status Apply(const Update& update, Map& item) {
-  Changes changes(update, item);
-  const Status status = changes.Take();
-  return status ? changes.Make() : status;
+  UpdateApplier applier(update, item);
+  const Status status = applier.Prepare();
+  return status ? applier.Finish() : status;
 }
 
-std::vector<Path> TargetsOf(const Update& update) {
+std::vector<Path> UpdatedPaths(const Update& update) {
   std::vector<Path> targets;
   targets.reserve(update.set.size() + update.remove.size() + update.add.size());
   for (const Assignment& assignment : update.set) {
     targets.push_back(assignment.path);
   }
   targets.insert(targets.end(), update.remove.begin(), update.remove.end());
-  for (const auto* const amounts : {&update.add, &update.erase}) {
-    for (const Amount& amount : *amounts) {
-      targets.push_back(amount.path);
+  for (const auto* const operands : {&update.add, &update.erase}) {
+    for (const PathValue& operand : *operands) {
+      targets.push_back(operand.path);
     }
   }
   return targets;

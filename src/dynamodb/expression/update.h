@@ -1,4 +1,4 @@
-// What an UpdateExpression does to an item.
+// The parsed form of an UpdateExpression, and its application to an item.
 #pragma once
 
 #include <string>
@@ -11,28 +11,30 @@
 
 namespace holdfast::expression {
 
-struct Term;  // a value to be computed from the item as it was
+struct Term;  // a value that is computed from the item before the update
 
 struct IfNotExists {
   Path path;
-  std::vector<Term> otherwise;  // one
+  std::vector<Term> otherwise;  // exactly one
 };
-struct Join {               // list_append
-  std::vector<Term> parts;  // two
+struct ListAppend {
+  std::vector<Term> parts;  // exactly two
 };
 struct Sum {
-  std::vector<Term> parts;  // two
+  std::vector<Term> parts;  // exactly two
   bool minus = false;
 };
 struct Term {
-  std::variant<Path, values::Value, IfNotExists, Join, Sum> what;
+  std::variant<Path, values::Value, IfNotExists, ListAppend, Sum> node;
 };
 
+// One clause of SET.
 struct Assignment {
   Path path;
   Term value;
 };
-struct Amount {
+// One clause of ADD or DELETE.
+struct PathValue {
   Path path;
   values::Value value;
 };
@@ -40,18 +42,19 @@ struct Amount {
 struct Update {
   std::vector<Assignment> set;
   std::vector<Path> remove;
-  std::vector<Amount> add;
-  std::vector<Amount> erase;  // DELETE: members of sets
-  // It came as AttributeUpdates, where ADD takes lists too, and a wrong type has other words.
+  std::vector<PathValue> add;
+  std::vector<PathValue> erase;  // DELETE, which removes members from sets
+  // True if the update came from AttributeUpdates. ADD then also accepts lists, and a type mismatch
+  // has a different message.
   bool legacy = false;
 };
 
-// Changes the item, or says why not and leaves it in an unknown state. Terms see the item as it
-// was, and indexes count as they did. An item that does not exist is an empty one: its key is added
-// afterwards.
+// Applies the update. On failure the item is left in an unspecified state. Terms and list indexes
+// refer to the item before the update. For an item that does not exist, pass an empty map and add
+// the key afterwards.
 Status Apply(const Update& update, values::Map& item);
 
-// All paths that it writes to.
-std::vector<Path> TargetsOf(const Update& update);
+// Returns all paths that the update sets, removes or modifies.
+std::vector<Path> UpdatedPaths(const Update& update);
 
 }  // namespace holdfast::expression

@@ -1,3 +1,4 @@
+// Tests the application of updates to items.
 #include "dynamodb/expression/update.h"
 
 #include <string>
@@ -36,7 +37,7 @@ void ExpectUpdates(const std::vector<UpdateCase>& cases) {
   }
 }
 
-std::string Refusal(const std::string& text, values::Map item) {
+std::string ErrorMessage(const std::string& text, values::Map item) {
   Substitutions substitutions({}, Values());
   const Result<Update> update = ParseUpdate(text, substitutions);
   EXPECT_EQ(Outcome(update), "OK") << text;
@@ -44,7 +45,7 @@ std::string Refusal(const std::string& text, values::Map item) {
   return status ? "OK" : status.error().message;
 }
 
-TEST(Update, SetsFromTheItemAsItWas) {
+TEST(Update, AssignmentsSeeTheOriginalItem) {
   ExpectUpdates({
       {"SET a = :s", {}, {{"a", S("new")}}},
       {"SET a = b, b = a", {{"a", N("1")}, {"b", N("2")}}, {{"a", N("2")}, {"b", N("1")}}},
@@ -60,7 +61,7 @@ TEST(Update, SetsFromTheItemAsItWas) {
   });
 }
 
-TEST(Update, ChangesWhatLiesWithin) {
+TEST(Update, ChangesNestedValues) {
   const Value list = L({N("0"), N("1"), N("2")});
   ExpectUpdates({
       {"SET a.b = :n REMOVE a.c", {{"a", M({{"c", N("1")}})}}, {{"a", M({{"b", N("7")}})}}},
@@ -71,7 +72,7 @@ TEST(Update, ChangesWhatLiesWithin) {
        {{"a", list}},
        {{"a", L({N("0"), N("1"), N("2"), S("new"), N("7")})}}},
       {"REMOVE a[0], a[2]", {{"a", list}}, {{"a", L({N("1")})}}},
-      // Indexes count as they did before the update.
+      // Indexes refer to the list before the update.
       {"REMOVE a[0] SET a[2] = :n", {{"a", list}}, {{"a", L({N("1"), N("7")})}}},
       {"REMOVE a[3] SET a[9] = :n", {{"a", list}}, {{"a", L({N("0"), N("1"), N("2"), N("7")})}}},
       {"REMOVE a[17], b, c.d", {{"a", list}, {"c", M({})}}, {{"a", list}, {"c", M({})}}},
@@ -89,7 +90,7 @@ TEST(Update, AddsAndDeletesMembers) {
       {"ADD a :12", {{"a", Numbers({"1.0", "-3"})}}, {{"a", Numbers({"-3", "1", "2"})}}},
       {"DELETE a :ab", {{"a", Strings({"b", "c"})}}, {{"a", Strings({"c"})}}},
       {"DELETE a :ab", {{"a", Strings({"c"})}}, {{"a", Strings({"c"})}}},
-      // No set is empty.
+      // A set that becomes empty is removed.
       {"DELETE a :ab, m.b :12",
        {{"a", Strings({"a"})}, {"m", M({{"b", Numbers({"2"})}})}},
        {{"m", M({})}}},
@@ -97,7 +98,7 @@ TEST(Update, AddsAndDeletesMembers) {
   });
 }
 
-TEST(Update, SaysWhyItCannot) {
+TEST(Update, ReportsErrors) {
   const std::string type = "An operand in the update expression has an incorrect data type";
   const std::string attribute =
       "The provided expression refers to an attribute that does not exist in the item";
@@ -105,11 +106,11 @@ TEST(Update, SaysWhyItCannot) {
       "The document path provided in the update expression is invalid for update";
   const values::Map item = {
       {"n", N("1")}, {"s", S("x")}, {"l", L({})}, {"m", M({})}, {"ss", Strings({"a"})}};
-  struct Refused {
+  struct FailureCase {
     std::string text;
     std::string message;
   };
-  for (const Refused& one : std::vector<Refused>{
+  for (const FailureCase& one : std::vector<FailureCase>{
            {"SET a = b", attribute},
            {"SET x = :s, y = x", attribute},
            {"SET a = a + :n", attribute},
@@ -131,45 +132,45 @@ TEST(Update, SaysWhyItCannot) {
            {"ADD a.b :n", path},
            {"DELETE a.b :ab", path},
        }) {
-    EXPECT_EQ(Refusal(one.text, item), one.message) << one.text;
+    EXPECT_EQ(ErrorMessage(one.text, item), one.message) << one.text;
   }
   const std::string largest = std::string(38, '9') + std::string(88, '0');
-  EXPECT_EQ(Refusal("SET a = a + a", {{"a", N(largest)}}),
+  EXPECT_EQ(ErrorMessage("SET a = a + a", {{"a", N(largest)}}),
             "Number overflow. Attempting to store a number with magnitude larger than supported "
             "range");
 }
 
-TEST(Update, RemovesNothingFromNoItem) {
-  EXPECT_EQ(Refusal("REMOVE a.b, c[0]", {}), "OK");
-  EXPECT_NE(Refusal("SET a.b = :n", {}), "OK");
+TEST(Update, RemovingFromAMissingItemSucceeds) {
+  EXPECT_EQ(ErrorMessage("REMOVE a.b, c[0]", {}), "OK");
+  EXPECT_NE(ErrorMessage("SET a.b = :n", {}), "OK");
 }
 
-TEST(Update, NamesItsTargets) {
+TEST(Update, ListsUpdatedPaths) {
   Substitutions substitutions({}, Values());
   const Result<Update> update =
       ParseUpdate("ADD a :n DELETE b.c :ab REMOVE d[1] SET e = f", substitutions);
   ASSERT_TRUE(update);
-  EXPECT_EQ(TargetsOf(*update),
+  EXPECT_EQ(UpdatedPaths(*update),
             (std::vector<Path>{{"e", {}}, {"d", {1U}}, {"a", {}}, {"b", {"c"}}}));
 }
 
-// Removals and assignments at once, against what they mean one by one.
-RC_GTEST_PROP(Update, KeepsIndexesAsTheyWere, ()) {
+// Compares an update with several removals and assignments with applying them one by one.
+RC_GTEST_PROP(Update, ListIndexesReferToTheOriginalItem, ()) {
   const int size = *rc::gen::inRange(0, 6);
   values::List list;
   values::List expected;
   std::string set;
   std::string remove;
   for (int i = 0; i < size + 3; ++i) {
-    const int what = *rc::gen::inRange(0, 3);
+    const int node = *rc::gen::inRange(0, 3);
     const std::string element = " l[" + std::to_string(i) + "]";
     if (i < size) {
       list.push_back(values::Number(i));
     }
-    if (what == 1) {
+    if (node == 1) {
       set += (set.empty() ? " SET" : ",") + element + " = :n";
       expected.push_back(N("7"));
-    } else if (what == 2) {
+    } else if (node == 2) {
       remove += (remove.empty() ? " REMOVE" : ",") + element;
     } else if (i < size) {
       expected.push_back(values::Number(i));

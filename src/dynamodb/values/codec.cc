@@ -1,3 +1,4 @@
+// Implements the stored encoding of items and the order-preserving encoding of keys.
 #include "dynamodb/values/codec.h"
 
 #include <algorithm>
@@ -7,7 +8,7 @@
 namespace holdfast::values {
 namespace {
 
-// What begins a stored value. Numbers are never reused.
+// The first byte of a stored value gives its type. A code is never reused.
 enum Code : unsigned char {
   kCodeString = 1,
   kCodeNumber = 2,
@@ -22,8 +23,8 @@ enum Code : unsigned char {
   kCodeBinarySet = 11,
 };
 
-// More than an item may have, because others wrap items in maps of their own; few enough for any
-// stack.
+// The limit is higher than an item's, because callers wrap items in maps of their own. It is low
+// enough for any stack.
 constexpr int kDecodedDepthMax = 64;
 
 // ---- Writing.
@@ -41,7 +42,8 @@ void Put(std::string_view text, std::string& out) {
   out.append(text);
 }
 
-// Signed integers, as docs/formats/encoding.md has them; 38 digits leave room for the sign.
+// Exponent and coefficient are zigzag varints (docs/formats/encoding.md). A coefficient of 38
+// digits leaves a spare bit for the sign.
 void Put(const Decimal& number, std::string& out) {
   const int exponent = number.exponent();
   PutVarint(static_cast<unsigned>(exponent < 0 ? -2 * exponent - 1 : 2 * exponent), out);
@@ -96,25 +98,26 @@ struct Encoder {
   }
 };
 
-// ---- Reading. Each function is false for bytes that the encoder does not write.
+// ---- Reading. Each function returns false for bytes that the encoder would not write.
 
 class Decoder {
  public:
-  explicit Decoder(std::string_view bytes) : at_(bytes.data()), end_(at_ + bytes.size()) {}
+  explicit Decoder(std::string_view bytes)
+      : position_(bytes.data()), end_(position_ + bytes.size()) {}
 
-  bool AtEnd() const { return at_ == end_; }
+  bool AtEnd() const { return position_ == end_; }
 
-  bool Take(Value& value, int depth) {
+  bool Read(Value& value, int depth) {
     if (AtEnd()) {
       return false;
     }
-    switch (*at_++) {
+    switch (*position_++) {
       case kCodeString:
-        return Take(value.data.emplace<std::string>());
+        return Read(value.data.emplace<std::string>());
       case kCodeNumber:
-        return Take(value.data.emplace<Decimal>());
+        return Read(value.data.emplace<Decimal>());
       case kCodeBinary:
-        return Take(value.data.emplace<Binary>().bytes);
+        return Read(value.data.emplace<Binary>().bytes);
       case kCodeFalse:
         value.data = false;
         return true;
@@ -125,109 +128,110 @@ class Decoder {
         value.data = Null();
         return true;
       case kCodeMap:
-        return depth < kDecodedDepthMax && TakeMembers(value.data.emplace<Map>(), depth + 1);
+        return depth < kDecodedDepthMax && ReadMembers(value.data.emplace<Map>(), depth + 1);
       case kCodeList:
-        return depth < kDecodedDepthMax && TakeMembers(value.data.emplace<List>(), depth + 1);
+        return depth < kDecodedDepthMax && ReadMembers(value.data.emplace<List>(), depth + 1);
       case kCodeStringSet:
-        return TakeSet(value.data.emplace<StringSet>().members);
+        return ReadSet(value.data.emplace<StringSet>().members);
       case kCodeNumberSet:
-        return TakeSet(value.data.emplace<NumberSet>().members);
+        return ReadSet(value.data.emplace<NumberSet>().members);
       case kCodeBinarySet:
-        return TakeSet(value.data.emplace<BinarySet>().members);
+        return ReadSet(value.data.emplace<BinarySet>().members);
       default:
         return false;
     }
   }
 
-  bool TakeItem(Map& item) { return !AtEnd() && *at_++ == kCodeMap && TakeMembers(item, 0); }
+  bool ReadItem(Map& item) { return !AtEnd() && *position_++ == kCodeMap && ReadMembers(item, 0); }
 
  private:
   template <typename Unsigned>
-  bool TakeVarint(Unsigned& value) {
+  bool ReadVarint(Unsigned& value) {
     value = 0;
-    for (unsigned shift = 0; at_ != end_; shift += 7) {
-      const auto byte = static_cast<unsigned char>(*at_++);
+    for (unsigned shift = 0; position_ != end_; shift += 7) {
+      const auto byte = static_cast<unsigned char>(*position_++);
       const Unsigned part = byte & 0x7fU;
       if (shift >= 8 * sizeof(Unsigned) || (part << shift) >> shift != part) {
         return false;
       }
       value |= part << shift;
       if (byte < 0x80) {
-        return byte != 0 || shift == 0;  // else it would be shorter without the last byte
+        return byte != 0 || shift == 0;  // A trailing zero byte is not the canonical form.
       }
     }
     return false;
   }
 
-  // Each member takes a byte at least. A damaged count reserves no more than a little.
-  bool TakeCount(std::size_t& count, std::size_t& reserve) {
+  // Each member takes at least one byte, which bounds `count`. `reserve` is capped, so that a
+  // corrupt count cannot allocate much memory.
+  bool ReadCount(std::size_t& count, std::size_t& reserve) {
     constexpr std::size_t kReserveMax = 64;
-    if (!TakeVarint(count) || count > static_cast<std::size_t>(end_ - at_)) {
+    if (!ReadVarint(count) || count > static_cast<std::size_t>(end_ - position_)) {
       return false;
     }
     reserve = std::min(count, kReserveMax);
     return true;
   }
 
-  bool Take(std::string_view& text) {
+  bool Read(std::string_view& text) {
     std::size_t size = 0;
-    if (!TakeVarint(size) || size > static_cast<std::size_t>(end_ - at_)) {
+    if (!ReadVarint(size) || size > static_cast<std::size_t>(end_ - position_)) {
       return false;
     }
-    text = {at_, size};
-    at_ += size;
+    text = {position_, size};
+    position_ += size;
     return true;
   }
 
-  bool Take(std::string& text) {
+  bool Read(std::string& text) {
     std::string_view view;
-    if (!Take(view)) {
+    if (!Read(view)) {
       return false;
     }
     text.assign(view);
     return true;
   }
 
-  bool Take(Decimal& number) {
+  bool Read(Decimal& number) {
     std::uint64_t exponent = 0;
     Coefficient zigzag = 0;
-    if (!TakeVarint(exponent) || !TakeVarint(zigzag)) {
+    if (!ReadVarint(exponent) || !ReadVarint(zigzag)) {
       return false;
     }
     const auto half = static_cast<std::int64_t>(exponent >> 1U);
     const bool negative = (zigzag & 1U) != 0;
-    const auto made = Decimal::FromParts(negative, (zigzag >> 1U) + (negative ? 1 : 0),
-                                         (exponent & 1U) != 0 ? -half - 1 : half);
-    number = made.value_or(Decimal());
-    return made.has_value();
+    const auto decimal = Decimal::FromParts(negative, (zigzag >> 1U) + (negative ? 1 : 0),
+                                            (exponent & 1U) != 0 ? -half - 1 : half);
+    number = decimal.value_or(Decimal());
+    return decimal.has_value();
   }
 
-  bool TakeMembers(Map& map, int depth) {
+  bool ReadMembers(Map& map, int depth) {
     std::size_t count = 0;
     std::size_t reserve = 0;
-    if (!TakeCount(count, reserve)) {
+    if (!ReadCount(count, reserve)) {
       return false;
     }
     map.Reserve(reserve);
     for (std::size_t i = 0; i < count; ++i) {
       std::string_view name;
-      Value* value = Take(name) ? map.Append(name) : nullptr;
-      if (value == nullptr || !Take(*value, depth)) {
+      Value* value = Read(name) ? map.Append(name) : nullptr;
+      if (value == nullptr || !Read(*value, depth)) {
         return false;
       }
     }
     return true;
   }
 
-  bool TakeMembers(List& list, int depth) {
+  bool ReadMembers(List& list, int depth) {
     std::size_t count = 0;
     std::size_t reserve = 0;
-    if (!TakeCount(count, reserve)) {
+    if (!ReadCount(count, reserve)) {
       return false;
     }
     list.reserve(reserve);
     for (std::size_t i = 0; i < count; ++i) {
-      if (!Take(list.emplace_back(), depth)) {
+      if (!Read(list.emplace_back(), depth)) {
         return false;
       }
     }
@@ -235,64 +239,44 @@ class Decoder {
   }
 
   template <typename Member>
-  bool TakeSet(std::vector<Member>& members) {
+  bool ReadSet(std::vector<Member>& members) {
     std::size_t count = 0;
     std::size_t reserve = 0;
-    if (!TakeCount(count, reserve) || count == 0) {
+    if (!ReadCount(count, reserve) || count == 0) {
       return false;
     }
     members.reserve(reserve);
     for (std::size_t i = 0; i < count; ++i) {
-      if (!Take(members.emplace_back()) || (i > 0 && members[i] <= members[i - 1])) {
+      if (!Read(members.emplace_back()) || (i > 0 && members[i] <= members[i - 1])) {
         return false;
       }
     }
     return true;
   }
 
-  const char* at_;
+  const char* position_;
   const char* end_;
 };
 
-// ---- Keys. A zero byte within a text is followed by kNulWithin, and kEndOfText after a zero byte
-// ends it: below anything that could stand there instead.
+// ---- Keys. A zero byte inside a string is followed by kEscapedNul. A zero byte followed by
+// kEndOfText terminates the string, and sorts below any continuation of it.
 
 constexpr char kNul = '\0';
 constexpr char kEndOfText = '\x01';
-constexpr char kNulWithin = '\xff';
+constexpr char kEscapedNul = '\xff';
 
 void AppendEscaped(std::string_view text, std::string& out) {
   for (std::size_t zero = text.find(kNul); zero != std::string_view::npos; zero = text.find(kNul)) {
-    out.append(text.substr(0, zero + 1)).push_back(kNulWithin);
+    out.append(text.substr(0, zero + 1)).push_back(kEscapedNul);
     text.remove_prefix(zero + 1);
   }
   out.append(text);
 }
 
-bool TakeEscaped(std::string_view& bytes, std::string& text) {
-  std::string_view rest = bytes;
-  while (true) {
-    const std::size_t zero = rest.find(kNul);
-    if (zero == std::string_view::npos || zero + 1 == rest.size()) {
-      return false;
-    }
-    const char next = rest[zero + 1];
-    text.append(rest.substr(0, zero + (next == kNulWithin ? 1 : 0)));
-    rest.remove_prefix(zero + 2);
-    if (next == kEndOfText) {
-      bytes = rest;
-      return true;
-    }
-    if (next != kNulWithin) {
-      return false;
-    }
-  }
-}
-
 const std::string& BytesOf(const Value& value) {
   const auto* text = value.As<std::string>();
   const auto* binary = value.As<Binary>();
-  HF_CHECK(text != nullptr || binary != nullptr, "a key of another type");
+  HF_CHECK(text != nullptr || binary != nullptr, "a key attribute is a string, number or binary");
   return text != nullptr ? *text : binary->bytes;
 }
 
@@ -312,7 +296,7 @@ void AppendEncoded(const Value& value, std::string& out) {
 std::optional<Map> Decode(std::string_view bytes) {
   std::optional<Map> item(std::in_place);
   Decoder decoder(bytes);
-  if (!decoder.TakeItem(*item) || !decoder.AtEnd()) {
+  if (!decoder.ReadItem(*item) || !decoder.AtEnd()) {
     item.reset();
   }
   return item;
@@ -330,18 +314,6 @@ void AppendOrdered(const Value& value, std::string& out) {
 
 void AppendOrderedPrefix(const Value& value, std::string& out) {
   AppendEscaped(BytesOf(value), out);
-}
-
-std::optional<Value> TakeOrdered(std::string_view& bytes, Type type) {
-  if (type == Type::kNumber) {
-    Decimal number;
-    return Decimal::TakeOrdered(bytes, number) ? std::optional(Value{number}) : std::nullopt;
-  }
-  std::string text;
-  if ((type != Type::kString && type != Type::kBinary) || !TakeEscaped(bytes, text)) {
-    return std::nullopt;
-  }
-  return type == Type::kString ? Value{std::move(text)} : Value{Binary{std::move(text)}};
 }
 
 }  // namespace holdfast::values

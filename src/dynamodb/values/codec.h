@@ -1,5 +1,5 @@
-// Values as bytes: as items are stored, and as keys, whose bytes sort as DynamoDB sorts the values.
-// Both formats: docs/formats/values.md.
+// Encodes items for storage, and key attributes as bytes that sort in DynamoDB's order. Both
+// formats are specified in docs/formats/values.md.
 #pragma once
 
 #include <optional>
@@ -10,21 +10,20 @@
 
 namespace holdfast::values {
 
-// Canonical: equal items have equal bytes.
-// `size`: its SizeOf, if the caller has it.
+// Returns the canonical encoding: equal items have equal bytes. `size` is SizeOf(item) if the
+// caller knows it, and is only used to reserve memory.
 std::string Encode(const Map& item, std::size_t size = 0);
+// Appends the canonical encoding of a single value.
 void AppendEncoded(const Value& value, std::string& out);
-// Nothing: these are not the bytes of an item. Never reads past the end, and what a damaged count
-// claims costs no memory.
+// Returns nullopt if `bytes` is not an encoded item. It is safe on corrupt input: it never reads
+// past the end, and a wrong count does not allocate memory.
 std::optional<Map> Decode(std::string_view bytes);
 
-// Of a string, number or binary. Sorts as the values do, also when more bytes follow: no encoding
-// is the beginning of another one.
+// Appends the key encoding of a string, number or binary. The bytes sort like the values, even when
+// more bytes follow, because no encoding is a prefix of another.
 void AppendOrdered(const Value& value, std::string& out);
-// Of a string or binary: what the ordered bytes of all those begin with that begin with it, and of
-// no others.
+// Appends the bytes that the key encodings of exactly those values begin with that have `value` as
+// a prefix. `value` must be a string or binary.
 void AppendOrderedPrefix(const Value& value, std::string& out);
-// Takes a value of that type off the front. Nothing, and `bytes` as they were: there is none.
-std::optional<Value> TakeOrdered(std::string_view& bytes, Type type);
 
 }  // namespace holdfast::values

@@ -1,3 +1,4 @@
+// Implements Decimal: parsing, exact arithmetic, comparison and the key encoding.
 #include "dynamodb/values/decimal.h"
 
 #include <algorithm>
@@ -19,42 +20,43 @@ constexpr auto kPowers = [] {
 }();
 constexpr Coefficient kCoefficientEnd = kPowers.back();
 
-// Room for a whole coefficient.
+// A buffer that holds the digits of any coefficient.
 using Digits = std::array<char, Decimal::kDigitsMax>;
 
 Coefficient Power(std::int64_t exponent) {
   return kPowers[static_cast<std::size_t>(exponent)];
 }
 
-// 0 for zero.
+// Returns 0 for zero.
 int CountDigits(Coefficient coefficient) {
   return static_cast<int>(std::upper_bound(kPowers.begin(), kPowers.end(), coefficient) -
                           kPowers.begin());
 }
 
-// Division of 128 bits is slow, so it is done once for many digits.
-std::string_view ToDigits(Coefficient coefficient, Digits& room) {
-  constexpr int kLow = 19;  // digits that fit 64 bits, whatever they are
+// 128-bit division is slow, so the coefficient is split once into two 64-bit halves.
+std::string_view ToDigits(Coefficient coefficient, Digits& buffer) {
+  constexpr int kLowDigits = 19;  // Any number with this many digits fits in 64 bits.
   const int count = CountDigits(coefficient);
   auto low = static_cast<std::uint64_t>(coefficient);
   std::uint64_t high = 0;
-  if (count > kLow) {
-    high = static_cast<std::uint64_t>(coefficient / Power(kLow));
-    low = static_cast<std::uint64_t>(coefficient % Power(kLow));
+  if (count > kLowDigits) {
+    high = static_cast<std::uint64_t>(coefficient / Power(kLowDigits));
+    low = static_cast<std::uint64_t>(coefficient % Power(kLowDigits));
   }
   for (int i = count - 1; i >= 0; --i) {
-    std::uint64_t& part = count - i > kLow ? high : low;
-    room[static_cast<std::size_t>(i)] = static_cast<char>('0' + part % 10);
+    std::uint64_t& part = count - i > kLowDigits ? high : low;
+    buffer[static_cast<std::size_t>(i)] = static_cast<char>('0' + part % 10);
     part /= 10;
   }
-  return {room.data(), static_cast<std::size_t>(count)};
+  return {buffer.data(), static_cast<std::size_t>(count)};
 }
 
 bool IsDigit(char c) {
   return c >= '0' && c <= '9';
 }
 
-// What follows the `e`. False: no number, or one that even DynamoDB does not read.
+// Parses the text after the `e`. Returns false if it is not a 64-bit integer, which DynamoDB
+// rejects too.
 bool ParseExponent(std::string_view text, std::int64_t& exponent) {
   if (text.size() > 1 && text[0] == '+' && IsDigit(text[1])) {
     text.remove_prefix(1);
@@ -66,18 +68,18 @@ bool ParseExponent(std::string_view text, std::int64_t& exponent) {
 
 }  // namespace
 
-std::string Describe(NumberFault fault, std::string_view text) {
-  switch (fault) {
-    case NumberFault::kNotNumeric:
+std::string ErrorMessage(NumberError error, std::string_view text) {
+  switch (error) {
+    case NumberError::kNotNumeric:
       return fmt::format("The parameter cannot be converted to a numeric value{}{}",
                          text.empty() ? "" : ": ", text);
-    case NumberFault::kOverflow:
+    case NumberError::kOverflow:
       return "Number overflow. Attempting to store a number with magnitude larger than supported "
              "range";
-    case NumberFault::kUnderflow:
+    case NumberError::kUnderflow:
       return "Number underflow. Attempting to store a number with magnitude smaller than supported "
              "range";
-    case NumberFault::kTooManyDigits:
+    case NumberError::kTooManyDigits:
       return "Attempting to store more than 38 significant digits in a Number";
   }
   return {};
@@ -88,12 +90,12 @@ Decimal::Decimal(std::int64_t value) {
   *this = std::get<Decimal>(Make(value < 0, value < 0 ? 0 - bits : bits, 0));
 }
 
-// Takes any coefficient below 2^128, with trailing zeros too.
-std::variant<Decimal, NumberFault> Decimal::Make(bool negative, Coefficient coefficient,
+// Normalizes and range-checks a number. The coefficient may have trailing zeros.
+std::variant<Decimal, NumberError> Decimal::Make(bool negative, Coefficient coefficient,
                                                  std::int64_t exponent) {
-  Decimal made;
+  Decimal result;
   if (coefficient == 0) {
-    return made;
+    return result;
   }
   constexpr Coefficient kSmall = std::numeric_limits<std::uint64_t>::max();
   for (; coefficient > kSmall && coefficient % 10 == 0; coefficient /= 10) {
@@ -107,19 +109,19 @@ std::variant<Decimal, NumberFault> Decimal::Make(bool negative, Coefficient coef
     coefficient = small;
   }
   if (coefficient >= kCoefficientEnd) {
-    return NumberFault::kTooManyDigits;
+    return NumberError::kTooManyDigits;
   }
   const std::int64_t magnitude = exponent + CountDigits(coefficient) - 1;
   if (magnitude > kMagnitudeMax) {
-    return NumberFault::kOverflow;
+    return NumberError::kOverflow;
   }
   if (magnitude < kMagnitudeMin) {
-    return NumberFault::kUnderflow;
+    return NumberError::kUnderflow;
   }
-  made.coefficient_ = coefficient;
-  made.exponent_ = static_cast<std::int16_t>(exponent);
-  made.negative_ = negative;
-  return made;
+  result.coefficient_ = coefficient;
+  result.exponent_ = static_cast<std::int16_t>(exponent);
+  result.negative_ = negative;
+  return result;
 }
 
 std::optional<Decimal> Decimal::FromParts(bool negative, Coefficient coefficient,
@@ -128,8 +130,8 @@ std::optional<Decimal> Decimal::FromParts(bool negative, Coefficient coefficient
   if (exponent < kExponentMin || exponent > kMagnitudeMax) {
     return std::nullopt;
   }
-  const auto made = Make(negative, coefficient, exponent);
-  const auto* decimal = std::get_if<Decimal>(&made);
+  const auto result = Make(negative, coefficient, exponent);
+  const auto* decimal = std::get_if<Decimal>(&result);
   if (decimal == nullptr || decimal->negative_ != negative ||
       decimal->coefficient_ != coefficient || decimal->exponent_ != exponent) {
     return std::nullopt;
@@ -137,27 +139,27 @@ std::optional<Decimal> Decimal::FromParts(bool negative, Coefficient coefficient
   return *decimal;
 }
 
-std::variant<Decimal, NumberFault> Decimal::Parse(std::string_view text) {
+std::variant<Decimal, NumberError> Decimal::Parse(std::string_view text) {
   const bool negative = text.starts_with('-');
   std::size_t at = negative || text.starts_with('+') ? 1 : 0;
 
   Coefficient coefficient = 0;
-  std::int64_t digits = 0;    // of the coefficient, which begins and ends with another than 0
-  std::int64_t zeros = 0;     // behind it
-  std::int64_t fraction = 0;  // digits behind the point
-  bool any = false;
-  bool point = false;
+  std::int64_t digits = 0;    // significant digits so far, without leading or trailing zeros
+  std::int64_t zeros = 0;     // zeros after the last significant digit
+  std::int64_t fraction = 0;  // digits after the decimal point
+  bool has_digits = false;
+  bool has_point = false;
   for (; at < text.size(); ++at) {
     const char c = text[at];
-    if (c == '.' && !point) {
-      point = true;
+    if (c == '.' && !has_point) {
+      has_point = true;
       continue;
     }
     if (!IsDigit(c)) {
       break;
     }
-    any = true;
-    fraction += point ? 1 : 0;
+    has_digits = true;
+    fraction += has_point ? 1 : 0;
     if (c == '0') {
       zeros += digits > 0 ? 1 : 0;
       continue;
@@ -170,42 +172,46 @@ std::variant<Decimal, NumberFault> Decimal::Parse(std::string_view text) {
   }
 
   std::int64_t exponent = 0;
-  const bool ends = at == text.size();
-  if (!any || (!ends && ((text[at] != 'e' && text[at] != 'E') ||
-                         !ParseExponent(text.substr(at + 1), exponent)))) {
-    return NumberFault::kNotNumeric;
+  const bool at_end = at == text.size();
+  if (!has_digits || (!at_end && ((text[at] != 'e' && text[at] != 'E') ||
+                                  !ParseExponent(text.substr(at + 1), exponent)))) {
+    return NumberError::kNotNumeric;
   }
   if (digits > kDigitsMax) {
-    return NumberFault::kTooManyDigits;
+    return NumberError::kTooManyDigits;
   }
-  // Far beyond any text, whose length it is added to.
-  constexpr std::int64_t kFar = std::int64_t{1} << 60U;
-  return Make(negative, coefficient, std::clamp(exponent, -kFar, kFar) - fraction + zeros);
+  // Clamping prevents overflow when digit counts are added. No text is long enough to bring a
+  // clamped exponent back into range.
+  constexpr std::int64_t kExponentClamp = std::int64_t{1} << 60U;
+  return Make(negative, coefficient,
+              std::clamp(exponent, -kExponentClamp, kExponentClamp) - fraction + zeros);
 }
 
-std::variant<Decimal, NumberFault> Decimal::Add(const Decimal& a, const Decimal& b) {
+std::variant<Decimal, NumberError> Decimal::Add(const Decimal& a, const Decimal& b) {
   if (a.coefficient_ == 0 || b.coefficient_ == 0) {
     return a.coefficient_ == 0 ? b : a;
   }
   const Decimal& high = a.exponent_ >= b.exponent_ ? a : b;
   const Decimal& low = a.exponent_ >= b.exponent_ ? b : a;
   const int shift = high.exponent_ - low.exponent_;
-  // From twice the largest coefficient on, nothing that is taken away leaves 38 digits; below, all
-  // sums fit 128 bits.
+  // If the shifted coefficient exceeds twice the largest one, no subtraction can bring it back to
+  // 38 digits. Below that bound, every sum fits in 128 bits.
   if (shift > kDigitsMax || high.coefficient_ > 2 * kCoefficientEnd / Power(shift)) {
-    return NumberFault::kOverflow;
+    return NumberError::kOverflow;
   }
   const Coefficient left = high.coefficient_ * Power(shift);
   const Coefficient right = low.coefficient_;
-  const bool apart = high.negative_ != low.negative_;
-  const bool negative = apart && left < right ? low.negative_ : high.negative_;
-  const Coefficient sum = !apart ? left + right : (left < right ? right - left : left - right);
-  auto made = Make(negative, sum, low.exponent_);
-  const auto* fault = std::get_if<NumberFault>(&made);
-  return fault != nullptr && *fault == NumberFault::kTooManyDigits ? NumberFault::kOverflow : made;
+  const bool signs_differ = high.negative_ != low.negative_;
+  const bool negative = signs_differ && left < right ? low.negative_ : high.negative_;
+  const Coefficient sum =
+      !signs_differ ? left + right : (left < right ? right - left : left - right);
+  auto result = Make(negative, sum, low.exponent_);
+  const auto* error = std::get_if<NumberError>(&result);
+  return error != nullptr && *error == NumberError::kTooManyDigits ? NumberError::kOverflow
+                                                                   : result;
 }
 
-std::variant<Decimal, NumberFault> Decimal::Subtract(const Decimal& a, const Decimal& b) {
+std::variant<Decimal, NumberError> Decimal::Subtract(const Decimal& a, const Decimal& b) {
   Decimal negated = b;
   negated.negative_ = b.coefficient_ != 0 && !b.negative_;
   return Add(a, negated);
@@ -215,12 +221,12 @@ int Decimal::Magnitude() const {
   return exponent_ + CountDigits(coefficient_) - 1;
 }
 
-std::string Decimal::Text() const {
+std::string Decimal::ToString() const {
   if (coefficient_ == 0) {
     return "0";
   }
-  Digits room;
-  const std::string_view digits = ToDigits(coefficient_, room);
+  Digits buffer;
+  const std::string_view digits = ToDigits(coefficient_, buffer);
   const int whole = exponent_ + static_cast<int>(digits.size());  // digits before the point
   std::string text(negative_ ? "-" : "");
   if (exponent_ >= 0) {
@@ -235,7 +241,7 @@ std::string Decimal::Text() const {
 }
 
 std::size_t Decimal::Size() const {
-  // Two digits a byte, on either side of the point.
+  // DynamoDB counts one byte for every two digits, separately on each side of the decimal point.
   const int digits = CountDigits(coefficient_);
   const int whole = std::clamp(exponent_ + digits, 0, digits);
   const int size = 1 + (whole + 1) / 2 + (digits - whole + 1) / 2 + (negative_ ? 1 : 0);
@@ -243,7 +249,7 @@ std::size_t Decimal::Size() const {
 }
 
 bool Decimal::ToInteger(std::int64_t& out) const {
-  // No more than 19 digits, so that the product fits.
+  // The limit of 19 digits keeps the product below from overflowing.
   if (exponent_ < 0 || Magnitude() > 18) {
     return false;
   }
@@ -262,19 +268,20 @@ std::strong_ordering operator<=>(const Decimal& a, const Decimal& b) {
   if (sign(a) != sign(b) || sign(a) == 0) {
     return sign(a) <=> sign(b);
   }
-  const Decimal& low = a.negative_ ? b : a;  // in their distance from zero, if a < b
+  const Decimal& low = a.negative_ ? b : a;  // If a < b, then `low` is closer to zero than `high`.
   const Decimal& high = a.negative_ ? a : b;
   if (const auto order = low.Magnitude() <=> high.Magnitude(); std::is_neq(order)) {
     return order;
   }
-  // As many digits before the point: the one with the lower exponent has more of them in all.
+  // The magnitudes are equal, so scaling both to the lower exponent cannot overflow.
   const int shift = low.exponent_ - high.exponent_;
   return low.coefficient_ * Power(std::max(shift, 0)) <=>
          high.coefficient_ * Power(std::max(-shift, 0));
 }
 
-// ---- Ordered bytes: the sign; the magnitude; two digits a byte, with a bit that says whether more
-// follow. All but the sign is inverted below zero. docs/formats/values.md.
+// ---- The key encoding (docs/formats/values.md) consists of the sign, the magnitude, and two
+// digits per byte with a bit that says whether more follow. For negative numbers, all bytes after
+// the sign are inverted.
 
 namespace {
 enum Sign : unsigned char { kBelowZero = 1, kZero = 2, kAboveZero = 3 };
@@ -289,8 +296,8 @@ void Decimal::AppendOrdered(std::string& out) const {
   const auto put = [&](int byte) {
     out.push_back(static_cast<char>(static_cast<unsigned>(byte) ^ mask));
   };
-  Digits room;
-  const std::string_view digits = ToDigits(coefficient_, room);
+  Digits buffer;
+  const std::string_view digits = ToDigits(coefficient_, buffer);
   out.push_back(negative_ ? kBelowZero : kAboveZero);
   put(exponent_ + static_cast<int>(digits.size()) - 1 - kMagnitudeMin);
   for (std::size_t i = 0; i < digits.size(); i += 2) {
@@ -298,46 +305,6 @@ void Decimal::AppendOrdered(std::string& out) const {
     const int ones = i + 1 < digits.size() ? digits[i + 1] - '0' : 0;
     put((tens * 10 + ones) * 2 + (i + 2 < digits.size() ? 1 : 0));
   }
-}
-
-bool Decimal::TakeOrdered(std::string_view& bytes, Decimal& out) {
-  if (bytes.starts_with(static_cast<char>(kZero))) {
-    bytes.remove_prefix(1);
-    out = Decimal();
-    return true;
-  }
-  const bool negative = bytes.starts_with(static_cast<char>(kBelowZero));
-  if (bytes.size() < 3 || (!negative && bytes[0] != static_cast<char>(kAboveZero))) {
-    return false;
-  }
-  const unsigned mask = negative ? 0xffU : 0;
-  const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(bytes[i]) ^ mask; };
-  if (byte(2) < 20) {  // begins with a zero
-    return false;
-  }
-  Coefficient coefficient = 0;
-  std::size_t at = 2;
-  bool more = true;
-  for (int digits = 0; more; digits += 2, ++at) {
-    if (at == bytes.size() || digits == kDigitsMax || byte(at) >= 200) {
-      return false;
-    }
-    coefficient = coefficient * 100 + byte(at) / 2;
-    more = (byte(at) & 1U) != 0;
-  }
-  const int pairs = static_cast<int>(at) - 2;
-  int exponent = static_cast<int>(byte(1)) + kMagnitudeMin - 2 * pairs + 1;
-  if (coefficient % 10 == 0) {  // the second half of the last byte may be empty
-    coefficient /= 10;
-    ++exponent;
-  }
-  const auto made = FromParts(negative, coefficient, exponent);
-  if (!made) {
-    return false;
-  }
-  out = *made;
-  bytes.remove_prefix(at);
-  return true;
 }
 
 }  // namespace holdfast::values

@@ -1,3 +1,4 @@
+// Tests parsing, arithmetic, size and ordering of Decimal.
 #include "dynamodb/values/decimal.h"
 
 #include <limits>
@@ -10,16 +11,17 @@ namespace {
 
 const std::string kNines(38, '9');
 
-Decimal Of(std::string_view text) {
+Decimal MakeDecimal(std::string_view text) {
   const auto parsed = Decimal::Parse(text);
   EXPECT_TRUE(std::holds_alternative<Decimal>(parsed)) << text;
   return std::holds_alternative<Decimal>(parsed) ? std::get<Decimal>(parsed) : Decimal();
 }
 
-// Its text, or what DynamoDB says.
-std::string Show(const std::variant<Decimal, NumberFault>& result, std::string_view text = {}) {
+// Returns the number as text, or DynamoDB's error message.
+std::string Show(const std::variant<Decimal, NumberError>& result, std::string_view text = {}) {
   const auto* decimal = std::get_if<Decimal>(&result);
-  return decimal != nullptr ? decimal->Text() : Describe(std::get<NumberFault>(result), text);
+  return decimal != nullptr ? decimal->ToString()
+                            : ErrorMessage(std::get<NumberError>(result), text);
 }
 
 const std::string kOverflow =
@@ -28,7 +30,7 @@ const std::string kUnderflow =
     "Number underflow. Attempting to store a number with magnitude smaller than supported range";
 const std::string kTooMany = "Attempting to store more than 38 significant digits in a Number";
 
-TEST(Decimal, ParsesToTheTextThatDynamoDbAnswers) {
+TEST(Decimal, ParsesAndFormatsLikeDynamoDb) {
   const std::pair<std::string, std::string> kCases[] = {
       {"0", "0"},
       {"-0", "0"},
@@ -72,7 +74,7 @@ TEST(Decimal, ParsesToTheTextThatDynamoDbAnswers) {
   }
 }
 
-TEST(Decimal, RefusesWhatIsNoNumber) {
+TEST(Decimal, RejectsInvalidNumbers) {
   for (const std::string text :
        {"abc",   "-",    "+",  ".",   "-.",       " 1",        "1 ",
         "1_000", "0x10", "1e", "1e+", "1e+-5",    "1e5.",      "e5",
@@ -109,13 +111,14 @@ TEST(Decimal, AddsAndSubtractsExactly) {
       {"1.1e-130", "1e-130", "0." + std::string(129, '0') + "21", kUnderflow},
   };
   for (const Case& c : kCases) {
-    EXPECT_EQ(Show(Decimal::Add(Of(c.a), Of(c.b))), c.sum) << c.a << " + " << c.b;
-    EXPECT_EQ(Show(Decimal::Add(Of(c.b), Of(c.a))), c.sum) << c.b << " + " << c.a;
-    EXPECT_EQ(Show(Decimal::Subtract(Of(c.a), Of(c.b))), c.difference) << c.a << " - " << c.b;
+    EXPECT_EQ(Show(Decimal::Add(MakeDecimal(c.a), MakeDecimal(c.b))), c.sum) << c.a << " + " << c.b;
+    EXPECT_EQ(Show(Decimal::Add(MakeDecimal(c.b), MakeDecimal(c.a))), c.sum) << c.b << " + " << c.a;
+    EXPECT_EQ(Show(Decimal::Subtract(MakeDecimal(c.a), MakeDecimal(c.b))), c.difference)
+        << c.a << " - " << c.b;
   }
 }
 
-// Not by the characters: 1E125 is as small as 1.
+// The size does not depend on the length of the text: 1E125 is as small as 1.
 TEST(Decimal, CountsItsSizeByDigitsOnEitherSideOfThePoint) {
   const std::pair<std::string, std::size_t> kCases[] = {
       {"0", 1},      {"-0", 1},      {"1", 2},     {"42", 2},     {"-42", 3},
@@ -123,27 +126,27 @@ TEST(Decimal, CountsItsSizeByDigitsOnEitherSideOfThePoint) {
       {"100", 2},    {"-1.5", 4},    {kNines, 20}, {"12.34", 3},  {"120.5", 4},
   };
   for (const auto& [text, size] : kCases) {
-    EXPECT_EQ(Of(text).Size(), size) << text;
+    EXPECT_EQ(MakeDecimal(text).Size(), size) << text;
   }
 }
 
-TEST(Decimal, IsMadeOfIntegersAndGivesThemBack) {
+TEST(Decimal, ConvertsToAndFromIntegers) {
   constexpr std::int64_t kMin = std::numeric_limits<std::int64_t>::min();
   constexpr std::int64_t kMax = std::numeric_limits<std::int64_t>::max();
   for (const std::int64_t value : {std::int64_t{0}, std::int64_t{-1000}, kMin, kMin + 1, kMax}) {
     std::int64_t back = 1;
-    EXPECT_EQ(Decimal(value).Text(), std::to_string(value));
+    EXPECT_EQ(Decimal(value).ToString(), std::to_string(value));
     EXPECT_TRUE(Decimal(value).ToInteger(back));
     EXPECT_EQ(back, value);
   }
   for (const char* text :
        {"0.5", "-1.01", "9223372036854775808", "-9223372036854775809", "1e19", "1e125", "1e-130"}) {
     std::int64_t unused = 0;
-    EXPECT_FALSE(Of(text).ToInteger(unused)) << text;
+    EXPECT_FALSE(MakeDecimal(text).ToInteger(unused)) << text;
   }
 }
 
-TEST(Decimal, SortsByValueAsItsBytesDo) {
+TEST(Decimal, KeyEncodingSortsByValue) {
   const std::string kAscending[] = {
       "-9.9e125", "-1e125", "-" + kNines, "-12.1", "-12",    "-11.99",   "-2",  "-1.1",
       "-1",       "-0.9",   "-1e-130",    "0",     "1e-130", "1.1e-130", "0.9", "1",
@@ -152,33 +155,13 @@ TEST(Decimal, SortsByValueAsItsBytesDo) {
   std::string before;
   for (const std::string& text : kAscending) {
     std::string bytes;
-    Of(text).AppendOrdered(bytes);
+    MakeDecimal(text).AppendOrdered(bytes);
     EXPECT_LT(before, bytes) << text;
     before = bytes;
     for (const std::string& other : kAscending) {
-      EXPECT_EQ(Of(text) <=> Of(other), &text <=> &other) << text << " and " << other;
+      EXPECT_EQ(MakeDecimal(text) <=> MakeDecimal(other), &text <=> &other)
+          << text << " and " << other;
     }
-  }
-}
-
-TEST(Decimal, TakesOnlyOrderedBytesThatItAppends) {
-  const std::string kDamaged[] = {
-      "",
-      "\x03",
-      std::string("\x03\x82", 2),
-      std::string("\x03\x82\x15", 3),  // more should follow
-      std::string("\x03\x82\x02", 3),  // begins with a zero
-      std::string("\x03\x82\x00", 3),
-      std::string("\x03\x82\x15\x00", 4),  // ends with zeros
-      std::string("\x03\x82\xc8", 3),      // a hundred
-      std::string("\x04\x82\x14", 3),
-      std::string("\x03\x82") + std::string(20, '\x15') + "\x14",
-  };
-  for (const std::string& damaged : kDamaged) {
-    std::string_view bytes = damaged;
-    Decimal unused;
-    EXPECT_FALSE(Decimal::TakeOrdered(bytes, unused)) << testing::PrintToString(damaged);
-    EXPECT_EQ(bytes, damaged);
   }
 }
 

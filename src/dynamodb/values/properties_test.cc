@@ -1,5 +1,6 @@
-// Values against the naive: numbers as rows of digits, as wide as any of them needs. More cases:
-// RC_PARAMS="max_success=100000" holdfast_values_test --gtest_filter='Properties*'
+// Property tests that compare Decimal with a naive reference, a fixed-width array of digits, and
+// check the codecs. To run more cases: RC_PARAMS="max_success=100000" holdfast_values_test
+// --gtest_filter='Properties*'
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -13,21 +14,21 @@
 namespace holdfast::values {
 namespace {
 
-// ---- Numbers on paper.
+// ---- The reference implementation of numbers.
 
 constexpr int kWhole = 130;     // digits before the point, and room for a carry
-constexpr int kFraction = 170;  // and behind it
+constexpr int kFraction = 170;  // digits after the point
 
-struct Paper {
+struct Reference {
   bool negative = false;
   std::string digits = std::string(kWhole + kFraction, '0');
 };
 
-bool IsZero(const Paper& paper) {
-  return paper.digits.find_first_not_of('0') == std::string::npos;
+bool IsZero(const Reference& reference) {
+  return reference.digits.find_first_not_of('0') == std::string::npos;
 }
 
-bool Less(const Paper& a, const Paper& b) {
+bool Less(const Reference& a, const Reference& b) {
   if (IsZero(a) && IsZero(b)) {
     return false;
   }
@@ -37,7 +38,7 @@ bool Less(const Paper& a, const Paper& b) {
   return a.negative ? b.digits < a.digits : a.digits < b.digits;
 }
 
-Paper Sum(Paper a, Paper b) {
+Reference Sum(Reference a, Reference b) {
   if (a.digits < b.digits) {
     std::swap(a, b);
   }
@@ -51,32 +52,32 @@ Paper Sum(Paper a, Paper b) {
   return a;
 }
 
-// The digits from the first that is not 0 to the last, and the power of ten of the first.
-std::pair<int, int> Extent(const Paper& paper) {
-  const int first = static_cast<int>(paper.digits.find_first_not_of('0'));
-  const int last = static_cast<int>(paper.digits.find_last_not_of('0'));
+// Returns the number of significant digits and the power of ten of the first one.
+std::pair<int, int> Extent(const Reference& reference) {
+  const int first = static_cast<int>(reference.digits.find_first_not_of('0'));
+  const int last = static_cast<int>(reference.digits.find_last_not_of('0'));
   return {last - first + 1, kWhole - 1 - first};
 }
 
-std::string Text(const Paper& paper) {
-  if (IsZero(paper)) {
+std::string Text(const Reference& reference) {
+  if (IsZero(reference)) {
     return "0";
   }
-  const std::string whole = paper.digits.substr(0, kWhole);
-  const std::string fraction = paper.digits.substr(kWhole);
+  const std::string whole = reference.digits.substr(0, kWhole);
+  const std::string fraction = reference.digits.substr(kWhole);
   const std::size_t first = std::min(whole.find_first_not_of('0'), whole.size() - 1);
   const std::size_t end = fraction.find_last_not_of('0') + 1;
-  return (paper.negative ? "-" : "") + whole.substr(first) +
+  return (reference.negative ? "-" : "") + whole.substr(first) +
          (end == 0 ? "" : "." + fraction.substr(0, end));
 }
 
-struct Written {
-  Paper paper;
-  std::string text;  // one of the ways to write it
+struct GeneratedNumber {
+  Reference reference;
+  std::string text;  // one of the possible spellings
 };
 
-// Few different digits and exponents, so that numbers meet.
-rc::Gen<Written> AnyNumber() {
+// Draws from few digits and exponents, so that equal and close numbers are common.
+rc::Gen<GeneratedNumber> AnyNumber() {
   return rc::gen::resize(
       rc::kNominalSize, rc::gen::exec([] {
         const auto digits = *rc::gen::container<std::string>(*rc::gen::inRange<std::size_t>(1, 39),
@@ -84,17 +85,18 @@ rc::Gen<Written> AnyNumber() {
         const int size = static_cast<int>(digits.size());
         const int magnitude = *rc::gen::oneOf(rc::gen::inRange(-130, 126), rc::gen::inRange(-2, 39),
                                               rc::gen::element(-130, -129, 124, 125));
-        // Of the first digit as written, which may be a 0: the number itself stays in range.
+        // The exponent is that of the first written digit, which may be 0. The number stays in
+        // range.
         const auto first = digits.find_first_not_of('0');
         const int top =
             std::min(125, magnitude + (first == std::string::npos ? 0 : static_cast<int>(first)));
-        Written written;
-        written.paper.negative = *rc::gen::arbitrary<bool>();
-        written.paper.digits.replace(static_cast<std::size_t>(kWhole - 1 - top), digits.size(),
-                                     digits);
+        GeneratedNumber written;
+        written.reference.negative = *rc::gen::arbitrary<bool>();
+        written.reference.digits.replace(static_cast<std::size_t>(kWhole - 1 - top), digits.size(),
+                                         digits);
         const int point = *rc::gen::inRange(0, size + 1);
         written.text =
-            (written.paper.negative ? "-" : *rc::gen::element<std::string>("", "+", "00")) +
+            (written.reference.negative ? "-" : *rc::gen::element<std::string>("", "+", "00")) +
             digits.substr(0, static_cast<std::size_t>(point)) + "." +
             digits.substr(static_cast<std::size_t>(point)) + "e" + std::to_string(top + 1 - point);
         return written;
@@ -113,36 +115,36 @@ std::string Ordered(const Value& value) {
   return bytes;
 }
 
-RC_GTEST_PROP(Properties, NumbersReadAsTheyWereWritten, ()) {
-  const Written written = *AnyNumber();
+RC_GTEST_PROP(Properties, NumbersParseToTheReferenceValue, ()) {
+  const GeneratedNumber written = *AnyNumber();
   const Decimal number = Parsed(written.text);
-  RC_ASSERT(number.Text() == Text(written.paper));
-  RC_ASSERT(Parsed(number.Text()) == number);
+  RC_ASSERT(number.ToString() == Text(written.reference));
+  RC_ASSERT(Parsed(number.ToString()) == number);
 }
 
-RC_GTEST_PROP(Properties, NumbersAndTheirBytesSortAsOnPaper, ()) {
-  const Written a = *AnyNumber();
-  const Written b = *AnyNumber();
+RC_GTEST_PROP(Properties, NumbersAndTheirKeysSortLikeTheReference, ()) {
+  const GeneratedNumber a = *AnyNumber();
+  const GeneratedNumber b = *AnyNumber();
   const Decimal x = Parsed(a.text);
   const Decimal y = Parsed(b.text);
-  RC_ASSERT((x < y) == Less(a.paper, b.paper));
-  RC_ASSERT((y < x) == Less(b.paper, a.paper));
+  RC_ASSERT((x < y) == Less(a.reference, b.reference));
+  RC_ASSERT((y < x) == Less(b.reference, a.reference));
   RC_ASSERT((x == y) == (!(x < y) && !(y < x)));
   RC_ASSERT((Ordered(Value{x}) <=> Ordered(Value{y})) == (x <=> y));
 }
 
-RC_GTEST_PROP(Properties, SumsAreThoseOnPaperOrRefused, ()) {
-  const Written a = *AnyNumber();
-  const Written b = *AnyNumber();
-  const Paper sum = Sum(a.paper, b.paper);
+RC_GTEST_PROP(Properties, SumsMatchTheReferenceOrFail, ()) {
+  const GeneratedNumber a = *AnyNumber();
+  const GeneratedNumber b = *AnyNumber();
+  const Reference sum = Sum(a.reference, b.reference);
   const auto added = Decimal::Add(Parsed(a.text), Parsed(b.text));
   const auto [digits, magnitude] = IsZero(sum) ? std::pair(0, 0) : Extent(sum);
   if (digits > Decimal::kDigitsMax || magnitude > Decimal::kMagnitudeMax) {
-    RC_ASSERT(std::get<NumberFault>(added) == NumberFault::kOverflow);
+    RC_ASSERT(std::get<NumberError>(added) == NumberError::kOverflow);
   } else if (magnitude < Decimal::kMagnitudeMin) {
-    RC_ASSERT(std::get<NumberFault>(added) == NumberFault::kUnderflow);
+    RC_ASSERT(std::get<NumberError>(added) == NumberError::kUnderflow);
   } else {
-    RC_ASSERT(std::get<Decimal>(added).Text() == Text(sum));
+    RC_ASSERT(std::get<Decimal>(added).ToString() == Text(sum));
     const auto back = Decimal::Subtract(std::get<Decimal>(added), Parsed(b.text));
     RC_ASSERT(std::get<Decimal>(back) == Parsed(a.text));
   }
@@ -150,7 +152,7 @@ RC_GTEST_PROP(Properties, SumsAreThoseOnPaperOrRefused, ()) {
 
 // ---- Items.
 
-// Zero bytes and those beside them are what keys have to escape.
+// Favors zero bytes and their neighbors, because the key encoding must escape them.
 rc::Gen<std::string> AnyText() {
   return rc::gen::container<std::string>(
       rc::gen::oneOf(rc::gen::element('\0', '\x01', '\xff', 'a'), rc::gen::arbitrary<char>()));
@@ -181,7 +183,8 @@ rc::Gen<Map> AnyMap(int depth) {
 }
 
 rc::Gen<Value> AnyValue(int depth) {
-  const auto number = rc::gen::map(AnyNumber(), [](const Written& w) { return Parsed(w.text); });
+  const auto number =
+      rc::gen::map(AnyNumber(), [](const GeneratedNumber& w) { return Parsed(w.text); });
   const auto scalar = rc::gen::oneOf(
       rc::gen::map(AnyText(), [](std::string text) { return String(std::move(text)); }),
       rc::gen::map(AnyText(), [](std::string text) { return Value{Binary{std::move(text)}}; }),
@@ -197,7 +200,7 @@ rc::Gen<Value> AnyValue(int depth) {
                    [](List list) { return Value{std::move(list)}; }));
 }
 
-// Few members each, since they multiply.
+// Containers are small, because nesting multiplies their sizes.
 rc::Gen<Map> AnyItem() {
   return rc::gen::resize(6, AnyMap(2));
 }
@@ -207,8 +210,8 @@ RC_GTEST_PROP(Properties, ItemsDecodeToWhatWasEncoded, ()) {
   RC_ASSERT(Decode(Encode(item)) == item);
 }
 
-// What still decodes is another item, with its own bytes.
-RC_GTEST_PROP(Properties, DamagedItemsAreRefusedOrAreOthers, ()) {
+// If corrupt bytes still decode, they must be the canonical encoding of the result.
+RC_GTEST_PROP(Properties, CorruptItemsAreRejectedOrCanonical, ()) {
   std::string bytes = Encode(*AnyItem());
   for (int i = *rc::gen::inRange(1, 4); i > 0; --i) {
     const auto at = *rc::gen::inRange<std::size_t>(0, bytes.size());
@@ -228,11 +231,6 @@ RC_GTEST_PROP(Properties, KeysOfTwoTextsSortByTheFirstThenByTheSecond, ()) {
   const std::string x = Ordered(String(a.first)) + Ordered(String(a.second));
   const std::string y = Ordered(String(b.first)) + Ordered(String(b.second));
   RC_ASSERT((x <=> y) == (a <=> b));
-
-  std::string_view rest = x;
-  RC_ASSERT(TakeOrdered(rest, Type::kString) == String(a.first));
-  RC_ASSERT(TakeOrdered(rest, Type::kBinary) == Value{Binary{a.second}});
-  RC_ASSERT(rest.empty());
 }
 
 }  // namespace

@@ -1,3 +1,4 @@
+// Implements Map, and the comparison, size and depth of values.
 #include "dynamodb/values/value.h"
 
 #include <array>
@@ -10,7 +11,7 @@ constexpr std::array<const char*, 10> kTypeNames{"S", "N", "B",  "BOOL", "NULL",
                                                  "M", "L", "SS", "NS",   "BS"};
 static_assert(kTypeNames.size() == std::variant_size_v<decltype(Value::data)>);
 
-// What a map or a list takes, and each of its members, beside names and values.
+// The overhead that DynamoDB counts for a map or list, and for each of its members.
 constexpr std::size_t kContainerBytes = 3;
 constexpr std::size_t kMemberBytes = 1;
 
@@ -64,7 +65,7 @@ const char* TypeName(Type type) {
   return kTypeNames[static_cast<std::size_t>(type)];
 }
 
-std::optional<Type> TypeNamed(std::string_view name) {
+std::optional<Type> ParseType(std::string_view name) {
   const auto* const found = std::find(kTypeNames.begin(), kTypeNames.end(), name);
   if (found == kTypeNames.end()) {
     return std::nullopt;
@@ -80,7 +81,8 @@ Map::Map(std::initializer_list<Attribute> attributes) {
 }
 
 const Value* Map::Find(std::string_view name) const {
-  if (attributes_.size() <= kFewAttributes) {  // most differ in their length, which costs no call
+  // A linear search is faster for few attributes: most names differ in length, which avoids memcmp.
+  if (attributes_.size() <= kFewAttributes) {
     for (const Attribute& attribute : attributes_) {
       if (attribute.name == name) {
         return &attribute.value;
@@ -106,7 +108,7 @@ Value* Map::Append(std::string_view name) {
 }
 
 Value& Map::Set(std::string_view name, Value value) {
-  // Whoever fills a map in its order pays no search.
+  // Filling a map in sorted order needs no search.
   if (Value* added = Append(name)) {
     *added = std::move(value);
     return *added;

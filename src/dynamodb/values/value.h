@@ -1,5 +1,5 @@
-// The ten types of DynamoDB. A value is always in canonical form, so that == compares what the user
-// means: numbers by value, sets and maps whatever the order in which they were sent.
+// DynamoDB's ten attribute types. A Value is always in canonical form, so == compares numbers by
+// value, and sets and maps regardless of the order in which they were sent.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +18,7 @@
 
 namespace holdfast::values {
 
-// In the order of the alternatives of Value::data.
+// The order matches the alternatives of Value::data.
 enum class Type : std::uint8_t {
   kString,
   kNumber,
@@ -31,9 +31,9 @@ enum class Type : std::uint8_t {
   kNumberSet,
   kBinarySet,
 };
-// "S", "N", "B", "BOOL", "NULL", "M", "L", "SS", "NS", "BS".
+// Converts to and from the wire names: "S", "N", "B", "BOOL", "NULL", "M", "L", "SS", "NS", "BS".
 const char* TypeName(Type type);
-std::optional<Type> TypeNamed(std::string_view name);
+std::optional<Type> ParseType(std::string_view name);
 
 class Value;
 struct Attribute;
@@ -47,18 +47,21 @@ struct Null {
 };
 using List = std::vector<Value>;
 
-// Attributes by name, in the order of the names' bytes. An item is one.
+// Attributes sorted by the bytes of their names. An item is a Map.
 class Map {
  public:
   Map() = default;
   Map(std::initializer_list<Attribute> attributes);
 
+  // Returns null if there is no such attribute.
   const Value* Find(std::string_view name) const;
   Value* Find(std::string_view name);
-  // Replaces a value that is there.
+  // Inserts the attribute, or replaces its value.
   Value& Set(std::string_view name, Value value);
-  // Room for the value of a new name behind all others; null if it does not belong there.
+  // Adds an attribute at the end and returns its value for the caller to fill. Returns null unless
+  // `name` sorts after all existing names.
   Value* Append(std::string_view name);
+  // Returns false if there was no such attribute.
   bool Erase(std::string_view name);
   void Reserve(std::size_t attributes);
 
@@ -73,8 +76,8 @@ class Map {
   std::vector<Attribute> attributes_;
 };
 
-// Members ascending (strings and binaries by their bytes), each once, at least one. MakeSet puts
-// them into that form.
+// The members of a set are sorted (strings and binaries by their bytes) and unique, and there is at
+// least one. SortMembers establishes this form.
 struct StringSet {
   std::vector<std::string> members;
   friend bool operator==(const StringSet&, const StringSet&) = default;
@@ -88,6 +91,7 @@ struct BinarySet {
   friend bool operator==(const BinarySet&, const BinarySet&) = default;
 };
 
+// An attribute value of any type. As<T>() returns null if the value has another type.
 class Value {
  public:
   std::variant<std::string, Decimal, Binary, bool, Null, Map, List, StringSet, NumberSet, BinarySet>
@@ -138,22 +142,24 @@ inline Value Number(std::int64_t number) {
   return Value{Decimal(number)};
 }
 
-// Sorts the members. False: one comes twice, or there is none.
+// Sorts the members of a set. Returns false if there are duplicates or no members.
 template <typename T>
 bool SortMembers(std::vector<T>& members) {
   std::sort(members.begin(), members.end());
   return !members.empty() && std::adjacent_find(members.begin(), members.end()) == members.end();
 }
 
-// Nothing unless both are strings, both numbers or both binaries: others have no order.
+// Returns nullopt unless both are strings, both numbers or both binaries. Other types are
+// unordered.
 std::optional<std::strong_ordering> Compare(const Value& a, const Value& b);
 
-// As DynamoDB counts it against the limits of an item: names and values.
+// Returns the bytes of names and values that DynamoDB counts towards the item size limit.
 std::size_t SizeOf(const Value& value);
 std::size_t SizeOf(const Map& item);
 
-// How many maps and lists lie around the innermost value; 0 for a scalar.
+// Returns how many maps and lists enclose the innermost value, which is 0 for a scalar.
 int DepthOf(const Value& value);
+// DynamoDB's limits for the nesting of a value and the size of an item.
 constexpr int kDepthMax = 31;
 constexpr std::size_t kItemBytesMax = 409'600;
 

@@ -1,3 +1,4 @@
+// Tests Map, and the comparison, size and depth of values.
 #include "dynamodb/values/value.h"
 
 #include <gtest/gtest.h>
@@ -5,14 +6,14 @@
 namespace holdfast::values {
 namespace {
 
-TEST(Type, HasTheNameOfTheWire) {
+TEST(Type, ConvertsToAndFromWireNames) {
   for (int i = 0; i <= static_cast<int>(Type::kBinarySet); ++i) {
     const auto type = static_cast<Type>(i);
-    EXPECT_EQ(TypeNamed(TypeName(type)), type);
+    EXPECT_EQ(ParseType(TypeName(type)), type);
   }
   EXPECT_STREQ(TypeName(Type::kBinarySet), "BS");
-  EXPECT_EQ(TypeNamed("s"), std::nullopt);
-  EXPECT_EQ(TypeNamed(""), std::nullopt);
+  EXPECT_EQ(ParseType("s"), std::nullopt);
+  EXPECT_EQ(ParseType(""), std::nullopt);
 }
 
 TEST(Map, KeepsAttributesByName) {
@@ -38,7 +39,7 @@ TEST(Map, KeepsAttributesByName) {
   EXPECT_EQ(map.size(), 3U);
 }
 
-TEST(Value, ComparesOnlyWhatHasAnOrder) {
+TEST(Value, ComparesOnlyOrderedTypes) {
   EXPECT_EQ(Compare(String("a"), String("\xff")), std::strong_ordering::less);
   EXPECT_EQ(Compare(Number(10), Number(9)), std::strong_ordering::greater);
   EXPECT_EQ(Compare(Value{Binary{"\x80"}}, Value{Binary{"\x7f"}}), std::strong_ordering::greater);
@@ -48,7 +49,7 @@ TEST(Value, ComparesOnlyWhatHasAnOrder) {
   EXPECT_EQ(Compare(Value{List{}}, Value{List{}}), std::nullopt);
 }
 
-TEST(Value, RefusesMembersThatAreNoSet) {
+TEST(Value, RejectsEmptySetsAndDuplicates) {
   std::vector<std::string> members{"b", "a"};
   EXPECT_TRUE(SortMembers(members));
   EXPECT_EQ(members, (std::vector<std::string>{"a", "b"}));
@@ -80,7 +81,7 @@ TEST(Value, HasTheSizeThatDynamoDbCounts) {
   EXPECT_EQ(SizeOf(Map{{"pk", String("abc")}, {"n", Number(1)}}), 2U + 3 + 1 + 2);
 }
 
-TEST(Value, IsAsDeepAsWhatLiesAroundItsInnermostValue) {
+TEST(Value, DepthCountsEnclosingContainers) {
   Value value = String("leaf");
   for (int depth = 0; depth <= kDepthMax; ++depth) {
     EXPECT_EQ(DepthOf(value), depth);
