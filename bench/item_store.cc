@@ -1,3 +1,4 @@
+// Starts and fills DynamoDB-compatible servers, and builds the benchmark's requests.
 #include "item_store.h"
 
 #include <atomic>
@@ -25,7 +26,7 @@ constexpr std::string_view kItem =
     R"("state":{"S":"PENDING"},"total":{"N":"129.95"},)"
     R"("note":{"S":"Leave it with the neighbours on the left, who are at home until six in the evening."}})";
 
-constexpr int kItemsInBatch = 25;  // as many as BatchWriteItem takes
+constexpr int kItemsInBatch = 25;  // the limit of BatchWriteItem
 constexpr int kFillers = 16;
 constexpr Duration kTablePoll = Millis(10);
 constexpr Duration kTableTimeout = Seconds(10);
@@ -45,23 +46,23 @@ std::string Request(std::string_view operation, std::string_view body) {
       operation, 0, body.size(), body);
 }
 
-Exchange ExchangeOf(std::string_view operation, std::string_view body,
-                    std::size_t answer_bytes_min = 0) {
+Exchange MakeExchange(std::string_view operation, std::string_view body,
+                      std::size_t answer_bytes_min = 0) {
   return {.messages = {Message(Request(operation, body))},
           .take = TakeResponse,
           .answer_bytes_min = answer_bytes_min};
 }
 
-bool Answers(int port) {
+bool IsReady(int port) {
   const Result<FileDescriptor> store = ConnectTo(port);
-  return store.ok() && Ask(*store, "ListTables", "{}").ok();
+  return store.ok() && SendRequest(*store, "ListTables", "{}").ok();
 }
 
-// Looks more often than the server's owner does, so that a start can be timed.
-std::function<bool()> ReadyAt(int port) {
+// Polls more often than LocalServer does, so that the start time can be measured.
+std::function<bool()> ReadinessProbe(int port) {
   return [port] {
     for (int i = 0; i < kReadyPolls; ++i) {
-      if (Answers(port)) {
+      if (IsReady(port)) {
         return true;
       }
       std::this_thread::sleep_for(kReadyPoll);
@@ -70,7 +71,7 @@ std::function<bool()> ReadyAt(int port) {
   };
 }
 
-std::string BatchOf(std::uint64_t partition, int first_place) {
+std::string MakeBatch(std::uint64_t partition, int first_place) {
   std::string puts;
   for (int i = 0; i < kItemsInBatch; ++i) {
     const std::size_t at = puts.size();
@@ -83,7 +84,8 @@ std::string BatchOf(std::uint64_t partition, int first_place) {
 
 Status FillPartition(const FileDescriptor& store, std::uint64_t partition) {
   for (int place = 0; place < kItemsInPartition; place += kItemsInBatch) {
-    if (const Result<std::string> put = Ask(store, "BatchWriteItem", BatchOf(partition, place));
+    if (const Result<std::string> put =
+            SendRequest(store, "BatchWriteItem", MakeBatch(partition, place));
         !put.ok()) {
       return put.error();
     }
@@ -98,7 +100,7 @@ Result<LocalServer> StartHoldfast(const std::string& program, int port, const st
       {.name = "holdfast-dynamodb",
        .command = {program, "--data-dir", folder, "--listen", fmt::format("127.0.0.1:{}", port)},
        .log_file = folder + ".log",
-       .ready = ReadyAt(port),
+       .ready = ReadinessProbe(port),
        .start_timeout = Seconds(120)});
 }
 
@@ -109,15 +111,15 @@ Result<LocalServer> StartDynalite(const std::string& installation, int port,
        .command = {installation + "/node_modules/.bin/dynalite", "--host", "127.0.0.1", "--port",
                    std::to_string(port), "--path", folder, "--createTableMs", "0"},
        .log_file = folder + ".log",
-       .ready = ReadyAt(port)});
+       .ready = ReadinessProbe(port)});
 }
 
 bool HasDynalite(const std::string& installation) {
   return ProgramExists(installation + "/node_modules/.bin/dynalite") && ProgramExists("node");
 }
 
-Result<std::string> Ask(const FileDescriptor& store, std::string_view operation,
-                        std::string_view body) {
+Result<std::string> SendRequest(const FileDescriptor& store, std::string_view operation,
+                                std::string_view body) {
   if (Status sent = SendAll(store, Request(operation, body)); !sent.ok()) {
     return sent.error();
   }
@@ -139,11 +141,12 @@ Status CreateTable(int port) {
   if (!store.ok()) {
     return store.error();
   }
-  if (const Result<std::string> made = Ask(*store, "CreateTable", kTable); !made.ok()) {
+  if (const Result<std::string> made = SendRequest(*store, "CreateTable", kTable); !made.ok()) {
     return made.error();
   }
   for (const LoadTime end = LoadClock::now() + kTableTimeout; LoadClock::now() < end;) {
-    const Result<std::string> table = Ask(*store, "DescribeTable", R"({"TableName":"items"})");
+    const Result<std::string> table =
+        SendRequest(*store, "DescribeTable", R"({"TableName":"items"})");
     if (!table.ok()) {
       return table.error();
     }
@@ -182,19 +185,19 @@ Status Fill(int port, std::uint64_t first_partition, std::uint64_t end_partition
 }
 
 Exchange PutItem() {
-  return ExchangeOf("PutItem", fmt::format(R"({{"TableName":"items","Item":{}}})", kItem));
+  return MakeExchange("PutItem", fmt::format(R"({{"TableName":"items","Item":{}}})", kItem));
 }
 
 Exchange GetItem() {
-  return ExchangeOf("GetItem", fmt::format(R"({{"TableName":"items","Key":{}}})", kKey),
-                    kItem.size());
+  return MakeExchange("GetItem", fmt::format(R"({{"TableName":"items","Key":{}}})", kKey),
+                      kItem.size());
 }
 
 Exchange Query() {
-  return ExchangeOf("Query",
-                    R"({"TableName":"items","KeyConditionExpression":"p = :p",)"
-                    R"("ExpressionAttributeValues":{":p":{"S":"################"}}})",
-                    kItem.size() * kItemsInPartition);
+  return MakeExchange("Query",
+                      R"({"TableName":"items","KeyConditionExpression":"p = :p",)"
+                      R"("ExpressionAttributeValues":{":p":{"S":"################"}}})",
+                      kItem.size() * kItemsInPartition);
 }
 
 Exchange TransactPuts(int count) {
@@ -203,8 +206,8 @@ Exchange TransactPuts(int count) {
     puts +=
         fmt::format(R"({}{{"Put":{{"TableName":"items","Item":{}}}}})", i == 0 ? "" : ",", kItem);
   }
-  // SDKs send a token of their own with each.
-  return ExchangeOf(
+  // SDKs generate a token for each transaction, so the benchmark does too.
+  return MakeExchange(
       "TransactWriteItems",
       fmt::format(R"({{"TransactItems":[{}],"ClientRequestToken":"{}"}})", puts, kPartitionMark));
 }

@@ -1,6 +1,5 @@
-// Stores that speak DynamoDB's protocol: started on loopback, given a table and filled, and the
-// requests that a load sends them. All have the headers that clients send, with a signature that
-// nobody checks.
+// Benchmark support for DynamoDB-compatible servers: it starts them on loopback, creates and fills
+// a table, and builds requests. The requests have the usual SDK headers, with a dummy signature.
 #pragma once
 
 #include <cstdint>
@@ -14,23 +13,23 @@
 
 namespace holdfast::bench {
 
-// `folder`: of the data, and of the log beside it.
+// `folder` is the data directory. The log file is written next to it.
 Result<LocalServer> StartHoldfast(const std::string& program, int port, const std::string& folder);
-// `installation`: where npm installed it.
+// `installation` is the folder into which npm installed dynalite.
 Result<LocalServer> StartDynalite(const std::string& installation, int port,
                                   const std::string& folder);
 bool HasDynalite(const std::string& installation);
 
-// Sends a request and waits for the answer. kUnavailable with the text of an error.
-Result<std::string> Ask(const FileDescriptor& store, std::string_view operation,
-                        std::string_view body);
+// Sends a request and returns the response body. An error response becomes kUnavailable.
+Result<std::string> SendRequest(const FileDescriptor& store, std::string_view operation,
+                                std::string_view body);
 
-// A table of items with 150 bytes, which has none yet. Returns when it can be used.
+// Creates the empty benchmark table, whose items have 150 bytes, and waits until it is active.
 Status CreateTable(int port);
-// Puts the items of these partitions.
+// Puts all items of the partitions in [first_partition, end_partition).
 Status Fill(int port, std::uint64_t first_partition, std::uint64_t end_partition);
 
-// Exchanges of one request. A query is for all items of a partition.
+// These return exchanges of one request each. The query reads all items of a partition.
 Exchange PutItem();
 Exchange GetItem();
 Exchange Query();

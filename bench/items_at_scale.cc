@@ -1,5 +1,5 @@
-// How holdfast-dynamodb does with many items: fills a table, starts the server again, and measures
-// the start, its memory, gets and queries. Each size is filled up from the one before.
+// Benchmarks holdfast-dynamodb with many items. For each size, it grows the table, restarts the
+// server, and measures start time, memory, gets and queries.
 #include <algorithm>
 #include <cstdint>
 #include <filesystem>
@@ -22,7 +22,7 @@
 namespace holdfast::bench {
 namespace {
 
-constexpr std::uint64_t kPartitionsInStep = 10'000;  // between two lines about the progress
+constexpr std::uint64_t kPartitionsInStep = 10'000;  // between two progress lines
 
 struct Options {
   std::string holdfast;
@@ -54,17 +54,17 @@ double ResidentMegabytes(const LocalServer& server) {
   return usage.has_value() ? Megabytes(static_cast<std::uintmax_t>(usage->resident_bytes)) : 0;
 }
 
-// The compactions that a load leaves behind are over, or a minute is.
+// Waits up to a minute for the compactions that a load leaves behind.
 void WaitUntilQuiet(const LocalServer& server) {
-  constexpr Duration kLook = Millis(500);
+  constexpr Duration kPollInterval = Millis(500);
   Duration before{0};
-  for (int looks = 0; looks < 120; ++looks) {
+  for (int polls = 0; polls < 120; ++polls) {
     const std::optional<ProcessUsage> usage = SampleProcess(server.pid());
-    if (!usage.has_value() || usage->cpu - before < kLook / 20) {
+    if (!usage.has_value() || usage->cpu - before < kPollInterval / 20) {
       return;
     }
     before = usage->cpu;
-    std::this_thread::sleep_for(kLook);
+    std::this_thread::sleep_for(kPollInterval);
   }
 }
 
@@ -180,12 +180,13 @@ int main(int argc, char** argv) {
       std::filesystem::absolute(argv[0]).parent_path().string() + "/holdfast-dynamodb";
   CLI::App app("holdfast-dynamodb with many items: start, memory, gets and queries.",
                "items_at_scale");
-  app.add_option("--holdfast", options.holdfast, "The program (holdfast-dynamodb beside this one)");
-  app.add_option("--work-dir", options.work_dir, "For the data, on a disk (.)");
-  app.add_option("--items", options.items, "One or more numbers (1000000,10000000)")
+  app.add_option("--holdfast", options.holdfast,
+                 "Path of holdfast-dynamodb (next to this program)");
+  app.add_option("--work-dir", options.work_dir, "Directory for the data; must be on a disk (.)");
+  app.add_option("--items", options.items, "Table sizes to measure (1000000,10000000)")
       ->delimiter(',')
       ->check(CLI::Range(100, 1'000'000'000));
-  app.add_option("--seconds", options.seconds, "For gets, and again for queries (5)")
+  app.add_option("--seconds", options.seconds, "Duration of each measurement (5)")
       ->check(CLI::Range(0.1, 600.0));
   CLI11_PARSE(app, argc, argv);
   const holdfast::Status done = bench::Run(std::move(options));

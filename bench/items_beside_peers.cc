@@ -1,6 +1,6 @@
-// Items in holdfast-dynamodb, beside its peers in one run: single puts and gets against dynalite,
-// transactions of four puts against PostgreSQL and a bare fdatasync. Starts its servers on loopback
-// with their data on the same disk.
+// Compares holdfast-dynamodb with other systems in one run: single puts and gets with dynalite, and
+// transactions of four puts with PostgreSQL and a bare fdatasync. All servers run on loopback and
+// store their data on the same disk.
 #include <algorithm>
 #include <filesystem>
 #include <functional>
@@ -27,7 +27,7 @@ namespace holdfast::bench {
 namespace {
 
 constexpr int kPutsInTransaction = 4;
-constexpr std::uint64_t kPartitions = 100;  // that are there from the beginning
+constexpr std::uint64_t kPartitions = 100;  // filled before the measurement
 constexpr std::size_t kBlockBytes = 4096;
 constexpr std::size_t kBlocks = 1024;
 
@@ -41,18 +41,18 @@ struct Options {
   double seconds = 2;
 };
 
-// Does one kind of work in one system.
+// Runs one workload on one system.
 struct Contender {
   std::string system;
   std::function<Result<LoadResult>(int clients)> run;
-  bool only_alone = false;  // with one client
+  bool single_client_only = false;
 };
-struct Work {
+struct Workload {
   std::string name;
-  std::vector<Contender> contenders;  // ours first
+  std::vector<Contender> contenders;  // Holdfast is the first.
 };
 
-// The measurements of a contender with one number of clients, one for each round.
+// The results of one contender with one number of clients, one per round.
 struct Row {
   const Contender* contender;
   std::vector<LoadResult> rounds;
@@ -69,7 +69,7 @@ double Median(const Row& row, const std::function<double(const LoadResult&)>& va
   return Median(std::move(values));
 }
 
-// Of what `value` makes of both in the same round: median and range.
+// Applies `value` to both results of each round, and formats the median and range.
 std::string Compare(const Row& ours, const Row& theirs,
                     const std::function<double(const LoadResult&, const LoadResult&)>& value) {
   std::vector<double> values;
@@ -80,7 +80,7 @@ std::string Compare(const Row& ours, const Row& theirs,
   return fmt::format("{:.2f} ({:.2f}..{:.2f})", Median(values), *least, *most);
 }
 
-// Writes and syncs a block again and again, in a file that has been written before.
+// Repeatedly overwrites and syncs one block of a preallocated file.
 Result<LoadResult> RunSyncs(const std::string& path, const LoadTimes& times) {
   const FileDescriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   const std::string block(kBlockBytes, 'x');
@@ -128,17 +128,17 @@ class Bench {
     fmt::print(
         "| work | clients | system | per second | p50 ms | p99 ms | holdfast does times as many | "
         "CPU s server | generator |\n|---|---|---|---|---|---|---|---|---|\n");
-    for (const Work& work :
+    for (const Workload& workload :
          {SingleItems("PutItem", PutItem()), SingleItems("GetItem", GetItem()), Transactions()}) {
       for (const int clients : options_.clients) {
-        if (Status done = Measure(work, clients); !done.ok()) {
+        if (Status done = Measure(workload, clients); !done.ok()) {
           return done;
         }
       }
     }
-    if (!beyond_sync_.empty()) {
+    if (!latency_above_sync_.empty()) {
       fmt::print("\np50 of one client's transaction, less that of fdatasync alone: {} ms\n",
-                 beyond_sync_);
+                 latency_above_sync_);
     }
     return {};
   }
@@ -174,7 +174,7 @@ class Bench {
       return added;
     }
     if (!HasDynalite(options_.dynalite)) {
-      LeaveOut("dynalite", options_.dynalite);
+      PrintSkipped("dynalite", options_.dynalite);
       return {};
     }
     return Add("dynalite, not synced", (*ports)[1],
@@ -193,7 +193,7 @@ class Bench {
 
   Status StartPostgres() {
     if (!HasPostgres(options_.postgres)) {
-      LeaveOut("PostgreSQL", options_.postgres);
+      PrintSkipped("PostgreSQL", options_.postgres);
       return {};
     }
     Result<PostgresCluster> cluster = PostgresCluster::Create(options_.postgres, options_.work_dir);
@@ -212,7 +212,7 @@ class Bench {
     return CreateRowTable(*rows_);
   }
 
-  static void LeaveOut(const std::string& system, const std::string& where) {
+  static void PrintSkipped(const std::string& system, const std::string& where) {
     fmt::print("{} is left out: it is not in '{}'\n", system, where);
   }
 
@@ -222,40 +222,40 @@ class Bench {
             }};
   }
 
-  Work SingleItems(const std::string& name, const Exchange& exchange) {
-    Work work{name, {}};
+  Workload SingleItems(const std::string& name, const Exchange& exchange) {
+    Workload workload{name, {}};
     for (const Store& store : stores_) {
-      work.contenders.push_back(On(store, exchange, old_keys_));
+      workload.contenders.push_back(On(store, exchange, old_keys_));
     }
-    return work;
+    return workload;
   }
 
-  // dynalite has none.
-  Work Transactions() {
-    Work work{"transaction of 4 puts",
-              {On(stores_.front(), TransactPuts(kPutsInTransaction), new_keys_)}};
+  // dynalite does not support transactions.
+  Workload Transactions() {
+    Workload workload{"transaction of 4 puts",
+                      {On(stores_.front(), TransactPuts(kPutsInTransaction), new_keys_)}};
     if (rows_.has_value()) {
       for (const auto& [name, form] :
            {std::pair("PostgreSQL, a round trip for each statement", RowForm::kRoundTrips),
             std::pair("PostgreSQL, pipelined", RowForm::kPipelined),
             std::pair("PostgreSQL, one statement", RowForm::kOneStatement)}) {
-        work.contenders.push_back({name, [this, form = form](int clients) {
-                                     return RunRowLoad(*rows_, clients, form, kPutsInTransaction,
-                                                       new_keys_, times_);
-                                   }});
+        workload.contenders.push_back({name, [this, form = form](int clients) {
+                                         return RunRowLoad(*rows_, clients, form,
+                                                           kPutsInTransaction, new_keys_, times_);
+                                       }});
       }
     }
-    work.contenders.push_back(
+    workload.contenders.push_back(
         {"fdatasync alone", [this](int) { return RunSyncs(folder_->path() + "/blocks", times_); },
          true});
-    return work;
+    return workload;
   }
 
-  // The contenders take turns, in another order in each round.
-  Status Measure(const Work& work, int clients) {
+  // The contenders run one after the other, in a different order in each round.
+  Status Measure(const Workload& workload, int clients) {
     std::vector<Row> rows;
-    for (const Contender& contender : work.contenders) {
-      if (clients == 1 || !contender.only_alone) {
+    for (const Contender& contender : workload.contenders) {
+      if (clients == 1 || !contender.single_client_only) {
         rows.push_back({&contender, {}});
       }
     }
@@ -268,17 +268,17 @@ class Bench {
         }
         if (!result->refusals.empty()) {
           return UnavailableError(fmt::format(
-              "{}, {}, {} clients: {} errors, among them {}", row.contender->system, work.name,
+              "{}, {}, {} clients: {} errors, among them {}", row.contender->system, workload.name,
               clients, Total(result->refusals), result->refusals.begin()->first));
         }
         row.rounds.push_back(std::move(*result));
       }
     }
-    Print(work, clients, rows);
+    Print(workload, clients, rows);
     return {};
   }
 
-  void Print(const Work& work, int clients, const std::vector<Row>& rows) {
+  void Print(const Workload& workload, int clients, const std::vector<Row>& rows) {
     for (const Row& row : rows) {
       const auto cpu = [&](double LoadResult::*percent) {
         return Median(row, [=](const LoadResult& one) { return one.*percent / 100 * one.seconds; });
@@ -289,16 +289,16 @@ class Bench {
               : Compare(rows.front(), row, [](const LoadResult& ours, const LoadResult& theirs) {
                   return ours.ops_per_s / theirs.ops_per_s;
                 });
-      fmt::print("| {} | {} | {} | {:.0f} | {:.3f} | {:.3f} | {} | {:.2f} | {:.2f} |\n", work.name,
-                 clients, row.contender->system,
+      fmt::print("| {} | {} | {} | {:.0f} | {:.3f} | {:.3f} | {} | {:.2f} | {:.2f} |\n",
+                 workload.name, clients, row.contender->system,
                  Median(row, [](const LoadResult& one) { return one.ops_per_s; }),
                  Median(row, [](const LoadResult& one) { return one.acquire.p50_ms; }),
                  Median(row, [](const LoadResult& one) { return one.acquire.p99_ms; }), ratio,
                  cpu(&LoadResult::server_cpu_percent), cpu(&LoadResult::client_cpu_percent));
     }
     std::fflush(stdout);
-    if (rows.back().contender->only_alone) {
-      beyond_sync_ =
+    if (rows.back().contender->single_client_only) {
+      latency_above_sync_ =
           Compare(rows.front(), rows.back(), [](const LoadResult& ours, const LoadResult& sync) {
             return ours.acquire.p50_ms - sync.acquire.p50_ms;
           });
@@ -309,12 +309,13 @@ class Bench {
   const LoadTimes times_;
   Keys old_keys_ = Keys::Any(kPartitions);
   Keys new_keys_ = Keys::New();
-  std::string beyond_sync_;
+  std::string latency_above_sync_;
   std::optional<ScratchDirectory> folder_;
   std::optional<PostgresCluster> cluster_;
   std::optional<RowServer> rows_;
-  std::vector<Store> stores_;         // ours first
-  std::vector<LocalServer> servers_;  // last, so that they end before their data goes
+  std::vector<Store> stores_;  // Holdfast is the first.
+  // This is the last member, so that the servers stop before their data is removed.
+  std::vector<LocalServer> servers_;
 };
 
 }  // namespace
@@ -327,18 +328,19 @@ int main(int argc, char** argv) {
       std::filesystem::absolute(argv[0]).parent_path().string() + "/holdfast-dynamodb";
   CLI::App app("Items in holdfast-dynamodb, dynalite and PostgreSQL, in one run.",
                "items_beside_peers");
-  app.add_option("--holdfast", options.holdfast, "The program (holdfast-dynamodb beside this one)");
+  app.add_option("--holdfast", options.holdfast,
+                 "Path of holdfast-dynamodb (next to this program)");
   app.add_option("--dynalite", options.dynalite,
-                 "Where `npm install --prefix DIR dynalite@4` has put it");
+                 "The DIR of `npm install --prefix DIR dynalite@4`");
   app.add_option("--postgres", options.postgres,
                  "Folder of initdb and postgres (/usr/lib/postgresql/15/bin)");
-  app.add_option("--work-dir", options.work_dir, "For all data, on a disk (.)");
-  app.add_option("--clients", options.clients, "Each with a connection (1,16,64)")
+  app.add_option("--work-dir", options.work_dir, "Directory for the data; must be on a disk (.)");
+  app.add_option("--clients", options.clients, "Numbers of clients, one connection each (1,16,64)")
       ->delimiter(',')
       ->check(CLI::Range(1, 1000));
-  app.add_option("--rounds", options.rounds, "Of which the medians are shown (5)")
+  app.add_option("--rounds", options.rounds, "Number of rounds; medians are reported (5)")
       ->check(CLI::Range(1, 1000));
-  app.add_option("--seconds", options.seconds, "For each measurement (2)")
+  app.add_option("--seconds", options.seconds, "Duration of each measurement (2)")
       ->check(CLI::Range(0.1, 600.0));
   CLI11_PARSE(app, argc, argv);
   const holdfast::Status done = bench::Bench(std::move(options)).Run();

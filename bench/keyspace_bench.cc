@@ -1,5 +1,5 @@
-// Keyspaces by themselves: one turn of four puts, beside the bare sync that it needs, and gets
-// among few and many items. Files lie in the current folder, since the disk is what counts.
+// Benchmarks the keyspaces alone: a commit of four puts compared with a bare sync, and gets among
+// few and many items. The files are created in the current folder, which selects the disk.
 #include <cstdint>
 #include <cstdlib>
 #include <filesystem>
@@ -42,7 +42,7 @@ std::unique_ptr<Keyspace> Make(std::int64_t engine, const Folder& folder) {
                            : keyspace::OpenRocksKeyspace(folder.path() + "/data", {}).value();
 }
 
-// 100 bytes or more, in an order that looks random.
+// Returns a change of `bytes` bytes with a pseudo-random key.
 Change Item(std::uint64_t number, std::size_t bytes) {
   std::mt19937_64 random(number);
   std::string key = std::to_string(random());
@@ -107,7 +107,7 @@ void Get(benchmark::State& state) {
 
 BENCHMARK(AppendAndSync)->UseRealTime()->Unit(benchmark::kMicrosecond);
 BENCHMARK(WriteFour)->Arg(kMemory)->Arg(kRocks)->UseRealTime()->Unit(benchmark::kMicrosecond);
-// A fixed number, since each attempt loads all items.
+// The iteration count is fixed, because each calibration run would load all items again.
 BENCHMARK(Get)
     ->Iterations(200'000)
     ->ArgsProduct({{kMemory, kRocks}, {100'000, 1'000'000}})

@@ -1,10 +1,30 @@
-#include "dynamodb/items/requests.h"
+// Computes and sums capacity units.
+#include "dynamodb/items/capacity.h"
+
+#include <algorithm>
 
 namespace holdfast::items {
+namespace {
 
-HalfUnits Consumed::total() const {
-  HalfUnits sum = of_table;
-  for (const auto* indexes : {&of_global, &of_local}) {
+constexpr std::size_t kWriteUnitBytes = 1024;
+constexpr std::size_t kReadUnitBytes = 4096;
+
+}  // namespace
+
+HalfUnits WriteUnits(std::size_t bytes) {
+  return 2 * static_cast<HalfUnits>(
+                 std::max<std::size_t>(1, (bytes + kWriteUnitBytes - 1) / kWriteUnitBytes));
+}
+
+HalfUnits ReadUnits(std::size_t bytes, bool consistent) {
+  const std::size_t blocks =
+      std::max<std::size_t>(1, (bytes + kReadUnitBytes - 1) / kReadUnitBytes);
+  return (consistent ? 2 : 1) * static_cast<HalfUnits>(blocks);
+}
+
+HalfUnits ConsumedCapacity::total() const {
+  HalfUnits sum = table_units;
+  for (const auto* indexes : {&global_index_units, &local_index_units}) {
     for (const auto& [name, units] : *indexes) {
       sum += units;
     }
@@ -12,13 +32,13 @@ HalfUnits Consumed::total() const {
   return sum;
 }
 
-void Consumed::Add(const Consumed& other) {
-  of_table += other.of_table;
-  for (const auto& [name, units] : other.of_global) {
-    of_global[name] += units;
+void ConsumedCapacity::Add(const ConsumedCapacity& other) {
+  table_units += other.table_units;
+  for (const auto& [name, units] : other.global_index_units) {
+    global_index_units[name] += units;
   }
-  for (const auto& [name, units] : other.of_local) {
-    of_local[name] += units;
+  for (const auto& [name, units] : other.local_index_units) {
+    local_index_units[name] += units;
   }
 }
 

@@ -1,4 +1,4 @@
-// All tables at one moment, for those who read: it never changes.
+// An immutable snapshot of all table definitions, which the Store publishes for its readers.
 #pragma once
 
 #include <cstdint>
@@ -16,10 +16,10 @@ namespace holdfast::items {
 class Catalog {
  public:
   std::map<std::string, std::shared_ptr<const Table>, std::less<>> tables;
-  // Keys in the keyspace of items that a transaction holds, which is between its decision and its
-  // commit.
+  // The storage keys of items that are locked by held transactions (see Store::Hold).
   std::set<std::string, std::less<>> held;
 
+  // Returns null if the table does not exist.
   const Table* Find(std::string_view name) const {
     const auto found = tables.find(name);
     return found == tables.end() ? nullptr : found->second.get();

@@ -1,3 +1,4 @@
+// Implements the consistency check by recomputing all secondary data from the items.
 #include "dynamodb/items/consistency_check.h"
 
 #include <memory>
@@ -19,59 +20,60 @@ class Checker {
   Checker(const keyspace::View& view, std::size_t findings_max)
       : view_(view), findings_max_(findings_max) {}
 
-  Result<Checked> Run() {
-    const std::string mark(1, kTableMark);
+  Result<ConsistencyReport> Run() {
+    const std::string tag(1, kTableTag);
     const std::unique_ptr<keyspace::Cursor> cursor = view_.NewCursor();
-    for (cursor->SeekAtLeast(mark); cursor->valid() && cursor->key().substr(0, 1) == mark;
+    for (cursor->SeekAtLeast(tag); cursor->valid() && cursor->key().substr(0, 1) == tag;
          cursor->Next()) {
       const Result<Table> table = DecodeTable(cursor->value());
       if (!table.ok()) {
         return table.error();
       }
-      ++checked_.tables;
+      ++report_.tables;
       CheckTable(*table);
     }
     if (!cursor->status().ok()) {
       return cursor->status().error();
     }
-    return std::move(checked_);
+    return std::move(report_);
   }
 
  private:
   void CheckTable(const Table& table) {
     Sizes found;
-    std::int64_t ends = 0;
-    const std::string base = ItemsOf(table.id);
+    std::int64_t expiring_items = 0;
+    const std::string base = ItemPrefix(table.id);
     const std::unique_ptr<keyspace::Cursor> cursor = view_.NewCursor();
     for (cursor->SeekAtLeast(base); cursor->valid() && cursor->key().substr(0, base.size()) == base;
          cursor->Next()) {
-      ++checked_.items;
+      ++report_.items;
       const std::optional<values::Map> item = values::Decode(cursor->value());
       if (!item.has_value()) {
         Report("{}: an item is damaged", table.name);
         continue;
       }
-      if (std::holds_alternative<Fault>(PlaceOfItem(table, *item)) ||
-          PlaceOfStored(table, *item) != cursor->key()) {
+      if (std::holds_alternative<ActionError>(StorageKeyForItem(table, *item)) ||
+          StorageKeyForStoredItem(table, *item) != cursor->key()) {
         Report("{}: an item lies under the key of another one", table.name);
         continue;
       }
       Add(found[0], *item);
       for (const Index& index : table.indexes) {
-        if (index.state == State::kActive) {
+        if (index.state == IndexState::kActive) {
           CheckEntry(table, index, *item, found[index.id]);
         }
       }
-      if (!table.expiry_attribute.empty() && ExpiryOf(table, *item).has_value()) {
-        ++ends;
-        if (table.expiry_filled) {
-          Expect(ExpiryKey(table, *ExpiryOf(table, *item), *item), {}, table.name, "time to live");
+      if (!table.expiry_attribute.empty() && ExpiryTime(table, *item).has_value()) {
+        ++expiring_items;
+        if (table.expiry_backfilled) {
+          Expect(ExpiryKey(table, *ExpiryTime(table, *item), *item), {}, table.name,
+                 "time to live");
         }
       }
     }
     CheckSizes(table, found);
-    if (table.expiry_filled && !table.expiry_attribute.empty() &&
-        CountOf(ExpiriesOf(table.id, table.expiry_id)) != ends) {
+    if (table.expiry_backfilled && !table.expiry_attribute.empty() &&
+        CountKeys(ExpiryPrefix(table.id, table.expiry_id)) != expiring_items) {
       Report("{}: there are times to live without an item", table.name);
     }
   }
@@ -82,13 +84,13 @@ class Checker {
   }
 
   void CheckEntry(const Table& table, const Index& index, const values::Map& item, Size& size) {
-    if (!IsIn(index, item)) {
+    if (!IsInIndex(index, item)) {
       return;
     }
-    ++checked_.entries;
-    const values::Map projection = ProjectionOf(table, index, item);
+    ++report_.entries;
+    const values::Map projection = ProjectForIndex(table, index, item);
     Add(size, projection);
-    Expect(PlaceOfEntry(table, index, item), values::Encode(projection), table.name, index.name);
+    Expect(IndexEntryKey(table, index, item), values::Encode(projection), table.name, index.name);
   }
 
   void Expect(const std::string& key, const std::string& value, const std::string& table,
@@ -100,7 +102,7 @@ class Checker {
   }
 
   void CheckSizes(const Table& table, const Sizes& found) {
-    const Result<std::optional<std::string>> bytes = view_.Get(CountsKey(table.id));
+    const Result<std::optional<std::string>> bytes = view_.Get(SizesKey(table.id));
     Sizes stored = bytes.ok() && bytes->has_value() ? DecodeSizes(**bytes) : Sizes();
     for (const auto& [id, size] : found) {
       if (stored[id].count != size.count || stored[id].bytes != size.bytes) {
@@ -111,13 +113,14 @@ class Checker {
     for (const Index& index : table.indexes) {
       const auto size = found.find(index.id);
       const std::int64_t expected = size == found.end() ? 0 : size->second.count;
-      if (index.state == State::kActive && CountOf(EntriesOf(table.id, index.id)) != expected) {
+      if (index.state == IndexState::kActive &&
+          CountKeys(IndexPrefix(table.id, index.id)) != expected) {
         Report("{}: index {} has entries without an item", table.name, index.name);
       }
     }
   }
 
-  std::int64_t CountOf(const std::string& base) const {
+  std::int64_t CountKeys(const std::string& base) const {
     std::int64_t count = 0;
     const std::unique_ptr<keyspace::Cursor> cursor = view_.NewCursor();
     for (cursor->SeekAtLeast(base); cursor->valid() && cursor->key().substr(0, base.size()) == base;
@@ -129,20 +132,21 @@ class Checker {
 
   template <typename... T>
   void Report(fmt::format_string<T...> text, T&&... arguments) {
-    if (checked_.findings.size() < findings_max_) {
-      checked_.findings.push_back(fmt::format(text, std::forward<T>(arguments)...));
+    if (report_.findings.size() < findings_max_) {
+      report_.findings.push_back(fmt::format(text, std::forward<T>(arguments)...));
     }
   }
 
   const keyspace::View& view_;
   const std::size_t findings_max_;
-  Checked checked_;
+  ConsistencyReport report_;
 };
 
 }  // namespace
 
-Result<Checked> CheckAll(const keyspace::Keyspace& keyspace, std::size_t findings_max) {
-  const std::unique_ptr<keyspace::View> view = keyspace.Look();
+Result<ConsistencyReport> CheckConsistency(const keyspace::Keyspace& keyspace,
+                                           std::size_t findings_max) {
+  const std::unique_ptr<keyspace::View> view = keyspace.NewView();
   return Checker(*view, findings_max).Run();
 }
 

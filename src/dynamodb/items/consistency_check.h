@@ -1,6 +1,5 @@
-// Looks at everything that a keyspace holds and says what does not fit together: items against
-// their indexes, times to live and the sizes of their tables. For tests, and for operators after a
-// repair.
+// Checks that the indexes, expiry records and table sizes in a keyspace match its items. Tests use
+// it, and so does `holdfast-dynamodb --check`.
 #pragma once
 
 #include <cstdint>
@@ -11,14 +10,15 @@
 
 namespace holdfast::items {
 
-struct Checked {
+struct ConsistencyReport {
   std::uint64_t tables = 0;
   std::uint64_t items = 0;
-  std::uint64_t entries = 0;          // of indexes
-  std::vector<std::string> findings;  // empty: all is well
+  std::uint64_t entries = 0;          // index entries
+  std::vector<std::string> findings;  // empty if the data is consistent
 };
 
-// Reads all of it, in memory that does not grow with it. At most `findings_max` are listed.
-Result<Checked> CheckAll(const keyspace::Keyspace& keyspace, std::size_t findings_max = 20);
+// Reads the whole keyspace in constant memory, and reports at most `findings_max` findings.
+Result<ConsistencyReport> CheckConsistency(const keyspace::Keyspace& keyspace,
+                                           std::size_t findings_max = 20);
 
 }  // namespace holdfast::items

@@ -1,5 +1,5 @@
-// What the store keeps besides an item and because of it: entries of its table's indexes, and the
-// time at which it ends.
+// Maintains the secondary records of an item: its entries in the table's indexes, and its expiry
+// record if the table has a time to live.
 #pragma once
 
 #include <cstdint>
@@ -13,24 +13,24 @@
 
 namespace holdfast::items {
 
-// Adds what follows when an item changes; null: there is none. The same bytes are not written
-// again. Adds what the indexes cost to `consumed`. The turn knows
-// what an index has that is being filled.
-void AddDerived(const Table& table, const values::Map* before, const values::Map* after,
-                const Turn& turn, Draft& draft, Consumed& consumed);
+// Adds the secondary changes for an item that changes from `before` to `after`, where null means
+// that it does not exist. Unchanged entries are not rewritten. The capacity of the index writes is
+// added to `consumed`. `buffer` is read to see which entries a backfilling index already has.
+void AddSecondaryUpdates(const Table& table, const values::Map* before, const values::Map* after,
+                         const WriteBuffer& buffer, WriteSet& write_set,
+                         ConsumedCapacity& consumed);
 
-// The entry of one index, for items that were there before it.
-void AddEntry(const Table& table, const Index& index, const values::Map& item, Draft& draft);
+// Adds the entry of one index for an item that is older than the index.
+void AddIndexEntry(const Table& table, const Index& index, const values::Map& item,
+                   WriteSet& write_set);
 
-// What an index holds of an item.
-values::Map ProjectionOf(const Table& table, const Index& index, const values::Map& item);
+// Returns the attributes of the item that the index stores.
+values::Map ProjectForIndex(const Table& table, const Index& index, const values::Map& item);
 
-// Seconds since 1970 at which the item ends by its table's time to live.
-std::optional<std::int64_t> ExpiryOf(const Table& table, const values::Map& item);
+// Returns the item's expiry time in seconds since 1970, or nullopt if its time-to-live attribute is
+// missing or not a non-negative integer.
+std::optional<std::int64_t> ExpiryTime(const Table& table, const values::Map& item);
+// Returns the key of the record that schedules the item for deletion at the time `at`.
 std::string ExpiryKey(const Table& table, std::int64_t at, const values::Map& item);
-
-// Capacity units for so many bytes: begun kilobytes, and at least one.
-HalfUnits WriteUnits(std::size_t bytes);
-HalfUnits ReadUnits(std::size_t bytes, bool consistent);
 
 }  // namespace holdfast::items

@@ -1,3 +1,4 @@
+// Validates key attributes against a table's schema and builds storage keys from them.
 #include "dynamodb/items/keys.h"
 
 #include <algorithm>
@@ -17,39 +18,41 @@ std::size_t BytesOf(const values::Value& value) {
     return text->size();
   }
   const auto* binary = value.As<values::Binary>();
-  return binary == nullptr ? 1 : binary->bytes.size();  // a number is never empty
+  return binary == nullptr ? 1 : binary->bytes.size();  // A number is never empty.
 }
 
-std::optional<Fault> CheckEmpty(const KeyPart& part, const values::Value& value) {
+std::optional<ActionError> CheckEmpty(const KeyPart& part, const values::Value& value) {
   if (BytesOf(value) > 0) {
     return std::nullopt;
   }
   const char* type = part.type == values::Type::kString ? "string" : "binary";
-  return Fault{.message = fmt::format(
-                   "One or more parameter values are not valid. The AttributeValue for a key "
-                   "attribute cannot contain an empty {} value. Key: {}",
-                   type, part.name),
-               .whole = true};
+  return ActionError{.message = fmt::format(
+                         "One or more parameter values are not valid. The AttributeValue for a key "
+                         "attribute cannot contain an empty {} value. Key: {}",
+                         type, part.name),
+                     .rejects_transaction = true};
 }
 
-std::optional<Fault> CheckLength(const values::Value& partition, const values::Value* sort) {
+std::optional<ActionError> CheckLength(const values::Value& partition, const values::Value* sort) {
   if (BytesOf(partition) > kPartitionKeyBytesMax) {
-    return Fault{.message = fmt::format(
-                     "One or more parameter values were invalid: Size of hashkey has exceeded the "
-                     "maximum size limit of{} bytes",
-                     kPartitionKeyBytesMax)};
+    return ActionError{
+        .message = fmt::format(
+            "One or more parameter values were invalid: Size of hashkey has exceeded the "
+            "maximum size limit of{} bytes",
+            kPartitionKeyBytesMax)};
   }
   if (sort != nullptr && BytesOf(*sort) > kSortKeyBytesMax) {
-    return Fault{.message = fmt::format(
-                     "One or more parameter values were invalid: Aggregated size of all range keys "
-                     "has exceeded the size limit of {} bytes",
-                     kSortKeyBytesMax)};
+    return ActionError{
+        .message = fmt::format(
+            "One or more parameter values were invalid: Aggregated size of all range keys "
+            "has exceeded the size limit of {} bytes",
+            kSortKeyBytesMax)};
   }
   return std::nullopt;
 }
 
-std::string Place(std::string_view base, const values::Value& partition,
-                  const values::Value* sort) {
+std::string BuildStorageKey(std::string_view base, const values::Value& partition,
+                            const values::Value* sort) {
   std::string key = PartitionPrefix(base, partition);
   if (sort != nullptr) {
     values::AppendOrdered(*sort, key);
@@ -57,54 +60,56 @@ std::string Place(std::string_view base, const values::Value& partition,
   return key;
 }
 
-// Of values that are there and have their types.
-Or<std::string> CheckedPlace(const Table& table, const values::Value& partition,
-                             const values::Value* sort) {
-  if (std::optional<Fault> empty = CheckEmpty(table.key.partition, partition)) {
+// Checks the lengths of the key values, whose types must already match the schema.
+ActionResult<std::string> CheckedStorageKey(const Table& table, const values::Value& partition,
+                                            const values::Value* sort) {
+  if (std::optional<ActionError> empty = CheckEmpty(table.key.partition, partition)) {
     return std::move(*empty);
   }
   if (sort != nullptr) {
-    if (std::optional<Fault> empty = CheckEmpty(*table.key.sort, *sort)) {
+    if (std::optional<ActionError> empty = CheckEmpty(*table.key.sort, *sort)) {
       return std::move(*empty);
     }
   }
-  if (std::optional<Fault> too_long = CheckLength(partition, sort)) {
+  if (std::optional<ActionError> too_long = CheckLength(partition, sort)) {
     return std::move(*too_long);
   }
-  return Place(ItemsOf(table.id), partition, sort);
+  return BuildStorageKey(ItemPrefix(table.id), partition, sort);
 }
 
-std::optional<Fault> CheckPart(const KeyPart& part, const values::Map& item) {
+std::optional<ActionError> CheckPart(const KeyPart& part, const values::Map& item) {
   const values::Value* value = item.Find(part.name);
   if (value == nullptr) {
-    return Fault{.message = fmt::format(
-                     "One or more parameter values were invalid: Missing the key {} in the item",
-                     part.name)};
+    return ActionError{
+        .message =
+            fmt::format("One or more parameter values were invalid: Missing the key {} in the item",
+                        part.name)};
   }
   if (value->type() != part.type) {
-    return Fault{.message = fmt::format(
-                     "One or more parameter values were invalid: Type mismatch for key {} "
-                     "expected: {} actual: {}",
-                     part.name, TypeName(part.type), TypeName(value->type()))};
+    return ActionError{.message = fmt::format(
+                           "One or more parameter values were invalid: Type mismatch for key {} "
+                           "expected: {} actual: {}",
+                           part.name, TypeName(part.type), TypeName(value->type()))};
   }
   return std::nullopt;
 }
 
-std::optional<Fault> CheckIndexPart(const Index& index, const KeyPart& part,
-                                    const values::Map& item) {
+std::optional<ActionError> CheckIndexPart(const Index& index, const KeyPart& part,
+                                          const values::Map& item) {
   const values::Value* value = item.Find(part.name);
   if (value == nullptr) {
     return std::nullopt;
   }
   if (value->type() != part.type) {
-    return Fault{.message = fmt::format(
-                     "One or more parameter values were invalid: Type mismatch for Index Key {} "
-                     "Expected: {} Actual: {} IndexName: {}",
-                     part.name, TypeName(part.type), TypeName(value->type()), index.name)};
+    return ActionError{
+        .message =
+            fmt::format("One or more parameter values were invalid: Type mismatch for Index Key {} "
+                        "Expected: {} Actual: {} IndexName: {}",
+                        part.name, TypeName(part.type), TypeName(value->type()), index.name)};
   }
   if (BytesOf(*value) == 0) {
     const char* type = part.type == values::Type::kString ? "string" : "binary";
-    return Fault{
+    return ActionError{
         .message = fmt::format(
             "One or more parameter values are not valid. A value specified for a secondary "
             "index key is not supported. The AttributeValue for a key attribute cannot "
@@ -112,6 +117,13 @@ std::optional<Fault> CheckIndexPart(const Index& index, const KeyPart& part,
             type, index.name, part.name)};
   }
   return std::nullopt;
+}
+
+void AppendPrimaryKey(const Table& table, const values::Map& item, std::string& out) {
+  values::AppendOrdered(*item.Find(table.key.partition.name), out);
+  if (table.key.sort.has_value()) {
+    values::AppendOrdered(*item.Find(table.key.sort->name), out);
+  }
 }
 
 void CopyAttribute(const KeyPart& part, const values::Map& from, values::Map& to) {
@@ -129,7 +141,7 @@ void CopyKey(const KeySchema& key, const values::Map& from, values::Map& to) {
 
 }  // namespace
 
-Or<std::string> PlaceOfKey(const Table& table, const values::Map& key) {
+ActionResult<std::string> StorageKeyForKey(const Table& table, const values::Map& key) {
   const values::Value* partition = key.Find(table.key.partition.name);
   const values::Value* sort = table.key.sort.has_value() ? key.Find(table.key.sort->name) : nullptr;
   const bool fits =
@@ -137,52 +149,52 @@ Or<std::string> PlaceOfKey(const Table& table, const values::Map& key) {
       partition->type() == table.key.partition.type &&
       (!table.key.sort.has_value() || (sort != nullptr && sort->type() == table.key.sort->type));
   if (!fits) {
-    return Fault{.message = kKeyMismatch};
+    return ActionError{.message = kKeyMismatch};
   }
-  return CheckedPlace(table, *partition, sort);
+  return CheckedStorageKey(table, *partition, sort);
 }
 
-Or<std::string> PlaceOfItem(const Table& table, const values::Map& item) {
-  if (std::optional<Fault> fault = CheckPart(table.key.partition, item)) {
-    return std::move(*fault);
+ActionResult<std::string> StorageKeyForItem(const Table& table, const values::Map& item) {
+  if (std::optional<ActionError> error = CheckPart(table.key.partition, item)) {
+    return std::move(*error);
   }
   if (table.key.sort.has_value()) {
-    if (std::optional<Fault> fault = CheckPart(*table.key.sort, item)) {
-      return std::move(*fault);
+    if (std::optional<ActionError> error = CheckPart(*table.key.sort, item)) {
+      return std::move(*error);
     }
   }
-  return CheckedPlace(table, *item.Find(table.key.partition.name),
-                      table.key.sort.has_value() ? item.Find(table.key.sort->name) : nullptr);
+  return CheckedStorageKey(table, *item.Find(table.key.partition.name),
+                           table.key.sort.has_value() ? item.Find(table.key.sort->name) : nullptr);
 }
 
-std::string PlaceOfStored(const Table& table, const values::Map& item) {
-  return Place(ItemsOf(table.id), *item.Find(table.key.partition.name),
-               table.key.sort.has_value() ? item.Find(table.key.sort->name) : nullptr);
+std::string StorageKeyForStoredItem(const Table& table, const values::Map& item) {
+  return BuildStorageKey(ItemPrefix(table.id), *item.Find(table.key.partition.name),
+                         table.key.sort.has_value() ? item.Find(table.key.sort->name) : nullptr);
 }
 
-std::optional<Fault> CheckIndexKeys(const Table& table, const values::Map& item) {
+std::optional<ActionError> CheckIndexKeys(const Table& table, const values::Map& item) {
   for (const Index& index : table.indexes) {
-    if (std::optional<Fault> fault = CheckIndexPart(index, index.key.partition, item)) {
-      return fault;
+    if (std::optional<ActionError> error = CheckIndexPart(index, index.key.partition, item)) {
+      return error;
     }
     if (index.key.sort.has_value()) {
-      if (std::optional<Fault> fault = CheckIndexPart(index, *index.key.sort, item)) {
-        return fault;
+      if (std::optional<ActionError> error = CheckIndexPart(index, *index.key.sort, item)) {
+        return error;
       }
     }
     const values::Value* partition = item.Find(index.key.partition.name);
     const values::Value* sort =
         index.key.sort.has_value() ? item.Find(index.key.sort->name) : nullptr;
     if (partition != nullptr) {
-      if (std::optional<Fault> fault = CheckLength(*partition, sort)) {
-        return fault;
+      if (std::optional<ActionError> error = CheckLength(*partition, sort)) {
+        return error;
       }
     }
   }
   return std::nullopt;
 }
 
-bool IsIn(const Index& index, const values::Map& item) {
+bool IsInIndex(const Index& index, const values::Map& item) {
   const auto fits = [&item](const KeyPart& part, std::size_t bytes_max) {
     const values::Value* value = item.Find(part.name);
     return value != nullptr && value->type() == part.type && BytesOf(*value) > 0 &&
@@ -192,16 +204,10 @@ bool IsIn(const Index& index, const values::Map& item) {
          (!index.key.sort.has_value() || fits(*index.key.sort, kSortKeyBytesMax));
 }
 
-void AppendPrimaryKey(const Table& table, const values::Map& item, std::string& out) {
-  values::AppendOrdered(*item.Find(table.key.partition.name), out);
-  if (table.key.sort.has_value()) {
-    values::AppendOrdered(*item.Find(table.key.sort->name), out);
-  }
-}
-
-std::string PlaceOfEntry(const Table& table, const Index& index, const values::Map& item) {
-  std::string key = Place(EntriesOf(table.id, index.id), *item.Find(index.key.partition.name),
-                          index.key.sort.has_value() ? item.Find(index.key.sort->name) : nullptr);
+std::string IndexEntryKey(const Table& table, const Index& index, const values::Map& item) {
+  std::string key =
+      BuildStorageKey(IndexPrefix(table.id, index.id), *item.Find(index.key.partition.name),
+                      index.key.sort.has_value() ? item.Find(index.key.sort->name) : nullptr);
   AppendPrimaryKey(table, item, key);
   return key;
 }

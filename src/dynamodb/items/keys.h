@@ -1,5 +1,5 @@
-// From the attributes of an item or a key to its place in the keyspace, with what DynamoDB says of
-// those that do not fit the schema.
+// Maps the key attributes of an item to its storage key, which is its key in the keyspace.
+// Attributes that do not match the schema are rejected with DynamoDB's messages.
 #pragma once
 
 #include <optional>
@@ -12,33 +12,34 @@
 
 namespace holdfast::items {
 
-// Why an action is refused.
-struct Fault {
-  Refusal why = Refusal::kValidation;
+// The reason why a single action fails.
+struct ActionError {
+  FailureCode code = FailureCode::kValidation;
   std::string message;
-  bool whole = false;  // within a transaction, it is refused as a whole instead of with reasons
+  // If true, a transaction fails with this error directly, not with a list of cancellation reasons.
+  bool rejects_transaction = false;
   std::optional<values::Map> item = std::nullopt;
 };
 template <typename T>
-using Or = std::variant<T, Fault>;
+using ActionResult = std::variant<T, ActionError>;
 
-// Of a `Key` in a request: the key attributes and nothing else.
-Or<std::string> PlaceOfKey(const Table& table, const values::Map& key);
-// Of an item that is to be put.
-Or<std::string> PlaceOfItem(const Table& table, const values::Map& item);
-// Of an item that is stored.
-std::string PlaceOfStored(const Table& table, const values::Map& item);
+// Returns the storage key for the `Key` of a request, which must have exactly the key attributes.
+ActionResult<std::string> StorageKeyForKey(const Table& table, const values::Map& key);
+// Returns the storage key for an item that a request wants to put.
+ActionResult<std::string> StorageKeyForItem(const Table& table, const values::Map& item);
+// Returns the storage key of an item that is known to have valid key attributes.
+std::string StorageKeyForStoredItem(const Table& table, const values::Map& item);
 
-// An item may lack attributes that are keys of indexes, but what it has must fit them.
-std::optional<Fault> CheckIndexKeys(const Table& table, const values::Map& item);
-// Whether the item is in the index.
-bool IsIn(const Index& index, const values::Map& item);
+// An item may lack the key attributes of an index, but those that it has must match its schema.
+std::optional<ActionError> CheckIndexKeys(const Table& table, const values::Map& item);
+// Returns whether the item has valid key attributes for the index, and so has an entry in it.
+bool IsInIndex(const Index& index, const values::Map& item);
 
-// In the key of an index entry behind those of the index: the key of the item itself.
-void AppendPrimaryKey(const Table& table, const values::Map& item, std::string& out);
-std::string PlaceOfEntry(const Table& table, const Index& index, const values::Map& item);
+// Returns the storage key of the item's entry in the index, which it must be in. It ends with the
+// item's primary key, so that items with the same index key have separate entries.
+std::string IndexEntryKey(const Table& table, const Index& index, const values::Map& item);
 
-// The attributes of the key of the table, and of the index if there is one.
+// Returns the item's key attributes for the table and, unless `index` is null, for that index.
 values::Map KeyAttributes(const Table& table, const Index* index, const values::Map& item);
 
 }  // namespace holdfast::items

@@ -1,5 +1,5 @@
-// What lies where in the keyspace (docs/formats/items.md): the keys of tables, items, entries of
-// indexes, times at which items end, and tokens of transactions.
+// The layout of the keyspace (docs/formats/items.md): the keys of table definitions, items, index
+// entries, expiry records and transaction tokens.
 #pragma once
 
 #include <cstdint>
@@ -14,35 +14,42 @@ namespace holdfast::items {
 
 constexpr std::uint64_t kFormatVersion = 1;
 
-std::string FormatKey();  // the version of the format, and the id of the next table
+std::string FormatKey();  // This record holds the format version and the id of the next table.
+// These records hold a table's definition, and the sizes of the table and its indexes.
 std::string TableKey(std::uint32_t table);
-std::string CountsKey(std::uint32_t table);
-// What is left of a table or an index that is gone: a range of keys to be removed.
-std::string DebrisKey(std::string_view range);
+std::string SizesKey(std::uint32_t table);
+// This record marks all keys with the prefix `range` for removal, after a table or index was
+// dropped.
+std::string GarbageKey(std::string_view range);
 
-std::string ItemsOf(std::uint32_t table);  // the beginning of all keys of its items
-std::string EntriesOf(std::uint32_t table, std::uint32_t index);
-std::string ExpiriesOf(std::uint32_t table, std::uint32_t expiry);
-// Where everything lies that belongs to its items.
-std::vector<std::string> RangesOf(std::uint32_t table);
+// These return the common prefix of a table's items, an index's entries, or expiry records.
+std::string ItemPrefix(std::uint32_t table);
+std::string IndexPrefix(std::uint32_t table, std::uint32_t index);
+std::string ExpiryPrefix(std::uint32_t table, std::uint32_t expiry);
+// Returns the prefixes of all items, index entries and expiry records of the table.
+std::vector<std::string> DataPrefixes(std::uint32_t table);
+// A transaction token has two records: one for lookups, and one in order of completion time for
+// expiring it.
 std::string TokenKey(std::string_view account, std::string_view token);
 std::string TokenAgeKey(std::int64_t completed_ms, std::string_view token_key);
 
-constexpr char kTableMark = 'T';
-constexpr char kDebrisMark = 'D';
-constexpr char kTokenAgeMark = 'A';
+// The first bytes of the kinds of records that other files iterate over.
+constexpr char kTableTag = 'T';
+constexpr char kGarbageTag = 'D';
+constexpr char kTokenAgeTag = 'A';
 
-// The least key above all that begin with `prefix`.
-std::string Behind(std::string prefix);
+// Returns the smallest key that is greater than all keys with this prefix.
+std::string PrefixEnd(std::string prefix);
 
-// Items of one partition lie together, in the order of their sort keys; partitions lie in the order
-// of a hash, so that a scan can be cut into segments of about equal size.
+// Returns the prefix of one partition below `base`. Its items are adjacent and ordered by sort key.
+// Partitions are ordered by a hash, so that a scan can be split into segments of similar size.
 std::string PartitionPrefix(std::string_view base, const values::Value& partition);
-// Where the partitions begin whose hash is in the segment.
+// Returns the first key of a scan segment. For `segment == segments`, it returns the end of the
+// last.
 std::string SegmentBegin(std::string_view base, std::uint32_t segment, std::uint32_t segments);
-bool InSegment(const values::Value& partition, std::uint32_t segment, std::uint32_t segments);
 
+// Numbers in keys are big-endian, so that they sort correctly.
 void AppendBigEndian(std::uint64_t value, std::size_t bytes, std::string& out);
-std::uint64_t BigEndian(std::string_view bytes);
+std::uint64_t ReadBigEndian(std::string_view bytes);
 
 }  // namespace holdfast::items

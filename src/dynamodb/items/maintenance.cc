@@ -1,3 +1,4 @@
+// Implements the background work of the store.
 #include "dynamodb/items/maintenance.h"
 
 #include <algorithm>
@@ -13,54 +14,57 @@
 namespace holdfast::items {
 namespace {
 
-// DynamoDB leaves items alone whose time is longer ago than that, since it is rather a mistake.
+// Like DynamoDB, the store ignores expiry times that are more than five years old, because they are
+// probably mistakes.
 constexpr std::int64_t kExpiryAgeMax = std::int64_t{5} * 365 * 24 * 3600;
 
-// One range at a time, since it takes a sync of its own. True: there are more.
-bool RemoveDebris(keyspace::Keyspace& keyspace, const keyspace::View& view, Turn& turn) {
+// Removes one range of a deleted table or index, since each removal needs its own sync. Returns
+// true if more ranges remain.
+bool RemoveGarbage(keyspace::Keyspace& keyspace, const keyspace::View& view, WriteBuffer& buffer) {
   const std::unique_ptr<keyspace::Cursor> cursor = view.NewCursor();
-  const std::string mark(1, kDebrisMark);
-  const auto found = [&] { return cursor->valid() && cursor->key().substr(0, 1) == mark; };
-  cursor->SeekAtLeast(mark);
+  const std::string tag(1, kGarbageTag);
+  const auto found = [&] { return cursor->valid() && cursor->key().substr(0, 1) == tag; };
+  cursor->SeekAtLeast(tag);
   if (!found()) {
     return false;
   }
   const std::string range(cursor->key().substr(1));
-  if (keyspace.Remove(range, Behind(range)).ok()) {
-    Draft draft;
-    draft.Erase(std::string(cursor->key()));
-    turn.Take(std::move(draft));
+  if (keyspace.RemoveRange(range, PrefixEnd(range)).ok()) {
+    WriteSet write_set;
+    write_set.Erase(std::string(cursor->key()));
+    buffer.Add(std::move(write_set));
   }
   cursor->Next();
   return found();
 }
 
-void AddToIndex(const Table& table, const Index& index, const values::Map& item, const Turn& turn,
-                Draft& draft) {
-  if (!IsIn(index, item)) {
+void BackfillIndexEntry(const Table& table, const Index& index, const values::Map& item,
+                        const WriteBuffer& buffer, WriteSet& write_set) {
+  if (!IsInIndex(index, item)) {
     return;
   }
-  // What was written since the index was made has its entry.
-  const Result<std::optional<std::string>> entry = turn.Get(PlaceOfEntry(table, index, item));
+  // An item that was written after the index was added already has its entry.
+  const Result<std::optional<std::string>> entry = buffer.Get(IndexEntryKey(table, index, item));
   if (entry.ok() && !entry->has_value()) {
-    AddEntry(table, index, item, draft);
+    AddIndexEntry(table, index, item, write_set);
   }
 }
 
-// The item behind a time, unless it has another one by now.
-std::optional<values::Map> ItemThatEnds(const Table& table, std::int64_t at,
-                                        const std::string& place, const Turn& turn) {
-  const Result<std::optional<std::string>> bytes = turn.Get(place);
+// Returns the item of an expiry record, unless it is gone or has a different expiry time by now.
+std::optional<values::Map> FindExpiredItem(const Table& table, std::int64_t at,
+                                           const std::string& storage_key,
+                                           const WriteBuffer& buffer) {
+  const Result<std::optional<std::string>> bytes = buffer.Get(storage_key);
   if (!bytes.ok() || !bytes->has_value()) {
     return std::nullopt;
   }
   std::optional<values::Map> item = values::Decode(**bytes);
-  return item.has_value() && ExpiryOf(table, *item) == at ? item : std::nullopt;
+  return item.has_value() && ExpiryTime(table, *item) == at ? item : std::nullopt;
 }
 
-void EndItems(const keyspace::View& view, const Table& table, Turn& turn, const Places& held,
-              std::int64_t now_s, int& limit) {
-  const std::string base = ExpiriesOf(table.id, table.expiry_id);
+void DeleteExpiredItems(const keyspace::View& view, const Table& table, WriteBuffer& buffer,
+                        const StorageKeySet& held, std::int64_t now_s, int& limit) {
+  const std::string base = ExpiryPrefix(table.id, table.expiry_id);
   const auto at = [&base](std::int64_t seconds) {
     std::string key = base;
     AppendBigEndian(static_cast<std::uint64_t>(std::max<std::int64_t>(0, seconds)), sizeof seconds,
@@ -72,30 +76,31 @@ void EndItems(const keyspace::View& view, const Table& table, Turn& turn, const 
   for (cursor->SeekAtLeast(at(now_s - kExpiryAgeMax));
        cursor->valid() && cursor->key() < end && limit > 0; cursor->Next()) {
     const std::string_view rest = cursor->key().substr(base.size());
-    const auto seconds = static_cast<std::int64_t>(BigEndian(rest.substr(0, sizeof now_s)));
-    const std::string place(rest.substr(sizeof now_s));
-    if (held.count(place) > 0) {
+    const auto seconds = static_cast<std::int64_t>(ReadBigEndian(rest.substr(0, sizeof now_s)));
+    const std::string storage_key(rest.substr(sizeof now_s));
+    if (held.count(storage_key) > 0) {
       continue;
     }
     --limit;
-    Draft draft;
-    if (const std::optional<values::Map> item = ItemThatEnds(table, seconds, place, turn)) {
-      Consumed unpaid;
-      draft.Erase(place);
-      draft.Grow(table.id, 0, -1, -static_cast<std::int64_t>(values::SizeOf(*item)));
-      AddDerived(table, &*item, nullptr, turn, draft, unpaid);
+    WriteSet write_set;
+    if (const std::optional<values::Map> item =
+            FindExpiredItem(table, seconds, storage_key, buffer)) {
+      ConsumedCapacity ignored;
+      write_set.Erase(storage_key);
+      write_set.AddSizeDelta(table.id, 0, -1, -static_cast<std::int64_t>(values::SizeOf(*item)));
+      AddSecondaryUpdates(table, &*item, nullptr, buffer, write_set, ignored);
     } else {
-      draft.Erase(std::string(cursor->key()));
+      write_set.Erase(std::string(cursor->key()));
     }
-    turn.Take(std::move(draft));
+    buffer.Add(std::move(write_set));
   }
 }
 
 }  // namespace
 
-bool Chores::Fill(const keyspace::View& view, const Table& table, std::uint32_t id, Turn& turn,
-                  int& limit) {
-  const std::string base = ItemsOf(table.id);
+bool Maintenance::Backfill(const keyspace::View& view, const Table& table, std::uint32_t id,
+                           WriteBuffer& buffer, int& limit) {
+  const std::string base = ItemPrefix(table.id);
   std::string& position = positions_.try_emplace({table.id, id}, base).first->second;
   const auto index = std::find_if(table.indexes.begin(), table.indexes.end(),
                                   [id](const Index& one) { return one.id == id; });
@@ -110,65 +115,67 @@ bool Chores::Fill(const keyspace::View& view, const Table& table, std::uint32_t 
     if (!item.has_value()) {
       continue;
     }
-    Draft draft;
+    WriteSet write_set;
     if (index != table.indexes.end()) {
-      AddToIndex(table, *index, *item, turn, draft);
-    } else if (const std::optional<std::int64_t> at = ExpiryOf(table, *item)) {
-      draft.Put(ExpiryKey(table, *at, *item), {});
+      BackfillIndexEntry(table, *index, *item, buffer, write_set);
+    } else if (const std::optional<std::int64_t> at = ExpiryTime(table, *item)) {
+      write_set.Put(ExpiryKey(table, *at, *item), {});
     }
-    turn.Take(std::move(draft));
+    buffer.Add(std::move(write_set));
   }
   positions_.erase({table.id, id});
   return cursor->status().ok();
 }
 
-bool Chores::FillAll(const keyspace::View& view, Tables& tables, Turn& turn, int& limit) {
-  const Tables::ByName all = tables.all();  // as it is now: it changes below
+bool Maintenance::BackfillAll(const keyspace::View& view, Tables& tables, WriteBuffer& buffer,
+                              int& limit) {
+  const Tables::ByName all = tables.all();  // This is a copy, because the loop replaces tables.
   for (const auto& [name, before] : all) {
     Table table = *before;
-    const auto finish = [&] {  // at once: what is behind it may take another pass
-      Draft draft;
-      tables.Replace(Table(table), draft);
-      turn.Take(std::move(draft));
+    // Each completed backfill is recorded immediately, because the next one may reach the limit.
+    const auto finish = [&] {
+      WriteSet write_set;
+      tables.Replace(Table(table), write_set);
+      buffer.Add(std::move(write_set));
     };
     for (Index& index : table.indexes) {
-      if (index.state == State::kCreating) {
-        if (!Fill(view, *before, index.id, turn, limit)) {
+      if (index.state == IndexState::kCreating) {
+        if (!Backfill(view, *before, index.id, buffer, limit)) {
           return false;
         }
-        index.state = State::kActive;
+        index.state = IndexState::kActive;
         finish();
       }
     }
-    if (!table.expiry_filled) {
-      if (!Fill(view, *before, table.expiry_id, turn, limit)) {
+    if (!table.expiry_backfilled) {
+      if (!Backfill(view, *before, table.expiry_id, buffer, limit)) {
         return false;
       }
-      table.expiry_filled = true;
+      table.expiry_backfilled = true;
       finish();
     }
   }
   return true;
 }
 
-bool Chores::Do(keyspace::Keyspace& keyspace, Tables& tables, Turn& turn, const Places& held,
-                WallTime now, int limit) {
-  const std::unique_ptr<keyspace::View> view = keyspace.Look();
-  const bool more_debris = RemoveDebris(keyspace, *view, turn);
-  if (!FillAll(*view, tables, turn, limit)) {
+bool Maintenance::Run(keyspace::Keyspace& keyspace, Tables& tables, WriteBuffer& buffer,
+                      const StorageKeySet& held, WallTime now, int limit) {
+  const std::unique_ptr<keyspace::View> view = keyspace.NewView();
+  const bool more_garbage = RemoveGarbage(keyspace, *view, buffer);
+  if (!BackfillAll(*view, tables, buffer, limit)) {
     return true;
   }
   const std::int64_t now_s =
       std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count();
   for (const auto& [name, table] : tables.all()) {
     if (!table->expiry_attribute.empty()) {
-      EndItems(*view, *table, turn, held, now_s, limit);
+      DeleteExpiredItems(*view, *table, buffer, held, now_s, limit);
     }
   }
-  Draft draft;
-  limit -= ForgetOldTokens(*view, turn, now, limit, draft);
-  turn.Take(std::move(draft));
-  return more_debris || limit <= 0;
+  WriteSet write_set;
+  limit -= DeleteExpiredTokens(*view, buffer, now, limit, write_set);
+  buffer.Add(std::move(write_set));
+  return more_garbage || limit <= 0;
 }
 
 }  // namespace holdfast::items

@@ -1,5 +1,5 @@
-// Work that no request waits for: what new indexes lack, what deleted tables left, items whose time
-// is over, old tokens.
+// The background work of the store: it backfills new indexes, and deletes the data of dropped
+// tables and indexes, expired items and expired transaction tokens.
 #pragma once
 
 #include <cstdint>
@@ -15,24 +15,25 @@
 
 namespace holdfast::items {
 
-class Chores {
+class Maintenance {
  public:
-  // About `limit` items. True: there is more to do at once. The turn must be empty before.
-  bool Do(keyspace::Keyspace& keyspace, Tables& tables, Turn& turn, const Places& held,
-          WallTime now, int limit);
-  // After the tables were loaded anew: what was begun begins again, which does no harm.
+  // Processes about `limit` items and adds the changes to `buffer`, which must be empty. Items in
+  // `held` do not expire. Returns true if more work is due.
+  bool Run(keyspace::Keyspace& keyspace, Tables& tables, WriteBuffer& buffer,
+           const StorageKeySet& held, WallTime now, int limit);
+  // Restarts all backfills, which is harmless. Call it after reloading the tables.
   void Reset() { positions_.clear(); }
 
  private:
-  // An index, or the times at which items end, that was added to a table with items.
-  using Addition = std::pair<std::uint32_t, std::uint32_t>;  // table and id
+  // Identifies an index, or the expiry records, being built for a table that already has items.
+  using BackfillId = std::pair<std::uint32_t, std::uint32_t>;  // table id, and index or expiry id
 
-  // False: the limit came first.
-  bool Fill(const keyspace::View& view, const Table& table, std::uint32_t id, Turn& turn,
-            int& limit);
-  bool FillAll(const keyspace::View& view, Tables& tables, Turn& turn, int& limit);
+  // These decrement `limit` for each item, and return false if they did not finish.
+  bool Backfill(const keyspace::View& view, const Table& table, std::uint32_t id,
+                WriteBuffer& buffer, int& limit);
+  bool BackfillAll(const keyspace::View& view, Tables& tables, WriteBuffer& buffer, int& limit);
 
-  std::map<Addition, std::string> positions_;  // the last item that was looked at
+  std::map<BackfillId, std::string> positions_;  // the storage key of the last processed item
 };
 
 }  // namespace holdfast::items

@@ -1,5 +1,5 @@
-// Requests at random against the simplest model that could be right: a map. After each commit and
-// each crash the items are those of the model, and everything that is derived from them fits.
+// Runs random requests against the store and against a model, which is a map. After each commit and
+// crash, the items must equal the model, and the consistency check must pass.
 #include <map>
 #include <random>
 #include <string>
@@ -17,47 +17,49 @@ using values::Map;
 using values::Number;
 using values::String;
 
-using Model = std::map<std::string, Map>;  // by the partition key
+using Model = std::map<std::string, Map>;  // keyed by partition key
 
-// What one action does to the model.
+// The effect of one action on the model.
 struct Step {
   Action action;
   std::string key;
   std::optional<Map> after = {};
-  bool succeeds = true;  // its condition holds
+  bool succeeds = true;  // whether its condition holds
 };
 
-class Life {
+class ModelRun {
  public:
-  explicit Life(std::uint32_t seed) : random_(seed) {
+  explicit ModelRun(std::uint32_t seed) : random_(seed) {
     Table table = TableWith("t");
     const KeyPart x{"x", values::Type::kNumber};
     const KeyPart y{"y", values::Type::kNumber};
-    table.indexes = {
-        {.name = "all", .key = {x, {}}},
-        {.name = "keys", .key = {x, y}, .projected = Projected::kKeysOnly},
-        {.name = "some", .key = {y, {}}, .projected = Projected::kInclude, .included = {"x"}}};
-    Good(store_->CreateTable(std::move(table), kNoon));
-    Good(store_->ChangeTable({.table = "t", .expiry_attribute = "z"}));
+    table.indexes = {{.name = "all", .key = {x, {}}},
+                     {.name = "keys", .key = {x, y}, .projection = ProjectionType::kKeysOnly},
+                     {.name = "some",
+                      .key = {y, {}},
+                      .projection = ProjectionType::kInclude,
+                      .included = {"x"}}};
+    ExpectOk(store_->CreateTable(std::move(table), kNoon));
+    ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = "z"}));
     EXPECT_TRUE(store_->Commit().ok());
-    store_->DoChores(kNoon, 1);
+    store_->RunMaintenance(kNoon, 1);
     EXPECT_TRUE(store_->Commit().ok());
   }
 
-  // Empty, or what went wrong.
-  std::string Live() {
-    const int turn_of_index = Below(10);
-    for (int turn = 0; turn < 10; ++turn) {
-      if (turn == turn_of_index) {
+  // Returns a description of the first violation, or an empty string.
+  std::string Execute() {
+    const int step_of_index = Below(10);
+    for (int buffer = 0; buffer < 10; ++buffer) {
+      if (buffer == step_of_index) {
         AddIndex();
       }
       for (int i = Below(6); i > 0; --i) {
-        if (std::string fault = Below(2) == 0 ? RunTransaction() : RunStep(); !fault.empty()) {
-          return fault;
+        if (std::string error = Below(2) == 0 ? RunTransaction() : RunStep(); !error.empty()) {
+          return error;
         }
       }
       if (Below(5) == 0) {
-        store_ = std::move(*Store::Open(*keyspace_));  // a crash
+        store_ = std::move(*Store::Open(*keyspace_));  // simulates a crash
         model_ = committed_;
         done_ = done_committed_;
       } else if (!store_->Commit().ok()) {
@@ -65,29 +67,29 @@ class Life {
       }
       committed_ = model_;
       done_committed_ = done_;
-      if (std::string fault = Compare(); !fault.empty()) {
-        return fault;
+      if (std::string error = Compare(); !error.empty()) {
+        return error;
       }
-      DoChores(1);
+      RunMaintenance(1);
     }
     for (int i = 0; i < 20; ++i) {
-      DoChores(1);
+      RunMaintenance(1);
     }
     const State late = store_->Read().FindTable("t")->FindIndex("late")->state;
-    return late == State::kActive ? Compare() : "an index is never filled";
+    return late == IndexState::kActive ? Compare() : "an index is never filled";
   }
 
  private:
-  // Together with a time to live, which has to be filled as well. Requests go on meanwhile.
+  // Also enables a time to live, so that both are backfilled while requests continue.
   void AddIndex() {
     TableChange change{.table = "t", .expiry_attribute = "y"};
     change.add = Index{.name = "late", .key = {{"x", values::Type::kNumber}, {}}};
-    Good(store_->ChangeTable(change));
+    ExpectOk(store_->ChangeTable(change));
     EXPECT_TRUE(store_->Commit().ok());
   }
 
-  void DoChores(int limit) {
-    store_->DoChores(kNoon, limit);
+  void RunMaintenance(int limit) {
+    store_->RunMaintenance(kNoon, limit);
     EXPECT_TRUE(store_->Commit().ok());
   }
 
@@ -103,7 +105,7 @@ class Life {
     std::optional<expression::Condition> condition;
     if (Below(4) == 0) {
       const bool wants = Below(2) == 0;
-      condition = Parsed(wants ? "attribute_exists(p)" : "attribute_not_exists(p)");
+      condition = ParsedCondition(wants ? "attribute_exists(p)" : "attribute_not_exists(p)");
       step.succeeds = wants == exists;
     }
     Map item = exists ? found->second : key;
@@ -141,7 +143,7 @@ class Life {
 
   std::string RunStep() {
     const Step step = AnyStep();
-    if (std::holds_alternative<Written>(store_->Write(step.action)) != step.succeeds) {
+    if (std::holds_alternative<WriteResult>(store_->Write(step.action)) != step.succeeds) {
       return "a condition was judged wrongly";
     }
     if (step.succeeds) {
@@ -150,14 +152,14 @@ class Life {
     return {};
   }
 
-  // Actions on some items, sometimes a transaction that was sent before.
+  // Runs a transaction on a few items, or sometimes replays an earlier one.
   std::string RunTransaction() {
     if (!sent_.empty() && Below(3) == 0) {
       const Transaction& again = sent_.back();
       if (done_.count(again.token) > 0) {
-        const Answer<Transacted> answer = store_->Run(again, kNoon);
-        const auto* transacted = std::get_if<Transacted>(&answer);
-        return transacted != nullptr && transacted->repeated ? "" : "a token ran twice";
+        const Outcome<TransactionResult> outcome = store_->Transact(again, kNoon);
+        const auto* transacted = std::get_if<TransactionResult>(&outcome);
+        return transacted != nullptr && transacted->replayed ? "" : "a token ran twice";
       }
     }
     std::map<std::string, Step> steps;
@@ -172,7 +174,8 @@ class Life {
       succeeds = succeeds && step.succeeds;
     }
     sent_.push_back(transaction);
-    if (std::holds_alternative<Transacted>(store_->Run(transaction, kNoon)) != succeeds) {
+    if (std::holds_alternative<TransactionResult>(store_->Transact(transaction, kNoon)) !=
+        succeeds) {
       return "a transaction was judged wrongly";
     }
     if (succeeds) {
@@ -188,13 +191,13 @@ class Life {
     Scan scan;
     scan.table = "t";
     Model found;
-    for (const Map& item : Good(store_->Read().Find(scan)).items) {
+    for (const Map& item : ExpectOk(store_->Read().Find(scan)).items) {
       found[*item.Find("p")->As<std::string>()] = item;
     }
     if (found != model_) {
       return "the items are not those of the model";
     }
-    const Result<Checked> checked = CheckAll(*keyspace_);
+    const Result<ConsistencyReport> checked = CheckConsistency(*keyspace_);
     return !checked.ok()               ? checked.error().message
            : checked->findings.empty() ? ""
                                        : checked->findings.front();
@@ -204,15 +207,15 @@ class Life {
   std::unique_ptr<keyspace::Keyspace> keyspace_ = keyspace::MakeMemoryKeyspace();
   std::unique_ptr<Store> store_ = std::move(*Store::Open(*keyspace_));
   Model model_;
-  Model committed_;  // what is left after a crash
+  Model committed_;  // the state that survives a crash
   std::vector<Transaction> sent_;
-  std::map<std::string, bool> done_;  // tokens
+  std::map<std::string, bool> done_;  // keyed by transaction token
   std::map<std::string, bool> done_committed_;
 };
 
-TEST(ItemsModel, ItemsAndAllThatIsDerivedFromThem) {
+TEST(ItemsModel, StoreMatchesTheModel) {
   for (std::uint32_t seed = 1; seed <= 1000; ++seed) {
-    ASSERT_EQ(Life(seed).Live(), "") << "seed " << seed;
+    ASSERT_EQ(ModelRun(seed).Execute(), "") << "seed " << seed;
   }
 }
 
@@ -222,7 +225,7 @@ class PlantedInItems : public testing::TestWithParam<Bug> {};
 TEST_P(PlantedInItems, IsFound) {
   const PlantBug bug(GetParam());
   for (std::uint32_t seed = 1; seed <= 300; ++seed) {
-    if (!Life(seed).Live().empty()) {
+    if (!ModelRun(seed).Execute().empty()) {
       return;
     }
   }

@@ -1,3 +1,4 @@
+// Tests Query and Scan on tables and indexes.
 #include <string>
 #include <vector>
 
@@ -24,19 +25,20 @@ Numbers NumbersOf(const std::vector<Map>& items, const char* name = "n") {
   return numbers;
 }
 
-// Partitions "a" and "b" with n from -3 to 6; x is n modulo 3; "g" is by x and n.
+// The table has partitions "a" and "b" with n from -3 to 6, and x is n modulo 3. Index "g" has the
+// keys x and n.
 class Queries : public StoreTest {
  protected:
   Queries() {
     Table table = TableWith("t", KeyPart{"n", values::Type::kNumber});
     table.indexes = {{.name = "g",
                       .key = {{"x", values::Type::kNumber}, KeyPart{"n", values::Type::kNumber}},
-                      .projected = Projected::kKeysOnly},
+                      .projection = ProjectionType::kKeysOnly},
                      {.name = "l",
                       .key = {{"p", values::Type::kString}, KeyPart{"x", values::Type::kNumber}},
                       .local = true,
-                      .projected = Projected::kKeysOnly}};
-    Make(table);
+                      .projection = ProjectionType::kKeysOnly}};
+    AddTable(table);
     for (const char* partition : {"a", "b"}) {
       for (int n = -3; n <= 6; ++n) {
         PutItem("t", {{"p", String(partition)},
@@ -51,10 +53,10 @@ class Queries : public StoreTest {
   Query Where(const std::string& condition, Map values) {
     Query query;
     query.table = "t";
-    query.key_condition = Parsed(condition, std::move(values));
+    query.key_condition = ParsedCondition(condition, std::move(values));
     return query;
   }
-  Page Find(const Query& query) { return Good(store_->Read().Find(query)); }
+  Page Find(const Query& query) { return ExpectOk(store_->Read().Find(query)); }
 };
 
 TEST_F(Queries, RangesOfSortKeys) {
@@ -81,7 +83,7 @@ TEST_F(Queries, RangesOfSortKeys) {
   }
 }
 
-TEST_F(Queries, PagesGiveEachItemOnce) {
+TEST_F(Queries, PagesReturnEachItemOnce) {
   for (const bool backward : {false, true}) {
     Query query = Where("p = :p", {{":p", String("a")}});
     query.limit = 3;
@@ -103,14 +105,14 @@ TEST_F(Queries, PagesGiveEachItemOnce) {
 
 TEST_F(Queries, TheLimitCountsBeforeTheFilter) {
   Query query = Where("p = :p", {{":p", String("a")}});
-  query.filter = Parsed("x = :x", {{":x", Number(0)}});
+  query.filter = ParsedCondition("x = :x", {{":x", Number(0)}});
   query.limit = 5;
   const Page page = Find(query);
   EXPECT_EQ(page.scanned, 5U);
   EXPECT_EQ(NumbersOf(page.items), (Numbers{-3, 0}));
-  query.filter = Parsed("n = :x", {{":x", Number(0)}});
+  query.filter = ParsedCondition("n = :x", {{":x", Number(0)}});
   EXPECT_EQ(
-      Bad(store_->Read().Find(query)).message,
+      ExpectFailure(store_->Read().Find(query)).message,
       "Filter Expression can only contain non-primary key attributes: Primary key attribute: n");
 }
 
@@ -130,12 +132,12 @@ TEST_F(Queries, GlobalIndex) {
   } while (query.start_after.has_value());
   EXPECT_EQ(all, (Numbers{1, 1, 4, 4}));
   query.consistent = true;
-  EXPECT_EQ(Bad(store_->Read().Find(query)).message,
+  EXPECT_EQ(ExpectFailure(store_->Read().Find(query)).message,
             "Consistent reads are not supported on global secondary indexes");
   query.consistent = false;
   query.projection = std::vector{expression::Path{"y", {}}};
   EXPECT_EQ(
-      Bad(store_->Read().Find(query)).message,
+      ExpectFailure(store_->Read().Find(query)).message,
       "One or more parameter values were invalid: Global secondary index g does not project [y]");
 }
 
@@ -144,10 +146,10 @@ TEST_F(Queries, ALocalIndexFetchesWhatItLacks) {
   query.index = "l";
   query.consistent = true;
   EXPECT_EQ(NumbersOf(Find(query).items), (Numbers{-2, 1, 4}));
-  EXPECT_EQ(Find(query).consumed.of_table, 0);
+  EXPECT_EQ(Find(query).consumed.table_units, 0);
   query.projection = std::vector{expression::Path{"y", {}}};
   EXPECT_EQ(NumbersOf(Find(query).items, "y"), (Numbers{-20, 10, 40}));
-  EXPECT_EQ(Find(query).consumed.of_table / 2, 3);
+  EXPECT_EQ(Find(query).consumed.table_units / 2, 3);
 }
 
 TEST_F(Queries, FetchedItemsCountForTheSizeOfAPage) {
@@ -167,42 +169,42 @@ TEST_F(Queries, FetchedItemsCountForTheSizeOfAPage) {
 }
 
 TEST_F(Queries, IndexesFollowTheirItems) {
-  Good(store_->Write(Update{"t",
-                            {{"p", String("a")}, {"n", Number(1)}},
-                            ParsedUpdate("SET x = :x", {{":x", Number(7)}}),
-                            {}}));
-  Good(store_->Write(Delete{"t", {{"p", String("a")}, {"n", Number(4)}}, {}}));
-  Good(store_->Write(
+  ExpectOk(store_->Write(Update{"t",
+                                {{"p", String("a")}, {"n", Number(1)}},
+                                ParsedUpdate("SET x = :x", {{":x", Number(7)}}),
+                                {}}));
+  ExpectOk(store_->Write(Delete{"t", {{"p", String("a")}, {"n", Number(4)}}, {}}));
+  ExpectOk(store_->Write(
       Update{"t", {{"p", String("b")}, {"n", Number(4)}}, ParsedUpdate("REMOVE x"), {}}));
   Commit();
   Query query = Where("x = :x AND n > :n", {{":x", Number(1)}, {":n", Number(0)}});
   query.index = "g";
   EXPECT_EQ(NumbersOf(Find(query).items), (Numbers{1}));
-  query.key_condition = Parsed("x = :x", {{":x", Number(7)}});
+  query.key_condition = ParsedCondition("x = :x", {{":x", Number(7)}});
   EXPECT_EQ(NumbersOf(Find(query).items), (Numbers{1}));
   EXPECT_EQ(store_->Read().FindTable("t")->indexes[0].count, 18);
 }
 
-TEST_F(Queries, ANewIndexIsFilled) {
+TEST_F(Queries, ANewIndexIsBackfilled) {
   TableChange change{.table = "t"};
   change.add = Index{.name = "y", .key = {{"y", values::Type::kNumber}, {}}};
-  Good(store_->ChangeTable(change));
+  ExpectOk(store_->ChangeTable(change));
   PutItem("t", {{"p", String("c")}, {"n", Number(100)}, {"y", Number(20)}});
   Commit();
   Query query = Where("y = :y", {{":y", Number(20)}});
   query.index = "y";
-  EXPECT_EQ(Bad(store_->Read().Find(query)).message,
+  EXPECT_EQ(ExpectFailure(store_->Read().Find(query)).message,
             "Cannot read from backfilling global secondary index: y");
-  store_->DoChores(kNoon, 7);  // not all of them
+  store_->RunMaintenance(kNoon, 7);  // backfills only some of the items
   Commit();
   Reopen();
-  DoChores();
+  RunMaintenance();
   EXPECT_EQ(Find(query).items.size(), 3U);
   EXPECT_EQ(store_->Read().FindTable("t")->indexes[2].count, 21);
 }
 
-TEST_F(Queries, ANewIndexLeavesOutWhatCannotBeItsKey) {
-  Make(TableWith("old"));
+TEST_F(Queries, BackfillSkipsInvalidIndexKeys) {
+  AddTable(TableWith("old"));
   const std::vector<std::pair<std::string, std::size_t>> texts = {
       {"empty", 0}, {"longest", kPartitionKeyBytesMax}, {"too long", kPartitionKeyBytesMax + 1}};
   for (const auto& [key, length] : texts) {
@@ -211,10 +213,10 @@ TEST_F(Queries, ANewIndexLeavesOutWhatCannotBeItsKey) {
   PutItem("old", {{"p", String("number")}, {"x", Number(1)}});
   TableChange change{.table = "old"};
   change.add = Index{.name = "by x", .key = {{"x", values::Type::kString}, {}}};
-  Good(store_->ChangeTable(change));
+  ExpectOk(store_->ChangeTable(change));
   Commit();
-  DoChores();
-  const Page page = Good(store_->Read().Find(Scan{.table = "old", .index = "by x"}));
+  RunMaintenance();
+  const Page page = ExpectOk(store_->Read().Find(Scan{.table = "old", .index = "by x"}));
   ASSERT_EQ(page.items.size(), 1U);
   EXPECT_EQ(*page.items[0].Find("p"), String("longest"));
 }
@@ -233,7 +235,7 @@ TEST_F(Queries, SegmentsCoverATableOnce) {
       scan.segments = segments;
       scan.limit = 10;
       do {
-        const Page page = Good(store_->Read().Find(scan));
+        const Page page = ExpectOk(store_->Read().Find(scan));
         found += page.items.size();
         scan.start_after = page.last;
       } while (scan.start_after.has_value());
@@ -244,8 +246,8 @@ TEST_F(Queries, SegmentsCoverATableOnce) {
   }
 }
 
-TEST_F(Queries, TextsByTheirBeginning) {
-  Make(TableWith("s", KeyPart{"s", values::Type::kString}));
+TEST_F(Queries, BeginsWithSelectsAPrefix) {
+  AddTable(TableWith("s", KeyPart{"s", values::Type::kString}));
   const std::vector<std::string> texts{"", "a", "ab", "ab\xff", "ab\xff\xff", "abc", "ac", "b"};
   for (const std::string& text : texts) {
     if (!text.empty()) {

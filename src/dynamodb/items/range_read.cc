@@ -1,3 +1,4 @@
+// Reads one page of a Query or Scan and computes its consumed capacity.
 #include "dynamodb/items/range_read.h"
 
 #include <memory>
@@ -10,69 +11,69 @@
 namespace holdfast::items {
 namespace {
 
-Refused Damaged() {
-  return {.why = Refusal::kStorage, .message = "a stored item is damaged"};
+Failure CorruptItemFailure() {
+  return {.code = FailureCode::kStorage, .message = "a stored item is damaged"};
 }
 
-// The item itself, for an entry of an index.
-std::optional<values::Map> Fetch(const keyspace::View& view, const Table& table,
-                                 const values::Map& entry) {
-  const Result<std::optional<std::string>> bytes = view.Get(PlaceOfStored(table, entry));
+// Reads the table item that an index entry refers to.
+std::optional<values::Map> FetchTableItem(const keyspace::View& view, const Table& table,
+                                          const values::Map& entry) {
+  const Result<std::optional<std::string>> bytes = view.Get(StorageKeyForStoredItem(table, entry));
   return bytes.ok() && bytes->has_value() ? values::Decode(**bytes) : std::nullopt;
 }
 
-void Charge(const Walk& walk, std::size_t bytes, HalfUnits fetched, Page& page) {
-  page.consumed = {.table = walk.table->name, .writes = false, .of_table = fetched};
-  const HalfUnits units = ReadUnits(bytes, walk.consistent);
-  if (walk.index == nullptr) {
-    page.consumed.of_table += units;
+void SetConsumedCapacity(const RangeRead& read, std::size_t bytes, HalfUnits fetched, Page& page) {
+  page.consumed = {.table = read.table->name, .writes = false, .table_units = fetched};
+  const HalfUnits units = ReadUnits(bytes, read.consistent);
+  if (read.index == nullptr) {
+    page.consumed.table_units += units;
   } else {
-    (walk.index->local ? page.consumed.of_local : page.consumed.of_global)[walk.index->name] =
-        units;
+    (read.index->local ? page.consumed.local_index_units
+                       : page.consumed.global_index_units)[read.index->name] = units;
   }
 }
 
 }  // namespace
 
-Answer<Page> ReadPage(const keyspace::View& view, const Walk& walk) {
+Outcome<Page> ReadPage(const keyspace::View& view, const RangeRead& read) {
   Page page;
   std::size_t bytes = 0;
   std::size_t fetched_bytes = 0;
   HalfUnits fetched = 0;
   const std::unique_ptr<keyspace::Cursor> cursor =
-      walk.backward ? view.NewCursor() : view.NewCursorBelow(walk.end);
+      read.backward ? view.NewCursor() : view.NewCursorBelow(read.end);
   const auto inside = [&] {
     return cursor->valid() &&
-           (walk.backward ? cursor->key() >= walk.begin : cursor->key() < walk.end);
+           (read.backward ? cursor->key() >= read.begin : cursor->key() < read.end);
   };
-  if (walk.backward) {
-    cursor->SeekBelow(walk.end);
+  if (read.backward) {
+    cursor->SeekBelow(read.end);
   } else {
-    cursor->SeekAtLeast(walk.begin);
+    cursor->SeekAtLeast(read.begin);
   }
-  for (; inside(); walk.backward ? cursor->Previous() : cursor->Next()) {
+  for (; inside(); read.backward ? cursor->Previous() : cursor->Next()) {
     std::optional<values::Map> item = values::Decode(cursor->value());
     if (!item.has_value()) {
-      return Damaged();
+      return CorruptItemFailure();
     }
     ++page.scanned;
     bytes += values::SizeOf(*item);
-    if (walk.fetches) {
-      item = Fetch(view, *walk.table, *item);
+    if (read.fetch_from_table) {
+      item = FetchTableItem(view, *read.table, *item);
       if (!item.has_value()) {
-        return Damaged();
+        return CorruptItemFailure();
       }
       fetched_bytes += values::SizeOf(*item);
-      fetched += ReadUnits(values::SizeOf(*item), walk.consistent);
+      fetched += ReadUnits(values::SizeOf(*item), read.consistent);
     }
     const bool full = bytes + fetched_bytes >= kPageBytesMax ||
-                      (walk.limit.has_value() && page.scanned >= *walk.limit);
+                      (read.limit.has_value() && page.scanned >= *read.limit);
     if (full) {
-      page.last = KeyAttributes(*walk.table, walk.index, *item);
+      page.last = KeyAttributes(*read.table, read.index, *item);
     }
-    if (!walk.filter->has_value() || expression::Holds(**walk.filter, *item)) {
-      page.items.push_back(walk.projection->has_value()
-                               ? expression::Project(*item, **walk.projection)
+    if (!read.filter->has_value() || expression::Matches(**read.filter, *item)) {
+      page.items.push_back(read.projection->has_value()
+                               ? expression::Project(*item, **read.projection)
                                : std::move(*item));
     }
     if (full) {
@@ -80,9 +81,9 @@ Answer<Page> ReadPage(const keyspace::View& view, const Walk& walk) {
     }
   }
   if (!cursor->status().ok()) {
-    return Refused{.why = Refusal::kStorage, .message = cursor->status().error().message};
+    return Failure{.code = FailureCode::kStorage, .message = cursor->status().error().message};
   }
-  Charge(walk, bytes, fetched, page);
+  SetConsumedCapacity(read, bytes, fetched, page);
   return page;
 }
 

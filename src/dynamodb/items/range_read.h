@@ -1,4 +1,4 @@
-// Reads a range of items, of a table or of one of its indexes, page by page.
+// Reads a range of a table or index, one page at a time.
 #pragma once
 
 #include <cstddef>
@@ -15,19 +15,23 @@ namespace holdfast::items {
 
 constexpr std::size_t kPageBytesMax = std::size_t{1} << 20U;
 
-struct Walk {
+// A validated Query or Scan. It points into the catalog and the request. `table`, `filter` and
+// `projection` must not be null.
+struct RangeRead {
   const Table* table = nullptr;
-  const Index* index = nullptr;  // null: the table itself
-  std::string begin = {};        // keys in the keyspace: from here
-  std::string end = {};          // up to below that
+  const Index* index = nullptr;  // null to read the table itself
+  std::string begin = {};        // the first storage key, inclusive
+  std::string end = {};          // the end of the range, exclusive
   bool backward = false;
   bool consistent = false;
   const std::optional<expression::Condition>* filter = nullptr;
   const std::optional<std::vector<expression::Path>>* projection = nullptr;
-  bool fetches = false;  // the items from the table, since the index lacks something
+  // Items are fetched from the table, because the index lacks a requested attribute.
+  bool fetch_from_table = false;
   std::optional<std::uint32_t> limit = {};
 };
 
-Answer<Page> ReadPage(const keyspace::View& view, const Walk& walk);
+// Reads until the range ends, the limit is reached, or kPageBytesMax bytes have been read.
+Outcome<Page> ReadPage(const keyspace::View& view, const RangeRead& read);
 
 }  // namespace holdfast::items

@@ -1,3 +1,4 @@
+// Validates read requests and executes them on a snapshot.
 #include "dynamodb/items/reader.h"
 
 #include <algorithm>
@@ -21,115 +22,118 @@ namespace {
 
 constexpr const char* kNoTable = "Requested resource not found";
 
-Refused Invalid(std::string message) {
-  return {.why = Refusal::kValidation, .message = std::move(message)};
+Failure ValidationFailure(std::string message) {
+  return {.code = FailureCode::kValidation, .message = std::move(message)};
 }
 
 bool IsKeyOf(const KeySchema& key, const std::string& name) {
   return name == key.partition.name || (key.sort.has_value() && name == key.sort->name);
 }
 
-bool Projects(const Table& table, const Index& index, const std::string& name) {
-  return index.projected == Projected::kAll || IsKeyOf(table.key, name) ||
+bool IsProjected(const Table& table, const Index& index, const std::string& name) {
+  return index.projection == ProjectionType::kAll || IsKeyOf(table.key, name) ||
          IsKeyOf(index.key, name) ||
          std::find(index.included.begin(), index.included.end(), name) != index.included.end();
 }
 
-// What Query and Scan have in common.
+// Resolves and validates the table, index and projection of a Query or Scan.
 template <typename Request>
-Answer<Walk> Begin(const Catalog& catalog, const Request& request) {
-  Walk walk{.table = catalog.Find(request.table),
-            .consistent = request.consistent,
-            .filter = &request.filter,
-            .projection = &request.projection,
-            .limit = request.limit};
-  if (walk.table == nullptr) {
-    return Refused{.why = Refusal::kNotFound, .message = kNoTable};
+Outcome<RangeRead> PrepareRangeRead(const Catalog& catalog, const Request& request) {
+  RangeRead read{.table = catalog.Find(request.table),
+                 .consistent = request.consistent,
+                 .filter = &request.filter,
+                 .projection = &request.projection,
+                 .limit = request.limit};
+  if (read.table == nullptr) {
+    return Failure{.code = FailureCode::kNotFound, .message = kNoTable};
   }
   if (request.index.empty()) {
-    return walk;
+    return read;
   }
-  walk.index = walk.table->FindIndex(request.index);
-  if (walk.index == nullptr) {
-    return Invalid("The table does not have the specified index: " + request.index);
+  read.index = read.table->FindIndex(request.index);
+  if (read.index == nullptr) {
+    return ValidationFailure("The table does not have the specified index: " + request.index);
   }
-  if (walk.index->state != State::kActive) {
-    return Invalid("Cannot read from backfilling global secondary index: " + request.index);
+  if (read.index->state != IndexState::kActive) {
+    return ValidationFailure("Cannot read from backfilling global secondary index: " +
+                             request.index);
   }
-  if (!walk.index->local && request.consistent) {
-    return Invalid("Consistent reads are not supported on global secondary indexes");
+  if (!read.index->local && request.consistent) {
+    return ValidationFailure("Consistent reads are not supported on global secondary indexes");
   }
-  std::set<std::string> lacking;
+  std::set<std::string> missing;
   if (request.projection.has_value()) {
     for (const expression::Path& path : *request.projection) {
-      if (!Projects(*walk.table, *walk.index, path.attribute)) {
-        lacking.insert(path.attribute);
+      if (!IsProjected(*read.table, *read.index, path.attribute)) {
+        missing.insert(path.attribute);
       }
     }
   }
-  const bool needs_all = request.all_attributes && walk.index->projected != Projected::kAll;
-  if (!walk.index->local && needs_all) {
-    return Invalid(fmt::format(
+  const bool needs_all = request.all_attributes && read.index->projection != ProjectionType::kAll;
+  if (!read.index->local && needs_all) {
+    return ValidationFailure(fmt::format(
         "One or more parameter values were invalid: Select type ALL_ATTRIBUTES is not "
         "supported for global secondary index {} because its projection type is not ALL",
         request.index));
   }
-  if (!walk.index->local && !lacking.empty()) {
-    return Invalid(
+  if (!read.index->local && !missing.empty()) {
+    return ValidationFailure(
         fmt::format("One or more parameter values were invalid: Global secondary index {} does not "
                     "project [{}]",
-                    request.index, fmt::join(lacking, ", ")));
+                    request.index, fmt::join(missing, ", ")));
   }
-  walk.fetches = needs_all || !lacking.empty();
-  return walk;
+  read.fetch_from_table = needs_all || !missing.empty();
+  return read;
 }
 
-const KeySchema& KeyOf(const Walk& walk) {
-  return walk.index == nullptr ? walk.table->key : walk.index->key;
+const KeySchema& KeySchemaOf(const RangeRead& read) {
+  return read.index == nullptr ? read.table->key : read.index->key;
 }
 
-std::string BaseOf(const Walk& walk) {
-  return walk.index == nullptr ? ItemsOf(walk.table->id)
-                               : EntriesOf(walk.table->id, walk.index->id);
+std::string KeyPrefixOf(const RangeRead& read) {
+  return read.index == nullptr ? ItemPrefix(read.table->id)
+                               : IndexPrefix(read.table->id, read.index->id);
 }
 
-// Where in the keyspace a page ended.
-Or<std::string> PlaceOfStart(const Walk& walk, const values::Map& start) {
-  const values::Map key = KeyAttributes(*walk.table, walk.index, start);
-  const bool fits = key == start && (walk.index == nullptr || IsIn(*walk.index, start));
-  values::Map primary = KeyAttributes(*walk.table, nullptr, start);
-  Or<std::string> place = PlaceOfKey(*walk.table, primary);
-  if (!fits || std::holds_alternative<Fault>(place)) {
-    return Fault{.message =
-                     "The provided starting key is invalid: The provided key element does not "
-                     "match the schema"};
+// Converts ExclusiveStartKey to the storage key at which the previous page ended.
+ActionResult<std::string> StorageKeyForStart(const RangeRead& read, const values::Map& start) {
+  const values::Map key = KeyAttributes(*read.table, read.index, start);
+  const bool fits = key == start && (read.index == nullptr || IsInIndex(*read.index, start));
+  values::Map primary = KeyAttributes(*read.table, nullptr, start);
+  ActionResult<std::string> storage_key = StorageKeyForKey(*read.table, primary);
+  if (!fits || std::holds_alternative<ActionError>(storage_key)) {
+    return ActionError{
+        .message =
+            "The provided starting key is invalid: The provided key element does not "
+            "match the schema"};
   }
-  return walk.index == nullptr ? place : PlaceOfEntry(*walk.table, *walk.index, start);
+  return read.index == nullptr ? storage_key : IndexEntryKey(*read.table, *read.index, start);
 }
 
-// From where the last page ended. False: that is not within the range.
-bool Continue(const std::string& place, Walk& walk) {
-  if (place < walk.begin || place >= walk.end) {
+// Narrows the range to the keys after the previous page. Returns false if `storage_key` is outside
+// it.
+bool ResumeAfter(const std::string& storage_key, RangeRead& read) {
+  if (storage_key < read.begin || storage_key >= read.end) {
     return false;
   }
-  if (walk.backward) {
-    walk.end = place;
+  if (read.backward) {
+    read.end = storage_key;
   } else {
-    walk.begin = place + '\0';
+    read.begin = storage_key + '\0';
   }
   return true;
 }
 
-std::optional<Refused> CheckType(const KeyPart& part, const values::Value& value) {
+std::optional<Failure> CheckType(const KeyPart& part, const values::Value& value) {
   if (value.type() != part.type) {
-    return Invalid(
+    return ValidationFailure(
         "One or more parameter values were invalid: Condition parameter type does not match schema "
         "type");
   }
   const auto* text = value.As<std::string>();
   const auto* binary = value.As<values::Binary>();
   if ((text != nullptr && text->empty()) || (binary != nullptr && binary->bytes.empty())) {
-    return Invalid(fmt::format(
+    return ValidationFailure(fmt::format(
         "One or more parameter values are not valid. The AttributeValue for a key attribute "
         "cannot contain an empty {} value. Key: {}",
         text != nullptr ? "string" : "binary", part.name));
@@ -137,53 +141,53 @@ std::optional<Refused> CheckType(const KeyPart& part, const values::Value& value
   return std::nullopt;
 }
 
-std::optional<Refused> SetRange(const expression::KeyRange& range, Walk& walk) {
-  const KeySchema& key = KeyOf(walk);
-  if (std::optional<Refused> refused = CheckType(key.partition, range.partition)) {
-    return refused;
+std::optional<Failure> SetRange(const expression::KeyRange& range, RangeRead& read) {
+  const KeySchema& key = KeySchemaOf(read);
+  if (std::optional<Failure> failure = CheckType(key.partition, range.partition)) {
+    return failure;
   }
-  const std::string partition = PartitionPrefix(BaseOf(walk), range.partition);
-  walk.begin = partition;
-  walk.end = Behind(partition);
+  const std::string partition = PartitionPrefix(KeyPrefixOf(read), range.partition);
+  read.begin = partition;
+  read.end = PrefixEnd(partition);
   const auto ordered = [&partition](const values::Value& value) {
-    std::string place = partition;
-    values::AppendOrdered(value, place);
-    return place;
+    std::string storage_key = partition;
+    values::AppendOrdered(value, storage_key);
+    return storage_key;
   };
   for (const auto* bound : {&range.low, &range.high}) {
     if (bound->has_value()) {
-      if (std::optional<Refused> refused = CheckType(*key.sort, (*bound)->value)) {
-        return refused;
+      if (std::optional<Failure> failure = CheckType(*key.sort, (*bound)->value)) {
+        return failure;
       }
     }
   }
   if (range.low.has_value()) {
-    const std::string place = ordered(range.low->value);
-    walk.begin = range.low->inclusive ? place : Behind(place);
+    const std::string storage_key = ordered(range.low->value);
+    read.begin = range.low->inclusive ? storage_key : PrefixEnd(storage_key);
   }
   if (range.high.has_value()) {
-    const std::string place = ordered(range.high->value);
-    walk.end = range.high->inclusive ? Behind(place) : place;
+    const std::string storage_key = ordered(range.high->value);
+    read.end = range.high->inclusive ? PrefixEnd(storage_key) : storage_key;
   }
   if (range.prefix.has_value()) {
-    if (std::optional<Refused> refused = CheckType(*key.sort, *range.prefix)) {
-      return refused;
+    if (std::optional<Failure> failure = CheckType(*key.sort, *range.prefix)) {
+      return failure;
     }
     if (range.prefix->type() == values::Type::kNumber) {
-      return Invalid("Query key condition not supported");
+      return ValidationFailure("Query key condition not supported");
     }
-    walk.begin = partition;
-    values::AppendOrderedPrefix(*range.prefix, walk.begin);
-    walk.end = Behind(walk.begin);
+    read.begin = partition;
+    values::AppendOrderedPrefix(*range.prefix, read.begin);
+    read.end = PrefixEnd(read.begin);
   }
   return std::nullopt;
 }
 
-std::optional<Refused> CheckFilter(const Query& query, const KeySchema& key) {
+std::optional<Failure> CheckFilter(const Query& query, const KeySchema& key) {
   if (query.filter.has_value()) {
-    for (const std::string& name : expression::AttributesOf(*query.filter)) {
+    for (const std::string& name : expression::ReferencedAttributes(*query.filter)) {
       if (IsKeyOf(key, name)) {
-        return Invalid(
+        return ValidationFailure(
             "Filter Expression can only contain non-primary key attributes: Primary key "
             "attribute: " +
             name);
@@ -205,13 +209,13 @@ const Table* Reader::FindTable(const std::string& name) const {
   if (table == nullptr) {
     return nullptr;
   }
-  const auto [place, is_new] = described_.try_emplace(name);
+  const auto [entry, is_new] = tables_with_sizes_.try_emplace(name);
   if (is_new) {
-    const Result<std::optional<std::string>> sizes = view_->Get(CountsKey(table->id));
-    place->second =
+    const Result<std::optional<std::string>> sizes = view_->Get(SizesKey(table->id));
+    entry->second =
         WithSizes(*table, sizes.ok() && sizes->has_value() ? DecodeSizes(**sizes) : Sizes());
   }
-  return &place->second;
+  return &entry->second;
 }
 
 std::vector<std::string> Reader::TableNames() const {
@@ -222,140 +226,144 @@ std::vector<std::string> Reader::TableNames() const {
   return names;
 }
 
-Answer<Found> Reader::Find(const Get& get) const {
+Outcome<GetResult> Reader::Find(const Get& get) const {
   const Table* table = catalog_->Find(get.table);
   if (table == nullptr) {
-    return Refused{.why = Refusal::kNotFound, .message = kNoTable};
+    return Failure{.code = FailureCode::kNotFound, .message = kNoTable};
   }
-  const Or<std::string> place = PlaceOfKey(*table, get.key);
-  if (const auto* fault = std::get_if<Fault>(&place)) {
-    return Invalid(fault->message);
+  const ActionResult<std::string> storage_key = StorageKeyForKey(*table, get.key);
+  if (const auto* error = std::get_if<ActionError>(&storage_key)) {
+    return ValidationFailure(error->message);
   }
-  return FindAt(*table, std::get<std::string>(place), get.consistent);
+  return FindAt(*table, std::get<std::string>(storage_key), get.consistent);
 }
 
-Answer<Found> Reader::FindAt(const Table& table, const std::string& place, bool consistent) const {
-  const Result<std::optional<std::string>> bytes = view_->Get(place);
+Outcome<GetResult> Reader::FindAt(const Table& table, const std::string& storage_key,
+                                  bool consistent) const {
+  const Result<std::optional<std::string>> bytes = view_->Get(storage_key);
   if (!bytes.ok()) {
-    return Refused{.why = Refusal::kStorage, .message = bytes.error().message};
+    return Failure{.code = FailureCode::kStorage, .message = bytes.error().message};
   }
-  Found found;
+  GetResult found;
   if (bytes->has_value()) {
     found.item = values::Decode(**bytes);
     if (!found.item.has_value()) {
-      return Refused{.why = Refusal::kStorage, .message = "a stored item is damaged"};
+      return Failure{.code = FailureCode::kStorage, .message = "a stored item is damaged"};
     }
   }
   const std::size_t size = found.item.has_value() ? values::SizeOf(*found.item) : 0;
-  found.consumed = {.table = table.name, .writes = false, .of_table = ReadUnits(size, consistent)};
+  found.consumed = {
+      .table = table.name, .writes = false, .table_units = ReadUnits(size, consistent)};
   return found;
 }
 
-Answer<std::vector<Found>> Reader::FindTogether(const std::vector<Get>& gets) const {
-  std::vector<Reason> reasons(gets.size());
-  std::vector<std::string> places;
+Outcome<std::vector<GetResult>> Reader::TransactGet(const std::vector<Get>& gets) const {
+  std::vector<CancellationReason> reasons(gets.size());
+  std::vector<std::string> storage_keys;
   bool failed = false;
   for (const Get& get : gets) {
     if (catalog_->Find(get.table) == nullptr) {
-      return Refused{.why = Refusal::kNotFound, .message = kNoTable};
+      return Failure{.code = FailureCode::kNotFound, .message = kNoTable};
     }
   }
   std::set<std::string> seen;
   for (std::size_t i = 0; i < gets.size(); ++i) {
-    Or<std::string> place = PlaceOfKey(*catalog_->Find(gets[i].table), gets[i].key);
-    if (auto* fault = std::get_if<Fault>(&place)) {
-      if (fault->whole) {
-        return Invalid(std::move(fault->message));
+    ActionResult<std::string> storage_key =
+        StorageKeyForKey(*catalog_->Find(gets[i].table), gets[i].key);
+    if (auto* error = std::get_if<ActionError>(&storage_key)) {
+      if (error->rejects_transaction) {
+        return ValidationFailure(std::move(error->message));
       }
       if (!failed) {
-        reasons[i] = {ReasonCode::kValidation, std::move(fault->message), std::nullopt};
+        reasons[i] = {ReasonCode::kValidation, std::move(error->message), std::nullopt};
       }
       failed = true;
       continue;
     }
-    places.push_back(std::get<std::string>(std::move(place)));
-    if (!seen.insert(places.back()).second) {
-      return Invalid("Transaction request cannot include multiple operations on one item");
+    storage_keys.push_back(std::get<std::string>(std::move(storage_key)));
+    if (!seen.insert(storage_keys.back()).second) {
+      return ValidationFailure(
+          "Transaction request cannot include multiple operations on one item");
     }
   }
-  for (std::size_t i = 0; !failed && i < places.size(); ++i) {
-    if (catalog_->held.count(places[i]) > 0) {
-      reasons[i] = Conflicted();
+  for (std::size_t i = 0; !failed && i < storage_keys.size(); ++i) {
+    if (catalog_->held.count(storage_keys[i]) > 0) {
+      reasons[i] = ConflictReason();
     }
   }
-  if (failed || std::any_of(reasons.begin(), reasons.end(), [](const Reason& reason) {
+  if (failed || std::any_of(reasons.begin(), reasons.end(), [](const CancellationReason& reason) {
         return reason.code != ReasonCode::kNone;
       })) {
-    return Canceled(std::move(reasons));
+    return CanceledFailure(std::move(reasons));
   }
-  std::vector<Found> found;
+  std::vector<GetResult> found;
   for (std::size_t i = 0; i < gets.size(); ++i) {
-    Answer<Found> one = FindAt(*catalog_->Find(gets[i].table), places[i], true);
-    if (auto* refused = std::get_if<Refused>(&one)) {
-      return std::move(*refused);
+    Outcome<GetResult> one = FindAt(*catalog_->Find(gets[i].table), storage_keys[i], true);
+    if (auto* failure = std::get_if<Failure>(&one)) {
+      return std::move(*failure);
     }
-    found.push_back(std::get<Found>(std::move(one)));
-    found.back().consumed.of_table *= 2;
+    found.push_back(std::get<GetResult>(std::move(one)));
+    found.back().consumed.table_units *= 2;
   }
   return found;
 }
 
-Answer<Page> Reader::Find(const Query& query) const {
-  Answer<Walk> begun = Begin(*catalog_, query);
-  if (auto* refused = std::get_if<Refused>(&begun)) {
-    return std::move(*refused);
+Outcome<Page> Reader::Find(const Query& query) const {
+  Outcome<RangeRead> prepared = PrepareRangeRead(*catalog_, query);
+  if (auto* failure = std::get_if<Failure>(&prepared)) {
+    return std::move(*failure);
   }
-  Walk& walk = std::get<Walk>(begun);
-  walk.backward = query.backward;
-  const KeySchema& key = KeyOf(walk);
-  const Result<expression::KeyRange> range = expression::KeyRangeOf(
+  RangeRead& read = std::get<RangeRead>(prepared);
+  read.backward = query.backward;
+  const KeySchema& key = KeySchemaOf(read);
+  const Result<expression::KeyRange> range = expression::ToKeyRange(
       query.key_condition,
       {key.partition.name, key.sort.has_value() ? key.sort->name : std::string()});
   if (!range.ok()) {
-    return Invalid(range.error().message);
+    return ValidationFailure(range.error().message);
   }
-  if (std::optional<Refused> refused = CheckFilter(query, key)) {
-    return std::move(*refused);
+  if (std::optional<Failure> failure = CheckFilter(query, key)) {
+    return std::move(*failure);
   }
-  if (std::optional<Refused> refused = SetRange(*range, walk)) {
-    return std::move(*refused);
+  if (std::optional<Failure> failure = SetRange(*range, read)) {
+    return std::move(*failure);
   }
   if (query.start_after.has_value()) {
-    const Or<std::string> place = PlaceOfStart(walk, *query.start_after);
-    if (const auto* fault = std::get_if<Fault>(&place)) {
-      return Invalid(fault->message);
+    const ActionResult<std::string> storage_key = StorageKeyForStart(read, *query.start_after);
+    if (const auto* error = std::get_if<ActionError>(&storage_key)) {
+      return ValidationFailure(error->message);
     }
-    if (!Continue(std::get<std::string>(place), walk)) {
-      return Invalid(
+    if (!ResumeAfter(std::get<std::string>(storage_key), read)) {
+      return ValidationFailure(
           "The provided starting key is outside query boundaries based on provided "
           "conditions");
     }
   }
-  return ReadPage(*view_, walk);
+  return ReadPage(*view_, read);
 }
 
-Answer<Page> Reader::Find(const Scan& scan) const {
-  Answer<Walk> begun = Begin(*catalog_, scan);
-  if (auto* refused = std::get_if<Refused>(&begun)) {
-    return std::move(*refused);
+Outcome<Page> Reader::Find(const Scan& scan) const {
+  Outcome<RangeRead> prepared = PrepareRangeRead(*catalog_, scan);
+  if (auto* failure = std::get_if<Failure>(&prepared)) {
+    return std::move(*failure);
   }
-  Walk& walk = std::get<Walk>(begun);
-  const std::string base = BaseOf(walk);
-  walk.begin = SegmentBegin(base, scan.segment, scan.segments);
-  walk.end = SegmentBegin(base, scan.segment + 1, scan.segments);
+  RangeRead& read = std::get<RangeRead>(prepared);
+  const std::string base = KeyPrefixOf(read);
+  read.begin = SegmentBegin(base, scan.segment, scan.segments);
+  read.end = SegmentBegin(base, scan.segment + 1, scan.segments);
   if (scan.start_after.has_value()) {
-    const Or<std::string> place = PlaceOfStart(walk, *scan.start_after);
-    if (const auto* fault = std::get_if<Fault>(&place)) {
-      return Invalid(fault->message);
+    const ActionResult<std::string> storage_key = StorageKeyForStart(read, *scan.start_after);
+    if (const auto* error = std::get_if<ActionError>(&storage_key)) {
+      return ValidationFailure(error->message);
     }
-    if (!Continue(std::get<std::string>(place), walk)) {
-      return Invalid(
+    if (!ResumeAfter(std::get<std::string>(storage_key), read)) {
+      return ValidationFailure(
           fmt::format("The provided starting key is invalid: Invalid ExclusiveStartKey. Please use "
                       "ExclusiveStartKey with correct Segment. TotalSegments: {} Segment: {}",
                       scan.segments, scan.segment));
     }
   }
-  return ReadPage(*view_, walk);
+  return ReadPage(*view_, read);
 }
 
 }  // namespace holdfast::items

@@ -1,4 +1,5 @@
-// Reads on one state of all tables, whatever is written meanwhile. From any thread, one at a time.
+// Executes reads on a snapshot of all tables, which later writes do not affect. Any thread may use
+// a Reader, but only one at a time.
 #pragma once
 
 #include <map>
@@ -22,23 +23,27 @@ class Reader {
   Reader(Reader&&) noexcept;
   Reader& operator=(Reader&&) = delete;
 
-  // With the number and the bytes of its items. Null: there is none. Valid as long as the reader.
+  // Returns the table with its item counts and sizes, or null if it does not exist. The pointer is
+  // valid as long as the reader.
   const Table* FindTable(const std::string& name) const;
-  std::vector<std::string> TableNames() const;  // ascending
+  std::vector<std::string> TableNames() const;  // sorted
 
-  Answer<Found> Find(const Get& get) const;
-  // All of one moment, in the order of the keys; refused with kCanceled as a whole.
-  Answer<std::vector<Found>> FindTogether(const std::vector<Get>& gets) const;
-  // Up to 1 MB of items before the filter, or up to the limit.
-  Answer<Page> Find(const Query& query) const;
-  Answer<Page> Find(const Scan& scan) const;
+  // Reads one item. A missing item is not a failure.
+  Outcome<GetResult> Find(const Get& get) const;
+  // Reads several items and returns them in request order. If a key is invalid or an item is locked
+  // by a held transaction, the whole call fails with kCanceled.
+  Outcome<std::vector<GetResult>> TransactGet(const std::vector<Get>& gets) const;
+  // These read one page, which ends at the limit or after 1 MB of items, counted before filtering.
+  Outcome<Page> Find(const Query& query) const;
+  Outcome<Page> Find(const Scan& scan) const;
 
  private:
-  Answer<Found> FindAt(const Table& table, const std::string& place, bool consistent) const;
+  Outcome<GetResult> FindAt(const Table& table, const std::string& storage_key,
+                            bool consistent) const;
 
   std::shared_ptr<const Catalog> catalog_;
   std::unique_ptr<keyspace::View> view_;
-  mutable std::map<std::string, Table> described_;
+  mutable std::map<std::string, Table> tables_with_sizes_;  // the results of FindTable
 };
 
 }  // namespace holdfast::items

@@ -1,8 +1,7 @@
-// What can be asked of the items, and what is answered.
+// The requests that the item store executes, and their results and failures.
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <variant>
@@ -11,26 +10,27 @@
 #include "dynamodb/expression/condition.h"
 #include "dynamodb/expression/path.h"
 #include "dynamodb/expression/update.h"
+#include "dynamodb/items/capacity.h"
 #include "dynamodb/items/schema.h"
 #include "dynamodb/values/value.h"
 
 namespace holdfast::items {
 
-// ---- Writes. Items, keys and expressions are valid by themselves; whether they fit the table is
-// checked here.
+// ---- Writes. The caller has validated items, keys and expressions on their own. The store checks
+// them against the table.
 
 struct Put {
   std::string table = {};
   values::Map item = {};
   std::optional<expression::Condition> condition = {};
-  // The caller knows that there is no such item, which saves the look. If it is wrong, indexes and
-  // sizes are.
+  // Set this only if the item certainly does not exist. It saves a read, but if it is wrong,
+  // indexes and table sizes become inconsistent.
   bool is_new = false;
 };
 struct Update {
   std::string table = {};
   values::Map key = {};
-  expression::Update update = {};  // empty: makes the item, if there is none
+  expression::Update update = {};  // An empty update creates the item if it is missing.
   std::optional<expression::Condition> condition = {};
 };
 struct Delete {
@@ -38,20 +38,20 @@ struct Delete {
   values::Map key = {};
   std::optional<expression::Condition> condition = {};
 };
-// Only in transactions.
-struct Check {
+// An action of a transaction that only tests a condition.
+struct ConditionCheck {
   std::string table = {};
   values::Map key = {};
   std::optional<expression::Condition> condition = {};
 };
-using Action = std::variant<Put, Update, Delete, Check>;
+using Action = std::variant<Put, Update, Delete, ConditionCheck>;
 
 struct Transaction {
   std::vector<Action> actions = {};
-  // Of the client, and empty if it sent none. Tokens are of an account.
+  // `token` is the client's idempotency token, or empty. Tokens are scoped to `account`.
   std::string account = {};
   std::string token = {};
-  std::string fingerprint = {};  // equal for requests that mean the same
+  std::string fingerprint = {};  // equal for equivalent requests
 };
 
 // ---- Reads.
@@ -64,15 +64,16 @@ struct Get {
 
 struct Query {
   std::string table = {};
-  std::string index = {};  // empty: the table itself
+  std::string index = {};  // empty to read the table itself
   expression::Condition key_condition = {};
   std::optional<expression::Condition> filter = {};
   std::optional<values::Map> start_after = {};
   std::optional<std::uint32_t> limit = {};
   bool backward = false;
   bool consistent = false;
-  // Attributes that an index does not hold: a local one fetches them from the table, for a global
-  // one it is an error. Nothing: all that the index (or table) holds.
+  // The attributes to return; nullopt means all that the index or table stores. A local index
+  // fetches attributes that it lacks from the table. For a global index, asking for them is an
+  // error.
   std::optional<std::vector<expression::Path>> projection = {};
   bool all_attributes = false;  // Select=ALL_ATTRIBUTES
 };
@@ -83,6 +84,7 @@ struct Scan {
   std::optional<expression::Condition> filter = {};
   std::optional<values::Map> start_after = {};
   std::optional<std::uint32_t> limit = {};
+  // A parallel scan reads one of `segments` parts. `segment` must be less than `segments`.
   std::uint32_t segment = 0;
   std::uint32_t segments = 1;
   bool consistent = false;
@@ -90,88 +92,71 @@ struct Scan {
   bool all_attributes = false;
 };
 
-// ---- Answers.
+// ---- Results.
 
-// Capacity units in halves, since a read may cost half a unit.
-using HalfUnits = std::int64_t;
-
-struct Consumed {
-  std::string table = {};
-  bool writes = false;  // else reads
-  HalfUnits of_table = 0;
-  std::map<std::string, HalfUnits> of_global = {};  // by index
-  std::map<std::string, HalfUnits> of_local = {};
-
-  HalfUnits total() const;
-  void Add(const Consumed& other);  // of the same table and kind
-};
-
-struct Written {
+// The item before and after a write; nullopt means that it does not exist.
+struct WriteResult {
   std::optional<values::Map> before = {};
   std::optional<values::Map> after = {};
-  Consumed consumed;
-  // Of the items with the same partition key, for tables with local indexes.
-  std::optional<std::int64_t> collection_bytes = {};
+  ConsumedCapacity consumed;
 };
 
-struct Transacted {
-  std::vector<Consumed> consumed = {};  // one for each table
-  bool repeated = false;                // it had run before, with the same token
+struct TransactionResult {
+  std::vector<ConsumedCapacity> consumed = {};  // one entry per table
+  bool replayed = false;  // The transaction had already run with the same token.
 };
 
-struct Found {
+struct GetResult {
   std::optional<values::Map> item = {};
-  Consumed consumed;
+  ConsumedCapacity consumed;
 };
 
 struct Page {
-  std::vector<values::Map> items = {};  // that pass the filter, projected
+  std::vector<values::Map> items = {};  // filtered and projected
+  // The number of items read, before filtering.
   std::uint64_t scanned = 0;
-  std::optional<values::Map> last =
-      {};  // where the next page begins; nothing: this was the last one
-  Consumed consumed;
+  // The key after which the next page starts, or nullopt if this is the last page.
+  std::optional<values::Map> last = {};
+  ConsumedCapacity consumed;
 };
 
-// ---- Refusals.
+// ---- Failures.
 
-enum class Refusal {
+enum class FailureCode {
   kValidation,
-  kNotFound,         // no such table or index, or not active
-  kInUse,            // a table that exists, or that is being changed
-  kConditionFailed,  // of a single write
-  kConflict,         // a running transaction holds the item
-  kCanceled,         // a transaction; the reasons say why
-  kInProgress,       // the same token is running
-  kTokenReused,      // for another request
-  kCollectionTooLarge,
+  kNotFound,         // The table or index does not exist.
+  kInUse,            // A table with this name already exists.
+  kConditionFailed,  // The condition of a single write is false.
+  kConflict,         // A held transaction has locked the item.
+  kCanceled,         // A transaction failed; see Failure::reasons.
+  kInProgress,       // A transaction with the same token is held.
+  kTokenReused,      // The token was used for a different request.
   kLimitExceeded,
-  kStorage,  // the disk: nothing is known of the outcome
+  kStorage,  // The storage failed, and the outcome is unknown.
 };
 
+// Why an action canceled its transaction. kNone marks the actions that did not.
 enum class ReasonCode {
   kNone,
   kConditionFailed,
-  kCollectionTooLarge,
   kConflict,
-  kThroughputExceeded,
-  kThrottled,
   kValidation,
 };
 
-struct Reason {
+struct CancellationReason {
   ReasonCode code = ReasonCode::kNone;
   std::string message = {};
-  std::optional<values::Map> item = {};  // as it is, if its condition failed
+  std::optional<values::Map> item = {};  // the current item, if its condition failed
 };
 
-struct Refused {
-  Refusal why = Refusal::kValidation;
-  std::string message = {};              // as DynamoDB words it
-  std::optional<values::Map> item = {};  // for kConditionFailed
-  std::vector<Reason> reasons = {};      // for kCanceled, one for each action
+struct Failure {
+  FailureCode code = FailureCode::kValidation;
+  std::string message = {};                      // DynamoDB's message
+  std::optional<values::Map> item = {};          // the current item, for kConditionFailed
+  std::vector<CancellationReason> reasons = {};  // one per action, for kCanceled
 };
 
 template <typename T>
-using Answer = std::variant<T, Refused>;
+using Outcome = std::variant<T, Failure>;
 
 }  // namespace holdfast::items

@@ -1,3 +1,4 @@
+// Encodes and decodes table definitions.
 #include "dynamodb/items/schema.h"
 
 #include <algorithm>
@@ -8,19 +9,20 @@
 namespace holdfast::values {
 
 constexpr bool EnumInRange(Type type) {
-  return type == Type::kString || type == Type::kNumber || type == Type::kBinary;  // of keys
+  // Only key types are stored.
+  return type == Type::kString || type == Type::kNumber || type == Type::kBinary;
 }
 
 }  // namespace holdfast::values
 
 namespace holdfast::items {
 
-// Not in an unnamed namespace, where ArchiveWriter would not find them.
-constexpr bool EnumInRange(Projected projected) {
-  return projected <= Projected::kInclude;
+// These must be outside the unnamed namespace, so that argument-dependent lookup finds them.
+constexpr bool EnumInRange(ProjectionType projection) {
+  return projection <= ProjectionType::kInclude;
 }
-constexpr bool EnumInRange(State state) {
-  return state <= State::kDeleting;
+constexpr bool EnumInRange(IndexState state) {
+  return state <= IndexState::kDeleting;
 }
 
 template <class A>
@@ -37,16 +39,16 @@ static void Archive(A& a, Throughput& throughput) {
 }
 template <class A>
 static void Archive(A& a, Index& index) {
-  a(index.id, index.name, index.key, index.local, index.projected, index.included, index.throughput,
-    index.state);
+  a(index.id, index.name, index.key, index.local, index.projection, index.included,
+    index.throughput, index.state);
 }
 
 namespace {
 
 using Pairs = std::vector<std::pair<std::string, std::string>>;
 
-// Name and value alternate.
-std::vector<std::string> Flat(const Pairs& pairs) {
+// Returns names and values in alternation.
+std::vector<std::string> Flatten(const Pairs& pairs) {
   std::vector<std::string> flat;
   for (const auto& [name, value] : pairs) {
     flat.push_back(name);
@@ -55,7 +57,7 @@ std::vector<std::string> Flat(const Pairs& pairs) {
   return flat;
 }
 
-Pairs Paired(std::vector<std::string>&& flat) {
+Pairs ToPairs(std::vector<std::string>&& flat) {
   Pairs pairs;
   for (std::size_t i = 0; i + 1 < flat.size(); i += 2) {
     pairs.emplace_back(std::move(flat[i]), std::move(flat[i + 1]));
@@ -63,13 +65,13 @@ Pairs Paired(std::vector<std::string>&& flat) {
   return pairs;
 }
 
-// Later builds add fields with Later, behind all others.
+// New fields must be added at the end, with `Later`, so that stored tables stay readable.
 template <class A>
 void ArchiveTable(A& a, Table& table, std::vector<std::string>& tags,
-                  std::vector<std::string>& remembered) {
+                  std::vector<std::string>& passive_settings) {
   a(table.id, table.name, table.uuid, table.created, table.key, table.indexes, table.next_index,
     table.pays_per_request, table.throughput, table.deletion_protected, table.expiry_attribute,
-    table.expiry_id, table.expiry_filled, tags, remembered);
+    table.expiry_id, table.expiry_backfilled, tags, passive_settings);
 }
 
 }  // namespace
@@ -81,26 +83,27 @@ const Index* Table::FindIndex(std::string_view index) const {
 }
 
 std::string EncodeTable(const Table& table) {
-  std::vector<std::string> tags = Flat(table.tags);
-  std::vector<std::string> remembered = Flat(table.remembered);
+  std::vector<std::string> tags = Flatten(table.tags);
+  std::vector<std::string> passive_settings = Flatten(table.passive_settings);
   ByteWriter out;
   ArchiveWriter archive(out);
-  ArchiveTable(archive, const_cast<Table&>(table), tags, remembered);  // only reads
+  // The writer does not modify the table.
+  ArchiveTable(archive, const_cast<Table&>(table), tags, passive_settings);
   return out.Take();
 }
 
 Result<Table> DecodeTable(std::string_view bytes) {
   Table table;
   std::vector<std::string> tags;
-  std::vector<std::string> remembered;
+  std::vector<std::string> passive_settings;
   ByteReader in(bytes);
   ArchiveReader archive(in);
-  ArchiveTable(archive, table, tags, remembered);
+  ArchiveTable(archive, table, tags, passive_settings);
   if (!in.ok() || !in.AtEnd()) {
     return CorruptError("the description of a table is damaged");
   }
-  table.tags = Paired(std::move(tags));
-  table.remembered = Paired(std::move(remembered));
+  table.tags = ToPairs(std::move(tags));
+  table.passive_settings = ToPairs(std::move(passive_settings));
   return table;
 }
 

@@ -1,4 +1,4 @@
-// What a table is: its keys, its indexes and its settings.
+// The definition of a table: its keys, its indexes and its settings.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +14,7 @@
 
 namespace holdfast::items {
 
+// The name and type of a key attribute.
 struct KeyPart {
   std::string name = {};
   values::Type type = values::Type::kString;  // kString, kNumber or kBinary
@@ -28,32 +29,34 @@ struct KeySchema {
 constexpr std::size_t kPartitionKeyBytesMax = 2048;
 constexpr std::size_t kSortKeyBytesMax = 1024;
 
-// Units a second, for the record only: nothing is throttled by them. Zeros: billed by request.
+// Provisioned capacity units per second. They are stored but never enforced, and are zero for
+// on-demand billing.
 struct Throughput {
   std::int64_t read = 0;
   std::int64_t write = 0;
   friend bool operator==(const Throughput&, const Throughput&) = default;
 };
 
-enum class Projected { kAll, kKeysOnly, kInclude };
-enum class State { kCreating, kActive, kDeleting };
+enum class ProjectionType { kAll, kKeysOnly, kInclude };
+// An index is kCreating until its backfill has finished. The values of both enums are stored.
+enum class IndexState { kCreating, kActive, kDeleting };
 
 struct Index {
-  std::uint32_t id = 0;  // within its table, never used again
+  std::uint32_t id = 0;  // unique within its table, and never reused
   std::string name = {};
   KeySchema key = {};
-  bool local = false;  // has the partition key of the table
-  Projected projected = Projected::kAll;
-  std::vector<std::string> included = {};  // for kInclude
+  bool local = false;  // A local index shares the table's partition key.
+  ProjectionType projection = ProjectionType::kAll;
+  std::vector<std::string> included = {};  // the non-key attributes, for kInclude
   Throughput throughput = {};
-  State state = State::kActive;
-  // What Describe says; entries and bytes of the entries.
+  IndexState state = IndexState::kActive;
+  // The number and total size of the entries. Only WithSizes sets them.
   std::int64_t count = 0;
   std::int64_t bytes = 0;
 };
 
 struct Table {
-  std::uint32_t id = 0;  // never used again
+  std::uint32_t id = 0;  // never reused
   std::string name = {};
   std::string uuid = {};
   WallTime created{};
@@ -63,19 +66,20 @@ struct Table {
   bool pays_per_request = false;
   Throughput throughput = {};
   bool deletion_protected = false;
-  std::string expiry_attribute = {};  // of time to live; empty: off
-  std::uint32_t expiry_id = 0;        // from the ids of the indexes
-  bool expiry_filled = true;          // items that were there before count too
+  std::string expiry_attribute = {};  // the time-to-live attribute; empty if disabled
+  std::uint32_t expiry_id = 0;        // allocated from `next_index`
+  bool expiry_backfilled = true;      // False until all older items have expiry records.
   std::vector<std::pair<std::string, std::string>> tags = {};
-  // Settings that have no effect here, but that a program reads back: name and value as JSON.
-  std::vector<std::pair<std::string, std::string>> remembered = {};
+  // Settings that have no effect here but that clients read back. Each is a name and a JSON value.
+  std::vector<std::pair<std::string, std::string>> passive_settings = {};
   std::int64_t count = 0;
   std::int64_t bytes = 0;
 
+  // Returns null if the table has no such index.
   const Index* FindIndex(std::string_view index) const;
 };
 
-// As it is stored, without counts (docs/formats/items.md).
+// Converts to and from the stored form (docs/formats/items.md), which omits counts and sizes.
 std::string EncodeTable(const Table& table);
 Result<Table> DecodeTable(std::string_view bytes);
 

@@ -1,3 +1,4 @@
+// Implements Store: writes, held transactions, commits and recovery after a failed commit.
 #include "dynamodb/items/store.h"
 
 #include <map>
@@ -16,67 +17,67 @@
 namespace holdfast::items {
 namespace {
 
-Refused OfStorage(const std::string& message) {
-  return {.why = Refusal::kStorage, .message = message};
+Failure StorageFailure(const std::string& message) {
+  return {.code = FailureCode::kStorage, .message = message};
 }
 
-Refused RefusedFor(Fault&& fault) {
-  return {.why = fault.why, .message = std::move(fault.message), .item = std::move(fault.item)};
+Failure ToFailure(ActionError&& error) {
+  return {.code = error.code, .message = std::move(error.message), .item = std::move(error.item)};
 }
 
-Transacted Repeated(TokenRecord&& record) {
-  Transacted repeated{.consumed = {}, .repeated = true};
-  for (auto& [table, units] : record.reads) {
-    repeated.consumed.push_back({.table = std::move(table), .writes = false, .of_table = units});
+TransactionResult ToReplayedResult(TokenRecord&& record) {
+  TransactionResult replayed{.consumed = {}, .replayed = true};
+  for (auto& [table, units] : record.replay_units) {
+    replayed.consumed.push_back({.table = std::move(table), .writes = false, .table_units = units});
   }
-  return repeated;
+  return replayed;
 }
 
 }  // namespace
 
 class Store::State {
  public:
-  explicit State(keyspace::Keyspace& storage) : keyspace(storage), turn(storage) {}
+  explicit State(keyspace::Keyspace& storage) : keyspace(storage), buffer(storage) {}
 
   Status Load() {
-    chores.Reset();
+    maintenance.Reset();
     const Status loaded = tables.Load(keyspace);
-    lost = !loaded.ok();
-    Publish();
+    needs_recovery = !loaded.ok();
+    PublishCatalog();
     return loaded;
   }
 
-  // Before each request: after a failed commit nothing is decided until the disk has been read
-  // again.
-  bool Ready() { return !lost || (keyspace.Recover().ok() && Load().ok()); }
+  // Called before each request. After a failed commit, no request runs until the tables have been
+  // reloaded from disk. Returns false if that is not possible yet.
+  bool RecoverIfNeeded() { return !needs_recovery || (keyspace.Recover().ok() && Load().ok()); }
 
-  void AddSizes() {
-    Draft sizes;
-    tables.Grow(turn.growth(), sizes);
-    turn.Take(std::move(sizes));
+  void FlushSizeDeltas() {
+    WriteSet sizes;
+    tables.ApplySizeDeltas(buffer.size_deltas(), sizes);
+    buffer.Add(std::move(sizes));
   }
 
-  void Publish() {
+  void PublishCatalog() {
     auto next = std::make_shared<Catalog>();
     next->tables = tables.all();
-    next->held = held_places;
+    next->held = held_keys;
     const std::lock_guard lock(mutex);
     catalog = std::move(next);
   }
 
-  // What a token says of a request that comes: go on, or this is the answer.
-  std::optional<Answer<Transacted>> AnswerOfToken(const Transaction& transaction,
-                                                  const std::string& key, WallTime now) const {
+  // Returns the outcome if the token is already known, or nullopt if the transaction should run.
+  std::optional<Outcome<TransactionResult>> CheckToken(const Transaction& transaction,
+                                                       const std::string& key, WallTime now) const {
     const auto running = held_tokens.find(key);
     if (running != held_tokens.end()) {
       return running->second == transaction.fingerprint
-                 ? Refused{.why = Refusal::kInProgress,
+                 ? Failure{.code = FailureCode::kInProgress,
                            .message = "Transaction from previous request is still in progress"}
                  : TokenReused();
     }
-    Result<std::optional<TokenRecord>> record = FindToken(turn, key, now);
+    Result<std::optional<TokenRecord>> record = FindToken(buffer, key, now);
     if (!record.ok()) {
-      return OfStorage(record.error().message);
+      return StorageFailure(record.error().message);
     }
     if (!record->has_value()) {
       return std::nullopt;
@@ -84,33 +85,33 @@ class Store::State {
     if ((*record)->fingerprint != transaction.fingerprint) {
       return TokenReused();
     }
-    return Repeated(std::move(**record));
+    return ToReplayedResult(std::move(**record));
   }
 
-  static Refused TokenReused() {
-    return {.why = Refusal::kTokenReused,
+  static Failure TokenReused() {
+    return {.code = FailureCode::kTokenReused,
             .message = "The token was used for a request with other parameters"};
   }
 
   struct HeldTransaction {
     Transaction transaction;
-    std::vector<std::string> places;
+    std::vector<std::string> storage_keys;
   };
 
   keyspace::Keyspace& keyspace;
   Tables tables;
-  Turn turn;
-  Chores chores;
-  Draft apart;                  // only for Bug::kTokenApart
-  bool lost = false;            // the last commit failed: what is in memory may be wrong
-  bool tables_changed = false;  // since the last commit
+  WriteBuffer buffer;
+  Maintenance maintenance;
+  WriteSet late_token_writes;   // used only by the planted Bug::kTokenApart
+  bool needs_recovery = false;  // The last commit failed, so `tables` may differ from the disk.
+  bool tables_changed = false;  // The published catalog may be out of date.
 
   std::map<std::uint64_t, HeldTransaction> held;
-  Places held_places;
-  std::map<std::string, std::string> held_tokens;  // with the fingerprints
+  StorageKeySet held_keys;
+  std::map<std::string, std::string> held_tokens;  // token key to fingerprint
   std::uint64_t next_held = 1;
 
-  mutable std::mutex mutex;  // of what readers take
+  mutable std::mutex mutex;  // guards `catalog`, which readers copy
   std::shared_ptr<const Catalog> catalog;
 };
 
@@ -125,134 +126,139 @@ Result<std::unique_ptr<Store>> Store::Open(keyspace::Keyspace& keyspace) {
   return std::unique_ptr<Store>(new Store(std::move(state)));
 }
 
-Answer<Written> Store::Write(const Action& action) {
+Outcome<WriteResult> Store::Write(const Action& action) {
   State& state = *state_;
-  if (!state.Ready()) {
-    return OfStorage("the disk cannot be written");
+  if (!state.RecoverIfNeeded()) {
+    return StorageFailure("the disk cannot be written");
   }
-  const Table* table = state.tables.Find(TableOf(action));
+  const Table* table = state.tables.Find(TableNameOf(action));
   if (table == nullptr) {
-    return Refused{.why = Refusal::kNotFound, .message = "Requested resource not found"};
+    return Failure{.code = FailureCode::kNotFound, .message = "Requested resource not found"};
   }
-  Or<std::string> place = PlaceOf(*table, action);
-  if (auto* fault = std::get_if<Fault>(&place)) {
-    return RefusedFor(std::move(*fault));
+  ActionResult<std::string> storage_key = StorageKeyForAction(*table, action);
+  if (auto* error = std::get_if<ActionError>(&storage_key)) {
+    return ToFailure(std::move(*error));
   }
-  if (state.held_places.count(std::get<std::string>(place)) > 0) {
-    return Refused{.why = Refusal::kConflict, .message = "Transaction is ongoing for the item"};
+  if (state.held_keys.count(std::get<std::string>(storage_key)) > 0) {
+    return Failure{.code = FailureCode::kConflict,
+                   .message = "Transaction is ongoing for the item"};
   }
-  Or<Decided> decided = Decide(*table, action, std::get<std::string>(place), state.turn);
-  if (auto* fault = std::get_if<Fault>(&decided)) {
-    return RefusedFor(std::move(*fault));
+  ActionResult<PreparedWrite> prepared =
+      PrepareWrite(*table, action, std::get<std::string>(storage_key), state.buffer);
+  if (auto* error = std::get_if<ActionError>(&prepared)) {
+    return ToFailure(std::move(*error));
   }
-  auto& done = std::get<Decided>(decided);
-  state.turn.Take(std::move(done.draft));
-  return std::move(done.written);
+  auto& write = std::get<PreparedWrite>(prepared);
+  state.buffer.Add(std::move(write.write_set));
+  return std::move(write.written);
 }
 
-Answer<Transacted> Store::Run(const Transaction& transaction, WallTime now) {
+Outcome<TransactionResult> Store::Transact(const Transaction& transaction, WallTime now) {
   State& state = *state_;
-  if (!state.Ready()) {
-    return OfStorage("the disk cannot be written");
+  if (!state.RecoverIfNeeded()) {
+    return StorageFailure("the disk cannot be written");
   }
   const std::string token =
       transaction.token.empty() ? std::string() : TokenKey(transaction.account, transaction.token);
   if (!token.empty()) {
-    if (std::optional<Answer<Transacted>> known = state.AnswerOfToken(transaction, token, now)) {
+    if (std::optional<Outcome<TransactionResult>> known =
+            state.CheckToken(transaction, token, now)) {
       return std::move(*known);
     }
   }
-  Answer<Plan> prepared = Prepare(transaction, state.tables, state.turn, state.held_places);
-  if (auto* refused = std::get_if<Refused>(&prepared)) {
-    return std::move(*refused);
+  Outcome<PreparedTransaction> prepared =
+      PrepareTransaction(transaction, state.tables, state.buffer, state.held_keys);
+  if (auto* failure = std::get_if<Failure>(&prepared)) {
+    return std::move(*failure);
   }
-  auto& plan = std::get<Plan>(prepared);
+  auto& plan = std::get<PreparedTransaction>(prepared);
   if (!token.empty()) {
-    RememberToken(token, {transaction.fingerprint, now, std::move(plan.reads)},
-                  Planted(Bug::kTokenApart) ? state.apart : plan.draft);
+    StoreToken(token, {transaction.fingerprint, now, std::move(plan.replay_units)},
+               Planted(Bug::kTokenApart) ? state.late_token_writes : plan.write_set);
   }
-  state.turn.Take(std::move(plan.draft));
-  return Transacted{.consumed = std::move(plan.consumed)};
+  state.buffer.Add(std::move(plan.write_set));
+  return TransactionResult{.consumed = std::move(plan.consumed)};
 }
 
-Answer<std::uint64_t> Store::Hold(const Transaction& transaction, WallTime now) {
+Outcome<std::uint64_t> Store::Hold(const Transaction& transaction, WallTime now) {
   State& state = *state_;
-  if (!state.Ready()) {
-    return OfStorage("the disk cannot be written");
+  if (!state.RecoverIfNeeded()) {
+    return StorageFailure("the disk cannot be written");
   }
   const std::string token = TokenKey(transaction.account, transaction.token);
-  std::optional<Answer<Transacted>> known;
+  std::optional<Outcome<TransactionResult>> known;
   if (!transaction.token.empty()) {
-    known = state.AnswerOfToken(transaction, token, now);
+    known = state.CheckToken(transaction, token, now);
   }
-  std::vector<std::string> places;  // none, if it had run before
+  std::vector<std::string> storage_keys;  // stays empty for a replayed transaction
   if (known.has_value()) {
-    if (auto* refused = std::get_if<Refused>(&*known)) {
-      return std::move(*refused);
+    if (auto* failure = std::get_if<Failure>(&*known)) {
+      return std::move(*failure);
     }
   } else {
-    Answer<Plan> prepared = Prepare(transaction, state.tables, state.turn, state.held_places);
-    if (auto* refused = std::get_if<Refused>(&prepared)) {
-      return std::move(*refused);
+    Outcome<PreparedTransaction> prepared =
+        PrepareTransaction(transaction, state.tables, state.buffer, state.held_keys);
+    if (auto* failure = std::get_if<Failure>(&prepared)) {
+      return std::move(*failure);
     }
-    places = std::move(std::get<Plan>(prepared).places);
+    storage_keys = std::move(std::get<PreparedTransaction>(prepared).storage_keys);
   }
-  state.held_places.insert(places.begin(), places.end());
+  state.held_keys.insert(storage_keys.begin(), storage_keys.end());
   if (!transaction.token.empty()) {
     state.held_tokens[token] = transaction.fingerprint;
   }
-  state.held[state.next_held] = {transaction, std::move(places)};
-  state.Publish();
+  state.held[state.next_held] = {transaction, std::move(storage_keys)};
+  state.PublishCatalog();
   return state.next_held++;
 }
 
-Answer<Transacted> Store::Release(std::uint64_t held, WallTime now) {
+Outcome<TransactionResult> Store::Release(std::uint64_t held, WallTime now) {
   State& state = *state_;
   const auto found = state.held.find(held);
   if (found == state.held.end()) {
-    return Refused{.why = Refusal::kNotFound,
+    return Failure{.code = FailureCode::kNotFound,
                    .message = "no transaction is held under this number"};
   }
-  const State::HeldTransaction one = std::move(found->second);
+  const State::HeldTransaction released = std::move(found->second);
   state.held.erase(found);
-  for (const std::string& place : one.places) {
-    state.held_places.erase(place);
+  for (const std::string& storage_key : released.storage_keys) {
+    state.held_keys.erase(storage_key);
   }
-  state.held_tokens.erase(TokenKey(one.transaction.account, one.transaction.token));
-  state.Publish();
-  return Run(one.transaction, now);
+  state.held_tokens.erase(TokenKey(released.transaction.account, released.transaction.token));
+  state.PublishCatalog();
+  return Transact(released.transaction, now);
 }
 
-Answer<Table> Store::CreateTable(Table table, WallTime now) {
-  if (!state_->Ready()) {
-    return OfStorage("the disk cannot be written");
+Outcome<Table> Store::CreateTable(Table table, WallTime now) {
+  if (!state_->RecoverIfNeeded()) {
+    return StorageFailure("the disk cannot be written");
   }
-  Draft draft;
-  Answer<Table> created = state_->tables.Create(std::move(table), now, draft);
-  state_->turn.Take(std::move(draft));
+  WriteSet write_set;
+  Outcome<Table> created = state_->tables.Create(std::move(table), now, write_set);
+  state_->buffer.Add(std::move(write_set));
   state_->tables_changed = true;
   return created;
 }
 
-Answer<Table> Store::DeleteTable(const std::string& name) {
-  if (!state_->Ready()) {
-    return OfStorage("the disk cannot be written");
+Outcome<Table> Store::DeleteTable(const std::string& name) {
+  if (!state_->RecoverIfNeeded()) {
+    return StorageFailure("the disk cannot be written");
   }
-  Draft draft;
-  Answer<Table> deleted = state_->tables.Delete(name, draft);
-  state_->turn.Take(std::move(draft));
+  WriteSet write_set;
+  Outcome<Table> deleted = state_->tables.Delete(name, write_set);
+  state_->buffer.Add(std::move(write_set));
   state_->tables_changed = true;
   return deleted;
 }
 
-Answer<Table> Store::ChangeTable(const TableChange& change) {
-  if (!state_->Ready()) {
-    return OfStorage("the disk cannot be written");
+Outcome<Table> Store::ChangeTable(const TableChange& change) {
+  if (!state_->RecoverIfNeeded()) {
+    return StorageFailure("the disk cannot be written");
   }
-  Draft draft;
-  Answer<Table> changed = state_->tables.Change(change, draft);
+  WriteSet write_set;
+  Outcome<Table> changed = state_->tables.Change(change, write_set);
   if (std::holds_alternative<Table>(changed)) {
-    state_->turn.Take(std::move(draft));
+    state_->buffer.Add(std::move(write_set));
     state_->tables_changed = true;
   }
   return changed;
@@ -263,67 +269,69 @@ const Table* Store::FindTable(const std::string& name) const {
 }
 
 bool Store::has_changes() const {
-  return !state_->turn.empty();
+  return !state_->buffer.empty();
 }
 
 Status Store::Commit() {
   State& state = *state_;
-  if (state.turn.empty()) {
+  if (state.buffer.empty()) {
     return {};
   }
-  state.AddSizes();
-  const Status written = state.turn.Commit();
+  state.FlushSizeDeltas();
+  const Status written = state.buffer.Commit();
   if (!written.ok()) {
-    state.lost = true;
+    state.needs_recovery = true;
     return written;
   }
   if (state.tables_changed) {
-    state.Publish();
+    state.PublishCatalog();
   }
   state.tables_changed = false;
   if (Planted(Bug::kTokenApart)) {
-    state.turn.Take(std::exchange(state.apart, {}));
+    state.buffer.Add(std::exchange(state.late_token_writes, {}));
   }
   return {};
 }
 
 std::function<Status()> Store::BeginCommit() {
-  state_->AddSizes();
-  return state_->turn.Seal();
+  state_->FlushSizeDeltas();
+  return state_->buffer.Seal();
 }
 
 void Store::EndCommit(const Status& written) {
   if (!written.ok()) {
-    state_->turn.Drop();
-    state_->lost = true;
+    state_->buffer.Clear();
+    state_->needs_recovery = true;
   }
 }
 
-bool Store::DoChores(WallTime now, int limit) {
+bool Store::RunMaintenance(WallTime now, int limit) {
   State& state = *state_;
-  if (!state.turn.empty() || !state.Ready()) {
+  if (!state.buffer.empty() || !state.RecoverIfNeeded()) {
     return false;
   }
-  state.turn.Drop();  // what it remembers: chores remove ranges past it
-  const bool more =
-      state.chores.Do(state.keyspace, state.tables, state.turn, state.held_places, now, limit);
+  // This drops cached batches, since maintenance removes ranges without going through the buffer.
+  state.buffer.Clear();
+  const bool more = state.maintenance.Run(state.keyspace, state.tables, state.buffer,
+                                          state.held_keys, now, limit);
   state.tables_changed = true;
   return more;
 }
 
 Reader Store::Read() const {
   const std::lock_guard lock(state_->mutex);
-  return {state_->catalog, state_->keyspace.Look()};
+  return {state_->catalog, state_->keyspace.NewView()};
 }
 
 Status Store::Clear() {
   State& state = *state_;
-  if (const Status removed = state.keyspace.Remove({}, std::string(1, '\x7f')); !removed.ok()) {
-    return removed;  // then the writes of this turn will fail too, as they should
+  if (const Status removed = state.keyspace.RemoveRange({}, std::string(1, '\x7f'));
+      !removed.ok()) {
+    return removed;  // The buffered writes will then fail too, as they should.
   }
-  state.turn.Drop();
+  state.buffer.Clear();
   state.held.clear();
-  state.held_places.clear();
+  state.held_keys.clear();
   state.held_tokens.clear();
   return state.Load();
 }

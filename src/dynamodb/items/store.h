@@ -1,6 +1,6 @@
-// Tables of items over a keyspace: the state machine of everything that writes. Requests are
-// decided one after the other, each on top of those before it, and become durable together with
-// Commit. No thread, socket or clock: the time comes with each call.
+// The item store: DynamoDB's tables on top of a keyspace. Write requests run one at a time, each
+// seeing the effects of the previous ones, and become durable together at the next Commit (group
+// commit). The store has no thread, socket or clock; callers pass the time.
 #pragma once
 
 #include <cstdint>
@@ -19,52 +19,60 @@ namespace holdfast::items {
 
 class Store {
  public:
-  // Reads what the keyspace holds, which must outlive the store. kUnsupported: of a newer build.
+  // Loads the tables from `keyspace`, which must outlive the store. Fails with kUnsupported if a
+  // newer release wrote the data.
   static Result<std::unique_ptr<Store>> Open(keyspace::Keyspace& keyspace);
   ~Store();
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
 
-  // ---- A turn. From one thread at a time. Answers hold once Commit has succeeded; the requests
-  // behind them see their effects at once.
+  // ---- Writes. Only one thread may call these at a time. Later writes see their effects
+  // immediately, but a result must not be reported to a client until Commit has succeeded.
 
-  Answer<Written> Write(const Action& action);
-  Answer<Transacted> Run(const Transaction& transaction, WallTime now);
+  // Executes a put, update or delete.
+  Outcome<WriteResult> Write(const Action& action);
+  // Executes all actions or none. A transaction whose token is known is not executed again.
+  Outcome<TransactionResult> Transact(const Transaction& transaction, WallTime now);
 
-  Answer<Table> CreateTable(Table table, WallTime now);
-  Answer<Table> DeleteTable(const std::string& name);
-  Answer<Table> ChangeTable(const TableChange& change);
-  // Without sizes. Null: there is none. Valid until a table changes.
+  // These return the resulting table. The caller must have validated keys and indexes.
+  Outcome<Table> CreateTable(Table table, WallTime now);
+  Outcome<Table> DeleteTable(const std::string& name);
+  Outcome<Table> ChangeTable(const TableChange& change);
+  // Returns the table including uncommitted changes, without sizes, or null if it does not exist.
+  // The pointer is valid until a table changes.
   const Table* FindTable(const std::string& name) const;
 
-  // Makes everything since the last Commit durable, at the price of one sync. After an error it is
-  // unknown whether it is; the store goes on from what the disk says.
+  // Makes all writes since the last commit durable with one sync. After an error their outcome is
+  // unknown, and the store continues from what is on disk.
   Status Commit();
+  // Returns whether there are uncommitted writes.
   bool has_changes() const;
-  // A Commit in steps, so that Write and Run can go on while another thread waits for the disk:
-  // that one calls the function, and EndCommit gets its result. Nothing else may be called between,
-  // and no table may have changed. After an error, what was decided meanwhile is dropped, too.
+  // A commit in two steps, so that Write and Transact can continue while another thread waits for
+  // the disk. That thread calls the returned function, and its result goes to EndCommit. In
+  // between, only Write, Transact and reads are allowed. Changes to tables must use Commit. After
+  // an error, the writes made in between are dropped too.
   std::function<Status()> BeginCommit();
   void EndCommit(const Status& written);
 
-  // Work that waits for no request: fills new indexes, removes items whose time is over and what is
-  // left of deleted tables, forgets old tokens. At most about `limit` items; true: there is more.
-  // Between two turns: the caller commits before and after.
-  bool DoChores(WallTime now, int limit);
+  // Does background work on about `limit` items: it backfills new indexes, and deletes expired
+  // items, expired tokens and the data of dropped tables. Returns true if more work is due. The
+  // caller must commit before and after; with uncommitted writes it does nothing.
+  bool RunMaintenance(WallTime now, int limit);
 
-  // ---- A transaction that stays between its decision and its commit, for tests of clients. Others
-  // that want its items are refused with kConflict, and the same token with kInProgress.
+  // ---- Held transactions, for testing clients. A held transaction is validated but not applied.
+  // Other writes to its items fail with kConflict, and its token gets kInProgress.
 
-  // Refused at once, if it would not succeed. Without a Commit.
-  Answer<std::uint64_t> Hold(const Transaction& transaction, WallTime now);
-  // Runs it now. It has the effect and the answer that it would have had without the wait.
-  Answer<Transacted> Release(std::uint64_t held, WallTime now);
+  // Holds the transaction and returns an id for Release. Fails immediately if the transaction would
+  // fail. No commit is needed.
+  Outcome<std::uint64_t> Hold(const Transaction& transaction, WallTime now);
+  // Runs a held transaction, with the same effect and result as if it had not been held.
+  Outcome<TransactionResult> Release(std::uint64_t held, WallTime now);
 
-  // ---- Reads of what is committed. From any thread.
+  // ---- Reads of committed data. Any thread may call Read.
 
   Reader Read() const;
 
-  // Everything is gone, as in a new directory. For tests.
+  // Deletes all tables, items and tokens. It is meant for test suites.
   Status Clear();
 
  private:

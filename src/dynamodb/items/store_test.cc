@@ -1,3 +1,4 @@
+// Tests single writes, commits, table sizes and time to live.
 #include "dynamodb/items/store.h"
 
 #include <string>
@@ -14,10 +15,10 @@ using values::String;
 
 class Writes : public StoreTest {
  protected:
-  Writes() { Make(TableWith("t")); }
+  Writes() { AddTable(TableWith("t")); }
 };
 
-TEST_F(Writes, WhatIsCommittedIsThereAfterACrash) {
+TEST_F(Writes, OnlyCommittedWritesSurviveACrash) {
   PutItem("t", {{"p", String("a")}, {"x", Number(1)}});
   Commit();
   PutItem("t", {{"p", String("b")}});
@@ -26,37 +27,40 @@ TEST_F(Writes, WhatIsCommittedIsThereAfterACrash) {
   EXPECT_EQ(GetItem("t", {{"p", String("b")}}), std::nullopt);
 }
 
-TEST_F(Writes, RequestsOfOneTurnSeeEachOther) {
+TEST_F(Writes, WritesSeeEarlierUncommittedWrites) {
   const Update increment{
       "t", {{"p", String("a")}}, ParsedUpdate("ADD x :one", {{":one", Number(1)}}), {}};
   for (int i = 0; i < 10; ++i) {
-    Good(store_->Write(increment));
+    ExpectOk(store_->Write(increment));
   }
-  EXPECT_EQ(GetItem("t", {{"p", String("a")}}), std::nullopt);  // readers do not
+  // Readers do not see uncommitted writes.
+  EXPECT_EQ(GetItem("t", {{"p", String("a")}}), std::nullopt);
   Commit();
   EXPECT_EQ(GetItem("t", {{"p", String("a")}}), (Map{{"p", String("a")}, {"x", Number(10)}}));
 }
 
-TEST_F(Writes, AFailedConditionShowsTheItem) {
+TEST_F(Writes, AFailedConditionReturnsTheItem) {
   PutItem("t", {{"p", String("a")}, {"x", Number(1)}});
-  const Refused refused =
-      Bad(store_->Write(Delete{"t", {{"p", String("a")}}, Parsed("x = :v", {{":v", Number(2)}})}));
-  EXPECT_EQ(refused.why, Refusal::kConditionFailed);
-  EXPECT_EQ(refused.message, "The conditional request failed");
-  EXPECT_EQ(refused.item, (Map{{"p", String("a")}, {"x", Number(1)}}));
+  const Failure failure = ExpectFailure(store_->Write(
+      Delete{"t", {{"p", String("a")}}, ParsedCondition("x = :v", {{":v", Number(2)}})}));
+  EXPECT_EQ(failure.code, FailureCode::kConditionFailed);
+  EXPECT_EQ(failure.message, "The conditional request failed");
+  EXPECT_EQ(failure.item, (Map{{"p", String("a")}, {"x", Number(1)}}));
 }
 
-TEST_F(Writes, RemovingFromNothingMakesNothing) {
-  Good(store_->Write(Update{"t", {{"p", String("a")}}, ParsedUpdate("REMOVE x"), {}}));
+TEST_F(Writes, RemovingAttributesDoesNotCreateAnItem) {
+  ExpectOk(store_->Write(Update{"t", {{"p", String("a")}}, ParsedUpdate("REMOVE x"), {}}));
   Commit();
   EXPECT_EQ(GetItem("t", {{"p", String("a")}}), std::nullopt);
-  Good(store_->Write(Update{"t", {{"p", String("a")}}, {}, {}}));
+  ExpectOk(store_->Write(Update{"t", {{"p", String("a")}}, {}, {}}));
   Commit();
   EXPECT_EQ(GetItem("t", {{"p", String("a")}}), (Map{{"p", String("a")}}));
 }
 
-TEST_F(Writes, KeysThatDoNotFitAreRefused) {
-  const auto message = [this](const Action& action) { return Bad(store_->Write(action)).message; };
+TEST_F(Writes, InvalidKeysAreRejected) {
+  const auto message = [this](const Action& action) {
+    return ExpectFailure(store_->Write(action)).message;
+  };
   EXPECT_EQ(message(Put{"t", {{"x", Number(1)}}, {}}),
             "One or more parameter values were invalid: Missing the key p in the item");
   EXPECT_EQ(
@@ -73,12 +77,13 @@ TEST_F(Writes, KeysThatDoNotFitAreRefused) {
             "is part of the key");
   EXPECT_EQ(message(Put{"t", {{"p", String("a")}, {"x", String(std::string(409'600, 'x'))}}, {}}),
             "Item size has exceeded the maximum allowed size");
-  EXPECT_EQ(Bad(store_->Write(Put{"u", {{"p", String("a")}}, {}})).why, Refusal::kNotFound);
+  EXPECT_EQ(ExpectFailure(store_->Write(Put{"u", {{"p", String("a")}}, {}})).code,
+            FailureCode::kNotFound);
 }
 
-TEST_F(Writes, CapacityIsByBegunKilobytes) {
+TEST_F(Writes, CapacityIsRoundedUpToKilobytes) {
   const auto units = [this](const Action& action) {
-    return Good(store_->Write(action)).consumed.total() / 2;
+    return ExpectOk(store_->Write(action)).consumed.total() / 2;
   };
   const Map big{{"p", String("a")}, {"x", String(std::string(3000, 'x'))}};
   EXPECT_EQ(units(Put{"t", big, {}}), 3);
@@ -87,16 +92,16 @@ TEST_F(Writes, CapacityIsByBegunKilobytes) {
   EXPECT_EQ(units(Delete{"t", {{"p", String("a")}}, {}}), 1);
 }
 
-TEST_F(Writes, AllIsAsNewAfterClear) {
+TEST_F(Writes, ClearDeletesEverything) {
   PutItem("t", {{"p", String("a")}});
   Commit();
   ASSERT_TRUE(store_->Clear().ok());
   EXPECT_TRUE(store_->Read().TableNames().empty());
-  Make(TableWith("t"));
+  AddTable(TableWith("t"));
   EXPECT_EQ(GetItem("t", {{"p", String("a")}}), std::nullopt);
 }
 
-TEST_F(Writes, TablesKnowTheirSize) {
+TEST_F(Writes, TableSizesAreTracked) {
   PutItem("t", {{"p", String("a")}, {"x", String("1234")}});
   PutItem("t", {{"p", String("b")}});
   PutItem("t", {{"p", String("b")}});
@@ -104,28 +109,28 @@ TEST_F(Writes, TablesKnowTheirSize) {
   Reopen();
   EXPECT_EQ(store_->Read().FindTable("t")->count, 2);
   EXPECT_EQ(store_->Read().FindTable("t")->bytes, 2 + 5 + 2);
-  Good(store_->DeleteTable("t"));
+  ExpectOk(store_->DeleteTable("t"));
   Commit();
-  DoChores();
-  Make(TableWith("t"));
+  RunMaintenance();
+  AddTable(TableWith("t"));
   EXPECT_EQ(store_->Read().FindTable("t")->count, 0);
   EXPECT_EQ(GetItem("t", {{"p", String("a")}}), std::nullopt);
 }
 
 // ---- Time to live
 
-TEST_F(Writes, ItemsEndWhenTheirTimeIsOver) {
+TEST_F(Writes, ExpiredItemsAreDeleted) {
   PutItem("t", {{"p", String("old")}, {"end", Number(1'800'000'010)}});
   Commit();
-  Good(store_->ChangeTable({.table = "t", .expiry_attribute = "end"}));
+  ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = "end"}));
   PutItem("t", {{"p", String("new")}, {"end", Number(1'800'000'020)}});
   PutItem("t", {{"p", String("moved")}, {"end", Number(1'800'000'010)}});
   PutItem("t", {{"p", String("moved")}, {"end", Number(1'800'000'099)}});
   PutItem("t", {{"p", String("text")}, {"end", String("1")}});
-  PutItem("t", {{"p", String("mistake")}, {"end", Number(12)}});  // of 1970
+  PutItem("t", {{"p", String("mistake")}, {"end", Number(12)}});  // a time in 1970
   Commit();
   const auto left = [this](std::int64_t seconds) {
-    DoChores(kNoon + Seconds(seconds));
+    RunMaintenance(kNoon + Seconds(seconds));
     std::vector<std::string> names;
     for (const char* name : {"old", "new", "moved", "text", "mistake"}) {
       if (GetItem("t", {{"p", String(name)}}).has_value()) {
@@ -138,14 +143,14 @@ TEST_F(Writes, ItemsEndWhenTheirTimeIsOver) {
   EXPECT_EQ(left(5), (Names{"old", "new", "moved", "text", "mistake"}));
   EXPECT_EQ(left(15), (Names{"new", "moved", "text", "mistake"}));
   EXPECT_EQ(left(25), (Names{"moved", "text", "mistake"}));
-  Good(store_->ChangeTable({.table = "t", .expiry_attribute = ""}));
+  ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = ""}));
   Commit();
   EXPECT_EQ(left(200), (Names{"moved", "text", "mistake"}));
   EXPECT_EQ(store_->Read().FindTable("t")->count, 3);
 }
 
-TEST_F(Writes, ItemsThatAreHeldEndLater) {
-  Good(store_->ChangeTable({.table = "t", .expiry_attribute = "end"}));
+TEST_F(Writes, HeldItemsDoNotExpire) {
+  ExpectOk(store_->ChangeTable({.table = "t", .expiry_attribute = "end"}));
   Transaction transaction;
   for (int i = 0; i < 20; ++i) {
     const Map key{{"p", String("held" + std::to_string(i))}};
@@ -154,10 +159,10 @@ TEST_F(Writes, ItemsThatAreHeldEndLater) {
   }
   PutItem("t", {{"p", String("other")}, {"end", Number(1'800'000'020)}});
   Commit();
-  const std::uint64_t held = Good(store_->Hold(transaction, kNoon));
-  DoChores(kNoon + Seconds(60));
+  const std::uint64_t held = ExpectOk(store_->Hold(transaction, kNoon));
+  RunMaintenance(kNoon + Seconds(60));
   EXPECT_EQ(store_->Read().FindTable("t")->count, 20);
-  Good(store_->Release(held, kNoon));
+  ExpectOk(store_->Release(held, kNoon));
   Commit();
   EXPECT_EQ(store_->Read().FindTable("t")->count, 0);
 }

@@ -1,3 +1,4 @@
+// Creates, changes and deletes table definitions, and maintains their sizes.
 #include "dynamodb/items/tables.h"
 
 #include <algorithm>
@@ -10,8 +11,8 @@
 namespace holdfast::items {
 namespace {
 
-Refused NoTable() {
-  return {.why = Refusal::kNotFound, .message = "Requested resource not found"};
+Failure NotFoundFailure() {
+  return {.code = FailureCode::kNotFound, .message = "Requested resource not found"};
 }
 
 std::string EncodeFormat(std::uint32_t next_id) {
@@ -31,8 +32,8 @@ std::string EncodeSizes(const Sizes& sizes) {
   return out.Take();
 }
 
-void DropEntries(const Table& table, std::uint32_t index, Draft& draft) {
-  draft.Put(DebrisKey(EntriesOf(table.id, index)), {});
+void DropEntries(const Table& table, std::uint32_t index, WriteSet& write_set) {
+  write_set.Put(GarbageKey(IndexPrefix(table.id, index)), {});
 }
 
 void SetPair(std::vector<std::pair<std::string, std::string>>& pairs,
@@ -46,41 +47,41 @@ void SetPair(std::vector<std::pair<std::string, std::string>>& pairs,
   }
 }
 
-void ChangeExpiry(Table& table, const std::string& attribute, Draft& draft) {
+void ChangeExpiry(Table& table, const std::string& attribute, WriteSet& write_set) {
   if (table.expiry_attribute == attribute) {
     return;
   }
   if (!table.expiry_attribute.empty()) {
-    draft.Put(DebrisKey(ExpiriesOf(table.id, table.expiry_id)), {});
+    write_set.Put(GarbageKey(ExpiryPrefix(table.id, table.expiry_id)), {});
   }
   table.expiry_attribute = attribute;
   table.expiry_id = attribute.empty() ? 0 : table.next_index++;
-  table.expiry_filled = attribute.empty();
+  table.expiry_backfilled = attribute.empty();
 }
 
-std::optional<Refused> ChangeIndexes(Table& table, const TableChange& change, Draft& draft) {
+std::optional<Failure> ChangeIndexes(Table& table, const TableChange& change, WriteSet& write_set) {
   if (!change.remove.empty()) {
-    const Index* gone = table.FindIndex(change.remove);
-    if (gone == nullptr) {
-      return NoTable();
+    const Index* removed = table.FindIndex(change.remove);
+    if (removed == nullptr) {
+      return NotFoundFailure();
     }
-    DropEntries(table, gone->id, draft);
-    table.indexes.erase(table.indexes.begin() + (gone - table.indexes.data()));
+    DropEntries(table, removed->id, write_set);
+    table.indexes.erase(table.indexes.begin() + (removed - table.indexes.data()));
   }
   if (change.add.has_value()) {
     Index added = *change.add;
     if (table.FindIndex(added.name) != nullptr) {
-      return Refused{.message = "Attempting to create an index which already exists"};
+      return Failure{.message = "Attempting to create an index which already exists"};
     }
     added.id = table.next_index++;
-    added.state = State::kCreating;
+    added.state = IndexState::kCreating;
     table.indexes.push_back(std::move(added));
   }
-  for (const auto& [name, throughput] : change.of_indexes) {
+  for (const auto& [name, throughput] : change.index_throughput) {
     const auto found = std::find_if(table.indexes.begin(), table.indexes.end(),
                                     [&name = name](const Index& one) { return one.name == name; });
     if (found == table.indexes.end()) {
-      return NoTable();
+      return NotFoundFailure();
     }
     found->throughput = throughput;
   }
@@ -108,10 +109,10 @@ Status Tables::Load(keyspace::Keyspace& keyspace) {
   if (!in.ok()) {
     return CorruptError("the record of the format is damaged");
   }
-  const std::unique_ptr<keyspace::View> view = keyspace.Look();
+  const std::unique_ptr<keyspace::View> view = keyspace.NewView();
   const std::unique_ptr<keyspace::Cursor> cursor = view->NewCursor();
-  const std::string mark(1, kTableMark);
-  for (cursor->SeekAtLeast(mark); cursor->valid() && cursor->key().substr(0, 1) == mark;
+  const std::string tag(1, kTableTag);
+  for (cursor->SeekAtLeast(tag); cursor->valid() && cursor->key().substr(0, 1) == tag;
        cursor->Next()) {
     Result<Table> table = DecodeTable(cursor->value());
     if (!table.ok()) {
@@ -127,7 +128,7 @@ Status Tables::Load(keyspace::Keyspace& keyspace) {
 }
 
 Status Tables::LoadSizes(keyspace::Keyspace& keyspace, const Table& table) {
-  const Result<std::optional<std::string>> bytes = keyspace.Get(CountsKey(table.id));
+  const Result<std::optional<std::string>> bytes = keyspace.Get(SizesKey(table.id));
   if (!bytes.ok()) {
     return bytes.error();
   }
@@ -140,50 +141,50 @@ const Table* Tables::Find(std::string_view name) const {
   return found == by_name_.end() ? nullptr : found->second.get();
 }
 
-Answer<Table> Tables::Create(Table&& table, WallTime now, Draft& draft) {
+Outcome<Table> Tables::Create(Table&& table, WallTime now, WriteSet& write_set) {
   if (Find(table.name) != nullptr) {
-    return Refused{.why = Refusal::kInUse, .message = "Table already exists: " + table.name};
+    return Failure{.code = FailureCode::kInUse, .message = "Table already exists: " + table.name};
   }
   table.id = next_id_++;
   table.created = now;
   for (Index& index : table.indexes) {
     index.id = table.next_index++;
-    index.state = State::kActive;
+    index.state = IndexState::kActive;
   }
-  draft.Put(FormatKey(), EncodeFormat(next_id_));
+  write_set.Put(FormatKey(), EncodeFormat(next_id_));
   sizes_[table.id] = {};
   Table copy = table;
-  Replace(std::move(table), draft);
+  Replace(std::move(table), write_set);
   return copy;
 }
 
-Answer<Table> Tables::Delete(const std::string& name, Draft& draft) {
+Outcome<Table> Tables::Delete(const std::string& name, WriteSet& write_set) {
   const Table* found = Find(name);
   if (found == nullptr) {
-    return Refused{.why = Refusal::kNotFound,
+    return Failure{.code = FailureCode::kNotFound,
                    .message = "Requested resource not found: Table: " + name + " not found"};
   }
   if (found->deletion_protected) {
-    return Refused{.message =
+    return Failure{.message =
                        "Resource cannot be deleted as it is currently protected against "
                        "deletion. Disable deletion protection first."};
   }
   Table table = WithSizes(*found, sizes_[found->id]);
-  draft.Erase(TableKey(table.id));
-  draft.Erase(CountsKey(table.id));
-  for (const std::string& range : RangesOf(table.id)) {
-    draft.Put(DebrisKey(range), {});
+  write_set.Erase(TableKey(table.id));
+  write_set.Erase(SizesKey(table.id));
+  for (const std::string& range : DataPrefixes(table.id)) {
+    write_set.Put(GarbageKey(range), {});
   }
   sizes_.erase(table.id);
   by_name_.erase(name);
   return table;
 }
 
-Answer<Table> Tables::Change(const TableChange& change, Draft& draft) {
+Outcome<Table> Tables::Change(const TableChange& change, WriteSet& write_set) {
   const Table* found = Find(change.table);
   if (found == nullptr) {
-    return Refused{
-        .why = Refusal::kNotFound,
+    return Failure{
+        .code = FailureCode::kNotFound,
         .message = "Requested resource not found: Table: " + change.table + " not found"};
   }
   Table table = *found;
@@ -191,38 +192,39 @@ Answer<Table> Tables::Change(const TableChange& change, Draft& draft) {
   table.throughput = change.throughput.value_or(table.throughput);
   table.deletion_protected = change.deletion_protected.value_or(table.deletion_protected);
   table.tags = change.tags.value_or(table.tags);
-  for (const auto& pair : change.remembered) {
-    SetPair(table.remembered, pair);
+  for (const auto& pair : change.passive_settings) {
+    SetPair(table.passive_settings, pair);
   }
   if (change.expiry_attribute.has_value()) {
-    ChangeExpiry(table, *change.expiry_attribute, draft);
+    ChangeExpiry(table, *change.expiry_attribute, write_set);
   }
-  if (std::optional<Refused> refused = ChangeIndexes(table, change, draft)) {
-    return std::move(*refused);
+  if (std::optional<Failure> failure = ChangeIndexes(table, change, write_set)) {
+    return std::move(*failure);
   }
   Table described = WithSizes(table, sizes_[table.id]);
-  Replace(std::move(table), draft);
+  Replace(std::move(table), write_set);
   return described;
 }
 
-void Tables::Replace(Table&& table, Draft& draft) {
-  draft.Put(TableKey(table.id), EncodeTable(table));
+void Tables::Replace(Table&& table, WriteSet& write_set) {
+  write_set.Put(TableKey(table.id), EncodeTable(table));
   std::string name = table.name;
   by_name_[std::move(name)] = std::make_shared<const Table>(std::move(table));
 }
 
-void Tables::Grow(const std::map<std::uint32_t, Sizes>& growth, Draft& draft) {
-  for (const auto& [id, grown] : growth) {
+void Tables::ApplySizeDeltas(const std::map<std::uint32_t, Sizes>& size_deltas,
+                             WriteSet& write_set) {
+  for (const auto& [id, deltas] : size_deltas) {
     const auto table = sizes_.find(id);
     if (table == sizes_.end()) {
-      continue;  // deleted in the same turn
+      continue;  // The table was deleted in the same commit.
     }
-    for (const auto& [index, size] : grown) {
+    for (const auto& [index, size] : deltas) {
       Size& sum = table->second[index];
       sum.count += size.count;
       sum.bytes += size.bytes;
     }
-    draft.Put(CountsKey(id), EncodeSizes(table->second));
+    write_set.Put(SizesKey(id), EncodeSizes(table->second));
   }
 }
 

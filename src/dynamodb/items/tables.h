@@ -1,4 +1,4 @@
-// The tables as the turn sees them, and their life: made, changed, deleted.
+// The writer's view of the table definitions and their sizes, including uncommitted changes.
 #pragma once
 
 #include <cstdint>
@@ -15,50 +15,52 @@
 
 namespace holdfast::items {
 
+// A change to a table. Members that are not set leave the table as it is.
 struct TableChange {
   std::string table = {};
   std::optional<bool> pays_per_request = {};
   std::optional<Throughput> throughput = {};
   std::optional<bool> deletion_protected = {};
-  std::optional<std::string> expiry_attribute = {};  // empty: off
-  std::optional<std::vector<std::pair<std::string, std::string>>> tags =
-      {};  // all that it has then
-  std::vector<std::pair<std::string, std::string>> remembered = {};
-  std::optional<Index> add = {};  // without an id
-  std::string remove = {};        // an index
-  std::vector<std::pair<std::string, Throughput>> of_indexes = {};
+  std::optional<std::string> expiry_attribute = {};  // An empty name disables time to live.
+  // `tags` replaces all tags, while `passive_settings` is merged into the existing settings.
+  std::optional<std::vector<std::pair<std::string, std::string>>> tags = {};
+  std::vector<std::pair<std::string, std::string>> passive_settings = {};
+  std::optional<Index> add = {};  // a new index, whose id the store assigns
+  std::string remove = {};        // the name of an index to delete
+  std::vector<std::pair<std::string, Throughput>> index_throughput = {};
 };
 
 class Tables {
  public:
   using ByName = std::map<std::string, std::shared_ptr<const Table>, std::less<>>;
 
-  // What the keyspace holds, which is made ready if it is empty.
+  // Loads all tables from the keyspace, or initializes an empty keyspace.
   Status Load(keyspace::Keyspace& keyspace);
 
   const Table* Find(std::string_view name) const;
   const ByName& all() const { return by_name_; }
 
-  // Each adds what has to be written to the draft.
-  Answer<Table> Create(Table&& table, WallTime now, Draft& draft);
-  Answer<Table> Delete(const std::string& name, Draft& draft);
-  Answer<Table> Change(const TableChange& change, Draft& draft);
-  // Of a table that exists.
-  void Replace(Table&& table, Draft& draft);
+  // These change the tables in memory and add the corresponding records to `write_set`.
+  Outcome<Table> Create(Table&& table, WallTime now, WriteSet& write_set);
+  Outcome<Table> Delete(const std::string& name, WriteSet& write_set);
+  Outcome<Table> Change(const TableChange& change, WriteSet& write_set);
+  // Replaces the definition of an existing table.
+  void Replace(Table&& table, WriteSet& write_set);
 
-  // Adds the growth of a turn, and what has to be written of it.
-  void Grow(const std::map<std::uint32_t, Sizes>& growth, Draft& draft);
+  // Adds `size_deltas` to the table sizes, and the updated size records to `write_set`.
+  void ApplySizeDeltas(const std::map<std::uint32_t, Sizes>& size_deltas, WriteSet& write_set);
 
  private:
   Status LoadSizes(keyspace::Keyspace& keyspace, const Table& table);
 
   ByName by_name_;
-  std::map<std::uint32_t, Sizes> sizes_ = {};  // of the tables that there are
+  std::map<std::uint32_t, Sizes> sizes_ = {};  // keyed by table id
   std::uint32_t next_id_ = 1;
 };
 
+// Decodes the record at SizesKey. Corrupt bytes give wrong sizes, which CheckConsistency reports.
 Sizes DecodeSizes(std::string_view bytes);
-// With how many items it has, and its indexes.
+// Returns a copy of the table in which the counts and sizes of table and indexes are set.
 Table WithSizes(const Table& table, const Sizes& sizes);
 
 }  // namespace holdfast::items

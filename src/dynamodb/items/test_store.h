@@ -1,4 +1,4 @@
-// A store in memory for tests, and short words for what they ask of it.
+// A test fixture with a store in memory, and helpers for building requests and checking outcomes.
 #pragma once
 
 #include <map>
@@ -16,7 +16,7 @@
 
 namespace holdfast::items {
 
-inline expression::Condition Parsed(const std::string& text, values::Map values = {}) {
+inline expression::Condition ParsedCondition(const std::string& text, values::Map values = {}) {
   expression::Substitutions substitutions({}, std::move(values));
   auto condition = expression::ParseCondition("ConditionExpression", text, substitutions);
   EXPECT_TRUE(condition.ok()) << text;
@@ -31,22 +31,22 @@ inline expression::Update ParsedUpdate(const std::string& text, values::Map valu
   return update.ok() ? std::move(*update) : expression::Update();
 }
 
-// The answer that a test expects, or a failure and an empty one.
+// Returns the result, or fails the test and returns an empty one.
 template <typename T>
-T Good(Answer<T> answer) {
-  if (const auto* refused = std::get_if<Refused>(&answer)) {
-    ADD_FAILURE() << refused->message;
+T ExpectOk(Outcome<T> outcome) {
+  if (const auto* failure = std::get_if<Failure>(&outcome)) {
+    ADD_FAILURE() << failure->message;
     return T{};
   }
-  return std::get<T>(std::move(answer));
+  return std::get<T>(std::move(outcome));
 }
 template <typename T>
-Refused Bad(Answer<T> answer) {
-  if (std::holds_alternative<T>(answer)) {
-    ADD_FAILURE() << "it was not refused";
+Failure ExpectFailure(Outcome<T> outcome) {
+  if (std::holds_alternative<T>(outcome)) {
+    ADD_FAILURE() << "the request succeeded unexpectedly";
     return {};
   }
-  return std::get<Refused>(std::move(answer));
+  return std::get<Failure>(std::move(outcome));
 }
 
 constexpr WallTime kNoon{Seconds(1'800'000'000)};
@@ -60,38 +60,38 @@ class StoreTest : public ::testing::Test {
     ASSERT_TRUE(opened.ok()) << opened.error().message;
     store_ = std::move(*opened);
   }
-  // As after a crash: only what was committed is there.
+  // Simulates a crash, which only committed writes survive.
   void Reopen() {
     store_.reset();
     Open();
   }
 
-  void Make(Table table) {
-    Good(store_->CreateTable(std::move(table), kNoon));
+  void AddTable(Table table) {
+    ExpectOk(store_->CreateTable(std::move(table), kNoon));
     Commit();
   }
   void Commit() {
     const Status committed = store_->Commit();
     ASSERT_TRUE(committed.ok()) << committed.error().message;
   }
-  void DoChores(WallTime now = kNoon) {
-    while (store_->DoChores(now, 10)) {
+  void RunMaintenance(WallTime now = kNoon) {
+    while (store_->RunMaintenance(now, 10)) {
       Commit();
     }
     Commit();
   }
   void PutItem(const std::string& table, values::Map item) {
-    Good(store_->Write(Put{table, std::move(item), {}}));
+    ExpectOk(store_->Write(Put{table, std::move(item), {}}));
   }
   std::optional<values::Map> GetItem(const std::string& table, values::Map key) {
-    return Good(store_->Read().Find(Get{table, std::move(key), true})).item;
+    return ExpectOk(store_->Read().Find(Get{table, std::move(key), true})).item;
   }
 
   std::unique_ptr<keyspace::Keyspace> keyspace_ = keyspace::MakeMemoryKeyspace();
   std::unique_ptr<Store> store_;
 };
 
-// "t" has the key p, "s" the keys p and n.
+// Returns a table with the string partition key "p" and the given sort key.
 inline Table TableWith(std::string name, std::optional<KeyPart> sort = {}) {
   Table table;
   table.name = std::move(name);

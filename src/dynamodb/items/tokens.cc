@@ -1,3 +1,4 @@
+// Stores, finds and deletes the records of transaction tokens.
 #include "dynamodb/items/tokens.h"
 
 #include <memory>
@@ -12,8 +13,8 @@ namespace {
 std::string Encode(const TokenRecord& record) {
   ByteWriter out;
   out.PutString(record.fingerprint);
-  out.PutSigned(ToMillis(record.done.time_since_epoch()));
-  for (const auto& [table, units] : record.reads) {
+  out.PutSigned(ToMillis(record.completed.time_since_epoch()));
+  for (const auto& [table, units] : record.replay_units) {
     out.PutString(table);
     out.PutSigned(units);
   }
@@ -24,10 +25,10 @@ Result<TokenRecord> Decode(std::string_view bytes) {
   ByteReader in(bytes);
   TokenRecord record;
   record.fingerprint = in.String();
-  record.done = WallTime(Millis(in.Signed()));
+  record.completed = WallTime(Millis(in.Signed()));
   while (!in.AtEnd()) {
     std::string table(in.String());
-    record.reads.emplace_back(std::move(table), in.Signed());
+    record.replay_units.emplace_back(std::move(table), in.Signed());
   }
   if (!in.ok()) {
     return CorruptError("the record of a token is damaged");
@@ -35,15 +36,15 @@ Result<TokenRecord> Decode(std::string_view bytes) {
   return record;
 }
 
-bool IsOver(const TokenRecord& record, WallTime now) {
-  return now - record.done > kTokenLife;
+bool IsExpired(const TokenRecord& record, WallTime now) {
+  return now - record.completed > kTokenLifetime;
 }
 
 }  // namespace
 
-Result<std::optional<TokenRecord>> FindToken(const Turn& turn, const std::string& token_key,
-                                             WallTime now) {
-  const Result<std::optional<std::string>> bytes = turn.Get(token_key);
+Result<std::optional<TokenRecord>> FindToken(const WriteBuffer& buffer,
+                                             const std::string& token_key, WallTime now) {
+  const Result<std::optional<std::string>> bytes = buffer.Get(token_key);
   if (!bytes.ok()) {
     return bytes.error();
   }
@@ -54,29 +55,29 @@ Result<std::optional<TokenRecord>> FindToken(const Turn& turn, const std::string
   if (!record.ok()) {
     return record.error();
   }
-  return IsOver(*record, now) ? std::nullopt : std::optional(std::move(*record));
+  return IsExpired(*record, now) ? std::nullopt : std::optional(std::move(*record));
 }
 
-void RememberToken(const std::string& token_key, const TokenRecord& record, Draft& draft) {
-  draft.Put(TokenAgeKey(ToMillis(record.done.time_since_epoch()), token_key), {});
-  draft.Put(token_key, Encode(record));
+void StoreToken(const std::string& token_key, const TokenRecord& record, WriteSet& write_set) {
+  write_set.Put(TokenAgeKey(ToMillis(record.completed.time_since_epoch()), token_key), {});
+  write_set.Put(token_key, Encode(record));
 }
 
-int ForgetOldTokens(const keyspace::View& view, const Turn& turn, WallTime now, int limit,
-                    Draft& draft) {
+int DeleteExpiredTokens(const keyspace::View& view, const WriteBuffer& buffer, WallTime now,
+                        int limit, WriteSet& write_set) {
   const std::unique_ptr<keyspace::Cursor> cursor = view.NewCursor();
-  const std::string begin(1, kTokenAgeMark);
-  const std::string end = TokenAgeKey(ToMillis((now - kTokenLife).time_since_epoch()), {});
+  const std::string begin(1, kTokenAgeTag);
+  const std::string end = TokenAgeKey(ToMillis((now - kTokenLifetime).time_since_epoch()), {});
   int count = 0;
   for (cursor->SeekAtLeast(begin); cursor->valid() && cursor->key() < end && count < limit;
        cursor->Next()) {
     const std::string token_key(cursor->key().substr(begin.size() + sizeof(std::int64_t)));
-    // A token may have been used again since.
-    const Result<std::optional<TokenRecord>> newer = FindToken(turn, token_key, now);
+    // The token may have been reused since, and then its new record must stay.
+    const Result<std::optional<TokenRecord>> newer = FindToken(buffer, token_key, now);
     if (newer.ok() && !newer->has_value()) {
-      draft.Erase(token_key);
+      write_set.Erase(token_key);
     }
-    draft.Erase(std::string(cursor->key()));
+    write_set.Erase(std::string(cursor->key()));
     ++count;
   }
   return count;

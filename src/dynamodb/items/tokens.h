@@ -1,5 +1,5 @@
-// What is remembered of transactions that had a token: for ten minutes after they were done, the
-// same request gives the same result without an effect.
+// The idempotency records of transactions that carry a token. For ten minutes after a transaction
+// completes, the same request succeeds again without any effect.
 #pragma once
 
 #include <optional>
@@ -14,21 +14,22 @@
 
 namespace holdfast::items {
 
-constexpr Duration kTokenLife = Seconds(600);
+constexpr Duration kTokenLifetime = Seconds(600);
 
 struct TokenRecord {
   std::string fingerprint = {};
-  WallTime done{};
-  std::vector<std::pair<std::string, HalfUnits>> reads = {};  // what a repetition costs, by table
+  WallTime completed{};
+  // The read capacity that a replay consumes, per table.
+  std::vector<std::pair<std::string, HalfUnits>> replay_units = {};
 };
 
-// Nothing: unknown, or older than that.
-Result<std::optional<TokenRecord>> FindToken(const Turn& turn, const std::string& token_key,
-                                             WallTime now);
-// With the writes of the transaction, so that both are there or neither.
-void RememberToken(const std::string& token_key, const TokenRecord& record, Draft& draft);
-// At most `limit`. Returns how many.
-int ForgetOldTokens(const keyspace::View& view, const Turn& turn, WallTime now, int limit,
-                    Draft& draft);
+// Returns nullopt if the token is unknown or older than kTokenLifetime.
+Result<std::optional<TokenRecord>> FindToken(const WriteBuffer& buffer,
+                                             const std::string& token_key, WallTime now);
+// Adds the record to the transaction's own write set, so that both are committed atomically.
+void StoreToken(const std::string& token_key, const TokenRecord& record, WriteSet& write_set);
+// Deletes at most `limit` expired tokens and returns their number.
+int DeleteExpiredTokens(const keyspace::View& view, const WriteBuffer& buffer, WallTime now,
+                        int limit, WriteSet& write_set);
 
 }  // namespace holdfast::items

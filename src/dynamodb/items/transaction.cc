@@ -1,3 +1,4 @@
+// Validates a transaction and computes its combined write set.
 #include "dynamodb/items/transaction.h"
 
 #include <algorithm>
@@ -10,80 +11,84 @@
 namespace holdfast::items {
 namespace {
 
-Reason ReasonOf(Fault&& fault) {
-  const ReasonCode code = fault.why == Refusal::kConditionFailed ? ReasonCode::kConditionFailed
-                                                                 : ReasonCode::kValidation;
-  return {code, std::move(fault.message), std::move(fault.item)};
+CancellationReason ToReason(ActionError&& error) {
+  const ReasonCode code = error.code == FailureCode::kConditionFailed ? ReasonCode::kConditionFailed
+                                                                      : ReasonCode::kValidation;
+  return {code, std::move(error.message), std::move(error.item)};
 }
 
-Refused CanceledAt(std::size_t actions, std::size_t at, Fault&& fault) {
-  std::vector<Reason> reasons(actions);
-  reasons[at] = ReasonOf(std::move(fault));
-  return Canceled(std::move(reasons));
+Failure CanceledAt(std::size_t actions, std::size_t at, ActionError&& error) {
+  std::vector<CancellationReason> reasons(actions);
+  reasons[at] = ToReason(std::move(error));
+  return CanceledFailure(std::move(reasons));
 }
 
 struct Target {
   const Table* table = nullptr;
-  std::string place;
+  std::string storage_key;
 };
 
-// Everything that can be said without a look at the items.
-Answer<std::vector<Target>> TargetsOf(const std::vector<Action>& actions, const Tables& tables) {
+// Finds the table and storage key of each action, and performs all checks that do not read items.
+Outcome<std::vector<Target>> ResolveTargets(const std::vector<Action>& actions,
+                                            const Tables& tables) {
   std::vector<Target> targets;
   targets.reserve(actions.size());
   for (const Action& action : actions) {
-    const Table* table = tables.Find(TableOf(action));
+    const Table* table = tables.Find(TableNameOf(action));
     if (table == nullptr) {
-      return Refused{.why = Refusal::kNotFound, .message = "Requested resource not found"};
+      return Failure{.code = FailureCode::kNotFound, .message = "Requested resource not found"};
     }
     targets.push_back({table, {}});
   }
-  std::optional<Refused> misfit;
+  std::optional<Failure> schema_failure;
   std::set<std::string_view> seen;
   for (std::size_t i = 0; i < actions.size(); ++i) {
-    Or<std::string> place = PlaceOf(*targets[i].table, actions[i]);
-    if (auto* fault = std::get_if<Fault>(&place)) {
-      if (fault->whole) {
-        return Refused{.message = std::move(fault->message)};
+    ActionResult<std::string> storage_key = StorageKeyForAction(*targets[i].table, actions[i]);
+    if (auto* error = std::get_if<ActionError>(&storage_key)) {
+      if (error->rejects_transaction) {
+        return Failure{.message = std::move(error->message)};
       }
-      if (!misfit.has_value()) {
-        misfit = CanceledAt(actions.size(), i, std::move(*fault));
+      if (!schema_failure.has_value()) {
+        schema_failure = CanceledAt(actions.size(), i, std::move(*error));
       }
       continue;
     }
-    targets[i].place = std::get<std::string>(std::move(place));
-    if (!seen.insert(targets[i].place).second) {
-      return Refused{.message =
+    targets[i].storage_key = std::get<std::string>(std::move(storage_key));
+    if (!seen.insert(targets[i].storage_key).second) {
+      return Failure{.message =
                          "Transaction request cannot include multiple operations on one item"};
     }
   }
-  if (misfit.has_value()) {
-    return std::move(*misfit);
+  if (schema_failure.has_value()) {
+    return std::move(*schema_failure);
   }
   return targets;
 }
 
-void AddConsumed(Decided& decided, Plan& plan) {
-  Consumed consumed = std::move(decided.written.consumed);
-  consumed.of_table *= 2;  // one to prepare, one to commit; indexes are charged once
-  const auto same = std::find_if(plan.consumed.begin(), plan.consumed.end(),
-                                 [&](const Consumed& one) { return one.table == consumed.table; });
-  const HalfUnits reads = 2 * ReadUnits(decided.bytes, true);
+void AddConsumed(PreparedWrite& prepared, PreparedTransaction& plan) {
+  ConsumedCapacity consumed = std::move(prepared.written.consumed);
+  // The table is charged for prepare and commit. Indexes are charged once.
+  consumed.table_units *= 2;
+  const auto same =
+      std::find_if(plan.consumed.begin(), plan.consumed.end(),
+                   [&](const ConsumedCapacity& one) { return one.table == consumed.table; });
+  const HalfUnits replay_units = 2 * ReadUnits(prepared.bytes, true);
   if (same == plan.consumed.end()) {
-    plan.reads.emplace_back(consumed.table, reads);
+    plan.replay_units.emplace_back(consumed.table, replay_units);
     plan.consumed.push_back(std::move(consumed));
   } else {
-    plan.reads[static_cast<std::size_t>(same - plan.consumed.begin())].second += reads;
+    plan.replay_units[static_cast<std::size_t>(same - plan.consumed.begin())].second +=
+        replay_units;
     same->Add(consumed);
   }
 }
 
-void Append(Draft&& from, Draft& to) {
+void Append(WriteSet&& from, WriteSet& to) {
   std::move(from.changes.begin(), from.changes.end(), std::back_inserter(to.changes));
-  to.growth.merge(from.growth);  // leaves the tables that both have
-  for (const auto& [table, sizes] : from.growth) {
+  to.size_deltas.merge(from.size_deltas);  // merge leaves tables that are in both maps in `from`.
+  for (const auto& [table, sizes] : from.size_deltas) {
     for (const auto& [index, size] : sizes) {
-      to.Grow(table, index, size.count, size.bytes);
+      to.AddSizeDelta(table, index, size.count, size.bytes);
     }
   }
 }
@@ -96,30 +101,24 @@ const char* ReasonName(ReasonCode code) {
       return "None";
     case ReasonCode::kConditionFailed:
       return "ConditionalCheckFailed";
-    case ReasonCode::kCollectionTooLarge:
-      return "ItemCollectionSizeLimitExceeded";
     case ReasonCode::kConflict:
       return "TransactionConflict";
-    case ReasonCode::kThroughputExceeded:
-      return "ProvisionedThroughputExceeded";
-    case ReasonCode::kThrottled:
-      return "ThrottlingError";
     case ReasonCode::kValidation:
       break;
   }
   return "ValidationError";
 }
 
-Reason Conflicted() {
+CancellationReason ConflictReason() {
   return {ReasonCode::kConflict, "Transaction is ongoing for the item.", std::nullopt};
 }
 
-Refused Canceled(std::vector<Reason>&& reasons) {
+Failure CanceledFailure(std::vector<CancellationReason>&& reasons) {
   std::string codes;
-  for (const Reason& reason : reasons) {
+  for (const CancellationReason& reason : reasons) {
     codes += (codes.empty() ? "" : ", ") + std::string(ReasonName(reason.code));
   }
-  return {.why = Refusal::kCanceled,
+  return {.code = FailureCode::kCanceled,
           .message =
               "Transaction cancelled, please refer cancellation reasons for specific reasons "
               "[" +
@@ -128,46 +127,48 @@ Refused Canceled(std::vector<Reason>&& reasons) {
           .reasons = std::move(reasons)};
 }
 
-Answer<Plan> Prepare(const Transaction& transaction, const Tables& tables, const Turn& turn,
-                     const Places& held) {
-  Answer<std::vector<Target>> checked = TargetsOf(transaction.actions, tables);
-  if (auto* refused = std::get_if<Refused>(&checked)) {
-    return std::move(*refused);
+Outcome<PreparedTransaction> PrepareTransaction(const Transaction& transaction,
+                                                const Tables& tables, const WriteBuffer& buffer,
+                                                const StorageKeySet& held) {
+  Outcome<std::vector<Target>> checked = ResolveTargets(transaction.actions, tables);
+  if (auto* failure = std::get_if<Failure>(&checked)) {
+    return std::move(*failure);
   }
   auto& targets = std::get<0>(checked);
-  Plan plan;
-  plan.draft.changes.reserve(2 * targets.size() + 2);
-  plan.places.reserve(targets.size());
+  PreparedTransaction plan;
+  plan.write_set.changes.reserve(2 * targets.size() + 2);
+  plan.storage_keys.reserve(targets.size());
   plan.consumed.reserve(std::min(targets.size(), tables.all().size()));
-  plan.reads.reserve(plan.consumed.capacity());
-  std::vector<Reason> reasons(targets.size());
+  plan.replay_units.reserve(plan.consumed.capacity());
+  std::vector<CancellationReason> reasons(targets.size());
   bool failed = false;
   for (std::size_t i = 0; i < targets.size(); ++i) {
     Target& target = targets[i];
-    if (held.count(target.place) > 0) {
-      reasons[i] = Conflicted();
+    if (held.count(target.storage_key) > 0) {
+      reasons[i] = ConflictReason();
       failed = true;
       continue;
     }
-    Or<Decided> decided = Decide(*target.table, transaction.actions[i], target.place, turn);
-    if (auto* fault = std::get_if<Fault>(&decided)) {
-      if (fault->why == Refusal::kStorage) {
-        return Refused{.why = Refusal::kStorage, .message = std::move(fault->message)};
+    ActionResult<PreparedWrite> prepared =
+        PrepareWrite(*target.table, transaction.actions[i], target.storage_key, buffer);
+    if (auto* error = std::get_if<ActionError>(&prepared)) {
+      if (error->code == FailureCode::kStorage) {
+        return Failure{.code = FailureCode::kStorage, .message = std::move(error->message)};
       }
-      const bool last = fault->why == Refusal::kValidation;
-      reasons[i] = ReasonOf(std::move(*fault));
+      const bool last = error->code == FailureCode::kValidation;
+      reasons[i] = ToReason(std::move(*error));
       failed = true;
       if (last) {
-        break;  // DynamoDB says nothing of the actions behind it
+        break;  // DynamoDB reports no reasons for the actions after a validation error.
       }
       continue;
     }
-    AddConsumed(std::get<Decided>(decided), plan);
-    Append(std::move(std::get<Decided>(decided).draft), plan.draft);
-    plan.places.push_back(std::move(target.place));
+    AddConsumed(std::get<PreparedWrite>(prepared), plan);
+    Append(std::move(std::get<PreparedWrite>(prepared).write_set), plan.write_set);
+    plan.storage_keys.push_back(std::move(target.storage_key));
   }
   if (failed && !Planted(Bug::kHalfTransaction)) {
-    return Canceled(std::move(reasons));
+    return CanceledFailure(std::move(reasons));
   }
   return plan;
 }

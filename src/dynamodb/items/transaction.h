@@ -1,4 +1,4 @@
-// Transactions: all actions are decided on the same state, and take effect together or not at all.
+// Prepares transactions. All actions are evaluated on the same state and take effect atomically.
 #pragma once
 
 #include <set>
@@ -11,22 +11,27 @@
 
 namespace holdfast::items {
 
-using Places = std::set<std::string, std::less<>>;
+using StorageKeySet = std::set<std::string, std::less<>>;
 
-struct Plan {
-  Draft draft = {};
-  std::vector<std::string> places = {};  // of the items, in the order of the actions
-  std::vector<Consumed> consumed = {};   // one for each table
-  std::vector<std::pair<std::string, HalfUnits>> reads = {};  // what a repetition costs
+struct PreparedTransaction {
+  WriteSet write_set = {};
+  std::vector<std::string> storage_keys = {};   // the items, in the order of the actions
+  std::vector<ConsumedCapacity> consumed = {};  // one entry per table
+  // The read capacity that a replay consumes, per table.
+  std::vector<std::pair<std::string, HalfUnits>> replay_units = {};
 };
 
-// `held`: items that other transactions hold.
-Answer<Plan> Prepare(const Transaction& transaction, const Tables& tables, const Turn& turn,
-                     const Places& held);
+// Computes the effects of the transaction without applying them. `held` contains the items that
+// other transactions have locked.
+Outcome<PreparedTransaction> PrepareTransaction(const Transaction& transaction,
+                                                const Tables& tables, const WriteBuffer& buffer,
+                                                const StorageKeySet& held);
 
-// `Transaction cancelled, please refer ...` with the codes of the reasons.
-Refused Canceled(std::vector<Reason>&& reasons);
-Reason Conflicted();
+// Returns the failure `Transaction cancelled, please refer ...`. At least one reason must be set.
+Failure CanceledFailure(std::vector<CancellationReason>&& reasons);
+// Returns the reason for an item that a held transaction has locked.
+CancellationReason ConflictReason();
+// Returns DynamoDB's name for the code.
 const char* ReasonName(ReasonCode code);
 
 }  // namespace holdfast::items

@@ -1,3 +1,4 @@
+// Tests atomicity, tokens, holding and capacity of transactions.
 #include "dynamodb/items/transaction.h"
 
 #include <string>
@@ -15,19 +16,19 @@ using values::String;
 class Transactions : public StoreTest {
  protected:
   Transactions() {
-    Make(TableWith("t"));
-    Make(TableWith("u", KeyPart{"n", values::Type::kNumber}));
+    AddTable(TableWith("t"));
+    AddTable(TableWith("u", KeyPart{"n", values::Type::kNumber}));
   }
 
   static Update Increment(const std::string& key) {
     return {"t", {{"p", String(key)}}, ParsedUpdate("ADD n :one", {{":one", Number(1)}}), {}};
   }
   static Put New(const std::string& key) {
-    return {"t", {{"p", String(key)}}, Parsed("attribute_not_exists(p)")};
+    return {"t", {{"p", String(key)}}, ParsedCondition("attribute_not_exists(p)")};
   }
-  static std::vector<std::string> CodesOf(const Refused& refused) {
+  static std::vector<std::string> CodesOf(const Failure& failure) {
     std::vector<std::string> codes;
-    for (const Reason& reason : refused.reasons) {
+    for (const CancellationReason& reason : failure.reasons) {
       codes.emplace_back(ReasonName(reason.code));
     }
     return codes;
@@ -45,31 +46,33 @@ class Transactions : public StoreTest {
 using Codes = std::vector<std::string>;
 
 TEST_F(Transactions, AllOrNothing) {
-  Good(store_->Run({.actions = {New("a"), New("b")}}, kNoon));
-  const Refused refused =
-      Bad(store_->Run({.actions = {New("c"), New("a"), Increment("d"), New("b")}}, kNoon));
-  EXPECT_EQ(refused.message,
+  ExpectOk(store_->Transact({.actions = {New("a"), New("b")}}, kNoon));
+  const Failure failure = ExpectFailure(
+      store_->Transact({.actions = {New("c"), New("a"), Increment("d"), New("b")}}, kNoon));
+  EXPECT_EQ(failure.message,
             "Transaction cancelled, please refer cancellation reasons for specific reasons [None, "
             "ConditionalCheckFailed, None, ConditionalCheckFailed]");
-  EXPECT_EQ(refused.reasons[1].item, (Map{{"p", String("a")}}));
+  EXPECT_EQ(failure.reasons[1].item, (Map{{"p", String("a")}}));
   Commit();
   EXPECT_TRUE(GetItem("t", {{"p", String("a")}}).has_value());
   EXPECT_FALSE(GetItem("t", {{"p", String("c")}}).has_value());
   EXPECT_FALSE(GetItem("t", {{"p", String("d")}}).has_value());
 }
 
-TEST_F(Transactions, WhatDoesNotFitEndsTheListOfReasons) {
+TEST_F(Transactions, AValidationErrorEndsTheReasons) {
   const Put wrong{"t", {{"p", Number(7)}}, {}};
-  const Put also_fails{"t", {{"p", String("b")}}, Parsed("attribute_exists(p)")};
-  const Put fails{"t", {{"p", String("a")}}, Parsed("attribute_exists(p)")};
-  EXPECT_EQ(CodesOf(Bad(store_->Run({.actions = {fails, wrong, wrong, also_fails}}, kNoon))),
+  const Put also_fails{"t", {{"p", String("b")}}, ParsedCondition("attribute_exists(p)")};
+  const Put fails{"t", {{"p", String("a")}}, ParsedCondition("attribute_exists(p)")};
+  EXPECT_EQ(CodesOf(ExpectFailure(
+                store_->Transact({.actions = {fails, wrong, wrong, also_fails}}, kNoon))),
             (Codes{"None", "ValidationError", "None", "None"}));
   PutItem("t", {{"p", String("text")}, {"n", String("x")}});
-  EXPECT_EQ(CodesOf(Bad(store_->Run({.actions = {fails, Increment("text"), also_fails}}, kNoon))),
+  EXPECT_EQ(CodesOf(ExpectFailure(
+                store_->Transact({.actions = {fails, Increment("text"), also_fails}}, kNoon))),
             (Codes{"ConditionalCheckFailed", "ValidationError", "None"}));
 }
 
-TEST_F(Transactions, OneItemOnlyOnce) {
+TEST_F(Transactions, RejectsTwoActionsOnOneItem) {
   const auto numbered = [](const char* number) {
     return Put{"u",
                {{"p", String("a")},
@@ -79,9 +82,9 @@ TEST_F(Transactions, OneItemOnlyOnce) {
   for (const std::vector<Action>& actions :
        {std::vector<Action>{New("a"), New("a")}, std::vector<Action>{New("a"), Increment("a")},
         std::vector<Action>{numbered("1"), numbered("1.0")}}) {
-    const Refused refused = Bad(store_->Run({.actions = actions}, kNoon));
-    EXPECT_EQ(refused.why, Refusal::kValidation);
-    EXPECT_EQ(refused.message,
+    const Failure failure = ExpectFailure(store_->Transact({.actions = actions}, kNoon));
+    EXPECT_EQ(failure.code, FailureCode::kValidation);
+    EXPECT_EQ(failure.message,
               "Transaction request cannot include multiple operations on one item");
   }
 }
@@ -89,71 +92,74 @@ TEST_F(Transactions, OneItemOnlyOnce) {
 TEST_F(Transactions, ATokenRunsOnceForTenMinutes) {
   const Transaction one{.actions = {Increment("a")}, .token = "T", .fingerprint = "one"};
   const Transaction other{.actions = {Increment("a")}, .token = "T", .fingerprint = "other"};
-  EXPECT_EQ(Good(store_->Run(one, kNoon)).consumed[0].total() / 2, 2);
-  const Transacted again = Good(store_->Run(one, kNoon));  // in the same turn
-  EXPECT_TRUE(again.repeated);
+  EXPECT_EQ(ExpectOk(store_->Transact(one, kNoon)).consumed[0].total() / 2, 2);
+  const TransactionResult again = ExpectOk(store_->Transact(one, kNoon));  // before the commit
+  EXPECT_TRUE(again.replayed);
   EXPECT_FALSE(again.consumed[0].writes);
   EXPECT_EQ(again.consumed[0].total() / 2, 2);
   Commit();
   Reopen();
-  EXPECT_TRUE(Good(store_->Run(one, kNoon + Seconds(599))).repeated);
-  EXPECT_EQ(Bad(store_->Run(other, kNoon + Seconds(599))).why, Refusal::kTokenReused);
-  DoChores(kNoon + Seconds(599));
-  EXPECT_TRUE(Good(store_->Run(one, kNoon + Seconds(599))).repeated);
+  EXPECT_TRUE(ExpectOk(store_->Transact(one, kNoon + Seconds(599))).replayed);
+  EXPECT_EQ(ExpectFailure(store_->Transact(other, kNoon + Seconds(599))).code,
+            FailureCode::kTokenReused);
+  RunMaintenance(kNoon + Seconds(599));
+  EXPECT_TRUE(ExpectOk(store_->Transact(one, kNoon + Seconds(599))).replayed);
   EXPECT_EQ(CountOf("a"), 1);
-  EXPECT_FALSE(Good(store_->Run(one, kNoon + Seconds(601))).repeated);
+  EXPECT_FALSE(ExpectOk(store_->Transact(one, kNoon + Seconds(601))).replayed);
   Commit();
   EXPECT_EQ(CountOf("a"), 2);
-  DoChores(kNoon + Seconds(700));  // the record of its second run stays
-  EXPECT_TRUE(Good(store_->Run(one, kNoon + Seconds(700))).repeated);
+  RunMaintenance(kNoon + Seconds(700));  // The record of the second run stays.
+  EXPECT_TRUE(ExpectOk(store_->Transact(one, kNoon + Seconds(700))).replayed);
 }
 
-TEST_F(Transactions, AFailedOneMayRunAgain) {
+TEST_F(Transactions, AFailedTransactionDoesNotUseItsToken) {
   PutItem("t", {{"p", String("a")}});
   const Transaction one{.actions = {New("a")}, .token = "T", .fingerprint = "one"};
-  Bad(store_->Run(one, kNoon));
-  Good(store_->Write(Delete{"t", {{"p", String("a")}}, {}}));
-  EXPECT_FALSE(Good(store_->Run(one, kNoon)).repeated);
+  ExpectFailure(store_->Transact(one, kNoon));
+  ExpectOk(store_->Write(Delete{"t", {{"p", String("a")}}, {}}));
+  EXPECT_FALSE(ExpectOk(store_->Transact(one, kNoon)).replayed);
 }
 
-TEST_F(Transactions, AHeldOneKeepsItsItems) {
+TEST_F(Transactions, AHeldTransactionLocksItsItems) {
   PutItem("t", {{"p", String("a")}, {"n", Number(5)}});
   Commit();
   const Transaction one{.actions = {Increment("a")}, .token = "T", .fingerprint = "one"};
-  const std::uint64_t held = Good(store_->Hold(one, kNoon));
-  EXPECT_EQ(Bad(store_->Write(Put{"t", {{"p", String("a")}}, {}})).why, Refusal::kConflict);
-  EXPECT_EQ(CodesOf(Bad(store_->Run({.actions = {New("b"), Increment("a")}}, kNoon))),
-            (Codes{"None", "TransactionConflict"}));
-  EXPECT_EQ(Bad(store_->Run(one, kNoon)).why, Refusal::kInProgress);
-  EXPECT_EQ(CountOf("a"), 5);  // single reads see what was
-  EXPECT_EQ(CodesOf(Bad(store_->Read().FindTogether({{"t", {{"p", String("a")}}}}))),
+  const std::uint64_t held = ExpectOk(store_->Hold(one, kNoon));
+  EXPECT_EQ(ExpectFailure(store_->Write(Put{"t", {{"p", String("a")}}, {}})).code,
+            FailureCode::kConflict);
+  EXPECT_EQ(
+      CodesOf(ExpectFailure(store_->Transact({.actions = {New("b"), Increment("a")}}, kNoon))),
+      (Codes{"None", "TransactionConflict"}));
+  EXPECT_EQ(ExpectFailure(store_->Transact(one, kNoon)).code, FailureCode::kInProgress);
+  EXPECT_EQ(CountOf("a"), 5);  // Single reads see the old item.
+  EXPECT_EQ(CodesOf(ExpectFailure(store_->Read().TransactGet({{"t", {{"p", String("a")}}}}))),
             (Codes{"TransactionConflict"}));
 
-  Good(store_->Release(held, kNoon + Seconds(30)));
+  ExpectOk(store_->Release(held, kNoon + Seconds(30)));
   Commit();
   EXPECT_EQ(CountOf("a"), 6);
-  // The ten minutes begin when it was done.
-  EXPECT_TRUE(Good(store_->Run(one, kNoon + Seconds(625))).repeated);
-  EXPECT_FALSE(Good(store_->Run(one, kNoon + Seconds(631))).repeated);
+  // The token's ten minutes start when the transaction completes.
+  EXPECT_TRUE(ExpectOk(store_->Transact(one, kNoon + Seconds(625))).replayed);
+  EXPECT_FALSE(ExpectOk(store_->Transact(one, kNoon + Seconds(631))).replayed);
   PutItem("t", {{"p", String("a")}});
-  EXPECT_EQ(Bad(store_->Release(held, kNoon)).why, Refusal::kNotFound);
+  EXPECT_EQ(ExpectFailure(store_->Release(held, kNoon)).code, FailureCode::kNotFound);
 }
 
 TEST_F(Transactions, CapacityIsTwiceForTheTableAndOnceForIndexes) {
   Table indexed = TableWith("i");
   indexed.indexes.push_back({.name = "g", .key = {{"x", values::Type::kString}, {}}});
-  Make(indexed);
+  AddTable(indexed);
   const auto run = [this](const char* x) {
-    return Good(store_->Run({.actions = {Put{"i", {{"p", String("a")}, {"x", String(x)}}, {}}}},
-                            kNoon))
+    return ExpectOk(store_->Transact(
+                        {.actions = {Put{"i", {{"p", String("a")}, {"x", String(x)}}, {}}}}, kNoon))
         .consumed[0];
   };
-  const Consumed made = run("1");
-  EXPECT_EQ(made.of_table / 2, 2);
-  EXPECT_EQ(made.of_global.at("g") / 2, 1);
-  const Consumed moved = run("2");
-  EXPECT_EQ(moved.of_table / 2, 2);
-  EXPECT_EQ(moved.of_global.at("g") / 2, 2);
+  const ConsumedCapacity made = run("1");
+  EXPECT_EQ(made.table_units / 2, 2);
+  EXPECT_EQ(made.global_index_units.at("g") / 2, 1);
+  const ConsumedCapacity moved = run("2");
+  EXPECT_EQ(moved.table_units / 2, 2);
+  EXPECT_EQ(moved.global_index_units.at("g") / 2, 2);
 }
 
 }  // namespace

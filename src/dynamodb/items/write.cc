@@ -1,3 +1,4 @@
+// Evaluates a single put, update, delete or condition check.
 #include "dynamodb/items/write.h"
 
 #include <algorithm>
@@ -18,30 +19,32 @@ const std::optional<expression::Condition>& ConditionOf(const Action& action) {
       [](const auto& any) -> const auto& { return any.condition; }, action);
 }
 
-Or<std::optional<values::Map>> Stored(const std::string& place, const Turn& turn) {
-  Result<std::optional<std::string>> bytes = turn.Get(place);
+ActionResult<std::optional<values::Map>> LoadItem(const std::string& storage_key,
+                                                  const WriteBuffer& buffer) {
+  Result<std::optional<std::string>> bytes = buffer.Get(storage_key);
   if (!bytes.ok()) {
-    return Fault{.why = Refusal::kStorage, .message = bytes.error().message};
+    return ActionError{.code = FailureCode::kStorage, .message = bytes.error().message};
   }
   if (!bytes->has_value()) {
     return std::optional<values::Map>();
   }
   std::optional<values::Map> item = values::Decode(**bytes);
   if (!item.has_value()) {
-    return Fault{.why = Refusal::kStorage, .message = "a stored item is damaged"};
+    return ActionError{.code = FailureCode::kStorage, .message = "a stored item is damaged"};
   }
   return item;
 }
 
-std::optional<Fault> CheckTargets(const Table& table, const expression::Update& update) {
-  for (const expression::Path& path : expression::TargetsOf(update)) {
+std::optional<ActionError> CheckTargets(const Table& table, const expression::Update& update) {
+  for (const expression::Path& path : expression::UpdatedPaths(update)) {
     if (path.attribute == table.key.partition.name ||
         (table.key.sort.has_value() && path.attribute == table.key.sort->name)) {
-      return Fault{.message = fmt::format(
-                       "One or more parameter values were invalid: Cannot update attribute {}. "
-                       "This attribute is part of the key",
-                       path.attribute),
-                   .whole = true};
+      return ActionError{
+          .message =
+              fmt::format("One or more parameter values were invalid: Cannot update attribute {}. "
+                          "This attribute is part of the key",
+                          path.attribute),
+          .rejects_transaction = true};
     }
   }
   return std::nullopt;
@@ -52,132 +55,139 @@ bool OnlyRemoves(const expression::Update& update) {
          !(update.remove.empty() && update.erase.empty());
 }
 
-// Nothing: there is no item behind it.
-Or<std::optional<values::Map>> Updated(const Update& request,
-                                       const std::optional<values::Map>& before) {
+// Returns the updated item, or nullopt if the item does not exist and the update does not create
+// it.
+ActionResult<std::optional<values::Map>> ApplyUpdate(const Update& request,
+                                                     const std::optional<values::Map>& before) {
   if (!before.has_value() && OnlyRemoves(request.update)) {
     return std::optional<values::Map>();
   }
-  // What is not there has no key that an expression could see.
+  // For a new item, the key is added after the update, so expressions do not see it.
   values::Map item;
   if (before.has_value()) {
     item.Reserve(before->size() + request.update.set.size());
     item = *before;
   }
   if (const Status applied = expression::Apply(request.update, item); !applied.ok()) {
-    return Fault{.message = applied.error().message};
+    return ActionError{.message = applied.error().message};
   }
   for (const values::Attribute& part : request.key) {
     item.Set(part.name, part.value);
   }
   if (values::SizeOf(item) > values::kItemBytesMax) {
-    return Fault{.message = "Item size to update has exceeded the maximum allowed size"};
+    return ActionError{.message = "Item size to update has exceeded the maximum allowed size"};
   }
   for (const values::Attribute& attribute : item) {
     if (values::DepthOf(attribute.value) > values::kDepthMax) {
-      return Fault{.message = "Nesting Levels have exceeded supported limits"};
+      return ActionError{.message = "Nesting Levels have exceeded supported limits"};
     }
   }
   return std::optional(std::move(item));
 }
 
-Or<std::optional<values::Map>> After(const Action& action,
-                                     const std::optional<values::Map>& before) {
+ActionResult<std::optional<values::Map>> ApplyAction(const Action& action,
+                                                     const std::optional<values::Map>& before) {
   using Item = std::optional<values::Map>;
-  return std::visit(Overloaded{[](const Put& put) { return Or<Item>(Item(put.item)); },
-                               [&](const Update& update) { return Updated(update, before); },
-                               [](const Delete& /*one*/) { return Or<Item>(Item()); },
-                               [&](const Check& /*one*/) { return Or<Item>(before); }},
-                    action);
+  return std::visit(
+      Overloaded{[](const Put& put) { return ActionResult<Item>(Item(put.item)); },
+                 [&](const Update& update) { return ApplyUpdate(update, before); },
+                 [](const Delete& /*one*/) { return ActionResult<Item>(Item()); },
+                 [&](const ConditionCheck& /*one*/) { return ActionResult<Item>(before); }},
+      action);
 }
 
-void DraftChange(const Table& table, const std::string& place, const Decided& decided,
-                 std::size_t before_bytes, std::size_t after_bytes, Draft& draft) {
-  const std::optional<values::Map>& before = decided.written.before;
-  const std::optional<values::Map>& after = decided.written.after;
+void AddItemChange(const Table& table, const std::string& storage_key,
+                   const PreparedWrite& prepared, std::size_t before_bytes, std::size_t after_bytes,
+                   WriteSet& write_set) {
+  const std::optional<values::Map>& before = prepared.written.before;
+  const std::optional<values::Map>& after = prepared.written.after;
   if (after.has_value()) {
-    draft.Put(place, values::Encode(*after, after_bytes));
+    write_set.Put(storage_key, values::Encode(*after, after_bytes));
   } else if (before.has_value()) {
-    draft.Erase(place);
+    write_set.Erase(storage_key);
   }
-  draft.Grow(table.id, 0, (after.has_value() ? 1 : 0) - (before.has_value() ? 1 : 0),
-             static_cast<std::int64_t>(after_bytes) - static_cast<std::int64_t>(before_bytes));
+  write_set.AddSizeDelta(
+      table.id, 0, (after.has_value() ? 1 : 0) - (before.has_value() ? 1 : 0),
+      static_cast<std::int64_t>(after_bytes) - static_cast<std::int64_t>(before_bytes));
 }
 
 }  // namespace
 
-const std::string& TableOf(const Action& action) {
+const std::string& TableNameOf(const Action& action) {
   return std::visit([](const auto& any) -> const std::string& { return any.table; }, action);
 }
 
-Or<std::string> PlaceOf(const Table& table, const Action& action) {
-  const auto of_key = [&table](const auto& any) { return PlaceOfKey(table, any.key); };
+ActionResult<std::string> StorageKeyForAction(const Table& table, const Action& action) {
+  const auto from_key = [&table](const auto& any) { return StorageKeyForKey(table, any.key); };
   return std::visit(
-      Overloaded{[&table](const Put& put) -> Or<std::string> {
+      Overloaded{[&table](const Put& put) -> ActionResult<std::string> {
                    if (values::SizeOf(put.item) > values::kItemBytesMax) {
-                     return Fault{.message = "Item size has exceeded the maximum allowed size",
-                                  .whole = true};
+                     return ActionError{
+                         .message = "Item size has exceeded the maximum allowed size",
+                         .rejects_transaction = true};
                    }
-                   Or<std::string> place = PlaceOfItem(table, put.item);
-                   if (std::holds_alternative<std::string>(place)) {
-                     if (std::optional<Fault> fault = CheckIndexKeys(table, put.item)) {
-                       return std::move(*fault);
+                   ActionResult<std::string> storage_key = StorageKeyForItem(table, put.item);
+                   if (std::holds_alternative<std::string>(storage_key)) {
+                     if (std::optional<ActionError> error = CheckIndexKeys(table, put.item)) {
+                       return std::move(*error);
                      }
                    }
-                   return place;
+                   return storage_key;
                  },
-                 [&](const Update& update) -> Or<std::string> {
-                   if (std::optional<Fault> fault = CheckTargets(table, update.update)) {
-                     return std::move(*fault);
+                 [&](const Update& update) -> ActionResult<std::string> {
+                   if (std::optional<ActionError> error = CheckTargets(table, update.update)) {
+                     return std::move(*error);
                    }
-                   return of_key(update);
+                   return from_key(update);
                  },
-                 of_key},
+                 from_key},
       action);
 }
 
-Or<Decided> Decide(const Table& table, const Action& action, const std::string& place,
-                   const Turn& turn) {
+ActionResult<PreparedWrite> PrepareWrite(const Table& table, const Action& action,
+                                         const std::string& storage_key,
+                                         const WriteBuffer& buffer) {
   const auto* put = std::get_if<Put>(&action);
-  Or<std::optional<values::Map>> stored =
-      put != nullptr && put->is_new ? std::optional<values::Map>() : Stored(place, turn);
-  if (auto* fault = std::get_if<Fault>(&stored)) {
-    return std::move(*fault);
+  ActionResult<std::optional<values::Map>> stored =
+      put != nullptr && put->is_new ? std::optional<values::Map>() : LoadItem(storage_key, buffer);
+  if (auto* error = std::get_if<ActionError>(&stored)) {
+    return std::move(*error);
   }
-  Decided decided;
-  decided.written.before = std::move(std::get<0>(stored));
-  const std::optional<values::Map>& before = decided.written.before;
+  PreparedWrite prepared;
+  prepared.written.before = std::move(std::get<0>(stored));
+  const std::optional<values::Map>& before = prepared.written.before;
   const std::optional<expression::Condition>& condition = ConditionOf(action);
-  const values::Map nothing;
+  const values::Map empty_item;
   if (condition.has_value() &&
-      !expression::Holds(*condition, before.has_value() ? *before : nothing)) {
-    return Fault{.why = Refusal::kConditionFailed,
-                 .message = "The conditional request failed",
-                 .item = std::move(decided.written.before)};
+      !expression::Matches(*condition, before.has_value() ? *before : empty_item)) {
+    return ActionError{.code = FailureCode::kConditionFailed,
+                       .message = "The conditional request failed",
+                       .item = std::move(prepared.written.before)};
   }
-  Or<std::optional<values::Map>> after = After(action, before);
-  if (auto* fault = std::get_if<Fault>(&after)) {
-    return std::move(*fault);
+  ActionResult<std::optional<values::Map>> after = ApplyAction(action, before);
+  if (auto* error = std::get_if<ActionError>(&after)) {
+    return std::move(*error);
   }
-  decided.written.after = std::move(std::get<0>(after));
-  const std::optional<values::Map>& item = decided.written.after;
+  prepared.written.after = std::move(std::get<0>(after));
+  const std::optional<values::Map>& item = prepared.written.after;
   if (std::holds_alternative<Update>(action) && item.has_value()) {
-    if (std::optional<Fault> fault = CheckIndexKeys(table, *item)) {
-      return std::move(*fault);
+    if (std::optional<ActionError> error = CheckIndexKeys(table, *item)) {
+      return std::move(*error);
     }
   }
   const std::size_t before_bytes = before.has_value() ? values::SizeOf(*before) : 0;
   const std::size_t after_bytes = item.has_value() ? values::SizeOf(*item) : 0;
-  decided.bytes = std::max(before_bytes, after_bytes);
-  decided.written.consumed = {
-      .table = table.name, .writes = true, .of_table = WriteUnits(decided.bytes)};
-  if (!std::holds_alternative<Check>(action)) {
-    decided.draft.changes.reserve(1 + table.indexes.size());
-    DraftChange(table, place, decided, before_bytes, after_bytes, decided.draft);
-    AddDerived(table, before.has_value() ? &*before : nullptr, item.has_value() ? &*item : nullptr,
-               turn, decided.draft, decided.written.consumed);
+  prepared.bytes = std::max(before_bytes, after_bytes);
+  prepared.written.consumed = {
+      .table = table.name, .writes = true, .table_units = WriteUnits(prepared.bytes)};
+  if (!std::holds_alternative<ConditionCheck>(action)) {
+    prepared.write_set.changes.reserve(1 + table.indexes.size());
+    AddItemChange(table, storage_key, prepared, before_bytes, after_bytes, prepared.write_set);
+    AddSecondaryUpdates(table, before.has_value() ? &*before : nullptr,
+                        item.has_value() ? &*item : nullptr, buffer, prepared.write_set,
+                        prepared.written.consumed);
   }
-  return decided;
+  return prepared;
 }
 
 }  // namespace holdfast::items

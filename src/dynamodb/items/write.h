@@ -1,5 +1,5 @@
-// What one write does to one item: its condition, the new item, and all that follows from it.
-// Nothing takes effect here.
+// Computes the effects of one write on one item: it evaluates the condition, and builds the new
+// item and its secondary records. Nothing is applied here.
 #pragma once
 
 #include <cstddef>
@@ -12,17 +12,18 @@
 
 namespace holdfast::items {
 
-const std::string& TableOf(const Action& action);
-// Where the item lies, if the action fits the table.
-Or<std::string> PlaceOf(const Table& table, const Action& action);
+const std::string& TableNameOf(const Action& action);
+// Validates the action against the table and returns the storage key of its item.
+ActionResult<std::string> StorageKeyForAction(const Table& table, const Action& action);
 
-struct Decided {
-  Written written;
-  Draft draft;
-  std::size_t bytes = 0;  // of the item before or after, whichever is larger: what is charged
+struct PreparedWrite {
+  WriteResult written;
+  WriteSet write_set;
+  // The larger of the old and new item size, which determines the capacity charged.
+  std::size_t bytes = 0;
 };
-// `place`: PlaceOf the action. Reads through the turn.
-Or<Decided> Decide(const Table& table, const Action& action, const std::string& place,
-                   const Turn& turn);
+// `storage_key` must come from StorageKeyForAction. The current item is read through `buffer`.
+ActionResult<PreparedWrite> PrepareWrite(const Table& table, const Action& action,
+                                         const std::string& storage_key, const WriteBuffer& buffer);
 
 }  // namespace holdfast::items

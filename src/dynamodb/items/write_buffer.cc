@@ -1,3 +1,4 @@
+// Implements the buffer of uncommitted writes.
 #include "dynamodb/items/write_buffer.h"
 
 #include <algorithm>
@@ -7,59 +8,60 @@
 
 namespace holdfast::items {
 
-Result<std::optional<std::string>> Turn::Get(const std::string& key) const {
-  const auto place = open_.places.find(key);
-  if (place != open_.places.end() && !Planted(Bug::kDecidesOnCommitted)) {
-    return open_.changes[place->second].value;
+Result<std::optional<std::string>> WriteBuffer::Get(const std::string& key) const {
+  const auto position = open_.positions.find(key);
+  if (position != open_.positions.end() && !Planted(Bug::kDecidesOnCommitted)) {
+    return open_.changes[position->second].value;
   }
   for (const Batch& batch : sealed_) {
-    if (const auto found = batch.places.empty() ? batch.places.end() : batch.places.find(key);
-        found != batch.places.end()) {
+    if (const auto found =
+            batch.positions.empty() ? batch.positions.end() : batch.positions.find(key);
+        found != batch.positions.end()) {
       return batch.changes[found->second].value;
     }
   }
   return keyspace_.Get(key);
 }
 
-void Turn::Take(Draft&& draft) {
-  for (keyspace::Change& change : draft.changes) {
-    const auto [place, is_new] = open_.places.try_emplace(change.key, open_.changes.size());
+void WriteBuffer::Add(WriteSet&& write_set) {
+  for (keyspace::Change& change : write_set.changes) {
+    const auto [position, is_new] = open_.positions.try_emplace(change.key, open_.changes.size());
     if (is_new) {
       open_.changes.push_back(std::move(change));
     } else {
-      open_.changes[place->second].value = std::move(change.value);
+      open_.changes[position->second].value = std::move(change.value);
     }
   }
-  for (const auto& [table, sizes] : draft.growth) {
+  for (const auto& [table, sizes] : write_set.size_deltas) {
     for (const auto& [index, size] : sizes) {
-      Size& sum = growth_[table][index];
+      Size& sum = size_deltas_[table][index];
       sum.count += size.count;
       sum.bytes += size.bytes;
     }
   }
 }
 
-Status Turn::Commit() {
+Status WriteBuffer::Commit() {
   const Status written = open_.changes.empty() ? Status() : keyspace_.Write(open_.changes);
-  Drop();
+  Clear();
   return written;
 }
 
-std::function<Status()> Turn::Seal() {
+std::function<Status()> WriteBuffer::Seal() {
   std::rotate(sealed_.begin(), sealed_.end() - 1, sealed_.end());
   std::swap(open_, sealed_.front());
   open_.Clear();
-  open_.places.reserve(sealed_.front().places.size());
-  growth_.clear();
+  open_.positions.reserve(sealed_.front().positions.size());
+  size_deltas_.clear();
   return [this] { return keyspace_.Write(sealed_.front().changes); };
 }
 
-void Turn::Drop() {
+void WriteBuffer::Clear() {
   open_.Clear();
   for (Batch& batch : sealed_) {
     batch.Clear();
   }
-  growth_.clear();
+  size_deltas_.clear();
 }
 
 }  // namespace holdfast::items

@@ -1,5 +1,5 @@
-// What is decided and not yet durable: changes on top of a keyspace, which later requests of the
-// same turn see already, and which one write commits.
+// Buffers uncommitted changes on top of a keyspace. Later requests read through the buffer and so
+// see them, and one keyspace write commits them all.
 #pragma once
 
 #include <array>
@@ -18,62 +18,67 @@
 
 namespace holdfast::items {
 
-// Items and their bytes, of a table and of each of its indexes.
+// The number and total size of the items of a table, or of the entries of an index.
 struct Size {
   std::int64_t count = 0;
   std::int64_t bytes = 0;
 };
-using Sizes = std::map<std::uint32_t, Size>;  // by index; 0 is the table
+using Sizes = std::map<std::uint32_t, Size>;  // keyed by index id; 0 is the table itself
 
-// The changes of one request, which take effect together or not at all.
-struct Draft {
+// The changes of one request, which take effect atomically.
+struct WriteSet {
   std::vector<keyspace::Change> changes;
-  std::map<std::uint32_t, Sizes> growth;  // by table
+  std::map<std::uint32_t, Sizes> size_deltas;  // keyed by table id
 
   void Put(std::string key, std::string value) {
     changes.push_back({std::move(key), std::move(value)});
   }
   void Erase(std::string key) { changes.push_back({std::move(key), std::nullopt}); }
-  void Grow(std::uint32_t table, std::uint32_t index, std::int64_t count, std::int64_t bytes) {
-    Size& size = growth[table][index];
+  void AddSizeDelta(std::uint32_t table, std::uint32_t index, std::int64_t count,
+                    std::int64_t bytes) {
+    Size& size = size_deltas[table][index];
     size.count += count;
     size.bytes += bytes;
   }
 };
 
-class Turn {
+class WriteBuffer {
  public:
-  explicit Turn(keyspace::Keyspace& keyspace) : keyspace_(keyspace) {}
+  explicit WriteBuffer(keyspace::Keyspace& keyspace) : keyspace_(keyspace) {}
 
+  // Returns the buffered value of the key, or else the one in the keyspace.
   Result<std::optional<std::string>> Get(const std::string& key) const;
-  void Take(Draft&& draft);
+  // Buffers the changes. A later change of a key replaces an earlier one.
+  void Add(WriteSet&& write_set);
 
   bool empty() const { return open_.changes.empty(); }
-  // Of the tables whose sizes change with this turn.
-  const std::map<std::uint32_t, Sizes>& growth() const { return growth_; }
+  // Returns the buffered size changes, keyed by table id.
+  const std::map<std::uint32_t, Sizes>& size_deltas() const { return size_deltas_; }
 
-  // Writes everything. Then the turn is empty, whatever the outcome.
+  // Writes all changes. Afterwards the buffer is empty, even if the write failed.
   Status Commit();
-  // The same in two steps: the turn is empty at once, and still sees these changes. The function
-  // writes them, on any thread, and has to have returned before the next Seal, Commit or Drop.
+  // Starts a commit in two steps. The buffer becomes empty, but Get still sees the sealed changes.
+  // The returned function writes them. It may run on any thread, and must return before the next
+  // call of Seal, Commit or Clear.
   std::function<Status()> Seal();
-  void Drop();
+  // Discards all changes, including the sealed ones.
+  void Clear();
 
  private:
   struct Batch {
-    std::vector<keyspace::Change> changes;  // each key once
-    absl::flat_hash_map<std::string, std::size_t> places;
+    std::vector<keyspace::Change> changes;  // at most one per key
+    absl::flat_hash_map<std::string, std::size_t> positions;
     void Clear() {
       changes.clear();
-      places.clear();
+      positions.clear();
     }
   };
 
   keyspace::Keyspace& keyspace_;
   Batch open_;
-  // Newest first. Only that one may not be written yet; the others save reads of the keyspace.
+  // The newest batch comes first and may still be unwritten. The others serve as a read cache.
   std::array<Batch, 3> sealed_;
-  std::map<std::uint32_t, Sizes> growth_;
+  std::map<std::uint32_t, Sizes> size_deltas_;
 };
 
 }  // namespace holdfast::items

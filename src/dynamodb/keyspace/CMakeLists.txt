@@ -1,4 +1,4 @@
-# Its tests are not `threaded`: ThreadSanitizer does not see how Debian's RocksDB synchronises.
+# The tests are not labelled `threaded`, because Debian's RocksDB is not built for ThreadSanitizer.
 holdfast_module(keyspace
   SOURCES memory_keyspace.cc rocks_database.cc rocks_keyspace.cc
   DEPS base

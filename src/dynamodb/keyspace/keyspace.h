@@ -1,5 +1,6 @@
-// An ordered map from bytes to bytes, in which many changes become durable by one sync: what the
-// items need from a storage engine. Implementations: MemoryKeyspace, RocksKeyspace.
+// The storage engine interface that the item store needs: an ordered map from bytes to bytes, in
+// which a batch of changes becomes durable with one sync. It is implemented in memory_keyspace.h
+// and rocks_keyspace.h.
 #pragma once
 
 #include <memory>
@@ -13,31 +14,31 @@
 
 namespace holdfast::keyspace {
 
-// Walks over the keys of a view in ascending order of their bytes, or back. What it points to is
-// valid until it moves.
+// Iterates over the keys of a view in byte order, in either direction. key() and value() are valid
+// until the cursor moves.
 class Cursor {
  public:
   virtual ~Cursor() = default;
-  virtual void SeekAtLeast(std::string_view key) = 0;  // the first key >= `key`
-  virtual void SeekBelow(std::string_view key) = 0;    // the last key < `key`
+  virtual void SeekAtLeast(std::string_view key) = 0;  // moves to the first key >= `key`
+  virtual void SeekBelow(std::string_view key) = 0;    // moves to the last key < `key`
   virtual void Next() = 0;
   virtual void Previous() = 0;
-  // False at an end, and after an error.
+  // Returns false past either end and after an error. status() tells the two apart.
   virtual bool valid() const = 0;
   virtual std::string_view key() const = 0;
   virtual std::string_view value() const = 0;
   virtual Status status() const = 0;
 };
 
-// The keyspace as it was at one moment, whatever is written meanwhile. Any thread may use it, one
-// at a time. It must end before its keyspace does.
+// A snapshot of the keyspace that later writes do not affect. Any thread may use it, but only one
+// at a time. It must be destroyed before its keyspace.
 class View {
  public:
   virtual ~View() = default;
   virtual Result<std::optional<std::string>> Get(std::string_view key) const = 0;
   virtual std::unique_ptr<Cursor> NewCursor() const = 0;
-  // For a walk upwards that ends below that key, where the cursor may end too: what was removed
-  // beyond it costs no time.
+  // Returns a cursor for a forward scan that stops below `end`. The cursor may become invalid at
+  // `end`, which saves it from skipping deleted keys beyond the range.
   virtual std::unique_ptr<Cursor> NewCursorBelow(std::string_view /*end*/) const {
     return NewCursor();
   }
@@ -45,31 +46,32 @@ class View {
 
 struct Change {
   std::string key;
-  std::optional<std::string> value;  // nothing: the key goes
+  std::optional<std::string> value;  // nullopt deletes the key
 };
 
 class Keyspace {
  public:
   virtual ~Keyspace() = default;
 
-  // The newest value. From any thread.
+  // Returns the latest value of the key. Any thread may call it.
   virtual Result<std::optional<std::string>> Get(std::string_view key) const = 0;
-  virtual std::unique_ptr<View> Look() const = 0;
+  // Returns a snapshot of the current contents. Any thread may call it.
+  virtual std::unique_ptr<View> NewView() const = 0;
 
-  // All of the changes or none of them; durable when it returns. From one thread at a time. After
-  // an error it is unknown whether they are there: kDiskFull and kIo, and then every later Write
-  // fails too until Recover.
+  // Applies the changes atomically and returns when they are durable. Only one thread may write at
+  // a time. After kDiskFull or kIo it is unknown whether they were applied, and every later Write
+  // fails until Recover succeeds.
   virtual Status Write(const std::vector<Change>& changes) = 0;
   // Removes keys in [begin, end), at a cost that hardly depends on their number.
-  virtual Status Remove(std::string_view begin, std::string_view end) = 0;
-  // After a failed Write, when there may be room again.
+  virtual Status RemoveRange(std::string_view begin, std::string_view end) = 0;
+  // Makes the keyspace writable again after a failed Write, for example once disk space is free.
   virtual Status Recover() = 0;
 
-  // A copy as of now, that can be opened, into a folder that does not exist yet. While others read
-  // and write.
+  // Writes a consistent copy, which OpenRocksKeyspace can open, into a folder that must not exist
+  // yet. Other threads may read and write meanwhile.
   virtual Status CopyTo(const std::string& folder) const = 0;
 
-  // Bytes on disk, roughly; 0 in memory.
+  // Returns the approximate size on disk, which is 0 for a keyspace in memory.
   virtual std::uint64_t DiskBytes() const = 0;
 };
 

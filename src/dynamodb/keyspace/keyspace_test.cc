@@ -1,4 +1,4 @@
-// What every keyspace promises, asked of each of them.
+// Tests the contract of Keyspace against both implementations.
 #include "dynamodb/keyspace/keyspace.h"
 
 #include <atomic>
@@ -41,7 +41,7 @@ TEST_P(KeyspaceTest, LaterChangesOfABatchWin) {
   EXPECT_EQ(Get("a"), "2");
   EXPECT_EQ(Get("b"), std::nullopt);
   ASSERT_TRUE(keyspace_->Write({}).ok());
-  EXPECT_EQ(All(*keyspace_->Look()), (Model{{"a", "2"}}));
+  EXPECT_EQ(ReadAll(*keyspace_->NewView()), (Model{{"a", "2"}}));
 }
 
 TEST_P(KeyspaceTest, KeysAreInTheOrderOfTheirUnsignedBytes) {
@@ -50,7 +50,7 @@ TEST_P(KeyspaceTest, KeysAreInTheOrderOfTheirUnsignedBytes) {
   for (const auto& [key, value] : model) {
     ASSERT_TRUE(keyspace_->Write({{key, value}}).ok());
   }
-  const auto view = keyspace_->Look();
+  const auto view = keyspace_->NewView();
   const auto cursor = view->NewCursor();
   cursor->SeekBelow("\xff");
   for (const char* value : {"", "0", "", "0", "empty"}) {
@@ -63,11 +63,11 @@ TEST_P(KeyspaceTest, KeysAreInTheOrderOfTheirUnsignedBytes) {
 
 TEST_P(KeyspaceTest, ACursorOutlivesItsView) {
   ASSERT_TRUE(keyspace_->Write({{"a", "1"}, {"b", "1"}}).ok());
-  auto view = keyspace_->Look();
+  auto view = keyspace_->NewView();
   const auto cursor = view->NewCursor();
   cursor->SeekAtLeast("a");
   view.reset();
-  ASSERT_TRUE(keyspace_->Remove("a", "c").ok());
+  ASSERT_TRUE(keyspace_->RemoveRange("a", "c").ok());
   ASSERT_TRUE(cursor->valid());
   EXPECT_EQ(cursor->value(), "1");
   cursor->Next();
@@ -75,14 +75,14 @@ TEST_P(KeyspaceTest, ACursorOutlivesItsView) {
   EXPECT_EQ(cursor->key(), "b");
 }
 
-// ---- Against a map, with random programs.
+// ---- Random sequences of operations, compared with std::map.
 
 struct Step {
   std::vector<Change> changes;
-  std::string begin, end;   // of a removal, if there are no changes
-  std::string place;        // where cursors begin
-  bool looks = false;       // afterwards, and keeps the view until the end of the program
-  std::size_t forgets = 0;  // the view with this number, if there is one
+  std::string begin, end;         // the range to remove, if there are no changes
+  std::string seek_key;           // where cursors start
+  bool keeps_view = false;        // takes a view after the step and keeps it for later checks
+  std::size_t released_view = 0;  // the number of a view to release, if it exists
 };
 
 rc::Gen<std::string> AnyKey() {
@@ -100,13 +100,13 @@ rc::Gen<Step> AnyStep() {
   return rc::gen::build<Step>(
       rc::gen::set(&Step::changes, rc::gen::container<std::vector<Change>>(change)),
       rc::gen::set(&Step::begin, AnyKey()), rc::gen::set(&Step::end, AnyKey()),
-      rc::gen::set(&Step::place, AnyKey()), rc::gen::set(&Step::looks),
-      rc::gen::set(&Step::forgets, rc::gen::inRange<std::size_t>(0, 8)));
+      rc::gen::set(&Step::seek_key, AnyKey()), rc::gen::set(&Step::keeps_view),
+      rc::gen::set(&Step::released_view, rc::gen::inRange<std::size_t>(0, 8)));
 }
 
 void Apply(const Step& step, Keyspace& keyspace, Model& model) {
   if (step.changes.empty()) {
-    RC_ASSERT(keyspace.Remove(step.begin, step.end).ok());
+    RC_ASSERT(keyspace.RemoveRange(step.begin, step.end).ok());
     std::erase_if(model, [&](const auto& entry) {
       return entry.first >= step.begin && entry.first < step.end;
     });
@@ -130,14 +130,14 @@ void ExpectAt(const Cursor& cursor, const Model& model, Model::const_iterator at
   }
 }
 
-// From `place` to both ends, with a step back after each step.
-void Walk(const View& view, const Model& model, const std::string& place) {
+// Moves from `seek_key` to both ends, and reverses direction once after each step.
+void ExpectSameTraversal(const View& view, const Model& model, const std::string& seek_key) {
   const auto below = [&model](Model::const_iterator at) {
     return at == model.begin() ? model.end() : std::prev(at);
   };
   const auto cursor = view.NewCursor();
-  cursor->SeekAtLeast(place);
-  auto at = model.lower_bound(place);
+  cursor->SeekAtLeast(seek_key);
+  auto at = model.lower_bound(seek_key);
   ExpectAt(*cursor, model, at);
   while (cursor->valid()) {
     cursor->Next();
@@ -148,8 +148,8 @@ void Walk(const View& view, const Model& model, const std::string& place) {
       cursor->Next();
     }
   }
-  cursor->SeekBelow(place);
-  at = below(model.lower_bound(place));
+  cursor->SeekBelow(seek_key);
+  at = below(model.lower_bound(seek_key));
   ExpectAt(*cursor, model, at);
   while (cursor->valid()) {
     cursor->Previous();
@@ -161,45 +161,45 @@ void Walk(const View& view, const Model& model, const std::string& place) {
       cursor->Previous();
     }
   }
-  const auto found = model.find(place);
-  RC_ASSERT(view.Get(place).value() ==
+  const auto found = model.find(seek_key);
+  RC_ASSERT(view.Get(seek_key).value() ==
             (found == model.end() ? std::nullopt : std::optional(found->second)));
 }
 
-TEST_P(KeyspaceTest, BehavesAsAMapWhoseOldStatesStay) {
+TEST_P(KeyspaceTest, MatchesAMapWithSnapshots) {
   EXPECT_TRUE(rc::check([this] {
     const auto steps = *rc::gen::resize(15, rc::gen::container<std::vector<Step>>(AnyStep()));
-    RC_ASSERT(keyspace_->Remove("", std::string(200, '\xff')).ok());
+    RC_ASSERT(keyspace_->RemoveRange("", std::string(200, '\xff')).ok());
     Model model;
     std::vector<std::pair<std::unique_ptr<View>, Model>> views;
     for (const Step& step : steps) {
       Apply(step, *keyspace_, model);
-      Walk(*keyspace_->Look(), model, step.place);
+      ExpectSameTraversal(*keyspace_->NewView(), model, step.seek_key);
       const auto found = model.find(step.begin);
       RC_ASSERT(Get(step.begin) ==
                 (found == model.end() ? std::nullopt : std::optional(found->second)));
-      if (step.looks) {
-        views.emplace_back(keyspace_->Look(), model);
+      if (step.keeps_view) {
+        views.emplace_back(keyspace_->NewView(), model);
       }
-      if (step.forgets < views.size()) {
-        views.erase(views.begin() + static_cast<std::ptrdiff_t>(step.forgets));
+      if (step.released_view < views.size()) {
+        views.erase(views.begin() + static_cast<std::ptrdiff_t>(step.released_view));
       }
       for (const auto& [view, then] : views) {
-        Walk(*view, then, step.place);
+        ExpectSameTraversal(*view, then, step.seek_key);
       }
     }
   }));
 }
 
-// ---- While others write.
+// ---- Reads concurrent with writes.
 
 class Writer {
  public:
   explicit Writer(Keyspace& keyspace) {
-    EXPECT_TRUE(keyspace.Write(Numbered(1)).ok());
+    EXPECT_TRUE(keyspace.Write(NumberedWrite(1)).ok());
     thread_ = std::thread([this, &keyspace] {
       while (!stop_) {
-        EXPECT_TRUE(keyspace.Write(Numbered(written_ + 1)).ok());
+        EXPECT_TRUE(keyspace.Write(NumberedWrite(written_ + 1)).ok());
         ++written_;
       }
     });
@@ -219,17 +219,17 @@ class Writer {
   std::thread thread_;
 };
 
-TEST_P(KeyspaceTest, ViewsAreOfOneMomentWhileOthersWrite) {
+TEST_P(KeyspaceTest, ViewsAreConsistentDuringWrites) {
   const Writer writer(*keyspace_);
   const auto read = [&] {
     for (int i = 0; i < 300; ++i) {
       const int before = writer.written();
-      const auto view = keyspace_->Look();
-      const int number = LastNumber(*view);
+      const auto view = keyspace_->NewView();
+      const int number = LastWriteNumber(*view);
       EXPECT_GE(number, before);
       EXPECT_GE(std::stoi(Get("key3").value()), number);
       EXPECT_EQ(view->Get("key3").value(), std::to_string(number));
-      EXPECT_EQ(LastNumber(*view), number);
+      EXPECT_EQ(LastWriteNumber(*view), number);
     }
   };
   std::thread other(read);
@@ -237,7 +237,7 @@ TEST_P(KeyspaceTest, ViewsAreOfOneMomentWhileOthersWrite) {
   other.join();
 }
 
-TEST_P(KeyspaceTest, ACopyIsOfOneMomentWhileOthersWrite) {
+TEST_P(KeyspaceTest, CopiesAreConsistentDuringWrites) {
   const Writer writer(*keyspace_);
   for (int copy = 0; copy < 3; ++copy) {
     const std::string folder = folder_ / ("copy" + std::to_string(copy));
@@ -245,11 +245,11 @@ TEST_P(KeyspaceTest, ACopyIsOfOneMomentWhileOthersWrite) {
     const Status copied = keyspace_->CopyTo(folder);
     ASSERT_TRUE(copied.ok()) << copied.error().message;
     const auto opened = OpenRocksKeyspace(folder, {kSmallCache}).value();
-    EXPECT_GE(LastNumber(*opened->Look()), before);
-    EXPECT_TRUE(opened->Write(Numbered(0)).ok());  // the copy is a keyspace of its own
+    EXPECT_GE(LastWriteNumber(*opened->NewView()), before);
+    EXPECT_TRUE(opened->Write(NumberedWrite(0)).ok());  // The copy is independent of the original.
     EXPECT_EQ(keyspace_->CopyTo(folder).error().code, ErrorCode::kAlreadyExists);
   }
-  EXPECT_GE(LastNumber(*keyspace_->Look()), 1);
+  EXPECT_GE(LastWriteNumber(*keyspace_->NewView()), 1);
 }
 
 }  // namespace

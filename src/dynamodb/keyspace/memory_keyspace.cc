@@ -1,3 +1,4 @@
+// Implements Keyspace in memory, as an immutable search tree.
 #include "dynamodb/keyspace/memory_keyspace.h"
 
 #include <filesystem>
@@ -11,61 +12,61 @@
 namespace holdfast::keyspace {
 namespace {
 
-// A tree that nobody changes: a write makes a new one, which shares all but a few nodes with the
-// old one. So a view is a pointer, and reads it without a lock, and what no view sees any more is
-// gone. Each node is above those of lower rank (a treap): ranks are hashes, which keeps the tree
-// shallow.
+// The tree is a persistent treap. A write builds a new tree that shares all but a few nodes with
+// the old one. A view is therefore just a pointer and needs no lock, and nodes are freed once no
+// view refers to them. A node's priority is the hash of its key, which keeps the tree shallow.
 struct Entry {
   std::string key;
   std::string value;
-  std::size_t rank = 0;
+  std::size_t priority = 0;
 };
 struct Node;
 using Tree = std::shared_ptr<const Node>;
 struct Node {
   std::shared_ptr<const Entry> entry;
-  Tree below;
-  Tree above;
+  Tree left;
+  Tree right;
 };
 
-Tree MakeTree(std::shared_ptr<const Entry> entry, Tree below, Tree above) {
-  return std::make_shared<const Node>(Node{std::move(entry), std::move(below), std::move(above)});
+Tree MakeTree(std::shared_ptr<const Entry> entry, Tree left, Tree right) {
+  return std::make_shared<const Node>(Node{std::move(entry), std::move(left), std::move(right)});
 }
 
-// Into the keys below `key`, and the others.
+// Splits the tree into the keys below `key` and the rest.
 std::pair<Tree, Tree> Split(const Tree& tree, std::string_view key) {
   if (tree == nullptr) {
     return {};
   }
   if (tree->entry->key < key) {
-    auto [below, above] = Split(tree->above, key);
-    return {MakeTree(tree->entry, tree->below, std::move(below)), std::move(above)};
+    auto [left, right] = Split(tree->right, key);
+    return {MakeTree(tree->entry, tree->left, std::move(left)), std::move(right)};
   }
-  auto [below, above] = Split(tree->below, key);
-  return {std::move(below), MakeTree(tree->entry, std::move(above), tree->above)};
+  auto [left, right] = Split(tree->left, key);
+  return {std::move(left), MakeTree(tree->entry, std::move(right), tree->right)};
 }
 
-// All keys of `below` are less than those of `above`.
-Tree Join(const Tree& below, const Tree& above) {
-  if (below == nullptr || above == nullptr) {
-    return below == nullptr ? above : below;
+// Concatenates two trees. All keys of `left` must be less than those of `right`.
+Tree Join(const Tree& left, const Tree& right) {
+  if (left == nullptr || right == nullptr) {
+    return left == nullptr ? right : left;
   }
-  return below->entry->rank > above->entry->rank
-             ? MakeTree(below->entry, below->below, Join(below->above, above))
-             : MakeTree(above->entry, Join(below, above->below), above->above);
+  return left->entry->priority > right->entry->priority
+             ? MakeTree(left->entry, left->left, Join(left->right, right))
+             : MakeTree(right->entry, Join(left, right->left), right->right);
 }
 
-// With `middle` in place of all keys in [begin, end).
+// Returns the tree with `middle` in place of all keys in [begin, end).
 Tree Replace(const Tree& tree, std::string_view begin, std::string_view end, const Tree& middle) {
-  const auto [below, others] = Split(tree, begin);
-  return Join(Join(below, middle), Split(others, end).second);
+  const auto [left, others] = Split(tree, begin);
+  return Join(Join(left, middle), Split(others, end).second);
 }
 
 Tree Apply(const Tree& tree, const Change& change) {
   Tree leaf;
   if (change.value) {
-    const std::size_t rank = std::hash<std::string>()(change.key);
-    leaf = MakeTree(std::make_shared<const Entry>(Entry{change.key, *change.value, rank}), {}, {});
+    const std::size_t priority = std::hash<std::string>()(change.key);
+    leaf =
+        MakeTree(std::make_shared<const Entry>(Entry{change.key, *change.value, priority}), {}, {});
   }
   return Replace(tree, change.key, change.key + '\0', leaf);
 }
@@ -76,7 +77,7 @@ std::optional<std::string> Find(const Tree& tree, std::string_view key) {
     if (order == 0) {
       return node->entry->value;
     }
-    node = (order < 0 ? node->below : node->above).get();
+    node = (order < 0 ? node->left : node->right).get();
   }
   return std::nullopt;
 }
@@ -85,10 +86,10 @@ class MemoryCursor final : public Cursor {
  public:
   explicit MemoryCursor(Tree tree) : tree_(std::move(tree)) {}
 
-  void SeekAtLeast(std::string_view key) override { Seek(key, &Node::below); }
-  void SeekBelow(std::string_view key) override { Seek(key, &Node::above); }
-  void Next() override { Move(&Node::above, &Node::below); }
-  void Previous() override { Move(&Node::below, &Node::above); }
+  void SeekAtLeast(std::string_view key) override { Seek(key, &Node::left); }
+  void SeekBelow(std::string_view key) override { Seek(key, &Node::right); }
+  void Next() override { Move(&Node::right, &Node::left); }
+  void Previous() override { Move(&Node::left, &Node::right); }
   bool valid() const override { return !path_.empty(); }
   std::string_view key() const override { return path_.back()->entry->key; }
   std::string_view value() const override { return path_.back()->entry->value; }
@@ -97,21 +98,22 @@ class MemoryCursor final : public Cursor {
  private:
   using Side = Tree Node::*;
 
-  // To the gap before `key`, then to the last node on the way from which the way went to `side`.
+  // Descends to the gap before `key`, then returns to the last node at which the search turned to
+  // `side`.
   void Seek(std::string_view key, Side side) {
     path_.clear();
     std::size_t found = 0;
     for (const Node* node = tree_.get(); node != nullptr;) {
       path_.push_back(node);
-      const Side next = node->entry->key < key ? &Node::above : &Node::below;
+      const Side next = node->entry->key < key ? &Node::right : &Node::left;
       found = next == side ? path_.size() : found;
       node = (node->*next).get();
     }
     path_.resize(found);
   }
 
-  // To the neighbour on the side `ahead`: the nearest node of the tree there, or else the first
-  // node upwards that has this one on its other side.
+  // Moves to the in-order neighbor on the side `ahead`. That is the nearest node of the subtree on
+  // that side, or else the first ancestor that has the current node on its other side.
   void Move(Side ahead, Side back) {
     const Node* node = (path_.back()->*ahead).get();
     if (node != nullptr) {
@@ -127,7 +129,7 @@ class MemoryCursor final : public Cursor {
   }
 
   Tree tree_;
-  std::vector<const Node*> path_;  // from the root to where it rests
+  std::vector<const Node*> path_;  // from the root to the current node
 };
 
 class MemoryView final : public View {
@@ -145,8 +147,8 @@ class MemoryView final : public View {
   const Tree tree_;
 };
 
-// In batches, so that a large keyspace is never twice in memory.
-Status Fill(Keyspace& target, const View& source) {
+// Copies in batches, so that a large keyspace is never in memory twice.
+Status CopyAll(Keyspace& target, const View& source) {
   constexpr std::size_t kBatchBytes = std::size_t{4} << 20U;
   std::vector<Change> batch;
   std::size_t bytes = 0;
@@ -170,7 +172,7 @@ class MemoryKeyspace final : public Keyspace {
   Result<std::optional<std::string>> Get(std::string_view key) const override {
     return Find(tree(), key);
   }
-  std::unique_ptr<View> Look() const override { return std::make_unique<MemoryView>(tree()); }
+  std::unique_ptr<View> NewView() const override { return std::make_unique<MemoryView>(tree()); }
 
   Status Write(const std::vector<Change>& changes) override {
     Tree changed = tree();
@@ -180,7 +182,7 @@ class MemoryKeyspace final : public Keyspace {
     Install(std::move(changed));
     return {};
   }
-  Status Remove(std::string_view begin, std::string_view end) override {
+  Status RemoveRange(std::string_view begin, std::string_view end) override {
     if (begin < end) {
       Install(Replace(tree(), begin, end, {}));
     }
@@ -188,26 +190,26 @@ class MemoryKeyspace final : public Keyspace {
   }
   Status Recover() override { return {}; }
 
-  // The copy of a copy: a keyspace on disk knows how to appear at once and whole.
+  // Fills a temporary RocksDB keyspace and copies that, because its CopyTo is atomic.
   Status CopyTo(const std::string& folder) const override {
     std::error_code ignored;
     if (std::filesystem::exists(folder, ignored)) {
       return AlreadyExistsError(folder + " exists");
     }
-    // Beside it, under a name that nobody else has.
-    std::string draft = std::filesystem::path(folder + "/").parent_path().string() + ".XXXXXX";
-    if (mkdtemp(draft.data()) == nullptr) {
+    // The temporary folder is a sibling of the target and has a unique name.
+    std::string staging = std::filesystem::path(folder + "/").parent_path().string() + ".XXXXXX";
+    if (mkdtemp(staging.data()) == nullptr) {
       return IoError(folder + ": " + std::generic_category().message(errno));
     }
     const Status copied = [&]() -> Status {
-      const auto target = OpenRocksKeyspace(draft, {});
+      const auto target = OpenRocksKeyspace(staging, {});
       if (!target) {
         return target.error();
       }
-      const Status filled = Fill(**target, *Look());
-      return filled ? (*target)->CopyTo(folder) : filled;
+      const Status written_all = CopyAll(**target, *NewView());
+      return written_all ? (*target)->CopyTo(folder) : written_all;
     }();
-    std::filesystem::remove_all(draft, ignored);
+    std::filesystem::remove_all(staging, ignored);
     return copied;
   }
   std::uint64_t DiskBytes() const override { return 0; }
@@ -219,10 +221,10 @@ class MemoryKeyspace final : public Keyspace {
   }
   void Install(Tree tree) {
     const std::lock_guard lock(mutex_);
-    tree_.swap(tree);  // the old one goes after the lock
+    tree_.swap(tree);  // The old tree is freed after the lock is released.
   }
 
-  mutable std::mutex mutex_;  // of the pointer alone
+  mutable std::mutex mutex_;  // guards only the pointer `tree_`
   Tree tree_;
 };
 

@@ -1,5 +1,4 @@
-// A keyspace in memory: for tests, for simulated lives, and for test suites that want nothing on
-// disk.
+// A keyspace that stores nothing on disk, for `holdfast-dynamodb --memory`, tests and simulations.
 #pragma once
 
 #include <memory>

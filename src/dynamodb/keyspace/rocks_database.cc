@@ -1,3 +1,4 @@
+// Opens and tunes a RocksDB database, and checks its write-ahead log for lost writes.
 #include "dynamodb/keyspace/rocks_database.h"
 
 #include <algorithm>
@@ -14,13 +15,14 @@
 #include <unistd.h>
 
 #include "common/base/errors.h"
+#include "common/base/file_descriptor.h"
 
 namespace holdfast::keyspace {
 namespace {
 
 constexpr std::size_t kMiB = std::size_t{1} << 20U;
 
-ErrorCode CodeOf(const rocksdb::Status& status) {
+ErrorCode ToErrorCode(const rocksdb::Status& status) {
   if (status.IsNoSpace()) {
     return ErrorCode::kDiskFull;
   }
@@ -30,26 +32,26 @@ ErrorCode CodeOf(const rocksdb::Status& status) {
   return status.IsNotSupported() ? ErrorCode::kUnsupported : ErrorCode::kIo;
 }
 
-// A held lock is an IOError like any other, told by its text alone.
+// RocksDB reports a held lock file as an ordinary IOError, so only the text identifies it.
 bool IsLocked(const rocksdb::Status& status) {
   const std::string text = status.ToString();
   return text.find("While lock file") != std::string::npos ||
          text.find("lock hold by current process") != std::string::npos;
 }
 
-// With its parents. The names of new folders survive a power cut, which RocksDB leaves to its user.
+// Creates the folder and its parents, and syncs their names, which RocksDB leaves to its user.
 Status MakeFolder(const std::filesystem::path& folder) {
-  std::error_code failed;
-  if (std::filesystem::is_directory(folder, failed)) {
+  std::error_code error_code;
+  if (std::filesystem::is_directory(folder, error_code)) {
     return {};
   }
   if (const Status parent = MakeFolder(folder.parent_path()); !parent) {
     return parent;
   }
-  if (!std::filesystem::create_directory(folder, failed) && failed) {
-    const bool full = failed == std::errc::no_space_on_device;
+  if (!std::filesystem::create_directory(folder, error_code) && error_code) {
+    const bool full = error_code == std::errc::no_space_on_device;
     return MakeError(full ? ErrorCode::kDiskFull : ErrorCode::kIo,
-                     folder.string() + ": " + failed.message());
+                     folder.string() + ": " + error_code.message());
   }
   return SyncFolder(folder.parent_path());
 }
@@ -58,14 +60,13 @@ rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cach
                                              const RocksOptions& tuning) {
   rocksdb::BlockBasedTableOptions table;
   table.block_cache = cache;
-  // Indexes and filters in small parts, which come and go in the cache as blocks do: memory stays
-  // bounded however many items there are, and a miss reads some KiB, not the filter of a whole
-  // file.
+  // Indexes and filters are partitioned and cached like data blocks. Memory then stays bounded for
+  // any number of items, and a miss reads a few KiB instead of the filter of a whole file.
   table.cache_index_and_filter_blocks = true;
   table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   table.partition_filters = true;
-  // Merged by size, there are many such files, and each look asks them all.
-  table.pin_l0_filter_and_index_blocks_in_cache = tuning.mostly_grows;
+  // Universal compaction leaves many level-0 files, and each lookup consults all their filters.
+  table.pin_l0_filter_and_index_blocks_in_cache = tuning.append_mostly;
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   return table;
 }
@@ -74,22 +75,23 @@ rocksdb::Options DatabaseOptions(const RocksOptions& tuning) {
   rocksdb::Options options;
   options.create_if_missing = true;
 
-  // What is not yet in a file is part of the cache. It is also what an opening has to read again
-  // from the log, so it has a limit of its own.
+  // Memtables are charged to the cache. They also have a limit of their own, because opening the
+  // database must replay their contents from the log.
   const std::size_t buffer =
-      std::clamp(tuning.cache_bytes / 8, kMiB, (tuning.mostly_grows ? 32 : 16) * kMiB);
+      std::clamp(tuning.cache_bytes / 8, kMiB, (tuning.append_mostly ? 32 : 16) * kMiB);
   const auto cache = rocksdb::NewLRUCache(tuning.cache_bytes);
   options.write_buffer_manager = std::make_shared<rocksdb::WriteBufferManager>(2 * buffer, cache);
   options.write_buffer_size = buffer;
-  options.max_write_buffer_number = 4;  // writers wait for a flush only when three are behind
-  // Whoever writes an item looks first whether it is there; a filter says no without a search.
+  options.max_write_buffer_number = 4;  // Writers stall only when three flushes are pending.
+  // Most writes first check whether the item exists. The filter rules that out without a search.
   options.memtable_whole_key_filtering = true;
   options.memtable_prefix_bloom_size_ratio = 0.05;
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(TableOptions(cache, tuning)));
 
   options.compression = rocksdb::kLZ4Compression;
-  options.level_compaction_dynamic_level_bytes = true;  // little room for outdated values
-  if (tuning.mostly_grows) {
+  // This bounds the space of overwritten values.
+  options.level_compaction_dynamic_level_bytes = true;
+  if (tuning.append_mostly) {
     options.compaction_style = rocksdb::kCompactionStyleUniversal;
     options.level0_file_num_compaction_trigger = 12;
     options.level0_slowdown_writes_trigger = 48;
@@ -100,15 +102,14 @@ rocksdb::Options DatabaseOptions(const RocksOptions& tuning) {
   }
   options.max_background_jobs = 2;
   options.max_open_files = static_cast<int>(tuning.open_files_max);
-  // Files reach the disk bit by bit, so that the sync of a write does not wait behind a large one.
+  // Files are synced incrementally, so that the sync of a write does not wait behind a large file.
   options.bytes_per_sync = kMiB;
 
-  // What an opening reads from the log may be in the page cache only, if the write before a crash
-  // was not synced. Whatever is decided on it has to find it after a power cut too: it goes into a
-  // file.
+  // If the last write before a crash was not synced, the replayed log may exist only in the page
+  // cache. Later writes depend on it, so it is flushed to a file to survive a power cut.
   options.avoid_flush_during_recovery = false;
 
-  options.max_bgerror_resume_count = 0;  // after an error Recover opens the database anew
+  options.max_bgerror_resume_count = 0;  // After an error, Recover reopens the database instead.
 
   options.info_log_level = rocksdb::WARN_LEVEL;
   options.max_log_file_size = kMiB;
@@ -118,9 +119,9 @@ rocksdb::Options DatabaseOptions(const RocksOptions& tuning) {
   return options;
 }
 
-// Each write is synced before the next begins, so a power cut can only tear the last one, which was
-// not acknowledged. If whole writes follow the damage, it is another, and some that were
-// acknowledged are lost.
+// Each write is synced before the next begins, so a power cut can tear only the last one, which was
+// not acknowledged. If complete writes follow the damage, it has another cause, and acknowledged
+// writes are lost.
 bool LogIsDamagedOnlyAtItsEnd(rocksdb::Options options, const std::string& folder) {
   const auto last_write = [&](rocksdb::WALRecoveryMode mode) {
     options.wal_recovery_mode = mode;
@@ -135,19 +136,18 @@ bool LogIsDamagedOnlyAtItsEnd(rocksdb::Options options, const std::string& folde
 
 }  // namespace
 
-// Texts of RocksDB name the file, if it was about one.
-Status StatusOf(const rocksdb::Status& status) {
-  return status.ok() ? Status() : Status(MakeError(CodeOf(status), status.ToString()));
+// RocksDB's message already names the file, if one is involved.
+Status ToStatus(const rocksdb::Status& status) {
+  return status.ok() ? Status() : Status(MakeError(ToErrorCode(status), status.ToString()));
 }
 
 Status SyncFolder(const std::filesystem::path& folder) {
-  const int file = open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const bool synced = file >= 0 && fsync(file) == 0;
-  const std::error_code failed(errno, std::generic_category());
-  if (file >= 0) {
-    close(file);
+  const FileDescriptor file(open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (file.get() < 0 || fsync(file.get()) != 0) {
+    const int number = errno;
+    return IoError(folder.string() + ": " + std::generic_category().message(number));
   }
-  return synced ? Status() : Status(IoError(folder.string() + ": " + failed.message()));
+  return {};
 }
 
 Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
@@ -158,7 +158,7 @@ Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
   }
   rocksdb::Options options = DatabaseOptions(tuning);
   rocksdb::DB* database = nullptr;
-  // Reads a log that ends too early, but none with other damage.
+  // This mode accepts a truncated log, but no other damage.
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
   rocksdb::Status status = rocksdb::DB::Open(options, folder, &database);
   if (status.IsCorruption()) {
@@ -172,10 +172,10 @@ Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
     return BusyError(folder + " is open in another process");
   }
   if (!status.ok()) {
-    return StatusOf(status).error().WithContext(folder);
+    return ToStatus(status).error().WithContext(folder);
   }
-  // For this thread, which will write. Else each comparison of keys is counted, which takes a
-  // twentieth of a write.
+  // The level applies to this thread, which will write. By default RocksDB counts every key
+  // comparison, which costs about 5 % of a write.
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);
   return std::shared_ptr<rocksdb::DB>(database);
 }

@@ -1,4 +1,4 @@
-// How a RocksDB database is opened and tuned for the items, and what its errors mean here.
+// Opens a RocksDB database with the settings that suit the item store, and translates its errors.
 #pragma once
 
 #include <cstddef>
@@ -16,10 +16,12 @@ class Status;
 
 namespace holdfast::keyspace {
 
+// Creates the folder if necessary. Fails with kBusy if the database is already open, and with
+// kCorrupt if acknowledged writes are missing from its log.
 Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
                                                   const RocksOptions& tuning);
 
-Status StatusOf(const rocksdb::Status& status);
+Status ToStatus(const rocksdb::Status& status);
 
 // Makes what was created or renamed in the folder survive a power cut.
 Status SyncFolder(const std::filesystem::path& folder);

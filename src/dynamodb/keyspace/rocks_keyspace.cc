@@ -1,3 +1,4 @@
+// Implements Keyspace on RocksDB.
 #include "dynamodb/keyspace/rocks_keyspace.h"
 
 #include <filesystem>
@@ -16,10 +17,10 @@
 namespace holdfast::keyspace {
 namespace {
 
-rocksdb::Slice SliceOf(std::string_view text) {
+rocksdb::Slice ToSlice(std::string_view text) {
   return {text.data(), text.size()};
 }
-std::string_view TextOf(const rocksdb::Slice& slice) {
+std::string_view ToStringView(const rocksdb::Slice& slice) {
   return {slice.data(), slice.size()};
 }
 
@@ -28,20 +29,21 @@ Result<std::optional<std::string>> Find(rocksdb::DB& database, const rocksdb::Sn
   rocksdb::ReadOptions options;
   options.snapshot = snapshot;
   std::string value;
-  const rocksdb::Status status = database.Get(options, SliceOf(key), &value);
+  const rocksdb::Status status = database.Get(options, ToSlice(key), &value);
   if (status.IsNotFound()) {
     return std::optional<std::string>();
   }
   if (!status.ok()) {
-    return StatusOf(status).error();
+    return ToStatus(status).error();
   }
   return std::optional(std::move(value));
 }
 
-// Whoever reads keeps the database open. Null: it could not be opened again after an error.
+// Readers share ownership, which keeps the database open. The pointer is null if reopening after an
+// error failed.
 using Database = std::shared_ptr<rocksdb::DB>;
 
-Error NotOpen() {
+Error NotOpenError() {
   return UnavailableError("the data cannot be read since the disk failed");
 }
 
@@ -55,19 +57,19 @@ class RocksCursor final : public Cursor {
     iterator_.reset(database_->NewIterator(options));
   }
 
-  void SeekAtLeast(std::string_view key) override { iterator_->Seek(SliceOf(key)); }
+  void SeekAtLeast(std::string_view key) override { iterator_->Seek(ToSlice(key)); }
   void SeekBelow(std::string_view key) override {
-    iterator_->SeekForPrev(SliceOf(key));
-    if (iterator_->Valid() && TextOf(iterator_->key()) == key) {
+    iterator_->SeekForPrev(ToSlice(key));
+    if (iterator_->Valid() && ToStringView(iterator_->key()) == key) {
       iterator_->Prev();
     }
   }
   void Next() override { iterator_->Next(); }
   void Previous() override { iterator_->Prev(); }
   bool valid() const override { return iterator_->Valid(); }
-  std::string_view key() const override { return TextOf(iterator_->key()); }
-  std::string_view value() const override { return TextOf(iterator_->value()); }
-  Status status() const override { return StatusOf(iterator_->status()); }
+  std::string_view key() const override { return ToStringView(iterator_->key()); }
+  std::string_view value() const override { return ToStringView(iterator_->value()); }
+  Status status() const override { return ToStatus(iterator_->status()); }
 
  private:
   const Database database_;
@@ -108,13 +110,13 @@ class ClosedCursor final : public Cursor {
   bool valid() const override { return false; }
   std::string_view key() const override { return {}; }
   std::string_view value() const override { return {}; }
-  Status status() const override { return NotOpen(); }
+  Status status() const override { return NotOpenError(); }
 };
 
 class ClosedView final : public View {
  public:
   Result<std::optional<std::string>> Get(std::string_view /*key*/) const override {
-    return NotOpen();
+    return NotOpenError();
   }
   std::unique_ptr<Cursor> NewCursor() const override { return std::make_unique<ClosedCursor>(); }
 };
@@ -126,9 +128,9 @@ class RocksKeyspace final : public Keyspace {
 
   Result<std::optional<std::string>> Get(std::string_view key) const override {
     const Database database = Current();
-    return database == nullptr ? NotOpen() : Find(*database, nullptr, key);
+    return database == nullptr ? NotOpenError() : Find(*database, nullptr, key);
   }
-  std::unique_ptr<View> Look() const override {
+  std::unique_ptr<View> NewView() const override {
     const Database database = Current();
     if (database == nullptr) {
       return std::make_unique<ClosedView>();
@@ -143,43 +145,43 @@ class RocksKeyspace final : public Keyspace {
     }
     rocksdb::WriteBatch batch(bytes);
     for (const Change& change : changes) {
-      // Neither fails: they only append to the batch.
+      // Put and Delete cannot fail, because they only append to the batch.
       if (change.value) {
-        batch.Put(SliceOf(change.key), SliceOf(*change.value));
+        batch.Put(ToSlice(change.key), ToSlice(*change.value));
       } else {
-        batch.Delete(SliceOf(change.key));
+        batch.Delete(ToSlice(change.key));
       }
     }
-    return changes.empty() ? health_ : Apply(batch);
+    return changes.empty() ? write_status_ : Apply(batch);
   }
 
-  // A mark in place of the keys. Reads skip what lies below it, but not what is beside it in
-  // memory: hence the flush, which goes on by itself.
-  Status Remove(std::string_view begin, std::string_view end) override {
+  // Writes a range tombstone. Reads skip covered keys in older files cheaply, but not those in the
+  // same memtable, so a background flush is started.
+  Status RemoveRange(std::string_view begin, std::string_view end) override {
     if (begin >= end) {
-      return health_;
+      return write_status_;
     }
     rocksdb::WriteBatch batch;
-    batch.DeleteRange(SliceOf(begin), SliceOf(end));
+    batch.DeleteRange(ToSlice(begin), ToSlice(end));
     const Status removed = Apply(batch);
     if (removed) {
       DropFiles(begin, end);
       rocksdb::FlushOptions flush;
       flush.wait = false;
-      flush.allow_write_stall = true;  // else it may wait before it begins
+      flush.allow_write_stall = true;  // Otherwise Flush may block before it starts.
       database_->Flush(flush).PermitUncheckedError();
     }
     return removed;
   }
 
-  // Opens the database anew. RocksDB can also resume in place, but then it sometimes waits for ever
-  // for a flush that it does not begin.
+  // Reopens the database. RocksDB can also resume in place, but then it sometimes waits forever for
+  // a flush that it never starts.
   Status Recover() override {
-    if (health_) {
-      return health_;
+    if (write_status_) {
+      return write_status_;
     }
     std::error_code ignored;
-    if (std::filesystem::space(folder_, ignored).available < kRoomToOpen) {
+    if (std::filesystem::space(folder_, ignored).available < kFreeBytesToReopen) {
       return DiskFullError(folder_ + ": no space");
     }
     {
@@ -195,7 +197,7 @@ class RocksKeyspace final : public Keyspace {
     }
     const std::lock_guard lock(mutex_);
     database_ = std::move(*opened);
-    health_ = {};
+    write_status_ = {};
     return {};
   }
 
@@ -207,21 +209,21 @@ class RocksKeyspace final : public Keyspace {
     }
     const Database database = Current();
     if (database == nullptr) {
-      return NotOpen();
+      return NotOpenError();
     }
     rocksdb::Checkpoint* checkpoint = nullptr;
     rocksdb::Status status = rocksdb::Checkpoint::Create(database.get(), &checkpoint);
     const std::unique_ptr<rocksdb::Checkpoint> owner(checkpoint);
     if (status.ok()) {
-      // It works in a folder beside, which it syncs and then renames.
+      // RocksDB builds the copy in a sibling folder, which it syncs and then renames.
       status = checkpoint->CreateCheckpoint(target.string());
     }
-    return status.ok() ? SyncFolder(target.parent_path()) : StatusOf(status);
+    return status.ok() ? SyncFolder(target.parent_path()) : ToStatus(status);
   }
 
   std::uint64_t DiskBytes() const override {
     std::uint64_t files = 0;
-    std::uint64_t log = 0;  // about as large as what it protects
+    std::uint64_t log = 0;  // The log is about as large as the memtables.
     if (const Database database = Current()) {
       database->GetIntProperty(rocksdb::DB::Properties::kTotalSstFilesSize, &files);
       database->GetIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &log);
@@ -230,21 +232,22 @@ class RocksKeyspace final : public Keyspace {
   }
 
  private:
-  static constexpr std::uintmax_t kRoomToOpen = std::uintmax_t{4} << 20U;
+  static constexpr std::uintmax_t kFreeBytesToReopen = std::uintmax_t{4} << 20U;
 
   Database Current() const {
     const std::lock_guard lock(mutex_);
     return database_;
   }
 
-  // Gives back the disk space of a range that was just removed: files that hold nothing else go at
-  // once. A view from before would miss them; then the space comes back with later compactions.
+  // Frees the disk space of a removed range by deleting the files that hold nothing else. This is
+  // skipped while an older view exists, which would lose data; later compactions then free the
+  // space.
   void DropFiles(std::string_view begin, std::string_view end) {
-    std::uint64_t oldest_view = 0;  // 0: there is none
+    std::uint64_t oldest_view = 0;  // 0 if there is no view
     database_->GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest_view);
     if (oldest_view == 0 || oldest_view >= database_->GetLatestSequenceNumber()) {
-      const rocksdb::Slice from = SliceOf(begin);
-      const rocksdb::Slice to = SliceOf(end);
+      const rocksdb::Slice from = ToSlice(begin);
+      const rocksdb::Slice to = ToSlice(end);
       rocksdb::DeleteFilesInRange(database_.get(), database_->DefaultColumnFamily(), &from, &to,
                                   false)
           .PermitUncheckedError();
@@ -252,20 +255,21 @@ class RocksKeyspace final : public Keyspace {
   }
 
   Status Apply(rocksdb::WriteBatch& batch) {
-    if (health_) {
-      rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);  // as for the thread that opened it
+    if (write_status_) {
+      // The level is per thread; see OpenDatabase.
+      rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);
       rocksdb::WriteOptions options;
       options.sync = true;
-      health_ = StatusOf(database_->Write(options, &batch));
+      write_status_ = ToStatus(database_->Write(options, &batch));
     }
-    return health_;
+    return write_status_;
   }
 
   const std::string folder_;
   const RocksOptions tuning_;
-  mutable std::mutex mutex_;  // of the pointer, which only the writer changes
+  mutable std::mutex mutex_;  // guards the pointer `database_`, which only the writer changes
   Database database_;
-  Status health_;  // the error of the last write
+  Status write_status_;  // the result of the last write
 };
 
 }  // namespace

@@ -1,4 +1,4 @@
-// A keyspace on disk: RocksDB, tuned for many small changes made durable by one sync.
+// A keyspace on disk, backed by RocksDB and tuned for batches of small changes with one sync each.
 #pragma once
 
 #include <cstddef>
@@ -11,16 +11,16 @@
 namespace holdfast::keyspace {
 
 struct RocksOptions {
-  std::size_t cache_bytes = std::size_t{256} << 20U;  // of blocks and of what is not yet in a file
-  // Most keys are written once and stay. Files are then merged only with others of their size,
-  // which takes a fraction of the processor's time, and now and then as much free space as they
-  // fill.
-  bool mostly_grows = false;
+  std::size_t cache_bytes = std::size_t{256} << 20U;  // for the block cache and the memtables
+  // Set this if most keys are written once and never deleted. Files are then merged only with files
+  // of similar size (universal compaction). That takes a fraction of the CPU time, but occasionally
+  // needs as much free space as the data fills.
+  bool append_mostly = false;
   // The most files that the database keeps open. RocksDB raises values below 20.
   std::size_t open_files_max = 256;
 };
 
-// Makes the folder if there is none. kBusy: another process has it open.
+// Creates the folder if necessary. Fails with kBusy if another process has it open.
 Result<std::unique_ptr<Keyspace>> OpenRocksKeyspace(const std::string& folder,
                                                     const RocksOptions& options);
 

@@ -1,4 +1,4 @@
-// What only a keyspace on disk can get wrong: crashes, torn files, a full disk, a second process.
+// Tests the failures of a keyspace on disk: crashes, torn files, a full disk and a second process.
 #include "dynamodb/keyspace/rocks_keyspace.h"
 
 #include <algorithm>
@@ -33,11 +33,11 @@ std::unique_ptr<Keyspace> Open(const std::string& folder) {
 
 void WriteNumbers(Keyspace& keyspace, int first, int last) {
   for (int number = first; number <= last; ++number) {
-    ASSERT_TRUE(keyspace.Write(Numbered(number)).ok());
+    ASSERT_TRUE(keyspace.Write(NumberedWrite(number)).ok());
   }
 }
 
-// Bytes that do not become fewer when they are compressed.
+// Returns incompressible bytes.
 std::string Noise(std::size_t size) {
   static std::minstd_rand random;
   std::string noise(size, '\0');
@@ -45,7 +45,7 @@ std::string Noise(std::size_t size) {
   return noise;
 }
 
-// The newest file whose name has this ending and beginning.
+// Returns the newest file whose name has the given extension and prefix.
 fs::path NewestFile(const std::string& folder, const std::string& extension,
                     const std::string& beginning = "") {
   fs::path newest;
@@ -66,20 +66,20 @@ void EditFile(const fs::path& path, const std::function<void(std::string&)>& edi
   std::ofstream(path, std::ios::binary) << bytes;
 }
 
-TEST(RocksKeyspaceTest, EverythingIsThereAfterReopening) {
+TEST(RocksKeyspaceTest, DataSurvivesReopening) {
   const TestFolder folder;
   const std::string data = folder / "new/folders/data";
   for (int last : {50, 120, 121}) {
     const auto keyspace = Open(data);
-    const int before = LastNumber(*keyspace);
+    const int before = LastWriteNumber(*keyspace);
     WriteNumbers(*keyspace, before + 1, last);
-    EXPECT_EQ(LastNumber(*keyspace), last);
+    EXPECT_EQ(LastWriteNumber(*keyspace), last);
     EXPECT_GT(keyspace->DiskBytes(), 0U);
   }
-  EXPECT_EQ(LastNumber(*Open(data)), 121);
+  EXPECT_EQ(LastWriteNumber(*Open(data)), 121);
 }
 
-TEST(RocksKeyspaceTest, ARemovalGivesSpaceBackUnlessAViewNeedsIt) {
+TEST(RocksKeyspaceTest, RemoveRangeFreesSpaceUnlessAViewNeedsIt) {
   constexpr std::size_t kSize = 500'000;
   constexpr int kCount = 24;
   const TestFolder folder;
@@ -87,14 +87,14 @@ TEST(RocksKeyspaceTest, ARemovalGivesSpaceBackUnlessAViewNeedsIt) {
   for (int i = 0; i < kCount; ++i) {
     ASSERT_TRUE(keyspace->Write({{"item" + std::to_string(i), Noise(kSize)}}).ok());
   }
-  auto view = keyspace->Look();
-  ASSERT_TRUE(keyspace->Remove("item", "item~").ok());
-  EXPECT_TRUE(All(*keyspace->Look()).empty());
-  EXPECT_EQ(All(*view).size(), kCount);
+  auto view = keyspace->NewView();
+  ASSERT_TRUE(keyspace->RemoveRange("item", "item~").ok());
+  EXPECT_TRUE(ReadAll(*keyspace->NewView()).empty());
+  EXPECT_EQ(ReadAll(*view).size(), kCount);
   EXPECT_GT(keyspace->DiskBytes(), kCount * kSize / 2);
 
   view.reset();
-  ASSERT_TRUE(keyspace->Remove("item", "item~").ok());
+  ASSERT_TRUE(keyspace->RemoveRange("item", "item~").ok());
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
   while (keyspace->DiskBytes() > kCount * kSize / 2) {
     ASSERT_LT(std::chrono::steady_clock::now(), deadline);
@@ -105,11 +105,12 @@ TEST(RocksKeyspaceTest, ARemovalGivesSpaceBackUnlessAViewNeedsIt) {
 // ---- A process that is killed while it writes.
 
 constexpr const char* kChildFolder = "HOLDFAST_KEYSPACE_TEST_FOLDER";
-constexpr int kAcknowledgements = 3;  // the file that the child tells them to
+constexpr int kAcknowledgements = 3;  // the descriptor to which the child reports its writes
 
 [[noreturn]] void WriteUntilKilled(const std::string& folder) {
   const auto keyspace = Open(folder);
-  for (int number = LastNumber(*keyspace) + 1; keyspace->Write(Numbered(number)).ok(); ++number) {
+  for (int number = LastWriteNumber(*keyspace) + 1; keyspace->Write(NumberedWrite(number)).ok();
+       ++number) {
     if (write(kAcknowledgements, &number, sizeof(number)) != sizeof(number)) {
       break;
     }
@@ -117,7 +118,8 @@ constexpr int kAcknowledgements = 3;  // the file that the child tells them to
   _exit(1);
 }
 
-// Runs this test again in a new process, which then writes. RocksDB does not bear a fork alone.
+// Runs this test again in a new process, which acts as the writer. RocksDB does not survive a fork
+// without exec.
 pid_t SpawnWriter(const std::string& folder, int acknowledgements) {
   posix_spawn_file_actions_t actions;
   posix_spawn_file_actions_init(&actions);
@@ -134,7 +136,8 @@ pid_t SpawnWriter(const std::string& folder, int acknowledgements) {
   return child;
 }
 
-// The last number that the child acknowledged until a moment after the first, and until its death.
+// Kills the writer `moment` after its first acknowledgement, and returns the number of the last
+// write that it acknowledged.
 int KillWriterAfter(const std::string& folder, std::chrono::microseconds moment) {
   int ends[2];
   EXPECT_EQ(pipe2(ends, O_CLOEXEC), 0);
@@ -169,17 +172,17 @@ TEST(RocksKeyspaceTest, AcknowledgedWritesSurviveAKill) {
   for (int round = 0; round < 6; ++round) {
     const auto moment = std::chrono::microseconds(random() % 100'000);
     const int acknowledged = KillWriterAfter(folder / "data", moment);
-    const int there = LastNumber(*Open(folder / "data"));
+    const int there = LastWriteNumber(*Open(folder / "data"));
     EXPECT_GE(there, acknowledged);
     EXPECT_LE(there, acknowledged + 1);
   }
 }
 
-// ---- A power cut: the end of the log is not what was written.
+// ---- A power cut that damages the end of the log.
 
 struct Tear {
   const char* name;
-  int lost;  // writes
+  int lost;  // the number of lost writes
   std::function<void(std::string&)> edit;
 };
 
@@ -210,17 +213,17 @@ TEST(RocksKeyspaceTest, ATornLogLosesOnlyTheWriteThatWasTorn) {
     EditFile(NewestFile(torn, ".log"), tear.edit);
     const auto opened = Open(torn);
     ASSERT_NE(opened, nullptr);
-    const int last = LastNumber(*opened);
+    const int last = LastWriteNumber(*opened);
     EXPECT_EQ(last, kWrites - tear.lost);
-    // And what is written from then on is not behind the damage.
+    // Later writes must not end up behind the damage.
     WriteNumbers(*opened, last + 1, last + 3);
     fs::copy(torn, again);
-    EXPECT_EQ(LastNumber(*Open(again)), last + 3);
+    EXPECT_EQ(LastWriteNumber(*Open(again)), last + 3);
   }
 }
 
-// Its pages may reach the disk in any order.
-TEST(RocksKeyspaceTest, ATornLargeWriteIsGoneAsAWhole) {
+// The pages of a large write may reach the disk in any order.
+TEST(RocksKeyspaceTest, ATornLargeWriteIsLostCompletely) {
   const TestFolder folder;
   const auto keyspace = Open(folder / "data");
   WriteNumbers(*keyspace, 1, 2);
@@ -229,13 +232,13 @@ TEST(RocksKeyspaceTest, ATornLargeWriteIsGoneAsAWhole) {
     const std::string torn = folder / std::to_string(hole);
     fs::copy(folder / "data", torn);
     EditFile(NewestFile(torn, ".log"), [&](std::string& log) { Overwrite(log, hole, 4096, '\0'); });
-    EXPECT_EQ(LastNumber(*Open(torn)), 2);
+    EXPECT_EQ(LastWriteNumber(*Open(torn)), 2);
   }
 }
 
-// ---- What Open refuses.
+// ---- Errors when opening.
 
-TEST(RocksKeyspaceTest, AFolderIsOfOneProcess) {
+TEST(RocksKeyspaceTest, OnlyOneProcessCanOpenAFolder) {
   const TestFolder folder;
   const std::string data = folder / "data";
   auto keyspace = Open(data);
@@ -265,10 +268,10 @@ TEST(RocksKeyspaceTest, AFolderIsOfOneProcess) {
   EXPECT_NE(Open(data), nullptr);
 }
 
-TEST(RocksKeyspaceTest, DamageIsToldWithTheFile) {
+TEST(RocksKeyspaceTest, CorruptionErrorsNameTheFile) {
   const TestFolder folder;
-  const std::string data = folder / "data";  // all is in the log
-  const std::string copy = folder / "copy";  // all is in a table
+  const std::string data = folder / "data";  // All data is in the log.
+  const std::string copy = folder / "copy";  // All data is in a table file.
   const auto keyspace = Open(data);
   for (int i = 0; i < 10; ++i) {
     ASSERT_TRUE(keyspace->Write({{"key0", Noise(20'000)}}).ok());
@@ -292,7 +295,7 @@ TEST(RocksKeyspaceTest, DamageIsToldWithTheFile) {
   }
 }
 
-// ---- A disk of its own, to fill it.
+// ---- A small private disk that the test can fill.
 
 class SmallDisk {
  public:
@@ -315,7 +318,7 @@ class SmallDisk {
   bool mounted_ = false;
 };
 
-TEST(RocksKeyspaceTest, AFullDiskIsAnErrorUntilThereIsRoomAgain) {
+TEST(RocksKeyspaceTest, WritesFailUntilDiskSpaceIsFreed) {
   const TestFolder folder;
   const SmallDisk disk(folder / "disk");
   if (!disk.mounted()) {
@@ -329,7 +332,7 @@ TEST(RocksKeyspaceTest, AFullDiskIsAnErrorUntilThereIsRoomAgain) {
   for (int round = 0; round < 2; ++round) {
     Status written;
     while (written.ok() && last < 10'000) {
-      auto changes = Numbered(last + 1);
+      auto changes = NumberedWrite(last + 1);
       changes.push_back({"large" + std::to_string(last), Noise(20'000)});
       written = keyspace->Write(changes);
       last += written.ok() ? 1 : 0;
@@ -343,15 +346,15 @@ TEST(RocksKeyspaceTest, AFullDiskIsAnErrorUntilThereIsRoomAgain) {
     EXPECT_TRUE(too_early.ok() || too_early.error().code == ErrorCode::kDiskFull);
     fs::resize_file(ballast, round == 0 ? std::size_t{4} << 20U : 0);
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
-    while (!keyspace->Recover()) {  // a flush that had failed before may still be told
+    while (!keyspace->Recover()) {  // An earlier failed flush may still be reported.
       ASSERT_LT(std::chrono::steady_clock::now(), deadline);
     }
-    ASSERT_TRUE(keyspace->Write(Numbered(++last)).ok());
-    ASSERT_TRUE(keyspace->Remove("large", "large~").ok());
-    EXPECT_EQ(LastNumber(*keyspace), last);
+    ASSERT_TRUE(keyspace->Write(NumberedWrite(++last)).ok());
+    ASSERT_TRUE(keyspace->RemoveRange("large", "large~").ok());
+    EXPECT_EQ(LastWriteNumber(*keyspace), last);
     keyspace.reset();
     keyspace = Open(data);
-    EXPECT_EQ(LastNumber(*keyspace), last);
+    EXPECT_EQ(LastWriteNumber(*keyspace), last);
   }
 }
 

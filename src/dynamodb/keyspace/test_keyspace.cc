@@ -1,3 +1,4 @@
+// Implements the helpers of the keyspace tests.
 #include "dynamodb/keyspace/test_keyspace.h"
 
 #include <algorithm>
@@ -11,10 +12,10 @@ namespace holdfast::keyspace {
 namespace {
 
 constexpr int kKeys = 10;
-constexpr int kTraces = 100;
+constexpr int kMarkers = 100;
 
-std::string TraceOf(int number) {
-  return "trace" + std::to_string(number % kTraces);
+std::string MarkerKey(int number) {
+  return "trace" + std::to_string(number % kMarkers);
 }
 
 }  // namespace
@@ -28,7 +29,7 @@ TestFolder::~TestFolder() {
   std::filesystem::remove_all(path_, ignored);
 }
 
-std::map<std::string, std::string> All(const View& view) {
+std::map<std::string, std::string> ReadAll(const View& view) {
   std::map<std::string, std::string> all;
   const auto cursor = view.NewCursor();
   for (cursor->SeekAtLeast(""); cursor->valid(); cursor->Next()) {
@@ -38,22 +39,22 @@ std::map<std::string, std::string> All(const View& view) {
   return all;
 }
 
-std::vector<Change> Numbered(int number) {
+std::vector<Change> NumberedWrite(int number) {
   const std::string value = std::to_string(number);
-  std::vector<Change> changes{{TraceOf(number), value}};
+  std::vector<Change> changes{{MarkerKey(number), value}};
   for (int key = 0; key < kKeys; ++key) {
     changes.push_back({"key" + std::to_string(key), value});
   }
   return changes;
 }
 
-int LastNumber(const View& view) {
-  const auto all = All(view);
+int LastWriteNumber(const View& view) {
+  const auto all = ReadAll(view);
   const auto first = all.find("key0");
   const int last = first == all.end() ? 0 : std::stoi(first->second);
   std::map<std::string, std::string> expected;
-  for (int number = std::max(1, last - kTraces + 1); number <= last; ++number) {
-    for (const Change& change : Numbered(number)) {
+  for (int number = std::max(1, last - kMarkers + 1); number <= last; ++number) {
+    for (const Change& change : NumberedWrite(number)) {
       expected[change.key] = *change.value;
     }
   }
@@ -61,8 +62,8 @@ int LastNumber(const View& view) {
   return last;
 }
 
-int LastNumber(const Keyspace& keyspace) {
-  return LastNumber(*keyspace.Look());
+int LastWriteNumber(const Keyspace& keyspace) {
+  return LastWriteNumber(*keyspace.NewView());
 }
 
 }  // namespace holdfast::keyspace

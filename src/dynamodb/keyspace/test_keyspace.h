@@ -1,5 +1,5 @@
-// What tests of keyspaces share: a folder of their own, and numbered writes that tell whether all
-// of them are there.
+// Helpers for keyspace tests: a temporary folder, and numbered writes that reveal a lost or partial
+// write.
 #pragma once
 
 #include <map>
@@ -25,15 +25,15 @@ class TestFolder {
   std::string path_;
 };
 
-std::map<std::string, std::string> All(const View& view);
+std::map<std::string, std::string> ReadAll(const View& view);
 
-// Write number `number`, the first is 1: gives some keys this value, and leaves a trace that stays
-// for a hundred writes.
-std::vector<Change> Numbered(int number);
+// Returns write `number`, counted from 1. It sets several keys to that number, and a marker key
+// that is overwritten a hundred writes later.
+std::vector<Change> NumberedWrite(int number);
 
-// The last write that is there. Fails the test if it is there in part only, or if one is missing
-// among those whose traces must be left.
-int LastNumber(const Keyspace& keyspace);
-int LastNumber(const View& view);
+// Returns the number of the last write that is present. Fails the test if that write is partial, or
+// if the marker of one of the last hundred writes is missing.
+int LastWriteNumber(const Keyspace& keyspace);
+int LastWriteNumber(const View& view);
 
 }  // namespace holdfast::keyspace
