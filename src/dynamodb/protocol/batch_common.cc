@@ -1,3 +1,4 @@
+// Implements the validation that the two batch operations share.
 #include "dynamodb/protocol/batch_common.h"
 
 #include <utility>
@@ -7,10 +8,10 @@
 
 namespace holdfast::dynamodb {
 
-std::vector<const JsonMember*> TablesOf(const Members& members) {
+std::vector<const JsonMember*> ReadRequestItems(const MemberReader& members) {
   std::vector<const JsonMember*> tables;
-  members.Need({"RequestItems"});
-  if (const std::optional<Members> requests = members.Object("RequestItems")) {
+  members.Require({"RequestItems"});
+  if (const std::optional<MemberReader> requests = members.Object("RequestItems")) {
     for (const JsonMember& table : requests->json().members) {
       tables.push_back(&table);
     }
@@ -25,18 +26,18 @@ bool IsTableName(std::string_view name) {
   return constraints.Check().ok();
 }
 
-std::optional<Reply> CheckKey(const items::Table* table, const values::Map& key,
-                              std::set<std::string>& seen) {
+std::optional<ApiResponse> CheckBatchKey(const items::Table* table, const values::Map& key,
+                                         std::set<std::string>& seen) {
   if (table == nullptr) {
-    return RefusalReply(
-        {.why = items::Refusal::kNotFound, .message = "Requested resource not found"});
+    return FailureResponse(
+        {.code = items::FailureCode::kNotFound, .message = "Requested resource not found"});
   }
-  items::Or<std::string> place = items::PlaceOfKey(*table, key);
-  if (const auto* fault = std::get_if<items::Fault>(&place)) {
-    return ValidationReply(fault->message);
+  items::ActionResult<std::string> storage_key = items::StorageKeyForKey(*table, key);
+  if (const auto* error = std::get_if<items::ActionError>(&storage_key)) {
+    return ValidationResponse(error->message);
   }
-  if (!seen.insert(std::get<std::string>(std::move(place))).second) {
-    return ValidationReply("Provided list of item keys contains duplicates");
+  if (!seen.insert(std::get<std::string>(std::move(storage_key))).second) {
+    return ValidationResponse("Provided list of item keys contains duplicates");
   }
   return std::nullopt;
 }

@@ -1,5 +1,5 @@
-// What BatchGetItem and BatchWriteItem have in common: RequestItems by table, and the check of all
-// keys before anything is done.
+// The validation that BatchGetItem and BatchWriteItem share. Both group their requests by table in
+// RequestItems, and check all keys before they execute anything.
 #pragma once
 
 #include <optional>
@@ -16,13 +16,14 @@
 
 namespace holdfast::dynamodb {
 
-// The members of RequestItems. None: it is absent, empty or of a wrong type, which is noted.
-std::vector<const JsonMember*> TablesOf(const Members& members);
+// Returns the members of RequestItems. If it is absent, empty or of the wrong type, this records an
+// error and returns none.
+std::vector<const JsonMember*> ReadRequestItems(const MemberReader& members);
 bool IsTableName(std::string_view name);
 
-// Nothing: the key fits the table, which exists, and none of those before it is the same. `seen`:
-// of one batch.
-std::optional<Reply> CheckKey(const items::Table* table, const values::Map& key,
-                              std::set<std::string>& seen);
+// Returns an error response if the table is null, the key does not match its schema, or the key is
+// already in `seen`, which collects the keys of one batch.
+std::optional<ApiResponse> CheckBatchKey(const items::Table* table, const values::Map& key,
+                                         std::set<std::string>& seen);
 
 }  // namespace holdfast::dynamodb

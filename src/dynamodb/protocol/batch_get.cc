@@ -1,3 +1,4 @@
+// Implements BatchGetItem.
 #include <algorithm>
 #include <set>
 #include <utility>
@@ -22,64 +23,66 @@ std::string ShowJson(const Json& json) {
   return out.Take();
 }
 
-struct Reads {
+struct TableReads {
   std::string table;
-  const JsonObject* json = nullptr;  // as they were sent
+  const JsonObject* json = nullptr;  // the table's entry in RequestItems
   std::vector<values::Map> keys = {};
   std::optional<std::vector<expression::Path>> projection = {};
   bool consistent = false;
-  std::size_t done = 0;  // the keys behind them are to be asked for again
+  std::size_t processed = 0;  // The keys from this index on are returned as unprocessed.
 };
 
-void CheckReads(const std::vector<Reads>& all, const JsonObject& request, RequestFaults& faults) {
-  if (std::any_of(all.begin(), all.end(),
-                  [](const Reads& reads) { return !IsTableName(reads.table); })) {
-    faults.constraints.MapKeys(ShowJson(*request.Find("RequestItems")), "requestItems");
+void CheckReads(const std::vector<TableReads>& tables, const JsonObject& request,
+                RequestErrors& errors) {
+  if (std::any_of(tables.begin(), tables.end(),
+                  [](const TableReads& reads) { return !IsTableName(reads.table); })) {
+    errors.constraints.MapKeys(ShowJson(*request.Find("RequestItems")), "requestItems");
     return;
   }
-  for (const Reads& reads : all) {
-    const std::string at = fmt::format("RequestItems.{}.member.Keys", reads.table);
+  for (const TableReads& reads : tables) {
+    const std::string path = fmt::format("RequestItems.{}.member.Keys", reads.table);
     const Json* keys = reads.json->Find("Keys");
     if (const auto* list = keys == nullptr ? nullptr : keys->As<JsonArray>()) {
-      faults.constraints.Length(at, list->size(), 1, kReadsMax);
+      errors.constraints.Length(path, list->size(), 1, kReadsMax);
     } else {
-      faults.constraints.NotNull(at);
+      errors.constraints.NotNull(path);
     }
   }
 }
 
-std::optional<Reply> ConvertReads(Reads& reads) {
-  Parts parts(*reads.json, Layer::kRead);
-  reads.projection = parts.Projection();
-  parts.EndExpressions();
-  reads.keys = parts.Keys();
-  return parts.Refusal();
+std::optional<ApiResponse> ConvertReads(TableReads& reads) {
+  ItemRequestParser parser(*reads.json, OperationKind::kRead);
+  reads.projection = parser.ParseProjection();
+  parser.CheckAllPlaceholdersUsed();
+  reads.keys = parser.ParseKeys();
+  return parser.Rejection();
 }
 
-std::optional<Reply> CheckKeys(const std::vector<Reads>& all, const items::Reader& reader) {
+std::optional<ApiResponse> CheckKeys(const std::vector<TableReads>& tables,
+                                     const items::Reader& reader) {
   std::set<std::string> seen;
-  for (const Reads& reads : all) {
+  for (const TableReads& reads : tables) {
     const items::Table* table = reader.FindTable(reads.table);
     for (const values::Map& key : reads.keys) {
-      if (std::optional<Reply> refusal = CheckKey(table, key, seen)) {
-        return refusal;
+      if (std::optional<ApiResponse> rejection = CheckBatchKey(table, key, seen)) {
+        return rejection;
       }
     }
   }
   return std::nullopt;
 }
 
-// Writes the items that there are, until the answer is full.
-std::optional<items::Refused> ReadItems(const items::Reader& reader, Reads& reads,
-                                        std::size_t& bytes, AllConsumed& consumed,
+// Writes the items that exist to `out`, until the response reaches its size limit.
+std::optional<items::Failure> ReadItems(const items::Reader& reader, TableReads& reads,
+                                        std::size_t& bytes, ConsumedByTable& consumed,
                                         JsonWriter& out) {
-  for (; reads.done < reads.keys.size() && bytes < kResponseBytesMax; ++reads.done) {
-    items::Answer<items::Found> answer =
-        reader.Find(items::Get{reads.table, reads.keys[reads.done], reads.consistent});
-    if (auto* refused = std::get_if<items::Refused>(&answer)) {
-      return std::move(*refused);
+  for (; reads.processed < reads.keys.size() && bytes < kResponseBytesMax; ++reads.processed) {
+    items::Outcome<items::GetResult> outcome =
+        reader.Find(items::Get{reads.table, reads.keys[reads.processed], reads.consistent});
+    if (auto* failure = std::get_if<items::Failure>(&outcome)) {
+      return std::move(*failure);
     }
-    const auto& found = std::get<items::Found>(answer);
+    const auto& found = std::get<items::GetResult>(outcome);
     if (found.item.has_value()) {
       const std::size_t size = values::SizeOf(*found.item);
       if (bytes + size > kResponseBytesMax) {
@@ -91,13 +94,13 @@ std::optional<items::Refused> ReadItems(const items::Reader& reader, Reads& read
                                              : *found.item,
                 out);
     }
-    AddTo(consumed, found.consumed);
+    AddConsumed(consumed, found.consumed);
   }
   return std::nullopt;
 }
 
-// With everything else that was sent for the table.
-void WriteUnprocessedKeys(const Reads& reads, JsonWriter& out) {
+// Repeats the table's other request members, so that the client can resend the entry unchanged.
+void WriteUnprocessedKeys(const TableReads& reads, JsonWriter& out) {
   out.BeginObject();
   for (const JsonMember& member : reads.json->members) {
     if (member.name != "Keys") {
@@ -107,34 +110,35 @@ void WriteUnprocessedKeys(const Reads& reads, JsonWriter& out) {
   }
   out.Name("Keys");
   out.BeginArray();
-  for (std::size_t i = reads.done; i < reads.keys.size(); ++i) {
+  for (std::size_t i = reads.processed; i < reads.keys.size(); ++i) {
     WriteItem(reads.keys[i], out);
   }
   out.EndArray();
   out.EndObject();
 }
 
-Reply AnswerReads(const items::Reader& reader, std::vector<Reads>& all, Capacity capacity) {
+ApiResponse ExecuteReads(const items::Reader& reader, std::vector<TableReads>& tables,
+                         CapacityDetail capacity) {
   std::size_t bytes = 0;
-  AllConsumed consumed;
+  ConsumedByTable consumed;
   JsonWriter out;
   out.BeginObject();
   out.Name("Responses");
   out.BeginObject();
-  for (Reads& reads : all) {
+  for (TableReads& reads : tables) {
     out.Name(reads.table);
     out.BeginArray();
-    if (const std::optional<items::Refused> refused =
+    if (const std::optional<items::Failure> failure =
             ReadItems(reader, reads, bytes, consumed, out)) {
-      return RefusalReply(*refused);
+      return FailureResponse(*failure);
     }
     out.EndArray();
   }
   out.EndObject();
   out.Name("UnprocessedKeys");
   out.BeginObject();
-  for (const Reads& reads : all) {
-    if (reads.done < reads.keys.size()) {
+  for (const TableReads& reads : tables) {
+    if (reads.processed < reads.keys.size()) {
       out.Name(reads.table);
       WriteUnprocessedKeys(reads, out);
     }
@@ -142,48 +146,48 @@ Reply AnswerReads(const items::Reader& reader, std::vector<Reads>& all, Capacity
   out.EndObject();
   WriteConsumed(consumed, capacity, false, out);
   out.EndObject();
-  Reply reply = OkReply(std::move(out));
-  reply.half_units = TotalOf(consumed);
-  return Concerning(std::move(reply), all.front().table, all.front().keys.front());
+  ApiResponse response = OkResponse(std::move(out));
+  response.half_units = TotalUnits(consumed);
+  return WithTarget(std::move(response), tables.front().table, tables.front().keys.front());
 }
 
 }  // namespace
 
-Reply BatchGetItem(const Context& context, const JsonObject& request) {
-  RequestFaults faults;
-  const Members members(request, {}, faults);
-  std::vector<Reads> all;
-  for (const JsonMember* table : TablesOf(members)) {
+ApiResponse BatchGetItem(const Context& context, const JsonObject& request) {
+  RequestErrors errors;
+  const MemberReader members(request, {}, errors);
+  std::vector<TableReads> tables;
+  for (const JsonMember* table : ReadRequestItems(members)) {
     if (const auto* json = table->value.As<JsonObject>()) {
-      const Members of_table(*json, {}, faults);
-      NotePartTypes(of_table);
-      all.push_back({.table = table->name,
-                     .json = json,
-                     .consistent = of_table.Flag("ConsistentRead").value_or(false)});
+      const MemberReader table_members(*json, {}, errors);
+      CheckItemParameterTypes(table_members);
+      tables.push_back({.table = table->name,
+                        .json = json,
+                        .consistent = table_members.Bool("ConsistentRead").value_or(false)});
     } else {
-      members.WrongType("Unexpected value type in payload");
+      members.ReportWrongType("Unexpected value type in payload");
     }
   }
-  CheckReads(all, request, faults);
-  const Capacity capacity = CapacityOf(members);
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+  CheckReads(tables, request, errors);
+  const CapacityDetail capacity = ReadCapacityDetail(members);
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
   std::size_t keys = 0;
-  for (Reads& reads : all) {
-    if (std::optional<Reply> refusal = ConvertReads(reads)) {
-      return *std::move(refusal);
+  for (TableReads& reads : tables) {
+    if (std::optional<ApiResponse> rejection = ConvertReads(reads)) {
+      return *std::move(rejection);
     }
     keys += reads.keys.size();
   }
   if (keys > kReadsMax) {
-    return ValidationReply("Too many items requested for the BatchGetItem call");
+    return ValidationResponse("Too many items requested for the BatchGetItem call");
   }
   const items::Reader reader = context.store.Read();
-  if (std::optional<Reply> refusal = CheckKeys(all, reader)) {
-    return *std::move(refusal);
+  if (std::optional<ApiResponse> rejection = CheckKeys(tables, reader)) {
+    return *std::move(rejection);
   }
-  return AnswerReads(reader, all, capacity);
+  return ExecuteReads(reader, tables, capacity);
 }
 
 }  // namespace holdfast::dynamodb

@@ -1,13 +1,14 @@
+// Tests BatchGetItem and BatchWriteItem.
 #include "dynamodb/protocol/test_service.h"
 
 namespace holdfast::dynamodb {
 namespace {
 
-class BatchOperations : public ServiceSpec {
+class BatchOperations : public ServiceFixture {
  protected:
   BatchOperations() { MakeTables(); }
 
-  // `{..0..},{..1..}` and so on.
+  // Returns `count` numbered copies of a pattern, separated by commas.
   static std::string Repeated(int count, const std::string& before, const std::string& after) {
     std::string text;
     for (int i = 0; i < count; ++i) {
@@ -36,7 +37,7 @@ BatchWriteItem {"ReturnItemCollectionMetrics":"SIZE","RequestItems":{
 )--");
 }
 
-TEST_F(BatchOperations, NothingIsWrittenIfOneIsWrong) {
+TEST_F(BatchOperations, NothingIsWrittenIfOneWriteIsInvalid) {
   Check(R"--(
 BatchWriteItem {"RequestItems":{"t01":[{"PutRequest":{"Item":{"p":{"S":"a"}}}},{"PutRequest":{"Item":{"x":{"S":"b"}}}}]}}
 ! ValidationException: The provided key element does not match the schema
@@ -56,7 +57,7 @@ Scan {"TableName":"s01","Select":"COUNT"}
 )--");
 }
 
-TEST_F(BatchOperations, Members) {
+TEST_F(BatchOperations, ValidatesRequestMembers) {
   Check(R"--(
 BatchWriteItem {}
 ! ValidationException: 1 validation error detected: Value null at 'requestItems' failed to satisfy constraint:
@@ -100,34 +101,35 @@ BatchGetItem {"RequestItems":{"t01":{"Keys":[{"p":{"S":"a"}}],"AttributesToGet":
 TEST_F(BatchOperations, Limits) {
   const std::string put = R"({"PutRequest":{"Item":{"p":{"S":")";
   EXPECT_EQ(
-      Ask("BatchWriteItem", R"({"RequestItems":{"t01":[)" + Repeated(25, put, R"("}}}})") + "]}}")
+      Send("BatchWriteItem", R"({"RequestItems":{"t01":[)" + Repeated(25, put, R"("}}}})") + "]}}")
           .status,
       200);
-  const Reply writes =
-      Ask("BatchWriteItem", R"({"RequestItems":{"t01":[)" + Repeated(26, put, R"("}}}})") + "]}}");
+  const ApiResponse writes =
+      Send("BatchWriteItem", R"({"RequestItems":{"t01":[)" + Repeated(26, put, R"("}}}})") + "]}}");
   EXPECT_NE(writes.body.find("Member must have length less than or equal to 25"),
             std::string::npos);
   const std::string key = R"({"p":{"S":")";
-  EXPECT_EQ(Ask("BatchGetItem",
-                R"({"RequestItems":{"t01":{"Keys":[)" + Repeated(100, key, R"("}})") + "]}}}")
+  EXPECT_EQ(Send("BatchGetItem",
+                 R"({"RequestItems":{"t01":{"Keys":[)" + Repeated(100, key, R"("}})") + "]}}}")
                 .status,
             200);
-  const Reply reads = Ask("BatchGetItem", R"({"RequestItems":{"t01":{"Keys":[)" +
-                                              Repeated(101, key, R"("}})") + "]}}}");
+  const ApiResponse reads = Send("BatchGetItem", R"({"RequestItems":{"t01":{"Keys":[)" +
+                                                     Repeated(101, key, R"("}})") + "]}}}");
   EXPECT_NE(reads.body.find("Member must have length less than or equal to 100"),
             std::string::npos);
 }
 
 TEST_F(BatchOperations, UpTo16MegabytesAreReadAtOnce) {
-  constexpr int kItems = 45;  // of 400,000 bytes
+  constexpr int kItems = 45;  // Each has 400,000 bytes.
   for (int i = 0; i < kItems; ++i) {
-    Ask("PutItem", R"({"TableName":"t01","Item":{"p":{"S":")" + std::to_string(i) +
-                       R"("},"x":{"S":")" + std::string(400'000, 'x') + R"("}}})");
+    Send("PutItem", R"({"TableName":"t01","Item":{"p":{"S":")" + std::to_string(i) +
+                        R"("},"x":{"S":")" + std::string(400'000, 'x') + R"("}}})");
   }
-  const Reply reply = Ask("BatchGetItem", R"({"RequestItems":{"t01":{"Keys":[)" +
-                                              Repeated(kItems, R"({"p":{"S":")", R"("}})") +
-                                              R"(],"ProjectionExpression":"p"}}})");
-  EXPECT_EQ(reply.body.substr(reply.body.find(R"("UnprocessedKeys")")),
+  const ApiResponse response =
+      Send("BatchGetItem", R"({"RequestItems":{"t01":{"Keys":[)" +
+                               Repeated(kItems, R"({"p":{"S":")", R"("}})") +
+                               R"(],"ProjectionExpression":"p"}}})");
+  EXPECT_EQ(response.body.substr(response.body.find(R"("UnprocessedKeys")")),
             R"("UnprocessedKeys":{"t01":{"ProjectionExpression":"p","Keys":[)"
             R"({"p":{"S":"41"}},{"p":{"S":"42"}},{"p":{"S":"43"}},{"p":{"S":"44"}}]}}})");
 }

@@ -1,3 +1,4 @@
+// Formats constraint violations in DynamoDB's words.
 #include "dynamodb/protocol/constraints.h"
 
 #include <algorithm>
@@ -14,66 +15,66 @@ std::string LengthLimit(std::size_t length, std::size_t low, std::size_t high) {
 
 }  // namespace
 
-void Constraints::Add(std::string_view shown, std::string_view at, std::string_view constraint) {
-  faults_.push_back(fmt::format("Value {}{}at '{}' failed to satisfy constraint: {}", shown,
-                                shown.empty() ? "" : " ", at, constraint));
+void Constraints::Add(std::string_view shown, std::string_view path, std::string_view constraint) {
+  violations_.push_back(fmt::format("Value {}{}at '{}' failed to satisfy constraint: {}", shown,
+                                    shown.empty() ? "" : " ", path, constraint));
 }
 
-void Constraints::AddMember(std::string_view shown, std::string_view at, std::string_view must) {
-  Add(shown, at, fmt::format("Member must {}", must));
+void Constraints::AddMember(std::string_view shown, std::string_view path, std::string_view must) {
+  Add(shown, path, fmt::format("Member must {}", must));
 }
 
-void Constraints::NotNull(std::string_view at) {
-  AddMember("null", at, "not be null");
+void Constraints::NotNull(std::string_view path) {
+  AddMember("null", path, "not be null");
 }
 
-void Constraints::Enum(std::string_view value, std::string_view at,
+void Constraints::Enum(std::string_view value, std::string_view path,
                        std::initializer_list<std::string_view> allowed) {
   if (std::find(allowed.begin(), allowed.end(), value) == allowed.end()) {
-    AddMember(fmt::format("'{}'", value), at,
+    AddMember(fmt::format("'{}'", value), path,
               fmt::format("satisfy enum value set: [{}]", fmt::join(allowed, ", ")));
   }
 }
 
-void Constraints::Length(std::string_view shown, std::string_view at, std::size_t length,
+void Constraints::Length(std::string_view shown, std::string_view path, std::size_t length,
                          std::size_t low, std::size_t high) {
   if (length < low || length > high) {
-    AddMember(fmt::format("'{}'", shown), at, LengthLimit(length, low, high));
+    AddMember(fmt::format("'{}'", shown), path, LengthLimit(length, low, high));
   }
 }
 
-void Constraints::Length(std::string_view at, std::size_t length, std::size_t low,
+void Constraints::Length(std::string_view path, std::size_t length, std::size_t low,
                          std::size_t high) {
   if (length < low || length > high) {
-    AddMember({}, at, LengthLimit(length, low, high));
+    AddMember({}, path, LengthLimit(length, low, high));
   }
 }
 
-void Constraints::Range(std::int64_t value, std::string_view at, std::optional<std::int64_t> low,
+void Constraints::Range(std::int64_t value, std::string_view path, std::optional<std::int64_t> low,
                         std::optional<std::int64_t> high) {
   if (low.has_value() && value < *low) {
-    AddMember(fmt::format("'{}'", value), at,
+    AddMember(fmt::format("'{}'", value), path,
               fmt::format("have value greater than or equal to {}", *low));
   } else if (high.has_value() && value > *high) {
-    AddMember(fmt::format("'{}'", value), at,
+    AddMember(fmt::format("'{}'", value), path,
               fmt::format("have value less than or equal to {}", *high));
   }
 }
 
-void Constraints::Pattern(std::string_view value, std::string_view at, std::string_view pattern) {
-  AddMember(fmt::format("'{}'", value), at,
+void Constraints::Pattern(std::string_view value, std::string_view path, std::string_view pattern) {
+  AddMember(fmt::format("'{}'", value), path,
             fmt::format("satisfy regular expression pattern: {}", pattern));
 }
 
-void Constraints::Name(std::string_view value, std::string_view at) {
-  if (!std::all_of(value.begin(), value.end(), IsOfName)) {
-    Pattern(value, at, kNamePattern);
+void Constraints::Name(std::string_view value, std::string_view path) {
+  if (!std::all_of(value.begin(), value.end(), IsNameCharacter)) {
+    Pattern(value, path, kNamePattern);
   }
-  Length(value, at, value.size(), kNameMin, kNameMax);
+  Length(value, path, value.size(), kNameMin, kNameMax);
 }
 
-void Constraints::MapKeys(std::string_view shown, std::string_view at) {
-  Add(fmt::format("'{}'", shown), at,
+void Constraints::MapKeys(std::string_view shown, std::string_view path) {
+  Add(fmt::format("'{}'", shown), path,
       fmt::format(
           "Map keys must satisfy constraint: [Member must have length less than or equal to "
           "{}, Member must have length greater than or equal to {}, Member must satisfy "
@@ -81,21 +82,22 @@ void Constraints::MapKeys(std::string_view shown, std::string_view at) {
           kNameMax, kNameMin, kNamePattern));
 }
 
-void Constraints::MapValues(std::string_view shown, std::string_view at, std::size_t low,
+void Constraints::MapValues(std::string_view shown, std::string_view path, std::size_t low,
                             std::size_t high) {
-  Add(fmt::format("'{}'", shown), at,
+  Add(fmt::format("'{}'", shown), path,
       fmt::format("Map value must satisfy constraint: [Member must have length less than or equal "
                   "to {}, Member must have length greater than or equal to {}]",
                   high, low));
 }
 
 Status Constraints::Check() const {
-  if (faults_.empty()) {
+  if (violations_.empty()) {
     return {};
   }
-  return InvalidArgument("request", "the API of DynamoDB",
-                         fmt::format("{} validation error{} detected: {}", faults_.size(),
-                                     faults_.size() == 1 ? "" : "s", fmt::join(faults_, "; ")));
+  return InvalidArgument(
+      "request", "the API of DynamoDB",
+      fmt::format("{} validation error{} detected: {}", violations_.size(),
+                  violations_.size() == 1 ? "" : "s", fmt::join(violations_, "; ")));
 }
 
 }  // namespace holdfast::dynamodb

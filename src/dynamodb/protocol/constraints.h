@@ -1,5 +1,5 @@
-// The first thing that DynamoDB checks of a request: each member by itself. All faults come in one
-// message, `2 validation errors detected: <a>; <b>`.
+// DynamoDB's first validation stage, which checks each request member on its own. All violations
+// are reported in one message: `2 validation errors detected: <a>; <b>`.
 #pragma once
 
 #include <cstdint>
@@ -13,47 +13,49 @@
 
 namespace holdfast::dynamodb {
 
-// The name of a table or an index.
+// The limits for the name of a table or index.
 inline constexpr std::size_t kNameMin = 3;
 inline constexpr std::size_t kNameMax = 255;
 inline constexpr std::string_view kNamePattern = "[a-zA-Z0-9_.-]+";
-// Whether kNamePattern allows the character.
-inline bool IsOfName(char c) {
+// Returns whether kNamePattern allows the character.
+inline bool IsNameCharacter(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
          c == '-' || c == '.';
 }
 
-// The name of a key attribute or of the time-to-live attribute.
+// The limit for the name of a key attribute or of the time-to-live attribute.
 inline constexpr std::size_t kAttributeNameMax = 255;
 
 class Constraints {
  public:
-  // `at`: the member as DynamoDB names it here, such as "tableName" or "transactItems".
-  void NotNull(std::string_view at);
-  void Enum(std::string_view value, std::string_view at,
+  // `path` names the member as DynamoDB does in its messages, such as "tableName". `shown` is the
+  // value as the message should quote it. NotNull, Pattern, MapKeys and MapValues always record a
+  // violation; the other methods check first.
+  void NotNull(std::string_view path);
+  void Enum(std::string_view value, std::string_view path,
             std::initializer_list<std::string_view> allowed);
-  void Length(std::string_view shown, std::string_view at, std::size_t length, std::size_t low,
+  void Length(std::string_view shown, std::string_view path, std::size_t length, std::size_t low,
               std::size_t high);
-  // As some operations say it: without the value.
-  void Length(std::string_view at, std::size_t length, std::size_t low, std::size_t high);
-  void Range(std::int64_t value, std::string_view at, std::optional<std::int64_t> low,
+  // This form omits the value from the message, as some operations do.
+  void Length(std::string_view path, std::size_t length, std::size_t low, std::size_t high);
+  void Range(std::int64_t value, std::string_view path, std::optional<std::int64_t> low,
              std::optional<std::int64_t> high);
-  void Pattern(std::string_view value, std::string_view at, std::string_view pattern);
+  void Pattern(std::string_view value, std::string_view path, std::string_view pattern);
 
-  // Of a table or an index: 3 to 255 of a-z A-Z 0-9 _ - and a point.
-  void Name(std::string_view value, std::string_view at);
+  // Checks the name of a table or index: 3 to 255 characters from a-z, A-Z, 0-9, "_", "-" and ".".
+  void Name(std::string_view value, std::string_view path);
 
-  // Of a map whose keys are such names, or whose values are lists of limited length.
-  void MapKeys(std::string_view shown, std::string_view at);
-  void MapValues(std::string_view shown, std::string_view at, std::size_t low, std::size_t high);
+  // These report a map with an invalid table name as a key, or with a list of the wrong length.
+  void MapKeys(std::string_view shown, std::string_view path);
+  void MapValues(std::string_view shown, std::string_view path, std::size_t low, std::size_t high);
 
-  // kInvalidArgument with the whole message, if there was any.
+  // Returns kInvalidArgument with the combined message if any violation was recorded.
   Status Check() const;
 
  private:
-  void Add(std::string_view shown, std::string_view at, std::string_view constraint);
-  void AddMember(std::string_view shown, std::string_view at, std::string_view must);
-  std::vector<std::string> faults_;
+  void Add(std::string_view shown, std::string_view path, std::string_view constraint);
+  void AddMember(std::string_view shown, std::string_view path, std::string_view must);
+  std::vector<std::string> violations_;
 };
 
 }  // namespace holdfast::dynamodb

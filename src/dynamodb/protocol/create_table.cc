@@ -1,3 +1,4 @@
+// Implements CreateTable.
 #include <algorithm>
 
 #include <fmt/format.h>
@@ -26,106 +27,107 @@ struct CreateRequest {
   bool is_replica = false;
 };
 
-std::optional<std::vector<IndexRequest>> ReadIndexes(const Members& request, bool local,
+std::optional<std::vector<IndexRequest>> ReadIndexes(const MemberReader& request, bool local,
                                                      Settings& settings) {
   const std::string_view name = local ? "LocalSecondaryIndexes" : "GlobalSecondaryIndexes";
   if (!request.Has(name)) {
     return std::nullopt;
   }
   std::vector<IndexRequest> indexes;
-  for (const Members& member : request.Objects(name).value_or(std::vector<Members>())) {
+  for (const MemberReader& member : request.Objects(name).value_or(std::vector<MemberReader>())) {
     indexes.push_back(ReadIndex(member, local));
     if (!local) {
-      const Settings of_index = ReadThroughputSettings(member, indexes.back().name);
-      settings.insert(settings.end(), of_index.begin(), of_index.end());
+      const Settings index_settings = ReadThroughputSettings(member, indexes.back().name);
+      settings.insert(settings.end(), index_settings.begin(), index_settings.end());
     }
   }
   return indexes;
 }
 
-CreateRequest ReadRequest(const Members& members) {
+CreateRequest ReadRequest(const MemberReader& members) {
   CreateRequest request;
-  members.Need({"AttributeDefinitions"});
+  members.Require({"AttributeDefinitions"});
   request.definitions = ReadDefinitions(members);
   request.name = members.TableName();
   request.pays_per_request =
-      members.Choice("BillingMode", {"PROVISIONED", "PAY_PER_REQUEST"}) == "PAY_PER_REQUEST";
+      members.Enum("BillingMode", {"PROVISIONED", "PAY_PER_REQUEST"}) == "PAY_PER_REQUEST";
   request.throughput = ReadThroughput(members);
   request.key = ReadKeySchema(members, 2);
   request.settings = ReadSettings(members);
   request.global = ReadIndexes(members, false, request.settings.throughput);
   request.local = ReadIndexes(members, true, request.settings.throughput);
-  request.deletion_protected = members.Flag("DeletionProtectionEnabled").value_or(false);
+  request.deletion_protected = members.Bool("DeletionProtectionEnabled").value_or(false);
   request.tags = ReadTags(members);
   request.is_replica = members.Has("GlobalTableSourceArn");
   return request;
 }
 
-std::optional<items::Refused> CheckThroughput(const CreateRequest& request) {
+std::optional<items::Failure> CheckThroughput(const CreateRequest& request) {
   if (request.pays_per_request) {
     return request.throughput.has_value()
-               ? std::optional(Invalid("Neither ReadCapacityUnits nor WriteCapacityUnits can be "
+               ? std::optional(
+                     InvalidParameters("Neither ReadCapacityUnits nor WriteCapacityUnits can be "
                                        "specified when BillingMode is PAY_PER_REQUEST"))
                : std::nullopt;
   }
   if (!request.throughput.has_value()) {
-    return Invalid(
+    return InvalidParameters(
         "ReadCapacityUnits and WriteCapacityUnits must both be specified when BillingMode is "
         "PROVISIONED");
   }
   return CheckUnits(*request.throughput);
 }
 
-// Every index in its turn: names are those that came before it.
-std::optional<items::Refused> AddIndex(items::Answer<items::Index>&& made, items::Table& table) {
-  if (auto* refused = std::get_if<items::Refused>(&made)) {
-    return std::move(*refused);
+// Adds the index to the table, unless it is invalid or an earlier index has the same name.
+std::optional<items::Failure> AddIndex(items::Outcome<items::Index>&& built, items::Table& table) {
+  if (auto* failure = std::get_if<items::Failure>(&built)) {
+    return std::move(*failure);
   }
-  auto& index = std::get<items::Index>(made);
+  auto& index = std::get<items::Index>(built);
   if (table.FindIndex(index.name) != nullptr) {
-    return Invalid("Duplicate index name: " + index.name);
+    return InvalidParameters("Duplicate index name: " + index.name);
   }
   table.indexes.push_back(std::move(index));
   return std::nullopt;
 }
 
-std::optional<items::Refused> AddLocalIndexes(const CreateRequest& request, items::Table& table) {
+std::optional<items::Failure> AddLocalIndexes(const CreateRequest& request, items::Table& table) {
   if (!request.local.has_value()) {
     return std::nullopt;
   }
   if (request.local->empty()) {
-    return Invalid("List of LocalSecondaryIndexes is empty");
+    return InvalidParameters("List of LocalSecondaryIndexes is empty");
   }
   if (!table.key.sort.has_value()) {
-    return Invalid(
+    return InvalidParameters(
         "Table KeySchema does not have a range key, which is required when specifying a "
         "LocalSecondaryIndex");
   }
   for (const IndexRequest& index : *request.local) {
-    if (auto refused = AddIndex(MakeLocalIndex(index, request.definitions, table.key), table)) {
-      return refused;
+    if (auto failure = AddIndex(MakeLocalIndex(index, request.definitions, table.key), table)) {
+      return failure;
     }
   }
   if (request.local->size() > kLocalIndexesMax) {
-    return Invalid(fmt::format("Number of LocalSecondaryIndexes exceeds per-table limit of {}",
-                               kLocalIndexesMax));
+    return InvalidParameters(fmt::format(
+        "Number of LocalSecondaryIndexes exceeds per-table limit of {}", kLocalIndexesMax));
   }
   return std::nullopt;
 }
 
-std::optional<items::Refused> AddGlobalIndexes(const CreateRequest& request, items::Table& table) {
+std::optional<items::Failure> AddGlobalIndexes(const CreateRequest& request, items::Table& table) {
   if (!request.global.has_value()) {
     return std::nullopt;
   }
   if (request.global->empty()) {
-    return Invalid("List of GlobalSecondaryIndexes is empty");
+    return InvalidParameters("List of GlobalSecondaryIndexes is empty");
   }
   for (const IndexRequest& index : *request.global) {
-    if (auto refused = AddIndex(MakeGlobalIndex(index, request.definitions), table)) {
-      return refused;
+    if (auto failure = AddIndex(MakeGlobalIndex(index, request.definitions), table)) {
+      return failure;
     }
     if (index.throughput.has_value() == request.pays_per_request) {
-      return Invalid(
+      return InvalidParameters(
           request.pays_per_request
               ? fmt::format("ProvisionedThroughput should not be specified for index: {} when "
                             "BillingMode is PAY_PER_REQUEST",
@@ -134,30 +136,30 @@ std::optional<items::Refused> AddGlobalIndexes(const CreateRequest& request, ite
     }
   }
   if (request.global->size() > kGlobalIndexesMax) {
-    return Invalid(fmt::format("GlobalSecondaryIndex count exceeds the per-table limit of {}",
-                               kGlobalIndexesMax));
+    return InvalidParameters(fmt::format(
+        "GlobalSecondaryIndex count exceeds the per-table limit of {}", kGlobalIndexesMax));
   }
   return std::nullopt;
 }
 
-std::optional<items::Refused> CheckDefinitions(const CreateRequest& request,
+std::optional<items::Failure> CheckDefinitions(const CreateRequest& request,
                                                const items::Table& table) {
   const Definitions used = UsedDefinitions(table);
   if (used.size() == request.definitions.size()) {
     return std::nullopt;
   }
   if (table.indexes.empty()) {
-    return Invalid(
+    return InvalidParameters(
         "Number of attributes in KeySchema does not exactly match number of attributes defined in "
         "AttributeDefinitions");
   }
-  return Invalid(
+  return InvalidParameters(
       fmt::format("Some AttributeDefinitions are not used. AttributeDefinitions: [{}], "
                   "keys used: [{}]",
-                  NamesOf(request.definitions), NamesOf(used)));
+                  JoinNames(request.definitions), JoinNames(used)));
 }
 
-// 128 random bits as a UUID of version 4.
+// Returns a random UUID of version 4.
 std::string RandomUuid() {
   Id128 id = RandomId();
   id[6] = static_cast<std::uint8_t>((id[6] & 0x0FU) | 0x40U);
@@ -169,13 +171,13 @@ std::string RandomUuid() {
   return text;
 }
 
-items::Answer<items::Table> MakeTable(const CreateRequest& request, const Context& context) {
-  if (std::optional<items::Refused> refused = CheckThroughput(request)) {
-    return *std::move(refused);
+items::Outcome<items::Table> MakeTable(const CreateRequest& request, const Context& context) {
+  if (std::optional<items::Failure> failure = CheckThroughput(request)) {
+    return *std::move(failure);
   }
-  items::Answer<items::KeySchema> key = MakeTableKey(request.key, request.definitions);
-  if (auto* refused = std::get_if<items::Refused>(&key)) {
-    return std::move(*refused);
+  items::Outcome<items::KeySchema> key = MakeTableKey(request.key, request.definitions);
+  if (auto* failure = std::get_if<items::Failure>(&key)) {
+    return std::move(*failure);
   }
   items::Table table;
   table.name = request.name;
@@ -185,49 +187,50 @@ items::Answer<items::Table> MakeTable(const CreateRequest& request, const Contex
   table.throughput = request.throughput.value_or(items::Throughput{});
   table.deletion_protected = request.deletion_protected;
   table.tags = request.tags;
-  std::optional<items::Refused> refused = AddLocalIndexes(request, table);
-  if (!refused.has_value()) {
-    refused = AddGlobalIndexes(request, table);
+  std::optional<items::Failure> failure = AddLocalIndexes(request, table);
+  if (!failure.has_value()) {
+    failure = AddGlobalIndexes(request, table);
   }
-  if (!refused.has_value()) {
-    refused = CheckDefinitions(request, table);
+  if (!failure.has_value()) {
+    failure = CheckDefinitions(request, table);
   }
-  if (!refused.has_value()) {
-    refused = CheckTags(request.tags);
+  if (!failure.has_value()) {
+    failure = CheckTags(request.tags);
   }
-  if (!refused.has_value() && request.is_replica) {
-    refused = Invalid("This server has no global tables: GlobalTableSourceArn is not supported");
+  if (!failure.has_value() && request.is_replica) {
+    failure = InvalidParameters(
+        "This server has no global tables: GlobalTableSourceArn is not supported");
   }
-  if (refused.has_value()) {
-    return *std::move(refused);
+  if (failure.has_value()) {
+    return *std::move(failure);
   }
-  items::Answer<Settings> settings = MakeSettings(request.settings, context, nullptr);
-  if (auto* wrong = std::get_if<items::Refused>(&settings)) {
-    return std::move(*wrong);
+  items::Outcome<Settings> settings = MakeSettings(request.settings, context, nullptr);
+  if (auto* error = std::get_if<items::Failure>(&settings)) {
+    return std::move(*error);
   }
-  table.remembered = std::get<Settings>(std::move(settings));
+  table.passive_settings = std::get<Settings>(std::move(settings));
   if (table.pays_per_request) {
-    table.remembered.emplace_back(kBilledByRequestSince, SecondsOf(context.now));
+    table.passive_settings.emplace_back(kBilledByRequestSince, FormatEpochSeconds(context.now));
   }
   return table;
 }
 
 }  // namespace
 
-Reply CreateTable(const Context& context, const JsonObject& json) {
-  RequestFaults faults;
-  const CreateRequest request = ReadRequest(Members(json, {}, faults));
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+ApiResponse CreateTable(const Context& context, const JsonObject& json) {
+  RequestErrors errors;
+  const CreateRequest request = ReadRequest(MemberReader(json, {}, errors));
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
-  items::Answer<items::Table> made = MakeTable(request, context);
-  if (auto* table = std::get_if<items::Table>(&made)) {
-    made = context.store.CreateTable(std::move(*table), context.now);
+  items::Outcome<items::Table> built = MakeTable(request, context);
+  if (auto* table = std::get_if<items::Table>(&built)) {
+    built = context.store.CreateTable(std::move(*table), context.now);
   }
-  if (const auto* refused = std::get_if<items::Refused>(&made)) {
-    return RefusalReply(*refused);
+  if (const auto* failure = std::get_if<items::Failure>(&built)) {
+    return FailureResponse(*failure);
   }
-  return DescriptionReply(std::get<items::Table>(made), context, "CREATING");
+  return DescriptionResponse(std::get<items::Table>(built), context, "CREATING");
 }
 
 }  // namespace holdfast::dynamodb

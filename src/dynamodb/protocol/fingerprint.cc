@@ -1,3 +1,4 @@
+// Computes the fingerprint of a transaction by hashing a canonical form of its JSON.
 #include "dynamodb/protocol/fingerprint.h"
 
 #include <algorithm>
@@ -14,7 +15,7 @@
 namespace holdfast::dynamodb {
 namespace {
 
-// Each piece with its length in front, so that no two requests have the same bytes.
+// Each piece is prefixed with its kind and length, so that different requests give different bytes.
 void AppendPiece(char kind, std::string_view bytes, std::string& out) {
   const auto size = static_cast<std::uint32_t>(bytes.size());
   char head[1 + sizeof size] = {kind};
@@ -26,12 +27,12 @@ void AppendPiece(char kind, std::string_view bytes, std::string& out) {
 void AppendNumber(const std::string& text, std::string& out) {
   const auto number = values::Decimal::Parse(text);
   const auto* decimal = std::get_if<values::Decimal>(&number);
-  AppendPiece('n', decimal == nullptr ? text : decimal->Text(), out);
+  AppendPiece('n', decimal == nullptr ? text : decimal->ToString(), out);
 }
 
 void Append(const Json& json, std::string& out);
 
-// "N": its text is a number. "NS", "SS" and "BS": the order of the list says nothing.
+// Normalizes the number in an "N" member, and sorts the sets "NS", "SS" and "BS".
 void AppendMember(const JsonMember& member, std::string& out) {
   AppendPiece('m', member.name, out);
   const auto* text = member.value.As<std::string>();
@@ -62,7 +63,7 @@ void AppendObject(const JsonObject& object, std::string& out) {
   std::vector<const JsonMember*> members;
   members.reserve(object.members.size());
   for (const JsonMember& member : object.members) {
-    if (member.value.As<std::nullptr_t>() == nullptr) {  // which is as if it were absent
+    if (member.value.As<std::nullptr_t>() == nullptr) {  // A null member counts as absent.
       members.push_back(&member);
     }
   }
@@ -95,7 +96,7 @@ void Append(const Json& json, std::string& out) {
 
 }  // namespace
 
-std::string FingerprintOf(const Json& transact_items) {
+std::string ComputeFingerprint(const Json& transact_items) {
   std::string bytes;
   Append(transact_items, bytes);
   std::string digest(SHA256_DIGEST_LENGTH, '\0');

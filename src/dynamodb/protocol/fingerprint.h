@@ -1,5 +1,5 @@
-// What makes two requests with the same token the same request: everything that TransactItems says,
-// and nothing of how it is written.
+// The fingerprint that decides whether a transaction with a known token is a retry of the same
+// request. It covers the meaning of TransactItems, not its spelling.
 #pragma once
 
 #include <string>
@@ -8,8 +8,8 @@
 
 namespace holdfast::dynamodb {
 
-// The same for JSON that differs only in the order of members, the spelling of numbers or the order
-// of the members of sets. 32 bytes.
-std::string FingerprintOf(const Json& transact_items);
+// Returns 32 bytes that do not depend on the order of object members, the spelling of numbers or
+// the order of set members.
+std::string ComputeFingerprint(const Json& transact_items);
 
 }  // namespace holdfast::dynamodb

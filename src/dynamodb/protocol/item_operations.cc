@@ -1,3 +1,4 @@
+// Implements PutItem, GetItem, UpdateItem and DeleteItem, and lists all item operations.
 #include "dynamodb/protocol/item_operations.h"
 
 #include <algorithm>
@@ -12,27 +13,26 @@
 namespace holdfast::dynamodb {
 namespace {
 
-// What a write of one item wants to be told.
-struct Wishes {
+// The options that select what the response to a single write contains.
+struct ReturnOptions {
   std::string values;  // ReturnValues
-  bool item_of_failure = false;
-  Capacity capacity = Capacity::kNone;
+  bool item_on_failure = false;
+  CapacityDetail capacity = CapacityDetail::kNone;
   bool collection = false;
 };
 
-std::string ReturnValuesOf(const Members& members) {
-  return members
-      .Choice("ReturnValues", {"ALL_NEW", "UPDATED_OLD", "ALL_OLD", "NONE", "UPDATED_NEW"})
+std::string ReadReturnValues(const MemberReader& members) {
+  return members.Enum("ReturnValues", {"ALL_NEW", "UPDATED_OLD", "ALL_OLD", "NONE", "UPDATED_NEW"})
       .value_or("NONE");
 }
 
-void CheckOnlyOld(const Wishes& wishes, Parts& parts) {
-  if (wishes.values != "NONE" && wishes.values != "ALL_OLD") {
-    parts.Fail("ReturnValues can only be ALL_OLD or NONE");
+void CheckOnlyOld(const ReturnOptions& returns, ItemRequestParser& parser) {
+  if (returns.values != "NONE" && returns.values != "ALL_OLD") {
+    parser.Fail("ReturnValues can only be ALL_OLD or NONE");
   }
 }
 
-void WriteAttributes(const items::Action& action, const items::Written& written,
+void WriteAttributes(const items::Action& action, const items::WriteResult& written,
                      const std::string& wanted, JsonWriter& out) {
   const std::optional<values::Map>& item = wanted.ends_with("OLD") ? written.before : written.after;
   if (wanted == "NONE" || !item.has_value()) {
@@ -43,144 +43,145 @@ void WriteAttributes(const items::Action& action, const items::Written& written,
     return WriteItem(*item, out);
   }
   const values::Map updated =
-      expression::Project(*item, expression::TargetsOf(std::get<items::Update>(action).update));
+      expression::Project(*item, expression::UpdatedPaths(std::get<items::Update>(action).update));
   if (!updated.empty()) {
     out.Name("Attributes");
     WriteItem(updated, out);
   }
 }
 
-Reply AnswerWrite(const Context& context, const items::Action& action, const Wishes& wishes) {
-  const std::string& table = items::TableOf(action);
+ApiResponse ExecuteWrite(const Context& context, const items::Action& action,
+                         const ReturnOptions& returns) {
+  const std::string& table = items::TableNameOf(action);
   const values::Map key = KeyOf(action, context.store.FindTable(table));
-  items::Answer<items::Written> answer = context.store.Write(action);
-  if (auto* refused = std::get_if<items::Refused>(&answer)) {
-    if (!wishes.item_of_failure) {
-      refused->item.reset();
+  items::Outcome<items::WriteResult> outcome = context.store.Write(action);
+  if (auto* failure = std::get_if<items::Failure>(&outcome)) {
+    if (!returns.item_on_failure) {
+      failure->item.reset();
     }
-    return Concerning(RefusalReply(*refused), table, key);
+    return WithTarget(FailureResponse(*failure), table, key);
   }
-  const auto& written = std::get<items::Written>(answer);
+  const auto& written = std::get<items::WriteResult>(outcome);
   JsonWriter out;
   out.BeginObject();
-  WriteAttributes(action, written, wishes.values, out);
-  WriteConsumed(written.consumed, wishes.capacity, out);
-  if (wishes.collection) {
-    Collections collections(context.store);
+  WriteAttributes(action, written, returns.values, out);
+  WriteConsumed(written.consumed, returns.capacity, out);
+  if (returns.collection) {
+    ItemCollectionMetrics collections(context.store);
     collections.Add(action);
     collections.WriteOne(out);
   }
   out.EndObject();
-  Reply reply = OkReply(std::move(out));
-  reply.half_units = written.consumed.total();
-  return Concerning(std::move(reply), table, key);
+  ApiResponse response = OkResponse(std::move(out));
+  response.half_units = written.consumed.total();
+  return WithTarget(std::move(response), table, key);
 }
 
-Reply PutItem(const Context& context, const JsonObject& request) {
-  RequestFaults faults;
-  const Members members(request, {}, faults);
+ApiResponse PutItem(const Context& context, const JsonObject& request) {
+  RequestErrors errors;
+  const MemberReader members(request, {}, errors);
   items::Put put;
-  put.table = TableOf(members);
-  Wishes wishes;
-  wishes.values = ReturnValuesOf(members);
+  put.table = ReadTableName(members);
+  ReturnOptions returns;
+  returns.values = ReadReturnValues(members);
   CheckConditionalOperator(members);
-  members.Need({"Item"});
-  wishes.item_of_failure = WantsItemOfFailure(members);
-  wishes.capacity = CapacityOf(members);
-  wishes.collection = WantsCollection(members);
-  NotePartTypes(members);
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+  members.Require({"Item"});
+  returns.item_on_failure = WantsItemOnFailure(members);
+  returns.capacity = ReadCapacityDetail(members);
+  returns.collection = WantsCollectionMetrics(members);
+  CheckItemParameterTypes(members);
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
-  Parts parts(request, Layer::kWrite);
-  put.condition = parts.Condition("ConditionExpression");
-  parts.EndExpressions();
-  put.item = parts.NewItem();
-  CheckOnlyOld(wishes, parts);
-  if (std::optional<Reply> refusal = parts.Refusal()) {
-    return *std::move(refusal);
+  ItemRequestParser parser(request, OperationKind::kWrite);
+  put.condition = parser.ParseCondition("ConditionExpression");
+  parser.CheckAllPlaceholdersUsed();
+  put.item = parser.ParseItem();
+  CheckOnlyOld(returns, parser);
+  if (std::optional<ApiResponse> rejection = parser.Rejection()) {
+    return *std::move(rejection);
   }
-  return AnswerWrite(context, std::move(put), wishes);
+  return ExecuteWrite(context, std::move(put), returns);
 }
 
-Reply UpdateItem(const Context& context, const JsonObject& request) {
-  RequestFaults faults;
-  const Members members(request, {}, faults);
+ApiResponse UpdateItem(const Context& context, const JsonObject& request) {
+  RequestErrors errors;
+  const MemberReader members(request, {}, errors);
   items::Update update;
-  Wishes wishes;
-  wishes.capacity = CapacityOf(members);
-  update.table = TableOf(members);
-  wishes.values = ReturnValuesOf(members);
+  ReturnOptions returns;
+  returns.capacity = ReadCapacityDetail(members);
+  update.table = ReadTableName(members);
+  returns.values = ReadReturnValues(members);
   CheckConditionalOperator(members);
-  wishes.item_of_failure = WantsItemOfFailure(members);
-  wishes.collection = WantsCollection(members);
-  members.Need({"Key"});
-  NotePartTypes(members);
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+  returns.item_on_failure = WantsItemOnFailure(members);
+  returns.collection = WantsCollectionMetrics(members);
+  members.Require({"Key"});
+  CheckItemParameterTypes(members);
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
-  Parts parts(request, Layer::kWrite);
-  update.update = parts.Update();
-  update.condition = parts.Condition("ConditionExpression");
-  parts.EndExpressions();
-  update.key = parts.Key();
-  if (std::optional<Reply> refusal = parts.Refusal()) {
-    return *std::move(refusal);
+  ItemRequestParser parser(request, OperationKind::kWrite);
+  update.update = parser.ParseUpdate();
+  update.condition = parser.ParseCondition("ConditionExpression");
+  parser.CheckAllPlaceholdersUsed();
+  update.key = parser.ParseKey();
+  if (std::optional<ApiResponse> rejection = parser.Rejection()) {
+    return *std::move(rejection);
   }
-  return AnswerWrite(context, std::move(update), wishes);
+  return ExecuteWrite(context, std::move(update), returns);
 }
 
-Reply DeleteItem(const Context& context, const JsonObject& request) {
-  RequestFaults faults;
-  const Members members(request, {}, faults);
+ApiResponse DeleteItem(const Context& context, const JsonObject& request) {
+  RequestErrors errors;
+  const MemberReader members(request, {}, errors);
   items::Delete erase;
-  erase.table = TableOf(members);
-  Wishes wishes;
-  wishes.values = ReturnValuesOf(members);
+  erase.table = ReadTableName(members);
+  ReturnOptions returns;
+  returns.values = ReadReturnValues(members);
   CheckConditionalOperator(members);
-  wishes.item_of_failure = WantsItemOfFailure(members);
-  wishes.capacity = CapacityOf(members);
-  wishes.collection = WantsCollection(members);
-  members.Need({"Key"});
-  NotePartTypes(members);
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+  returns.item_on_failure = WantsItemOnFailure(members);
+  returns.capacity = ReadCapacityDetail(members);
+  returns.collection = WantsCollectionMetrics(members);
+  members.Require({"Key"});
+  CheckItemParameterTypes(members);
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
-  Parts parts(request, Layer::kWrite);
-  erase.condition = parts.Condition("ConditionExpression");
-  parts.EndExpressions();
-  erase.key = parts.Key();
-  CheckOnlyOld(wishes, parts);
-  if (std::optional<Reply> refusal = parts.Refusal()) {
-    return *std::move(refusal);
+  ItemRequestParser parser(request, OperationKind::kWrite);
+  erase.condition = parser.ParseCondition("ConditionExpression");
+  parser.CheckAllPlaceholdersUsed();
+  erase.key = parser.ParseKey();
+  CheckOnlyOld(returns, parser);
+  if (std::optional<ApiResponse> rejection = parser.Rejection()) {
+    return *std::move(rejection);
   }
-  return AnswerWrite(context, std::move(erase), wishes);
+  return ExecuteWrite(context, std::move(erase), returns);
 }
 
-Reply GetItem(const Context& context, const JsonObject& request) {
-  RequestFaults faults;
-  const Members members(request, {}, faults);
+ApiResponse GetItem(const Context& context, const JsonObject& request) {
+  RequestErrors errors;
+  const MemberReader members(request, {}, errors);
   items::Get get;
-  const Capacity capacity = CapacityOf(members);
-  get.table = TableOf(members);
-  get.consistent = members.Flag("ConsistentRead").value_or(false);
-  members.Need({"Key"});
-  NotePartTypes(members);
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+  const CapacityDetail capacity = ReadCapacityDetail(members);
+  get.table = ReadTableName(members);
+  get.consistent = members.Bool("ConsistentRead").value_or(false);
+  members.Require({"Key"});
+  CheckItemParameterTypes(members);
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
-  Parts parts(request, Layer::kRead);
-  const std::optional<std::vector<expression::Path>> projection = parts.Projection();
-  parts.EndExpressions();
-  get.key = parts.Key();
-  if (std::optional<Reply> refusal = parts.Refusal()) {
-    return *std::move(refusal);
+  ItemRequestParser parser(request, OperationKind::kRead);
+  const std::optional<std::vector<expression::Path>> projection = parser.ParseProjection();
+  parser.CheckAllPlaceholdersUsed();
+  get.key = parser.ParseKey();
+  if (std::optional<ApiResponse> rejection = parser.Rejection()) {
+    return *std::move(rejection);
   }
-  const items::Answer<items::Found> answer = context.store.Read().Find(get);
-  if (const auto* refused = std::get_if<items::Refused>(&answer)) {
-    return Concerning(RefusalReply(*refused), get.table, get.key);
+  const items::Outcome<items::GetResult> outcome = context.store.Read().Find(get);
+  if (const auto* failure = std::get_if<items::Failure>(&outcome)) {
+    return WithTarget(FailureResponse(*failure), get.table, get.key);
   }
-  const auto& found = std::get<items::Found>(answer);
+  const auto& found = std::get<items::GetResult>(outcome);
   JsonWriter out;
   out.BeginObject();
   if (found.item.has_value()) {
@@ -190,33 +191,34 @@ Reply GetItem(const Context& context, const JsonObject& request) {
   }
   WriteConsumed(found.consumed, capacity, out);
   out.EndObject();
-  Reply reply = OkReply(std::move(out));
-  reply.half_units = found.consumed.total();
-  return Concerning(std::move(reply), get.table, get.key);
+  ApiResponse response = OkResponse(std::move(out));
+  response.half_units = found.consumed.total();
+  return WithTarget(std::move(response), get.table, get.key);
 }
 
-struct Named {
+struct NamedOperation {
   std::string_view name;
   Operation operation;
 };
 constexpr std::array kOperations = {
-    Named{"PutItem", PutItem},
-    Named{"GetItem", GetItem},
-    Named{"UpdateItem", UpdateItem},
-    Named{"DeleteItem", DeleteItem},
-    Named{"Query", Query},
-    Named{"Scan", Scan},
-    Named{"BatchGetItem", BatchGetItem},
-    Named{"BatchWriteItem", BatchWriteItem},
-    Named{"TransactWriteItems", TransactWriteItems},
-    Named{"TransactGetItems", TransactGetItems},
+    NamedOperation{"PutItem", PutItem},
+    NamedOperation{"GetItem", GetItem},
+    NamedOperation{"UpdateItem", UpdateItem},
+    NamedOperation{"DeleteItem", DeleteItem},
+    NamedOperation{"Query", Query},
+    NamedOperation{"Scan", Scan},
+    NamedOperation{"BatchGetItem", BatchGetItem},
+    NamedOperation{"BatchWriteItem", BatchWriteItem},
+    NamedOperation{"TransactWriteItems", TransactWriteItems},
+    NamedOperation{"TransactGetItems", TransactGetItems},
 };
 
 }  // namespace
 
 Operation FindItemOperation(std::string_view name) {
-  const auto* const found = std::find_if(kOperations.begin(), kOperations.end(),
-                                         [name](const Named& one) { return one.name == name; });
+  const auto* const found =
+      std::find_if(kOperations.begin(), kOperations.end(),
+                   [name](const NamedOperation& one) { return one.name == name; });
   return found == kOperations.end() ? nullptr : found->operation;
 }
 

@@ -1,4 +1,5 @@
-// The operations on items that have files of their own. FindItemOperation knows them all.
+// Declares the item operations that are implemented in separate files. FindItemOperation finds all
+// item operations by name.
 #pragma once
 
 #include <cstdint>
@@ -8,16 +9,16 @@
 
 namespace holdfast::dynamodb {
 
-Reply Query(const Context& context, const JsonObject& request);
-Reply Scan(const Context& context, const JsonObject& request);
+ApiResponse Query(const Context& context, const JsonObject& request);
+ApiResponse Scan(const Context& context, const JsonObject& request);
 
-Reply BatchGetItem(const Context& context, const JsonObject& request);
-Reply BatchWriteItem(const Context& context, const JsonObject& request);
+ApiResponse BatchGetItem(const Context& context, const JsonObject& request);
+ApiResponse BatchWriteItem(const Context& context, const JsonObject& request);
 
-Reply TransactWriteItems(const Context& context, const JsonObject& request);
-Reply TransactGetItems(const Context& context, const JsonObject& request);
-// The reply to a TransactWriteItems that was held; `request` is the same again.
-Reply FinishTransactWriteItems(const Context& context, const JsonObject& request,
-                               std::uint64_t held);
+ApiResponse TransactWriteItems(const Context& context, const JsonObject& request);
+ApiResponse TransactGetItems(const Context& context, const JsonObject& request);
+// Runs a held TransactWriteItems and returns its response. `request` is the original request.
+ApiResponse FinishTransactWriteItems(const Context& context, const JsonObject& request,
+                                     std::uint64_t held);
 
 }  // namespace holdfast::dynamodb

@@ -1,9 +1,10 @@
+// Tests PutItem, GetItem, UpdateItem and DeleteItem.
 #include "dynamodb/protocol/test_service.h"
 
 namespace holdfast::dynamodb {
 namespace {
 
-class ItemOperations : public ServiceSpec {
+class ItemOperations : public ServiceFixture {
  protected:
   ItemOperations() { MakeTables(); }
 };
@@ -26,7 +27,7 @@ DeleteItem {"TableName":"t01","Key":{"p":{"S":"a"}}}
 = {}
 GetItem {"TableName":"t01","Key":{"p":{"S":"a"}}}
 = {}
-# The ARN of a table is a name of it.
+# An ARN can be used as the table name.
 GetItem {"TableName":"arn:aws:dynamodb:local:000000000000:table/t01","Key":{"p":{"S":"a"}}}
 = {}
 )--");
@@ -49,7 +50,7 @@ UpdateItem {"TableName":"t01","Key":{"p":{"S":"a"}},"ReturnValues":"UPDATED_NEW"
 UpdateItem {"TableName":"t01","Key":{"p":{"S":"a"}},"ReturnValues":"ALL_NEW",
   "UpdateExpression":"REMOVE m"}
 = {"Attributes":{"p":{"S":"a"},"x":{"S":"x"}}}
-# What only removes makes no item.
+# An update that only removes attributes does not create the item.
 UpdateItem {"TableName":"t01","Key":{"p":{"S":"b"}},"ReturnValues":"ALL_NEW",
   "UpdateExpression":"REMOVE m"}
 = {}
@@ -74,7 +75,7 @@ PutItem {"TableName":"t01","Item":{"p":{"S":"a"}},"ReturnValues":"none"}
 )--");
 }
 
-TEST_F(ItemOperations, AFailedConditionShowsTheItemOnRequest) {
+TEST_F(ItemOperations, AFailedConditionReturnsTheItemOnRequest) {
   Check(R"--(
 PutItem {"TableName":"t01","Item":{"p":{"S":"a"},"x":{"N":"1"}}}
 = {}
@@ -118,8 +119,8 @@ PutItem {"TableName":"t01","ReturnItemCollectionMetrics":"SIZE","Item":{"p":{"S"
 )--");
 }
 
-// All members that are at fault come in one message, each operation in its own order.
-TEST_F(ItemOperations, MembersAreCheckedBeforeAllElse) {
+// All invalid members are reported in one message, in an order that depends on the operation.
+TEST_F(ItemOperations, ConstraintsAreCheckedFirst) {
   Check(R"--(
 PutItem {"Item":{"p":{"S":"a"}}}
 ! ValidationException: 1 validation error detected: Value null at 'tableName' failed to satisfy constraint:
@@ -149,7 +150,7 @@ UpdateItem {"TableName":"","ReturnConsumedCapacity":"A","UpdateExpression":"!"}
 )--");
 }
 
-TEST_F(ItemOperations, JsonOfAnotherTypeIsRefusedFirst) {
+TEST_F(ItemOperations, WrongJsonTypesTakePrecedence) {
   Check(R"--(
 PutItem {"TableName":"none","ReturnValues":"B","Item":{"p":{"S":1}}}
 ! SerializationException: NUMBER_VALUE cannot be converted to String
@@ -176,12 +177,12 @@ GetItem []
 Dance {}
 ! UnknownOperationException: holdfast-dynamodb has no operation Dance
 )--");
-  EXPECT_EQ(Ask("PutItem", "{broken").error, "SerializationException");
-  EXPECT_EQ(Ask("PutItem", "").error, "SerializationException");
+  EXPECT_EQ(Send("PutItem", "{broken").error, "SerializationException");
+  EXPECT_EQ(Send("PutItem", "").error, "SerializationException");
 }
 
-// Writes of one item have an envelope around what is wrong with the request by itself; reads do
-// not, and nobody has one for what needs the table.
+// Single writes prefix errors in the request with "1 validation error detected". Reads do not, and
+// errors that depend on the table never have the prefix.
 TEST_F(ItemOperations, ValuesAndExpressions) {
   Check(R"--(
 PutItem {"TableName":"none","Item":{"p":{"S":"a"},"x":{"N":"abc"}}}
@@ -219,7 +220,7 @@ UpdateItem {"TableName":"t01","Key":{"p":{"S":"a"}},"UpdateExpression":"REMOVE p
 )--");
 }
 
-TEST_F(ItemOperations, ParametersFromBeforeExpressions) {
+TEST_F(ItemOperations, LegacyParameters) {
   Check(R"--(
 PutItem {"TableName":"t01","Item":{"p":{"S":"a"},"x":{"N":"1"}},"Expected":{"p":{"Exists":false}}}
 = {}
@@ -244,43 +245,43 @@ GetItem {"TableName":"t01","Key":{"p":{"S":"a"}},"AttributesToGet":"y"}
 
 TEST_F(ItemOperations, AnItemHasUpTo409600Bytes) {
   const auto put = [this](std::size_t bytes) {
-    return Ask("PutItem", R"({"TableName":"t01","Item":{"p":{"S":"a"},"x":{"S":")" +
-                              std::string(bytes - 3, 'x') + R"("}}})");
+    return Send("PutItem", R"({"TableName":"t01","Item":{"p":{"S":"a"},"x":{"S":")" +
+                               std::string(bytes - 3, 'x') + R"("}}})");
   };
   EXPECT_EQ(Shown(put(409'600)), "= {}");
   EXPECT_EQ(Shown(put(409'601)),
             "! ValidationException: Item size has exceeded the maximum allowed size");
 }
 
-TEST_F(ItemOperations, RepliesSayWhatTheyWereAbout) {
-  const Reply put =
-      Ask("PutItem", R"({"TableName":"s01","Item":{"p":{"S":"a"},"n":{"N":"1.0"},"x":{"S":"x"}}})");
+TEST_F(ItemOperations, ResponsesRecordTableAndKey) {
+  const ApiResponse put = Send(
+      "PutItem", R"({"TableName":"s01","Item":{"p":{"S":"a"},"n":{"N":"1.0"},"x":{"S":"x"}}})");
   EXPECT_EQ(put.table, "s01");
   EXPECT_EQ(put.key, R"(n=1,p="a")");
   EXPECT_EQ(put.half_units, 2);
-  EXPECT_EQ(Ask("GetItem", R"({"TableName":"t01","Key":{"p":{"S":"b"}}})").key, R"(p="b")");
+  EXPECT_EQ(Send("GetItem", R"({"TableName":"t01","Key":{"p":{"S":"b"}}})").key, R"(p="b")");
 }
 
-TEST(AboutOf, TablesAndKeysOfARequest) {
-  const auto about = [](const char* operation, const char* body) {
-    Call call;
-    call.operation = operation;
-    call.body = body;
-    return AboutOf(call);
+TEST(FindTargets, TablesAndKeysOfARequest) {
+  const auto targets = [](const char* operation, const char* body) {
+    ApiRequest api_request;
+    api_request.operation = operation;
+    api_request.body = body;
+    return FindTargets(api_request);
   };
-  const About put =
-      about("PutItem", R"({"TableName":"t","Item":{"p":{"S":"a"},"n":{"N":"2.0"},"l":{"L":[]}}})");
+  const RequestTargets put = targets(
+      "PutItem", R"({"TableName":"t","Item":{"p":{"S":"a"},"n":{"N":"2.0"},"l":{"L":[]}}})");
   EXPECT_EQ(put.tables, std::vector<std::string>{"t"});
   EXPECT_EQ(put.keys, std::vector<std::string>{R"(n=2,p="a")"});
-  const About transaction = about("TransactWriteItems", R"({"TransactItems":[
+  const RequestTargets transaction = targets("TransactWriteItems", R"({"TransactItems":[
     {"Put":{"TableName":"t","Item":{"p":{"S":"a"}}}},{"Delete":{"TableName":"u","Key":{"p":{"B":"AA=="}}}}]})");
   EXPECT_EQ(transaction.tables, (std::vector<std::string>{"t", "u"}));
   EXPECT_EQ(transaction.keys, (std::vector<std::string>{R"(p="a")", R"(p="AA==")"}));
-  const About batch =
-      about("BatchGetItem", R"({"RequestItems":{"t":{"Keys":[{"p":{"S":"a"}},{"p":{"S":"b"}}]}}})");
+  const RequestTargets batch = targets(
+      "BatchGetItem", R"({"RequestItems":{"t":{"Keys":[{"p":{"S":"a"}},{"p":{"S":"b"}}]}}})");
   EXPECT_EQ(batch.tables, std::vector<std::string>{"t"});
   EXPECT_EQ(batch.keys.size(), 2U);
-  EXPECT_TRUE(about("PutItem", "{").tables.empty());
+  EXPECT_TRUE(targets("PutItem", "{").tables.empty());
 }
 
 }  // namespace

@@ -1,3 +1,4 @@
+// Parses and validates the items, keys and expressions of a request.
 #include "dynamodb/protocol/item_request_parser.h"
 
 #include <algorithm>
@@ -17,7 +18,7 @@ namespace {
 
 constexpr std::string_view kNames = "ExpressionAttributeNames";
 constexpr std::string_view kValues = "ExpressionAttributeValues";
-// In the order in which DynamoDB lists them.
+// The order is that in which DynamoDB lists them in error messages.
 constexpr std::array<std::string_view, 5> kExpressions = {
     "UpdateExpression", "ProjectionExpression", "ConditionExpression", "FilterExpression",
     "KeyConditionExpression"};
@@ -25,18 +26,18 @@ constexpr std::array<std::string_view, 7> kLegacy = {
     "AttributesToGet", "QueryFilter",         "ScanFilter",   "AttributeUpdates",
     "Expected",        "ConditionalOperator", "KeyConditions"};
 
-// Null: it is absent, or null.
-const Json* FindIn(const JsonObject& json, std::string_view name) {
+// Returns null if the member is absent or null.
+const Json* FindNonNull(const JsonObject& json, std::string_view name) {
   const Json* found = json.Find(name);
   return found == nullptr || found->As<std::nullptr_t>() != nullptr ? nullptr : found;
 }
 
 template <std::size_t kCount>
-std::vector<std::string_view> Present(const std::array<std::string_view, kCount>& names,
-                                      const JsonObject& json) {
+std::vector<std::string_view> PresentParameters(const std::array<std::string_view, kCount>& names,
+                                                const JsonObject& json) {
   std::vector<std::string_view> present;
   std::copy_if(names.begin(), names.end(), std::back_inserter(present),
-               [&json](std::string_view name) { return FindIn(json, name) != nullptr; });
+               [&json](std::string_view name) { return FindNonNull(json, name) != nullptr; });
   return present;
 }
 
@@ -44,157 +45,159 @@ bool IsLegacy(std::string_view name) {
   return std::find(kLegacy.begin(), kLegacy.end(), name) != kLegacy.end();
 }
 
-void NoteNameTypes(const Json& names, const Members& members) {
+void CheckNameTypes(const Json& names, const MemberReader& members) {
   const auto* object = names.As<JsonObject>();
   if (object == nullptr) {
-    return members.WrongType(names, "Map");
+    return members.ReportWrongType(names, "Map");
   }
   for (const JsonMember& member : object->members) {
     if (member.value.As<std::string>() == nullptr) {
-      members.WrongType(member.value, "String");
+      members.ReportWrongType(member.value, "String");
     }
   }
 }
 
-void NoteKeysTypes(const Json& keys, const Members& members) {
+void CheckKeysTypes(const Json& keys, const MemberReader& members) {
   const auto* list = keys.As<JsonArray>();
   if (list == nullptr) {
-    return members.WrongType(keys, "List");
+    return members.ReportWrongType(keys, "List");
   }
   for (const Json& key : *list) {
-    NoteItemTypes(key, members);
+    CheckItemTypes(key, members);
   }
 }
 
-bool IsOlder(Layer layer) {
-  return layer == Layer::kBulk || layer == Layer::kTransaction;
+bool UsesOlderMessages(OperationKind kind) {
+  return kind == OperationKind::kBulk || kind == OperationKind::kTransaction;
 }
 
-Wording WordingOf(Layer layer) {
-  return IsOlder(layer) ? Wording::kOlder : Wording::kCurrent;
+MessageStyle MessageStyleOf(OperationKind kind) {
+  return UsesOlderMessages(kind) ? MessageStyle::kOlder : MessageStyle::kCurrent;
 }
 
-// The parameter that said the same before there were expressions.
-std::string_view BeforeExpressions(std::string_view parameter, Layer layer) {
+// Returns the legacy parameter that corresponds to an expression parameter.
+std::string_view LegacyParameterFor(std::string_view parameter, OperationKind kind) {
   if (parameter == "ConditionExpression") {
     return "Expected";
   }
   if (parameter == "KeyConditionExpression") {
     return "KeyConditions";
   }
-  return layer == Layer::kBulk ? "ScanFilter" : "QueryFilter";
+  return kind == OperationKind::kBulk ? "ScanFilter" : "QueryFilter";
 }
 
-// Of a map with structures, which have values and some other members.
-void NoteLegacyTypes(std::string_view name, const Members& members) {
-  const std::optional<Members> map = members.Object(name);
+// Checks the JSON types in a legacy parameter, which maps attribute names to structures.
+void CheckLegacyTypes(std::string_view name, const MemberReader& members) {
+  const std::optional<MemberReader> map = members.Object(name);
   if (!map.has_value()) {
     return;
   }
-  map->EachObject([&members](const Members& one) {
-    one.Text("ComparisonOperator");
-    one.Text("Action");
-    one.Flag("Exists");
-    if (const Json* value = FindIn(one.json(), "Value")) {
-      NoteValueTypes(*value, members);
+  map->ForEachObject([&members](const MemberReader& one) {
+    one.String("ComparisonOperator");
+    one.String("Action");
+    one.Bool("Exists");
+    if (const Json* value = FindNonNull(one.json(), "Value")) {
+      CheckValueTypes(*value, members);
     }
-    if (const Json* values = FindIn(one.json(), "AttributeValueList")) {
-      NoteValueListTypes(*values, members);
+    if (const Json* values = FindNonNull(one.json(), "AttributeValueList")) {
+      CheckValueListTypes(*values, members);
     }
   });
 }
 
 }  // namespace
 
-std::string TableOf(const Members& members) {
-  members.Need({"TableName"});
-  std::optional<std::string> name = members.Text("TableName");
+std::string ReadTableName(const MemberReader& members) {
+  members.Require({"TableName"});
+  std::optional<std::string> name = members.String("TableName");
   if (!name.has_value()) {
     return {};
   }
-  if (std::optional<std::string> table = TableOfArn(*name)) {
+  if (std::optional<std::string> table = TableNameFromArn(*name)) {
     return *std::move(table);
   }
   const std::size_t length = CharacterCount(*name);
   if (length < kNameMin || length > kNameMax) {
-    members.constraints().Length(*name, members.At("TableName"), length, length == 0 ? 1 : kNameMin,
-                                 kNameMax);
+    members.constraints().Length(*name, members.PathTo("TableName"), length,
+                                 length == 0 ? 1 : kNameMin, kNameMax);
   } else {
-    members.constraints().Name(*name, members.At("TableName"));
+    members.constraints().Name(*name, members.PathTo("TableName"));
   }
   return *std::move(name);
 }
 
-Capacity CapacityOf(const Members& members) {
-  const auto text = members.Choice("ReturnConsumedCapacity", {"INDEXES", "TOTAL", "NONE"});
-  return text == "INDEXES" ? Capacity::kIndexes
-         : text == "TOTAL" ? Capacity::kTotal
-                           : Capacity::kNone;
+CapacityDetail ReadCapacityDetail(const MemberReader& members) {
+  const auto text = members.Enum("ReturnConsumedCapacity", {"INDEXES", "TOTAL", "NONE"});
+  return text == "INDEXES" ? CapacityDetail::kIndexes
+         : text == "TOTAL" ? CapacityDetail::kTotal
+                           : CapacityDetail::kNone;
 }
 
-bool WantsCollection(const Members& members) {
-  return members.Choice("ReturnItemCollectionMetrics", {"SIZE", "NONE"}) == "SIZE";
+bool WantsCollectionMetrics(const MemberReader& members) {
+  return members.Enum("ReturnItemCollectionMetrics", {"SIZE", "NONE"}) == "SIZE";
 }
 
-bool WantsItemOfFailure(const Members& members) {
-  return members.Choice("ReturnValuesOnConditionCheckFailure", {"ALL_OLD", "NONE"}) == "ALL_OLD";
+bool WantsItemOnFailure(const MemberReader& members) {
+  return members.Enum("ReturnValuesOnConditionCheckFailure", {"ALL_OLD", "NONE"}) == "ALL_OLD";
 }
 
-void CheckConditionalOperator(const Members& members) {
-  members.Choice("ConditionalOperator", {"OR", "AND"});
+void CheckConditionalOperator(const MemberReader& members) {
+  members.Enum("ConditionalOperator", {"OR", "AND"});
 }
 
-void NotePartTypes(const Members& members) {
+void CheckItemParameterTypes(const MemberReader& members) {
   for (const JsonMember& member : members.json().members) {
     const std::string_view name = member.name;
     if (member.value.As<std::nullptr_t>() != nullptr) {
       continue;
     }
     if (name == "Item" || name == "Key" || name == "ExclusiveStartKey" || name == kValues) {
-      NoteItemTypes(member.value, members);
+      CheckItemTypes(member.value, members);
     } else if (name == "AttributesToGet") {
-      members.Texts(name);
+      members.Strings(name);
     } else if (name != "ConditionalOperator" && IsLegacy(name)) {
-      NoteLegacyTypes(name, members);
+      CheckLegacyTypes(name, members);
     } else if (name == "Keys") {
-      NoteKeysTypes(member.value, members);
+      CheckKeysTypes(member.value, members);
     } else if (name == kNames) {
-      NoteNameTypes(member.value, members);
+      CheckNameTypes(member.value, members);
     } else if (name.ends_with("Expression") && member.value.As<std::string>() == nullptr) {
-      members.WrongType(member.value, "String");
+      members.ReportWrongType(member.value, "String");
     }
   }
 }
 
-Parts::Parts(const JsonObject& json, Layer layer) : json_(json), layer_(layer) {
-  if (layer != Layer::kTransaction) {
-    const std::vector<std::string_view> expressions = Present(kExpressions, json);
-    CheckMixture(expressions);
+ItemRequestParser::ItemRequestParser(const JsonObject& json, OperationKind kind)
+    : json_(json), kind_(kind) {
+  if (kind != OperationKind::kTransaction) {
+    const std::vector<std::string_view> expressions = PresentParameters(kExpressions, json);
+    CheckLegacyNotMixed(expressions);
     CheckPlaceholders(expressions);
   }
-  if (fault_.empty()) {
+  if (error_.empty()) {
     ReadPlaceholders();
   }
 }
 
-void Parts::Fail(std::string_view message) {
-  if (fault_.empty()) {
-    fault_ = layer_ == Layer::kWrite ? fmt::format("1 validation error detected: {}", message)
-                                     : std::string(message);
+void ItemRequestParser::Fail(std::string_view message) {
+  if (error_.empty()) {
+    error_ = kind_ == OperationKind::kWrite
+                 ? fmt::format("1 validation error detected: {}", message)
+                 : std::string(message);
   }
 }
 
-std::optional<Reply> Parts::Refusal() const {
-  return fault_.empty() ? std::nullopt : std::optional(ValidationReply(fault_));
+std::optional<ApiResponse> ItemRequestParser::Rejection() const {
+  return error_.empty() ? std::nullopt : std::optional(ValidationResponse(error_));
 }
 
-void Parts::CheckMixture(const std::vector<std::string_view>& expressions) {
+void ItemRequestParser::CheckLegacyNotMixed(const std::vector<std::string_view>& expressions) {
   if (expressions.empty()) {
     return;
   }
-  std::vector<std::string_view> legacy = Present(kLegacy, json_);
-  if (FindIn(json_, "KeyConditionExpression") == nullptr) {
-    std::erase(legacy, "KeyConditions");  // which may stand beside a FilterExpression
+  std::vector<std::string_view> legacy = PresentParameters(kLegacy, json_);
+  if (FindNonNull(json_, "KeyConditionExpression") == nullptr) {
+    std::erase(legacy, "KeyConditions");  // KeyConditions may be combined with a FilterExpression.
   }
   if (!legacy.empty()) {
     Fail(
@@ -204,21 +207,21 @@ void Parts::CheckMixture(const std::vector<std::string_view>& expressions) {
   }
 }
 
-// Transactions take placeholders without an expression, the others do not.
-void Parts::CheckPlaceholders(const std::vector<std::string_view>& expressions) {
+// Rejects placeholders in a request without expressions. Transactions skip this check.
+void ItemRequestParser::CheckPlaceholders(const std::vector<std::string_view>& expressions) {
   const auto takes_values = [](std::string_view name) { return name != "ProjectionExpression"; };
-  if (expressions.empty() && FindIn(json_, kNames) != nullptr) {
+  if (expressions.empty() && FindNonNull(json_, kNames) != nullptr) {
     Fail("ExpressionAttributeNames can only be specified when using expressions");
   }
   if (std::none_of(expressions.begin(), expressions.end(), takes_values) &&
-      FindIn(json_, kValues) != nullptr) {
+      FindNonNull(json_, kValues) != nullptr) {
     Fail("ExpressionAttributeValues can only be specified when using expressions");
   }
 }
 
-void Parts::ReadPlaceholders() {
+void ItemRequestParser::ReadPlaceholders() {
   std::map<std::string, std::string> names;
-  if (const Json* json = FindIn(json_, kNames)) {
+  if (const Json* json = FindNonNull(json_, kNames)) {
     for (const JsonMember& member : json->As<JsonObject>()->members) {
       names[member.name] = *member.value.As<std::string>();
     }
@@ -227,12 +230,12 @@ void Parts::ReadPlaceholders() {
     }
   }
   values::Map values;
-  if (const Json* json = FindIn(json_, kValues)) {
+  if (const Json* json = FindNonNull(json_, kValues)) {
     for (const JsonMember& member : json->As<JsonObject>()->members) {
-      Result<values::Value> value = ValueFromJson(member.value, WordingOf(layer_));
+      Result<values::Value> value = ValueFromJson(member.value, MessageStyleOf(kind_));
       if (!value.ok()) {
         return Fail(
-            IsOlder(layer_)
+            UsesOlderMessages(kind_)
                 ? fmt::format("ExpressionAttributeValues contains invalid value: {} for key {}",
                               value.error().message, member.name)
                 : value.error().message);
@@ -251,7 +254,7 @@ void Parts::ReadPlaceholders() {
 }
 
 template <typename T>
-T Parts::Taken(Result<T>&& result) {
+T ItemRequestParser::ValueOrFail(Result<T>&& result) {
   if (!result.ok()) {
     Fail(result.error().message);
     return {};
@@ -259,74 +262,75 @@ T Parts::Taken(Result<T>&& result) {
   return std::move(*result);
 }
 
-std::optional<expression::Condition> Parts::Condition(std::string_view parameter) {
-  if (!fault_.empty()) {
+std::optional<expression::Condition> ItemRequestParser::ParseCondition(std::string_view parameter) {
+  if (!error_.empty()) {
     return {};
   }
-  if (const Json* text = FindIn(json_, parameter)) {
-    return Taken(expression::ParseCondition(parameter, *text->As<std::string>(), substitutions_));
+  if (const Json* text = FindNonNull(json_, parameter)) {
+    return ValueOrFail(
+        expression::ParseCondition(parameter, *text->As<std::string>(), substitutions_));
   }
-  return layer_ == Layer::kTransaction
+  return kind_ == OperationKind::kTransaction
              ? std::nullopt
-             : Taken(
-                   LegacyCondition(json_, BeforeExpressions(parameter, layer_), WordingOf(layer_)));
+             : ValueOrFail(LegacyCondition(json_, LegacyParameterFor(parameter, kind_),
+                                           MessageStyleOf(kind_)));
 }
 
-expression::Update Parts::Update() {
-  if (!fault_.empty()) {
+expression::Update ItemRequestParser::ParseUpdate() {
+  if (!error_.empty()) {
     return {};
   }
-  if (const Json* text = FindIn(json_, "UpdateExpression")) {
-    return Taken(expression::ParseUpdate(*text->As<std::string>(), substitutions_));
+  if (const Json* text = FindNonNull(json_, "UpdateExpression")) {
+    return ValueOrFail(expression::ParseUpdate(*text->As<std::string>(), substitutions_));
   }
-  return Taken(LegacyUpdate(json_));
+  return ValueOrFail(LegacyUpdate(json_));
 }
 
-std::optional<std::vector<expression::Path>> Parts::Projection() {
-  if (!fault_.empty()) {
+std::optional<std::vector<expression::Path>> ItemRequestParser::ParseProjection() {
+  if (!error_.empty()) {
     return {};
   }
-  if (const Json* text = FindIn(json_, "ProjectionExpression")) {
-    return Taken(expression::ParseProjection(*text->As<std::string>(), substitutions_));
+  if (const Json* text = FindNonNull(json_, "ProjectionExpression")) {
+    return ValueOrFail(expression::ParseProjection(*text->As<std::string>(), substitutions_));
   }
-  return layer_ == Layer::kTransaction ? std::nullopt : Taken(LegacyProjection(json_));
+  return kind_ == OperationKind::kTransaction ? std::nullopt : ValueOrFail(LegacyProjection(json_));
 }
 
-void Parts::EndExpressions() {
+void ItemRequestParser::CheckAllPlaceholdersUsed() {
   const Status used = substitutions_.CheckAllUsed();
-  if (!used && !Present(kExpressions, json_).empty()) {
+  if (!used && !PresentParameters(kExpressions, json_).empty()) {
     Fail(used.error().message);
   }
 }
 
-values::Map Parts::Key(std::string_view parameter) {
-  return Attributes(FindIn(json_, parameter));
+values::Map ItemRequestParser::ParseKey(std::string_view parameter) {
+  return ParseAttributes(FindNonNull(json_, parameter));
 }
 
-std::vector<values::Map> Parts::Keys() {
+std::vector<values::Map> ItemRequestParser::ParseKeys() {
   std::vector<values::Map> keys;
-  if (const Json* list = FindIn(json_, "Keys")) {
+  if (const Json* list = FindNonNull(json_, "Keys")) {
     for (const Json& key : *list->As<JsonArray>()) {
-      keys.push_back(Attributes(&key));
+      keys.push_back(ParseAttributes(&key));
     }
   }
   return keys;
 }
 
-values::Map Parts::NewItem() {
+values::Map ItemRequestParser::ParseItem() {
   const std::size_t others = bytes_;
-  values::Map item = Attributes(FindIn(json_, "Item"));
-  if (bytes_ - others > values::kItemBytesMax && fault_.empty()) {
-    fault_ = "Item size has exceeded the maximum allowed size";
+  values::Map item = ParseAttributes(FindNonNull(json_, "Item"));
+  if (bytes_ - others > values::kItemBytesMax && error_.empty()) {
+    error_ = "Item size has exceeded the maximum allowed size";
   }
   return item;
 }
 
-values::Map Parts::Attributes(const Json* json) {
-  if (json == nullptr || !fault_.empty()) {
+values::Map ItemRequestParser::ParseAttributes(const Json* json) {
+  if (json == nullptr || !error_.empty()) {
     return {};
   }
-  values::Map item = Taken(ItemFromJson(*json->As<JsonObject>(), WordingOf(layer_)));
+  values::Map item = ValueOrFail(ItemFromJson(*json->As<JsonObject>(), MessageStyleOf(kind_)));
   bytes_ += values::SizeOf(item);
   return item;
 }

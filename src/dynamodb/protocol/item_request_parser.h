@@ -1,5 +1,5 @@
-// What the requests about items have in common: what they want to be told, and the items, keys and
-// expressions in them, checked in DynamoDB's order and with its words.
+// Parses the members that item operations share: response options, items, keys and expressions.
+// They are validated in DynamoDB's order and with its messages.
 #pragma once
 
 #include <cstddef>
@@ -21,70 +21,74 @@ namespace holdfast::dynamodb {
 
 // ---- Members that are checked before all others.
 
-// TableName, also from an ARN. Only the first fault of it counts.
-std::string TableOf(const Members& members);
+// Returns TableName, which may be an ARN. It records at most one violation.
+std::string ReadTableName(const MemberReader& members);
 
-enum class Capacity { kNone, kTotal, kIndexes };
-Capacity CapacityOf(const Members& members);
-// ReturnItemCollectionMetrics=SIZE.
-bool WantsCollection(const Members& members);
-// ReturnValuesOnConditionCheckFailure=ALL_OLD.
-bool WantsItemOfFailure(const Members& members);
-void CheckConditionalOperator(const Members& members);
+// The values of ReturnConsumedCapacity.
+enum class CapacityDetail { kNone, kTotal, kIndexes };
+CapacityDetail ReadCapacityDetail(const MemberReader& members);
+// Returns whether ReturnItemCollectionMetrics is SIZE.
+bool WantsCollectionMetrics(const MemberReader& members);
+// Returns whether ReturnValuesOnConditionCheckFailure is ALL_OLD.
+bool WantsItemOnFailure(const MemberReader& members);
+void CheckConditionalOperator(const MemberReader& members);
 
 // ---- Items, keys and expressions.
 
-// Which words an operation has for what is wrong with them.
-enum class Layer {
-  kWrite,        // of one item: in the envelope "1 validation error detected: "
+// DynamoDB words the same error differently in these groups of operations.
+enum class OperationKind {
+  kWrite,        // Single writes prefix errors with "1 validation error detected: ".
   kRead,         // GetItem, BatchGetItem, Query
   kBulk,         // BatchWriteItem, Scan
-  kTransaction,  // names and values may be there without an expression
+  kTransaction,  // Transactions allow placeholders without an expression.
 };
 
-// Notes, with the faults of the members, which of these parts have a wrong JSON type.
-void NotePartTypes(const Members& members);
+// Records a type error if an item, key, expression or legacy parameter has the wrong JSON type.
+void CheckItemParameterTypes(const MemberReader& members);
 
-// Of one request, or of one action, whose types are right. The first fault sticks: whatever is read
-// after it is empty, so that only Refusal has to be looked at.
-class Parts {
+// Parses one request, or one action of a batch or transaction. CheckItemParameterTypes must have
+// accepted it. After the first error, all methods return empty results, so the caller only needs to
+// check Rejection at the end.
+class ItemRequestParser {
  public:
-  // The JSON must outlive it.
-  Parts(const JsonObject& json, Layer layer);
+  // `json` must outlive the parser.
+  ItemRequestParser(const JsonObject& json, OperationKind kind);
 
-  // Expressions come first, or what the parameters from before expressions say instead. Nothing:
-  // there is none.
-  std::optional<expression::Condition> Condition(std::string_view parameter);
-  expression::Update Update();
-  std::optional<std::vector<expression::Path>> Projection();
-  // Behind them: whether all names and values were used.
-  void EndExpressions();
+  // These parse an expression or, if it is absent, the corresponding legacy parameter. They return
+  // nullopt or an empty update if both are absent. Call them before parsing keys and items.
+  std::optional<expression::Condition> ParseCondition(std::string_view parameter);
+  expression::Update ParseUpdate();
+  std::optional<std::vector<expression::Path>> ParseProjection();
+  // Call this after the last expression. It fails if a placeholder was not used.
+  void CheckAllPlaceholdersUsed();
 
-  values::Map Key(std::string_view parameter = "Key");
-  std::vector<values::Map> Keys();  // of BatchGetItem
-  // The `Item` that is to be put.
-  values::Map NewItem();
+  values::Map ParseKey(std::string_view parameter = "Key");
+  std::vector<values::Map> ParseKeys();  // for BatchGetItem
+  // Parses the `Item` of a put and checks its size.
+  values::Map ParseItem();
 
+  // Records a validation error, unless there already is one.
   void Fail(std::string_view message);
-  std::optional<Reply> Refusal() const;
+  // Returns the response for the first error, or nullopt if there is none.
+  std::optional<ApiResponse> Rejection() const;
 
-  // Of all items, keys and values that were read, as DynamoDB counts them.
+  // Returns the total size of the parsed items, keys and values, as DynamoDB counts it.
   std::size_t bytes() const { return bytes_; }
 
  private:
-  void CheckMixture(const std::vector<std::string_view>& expressions);
+  void CheckLegacyNotMixed(const std::vector<std::string_view>& expressions);
   void CheckPlaceholders(const std::vector<std::string_view>& expressions);
   void ReadPlaceholders();
-  values::Map Attributes(const Json* json);
-  // The value, or what is wrong is noted and there is an empty one.
+  values::Map ParseAttributes(const Json* json);
+  // Returns the value, or records the error and returns an empty value.
   template <typename T>
-  T Taken(Result<T>&& result);
+  T ValueOrFail(Result<T>&& result);
 
   const JsonObject& json_;
-  Layer layer_;
+  OperationKind kind_;
   expression::Substitutions substitutions_;
   std::size_t bytes_ = 0;
-  std::string fault_;
+  std::string error_;
 };
 
 }  // namespace holdfast::dynamodb

@@ -1,3 +1,4 @@
+// Writes consumed capacity and item collection metrics, and formats keys for the log.
 #include "dynamodb/protocol/item_responses.h"
 
 #include <algorithm>
@@ -14,7 +15,7 @@
 namespace holdfast::dynamodb {
 namespace {
 
-void WriteUnits(std::string_view name, items::HalfUnits units, JsonWriter& out) {
+void WriteCapacityUnits(std::string_view name, items::HalfUnits units, JsonWriter& out) {
   out.Name(name);
   out.Raw(std::to_string(units / 2) + (units % 2 == 0 ? ".0" : ".5"));
 }
@@ -29,28 +30,29 @@ void WriteIndexes(std::string_view name, const std::map<std::string, items::Half
   for (const auto& [index, units] : indexes) {
     out.Name(index);
     out.BeginObject();
-    WriteUnits("CapacityUnits", units, out);
+    WriteCapacityUnits("CapacityUnits", units, out);
     out.EndObject();
   }
   out.EndObject();
 }
 
-void WriteTableCapacity(const items::Consumed& consumed, Capacity capacity, bool transaction,
-                        JsonWriter& out) {
+void WriteTableCapacity(const items::ConsumedCapacity& consumed, CapacityDetail capacity,
+                        bool transaction, JsonWriter& out) {
   out.BeginObject();
   out.Name("TableName");
   out.String(consumed.table);
-  WriteUnits("CapacityUnits", consumed.total(), out);
+  WriteCapacityUnits("CapacityUnits", consumed.total(), out);
   if (transaction) {
-    WriteUnits(consumed.writes ? "WriteCapacityUnits" : "ReadCapacityUnits", consumed.total(), out);
+    WriteCapacityUnits(consumed.writes ? "WriteCapacityUnits" : "ReadCapacityUnits",
+                       consumed.total(), out);
   }
-  if (capacity == Capacity::kIndexes) {
+  if (capacity == CapacityDetail::kIndexes) {
     out.Name("Table");
     out.BeginObject();
-    WriteUnits("CapacityUnits", consumed.of_table, out);
+    WriteCapacityUnits("CapacityUnits", consumed.table_units, out);
     out.EndObject();
-    WriteIndexes("LocalSecondaryIndexes", consumed.of_local, out);
-    WriteIndexes("GlobalSecondaryIndexes", consumed.of_global, out);
+    WriteIndexes("LocalSecondaryIndexes", consumed.local_index_units, out);
+    WriteIndexes("GlobalSecondaryIndexes", consumed.global_index_units, out);
   }
   out.EndObject();
 }
@@ -60,7 +62,7 @@ void AppendKeyValue(const values::Value& value, std::string& out) {
   if (const auto* text = value.As<std::string>()) {
     json.String(*text);
   } else if (const auto* number = value.As<values::Decimal>()) {
-    json.Raw(number->Text());
+    json.Raw(number->ToString());
   } else if (const auto* binary = value.As<values::Binary>()) {
     json.String(absl::Base64Escape(binary->bytes));
   }
@@ -78,8 +80,8 @@ void WritePartition(const values::Map& partition, JsonWriter& out) {
 
 }  // namespace
 
-void AddTo(AllConsumed& sums, const items::Consumed& consumed) {
-  const auto same = std::find_if(sums.begin(), sums.end(), [&](const items::Consumed& sum) {
+void AddConsumed(ConsumedByTable& sums, const items::ConsumedCapacity& consumed) {
+  const auto same = std::find_if(sums.begin(), sums.end(), [&](const items::ConsumedCapacity& sum) {
     return sum.table == consumed.table;
   });
   if (same == sums.end()) {
@@ -89,30 +91,31 @@ void AddTo(AllConsumed& sums, const items::Consumed& consumed) {
   }
 }
 
-items::HalfUnits TotalOf(const AllConsumed& sums) {
+items::HalfUnits TotalUnits(const ConsumedByTable& sums) {
   items::HalfUnits total = 0;
-  for (const items::Consumed& consumed : sums) {
+  for (const items::ConsumedCapacity& consumed : sums) {
     total += consumed.total();
   }
   return total;
 }
 
-void WriteConsumed(const items::Consumed& consumed, Capacity capacity, JsonWriter& out) {
-  if (capacity != Capacity::kNone) {
+void WriteConsumed(const items::ConsumedCapacity& consumed, CapacityDetail capacity,
+                   JsonWriter& out) {
+  if (capacity != CapacityDetail::kNone) {
     out.Name("ConsumedCapacity");
     WriteTableCapacity(consumed, capacity, false, out);
   }
 }
 
-void WriteConsumed(const AllConsumed& consumed, Capacity capacity, bool transaction,
+void WriteConsumed(const ConsumedByTable& consumed, CapacityDetail capacity, bool transaction,
                    JsonWriter& out) {
-  if (capacity == Capacity::kNone) {
+  if (capacity == CapacityDetail::kNone) {
     return;
   }
   out.Name("ConsumedCapacity");
   out.BeginArray();
-  for (const items::Consumed& of_table : consumed) {
-    WriteTableCapacity(of_table, capacity, transaction, out);
+  for (const items::ConsumedCapacity& table_units : consumed) {
+    WriteTableCapacity(table_units, capacity, transaction, out);
   }
   out.EndArray();
 }
@@ -130,19 +133,19 @@ values::Map KeyOf(const items::Action& action, const items::Table* table) {
                     action);
 }
 
-void Collections::Add(const items::Action& action) {
-  const items::Table* table = store_.FindTable(items::TableOf(action));
-  const bool counts =
+void ItemCollectionMetrics::Add(const items::Action& action) {
+  const items::Table* table = store_.FindTable(items::TableNameOf(action));
+  const bool has_local_index =
       table != nullptr && std::any_of(table->indexes.begin(), table->indexes.end(),
                                       [](const items::Index& index) { return index.local; });
-  if (!counts) {
+  if (!has_local_index) {
     return;
   }
   const std::string& name = table->key.partition.name;
   const values::Map key = KeyOf(action, table);
   const values::Value* value = key.Find(name);
   if (value == nullptr) {
-    return;  // a repetition, from before the table was made anew
+    return;  // This is a replayed transaction, and the table has been recreated with another key.
   }
   const values::Map partition = {{name, *value}};
   std::vector<values::Map>& partitions = partitions_[table->name];
@@ -151,14 +154,14 @@ void Collections::Add(const items::Action& action) {
   }
 }
 
-void Collections::WriteOne(JsonWriter& out) const {
+void ItemCollectionMetrics::WriteOne(JsonWriter& out) const {
   if (!partitions_.empty()) {
     out.Name("ItemCollectionMetrics");
     WritePartition(partitions_.begin()->second.front(), out);
   }
 }
 
-void Collections::WriteAll(JsonWriter& out) const {
+void ItemCollectionMetrics::WriteAll(JsonWriter& out) const {
   if (partitions_.empty()) {
     return;
   }
@@ -175,7 +178,7 @@ void Collections::WriteAll(JsonWriter& out) const {
   out.EndObject();
 }
 
-std::string KeyText(const values::Map& key) {
+std::string FormatKey(const values::Map& key) {
   std::string text;
   for (const values::Attribute& attribute : key) {
     text += text.empty() ? "" : ",";
@@ -186,10 +189,10 @@ std::string KeyText(const values::Map& key) {
   return text;
 }
 
-Reply Concerning(Reply&& reply, const std::string& table, const values::Map& key) {
-  reply.table = table;
-  reply.key = KeyText(key);
-  return std::move(reply);
+ApiResponse WithTarget(ApiResponse&& response, const std::string& table, const values::Map& key) {
+  response.table = table;
+  response.key = FormatKey(key);
+  return std::move(response);
 }
 
 }  // namespace holdfast::dynamodb

@@ -1,5 +1,5 @@
-// What the operations on items answer beside the items: consumed capacity, item collections, and
-// what it was about.
+// The parts of responses that item operations share: consumed capacity, item collection metrics,
+// and the table and key for the request log.
 #pragma once
 
 #include <map>
@@ -14,38 +14,43 @@
 
 namespace holdfast::dynamodb {
 
-// One for each table.
-using AllConsumed = std::vector<items::Consumed>;
-void AddTo(AllConsumed& sums, const items::Consumed& consumed);
-items::HalfUnits TotalOf(const AllConsumed& sums);
+// The consumed capacity of a request, with one entry per table.
+using ConsumedByTable = std::vector<items::ConsumedCapacity>;
+void AddConsumed(ConsumedByTable& sums, const items::ConsumedCapacity& consumed);
+items::HalfUnits TotalUnits(const ConsumedByTable& sums);
 
-// The member ConsumedCapacity, if it was asked for.
-void WriteConsumed(const items::Consumed& consumed, Capacity capacity, JsonWriter& out);
-// `transaction`: reads and writes are told apart.
-void WriteConsumed(const AllConsumed& consumed, Capacity capacity, bool transaction,
+// Writes the member ConsumedCapacity, unless `capacity` is kNone.
+void WriteConsumed(const items::ConsumedCapacity& consumed, CapacityDetail capacity,
+                   JsonWriter& out);
+// If `transaction` is true, each entry also has ReadCapacityUnits or WriteCapacityUnits.
+void WriteConsumed(const ConsumedByTable& consumed, CapacityDetail capacity, bool transaction,
                    JsonWriter& out);
 
-// The key attributes of the item that is written. Null: there is no such table, and no key.
+// Returns the key attributes of the item that the action writes, or an empty map if `table` is
+// null.
 values::Map KeyOf(const items::Action& action, const items::Table* table);
 
-// The member ItemCollectionMetrics: items with the same partition key, in tables with local
-// indexes. Their size is not limited here, and always said to be below a gigabyte.
-class Collections {
+// Builds the member ItemCollectionMetrics. An item collection is the items with one partition key
+// in a table with a local index. Its size is not limited here, and is always reported as below 1
+// GB.
+class ItemCollectionMetrics {
  public:
-  explicit Collections(const items::Store& store) : store_(store) {}
+  explicit ItemCollectionMetrics(const items::Store& store) : store_(store) {}
+  // Adds the collection that the action writes to, if its table has a local index.
   void Add(const items::Action& action);
-  // Of one action, or by table.
+  // WriteOne writes the form for a single write, and WriteAll the form that is grouped by table.
   void WriteOne(JsonWriter& out) const;
   void WriteAll(JsonWriter& out) const;
 
  private:
   const items::Store& store_;
-  std::map<std::string, std::vector<values::Map>> partitions_;  // by table, each once
+  // The distinct partition keys of each table.
+  std::map<std::string, std::vector<values::Map>> partitions_;
 };
 
-// For the log and for rules of faults: a key such as `p="a",s=1`, and a reply that says what it was
-// about.
-std::string KeyText(const values::Map& key);
-Reply Concerning(Reply&& reply, const std::string& table, const values::Map& key);
+// Formats a key for the request log and for fault rules, such as `p="a",s=1`.
+std::string FormatKey(const values::Map& key);
+// Records the table and key in the response, for the request log.
+ApiResponse WithTarget(ApiResponse&& response, const std::string& table, const values::Map& key);
 
 }  // namespace holdfast::dynamodb

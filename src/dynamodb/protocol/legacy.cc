@@ -1,3 +1,4 @@
+// Converts DynamoDB's legacy parameters to conditions, updates and projections.
 #include "dynamodb/protocol/legacy.h"
 
 #include <algorithm>
@@ -24,33 +25,33 @@ using Values = std::vector<Value>;
 
 constexpr std::size_t kNameBytesMax = 65'535;
 
-Error RefuseLegacy(std::string message) {
+Error LegacyError(std::string message) {
   return InvalidArgument({}, {}, std::move(message));
 }
 template <typename... Args>
-Error InvalidLegacy(fmt::format_string<Args...> format, Args&&... args) {
-  return RefuseLegacy("One or more parameter values were invalid: " +
-                      fmt::format(format, std::forward<Args>(args)...));
+Error InvalidLegacyParameter(fmt::format_string<Args...> format, Args&&... args) {
+  return LegacyError("One or more parameter values were invalid: " +
+                     fmt::format(format, std::forward<Args>(args)...));
 }
 
 // ---- JSON.
 
-// Null: absent, null or of another type.
+// Returns null if the member is absent, null or of another type.
 template <typename T>
 const T* FindMember(const JsonObject& object, std::string_view name) {
   const Json* const json = object.Find(name);
   return json == nullptr ? nullptr : json->As<T>();
 }
 
-// By the names of attributes, each once.
+// The entries of a legacy parameter, keyed by attribute name.
 using Entries = std::map<std::string_view, const JsonObject*>;
 
-Result<Entries> EntriesOf(const JsonObject& request, std::string_view parameter) {
+Result<Entries> ReadEntries(const JsonObject& request, std::string_view parameter) {
   Entries entries;
   if (const auto* const object = FindMember<JsonObject>(request, parameter)) {
     for (const JsonMember& member : object->members) {
       if (member.name.empty() || member.name.size() > kNameBytesMax) {
-        return InvalidLegacy("An attribute name has 1 to {} bytes", kNameBytesMax);
+        return InvalidLegacyParameter("An attribute name has 1 to {} bytes", kNameBytesMax);
       }
       if (const auto* const entry = member.value.As<JsonObject>()) {
         entries[member.name] = entry;
@@ -60,11 +61,11 @@ Result<Entries> EntriesOf(const JsonObject& request, std::string_view parameter)
   return entries;
 }
 
-Result<Values> ValuesOf(const JsonArray& list, Wording wording) {
+Result<Values> ReadValues(const JsonArray& list, MessageStyle style) {
   Values values;
   values.reserve(list.size());
   for (const Json& json : list) {
-    Result<Value> value = ValueFromJson(json, wording);
+    Result<Value> value = ValueFromJson(json, style);
     if (!value) {
       return value.error();
     }
@@ -88,9 +89,9 @@ bool IsAny(Type /*type*/) {
   return true;
 }
 
-template <Comparison how>
+template <Comparison kOp>
 Condition Compare(Path path, Values& values) {
-  return {expression::Compare{how, {std::move(path)}, {std::move(values[0])}}};
+  return {expression::Compare{kOp, {std::move(path)}, {std::move(values[0])}}};
 }
 template <bool wanted>
 Condition Exists(Path path, Values& /*values*/) {
@@ -102,11 +103,11 @@ Condition BeginsWith(Path path, Values& values) {
 Condition Contains(Path path, Values& values) {
   return {expression::Contains{{std::move(path)}, {std::move(values[0])}}};
 }
-// False without the attribute, as CONTAINS is.
+// Like CONTAINS, this is false if the attribute is missing.
 Condition NotContains(Path path, Values& values) {
   Condition exists = Exists<true>(path, values);
   return {
-      expression::All{{std::move(exists), {expression::Not{{Contains(std::move(path), values)}}}}}};
+      expression::And{{std::move(exists), {expression::Not{{Contains(std::move(path), values)}}}}}};
 }
 Condition In(Path path, Values& values) {
   expression::In in{{std::move(path)}, {}};
@@ -121,9 +122,9 @@ Condition Between(Path path, Values& values) {
 
 struct Operator {
   std::string_view name;
-  std::size_t least;  // values
-  std::size_t most;
-  bool (*takes)(Type);
+  std::size_t values_min;
+  std::size_t values_max;
+  bool (*accepts_type)(Type);
   bool for_keys;
   Condition (*make)(Path, Values&);
 };
@@ -132,9 +133,9 @@ constexpr std::array kOperators = {
     Operator{"EQ", 1, 1, IsAny, true, Compare<Comparison::kEqual>},
     Operator{"NE", 1, 1, IsAny, false, Compare<Comparison::kNotEqual>},
     Operator{"LT", 1, 1, HasOrder, true, Compare<Comparison::kLess>},
-    Operator{"LE", 1, 1, HasOrder, true, Compare<Comparison::kAtMost>},
+    Operator{"LE", 1, 1, HasOrder, true, Compare<Comparison::kLessOrEqual>},
     Operator{"GT", 1, 1, HasOrder, true, Compare<Comparison::kGreater>},
-    Operator{"GE", 1, 1, HasOrder, true, Compare<Comparison::kAtLeast>},
+    Operator{"GE", 1, 1, HasOrder, true, Compare<Comparison::kGreaterOrEqual>},
     Operator{"BEGINS_WITH", 1, 1, HasBytes, true, BeginsWith},
     Operator{"BETWEEN", 2, 2, HasOrder, true, Between},
     Operator{"IN", 1, kMany, HasOrder, false, In},
@@ -145,61 +146,62 @@ constexpr std::array kOperators = {
 };
 
 Status CheckValues(const Operator& op, const Values& values) {
-  if (values.size() < op.least || values.size() > op.most) {
-    return InvalidLegacy("Invalid number of argument(s) for the {} ComparisonOperator", op.name);
+  if (values.size() < op.values_min || values.size() > op.values_max) {
+    return InvalidLegacyParameter("Invalid number of argument(s) for the {} ComparisonOperator",
+                                  op.name);
   }
   if (values.empty()) {
     return {};
   }
   const Type type = values.front().type();
-  if (!op.takes(type)) {
-    return InvalidLegacy("ComparisonOperator {} is not valid for {} AttributeValue type", op.name,
-                         values::TypeName(type));
+  if (!op.accepts_type(type)) {
+    return InvalidLegacyParameter("ComparisonOperator {} is not valid for {} AttributeValue type",
+                                  op.name, values::TypeName(type));
   }
   if (std::any_of(values.begin(), values.end(),
                   [type](const Value& value) { return value.type() != type; })) {
-    return InvalidLegacy("AttributeValues inside AttributeValueList must be of same type");
+    return InvalidLegacyParameter("AttributeValues inside AttributeValueList must be of same type");
   }
   if (op.make == Between && std::is_gt(*values::Compare(values[0], values[1]))) {
-    return InvalidLegacy(
+    return InvalidLegacyParameter(
         "The BETWEEN condition was provided a range where the lower bound is greater than the "
         "upper bound");
   }
   return {};
 }
 
-Result<Condition> Compared(std::string_view attribute, std::string_view name, Values values,
-                           bool for_keys) {
+Result<Condition> MakeComparison(std::string_view attribute, std::string_view name, Values values,
+                                 bool for_keys) {
   const auto* const op = std::find_if(kOperators.begin(), kOperators.end(),
                                       [name](const Operator& one) { return one.name == name; });
   if (op == kOperators.end()) {
-    return InvalidLegacy("Invalid comparison operator");
+    return InvalidLegacyParameter("Invalid comparison operator");
   }
   if (const Status status = CheckValues(*op, values); !status) {
     return status.error();
   }
   if (for_keys && !op->for_keys) {
-    return InvalidLegacy("Attempted conditional constraint is not an indexable operation");
+    return InvalidLegacyParameter("Attempted conditional constraint is not an indexable operation");
   }
   return op->make({std::string(attribute), {}}, values);
 }
 
 // ---- Entries.
 
-std::string_view OperatorOf(const JsonObject& entry) {
+std::string_view ReadOperatorName(const JsonObject& entry) {
   const auto* const name = FindMember<std::string>(entry, "ComparisonOperator");
   return name == nullptr ? std::string_view() : std::string_view(*name);
 }
 
-// Of KeyConditions, QueryFilter and ScanFilter.
-Result<Condition> FilterOf(std::string_view attribute, const JsonObject& entry, Wording wording,
-                           bool for_keys) {
+// Converts one entry of KeyConditions, QueryFilter or ScanFilter.
+Result<Condition> ReadFilter(std::string_view attribute, const JsonObject& entry,
+                             MessageStyle style, bool for_keys) {
   const auto* const list = FindMember<JsonArray>(entry, "AttributeValueList");
-  Result<Values> values = list == nullptr ? Values() : ValuesOf(*list, wording);
+  Result<Values> values = list == nullptr ? Values() : ReadValues(*list, style);
   if (!values) {
     return values.error();
   }
-  return Compared(attribute, OperatorOf(entry), std::move(*values), for_keys);
+  return MakeComparison(attribute, ReadOperatorName(entry), std::move(*values), for_keys);
 }
 
 Status CheckExpected(std::string_view attribute, const JsonObject& entry) {
@@ -208,68 +210,69 @@ Status CheckExpected(std::string_view attribute, const JsonObject& entry) {
   const bool* const exists = FindMember<bool>(entry, "Exists");
   const auto* const op = FindMember<std::string>(entry, "ComparisonOperator");
   if (has_value && has_list) {
-    return InvalidLegacy("Value and AttributeValueList cannot be used together for Attribute: {}",
-                         attribute);
+    return InvalidLegacyParameter(
+        "Value and AttributeValueList cannot be used together for Attribute: {}", attribute);
   }
   if (op != nullptr) {
     if (exists != nullptr) {
-      return InvalidLegacy(
+      return InvalidLegacyParameter(
           "Exists and ComparisonOperator cannot be used together for Attribute: {}", attribute);
     }
     if (!has_value && !has_list && *op != "NULL" && *op != "NOT_NULL") {
-      return InvalidLegacy(
+      return InvalidLegacyParameter(
           "Value or AttributeValueList must be used with ComparisonOperator: {} for Attribute: {}",
           *op, attribute);
     }
     return {};
   }
   if (has_list) {
-    return InvalidLegacy(
+    return InvalidLegacyParameter(
         "AttributeValueList can only be used with a ComparisonOperator for Attribute: {}",
         attribute);
   }
   if (exists != nullptr && !*exists) {
     return has_value
-               ? Status(InvalidLegacy("Value cannot be used when Exists is false for Attribute: {}",
-                                      attribute))
+               ? Status(InvalidLegacyParameter(
+                     "Value cannot be used when Exists is false for Attribute: {}", attribute))
                : Status();
   }
-  return has_value
-             ? Status()
-             : Status(InvalidLegacy("Value must be provided when Exists is {} for Attribute: {}",
-                                    exists == nullptr ? "null" : "true", attribute));
+  return has_value ? Status()
+                   : Status(InvalidLegacyParameter(
+                         "Value must be provided when Exists is {} for Attribute: {}",
+                         exists == nullptr ? "null" : "true", attribute));
 }
 
-Result<Condition> ExpectedOf(std::string_view attribute, const JsonObject& entry, Wording wording) {
+Result<Condition> ReadExpected(std::string_view attribute, const JsonObject& entry,
+                               MessageStyle style) {
   if (const Status status = CheckExpected(attribute, entry); !status) {
     return status.error();
   }
-  const std::string_view op = OperatorOf(entry);
+  const std::string_view op = ReadOperatorName(entry);
   if (FindMember<JsonObject>(entry, "Value") != nullptr) {
-    Result<Values> values = ValuesOf({*entry.Find("Value")}, wording);
-    return values ? Compared(attribute, op.empty() ? "EQ" : op, std::move(*values), false)
+    Result<Values> values = ReadValues({*entry.Find("Value")}, style);
+    return values ? MakeComparison(attribute, op.empty() ? "EQ" : op, std::move(*values), false)
                   : values.error();
   }
   return op.empty() ? Condition{expression::Exists{{std::string(attribute), {}}, false}}
-                    : FilterOf(attribute, entry, wording, false);
+                    : ReadFilter(attribute, entry, style, false);
 }
 
 Status CheckOperatorOfEntries(const JsonObject& request, std::size_t entries) {
   if (FindMember<std::string>(request, "ConditionalOperator") == nullptr || entries > 1) {
     return {};
   }
-  return RefuseLegacy(entries == 0
-                          ? "ConditionalOperator cannot be used without Filter or Expected"
-                          : "ConditionalOperator can only be used when Filter or Expected has "
-                            "two or more elements");
+  return LegacyError(entries == 0
+                         ? "ConditionalOperator cannot be used without Filter or Expected"
+                         : "ConditionalOperator can only be used when Filter or Expected has "
+                           "two or more elements");
 }
 
-Status AddUpdate(std::string_view attribute, const JsonObject& entry, Wording wording,
+Status AddUpdate(std::string_view attribute, const JsonObject& entry, MessageStyle style,
                  expression::Update& update) {
   const auto* const text = FindMember<std::string>(entry, "Action");
   const std::string_view action = text == nullptr ? "PUT" : std::string_view(*text);
   if (action != "PUT" && action != "ADD" && action != "DELETE") {
-    return RefuseLegacy(
+    return LegacyError(
         fmt::format("Value '{}' at 'attributeUpdates.{}.member.action' failed to satisfy "
                     "constraint: Member must satisfy enum value set: [ADD, DELETE, PUT]",
                     action, attribute));
@@ -278,12 +281,13 @@ Status AddUpdate(std::string_view attribute, const JsonObject& entry, Wording wo
   const Json* const json = entry.Find("Value");
   if (json == nullptr || json->As<JsonObject>() == nullptr) {
     if (action != "DELETE") {
-      return InvalidLegacy("Only DELETE action is allowed when no attribute value is specified");
+      return InvalidLegacyParameter(
+          "Only DELETE action is allowed when no attribute value is specified");
     }
     update.remove.push_back(std::move(path));
     return {};
   }
-  Result<Value> value = ValueFromJson(*json, wording);
+  Result<Value> value = ValueFromJson(*json, style);
   if (!value) {
     return value.error();
   }
@@ -294,13 +298,14 @@ Status AddUpdate(std::string_view attribute, const JsonObject& entry, Wording wo
     update.set.push_back({std::move(path), {std::move(*value)}});
   } else if (action == "ADD") {
     if (!is_set && type != Type::kNumber && type != Type::kList) {
-      return InvalidLegacy("ADD action is not supported for the type {}", values::TypeName(type));
+      return InvalidLegacyParameter("ADD action is not supported for the type {}",
+                                    values::TypeName(type));
     }
     update.add.push_back({std::move(path), std::move(*value)});
   } else {
     if (!is_set) {
-      return InvalidLegacy("DELETE action with value is not supported for the type {}",
-                           values::TypeName(type));
+      return InvalidLegacyParameter("DELETE action with value is not supported for the type {}",
+                                    values::TypeName(type));
     }
     update.erase.push_back({std::move(path), std::move(*value)});
   }
@@ -310,9 +315,9 @@ Status AddUpdate(std::string_view attribute, const JsonObject& entry, Wording wo
 }  // namespace
 
 Result<std::optional<Condition>> LegacyCondition(const JsonObject& request,
-                                                 std::string_view parameter, Wording wording) {
+                                                 std::string_view parameter, MessageStyle style) {
   const bool for_keys = parameter == "KeyConditions";
-  const Result<Entries> entries = EntriesOf(request, parameter);
+  const Result<Entries> entries = ReadEntries(request, parameter);
   if (!entries) {
     return entries.error();
   }
@@ -323,8 +328,8 @@ Result<std::optional<Condition>> LegacyCondition(const JsonObject& request,
   std::vector<Condition> parts;
   for (const auto& [attribute, entry] : *entries) {
     Result<Condition> part = parameter == "Expected"
-                                 ? ExpectedOf(attribute, *entry, wording)
-                                 : FilterOf(attribute, *entry, wording, for_keys);
+                                 ? ReadExpected(attribute, *entry, style)
+                                 : ReadFilter(attribute, *entry, style, for_keys);
     if (!part) {
       return part.error();
     }
@@ -334,23 +339,23 @@ Result<std::optional<Condition>> LegacyCondition(const JsonObject& request,
   if (!parts.empty()) {
     const auto* const joined = FindMember<std::string>(request, "ConditionalOperator");
     if (joined != nullptr && *joined == "OR" && !for_keys) {
-      condition = Condition{expression::Any{std::move(parts)}};
+      condition = Condition{expression::Or{std::move(parts)}};
     } else {
-      condition = Condition{expression::All{std::move(parts)}};
+      condition = Condition{expression::And{std::move(parts)}};
     }
   }
   return condition;
 }
 
-Result<expression::Update> LegacyUpdate(const JsonObject& request, Wording wording) {
-  const Result<Entries> entries = EntriesOf(request, "AttributeUpdates");
+Result<expression::Update> LegacyUpdate(const JsonObject& request, MessageStyle style) {
+  const Result<Entries> entries = ReadEntries(request, "AttributeUpdates");
   if (!entries) {
     return entries.error();
   }
   expression::Update update;
   update.legacy = true;
   for (const auto& [attribute, entry] : *entries) {
-    if (const Status status = AddUpdate(attribute, *entry, wording, update); !status) {
+    if (const Status status = AddUpdate(attribute, *entry, style, update); !status) {
       return status.error();
     }
   }
@@ -363,7 +368,7 @@ Result<std::optional<std::vector<Path>>> LegacyProjection(const JsonObject& requ
     return std::optional<std::vector<Path>>();
   }
   if (names->empty()) {
-    return RefuseLegacy(
+    return LegacyError(
         "1 validation error detected: Value '[]' at 'attributesToGet' failed to satisfy "
         "constraint: Member must have length greater than or equal to 1");
   }
@@ -375,10 +380,10 @@ Result<std::optional<std::vector<Path>>> LegacyProjection(const JsonObject& requ
       continue;
     }
     if (name->empty() || name->size() > kNameBytesMax) {
-      return InvalidLegacy("An attribute name has 1 to {} bytes", kNameBytesMax);
+      return InvalidLegacyParameter("An attribute name has 1 to {} bytes", kNameBytesMax);
     }
     if (!seen.insert(*name).second) {
-      return InvalidLegacy("Duplicate value in attribute name: {}", *name);
+      return InvalidLegacyParameter("Duplicate value in attribute name: {}", *name);
     }
     paths.push_back({*name, {}});
   }

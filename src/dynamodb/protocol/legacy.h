@@ -1,6 +1,6 @@
-// The parameters that DynamoDB had before expressions, as what expressions give. Errors are
-// kInvalidArgument, and their message is the text that DynamoDB sends with a ValidationException.
-// Members of a wrong JSON type count as absent.
+// Converts the parameters that DynamoDB had before expressions into the same structures as parsed
+// expressions. Errors are kInvalidArgument with the message of DynamoDB's ValidationException.
+// Members of the wrong JSON type count as absent.
 #pragma once
 
 #include <optional>
@@ -16,15 +16,15 @@
 
 namespace holdfast::dynamodb {
 
-// `parameter`: Expected, QueryFilter, ScanFilter or KeyConditions. ConditionalOperator joins the
-// parts of the first three. Nothing: the request has no such condition.
-Result<std::optional<expression::Condition>> LegacyCondition(const JsonObject& request,
-                                                             std::string_view parameter,
-                                                             Wording wording = Wording::kCurrent);
-// AttributeUpdates.
+// `parameter` is Expected, QueryFilter, ScanFilter or KeyConditions. ConditionalOperator joins the
+// entries of the first three. Returns nullopt if the request has no such condition.
+Result<std::optional<expression::Condition>> LegacyCondition(
+    const JsonObject& request, std::string_view parameter,
+    MessageStyle style = MessageStyle::kCurrent);
+// Converts AttributeUpdates.
 Result<expression::Update> LegacyUpdate(const JsonObject& request,
-                                        Wording wording = Wording::kCurrent);
-// AttributesToGet.
+                                        MessageStyle style = MessageStyle::kCurrent);
+// Converts AttributesToGet. Returns nullopt if it is absent.
 Result<std::optional<std::vector<expression::Path>>> LegacyProjection(const JsonObject& request);
 
 }  // namespace holdfast::dynamodb

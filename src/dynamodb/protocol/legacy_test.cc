@@ -1,3 +1,4 @@
+// Tests the conversion of DynamoDB's legacy parameters.
 #include "dynamodb/protocol/legacy.h"
 
 #include <string>
@@ -26,7 +27,7 @@ struct Case {
   std::string outcome;  // "true", "false" or a message
 };
 
-// Each is the value of the parameter.
+// Evaluates each case as the value of `parameter`.
 void ExpectOutcomes(const std::string& parameter, const std::vector<Case>& cases) {
   for (const Case& one : cases) {
     const auto condition =
@@ -36,7 +37,7 @@ void ExpectOutcomes(const std::string& parameter, const std::vector<Case>& cases
       continue;
     }
     ASSERT_TRUE(condition->has_value()) << one.json;
-    EXPECT_EQ(Holds(**condition, Item()) ? "true" : "false", one.outcome) << one.json;
+    EXPECT_EQ(Matches(**condition, Item()) ? "true" : "false", one.outcome) << one.json;
   }
 }
 
@@ -104,7 +105,7 @@ TEST(Legacy, ComparesAttributesWithValues) {
                                   });
 }
 
-TEST(Legacy, TakesExpectedInBothForms) {
+TEST(Legacy, AcceptsBothFormsOfExpected) {
   const std::string five = R"("Value":{"N":"5"})";
   const std::string list = R"("AttributeValueList":[{"N":"5"}])";
   const std::string eq = R"("ComparisonOperator":"EQ")";
@@ -145,7 +146,7 @@ TEST(Legacy, JoinsWithConditionalOperator) {
   const std::string both = R"("Expected":{"no":{"Exists":false},"five":{"Exists":false}})";
   const auto holds = [](const std::string& json) {
     const auto condition = LegacyCondition(Request(json), "Expected");
-    return condition && condition->has_value() && Holds(**condition, Item());
+    return condition && condition->has_value() && Matches(**condition, Item());
   };
   EXPECT_FALSE(holds("{" + both + "}"));
   EXPECT_FALSE(holds("{" + both + R"(,"ConditionalOperator":"AND"})"));
@@ -185,7 +186,7 @@ TEST(Legacy, UpdatesAttributes) {
   EXPECT_EQ(Apply(*mismatch, item).error().message, "Type mismatch for attribute to update");
 }
 
-TEST(Legacy, RefusesUpdatesThatNoAttributeHas) {
+TEST(Legacy, RejectsInvalidAttributeUpdates) {
   for (const Case& one : std::vector<Case>{
            {R"({})",
             kInvalid + "Only DELETE action is allowed when no attribute value is specified"},

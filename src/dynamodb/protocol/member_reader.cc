@@ -1,3 +1,4 @@
+// Implements typed access to request members, with DynamoDB's error messages.
 #include "dynamodb/protocol/member_reader.h"
 
 #include <algorithm>
@@ -15,10 +16,10 @@ namespace {
 constexpr std::string_view kTableInArn = ":table/";
 
 bool IsName(std::string_view text) {
-  return !text.empty() && std::all_of(text.begin(), text.end(), IsOfName);
+  return !text.empty() && std::all_of(text.begin(), text.end(), IsNameCharacter);
 }
 
-// As Java counts: two units for what lies above U+FFFF.
+// Counts UTF-16 code units, as Java does: a character above U+FFFF counts as two.
 std::size_t Utf16Count(std::string_view utf8) {
   const auto above = [](char c) { return static_cast<unsigned char>(c) >= 0xF0U; };
   return CharacterCount(utf8) +
@@ -36,7 +37,7 @@ std::size_t CharacterCount(std::string_view utf8) {
   return static_cast<std::size_t>(std::count_if(utf8.begin(), utf8.end(), begins));
 }
 
-std::optional<std::string> TableOfArn(std::string_view arn) {
+std::optional<std::string> TableNameFromArn(std::string_view arn) {
   const std::size_t table = arn.find(kTableInArn);
   if (!arn.starts_with("arn:") || table == std::string_view::npos) {
     return std::nullopt;
@@ -49,51 +50,51 @@ std::optional<std::string> TableOfArn(std::string_view arn) {
   return std::string(name);
 }
 
-std::optional<Reply> RequestFaults::Refusal() const {
+std::optional<ApiResponse> RequestErrors::Rejection() const {
   if (!wrong_type.empty()) {
-    return ErrorReply(400, "SerializationException", wrong_type);
+    return ErrorResponse(400, "SerializationException", wrong_type);
   }
   if (const Status valid = constraints.Check(); !valid.ok()) {
-    return ErrorReply(400, "ValidationException", valid.error().message);
+    return ErrorResponse(400, "ValidationException", valid.error().message);
   }
   return std::nullopt;
 }
 
-Members::Members(const JsonObject& object, std::string at, RequestFaults& faults)
-    : object_(&object), at_(std::move(at)), faults_(&faults) {}
+MemberReader::MemberReader(const JsonObject& object, std::string path, RequestErrors& errors)
+    : object_(&object), path_(std::move(path)), errors_(&errors) {}
 
-const Json* Members::Find(std::string_view name) const {
+const Json* MemberReader::Find(std::string_view name) const {
   const Json* value = object_->Find(name);
   return value == nullptr || value->As<std::nullptr_t>() != nullptr ? nullptr : value;
 }
 
-bool Members::Has(std::string_view name) const {
+bool MemberReader::Has(std::string_view name) const {
   return Find(name) != nullptr;
 }
 
-std::string Members::At(std::string_view name) const {
-  std::string at = at_.empty() ? std::string(name) : at_ + "." + std::string(name);
-  char& first = at[at.size() - name.size()];
+std::string MemberReader::PathTo(std::string_view name) const {
+  std::string path = path_.empty() ? std::string(name) : path_ + "." + std::string(name);
+  char& first = path[path.size() - name.size()];
   if (first >= 'A' && first <= 'Z') {
     first = static_cast<char>(first - 'A' + 'a');
   }
-  return at;
+  return path;
 }
 
-void Members::WrongType(std::string text) const {
-  if (faults_->wrong_type.empty()) {
-    faults_->wrong_type = std::move(text);
+void MemberReader::ReportWrongType(std::string text) const {
+  if (errors_->wrong_type.empty()) {
+    errors_->wrong_type = std::move(text);
   }
 }
 
-void Members::WrongType(const Json& value, std::string_view wanted) const {
+void MemberReader::ReportWrongType(const Json& value, std::string_view wanted) const {
   const bool scalar =
       wanted == "String" || wanted == "Long" || wanted == "Integer" || wanted == "Boolean";
   const auto converted = [&](std::string_view token) {
     return scalar ? fmt::format("{} cannot be converted to {}", token, wanted)
                   : std::string("Unexpected field type");
   };
-  WrongType(std::visit(
+  ReportWrongType(std::visit(
       Overloaded{
           [](std::nullptr_t) { return std::string("Unexpected null"); },
           [&](bool flag) { return converted(flag ? "TRUE_VALUE" : "FALSE_VALUE"); },
@@ -114,7 +115,7 @@ void Members::WrongType(const Json& value, std::string_view wanted) const {
       value.data));
 }
 
-std::optional<std::string> Members::Text(std::string_view name) const {
+std::optional<std::string> MemberReader::String(std::string_view name) const {
   const Json* value = Find(name);
   if (value == nullptr) {
     return std::nullopt;
@@ -122,18 +123,19 @@ std::optional<std::string> Members::Text(std::string_view name) const {
   if (const auto* text = value->As<std::string>()) {
     return *text;
   }
-  WrongType(*value, "String");
+  ReportWrongType(*value, "String");
   return std::nullopt;
 }
 
-std::optional<std::int64_t> Members::Integer(std::string_view name, std::string_view type) const {
+std::optional<std::int64_t> MemberReader::Integer(std::string_view name,
+                                                  std::string_view type) const {
   const Json* value = Find(name);
   if (value == nullptr) {
     return std::nullopt;
   }
   const auto* number = value->As<JsonNumber>();
   if (number == nullptr) {
-    WrongType(*value, type);
+    ReportWrongType(*value, type);
     return std::nullopt;
   }
   const std::string& text = number->text;
@@ -147,13 +149,13 @@ std::optional<std::int64_t> Members::Integer(std::string_view name, std::string_
              std::abs(real) < 9e18) {
     return static_cast<std::int64_t>(real);
   }
-  if (faults_->wrong_type.empty()) {
-    faults_->wrong_type = fmt::format("Numeric value ({}) out of range of Long", text);
+  if (errors_->wrong_type.empty()) {
+    errors_->wrong_type = fmt::format("Numeric value ({}) out of range of Long", text);
   }
   return std::nullopt;
 }
 
-std::optional<bool> Members::Flag(std::string_view name) const {
+std::optional<bool> MemberReader::Bool(std::string_view name) const {
   const Json* value = Find(name);
   if (value == nullptr) {
     return std::nullopt;
@@ -161,62 +163,62 @@ std::optional<bool> Members::Flag(std::string_view name) const {
   if (const bool* flag = value->As<bool>()) {
     return *flag;
   }
-  WrongType(*value, "Boolean");
+  ReportWrongType(*value, "Boolean");
   return std::nullopt;
 }
 
-std::optional<Members> Members::Object(std::string_view name) const {
+std::optional<MemberReader> MemberReader::Object(std::string_view name) const {
   const Json* value = Find(name);
   if (value == nullptr) {
     return std::nullopt;
   }
   if (const auto* object = value->As<JsonObject>()) {
-    return Members(*object, At(name), *faults_);
+    return MemberReader(*object, PathTo(name), *errors_);
   }
-  WrongType(*value, "Object");
+  ReportWrongType(*value, "Object");
   return std::nullopt;
 }
 
-void Members::EachObject(const std::function<void(const Members&)>& look) const {
+void MemberReader::ForEachObject(const std::function<void(const MemberReader&)>& visit) const {
   for (const JsonMember& member : object_->members) {
     if (const auto* object = member.value.As<JsonObject>()) {
-      look(Members(*object, At(member.name), *faults_));
+      visit(MemberReader(*object, PathTo(member.name), *errors_));
     } else if (member.value.As<std::nullptr_t>() == nullptr) {
-      WrongType(member.value, "Object");
+      ReportWrongType(member.value, "Object");
     }
   }
 }
 
-std::optional<std::vector<Members>> Members::Objects(std::string_view name) const {
+std::optional<std::vector<MemberReader>> MemberReader::Objects(std::string_view name) const {
   const Json* value = Find(name);
   if (value == nullptr) {
     return std::nullopt;
   }
   const auto* list = value->As<JsonArray>();
   if (list == nullptr) {
-    WrongType(*value, "List");
+    ReportWrongType(*value, "List");
     return std::nullopt;
   }
-  std::vector<Members> objects;
+  std::vector<MemberReader> objects;
   for (const Json& member : *list) {
     if (const auto* object = member.As<JsonObject>()) {
-      objects.emplace_back(*object, fmt::format("{}.{}.member", At(name), objects.size() + 1),
-                           *faults_);
+      objects.emplace_back(*object, fmt::format("{}.{}.member", PathTo(name), objects.size() + 1),
+                           *errors_);
     } else {
-      WrongType(member, "Object");
+      ReportWrongType(member, "Object");
     }
   }
   return objects;
 }
 
-std::optional<std::vector<std::string>> Members::Texts(std::string_view name) const {
+std::optional<std::vector<std::string>> MemberReader::Strings(std::string_view name) const {
   const Json* value = Find(name);
   if (value == nullptr) {
     return std::nullopt;
   }
   const auto* list = value->As<JsonArray>();
   if (list == nullptr) {
-    WrongType(*value, "List");
+    ReportWrongType(*value, "List");
     return std::nullopt;
   }
   std::vector<std::string> texts;
@@ -224,53 +226,53 @@ std::optional<std::vector<std::string>> Members::Texts(std::string_view name) co
     if (const auto* text = member.As<std::string>()) {
       texts.push_back(*text);
     } else {
-      WrongType(member, "String");
+      ReportWrongType(member, "String");
     }
   }
   return texts;
 }
 
-void Members::Need(std::initializer_list<std::string_view> names) const {
+void MemberReader::Require(std::initializer_list<std::string_view> names) const {
   for (const std::string_view name : names) {
     if (!Has(name)) {
-      constraints().NotNull(At(name));
+      constraints().NotNull(PathTo(name));
     }
   }
 }
 
-std::optional<std::string> Members::Choice(std::string_view name,
-                                           std::initializer_list<std::string_view> allowed) const {
-  std::optional<std::string> text = Text(name);
+std::optional<std::string> MemberReader::Enum(
+    std::string_view name, std::initializer_list<std::string_view> allowed) const {
+  std::optional<std::string> text = String(name);
   if (text.has_value()) {
-    constraints().Enum(*text, At(name), allowed);
+    constraints().Enum(*text, PathTo(name), allowed);
   }
   return text;
 }
 
-std::string Members::IndexName(std::string_view name) const {
-  const std::optional<std::string> text = Text(name);
+std::string MemberReader::IndexName(std::string_view name) const {
+  const std::optional<std::string> text = String(name);
   if (!text.has_value()) {
     return {};
   }
-  constraints().Length(*text, At(name), CharacterCount(*text), kNameMin, kNameMax);
+  constraints().Length(*text, PathTo(name), CharacterCount(*text), kNameMin, kNameMax);
   if (!IsName(*text)) {
-    constraints().Pattern(*text, At(name), kNamePattern);
+    constraints().Pattern(*text, PathTo(name), kNamePattern);
   }
   return *text;
 }
 
-std::string Members::TableName() const {
-  Need({"TableName"});
-  const std::optional<std::string> text = Text("TableName");
+std::string MemberReader::TableName() const {
+  Require({"TableName"});
+  const std::optional<std::string> text = String("TableName");
   if (!text.has_value()) {
     return {};
   }
-  if (std::optional<std::string> table = TableOfArn(*text)) {
+  if (std::optional<std::string> table = TableNameFromArn(*text)) {
     return *table;
   }
-  constraints().Length(*text, At("TableName"), Utf16Count(*text), kNameMin, kNameMax);
+  constraints().Length(*text, PathTo("TableName"), Utf16Count(*text), kNameMin, kNameMax);
   if (!IsName(*text)) {
-    constraints().Pattern(*text, At("TableName"), kNamePattern);
+    constraints().Pattern(*text, PathTo("TableName"), kNamePattern);
   }
   return *text;
 }

@@ -1,6 +1,6 @@
-// Reads the members of a request by their types. What is wrong with them is gathered, so that a
-// reader goes on, and refuses the request as DynamoDB does: for a member of another type at once,
-// else for all that break a constraint together.
+// Reads the members of a JSON request by type. Errors are collected, so that the caller can read on
+// and check once. As in DynamoDB, the first member of the wrong type takes precedence; otherwise
+// all constraint violations are reported together.
 #pragma once
 
 #include <cstdint>
@@ -17,63 +17,69 @@
 
 namespace holdfast::dynamodb {
 
-struct RequestFaults {
-  std::string wrong_type;  // of the first one
+struct RequestErrors {
+  std::string wrong_type;  // the message for the first member of the wrong type
   Constraints constraints;
 
-  std::optional<Reply> Refusal() const;
+  // Returns the error response, or nullopt if no error was recorded.
+  std::optional<ApiResponse> Rejection() const;
 };
 
-// One JSON object. A member that is null counts as absent. The JSON and the faults must outlive it.
-class Members {
+// Reads one JSON object. A null member counts as absent. The accessors return nullopt for a member
+// that is absent or has the wrong type, and record the latter. `object` and `errors` must outlive
+// the reader.
+class MemberReader {
  public:
-  // `at`: where the object is, as DynamoDB writes it, such as "keySchema.1.member"; empty for the
-  // request itself.
-  Members(const JsonObject& object, std::string at, RequestFaults& faults);
+  // `path` locates the object in DynamoDB's notation, such as "keySchema.1.member". It is empty for
+  // the request itself.
+  MemberReader(const JsonObject& object, std::string path, RequestErrors& errors);
 
   bool Has(std::string_view name) const;
-  std::optional<std::string> Text(std::string_view name) const;
-  // `type`: "Long" or "Integer", which makes no difference but for the message.
+  std::optional<std::string> String(std::string_view name) const;
+  // `type` is "Long" or "Integer", and only affects the error message.
   std::optional<std::int64_t> Integer(std::string_view name, std::string_view type = "Long") const;
-  std::optional<bool> Flag(std::string_view name) const;
-  std::optional<Members> Object(std::string_view name) const;
-  // For each member that is an object; others are noted as faults. In one pass, however many there
-  // are.
-  void EachObject(const std::function<void(const Members&)>& look) const;
-  std::optional<std::vector<Members>> Objects(std::string_view name) const;
-  std::optional<std::vector<std::string>> Texts(std::string_view name) const;
+  std::optional<bool> Bool(std::string_view name) const;
+  std::optional<MemberReader> Object(std::string_view name) const;
+  // Visits each member that is an object, in one pass, and records a type error for the others.
+  void ForEachObject(const std::function<void(const MemberReader&)>& visit) const;
+  std::optional<std::vector<MemberReader>> Objects(std::string_view name) const;
+  std::optional<std::vector<std::string>> Strings(std::string_view name) const;
 
-  // A fault for each of them that is absent.
-  void Need(std::initializer_list<std::string_view> names) const;
-  // The text, if it is one of those that are allowed.
-  std::optional<std::string> Choice(std::string_view name,
-                                    std::initializer_list<std::string_view> allowed) const;
-  // 3 to 255 characters of a-z A-Z 0-9 _ - and a point.
+  // Records a violation for each of these members that is absent.
+  void Require(std::initializer_list<std::string_view> names) const;
+  // Returns the string, and records a violation if it is not one of `allowed`.
+  std::optional<std::string> Enum(std::string_view name,
+                                  std::initializer_list<std::string_view> allowed) const;
+  // Returns the name, or an empty string if it is absent. It must match kNamePattern and have 3 to
+  // 255 characters.
   std::string IndexName(std::string_view name = "IndexName") const;
-  // Of a table, also from its ARN, whatever region and account that names.
+  // Returns the required TableName. An ARN is accepted too, and its region and account are ignored.
   std::string TableName() const;
 
-  std::string At(std::string_view name) const;
-  Constraints& constraints() const { return faults_->constraints; }
+  // Returns the path of a member as DynamoDB writes it in messages.
+  std::string PathTo(std::string_view name) const;
+  Constraints& constraints() const { return errors_->constraints; }
 
-  // For what is read elsewhere.
+  // Returns the underlying object, for members that other code parses.
   const JsonObject& json() const { return *object_; }
-  // `wanted`: "String", "Long", "Integer", "Boolean", or else an object or a list.
-  void WrongType(const Json& value, std::string_view wanted) const;
-  void WrongType(std::string text) const;
+  // Records a type error. `wanted` is "String", "Long", "Integer", "Boolean", or the name of a
+  // container type.
+  void ReportWrongType(const Json& value, std::string_view wanted) const;
+  void ReportWrongType(std::string text) const;
 
  private:
   const Json* Find(std::string_view name) const;
 
   const JsonObject* object_;
-  std::string at_;
-  RequestFaults* faults_;
+  std::string path_;
+  RequestErrors* errors_;
 };
 
-// Characters, not bytes.
+// Returns the number of Unicode characters.
 std::size_t CharacterCount(std::string_view utf8);
 
-// The name of a table in its ARN, or in that of what belongs to it; nothing: it is no such ARN.
-std::optional<std::string> TableOfArn(std::string_view arn);
+// Returns the table name in the ARN of a table or of one of its resources, or nullopt for other
+// text.
+std::optional<std::string> TableNameFromArn(std::string_view arn);
 
 }  // namespace holdfast::dynamodb

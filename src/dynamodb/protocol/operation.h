@@ -1,5 +1,4 @@
-// What the functions of the operations share: one function for each, from the JSON of a request to
-// a reply.
+// The common interface of all operations. Each is a function from a JSON request to a response.
 #pragma once
 
 #include <string>
@@ -12,27 +11,30 @@
 
 namespace holdfast::dynamodb {
 
+// What an operation needs besides the JSON of its request.
 struct Context {
   items::Store& store;
   const Service::Options& options;
-  const Call& call;
+  const ApiRequest& api_request;
   WallTime now;
+  // If true, TransactWriteItems holds its transaction instead of running it.
   bool hold = false;
 };
 
-using Operation = Reply (*)(const Context& context, const JsonObject& request);
+using Operation = ApiResponse (*)(const Context& context, const JsonObject& request);
 
-// Null: this service does not know it. Of the operations on items (item_operations.cc) and on
-// tables (table_operations.cc).
+// These return null for an unknown name. The lists are in item_operations.cc and
+// table_operations.cc.
 Operation FindItemOperation(std::string_view name);
 Operation FindTableOperation(std::string_view name);
 
-Reply ValidationReply(std::string_view message);
-// With the type, the status and the members that belong to it.
-Reply RefusalReply(const items::Refused& refused);
-Reply OkReply(JsonWriter&& writer);
+// Returns a ValidationException.
+ApiResponse ValidationResponse(std::string_view message);
+// Converts a store failure to DynamoDB's error type, HTTP status and additional members.
+ApiResponse FailureResponse(const items::Failure& failure);
+ApiResponse OkResponse(JsonWriter&& writer);
 
-// arn:aws:dynamodb:REGION:ACCOUNT:table/NAME
+// Returns arn:aws:dynamodb:REGION:ACCOUNT:table/NAME.
 std::string TableArn(const Context& context, std::string_view table);
 
 }  // namespace holdfast::dynamodb

@@ -1,9 +1,10 @@
+// Tests Query and Scan through the protocol.
 #include "dynamodb/protocol/test_service.h"
 
 namespace holdfast::dynamodb {
 namespace {
 
-class QueryOperations : public ServiceSpec {
+class QueryOperations : public ServiceFixture {
  protected:
   QueryOperations() {
     MakeTables();
@@ -66,17 +67,17 @@ Scan {"TableName":"s01","Segment":4,"TotalSegments":4}
 )--");
   std::int64_t count = 0;
   for (int segment = 0; segment < 3; ++segment) {
-    const Reply reply =
-        Ask("Scan", R"({"TableName":"s01","Select":"COUNT","TotalSegments":3,"Segment":)" +
-                        std::to_string(segment) + "}");
-    count += reply.body.find(R"("Count":)") == std::string::npos
+    const ApiResponse response =
+        Send("Scan", R"({"TableName":"s01","Select":"COUNT","TotalSegments":3,"Segment":)" +
+                         std::to_string(segment) + "}");
+    count += response.body.find(R"("Count":)") == std::string::npos
                  ? 0
-                 : std::stoll(reply.body.substr(reply.body.find(':') + 1));
+                 : std::stoll(response.body.substr(response.body.find(':') + 1));
   }
   EXPECT_EQ(count, 4);
 }
 
-TEST_F(QueryOperations, ParametersFromBeforeExpressions) {
+TEST_F(QueryOperations, LegacyParameters) {
   Check(R"--(
 Query {"TableName":"s01","AttributesToGet":["n"],
   "KeyConditions":{"p":{"ComparisonOperator":"EQ","AttributeValueList":[{"S":"a"}]},
@@ -88,7 +89,7 @@ Scan {"TableName":"s01","Select":"COUNT","ScanFilter":{"x":{"ComparisonOperator"
 )--");
 }
 
-TEST_F(QueryOperations, WhatIsWrongWithThem) {
+TEST_F(QueryOperations, RejectsInvalidRequests) {
   Check(R"--(
 Query {"TableName":"none","Limit":0,"ReturnConsumedCapacity":"A"}
 ! ValidationException: 1 validation error detected: Value at 'Limit' failed to satisfy constraint:

@@ -1,6 +1,5 @@
-// Fuzz target: whatever a client sends, there is an answer, and it is JSON. An input is a line for
-// each request, all on the same table; its first byte chooses the operation, the others are the
-// body.
+// Fuzz target: every request gets a JSON response with status 200 or 400. Each line of the input is
+// one request on the same table. Its first byte selects the operation, and the rest is the body.
 #include <algorithm>
 #include <array>
 #include <cstdint>
@@ -26,7 +25,7 @@ void Expect(bool holds) {
   }
 }
 
-void AnswerLines(std::string_view input) {
+void HandleLines(std::string_view input) {
   const auto keyspace = keyspace::MakeMemoryKeyspace();
   const auto store = items::Store::Open(*keyspace);
   Expect(store.ok());
@@ -41,14 +40,14 @@ void AnswerLines(std::string_view input) {
     if (line.empty()) {
       continue;
     }
-    Call call;
-    call.operation = kOperations[static_cast<unsigned char>(line[0]) % kOperations.size()];
-    call.body = line.substr(1);
+    ApiRequest api_request;
+    api_request.operation = kOperations[static_cast<unsigned char>(line[0]) % kOperations.size()];
+    api_request.body = line.substr(1);
     Expect((*store)->Commit().ok());
-    const Reply reply = service.Answer(call, kNow);
-    Expect(reply.status == 200 || reply.status == 400);
-    Expect(ParseJson(reply.body).ok());
-    AboutOf(call);
+    const ApiResponse response = service.Handle(api_request, kNow);
+    Expect(response.status == 200 || response.status == 400);
+    Expect(ParseJson(response.body).ok());
+    FindTargets(api_request);
   }
 }
 
@@ -56,6 +55,6 @@ void AnswerLines(std::string_view input) {
 }  // namespace holdfast::dynamodb
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  holdfast::dynamodb::AnswerLines({reinterpret_cast<const char*>(data), size});
+  holdfast::dynamodb::HandleLines({reinterpret_cast<const char*>(data), size});
   return 0;
 }

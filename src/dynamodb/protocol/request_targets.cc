@@ -1,3 +1,4 @@
+// Extracts the tables and item keys that a request refers to, without executing it.
 #include <algorithm>
 
 #include "dynamodb/items/keys.h"
@@ -9,8 +10,9 @@
 namespace holdfast::dynamodb {
 namespace {
 
-// What may be the key of an item: DynamoDB has no others, and which of them are needs the table.
-values::Map KeyLike(const values::Map& item) {
+// Returns the attributes whose type and size allow them to be part of a key. Which of them really
+// are depends on the table.
+values::Map PossibleKeyAttributes(const values::Map& item) {
   values::Map key;
   for (const values::Attribute& attribute : item) {
     const bool has_order = attribute.value.As<std::string>() != nullptr ||
@@ -23,28 +25,27 @@ values::Map KeyLike(const values::Map& item) {
   return key;
 }
 
-class Finder {
+class TargetFinder {
  public:
-  explicit Finder(const items::Store* store) : store_(store) {}
+  explicit TargetFinder(const items::Store* store) : store_(store) {}
 
-  // Tables and keys lie in the members of these names, at whatever depth. `table`: of what lies in
-  // it.
-  void Look(const Json& json, const std::string& table) {
+  // Searches `json` recursively for tables and keys. `table` is the table that encloses it.
+  void Visit(const Json& json, const std::string& table) {
     if (const auto* list = json.As<JsonArray>()) {
-      std::for_each(list->begin(), list->end(), [&](const Json& one) { Look(one, table); });
+      std::for_each(list->begin(), list->end(), [&](const Json& one) { Visit(one, table); });
     } else if (const auto* object = json.As<JsonObject>()) {
       const Json* name = object->Find("TableName");
       const auto* text = name == nullptr ? nullptr : name->As<std::string>();
       for (const JsonMember& member : object->members) {
-        LookAt(member, text == nullptr ? table : *text);
+        VisitMember(member, text == nullptr ? table : *text);
       }
     }
   }
 
-  About Take() { return std::move(about_); }
+  RequestTargets Take() { return std::move(targets_); }
 
  private:
-  void LookAt(const JsonMember& member, const std::string& table) {
+  void VisitMember(const JsonMember& member, const std::string& table) {
     const auto* text = member.value.As<std::string>();
     const auto* object = member.value.As<JsonObject>();
     if (member.name == "TableName" && text != nullptr) {
@@ -52,7 +53,7 @@ class Finder {
     } else if (member.name == "RequestItems" && object != nullptr) {
       for (const JsonMember& one : object->members) {
         AddTable(one.name);
-        Look(one.value, one.name);
+        Visit(one.value, one.name);
       }
     } else if (object != nullptr && (member.name == "Key" || member.name == "Item")) {
       AddKey(*object, table);
@@ -67,35 +68,35 @@ class Finder {
                member.name == "Update" || member.name == "Delete" ||
                member.name == "ConditionCheck" || member.name == "PutRequest" ||
                member.name == "DeleteRequest") {
-      Look(member.value, table);
+      Visit(member.value, table);
     }
   }
 
   void AddTable(const std::string& name) {
-    if (std::find(about_.tables.begin(), about_.tables.end(), name) == about_.tables.end()) {
-      about_.tables.push_back(name);
+    if (std::find(targets_.tables.begin(), targets_.tables.end(), name) == targets_.tables.end()) {
+      targets_.tables.push_back(name);
     }
   }
 
   void AddKey(const JsonObject& attributes, const std::string& table) {
     const Result<values::Map> item = ItemFromJson(attributes);
     const items::Table* known = store_ == nullptr ? nullptr : store_->FindTable(table);
-    about_.keys.push_back(!item.ok() ? std::string()
-                          : known == nullptr
-                              ? KeyText(KeyLike(*item))
-                              : KeyText(items::KeyAttributes(*known, nullptr, *item)));
+    targets_.keys.push_back(!item.ok() ? std::string()
+                            : known == nullptr
+                                ? FormatKey(PossibleKeyAttributes(*item))
+                                : FormatKey(items::KeyAttributes(*known, nullptr, *item)));
   }
 
   const items::Store* const store_;
-  About about_;
+  RequestTargets targets_;
 };
 
 }  // namespace
 
-About AboutOf(const Call& call, const items::Store* store) {
-  Finder finder(store);
-  if (const Result<Json> body = ParseJson(call.body); body.ok()) {
-    finder.Look(*body, {});
+RequestTargets FindTargets(const ApiRequest& api_request, const items::Store* store) {
+  TargetFinder finder(store);
+  if (const Result<Json> body = ParseJson(api_request.body); body.ok()) {
+    finder.Visit(*body, {});
   }
   return finder.Take();
 }

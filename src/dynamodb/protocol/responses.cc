@@ -1,3 +1,4 @@
+// Builds success and error responses in DynamoDB's format.
 #include <array>
 #include <utility>
 
@@ -10,31 +11,32 @@
 namespace holdfast::dynamodb {
 namespace {
 
-struct Fault {
+struct ErrorType {
   std::string_view type;
-  std::string_view space;
-  bool capital = false;  // its text is the member `Message`
+  std::string_view prefix;
+  bool capitalized_message = false;  // The member is `Message` instead of `message`.
 };
 constexpr std::string_view kDynamoDb = "com.amazonaws.dynamodb.v20120810#";
 constexpr std::string_view kCoralService = "com.amazon.coral.service#";
-constexpr std::array kFaults = {
-    Fault{"ValidationException", "com.amazon.coral.validate#"},
-    Fault{"SerializationException", kCoralService, true},
-    Fault{"UnknownOperationException", kCoralService},
-    Fault{"InvalidSignatureException", kCoralService},
-    Fault{"ThrottlingException", "com.amazon.coral.availability#"},
-    Fault{"TransactionCanceledException", kDynamoDb, true},
-    Fault{"TransactionInProgressException", kDynamoDb, true},
-    Fault{"IdempotentParameterMismatchException", kDynamoDb, true},
+constexpr std::array kErrorTypes = {
+    ErrorType{"ValidationException", "com.amazon.coral.validate#"},
+    ErrorType{"SerializationException", kCoralService, true},
+    ErrorType{"UnknownOperationException", kCoralService},
+    ErrorType{"InvalidSignatureException", kCoralService},
+    ErrorType{"ThrottlingException", "com.amazon.coral.availability#"},
+    ErrorType{"TransactionCanceledException", kDynamoDb, true},
+    ErrorType{"TransactionInProgressException", kDynamoDb, true},
+    ErrorType{"IdempotentParameterMismatchException", kDynamoDb, true},
 };
 
-Fault FaultNamed(std::string_view type) {
-  const auto* const found = std::find_if(kFaults.begin(), kFaults.end(),
-                                         [type](const Fault& fault) { return fault.type == type; });
-  return found == kFaults.end() ? Fault{type, kDynamoDb} : *found;
+ErrorType FindErrorType(std::string_view type) {
+  const auto* const found =
+      std::find_if(kErrorTypes.begin(), kErrorTypes.end(),
+                   [type](const ErrorType& error_type) { return error_type.type == type; });
+  return found == kErrorTypes.end() ? ErrorType{type, kDynamoDb} : *found;
 }
 
-// `,"Item":{...}`
+// Returns `,"Item":{...}`, or an empty string if there is no item.
 std::string ItemMember(const std::optional<values::Map>& item) {
   if (!item.has_value()) {
     return {};
@@ -44,10 +46,10 @@ std::string ItemMember(const std::optional<values::Map>& item) {
   return R"(,"Item":)" + out.Take();
 }
 
-std::string ReasonsMember(const std::vector<items::Reason>& reasons) {
+std::string ReasonsMember(const std::vector<items::CancellationReason>& reasons) {
   JsonWriter out;
   out.BeginArray();
-  for (const items::Reason& reason : reasons) {
+  for (const items::CancellationReason& reason : reasons) {
     out.BeginObject();
     if (reason.item.has_value()) {
       out.Name("Item");
@@ -65,29 +67,27 @@ std::string ReasonsMember(const std::vector<items::Reason>& reasons) {
   return R"(,"CancellationReasons":)" + out.Take();
 }
 
-const char* TypeOf(items::Refusal why) {
-  switch (why) {
-    case items::Refusal::kValidation:
+const char* ExceptionName(items::FailureCode code) {
+  switch (code) {
+    case items::FailureCode::kValidation:
       return "ValidationException";
-    case items::Refusal::kNotFound:
+    case items::FailureCode::kNotFound:
       return "ResourceNotFoundException";
-    case items::Refusal::kInUse:
+    case items::FailureCode::kInUse:
       return "ResourceInUseException";
-    case items::Refusal::kConditionFailed:
+    case items::FailureCode::kConditionFailed:
       return "ConditionalCheckFailedException";
-    case items::Refusal::kConflict:
+    case items::FailureCode::kConflict:
       return "TransactionConflictException";
-    case items::Refusal::kCanceled:
+    case items::FailureCode::kCanceled:
       return "TransactionCanceledException";
-    case items::Refusal::kInProgress:
+    case items::FailureCode::kInProgress:
       return "TransactionInProgressException";
-    case items::Refusal::kTokenReused:
+    case items::FailureCode::kTokenReused:
       return "IdempotentParameterMismatchException";
-    case items::Refusal::kCollectionTooLarge:
-      return "ItemCollectionSizeLimitExceededException";
-    case items::Refusal::kLimitExceeded:
+    case items::FailureCode::kLimitExceeded:
       return "LimitExceededException";
-    case items::Refusal::kStorage:
+    case items::FailureCode::kStorage:
       break;
   }
   return "InternalServerError";
@@ -95,47 +95,48 @@ const char* TypeOf(items::Refusal why) {
 
 }  // namespace
 
-Reply ErrorReply(int status, std::string_view type, std::string_view message,
-                 std::string_view more) {
-  const std::string_view name = type.substr(type.find('#') + 1);  // all of it, if there is none
-  const Fault fault = FaultNamed(name);
+ApiResponse ErrorResponse(int status, std::string_view type, std::string_view message,
+                          std::string_view more) {
+  // Without a '#', npos + 1 is 0, which selects the whole string.
+  const std::string_view name = type.substr(type.find('#') + 1);
+  const ErrorType error_type = FindErrorType(name);
   JsonWriter out;
   out.BeginObject();
   out.Name("__type");
-  out.String(name == type ? fmt::format("{}{}", fault.space, name) : std::string(type));
+  out.String(name == type ? fmt::format("{}{}", error_type.prefix, name) : std::string(type));
   if (!message.empty()) {
-    out.Name(fault.capital ? "Message" : "message");
+    out.Name(error_type.capitalized_message ? "Message" : "message");
     out.String(message);
   }
-  Reply reply;
-  reply.status = status;
-  reply.body = out.Take();
-  reply.body.append(more);
-  reply.body.push_back('}');
-  reply.error = name;
-  return reply;
+  ApiResponse response;
+  response.status = status;
+  response.body = out.Take();
+  response.body.append(more);
+  response.body.push_back('}');
+  response.error = name;
+  return response;
 }
 
-Reply ValidationReply(std::string_view message) {
-  return ErrorReply(400, "ValidationException", message);
+ApiResponse ValidationResponse(std::string_view message) {
+  return ErrorResponse(400, "ValidationException", message);
 }
 
-Reply RefusalReply(const items::Refused& refused) {
-  const bool canceled = refused.why == items::Refusal::kCanceled;
-  return ErrorReply(refused.why == items::Refusal::kStorage ? 500 : 400, TypeOf(refused.why),
-                    refused.message,
-                    canceled ? ReasonsMember(refused.reasons) : ItemMember(refused.item));
+ApiResponse FailureResponse(const items::Failure& failure) {
+  const bool canceled = failure.code == items::FailureCode::kCanceled;
+  return ErrorResponse(failure.code == items::FailureCode::kStorage ? 500 : 400,
+                       ExceptionName(failure.code), failure.message,
+                       canceled ? ReasonsMember(failure.reasons) : ItemMember(failure.item));
 }
 
-Reply OkReply(JsonWriter&& writer) {
-  Reply reply;
-  reply.body = writer.Take();
-  return reply;
+ApiResponse OkResponse(JsonWriter&& writer) {
+  ApiResponse response;
+  response.body = writer.Take();
+  return response;
 }
 
 std::string TableArn(const Context& context, std::string_view table) {
-  return fmt::format("arn:aws:dynamodb:{}:{}:table/{}", context.call.region, context.call.account,
-                     table);
+  return fmt::format("arn:aws:dynamodb:{}:{}:table/{}", context.api_request.region,
+                     context.api_request.account, table);
 }
 
 }  // namespace holdfast::dynamodb

@@ -1,3 +1,4 @@
+// Dispatches a request to its operation, and keeps the requests of held transactions.
 #include "dynamodb/protocol/service.h"
 
 #include <map>
@@ -13,47 +14,49 @@ class Service::Operations {
  public:
   Operations(items::Store& store, const Options& options) : store_(store), options_(options) {}
 
-  Reply Answer(const Call& call, WallTime now, bool hold) {
-    const Operation of_items = FindItemOperation(call.operation);
-    const Operation operation = of_items != nullptr ? of_items : FindTableOperation(call.operation);
+  ApiResponse Handle(const ApiRequest& api_request, WallTime now, bool hold) {
+    const Operation item_operation = FindItemOperation(api_request.operation);
+    const Operation operation =
+        item_operation != nullptr ? item_operation : FindTableOperation(api_request.operation);
     if (operation == nullptr) {
-      return ErrorReply(400, "UnknownOperationException",
-                        "holdfast-dynamodb has no operation " + call.operation);
+      return ErrorResponse(400, "UnknownOperationException",
+                           "holdfast-dynamodb has no operation " + api_request.operation);
     }
-    Result<Json> body = ParseJson(call.body);
+    Result<Json> body = ParseJson(api_request.body);
     if (!body.ok()) {
-      return ErrorReply(400, "SerializationException", body.error().message);
+      return ErrorResponse(400, "SerializationException", body.error().message);
     }
     const auto* request = body->As<JsonObject>();
     if (request == nullptr) {
-      return ErrorReply(400, "SerializationException", "Unexpected value type in payload");
+      return ErrorResponse(400, "SerializationException", "Unexpected value type in payload");
     }
-    Reply reply = operation({store_, options_, call, now, hold}, *request);
-    if (reply.held.has_value()) {
-      held_.emplace(*reply.held, Held{call, std::move(*body)});
-      return reply;
+    ApiResponse response = operation({store_, options_, api_request, now, hold}, *request);
+    if (response.held.has_value()) {
+      held_.emplace(*response.held, Held{api_request, std::move(*body)});
+      return response;
     }
-    if (const Json* table = request->Find("TableName"); reply.table.empty() && table != nullptr) {
+    if (const Json* table = request->Find("TableName");
+        response.table.empty() && table != nullptr) {
       const auto* name = table->As<std::string>();
-      reply.table = name == nullptr ? std::string() : *name;
+      response.table = name == nullptr ? std::string() : *name;
     }
-    return reply;
+    return response;
   }
 
-  Reply Finish(std::uint64_t held, WallTime now) {
+  ApiResponse FinishHeld(std::uint64_t held, WallTime now) {
     const auto found = held_.find(held);
     if (found == held_.end()) {
-      return ErrorReply(500, "InternalServerError", "no such transaction is held");
+      return ErrorResponse(500, "InternalServerError", "no such transaction is held");
     }
     const Held finished = std::move(found->second);
     held_.erase(found);
-    return FinishTransactWriteItems({store_, options_, finished.call, now},
+    return FinishTransactWriteItems({store_, options_, finished.api_request, now},
                                     *finished.request.As<JsonObject>(), held);
   }
 
  private:
   struct Held {
-    Call call;
+    ApiRequest api_request;
     Json request;
   };
 
@@ -66,16 +69,16 @@ Service::Service(items::Store& store, const Options& options)
     : operations_(std::make_unique<Operations>(store, options)) {}
 Service::~Service() = default;
 
-bool Service::ReadsMuch(const std::string& operation) {
+bool Service::IsBulkRead(const std::string& operation) {
   return operation == "Query" || operation == "Scan" || operation == "BatchGetItem";
 }
 
-Reply Service::Answer(const Call& call, WallTime now, bool hold) {
-  return operations_->Answer(call, now, hold);
+ApiResponse Service::Handle(const ApiRequest& api_request, WallTime now, bool hold) {
+  return operations_->Handle(api_request, now, hold);
 }
 
-Reply Service::Finish(std::uint64_t held, WallTime now) {
-  return operations_->Finish(held, now);
+ApiResponse Service::FinishHeld(std::uint64_t held, WallTime now) {
+  return operations_->FinishHeld(held, now);
 }
 
 }  // namespace holdfast::dynamodb

@@ -1,5 +1,5 @@
-// What the program answers to one request, without sockets, threads or clocks: translates between
-// the protocol and the items, and nothing else.
+// Executes DynamoDB API requests on an item store. It only translates between JSON and the store's
+// types, and has no sockets, threads or clocks.
 #pragma once
 
 #include <cstdint>
@@ -14,60 +14,64 @@
 
 namespace holdfast::dynamodb {
 
-struct Call {
-  std::string operation;  // "PutItem"
+struct ApiRequest {
+  std::string operation;  // such as "PutItem"
   std::string body;
-  std::string account;           // who asks: tokens of transactions are of an account
-  std::string region = "local";  // for ARNs
-  std::string host;              // as the client calls this server, with the port
+  std::string account;           // the caller's account, which scopes transaction tokens
+  std::string region = "local";  // used in ARNs
+  std::string host;              // the host and port that the client used
 };
 
-struct Reply {
+struct ApiResponse {
   int status = 200;
   std::string body;
-  // For the log, and for rules of faults: what it was about.
-  std::string error;  // "ConditionalCheckFailedException"; empty: it succeeded
-  std::string table;  // the first one
-  std::string key;    // of the first item, as text
+  // The following fields are for the request log and metrics.
+  std::string error;  // such as "ConditionalCheckFailedException"; empty on success
+  std::string table;  // the first table of the request
+  std::string key;    // the key of the first item, as text
+  // The consumed capacity, in half units.
   std::int64_t half_units = 0;
-  // It waits: Finish gives the reply.
+  // Set if the transaction is held. Service::FinishHeld then gives the real response.
   std::optional<std::uint64_t> held;
 };
 
-// `type`: with or without a namespace, which is added as DynamoDB has it. `more`: further members
-// of the JSON object, beginning with a comma.
-Reply ErrorReply(int status, std::string_view type, std::string_view message,
-                 std::string_view more = {});
+// Builds an error response. If `type` has no namespace, DynamoDB's is added. `more` holds
+// additional JSON members and begins with a comma.
+ApiResponse ErrorResponse(int status, std::string_view type, std::string_view message,
+                          std::string_view more = {});
 
-// What a request is about, as far as it can be told without the store: for rules of faults, and to
-// find the thread for it.
-struct About {
+// The tables and items that a request refers to. Fault rules are matched against them.
+struct RequestTargets {
   std::vector<std::string> tables;
-  // One for each item, in the order of the request, as text such as `p="a",s=1`. Of an item that is
-  // put, everything that could be its key.
+  // One key per item, in request order, formatted like `p="a",s=1`.
   std::vector<std::string> keys;
 };
-// The store says which attributes of an item are its key; without it, all that could be count.
-About AboutOf(const Call& call, const items::Store* store = nullptr);
+// `store` tells which attributes of a put item form its key. Without it, every attribute that could
+// be part of a key is listed.
+RequestTargets FindTargets(const ApiRequest& api_request, const items::Store* store = nullptr);
 
 class Service {
  public:
   struct Options {
+    // Accepts tables that ask for a stream, and describes the stream as disabled.
     bool ignore_streams = false;
   };
-  // The store must outlive it.
+  // `store` must outlive the service.
   Service(items::Store& store, const Options& options);
   ~Service();
   Service(const Service&) = delete;
   Service& operator=(const Service&) = delete;
 
-  // Whether it only reads and may take long: then Answer may run in any thread, beside others.
-  static bool ReadsMuch(const std::string& operation);
+  // Returns whether the operation is read-only and may take long. Handle may run such operations on
+  // any thread, concurrently with others.
+  static bool IsBulkRead(const std::string& operation);
 
-  // From the thread of the turn, but for those that ReadsMuch. What it says holds after the next
-  // Commit of the store. `hold`: a transaction is prepared only.
-  Reply Answer(const Call& call, WallTime now, bool hold = false);
-  Reply Finish(std::uint64_t held, WallTime now);
+  // Executes a request. Except for bulk reads, call it from the store's writer thread. The response
+  // to a write is valid only after the next Store::Commit succeeds. If `hold` is true, a
+  // transaction is held instead of run.
+  ApiResponse Handle(const ApiRequest& api_request, WallTime now, bool hold = false);
+  // Runs a held transaction and returns its response.
+  ApiResponse FinishHeld(std::uint64_t held, WallTime now);
 
  private:
   class Operations;

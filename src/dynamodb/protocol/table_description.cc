@@ -1,3 +1,4 @@
+// Writes the TableDescription structure of DynamoDB's responses.
 #include "dynamodb/protocol/table_description.h"
 
 #include <algorithm>
@@ -19,8 +20,8 @@ void WriteInteger(std::string_view name, std::int64_t number, JsonWriter& out) {
   out.Integer(number);
 }
 
-void WriteRemembered(const items::Table& table, std::string_view name, JsonWriter& out) {
-  if (const std::string_view value = Remembered(table, name); !value.empty()) {
+void WriteSetting(const items::Table& table, std::string_view name, JsonWriter& out) {
+  if (const std::string_view value = FindSetting(table, name); !value.empty()) {
     out.Name(name);
     out.Raw(value);
   }
@@ -64,12 +65,13 @@ void WriteThroughput(const items::Throughput& throughput, JsonWriter& out) {
 }
 
 void WriteWarmThroughput(const items::Table& table, const items::Throughput& provisioned,
-                         std::string_view remembered, std::string_view status, JsonWriter& out) {
+                         std::string_view passive_settings, std::string_view status,
+                         JsonWriter& out) {
   out.Name(kWarmThroughput);
   out.BeginObject();
-  if (!remembered.empty()) {
-    // Without its braces: the status follows.
-    out.Raw(remembered.substr(1, remembered.size() - 2));
+  if (!passive_settings.empty()) {
+    // The braces are stripped, because the status is added to the same object.
+    out.Raw(passive_settings.substr(1, passive_settings.size() - 2));
   } else {
     const items::Throughput& warm = table.pays_per_request ? kWarmOnDemand : provisioned;
     WriteInteger("ReadUnitsPerSecond", warm.read, out);
@@ -83,11 +85,11 @@ void WriteProjection(const items::Index& index, JsonWriter& out) {
   out.Name("Projection");
   out.BeginObject();
   WriteText("ProjectionType",
-            index.projected == items::Projected::kAll        ? "ALL"
-            : index.projected == items::Projected::kKeysOnly ? "KEYS_ONLY"
-                                                             : "INCLUDE",
+            index.projection == items::ProjectionType::kAll        ? "ALL"
+            : index.projection == items::ProjectionType::kKeysOnly ? "KEYS_ONLY"
+                                                                   : "INCLUDE",
             out);
-  if (index.projected == items::Projected::kInclude) {
+  if (index.projection == items::ProjectionType::kInclude) {
     out.Name("NonKeyAttributes");
     out.BeginArray();
     for (const std::string& name : index.included) {
@@ -100,11 +102,11 @@ void WriteProjection(const items::Index& index, JsonWriter& out) {
 
 std::string_view IndexStatusOf(const items::Index& index) {
   switch (index.state) {
-    case items::State::kCreating:
+    case items::IndexState::kCreating:
       return "CREATING";
-    case items::State::kActive:
+    case items::IndexState::kActive:
       return "ACTIVE";
-    case items::State::kDeleting:
+    case items::IndexState::kDeleting:
       return "DELETING";
   }
   return "ACTIVE";
@@ -120,19 +122,19 @@ void WriteIndex(const items::Table& table, const items::Index& index, const std:
     const std::string_view status =
         table_status == "CREATING" ? table_status : IndexStatusOf(index);
     WriteText("IndexStatus", status, out);
-    if (index.state == items::State::kCreating) {
+    if (index.state == items::IndexState::kCreating) {
       out.Name("Backfilling");
       out.Bool(true);
     }
     WriteThroughput(index.throughput, out);
     if (const std::string_view limits =
-            Remembered(table, NameOfIndexSetting(index.name, kOnDemandThroughput));
+            FindSetting(table, IndexSettingName(index.name, kOnDemandThroughput));
         !limits.empty()) {
       out.Name(kOnDemandThroughput);
       out.Raw(limits);
     }
     WriteWarmThroughput(table, index.throughput,
-                        Remembered(table, NameOfIndexSetting(index.name, kWarmThroughput)), status,
+                        FindSetting(table, IndexSettingName(index.name, kWarmThroughput)), status,
                         out);
   }
   WriteInteger("IndexSizeBytes", index.bytes, out);
@@ -157,19 +159,19 @@ void DescribeIndexes(const items::Table& table, const std::string& table_arn, bo
   out.EndArray();
 }
 
-// A table that was always provisioned has none.
+// A table that has always been provisioned has no billing summary.
 void WriteBilling(const items::Table& table, JsonWriter& out) {
-  if (Remembered(table, kBilledByRequestSince).empty()) {
+  if (FindSetting(table, kBilledByRequestSince).empty()) {
     return;
   }
   out.Name("BillingModeSummary");
   out.BeginObject();
   WriteText("BillingMode", table.pays_per_request ? "PAY_PER_REQUEST" : "PROVISIONED", out);
-  WriteRemembered(table, kBilledByRequestSince, out);
+  WriteSetting(table, kBilledByRequestSince, out);
   out.EndObject();
 }
 
-// What the descriptions of tables that are there and that are gone share.
+// Writes the members that the descriptions of existing and deleted tables share.
 void WriteCommon(const items::Table& table, const std::string& arn, std::string_view status,
                  JsonWriter& out) {
   WriteText("TableName", table.name, out);
@@ -180,33 +182,33 @@ void WriteCommon(const items::Table& table, const std::string& arn, std::string_
   WriteInteger("ItemCount", table.count, out);
   WriteThroughput(table.throughput, out);
   WriteBilling(table, out);
-  WriteRemembered(table, kTableClassSummary, out);
+  WriteSetting(table, kTableClassSummary, out);
   out.Name("DeletionProtectionEnabled");
   out.Bool(table.deletion_protected);
 }
 
 }  // namespace
 
-std::string NameOfIndexSetting(std::string_view index, std::string_view setting) {
+std::string IndexSettingName(std::string_view index, std::string_view setting) {
   return std::string(index) + "/" + std::string(setting);
 }
 
-std::string SecondsOf(WallTime time) {
+std::string FormatEpochSeconds(WallTime time) {
   const std::int64_t millis = ToMillis(time.time_since_epoch());
   return fmt::format("{}.{:03}", millis / 1000, millis % 1000);
 }
 
-std::string_view Remembered(const items::Table& table, std::string_view name) {
-  const auto found = std::find_if(table.remembered.begin(), table.remembered.end(),
+std::string_view FindSetting(const items::Table& table, std::string_view name) {
+  const auto found = std::find_if(table.passive_settings.begin(), table.passive_settings.end(),
                                   [name](const auto& setting) { return setting.first == name; });
-  return found == table.remembered.end() || found->second == "null" ? std::string_view()
-                                                                    : found->second;
+  return found == table.passive_settings.end() || found->second == "null" ? std::string_view()
+                                                                          : found->second;
 }
 
 std::string_view StatusOf(const items::Table& table) {
-  const bool changing =
-      std::any_of(table.indexes.begin(), table.indexes.end(),
-                  [](const items::Index& index) { return index.state != items::State::kActive; });
+  const bool changing = std::any_of(
+      table.indexes.begin(), table.indexes.end(),
+      [](const items::Index& index) { return index.state != items::IndexState::kActive; });
   return changing ? "UPDATING" : "ACTIVE";
 }
 
@@ -218,13 +220,13 @@ void WriteTable(const items::Table& table, const Context& context, std::string_v
   WriteKey(table.key, out);
   WriteCommon(table, arn, status, out);
   out.Name("CreationDateTime");
-  out.Raw(SecondsOf(table.created));
+  out.Raw(FormatEpochSeconds(table.created));
   DescribeIndexes(table, arn, true, status, out);
   DescribeIndexes(table, arn, false, status, out);
-  WriteRemembered(table, kOnDemandThroughput, out);
-  WriteWarmThroughput(table, table.throughput, Remembered(table, kWarmThroughput), status, out);
-  WriteRemembered(table, kSseDescription, out);
-  WriteRemembered(table, kStreamSpecification, out);
+  WriteSetting(table, kOnDemandThroughput, out);
+  WriteWarmThroughput(table, table.throughput, FindSetting(table, kWarmThroughput), status, out);
+  WriteSetting(table, kSseDescription, out);
+  WriteSetting(table, kStreamSpecification, out);
   out.EndObject();
 }
 

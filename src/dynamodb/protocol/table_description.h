@@ -1,4 +1,4 @@
-// Tables as DynamoDB describes them.
+// Describes tables in DynamoDB's JSON format.
 #pragma once
 
 #include <string>
@@ -9,35 +9,36 @@
 
 namespace holdfast::dynamodb {
 
-// Settings that have no effect here are kept in Table::remembered under these names, most as the
-// member of the description that they become. A value "null" stands for none.
+// The names of the entries in Table::passive_settings. Most are also the name of the member in the
+// description. The value "null" means that the setting is absent.
 constexpr std::string_view kTableClassSummary = "TableClassSummary";
 constexpr std::string_view kSseDescription = "SSEDescription";
 constexpr std::string_view kOnDemandThroughput = "OnDemandThroughput";
-constexpr std::string_view kWarmThroughput = "WarmThroughput";  // without its status
+constexpr std::string_view kWarmThroughput = "WarmThroughput";  // stored without its status
 constexpr std::string_view kStreamSpecification = "StreamSpecification";
 constexpr std::string_view kBilledByRequestSince = "LastUpdateToPayPerRequestDateTime";
-constexpr std::string_view kRecoveryPeriod = "RecoveryPeriodInDays";  // of backups; null: off
+// This is "null" if point-in-time recovery is off.
+constexpr std::string_view kRecoveryPeriod = "RecoveryPeriodInDays";
 
-// What every table and index that is billed by request can bear from its first day.
+// The warm throughput that DynamoDB reports for a new on-demand table or index.
 constexpr items::Throughput kWarmOnDemand{.read = 12'000, .write = 4'000};
 
-// Of an index, such as "by_name/WarmThroughput".
-std::string NameOfIndexSetting(std::string_view index, std::string_view setting);
+// Returns the name of a setting of an index, such as "by_name/WarmThroughput".
+std::string IndexSettingName(std::string_view index, std::string_view setting);
 
-// As a number of JSON.
-std::string SecondsOf(WallTime time);
+// Formats a time as a JSON number of seconds since 1970, such as 1700000000.123.
+std::string FormatEpochSeconds(WallTime time);
 
-// JSON, or empty for none.
-std::string_view Remembered(const items::Table& table, std::string_view name);
+// Returns a passive setting as JSON, or an empty string if it is absent.
+std::string_view FindSetting(const items::Table& table, std::string_view name);
 
-// "ACTIVE", or "UPDATING" while an index is being filled.
+// Returns "UPDATING" while an index is being backfilled, and otherwise "ACTIVE".
 std::string_view StatusOf(const items::Table& table);
 
-// `status`: of the table, since the replies that create and delete one differ from what it is.
+// The caller passes `status`, because CreateTable and UpdateTable report a transitional one.
 void WriteTable(const items::Table& table, const Context& context, std::string_view status,
                 JsonWriter& out);
-// What is left to say of a table that is gone.
+// Writes the shorter description that DeleteTable returns.
 void WriteDeletedTable(const items::Table& table, const Context& context, JsonWriter& out);
 
 }  // namespace holdfast::dynamodb

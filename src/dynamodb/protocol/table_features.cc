@@ -1,4 +1,5 @@
-// Time to live, and continuous backups, which are only remembered.
+// Implements the operations for time to live and for continuous backups. The backup setting is
+// stored but has no effect.
 #include "dynamodb/protocol/member_reader.h"
 #include "dynamodb/protocol/table_description.h"
 #include "dynamodb/protocol/table_operations.h"
@@ -14,15 +15,15 @@ struct ExpiryRequest {
   bool enabled = false;
 };
 
-ExpiryRequest ReadExpiry(const Members& members) {
+ExpiryRequest ReadExpiry(const MemberReader& members) {
   ExpiryRequest request;
   request.table = members.TableName();
-  members.Need({"TimeToLiveSpecification"});
-  if (const std::optional<Members> specification = members.Object("TimeToLiveSpecification")) {
-    specification->Need({"Enabled", "AttributeName"});
-    request.enabled = specification->Flag("Enabled").value_or(false);
-    if (const std::optional<std::string> name = specification->Text("AttributeName")) {
-      specification->constraints().Length(*name, specification->At("AttributeName"),
+  members.Require({"TimeToLiveSpecification"});
+  if (const std::optional<MemberReader> specification = members.Object("TimeToLiveSpecification")) {
+    specification->Require({"Enabled", "AttributeName"});
+    request.enabled = specification->Bool("Enabled").value_or(false);
+    if (const std::optional<std::string> name = specification->String("AttributeName")) {
+      specification->constraints().Length(*name, specification->PathTo("AttributeName"),
                                           CharacterCount(*name), 1, kAttributeNameMax);
       request.attribute = *name;
     }
@@ -30,8 +31,9 @@ ExpiryRequest ReadExpiry(const Members& members) {
   return request;
 }
 
-// Nothing: it changes something.
-std::string_view FaultOf(const ExpiryRequest& request, const std::string& current) {
+// Returns an empty string if the request is a valid change. If the message ends in a space, the
+// caller appends the current attribute name.
+std::string_view ExpiryErrorMessage(const ExpiryRequest& request, const std::string& current) {
   if (current.empty()) {
     return request.enabled ? "" : "TimeToLive is already disabled";
   }
@@ -41,19 +43,20 @@ std::string_view FaultOf(const ExpiryRequest& request, const std::string& curren
   return request.enabled ? "TimeToLive is already enabled" : "";
 }
 
-// The other operations call it ResourceNotFoundException.
-Reply NoTableToBackUp(const std::string& table) {
-  return ErrorReply(400, "TableNotFoundException", "Table not found: " + table);
+// The backup operations use this error type instead of ResourceNotFoundException.
+ApiResponse TableNotFoundResponse(const std::string& table) {
+  return ErrorResponse(400, "TableNotFoundException", "Table not found: " + table);
 }
 
-Reply BackupsReply(const items::Table& table) {
-  const std::string_view days = Remembered(table, kRecoveryPeriod);
+ApiResponse BackupsResponse(const items::Table& table) {
+  const std::string_view days = FindSetting(table, kRecoveryPeriod);
   JsonWriter out;
   out.BeginObject();
   out.Name("ContinuousBackupsDescription");
   out.BeginObject();
   out.Name("ContinuousBackupsStatus");
-  out.String("ENABLED");  // of every table, since they can be turned on
+  // This only means that the feature is available, so it holds for every table.
+  out.String("ENABLED");
   out.Name("PointInTimeRecoveryDescription");
   out.BeginObject();
   out.Name("PointInTimeRecoveryStatus");
@@ -65,30 +68,30 @@ Reply BackupsReply(const items::Table& table) {
   out.EndObject();
   out.EndObject();
   out.EndObject();
-  return OkReply(std::move(out));
+  return OkResponse(std::move(out));
 }
 
 }  // namespace
 
-Reply UpdateTimeToLive(const Context& context, const JsonObject& json) {
-  RequestFaults faults;
-  const ExpiryRequest request = ReadExpiry(Members(json, {}, faults));
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+ApiResponse UpdateTimeToLive(const Context& context, const JsonObject& json) {
+  RequestErrors errors;
+  const ExpiryRequest request = ReadExpiry(MemberReader(json, {}, errors));
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
-  items::Answer<items::Table> table = NewestTable(context, request.table);
+  items::Outcome<items::Table> table = FindUncommittedTable(context, request.table);
   if (const auto* found = std::get_if<items::Table>(&table)) {
     const std::string& current = found->expiry_attribute;
-    if (const std::string_view fault = FaultOf(request, current); !fault.empty()) {
-      return ValidationReply(std::string(fault) + (fault.ends_with(' ') ? current : ""));
+    if (const std::string_view error = ExpiryErrorMessage(request, current); !error.empty()) {
+      return ValidationResponse(std::string(error) + (error.ends_with(' ') ? current : ""));
     }
     items::TableChange change;
     change.table = request.table;
     change.expiry_attribute = request.enabled ? request.attribute : "";
     table = context.store.ChangeTable(change);
   }
-  if (const auto* refused = std::get_if<items::Refused>(&table)) {
-    return RefusalReply(*refused);
+  if (const auto* failure = std::get_if<items::Failure>(&table)) {
+    return FailureResponse(*failure);
   }
   JsonWriter out;
   out.BeginObject();
@@ -100,11 +103,11 @@ Reply UpdateTimeToLive(const Context& context, const JsonObject& json) {
   out.String(request.attribute);
   out.EndObject();
   out.EndObject();
-  return OkReply(std::move(out));
+  return OkResponse(std::move(out));
 }
 
-Reply DescribeTimeToLive(const Context& context, const JsonObject& json) {
-  return AboutTable(context, json, [](const items::Table& table, JsonWriter& out) {
+ApiResponse DescribeTimeToLive(const Context& context, const JsonObject& json) {
+  return RespondForTable(context, json, [](const items::Table& table, JsonWriter& out) {
     out.Name("TimeToLiveDescription");
     out.BeginObject();
     out.Name("TimeToLiveStatus");
@@ -117,48 +120,48 @@ Reply DescribeTimeToLive(const Context& context, const JsonObject& json) {
   });
 }
 
-Reply DescribeContinuousBackups(const Context& context, const JsonObject& json) {
-  RequestFaults faults;
-  const std::string name = Members(json, {}, faults).TableName();
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+ApiResponse DescribeContinuousBackups(const Context& context, const JsonObject& json) {
+  RequestErrors errors;
+  const std::string name = MemberReader(json, {}, errors).TableName();
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
-  const items::Answer<items::Table> table = FindTable(context, name);
+  const items::Outcome<items::Table> table = FindTable(context, name);
   const auto* found = std::get_if<items::Table>(&table);
-  return found == nullptr ? NoTableToBackUp(name) : BackupsReply(*found);
+  return found == nullptr ? TableNotFoundResponse(name) : BackupsResponse(*found);
 }
 
-Reply UpdateContinuousBackups(const Context& context, const JsonObject& json) {
-  RequestFaults faults;
-  const Members members(json, {}, faults);
+ApiResponse UpdateContinuousBackups(const Context& context, const JsonObject& json) {
+  RequestErrors errors;
+  const MemberReader members(json, {}, errors);
   const std::string name = members.TableName();
   std::optional<std::int64_t> days;
   bool enabled = false;
-  members.Need({"PointInTimeRecoverySpecification"});
+  members.Require({"PointInTimeRecoverySpecification"});
   if (const auto specification = members.Object("PointInTimeRecoverySpecification")) {
-    specification->Need({"PointInTimeRecoveryEnabled"});
-    enabled = specification->Flag("PointInTimeRecoveryEnabled").value_or(false);
+    specification->Require({"PointInTimeRecoveryEnabled"});
+    enabled = specification->Bool("PointInTimeRecoveryEnabled").value_or(false);
     days = specification->Integer(kRecoveryPeriod);
     if (days.has_value()) {
-      specification->constraints().Range(*days, specification->At(kRecoveryPeriod), 1,
+      specification->constraints().Range(*days, specification->PathTo(kRecoveryPeriod), 1,
                                          kRecoveryDaysMax);
     }
   }
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
   if (!enabled && days.has_value()) {
-    return ValidationReply(
+    return ValidationResponse(
         "Invalid Request: Cannot specify RecoveryPeriodInDays when disabling point-in-time "
         "recovery.");
   }
   items::TableChange change;
   change.table = name;
-  change.remembered.emplace_back(
+  change.passive_settings.emplace_back(
       kRecoveryPeriod, enabled ? std::to_string(days.value_or(kRecoveryDaysMax)) : "null");
-  const items::Answer<items::Table> changed = context.store.ChangeTable(change);
+  const items::Outcome<items::Table> changed = context.store.ChangeTable(change);
   const auto* table = std::get_if<items::Table>(&changed);
-  return table == nullptr ? NoTableToBackUp(name) : BackupsReply(*table);
+  return table == nullptr ? TableNotFoundResponse(name) : BackupsResponse(*table);
 }
 
 }  // namespace holdfast::dynamodb

@@ -1,3 +1,4 @@
+// Implements the simple table operations, and lists all table operations.
 #include "dynamodb/protocol/table_operations.h"
 
 #include <algorithm>
@@ -12,39 +13,39 @@ namespace {
 
 constexpr std::int64_t kListMax = 100;
 
-Reply DescribeTable(const Context& context, const JsonObject& json) {
-  return AboutTable(context, json, [&context](const items::Table& table, JsonWriter& out) {
+ApiResponse DescribeTable(const Context& context, const JsonObject& json) {
+  return RespondForTable(context, json, [&context](const items::Table& table, JsonWriter& out) {
     out.Name("Table");
     WriteTable(table, context, StatusOf(table), out);
   });
 }
 
-Reply DeleteTable(const Context& context, const JsonObject& json) {
-  RequestFaults faults;
-  const std::string name = Members(json, {}, faults).TableName();
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+ApiResponse DeleteTable(const Context& context, const JsonObject& json) {
+  RequestErrors errors;
+  const std::string name = MemberReader(json, {}, errors).TableName();
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
-  const items::Answer<items::Table> deleted = context.store.DeleteTable(name);
-  if (const auto* refused = std::get_if<items::Refused>(&deleted)) {
-    return RefusalReply(*refused);
+  const items::Outcome<items::Table> deleted = context.store.DeleteTable(name);
+  if (const auto* failure = std::get_if<items::Failure>(&deleted)) {
+    return FailureResponse(*failure);
   }
   JsonWriter out;
   out.BeginObject();
   out.Name("TableDescription");
   WriteDeletedTable(std::get<items::Table>(deleted), context, out);
   out.EndObject();
-  return OkReply(std::move(out));
+  return OkResponse(std::move(out));
 }
 
-Reply ListTables(const Context& context, const JsonObject& json) {
-  RequestFaults faults;
-  const Members members(json, {}, faults);
+ApiResponse ListTables(const Context& context, const JsonObject& json) {
+  RequestErrors errors;
+  const MemberReader members(json, {}, errors);
   const std::string after = members.IndexName("ExclusiveStartTableName");
   const std::int64_t limit = members.Integer("Limit").value_or(kListMax);
-  faults.constraints.Range(limit, "limit", 1, kListMax);
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+  errors.constraints.Range(limit, "limit", 1, kListMax);
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
   const std::vector<std::string> names = context.store.Read().TableNames();
   const auto begin = std::upper_bound(names.begin(), names.end(), after);
@@ -60,38 +61,38 @@ Reply ListTables(const Context& context, const JsonObject& json) {
     out.String(*(end - 1));
   }
   out.EndObject();
-  return OkReply(std::move(out));
+  return OkResponse(std::move(out));
 }
 
-// ---- What tools ask before they do anything else.
+// ---- Operations that infrastructure tools call routinely. Their responses are mostly fixed.
 
-// The quotas of a new account. Nothing here is limited by them.
-Reply DescribeLimits(const Context& /*context*/, const JsonObject& /*json*/) {
+// Returns the quotas of a new AWS account. They are not enforced.
+ApiResponse DescribeLimits(const Context& /*context*/, const JsonObject& /*json*/) {
   JsonWriter out;
   out.Raw(R"({"AccountMaxReadCapacityUnits":80000,"AccountMaxWriteCapacityUnits":80000,)"
           R"("TableMaxReadCapacityUnits":40000,"TableMaxWriteCapacityUnits":40000})");
-  return OkReply(std::move(out));
+  return OkResponse(std::move(out));
 }
 
-// The place that was asked: a client that looks for another one finds this server again.
-Reply DescribeEndpoints(const Context& context, const JsonObject& /*json*/) {
+// Returns the address that the client used, so that endpoint discovery leads back to this server.
+ApiResponse DescribeEndpoints(const Context& context, const JsonObject& /*json*/) {
   JsonWriter out;
   out.BeginObject();
   out.Name("Endpoints");
   out.BeginArray();
   out.BeginObject();
   out.Name("Address");
-  out.String(context.call.host);
+  out.String(context.api_request.host);
   out.Name("CachePeriodInMinutes");
   out.Integer(1440);
   out.EndObject();
   out.EndArray();
   out.EndObject();
-  return OkReply(std::move(out));
+  return OkResponse(std::move(out));
 }
 
-Reply DescribeContributorInsights(const Context& context, const JsonObject& json) {
-  return AboutTable(context, json, [](const items::Table& table, JsonWriter& out) {
+ApiResponse DescribeContributorInsights(const Context& context, const JsonObject& json) {
+  return RespondForTable(context, json, [](const items::Table& table, JsonWriter& out) {
     out.Name("TableName");
     out.String(table.name);
     out.Name("ContributorInsightsStatus");
@@ -99,8 +100,8 @@ Reply DescribeContributorInsights(const Context& context, const JsonObject& json
   });
 }
 
-Reply DescribeKinesisStreamingDestination(const Context& context, const JsonObject& json) {
-  return AboutTable(context, json, [](const items::Table& table, JsonWriter& out) {
+ApiResponse DescribeKinesisStreamingDestination(const Context& context, const JsonObject& json) {
+  return RespondForTable(context, json, [](const items::Table& table, JsonWriter& out) {
     out.Name("TableName");
     out.String(table.name);
     out.Name("KinesisDataStreamDestinations");
@@ -108,8 +109,8 @@ Reply DescribeKinesisStreamingDestination(const Context& context, const JsonObje
   });
 }
 
-Reply DescribeTableReplicaAutoScaling(const Context& context, const JsonObject& json) {
-  return AboutTable(context, json, [](const items::Table& table, JsonWriter& out) {
+ApiResponse DescribeTableReplicaAutoScaling(const Context& context, const JsonObject& json) {
+  return RespondForTable(context, json, [](const items::Table& table, JsonWriter& out) {
     out.Name("TableAutoScalingDescription");
     out.BeginObject();
     out.Name("TableName");
@@ -122,26 +123,26 @@ Reply DescribeTableReplicaAutoScaling(const Context& context, const JsonObject& 
   });
 }
 
-Reply GetResourcePolicy(const Context& /*context*/, const JsonObject& json) {
-  RequestFaults faults;
-  const Members members(json, {}, faults);
-  members.Need({"ResourceArn"});
-  const std::string arn = members.Text("ResourceArn").value_or("");
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+ApiResponse GetResourcePolicy(const Context& /*context*/, const JsonObject& json) {
+  RequestErrors errors;
+  const MemberReader members(json, {}, errors);
+  members.Require({"ResourceArn"});
+  const std::string arn = members.String("ResourceArn").value_or("");
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
-  return ErrorReply(400, "PolicyNotFoundException",
-                    "Resource-based policy not found for the provided ResourceArn: " + arn);
+  return ErrorResponse(400, "PolicyNotFoundException",
+                       "Resource-based policy not found for the provided ResourceArn: " + arn);
 }
 
 template <const char* kMember>
-Reply EmptyList(const Context& /*context*/, const JsonObject& /*json*/) {
+ApiResponse EmptyList(const Context& /*context*/, const JsonObject& /*json*/) {
   JsonWriter out;
   out.BeginObject();
   out.Name(kMember);
   out.Raw("[]");
   out.EndObject();
-  return OkReply(std::move(out));
+  return OkResponse(std::move(out));
 }
 constexpr char kBackups[] = "BackupSummaries";
 constexpr char kExports[] = "ExportSummaries";
@@ -177,46 +178,47 @@ constexpr std::pair<std::string_view, Operation> kTableOperations[] = {
 
 }  // namespace
 
-items::Answer<items::Table> NewestTable(const Context& context, const std::string& name) {
-  items::TableChange nothing;
-  nothing.table = name;
-  return context.store.ChangeTable(nothing);
+items::Outcome<items::Table> FindUncommittedTable(const Context& context, const std::string& name) {
+  items::TableChange no_change;
+  no_change.table = name;
+  return context.store.ChangeTable(no_change);
 }
 
-items::Answer<items::Table> FindTable(const Context& context, const std::string& name) {
+items::Outcome<items::Table> FindTable(const Context& context, const std::string& name) {
   const items::Reader reader = context.store.Read();
   if (const items::Table* table = reader.FindTable(name)) {
     return *table;
   }
-  return Refuse("Requested resource not found: Table: " + name + " not found",
-                items::Refusal::kNotFound);
+  return MakeFailure("Requested resource not found: Table: " + name + " not found",
+                     items::FailureCode::kNotFound);
 }
 
-Reply AboutTable(const Context& context, const JsonObject& json,
-                 const std::function<void(const items::Table&, JsonWriter&)>& write) {
-  RequestFaults faults;
-  const std::string name = Members(json, {}, faults).TableName();
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+ApiResponse RespondForTable(const Context& context, const JsonObject& json,
+                            const std::function<void(const items::Table&, JsonWriter&)>& write) {
+  RequestErrors errors;
+  const std::string name = MemberReader(json, {}, errors).TableName();
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
-  const items::Answer<items::Table> table = FindTable(context, name);
-  if (const auto* refused = std::get_if<items::Refused>(&table)) {
-    return RefusalReply(*refused);
+  const items::Outcome<items::Table> table = FindTable(context, name);
+  if (const auto* failure = std::get_if<items::Failure>(&table)) {
+    return FailureResponse(*failure);
   }
   JsonWriter out;
   out.BeginObject();
   write(std::get<items::Table>(table), out);
   out.EndObject();
-  return OkReply(std::move(out));
+  return OkResponse(std::move(out));
 }
 
-Reply DescriptionReply(const items::Table& table, const Context& context, std::string_view status) {
+ApiResponse DescriptionResponse(const items::Table& table, const Context& context,
+                                std::string_view status) {
   JsonWriter out;
   out.BeginObject();
   out.Name("TableDescription");
   WriteTable(table, context, status, out);
   out.EndObject();
-  return OkReply(std::move(out));
+  return OkResponse(std::move(out));
 }
 
 Operation FindTableOperation(std::string_view name) {

@@ -1,4 +1,5 @@
-// The operations on tables that have files of their own. FindTableOperation knows them all.
+// Declares the table operations that are implemented in separate files, and their shared helpers.
+// FindTableOperation finds all table operations by name.
 #pragma once
 
 #include <functional>
@@ -11,29 +12,30 @@
 
 namespace holdfast::dynamodb {
 
-Reply CreateTable(const Context& context, const JsonObject& request);
-Reply UpdateTable(const Context& context, const JsonObject& request);
+ApiResponse CreateTable(const Context& context, const JsonObject& request);
+ApiResponse UpdateTable(const Context& context, const JsonObject& request);
 
-Reply UpdateTimeToLive(const Context& context, const JsonObject& request);
-Reply DescribeTimeToLive(const Context& context, const JsonObject& request);
-Reply UpdateContinuousBackups(const Context& context, const JsonObject& request);
-Reply DescribeContinuousBackups(const Context& context, const JsonObject& request);
+ApiResponse UpdateTimeToLive(const Context& context, const JsonObject& request);
+ApiResponse DescribeTimeToLive(const Context& context, const JsonObject& request);
+ApiResponse UpdateContinuousBackups(const Context& context, const JsonObject& request);
+ApiResponse DescribeContinuousBackups(const Context& context, const JsonObject& request);
 
-Reply TagResource(const Context& context, const JsonObject& request);
-Reply UntagResource(const Context& context, const JsonObject& request);
-Reply ListTagsOfResource(const Context& context, const JsonObject& request);
+ApiResponse TagResource(const Context& context, const JsonObject& request);
+ApiResponse UntagResource(const Context& context, const JsonObject& request);
+ApiResponse ListTagsOfResource(const Context& context, const JsonObject& request);
 
-// A table as the turn has it, with the changes that are not durable yet: to change it further.
-items::Answer<items::Table> NewestTable(const Context& context, const std::string& name);
-// As it was committed.
-items::Answer<items::Table> FindTable(const Context& context, const std::string& name);
+// Returns the table including uncommitted changes, as the basis for a further change.
+items::Outcome<items::Table> FindUncommittedTable(const Context& context, const std::string& name);
+// Returns the committed table.
+items::Outcome<items::Table> FindTable(const Context& context, const std::string& name);
 
-// For operations that only say something of the table that the request names: what `write` adds to
-// the object of the reply.
-Reply AboutTable(const Context& context, const JsonObject& request,
-                 const std::function<void(const items::Table&, JsonWriter&)>& write);
+// Implements an operation that only describes the table in TableName. `write` adds the members of
+// the response object.
+ApiResponse RespondForTable(const Context& context, const JsonObject& request,
+                            const std::function<void(const items::Table&, JsonWriter&)>& write);
 
-// {"TableDescription": ...}
-Reply DescriptionReply(const items::Table& table, const Context& context, std::string_view status);
+// Returns {"TableDescription": ...}.
+ApiResponse DescriptionResponse(const items::Table& table, const Context& context,
+                                std::string_view status);
 
 }  // namespace holdfast::dynamodb

@@ -1,3 +1,4 @@
+// Tests the operations on tables, indexes, settings and tags.
 #include <string>
 #include <utility>
 #include <vector>
@@ -27,40 +28,40 @@ class TableOperations : public items::StoreTest {
     call_.host = "localhost:8000";
   }
 
-  Reply Ask(std::string_view operation, const std::string& request) {
+  ApiResponse Send(std::string_view operation, const std::string& request) {
     const Result<Json> json = ParseJson(request);
     if (!json.ok()) {
       ADD_FAILURE() << request << ": " << json.error().message;
       return {};
     }
-    const Context context{.store = *store_, .options = options_, .call = call_, .now = now_};
-    Reply reply = FindTableOperation(operation)(context, *json->As<JsonObject>());
+    const Context context{.store = *store_, .options = options_, .api_request = call_, .now = now_};
+    ApiResponse response = FindTableOperation(operation)(context, *json->As<JsonObject>());
     Commit();
-    return reply;
+    return response;
   }
-  std::string Good(std::string_view operation, const std::string& request) {
-    const Reply reply = Ask(operation, request);
-    EXPECT_EQ(reply.status, 200) << request << ": " << reply.body;
-    return reply.body;
+  std::string ExpectOk(std::string_view operation, const std::string& request) {
+    const ApiResponse response = Send(operation, request);
+    EXPECT_EQ(response.status, 200) << request << ": " << response.body;
+    return response.body;
   }
-  // "ValidationException: ..." without the namespace.
-  std::string Bad(std::string_view operation, const std::string& request) {
-    const Reply reply = Ask(operation, request);
-    EXPECT_EQ(reply.status, 400) << request << ": " << reply.body;
-    const Result<Json> json = ParseJson(reply.body);
+  // Returns the error as "ValidationException: ...", without the namespace.
+  std::string ExpectFailure(std::string_view operation, const std::string& request) {
+    const ApiResponse response = Send(operation, request);
+    EXPECT_EQ(response.status, 400) << request << ": " << response.body;
+    const Result<Json> json = ParseJson(response.body);
     const Json* message = json->As<JsonObject>()->Find("message");
     if (message == nullptr) {
       message = json->As<JsonObject>()->Find("Message");
     }
-    return reply.error + ": " + *message->As<std::string>();
+    return response.error + ": " + *message->As<std::string>();
   }
 
   Service::Options options_;
-  Call call_;
+  ApiRequest call_;
   WallTime now_ = items::kNoon;
 };
 
-// Requests with little in them, as most tests want them.
+// These helpers build the minimal requests that most tests need.
 std::string Definitions(const std::string& names) {
   std::string list;
   for (const char name : names) {
@@ -69,7 +70,7 @@ std::string Definitions(const std::string& names) {
   }
   return R"("AttributeDefinitions":[)" + list + "]";
 }
-// "ab": HASH a, RANGE b.
+// "ab" gives HASH a and RANGE b.
 std::string Key(const std::string& names) {
   std::string key =
       R"("KeySchema":[{"AttributeName":")" + names.substr(0, 1) + R"(","KeyType":"HASH"})";
@@ -94,10 +95,10 @@ std::string Change(const std::string& what) {
 constexpr char kProvisioned[] = R"("ProvisionedThroughput":{"ReadCapacityUnits":2,)"
                                 R"("WriteCapacityUnits":3})";
 
-TEST_F(TableOperations, DescribesATableThatIsBilledByRequest) {
-  const std::string made = Good("CreateTable", Table("pc", "pc"));
+TEST_F(TableOperations, DescribesAnOnDemandTable) {
+  const std::string made = ExpectOk("CreateTable", Table("pc", "pc"));
   EXPECT_THAT(made, HasSubstr(R"("TableStatus":"CREATING")"));
-  std::string described = Good("DescribeTable", R"({"TableName":"orders"})");
+  std::string described = ExpectOk("DescribeTable", R"({"TableName":"orders"})");
   const std::size_t id = described.find(R"("TableId":")") + 11;
   EXPECT_EQ(described[id + 14], '4');
   described.replace(id, 36, "UUID");
@@ -118,14 +119,14 @@ TEST_F(TableOperations, DescribesATableThatIsBilledByRequest) {
 }
 
 TEST_F(TableOperations, DescribesIndexes) {
-  const std::string made = Good(
+  const std::string made = ExpectOk(
       "CreateTable",
       R"({"TableName":"orders",)" + Definitions("pcx") + "," + Key("pc") + "," + kProvisioned +
           R"(,"LocalSecondaryIndexes":[)" + Index("by_x", "px") +
           R"(],"GlobalSecondaryIndexes":[{"IndexName":"all_x",)" + Key("x") + "," + kProvisioned +
           R"(,"Projection":{"ProjectionType":"INCLUDE","NonKeyAttributes":["a"]}}]})");
   EXPECT_THAT(made, Not(HasSubstr("BillingModeSummary")));
-  const std::string described = Good("DescribeTable", R"({"TableName":"orders"})");
+  const std::string described = ExpectOk("DescribeTable", R"({"TableName":"orders"})");
   EXPECT_THAT(
       described,
       AllOf(HasSubstr(R"("LocalSecondaryIndexes":[{"IndexName":"by_x",)"
@@ -141,7 +142,7 @@ TEST_F(TableOperations, DescribesIndexes) {
                       R"("WriteUnitsPerSecond":3,"Status":"ACTIVE"})")));
 }
 
-TEST_F(TableOperations, RefusesWhatDoesNotFitTogether) {
+TEST_F(TableOperations, RejectsInconsistentDefinitions) {
   const std::string provisioned = std::string(",") + kProvisioned;
   const auto global = [](const std::string& indexes) {
     return R"(,"GlobalSecondaryIndexes":[)" + indexes + "]";
@@ -201,14 +202,14 @@ TEST_F(TableOperations, RefusesWhatDoesNotFitTogether) {
        "The Tag Value provided is invalid, Value: null"},
   };
   for (const auto& [request, message] : cases) {
-    EXPECT_EQ(Bad("CreateTable", request), "ValidationException: " + message) << request;
+    EXPECT_EQ(ExpectFailure("CreateTable", request), "ValidationException: " + message) << request;
   }
-  EXPECT_EQ(Good("ListTables", "{}"), R"({"TableNames":[]})");
+  EXPECT_EQ(ExpectOk("ListTables", "{}"), R"({"TableNames":[]})");
 }
 
 TEST_F(TableOperations, NamesEachMemberThatBreaksAConstraint) {
-  EXPECT_EQ(Bad("CreateTable", R"({"TableName":"a!","BillingMode":"FREE",)" + Definitions("p") +
-                                   R"(,"KeySchema":[]})"),
+  EXPECT_EQ(ExpectFailure("CreateTable", R"({"TableName":"a!","BillingMode":"FREE",)" +
+                                             Definitions("p") + R"(,"KeySchema":[]})"),
             "ValidationException: 4 validation errors detected: Value 'a!' at 'tableName' failed "
             "to satisfy constraint: Member must have length greater than or equal to 3; Value 'a!' "
             "at 'tableName' failed to satisfy constraint: Member must satisfy regular expression "
@@ -216,74 +217,75 @@ TEST_F(TableOperations, NamesEachMemberThatBreaksAConstraint) {
             "Member must satisfy enum value set: [PROVISIONED, PAY_PER_REQUEST]; Value '[]' at "
             "'keySchema' failed to satisfy constraint: Member must have length greater than or "
             "equal to 1");
-  EXPECT_EQ(Bad("ListTables", R"({"Limit":101})"),
+  EXPECT_EQ(ExpectFailure("ListTables", R"({"Limit":101})"),
             "ValidationException: 1 validation error detected: Value '101' at 'limit' failed to "
             "satisfy constraint: Member must have value less than or equal to 100");
-  EXPECT_EQ(Bad("DescribeTable", R"({"TableName":3})"),
+  EXPECT_EQ(ExpectFailure("DescribeTable", R"({"TableName":3})"),
             "SerializationException: NUMBER_VALUE cannot be converted to String");
 }
 
 TEST_F(TableOperations, ListsInPages) {
   for (const std::string name : {"ccc", "aaa", "bbb"}) {
     std::string request = Table("p", "p");
-    Good("CreateTable", request.replace(request.find("orders"), 6, name));
+    ExpectOk("CreateTable", request.replace(request.find("orders"), 6, name));
   }
-  EXPECT_EQ(Good("ListTables", R"({"Limit":2})"),
+  EXPECT_EQ(ExpectOk("ListTables", R"({"Limit":2})"),
             R"({"TableNames":["aaa","bbb"],"LastEvaluatedTableName":"bbb"})");
-  EXPECT_EQ(Good("ListTables", R"({"Limit":2,"ExclusiveStartTableName":"bbb"})"),
+  EXPECT_EQ(ExpectOk("ListTables", R"({"Limit":2,"ExclusiveStartTableName":"bbb"})"),
             R"({"TableNames":["ccc"]})");
 }
 
 TEST_F(TableOperations, DeletesUnlessProtected) {
-  Good("CreateTable", Table("p", "p", R"(,"DeletionProtectionEnabled":true)"));
-  EXPECT_EQ(Bad("CreateTable", Table("p", "p")),
+  ExpectOk("CreateTable", Table("p", "p", R"(,"DeletionProtectionEnabled":true)"));
+  EXPECT_EQ(ExpectFailure("CreateTable", Table("p", "p")),
             "ResourceInUseException: Table already exists: orders");
-  EXPECT_EQ(Bad("DeleteTable", R"({"TableName":"orders"})"),
+  EXPECT_EQ(ExpectFailure("DeleteTable", R"({"TableName":"orders"})"),
             "ValidationException: Resource cannot be deleted as it is currently protected against "
             "deletion. Disable deletion protection first.");
-  Good("UpdateTable", Change(R"("DeletionProtectionEnabled":false)"));
-  EXPECT_THAT(Good("DeleteTable", R"({"TableName":"orders"})"),
+  ExpectOk("UpdateTable", Change(R"("DeletionProtectionEnabled":false)"));
+  EXPECT_THAT(ExpectOk("DeleteTable", R"({"TableName":"orders"})"),
               AllOf(HasSubstr(R"("TableStatus":"DELETING")"), Not(HasSubstr("KeySchema"))));
-  EXPECT_EQ(Bad("DescribeTable", R"({"TableName":"orders"})"),
+  EXPECT_EQ(ExpectFailure("DescribeTable", R"({"TableName":"orders"})"),
             "ResourceNotFoundException: Requested resource not found: Table: orders not found");
 }
 
 TEST_F(TableOperations, AddsAndRemovesAnIndex) {
-  Good("CreateTable", Table("p", "p"));
+  ExpectOk("CreateTable", Table("p", "p"));
   const auto create = [](const std::string& index) {
     return R"("GlobalSecondaryIndexUpdates":[{"Create":)" + index + "}]";
   };
   const std::string all_x = create(Index("all_x", "x"));
   EXPECT_EQ(
-      Bad("UpdateTable", Change(all_x)),
+      ExpectFailure("UpdateTable", Change(all_x)),
       "ValidationException: " + Invalid("AttributeDefinitions is not specified for index: all_x"));
   // A definition that no key uses is ignored, as DynamoDB does.
-  EXPECT_THAT(Good("UpdateTable", Change(Definitions("xy") + "," + all_x)),
+  EXPECT_THAT(ExpectOk("UpdateTable", Change(Definitions("xy") + "," + all_x)),
               AllOf(HasSubstr(R"("TableStatus":"UPDATING")"),
                     HasSubstr(R"("IndexStatus":"CREATING","Backfilling":true)"),
                     Not(HasSubstr(R"("AttributeName":"y")"))));
-  DoChores();
-  EXPECT_THAT(Good("DescribeTable", R"({"TableName":"orders"})"),
+  RunMaintenance();
+  EXPECT_THAT(ExpectOk("DescribeTable", R"({"TableName":"orders"})"),
               AllOf(HasSubstr(R"("TableStatus":"ACTIVE")"), HasSubstr(R"("IndexStatus":"ACTIVE")"),
                     Not(HasSubstr("Backfilling"))));
-  EXPECT_EQ(Bad("UpdateTable", Change(Definitions("x") + "," + all_x)),
+  EXPECT_EQ(ExpectFailure("UpdateTable", Change(Definitions("x") + "," + all_x)),
             "ValidationException: Attempting to create an index which already exists");
   EXPECT_THAT(
-      Bad("UpdateTable",
+      ExpectFailure(
+          "UpdateTable",
           Change(R"("AttributeDefinitions":[{"AttributeName":"x","AttributeType":"N"}],)" +
                  create(Index("more_x", "x")))),
       HasSubstr("Attributes cannot be redefined. Please check that your attribute has the same "
                 "type as previously defined. Existing schema: Schema:[SchemaElement: "
                 "key{x:S:HASH}] New schema: Schema:[SchemaElement: key{x:N:HASH}]"));
   const std::string remove = R"("GlobalSecondaryIndexUpdates":[{"Delete":{"IndexName":"all_x"}}])";
-  EXPECT_THAT(Good("UpdateTable", Change(remove)), Not(HasSubstr("all_x")));
+  EXPECT_THAT(ExpectOk("UpdateTable", Change(remove)), Not(HasSubstr("all_x")));
   EXPECT_EQ(
-      Bad("UpdateTable", Change(remove)),
+      ExpectFailure("UpdateTable", Change(remove)),
       "ResourceNotFoundException: Requested resource not found: Index all_x for table orders");
 }
 
 TEST_F(TableOperations, ChangesOneThingAtATime) {
-  Good("CreateTable", Table("p", "p"));
+  ExpectOk("CreateTable", Table("p", "p"));
   const std::vector<std::pair<std::string, std::string>> cases = {
       {R"("GlobalSecondaryIndexUpdates":[])",
        "At least one of ProvisionedThroughput, BillingMode, UpdateStreamEnabled, "
@@ -302,119 +304,125 @@ TEST_F(TableOperations, ChangesOneThingAtATime) {
                              "when BillingMode is PAY_PER_REQUEST")},
   };
   for (const auto& [change, message] : cases) {
-    EXPECT_EQ(Bad("UpdateTable", Change(change)), "ValidationException: " + message) << change;
+    EXPECT_EQ(ExpectFailure("UpdateTable", Change(change)), "ValidationException: " + message)
+        << change;
   }
   EXPECT_THAT(
-      Bad("UpdateTable", Change(R"("GlobalSecondaryIndexUpdates":[{"Delete":{"IndexName":"one"}},)"
-                                R"({"Delete":{"IndexName":"two"}}])")),
+      ExpectFailure("UpdateTable",
+                    Change(R"("GlobalSecondaryIndexUpdates":[{"Delete":{"IndexName":"one"}},)"
+                           R"({"Delete":{"IndexName":"two"}}])")),
       HasSubstr("LimitExceededException: Subscriber limit exceeded"));
 }
 
 TEST_F(TableOperations, ChangesHowATableIsBilled) {
-  Good("CreateTable", Table("px", "p", R"(,"GlobalSecondaryIndexes":[)" + Index("all", "x") + "]"));
+  ExpectOk("CreateTable",
+           Table("px", "p", R"(,"GlobalSecondaryIndexes":[)" + Index("all", "x") + "]"));
   const std::string provisioned = std::string(R"("BillingMode":"PROVISIONED",)") + kProvisioned;
   EXPECT_EQ(
-      Bad("UpdateTable", Change(provisioned)),
+      ExpectFailure("UpdateTable", Change(provisioned)),
       "ValidationException: " + Invalid("ProvisionedThroughput must be specified for index: all"));
-  const std::string changed =
-      Good("UpdateTable",
-           Change(provisioned + R"(,"GlobalSecondaryIndexUpdates":[{"Update":{"IndexName":"all",)" +
-                  kProvisioned + "}}]"));
+  const std::string changed = ExpectOk(
+      "UpdateTable",
+      Change(provisioned + R"(,"GlobalSecondaryIndexUpdates":[{"Update":{"IndexName":"all",)" +
+             kProvisioned + "}}]"));
   EXPECT_THAT(changed, AllOf(HasSubstr(R"("BillingModeSummary":{"BillingMode":"PROVISIONED",)"),
                              Not(HasSubstr(R"("ReadCapacityUnits":0)"))));
   EXPECT_THAT(
-      Bad("UpdateTable", Change(kProvisioned)),
+      ExpectFailure("UpdateTable", Change(kProvisioned)),
       HasSubstr("The provisioned throughput for the table will not change. The requested "
                 "value equals the current value. Current ReadCapacityUnits provisioned for "
                 "the table: 2. Requested ReadCapacityUnits: 2. Current WriteCapacityUnits"));
   now_ += Seconds(60);
-  EXPECT_THAT(Good("UpdateTable", Change(R"("BillingMode":"PAY_PER_REQUEST")")),
+  EXPECT_THAT(ExpectOk("UpdateTable", Change(R"("BillingMode":"PAY_PER_REQUEST")")),
               AllOf(HasSubstr(R"("LastUpdateToPayPerRequestDateTime":1800000060.000)"),
                     Not(HasSubstr(R"("ReadCapacityUnits":2)"))));
 }
 
-TEST_F(TableOperations, RemembersSettingsWithoutAnEffect) {
-  Good("CreateTable",
-       Table("p", "p",
-             R"(,"TableClass":"STANDARD_INFREQUENT_ACCESS","SSESpecification":{"Enabled":true,)"
-             R"("SSEType":"KMS","KMSMasterKeyId":"k1"},"OnDemandThroughput":)"
-             R"({"MaxReadRequestUnits":5},"WarmThroughput":{"ReadUnitsPerSecond":13000})"));
+TEST_F(TableOperations, StoresPassiveSettings) {
+  ExpectOk("CreateTable",
+           Table("p", "p",
+                 R"(,"TableClass":"STANDARD_INFREQUENT_ACCESS","SSESpecification":{"Enabled":true,)"
+                 R"("SSEType":"KMS","KMSMasterKeyId":"k1"},"OnDemandThroughput":)"
+                 R"({"MaxReadRequestUnits":5},"WarmThroughput":{"ReadUnitsPerSecond":13000})"));
   EXPECT_THAT(
-      Good("DescribeTable", R"({"TableName":"orders"})"),
+      ExpectOk("DescribeTable", R"({"TableName":"orders"})"),
       AllOf(HasSubstr(R"("TableClassSummary":{"TableClass":"STANDARD_INFREQUENT_ACCESS"})"),
             HasSubstr(R"("SSEDescription":{"Status":"ENABLED","SSEType":"KMS","KMSMasterKeyArn":)"
                       R"("arn:aws:kms:eu-west-1:000000000000:key/k1"})"),
             HasSubstr(R"("OnDemandThroughput":{"MaxReadRequestUnits":5})"),
             HasSubstr(R"("WarmThroughput":{"ReadUnitsPerSecond":13000,"WriteUnitsPerSecond":4000,)"
                       R"("Status":"ACTIVE"})")));
-  Good("UpdateTable", Change(R"("SSESpecification":{"Enabled":false})"));
-  EXPECT_THAT(Good("DescribeTable", R"({"TableName":"orders"})"), Not(HasSubstr("SSEDescription")));
+  ExpectOk("UpdateTable", Change(R"("SSESpecification":{"Enabled":false})"));
+  EXPECT_THAT(ExpectOk("DescribeTable", R"({"TableName":"orders"})"),
+              Not(HasSubstr("SSEDescription")));
 }
 
-TEST_F(TableOperations, SaysThatItHasNoStreams) {
+TEST_F(TableOperations, RejectsStreams) {
   const std::string stream =
       R"(,"StreamSpecification":{"StreamEnabled":true,"StreamViewType":"NEW_IMAGE"})";
-  EXPECT_THAT(Bad("CreateTable", Table("p", "p", stream)),
+  EXPECT_THAT(ExpectFailure("CreateTable", Table("p", "p", stream)),
               AllOf(HasSubstr("ValidationException"), HasSubstr("--ignore-streams")));
   options_.ignore_streams = true;
-  EXPECT_THAT(Good("CreateTable", Table("p", "p", stream)),
+  EXPECT_THAT(ExpectOk("CreateTable", Table("p", "p", stream)),
               HasSubstr(R"("StreamSpecification":{"StreamEnabled":false})"));
 }
 
 TEST_F(TableOperations, TurnsTimeToLiveOnAndOff) {
-  Good("CreateTable", Table("p", "p"));
+  ExpectOk("CreateTable", Table("p", "p"));
   const auto set = [](const std::string& name, bool enabled) {
     return Change(R"("TimeToLiveSpecification":{"AttributeName":")" + name + R"(","Enabled":)" +
                   (enabled ? "true}" : "false}"));
   };
-  const auto described = [this] { return Good("DescribeTimeToLive", R"({"TableName":"orders"})"); };
+  const auto described = [this] {
+    return ExpectOk("DescribeTimeToLive", R"({"TableName":"orders"})");
+  };
   EXPECT_EQ(described(), R"({"TimeToLiveDescription":{"TimeToLiveStatus":"DISABLED"}})");
-  EXPECT_EQ(Bad("UpdateTimeToLive", set("end", false)),
+  EXPECT_EQ(ExpectFailure("UpdateTimeToLive", set("end", false)),
             "ValidationException: TimeToLive is already disabled");
-  EXPECT_EQ(Good("UpdateTimeToLive", set("end", true)),
+  EXPECT_EQ(ExpectOk("UpdateTimeToLive", set("end", true)),
             R"({"TimeToLiveSpecification":{"Enabled":true,"AttributeName":"end"}})");
   EXPECT_EQ(described(),
             R"({"TimeToLiveDescription":{"TimeToLiveStatus":"ENABLED","AttributeName":"end"}})");
-  EXPECT_EQ(Bad("UpdateTimeToLive", set("end", true)),
+  EXPECT_EQ(ExpectFailure("UpdateTimeToLive", set("end", true)),
             "ValidationException: TimeToLive is already enabled");
-  EXPECT_EQ(Bad("UpdateTimeToLive", set("other", false)),
+  EXPECT_EQ(ExpectFailure("UpdateTimeToLive", set("other", false)),
             "ValidationException: TimeToLive is active on a different AttributeName: current "
             "AttributeName is end");
-  Good("UpdateTimeToLive", set("end", false));
+  ExpectOk("UpdateTimeToLive", set("end", false));
   EXPECT_EQ(described(), R"({"TimeToLiveDescription":{"TimeToLiveStatus":"DISABLED"}})");
 }
 
 TEST_F(TableOperations, KeepsTags) {
-  Good("CreateTable", Table("p", "p", R"(,"Tags":[{"Key":"a","Value":"1"}])"));
+  ExpectOk("CreateTable", Table("p", "p", R"(,"Tags":[{"Key":"a","Value":"1"}])"));
   const std::string arn = R"({"ResourceArn":"arn:aws:dynamodb:eu-west-1:000000000000:table/orders)";
-  Good("TagResource", arn + R"(","Tags":[{"Key":"b","Value":""},{"Key":"a","Value":"ё"}]})");
-  EXPECT_EQ(Good("ListTagsOfResource", arn + "\"}"),
+  ExpectOk("TagResource", arn + R"(","Tags":[{"Key":"b","Value":""},{"Key":"a","Value":"ё"}]})");
+  EXPECT_EQ(ExpectOk("ListTagsOfResource", arn + "\"}"),
             R"({"Tags":[{"Key":"b","Value":""},{"Key":"a","Value":"ё"}]})");
-  Good("UntagResource", arn + R"(","TagKeys":["b","c"]})");
-  EXPECT_EQ(Good("ListTagsOfResource", arn + "\"}"), R"({"Tags":[{"Key":"a","Value":"ё"}]})");
-  EXPECT_THAT(Bad("ListTagsOfResource", arn + "/index/i\"}"),
+  ExpectOk("UntagResource", arn + R"(","TagKeys":["b","c"]})");
+  EXPECT_EQ(ExpectOk("ListTagsOfResource", arn + "\"}"), R"({"Tags":[{"Key":"a","Value":"ё"}]})");
+  EXPECT_THAT(ExpectFailure("ListTagsOfResource", arn + "/index/i\"}"),
               HasSubstr("Invalid ResourceArn provided as input"));
-  EXPECT_THAT(Bad("ListTagsOfResource", arn + "x\"}"),
+  EXPECT_THAT(ExpectFailure("ListTagsOfResource", arn + "x\"}"),
               HasSubstr("ResourceNotFoundException: Requested resource not found: ResourcArn: "));
-  EXPECT_EQ(Bad("TagResource", arn + R"(","Tags":[{"Key":"a!","Value":""}]})"),
+  EXPECT_EQ(ExpectFailure("TagResource", arn + R"(","Tags":[{"Key":"a!","Value":""}]})"),
             "ValidationException: The Tag Key provided is invalid, Key: a!");
 }
 
-TEST_F(TableOperations, AnswersWhatToolsAskFirst) {
-  Good("CreateTable", Table("p", "p"));
+TEST_F(TableOperations, SupportsTheCallsOfInfrastructureTools) {
+  ExpectOk("CreateTable", Table("p", "p"));
   const std::string orders = R"({"TableName":"orders"})";
-  EXPECT_EQ(Good("DescribeEndpoints", "{}"),
+  EXPECT_EQ(ExpectOk("DescribeEndpoints", "{}"),
             R"({"Endpoints":[{"Address":"localhost:8000","CachePeriodInMinutes":1440}]})");
-  EXPECT_THAT(Good("DescribeContinuousBackups", orders),
+  EXPECT_THAT(ExpectOk("DescribeContinuousBackups", orders),
               HasSubstr(R"("PointInTimeRecoveryStatus":"DISABLED")"));
-  Good("UpdateContinuousBackups",
-       Change(R"("PointInTimeRecoverySpecification":{"PointInTimeRecoveryEnabled":true})"));
-  EXPECT_THAT(Good("DescribeContinuousBackups", orders),
+  ExpectOk("UpdateContinuousBackups",
+           Change(R"("PointInTimeRecoverySpecification":{"PointInTimeRecoveryEnabled":true})"));
+  EXPECT_THAT(ExpectOk("DescribeContinuousBackups", orders),
               HasSubstr(R"("PointInTimeRecoveryStatus":"ENABLED","RecoveryPeriodInDays":35)"));
   for (const std::string_view operation :
        {"DescribeContributorInsights", "DescribeKinesisStreamingDestination", "DescribeLimits",
         "DescribeTableReplicaAutoScaling", "ListBackups", "ListGlobalTables"}) {
-    Good(operation, orders);
+    ExpectOk(operation, orders);
   }
   EXPECT_EQ(FindTableOperation("CreateBackup"), nullptr);
 }

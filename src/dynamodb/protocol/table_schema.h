@@ -1,5 +1,5 @@
-// The keys and indexes that a request describes: first as it has them, then as the store does, once
-// it is sure that they fit together.
+// Key schemas and index definitions in requests. The Read functions parse them, and the Make
+// functions validate them and convert them to the store's types.
 #pragma once
 
 #include <optional>
@@ -13,12 +13,12 @@
 
 namespace holdfast::dynamodb {
 
-// AttributeDefinitions.
+// The AttributeDefinitions of a request.
 using Definitions = std::vector<items::KeyPart>;
 
 struct KeyElement {
   std::string name;
-  bool partition = false;  // HASH, else RANGE
+  bool partition = false;  // true for HASH, false for RANGE
 };
 
 struct IndexRequest {
@@ -32,36 +32,38 @@ struct IndexRequest {
 constexpr std::size_t kLocalIndexesMax = 5;
 constexpr std::size_t kGlobalIndexesMax = 20;
 
-// ---- What the request says. Faults go to those of its members.
+// ---- Parsing. Errors are recorded in the reader's RequestErrors.
 
-Definitions ReadDefinitions(const Members& request);
-// `elements_max`: 0 for any number.
-std::vector<KeyElement> ReadKeySchema(const Members& owner, std::size_t elements_max);
-std::optional<items::Throughput> ReadThroughput(const Members& owner);
-IndexRequest ReadIndex(const Members& index, bool local);
+Definitions ReadDefinitions(const MemberReader& request);
+// An `elements_max` of 0 means no limit.
+std::vector<KeyElement> ReadKeySchema(const MemberReader& owner, std::size_t elements_max);
+std::optional<items::Throughput> ReadThroughput(const MemberReader& owner);
+IndexRequest ReadIndex(const MemberReader& index, bool local);
 
-// ---- What it means.
+// ---- Validation and conversion.
 
-items::Refused Refuse(std::string message, items::Refusal why = items::Refusal::kValidation);
-// "One or more parameter values were invalid: ..."
-items::Refused Invalid(std::string_view rule);
+items::Failure MakeFailure(std::string message,
+                           items::FailureCode code = items::FailureCode::kValidation);
+// Returns the failure "One or more parameter values were invalid: " followed by `rule`.
+items::Failure InvalidParameters(std::string_view rule);
 
-items::Answer<items::KeySchema> MakeTableKey(const std::vector<KeyElement>& elements,
+items::Outcome<items::KeySchema> MakeTableKey(const std::vector<KeyElement>& elements,
+                                              const Definitions& definitions);
+items::Outcome<items::Index> MakeGlobalIndex(const IndexRequest& request,
                                              const Definitions& definitions);
-items::Answer<items::Index> MakeGlobalIndex(const IndexRequest& request,
-                                            const Definitions& definitions);
-items::Answer<items::Index> MakeLocalIndex(const IndexRequest& request,
-                                           const Definitions& definitions,
-                                           const items::KeySchema& table_key);
+items::Outcome<items::Index> MakeLocalIndex(const IndexRequest& request,
+                                            const Definitions& definitions,
+                                            const items::KeySchema& table_key);
 
-std::optional<items::Refused> CheckUnits(const items::Throughput& throughput);
-// An attribute has one type in all keys of a table.
-std::optional<items::Refused> CheckSameTypes(const items::KeySchema& key,
+// Checks provisioned capacity against DynamoDB's upper bound.
+std::optional<items::Failure> CheckUnits(const items::Throughput& throughput);
+// Checks that the attributes of `key` have the same types as in `definitions`, if they occur there.
+std::optional<items::Failure> CheckSameTypes(const items::KeySchema& key,
                                              const Definitions& definitions);
 
-// Each attribute that is part of a key of the table or of an index, once.
+// Returns each attribute that is a key of the table or of an index, without duplicates.
 Definitions UsedDefinitions(const items::Table& table);
-// "a, b"
-std::string NamesOf(const Definitions& definitions);
+// Returns the attribute names, separated by ", ".
+std::string JoinNames(const Definitions& definitions);
 
 }  // namespace holdfast::dynamodb

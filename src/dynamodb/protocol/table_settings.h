@@ -1,6 +1,5 @@
-// Settings of tables that have no effect here, but that infrastructure tools set and read back:
-// encryption, the class of the storage, limits and reserves of throughput, and streams that are
-// off.
+// Table settings that have no effect here, but that infrastructure tools set and read back:
+// encryption, table class, on-demand and warm throughput, and disabled streams.
 #pragma once
 
 #include <optional>
@@ -15,7 +14,7 @@
 
 namespace holdfast::dynamodb {
 
-// As Table::remembered has them.
+// Names and JSON values, as in Table::passive_settings.
 using Settings = std::vector<std::pair<std::string, std::string>>;
 
 struct SettingsRequest {
@@ -35,13 +34,14 @@ struct SettingsRequest {
   Settings throughput;  // OnDemandThroughput and WarmThroughput
 };
 
-// What the request says. Faults go to those of its members.
-SettingsRequest ReadSettings(const Members& request);
-// OnDemandThroughput and WarmThroughput of a table, or of an index, which puts its name in front.
-Settings ReadThroughputSettings(const Members& owner, const std::string& index = {});
+// Parses the settings. Errors are recorded in the reader's RequestErrors.
+SettingsRequest ReadSettings(const MemberReader& request);
+// Parses OnDemandThroughput and WarmThroughput of a table or, if `index` is given, of that index.
+Settings ReadThroughputSettings(const MemberReader& owner, const std::string& index = {});
 
-// What it means. `old`: the table that is changed; null: a new one.
-items::Answer<Settings> MakeSettings(const SettingsRequest& request, const Context& context,
-                                     const items::Table* old);
+// Validates the settings and converts them to their stored form. `old` is the table being updated,
+// or null for a new table.
+items::Outcome<Settings> MakeSettings(const SettingsRequest& request, const Context& context,
+                                      const items::Table* old);
 
 }  // namespace holdfast::dynamodb

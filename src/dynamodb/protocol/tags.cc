@@ -1,3 +1,4 @@
+// Implements TagResource, UntagResource and ListTagsOfResource.
 #include "dynamodb/protocol/tags.h"
 
 #include <algorithm>
@@ -11,54 +12,55 @@ namespace {
 constexpr std::size_t kTagsMax = 50;
 constexpr std::size_t kKeyMax = 128;
 constexpr std::size_t kValueMax = 256;
-// Stands for a member that was not sent, and is no valid text either.
+// Marks a member that was not sent. It cannot be mistaken for a valid key or value.
 constexpr std::string_view kAbsent = "\n";
 
 std::string ShowTagText(const std::string& text) {
   return text == kAbsent ? "null" : text;
 }
 
-// Letters of any script, digits and blanks are allowed, and of the signs of ASCII these.
-bool IsOfTag(char c) {
+// Tags may contain letters, digits, non-ASCII characters, spaces and a few punctuation marks.
+bool IsTagCharacter(char c) {
   constexpr std::string_view kSigns = " _.:/=+-@";
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
          static_cast<unsigned char>(c) >= 0x80U || kSigns.find(c) != std::string_view::npos;
 }
 
 bool IsTagText(std::string_view text, std::size_t length_max) {
-  return CharacterCount(text) <= length_max && std::all_of(text.begin(), text.end(), IsOfTag);
+  return CharacterCount(text) <= length_max &&
+         std::all_of(text.begin(), text.end(), IsTagCharacter);
 }
 
 struct TagRequest {
   std::string arn;
-  std::string table;  // empty: the ARN is of no table
+  std::string table;  // empty if the ARN does not name a table
 };
 
-TagRequest ReadResource(const Members& request) {
-  request.Need({"ResourceArn"});
-  TagRequest read{.arn = request.Text("ResourceArn").value_or(""), .table = {}};
-  // What belongs to a table has no tags of its own.
+TagRequest ReadResource(const MemberReader& request) {
+  request.Require({"ResourceArn"});
+  TagRequest read{.arn = request.String("ResourceArn").value_or(""), .table = {}};
+  // An ARN with a second slash names a resource of a table, such as an index, which has no tags.
   if (read.arn.find('/') == read.arn.rfind('/')) {
-    read.table = TableOfArn(read.arn).value_or("");
+    read.table = TableNameFromArn(read.arn).value_or("");
   }
   return read;
 }
 
-items::Answer<items::Table> FindTagged(const Context& context, const TagRequest& request,
-                                       decltype(&FindTable) find) {
+items::Outcome<items::Table> FindTagged(const Context& context, const TagRequest& request,
+                                        decltype(&FindTable) find) {
   if (!request.arn.starts_with("arn:")) {
-    return Refuse(
+    return MakeFailure(
         "One or more parameter values were invalid: ARNs must start with "
         "'arn:': " +
         request.arn);
   }
   if (request.table.empty()) {
-    return Refuse("Invalid TableArn: Invalid ResourceArn provided as input " + request.arn);
+    return MakeFailure("Invalid TableArn: Invalid ResourceArn provided as input " + request.arn);
   }
-  items::Answer<items::Table> found = find(context, request.table);
-  if (auto* refused = std::get_if<items::Refused>(&found);
-      refused != nullptr && refused->why == items::Refusal::kNotFound) {
-    refused->message = "Requested resource not found: ResourcArn: " + request.arn + " not found";
+  items::Outcome<items::Table> found = find(context, request.table);
+  if (auto* failure = std::get_if<items::Failure>(&found);
+      failure != nullptr && failure->code == items::FailureCode::kNotFound) {
+    failure->message = "Requested resource not found: ResourcArn: " + request.arn + " not found";
   }
   return found;
 }
@@ -69,115 +71,116 @@ void RemoveTag(Tags& tags, const std::string& key) {
              tags.end());
 }
 
-Reply KeepTags(const Context& context, const std::string& table, Tags&& tags) {
+ApiResponse SaveTags(const Context& context, const std::string& table, Tags&& tags) {
   if (tags.size() > kTagsMax) {
-    return ValidationReply("Number of Tags exceed the current limit for the provided ResourceArn");
+    return ValidationResponse(
+        "Number of Tags exceed the current limit for the provided ResourceArn");
   }
   items::TableChange change;
   change.table = table;
   change.tags = std::move(tags);
-  const items::Answer<items::Table> changed = context.store.ChangeTable(change);
-  if (const auto* refused = std::get_if<items::Refused>(&changed)) {
-    return RefusalReply(*refused);
+  const items::Outcome<items::Table> changed = context.store.ChangeTable(change);
+  if (const auto* failure = std::get_if<items::Failure>(&changed)) {
+    return FailureResponse(*failure);
   }
-  Reply reply;  // with an empty body, as DynamoDB has it
-  reply.table = table;
-  return reply;
+  ApiResponse response;  // The body is empty, as in DynamoDB.
+  response.table = table;
+  return response;
 }
 
 }  // namespace
 
-Tags ReadTags(const Members& request) {
+Tags ReadTags(const MemberReader& request) {
   Tags tags;
-  for (const Members& member : request.Objects("Tags").value_or(std::vector<Members>())) {
-    tags.emplace_back(member.Text("Key").value_or(std::string(kAbsent)),
-                      member.Text("Value").value_or(std::string(kAbsent)));
+  for (const MemberReader& member : request.Objects("Tags").value_or(std::vector<MemberReader>())) {
+    tags.emplace_back(member.String("Key").value_or(std::string(kAbsent)),
+                      member.String("Value").value_or(std::string(kAbsent)));
   }
   return tags;
 }
 
-std::optional<items::Refused> CheckTags(const Tags& tags) {
+std::optional<items::Failure> CheckTags(const Tags& tags) {
   for (auto tag = tags.begin(); tag != tags.end(); ++tag) {
     const auto& [key, value] = *tag;
     if (key.empty() || !IsTagText(key, kKeyMax)) {
-      return Refuse("The Tag Key provided is invalid, Key: " + ShowTagText(key));
+      return MakeFailure("The Tag Key provided is invalid, Key: " + ShowTagText(key));
     }
     if (!IsTagText(value, kValueMax)) {
-      return Refuse("The Tag Value provided is invalid, Value: " + ShowTagText(value));
+      return MakeFailure("The Tag Value provided is invalid, Value: " + ShowTagText(value));
     }
     if (key.starts_with("aws:")) {
-      return Refuse("Tag Key cannot be prefixed with aws:, Key: " + key);
+      return MakeFailure("Tag Key cannot be prefixed with aws:, Key: " + key);
     }
     if (std::any_of(tags.begin(), tag, [&k = key](const auto& one) { return one.first == k; })) {
-      return Refuse("Duplicate Tag Keys provided as input: Duplicate Tag Key found " + key);
+      return MakeFailure("Duplicate Tag Keys provided as input: Duplicate Tag Key found " + key);
     }
   }
   if (tags.size() > kTagsMax) {
-    return Refuse("Number of Tags exceed the current limit for the provided ResourceArn");
+    return MakeFailure("Number of Tags exceed the current limit for the provided ResourceArn");
   }
   return std::nullopt;
 }
 
-Reply TagResource(const Context& context, const JsonObject& json) {
-  RequestFaults faults;
-  const Members members(json, {}, faults);
+ApiResponse TagResource(const Context& context, const JsonObject& json) {
+  RequestErrors errors;
+  const MemberReader members(json, {}, errors);
   const TagRequest request = ReadResource(members);
-  members.Need({"Tags"});
+  members.Require({"Tags"});
   const Tags added = ReadTags(members);
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
   if (added.empty()) {
-    return ValidationReply("Atleast one Tag needs to be provided as Input.");
+    return ValidationResponse("Atleast one Tag needs to be provided as Input.");
   }
-  if (const std::optional<items::Refused> refused = CheckTags(added)) {
-    return RefusalReply(*refused);
+  if (const std::optional<items::Failure> failure = CheckTags(added)) {
+    return FailureResponse(*failure);
   }
-  items::Answer<items::Table> found = FindTagged(context, request, NewestTable);
-  if (const auto* refused = std::get_if<items::Refused>(&found)) {
-    return RefusalReply(*refused);
+  items::Outcome<items::Table> found = FindTagged(context, request, FindUncommittedTable);
+  if (const auto* failure = std::get_if<items::Failure>(&found)) {
+    return FailureResponse(*failure);
   }
   Tags tags = std::get<items::Table>(std::move(found)).tags;
   for (const auto& tag : added) {
     RemoveTag(tags, tag.first);
     tags.push_back(tag);
   }
-  return KeepTags(context, request.table, std::move(tags));
+  return SaveTags(context, request.table, std::move(tags));
 }
 
-Reply UntagResource(const Context& context, const JsonObject& json) {
-  RequestFaults faults;
-  const Members members(json, {}, faults);
+ApiResponse UntagResource(const Context& context, const JsonObject& json) {
+  RequestErrors errors;
+  const MemberReader members(json, {}, errors);
   const TagRequest request = ReadResource(members);
-  members.Need({"TagKeys"});
+  members.Require({"TagKeys"});
   const std::vector<std::string> keys =
-      members.Texts("TagKeys").value_or(std::vector<std::string>());
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+      members.Strings("TagKeys").value_or(std::vector<std::string>());
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
   if (keys.empty()) {
-    return ValidationReply("Atleast one Tag Key needs to be provided as Input.");
+    return ValidationResponse("Atleast one Tag Key needs to be provided as Input.");
   }
-  items::Answer<items::Table> found = FindTagged(context, request, NewestTable);
-  if (const auto* refused = std::get_if<items::Refused>(&found)) {
-    return RefusalReply(*refused);
+  items::Outcome<items::Table> found = FindTagged(context, request, FindUncommittedTable);
+  if (const auto* failure = std::get_if<items::Failure>(&found)) {
+    return FailureResponse(*failure);
   }
   Tags tags = std::get<items::Table>(std::move(found)).tags;
   for (const std::string& key : keys) {
     RemoveTag(tags, key);
   }
-  return KeepTags(context, request.table, std::move(tags));
+  return SaveTags(context, request.table, std::move(tags));
 }
 
-Reply ListTagsOfResource(const Context& context, const JsonObject& json) {
-  RequestFaults faults;
-  const TagRequest request = ReadResource(Members(json, {}, faults));
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+ApiResponse ListTagsOfResource(const Context& context, const JsonObject& json) {
+  RequestErrors errors;
+  const TagRequest request = ReadResource(MemberReader(json, {}, errors));
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
-  const items::Answer<items::Table> found = FindTagged(context, request, FindTable);
-  if (const auto* refused = std::get_if<items::Refused>(&found)) {
-    return RefusalReply(*refused);
+  const items::Outcome<items::Table> found = FindTagged(context, request, FindTable);
+  if (const auto* failure = std::get_if<items::Failure>(&found)) {
+    return FailureResponse(*failure);
   }
   JsonWriter out;
   out.BeginObject();
@@ -193,7 +196,7 @@ Reply ListTagsOfResource(const Context& context, const JsonObject& json) {
   }
   out.EndArray();
   out.EndObject();
-  return OkReply(std::move(out));
+  return OkResponse(std::move(out));
 }
 
 }  // namespace holdfast::dynamodb

@@ -1,4 +1,4 @@
-// Tags of tables, as requests bring them.
+// Parses and validates the table tags in a request.
 #pragma once
 
 #include <optional>
@@ -13,7 +13,7 @@ namespace holdfast::dynamodb {
 
 using Tags = std::vector<std::pair<std::string, std::string>>;
 
-Tags ReadTags(const Members& request);
-std::optional<items::Refused> CheckTags(const Tags& tags);
+Tags ReadTags(const MemberReader& request);
+std::optional<items::Failure> CheckTags(const Tags& tags);
 
 }  // namespace holdfast::dynamodb

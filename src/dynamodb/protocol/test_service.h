@@ -1,12 +1,13 @@
-// Tests of the service as a text: requests, and below each what is answered.
+// A fixture that tests the service with a text of requests, each followed by its expected response.
 //
 //   PutItem {"TableName":"t","Item":{"p":{"S":"a"}}}
 //   = {}
 //   GetItem {"TableName":"t"}
 //   ! ValidationException: 1 validation error detected: ...
 //
-// Lines that are indented go on with the line before; # begins a remark. Spaces in JSON do not
-// matter, the order of its members does. Each request is committed before the next one.
+// An indented line continues the previous one, # begins a comment, and "= *" accepts any success.
+// Whitespace in JSON is ignored, but the order of members is not. Each request is committed before
+// the next one.
 #pragma once
 
 #include <memory>
@@ -23,11 +24,11 @@
 
 namespace holdfast::dynamodb {
 
-class ServiceSpec : public items::StoreTest {
+class ServiceFixture : public items::StoreTest {
  protected:
-  ServiceSpec() : service_(std::make_unique<Service>(*store_, Service::Options{})) {}
+  ServiceFixture() : service_(std::make_unique<Service>(*store_, Service::Options{})) {}
 
-  // "t01" has the key p, "s01" the keys p and n, a number, and two indexes.
+  // Creates table "t01" with key p, and table "s01" with keys p and n (a number) and two indexes.
   void MakeTables() {
     Check(R"(
 CreateTable {"TableName":"t01", "BillingMode":"PAY_PER_REQUEST",
@@ -47,14 +48,14 @@ CreateTable {"TableName":"s01", "BillingMode":"PAY_PER_REQUEST",
 )");
   }
 
-  Reply Ask(const std::string& operation, const std::string& body) {
-    Call call;
-    call.operation = operation;
-    call.body = body;
-    call.account = "000000000000";
-    Reply reply = service_->Answer(call, now_);
+  ApiResponse Send(const std::string& operation, const std::string& body) {
+    ApiRequest api_request;
+    api_request.operation = operation;
+    api_request.body = body;
+    api_request.account = "000000000000";
+    ApiResponse response = service_->Handle(api_request, now_);
     Commit();
-    return reply;
+    return response;
   }
 
   void Check(const std::string& spec) {
@@ -69,14 +70,14 @@ CreateTable {"TableName":"s01", "BillingMode":"PAY_PER_REQUEST",
     }
     for (std::size_t i = 0; i + 1 < lines.size(); i += 2) {
       const std::size_t space = lines[i].find(' ');
-      const Reply reply = Ask(lines[i].substr(0, space), lines[i].substr(space + 1));
-      if (lines[i + 1] != "= *" || reply.status != 200) {
-        EXPECT_EQ(Shown(reply), Canonical(lines[i + 1])) << lines[i];
+      const ApiResponse response = Send(lines[i].substr(0, space), lines[i].substr(space + 1));
+      if (lines[i + 1] != "= *" || response.status != 200) {
+        EXPECT_EQ(FormatResponse(response), Canonical(lines[i + 1])) << lines[i];
       }
     }
   }
 
-  static std::string Rewritten(const std::string& text) {
+  static std::string Normalize(const std::string& text) {
     const Result<Json> json = ParseJson(text);
     if (!json.ok()) {
       return text;
@@ -87,17 +88,18 @@ CreateTable {"TableName":"s01", "BillingMode":"PAY_PER_REQUEST",
   }
 
   static std::string Canonical(const std::string& line) {
-    return line[0] == '=' ? "= " + Rewritten(line.substr(1)) : line;
+    return line[0] == '=' ? "= " + Normalize(line.substr(1)) : line;
   }
 
-  // With `{"__type":...}` taken apart, and what else is in it behind the message.
-  static std::string Shown(const Reply& reply) {
-    if (reply.status == 200) {
-      return "= " + Rewritten(reply.body);
+  // Formats a response in the notation above. An error shows its type, its message, and then any
+  // other members.
+  static std::string FormatResponse(const ApiResponse& response) {
+    if (response.status == 200) {
+      return "= " + Normalize(response.body);
     }
-    const Result<Json> json = ParseJson(reply.body);
-    EXPECT_TRUE(json.ok()) << reply.body;
-    std::string shown = "! " + reply.error + ":";
+    const Result<Json> json = ParseJson(response.body);
+    EXPECT_TRUE(json.ok()) << response.body;
+    std::string shown = "! " + response.error + ":";
     for (const JsonMember& member : json->As<JsonObject>()->members) {
       if (member.name == "message" || member.name == "Message") {
         shown += " " + *member.value.As<std::string>();

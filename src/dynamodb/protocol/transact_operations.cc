@@ -1,3 +1,4 @@
+// Implements TransactWriteItems and TransactGetItems.
 #include <array>
 #include <utility>
 
@@ -18,10 +19,10 @@ constexpr std::size_t kTokenMax = 36;
 constexpr std::size_t kBytesMax = std::size_t{4} << 20U;
 constexpr std::string_view kTooLarge = "Transaction payload size cannot exceed 4 MB";
 
-// The members of TransactItems. None: it is absent, or what is wrong with it is noted.
-std::vector<Members> ActionsOf(const Members& members) {
-  members.Need({"TransactItems"});
-  std::optional<std::vector<Members>> actions = members.Objects("TransactItems");
+// Returns the elements of TransactItems, and records an error if it is absent or invalid.
+std::vector<MemberReader> ReadTransactItems(const MemberReader& members) {
+  members.Require({"TransactItems"});
+  std::optional<std::vector<MemberReader>> actions = members.Objects("TransactItems");
   if (!actions.has_value()) {
     return {};
   }
@@ -34,187 +35,194 @@ std::vector<Members> ActionsOf(const Members& members) {
 // ---- TransactWriteItems.
 
 enum class Kind { kCheck, kPut, kUpdate, kDelete };
-struct Sent {
+struct ActionRequest {
   const JsonObject* json = nullptr;
   Kind kind = Kind::kCheck;
   std::string table;
-  bool item_of_failure = false;
+  bool item_on_failure = false;
 };
 
-// Notes what is wrong with the members. Several, or none: the action does not say what to do.
-std::vector<Sent> ReadAction(const Members& action) {
-  std::vector<Sent> sent;
+// Returns the operations in one element of TransactItems and records their errors. A valid element
+// has exactly one.
+std::vector<ActionRequest> ReadAction(const MemberReader& action) {
+  std::vector<ActionRequest> requested;
   const auto read = [&](std::string_view name, Kind kind,
-                        std::initializer_list<std::string_view> needs) {
-    if (const std::optional<Members> members = action.Object(name)) {
-      std::string table = TableOf(*members);
-      members->Need(needs);
-      sent.push_back({&members->json(), kind, std::move(table), WantsItemOfFailure(*members)});
-      NotePartTypes(*members);
+                        std::initializer_list<std::string_view> required) {
+    if (const std::optional<MemberReader> members = action.Object(name)) {
+      std::string table = ReadTableName(*members);
+      members->Require(required);
+      requested.push_back({&members->json(), kind, std::move(table), WantsItemOnFailure(*members)});
+      CheckItemParameterTypes(*members);
     }
   };
   read("ConditionCheck", Kind::kCheck, {"Key", "ConditionExpression"});
   read("Put", Kind::kPut, {"Item"});
   read("Delete", Kind::kDelete, {"Key"});
   read("Update", Kind::kUpdate, {"Key", "UpdateExpression"});
-  return sent;
+  return requested;
 }
 
-items::Action Converted(const Sent& sent, Parts& parts) {
+items::Action ParseAction(const ActionRequest& requested, ItemRequestParser& parser) {
   expression::Update update;
-  if (sent.kind == Kind::kUpdate) {
-    update = parts.Update();
+  if (requested.kind == Kind::kUpdate) {
+    update = parser.ParseUpdate();
   }
-  std::optional<expression::Condition> condition = parts.Condition("ConditionExpression");
-  parts.EndExpressions();
-  switch (sent.kind) {
+  std::optional<expression::Condition> condition = parser.ParseCondition("ConditionExpression");
+  parser.CheckAllPlaceholdersUsed();
+  switch (requested.kind) {
     case Kind::kPut:
-      return items::Put{sent.table, parts.NewItem(), std::move(condition)};
+      return items::Put{requested.table, parser.ParseItem(), std::move(condition)};
     case Kind::kUpdate:
-      return items::Update{sent.table, parts.Key(), std::move(update), std::move(condition)};
+      return items::Update{requested.table, parser.ParseKey(), std::move(update),
+                           std::move(condition)};
     case Kind::kDelete:
-      return items::Delete{sent.table, parts.Key(), std::move(condition)};
+      return items::Delete{requested.table, parser.ParseKey(), std::move(condition)};
     case Kind::kCheck:
       break;
   }
-  return items::Check{sent.table, parts.Key(), std::move(condition)};
+  return items::ConditionCheck{requested.table, parser.ParseKey(), std::move(condition)};
 }
 
-std::optional<Reply> Convert(const std::vector<Sent>& all, std::vector<items::Action>& actions) {
+std::optional<ApiResponse> ParseActions(const std::vector<ActionRequest>& all,
+                                        std::vector<items::Action>& actions) {
   std::size_t bytes = 0;
-  for (const Sent& sent : all) {
-    Parts parts(*sent.json, Layer::kTransaction);
-    actions.push_back(Converted(sent, parts));
-    if (std::optional<Reply> refusal = parts.Refusal()) {
-      return refusal;
+  for (const ActionRequest& requested : all) {
+    ItemRequestParser parser(*requested.json, OperationKind::kTransaction);
+    actions.push_back(ParseAction(requested, parser));
+    if (std::optional<ApiResponse> rejection = parser.Rejection()) {
+      return rejection;
     }
-    bytes += parts.bytes();
+    bytes += parser.bytes();
   }
-  return bytes > kBytesMax ? std::optional(ValidationReply(kTooLarge)) : std::nullopt;
+  return bytes > kBytesMax ? std::optional(ValidationResponse(kTooLarge)) : std::nullopt;
 }
 
-Reply AnswerTransacted(const items::Transacted& transacted, Capacity capacity,
-                       const Collections& collections) {
+ApiResponse TransactionResponse(const items::TransactionResult& transacted, CapacityDetail capacity,
+                                const ItemCollectionMetrics& collections) {
   JsonWriter out;
   out.BeginObject();
   collections.WriteAll(out);
   WriteConsumed(transacted.consumed, capacity, true, out);
   out.EndObject();
-  Reply reply = OkReply(std::move(out));
-  reply.half_units = TotalOf(transacted.consumed);
-  return reply;
+  ApiResponse response = OkResponse(std::move(out));
+  response.half_units = TotalUnits(transacted.consumed);
+  return response;
 }
 
-Reply AnswerRefused(items::Refused&& refused, const std::vector<Sent>& all) {
-  for (std::size_t i = 0; i < refused.reasons.size(); ++i) {
-    if (!all[i].item_of_failure) {
-      refused.reasons[i].item.reset();
+ApiResponse TransactionFailureResponse(items::Failure&& failure,
+                                       const std::vector<ActionRequest>& all) {
+  for (std::size_t i = 0; i < failure.reasons.size(); ++i) {
+    if (!all[i].item_on_failure) {
+      failure.reasons[i].item.reset();
     }
   }
-  return RefusalReply(refused);
+  return FailureResponse(failure);
 }
 
 struct TransactionRequest {
-  std::vector<Sent> sent;
+  std::vector<ActionRequest> requested;
   items::Transaction transaction;
-  Capacity capacity = Capacity::kNone;
+  CapacityDetail capacity = CapacityDetail::kNone;
   bool collection = false;
 };
 
-std::optional<Reply> ReadTransaction(const Context& context, const JsonObject& request,
-                                     TransactionRequest& out) {
-  RequestFaults faults;
-  const Members members(request, {}, faults);
-  out.transaction.account = context.call.account;
-  if (std::optional<std::string> token = members.Text("ClientRequestToken")) {
-    faults.constraints.Length(*token, "clientRequestToken", CharacterCount(*token), 1, kTokenMax);
+std::optional<ApiResponse> ReadTransaction(const Context& context, const JsonObject& request,
+                                           TransactionRequest& out) {
+  RequestErrors errors;
+  const MemberReader members(request, {}, errors);
+  out.transaction.account = context.api_request.account;
+  if (std::optional<std::string> token = members.String("ClientRequestToken")) {
+    errors.constraints.Length(*token, "clientRequestToken", CharacterCount(*token), 1, kTokenMax);
     out.transaction.token = *std::move(token);
   }
-  out.capacity = CapacityOf(members);
-  out.collection = WantsCollection(members);
-  bool clear = true;  // what each action is
-  for (const Members& action : ActionsOf(members)) {
-    std::vector<Sent> sent = ReadAction(action);
-    clear = clear && sent.size() == 1;
-    std::move(sent.begin(), sent.end(), std::back_inserter(out.sent));
+  out.capacity = ReadCapacityDetail(members);
+  out.collection = WantsCollectionMetrics(members);
+  bool unambiguous = true;  // Each element has exactly one operation.
+  for (const MemberReader& action : ReadTransactItems(members)) {
+    std::vector<ActionRequest> requested = ReadAction(action);
+    unambiguous = unambiguous && requested.size() == 1;
+    std::move(requested.begin(), requested.end(), std::back_inserter(out.requested));
   }
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return refusal;
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return rejection;
   }
-  if (!clear) {
-    return ValidationReply("TransactItems can only contain one of Check, Put, Update or Delete");
+  if (!unambiguous) {
+    return ValidationResponse("TransactItems can only contain one of Check, Put, Update or Delete");
   }
   if (!out.transaction.token.empty()) {
-    out.transaction.fingerprint = FingerprintOf(*request.Find("TransactItems"));
+    out.transaction.fingerprint = ComputeFingerprint(*request.Find("TransactItems"));
   }
-  return Convert(out.sent, out.transaction.actions);
+  return ParseActions(out.requested, out.transaction.actions);
 }
 
-// `held`: it is prepared already, and runs now.
-Reply Transact(const Context& context, const JsonObject& request,
-               std::optional<std::uint64_t> held) {
+// If `held` is set, this releases that held transaction instead of starting a new one.
+ApiResponse Transact(const Context& context, const JsonObject& request,
+                     std::optional<std::uint64_t> held) {
   TransactionRequest read;
-  if (std::optional<Reply> refusal = ReadTransaction(context, request, read)) {
-    return *std::move(refusal);
+  if (std::optional<ApiResponse> rejection = ReadTransaction(context, request, read)) {
+    return *std::move(rejection);
   }
   const items::Action& first = read.transaction.actions.front();
-  const std::string& table = items::TableOf(first);
+  const std::string& table = items::TableNameOf(first);
   const values::Map key = KeyOf(first, context.store.FindTable(table));
   if (context.hold && !held.has_value()) {
-    items::Answer<std::uint64_t> answer = context.store.Hold(read.transaction, context.now);
-    if (auto* refused = std::get_if<items::Refused>(&answer)) {
-      return Concerning(AnswerRefused(std::move(*refused), read.sent), table, key);
+    items::Outcome<std::uint64_t> outcome = context.store.Hold(read.transaction, context.now);
+    if (auto* failure = std::get_if<items::Failure>(&outcome)) {
+      return WithTarget(TransactionFailureResponse(std::move(*failure), read.requested), table,
+                        key);
     }
-    Reply waits;
-    waits.held = std::get<std::uint64_t>(answer);
-    return Concerning(std::move(waits), table, key);
+    ApiResponse pending;
+    pending.held = std::get<std::uint64_t>(outcome);
+    return WithTarget(std::move(pending), table, key);
   }
-  items::Answer<items::Transacted> answer = held.has_value()
-                                                ? context.store.Release(*held, context.now)
-                                                : context.store.Run(read.transaction, context.now);
-  if (auto* refused = std::get_if<items::Refused>(&answer)) {
-    return Concerning(AnswerRefused(std::move(*refused), read.sent), table, key);
+  items::Outcome<items::TransactionResult> outcome =
+      held.has_value() ? context.store.Release(*held, context.now)
+                       : context.store.Transact(read.transaction, context.now);
+  if (auto* failure = std::get_if<items::Failure>(&outcome)) {
+    return WithTarget(TransactionFailureResponse(std::move(*failure), read.requested), table, key);
   }
-  Collections collections(context.store);
+  ItemCollectionMetrics collections(context.store);
   if (read.collection) {
     for (const items::Action& action : read.transaction.actions) {
       collections.Add(action);
     }
   }
-  return Concerning(
-      AnswerTransacted(std::get<items::Transacted>(answer), read.capacity, collections), table,
-      key);
+  return WithTarget(
+      TransactionResponse(std::get<items::TransactionResult>(outcome), read.capacity, collections),
+      table, key);
 }
 
 // ---- TransactGetItems.
 
 using Projection = std::optional<std::vector<expression::Path>>;
 
-std::optional<Reply> Convert(const std::vector<Members>& all, std::vector<items::Get>& gets,
-                             std::vector<Projection>& projections) {
+std::optional<ApiResponse> ParseActions(const std::vector<MemberReader>& all,
+                                        std::vector<items::Get>& gets,
+                                        std::vector<Projection>& projections) {
   for (std::size_t i = 0; i < all.size(); ++i) {
-    Parts parts(all[i].json(), Layer::kTransaction);
-    projections.push_back(parts.Projection());
-    parts.EndExpressions();
-    gets[i].key = parts.Key();
-    if (std::optional<Reply> refusal = parts.Refusal()) {
-      return refusal;
+    ItemRequestParser parser(all[i].json(), OperationKind::kTransaction);
+    projections.push_back(parser.ParseProjection());
+    parser.CheckAllPlaceholdersUsed();
+    gets[i].key = parser.ParseKey();
+    if (std::optional<ApiResponse> rejection = parser.Rejection()) {
+      return rejection;
     }
   }
   return std::nullopt;
 }
 
-Reply AnswerFound(const std::vector<items::Found>& all, const std::vector<Projection>& projections,
-                  Capacity capacity) {
+ApiResponse TransactGetResponse(const std::vector<items::GetResult>& all,
+                                const std::vector<Projection>& projections,
+                                CapacityDetail capacity) {
   std::size_t bytes = 0;
-  AllConsumed consumed;
+  ConsumedByTable consumed;
   JsonWriter out;
   out.BeginObject();
   out.Name("Responses");
   out.BeginArray();
   for (std::size_t i = 0; i < all.size(); ++i) {
-    const items::Found& found = all[i];
-    AddTo(consumed, found.consumed);
+    const items::GetResult& found = all[i];
+    AddConsumed(consumed, found.consumed);
     out.BeginObject();
     if (found.item.has_value()) {
       bytes += values::SizeOf(*found.item);
@@ -232,51 +240,52 @@ Reply AnswerFound(const std::vector<items::Found>& all, const std::vector<Projec
   WriteConsumed(consumed, capacity, true, out);
   out.EndObject();
   if (bytes > kBytesMax) {
-    return ValidationReply(kTooLarge);
+    return ValidationResponse(kTooLarge);
   }
-  Reply reply = OkReply(std::move(out));
-  reply.half_units = TotalOf(consumed);
-  return reply;
+  ApiResponse response = OkResponse(std::move(out));
+  response.half_units = TotalUnits(consumed);
+  return response;
 }
 
 }  // namespace
 
-Reply TransactWriteItems(const Context& context, const JsonObject& request) {
+ApiResponse TransactWriteItems(const Context& context, const JsonObject& request) {
   return Transact(context, request, std::nullopt);
 }
 
-Reply FinishTransactWriteItems(const Context& context, const JsonObject& request,
-                               std::uint64_t held) {
+ApiResponse FinishTransactWriteItems(const Context& context, const JsonObject& request,
+                                     std::uint64_t held) {
   return Transact(context, request, held);
 }
 
-Reply TransactGetItems(const Context& context, const JsonObject& request) {
-  RequestFaults faults;
-  const Members members(request, {}, faults);
-  const Capacity capacity = CapacityOf(members);
-  std::vector<Members> all;
+ApiResponse TransactGetItems(const Context& context, const JsonObject& request) {
+  RequestErrors errors;
+  const MemberReader members(request, {}, errors);
+  const CapacityDetail capacity = ReadCapacityDetail(members);
+  std::vector<MemberReader> all;
   std::vector<items::Get> gets;
-  for (const Members& action : ActionsOf(members)) {
-    action.Need({"Get"});
-    if (const std::optional<Members> get = action.Object("Get")) {
-      gets.push_back({TableOf(*get), {}, true});
-      get->Need({"Key"});
-      NotePartTypes(*get);
+  for (const MemberReader& action : ReadTransactItems(members)) {
+    action.Require({"Get"});
+    if (const std::optional<MemberReader> get = action.Object("Get")) {
+      gets.push_back({ReadTableName(*get), {}, true});
+      get->Require({"Key"});
+      CheckItemParameterTypes(*get);
       all.push_back(*get);
     }
   }
-  if (std::optional<Reply> refusal = faults.Refusal()) {
-    return *std::move(refusal);
+  if (std::optional<ApiResponse> rejection = errors.Rejection()) {
+    return *std::move(rejection);
   }
   std::vector<Projection> projections;
-  if (std::optional<Reply> refusal = Convert(all, gets, projections)) {
-    return *std::move(refusal);
+  if (std::optional<ApiResponse> rejection = ParseActions(all, gets, projections)) {
+    return *std::move(rejection);
   }
-  items::Answer<std::vector<items::Found>> answer = context.store.Read().FindTogether(gets);
-  const auto* refused = std::get_if<items::Refused>(&answer);
-  return Concerning(refused != nullptr ? RefusalReply(*refused)
-                                       : AnswerFound(std::get<std::vector<items::Found>>(answer),
-                                                     projections, capacity),
+  items::Outcome<std::vector<items::GetResult>> outcome = context.store.Read().TransactGet(gets);
+  const auto* failure = std::get_if<items::Failure>(&outcome);
+  return WithTarget(failure != nullptr
+                        ? FailureResponse(*failure)
+                        : TransactGetResponse(std::get<std::vector<items::GetResult>>(outcome),
+                                              projections, capacity),
                     gets.front().table, gets.front().key);
 }
 

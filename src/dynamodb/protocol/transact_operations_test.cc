@@ -1,9 +1,10 @@
+// Tests TransactWriteItems and TransactGetItems.
 #include "dynamodb/protocol/test_service.h"
 
 namespace holdfast::dynamodb {
 namespace {
 
-class TransactOperations : public ServiceSpec {
+class TransactOperations : public ServiceFixture {
  protected:
   TransactOperations() { MakeTables(); }
 
@@ -37,7 +38,7 @@ TransactGetItems {"ReturnConsumedCapacity":"TOTAL","TransactItems":[
 )--");
 }
 
-// A reason for each action, in their order. Items come only where they were asked for.
+// There is one reason per action, in order. It includes the item only if the action asked for it.
 TEST_F(TransactOperations, ReasonsOfACancellation) {
   Check(R"--(
 PutItem {"TableName":"t01","Item":{"p":{"S":"a"},"x":{"N":"42"}}}
@@ -69,7 +70,7 @@ TransactWriteItems {"ClientRequestToken":"T","ReturnConsumedCapacity":"TOTAL","T
   {"Update":{"TableName":"t01","Key":{"p":{"S":"a"}},"UpdateExpression":"ADD x :x, s :s",
     "ExpressionAttributeValues":{":x":{"N":"1"},":s":{"SS":["a","b"]}}}}]}
 = {"ConsumedCapacity":[{"TableName":"t01","CapacityUnits":2.0,"WriteCapacityUnits":2.0}]}
-# Another order of members and sets, and another way to write a number: still the same request.
+# The order of members and sets and the spelling of numbers do not make a request different.
 TransactWriteItems {"ReturnConsumedCapacity":"TOTAL","TransactItems":[
   {"Update":{"UpdateExpression":"ADD x :x, s :s","ExpressionAttributeValues":{":s":{"SS":["b","a"]},":x":{"N":"1.0"}},
     "Key":{"p":{"S":"a"}},"TableName":"t01","ConditionExpression":null}}],"ClientRequestToken":"T"}
@@ -83,7 +84,7 @@ GetItem {"TableName":"t01","Key":{"p":{"S":"a"}},"ProjectionExpression":"x"}
 )--");
 }
 
-// Members first, all in one message; then the actions in their order; then tables and keys.
+// Members are checked first, in one message, then the actions in order, then tables and keys.
 TEST_F(TransactOperations, TheOrderOfChecks) {
   Check(R"--(
 TransactWriteItems {"TransactItems":[]}
@@ -123,7 +124,7 @@ TransactWriteItems {"TransactItems":[{}]}
 ! ValidationException: TransactItems can only contain one of Check, Put, Update or Delete
 TransactGetItems {"TransactItems":[{"Get":{"TableName":"t01","Key":{"p":{"S":"a"}},"ProjectionExpression":"!!!"}}]}
 ! ValidationException: Invalid ProjectionExpression: Syntax error; token: "!", near: "!!"
-# Names and values without an expression are no fault here.
+# A transaction may have placeholders without an expression.
 TransactWriteItems {"TransactItems":[{"Put":{"TableName":"t01","Item":{"p":{"S":"a"}},
   "ExpressionAttributeNames":{"#a":"a"},"ExpressionAttributeValues":{":a":{"S":"a"}}}}]}
 = {}
@@ -131,24 +132,24 @@ TransactWriteItems {"TransactItems":[{"Put":{"TableName":"t01","Item":{"p":{"S":
 }
 
 TEST_F(TransactOperations, Limits) {
-  EXPECT_EQ(Ask("TransactWriteItems", Puts(100)).status, 200);
-  EXPECT_NE(Ask("TransactWriteItems", Puts(101))
+  EXPECT_EQ(Send("TransactWriteItems", Puts(100)).status, 200);
+  EXPECT_NE(Send("TransactWriteItems", Puts(101))
                 .body.find("' at 'transactItems' failed to satisfy constraint: Member must have "
                            "length less than or equal to 100"),
             std::string::npos);
   const std::string big = R"(,"x":{"S":")" + std::string(100'000, 'x') + R"("})";
-  EXPECT_EQ(Ask("TransactWriteItems", Puts(30, big)).status, 200);
-  EXPECT_NE(Ask("TransactWriteItems", Puts(50, big)).body.find("size cannot exceed"),
+  EXPECT_EQ(Send("TransactWriteItems", Puts(30, big)).status, 200);
+  EXPECT_NE(Send("TransactWriteItems", Puts(50, big)).body.find("size cannot exceed"),
             std::string::npos);
 }
 
 TEST_F(TransactOperations, AHeldTransactionRunsWhenItIsFinished) {
-  Call call;
-  call.operation = "TransactWriteItems";
-  call.account = "000000000000";
-  call.body = R"({"ClientRequestToken":"T","ReturnConsumedCapacity":"TOTAL",
+  ApiRequest api_request;
+  api_request.operation = "TransactWriteItems";
+  api_request.account = "000000000000";
+  api_request.body = R"({"ClientRequestToken":"T","ReturnConsumedCapacity":"TOTAL",
     "TransactItems":[{"Put":{"TableName":"t01","Item":{"p":{"S":"a"}}}}]})";
-  const Reply waits = service_->Answer(call, now_, true);
+  const ApiResponse waits = service_->Handle(api_request, now_, true);
   ASSERT_TRUE(waits.held.has_value()) << waits.body;
   Check(R"--(
 PutItem {"TableName":"t01","Item":{"p":{"S":"a"},"x":{"S":"x"}}}
@@ -161,10 +162,10 @@ TransactGetItems {"TransactItems":[{"Get":{"TableName":"t01","Key":{"p":{"S":"a"
 ! TransactionCanceledException: Transaction cancelled, please refer cancellation reasons for specific reasons
   [TransactionConflict] CancellationReasons=[{"Code":"TransactionConflict","Message":"Transaction is ongoing for the item."}]
 )--");
-  EXPECT_EQ(Shown(Ask(call.operation, call.body)),
+  EXPECT_EQ(Shown(Send(api_request.operation, api_request.body)),
             "! TransactionInProgressException: Transaction from previous request is still in "
             "progress");
-  EXPECT_EQ(Shown(service_->Finish(*waits.held, now_)),
+  EXPECT_EQ(Shown(service_->FinishHeld(*waits.held, now_)),
             R"(= {"ConsumedCapacity":[{"TableName":"t01","CapacityUnits":2.0,)"
             R"("WriteCapacityUnits":2.0}]})");
   Commit();
@@ -172,7 +173,7 @@ TransactGetItems {"TransactItems":[{"Get":{"TableName":"t01","Key":{"p":{"S":"a"
 GetItem {"TableName":"t01","Key":{"p":{"S":"a"}}}
 = {"Item":{"p":{"S":"a"}}}
 )--");
-  EXPECT_EQ(service_->Finish(*waits.held, now_).status, 500);
+  EXPECT_EQ(service_->FinishHeld(*waits.held, now_).status, 500);
 }
 
 }  // namespace

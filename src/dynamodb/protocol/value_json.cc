@@ -1,11 +1,12 @@
+// Converts between attribute values and DynamoDB's JSON.
 #include "dynamodb/protocol/value_json.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <set>
 #include <utility>
 
+#include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
@@ -31,24 +32,6 @@ Error InvalidValue(std::string message) {
   return InvalidArgument("AttributeValue", "one of the types of DynamoDB", std::move(message));
 }
 
-constexpr std::uint8_t kNoDigit = 64;
-
-constexpr std::array<std::uint8_t, 256> MakeBase64Digits() {
-  std::array<std::uint8_t, 256> digits{};
-  digits.fill(kNoDigit);
-  std::uint8_t next = 0;
-  for (const char c :
-       std::string_view("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/")) {
-    digits[static_cast<unsigned char>(c)] = next++;
-  }
-  return digits;
-}
-constexpr std::array<std::uint8_t, 256> kBase64Digits = MakeBase64Digits();
-
-std::uint32_t DigitOf(char c) {
-  return kBase64Digits[static_cast<unsigned char>(c)];
-}
-
 std::string_view WithoutPadding(std::string_view text) {
   for (int i = 0; i < 2 && !text.empty() && text.back() == '='; ++i) {
     text.remove_suffix(1);
@@ -56,37 +39,26 @@ std::string_view WithoutPadding(std::string_view text) {
   return text;
 }
 
-// Of text that CheckBase64 accepts.
-std::string DecodeBase64(std::string_view text) {
-  text = WithoutPadding(text);
+// `text` must have passed CheckBase64, which is stricter than Abseil.
+std::string DecodeBase64(const std::string& text) {
   std::string bytes;
-  bytes.reserve(text.size() * 3 / 4);
-  std::uint32_t group = 0;
-  unsigned bits = 0;
-  for (const char c : text) {
-    group = group << 6U | DigitOf(c);
-    bits += 6;
-    if (bits >= 8) {
-      bits -= 8;
-      bytes.push_back(static_cast<char>(group >> bits & 0xFFU));
-    }
-  }
+  absl::Base64Unescape(text, &bytes);
   return bytes;
 }
 
-// Reads one value after the other, until one is at fault.
+// Converts JSON to values. Its methods return false at the first error, and TakeError returns it.
 class ValueReader {
  public:
-  explicit ValueReader(Wording wording) : wording_(wording) {}
+  explicit ValueReader(MessageStyle style) : style_(style) {}
 
-  // `depth`: how many maps and lists are around it.
+  // `depth` is the number of enclosing maps and lists.
   bool Read(const Json& json, int depth, Value& out);
   bool ReadMap(const JsonObject& json, int depth, values::Map& out);
-  std::string TakeFault() { return std::move(fault_); }
+  std::string TakeError() { return std::move(error_); }
 
  private:
   bool Fail(std::string_view message) {
-    fault_ = message;
+    error_ = message;
     return false;
   }
 
@@ -104,12 +76,13 @@ class ValueReader {
   bool FailAsEmpty(Type type);
   bool FailAsRepeated(Type type, const JsonArray& json);
 
-  Wording wording_;
-  std::string fault_;
+  MessageStyle style_;
+  std::string error_;
 };
 
-// The JSON that a value of the type has, so that others count as absent.
-bool Fits(Type type, const Json& json) {
+// Returns whether `json` has the JSON type that an attribute of `type` needs. If not, the member
+// counts as absent.
+bool HasJsonTypeOf(Type type, const Json& json) {
   switch (type) {
     case Type::kString:
     case Type::kNumber:
@@ -138,8 +111,8 @@ bool ValueReader::Read(const Json& json, int depth, Value& out) {
   Type type = Type::kNull;
   if (object != nullptr) {
     for (const JsonMember& member : object->members) {
-      const std::optional<Type> named = values::TypeNamed(member.name);
-      if (!named.has_value() || !Fits(*named, member.value)) {
+      const std::optional<Type> named = values::ParseType(member.name);
+      if (!named.has_value() || !HasJsonTypeOf(*named, member.value)) {
         continue;
       }
       if (found != nullptr && *named != type) {
@@ -188,9 +161,9 @@ bool ValueReader::ReadAs(Type type, const Json& json, int depth, Value& out) {
 
 bool ValueReader::ReadNumber(const std::string& text, values::Decimal& out) {
   const auto parsed = values::Decimal::Parse(text);
-  if (const auto* fault = std::get_if<values::NumberFault>(&parsed)) {
-    const bool colon = text.empty() && wording_ == Wording::kCurrent;
-    return Fail(values::Describe(*fault, text) + (colon ? ": " : ""));
+  if (const auto* error = std::get_if<values::NumberError>(&parsed)) {
+    const bool colon = text.empty() && style_ == MessageStyle::kCurrent;
+    return Fail(values::ErrorMessage(*error, text) + (colon ? ": " : ""));
   }
   out = *std::get_if<values::Decimal>(&parsed);
   return true;
@@ -205,8 +178,7 @@ bool ValueReader::ReadBinary(const std::string& text, std::string& out) {
 }
 
 bool ValueReader::ReadMap(const JsonObject& json, int depth, values::Map& out) {
-  // In ascending order each attribute is appended; in any other, a big map would take quadratic
-  // time.
+  // Sorting first makes each insertion an append. Otherwise a large map would take quadratic time.
   std::vector<const JsonMember*> members;
   members.reserve(json.members.size());
   for (const JsonMember& member : json.members) {
@@ -262,13 +234,13 @@ bool ValueReader::FailAsEmpty(Type type) {
                           type == Type::kStringSet ? "string" : "number"));
 }
 
-// The current layer lists the members in their order up to the first that is repeated, and the
-// others as they were sent.
+// Lists set members as the current message style does: sorted up to the first duplicate, and the
+// rest in request order.
 std::vector<std::string> ListedUpToRepeated(Type type, const JsonArray& json) {
   const auto bytes = [type](const std::string& text) {
     return type == Type::kBinarySet ? DecodeBase64(text) : text;
   };
-  std::set<std::pair<std::string, std::string>> before;  // bytes and text
+  std::set<std::pair<std::string, std::string>> before;  // decoded bytes and original text
   std::size_t i = 0;
   for (; i < json.size(); ++i) {
     const std::string& text = *json[i].As<std::string>();
@@ -287,7 +259,7 @@ std::vector<std::string> ListedUpToRepeated(Type type, const JsonArray& json) {
 }
 
 bool ValueReader::FailAsRepeated(Type type, const JsonArray& json) {
-  const bool current = wording_ == Wording::kCurrent;
+  const bool current = style_ == MessageStyle::kCurrent;
   if (type == Type::kNumberSet) {
     return Fail(current ? fmt::format("{}Input collection contains duplicates.", kInvalid)
                         : "Input collection contains duplicates");
@@ -318,39 +290,43 @@ void WriteEach(const Members& members, JsonWriter& out, WriteOne write) {
 }  // namespace
 
 Status CheckBase64(std::string_view text) {
-  const auto fault = [](std::string message) {
+  const auto error = [](std::string message) {
     return InvalidArgument("AttributeValue", "base64 with padding", std::move(message));
   };
   if (text.size() == 1) {
-    return fault("Buffer is too short for base64 encoding");
+    return error("Buffer is too short for base64 encoding");
   }
   if (text.size() % 4 != 0) {
-    return fault(fmt::format(
+    return error(fmt::format(
         "Base64 encoded length is expected a multiple of 4 bytes but found: {}", text.size()));
   }
   const std::string_view digits = WithoutPadding(text);
-  const unsigned idle_bits = digits.size() * 6 % 8;  // of the last digit
-  if (!std::all_of(digits.begin(), digits.end(), [](char c) { return DigitOf(c) != kNoDigit; }) ||
-      (!digits.empty() && (DigitOf(digits.back()) & ((1U << idle_bits) - 1)) != 0)) {
-    return fault("Invalid last non-pad Base64 character dectected");
+  const auto is_digit = [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '+' || c == '/';
+  };
+  // Before padding, the last digit has 2 or 4 unused bits. They are zero only in these digits.
+  const std::string_view last_digits = digits.size() % 4 == 3 ? "AEIMQUYcgkosw048" : "AQgw";
+  if (!std::all_of(digits.begin(), digits.end(), is_digit) ||
+      (digits.size() % 4 != 0 && last_digits.find(digits.back()) == std::string_view::npos)) {
+    return error("Invalid last non-pad Base64 character dectected");
   }
   return {};
 }
 
-Result<Value> ValueFromJson(const Json& json, Wording wording) {
-  ValueReader reader(wording);
+Result<Value> ValueFromJson(const Json& json, MessageStyle style) {
+  ValueReader reader(style);
   Value value;
   if (!reader.Read(json, 0, value)) {
-    return InvalidValue(reader.TakeFault());
+    return InvalidValue(reader.TakeError());
   }
   return value;
 }
 
-Result<values::Map> ItemFromJson(const JsonObject& json, Wording wording) {
-  ValueReader reader(wording);
+Result<values::Map> ItemFromJson(const JsonObject& json, MessageStyle style) {
+  ValueReader reader(style);
   values::Map item;
   if (!reader.ReadMap(json, 0, item)) {
-    return InvalidValue(reader.TakeFault());
+    return InvalidValue(reader.TakeError());
   }
   return item;
 }
@@ -359,7 +335,7 @@ void WriteValue(const Value& value, JsonWriter& out) {
   out.BeginObject();
   out.Name(values::TypeName(value.type()));
   const auto text = [&out](const std::string& member) { out.String(member); };
-  const auto number = [&out](const values::Decimal& member) { out.String(member.Text()); };
+  const auto number = [&out](const values::Decimal& member) { out.String(member.ToString()); };
   const auto binary = [&out](const std::string& member) { out.String(absl::Base64Escape(member)); };
   std::visit(Overloaded{
                  text,

@@ -1,4 +1,5 @@
-// Values as DynamoDB writes them in JSON, {"N":"1"}, and items as objects of them.
+// Converts values to and from DynamoDB's JSON, such as {"N":"1"}. An item is an object of such
+// values.
 #pragma once
 
 #include <string_view>
@@ -9,22 +10,23 @@
 
 namespace holdfast::dynamodb {
 
-// DynamoDB checks values in one of two layers, and they word some faults differently.
-enum class Wording {
+// DynamoDB has two implementations of value validation, which word some errors differently.
+enum class MessageStyle {
   kCurrent,
-  kOlder,  // BatchWriteItem, Scan and transactions
+  kOlder,  // used by BatchWriteItem, Scan and transactions
 };
 
-// Errors are kInvalidArgument, and their message is the text that DynamoDB sends with a
-// ValidationException. Members of a wrong JSON type count as absent: NoteValueTypes finds them
-// first.
-Result<values::Value> ValueFromJson(const Json& json, Wording wording = Wording::kCurrent);
-Result<values::Map> ItemFromJson(const JsonObject& json, Wording wording = Wording::kCurrent);
+// Errors are kInvalidArgument with the message of DynamoDB's ValidationException. Members of the
+// wrong JSON type count as absent, so call CheckValueTypes first to report them.
+Result<values::Value> ValueFromJson(const Json& json, MessageStyle style = MessageStyle::kCurrent);
+Result<values::Map> ItemFromJson(const JsonObject& json,
+                                 MessageStyle style = MessageStyle::kCurrent);
 
 void WriteValue(const values::Value& value, JsonWriter& out);
 void WriteItem(const values::Map& item, JsonWriter& out);
 
-// Padded, and without bits that mean nothing. The message is that of a SerializationException.
+// Accepts only padded Base64 whose unused bits are zero. The error message is that of a
+// SerializationException.
 Status CheckBase64(std::string_view text);
 
 }  // namespace holdfast::dynamodb

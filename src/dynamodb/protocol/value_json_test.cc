@@ -1,3 +1,4 @@
+// Tests the conversion between attribute values and DynamoDB's JSON.
 #include "dynamodb/protocol/value_json.h"
 
 #include <string>
@@ -7,20 +8,20 @@
 namespace holdfast::dynamodb {
 namespace {
 
-std::string Written(const values::Value& value) {
+std::string ToJsonText(const values::Value& value) {
   JsonWriter out;
   WriteValue(value, out);
   return out.Take();
 }
 
-// What a value reads as when it is written again, or what is wrong with it.
-std::string ReadValueText(const std::string& text, Wording wording = Wording::kCurrent) {
+// Parses a value and returns it as JSON again, or returns the error message.
+std::string ReadValueText(const std::string& text, MessageStyle style = MessageStyle::kCurrent) {
   const auto json = ParseJson(text);
   if (!json.ok()) {
     return json.error().message;
   }
-  const auto value = ValueFromJson(*json, wording);
-  return value.ok() ? Written(*value) : value.error().message;
+  const auto value = ValueFromJson(*json, style);
+  return value.ok() ? ToJsonText(*value) : value.error().message;
 }
 
 std::string Nested(int maps) {
@@ -31,7 +32,7 @@ std::string Nested(int maps) {
   return text;
 }
 
-TEST(ValueJson, ValuesComeBackInCanonicalForm) {
+TEST(ValueJson, ValuesRoundTripToCanonicalForm) {
   const std::pair<std::string, std::string> cases[] = {
       {R"({"S":""})", R"({"S":""})"},
       {R"({"S":"a\"\u00e9\n"})", "{\"S\":\"a\\\"\u00e9\\n\"}"},
@@ -50,12 +51,12 @@ TEST(ValueJson, ValuesComeBackInCanonicalForm) {
       {R"({"BS":["/w==","AA=="]})", R"({"BS":["AA==","/w=="]})"},
       {R"({"S":null,"N":"1"})", R"({"N":"1"})"},
   };
-  for (const auto& [sent, answered] : cases) {
-    EXPECT_EQ(ReadValueText(sent), answered) << sent;
+  for (const auto& [sent, formatted] : cases) {
+    EXPECT_EQ(ReadValueText(sent), formatted) << sent;
   }
 }
 
-TEST(ValueJson, FaultsAreWordedAsDynamoDbDoes) {
+TEST(ValueJson, ErrorMessagesMatchDynamoDb) {
   const std::string invalid = "One or more parameter values were invalid: ";
   const std::string none =
       "Supplied AttributeValue is empty, must contain exactly one of the supported datatypes";
@@ -82,12 +83,12 @@ TEST(ValueJson, FaultsAreWordedAsDynamoDbDoes) {
        invalid + R"(Input collection ["AA==","/w==","AA=="]of type BS contains duplicates.)"},
       {R"({"NS":["2","1","2.0"]})", invalid + "Input collection contains duplicates."},
   };
-  for (const auto& [sent, fault] : cases) {
-    EXPECT_EQ(ReadValueText(sent), fault) << sent;
+  for (const auto& [sent, error] : cases) {
+    EXPECT_EQ(ReadValueText(sent), error) << sent;
   }
 }
 
-TEST(ValueJson, TheOlderLayerHasOtherWords) {
+TEST(ValueJson, TheOlderStyleHasOtherMessages) {
   const std::string invalid = "One or more parameter values were invalid: ";
   const std::pair<std::string, std::string> cases[] = {
       {R"({"N":""})", "The parameter cannot be converted to a numeric value"},
@@ -96,19 +97,19 @@ TEST(ValueJson, TheOlderLayerHasOtherWords) {
        invalid + "Input collection [/w==, AA==, AA==]of type BS contains duplicates."},
       {R"({"NS":["2","1","2"]})", "Input collection contains duplicates"},
   };
-  for (const auto& [sent, fault] : cases) {
-    EXPECT_EQ(ReadValueText(sent, Wording::kOlder), fault) << sent;
+  for (const auto& [sent, error] : cases) {
+    EXPECT_EQ(ReadValueText(sent, MessageStyle::kOlder), error) << sent;
   }
 }
 
-TEST(ValueJson, AValueLiesInUpTo31Maps) {
+TEST(ValueJson, NestingIsLimitedTo31Levels) {
   EXPECT_EQ(ReadValueText(Nested(31)), Nested(31));
   EXPECT_EQ(ReadValueText(Nested(32)),
             "Nesting Levels have exceeded supported limits: Attributes in the item have nested "
             "levels beyond supported limit");
 }
 
-TEST(ValueJson, OfAttributesWithOneNameTheLastCounts) {
+TEST(ValueJson, TheLastDuplicateAttributeWins) {
   EXPECT_EQ(ReadValueText(R"({"M":{"a":{"N":"1"},"b":{"N":"2"},"a":{"N":"3"}}})"),
             R"({"M":{"a":{"N":"3"},"b":{"N":"2"}}})");
 }
@@ -116,7 +117,7 @@ TEST(ValueJson, OfAttributesWithOneNameTheLastCounts) {
 TEST(ValueJson, Base64IsStrict) {
   const std::string unpadded =
       "Base64 encoded length is expected a multiple of 4 bytes but found: ";
-  const std::string wrong = "Invalid last non-pad Base64 character dectected";
+  const std::string invalid = "Invalid last non-pad Base64 character dectected";
   const std::pair<std::string, std::string> cases[] = {
       {"", ""},
       {"YQ==", ""},
@@ -125,18 +126,18 @@ TEST(ValueJson, Base64IsStrict) {
       {"YWJjZGVmZ2g", unpadded + "11"},
       {"YWJj?"
        "?!!",
-       wrong},
-      {"YR==", wrong},  // a bit that means nothing
-      {"Y===", wrong},
-      {"====", wrong},
-      {"YQ==YQ==", wrong},
+       invalid},
+      {"YR==", invalid},  // An unused bit is set.
+      {"Y===", invalid},
+      {"====", invalid},
+      {"YQ==YQ==", invalid},
       {"\xff"
        "dog",
-       wrong},
+       invalid},
   };
-  for (const auto& [text, fault] : cases) {
+  for (const auto& [text, error] : cases) {
     const Status status = CheckBase64(text);
-    EXPECT_EQ(status.ok() ? "" : status.error().message, fault) << text;
+    EXPECT_EQ(status.ok() ? "" : status.error().message, error) << text;
   }
 }
 

@@ -1,3 +1,4 @@
+// Checks the JSON types inside attribute values.
 #include "dynamodb/protocol/value_types.h"
 
 #include <string>
@@ -10,57 +11,57 @@ namespace {
 
 using values::Type;
 
-void NoteText(const Json& json, const Members& members) {
+void CheckIsString(const Json& json, const MemberReader& members) {
   if (json.As<std::string>() == nullptr) {
-    members.WrongType(json, "String");
+    members.ReportWrongType(json, "String");
   }
 }
 
-void NoteBinary(const Json& json, const Members& members) {
+void CheckIsBinary(const Json& json, const MemberReader& members) {
   if (const auto* text = json.As<std::string>()) {
     if (const Status valid = CheckBase64(*text); !valid) {
-      members.WrongType(valid.error().message);
+      members.ReportWrongType(valid.error().message);
     }
   } else if (json.As<JsonObject>() != nullptr || json.As<JsonArray>() != nullptr) {
-    members.WrongType(json, "Blob");
+    members.ReportWrongType(json, "Blob");
   } else {
-    members.WrongType("only base-64-encoded strings are convertible to bytes");
+    members.ReportWrongType("only base-64-encoded strings are convertible to bytes");
   }
 }
 
-template <typename NoteOne>
-void NoteList(const Json& json, const Members& members, NoteOne note) {
+template <typename CheckOne>
+void CheckIsList(const Json& json, const MemberReader& members, CheckOne check) {
   if (const auto* list = json.As<JsonArray>()) {
     for (const Json& member : *list) {
-      note(member, members);
+      check(member, members);
     }
   } else {
-    members.WrongType(json, "List");
+    members.ReportWrongType(json, "List");
   }
 }
 
-void NoteAs(Type type, const Json& json, const Members& members) {
+void CheckHasType(Type type, const Json& json, const MemberReader& members) {
   switch (type) {
     case Type::kString:
     case Type::kNumber:
-      return NoteText(json, members);
+      return CheckIsString(json, members);
     case Type::kBinary:
-      return NoteBinary(json, members);
+      return CheckIsBinary(json, members);
     case Type::kBool:
     case Type::kNull:
       if (json.As<bool>() == nullptr) {
-        members.WrongType(json, "Boolean");
+        members.ReportWrongType(json, "Boolean");
       }
       return;
     case Type::kMap:
-      return NoteItemTypes(json, members);
+      return CheckItemTypes(json, members);
     case Type::kList:
-      return NoteValueListTypes(json, members);
+      return CheckValueListTypes(json, members);
     case Type::kStringSet:
     case Type::kNumberSet:
-      return NoteList(json, members, NoteText);
+      return CheckIsList(json, members, CheckIsString);
     case Type::kBinarySet:
-      return NoteList(json, members, NoteBinary);
+      return CheckIsList(json, members, CheckIsBinary);
   }
 }
 
@@ -70,32 +71,32 @@ bool IsNull(const Json& json) {
 
 }  // namespace
 
-void NoteValueTypes(const Json& value, const Members& members) {
+void CheckValueTypes(const Json& value, const MemberReader& members) {
   if (const auto* object = value.As<JsonObject>()) {
     for (const JsonMember& member : object->members) {
-      const std::optional<Type> type = values::TypeNamed(member.name);
+      const std::optional<Type> type = values::ParseType(member.name);
       if (type.has_value() && !IsNull(member.value)) {
-        NoteAs(*type, member.value, members);
+        CheckHasType(*type, member.value, members);
       }
     }
   } else if (value.As<JsonArray>() != nullptr) {
-    members.WrongType(value, "Map");
+    members.ReportWrongType(value, "Map");
   } else if (!IsNull(value)) {
-    members.WrongType("Unexpected value type in payload");
+    members.ReportWrongType("Unexpected value type in payload");
   }
 }
 
-void NoteValueListTypes(const Json& values, const Members& members) {
-  NoteList(values, members, NoteValueTypes);
+void CheckValueListTypes(const Json& values, const MemberReader& members) {
+  CheckIsList(values, members, CheckValueTypes);
 }
 
-void NoteItemTypes(const Json& item, const Members& members) {
+void CheckItemTypes(const Json& item, const MemberReader& members) {
   if (const auto* object = item.As<JsonObject>()) {
     for (const JsonMember& member : object->members) {
-      NoteValueTypes(member.value, members);
+      CheckValueTypes(member.value, members);
     }
   } else {
-    members.WrongType(item, "Map");
+    members.ReportWrongType(item, "Map");
   }
 }
 

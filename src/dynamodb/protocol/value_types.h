@@ -1,5 +1,5 @@
-// Whether the JSON of values has the types that DynamoDB expects: a wrong one anywhere in a request
-// is a SerializationException, and comes before every other fault.
+// Checks that attribute values have the JSON types that DynamoDB expects. A wrong type anywhere in
+// a request is a SerializationException, which takes precedence over all other errors.
 #pragma once
 
 #include "dynamodb/protocol/json.h"
@@ -7,10 +7,10 @@
 
 namespace holdfast::dynamodb {
 
-// What is wrong is noted with the other faults of the members.
-void NoteValueTypes(const Json& value, const Members& members);
-void NoteValueListTypes(const Json& values, const Members& members);
-// Of an item, a key, or anything else that has values by name.
-void NoteItemTypes(const Json& item, const Members& members);
+// These functions record errors in the RequestErrors of `members`.
+void CheckValueTypes(const Json& value, const MemberReader& members);
+void CheckValueListTypes(const Json& values, const MemberReader& members);
+// Checks an item, a key, or any other map from names to attribute values.
+void CheckItemTypes(const Json& item, const MemberReader& members);
 
 }  // namespace holdfast::dynamodb

@@ -1,9 +1,9 @@
-# Everything around the service: signatures, faults, the admin API.
+# The HTTP server around the service: signatures, fault injection, metrics and the admin API.
 holdfast_module(dynamodb_server
   SOURCES admin.cc content_coding.cc fault_response.cc faults.cc front.cc meter.cc options.cc protocol.cc
           signature.cc
   DEPS base dynamodb http json json_reader net
-  LIBS fmt::fmt Boost::headers CLI11::CLI11 OpenSSL::Crypto PkgConfig::zlib
+  LIBS absl::strings fmt::fmt Boost::headers CLI11::CLI11 OpenSSL::Crypto PkgConfig::zlib
   TESTS content_coding_test.cc fault_response_test.cc faults_test.cc front_test.cc options_test.cc
         protocol_test.cc signature_test.cc
   TEST_LABELS unit threaded)

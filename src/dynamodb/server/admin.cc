@@ -1,3 +1,4 @@
+// Implements the routes of the admin API.
 #include "dynamodb/server/admin.h"
 
 #include <algorithm>
@@ -25,30 +26,30 @@ using json::JsonWriter;
 
 constexpr std::string_view kRoot = "/admin/";
 
-struct Task {
+struct AdminRequest {
   Front& front;
   std::shared_ptr<httpd::Exchange> exchange;
   json::JsonObject body;
-  std::string_view rest;  // of the path, behind that of the route
+  std::string_view rest;  // the part of the path after the route
 
-  void Answer(int status, std::string_view type, std::string text) const {
-    httpd::HttpAnswer answer;
-    answer.status = status;
-    answer.fields = fmt::format("Content-Type: {}\r\nCache-Control: no-store\r\n", type);
-    answer.body = std::move(text);
-    exchange->Answer(std::move(answer));
+  void Respond(int status, std::string_view type, std::string text) const {
+    httpd::HttpAnswer response;
+    response.status = status;
+    response.fields = fmt::format("Content-Type: {}\r\nCache-Control: no-store\r\n", type);
+    response.body = std::move(text);
+    exchange->Answer(std::move(response));
   }
-  void Answer(JsonWriter&& json) const { Answer(200, "application/json", json.Take() + "\n"); }
-  void Refuse(int status, std::string_view why) const {
+  void Respond(JsonWriter&& json) const { Respond(200, "application/json", json.Take() + "\n"); }
+  void RespondWithError(int status, std::string_view message) const {
     JsonWriter json;
     json.BeginObject();
     json.Name("error");
-    json.String(why);
+    json.String(message);
     json.EndObject();
-    Answer(status, "application/json", json.Take() + "\n");
+    Respond(status, "application/json", json.Take() + "\n");
   }
-  // Null: the body has no such text.
-  const std::string* Text(std::string_view name) const {
+  // Returns null if the body has no string member with this name.
+  const std::string* FindString(std::string_view name) const {
     const json::Json* value = body.Find(name);
     return value == nullptr ? nullptr : value->As<std::string>();
   }
@@ -64,59 +65,60 @@ void WriteTime(JsonWriter& json, WallTime time) {
   json.String(FormatRfc3339Seconds(time));
 }
 
-void GetStatus(const Task& task) {
+void GetStatus(const AdminRequest& admin) {
   JsonWriter json;
   json.BeginObject();
   json.Name("version");
   json.String(HOLDFAST_VERSION);
-  WriteTime(json, task.front.now());
-  WriteCount(json, "faults", task.front.faults().rules().size());
-  WriteCount(json, "held", task.front.held().size());
+  WriteTime(json, admin.front.now());
+  WriteCount(json, "faults", admin.front.faults().rules().size());
+  WriteCount(json, "held", admin.front.held().size());
   json.Name("may_reset");
-  json.Bool(task.front.options().may_reset);
+  json.Bool(admin.front.options().may_reset);
   json.EndObject();
-  task.Answer(std::move(json));
+  admin.Respond(std::move(json));
 }
 
-void GetMetrics(const Task& task) {
-  task.Answer(200, "text/plain; version=0.0.4", task.front.Metrics());
+void GetMetrics(const AdminRequest& admin) {
+  admin.Respond(200, "text/plain; version=0.0.4", admin.front.Metrics());
 }
 
-void Reset(const Task& task) {
-  if (!task.front.options().may_reset) {
-    return task.Refuse(403, "start the server with --memory or --allow-reset to allow this");
+void Reset(const AdminRequest& admin) {
+  if (!admin.front.options().may_reset) {
+    return admin.RespondWithError(403,
+                                  "start the server with --memory or --allow-reset to allow this");
   }
-  const Status cleared = task.front.Reset();
+  const Status cleared = admin.front.Reset();
   if (!cleared.ok()) {
-    return task.Refuse(500, cleared.error().message);
+    return admin.RespondWithError(500, cleared.error().message);
   }
-  task.Answer(200, "application/json", "{}\n");
+  admin.Respond(200, "application/json", "{}\n");
 }
 
-void Backup(const Task& task) {
-  const std::string* folder = task.Text("folder");
+void Backup(const AdminRequest& admin) {
+  const std::string* folder = admin.FindString("folder");
   if (folder == nullptr || folder->empty()) {
-    return task.Refuse(400, R"(say where to: {"folder": "/path/of/a/new/folder"})");
+    return admin.RespondWithError(400, R"(say where to: {"folder": "/path/of/a/new/folder"})");
   }
-  task.front.Backup(*folder, [task, name = *folder](const Status& copied) {
+  admin.front.Backup(*folder, [admin, name = *folder](const Status& copied) {
     if (!copied.ok()) {
-      return task.Refuse(409, copied.error().message);
+      return admin.RespondWithError(409, copied.error().message);
     }
     JsonWriter json;
     json.BeginObject();
     json.Name("folder");
     json.String(name);
     json.EndObject();
-    task.Answer(std::move(json));
+    admin.Respond(std::move(json));
   });
 }
 
-void GetFaults(const Task& task) {
+void GetFaults(const AdminRequest& admin) {
   JsonWriter json;
   json.BeginObject();
   json.Name("faults");
   json.BeginArray();
-  for (const FaultRule& rule : task.front.faults().rules()) {
+  for (const FaultRule& rule : admin.front.faults().rules()) {
     json.BeginObject();
     WriteCount(json, "id", rule.id);
     json.Name("rule");
@@ -127,40 +129,40 @@ void GetFaults(const Task& task) {
   }
   json.EndArray();
   json.EndObject();
-  task.Answer(std::move(json));
+  admin.Respond(std::move(json));
 }
 
-void AddFault(const Task& task) {
-  const std::string* rule = task.Text("rule");
+void AddFault(const AdminRequest& admin) {
+  const std::string* rule = admin.FindString("rule");
   if (rule == nullptr) {
-    return task.Refuse(400, R"(say which: {"rule": "conflict op=PutItem nth=3"})");
+    return admin.RespondWithError(400, R"(say which: {"rule": "conflict op=PutItem nth=3"})");
   }
-  const Result<std::uint64_t> id = task.front.faults().Add(*rule);
+  const Result<std::uint64_t> id = admin.front.faults().Add(*rule);
   if (!id.ok()) {
-    return task.Refuse(400, id.error().message);
+    return admin.RespondWithError(400, id.error().message);
   }
   JsonWriter json;
   json.BeginObject();
   WriteCount(json, "id", *id);
   json.EndObject();
-  task.Answer(std::move(json));
+  admin.Respond(std::move(json));
 }
 
-void RemoveFaults(const Task& task) {
-  if (task.rest.empty()) {
-    task.front.faults().Clear();
-  } else if (!task.front.faults().Remove(ParseCount(task.rest.substr(1)).value_or(0))) {
-    return task.Refuse(404, "there is no fault with this id");
+void RemoveFaults(const AdminRequest& admin) {
+  if (admin.rest.empty()) {
+    admin.front.faults().Clear();
+  } else if (!admin.front.faults().Remove(ParseCount(admin.rest.substr(1)).value_or(0))) {
+    return admin.RespondWithError(404, "there is no fault with this id");
   }
-  task.Answer(200, "application/json", "{}\n");
+  admin.Respond(200, "application/json", "{}\n");
 }
 
-void GetHeld(const Task& task) {
+void GetHeld(const AdminRequest& admin) {
   JsonWriter json;
   json.BeginObject();
   json.Name("held");
   json.BeginArray();
-  for (const Front::Held& held : task.front.held()) {
+  for (const Front::Held& held : admin.front.held()) {
     json.BeginObject();
     WriteCount(json, "id", held.id);
     json.Name("table");
@@ -171,51 +173,52 @@ void GetHeld(const Task& task) {
   }
   json.EndArray();
   json.EndObject();
-  task.Answer(std::move(json));
+  admin.Respond(std::move(json));
 }
 
-void ReleaseHeld(const Task& task) {
-  const json::Json* wanted = task.body.Find("id");
+void ReleaseHeld(const AdminRequest& admin) {
+  const json::Json* wanted = admin.body.Find("id");
   const auto* number = wanted == nullptr ? nullptr : wanted->As<json::JsonNumber>();
   if (wanted != nullptr && number == nullptr) {
-    return task.Refuse(400, R"(say which: {"id": 1}, or nothing for all)");
+    return admin.RespondWithError(400, R"(say which: {"id": 1}, or nothing for all)");
   }
   std::uint64_t released = 0;
-  for (const Front::Held& held : task.front.held()) {
-    const bool meant = number == nullptr || number->text == std::to_string(held.id);
-    released += meant && task.front.Release(held.id) ? 1 : 0;
+  for (const Front::Held& held : admin.front.held()) {
+    const bool selected = number == nullptr || number->text == std::to_string(held.id);
+    released += selected && admin.front.Release(held.id) ? 1 : 0;
   }
   if (number != nullptr && released == 0) {
-    return task.Refuse(404, "there is no held transaction with this id");
+    return admin.RespondWithError(404, "there is no held transaction with this id");
   }
   JsonWriter json;
   json.BeginObject();
   WriteCount(json, "released", released);
   json.EndObject();
-  task.Answer(std::move(json));
+  admin.Respond(std::move(json));
 }
 
-void AdvanceClock(const Task& task) {
-  const std::string* text = task.Text("advance");
+void AdvanceClock(const AdminRequest& admin) {
+  const std::string* text = admin.FindString("advance");
   const std::optional<Duration> by = text == nullptr ? std::nullopt : ParseDuration(*text);
-  // Items whose time is over for five years stay, as with DynamoDB.
-  constexpr Duration kMost = std::chrono::hours(24 * 365 * 4);
-  if (!by.has_value() || *by > kMost) {
-    return task.Refuse(400, R"(say how far: {"advance": "11m"}, up to four years at a time)");
+  // As in DynamoDB, an item that expired more than five years ago is never deleted.
+  constexpr Duration kAdvanceMax = std::chrono::hours(24 * 365 * 4);
+  if (!by.has_value() || *by > kAdvanceMax) {
+    return admin.RespondWithError(400,
+                                  R"(say how far: {"advance": "11m"}, up to four years at a time)");
   }
-  task.front.Advance(*by, [task] {
+  admin.front.AdvanceClock(*by, [admin] {
     JsonWriter json;
     json.BeginObject();
-    WriteTime(json, task.front.now());
+    WriteTime(json, admin.front.now());
     json.EndObject();
-    task.Answer(std::move(json));
+    admin.Respond(std::move(json));
   });
 }
 
 struct Route {
   std::string_view method;
   std::string_view path;
-  void (*run)(const Task& task);
+  void (*run)(const AdminRequest& admin);
 };
 constexpr std::array<Route, 10> kRoutes = {{
     {"GET", "status", GetStatus},
@@ -230,59 +233,60 @@ constexpr std::array<Route, 10> kRoutes = {{
     {"POST", "clock", AdvanceClock},
 }};
 
-// Whether the client may ask at all; it is told if not.
-bool IsAllowed(const Task& task) {
-  const httpd::HttpRequest& request = task.exchange->request();
+// Returns whether the client may use the admin API, and sends an error response if not.
+bool IsAllowed(const AdminRequest& admin) {
+  const httpd::HttpRequest& request = admin.exchange->request();
   if (!request.Field("origin").empty()) {
-    task.Refuse(403, "pages in a browser may not use the admin API");
+    admin.RespondWithError(403, "pages in a browser may not use the admin API");
     return false;
   }
-  if (task.front.signatures().has_keys()) {
+  if (admin.front.signatures().has_keys()) {
     std::string_view secret = request.Field("authorization");
-    if (Lower(CutAt(secret, ' ')) != "bearer" || !task.front.signatures().IsSecret(Trim(secret))) {
-      task.Refuse(401, "send the secret of an access key: Authorization: Bearer SECRET");
+    if (Lower(CutAt(secret, ' ')) != "bearer" || !admin.front.signatures().IsSecret(Trim(secret))) {
+      admin.RespondWithError(401, "send the secret of an access key: Authorization: Bearer SECRET");
       return false;
     }
-  } else if (!task.exchange->from_this_machine()) {
-    task.Refuse(403, "from other machines it needs an access key: start with --access-key");
+  } else if (!admin.exchange->from_this_machine()) {
+    admin.RespondWithError(403,
+                           "from other machines it needs an access key: start with --access-key");
     return false;
   }
-  task.exchange->MarkAuthenticated();
+  admin.exchange->MarkAuthenticated();
   return true;
 }
 
-bool ReadBody(Task& task) {
-  const httpd::HttpRequest& request = task.exchange->request();
+bool ReadBody(AdminRequest& admin) {
+  const httpd::HttpRequest& request = admin.exchange->request();
   if (request.body.empty()) {
     return true;
   }
   std::string_view type = request.Field("content-type");
   if (Lower(Trim(CutAt(type, ';'))) != "application/json") {
-    task.Refuse(415, "the body has to be JSON: Content-Type: application/json");
+    admin.RespondWithError(415, "the body has to be JSON: Content-Type: application/json");
     return false;
   }
   Result<json::Json> json = json::ParseJson(request.body);
   auto* object = json.ok() ? std::get_if<json::JsonObject>(&json->data) : nullptr;
   if (object == nullptr) {
-    task.Refuse(400, "the body is no JSON object");
+    admin.RespondWithError(400, "the body is no JSON object");
     return false;
   }
-  task.body = std::move(*object);
+  admin.body = std::move(*object);
   return true;
 }
 
 }  // namespace
 
-bool IsForAdmin(const httpd::HttpRequest& request) {
+bool IsAdminRequest(const httpd::HttpRequest& request) {
   return request.path().starts_with(kRoot);
 }
 
 void ServeAdmin(Front& front, std::shared_ptr<httpd::Exchange> exchange) {
-  Task task{.front = front, .exchange = std::move(exchange), .body = {}, .rest = {}};
-  if (!IsAllowed(task) || !ReadBody(task)) {
+  AdminRequest admin{.front = front, .exchange = std::move(exchange), .body = {}, .rest = {}};
+  if (!IsAllowed(admin) || !ReadBody(admin)) {
     return;
   }
-  const httpd::HttpRequest& request = task.exchange->request();
+  const httpd::HttpRequest& request = admin.exchange->request();
   const std::string_view path = request.path().substr(kRoot.size());
   bool known = false;
   for (const Route& route : kRoutes) {
@@ -293,11 +297,12 @@ void ServeAdmin(Front& front, std::shared_ptr<httpd::Exchange> exchange) {
     }
     known = true;
     if (request.method == route.method) {
-      task.rest = path.substr(route.path.size());
-      return route.run(task);
+      admin.rest = path.substr(route.path.size());
+      return route.run(admin);
     }
   }
-  task.Refuse(known ? 405 : 404, known ? "not with this method" : "there is no such admin call");
+  admin.RespondWithError(known ? 405 : 404,
+                         known ? "not with this method" : "there is no such admin call");
 }
 
 }  // namespace holdfast::dynamodb_server

@@ -1,5 +1,5 @@
-// The admin API below /admin/: plain JSON for test suites and operators, documented in
-// docs/DYNAMODB.md. Pages in a browser cannot use it, whatever their origin.
+// The JSON admin API under /admin/, for test suites and operators (docs/DYNAMODB.md). It rejects
+// requests from browser pages of any origin.
 #pragma once
 
 #include <memory>
@@ -10,8 +10,8 @@ namespace holdfast::dynamodb_server {
 
 class Front;
 
-bool IsForAdmin(const httpd::HttpRequest& request);
-// On the thread of the loop.
+bool IsAdminRequest(const httpd::HttpRequest& request);
+// Must be called on the event loop's thread.
 void ServeAdmin(Front& front, std::shared_ptr<httpd::Exchange> exchange);
 
 }  // namespace holdfast::dynamodb_server

@@ -1,6 +1,5 @@
-// The parts of the store and its service that the server needs, so that they can be others in
-// tests. Each function means what its counterpart in dynamodb::Service, items::Store or
-// keyspace::Keyspace says.
+// The functions of the store and its service that the server uses, so that tests can replace them.
+// Each has the meaning of its counterpart in dynamodb::Service, items::Store or keyspace::Keyspace.
 #pragma once
 
 #include <cstdint>
@@ -14,17 +13,19 @@
 namespace holdfast::dynamodb_server {
 
 struct Backend {
-  std::function<dynamodb::Reply(const dynamodb::Call& call, WallTime now, bool hold)> answer;
-  std::function<dynamodb::Reply(std::uint64_t held, WallTime now)> finish;
-  std::function<bool(const std::string& operation)> reads_much;
-  std::function<dynamodb::About(const dynamodb::Call& call)> about;
+  std::function<dynamodb::ApiResponse(const dynamodb::ApiRequest& api_request, WallTime now,
+                                      bool hold)>
+      handle;
+  std::function<dynamodb::ApiResponse(std::uint64_t held, WallTime now)> finish_held;
+  std::function<bool(const std::string& operation)> is_bulk_read;
+  std::function<dynamodb::RequestTargets(const dynamodb::ApiRequest& api_request)> find_targets;
 
   std::function<bool()> has_changes;
   std::function<Status()> commit;
-  std::function<bool(WallTime now, int limit)> do_chores;
+  std::function<bool(WallTime now, int limit)> run_maintenance;
   std::function<Status()> clear;
 
-  std::function<Status(const std::string& folder)> copy_to;  // from any thread
+  std::function<Status(const std::string& folder)> copy_to;  // called from any thread
   std::function<std::uint64_t()> disk_bytes;
 };
 

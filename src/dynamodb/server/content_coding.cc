@@ -1,3 +1,4 @@
+// Negotiates, compresses and decompresses HTTP bodies with zlib.
 #include "dynamodb/server/content_coding.h"
 
 #include <algorithm>
@@ -11,14 +12,14 @@
 namespace holdfast::dynamodb_server {
 namespace {
 
-constexpr std::size_t kWorthIt = 4096;  // bytes, as DynamoDB has it
+constexpr std::size_t kCompressedBytesMin = 4096;  // DynamoDB compresses only larger bodies.
 constexpr int kWindowBits = 15;
 
-int WindowOf(Coding coding) {
+int WindowBits(Coding coding) {
   return coding == Coding::kGzip ? kWindowBits + 16 : kWindowBits;
 }
 
-// zlib does not change what it reads, but for C's sake says so only in its newest versions.
+// zlib does not modify its input, but its interface does not declare it const by default.
 Bytef* Input(std::string_view bytes) {
   return const_cast<Bytef*>(reinterpret_cast<const Bytef*>(bytes.data()));
 }
@@ -26,8 +27,8 @@ Bytef* Output(std::string& bytes, std::size_t at) {
   return reinterpret_cast<Bytef*>(bytes.data() + at);
 }
 
-// DynamoDB takes the first `q`, anything above 1 as 1, and 1 for what is no number.
-double QualityOf(std::string_view parameters) {
+// Like DynamoDB, this uses the first `q`, and treats values above 1 and non-numbers as 1.
+double ParseQuality(std::string_view parameters) {
   while (!parameters.empty()) {
     const std::string_view parameter = Trim(CutAt(parameters, ';'));
     if (parameter.starts_with("q=")) {
@@ -42,7 +43,7 @@ double QualityOf(std::string_view parameters) {
 
 }  // namespace
 
-std::optional<Coding> CodingOf(std::string_view content_encoding) {
+std::optional<Coding> ParseCoding(std::string_view content_encoding) {
   const std::string name = Lower(Trim(content_encoding));
   if (name.empty() || name == "identity") {
     return Coding::kNone;
@@ -54,7 +55,7 @@ std::optional<Coding> CodingOf(std::string_view content_encoding) {
 }
 
 Coding ChooseCoding(std::string_view accept_encoding, std::size_t body_bytes) {
-  if (accept_encoding.empty() || body_bytes <= kWorthIt) {
+  if (accept_encoding.empty() || body_bytes <= kCompressedBytesMin) {
     return Coding::kNone;
   }
   std::pair<double, Coding> best{0, Coding::kNone};
@@ -63,13 +64,13 @@ Coding ChooseCoding(std::string_view accept_encoding, std::size_t body_bytes) {
       best = {quality, coding};
     }
   };
-  double others = 0;  // what `*` says about those that are not named
+  double wildcard_quality = 0;  // applies to the codings that are not named
   bool named_gzip = false;
   bool named_deflate = false;
   while (!accept_encoding.empty()) {
     std::string_view parameters = CutAt(accept_encoding, ',');
     const std::string name = Lower(Trim(CutAt(parameters, ';')));
-    const double quality = QualityOf(parameters);
+    const double quality = ParseQuality(parameters);
     if (name == "gzip") {
       named_gzip = true;
       offer(quality, Coding::kGzip);
@@ -77,53 +78,53 @@ Coding ChooseCoding(std::string_view accept_encoding, std::size_t body_bytes) {
       named_deflate = true;
       offer(quality, Coding::kDeflate);
     } else if (name == "*") {
-      others = quality;
+      wildcard_quality = quality;
     }
   }
-  offer(named_gzip ? 0 : others, Coding::kGzip);
-  offer(named_deflate ? 0 : others, Coding::kDeflate);
+  offer(named_gzip ? 0 : wildcard_quality, Coding::kGzip);
+  offer(named_deflate ? 0 : wildcard_quality, Coding::kDeflate);
   return best.second;
 }
 
-const char* NameOf(Coding coding) {
+const char* CodingName(Coding coding) {
   return coding == Coding::kGzip ? "gzip" : "deflate";
 }
 
 std::string Compress(std::string_view plain, Coding coding) {
   z_stream stream{};
-  // Who asks a neighbour wants it soon rather than small.
-  deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, WindowOf(coding), 8, Z_DEFAULT_STRATEGY);
-  std::string packed(deflateBound(&stream, plain.size()), '\0');
+  // Clients are usually nearby, so speed matters more than size.
+  deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, WindowBits(coding), 8, Z_DEFAULT_STRATEGY);
+  std::string compressed(deflateBound(&stream, plain.size()), '\0');
   stream.next_in = Input(plain);
   stream.avail_in = static_cast<uInt>(plain.size());
-  stream.next_out = Output(packed, 0);
-  stream.avail_out = static_cast<uInt>(packed.size());
+  stream.next_out = Output(compressed, 0);
+  stream.avail_out = static_cast<uInt>(compressed.size());
   deflate(&stream, Z_FINISH);
-  packed.resize(stream.total_out);
+  compressed.resize(stream.total_out);
   deflateEnd(&stream);
-  return packed;
+  return compressed;
 }
 
-std::optional<std::string> Decompress(std::string_view packed, Coding coding,
+std::optional<std::string> Decompress(std::string_view compressed, Coding coding,
                                       std::size_t bytes_max) {
   z_stream stream{};
-  if (inflateInit2(&stream, WindowOf(coding)) != Z_OK) {
+  if (inflateInit2(&stream, WindowBits(coding)) != Z_OK) {
     return std::nullopt;
   }
-  stream.next_in = Input(packed);
-  stream.avail_in = static_cast<uInt>(packed.size());
+  stream.next_in = Input(compressed);
+  stream.avail_in = static_cast<uInt>(compressed.size());
   std::string plain;
   std::size_t size = 0;
   int state = Z_OK;
   while (state == Z_OK && size <= bytes_max) {
     if (size == plain.size()) {
-      plain.resize(std::min(std::max(4 * packed.size(), 2 * size), bytes_max + 1));
+      plain.resize(std::min(std::max(4 * compressed.size(), 2 * size), bytes_max + 1));
     }
     stream.next_out = Output(plain, size);
     stream.avail_out = static_cast<uInt>(plain.size() - size);
     state = inflate(&stream, Z_NO_FLUSH);
     size = plain.size() - stream.avail_out;
-    // A file of gzip may have several parts.
+    // A gzip stream may have several members.
     if (state == Z_STREAM_END && stream.avail_in > 0 && coding == Coding::kGzip) {
       state = inflateReset(&stream);
     }

@@ -1,4 +1,4 @@
-// Compressed bodies, as DynamoDB takes and gives them: gzip and deflate.
+// The gzip and deflate content codings, which DynamoDB supports for requests and responses.
 #pragma once
 
 #include <cstddef>
@@ -11,19 +11,19 @@ namespace holdfast::dynamodb_server {
 
 enum class Coding { kNone, kGzip, kDeflate };
 
-// The value of Content-Encoding; nothing if the coding is not known.
-std::optional<Coding> CodingOf(std::string_view content_encoding);
-// What a client takes that sent this Accept-Encoding. Small answers are not worth it.
+// Parses a Content-Encoding header. Returns nullopt for an unknown coding.
+std::optional<Coding> ParseCoding(std::string_view content_encoding);
+// Chooses the coding of a response from Accept-Encoding. Small responses are not compressed.
 Coding ChooseCoding(std::string_view accept_encoding, std::size_t body_bytes);
-// As Content-Encoding has it; not for kNone.
-const char* NameOf(Coding coding);
+// Returns the name for Content-Encoding. `coding` must not be kNone.
+const char* CodingName(Coding coding);
 
 std::string Compress(std::string_view plain, Coding coding);
-// Nothing: it is damaged, or longer than that when it is unpacked.
-std::optional<std::string> Decompress(std::string_view packed, Coding coding,
+// Returns nullopt if the data is corrupt or decompresses to more than `bytes_max`.
+std::optional<std::string> Decompress(std::string_view compressed, Coding coding,
                                       std::size_t bytes_max);
 
-// Of x-amz-crc32.
+// Returns the checksum for the x-amz-crc32 header.
 std::uint32_t Crc32(std::string_view bytes);
 
 }  // namespace holdfast::dynamodb_server

@@ -1,3 +1,4 @@
+// Tests compression and the negotiation of content codings.
 #include "dynamodb/server/content_coding.h"
 
 #include <string>
@@ -11,29 +12,30 @@ namespace {
 
 constexpr std::size_t kPlenty = 1'000'000;
 
-TEST(ContentCoding, WhatIsPackedUnpacks) {
+TEST(ContentCoding, CompressionRoundTrips) {
   const std::string plain = std::string(50'000, 'x') + "and an end";
   for (const Coding coding : {Coding::kGzip, Coding::kDeflate}) {
-    const std::string packed = Compress(plain, coding);
-    EXPECT_LT(packed.size(), 1000U);
-    EXPECT_EQ(Decompress(packed, coding, kPlenty), plain);
-    EXPECT_EQ(Decompress(packed, coding, plain.size()), plain);
-    EXPECT_FALSE(Decompress(packed, coding, plain.size() - 1).has_value());
-    EXPECT_FALSE(Decompress(packed.substr(0, packed.size() - 1), coding, kPlenty).has_value());
-    EXPECT_FALSE(Decompress(packed + "junk", coding, kPlenty).has_value());
+    const std::string compressed = Compress(plain, coding);
+    EXPECT_LT(compressed.size(), 1000U);
+    EXPECT_EQ(Decompress(compressed, coding, kPlenty), plain);
+    EXPECT_EQ(Decompress(compressed, coding, plain.size()), plain);
+    EXPECT_FALSE(Decompress(compressed, coding, plain.size() - 1).has_value());
+    EXPECT_FALSE(
+        Decompress(compressed.substr(0, compressed.size() - 1), coding, kPlenty).has_value());
+    EXPECT_FALSE(Decompress(compressed + "junk", coding, kPlenty).has_value());
     EXPECT_FALSE(Decompress(plain, coding, kPlenty).has_value());
     EXPECT_FALSE(Decompress("", coding, kPlenty).has_value());
     EXPECT_EQ(Decompress(Compress("", coding), coding, kPlenty), "");
   }
 }
 
-TEST(ContentCoding, GzipMayHaveSeveralParts) {
+TEST(ContentCoding, GzipMayHaveSeveralMembers) {
   const std::string parts = Compress("one ", Coding::kGzip) + Compress("two", Coding::kGzip);
   EXPECT_EQ(Decompress(parts, Coding::kGzip, kPlenty), "one two");
 }
 
-// What DynamoDB was seen to choose.
-TEST(ContentCoding, TheClientChooses) {
+// The expected codings are those that DynamoDB was observed to choose.
+TEST(ContentCoding, FollowsAcceptEncoding) {
   const std::vector<std::pair<std::string, Coding>> cases = {
       {"", Coding::kNone},
       {"identity", Coding::kNone},
@@ -68,9 +70,9 @@ TEST(ContentCoding, TheClientChooses) {
   EXPECT_EQ(ChooseCoding("gzip", 4096), Coding::kNone);
 }
 
-TEST(ContentCoding, ChecksumIsThatOfZip) {
+TEST(ContentCoding, ChecksumIsCrc32) {
   EXPECT_EQ(Crc32("123456789"), 0xCBF43926U);
-  EXPECT_EQ(Crc32("{}"), 2745614147U);  // as boto3 wants it
+  EXPECT_EQ(Crc32("{}"), 2745614147U);  // the value that boto3 expects
 }
 
 }  // namespace

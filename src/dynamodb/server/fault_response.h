@@ -1,4 +1,5 @@
-// What a fault looks like to the client: the replies that DynamoDB gives when it happens to it.
+// Builds the response for an injected fault, which is the one that DynamoDB sends for the real
+// fault.
 #pragma once
 
 #include "dynamodb/protocol/service.h"
@@ -6,9 +7,11 @@
 
 namespace holdfast::dynamodb_server {
 
-Subject SubjectOf(const dynamodb::Call& call, const dynamodb::About& about);
+// Pairs each key in `targets` with its table, and adds the operation and the transaction token.
+RequestSummary SummarizeRequest(const dynamodb::ApiRequest& api_request,
+                                const dynamodb::RequestTargets& targets);
 
-// Not for faults that change only when or whether a reply comes.
-dynamodb::Reply FaultReply(const Fault& fault, const Subject& subject);
+// This does not apply to faults that only delay or drop the response.
+dynamodb::ApiResponse FaultResponse(const Fault& fault, const RequestSummary& summary);
 
 }  // namespace holdfast::dynamodb_server

@@ -1,3 +1,4 @@
+// Tests request summaries and the responses of injected faults.
 #include "dynamodb/server/fault_response.h"
 
 #include <string>
@@ -13,16 +14,16 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 
 std::vector<std::string> TargetsOf(const std::string& body, std::vector<std::string> keys) {
-  dynamodb::Call call;
-  call.body = body;
+  dynamodb::ApiRequest api_request;
+  api_request.body = body;
   std::vector<std::string> targets;
-  for (const auto& target : SubjectOf(call, {{}, std::move(keys)}).targets) {
+  for (const auto& target : SummarizeRequest(api_request, {{}, std::move(keys)}).targets) {
     targets.push_back(target.table + " " + target.key);
   }
   return targets;
 }
 
-TEST(FaultReply, EachKeyHasItsTable) {
+TEST(FaultResponse, EachKeyHasItsTable) {
   EXPECT_THAT(TargetsOf(R"({"TableName":"a"})", {"k"}), ElementsAre("a k"));
   EXPECT_THAT(TargetsOf(R"({"TableName":"a"})", {}), ElementsAre("a "));
   EXPECT_THAT(TargetsOf(R"({"TransactItems":[{"Put":{"TableName":"a"}},{"Delete":{"TableName":"a"}},
@@ -38,16 +39,16 @@ TEST(FaultReply, EachKeyHasItsTable) {
   EXPECT_THAT(TargetsOf("{", {"k"}), ElementsAre());
 }
 
-TEST(FaultReply, TheActionThatIsMeantHasTheConflict) {
-  const Subject subject{.operation = "TransactWriteItems",
-                        .targets = {{"a", "k"}, {"b", "l"}, {"c", "m"}},
-                        .token = {}};
-  const dynamodb::Reply reply =
-      FaultReply({.kind = FaultKind::kConflict, .delay = {}, .target = 1}, subject);
-  EXPECT_EQ(reply.error, "TransactionCanceledException");
-  EXPECT_THAT(reply.body, HasSubstr("[None, TransactionConflict, None]"));
-  EXPECT_EQ(reply.table, "b");
-  EXPECT_EQ(reply.key, "l");
+TEST(FaultResponse, TheMatchedActionGetsTheConflict) {
+  const RequestSummary summary{.operation = "TransactWriteItems",
+                               .targets = {{"a", "k"}, {"b", "l"}, {"c", "m"}},
+                               .token = {}};
+  const dynamodb::ApiResponse response =
+      FaultResponse({.kind = FaultKind::kConflict, .delay = {}, .target = 1}, summary);
+  EXPECT_EQ(response.error, "TransactionCanceledException");
+  EXPECT_THAT(response.body, HasSubstr("[None, TransactionConflict, None]"));
+  EXPECT_EQ(response.table, "b");
+  EXPECT_EQ(response.key, "l");
 }
 
 }  // namespace

@@ -1,3 +1,4 @@
+// Parses fault rules and matches them against requests.
 #include "dynamodb/server/faults.h"
 
 #include <algorithm>
@@ -15,7 +16,7 @@ namespace {
 struct KindRow {
   std::string_view name;
   FaultKind kind;
-  std::string_view operations;  // that it can happen to; empty: all
+  std::string_view operations;  // the operations it applies to; empty for all
 };
 constexpr std::array<KindRow, 11> kKinds = {{
     {"conflict", FaultKind::kConflict,
@@ -34,19 +35,19 @@ constexpr std::array<KindRow, 11> kKinds = {{
 constexpr std::array<std::string_view, 7> kConditions = {"op",  "table", "key",  "token",
                                                          "nth", "times", "every"};
 
-Error Wrong(const std::string& message) {
+Error InvalidRuleError(const std::string& message) {
   return InvalidArgument("fault", "KIND [op=OPERATION] [table=NAME] [key=NAME=VALUE] [nth=N] ...",
                          message);
 }
 
-// ", did you mean X?" for a slip of the fingers, else all that there are.
+// Returns ": did you mean X?" if `word` is close to a name, and otherwise lists all names.
 template <typename Names>
 std::string Suggestion(std::string_view word, const Names& names) {
-  constexpr std::size_t kSlips = 2;
+  constexpr std::size_t kEditDistanceMax = 2;
   const auto nearest = std::min_element(names.begin(), names.end(), [&](auto a, auto b) {
     return EditDistance(word, a) < EditDistance(word, b);
   });
-  return EditDistance(word, *nearest) <= kSlips
+  return EditDistance(word, *nearest) <= kEditDistanceMax
              ? fmt::format(": did you mean {}?", *nearest)
              : fmt::format(": there are {}", fmt::join(names, ", "));
 }
@@ -74,8 +75,8 @@ std::string_view WithoutQuotes(std::string_view text) {
   return quoted ? text.substr(1, text.size() - 2) : text;
 }
 
-// `wanted`: NAME=VALUE or only VALUE, with quotes or without, since a shell takes them away.
-bool IsAttribute(std::string_view wanted, std::string_view attribute) {
+// `wanted` is NAME=VALUE or just VALUE. Quotes are optional, because a shell removes them.
+bool MatchesAttribute(std::string_view wanted, std::string_view attribute) {
   std::string_view value = attribute;
   const std::string_view name = CutAt(value, '=');
   if (wanted == attribute || wanted == value || wanted == WithoutQuotes(value)) {
@@ -85,16 +86,17 @@ bool IsAttribute(std::string_view wanted, std::string_view attribute) {
          wanted.substr(name.size() + 1) == WithoutQuotes(value);
 }
 
-bool IsKey(std::string_view wanted, std::string_view key) {
+bool MatchesKey(std::string_view wanted, std::string_view key) {
   const std::vector<std::string_view> attributes = Split(key, ',');
   const std::vector<std::string_view> parts = Split(wanted, ',');
   return std::all_of(parts.begin(), parts.end(), [&](std::string_view part) {
-    return std::any_of(attributes.begin(), attributes.end(),
-                       [part](std::string_view attribute) { return IsAttribute(part, attribute); });
+    return std::any_of(attributes.begin(), attributes.end(), [part](std::string_view attribute) {
+      return MatchesAttribute(part, attribute);
+    });
   });
 }
 
-bool CanHappenTo(FaultKind kind, std::string_view operation) {
+bool AppliesTo(FaultKind kind, std::string_view operation) {
   const auto* row = std::find_if(kKinds.begin(), kKinds.end(),
                                  [kind](const KindRow& known) { return known.kind == kind; });
   const auto operations = Split(row->operations, ' ');
@@ -102,24 +104,24 @@ bool CanHappenTo(FaultKind kind, std::string_view operation) {
          std::find(operations.begin(), operations.end(), operation) != operations.end();
 }
 
-// Which target meets the conditions; nothing: none, or others are not met.
-std::optional<std::size_t> Match(const FaultRule& rule, const Subject& subject) {
-  if (!(rule.operation.empty() || rule.operation == subject.operation) ||
-      !(rule.token.empty() || rule.token == subject.token) ||
-      !CanHappenTo(rule.fault.kind, subject.operation)) {
+// Returns the index of the first target that matches the rule, or nullopt if the request does not.
+std::optional<std::size_t> Match(const FaultRule& rule, const RequestSummary& summary) {
+  if (!(rule.operation.empty() || rule.operation == summary.operation) ||
+      !(rule.token.empty() || rule.token == summary.token) ||
+      !AppliesTo(rule.fault.kind, summary.operation)) {
     return std::nullopt;
   }
   if (rule.table.empty() && rule.key.empty()) {
     return 0;
   }
   const auto found =
-      std::find_if(subject.targets.begin(), subject.targets.end(), [&](const auto& target) {
+      std::find_if(summary.targets.begin(), summary.targets.end(), [&](const auto& target) {
         return (rule.table.empty() || rule.table == target.table) &&
-               (rule.key.empty() || IsKey(rule.key, target.key));
+               (rule.key.empty() || MatchesKey(rule.key, target.key));
       });
-  return found == subject.targets.end()
+  return found == summary.targets.end()
              ? std::nullopt
-             : std::optional<std::size_t>(found - subject.targets.begin());
+             : std::optional<std::size_t>(found - summary.targets.begin());
 }
 
 bool IsDue(const FaultRule& rule) {
@@ -139,22 +141,23 @@ Status ReadKind(std::string_view word, FaultRule& rule) {
     std::vector<std::string_view> names;
     std::transform(kKinds.begin(), kKinds.end(), std::back_inserter(names),
                    [](const KindRow& known) { return known.name; });
-    return Wrong(fmt::format("there is no fault \"{}\"{}", name, Suggestion(name, names)));
+    return InvalidRuleError(
+        fmt::format("there is no fault \"{}\"{}", name, Suggestion(name, names)));
   }
   rule.fault.kind = row->kind;
   if (row->kind == FaultKind::kDelay || (row->kind == FaultKind::kHold && name != word)) {
     const std::optional<Duration> delay = ParseDuration(value);
     if (!delay.has_value() || value.empty()) {
-      return Wrong("say how long: " + std::string(row->name) + "=200ms");
+      return InvalidRuleError("say how long: " + std::string(row->name) + "=200ms");
     }
     rule.fault.delay = *delay;
   } else if (name != word) {
-    return Wrong(fmt::format("{} takes no value, but \"{}\" has one", name, word));
+    return InvalidRuleError(fmt::format("{} takes no value, but \"{}\" has one", name, word));
   }
   return {};
 }
 
-// As they are named in requests; a rule may write them in any letter case.
+// The operations that a rule may name, in any letter case.
 constexpr std::array<std::string_view, 19> kOperations = {
     "PutItem",     "GetItem",       "UpdateItem",       "DeleteItem",         "Query",
     "Scan",        "BatchGetItem",  "BatchWriteItem",   "TransactWriteItems", "TransactGetItems",
@@ -166,7 +169,7 @@ Status ReadOperation(std::string_view value, FaultRule& rule) {
       std::find_if(kOperations.begin(), kOperations.end(),
                    [value](std::string_view known) { return Lower(known) == Lower(value); });
   if (found == kOperations.end()) {
-    return Wrong(
+    return InvalidRuleError(
         fmt::format("op takes one operation, not \"{}\"{}", value, Suggestion(value, kOperations)));
   }
   rule.operation = *found;
@@ -177,18 +180,18 @@ Status ReadCondition(std::string_view word, FaultRule& rule) {
   std::string_view value = word;
   const std::string_view name = CutAt(value, '=');
   if (std::find(kConditions.begin(), kConditions.end(), name) == kConditions.end()) {
-    return Wrong(
+    return InvalidRuleError(
         fmt::format("there is no condition \"{}\"{}", name, Suggestion(name, kConditions)));
   }
   if (value.empty()) {
-    return Wrong(fmt::format("{0} needs a value: {0}=...", name));
+    return InvalidRuleError(fmt::format("{0} needs a value: {0}=...", name));
   }
   for (const auto& [text_name, text] :
        {std::pair("op", &rule.operation), std::pair("table", &rule.table),
         std::pair("key", &rule.key), std::pair("token", &rule.token)}) {
     if (name == text_name) {
       if (!text->empty()) {
-        return Wrong(fmt::format("{} is there twice: add a rule for each", name));
+        return InvalidRuleError(fmt::format("{} is there twice: add a rule for each", name));
       }
       if (name == "op") {
         return ReadOperation(WithoutQuotes(value), rule);
@@ -199,7 +202,7 @@ Status ReadCondition(std::string_view word, FaultRule& rule) {
   }
   const std::optional<std::uint64_t> count = ParseCount(value);
   if (!count.has_value() || *count == 0) {
-    return Wrong(fmt::format("{} is a whole number from 1, not \"{}\"", name, value));
+    return InvalidRuleError(fmt::format("{} is a whole number from 1, not \"{}\"", name, value));
   }
   (name == "nth" ? rule.nth : name == "times" ? rule.times : rule.every) = *count;
   return {};
@@ -207,10 +210,10 @@ Status ReadCondition(std::string_view word, FaultRule& rule) {
 
 }  // namespace
 
-Result<std::uint64_t> Faults::Add(std::string_view text) {
+Result<std::uint64_t> FaultInjector::Add(std::string_view text) {
   const std::vector<std::string_view> words = Split(text, ' ');
   if (words.empty()) {
-    return Wrong("a rule begins with what happens, such as conflict");
+    return InvalidRuleError("a rule begins with what happens, such as conflict");
   }
   FaultRule rule;
   Status read = ReadKind(words.front(), rule);
@@ -221,13 +224,14 @@ Result<std::uint64_t> Faults::Add(std::string_view text) {
     return read.error();
   }
   if (rule.nth > 0 && rule.every > 0) {
-    return Wrong("nth means one request and every means many: give one of them");
+    return InvalidRuleError("nth means one request and every means many: give one of them");
   }
   if (!rule.key.empty() && (rule.operation == "Query" || rule.operation == "Scan")) {
-    return Wrong(fmt::format("{} has no key of one item: use table=NAME", rule.operation));
+    return InvalidRuleError(
+        fmt::format("{} has no key of one item: use table=NAME", rule.operation));
   }
-  if (!rule.operation.empty() && !CanHappenTo(rule.fault.kind, rule.operation)) {
-    return Wrong(fmt::format("{} cannot happen to {}", words.front(), rule.operation));
+  if (!rule.operation.empty() && !AppliesTo(rule.fault.kind, rule.operation)) {
+    return InvalidRuleError(fmt::format("{} cannot happen to {}", words.front(), rule.operation));
   }
   rule.id = ++last_id_;
   rule.text = text;
@@ -235,25 +239,25 @@ Result<std::uint64_t> Faults::Add(std::string_view text) {
   return last_id_;
 }
 
-bool Faults::Remove(std::uint64_t id) {
+bool FaultInjector::Remove(std::uint64_t id) {
   return std::erase_if(rules_, [id](const FaultRule& rule) { return rule.id == id; }) > 0;
 }
 
-std::optional<Fault> Faults::Meet(const Subject& subject) {
-  std::optional<Fault> met;
+std::optional<Fault> FaultInjector::Evaluate(const RequestSummary& summary) {
+  std::optional<Fault> injected;
   for (FaultRule& rule : rules_) {
-    const std::optional<std::size_t> target = Match(rule, subject);
+    const std::optional<std::size_t> target = Match(rule, summary);
     if (!target.has_value()) {
       continue;
     }
     ++rule.seen;
-    if (!met.has_value() && IsDue(rule)) {
+    if (!injected.has_value() && IsDue(rule)) {
       ++rule.acted;
-      met = rule.fault;
-      met->target = *target;
+      injected = rule.fault;
+      injected->target = *target;
     }
   }
-  return met;
+  return injected;
 }
 
 }  // namespace holdfast::dynamodb_server

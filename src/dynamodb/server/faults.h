@@ -1,6 +1,6 @@
-// Faults on demand, so that a test of a client can meet on purpose what is rare: rules in one line
-// each, such as `conflict op=PutItem table=orders key=p="a" nth=3`. Counts and decides only: the
-// same requests in the same order meet the same faults.
+// Fault injection, so that tests of clients can provoke rare errors. A rule is one line, such as
+// `conflict op=PutItem table=orders key=p="a" nth=3`. The injector only counts and selects, and is
+// deterministic: the same sequence of requests gets the same faults.
 #pragma once
 
 #include <cstddef>
@@ -16,62 +16,64 @@
 namespace holdfast::dynamodb_server {
 
 enum class FaultKind {
-  kConflict,    // another transaction holds the item
-  kInProgress,  // the same token is running
+  kConflict,    // Another transaction has locked the item.
+  kInProgress,  // A transaction with the same token is running.
   kThrottle,
-  kError,       // 500, and nothing has happened
-  kErrorAfter,  // 500, and it has happened
-  kDrop,        // the connection ends, and nothing has happened
-  kDropAfter,   // the connection ends, and it has happened
+  kError,       // Status 500, and the request is not executed.
+  kErrorAfter,  // Status 500, after the request is executed.
+  kDrop,        // The connection closes, and the request is not executed.
+  kDropAfter,   // The connection closes after the request is executed.
   kDelay,
-  kHold  // a transaction is prepared, and waits to be released
+  kHold  // The transaction is held until it is released.
 };
 
 struct Fault {
   FaultKind kind = FaultKind::kError;
-  Duration delay{0};       // for kDelay, and for a kHold that ends by itself
-  std::size_t target = 0;  // which of the subject's targets the rule means
+  Duration delay{0};       // for kDelay, and for a kHold that releases itself
+  std::size_t target = 0;  // the index of the matching target in the RequestSummary
 };
 
-// What a request is about.
-struct Subject {
+// The properties of a request that rules can match.
+struct RequestSummary {
   struct Target {
     std::string table;
     std::string key;  // as text, such as `p="a",s=1`
   };
   std::string operation;
-  std::vector<Target> targets;  // of a transaction, one for each action
+  std::vector<Target> targets;  // A transaction has one per action.
   std::string token;
 };
 
 struct FaultRule {
   std::uint64_t id = 0;
-  std::string text;  // as it was written
+  std::string text;  // the rule as the user wrote it
   Fault fault;
-  std::string operation;  // empty conditions are always true
+  std::string operation;  // An empty condition matches every request.
   std::string table;
   std::string key;
   std::string token;
-  std::uint64_t nth = 0;  // 0: not given
+  std::uint64_t nth = 0;  // 0 if not given
   std::uint64_t every = 0;
   std::uint64_t times = 0;
 
-  std::uint64_t seen = 0;   // requests that meet the conditions
-  std::uint64_t acted = 0;  // of them, those that met the fault
+  std::uint64_t seen = 0;   // requests that matched the conditions
+  std::uint64_t acted = 0;  // matching requests that got the fault
 };
 
-class Faults {
+class FaultInjector {
  public:
-  // The id of the rule. kInvalidArgument says what is wrong and what could be meant.
+  // Adds a rule and returns its id. For an invalid rule, kInvalidArgument explains the mistake.
   Result<std::uint64_t> Add(std::string_view text);
+  // Returns false if there is no rule with this id.
   bool Remove(std::uint64_t id);
   void Clear() { rules_.clear(); }
 
   bool empty() const { return rules_.empty(); }
   const std::vector<FaultRule>& rules() const { return rules_; }
 
-  // Every rule counts the request if it meets its conditions; the first whose turn it is decides.
-  std::optional<Fault> Meet(const Subject& subject);
+  // Returns the fault to inject, if any. Every matching rule counts the request, and the first one
+  // that is due provides the fault.
+  std::optional<Fault> Evaluate(const RequestSummary& summary);
 
  private:
   std::vector<FaultRule> rules_;

@@ -1,3 +1,4 @@
+// Tests the parsing and matching of fault rules.
 #include "dynamodb/server/faults.h"
 
 #include <string>
@@ -12,33 +13,33 @@ namespace {
 using testing::ElementsAre;
 using testing::HasSubstr;
 
-Subject Put(const std::string& table, const std::string& key) {
+RequestSummary Put(const std::string& table, const std::string& key) {
   return {.operation = "PutItem", .targets = {{table, key}}, .token = {}};
 }
 
-// Of `count` equal requests, the numbers of those that meet the fault.
-std::vector<int> Met(const std::string& rule, int count = 8) {
-  Faults faults;
+// Sends `count` identical requests and returns the numbers of those that get the fault.
+std::vector<int> FaultedRequests(const std::string& rule, int count = 8) {
+  FaultInjector faults;
   EXPECT_TRUE(faults.Add(rule).ok()) << rule;
-  std::vector<int> met;
+  std::vector<int> injected;
   for (int i = 1; i <= count; ++i) {
-    if (faults.Meet(Put("orders", "p=\"a\",s=1")).has_value()) {
-      met.push_back(i);
+    if (faults.Evaluate(Put("orders", "p=\"a\",s=1")).has_value()) {
+      injected.push_back(i);
     }
   }
-  return met;
+  return injected;
 }
 
-TEST(Faults, CountsDecideWhoMeetsThem) {
-  EXPECT_THAT(Met("conflict", 3), ElementsAre(1, 2, 3));
-  EXPECT_THAT(Met("conflict times=2"), ElementsAre(1, 2));
-  EXPECT_THAT(Met("conflict nth=3"), ElementsAre(3));
-  EXPECT_THAT(Met("conflict nth=3 times=2"), ElementsAre(3, 4));
-  EXPECT_THAT(Met("conflict every=3"), ElementsAre(3, 6));
-  EXPECT_THAT(Met("conflict every=2 times=3"), ElementsAre(2, 4, 6));
+TEST(Faults, CountersSelectRequests) {
+  EXPECT_THAT(FaultedRequests("conflict", 3), ElementsAre(1, 2, 3));
+  EXPECT_THAT(FaultedRequests("conflict times=2"), ElementsAre(1, 2));
+  EXPECT_THAT(FaultedRequests("conflict nth=3"), ElementsAre(3));
+  EXPECT_THAT(FaultedRequests("conflict nth=3 times=2"), ElementsAre(3, 4));
+  EXPECT_THAT(FaultedRequests("conflict every=3"), ElementsAre(3, 6));
+  EXPECT_THAT(FaultedRequests("conflict every=2 times=3"), ElementsAre(2, 4, 6));
 }
 
-TEST(Faults, ConditionsSayWhatIsMeant) {
+TEST(Faults, ConditionsSelectRequests) {
   const std::vector<std::string> meant = {"error op=PutItem",
                                           "error table=orders",
                                           R"(error key=p="a")",
@@ -52,7 +53,7 @@ TEST(Faults, ConditionsSayWhatIsMeant) {
                                           R"(error key=s=1,p="a")",
                                           "error op=PutItem table=orders key=a"};
   for (const std::string& rule : meant) {
-    EXPECT_THAT(Met(rule, 1), ElementsAre(1)) << rule;
+    EXPECT_THAT(FaultedRequests(rule, 1), ElementsAre(1)) << rule;
   }
   const std::vector<std::string> others = {
       "error op=GetItem",   "error table=order", "error key=b",
@@ -60,53 +61,53 @@ TEST(Faults, ConditionsSayWhatIsMeant) {
       "in-progress",        "error key=p=a,s=2", "hold",
       "error key=p",        "error key=p=\"\""};
   for (const std::string& rule : others) {
-    EXPECT_THAT(Met(rule, 1), ElementsAre()) << rule;
+    EXPECT_THAT(FaultedRequests(rule, 1), ElementsAre()) << rule;
   }
 }
 
-TEST(Faults, BlanksAndCommasInQuotesBelongToTheValue) {
-  Faults faults;
+TEST(Faults, QuotedValuesMayContainSeparators) {
+  FaultInjector faults;
   ASSERT_TRUE(faults.Add(R"(drop key=p="a, b" times=1)").ok());
-  EXPECT_FALSE(faults.Meet(Put("t", R"(p="a")")).has_value());
-  EXPECT_TRUE(faults.Meet(Put("t", R"(p="a, b")")).has_value());
+  EXPECT_FALSE(faults.Evaluate(Put("t", R"(p="a")")).has_value());
+  EXPECT_TRUE(faults.Evaluate(Put("t", R"(p="a, b")")).has_value());
 }
 
-TEST(Faults, OfATransactionTheyNameTheAction) {
-  Faults faults;
+TEST(Faults, ReportTheMatchedAction) {
+  FaultInjector faults;
   ASSERT_TRUE(faults.Add("conflict table=stock key=b").ok());
-  const Subject transaction{
+  const RequestSummary transaction{
       .operation = "TransactWriteItems",
       .targets = {{"stock", "p=\"a\""}, {"orders", "p=\"b\""}, {"stock", "p=\"b\""}},
       .token = "t"};
-  const auto fault = faults.Meet(transaction);
+  const auto fault = faults.Evaluate(transaction);
   ASSERT_TRUE(fault.has_value());
   EXPECT_EQ(fault->kind, FaultKind::kConflict);
   EXPECT_EQ(fault->target, 2U);
 }
 
-TEST(Faults, TheFirstRuleThatIsDueDecidesAndAllCount) {
-  Faults faults;
+TEST(Faults, TheFirstDueRuleWinsAndAllCount) {
+  FaultInjector faults;
   ASSERT_TRUE(faults.Add("delay=200ms nth=2").ok());
   ASSERT_TRUE(faults.Add("throttle every=2").ok());
-  EXPECT_FALSE(faults.Meet(Put("t", "")).has_value());
-  const auto second = faults.Meet(Put("t", ""));
+  EXPECT_FALSE(faults.Evaluate(Put("t", "")).has_value());
+  const auto second = faults.Evaluate(Put("t", ""));
   ASSERT_TRUE(second.has_value());
   EXPECT_EQ(second->kind, FaultKind::kDelay);
   EXPECT_EQ(second->delay, Millis(200));
-  EXPECT_FALSE(faults.Meet(Put("t", "")).has_value());
-  EXPECT_EQ(faults.Meet(Put("t", ""))->kind, FaultKind::kThrottle);
+  EXPECT_FALSE(faults.Evaluate(Put("t", "")).has_value());
+  EXPECT_EQ(faults.Evaluate(Put("t", ""))->kind, FaultKind::kThrottle);
   EXPECT_EQ(faults.rules()[0].acted, 1U);
   EXPECT_EQ(faults.rules()[1].seen, 4U);
 }
 
-TEST(Faults, GoAwayOneByOneOrAllAtOnce) {
-  Faults faults;
+TEST(Faults, CanBeRemovedOrCleared) {
+  FaultInjector faults;
   const auto first = faults.Add("error");
   const auto second = faults.Add("drop");
   ASSERT_TRUE(first.ok() && second.ok());
   EXPECT_TRUE(faults.Remove(*first));
   EXPECT_FALSE(faults.Remove(*first));
-  EXPECT_EQ(faults.Meet(Put("t", ""))->kind, FaultKind::kDrop);
+  EXPECT_EQ(faults.Evaluate(Put("t", ""))->kind, FaultKind::kDrop);
   faults.Clear();
   EXPECT_TRUE(faults.empty());
 }
@@ -128,7 +129,7 @@ TEST(Faults, MistakesAreExplained) {
       {"conflict op=Query", "conflict cannot happen to Query"},
   };
   for (const auto& [rule, message] : mistakes) {
-    const auto added = Faults().Add(rule);
+    const auto added = FaultInjector().Add(rule);
     ASSERT_FALSE(added.ok()) << rule;
     EXPECT_THAT(added.error().message, HasSubstr(message));
   }

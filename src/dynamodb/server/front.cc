@@ -1,3 +1,4 @@
+// Implements request execution, group commit, fault injection and the scheduling of maintenance.
 #include "dynamodb/server/front.h"
 
 #include <algorithm>
@@ -25,17 +26,17 @@ namespace holdfast::dynamodb_server {
 namespace {
 
 constexpr std::size_t kReaders = 2;
-// Chores come in portions that no request notices, and take at most a tenth of the time while there
-// are requests.
-constexpr int kChoresAtOnce = 100;
-constexpr int kChoresPause = 9;
-constexpr std::chrono::seconds kChoresEvery{1};
+// Maintenance runs in batches that are too small to delay requests noticeably. While requests
+// arrive, it takes at most a tenth of the time.
+constexpr int kMaintenanceBatchSize = 100;
+constexpr int kMaintenancePauseFactor = 9;
+constexpr std::chrono::seconds kMaintenanceInterval{1};
 
-// What it says is already durable.
-bool OnlyReads(std::string_view operation) {
-  constexpr std::array<std::string_view, 7> kBegins = {"Get",  "BatchGet", "TransactGet", "Query",
-                                                       "Scan", "Describe", "List"};
-  return std::any_of(kBegins.begin(), kBegins.end(),
+// Read-only operations see only committed data, so their responses need not wait for the commit.
+bool IsReadOnly(std::string_view operation) {
+  constexpr std::array<std::string_view, 7> kPrefixes = {"Get",  "BatchGet", "TransactGet", "Query",
+                                                         "Scan", "Describe", "List"};
+  return std::any_of(kPrefixes.begin(), kPrefixes.end(),
                      [operation](std::string_view begin) { return operation.starts_with(begin); });
 }
 
@@ -45,8 +46,8 @@ WallTime RealTime() {
 
 }  // namespace
 
-Front::Front(httpd::HttpServer& server, Backend backend, Signatures signatures, Faults faults,
-             const Options& options)
+Front::Front(httpd::HttpServer& server, Backend backend, SignatureVerifier signatures,
+             FaultInjector faults, const Options& options)
     : server_(server),
       backend_(std::move(backend)),
       signatures_(std::move(signatures)),
@@ -60,107 +61,111 @@ Front::~Front() {
 
 void Front::OnRequest(std::shared_ptr<httpd::Exchange> exchange) {
   httpd::HttpRequest& request = exchange->request();
-  if (IsForAdmin(request)) {
+  if (IsAdminRequest(request)) {
     return ServeAdmin(*this, std::move(exchange));
   }
-  Visit visit;
-  visit.exchange = std::move(exchange);
-  visit.begin = Clock::now();
-  Received received = Receive(request, signatures_, RealTime());
-  if (auto* answer = std::get_if<httpd::HttpAnswer>(&received)) {
-    return visit.exchange->Answer(std::move(*answer));
+  PendingRequest pending;
+  pending.exchange = std::move(exchange);
+  pending.begin = Clock::now();
+  DecodedRequest decoded = DecodeRequest(request, signatures_, RealTime());
+  if (auto* http_response = std::get_if<httpd::HttpAnswer>(&decoded)) {
+    return pending.exchange->Answer(std::move(*http_response));
   }
-  if (auto* refusal = std::get_if<dynamodb::Reply>(&received)) {
-    visit.reply = std::move(*refusal);
-    visits_.push_back(std::move(visit));
+  if (auto* rejection = std::get_if<dynamodb::ApiResponse>(&decoded)) {
+    pending.response = std::move(*rejection);
+    executed_.push_back(std::move(pending));
     return;
   }
-  auto& call = std::get<dynamodb::Call>(received);
-  visit.exchange->MarkAuthenticated();
-  visit.operation = call.operation;
+  auto& api_request = std::get<dynamodb::ApiRequest>(decoded);
+  pending.exchange->MarkAuthenticated();
+  pending.operation = api_request.operation;
   if (!faults_.empty()) {
-    const Subject subject = SubjectOf(call, backend_.about(call));
-    if (const auto fault = faults_.Meet(subject)) {
-      return Meet(*fault, subject, std::move(visit), std::move(call));
+    const RequestSummary summary =
+        SummarizeRequest(api_request, backend_.find_targets(api_request));
+    if (const auto fault = faults_.Evaluate(summary)) {
+      return InjectFault(*fault, summary, std::move(pending), std::move(api_request));
     }
   }
-  Decide(std::move(visit), std::move(call));
+  Execute(std::move(pending), std::move(api_request));
 }
 
-void Front::Meet(const Fault& fault, const Subject& subject, Visit&& visit, dynamodb::Call&& call) {
+void Front::InjectFault(const Fault& fault, const RequestSummary& summary, PendingRequest&& pending,
+                        dynamodb::ApiRequest&& api_request) {
   switch (fault.kind) {
     case FaultKind::kConflict:
     case FaultKind::kInProgress:
     case FaultKind::kThrottle:
     case FaultKind::kError:
-      visit.reply = FaultReply(fault, subject);
-      visits_.push_back(std::move(visit));
+      pending.response = FaultResponse(fault, summary);
+      executed_.push_back(std::move(pending));
       return;
     case FaultKind::kDrop:
-      visit.drop = true;
-      visits_.push_back(std::move(visit));
+      pending.drop = true;
+      executed_.push_back(std::move(pending));
       return;
     case FaultKind::kErrorAfter:
-      visit.fail = true;
-      return Decide(std::move(visit), std::move(call));
+      pending.fail = true;
+      return Execute(std::move(pending), std::move(api_request));
     case FaultKind::kDropAfter:
-      visit.drop = true;
-      return Decide(std::move(visit), std::move(call));
+      pending.drop = true;
+      return Execute(std::move(pending), std::move(api_request));
     case FaultKind::kDelay:
-      return server_.After(fault.delay,
-                           [this, visit = std::move(visit), call = std::move(call)]() mutable {
-                             Decide(std::move(visit), std::move(call));
-                           });
+      return server_.After(fault.delay, [this, pending = std::move(pending),
+                                         api_request = std::move(api_request)]() mutable {
+        Execute(std::move(pending), std::move(api_request));
+      });
     case FaultKind::kHold:
-      visit.reply = backend_.answer(call, now(), true);
-      if (visit.reply.held.has_value()) {
+      pending.response = backend_.handle(api_request, now(), true);
+      if (pending.response.held.has_value()) {
         if (fault.delay > Duration(0)) {
-          server_.After(fault.delay, [this, held = *visit.reply.held] { Release(held); });
+          server_.After(fault.delay, [this, held = *pending.response.held] { Release(held); });
         }
-        held_.emplace(*visit.reply.held, std::move(visit));
+        held_.emplace(*pending.response.held, std::move(pending));
       } else {
-        visits_.push_back(std::move(visit));
+        executed_.push_back(std::move(pending));
       }
       return;
   }
 }
 
-void Front::Decide(Visit&& visit, dynamodb::Call&& call) {
-  if (backend_.reads_much(call.operation)) {
-    return DecideBeside(std::move(visit), std::move(call));
+void Front::Execute(PendingRequest&& pending, dynamodb::ApiRequest&& api_request) {
+  if (backend_.is_bulk_read(api_request.operation)) {
+    return ExecuteOnReaderThread(std::move(pending), std::move(api_request));
   }
-  visit.reply = backend_.answer(call, now(), false);
-  if (call.operation == "UpdateTable" || call.operation == "UpdateTimeToLive") {
-    chores_at_ = {};  // what a new index lacks is put into it at once
+  pending.response = backend_.handle(api_request, now(), false);
+  if (api_request.operation == "UpdateTable" || api_request.operation == "UpdateTimeToLive") {
+    next_maintenance_ = {};  // This starts the backfill immediately.
   }
-  visits_.push_back(std::move(visit));
+  executed_.push_back(std::move(pending));
 }
 
-void Front::DecideBeside(Visit&& visit, dynamodb::Call&& call) {
-  auto shared = std::make_shared<Visit>(std::move(visit));
-  boost::asio::post(*readers_, [this, shared, call = std::move(call), now = now()] {
-    shared->reply = backend_.answer(call, now, false);
-    shared->answer = AnswerOf(shared->exchange->request(), shared->reply);
-    server_.Post([this, shared] { visits_.push_back(std::move(*shared)); });
+void Front::ExecuteOnReaderThread(PendingRequest&& pending, dynamodb::ApiRequest&& api_request) {
+  auto shared = std::make_shared<PendingRequest>(std::move(pending));
+  boost::asio::post(*readers_, [this, shared, api_request = std::move(api_request), now = now()] {
+    shared->response = backend_.handle(api_request, now, false);
+    shared->http_response = ToHttpResponse(shared->exchange->request(), shared->response);
+    server_.Post([this, shared] { executed_.push_back(std::move(*shared)); });
   });
 }
 
 void Front::OnTurnEnd() {
-  std::vector<Visit> visits = std::exchange(visits_, {});
+  std::vector<PendingRequest> executed = std::exchange(executed_, {});
   const auto writes = std::stable_partition(
-      visits.begin(), visits.end(), [](const Visit& visit) { return OnlyReads(visit.operation); });
-  std::for_each(visits.begin(), writes, [this](Visit& visit) { Finish(std::move(visit)); });
+      executed.begin(), executed.end(),
+      [](const PendingRequest& pending) { return IsReadOnly(pending.operation); });
+  std::for_each(executed.begin(), writes,
+                [this](PendingRequest& pending) { SendResponse(std::move(pending)); });
   const bool committed = Commit();
-  std::for_each(writes, visits.end(), [&](Visit& visit) {
-    visit.fail = visit.fail || !committed;
-    Finish(std::move(visit));
+  std::for_each(writes, executed.end(), [&](PendingRequest& pending) {
+    pending.fail = pending.fail || !committed;
+    SendResponse(std::move(pending));
   });
   if (!log_.empty()) {
     std::fwrite(log_.data(), 1, log_.size(), stderr);
     log_.clear();
   }
-  if (Clock::now() >= chores_at_) {
-    DoChores(visits.empty());
+  if (Clock::now() >= next_maintenance_) {
+    RunMaintenance(executed.empty());
   }
 }
 
@@ -170,61 +175,62 @@ bool Front::Commit() {
   }
   const Clock::time_point begin = Clock::now();
   const Status committed = backend_.commit();
-  meter_.CountCommit(committed.ok(), Clock::now() - begin);
+  metrics_.CountCommit(committed.ok(), Clock::now() - begin);
   if (!committed.ok() && commit_failure_log_.Allow()) {
-    log::Error("the writes of a turn may be lost error=\"{}\"", committed.error().message);
+    log::Error("commit failed, writes may be lost error=\"{}\"", committed.error().message);
   }
   return committed.ok();
 }
 
-void Front::DoChores(bool is_idle) {
+void Front::RunMaintenance(bool is_idle) {
   const Clock::time_point begin = Clock::now();
-  const bool more = backend_.do_chores(now(), kChoresAtOnce);
+  const bool more = backend_.run_maintenance(now(), kMaintenanceBatchSize);
   if (Commit() && more) {
     const Clock::duration pause =
-        is_idle ? Clock::duration(0) : kChoresPause * (Clock::now() - begin);
-    chores_at_ = Clock::now() + pause;
-    return server_.After(pause, [] {});  // at the latest, there is another turn then
+        is_idle ? Clock::duration(0) : kMaintenancePauseFactor * (Clock::now() - begin);
+    next_maintenance_ = Clock::now() + pause;
+    return server_.After(pause, [] {});  // The empty timer wakes the event loop for the next batch.
   }
-  chores_at_ = begin + kChoresEvery;
-  for (const auto& then : std::exchange(after_chores_, {})) {
-    then();
+  next_maintenance_ = begin + kMaintenanceInterval;
+  for (const auto& done : std::exchange(after_maintenance_, {})) {
+    done();
   }
 }
 
-void Front::Finish(Visit&& visit) {
-  if (visit.fail) {
-    dynamodb::Reply error = FaultReply({.kind = FaultKind::kError}, {});
-    error.table = std::move(visit.reply.table);
-    error.key = std::move(visit.reply.key);
-    visit.reply = std::move(error);
-    visit.answer.reset();
+void Front::SendResponse(PendingRequest&& pending) {
+  if (pending.fail) {
+    dynamodb::ApiResponse error = FaultResponse({.kind = FaultKind::kError}, {});
+    error.table = std::move(pending.response.table);
+    error.key = std::move(pending.response.key);
+    pending.response = std::move(error);
+    pending.http_response.reset();
   }
-  const Duration took = Clock::now() - visit.begin;
-  meter_.CountRequest(visit.operation, visit.drop ? "dropped" : visit.reply.error, took);
+  const Duration latency = Clock::now() - pending.begin;
+  metrics_.CountRequest(pending.operation, pending.drop ? "dropped" : pending.response.error,
+                        latency);
   if (options_.log_requests) {
-    Log(visit, took);
+    LogRequest(pending, latency);
   }
-  if (visit.drop) {
-    return visit.exchange->Drop();
+  if (pending.drop) {
+    return pending.exchange->Drop();
   }
-  visit.exchange->Answer(visit.answer.has_value()
-                             ? std::move(*visit.answer)
-                             : AnswerOf(visit.exchange->request(), visit.reply));
+  pending.exchange->Answer(pending.http_response.has_value()
+                               ? std::move(*pending.http_response)
+                               : ToHttpResponse(pending.exchange->request(), pending.response));
 }
 
-void Front::Log(const Visit& visit, Duration took) {
+void Front::LogRequest(const PendingRequest& pending, Duration latency) {
   const auto or_dash = [](const std::string& text) {
     return text.empty() ? "-" : EscapeLine(text);
   };
-  const dynamodb::Reply& reply = visit.reply;
+  const dynamodb::ApiResponse& response = pending.response;
   fmt::format_to(std::back_inserter(log_), "{} {} {} {} {} {:.2f} ms\n", FormatRfc3339(now()),
-                 or_dash(visit.operation), or_dash(reply.table), or_dash(reply.key),
-                 visit.drop            ? "dropped"
-                 : reply.error.empty() ? "ok"
-                                       : reply.error.c_str(),
-                 static_cast<double>(reply.half_units) / 2,
-                 std::chrono::duration<double, std::milli>(took).count());
+                 or_dash(pending.operation), or_dash(response.table), or_dash(response.key),
+                 pending.drop             ? "dropped"
+                 : response.error.empty() ? "ok"
+                                          : response.error.c_str(),
+                 static_cast<double>(response.half_units) / 2,
+                 std::chrono::duration<double, std::milli>(latency).count());
 }
 
 void Front::OnStop() {
@@ -232,27 +238,27 @@ void Front::OnStop() {
 }
 
 httpd::HttpAnswer Front::TooManyConnections(const std::string& reason) const {
-  dynamodb::Reply reply = dynamodb::ErrorReply(503, "ServiceUnavailable", reason);
-  return AnswerOf(httpd::HttpRequest(), reply);
+  dynamodb::ApiResponse response = dynamodb::ErrorResponse(503, "ServiceUnavailable", reason);
+  return ToHttpResponse(httpd::HttpRequest(), response);
 }
 
 void Front::DropHeld() {
-  for (auto& [id, visit] : std::exchange(held_, {})) {
-    visit.exchange->Drop();
+  for (auto& [id, pending] : std::exchange(held_, {})) {
+    pending.exchange->Drop();
   }
 }
 
 std::string Front::Metrics() const {
-  return meter_.Text({.connections = server_.connections(),
-                      .held = held_.size(),
-                      .disk_bytes = backend_.disk_bytes()}) +
+  return metrics_.Text({.connections = server_.connections(),
+                        .held = held_.size(),
+                        .disk_bytes = backend_.disk_bytes()}) +
          net::ConnectionLimiter::Metrics("holdfast_dynamodb_");
 }
 
 std::vector<Front::Held> Front::held() const {
   std::vector<Held> all;
   std::transform(held_.begin(), held_.end(), std::back_inserter(all), [](const auto& held) {
-    return Held{held.first, held.second.reply.table, held.second.reply.key};
+    return Held{held.first, held.second.response.table, held.second.response.key};
   });
   return all;
 }
@@ -262,19 +268,19 @@ bool Front::Release(std::uint64_t held) {
   if (node.empty()) {
     return false;
   }
-  node.mapped().reply = backend_.finish(held, now());
-  visits_.push_back(std::move(node.mapped()));
+  node.mapped().response = backend_.finish_held(held, now());
+  executed_.push_back(std::move(node.mapped()));
   return true;
 }
 
 WallTime Front::now() const {
-  return RealTime() + ahead_;
+  return RealTime() + clock_offset_;
 }
 
-void Front::Advance(Duration by, std::function<void()> then) {
-  ahead_ += by;
-  chores_at_ = {};
-  after_chores_.push_back(std::move(then));
+void Front::AdvanceClock(Duration by, std::function<void()> done) {
+  clock_offset_ += by;
+  next_maintenance_ = {};
+  after_maintenance_.push_back(std::move(done));
 }
 
 Status Front::Reset() {
@@ -282,9 +288,9 @@ Status Front::Reset() {
   return backend_.clear();
 }
 
-void Front::Backup(const std::string& folder, std::function<void(const Status&)> then) {
-  boost::asio::post(*readers_, [this, folder, then = std::move(then)] {
-    server_.Post([then, copied = backend_.copy_to(folder)] { then(copied); });
+void Front::Backup(const std::string& folder, std::function<void(const Status&)> done) {
+  boost::asio::post(*readers_, [this, folder, done = std::move(done)] {
+    server_.Post([done, copied = backend_.copy_to(folder)] { done(copied); });
   });
 }
 

@@ -1,5 +1,5 @@
-// Between the event loop and the store: decides the requests of a turn one after the other, makes
-// them durable with one commit, and then answers. What reads much runs beside, in other threads.
+// Connects the HTTP server to the store. It executes the requests of one event loop iteration in
+// order, commits their writes together, and then responds. Bulk reads run on separate threads.
 #pragma once
 
 #include <chrono>
@@ -30,12 +30,13 @@ namespace holdfast::dynamodb_server {
 class Front final : public httpd::RequestHandler {
  public:
   struct Options {
-    bool log_requests = false;  // a line for each, to standard error
+    bool log_requests = false;  // Writes a line per request to standard error.
+    // Allows POST /admin/reset.
     bool may_reset = false;
   };
-  // The server must outlive it.
-  Front(httpd::HttpServer& server, Backend backend, Signatures signatures, Faults faults,
-        const Options& options);
+  // `server` must outlive the front.
+  Front(httpd::HttpServer& server, Backend backend, SignatureVerifier signatures,
+        FaultInjector faults, const Options& options);
   ~Front() override;
   Front(const Front&) = delete;
   Front& operator=(const Front&) = delete;
@@ -46,11 +47,12 @@ class Front final : public httpd::RequestHandler {
   httpd::HttpAnswer TooManyConnections(const std::string& reason) const override;
   bool requires_authentication() const override { return signatures_.has_keys(); }
 
-  // ---- For administrators. On the thread of the loop.
+  // ---- For the admin API. Call these on the event loop's thread.
 
   const Options& options() const { return options_; }
-  const Signatures& signatures() const { return signatures_; }
-  Faults& faults() { return faults_; }
+  const SignatureVerifier& signatures() const { return signatures_; }
+  FaultInjector& faults() { return faults_; }
+  // Returns all metrics in the Prometheus text format.
   std::string Metrics() const;
 
   struct Held {
@@ -59,58 +61,63 @@ class Front final : public httpd::RequestHandler {
     std::string key;
   };
   std::vector<Held> held() const;
-  // Runs the transaction, whose client gets its answer. False: there is none with that id.
+  // Runs a held transaction and responds to its client. Returns false if the id is unknown.
   bool Release(std::uint64_t held);
 
-  // What the store takes for the time.
+  // Returns the store's time, which is the real time plus all clock advances.
   WallTime now() const;
-  // Moves it forward, and calls `then` when all work that was due by then is done.
-  void Advance(Duration by, std::function<void()> then);
+  // Advances the store's clock, and calls `done` when all maintenance that became due has finished.
+  void AdvanceClock(Duration by, std::function<void()> done);
 
-  // Transactions that are held end without an answer.
+  // Deletes all data. The connections of held transactions are closed without a response.
   Status Reset();
-  void Backup(const std::string& folder, std::function<void(const Status&)> then);
+  // Copies the data into a new folder on a reader thread, then calls `done` on the loop's thread.
+  void Backup(const std::string& folder, std::function<void(const Status&)> done);
 
  private:
   using Clock = std::chrono::steady_clock;
 
-  // A request for an operation, and what becomes of it.
-  struct Visit {
+  // An API request whose response has not been sent yet.
+  struct PendingRequest {
     std::shared_ptr<httpd::Exchange> exchange;
     std::string operation;
     Clock::time_point begin;
-    dynamodb::Reply reply;
-    std::optional<httpd::HttpAnswer> answer;  // made of the reply already
-    bool drop = false;                        // instead of an answer
-    bool fail = false;                        // an error instead of an answer
+    dynamodb::ApiResponse response;
+    // Set if a reader thread has already encoded `response`.
+    std::optional<httpd::HttpAnswer> http_response;
+    bool drop = false;  // Close the connection instead of responding.
+    bool fail = false;  // Send status 500 instead of `response`.
   };
 
-  void Meet(const Fault& fault, const Subject& subject, Visit&& visit, dynamodb::Call&& call);
-  void Decide(Visit&& visit, dynamodb::Call&& call);
-  void DecideBeside(Visit&& visit, dynamodb::Call&& call);
+  void InjectFault(const Fault& fault, const RequestSummary& summary, PendingRequest&& pending,
+                   dynamodb::ApiRequest&& api_request);
+  void Execute(PendingRequest&& pending, dynamodb::ApiRequest&& api_request);
+  void ExecuteOnReaderThread(PendingRequest&& pending, dynamodb::ApiRequest&& api_request);
+  // Returns false if the commit failed.
   bool Commit();
-  void DoChores(bool is_idle);
-  void Finish(Visit&& visit);
-  void Log(const Visit& visit, Duration took);
+  void RunMaintenance(bool is_idle);
+  void SendResponse(PendingRequest&& pending);
+  void LogRequest(const PendingRequest& pending, Duration latency);
   void DropHeld();
 
   httpd::HttpServer& server_;
   const Backend backend_;
-  Signatures signatures_;
-  Faults faults_;
+  SignatureVerifier signatures_;
+  FaultInjector faults_;
   const Options options_;
-  Meter meter_;
+  ServerMetrics metrics_;
   log::Throttle commit_failure_log_;
-  std::string log_;  // lines of this turn
+  std::string log_;  // the request log of this event loop iteration
 
-  std::vector<Visit> visits_;  // of this turn, decided
-  std::map<std::uint64_t, Visit> held_;
+  // These requests get their response at the end of this iteration.
+  std::vector<PendingRequest> executed_;
+  std::map<std::uint64_t, PendingRequest> held_;
 
-  Duration ahead_{0};  // of the real time
-  Clock::time_point chores_at_;
-  std::vector<std::function<void()>> after_chores_;
+  Duration clock_offset_{0};  // added to the real time
+  Clock::time_point next_maintenance_;
+  std::vector<std::function<void()>> after_maintenance_;
 
-  // Last, so that its threads end first.
+  // This is the last member, so that its threads stop before the others are destroyed.
   std::unique_ptr<boost::asio::thread_pool> readers_;
 };
 

@@ -1,3 +1,4 @@
+// Tests the front over real connections, with a fake store.
 #include "dynamodb/server/front.h"
 
 #include <array>
@@ -28,28 +29,28 @@ using testing::AllOf;
 using testing::EndsWith;
 using testing::HasSubstr;
 
-// Stores the bodies of PutItem in their order, and answers GetItem with what is committed. Scan
-// waits until it may go on.
+// Records the bodies of PutItem in order, and responds to GetItem with the committed ones. Scan
+// blocks until the test releases it.
 class FakeStore {
  public:
   Backend backend() {
     Backend backend;
-    backend.answer = [this](const dynamodb::Call& call, WallTime, bool hold) {
-      return Answer(call, hold);
+    backend.handle = [this](const dynamodb::ApiRequest& api_request, WallTime, bool hold) {
+      return Handle(api_request, hold);
     };
-    backend.finish = [this](std::uint64_t, WallTime) {
-      return Answer({.operation = "PutItem", .body = {}, .account = {}, .region = {}, .host = {}},
+    backend.finish_held = [this](std::uint64_t, WallTime) {
+      return Handle({.operation = "PutItem", .body = {}, .account = {}, .region = {}, .host = {}},
                     false);
     };
-    backend.reads_much = [](const std::string& operation) { return operation == "Scan"; };
-    backend.about = [](const dynamodb::Call& call) {
-      return dynamodb::About{{"t"}, {"p=\"" + call.body + "\""}};
+    backend.is_bulk_read = [](const std::string& operation) { return operation == "Scan"; };
+    backend.find_targets = [](const dynamodb::ApiRequest& api_request) {
+      return dynamodb::RequestTargets{{"t"}, {"p=\"" + api_request.body + "\""}};
     };
     backend.has_changes = [this] { return !changes_.empty(); };
     backend.commit = [this] { return Commit(); };
-    backend.do_chores = [this](WallTime now, int) {
-      chores_until = now;
-      return ++chores % 3 != 0;
+    backend.run_maintenance = [this](WallTime now, int) {
+      maintenance_until = now;
+      return ++maintenance_runs % 3 != 0;
     };
     backend.clear = [this] {
       stored = 0;
@@ -65,24 +66,24 @@ class FakeStore {
   std::atomic<std::size_t> stored = 0;
   std::atomic<int> commits = 0;
   std::atomic<bool> fails = false;
-  std::promise<void> scans_may_end;  // for one
-  std::atomic<int> chores = 0;
-  std::atomic<WallTime> chores_until = WallTime{};
+  std::promise<void> scans_may_end;  // releases one scan
+  std::atomic<int> maintenance_runs = 0;
+  std::atomic<WallTime> maintenance_until = WallTime{};
 
  private:
-  dynamodb::Reply Answer(const dynamodb::Call& call, bool hold) {
-    dynamodb::Reply reply;
-    reply.body = "{}";
-    if (call.operation == "Scan") {
+  dynamodb::ApiResponse Handle(const dynamodb::ApiRequest& api_request, bool hold) {
+    dynamodb::ApiResponse response;
+    response.body = "{}";
+    if (api_request.operation == "Scan") {
       scans_may_end.get_future().wait();
-    } else if (call.operation == "GetItem") {
-      reply.body = std::to_string(stored);
+    } else if (api_request.operation == "GetItem") {
+      response.body = std::to_string(stored);
     } else if (hold) {
-      reply.held = 1;
+      response.held = 1;
     } else {
-      changes_.push_back(call.body);
+      changes_.push_back(api_request.body);
     }
-    return reply;
+    return response;
   }
   Status Commit() {
     ++commits;
@@ -97,17 +98,18 @@ class FakeStore {
   std::vector<std::string> changes_;
 };
 
-// A server on a free port, as long as it lives.
-class Running {
+// Runs a server on a free port for the lifetime of the object.
+class RunningServer {
  public:
-  explicit Running(Front::Options options = {}, std::vector<AccessKey> keys = {}) {
+  explicit RunningServer(Front::Options options = {}, std::vector<AccessKey> keys = {}) {
     EXPECT_TRUE(server_.Listen("127.0.0.1:0").ok());
-    front_.emplace(server_, store.backend(), Signatures(std::move(keys)), Faults(), options);
+    front_.emplace(server_, store.backend(), SignatureVerifier(std::move(keys)), FaultInjector(),
+                   options);
     thread_ = std::thread([this] { server_.Run(*front_); });
   }
-  ~Running() { Stop(); }
-  Running(const Running&) = delete;
-  Running& operator=(const Running&) = delete;
+  ~RunningServer() { Stop(); }
+  RunningServer(const RunningServer&) = delete;
+  RunningServer& operator=(const RunningServer&) = delete;
 
   void Stop() {
     if (thread_.joinable()) {
@@ -127,7 +129,7 @@ class Running {
 
 class Client {
  public:
-  explicit Client(const Running& running) : socket_(socket(AF_INET, SOCK_STREAM, 0)) {
+  explicit Client(const RunningServer& running) : socket_(socket(AF_INET, SOCK_STREAM, 0)) {
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_port = htons(static_cast<std::uint16_t>(running.port()));
@@ -144,7 +146,8 @@ class Client {
     ASSERT_EQ(send(socket_, text.data(), text.size(), MSG_NOSIGNAL),
               static_cast<ssize_t>(text.size()));
   }
-  // Head and body of the next answer; empty when the connection has ended.
+  // Returns the head and body of the next response, or an empty string if the connection has
+  // closed.
   std::string Receive() {
     for (;;) {
       const std::size_t head = in_.find("\r\n\r\n");
@@ -152,9 +155,9 @@ class Client {
         const std::size_t field = in_.find("Content-Length: ");
         const std::size_t length = field > head ? 0 : std::stoul(in_.substr(field + 16));
         if (in_.size() >= head + 4 + length) {
-          const std::string answer = in_.substr(0, head + 4 + length);
-          in_.erase(0, answer.size());
-          return answer;
+          const std::string response = in_.substr(0, head + 4 + length);
+          in_.erase(0, response.size());
+          return response;
         }
       }
       std::array<char, 4096> bytes{};
@@ -165,7 +168,7 @@ class Client {
       in_.append(bytes.data(), static_cast<std::size_t>(got));
     }
   }
-  std::string Ask(const std::string& text) {
+  std::string RoundTrip(const std::string& text) {
     Send(text);
     return Receive();
   }
@@ -195,17 +198,17 @@ MATCHER_P(HasStatus, status, "") {
   return arg.starts_with("HTTP/1.1 " + std::to_string(status) + " ");
 }
 
-TEST(Front, AnswersWhenTheWriteIsDurable) {
-  Running running;
+TEST(Front, RespondsAfterTheCommit) {
+  RunningServer running;
   Client client(running);
-  EXPECT_THAT(client.Ask(Request("PutItem")), AllOf(HasStatus(200), EndsWith("\r\n\r\n{}")));
+  EXPECT_THAT(client.RoundTrip(Request("PutItem")), AllOf(HasStatus(200), EndsWith("\r\n\r\n{}")));
   EXPECT_EQ(running.store.stored, 1U);
-  EXPECT_THAT(client.Ask(Request("GetItem")), EndsWith("\r\n\r\n1"));
+  EXPECT_THAT(client.RoundTrip(Request("GetItem")), EndsWith("\r\n\r\n1"));
   EXPECT_EQ(running.store.commits, 1);
 }
 
-TEST(Front, AnswersOnOneConnectionAreInOrder) {
-  Running running;
+TEST(Front, PipelinedResponsesAreInOrder) {
+  RunningServer running;
   Client client(running);
   std::string requests;
   for (int i = 0; i < 100; ++i) {
@@ -219,7 +222,7 @@ TEST(Front, AnswersOnOneConnectionAreInOrder) {
 }
 
 TEST(Front, ManyClientsShareCommits) {
-  Running running;
+  RunningServer running;
   constexpr int kClients = 64;
   constexpr int kRounds = 50;
   std::vector<std::unique_ptr<Client>> clients;
@@ -239,30 +242,30 @@ TEST(Front, ManyClientsShareCommits) {
 }
 
 TEST(Front, AFailedCommitFailsTheWritesAndNothingElse) {
-  Running running;
+  RunningServer running;
   running.store.fails = true;
   Client client(running);
-  EXPECT_THAT(client.Ask(Request("PutItem")),
+  EXPECT_THAT(client.RoundTrip(Request("PutItem")),
               AllOf(HasStatus(500), HasSubstr("InternalServerError")));
-  EXPECT_THAT(client.Ask(Request("GetItem")), HasStatus(200));
+  EXPECT_THAT(client.RoundTrip(Request("GetItem")), HasStatus(200));
   running.store.fails = false;
-  EXPECT_THAT(client.Ask(Request("PutItem")), HasStatus(200));
+  EXPECT_THAT(client.RoundTrip(Request("PutItem")), HasStatus(200));
 }
 
-TEST(Front, LongReadsDelayNobodyElse) {
-  Running running;
+TEST(Front, BulkReadsDoNotBlockOtherClients) {
+  RunningServer running;
   Client reader(running);
   Client writer(running);
   reader.Send(Request("Scan") + Request("PutItem"));
-  EXPECT_THAT(writer.Ask(Request("PutItem")), HasStatus(200));
-  EXPECT_EQ(running.store.stored, 1U);  // what comes behind the scan waits for it
+  EXPECT_THAT(writer.RoundTrip(Request("PutItem")), HasStatus(200));
+  EXPECT_EQ(running.store.stored, 1U);  // A request that is pipelined behind the scan waits for it.
   running.store.scans_may_end.set_value();
   EXPECT_THAT(reader.Receive(), HasStatus(200));
   EXPECT_THAT(reader.Receive(), HasStatus(200));
 }
 
-TEST(Front, ServesOnAfterBadRequests) {
-  Running running;
+TEST(Front, KeepsServingAfterBadRequests) {
+  RunningServer running;
   const std::string too_long = std::to_string(httpd::RequestReader::kBodyMax + 1);
   const std::vector<std::pair<std::string, int>> cases = {
       {"nonsense\r\n\r\n", 400},
@@ -272,22 +275,22 @@ TEST(Front, ServesOnAfterBadRequests) {
   };
   for (const auto& [request, status] : cases) {
     Client client(running);
-    EXPECT_THAT(client.Ask(request), HasStatus(status)) << request.substr(0, 50);
+    EXPECT_THAT(client.RoundTrip(request), HasStatus(status)) << request.substr(0, 50);
   }
   Client client(running);
   client.Send("POST / HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
   EXPECT_THAT(client.Receive(), HasStatus(100));
-  EXPECT_THAT(client.Ask("{}"), HasStatus(404));
+  EXPECT_THAT(client.RoundTrip("{}"), HasStatus(404));
 }
 
-TEST(Front, FaultsHappenAsTheRulesSay) {
-  Running running;
+TEST(Front, InjectsFaults) {
+  RunningServer running;
   Client admin(running);
   const auto after = [&](const std::string& rule, const std::string& operation) {
-    EXPECT_THAT(admin.Ask(Admin("DELETE", "faults")), HasStatus(200));
-    EXPECT_THAT(admin.Ask(Admin("POST", "faults", R"({"rule":")" + rule + R"("})")),
+    EXPECT_THAT(admin.RoundTrip(Admin("DELETE", "faults")), HasStatus(200));
+    EXPECT_THAT(admin.RoundTrip(Admin("POST", "faults", R"({"rule":")" + rule + R"("})")),
                 HasStatus(200));
-    return Client(running).Ask(Request(operation, R"({"TransactItems":[1,2]})"));
+    return Client(running).RoundTrip(Request(operation, R"({"TransactItems":[1,2]})"));
   };
   EXPECT_THAT(after("conflict", "PutItem"), HasSubstr("TransactionConflictException"));
   EXPECT_THAT(after("conflict", "TransactWriteItems"),
@@ -303,81 +306,85 @@ TEST(Front, FaultsHappenAsTheRulesSay) {
   EXPECT_EQ(after("drop-after", "PutItem"), "");
   EXPECT_THAT(after("error-after", "PutItem"), HasStatus(500));
   EXPECT_EQ(running.store.stored, 2U);
-  EXPECT_THAT(admin.Ask(Admin("GET", "faults")),
+  EXPECT_THAT(admin.RoundTrip(Admin("GET", "faults")),
               HasSubstr(R"("rule":"error-after","seen":1,"acted":1)"));
-  EXPECT_THAT(admin.Ask(Admin("POST", "faults", R"({"rule":"drp"})")),
+  EXPECT_THAT(admin.RoundTrip(Admin("POST", "faults", R"({"rule":"drp"})")),
               AllOf(HasStatus(400), HasSubstr("did you mean drop?")));
-  EXPECT_THAT(admin.Ask(Admin("DELETE", "faults/77")), HasStatus(404));
+  EXPECT_THAT(admin.RoundTrip(Admin("DELETE", "faults/77")), HasStatus(404));
 }
 
 TEST(Front, AHeldTransactionWaitsForItsRelease) {
-  Running running;
+  RunningServer running;
   Client admin(running);
-  ASSERT_THAT(admin.Ask(Admin("POST", "faults", R"({"rule":"hold times=1"})")), HasStatus(200));
+  ASSERT_THAT(admin.RoundTrip(Admin("POST", "faults", R"({"rule":"hold times=1"})")),
+              HasStatus(200));
   Client client(running);
   client.Send(Request("TransactWriteItems"));
   std::string held;
   for (int i = 0; i < 10'000 && held.find(R"({"id":1,)") == std::string::npos; ++i) {
-    held = admin.Ask(Admin("GET", "held"));
+    held = admin.RoundTrip(Admin("GET", "held"));
   }
   EXPECT_THAT(held, HasSubstr(R"({"id":1,)"));
   EXPECT_EQ(running.store.stored, 0U);
-  EXPECT_THAT(admin.Ask(Admin("POST", "held/release", R"({"id":2})")), HasStatus(404));
-  EXPECT_THAT(admin.Ask(Admin("POST", "held/release")), HasSubstr(R"({"released":1})"));
+  EXPECT_THAT(admin.RoundTrip(Admin("POST", "held/release", R"({"id":2})")), HasStatus(404));
+  EXPECT_THAT(admin.RoundTrip(Admin("POST", "held/release")), HasSubstr(R"({"released":1})"));
   EXPECT_THAT(client.Receive(), HasStatus(200));
   EXPECT_EQ(running.store.stored, 1U);
 }
 
-TEST(Front, TheClockMovesAndTheWorkIsDone) {
-  Running running;
+TEST(Front, AdvancingTheClockRunsMaintenance) {
+  RunningServer running;
   Client admin(running);
-  EXPECT_THAT(admin.Ask(Admin("POST", "clock", R"({"advance":"soon"})")), HasStatus(400));
-  const int before = running.store.chores;
-  const WallTime until = running.store.chores_until;
-  EXPECT_THAT(admin.Ask(Admin("POST", "clock", R"({"advance":"48h"})")), HasStatus(200));
-  EXPECT_GT(running.store.chores, before);
-  EXPECT_GE(running.store.chores_until.load() - until, std::chrono::hours(48));
+  EXPECT_THAT(admin.RoundTrip(Admin("POST", "clock", R"({"advance":"soon"})")), HasStatus(400));
+  const int before = running.store.maintenance_runs;
+  const WallTime until = running.store.maintenance_until;
+  EXPECT_THAT(admin.RoundTrip(Admin("POST", "clock", R"({"advance":"48h"})")), HasStatus(200));
+  EXPECT_GT(running.store.maintenance_runs, before);
+  EXPECT_GE(running.store.maintenance_until.load() - until, std::chrono::hours(48));
 }
 
-TEST(Front, AdministratorsHaveToBeAllowed) {
-  Running running({.may_reset = true}, {{"id", "secret"}});
+TEST(Front, AdminApiRequiresAuthorization) {
+  RunningServer running({.may_reset = true}, {{"id", "secret"}});
   Client admin(running);
-  EXPECT_THAT(admin.Ask(Admin("GET", "status")), HasStatus(401));
-  EXPECT_THAT(admin.Ask(Admin("GET", "status", "", "Authorization: Bearer wrong\r\n")),
+  EXPECT_THAT(admin.RoundTrip(Admin("GET", "status")), HasStatus(401));
+  EXPECT_THAT(admin.RoundTrip(Admin("GET", "status", "", "Authorization: Bearer wrong\r\n")),
               HasStatus(401));
   const std::string key = "Authorization: Bearer secret\r\n";
-  EXPECT_THAT(admin.Ask(Admin("GET", "status", "", key)), HasStatus(200));
-  EXPECT_THAT(admin.Ask(Admin("POST", "reset", "", key + "Origin: http://h\r\n")), HasStatus(403));
-  EXPECT_THAT(admin.Ask(Admin("POST", "reset", "", key)), HasStatus(200));
-  EXPECT_THAT(admin.Ask(Admin("GET", "reset", "", key)), HasStatus(405));
-  EXPECT_THAT(admin.Ask(Admin("GET", "other", "", key)), HasStatus(404));
-  EXPECT_THAT(admin.Ask("POST /admin/faults HTTP/1.1\r\n" + key + "Content-Length: 2\r\n\r\n{}"),
-              HasStatus(415));
+  EXPECT_THAT(admin.RoundTrip(Admin("GET", "status", "", key)), HasStatus(200));
+  EXPECT_THAT(admin.RoundTrip(Admin("POST", "reset", "", key + "Origin: http://h\r\n")),
+              HasStatus(403));
+  EXPECT_THAT(admin.RoundTrip(Admin("POST", "reset", "", key)), HasStatus(200));
+  EXPECT_THAT(admin.RoundTrip(Admin("GET", "reset", "", key)), HasStatus(405));
+  EXPECT_THAT(admin.RoundTrip(Admin("GET", "other", "", key)), HasStatus(404));
+  EXPECT_THAT(
+      admin.RoundTrip("POST /admin/faults HTTP/1.1\r\n" + key + "Content-Length: 2\r\n\r\n{}"),
+      HasStatus(415));
 }
 
-TEST(Front, BacksUpAndCountsAndDoesNotResetUnasked) {
-  Running running;
+TEST(Front, ServesBackupAndMetricsButGuardsReset) {
+  RunningServer running;
   Client client(running);
-  EXPECT_THAT(client.Ask(Admin("POST", "backup", R"({"folder":"/copy"})")),
+  EXPECT_THAT(client.RoundTrip(Admin("POST", "backup", R"({"folder":"/copy"})")),
               AllOf(HasStatus(200), HasSubstr(R"({"folder":"/copy"})")));
-  EXPECT_THAT(client.Ask(Admin("POST", "backup", R"({"folder":"/full"})")),
+  EXPECT_THAT(client.RoundTrip(Admin("POST", "backup", R"({"folder":"/full"})")),
               AllOf(HasStatus(409), HasSubstr("no space")));
-  EXPECT_THAT(client.Ask(Admin("POST", "backup")), HasStatus(400));
-  EXPECT_THAT(client.Ask(Admin("POST", "reset")), AllOf(HasStatus(403), HasSubstr("--memory")));
-  client.Ask(Request("PutItem"));
-  EXPECT_THAT(client.Ask(Admin("GET", "metrics")),
+  EXPECT_THAT(client.RoundTrip(Admin("POST", "backup")), HasStatus(400));
+  EXPECT_THAT(client.RoundTrip(Admin("POST", "reset")),
+              AllOf(HasStatus(403), HasSubstr("--memory")));
+  client.RoundTrip(Request("PutItem"));
+  EXPECT_THAT(client.RoundTrip(Admin("GET", "metrics")),
               AllOf(HasSubstr("requests_total{operation=\"PutItem\",error=\"\"} 1\n"),
                     HasSubstr("commit_seconds_count 1\n"), HasSubstr("connections 1\n"),
                     HasSubstr("disk_bytes 7\n")));
 }
 
-TEST(Front, StopsWhenOpenRequestsAreAnswered) {
-  Running running;
+TEST(Front, StopsAfterPendingRequestsComplete) {
+  RunningServer running;
   Client idle(running);
   Client reader(running);
-  EXPECT_THAT(idle.Ask(Request("GetItem")), HasStatus(200));
+  EXPECT_THAT(idle.RoundTrip(Request("GetItem")), HasStatus(200));
   reader.Send(Request("Scan"));
-  EXPECT_THAT(Client(running).Ask(Request("PutItem")), HasStatus(200));
+  EXPECT_THAT(Client(running).RoundTrip(Request("PutItem")), HasStatus(200));
   std::thread stop([&] { running.Stop(); });
   EXPECT_EQ(idle.Receive(), "");
   running.store.scans_may_end.set_value();

@@ -1,3 +1,4 @@
+// Records the server's metrics and formats them for Prometheus.
 #include "dynamodb/server/meter.h"
 
 #include <iterator>
@@ -24,21 +25,21 @@ void Append(const Histogram& times, const std::string& name, const std::string& 
 
 }  // namespace
 
-void Meter::CountRequest(const std::string& operation, const std::string& error, Duration took) {
-  // Clients can make up as many of these as they like.
+void ServerMetrics::CountRequest(const std::string& operation, const std::string& error,
+                                 Duration latency) {
+  // Unknown operations share one label, because clients could invent any number of names.
   static const std::string kUnknown = "unknown";
   const bool known = !operation.empty() && error != "UnknownOperationException";
-  ++requests_;
   ++outcomes_[{known ? operation : kUnknown, error}];
-  times_[known ? operation : kUnknown].Record(took);
+  times_[known ? operation : kUnknown].Record(latency);
 }
 
-void Meter::CountCommit(bool succeeded, Duration took) {
-  commits_.Record(took);
+void ServerMetrics::CountCommit(bool succeeded, Duration latency) {
+  commits_.Record(latency);
   failed_commits_ += succeeded ? 0 : 1;
 }
 
-std::string Meter::Text(const Levels& levels) const {
+std::string ServerMetrics::Text(const Levels& levels) const {
   std::string text;
   auto out = std::back_inserter(text);
   const auto head = [&out](const char* name, const char* type, const char* help) {

@@ -1,3 +1,4 @@
+// Decodes HTTP requests into API requests, and encodes API responses as HTTP.
 #include "dynamodb/server/protocol.h"
 
 #include <cstdint>
@@ -16,28 +17,28 @@
 namespace holdfast::dynamodb_server {
 namespace {
 
-using dynamodb::ErrorReply;
+using dynamodb::ErrorResponse;
 
 constexpr std::string_view kTarget = "DynamoDB_20120810.";
 constexpr std::string_view kJson = "application/json";
 constexpr std::string_view kAmzJson = "application/x-amz-json-1.0";
-// Of all that is stored here: whoever asks, it is one account.
+// All callers and all data belong to this one account.
 constexpr std::string_view kAccount = "000000000000";
 
-// 52 digits and capital letters. Only for logs: nobody has to be unable to guess it.
+// Returns 52 digits and capital letters. The id is only for logs, so it need not be unpredictable.
 std::string NewRequestId() {
   thread_local std::mt19937_64 random{std::random_device{}()};
   std::string id(52, '0');
   std::uint64_t bits = 0;
   for (std::size_t i = 0; i < id.size(); ++i) {
-    constexpr std::size_t kOfOneNumber = 12;
-    bits = i % kOfOneNumber == 0 ? random() : bits >> 5U;
+    constexpr std::size_t kDigitsPerDraw = 12;
+    bits = i % kDigitsPerDraw == 0 ? random() : bits >> 5U;
     id[i] = "0123456789ABCDEFGHIJKLMNOPQRSTUV"[bits & 31U];
   }
   return id;
 }
 
-std::string TypeOf(const httpd::HttpRequest& request) {
+std::string ContentType(const httpd::HttpRequest& request) {
   std::string_view value = request.Field("content-type");
   return Lower(Trim(CutAt(value, ';')));
 }
@@ -54,89 +55,92 @@ std::string CommonFields(const httpd::HttpRequest& request, std::string_view bod
   return fields;
 }
 
-httpd::HttpAnswer PlainAnswer(const httpd::HttpRequest& request, int status, std::string body) {
-  httpd::HttpAnswer answer;
-  answer.status = status;
-  answer.fields = CommonFields(request, body);
-  answer.body = std::move(body);
-  return answer;
+httpd::HttpAnswer PlainResponse(const httpd::HttpRequest& request, int status, std::string body) {
+  httpd::HttpAnswer http_response;
+  http_response.status = status;
+  http_response.fields = CommonFields(request, body);
+  http_response.body = std::move(body);
+  return http_response;
 }
 
-// What a browser asks before it lets a page of another origin send a request.
+// Responds to a CORS preflight request.
 httpd::HttpAnswer Preflight(const httpd::HttpRequest& request) {
-  httpd::HttpAnswer answer = PlainAnswer(request, 200, "");
-  answer.fields += "Access-Control-Max-Age: 172800\r\n";
-  for (const auto& [asked, allowed] :
+  httpd::HttpAnswer http_response = PlainResponse(request, 200, "");
+  http_response.fields += "Access-Control-Max-Age: 172800\r\n";
+  for (const auto& [requested, allowed] :
        {std::pair("access-control-request-headers", "Access-Control-Allow-Headers"),
         std::pair("access-control-request-method", "Access-Control-Allow-Methods")}) {
-    if (const std::string_view value = request.Field(asked); !value.empty()) {
-      answer.fields += fmt::format("{}: {}\r\n", allowed, value);
+    if (const std::string_view value = request.Field(requested); !value.empty()) {
+      http_response.fields += fmt::format("{}: {}\r\n", allowed, value);
     }
   }
-  return answer;
+  return http_response;
 }
 
-// Nothing if it is a request for an operation.
-std::optional<httpd::HttpAnswer> AnswerOthers(const httpd::HttpRequest& request) {
+// Handles preflights, health checks and malformed requests. Returns nullopt for an API request.
+std::optional<httpd::HttpAnswer> HandleNonApiRequest(const httpd::HttpRequest& request) {
   if (request.method == "OPTIONS" && !request.Field("origin").empty()) {
     return Preflight(request);
   }
   if ((request.method == "GET" || request.method == "HEAD") && request.path() == "/") {
-    return PlainAnswer(request, 200, fmt::format("healthy: {} ", request.Field("host")));
+    return PlainResponse(request, 200, fmt::format("healthy: {} ", request.Field("host")));
   }
-  const std::string type = TypeOf(request);
+  const std::string type = ContentType(request);
   if (request.method != "POST" || (!request.body.empty() && type != kJson && type != kAmzJson)) {
-    return PlainAnswer(request, 404, "<UnknownOperationException/>\n");
+    return PlainResponse(request, 404, "<UnknownOperationException/>\n");
   }
   return std::nullopt;
 }
 
 }  // namespace
 
-Received Receive(httpd::HttpRequest& request, Signatures& signatures, WallTime now) {
-  if (std::optional<httpd::HttpAnswer> answer = AnswerOthers(request)) {
-    return std::move(*answer);
+DecodedRequest DecodeRequest(httpd::HttpRequest& request, SignatureVerifier& signatures,
+                             WallTime now) {
+  if (std::optional<httpd::HttpAnswer> http_response = HandleNonApiRequest(request)) {
+    return std::move(*http_response);
   }
-  const std::optional<Coding> coding = CodingOf(request.Field("content-encoding"));
+  const std::optional<Coding> coding = ParseCoding(request.Field("content-encoding"));
   const std::string_view target = request.Field("x-amz-target");
   const auto signer = signatures.Check(request, now);
-  const auto* bad = std::get_if<BadSignature>(&signer);
-  if (!target.starts_with(kTarget) || bad != nullptr) {
-    // DynamoDB parses the body first.
+  const auto* error = std::get_if<SignatureError>(&signer);
+  if (!target.starts_with(kTarget) || error != nullptr) {
+    // DynamoDB reports an unparsable body before these errors.
     if (coding == Coding::kNone && !request.body.empty() && !json::ParseJson(request.body).ok()) {
-      return ErrorReply(400, "SerializationException", "");
+      return ErrorResponse(400, "SerializationException", "");
     }
-    return target.starts_with(kTarget) ? ErrorReply(400, bad->type, bad->message)
-                                       : ErrorReply(400, "UnknownOperationException", "");
+    return target.starts_with(kTarget) ? ErrorResponse(400, error->type, error->message)
+                                       : ErrorResponse(400, "UnknownOperationException", "");
   }
   if (coding != Coding::kNone) {
     auto plain = coding.has_value()
                      ? Decompress(request.body, *coding, httpd::RequestReader::kBodyMax)
                      : std::nullopt;
     if (!plain.has_value()) {
-      return ErrorReply(500, "InternalServerError", "The request body cannot be unpacked");
+      return ErrorResponse(500, "InternalServerError", "The request body cannot be unpacked");
     }
     request.body = std::move(*plain);
   }
-  return dynamodb::Call{.operation = std::string(target.substr(kTarget.size())),
-                        .body = std::move(request.body),
-                        .account = std::string(kAccount),
-                        .region = std::get<Signer>(signer).region,
-                        .host = std::string(request.Field("host"))};
+  return dynamodb::ApiRequest{.operation = std::string(target.substr(kTarget.size())),
+                              .body = std::move(request.body),
+                              .account = std::string(kAccount),
+                              .region = std::get<Signer>(signer).region,
+                              .host = std::string(request.Field("host"))};
 }
 
-httpd::HttpAnswer AnswerOf(const httpd::HttpRequest& request, dynamodb::Reply& reply) {
-  const Coding coding = ChooseCoding(request.Field("accept-encoding"), reply.body.size());
+httpd::HttpAnswer ToHttpResponse(const httpd::HttpRequest& request,
+                                 dynamodb::ApiResponse& response) {
+  const Coding coding = ChooseCoding(request.Field("accept-encoding"), response.body.size());
   if (coding != Coding::kNone) {
-    reply.body = Compress(reply.body, coding);
+    response.body = Compress(response.body, coding);
   }
-  httpd::HttpAnswer answer = PlainAnswer(request, reply.status, std::move(reply.body));
-  answer.fields +=
-      fmt::format("Content-Type: {}\r\n", TypeOf(request) == kAmzJson ? kAmzJson : kJson);
+  httpd::HttpAnswer http_response =
+      PlainResponse(request, response.status, std::move(response.body));
+  http_response.fields +=
+      fmt::format("Content-Type: {}\r\n", ContentType(request) == kAmzJson ? kAmzJson : kJson);
   if (coding != Coding::kNone) {
-    answer.fields += fmt::format("Content-Encoding: {}\r\n", NameOf(coding));
+    http_response.fields += fmt::format("Content-Encoding: {}\r\n", CodingName(coding));
   }
-  return answer;
+  return http_response;
 }
 
 }  // namespace holdfast::dynamodb_server

@@ -1,5 +1,5 @@
-// DynamoDB's protocol around its operations: which requests reach one at all, what the others are
-// told, and the form of answers.
+// The HTTP layer of DynamoDB's protocol. It checks the headers and signature of a request,
+// decompresses its body, and adds DynamoDB's headers to a response.
 #pragma once
 
 #include <variant>
@@ -12,12 +12,14 @@
 
 namespace holdfast::dynamodb_server {
 
-// A call for the service, which takes the body away; or what is wrong with the request; or an
-// answer that has nothing to do with an operation.
-using Received = std::variant<dynamodb::Call, dynamodb::Reply, httpd::HttpAnswer>;
-Received Receive(httpd::HttpRequest& request, Signatures& signatures, WallTime now);
+// DecodeRequest returns an API request, into which it moves the body; or an API error; or a plain
+// HTTP response for a request that is not an API call.
+using DecodedRequest = std::variant<dynamodb::ApiRequest, dynamodb::ApiResponse, httpd::HttpAnswer>;
+DecodedRequest DecodeRequest(httpd::HttpRequest& request, SignatureVerifier& signatures,
+                             WallTime now);
 
-// Takes the body away. From any thread.
-httpd::HttpAnswer AnswerOf(const httpd::HttpRequest& request, dynamodb::Reply& reply);
+// Moves the body out of `response`. Any thread may call it.
+httpd::HttpAnswer ToHttpResponse(const httpd::HttpRequest& request,
+                                 dynamodb::ApiResponse& response);
 
 }  // namespace holdfast::dynamodb_server

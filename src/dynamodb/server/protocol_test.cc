@@ -1,3 +1,4 @@
+// Tests the decoding of requests and the encoding of responses.
 #include "dynamodb/server/protocol.h"
 
 #include <string>
@@ -39,32 +40,32 @@ httpd::HttpRequest With(httpd::HttpRequest request, const std::string& name,
   return request;
 }
 
-Received ReceiveIt(httpd::HttpRequest request) {
-  Signatures anybody({});
-  return Receive(request, anybody, WallTime{});
+DecodedRequest Decode(httpd::HttpRequest request) {
+  SignatureVerifier anybody({});
+  return DecodeRequest(request, anybody, WallTime{});
 }
 
-// "STATUS TYPE" of an error, "STATUS BODY" of a plain answer.
-std::string Refusal(httpd::HttpRequest request) {
-  const Received received = ReceiveIt(std::move(request));
-  if (const auto* answer = std::get_if<httpd::HttpAnswer>(&received)) {
-    return std::to_string(answer->status) + " " + answer->body;
+// Returns "STATUS TYPE" for an API error, and "STATUS BODY" for a plain HTTP response.
+std::string DescribeRejection(httpd::HttpRequest request) {
+  const DecodedRequest decoded = Decode(std::move(request));
+  if (const auto* http_response = std::get_if<httpd::HttpAnswer>(&decoded)) {
+    return std::to_string(http_response->status) + " " + http_response->body;
   }
-  const auto* reply = std::get_if<dynamodb::Reply>(&received);
-  return reply == nullptr ? "a call" : std::to_string(reply->status) + " " + reply->error;
+  const auto* response = std::get_if<dynamodb::ApiResponse>(&decoded);
+  return response == nullptr ? "a call" : std::to_string(response->status) + " " + response->error;
 }
 
-TEST(Protocol, ARequestBecomesACall) {
-  const Received received = ReceiveIt(HttpRequestOf(R"({"TableName":"t"})"));
-  const auto* call = std::get_if<dynamodb::Call>(&received);
-  ASSERT_NE(call, nullptr);
-  EXPECT_EQ(call->operation, "PutItem");
-  EXPECT_EQ(call->body, R"({"TableName":"t"})");
-  EXPECT_EQ(call->region, "eu-west-1");
-  EXPECT_EQ(call->account, "000000000000");
+TEST(Protocol, DecodesAnApiRequest) {
+  const DecodedRequest decoded = Decode(HttpRequestOf(R"({"TableName":"t"})"));
+  const auto* api_request = std::get_if<dynamodb::ApiRequest>(&decoded);
+  ASSERT_NE(api_request, nullptr);
+  EXPECT_EQ(api_request->operation, "PutItem");
+  EXPECT_EQ(api_request->body, R"({"TableName":"t"})");
+  EXPECT_EQ(api_request->region, "eu-west-1");
+  EXPECT_EQ(api_request->account, "000000000000");
 }
 
-TEST(Protocol, WhatIsWrongIsToldInTheOrderOfDynamoDb) {
+TEST(Protocol, ReportsErrorsInTheOrderOfDynamoDb) {
   const std::string no_page = "404 <UnknownOperationException/>\n";
   const httpd::HttpRequest good = HttpRequestOf();
   httpd::HttpRequest put = good;
@@ -90,58 +91,61 @@ TEST(Protocol, WhatIsWrongIsToldInTheOrderOfDynamoDb) {
       {With(good, "content-encoding", "gzip"), "500 InternalServerError"},
   };
   for (const auto& [request, expected] : cases) {
-    EXPECT_EQ(Refusal(request), expected);
+    EXPECT_EQ(DescribeRejection(request), expected);
   }
 }
 
-TEST(Protocol, BodiesMayBePacked) {
+TEST(Protocol, DecompressesBodies) {
   const std::string body = R"({"TableName":"t"})";
   for (const Coding coding : {Coding::kGzip, Coding::kDeflate}) {
-    const Received received =
-        ReceiveIt(With(HttpRequestOf(Compress(body, coding)), "content-encoding", NameOf(coding)));
-    const auto* call = std::get_if<dynamodb::Call>(&received);
-    ASSERT_NE(call, nullptr);
-    EXPECT_EQ(call->body, body);
+    const DecodedRequest decoded =
+        Decode(With(HttpRequestOf(Compress(body, coding)), "content-encoding", CodingName(coding)));
+    const auto* api_request = std::get_if<dynamodb::ApiRequest>(&decoded);
+    ASSERT_NE(api_request, nullptr);
+    EXPECT_EQ(api_request->body, body);
   }
   const std::string bomb =
       Compress(std::string(httpd::RequestReader::kBodyMax + 1, ' '), Coding::kGzip);
-  EXPECT_EQ(Refusal(With(HttpRequestOf(bomb), "content-encoding", "gzip")),
+  EXPECT_EQ(DescribeRejection(With(HttpRequestOf(bomb), "content-encoding", "gzip")),
             "500 InternalServerError");
 }
 
-TEST(Protocol, TellsThatItIsHealthy) {
+TEST(Protocol, RespondsToHealthChecks) {
   httpd::HttpRequest request = HttpRequestOf("");
   request.method = "GET";
-  EXPECT_EQ(Refusal(request), "200 healthy: localhost:8000 ");
+  EXPECT_EQ(DescribeRejection(request), "200 healthy: localhost:8000 ");
 }
 
-TEST(Protocol, PagesOfAllOriginsMayAsk) {
+TEST(Protocol, AllowsCrossOriginRequests) {
   httpd::HttpRequest request = With(HttpRequestOf(), "origin", "http://example.com");
-  dynamodb::Reply reply;
-  EXPECT_THAT(AnswerOf(request, reply).fields, HasSubstr("Access-Control-Allow-Origin: *\r\n"));
-  EXPECT_THAT(AnswerOf(HttpRequestOf(), reply).fields, Not(HasSubstr("Access-Control")));
+  dynamodb::ApiResponse response;
+  EXPECT_THAT(ToHttpResponse(request, response).fields,
+              HasSubstr("Access-Control-Allow-Origin: *\r\n"));
+  EXPECT_THAT(ToHttpResponse(HttpRequestOf(), response).fields, Not(HasSubstr("Access-Control")));
   request.method = "OPTIONS";
   request = With(With(request, "access-control-request-method", "POST"),
                  "access-control-request-headers", "a, b");
-  const Received received = ReceiveIt(request);
-  const auto* answer = std::get_if<httpd::HttpAnswer>(&received);
-  ASSERT_NE(answer, nullptr);
-  EXPECT_EQ(answer->status, 200);
-  EXPECT_THAT(answer->fields, HasSubstr("Access-Control-Allow-Methods: POST\r\n"));
-  EXPECT_THAT(answer->fields, HasSubstr("Access-Control-Allow-Headers: a, b\r\n"));
-  EXPECT_THAT(answer->fields, HasSubstr("Access-Control-Max-Age: 172800\r\n"));
+  const DecodedRequest decoded = Decode(request);
+  const auto* http_response = std::get_if<httpd::HttpAnswer>(&decoded);
+  ASSERT_NE(http_response, nullptr);
+  EXPECT_EQ(http_response->status, 200);
+  EXPECT_THAT(http_response->fields, HasSubstr("Access-Control-Allow-Methods: POST\r\n"));
+  EXPECT_THAT(http_response->fields, HasSubstr("Access-Control-Allow-Headers: a, b\r\n"));
+  EXPECT_THAT(http_response->fields, HasSubstr("Access-Control-Max-Age: 172800\r\n"));
 }
 
-TEST(Protocol, AnswersHaveTheChecksumOfWhatIsSent) {
-  dynamodb::Reply reply;
-  reply.body = "{}";
-  const httpd::HttpAnswer small = AnswerOf(With(HttpRequestOf(), "accept-encoding", "gzip"), reply);
+TEST(Protocol, ChecksumCoversTheSentBody) {
+  dynamodb::ApiResponse response;
+  response.body = "{}";
+  const httpd::HttpAnswer small =
+      ToHttpResponse(With(HttpRequestOf(), "accept-encoding", "gzip"), response);
   EXPECT_EQ(small.body, "{}");
   EXPECT_THAT(small.fields, MatchesRegex("x-amzn-RequestId: [0-9A-Z]{52}\r\n"
                                          "x-amz-crc32: 2745614147\r\n"
                                          "Content-Type: application/x-amz-json-1.0\r\n"));
-  reply.body = std::string(5000, 'x');
-  const httpd::HttpAnswer big = AnswerOf(With(HttpRequestOf(), "accept-encoding", "gzip"), reply);
+  response.body = std::string(5000, 'x');
+  const httpd::HttpAnswer big =
+      ToHttpResponse(With(HttpRequestOf(), "accept-encoding", "gzip"), response);
   EXPECT_EQ(Decompress(big.body, Coding::kGzip, 5000), std::string(5000, 'x'));
   EXPECT_THAT(big.fields, HasSubstr("Content-Encoding: gzip\r\n"));
   EXPECT_THAT(big.fields, HasSubstr("x-amz-crc32: " + std::to_string(Crc32(big.body)) + "\r\n"));

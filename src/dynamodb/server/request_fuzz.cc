@@ -1,5 +1,5 @@
-// Fuzz target: whatever bytes a client sends, reading them ends, and so does the judgement of its
-// signature, of its packed body and of a rule for faults.
+// Fuzz target: HTTP parsing, signature checks, decompression and the parsing of fault rules
+// terminate without crashing on any input.
 #include <cstdint>
 #include <cstdlib>
 #include <string_view>
@@ -11,12 +11,12 @@
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace holdfast::dynamodb_server;  // NOLINT(google-build-using-namespace)
   std::string_view input(reinterpret_cast<const char*>(data), size);
-  Faults faults;
+  FaultInjector faults;
   if (faults.Add(input.substr(0, input.find('\n'))).ok()) {
-    faults.Meet({.operation = "PutItem", .targets = {{"t", R"(p="a",s=1)"}}, .token = {}});
+    faults.Evaluate({.operation = "PutItem", .targets = {{"t", R"(p="a",s=1)"}}, .token = {}});
   }
-  Signatures anybody({});
-  Signatures somebody({{"AKIDEXAMPLE", "secret"}});
+  SignatureVerifier anybody({});
+  SignatureVerifier somebody({{"AKIDEXAMPLE", "secret"}});
   holdfast::httpd::RequestReader reader;
   while (!input.empty()) {
     const std::size_t used = reader.Read(input);
@@ -27,9 +27,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (reader.state() == holdfast::httpd::RequestReader::State::kDone) {
       holdfast::httpd::HttpRequest request = reader.Take();
       somebody.Check(request, {});
-      if (auto received = Receive(request, anybody, {});
-          auto* refusal = std::get_if<holdfast::dynamodb::Reply>(&received)) {
-        AnswerOf(request, *refusal);
+      if (auto decoded = DecodeRequest(request, anybody, {});
+          auto* rejection = std::get_if<holdfast::dynamodb::ApiResponse>(&decoded)) {
+        ToHttpResponse(request, *rejection);
       }
     } else if (used == 0 || reader.state() > holdfast::httpd::RequestReader::State::kDone) {
       break;

@@ -1,3 +1,4 @@
+// Verifies AWS Signature Version 4, with DynamoDB's error messages.
 #include "dynamodb/server/signature.h"
 
 #include <algorithm>
@@ -8,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include <absl/strings/escaping.h>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <openssl/crypto.h>
@@ -37,36 +39,25 @@ std::string Hmac(std::string_view key, std::string_view text) {
   return mac;
 }
 
-std::string Hex(std::string_view bytes) {
-  std::string hex;
-  hex.reserve(2 * bytes.size());
-  for (const char byte : bytes) {
-    constexpr std::string_view kDigits = "0123456789abcdef";
-    hex += kDigits[static_cast<unsigned char>(byte) >> 4U];
-    hex += kDigits[static_cast<unsigned char>(byte) & 15U];
-  }
-  return hex;
-}
-
 std::string HexOfSha256(std::string_view text) {
   std::string digest(SHA256_DIGEST_LENGTH, '\0');
   SHA256(Bytes(text), text.size(), reinterpret_cast<unsigned char*>(digest.data()));
-  return Hex(digest);
+  return absl::BytesToHexString(digest);
 }
 
-BadSignature Invalid(std::string message) {
+SignatureError Invalid(std::string message) {
   return {"InvalidSignatureException", std::move(message)};
 }
-BadSignature Incomplete(std::string message) {
+SignatureError Incomplete(std::string message) {
   return {"IncompleteSignatureException", std::move(message)};
 }
 
-// NAME=VALUE, parted by commas, blanks or both.
+// Parses NAME=VALUE pairs that are separated by commas, spaces or both.
 Parameters ParseAuthorization(std::string_view text) {
   Parameters parameters;
-  CutAt(text, ' ');  // the algorithm
+  CutAt(text, ' ');  // skips the algorithm
   while (!text.empty()) {
-    // Not find_first_of, which calls memchr for each character of every request's header.
+    // find_first_of would call memchr for each character, and this runs for every request.
     const auto is_separator = [](char c) { return c == ',' || c == ' '; };
     std::string_view pair(text.begin(), std::find_if(text.begin(), text.end(), is_separator));
     text.remove_prefix(std::min(pair.size() + 1, text.size()));
@@ -89,7 +80,7 @@ Parameters ParseQuery(std::string_view target) {
   return parameters;
 }
 
-// "20150830T123600Z"
+// Formats a time like "20150830T123600Z".
 std::string FormatTime(WallTime time) {
   const auto seconds = std::chrono::floor<std::chrono::seconds>(time.time_since_epoch());
   return fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(static_cast<std::time_t>(seconds.count())));
@@ -105,13 +96,13 @@ std::optional<WallTime> ParseTime(std::string_view text) {
   return WallTime(std::chrono::seconds(timegm(&parts)));
 }
 
-// What the Authorization header or, if there is none, the query says.
+// The signature parameters, from the Authorization header or else from the query string.
 struct Authorization {
   std::string_view text;
   Parameters parameters;
 };
 
-std::variant<Authorization, BadSignature> FindAuthorization(const httpd::HttpRequest& request) {
+std::variant<Authorization, SignatureError> FindAuthorization(const httpd::HttpRequest& request) {
   const std::string_view header = Trim(request.Field("authorization"));
   const Parameters query = ParseQuery(request.target);
   const bool in_query = query.contains("X-Amz-Algorithm");
@@ -120,8 +111,8 @@ std::variant<Authorization, BadSignature> FindAuthorization(const httpd::HttpReq
         "Found both 'X-Amz-Algorithm' as a query-string param and 'Authorization' as HTTP header.");
   }
   if (!in_query && !header.starts_with("AWS4-")) {
-    return BadSignature{"MissingAuthenticationTokenException",
-                        "Request is missing Authentication Token"};
+    return SignatureError{"MissingAuthenticationTokenException",
+                          "Request is missing Authentication Token"};
   }
   std::string missing;
   Authorization found{header, in_query ? Parameters() : ParseAuthorization(header)};
@@ -172,8 +163,9 @@ std::optional<Credential> ParseCredential(std::string_view text) {
   return Credential{parts[0], parts[1], parts[2], parts[3], parts[4]};
 }
 
-// Only what names of regions are made of, since it becomes a part of ARNs.
-std::string RegionOf(std::string_view credential) {
+// Returns the credential's region, or "local" if it is not a plausible name, since it appears in
+// ARNs.
+std::string ParseRegion(std::string_view credential) {
   std::string plain(credential);
   for (std::size_t at = plain.find("%2F"); at != std::string::npos; at = plain.find("%2F", at)) {
     plain.replace(at, 3, "/");
@@ -188,7 +180,7 @@ std::string RegionOf(std::string_view credential) {
   return usable ? std::string(parsed->region) : "local";
 }
 
-std::optional<BadSignature> CheckDate(std::string_view date, WallTime now) {
+std::optional<SignatureError> CheckDate(std::string_view date, WallTime now) {
   const std::optional<WallTime> time = ParseTime(date);
   if (!time.has_value()) {
     return Incomplete(fmt::format(
@@ -208,27 +200,27 @@ std::optional<BadSignature> CheckDate(std::string_view date, WallTime now) {
   return std::nullopt;
 }
 
-std::optional<BadSignature> CheckScope(const Credential& credential, std::string_view service,
-                                       std::string_view date) {
-  std::string wrong;
+std::optional<SignatureError> CheckScope(const Credential& credential, std::string_view service,
+                                         std::string_view date) {
+  std::string message;
   if (credential.service != service) {
-    wrong += fmt::format("Credential should be scoped to correct service: '{}'. ", service);
+    message += fmt::format("Credential should be scoped to correct service: '{}'. ", service);
   }
   if (credential.terminator != kTerminator) {
-    wrong += fmt::format("Credential should be scoped with a valid terminator: '{}', not '{}'. ",
-                         kTerminator, credential.terminator);
+    message += fmt::format("Credential should be scoped with a valid terminator: '{}', not '{}'. ",
+                           kTerminator, credential.terminator);
   }
   if (credential.date != date.substr(0, 8)) {
-    wrong += fmt::format(
+    message += fmt::format(
         "Date in Credential scope does not match YYYYMMDD from ISO-8601 version of date from "
         "HTTP: '{}' != '{}', from '{}'.",
         credential.date, date.substr(0, 8), date);
   }
-  return wrong.empty() ? std::nullopt : std::optional(Invalid(std::string(Trim(wrong))));
+  return message.empty() ? std::nullopt : std::optional(Invalid(std::string(Trim(message))));
 }
 
-// Values without blanks around them and with single ones within.
-void AppendNormal(std::string_view value, std::string& out) {
+// Trims the value and collapses runs of spaces.
+void AppendNormalized(std::string_view value, std::string& out) {
   bool blank = false;
   for (const char c : Trim(value)) {
     if (c != ' ' || !blank) {
@@ -240,7 +232,7 @@ void AppendNormal(std::string_view value, std::string& out) {
 
 std::string CanonicalRequest(const httpd::HttpRequest& request, std::string_view signed_headers) {
   std::string query;
-  for (const auto& [name, value] : ParseQuery(request.target)) {  // in order of the names
+  for (const auto& [name, value] : ParseQuery(request.target)) {  // sorted by name
     query += fmt::format("{}{}={}", query.empty() ? "" : "&", name, value);
   }
   std::string text = fmt::format("{}\n{}\n{}\n", request.method, request.path(), query);
@@ -252,7 +244,7 @@ std::string CanonicalRequest(const httpd::HttpRequest& request, std::string_view
     for (const auto& [field, value] : request.fields) {
       if (field == name) {
         text += std::exchange(comma, ",");
-        AppendNormal(value, text);
+        AppendNormalized(value, text);
       }
     }
     text += "\n";
@@ -260,7 +252,7 @@ std::string CanonicalRequest(const httpd::HttpRequest& request, std::string_view
   return text + fmt::format("\n{}\n{}", signed_headers, HexOfSha256(request.body));
 }
 
-bool Signs(std::string_view signed_headers, std::string_view header) {
+bool IsSigned(std::string_view signed_headers, std::string_view header) {
   while (!signed_headers.empty()) {
     if (Lower(CutAt(signed_headers, ';')) == header) {
       return true;
@@ -279,22 +271,22 @@ Result<AccessKey> ParseAccessKey(std::string_view text) {
   return AccessKey{std::string(text.substr(0, colon)), std::string(text.substr(colon + 1))};
 }
 
-Signatures::Signatures(std::vector<AccessKey> keys, std::string service)
+SignatureVerifier::SignatureVerifier(std::vector<AccessKey> keys, std::string service)
     : service_(std::move(service)) {
   for (AccessKey& key : keys) {
     keys_.push_back({std::move(key), {}, {}});
   }
 }
 
-bool Signatures::IsSecret(std::string_view text) const {
+bool SignatureVerifier::IsSecret(std::string_view text) const {
   return std::any_of(keys_.begin(), keys_.end(), [text](const Key& key) {
     return key.secret.size() == text.size() &&
            CRYPTO_memcmp(key.secret.data(), text.data(), text.size()) == 0;
   });
 }
 
-const std::string& Signatures::SigningKey(Key& key, std::string_view date,
-                                          std::string_view region) {
+const std::string& SignatureVerifier::SigningKey(Key& key, std::string_view date,
+                                                 std::string_view region) {
   std::string scope = fmt::format("{}/{}", date, region);
   if (key.scope != scope) {
     key.signing_key =
@@ -304,26 +296,26 @@ const std::string& Signatures::SigningKey(Key& key, std::string_view date,
   return key.signing_key;
 }
 
-std::variant<Signer, BadSignature> Signatures::Check(const httpd::HttpRequest& request,
-                                                     WallTime now) {
+std::variant<Signer, SignatureError> SignatureVerifier::Check(const httpd::HttpRequest& request,
+                                                              WallTime now) {
   auto found = FindAuthorization(request);
-  if (auto* bad = std::get_if<BadSignature>(&found)) {
-    return std::move(*bad);
+  if (auto* error = std::get_if<SignatureError>(&found)) {
+    return std::move(*error);
   }
   auto& [text, parameters] = std::get<Authorization>(found);
   if (keys_.empty()) {
-    return Signer{RegionOf(parameters["Credential"])};
+    return Signer{ParseRegion(parameters["Credential"])};
   }
   if (text.empty()) {
     return Invalid("Signatures in the query string are not taken here: use the header.");
   }
   const std::string_view amz_date = request.Field("x-amz-date");
   const std::string_view date = amz_date.empty() ? request.Field("date") : amz_date;
-  if (auto bad = CheckDate(date, now)) {
-    return std::move(*bad);
+  if (auto error = CheckDate(date, now)) {
+    return std::move(*error);
   }
   const std::string_view signed_headers = parameters["SignedHeaders"];
-  if (!Signs(signed_headers, "host")) {
+  if (!IsSigned(signed_headers, "host")) {
     return Invalid("'Host' must be a 'SignedHeader' in the AWS Authorization.");
   }
   if (const std::string_view algorithm = text.substr(0, text.find(' ')); algorithm != kAlgorithm) {
@@ -337,21 +329,21 @@ std::variant<Signer, BadSignature> Signatures::Check(const httpd::HttpRequest& r
                     "keyid/date/region/service/term, got '{}'",
                     parameters["Credential"]));
   }
-  if (auto bad = CheckScope(*credential, service_, date)) {
-    return std::move(*bad);
+  if (auto error = CheckScope(*credential, service_, date)) {
+    return std::move(*error);
   }
   const auto key = std::find_if(keys_.begin(), keys_.end(),
                                 [&](const Key& known) { return known.id == credential->id; });
   if (key == keys_.end()) {
-    return BadSignature{"UnrecognizedClientException",
-                        "The security token included in the request is invalid."};
+    return SignatureError{"UnrecognizedClientException",
+                          "The security token included in the request is invalid."};
   }
   const std::string canonical = CanonicalRequest(request, signed_headers);
   const std::string to_sign =
       fmt::format("{}\n{}\n{}/{}/{}/{}\n{}", kAlgorithm, date, credential->date, credential->region,
                   service_, kTerminator, HexOfSha256(canonical));
   const std::string expected =
-      Hex(Hmac(SigningKey(*key, credential->date, credential->region), to_sign));
+      absl::BytesToHexString(Hmac(SigningKey(*key, credential->date, credential->region), to_sign));
   const std::string_view given = parameters["Signature"];
   if (given.size() != expected.size() ||
       CRYPTO_memcmp(given.data(), expected.data(), expected.size()) != 0) {
@@ -362,7 +354,7 @@ std::variant<Signer, BadSignature> Signatures::Check(const httpd::HttpRequest& r
         "should have been\n'{}'\n",
         canonical, to_sign));
   }
-  return Signer{RegionOf(parameters["Credential"])};
+  return Signer{ParseRegion(parameters["Credential"])};
 }
 
 }  // namespace holdfast::dynamodb_server

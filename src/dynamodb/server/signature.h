@@ -1,5 +1,5 @@
-// Signatures of requests, version 4: who asks, and for which region. Without access keys any
-// credentials count, but they have to be there, as DynamoDB wants it.
+// Verifies AWS Signature Version 4 and extracts the caller's region. Without configured access
+// keys, any credentials are accepted, but a request must still carry them, as in DynamoDB.
 #pragma once
 
 #include <string>
@@ -18,32 +18,34 @@ struct AccessKey {
   std::string secret;
 };
 
-// "ID:SECRET"
+// Parses "ID:SECRET".
 Result<AccessKey> ParseAccessKey(std::string_view text);
 
+// What the server learns from an accepted signature.
 struct Signer {
   std::string region;
 };
 
-// Why a signature does not count: type and message of an error with status 400.
-struct BadSignature {
+// The type and message of the error, with status 400, for a rejected signature.
+struct SignatureError {
   std::string type;
   std::string message;
 };
 
-class Signatures {
+class SignatureVerifier {
  public:
-  explicit Signatures(std::vector<AccessKey> keys, std::string service = "dynamodb");
+  explicit SignatureVerifier(std::vector<AccessKey> keys, std::string service = "dynamodb");
 
-  std::variant<Signer, BadSignature> Check(const httpd::HttpRequest& request, WallTime now);
+  // Verifies the request. With access keys, its date must be within five minutes of `now`.
+  std::variant<Signer, SignatureError> Check(const httpd::HttpRequest& request, WallTime now);
 
   bool has_keys() const { return !keys_.empty(); }
-  // Whether it is the secret of one of the keys.
+  // Returns whether `text` is the secret of one of the keys.
   bool IsSecret(std::string_view text) const;
 
  private:
   struct Key : AccessKey {
-    // Derived from the secret for one day and region; most requests are of the same.
+    // The signing key is cached for one date and region, which most requests share.
     std::string scope;
     std::string signing_key;
   };

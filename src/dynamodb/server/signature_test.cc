@@ -1,3 +1,4 @@
+// Tests the verification of request signatures.
 #include "dynamodb/server/signature.h"
 
 #include <chrono>
@@ -13,14 +14,14 @@ namespace {
 using testing::HasSubstr;
 using testing::StartsWith;
 
-// The credentials of the examples that AWS publishes for signatures.
+// The credentials of the signature examples that AWS publishes.
 const AccessKey kKey{"AKIDEXAMPLE", "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY"};
 
 WallTime At(std::chrono::sys_days day, std::chrono::seconds time) {
   return WallTime((day + time).time_since_epoch());
 }
 
-// As botocore signs it, two blanks in a value included.
+// The request below was signed by botocore at this time. One header value contains two spaces.
 const WallTime kNow =
     At(std::chrono::year(2026) / std::chrono::December / 22, std::chrono::hours(11));
 httpd::HttpRequest SignedPut() {
@@ -55,16 +56,17 @@ void Replace(std::string& text, std::string_view from, std::string_view to) {
   text.replace(at, from.size(), to);
 }
 
-// "REGION" of a good one, or "TYPE: MESSAGE".
-std::string Check(const httpd::HttpRequest& request, Signatures signatures, WallTime now = kNow) {
+// Returns "REGION" for a valid signature, and otherwise "TYPE: MESSAGE".
+std::string Check(const httpd::HttpRequest& request, SignatureVerifier signatures,
+                  WallTime now = kNow) {
   const auto checked = signatures.Check(request, now);
-  if (const auto* bad = std::get_if<BadSignature>(&checked)) {
+  if (const auto* bad = std::get_if<SignatureError>(&checked)) {
     return bad->type + ": " + bad->message;
   }
   return std::get<Signer>(checked).region;
 }
 
-TEST(Signature, PublishedExampleIsGood) {
+TEST(Signature, AcceptsThePublishedExample) {
   httpd::HttpRequest request{
       .method = "GET",
       .target = "/",
@@ -77,36 +79,37 @@ TEST(Signature, PublishedExampleIsGood) {
       .body = {}};
   const WallTime now = At(std::chrono::year(2015) / std::chrono::August / 30,
                           std::chrono::hours(12) + std::chrono::minutes(36));
-  EXPECT_EQ(Check(request, Signatures({kKey}, "service"), now), "us-east-1");
+  EXPECT_EQ(Check(request, SignatureVerifier({kKey}, "service"), now), "us-east-1");
 }
 
-TEST(Signature, HeadersAndBodyCount) {
-  EXPECT_EQ(Check(SignedPut(), Signatures({{"other", "x"}, kKey})), "eu-west-1");
+TEST(Signature, CoversHeadersAndBody) {
+  EXPECT_EQ(Check(SignedPut(), SignatureVerifier({{"other", "x"}, kKey})), "eu-west-1");
   httpd::HttpRequest other_body = SignedPut();
   other_body.body += " ";
   EXPECT_THAT(
-      Check(other_body, Signatures({kKey})),
+      Check(other_body, SignatureVerifier({kKey})),
       StartsWith("InvalidSignatureException: The request signature we calculated does not"));
   httpd::HttpRequest other_header = SignedPut();
   FieldOf(other_header, "x-amz-target") = "DynamoDB_20120810.DeleteItem";
-  EXPECT_THAT(Check(other_header, Signatures({kKey})), StartsWith("InvalidSignatureException"));
+  EXPECT_THAT(Check(other_header, SignatureVerifier({kKey})),
+              StartsWith("InvalidSignatureException"));
   httpd::HttpRequest not_signed = SignedPut();
   FieldOf(not_signed, "user-agent") = "another";
-  EXPECT_EQ(Check(not_signed, Signatures({kKey})), "eu-west-1");
-  EXPECT_THAT(Check(SignedPut(), Signatures({{kKey.id, "wrong"}})),
+  EXPECT_EQ(Check(not_signed, SignatureVerifier({kKey})), "eu-west-1");
+  EXPECT_THAT(Check(SignedPut(), SignatureVerifier({{kKey.id, "wrong"}})),
               StartsWith("InvalidSignatureException"));
 }
 
-TEST(Signature, CommasWithoutBlanksPartTheParameters) {
+TEST(Signature, AcceptsCommasWithoutSpaces) {
   httpd::HttpRequest request = SignedPut();
   std::string& authorization = FieldOf(request, "authorization");
   Replace(authorization, ", Signed", ",Signed");
   Replace(authorization, ", Signature", ",Signature");
-  EXPECT_EQ(Check(request, Signatures({kKey})), "eu-west-1");
+  EXPECT_EQ(Check(request, SignatureVerifier({kKey})), "eu-west-1");
 }
 
-TEST(Signature, HoldsForFiveMinutes) {
-  const Signatures signatures({kKey});
+TEST(Signature, IsValidForFiveMinutes) {
+  const SignatureVerifier signatures({kKey});
   EXPECT_EQ(Check(SignedPut(), signatures, kNow + std::chrono::minutes(5)), "eu-west-1");
   EXPECT_EQ(Check(SignedPut(), signatures, kNow - std::chrono::minutes(5)), "eu-west-1");
   EXPECT_EQ(Check(SignedPut(), signatures, kNow + std::chrono::seconds(301)),
@@ -116,9 +119,9 @@ TEST(Signature, HoldsForFiveMinutes) {
               HasSubstr("Signature not yet current: 20261222T110000Z is still later than"));
 }
 
-TEST(Signature, FaultsAreNamedAsDynamoDbNamesThem) {
+TEST(Signature, ErrorsMatchDynamoDb) {
   struct Case {
-    std::string from;  // in the authorization
+    std::string from;  // the text to replace in the Authorization header
     std::string to;
     std::string expected;
   };
@@ -142,56 +145,57 @@ TEST(Signature, FaultsAreNamedAsDynamoDbNamesThem) {
   for (const Case& each : cases) {
     httpd::HttpRequest request = SignedPut();
     Replace(FieldOf(request, "authorization"), each.from, each.to);
-    EXPECT_THAT(Check(request, Signatures({kKey})), StartsWith(each.expected));
+    EXPECT_THAT(Check(request, SignatureVerifier({kKey})), StartsWith(each.expected));
   }
   httpd::HttpRequest bad_date = SignedPut();
   FieldOf(bad_date, "x-amz-date") = "today";
-  EXPECT_THAT(Check(bad_date, Signatures({kKey})), HasSubstr("Got 'today'"));
+  EXPECT_THAT(Check(bad_date, SignatureVerifier({kKey})), HasSubstr("Got 'today'"));
 }
 
-TEST(Signature, WithoutKeysAnyCredentialsCountButTheyMustBeThere) {
+TEST(Signature, WithoutKeysRequiresButDoesNotVerifyCredentials) {
   httpd::HttpRequest request = SignedPut();
   request.body = "other";
-  EXPECT_EQ(Check(request, Signatures({})), "eu-west-1");
+  EXPECT_EQ(Check(request, SignatureVerifier({})), "eu-west-1");
   Replace(FieldOf(request, "authorization"), "eu-west-1", "Ha\"Ha");
-  EXPECT_EQ(Check(request, Signatures({})), "local");
+  EXPECT_EQ(Check(request, SignatureVerifier({})), "local");
   FieldOf(request, "authorization") = "AWS4-";
   FieldOf(request, "x-amz-date") = "";
-  EXPECT_EQ(Check(request, Signatures({})),
+  EXPECT_EQ(Check(request, SignatureVerifier({})),
             "IncompleteSignatureException: Authorization header requires 'Credential' parameter. "
             "Authorization header requires 'Signature' parameter. "
             "Authorization header requires 'SignedHeaders' parameter. "
             "Authorization header requires existence of either a 'X-Amz-Date' or a 'Date' header. "
             "Authorization=AWS4-");
   FieldOf(request, "authorization") = "";
-  EXPECT_EQ(Check(request, Signatures({})),
+  EXPECT_EQ(Check(request, SignatureVerifier({})),
             "MissingAuthenticationTokenException: Request is missing Authentication Token");
 }
 
-TEST(Signature, TheQueryMayHoldIt) {
+TEST(Signature, MayBeInTheQueryString) {
   httpd::HttpRequest request = SignedPut();
   request.target =
       "/?X-Amz-Algorithm=a&X-Amz-Credential=b%2F2%2Fus-west-2%2Fdynamodb%2Faws4_request"
       "&X-Amz-Signature=c&X-Amz-Date=d&X-Amz-SignedHeaders=e";
-  EXPECT_THAT(Check(request, Signatures({})), StartsWith("InvalidSignatureException: Found both"));
+  EXPECT_THAT(Check(request, SignatureVerifier({})),
+              StartsWith("InvalidSignatureException: Found both"));
   FieldOf(request, "authorization") = "";
-  EXPECT_EQ(Check(request, Signatures({})), "us-west-2");
-  EXPECT_THAT(Check(request, Signatures({kKey})), StartsWith("InvalidSignatureException"));
+  EXPECT_EQ(Check(request, SignatureVerifier({})), "us-west-2");
+  EXPECT_THAT(Check(request, SignatureVerifier({kKey})), StartsWith("InvalidSignatureException"));
   request.target = "/?X-Amz-Algorithm=a&X-Amz-Credential=b&X-Amz-Signature=c&X-Amz-Date=d";
-  EXPECT_EQ(Check(request, Signatures({})),
+  EXPECT_EQ(Check(request, SignatureVerifier({})),
             "IncompleteSignatureException: AWS query-string parameters must include "
             "'X-Amz-SignedHeaders'. Re-examine the query-string parameters.");
 }
 
-TEST(Signature, KeysAreReadAsTheyAreWritten) {
+TEST(Signature, ParsesAccessKeys) {
   const auto key = ParseAccessKey("id:se:cret");
   ASSERT_TRUE(key.ok());
   EXPECT_EQ(key->secret, "se:cret");
-  for (const char* wrong : {"", "id", ":secret", "id:"}) {
-    EXPECT_FALSE(ParseAccessKey(wrong).ok()) << wrong;
+  for (const char* invalid : {"", "id", ":secret", "id:"}) {
+    EXPECT_FALSE(ParseAccessKey(invalid).ok()) << invalid;
   }
-  EXPECT_TRUE(Signatures({kKey}).IsSecret(kKey.secret));
-  EXPECT_FALSE(Signatures({kKey}).IsSecret(kKey.id));
+  EXPECT_TRUE(SignatureVerifier({kKey}).IsSecret(kKey.secret));
+  EXPECT_FALSE(SignatureVerifier({kKey}).IsSecret(kKey.id));
 }
 
 }  // namespace

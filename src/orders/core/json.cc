@@ -1,3 +1,4 @@
+// Implements the non-template parts of the mapping between structs and JSON.
 #include "orders/core/json.h"
 
 #include <charconv>
@@ -33,7 +34,8 @@ bool CopyOut(const Json& json, T& value) {
 }  // namespace
 
 std::string TimeText(WallTime time) {
-  thread_local std::pair<WallTime, std::string> last;  // many entries are of one millisecond
+  // This cache helps because many entries share a millisecond.
+  thread_local std::pair<WallTime, std::string> last;
   if (time != last.first || last.second.empty()) {
     last = {time, FormatRfc3339(time)};
   }

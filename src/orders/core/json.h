@@ -24,7 +24,7 @@ using json::Json;
 using json::JsonArray;
 using json::JsonObject;
 
-// JSON that is written and read as it is.
+// JSON text that is written and read without conversion.
 struct Verbatim {
   std::string text;
   bool empty() const { return text.empty(); }
@@ -43,12 +43,12 @@ std::optional<Enum> Named(std::string_view name) {
                               : std::optional(static_cast<Enum>(found - names.begin()));
 }
 
-// 2026-01-31T12:00:00.250Z
+// Formats a time like 2026-01-31T12:00:00.250Z.
 std::string TimeText(WallTime time);
-// As a JSON string: how users' text stands in logs and messages.
+// Quotes user text as a JSON string for logs and messages. Each invalid UTF-8 byte becomes U+FFFD.
 std::string Quoted(std::string_view text);
 
-// Writes one object.
+// Writes one JSON object. Order fingerprints hash its output, so the bytes must not change.
 class JsonOut {
  public:
   JsonOut() { out_.BeginObject(); }
@@ -107,7 +107,7 @@ class JsonOut {
   json::JsonWriter out_;
 };
 
-// Reads one object. Members that nobody asks for are passed over.
+// Reads one JSON object into a struct. Unknown members are ignored.
 class JsonIn {
  public:
   explicit JsonIn(const Json& json) : object_(json.As<JsonObject>()) {}
@@ -126,7 +126,8 @@ class JsonIn {
     return member == nullptr || member->As<std::nullptr_t>() != nullptr ? *this
                                                                         : (*this)(name, value);
   }
-  // kInvalidArgument names the first member that is missing or of another type.
+  // Returns kInvalidArgument with the path of the first member that is missing or has the wrong
+  // type.
   Status status() const;
 
  private:
@@ -139,7 +140,7 @@ class JsonIn {
   static bool Get(const Json& json, bool& value);
   static bool Get(const Json& json, WallTime& value);
   static bool Get(const Json& json, Verbatim& value);
-  static bool Get(const Json& json, const JsonObject*& value);  // lives as long as the JSON
+  static bool Get(const Json& json, const JsonObject*& value);  // points into `json`
   template <typename T>
   bool Get(const Json& json, std::optional<T>& value) {
     value = T();
