@@ -3,4 +3,4 @@ holdfast_module(items
           reader.cc schema.cc store.cc tables.cc tokens.cc transaction.cc write.cc write_buffer.cc
   DEPS base expression keyspace values
   LIBS fmt::fmt absl::flat_hash_map
-  TESTS model_test.cc query_test.cc store_test.cc transaction_test.cc)
+  TESTS corruption_test.cc model_test.cc query_test.cc store_test.cc transaction_test.cc)

@@ -167,6 +167,14 @@ ActionResult<std::string> StorageKeyForItem(const Table& table, const values::Ma
                            table.key.sort.has_value() ? item.Find(table.key.sort->name) : nullptr);
 }
 
+bool HasPrimaryKey(const Table& table, const values::Map& item) {
+  const auto has = [&item](const KeyPart& part) {
+    const values::Value* value = item.Find(part.name);
+    return value != nullptr && value->type() == part.type;
+  };
+  return has(table.key.partition) && (!table.key.sort.has_value() || has(*table.key.sort));
+}
+
 std::string StorageKeyForStoredItem(const Table& table, const values::Map& item) {
   return BuildStorageKey(ItemPrefix(table.id), *item.Find(table.key.partition.name),
                          table.key.sort.has_value() ? item.Find(table.key.sort->name) : nullptr);

@@ -27,7 +27,10 @@ using ActionResult = std::variant<T, ActionError>;
 ActionResult<std::string> StorageKeyForKey(const Table& table, const values::Map& key);
 // Returns the storage key for an item that a request wants to put.
 ActionResult<std::string> StorageKeyForItem(const Table& table, const values::Map& item);
-// Returns the storage key of an item that is known to have valid key attributes.
+// Returns whether the item has the table's key attributes with the right types. Check this for a
+// stored item before building keys from it, because stored bytes may be corrupt.
+bool HasPrimaryKey(const Table& table, const values::Map& item);
+// Returns the storage key of an item that satisfies HasPrimaryKey.
 std::string StorageKeyForStoredItem(const Table& table, const values::Map& item);
 
 // An item may lack the key attributes of an index, but those that it has must match its schema.

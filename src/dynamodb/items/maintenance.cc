@@ -59,7 +59,9 @@ std::optional<values::Map> FindExpiredItem(const Table& table, std::int64_t at,
     return std::nullopt;
   }
   std::optional<values::Map> item = values::Decode(**bytes);
-  return item.has_value() && ExpiryTime(table, *item) == at ? item : std::nullopt;
+  const bool expired =
+      item.has_value() && HasPrimaryKey(table, *item) && ExpiryTime(table, *item) == at;
+  return expired ? item : std::nullopt;
 }
 
 void DeleteExpiredItems(const keyspace::View& view, const Table& table, WriteBuffer& buffer,
@@ -77,7 +79,7 @@ void DeleteExpiredItems(const keyspace::View& view, const Table& table, WriteBuf
        cursor->valid() && cursor->key() < end && limit > 0; cursor->Next()) {
     const std::string_view rest = cursor->key().substr(base.size());
     const auto seconds = static_cast<std::int64_t>(ReadBigEndian(rest.substr(0, sizeof now_s)));
-    const std::string storage_key(rest.substr(sizeof now_s));
+    const std::string storage_key(rest.substr(std::min(rest.size(), sizeof now_s)));
     if (held.count(storage_key) > 0) {
       continue;
     }
@@ -112,8 +114,8 @@ bool Maintenance::Backfill(const keyspace::View& view, const Table& table, std::
     }
     position = cursor->key();
     const std::optional<values::Map> item = values::Decode(cursor->value());
-    if (!item.has_value()) {
-      continue;
+    if (!item.has_value() || !HasPrimaryKey(table, *item)) {
+      continue;  // CheckConsistency reports corrupt items.
     }
     WriteSet write_set;
     if (index != table.indexes.end()) {

@@ -15,9 +15,12 @@ Failure CorruptItemFailure() {
   return {.code = FailureCode::kStorage, .message = "a stored item is damaged"};
 }
 
-// Reads the table item that an index entry refers to.
+// Reads the table item that an index entry refers to. Returns nullopt if either is corrupt.
 std::optional<values::Map> FetchTableItem(const keyspace::View& view, const Table& table,
                                           const values::Map& entry) {
+  if (!HasPrimaryKey(table, entry)) {
+    return std::nullopt;
+  }
   const Result<std::optional<std::string>> bytes = view.Get(StorageKeyForStoredItem(table, entry));
   return bytes.ok() && bytes->has_value() ? values::Decode(**bytes) : std::nullopt;
 }

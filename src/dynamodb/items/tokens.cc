@@ -1,6 +1,7 @@
 // Stores, finds and deletes the records of transaction tokens.
 #include "dynamodb/items/tokens.h"
 
+#include <algorithm>
 #include <memory>
 
 #include "common/base/archive.h"
@@ -71,13 +72,15 @@ int DeleteExpiredTokens(const keyspace::View& view, const WriteBuffer& buffer, W
   int count = 0;
   for (cursor->SeekAtLeast(begin); cursor->valid() && cursor->key() < end && count < limit;
        cursor->Next()) {
-    const std::string token_key(cursor->key().substr(begin.size() + sizeof(std::int64_t)));
+    const std::string_view age_key = cursor->key();
+    const std::string token_key(
+        age_key.substr(std::min(age_key.size(), begin.size() + sizeof(std::int64_t))));
     // The token may have been reused since, and then its new record must stay.
     const Result<std::optional<TokenRecord>> newer = FindToken(buffer, token_key, now);
     if (newer.ok() && !newer->has_value()) {
       write_set.Erase(token_key);
     }
-    write_set.Erase(std::string(cursor->key()));
+    write_set.Erase(std::string(age_key));
     ++count;
   }
   return count;

@@ -19,7 +19,8 @@ const std::optional<expression::Condition>& ConditionOf(const Action& action) {
       [](const auto& any) -> const auto& { return any.condition; }, action);
 }
 
-ActionResult<std::optional<values::Map>> LoadItem(const std::string& storage_key,
+ActionResult<std::optional<values::Map>> LoadItem(const Table& table,
+                                                  const std::string& storage_key,
                                                   const WriteBuffer& buffer) {
   Result<std::optional<std::string>> bytes = buffer.Get(storage_key);
   if (!bytes.ok()) {
@@ -29,7 +30,7 @@ ActionResult<std::optional<values::Map>> LoadItem(const std::string& storage_key
     return std::optional<values::Map>();
   }
   std::optional<values::Map> item = values::Decode(**bytes);
-  if (!item.has_value()) {
+  if (!item.has_value() || !HasPrimaryKey(table, *item)) {
     return ActionError{.code = FailureCode::kStorage, .message = "a stored item is damaged"};
   }
   return item;
@@ -148,8 +149,9 @@ ActionResult<PreparedWrite> PrepareWrite(const Table& table, const Action& actio
                                          const std::string& storage_key,
                                          const WriteBuffer& buffer) {
   const auto* put = std::get_if<Put>(&action);
-  ActionResult<std::optional<values::Map>> stored =
-      put != nullptr && put->is_new ? std::optional<values::Map>() : LoadItem(storage_key, buffer);
+  ActionResult<std::optional<values::Map>> stored = put != nullptr && put->is_new
+                                                        ? std::optional<values::Map>()
+                                                        : LoadItem(table, storage_key, buffer);
   if (auto* error = std::get_if<ActionError>(&stored)) {
     return std::move(*error);
   }
