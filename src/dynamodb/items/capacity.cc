@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "common/base/check.h"
+
 namespace holdfast::items {
 namespace {
 
@@ -33,6 +35,8 @@ HalfUnits ConsumedCapacity::total() const {
 }
 
 void ConsumedCapacity::Add(const ConsumedCapacity& other) {
+  HF_CHECK(table == other.table && writes == other.writes,
+           "capacity is summed per table, and reads separately from writes");
   table_units += other.table_units;
   for (const auto& [name, units] : other.global_index_units) {
     global_index_units[name] += units;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/base/planted.h"
 #include "dynamodb/items/keys.h"
 #include "dynamodb/items/layout.h"
@@ -133,6 +134,7 @@ std::optional<std::int64_t> ExpiryTime(const Table& table, const values::Map& it
 }
 
 std::string ExpiryKey(const Table& table, std::int64_t at, const values::Map& item) {
+  HF_CHECK(at >= 0, "a negative time would sort after all others");
   std::string key = ExpiryPrefix(table.id, table.expiry_id);
   AppendBigEndian(static_cast<std::uint64_t>(at), sizeof at, key);
   return key.append(StorageKeyForStoredItem(table, item));

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/check.h"
 #include "dynamodb/items/layout.h"
 #include "dynamodb/values/codec.h"
 
@@ -49,6 +50,18 @@ std::optional<ActionError> CheckLength(const values::Value& partition, const val
             kSortKeyBytesMax)};
   }
   return std::nullopt;
+}
+
+const values::Value& KeyValue(const KeyPart& part, const values::Map& item) {
+  const values::Value* value = item.Find(part.name);
+  HF_CHECK(value != nullptr && value->type() == part.type,
+           "key attributes are validated before a key is built from them");
+  return *value;
+}
+
+// Returns null if the schema has no sort key.
+const values::Value* SortKeyValue(const KeySchema& key, const values::Map& item) {
+  return key.sort.has_value() ? &KeyValue(*key.sort, item) : nullptr;
 }
 
 std::string BuildStorageKey(std::string_view base, const values::Value& partition,
@@ -120,9 +133,9 @@ std::optional<ActionError> CheckIndexPart(const Index& index, const KeyPart& par
 }
 
 void AppendPrimaryKey(const Table& table, const values::Map& item, std::string& out) {
-  values::AppendOrdered(*item.Find(table.key.partition.name), out);
+  values::AppendOrdered(KeyValue(table.key.partition, item), out);
   if (table.key.sort.has_value()) {
-    values::AppendOrdered(*item.Find(table.key.sort->name), out);
+    values::AppendOrdered(KeyValue(*table.key.sort, item), out);
   }
 }
 
@@ -176,8 +189,8 @@ bool HasPrimaryKey(const Table& table, const values::Map& item) {
 }
 
 std::string StorageKeyForStoredItem(const Table& table, const values::Map& item) {
-  return BuildStorageKey(ItemPrefix(table.id), *item.Find(table.key.partition.name),
-                         table.key.sort.has_value() ? item.Find(table.key.sort->name) : nullptr);
+  return BuildStorageKey(ItemPrefix(table.id), KeyValue(table.key.partition, item),
+                         SortKeyValue(table.key, item));
 }
 
 std::optional<ActionError> CheckIndexKeys(const Table& table, const values::Map& item) {
@@ -214,8 +227,8 @@ bool IsInIndex(const Index& index, const values::Map& item) {
 
 std::string IndexEntryKey(const Table& table, const Index& index, const values::Map& item) {
   std::string key =
-      BuildStorageKey(IndexPrefix(table.id, index.id), *item.Find(index.key.partition.name),
-                      index.key.sort.has_value() ? item.Find(index.key.sort->name) : nullptr);
+      BuildStorageKey(IndexPrefix(table.id, index.id), KeyValue(index.key.partition, item),
+                      SortKeyValue(index.key, item));
   AppendPrimaryKey(table, item, key);
   return key;
 }

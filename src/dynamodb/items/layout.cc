@@ -2,6 +2,7 @@
 #include "dynamodb/items/layout.h"
 
 #include "common/base/bytes.h"
+#include "common/base/check.h"
 #include "common/base/crc32c.h"
 #include "dynamodb/values/codec.h"
 
@@ -115,6 +116,7 @@ std::string PartitionPrefix(std::string_view base, const values::Value& partitio
 }
 
 std::string SegmentBegin(std::string_view base, std::uint32_t segment, std::uint32_t segments) {
+  HF_CHECK(segments > 0 && segment <= segments, "the segment is within the scan");
   if (segment == segments) {
     return PrefixEnd(std::string(base));
   }

@@ -5,6 +5,7 @@
 #include <memory>
 #include <vector>
 
+#include "common/base/check.h"
 #include "dynamodb/items/index_updates.h"
 #include "dynamodb/items/keys.h"
 #include "dynamodb/items/layout.h"
@@ -162,6 +163,7 @@ bool Maintenance::BackfillAll(const keyspace::View& view, Tables& tables, WriteB
 
 bool Maintenance::Run(keyspace::Keyspace& keyspace, Tables& tables, WriteBuffer& buffer,
                       const StorageKeySet& held, WallTime now, int limit) {
+  HF_CHECK(buffer.empty(), "maintenance reads a view, which lacks uncommitted writes");
   const std::unique_ptr<keyspace::View> view = keyspace.NewView();
   const bool more_garbage = RemoveGarbage(keyspace, *view, buffer);
   if (!BackfillAll(*view, tables, buffer, limit)) {

@@ -75,7 +75,7 @@ class ModelRun {
     for (int i = 0; i < 20; ++i) {
       RunMaintenance(1);
     }
-    const State late = store_->Read().FindTable("t")->FindIndex("late")->state;
+    const IndexState late = store_->Read().FindTable("t")->FindIndex("late")->state;
     return late == IndexState::kActive ? Compare() : "an index is never filled";
   }
 

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "common/base/check.h"
 #include "dynamodb/items/index_updates.h"
 #include "dynamodb/items/keys.h"
 #include "dynamodb/values/codec.h"
@@ -39,6 +40,10 @@ void SetConsumedCapacity(const RangeRead& read, std::size_t bytes, HalfUnits fet
 }  // namespace
 
 Outcome<Page> ReadPage(const keyspace::View& view, const RangeRead& read) {
+  HF_CHECK(read.table != nullptr && read.filter != nullptr && read.projection != nullptr,
+           "the range read is complete");
+  HF_CHECK(!read.fetch_from_table || (read.index != nullptr && read.index->local),
+           "only a local index fetches from its table");
   Page page;
   std::size_t bytes = 0;
   std::size_t fetched_bytes = 0;

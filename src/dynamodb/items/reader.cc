@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "common/base/check.h"
 #include "dynamodb/items/catalog.h"
 #include "dynamodb/items/index_updates.h"
 #include "dynamodb/items/keys.h"
@@ -143,6 +144,9 @@ std::optional<Failure> CheckType(const KeyPart& part, const values::Value& value
 
 std::optional<Failure> SetRange(const expression::KeyRange& range, RangeRead& read) {
   const KeySchema& key = KeySchemaOf(read);
+  HF_CHECK(key.sort.has_value() ||
+               !(range.low.has_value() || range.high.has_value() || range.prefix.has_value()),
+           "only a sort key has a range");
   if (std::optional<Failure> failure = CheckType(key.partition, range.partition)) {
     return failure;
   }
@@ -296,6 +300,7 @@ Outcome<std::vector<GetResult>> Reader::TransactGet(const std::vector<Get>& gets
       })) {
     return CanceledFailure(std::move(reasons));
   }
+  HF_CHECK(storage_keys.size() == gets.size(), "each read has a storage key");
   std::vector<GetResult> found;
   for (std::size_t i = 0; i < gets.size(); ++i) {
     Outcome<GetResult> one = FindAt(*catalog_->Find(gets[i].table), storage_keys[i], true);
@@ -343,6 +348,7 @@ Outcome<Page> Reader::Find(const Query& query) const {
 }
 
 Outcome<Page> Reader::Find(const Scan& scan) const {
+  HF_CHECK(scan.segment < scan.segments, "the caller has validated the segment");
   Outcome<RangeRead> prepared = PrepareRangeRead(*catalog_, scan);
   if (auto* failure = std::get_if<Failure>(&prepared)) {
     return std::move(*failure);

@@ -5,6 +5,7 @@
 #include <mutex>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/base/planted.h"
 #include "dynamodb/items/catalog.h"
 #include "dynamodb/items/layout.h"
@@ -40,6 +41,7 @@ class Store::State {
   explicit State(keyspace::Keyspace& storage) : keyspace(storage), buffer(storage) {}
 
   Status Load() {
+    HF_CHECK(buffer.empty(), "no buffered write depends on the tables that are replaced");
     maintenance.Reset();
     const Status loaded = tables.Load(keyspace);
     needs_recovery = !loaded.ok();
@@ -50,6 +52,11 @@ class Store::State {
   // Called before each request. After a failed commit, no request runs until the tables have been
   // reloaded from disk. Returns false if that is not possible yet.
   bool RecoverIfNeeded() { return !needs_recovery || (keyspace.Recover().ok() && Load().ok()); }
+
+  // The function that BeginCommit returned may be using the keyspace and the sealed changes.
+  void CheckNoCommitInFlight() const {
+    HF_CHECK(!commit_in_flight, "only Write, Transact and reads may precede EndCommit");
+  }
 
   void FlushSizeDeltas() {
     WriteSet sizes;
@@ -102,9 +109,10 @@ class Store::State {
   Tables tables;
   WriteBuffer buffer;
   Maintenance maintenance;
-  WriteSet late_token_writes;   // used only by the planted Bug::kTokenApart
-  bool needs_recovery = false;  // The last commit failed, so `tables` may differ from the disk.
-  bool tables_changed = false;  // The published catalog may be out of date.
+  WriteSet late_token_writes;     // used only by the planted Bug::kTokenApart
+  bool needs_recovery = false;    // The last commit failed, so `tables` may differ from the disk.
+  bool commit_in_flight = false;  // between BeginCommit and EndCommit
+  bool tables_changed = false;    // The published catalog may be out of date.
 
   std::map<std::uint64_t, HeldTransaction> held;
   StorageKeySet held_keys;
@@ -127,6 +135,8 @@ Result<std::unique_ptr<Store>> Store::Open(keyspace::Keyspace& keyspace) {
 }
 
 Outcome<WriteResult> Store::Write(const Action& action) {
+  HF_CHECK(!std::holds_alternative<ConditionCheck>(action),
+           "a condition check is part of a transaction");
   State& state = *state_;
   if (!state.RecoverIfNeeded()) {
     return StorageFailure("the disk cannot be written");
@@ -181,6 +191,7 @@ Outcome<TransactionResult> Store::Transact(const Transaction& transaction, WallT
 }
 
 Outcome<std::uint64_t> Store::Hold(const Transaction& transaction, WallTime now) {
+  state_->CheckNoCommitInFlight();
   State& state = *state_;
   if (!state.RecoverIfNeeded()) {
     return StorageFailure("the disk cannot be written");
@@ -203,9 +214,13 @@ Outcome<std::uint64_t> Store::Hold(const Transaction& transaction, WallTime now)
     }
     storage_keys = std::move(std::get<PreparedTransaction>(prepared).storage_keys);
   }
-  state.held_keys.insert(storage_keys.begin(), storage_keys.end());
+  for (const std::string& storage_key : storage_keys) {
+    const bool inserted = state.held_keys.insert(storage_key).second;
+    HF_CHECK(inserted, "at most one transaction holds an item");
+  }
   if (!transaction.token.empty()) {
-    state.held_tokens[token] = transaction.fingerprint;
+    const bool inserted = state.held_tokens.emplace(token, transaction.fingerprint).second;
+    HF_CHECK(inserted, "at most one held transaction has a token");
   }
   state.held[state.next_held] = {transaction, std::move(storage_keys)};
   state.PublishCatalog();
@@ -213,6 +228,7 @@ Outcome<std::uint64_t> Store::Hold(const Transaction& transaction, WallTime now)
 }
 
 Outcome<TransactionResult> Store::Release(std::uint64_t held, WallTime now) {
+  state_->CheckNoCommitInFlight();
   State& state = *state_;
   const auto found = state.held.find(held);
   if (found == state.held.end()) {
@@ -222,14 +238,18 @@ Outcome<TransactionResult> Store::Release(std::uint64_t held, WallTime now) {
   const State::HeldTransaction released = std::move(found->second);
   state.held.erase(found);
   for (const std::string& storage_key : released.storage_keys) {
-    state.held_keys.erase(storage_key);
+    const std::size_t erased = state.held_keys.erase(storage_key);
+    HF_CHECK(erased == 1, "a held transaction keeps its items until it is released");
   }
   state.held_tokens.erase(TokenKey(released.transaction.account, released.transaction.token));
+  HF_CHECK(!state.held.empty() || (state.held_keys.empty() && state.held_tokens.empty()),
+           "only held transactions lock items and tokens");
   state.PublishCatalog();
   return Transact(released.transaction, now);
 }
 
 Outcome<Table> Store::CreateTable(Table table, WallTime now) {
+  state_->CheckNoCommitInFlight();
   if (!state_->RecoverIfNeeded()) {
     return StorageFailure("the disk cannot be written");
   }
@@ -241,6 +261,7 @@ Outcome<Table> Store::CreateTable(Table table, WallTime now) {
 }
 
 Outcome<Table> Store::DeleteTable(const std::string& name) {
+  state_->CheckNoCommitInFlight();
   if (!state_->RecoverIfNeeded()) {
     return StorageFailure("the disk cannot be written");
   }
@@ -252,6 +273,7 @@ Outcome<Table> Store::DeleteTable(const std::string& name) {
 }
 
 Outcome<Table> Store::ChangeTable(const TableChange& change) {
+  state_->CheckNoCommitInFlight();
   if (!state_->RecoverIfNeeded()) {
     return StorageFailure("the disk cannot be written");
   }
@@ -273,6 +295,7 @@ bool Store::has_changes() const {
 }
 
 Status Store::Commit() {
+  state_->CheckNoCommitInFlight();
   State& state = *state_;
   if (state.buffer.empty()) {
     return {};
@@ -294,11 +317,15 @@ Status Store::Commit() {
 }
 
 std::function<Status()> Store::BeginCommit() {
+  state_->CheckNoCommitInFlight();
+  state_->commit_in_flight = true;
   state_->FlushSizeDeltas();
   return state_->buffer.Seal();
 }
 
 void Store::EndCommit(const Status& written) {
+  HF_CHECK(state_->commit_in_flight, "EndCommit follows BeginCommit");
+  state_->commit_in_flight = false;
   if (!written.ok()) {
     state_->buffer.Clear();
     state_->needs_recovery = true;
@@ -306,6 +333,8 @@ void Store::EndCommit(const Status& written) {
 }
 
 bool Store::RunMaintenance(WallTime now, int limit) {
+  HF_CHECK(limit > 0, "maintenance must be able to make progress");
+  state_->CheckNoCommitInFlight();
   State& state = *state_;
   if (!state.buffer.empty() || !state.RecoverIfNeeded()) {
     return false;
@@ -324,6 +353,7 @@ Reader Store::Read() const {
 }
 
 Status Store::Clear() {
+  state_->CheckNoCommitInFlight();
   State& state = *state_;
   if (const Status removed = state.keyspace.RemoveRange({}, std::string(1, '\x7f'));
       !removed.ok()) {

@@ -1,9 +1,11 @@
 // Tests single writes, commits, table sizes and time to live.
 #include "dynamodb/items/store.h"
 
+#include <functional>
 #include <string>
 #include <vector>
 
+#include "common/base/errors.h"
 #include "dynamodb/items/test_store.h"
 
 namespace holdfast::items {
@@ -37,6 +39,35 @@ TEST_F(Writes, WritesSeeEarlierUncommittedWrites) {
   EXPECT_EQ(GetItem("t", {{"p", String("a")}}), std::nullopt);
   Commit();
   EXPECT_EQ(GetItem("t", {{"p", String("a")}}), (Map{{"p", String("a")}, {"x", Number(10)}}));
+}
+
+TEST_F(Writes, WritesContinueDuringATwoStepCommit) {
+  const values::Map key = {{"p", String("a")}};
+  const Update increment{"t", key, ParsedUpdate("ADD x :one", {{":one", Number(1)}}), {}};
+  ExpectOk(store_->Write(increment));
+  const std::function<Status()> write = store_->BeginCommit();
+  ExpectOk(store_->Write(increment));
+  store_->EndCommit(write());
+  EXPECT_EQ(GetItem("t", key), (Map{{"p", String("a")}, {"x", Number(1)}}));
+  Commit();
+  EXPECT_EQ(GetItem("t", key), (Map{{"p", String("a")}, {"x", Number(2)}}));
+}
+
+TEST_F(Writes, AFailedTwoStepCommitDropsTheWritesAfterIt) {
+  PutItem("t", {{"p", String("a")}});
+  store_->BeginCommit();
+  PutItem("t", {{"p", String("b")}});
+  store_->EndCommit(IoError("the disk failed"));
+  PutItem("t", {{"p", String("c")}});
+  Commit();
+  EXPECT_EQ(GetItem("t", {{"p", String("b")}}), std::nullopt);
+  EXPECT_EQ(store_->Read().FindTable("t")->count, 1);
+}
+
+TEST_F(Writes, CommitDuringATwoStepCommitAborts) {
+  PutItem("t", {{"p", String("a")}});
+  store_->BeginCommit();
+  EXPECT_DEATH(Commit(), "may precede EndCommit");
 }
 
 TEST_F(Writes, AFailedConditionReturnsTheItem) {

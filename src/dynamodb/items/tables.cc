@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/archive.h"
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "dynamodb/items/layout.h"
 
@@ -30,6 +31,16 @@ std::string EncodeSizes(const Sizes& sizes) {
     out.PutSigned(size.bytes);
   }
   return out.Take();
+}
+
+void CheckKeyTypes(const KeySchema& key) {
+  const auto is_valid = [](const KeyPart& part) {
+    return part.type == values::Type::kString || part.type == values::Type::kNumber ||
+           part.type == values::Type::kBinary;
+  };
+  // DecodeTable rejects other types, so the store could not be opened again.
+  HF_CHECK(is_valid(key.partition) && (!key.sort.has_value() || is_valid(*key.sort)),
+           "a key attribute is a string, number or binary");
 }
 
 void DropEntries(const Table& table, std::uint32_t index, WriteSet& write_set) {
@@ -70,6 +81,8 @@ std::optional<Failure> ChangeIndexes(Table& table, const TableChange& change, Wr
   }
   if (change.add.has_value()) {
     Index added = *change.add;
+    HF_CHECK(!added.local, "local indexes are created with their table");
+    CheckKeyTypes(added.key);
     if (table.FindIndex(added.name) != nullptr) {
       return Failure{.message = "Attempting to create an index which already exists"};
     }
@@ -145,9 +158,15 @@ Outcome<Table> Tables::Create(Table&& table, WallTime now, WriteSet& write_set) 
   if (Find(table.name) != nullptr) {
     return Failure{.code = FailureCode::kInUse, .message = "Table already exists: " + table.name};
   }
+  CheckKeyTypes(table.key);
+  HF_CHECK(table.next_index > 0, "index id 0 stands for the table in its sizes");
   table.id = next_id_++;
   table.created = now;
   for (Index& index : table.indexes) {
+    CheckKeyTypes(index.key);
+    HF_CHECK(table.FindIndex(index.name) == &index, "the indexes of a table have distinct names");
+    HF_CHECK(!index.local || index.key.partition == table.key.partition,
+             "a local index has the partition key of its table");
     index.id = table.next_index++;
     index.state = IndexState::kActive;
   }

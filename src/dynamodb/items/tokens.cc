@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "common/base/archive.h"
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "dynamodb/items/layout.h"
 
@@ -60,6 +61,7 @@ Result<std::optional<TokenRecord>> FindToken(const WriteBuffer& buffer,
 }
 
 void StoreToken(const std::string& token_key, const TokenRecord& record, WriteSet& write_set) {
+  HF_CHECK(!token_key.empty(), "only a transaction with a token has a record");
   write_set.Put(TokenAgeKey(ToMillis(record.completed.time_since_epoch()), token_key), {});
   write_set.Put(token_key, Encode(record));
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/base/planted.h"
 #include "dynamodb/items/index_updates.h"
 #include "dynamodb/items/write.h"
@@ -114,6 +115,10 @@ CancellationReason ConflictReason() {
 }
 
 Failure CanceledFailure(std::vector<CancellationReason>&& reasons) {
+  HF_CHECK(std::any_of(
+               reasons.begin(), reasons.end(),
+               [](const CancellationReason& reason) { return reason.code != ReasonCode::kNone; }),
+           "a canceled transaction has a reason");
   std::string codes;
   for (const CancellationReason& reason : reasons) {
     codes += (codes.empty() ? "" : ", ") + std::string(ReasonName(reason.code));
@@ -170,6 +175,9 @@ Outcome<PreparedTransaction> PrepareTransaction(const Transaction& transaction,
   if (failed && !Planted(Bug::kHalfTransaction)) {
     return CanceledFailure(std::move(reasons));
   }
+  HF_CHECK(failed || plan.storage_keys.size() == transaction.actions.size(),
+           "each action of a successful transaction is prepared");
+  HF_CHECK(plan.replay_units.size() == plan.consumed.size(), "both lists have one entry per table");
   return plan;
 }
 

@@ -248,8 +248,8 @@ TEST_F(ItemOperations, AnItemHasUpTo409600Bytes) {
     return Send("PutItem", R"({"TableName":"t01","Item":{"p":{"S":"a"},"x":{"S":")" +
                                std::string(bytes - 3, 'x') + R"("}}})");
   };
-  EXPECT_EQ(Shown(put(409'600)), "= {}");
-  EXPECT_EQ(Shown(put(409'601)),
+  EXPECT_EQ(FormatResponse(put(409'600)), "= {}");
+  EXPECT_EQ(FormatResponse(put(409'601)),
             "! ValidationException: Item size has exceeded the maximum allowed size");
 }
 

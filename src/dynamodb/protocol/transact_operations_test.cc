@@ -149,8 +149,8 @@ TEST_F(TransactOperations, AHeldTransactionRunsWhenItIsFinished) {
   api_request.account = "000000000000";
   api_request.body = R"({"ClientRequestToken":"T","ReturnConsumedCapacity":"TOTAL",
     "TransactItems":[{"Put":{"TableName":"t01","Item":{"p":{"S":"a"}}}}]})";
-  const ApiResponse waits = service_->Handle(api_request, now_, true);
-  ASSERT_TRUE(waits.held.has_value()) << waits.body;
+  const ApiResponse pending = service_->Handle(api_request, now_, true);
+  ASSERT_TRUE(pending.held.has_value()) << pending.body;
   Check(R"--(
 PutItem {"TableName":"t01","Item":{"p":{"S":"a"},"x":{"S":"x"}}}
 ! TransactionConflictException: Transaction is ongoing for the item
@@ -162,10 +162,10 @@ TransactGetItems {"TransactItems":[{"Get":{"TableName":"t01","Key":{"p":{"S":"a"
 ! TransactionCanceledException: Transaction cancelled, please refer cancellation reasons for specific reasons
   [TransactionConflict] CancellationReasons=[{"Code":"TransactionConflict","Message":"Transaction is ongoing for the item."}]
 )--");
-  EXPECT_EQ(Shown(Send(api_request.operation, api_request.body)),
+  EXPECT_EQ(FormatResponse(Send(api_request.operation, api_request.body)),
             "! TransactionInProgressException: Transaction from previous request is still in "
             "progress");
-  EXPECT_EQ(Shown(service_->FinishHeld(*waits.held, now_)),
+  EXPECT_EQ(FormatResponse(service_->FinishHeld(*pending.held, now_)),
             R"(= {"ConsumedCapacity":[{"TableName":"t01","CapacityUnits":2.0,)"
             R"("WriteCapacityUnits":2.0}]})");
   Commit();
@@ -173,7 +173,7 @@ TransactGetItems {"TransactItems":[{"Get":{"TableName":"t01","Key":{"p":{"S":"a"
 GetItem {"TableName":"t01","Key":{"p":{"S":"a"}}}
 = {"Item":{"p":{"S":"a"}}}
 )--");
-  EXPECT_EQ(service_->FinishHeld(*waits.held, now_).status, 500);
+  EXPECT_EQ(service_->FinishHeld(*pending.held, now_).status, 500);
 }
 
 }  // namespace
