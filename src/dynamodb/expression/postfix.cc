@@ -43,7 +43,7 @@ class PostfixParser {
       kAnd,
       kOr,
       kCompare,
-      kLowerBound,  // BETWEEN, after its AND
+      kLowerBound,  // BETWEEN, before its AND
       kUpperBound,  // BETWEEN, after its AND
       kSum,
     };
