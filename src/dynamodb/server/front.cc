@@ -224,7 +224,7 @@ void Front::LogRequest(const PendingRequest& pending, Duration latency) {
     return text.empty() ? "-" : EscapeLine(text);
   };
   const dynamodb::ApiResponse& response = pending.response;
-  fmt::format_to(std::back_inserter(log_), "{} {} {} {} {} {:.2f} ms\n", FormatRfc3339(now()),
+  fmt::format_to(std::back_inserter(log_), "{} {} {} {} {} {} {:.2f} ms\n", FormatRfc3339(now()),
                  or_dash(pending.operation), or_dash(response.table), or_dash(response.key),
                  pending.drop             ? "dropped"
                  : response.error.empty() ? "ok"
