@@ -53,7 +53,7 @@ endfunction()
 # What the program `holdfast` needs.
 add_subdirectory(proto)
 add_subdirectory(src/guard)
-add_folders(common base storage auth plot net tls grpc metrics http cmdline process)
+add_folders(common base storage auth plot net tls grpc metrics http json cmdline process)
 add_folders(gossip protocol transport)
 add_folders(client bucket library exec connect)
 add_folders(service core codec journal engine replication replication/etcd replication/peers rights region quota
@@ -66,7 +66,7 @@ if(HOLDFAST_SERVER_ONLY)
 endif()
 
 # The other programs.
-add_folders(common json fetch)
+add_folders(common json/reader fetch)
 add_folders(dynamodb values expression keyspace items protocol server)
 add_folders(orders core store aws api server admin)
 add_folders(tools load bench orders_bench demo/orders)

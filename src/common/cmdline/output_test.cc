@@ -58,6 +58,15 @@ TEST(Output, JsonOfBytesThatAreNoUtf8) {
   EXPECT_EQ(ToJson({{"owner", std::string("\xff")}}), "{\"owner\":\"\xef\xbf\xbd\"}");
 }
 
+TEST(Output, JsonKeepsItsReleasedBytes) {
+  EXPECT_EQ(ToJson({{"a\n", "\b\t\n\f\r\x1f\"\\/\x7f\u2028"}}),
+            R"({"a\n":"\b\t\n\f\r\u001f\"\\/\u007f\u2028"})");
+  EXPECT_EQ(ToJson({{"\xff", "\xe2\x82z"}}), "{\"\ufffd\":\"\ufffdz\"}");
+  EXPECT_EQ(ToJson({{"a", 1.0}, {"b", 0.1}, {"c", 1e15}, {"d", UINT64_MAX}}),
+            R"({"a":1.0,"b":0.1,"c":1e+15,"d":18446744073709551615})");
+  EXPECT_EQ(ToJson({{"a", 1}, {"b", 2}, {"a", 3}}), R"({"a":3,"b":2})");
+}
+
 TEST(Output, LineLeavesOutWhatSaysNothing) {
   const Object item = {{"kind", "GRANTED"},
                        {"resource", "a"},

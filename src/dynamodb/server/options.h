@@ -22,7 +22,7 @@ struct ProgramOptions {
   bool may_reset = false;
   bool ignore_streams = false;
   std::vector<AccessKey> keys;
-  Faults faults;
+  FaultInjector faults;
 };
 
 // `words`: behind the name of the program. kInvalidArgument names the option that is wrong.

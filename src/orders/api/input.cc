@@ -78,14 +78,14 @@ Members MembersOf(Kind kind, const Json& json, Status& status) {
 
 Result<Json> ParseBody(std::string_view body) {
   body.remove_prefix(body.starts_with("\xef\xbb\xbf") ? 3 : 0);
-  Result<Json> json = dynamodb::ParseJson(body.empty() ? "{}" : body);
+  Result<Json> json = json::ParseJson(body.empty() ? "{}" : body);
   if (json.ok()) {
     return json;
   }
   if (!IsUtf8(body) || body.find('\0') != body.npos) {
     return InvalidArgument("body", "JSON in UTF-8", "the body has another encoding than UTF-8");
   }
-  Result<Json> tame = dynamodb::ParseJson(WithoutHugeNumbers(body));
+  Result<Json> tame = json::ParseJson(WithoutHugeNumbers(body));
   return tame.ok() ? std::move(tame) : json.error().WithContext("the body is not JSON");
 }
 
@@ -167,7 +167,7 @@ std::string Members::Currency(const char* name, Need need) {
 }
 
 std::int64_t Members::Whole(const char* name, Need need, std::int64_t least, std::int64_t most) {
-  const auto* json = Find<dynamodb::JsonNumber>(name, need, "a whole number, without quotes");
+  const auto* json = Find<json::JsonNumber>(name, need, "a whole number, without quotes");
   if (json == nullptr) {
     return 0;
   }

@@ -32,8 +32,7 @@ void Feed(const std::string& text) {
   CheckRead(FromJson<Event>(text));
   CheckRead(ParseKey("key", text));
   CheckRead(ParseQuery("/?" + text, "a b"));
-  HF_CHECK(IsUtf8(ParseTraceparent(text)) && dynamodb::ParseJson(Quoted(text)).ok(),
-           "text stays text");
+  HF_CHECK(IsUtf8(ParseTraceparent(text)) && json::ParseJson(Quoted(text)).ok(), "text stays text");
 }
 
 }  // namespace

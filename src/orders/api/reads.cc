@@ -24,7 +24,7 @@ Error NoSuch(const std::string& what) {
 
 // Whatever became of the record, the answer stays JSON.
 Verbatim Stored(const std::string& text) {
-  return {dynamodb::ParseJson(text).ok() ? text : ""};
+  return {json::ParseJson(text).ok() ? text : ""};
 }
 
 Result<std::size_t> LimitOf(Call& call) {

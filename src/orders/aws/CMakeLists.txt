@@ -1,4 +1,4 @@
 holdfast_module(aws
   SOURCES command.cc credentials.cc profile.cc unsupported.cc
-  DEPS base fetch json net
+  DEPS base fetch json_reader net
   LIBS absl::time fmt::fmt)

@@ -11,7 +11,7 @@
 #include "common/base/text.h"
 #include "common/base/text_file.h"
 #include "common/fetch/fetch.h"
-#include "common/json/json.h"
+#include "common/json/reader/reader.h"
 #include "common/net/listen.h"
 #include "orders/aws/command.h"
 #include "orders/aws/profile.h"
@@ -61,13 +61,13 @@ Result<Credentials> OfDocument(const Result<std::string>& text, const char* toke
   if (!text.ok()) {
     return NoKeys(source + ": " + text.error().message);
   }
-  const Result<dynamodb::Json> json = dynamodb::ParseJson(*text);
-  const auto* object = json.ok() ? json->As<dynamodb::JsonObject>() : nullptr;
+  const Result<json::Json> json = json::ParseJson(*text);
+  const auto* object = json.ok() ? json->As<json::JsonObject>() : nullptr;
   if (object == nullptr) {
     return NoKeys(source + " gave no JSON object");
   }
   const auto member = [object](const char* name) {
-    const dynamodb::Json* value = object->Find(name);
+    const json::Json* value = object->Find(name);
     const auto* found = value == nullptr ? nullptr : value->As<std::string>();
     return found == nullptr ? std::string() : *found;
   };

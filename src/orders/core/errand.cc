@@ -35,7 +35,7 @@ std::string ConditionText(const Write& write) {
     } else {
       const auto* number = need.value.As<values::Decimal>();
       text += need.is == Need::Is::kEqual ? " = " : " >= ";
-      text += number != nullptr ? number->Text() : std::get<std::string>(need.value.data);
+      text += number != nullptr ? number->ToString() : std::get<std::string>(need.value.data);
     }
   }
   return text;

@@ -123,7 +123,7 @@ Result<std::unique_ptr<Backend>> OpenOnDisk(Loop& loop, const Config& config, bo
   }
   auto keyspace = keyspace::OpenRocksKeyspace(
       config.data_dir,
-      {.mostly_grows = true, .open_files_max = net::ReservedDescriptors() * 2 / 5});
+      {.append_mostly = true, .open_files_max = net::ReservedDescriptors() * 2 / 5});
   auto items = keyspace.ok() ? items::Store::Open(**keyspace) : keyspace.error();
   if (!items.ok()) {
     return items.error();

@@ -85,8 +85,7 @@ bool EndLastLine(int file, off_t size) {
   }
   tail.erase(0, tail.rfind('\n') + 1);
   constexpr std::string_view kBegin = R"({"id":")";
-  const bool torn =
-      tail.starts_with(kBegin.substr(0, tail.size())) && !dynamodb::ParseJson(tail).ok();
+  const bool torn = tail.starts_with(kBegin.substr(0, tail.size())) && !json::ParseJson(tail).ok();
   return torn ? ftruncate(file, size - std::ssize(tail)) == 0 : WriteAll(file, "\n");
 }
 

@@ -184,7 +184,7 @@ Answer AnswerOf(const WireReply& reply, bool of_a_write) {
             .text = reply.body};
   }
   Answer answer{.verdict = Verdict::kUnknown, .request_id = reply.request_id};
-  const Result<Json> json = dynamodb::ParseJson(reply.body);
+  const Result<Json> json = json::ParseJson(reply.body);
   if (!json.ok()) {
     answer.text = fmt::format("HTTP {} with a body that is not JSON", reply.status);
   } else if (reply.status == 200) {

@@ -125,7 +125,7 @@ const char* Describe(const Select& select, const std::string& prefix, JsonOut& o
 }  // namespace
 
 Verbatim RecordJson(const Record& record) {
-  dynamodb::JsonWriter out;
+  json::JsonWriter out;
   dynamodb::WriteItem(record, out);
   return {out.Take()};
 }

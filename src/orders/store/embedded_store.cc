@@ -25,7 +25,7 @@ expression::Condition TermOf(const Need& need) {
     return {expression::Exists{PathTo(need.name), false}};
   }
   const auto how = need.is == Need::Is::kEqual ? expression::Comparison::kEqual
-                                               : expression::Comparison::kAtLeast;
+                                               : expression::Comparison::kGreaterOrEqual;
   return {expression::Compare{how, {PathTo(need.name)}, {need.value}}};
 }
 
@@ -33,15 +33,15 @@ std::optional<expression::Condition> AllOf(const std::vector<Need>& needs) {
   if (needs.empty()) {
     return std::nullopt;
   }
-  expression::All all;
-  all.inner.reserve(needs.size());
+  expression::And all;
+  all.children.reserve(needs.size());
   for (const Need& need : needs) {
-    all.inner.push_back(TermOf(need));
+    all.children.push_back(TermOf(need));
   }
   return expression::Condition{std::move(all)};
 }
 
-void Charge(const items::Consumed& consumed, Answer& answer) {
+void Charge(const items::ConsumedCapacity& consumed, Answer& answer) {
   const Table table =
       *Named<Table>(std::string_view(consumed.table).substr(consumed.table.rfind('-') + 1));
   const auto add = [&](Index index, items::HalfUnits halves) {
@@ -49,18 +49,18 @@ void Charge(const items::Consumed& consumed, Answer& answer) {
       answer.capacity.push_back({table, index, consumed.writes, static_cast<double>(halves) / 2});
     }
   };
-  add(Index::kNone, consumed.of_table);
-  for (const auto& [index, halves] : consumed.of_global) {
+  add(Index::kNone, consumed.table_units);
+  for (const auto& [index, halves] : consumed.global_index_units) {
     add(Named<Index>(index).value_or(Index::kNone), halves);
   }
 }
 
-Answer OfRefusal(items::Refused&& refused) {
+Answer OfRefusal(items::Failure&& refused) {
   Answer answer{.verdict = Verdict::kRefused, .text = std::move(refused.message)};
-  if (refused.why == items::Refusal::kConditionFailed) {
+  if (refused.code == items::FailureCode::kConditionFailed) {
     answer.reasons = {Reason::kCondition};
-  } else if (refused.why == items::Refusal::kCanceled) {
-    for (const items::Reason& reason : refused.reasons) {
+  } else if (refused.code == items::FailureCode::kCanceled) {
+    for (const items::CancellationReason& reason : refused.reasons) {
       answer.reasons.push_back(reason.code == items::ReasonCode::kNone ? Reason::kNone
                                : reason.code == items::ReasonCode::kConditionFailed
                                    ? Reason::kCondition
@@ -72,14 +72,14 @@ Answer OfRefusal(items::Refused&& refused) {
     }
   } else {
     answer.verdict =
-        refused.why == items::Refusal::kStorage ? Verdict::kUnknown : Verdict::kRejected;
+        refused.code == items::FailureCode::kStorage ? Verdict::kUnknown : Verdict::kRejected;
   }
   return answer;
 }
 
 template <typename T, typename Fill>
-Answer Translated(items::Answer<T>&& given, const Fill& fill) {
-  if (auto* refused = std::get_if<items::Refused>(&given)) {
+Answer Translated(items::Outcome<T>&& given, const Fill& fill) {
+  if (auto* refused = std::get_if<items::Failure>(&given)) {
     return OfRefusal(std::move(*refused));
   }
   Answer answer;
@@ -112,10 +112,10 @@ Task<Answer> EmbeddedStore::Ask(const Question& question) {
 
 Task<WireReply> EmbeddedStore::Call(WireRequest request) {
   AwaitWriting();
-  dynamodb::Call call;
+  dynamodb::ApiRequest call;
   call.operation = std::move(request.operation);
   call.body = std::move(request.body);
-  dynamodb::Reply reply = protocol_.Answer(call, world_.Now());
+  dynamodb::ApiResponse reply = protocol_.Handle(call, world_.Now());
   floors_.clear();
   if (const Status committed = Commit(); !committed.ok()) {
     co_return WireReply{WireReply::kSilence, committed.error().message};
@@ -190,7 +190,7 @@ void EmbeddedStore::Settle(Batch& batch, const Status& committed) {
 }
 
 void EmbeddedStore::DoChores() {
-  const bool more = items_.DoChores(world_.Now(), kChoresAtOnce);
+  const bool more = items_.RunMaintenance(world_.Now(), kChoresAtOnce);
   chores_at_ = world_.Ticks() + (Commit().ok() && more ? Millis(50) : Seconds(10));
 }
 
@@ -223,9 +223,10 @@ items::Action EmbeddedStore::ActionOf(const Write& write) {
 
 Answer EmbeddedStore::Decide(const Question& question) {
   if (const auto* write = std::get_if<Write>(&question)) {
-    return Translated(
-        items_.Write(ActionOf(*write)),
-        [](const items::Written& written, Answer& answer) { Charge(written.consumed, answer); });
+    return Translated(items_.Write(ActionOf(*write)),
+                      [](const items::WriteResult& written, Answer& answer) {
+                        Charge(written.consumed, answer);
+                      });
   }
   const auto& writes = std::get<Transaction>(question);
   items::Transaction transaction;
@@ -233,10 +234,10 @@ Answer EmbeddedStore::Decide(const Question& question) {
   for (const Write& write : writes) {
     transaction.actions.push_back(ActionOf(write));
   }
-  return Translated(items_.Run(transaction, world_.Now()),
-                    [](const items::Transacted& done, Answer& answer) {
+  return Translated(items_.Transact(transaction, world_.Now()),
+                    [](const items::TransactionResult& done, Answer& answer) {
                       answer.capacity.reserve(2 * done.consumed.size());
-                      for (const items::Consumed& consumed : done.consumed) {
+                      for (const items::ConsumedCapacity& consumed : done.consumed) {
                         Charge(consumed, answer);
                       }
                     });
@@ -244,7 +245,7 @@ Answer EmbeddedStore::Decide(const Question& question) {
 
 Answer EmbeddedStore::Find(const Key& key) const {
   return Translated(items_.Read().Find(items::Get{NameOfTable(key.table), WithKey(key), true}),
-                    [](items::Found& found, Answer& answer) {
+                    [](items::GetResult& found, Answer& answer) {
                       Charge(found.consumed, answer);
                       if (found.item.has_value()) {
                         answer.records.push_back(std::move(*found.item));
@@ -260,7 +261,7 @@ Answer EmbeddedStore::Find(const Select& select) {
   });
 }
 
-items::Answer<items::Page> EmbeddedStore::FindPage(const Select& select) {
+items::Outcome<items::Page> EmbeddedStore::FindPage(const Select& select) {
   const std::string& table = NameOfTable(select.table);
   const auto after = select.after.empty() ? std::nullopt : std::optional(select.after);
   const auto limit = static_cast<std::uint32_t>(select.limit);
@@ -268,14 +269,14 @@ items::Answer<items::Page> EmbeddedStore::FindPage(const Select& select) {
     return items_.Read().Find(
         items::Scan{.table = table, .start_after = after, .limit = limit, .consistent = true});
   }
-  expression::All range{
+  expression::And range{
       {TermOf({PartitionOf(select.index), Need::Is::kEqual, values::String(select.partition)})}};
   const std::int64_t until = select.until.value_or(kNeverDue);
   std::int64_t* floor = nullptr;
   if (select.index == Index::kOpen) {
     floor = after.has_value() || shaken_ ? nullptr : &floors_[{select.table, select.partition}];
     const std::int64_t from = std::min(floor == nullptr ? 0 : *floor, until);
-    range.inner.push_back(
+    range.children.push_back(
         {expression::Between{{PathTo(kDue)}, {values::Number(from)}, {values::Number(until)}}});
   }
   auto found = items_.Read().Find(items::Query{.table = table,

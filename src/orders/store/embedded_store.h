@@ -54,7 +54,7 @@ class EmbeddedStore final : public Store, public Wire {
   Answer Decide(const Question& question);
   Answer Find(const Key& key) const;
   Answer Find(const Select& select);
-  items::Answer<items::Page> FindPage(const Select& select);
+  items::Outcome<items::Page> FindPage(const Select& select);
   void KeepDiskBusy(std::size_t writes_min);
   void AwaitWriting();
   Status Commit();

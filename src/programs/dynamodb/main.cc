@@ -11,7 +11,7 @@
 #include "common/base/escape.h"
 #include "common/http/http_server.h"
 #include "common/net/descriptors.h"
-#include "dynamodb/items/check.h"
+#include "dynamodb/items/consistency_check.h"
 #include "dynamodb/items/store.h"
 #include "dynamodb/keyspace/memory_keyspace.h"
 #include "dynamodb/keyspace/rocks_keyspace.h"
@@ -45,7 +45,7 @@ Result<std::unique_ptr<keyspace::Keyspace>> OpenKeyspace(const ProgramOptions& o
 }
 
 int Check(const keyspace::Keyspace& keyspace) {
-  const Result<items::Checked> checked = items::CheckAll(keyspace);
+  const Result<items::ConsistencyReport> checked = items::CheckConsistency(keyspace);
   if (!checked.ok()) {
     return Fail(checked.error());
   }
@@ -60,14 +60,16 @@ int Check(const keyspace::Keyspace& keyspace) {
 
 Backend BackendOf(keyspace::Keyspace& keyspace, items::Store& store, dynamodb::Service& service) {
   return {
-      .answer = [&](const dynamodb::Call& call, WallTime now,
-                    bool hold) { return service.Answer(call, now, hold); },
-      .finish = [&](std::uint64_t held, WallTime now) { return service.Finish(held, now); },
-      .reads_much = dynamodb::Service::ReadsMuch,
-      .about = [&](const dynamodb::Call& call) { return dynamodb::AboutOf(call, &store); },
+      .handle = [&](const dynamodb::ApiRequest& call, WallTime now,
+                    bool hold) { return service.Handle(call, now, hold); },
+      .finish_held = [&](std::uint64_t held,
+                         WallTime now) { return service.FinishHeld(held, now); },
+      .is_bulk_read = dynamodb::Service::IsBulkRead,
+      .find_targets =
+          [&](const dynamodb::ApiRequest& call) { return dynamodb::FindTargets(call, &store); },
       .has_changes = [&] { return store.has_changes(); },
       .commit = [&] { return store.Commit(); },
-      .do_chores = [&](WallTime now, int limit) { return store.DoChores(now, limit); },
+      .run_maintenance = [&](WallTime now, int limit) { return store.RunMaintenance(now, limit); },
       .clear = [&] { return store.Clear(); },
       .copy_to = [&](const std::string& folder) { return keyspace.CopyTo(folder); },
       .disk_bytes = [&] { return keyspace.DiskBytes(); },
@@ -99,8 +101,8 @@ int Serve(ProgramOptions&& options) {
     return Fail(listening.error());
   }
   server.StopOnSignals();
-  Front front(server, BackendOf(**keyspace, **store, service), Signatures(std::move(options.keys)),
-              std::move(options.faults),
+  Front front(server, BackendOf(**keyspace, **store, service),
+              SignatureVerifier(std::move(options.keys)), std::move(options.faults),
               {.log_requests = options.log_requests, .may_reset = options.may_reset});
   fmt::print("holdfast-dynamodb listening on http://{}\n", server.address());
   std::fflush(stdout);

@@ -45,7 +45,7 @@ cli::Object FieldsOf(const Json& json) {
 cli::Value ValueOf(const Json& json) {
   return std::visit(
       Overloaded{[](std::nullptr_t) { return cli::Value(""); },
-                 [](const dynamodb::JsonNumber& number) {
+                 [](const json::JsonNumber& number) {
                    const char* text = number.text.c_str();
                    return number.text.find('.') == std::string::npos
                               ? cli::Value(std::strtol(text, nullptr, 10))
@@ -102,7 +102,7 @@ int RunShow(const cli::Invocation& invocation, const ToolOptions& options, const
       options.subject.empty() ? InvalidArgument("id", "48 hexadecimal digits", "the id is empty")
                               : desk.Get("/v1/operations/" + fetch::Escaped(options.subject));
   const int code = Show(invocation, json);
-  const Result<Json> parsed = json.ok() ? dynamodb::ParseJson(*json) : json.error();
+  const Result<Json> parsed = json.ok() ? json::ParseJson(*json) : json.error();
   if (parsed.ok() &&
       invocation.format == cli::Format::kText) {  // a table shows no list within a row
     std::vector<AuditRow> evidence;
@@ -187,7 +187,7 @@ cli::Verb& WithAccess(cli::Verb& verb, Remote& service) {
 }  // namespace
 
 cli::Object ObjectOf(const std::string& json) {
-  const Result<Json> parsed = dynamodb::ParseJson(json);
+  const Result<Json> parsed = json::ParseJson(json);
   return parsed.ok() ? FieldsOf(*parsed) : cli::Object();
 }
 

@@ -1,6 +1,6 @@
 holdfast_module(observe
   SOURCES audit.cc hot_resources.cc metrics.cc request_meter.cc telemetry.cc
-  DEPS base core engine metrics proto tls
+  DEPS base core engine json metrics proto tls
   LIBS fmt::fmt absl::flat_hash_map
   TESTS audit_test.cc hot_resources_test.cc metrics_test.cc telemetry_test.cc
   TEST_LIBS nlohmann_json::nlohmann_json

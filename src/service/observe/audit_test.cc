@@ -213,6 +213,21 @@ TEST(AuditLineTest, EscapesWhatWouldBreakOrReorderALine) {
   EXPECT_EQ(nlohmann::json::parse(line)["owner"], record.owner);
 }
 
+TEST(AuditLineTest, KeepsItsStoredBytes) {
+  AuditRecord record;
+  record.at = WallTime(Millis(1'800'000'000'250));
+  record.index = 7;
+  record.verb = "ACQUIRE";
+  record.token = 9;
+  record.owner = "\b\t\n\f\r\x1f\"\\/\x7f\u00e4\xe2\x82";
+  EXPECT_EQ(AuditLine(record),
+            R"({"time":"2027-01-15T08:00:00.250Z","kind":"command","index":7,"verb":"ACQUIRE",)"
+            R"("token":"9","owner":"\u0008\u0009\u000a\u000c\u000d\u001f\"\\/\u007f)"
+            "\u00e4"
+            R"(\ufffd\ufffd"})"
+            "\n");
+}
+
 TEST_F(AuditTest, CountsWhatDidNotFit) {
   Open(false, 3);
   core::Batch batch;
