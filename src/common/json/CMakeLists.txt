@@ -1,5 +1,5 @@
+# The writer is separate from the reader, so that `holdfast` builds without simdjson.
 holdfast_module(json
-  SOURCES json.cc
+  SOURCES writer.cc
   DEPS base
-  LIBS fmt::fmt PkgConfig::simdjson
-  TESTS json_test.cc)
+  TESTS writer_test.cc)

@@ -1,4 +1,4 @@
-// Tags of tables, as requests bring them.
+// Parses and validates the table tags in a request.
 #pragma once
 
 #include <optional>
@@ -7,13 +7,13 @@
 #include <vector>
 
 #include "dynamodb/items/requests.h"
-#include "dynamodb/protocol/request_members.h"
+#include "dynamodb/protocol/member_reader.h"
 
 namespace holdfast::dynamodb {
 
 using Tags = std::vector<std::pair<std::string, std::string>>;
 
-Tags ReadTags(const Members& request);
-std::optional<items::Refused> CheckTags(const Tags& tags);
+Tags ReadTags(const MemberReader& request);
+std::optional<items::Failure> CheckTags(const Tags& tags);
 
 }  // namespace holdfast::dynamodb

@@ -20,7 +20,7 @@ struct ProgramOptions {
   bool may_reset = false;
   bool ignore_streams = false;
   std::vector<AccessKey> keys;
-  Faults faults;
+  FaultInjector faults;
 };
 
 // Parses the arguments of main() and returns what `run` returns. For --help, --version or a

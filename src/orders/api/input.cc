@@ -81,14 +81,14 @@ BodyReader MakeReader(Kind kind, const Json& json, Status& status) {
 
 Result<Json> ParseBody(std::string_view body) {
   body.remove_prefix(body.starts_with("\xef\xbb\xbf") ? 3 : 0);
-  Result<Json> json = dynamodb::ParseJson(body.empty() ? "{}" : body);
+  Result<Json> json = json::ParseJson(body.empty() ? "{}" : body);
   if (json.ok()) {
     return json;
   }
   if (!IsUtf8(body) || body.find('\0') != body.npos) {
     return InvalidArgument("body", "JSON in UTF-8", "the body has another encoding than UTF-8");
   }
-  Result<Json> sanitized = dynamodb::ParseJson(WithoutHugeNumbers(body));
+  Result<Json> sanitized = json::ParseJson(WithoutHugeNumbers(body));
   return sanitized.ok() ? std::move(sanitized) : json.error().WithContext("the body is not JSON");
 }
 
@@ -169,7 +169,7 @@ std::string BodyReader::ReadCurrency(const char* name, Presence presence) {
 
 std::int64_t BodyReader::ReadInteger(const char* name, Presence presence, std::int64_t min,
                                      std::int64_t max) {
-  const auto* json = Find<dynamodb::JsonNumber>(name, presence, "a whole number, without quotes");
+  const auto* json = Find<json::JsonNumber>(name, presence, "a whole number, without quotes");
   if (json == nullptr) {
     return 0;
   }

@@ -29,7 +29,7 @@ Error NoSuch(const std::string& what) {
 // Embeds stored JSON in a response. Damaged text is left out, so that the response stays valid
 // JSON.
 Verbatim EmbedStoredJson(const std::string& text) {
-  return {dynamodb::ParseJson(text).ok() ? text : ""};
+  return {json::ParseJson(text).ok() ? text : ""};
 }
 
 Result<std::size_t> ParseLimit(ApiCall& call) {

@@ -1,5 +1,5 @@
 holdfast_module(aws
   SOURCES command.cc credentials.cc profile.cc unsupported.cc
-  DEPS base fetch json net
+  DEPS base fetch json_reader net
   LIBS absl::time fmt::fmt
   TESTS profile_test.cc)

@@ -4,5 +4,6 @@ holdfast_module(orders
           json.cc mirror.cc open_index.cc operation_lookup.cc operation_runner.cc order_service.cc outbox.cc
           planner.cc poll_schedule.cc reconciler.cc records.cc retry_context.cc stock.cc store_client.cc
           store_outcome.cc unknown_outcome.cc
-  DEPS base json values
-  LIBS absl::time fmt::fmt)
+  DEPS base json json_reader values
+  LIBS absl::time fmt::fmt
+  TESTS json_test.cc)

@@ -25,7 +25,9 @@ std::string FormatCondition(const Write& write) {
       const auto* number = condition.value.As<values::Decimal>();
       const auto* string = condition.value.As<std::string>();
       text += condition.op == Condition::Op::kEqual ? " = " : " >= ";
-      text += number != nullptr ? number->Text() : string != nullptr ? *string : "(another type)";
+      text += number != nullptr   ? number->ToString()
+              : string != nullptr ? *string
+                                  : "(another type)";
     }
   }
   return text;

@@ -125,7 +125,7 @@ Result<std::unique_ptr<Backend>> OpenEmbedded(EventLoop& loop, const Config& con
   }
   auto keyspace = keyspace::OpenRocksKeyspace(
       config.data_dir,
-      {.mostly_grows = true, .open_files_max = net::ReservedDescriptors() * 2 / 5});
+      {.append_mostly = true, .open_files_max = net::ReservedDescriptors() * 2 / 5});
   auto items = keyspace.ok() ? items::Store::Open(**keyspace) : keyspace.error();
   if (!items.ok()) {
     return items.error();

@@ -131,7 +131,7 @@ const char* Encode(const PageQuery& query, const std::string& prefix, JsonOut& o
 }  // namespace
 
 Verbatim EncodeRecord(const Record& record) {
-  dynamodb::JsonWriter out;
+  json::JsonWriter out;
   dynamodb::WriteItem(record, out);
   return {out.Take()};
 }

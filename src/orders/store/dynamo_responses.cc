@@ -187,7 +187,7 @@ StoreResponse DecodeResponse(const DynamoResponse& reply, bool is_write) {
             .text = reply.body};
   }
   StoreResponse response{.status = StoreStatus::kUnknown, .request_id = reply.request_id};
-  const Result<Json> json = dynamodb::ParseJson(reply.body);
+  const Result<Json> json = json::ParseJson(reply.body);
   if (!json.ok()) {
     response.text = fmt::format("HTTP {} with a body that is not JSON", reply.status);
   } else if (reply.status == 200) {

@@ -30,7 +30,7 @@ expression::Condition ToExpression(const Condition& condition) {
     return {expression::Exists{PathTo(condition.name), false}};
   }
   const auto how = condition.op == Condition::Op::kEqual ? expression::Comparison::kEqual
-                                                         : expression::Comparison::kAtLeast;
+                                                         : expression::Comparison::kGreaterOrEqual;
   return {expression::Compare{how, {PathTo(condition.name)}, {condition.value}}};
 }
 
@@ -38,15 +38,15 @@ std::optional<expression::Condition> CombineConditions(const std::vector<Conditi
   if (conditions.empty()) {
     return std::nullopt;
   }
-  expression::All all;
-  all.inner.reserve(conditions.size());
+  expression::And all;
+  all.children.reserve(conditions.size());
   for (const Condition& condition : conditions) {
-    all.inner.push_back(ToExpression(condition));
+    all.children.push_back(ToExpression(condition));
   }
   return expression::Condition{std::move(all)};
 }
 
-void AddCapacity(const items::Consumed& consumed, StoreResponse& response) {
+void AddCapacity(const items::ConsumedCapacity& consumed, StoreResponse& response) {
   const Table table =
       *Named<Table>(std::string_view(consumed.table).substr(consumed.table.rfind('-') + 1));
   const auto add = [&](Index index, items::HalfUnits halves) {
@@ -54,18 +54,18 @@ void AddCapacity(const items::Consumed& consumed, StoreResponse& response) {
       response.capacity.push_back({table, index, consumed.writes, static_cast<double>(halves) / 2});
     }
   };
-  add(Index::kNone, consumed.of_table);
-  for (const auto& [index, halves] : consumed.of_global) {
+  add(Index::kNone, consumed.table_units);
+  for (const auto& [index, halves] : consumed.global_index_units) {
     add(Named<Index>(index).value_or(Index::kNone), halves);
   }
 }
 
-StoreResponse TranslateRefusal(items::Refused&& refused) {
+StoreResponse TranslateRefusal(items::Failure&& refused) {
   StoreResponse response{.status = StoreStatus::kRefused, .text = std::move(refused.message)};
-  if (refused.why == items::Refusal::kConditionFailed) {
+  if (refused.code == items::FailureCode::kConditionFailed) {
     response.reasons = {CancelReason::kCondition};
-  } else if (refused.why == items::Refusal::kCanceled) {
-    for (const items::Reason& reason : refused.reasons) {
+  } else if (refused.code == items::FailureCode::kCanceled) {
+    for (const items::CancellationReason& reason : refused.reasons) {
       response.reasons.push_back(reason.code == items::ReasonCode::kNone ? CancelReason::kNone
                                  : reason.code == items::ReasonCode::kConditionFailed
                                      ? CancelReason::kCondition
@@ -77,15 +77,15 @@ StoreResponse TranslateRefusal(items::Refused&& refused) {
       response.records.push_back(std::move(*guard));
     }
   } else {
-    response.status =
-        refused.why == items::Refusal::kStorage ? StoreStatus::kUnknown : StoreStatus::kRejected;
+    response.status = refused.code == items::FailureCode::kStorage ? StoreStatus::kUnknown
+                                                                   : StoreStatus::kRejected;
   }
   return response;
 }
 
 template <typename T, typename Fill>
-StoreResponse Translate(items::Answer<T>&& given, const Fill& fill) {
-  if (auto* refused = std::get_if<items::Refused>(&given)) {
+StoreResponse Translate(items::Outcome<T>&& given, const Fill& fill) {
+  if (auto* refused = std::get_if<items::Failure>(&given)) {
     return TranslateRefusal(std::move(*refused));
   }
   StoreResponse response;
@@ -119,10 +119,10 @@ Task<StoreResponse> EmbeddedStore::Send(const StoreRequest& request) {
 
 Task<DynamoResponse> EmbeddedStore::Call(DynamoRequest request) {
   WaitForCommit();
-  dynamodb::Call call;
+  dynamodb::ApiRequest call;
   call.operation = std::move(request.operation);
   call.body = std::move(request.body);
-  dynamodb::Reply reply = protocol_.Answer(call, env_.Now());
+  dynamodb::ApiResponse reply = protocol_.Handle(call, env_.Now());
   floors_.clear();
   if (const Status committed = Commit(); !committed.ok()) {
     co_return DynamoResponse{DynamoResponse::kNoResponse, committed.error().message};
@@ -201,7 +201,7 @@ void EmbeddedStore::CompleteBatch(Batch& batch, const Status& committed) {
 }
 
 void EmbeddedStore::RunMaintenance() {
-  const bool more = items_.DoChores(env_.Now(), kMaintenanceSteps);
+  const bool more = items_.RunMaintenance(env_.Now(), kMaintenanceSteps);
   maintenance_at_ = env_.MonotonicNow() + (Commit().ok() && more ? Millis(50) : Seconds(10));
 }
 
@@ -238,7 +238,7 @@ items::Action EmbeddedStore::ToAction(const Write& write) {
 StoreResponse EmbeddedStore::ApplyWrites(const StoreRequest& request) {
   if (const auto* write = std::get_if<Write>(&request)) {
     return Translate(items_.Write(ToAction(*write)),
-                     [](const items::Written& written, StoreResponse& response) {
+                     [](const items::WriteResult& written, StoreResponse& response) {
                        AddCapacity(written.consumed, response);
                      });
   }
@@ -248,10 +248,10 @@ StoreResponse EmbeddedStore::ApplyWrites(const StoreRequest& request) {
   for (const Write& write : writes) {
     transaction.actions.push_back(ToAction(write));
   }
-  return Translate(items_.Run(transaction, env_.Now()),
-                   [](const items::Transacted& done, StoreResponse& response) {
+  return Translate(items_.Transact(transaction, env_.Now()),
+                   [](const items::TransactionResult& done, StoreResponse& response) {
                      response.capacity.reserve(2 * done.consumed.size());
-                     for (const items::Consumed& consumed : done.consumed) {
+                     for (const items::ConsumedCapacity& consumed : done.consumed) {
                        AddCapacity(consumed, response);
                      }
                    });
@@ -259,7 +259,7 @@ StoreResponse EmbeddedStore::ApplyWrites(const StoreRequest& request) {
 
 StoreResponse EmbeddedStore::Find(const Key& key) const {
   return Translate(items_.Read().Find(items::Get{GetTableName(key.table), WithKey(key), true}),
-                   [](items::Found& found, StoreResponse& response) {
+                   [](items::GetResult& found, StoreResponse& response) {
                      AddCapacity(found.consumed, response);
                      if (found.item.has_value()) {
                        response.records.push_back(std::move(*found.item));
@@ -275,7 +275,7 @@ StoreResponse EmbeddedStore::Find(const PageQuery& query) {
   });
 }
 
-items::Answer<items::Page> EmbeddedStore::FindPage(const PageQuery& query) {
+items::Outcome<items::Page> EmbeddedStore::FindPage(const PageQuery& query) {
   const std::string& table = GetTableName(query.table);
   const auto after = query.after.empty() ? std::nullopt : std::optional(query.after);
   const auto limit = static_cast<std::uint32_t>(query.limit);
@@ -283,7 +283,7 @@ items::Answer<items::Page> EmbeddedStore::FindPage(const PageQuery& query) {
     return items_.Read().Find(
         items::Scan{.table = table, .start_after = after, .limit = limit, .consistent = true});
   }
-  expression::All range{{ToExpression(
+  expression::And range{{ToExpression(
       {PartitionKeyName(query.index), Condition::Op::kEqual, values::String(query.partition)})}};
   const std::int64_t until = query.until.value_or(kNeverDue);
   std::int64_t* floor = nullptr;
@@ -291,7 +291,7 @@ items::Answer<items::Page> EmbeddedStore::FindPage(const PageQuery& query) {
     floor =
         after.has_value() || commit_failed_ ? nullptr : &floors_[{query.table, query.partition}];
     const std::int64_t from = std::min(floor == nullptr ? 0 : *floor, until);
-    range.inner.push_back(
+    range.children.push_back(
         {expression::Between{{PathTo(kDue)}, {values::Number(from)}, {values::Number(until)}}});
   }
   auto found = items_.Read().Find(items::Query{.table = table,

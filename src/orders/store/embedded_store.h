@@ -58,7 +58,7 @@ class EmbeddedStore final : public Store, public DynamoTransport {
   StoreResponse ApplyWrites(const StoreRequest& request);
   StoreResponse Find(const Key& key) const;
   StoreResponse Find(const PageQuery& query);
-  items::Answer<items::Page> FindPage(const PageQuery& query);
+  items::Outcome<items::Page> FindPage(const PageQuery& query);
   void MaybeStartCommit(std::size_t writes_min);
   void WaitForCommit();
   Status Commit();

@@ -47,7 +47,7 @@ cli::Object ToFields(const Json& json) {
 cli::Value ToValue(const Json& json) {
   return std::visit(
       Overloaded{[](std::nullptr_t) { return cli::Value(""); },
-                 [](const dynamodb::JsonNumber& number) {
+                 [](const json::JsonNumber& number) {
                    const char* text = number.text.c_str();
                    return number.text.find('.') == std::string::npos
                               ? cli::Value(std::strtol(text, nullptr, 10))
@@ -106,7 +106,7 @@ int RunShow(const cli::Invocation& invocation, const AdminOptions& options,
       options.subject.empty() ? InvalidArgument("id", "48 hexadecimal digits", "the id is empty")
                               : client.Get("/v1/operations/" + fetch::Escaped(options.subject));
   const int code = Show(invocation, json);
-  const Result<Json> parsed = json.ok() ? dynamodb::ParseJson(*json) : json.error();
+  const Result<Json> parsed = json.ok() ? json::ParseJson(*json) : json.error();
   // A table cannot show a list inside a row, so the attempts get a table of their own.
   if (parsed.ok() && invocation.format == cli::Format::kText) {
     std::vector<AuditRow> evidence;
@@ -195,7 +195,7 @@ cli::Verb& AddAccessFlags(cli::Verb& command, Remote& service) {
 }  // namespace
 
 cli::Object ObjectOf(const std::string& json) {
-  const Result<Json> parsed = dynamodb::ParseJson(json);
+  const Result<Json> parsed = json::ParseJson(json);
   return parsed.ok() ? ToFields(*parsed) : cli::Object();
 }
 

@@ -1,0 +1,118 @@
+// Converts the output of simdjson into the tree of reader.h.
+#include "common/json/reader/reader.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <simdjson.h>
+
+#include "common/base/overloaded.h"
+
+namespace holdfast::json {
+namespace {
+
+constexpr std::size_t kRetainedBytes = std::size_t{64} * 1024;
+
+Json ToTree(const simdjson::dom::element& element);
+
+Json ToTree(const simdjson::dom::array& array) {
+  JsonArray members;
+  members.reserve(array.size());
+  for (const simdjson::dom::element member : array) {
+    members.push_back(ToTree(member));
+  }
+  return {std::move(members)};
+}
+
+Json ToTree(const simdjson::dom::object& object) {
+  JsonObject tree;
+  tree.members.reserve(object.size());
+  for (const simdjson::dom::key_value_pair member : object) {
+    tree.members.push_back({std::string(member.key), ToTree(member.value)});
+  }
+  return {std::move(tree)};
+}
+
+// Appends ".0" if necessary, so that the caller can tell that the input was not an integer.
+std::string FormatDouble(double number) {
+  std::string text = fmt::format("{}", number);
+  return text.find_first_of(".e") == std::string::npos ? text + ".0" : text;
+}
+
+// Recursion is bounded, since the parser has bounded the depth.
+Json ToTree(const simdjson::dom::element& element) {
+  switch (element.type()) {
+    case simdjson::dom::element_type::ARRAY:
+      return ToTree(simdjson::dom::array(element));
+    case simdjson::dom::element_type::OBJECT:
+      return ToTree(simdjson::dom::object(element));
+    case simdjson::dom::element_type::STRING:
+      return {std::string(std::string_view(element))};
+    case simdjson::dom::element_type::INT64:
+      return {JsonNumber{std::to_string(std::int64_t(element))}};
+    case simdjson::dom::element_type::UINT64:
+      return {JsonNumber{std::to_string(std::uint64_t(element))}};
+    case simdjson::dom::element_type::DOUBLE:
+      return {JsonNumber{FormatDouble(double(element))}};
+    case simdjson::dom::element_type::BOOL:
+      return {bool(element)};
+    case simdjson::dom::element_type::NULL_VALUE:
+      break;
+  }
+  return {nullptr};
+}
+
+}  // namespace
+
+const Json* JsonObject::Find(std::string_view name) const {
+  const auto found = std::find_if(members.rbegin(), members.rend(),
+                                  [name](const JsonMember& member) { return member.name == name; });
+  return found == members.rend() ? nullptr : &found->value;
+}
+
+Result<Json> ParseJson(std::string_view text) {
+  // The parser keeps its buffers between calls, unless a large text has enlarged them.
+  thread_local simdjson::dom::parser parser;
+  if (text.size() > kRetainedBytes || parser.capacity() > kRetainedBytes) {
+    parser = simdjson::dom::parser();
+  }
+  simdjson::error_code error = simdjson::SUCCESS;
+  if (parser.capacity() < text.size() || parser.max_depth() != kJsonDepthMax) {
+    error = parser.allocate(std::max(text.size(), kRetainedBytes), kJsonDepthMax);
+  }
+  simdjson::dom::element root;
+  if (error == simdjson::SUCCESS) {
+    error = parser.parse(text.data(), text.size()).get(root);
+  }
+  if (error != simdjson::SUCCESS) {
+    return InvalidArgument("body", "JSON", simdjson::error_message(error));
+  }
+  return ToTree(root);
+}
+
+void WriteJson(const Json& value, JsonWriter& out) {
+  std::visit(Overloaded{
+                 [&out](std::nullptr_t) { out.Null(); },
+                 [&out](bool flag) { out.Bool(flag); },
+                 [&out](const JsonNumber& number) { out.Raw(number.text); },
+                 [&out](const std::string& text) { out.String(text); },
+                 [&out](const JsonArray& array) {
+                   out.BeginArray();
+                   for (const Json& member : array) {
+                     WriteJson(member, out);
+                   }
+                   out.EndArray();
+                 },
+                 [&out](const JsonObject& object) {
+                   out.BeginObject();
+                   for (const JsonMember& member : object.members) {
+                     out.Name(member.name);
+                     WriteJson(member.value, out);
+                   }
+                   out.EndObject();
+                 },
+             },
+             value.data);
+}
+
+}  // namespace holdfast::json
