@@ -3,7 +3,7 @@
 #include <string>
 
 #include "programs/holdfast/verbs.h"
-#include "tools/demo/demo_run.h"
+#include "tools/demo/demo_runner.h"
 #include "tools/demo/quota/quota_demo.h"
 
 namespace holdfast::cli {

@@ -9,9 +9,9 @@
 #include "orders/core/books.h"
 #include "programs/orders/verbs.h"
 #include "tools/demo/demo_report.h"
-#include "tools/demo/orders/demo_crowd.h"
-#include "tools/demo/orders/demo_plot.h"
-#include "tools/demo/orders/stage.h"
+#include "tools/demo/orders/orders_clients.h"
+#include "tools/demo/orders/orders_plot.h"
+#include "tools/demo/orders/orders_fixture.h"
 
 namespace holdfast::orders {
 namespace {

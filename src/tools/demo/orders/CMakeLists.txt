@@ -1,4 +1,4 @@
 holdfast_module(demo_orders
-  SOURCES demo_crowd.cc demo_plot.cc stage.cc
+  SOURCES orders_clients.cc orders_plot.cc orders_fixture.cc
   DEPS cmdline load orders orders_server plot process
   LIBS fmt::fmt)

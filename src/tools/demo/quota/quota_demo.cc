@@ -20,7 +20,7 @@
 #include "common/process/program_path.h"
 #include "tools/demo/locks/demo.h"
 #include "tools/demo/lossy_proxy.h"
-#include "tools/demo/quota/quota_claims.h"
+#include "tools/demo/quota/quota_assertions.h"
 #include "tools/demo/quota/quota_load.h"
 
 namespace holdfast::cli {

@@ -1,5 +1,5 @@
 holdfast_module(demo_regions
-  SOURCES exchange_plot.cc exchange_record.cc region_demo.cc region_stage.cc traders.cc
+  SOURCES region_plot.cc region_record.cc region_demo.cc region_fixture.cc region_clients.cc
   DEPS base client cmdline demo plot process
   LIBS fmt::fmt
-  TESTS exchange_record_test.cc)
+  TESTS region_record_test.cc)

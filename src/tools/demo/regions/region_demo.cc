@@ -9,8 +9,8 @@
 #include <fmt/format.h>
 
 #include "common/base/errors.h"
-#include "tools/demo/demo_run.h"
-#include "tools/demo/regions/traders.h"
+#include "tools/demo/demo_runner.h"
+#include "tools/demo/regions/region_clients.h"
 
 namespace holdfast::cli {
 namespace {

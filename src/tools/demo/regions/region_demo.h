@@ -2,7 +2,7 @@
 #pragma once
 
 #include "common/cmdline/command_line.h"
-#include "tools/demo/demo_run.h"
+#include "tools/demo/demo_runner.h"
 
 namespace holdfast::cli {
 

@@ -1,4 +1,4 @@
-#include "tools/demo/orders/demo_crowd.h"
+#include "tools/demo/orders/orders_clients.h"
 
 #include <fmt/core.h>
 

@@ -1,4 +1,4 @@
-#include "tools/demo/demo_run.h"
+#include "tools/demo/demo_runner.h"
 
 #include <cstdlib>
 #include <filesystem>

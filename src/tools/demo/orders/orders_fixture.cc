@@ -1,4 +1,4 @@
-#include "tools/demo/orders/stage.h"
+#include "tools/demo/orders/orders_fixture.h"
 
 #include <atomic>
 #include <csignal>

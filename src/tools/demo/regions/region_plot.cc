@@ -4,8 +4,8 @@
 #include <fmt/format.h>
 
 #include "common/plot/svg.h"
-#include "tools/demo/regions/exchange_record.h"
-#include "tools/demo/regions/region_stage.h"
+#include "tools/demo/regions/region_record.h"
+#include "tools/demo/regions/region_fixture.h"
 
 namespace holdfast::cli {
 namespace {

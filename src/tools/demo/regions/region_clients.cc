@@ -1,4 +1,4 @@
-#include "tools/demo/regions/traders.h"
+#include "tools/demo/regions/region_clients.h"
 
 #include <algorithm>
 #include <string>

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "common/process/local_server.h"
-#include "tools/demo/wan.h"
+#include "tools/demo/fault_proxy.h"
 
 namespace holdfast::cli {
 

@@ -1,4 +1,4 @@
-#include "tools/demo/orders/demo_plot.h"
+#include "tools/demo/orders/orders_plot.h"
 
 #include <algorithm>
 #include <cmath>

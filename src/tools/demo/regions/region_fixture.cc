@@ -1,4 +1,4 @@
-#include "tools/demo/regions/region_stage.h"
+#include "tools/demo/regions/region_fixture.h"
 
 #include <csignal>
 #include <filesystem>

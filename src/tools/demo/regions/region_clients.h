@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "holdfast/client.h"
-#include "tools/demo/regions/exchange_record.h"
-#include "tools/demo/regions/region_stage.h"
+#include "tools/demo/regions/region_record.h"
+#include "tools/demo/regions/region_fixture.h"
 
 namespace holdfast::cli {
 

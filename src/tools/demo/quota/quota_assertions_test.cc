@@ -1,4 +1,4 @@
-#include "tools/demo/quota/quota_claims.h"
+#include "tools/demo/quota/quota_assertions.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

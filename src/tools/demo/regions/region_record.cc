@@ -1,9 +1,9 @@
-#include "tools/demo/regions/exchange_record.h"
+#include "tools/demo/regions/region_record.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "tools/demo/regions/region_stage.h"
+#include "tools/demo/regions/region_fixture.h"
 
 namespace holdfast::cli {
 namespace {

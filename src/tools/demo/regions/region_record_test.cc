@@ -1,4 +1,4 @@
-#include "tools/demo/regions/exchange_record.h"
+#include "tools/demo/regions/region_record.h"
 
 #include <gtest/gtest.h>
 

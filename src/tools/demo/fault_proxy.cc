@@ -1,4 +1,4 @@
-#include "tools/demo/wan.h"
+#include "tools/demo/fault_proxy.h"
 
 #include <algorithm>
 #include <cerrno>
