@@ -1,4 +1,5 @@
 holdfast_module(plot
-  SOURCES svg.cc
+  SOURCES axis.cc chart.cc svg.cc
+  DEPS base
   LIBS fmt::fmt
-  TESTS svg_test.cc)
+  TESTS chart_test.cc)

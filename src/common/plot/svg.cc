@@ -1,14 +1,14 @@
 #include "common/plot/svg.h"
 
 #include <algorithm>
-#include <cmath>
 
 #include <fmt/core.h>
 
 namespace holdfast::plot {
 namespace {
 
-std::string Escaped(std::string_view text) {
+// XML allows no control characters, so they become question marks.
+std::string EscapeXml(std::string_view text) {
   std::string out;
   for (const char c : text) {
     switch (c) {
@@ -39,34 +39,28 @@ Svg::Svg(double width, double height, int font_size)
                        "<rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n",
                        width, height, font_size)) {}
 
-void Svg::Line(double x1, double y1, double x2, double y2, std::string_view style) {
+void Svg::DrawLine(double x1, double y1, double x2, double y2, std::string_view attributes) {
   svg_ += fmt::format("<line x1=\"{:.1f}\" y1=\"{:.1f}\" x2=\"{:.1f}\" y2=\"{:.1f}\" {}/>\n", x1,
-                      y1, x2, y2, style);
+                      y1, x2, y2, attributes);
 }
 
-void Svg::Box(double x, double y, double width, double height, std::string_view style) {
+void Svg::DrawRectangle(double x, double y, double width, double height,
+                        std::string_view attributes) {
   svg_ += fmt::format("<rect x=\"{:.1f}\" y=\"{:.1f}\" width=\"{:.1f}\" height=\"{:.1f}\" {}/>\n",
-                      x, y, std::max(width, 1.0), height, style);
+                      x, y, std::max(width, 1.0), height, attributes);
 }
 
-void Svg::Path(std::string_view moves, std::string_view style) {
-  svg_ += fmt::format("<path d=\"{}\" {}/>\n", moves, style);
+void Svg::DrawPath(std::string_view commands, std::string_view attributes) {
+  svg_ += fmt::format("<path d=\"{}\" {}/>\n", commands, attributes);
 }
 
-void Svg::Text(double x, double y, const char* anchor, const char* color, std::string_view text) {
-  svg_ += fmt::format("<text x=\"{:.1f}\" y=\"{:.1f}\" text-anchor=\"{}\" fill=\"{}\">{}</text>\n",
-                      x, y, anchor, color, Escaped(text));
-}
-
-double RoundStep(double length, int steps_most) {
-  const double least = length / steps_most;
-  const double power = std::pow(10, std::floor(std::log10(least)));
-  for (const double step : {1.0, 2.0, 5.0}) {
-    if (step * power >= least) {
-      return step * power;
-    }
+void Svg::DrawText(double x, double y, const char* anchor, const char* color,
+                   std::string_view text) {
+  if (text.empty()) {
+    return;
   }
-  return 10 * power;
+  svg_ += fmt::format("<text x=\"{:.1f}\" y=\"{:.1f}\" text-anchor=\"{}\" fill=\"{}\">{}</text>\n",
+                      x, y, anchor, color, EscapeXml(text));
 }
 
 }  // namespace holdfast::plot

@@ -1,5 +1,5 @@
-// Pictures as SVG on a white ground: what all plots of the programs are drawn with. Places are
-// pixels from the upper left corner.
+// Writes an SVG image with a white background. This is the drawing layer below chart.h.
+// Coordinates are pixels from the upper left corner.
 #pragma once
 
 #include <string>
@@ -7,25 +7,26 @@
 
 namespace holdfast::plot {
 
+// The `attributes` of these methods are copied verbatim, for example stroke="#ddd". They must not
+// contain user input.
 class Svg {
  public:
   Svg(double width, double height, int font_size);
 
-  // `style`: attributes such as stroke="#ddd".
-  void Line(double x1, double y1, double x2, double y2, std::string_view style);
-  void Box(double x, double y, double width, double height, std::string_view style);
-  // `moves`: the d of an SVG path.
-  void Path(std::string_view moves, std::string_view style);
-  // Any text. `anchor`: which end of it is at x: start, middle or end.
-  void Text(double x, double y, const char* anchor, const char* color, std::string_view text);
+  void DrawLine(double x1, double y1, double x2, double y2, std::string_view attributes);
+  // The rectangle is at least one pixel wide, so that a short interval stays visible.
+  void DrawRectangle(double x, double y, double width, double height, std::string_view attributes);
+  // `commands` is the `d` attribute of an SVG path.
+  void DrawPath(std::string_view commands, std::string_view attributes);
+  // `text` is escaped, so it may be any UTF-8. `anchor` is "start", "middle" or "end", and says
+  // which part of the text lies at `x`.
+  void DrawText(double x, double y, const char* anchor, const char* color, std::string_view text);
 
+  // Returns the complete document.
   std::string Finish() const { return svg_ + "</svg>\n"; }
 
  private:
   std::string svg_;
 };
-
-// The least of 1, 2 and 5 times a power of ten that parts `length` into at most so many steps.
-double RoundStep(double length, int steps_most);
 
 }  // namespace holdfast::plot
