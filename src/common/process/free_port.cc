@@ -18,11 +18,11 @@
 namespace holdfast::bench {
 namespace {
 
-constexpr std::size_t kClaimsMax = 256;
+constexpr std::size_t kMaxReservations = 256;
 
-// The descriptor; -1 if the address is taken.
+// Returns a socket that is bound to the address, or -1 if the address is taken.
 template <typename Address>
-int BoundTo(int family, const Address& address, std::size_t size) {
+int BindSocket(int family, const Address& address, std::size_t size) {
   const int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd >= 0 &&
       bind(fd, reinterpret_cast<const sockaddr*>(&address), static_cast<socklen_t>(size)) != 0) {
@@ -32,12 +32,13 @@ int BoundTo(int family, const Address& address, std::size_t size) {
   return fd;
 }
 
-int Claim(int port) {
+int Reserve(int port) {
   const std::string name = "holdfast-port-" + std::to_string(port);
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
-  name.copy(&address.sun_path[1], name.size());  // behind a zero: abstract, see unix(7)
-  return BoundTo(AF_UNIX, address, offsetof(sockaddr_un, sun_path) + 1 + name.size());
+  // A leading zero byte makes the name abstract. See unix(7).
+  name.copy(&address.sun_path[1], name.size());
+  return BindSocket(AF_UNIX, address, offsetof(sockaddr_un, sun_path) + 1 + name.size());
 }
 
 sockaddr_in OnLoopback(int port) {
@@ -50,18 +51,18 @@ sockaddr_in OnLoopback(int port) {
 
 bool CanBind(int port) {
   const sockaddr_in address = OnLoopback(port);
-  const int fd = BoundTo(AF_INET, address, sizeof address);
+  const int fd = BindSocket(AF_INET, address, sizeof address);
   return fd >= 0 && close(fd) == 0;
 }
 
-void Keep(int claim) {
+void KeepReservation(int reservation) {
   static std::mutex mutex;
-  static std::deque<int> claims;
+  static std::deque<int> reservations;
   const std::lock_guard lock(mutex);
-  claims.push_back(claim);
-  if (claims.size() > kClaimsMax) {
-    close(claims.front());
-    claims.pop_front();
+  reservations.push_back(reservation);
+  if (reservations.size() > kMaxReservations) {
+    close(reservations.front());
+    reservations.pop_front();
   }
 }
 
@@ -72,12 +73,12 @@ Result<int> FreePort() {
   std::uniform_int_distribution<int> any(20'000, 32'000);
   for (int attempt = 0; attempt < 200; ++attempt) {
     const int port = any(seed);
-    if (const int claim = Claim(port); claim >= 0) {
+    if (const int reservation = Reserve(port); reservation >= 0) {
       if (CanBind(port)) {
-        Keep(claim);
+        KeepReservation(reservation);
         return port;
       }
-      close(claim);
+      close(reservation);
     }
   }
   return UnavailableError("no free port between 20000 and 32000");

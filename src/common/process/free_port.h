@@ -1,4 +1,4 @@
-// Ports for servers that a demonstration, a measurement or a test starts on loopback.
+// Finds ports for the servers that a demo, a benchmark or a test starts on loopback.
 #pragma once
 
 #include <vector>
@@ -7,16 +7,17 @@
 
 namespace holdfast::bench {
 
-// A port on which nothing listens, below the range that the kernel gives to clients. Thread-safe.
+// Returns a port on which nothing listens, below the range that the kernel gives to clients. It is
+// thread-safe.
 //
-// It is free only until its server has started, and again whenever that is killed, so it is
-// claimed: this process binds the abstract Unix socket `holdfast-port-N`, and keeps its newest 256
-// claims until it ends. A program that knows nothing of claims can still take the port; the server
-// then fails to start, clearly.
+// Nothing is bound to the port until its server has started, or while that server is killed. To
+// keep other callers from picking it then, this process reserves it by binding the abstract Unix
+// socket `holdfast-port-N`. It keeps its newest 256 reservations until it ends. A program that does
+// not follow this convention can still take the port, and the server then fails to start.
 Result<int> FreePort();
 Result<std::vector<int>> FreePorts(int count);
 
-// Whether a connection to this port of loopback is accepted.
+// Returns whether a connection to this loopback port is accepted.
 bool Listens(int port);
 
 }  // namespace holdfast::bench

@@ -1,3 +1,4 @@
+// Tests that a reserved port is not handed out twice.
 #include "common/process/free_port.h"
 
 #include <set>
@@ -8,7 +9,7 @@
 namespace holdfast::bench {
 namespace {
 
-// Drawn at random from 12,001, two of 250 would be the same in 92 of 100 runs.
+// Without reservations, 250 random ports out of 12,001 would have a duplicate in 92 % of the runs.
 TEST(FreePort, IsNotGivenAgainThoughNothingListensYet) {
   for (int round = 0; round < 4; ++round) {
     const std::vector<int> ports = FreePorts(250).value();

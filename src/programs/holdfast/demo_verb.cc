@@ -1,18 +1,15 @@
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <string>
-#include <utility>
 
 #include "programs/holdfast/verbs.h"
-#include "tools/demo/demo_report.h"
+#include "tools/demo/demo_runner.h"
+#include "tools/demo/holdfast_server.h"
 #include "tools/demo/locks/demo.h"
 
 namespace holdfast::cli {
 namespace {
-
-struct DemoOptions {
-  std::string json;
-};
 
 // HOLDFAST_ENDPOINTS is not enough: whoever has it set to a real service wants to see the
 // demonstration, not to run it there.
@@ -22,46 +19,25 @@ bool NamesEndpoints(const Invocation& invocation) {
   });
 }
 
-int Refuse(const Invocation& invocation, const Error& error) {
-  PrintError(invocation.format, error);
-  return ExitCodeOf(error);
-}
-
-int RunDemo(const Invocation& invocation, const DemoOptions& options) {
-  std::unique_ptr<DemoServer> server;
-  Connection connection = invocation.connection;
-  if (!NamesEndpoints(invocation)) {
-    auto started = DemoServer::Start();
-    if (!started.ok()) {
-      return Refuse(invocation, started.error());
-    }
-    server = std::move(*started);
-    connection = Connection{};
-    connection.endpoints = {server->address()};
+Status RunScenes(const Invocation& invocation, demo::DemoReport& report,
+                 const std::stop_token& stop) {
+  if (NamesEndpoints(invocation)) {
+    return demo::Demo(invocation.connection, nullptr, report).Run(stop);
   }
-  DemoReport report(invocation.format == Format::kText);
-  const Status status = Demo(connection, server.get(), report).Run();
-  if (!status.ok()) {
-    return Refuse(invocation, status.error());
+  const auto fixture = demo::Fixture::Create();
+  const auto server = fixture.ok() ? demo::StartHoldfastServer(**fixture) : fixture.error();
+  if (!server.ok()) {
+    return server.error();
   }
-  if (invocation.format == Format::kJson) {
-    Print(Format::kJson, report.ToObject());
-  } else {
-    report.PrintSummary();
-  }
-  if (!options.json.empty()) {
-    const Status written = WriteFile(options.json, ToJson(report.ToObject()) + "\n");
-    if (!written.ok()) {
-      return Refuse(invocation, written.error());
-    }
-  }
-  return report.failed() == 0 ? kDone : kFailed;
+  Connection connection;
+  connection.endpoints = {(*server)->address()};
+  return demo::Demo(connection, *server, report).Run(stop);
 }
 
 }  // namespace
 
 void AddDemoVerb(CommandLine& line) {
-  auto options = std::make_shared<DemoOptions>();
+  auto options = std::make_shared<demo::OutputFiles>();
   line.OnService(
           "demo", "Service",
           "Show what Holdfast guarantees, in about ten seconds: a paused holder is fenced "
@@ -72,7 +48,9 @@ void AddDemoVerb(CommandLine& line) {
       .Path("--json", options->json, "Write the timeline to this file as JSON")
       .Example("holdfast demo")
       .Exits({kFailed})
-      .Run([options](const Invocation& invocation) { return RunDemo(invocation, *options); });
+      .Run([options](const Invocation& invocation) {
+        return demo::RunDemo(invocation, *options, {.run = std::bind_front(RunScenes, invocation)});
+      });
 }
 
 }  // namespace holdfast::cli

@@ -7,7 +7,7 @@
 namespace holdfast::cli {
 
 void AddRegionDemoVerb(CommandLine& line) {
-  auto files = std::make_shared<DemoFiles>();
+  auto files = std::make_shared<demo::OutputFiles>(demo::OutputFiles{.check_first = true});
   line.Local(
           "region demo", "",
           "Show in about a minute how two regions keep one leader for each asset, while the cable "
@@ -17,7 +17,9 @@ void AddRegionDemoVerb(CommandLine& line) {
       .Path("--plot", files->plot, "Write latency and ownership over time to this file as SVG")
       .Example("holdfast region demo --plot regions.svg")
       .Exits({kFailed})
-      .Run([files](const Invocation& invocation) { return RunRegionDemo(invocation, *files); });
+      .Run([files](const Invocation& invocation) {
+        return demo::RunRegionDemo(invocation, *files);
+      });
 }
 
 }  // namespace holdfast::cli

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 namespace {
 
 constexpr const char* kHolds = "\u2713";
@@ -20,15 +20,15 @@ Duration DemoReport::Elapsed() const {
 void DemoReport::Add(const std::string& actor, const std::string& text, const char* mark) {
   const std::int64_t at = ToMillis(Elapsed());
   if (live_) {
-    PrintRaw(fmt::format("{:>3}.{:02} s  {} {:<{}} {}\n", at / 1000, at % 1000 / 10, mark, actor,
-                         actor_width_, text));
+    cli::PrintRaw(fmt::format("{:>3}.{:02} s  {} {:<{}} {}\n", at / 1000, at % 1000 / 10, mark,
+                              actor, actor_width_, text));
   }
   timeline_.push_back({{"at_ms", at}, {"actor", actor}, {"text", text}});
 }
 
 void DemoReport::Scene(const std::string& title) {
   if (live_) {
-    PrintRaw("\n" + title + "\n");
+    cli::PrintRaw("\n" + title + "\n");
   }
   timeline_.push_back({{"at_ms", ToMillis(Elapsed())}, {"scene", title}});
 }
@@ -46,13 +46,13 @@ bool DemoReport::Check(bool holds, const std::string& actor, const std::string& 
 }
 
 void DemoReport::PrintSummary() const {
-  PrintRaw(
-      failed_ == 0
-          ? fmt::format("\nAll {} assertions hold, in {}.\n", assertions_, ShowDuration(Elapsed()))
-          : fmt::format("\n{} of {} assertions DO NOT hold.\n", failed_, assertions_));
+  cli::PrintRaw(failed_ == 0
+                    ? fmt::format("\nAll {} assertions hold, in {}.\n", assertions_,
+                                  cli::ShowDuration(Elapsed()))
+                    : fmt::format("\n{} of {} assertions DO NOT hold.\n", failed_, assertions_));
 }
 
-Object DemoReport::ToObject() const {
+cli::Object DemoReport::ToObject() const {
   return {{"passed", failed_ == 0},
           {"assertions", assertions_},
           {"failed", failed_},
@@ -60,4 +60,4 @@ Object DemoReport::ToObject() const {
           {"timeline", timeline_}};
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

@@ -7,7 +7,7 @@
 
 #include "common/cmdline/output.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 
 // For the thread that runs the demonstration.
 class DemoReport {
@@ -24,19 +24,19 @@ class DemoReport {
   std::size_t failed() const { return failed_; }
   // The moment from which its times count.
   std::chrono::steady_clock::time_point begin() const { return begin_; }
+  Duration Elapsed() const;
   void PrintSummary() const;
-  Object ToObject() const;
+  cli::Object ToObject() const;
 
  private:
   void Add(const std::string& actor, const std::string& text, const char* mark);
-  Duration Elapsed() const;
 
   const bool live_;
   const std::chrono::steady_clock::time_point begin_;
-  std::vector<Object> timeline_;
+  std::vector<cli::Object> timeline_;
   std::size_t actor_width_ = 7;
   std::size_t assertions_ = 0;
   std::size_t failed_ = 0;
 };
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

@@ -1,30 +1,30 @@
 #include "tools/demo/demo_runner.h"
 
+#include <chrono>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <system_error>
+#include <thread>
 #include <utility>
 
-#include "client/connect/service.h"
 #include "client/exec/signals.h"
+#include "common/base/check.h"
+#include "common/base/errors.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 namespace {
 
-// Programs that this one starts are to speak to its own server, whatever the shell is set up for.
-// There is one thread yet.
-void ForgetService() {
+// The child processes must use the demo's own servers, whichever service the shell is set up for.
+// No other thread exists yet.
+void ClearServiceEnvironment() {
   for (const char* name : {"HOLDFAST_ENDPOINTS", "HOLDFAST_NAMESPACE", "HOLDFAST_TOKEN_FILE"}) {
     unsetenv(name);  // NOLINT(concurrency-mt-unsafe)
   }
 }
 
-// Before a minute is spent on it. Leaves nothing behind.
+// The check leaves no new file behind, and does not change an existing one.
 Status CheckWritable(const std::string& path) {
-  if (path.empty()) {
-    return {};
-  }
   std::error_code ignored;
   const bool is_new = !std::filesystem::exists(path, ignored);
   if (!std::ofstream(path, std::ios::app)) {
@@ -36,50 +36,79 @@ Status CheckWritable(const std::string& path) {
   return {};
 }
 
-}  // namespace
+int ReportError(const cli::Invocation& invocation, const Error& error) {
+  cli::PrintError(invocation.format, error);
+  return cli::ExitCodeOf(error);
+}
 
-int RunDemoWithFiles(const Invocation& invocation, const DemoFiles& files, const DemoParts& parts) {
-  for (const std::string& path : {files.json, files.plot}) {
-    if (const Status writable = CheckWritable(path); !writable.ok()) {
-      return Fail(invocation, writable.error());
-    }
+Status PublishResults(cli::Format format, const OutputFiles& files, const DemoScript& script,
+                      const DemoReport& report) {
+  cli::Object results = report.ToObject();
+  for (cli::Field& field : script.measurements ? script.measurements() : cli::Object()) {
+    results.push_back(std::move(field));
   }
-  ForgetService();
-  SignalWatch signals;
-  std::stop_source stop;
-  const SignalWatch::Scope scope(signals, [&stop](int) { stop.request_stop(); });
-  DemoReport report(invocation.format == Format::kText);
-  const Status shown = parts.show(report, stop.get_token());
-  if (stop.stop_requested()) {
-    const int code =
-        Fail(invocation,
-             {ErrorCode::kUnavailable, "the demonstration was stopped before its end", {}, {}});
-    signals.PassOn();
-    return code;
-  }
-  if (!shown.ok()) {
-    return Fail(invocation, shown.error());
-  }
-  Object answer = report.ToObject();
-  for (Field& field : parts.measured()) {
-    answer.push_back(std::move(field));
-  }
-  if (invocation.format == Format::kJson) {
-    Print(Format::kJson, answer);
+  if (format == cli::Format::kJson) {
+    cli::Print(format, results);
   } else {
+    if (script.print_details) {
+      script.print_details();
+    }
     report.PrintSummary();
   }
   Status written;
   if (!files.json.empty()) {
-    written = WriteFile(files.json, ToJson(answer) + "\n");
+    written = cli::WriteFile(files.json, cli::ToJson(results) + "\n");
   }
   if (written.ok() && !files.plot.empty()) {
-    written = WriteFile(files.plot, parts.picture(report));
+    written = cli::WriteFile(files.plot, script.plot(report.failed() == 0));
+    if (written.ok() && format == cli::Format::kText) {
+      cli::PrintRaw("The plot of the run is in " + files.plot + "\n");
+    }
   }
-  if (!written.ok()) {
-    return Fail(invocation, written.error());
-  }
-  return report.failed() == 0 ? kDone : kFailed;
+  return written;
 }
 
-}  // namespace holdfast::cli
+}  // namespace
+
+int RunDemo(const cli::Invocation& invocation, const OutputFiles& files, const DemoScript& script) {
+  HF_CHECK(files.plot.empty() || script.plot, "a demo that offers --plot can draw one");
+  for (const std::string& path : {files.json, files.plot}) {
+    if (const Status writable = files.check_first && !path.empty() ? CheckWritable(path) : Status();
+        !writable.ok()) {
+      return ReportError(invocation, writable.error());
+    }
+  }
+  ClearServiceEnvironment();
+  cli::SignalWatch signals;
+  std::stop_source stop;
+  const cli::SignalWatch::Scope scope(signals, [&stop](int) { stop.request_stop(); });
+  DemoReport report(invocation.format == cli::Format::kText);
+  Status status = script.run(report, stop.get_token());
+  if (stop.stop_requested()) {
+    const int code = ReportError(
+        invocation, UnavailableError("the demo was interrupted, and stopped before its end"));
+    signals.PassOn();
+    return code;
+  }
+  if (status.ok()) {
+    status = PublishResults(invocation.format, files, script, report);
+  }
+  if (!status.ok()) {
+    return ReportError(invocation, status.error());
+  }
+  return report.failed() == 0 ? cli::kDone : cli::kFailed;
+}
+
+bool PollUntil(const std::function<bool()>& condition, Duration timeout, Duration interval,
+               const std::stop_token& stop) {
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (!condition()) {
+    if (stop.stop_requested() || std::chrono::steady_clock::now() >= deadline) {
+      return false;
+    }
+    std::this_thread::sleep_for(interval);
+  }
+  return true;
+}
+
+}  // namespace holdfast::demo

@@ -1,4 +1,4 @@
 holdfast_module(demo_locks
   SOURCES demo.cc
-  DEPS base client cmdline connect demo process
+  DEPS base client cmdline connect demo
   LIBS fmt::fmt)

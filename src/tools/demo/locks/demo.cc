@@ -1,22 +1,17 @@
 #include "tools/demo/locks/demo.h"
 
 #include <chrono>
-#include <csignal>
-#include <filesystem>
 #include <future>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
-#include <sys/types.h>
 
 #include "client/connect/service.h"
 #include "common/base/id.h"
-#include "common/process/free_port.h"
-#include "common/process/program_path.h"
+#include "tools/demo/demo_runner.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 namespace {
 
 constexpr const char* kOrder = "orders/7";
@@ -26,6 +21,10 @@ constexpr Duration kLeaseOfA = Seconds(3);
 constexpr Duration kLeaseOfB = Seconds(30);
 constexpr Duration kPatience = Seconds(10);
 constexpr auto kPollInterval = std::chrono::milliseconds(10);
+
+bool WaitUntil(const std::function<bool()>& condition) {
+  return PollUntil(condition, kPatience, kPollInterval);
+}
 
 std::string Problem(const Error& error) {
   return fmt::format("{}: {}", ErrorCodeName(error.code), error.message);
@@ -46,68 +45,14 @@ bool ProtectedStore::Write(std::uint64_t token, const std::string& value) {
   return true;
 }
 
-DemoServer::DemoServer(bench::ScratchDirectory directory, int port)
-    : directory_(std::move(directory)), port_(port), address_(fmt::format("127.0.0.1:{}", port)) {}
-
-Result<std::unique_ptr<DemoServer>> DemoServer::Start() {
-  const auto port = bench::FreePort();
-  if (!port.ok()) {
-    return port.error();
-  }
-  std::error_code ignored;
-  const auto temporary = std::filesystem::temp_directory_path(ignored);
-  auto directory = bench::ScratchDirectory::Create(temporary.empty() ? "/tmp" : temporary.string());
-  if (!directory.ok()) {
-    return directory.error();
-  }
-  std::unique_ptr<DemoServer> server(new DemoServer(std::move(*directory), *port));
-  const Status started = server->Restart();
-  if (!started.ok()) {
-    return started.error();
-  }
-  return server;
-}
-
-Status DemoServer::Restart() {
-  Connection connection;
-  connection.endpoints = {address_};
-  connection.timeout = Millis(500);
-  // Only when somebody listens, or it would tell people that nobody does.
-  std::unique_ptr<client::Client> client;
-  const auto answers = [&] {
-    if (client == nullptr && bench::Listens(port_)) {
-      auto connected = Connect(connection);
-      client = connected.ok() ? std::move(*connected) : nullptr;
-    }
-    return client != nullptr && client->GetStatus().ok();
-  };
-  bench::LocalServer::Options options{
-      .name = "the demonstration's server",
-      .command = {ProgramPath(), "server", "--data-dir", directory_.path() + "/data", "--listen",
-                  address_, "--set", "segment_bytes=1MiB"},
-      .log_file = directory_.path() + "/server.log",
-      .ready = answers};
-  auto process = bench::LocalServer::Start(std::move(options));
-  if (!process.ok()) {
-    return process.error();
-  }
-  process_.emplace(std::move(*process));
-  return {};
-}
-
-void DemoServer::Kill() {
-  kill(process_->pid(), SIGKILL);
-  process_.reset();
-}
-
-Demo::Demo(Connection connection, DemoServer* server, DemoReport& report)
+Demo::Demo(cli::Connection connection, Process* server, DemoReport& report)
     : connection_(std::move(connection)), server_(server), report_(report) {
   connection_.name_space = "demo-" + ToHex(RandomId()).substr(0, 8);
 }
 
 Demo::~Demo() = default;
 
-Status Demo::Run() {
+Status Demo::Run(const std::stop_token& stop) {
   Status status = Connect();
   if (status.ok()) {
     status = MakeNamespace();
@@ -115,8 +60,13 @@ Status Demo::Run() {
   if (!status.ok()) {
     return status;
   }
-  if (PausedHolderIsFenced() && LostReplyIsAskedForAgain() && KilledServerForgetsNothing() &&
-      EveryoneLetsGo() && server_ == nullptr) {
+  for (const auto scene : {&Demo::PausedHolderIsFenced, &Demo::LostReplyIsAskedForAgain,
+                           &Demo::KilledServerForgetsNothing, &Demo::EveryoneLetsGo}) {
+    if (stop.stop_requested() || !(this->*scene)()) {
+      return {};
+    }
+  }
+  if (server_ == nullptr) {
     DeleteNamespace();
   }
   return {};
@@ -130,13 +80,12 @@ Status Demo::Connect() {
     }
     *client = std::move(*connected);
   }
-  auto proxy = LossyProxy::Start(connection_.endpoints.front());
-  if (!proxy.ok()) {
-    return proxy.error();
+  const Result<std::string> route = proxy_.AddRoute(connection_.endpoints.front());
+  if (!route.ok()) {
+    return route.error();
   }
-  proxy_ = std::move(*proxy);
-  Connection through_proxy = connection_;
-  through_proxy.endpoints = {proxy_->address()};
+  cli::Connection through_proxy = connection_;
+  through_proxy.endpoints = {*route};
   auto connected = cli::Connect(through_proxy);
   if (!connected.ok()) {
     return connected.error();
@@ -188,22 +137,12 @@ bool Demo::HeldWith(const std::string& resource, const client::Grant& grant) {
          found->holder->lease_fp == grant.lease_fp;
 }
 
-bool Demo::WaitUntil(Duration limit, const std::function<bool()>& condition) const {
-  const auto deadline = std::chrono::steady_clock::now() + limit;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > deadline) {
-      return false;
-    }
-    std::this_thread::sleep_for(kPollInterval);
-  }
-  return true;
-}
-
 bool Demo::PausedHolderIsFenced() {
   report_.Scene("A holder that pauses for too long is fenced off");
   const auto asked_at = std::chrono::steady_clock::now();
   const Lease a = a_->Acquire(Request(kOrder, "A", kLeaseOfA));
-  if (!Granted(a, "A", fmt::format("takes {} for {}: token", kOrder, ShowDuration(kLeaseOfA)))) {
+  if (!Granted(a, "A",
+               fmt::format("takes {} for {}: token", kOrder, cli::ShowDuration(kLeaseOfA)))) {
     return false;
   }
   const client::Grant& old = *a->granted();
@@ -216,7 +155,7 @@ bool Demo::PausedHolderIsFenced() {
   goal.acquire = Request(kOrder, "B", kLeaseOfB);
   goal.acquire.wait = kPatience;
   b_lock_ = b_->Lock(goal);
-  const bool queued = WaitUntil(kPatience, [&] {
+  const bool queued = WaitUntil([&] {
     const auto seen = admin_->Describe(kOrder);
     return seen.ok() && seen->queue_length == 1;
   });
@@ -231,9 +170,9 @@ bool Demo::PausedHolderIsFenced() {
                          : "is granted the lock")) {
     return false;
   }
-  report_.Check(
-      waited >= kLeaseOfA, "B",
-      fmt::format("had to wait until A's lease was over: {} after A asked", ShowDuration(waited)));
+  report_.Check(waited >= kLeaseOfA, "B",
+                fmt::format("had to wait until A's lease was over: {} after A asked",
+                            cli::ShowDuration(waited)));
   report_.Check(
       b.grant->fencing_token > old.fencing_token, "B",
       fmt::format("its token is higher: {} > {}", b.grant->fencing_token, old.fencing_token));
@@ -269,10 +208,10 @@ bool Demo::LostReplyIsAskedForAgain() {
   }
   const auto before = c_->GetStatus();
   c_request_ = Request(kInvoice, "C", Seconds(30));
-  proxy_->LoseReplies();
+  proxy_.SetLinkState(LinkState::kDropsResponses);
   auto answer = std::async(std::launch::async, [&] { return c_->Acquire(*c_request_); });
   client::Holder holder;
-  const bool arrived = WaitUntil(kPatience, [&] {
+  const bool arrived = WaitUntil([&] {
     const auto seen = admin_->Describe(kInvoice);
     if (seen.ok() && seen->holder.has_value()) {
       holder = *seen->holder;
@@ -282,7 +221,7 @@ bool Demo::LostReplyIsAskedForAgain() {
   report_.Check(arrived, "C",
                 fmt::format("asks for {}: the server grants token {}, the reply is lost", kInvoice,
                             holder.fencing_token));
-  proxy_->CutAndHeal();
+  proxy_.SetLinkState(LinkState::kUp);
   report_.Note("C", "its connection breaks; it asks again with the same request id");
   const Lease retried = answer.get();
   if (!Granted(retried, "C", "gets an answer: token")) {
@@ -369,4 +308,4 @@ void Demo::DeleteNamespace() {
                     : "the namespace stays: holdfast namespace delete " + connection_.name_space);
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

@@ -2,19 +2,19 @@
 // loses a reply and is killed. Every step is asserted.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 
 #include "common/cmdline/command_line.h"
-#include "common/process/local_server.h"
 #include "holdfast/client.h"
 #include "holdfast/result.h"
 #include "tools/demo/demo_report.h"
-#include "tools/demo/lossy_proxy.h"
+#include "tools/demo/fault_proxy.h"
+#include "tools/demo/fixture.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 
 // The resource that the lock protects. It, not the lock service, has the last word: it remembers
 // the highest fencing token that it has seen and refuses what comes with a lower one.
@@ -29,37 +29,17 @@ class ProtectedStore {
   std::string value_;
 };
 
-// A server of its own, in a directory that goes away with it.
-class DemoServer {
- public:
-  static Result<std::unique_ptr<DemoServer>> Start();
-  const std::string& address() const { return address_; }
-  // For logs and the like.
-  const std::string& folder() const { return directory_.path(); }
-  // SIGKILL, and waits for its end.
-  void Kill();
-  Status Restart();
-
- private:
-  DemoServer(bench::ScratchDirectory directory, int port);
-
-  const bench::ScratchDirectory directory_;
-  const int port_;
-  const std::string address_;
-  std::optional<bench::LocalServer> process_;
-};
-
 class Demo {
  public:
   // `server` may be null: then the service is somebody else's, and nothing is killed.
-  Demo(Connection connection, DemoServer* server, DemoReport& report);
+  Demo(cli::Connection connection, Process* server, DemoReport& report);
   ~Demo();
   Demo(const Demo&) = delete;
   Demo& operator=(const Demo&) = delete;
 
   // Blocks for about ten seconds. An error if the service cannot be used at all; what is wrong with
-  // its behaviour is in the report.
-  Status Run();
+  // its behaviour is in the report. A stop takes effect between two scenes.
+  Status Run(const std::stop_token& stop);
 
  private:
   using Lease = Result<client::AcquireResult>;
@@ -80,13 +60,12 @@ class Demo {
   bool Granted(const Lease& lease, const std::string& actor, const std::string& what);
   // Whether it is held with this token and lease.
   bool HeldWith(const std::string& resource, const client::Grant& grant);
-  bool WaitUntil(Duration limit, const std::function<bool()>& condition) const;
 
-  Connection connection_;
-  DemoServer* const server_;
+  cli::Connection connection_;
+  Process* const server_;
   DemoReport& report_;
   ProtectedStore store_;
-  std::unique_ptr<LossyProxy> proxy_;
+  FaultProxy proxy_;
   std::unique_ptr<client::Client> admin_;
   std::unique_ptr<client::Client> a_;
   std::unique_ptr<client::Client> b_;
@@ -96,4 +75,4 @@ class Demo {
   std::optional<client::Grant> c_grant_;
 };
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

@@ -1,65 +1,46 @@
-// Real processes on loopback with a scratch folder, for the demonstration and the bench. They know
-// of no account: their keys are made up, and their store is one of them.
+// Starts the processes of the order demo and the order benchmark on loopback. They never reach AWS:
+// their credentials are made up, and their DynamoDB is a local holdfast-dynamodb.
 #pragma once
 
-#include <functional>
-#include <list>
-#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "common/process/local_server.h"
+#include "tools/demo/fixture.h"
 
 namespace holdfast::orders {
 
-using Words = std::vector<std::string>;
-inline Words operator+(Words first, const Words& second) {
+using demo::Process;
+
+// The arguments of a command. Two lists can be concatenated with +.
+using Arguments = std::vector<std::string>;
+inline Arguments operator+(Arguments first, const Arguments& second) {
   first.insert(first.end(), second.begin(), second.end());
   return first;
 }
 
-class Process {
+// Destroying it kills the processes and removes the directory.
+class OrdersFixture {
  public:
-  // The command gets `--listen`.
-  Process(Words command, int port, std::string log)
-      : command_(std::move(command)), port_(port), log_(std::move(log)) {}
+  explicit OrdersFixture(bench::ScratchDirectory directory) : fixture_(std::move(directory)) {}
 
-  // Blocks until it listens, and calls `meanwhile` again and again.
-  Status Start(
-      const Words& more = {}, const std::function<void()>& meanwhile = [] {});
-  void Kill() { running_.reset(); }
-
-  int port() const { return port_; }
-  pid_t pid() const { return running_->pid(); }
-  std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
-  std::string url() const { return "http://" + address(); }
+  // Returns the path of a file or subdirectory in the scratch directory.
+  std::string PathOf(const std::string& name) const { return fixture_.PathOf(name); }
+  // Starts a server with `--listen` on a free port, and blocks until it listens. `program` must lie
+  // in the same directory as the running program. If it is empty, that program itself is started.
+  Result<Process*> Start(const std::string& program, const Arguments& arguments);
+  // Starts holdfast-dynamodb with these `--fault` rules and creates the tables. Returns the flags
+  // with which an order service uses it.
+  Result<Arguments> StartDynamoDb(const Arguments& faults);
 
  private:
-  const Words command_;
-  const int port_;
-  const std::string log_;
-  std::optional<bench::LocalServer> running_;
+  Arguments MakeCommand(const std::string& program) const;
+
+  demo::Fixture fixture_;
 };
 
-// Its end kills them and removes the folder.
-class Stage {
- public:
-  explicit Stage(bench::ScratchDirectory folder) : folder_(std::move(folder)) {}
-
-  std::string PathOf(const std::string& name) const { return folder_.path() + '/' + name; }
-  // `program` lies beside this one; empty: it is this one.
-  Result<Process*> Start(const std::string& program, const Words& words);
-  // With its tables. The options by which a service finds it.
-  Result<Words> StartDynamoDb(const Words& faults);
-
- private:
-  Words Command(const std::string& program) const;
-
-  bench::ScratchDirectory folder_;
-  std::list<Process> processes_;
-};
-
-// From the first call on, SIGINT and SIGTERM only make this an error, so that a stage is cleared.
-Status Uninterrupted();
+// Returns an error once SIGINT or SIGTERM has arrived. From the first call on, these signals no
+// longer end the process, so that the benchmark can return and destroy its fixture.
+Status CheckNotInterrupted();
 
 }  // namespace holdfast::orders

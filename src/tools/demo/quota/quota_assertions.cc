@@ -4,128 +4,137 @@
 
 #include <fmt/format.h>
 
+#include "common/base/check.h"
 #include "common/cmdline/output.h"
 #include "common/cmdline/quota_text.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 namespace {
 
-// People do not read the rest.
-MilliTokens Whole(MilliTokens tokens) {
+// Measurements are rounded, so that the report is easy to read.
+MilliTokens RoundToTokens(MilliTokens tokens) {
   return (tokens + kOneToken / 2) / kOneToken * kOneToken;
 }
-std::string Rounded(Duration time) {
+std::string FormatRounded(Duration time) {
   const Duration unit = time < Seconds(1) ? Millis(10) : Millis(100);
-  return ShowDuration((time + unit / 2) / unit * unit);
+  return cli::ShowDuration((time + unit / 2) / unit * unit);
 }
 
-std::string Rate(MilliTokens rate) {
-  return ShowTokens(Whole(rate)) + "/s";
+std::string FormatRate(MilliTokens rate) {
+  return cli::ShowTokens(RoundToTokens(rate)) + "/s";
 }
 
-std::string EachRate(const QuotaRecord& record, const std::vector<MilliTokens>& rates) {
+std::string FormatRates(const QuotaRecord& record, const std::vector<MilliTokens>& rates) {
   std::string text;
   for (std::size_t i = 0; i < rates.size(); ++i) {
-    text += fmt::format("{}{} {}", i == 0 ? "" : ", ", record.regions()[i], Rate(rates[i]));
+    text += fmt::format("{}{} {}", i == 0 ? "" : ", ", record.regions()[i], FormatRate(rates[i]));
   }
   return text;
 }
 
-// What each region had leased at last.
-std::vector<MilliTokens> LeasedNow(const QuotaRecord& record) {
+// Returns the leased rate that each region has reported last.
+std::vector<MilliTokens> FindLatestLeases(const QuotaRecord& record) {
   std::vector<MilliTokens> leased(record.regions().size());
-  for (const QuotaAnswer& answer : record.answers()) {
-    leased[answer.region] = answer.leased;
+  for (const QuotaResponse& response : record.responses()) {
+    leased[response.region] = response.leased;
   }
   return leased;
 }
 
 }  // namespace
 
-std::optional<Duration> WhenLeased(const QuotaRecord& record, const std::vector<MilliTokens>& rates,
-                                   Duration since) {
+std::optional<Duration> FindTimeWhenLeased(const QuotaRecord& record,
+                                           const std::vector<MilliTokens>& rates, Duration since) {
+  HF_CHECK(rates.size() == record.regions().size(), "there is one rate for each region");
   std::vector<MilliTokens> leased(rates.size());
-  for (const QuotaAnswer& answer : record.answers()) {
-    leased[answer.region] = answer.leased;
+  for (const QuotaResponse& response : record.responses()) {
+    leased[response.region] = response.leased;
     const bool all =
         std::equal(leased.begin(), leased.end(), rates.begin(),
                    [](MilliTokens has, MilliTokens wanted) { return has >= wanted / 10 * 9; });
-    if (all && answer.answered >= since) {
-      return answer.answered;
+    if (all && response.received >= since) {
+      return response.received;
     }
   }
   return std::nullopt;
 }
 
-Claim LeasesFollow(const QuotaRecord& record, const std::vector<MilliTokens>& rates,
-                   Duration since) {
-  const std::optional<Duration> when = WhenLeased(record, rates, since);
-  const std::string leased = EachRate(record, LeasedNow(record));
+Assertion CheckLeasesFollowDemand(const QuotaRecord& record, const std::vector<MilliTokens>& rates,
+                                  Duration since) {
+  const std::optional<Duration> when = FindTimeWhenLeased(record, rates, since);
+  const std::string leased = FormatRates(record, FindLatestLeases(record));
   return when.has_value()
-             ? Claim{true, fmt::format("lease {} after {}", leased, Rounded(*when - since))}
-             : Claim{false, fmt::format("lease {} instead of {}", leased, EachRate(record, rates))};
+             ? Assertion{true,
+                         fmt::format("lease {} after {}", leased, FormatRounded(*when - since))}
+             : Assertion{false,
+                         fmt::format("lease {} instead of {}", leased, FormatRates(record, rates))};
 }
 
-Claim SpendTheLimit(const QuotaRecord& record, MilliTokens rate, Duration begin, Duration end) {
-  QuotaFlow all;
+Assertion CheckLimitIsUsed(const QuotaRecord& record, MilliTokens rate, Duration begin,
+                           Duration end) {
+  QuotaRates all;
   for (std::size_t region = 0; region < record.regions().size(); ++region) {
-    const QuotaFlow flow = record.Flow(region, begin, end);
-    all.offered += flow.offered;
-    all.admitted += flow.admitted;
+    const QuotaRates measured = record.MeasureRates(region, begin, end);
+    all.offered += measured.offered;
+    all.admitted += measured.admitted;
   }
-  return {all.admitted > 0 && all.admitted >= std::min(all.offered, rate) / 10 * 8,
-          fmt::format("together admit {} of {}{}", Rate(all.admitted), Rate(all.offered),
-                      all.admitted > rate + rate / 50 ? ", saved tokens included" : "")};
+  return {
+      all.admitted > 0 && all.admitted >= std::min(all.offered, rate) / 10 * 8,
+      fmt::format("together admit {} of {}{}", FormatRate(all.admitted), FormatRate(all.offered),
+                  all.admitted > rate + rate / 50 ? ", saved tokens included" : "")};
 }
 
-Duration LastAdmitted(const QuotaRecord& record, std::size_t region) {
+Duration FindLastAdmission(const QuotaRecord& record, std::size_t region) {
   Duration last{};
-  for (const QuotaAnswer& answer : record.answers()) {
-    last = answer.region == region && answer.admitted ? answer.asked : last;
+  for (const QuotaResponse& response : record.responses()) {
+    last = response.region == region && response.admitted ? response.sent : last;
   }
   return last;
 }
 
-Claim StopsWithItsLease(const QuotaRecord& record, std::size_t region, Duration cut,
-                        Duration lease) {
-  const Duration last = LastAdmitted(record, region);
-  const auto refused =
-      std::count_if(record.answers().begin(), record.answers().end(), [&](const auto& answer) {
-        return answer.region == region && answer.asked > std::max(last, cut);
+Assertion CheckStopsAtLeaseEnd(const QuotaRecord& record, std::size_t region, Duration cut,
+                               Duration lease) {
+  const Duration last = FindLastAdmission(record, region);
+  const auto refused = std::count_if(
+      record.responses().begin(), record.responses().end(), [&](const auto& response) {
+        return response.region == region && response.sent > std::max(last, cut);
       });
   const bool on_its_lease = last > cut && last <= cut + lease;
-  return {
-      on_its_lease && refused > 0,
-      fmt::format("admits for {} more, on a lease of {}, and has refused {} requests since",
-                  Rounded(std::max(last - cut, Duration::zero())), ShowDuration(lease), refused)};
+  return {on_its_lease && refused > 0,
+          fmt::format("admits for {} more, on a lease of {}, and has refused {} requests since",
+                      FormatRounded(std::max(last - cut, Duration::zero())),
+                      cli::ShowDuration(lease), refused)};
 }
 
-std::vector<MilliTokens> Admitted(const QuotaRecord& record, Duration begin, Duration end) {
+std::vector<MilliTokens> MeasureAdmittedRates(const QuotaRecord& record, Duration begin,
+                                              Duration end) {
   std::vector<MilliTokens> admitted;
   for (std::size_t region = 0; region < record.regions().size(); ++region) {
-    admitted.push_back(record.Flow(region, begin, end).admitted);
+    admitted.push_back(record.MeasureRates(region, begin, end).admitted);
   }
   return admitted;
 }
 
-Claim GoOn(const QuotaRecord& record, const std::vector<MilliTokens>& usual, Duration begin,
-           Duration end) {
-  const std::vector<MilliTokens> admitted = Admitted(record, begin, end);
+Assertion CheckKeepsAdmitting(const QuotaRecord& record, const std::vector<MilliTokens>& usual,
+                              Duration begin, Duration end) {
+  HF_CHECK(usual.size() == record.regions().size(), "there is one rate for each region");
+  const std::vector<MilliTokens> admitted = MeasureAdmittedRates(record, begin, end);
   const bool all =
       std::equal(admitted.begin(), admitted.end(), usual.begin(),
                  [](MilliTokens now, MilliTokens before) { return now > 0 && now >= before / 2; });
-  return {all, fmt::format("admit {}", EachRate(record, admitted))};
+  return {all, fmt::format("admit {}", FormatRates(record, admitted))};
 }
 
-Claim KeepTheBound(const QuotaRecord& record) {
-  const BoundUse bound = record.Bound();
-  if (bound.holds()) {
+Assertion CheckBoundHolds(const QuotaRecord& record) {
+  const WorstInterval worst = record.CheckBound();
+  if (worst.holds()) {
     return {true, fmt::format("every interval so far is at least {} tokens below R t + B",
-                              ShowTokens(Whole(bound.allowed - bound.most)))};
+                              cli::ShowTokens(RoundToTokens(worst.burst - worst.above_refill)))};
   }
-  return {false, fmt::format("{} tokens above R t + B within {}, from {} on",
-                             ShowTokens(bound.most - bound.allowed),
-                             ShowDuration(bound.end - bound.begin), ShowDuration(bound.begin))};
+  return {false,
+          fmt::format("{} tokens above R t + B within {}, from {} on",
+                      cli::ShowTokens(worst.above_refill - worst.burst),
+                      cli::ShowDuration(worst.end - worst.begin), cli::ShowDuration(worst.begin))};
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

@@ -1,4 +1,5 @@
-// What `holdfast quota demo` claims about the quota that it watches, each with what was measured.
+// The assertions of `holdfast quota demo`. Each function evaluates one of them on the responses
+// that have been recorded so far. Lists of rates have one element for each region.
 #pragma once
 
 #include <cstddef>
@@ -8,41 +9,44 @@
 
 #include "tools/demo/quota/quota_record.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 
-struct Claim {
+struct Assertion {
   bool holds = false;
-  std::string text;
+  std::string text;  // It says what was measured, and follows the name of an actor in the report.
 };
 
-// When, after `since`, each region had a lease of at least nine tenths of its rate in `rates` for
-// the first time; nothing if that has not happened yet.
-std::optional<Duration> WhenLeased(const QuotaRecord& record, const std::vector<MilliTokens>& rates,
-                                   Duration since);
+// Returns the first time after `since` at which every region had leased at least 90 % of its rate
+// in `rates`, or nothing if that has not happened yet.
+std::optional<Duration> FindTimeWhenLeased(const QuotaRecord& record,
+                                           const std::vector<MilliTokens>& rates, Duration since);
 
-// That it happened; says what the regions have, and how long it took.
-Claim LeasesFollow(const QuotaRecord& record, const std::vector<MilliTokens>& rates,
-                   Duration since);
+// Holds if FindTimeWhenLeased finds such a time.
+Assertion CheckLeasesFollowDemand(const QuotaRecord& record, const std::vector<MilliTokens>& rates,
+                                  Duration since);
 
-// All regions together admit at least eight tenths of what they are asked for, up to the limit.
-Claim SpendTheLimit(const QuotaRecord& record, MilliTokens rate, Duration begin, Duration end);
+// Holds if all regions together admit at least 80 % of the demand or of the limit `rate`, whichever
+// is lower.
+Assertion CheckLimitIsUsed(const QuotaRecord& record, MilliTokens rate, Duration begin,
+                           Duration end);
 
-// When a request that was admitted was asked; zero: none was.
-Duration LastAdmitted(const QuotaRecord& record, std::size_t region);
+// Returns when the last admitted request of the region was sent, or zero if there is none.
+Duration FindLastAdmission(const QuotaRecord& record, std::size_t region);
 
-// A region that was cut off at `cut` admits until its lease is over, at most `lease` later, and
-// nothing from then on.
-Claim StopsWithItsLease(const QuotaRecord& record, std::size_t region, Duration cut,
-                        Duration lease);
+// Holds if a region that was cut off at `cut` kept admitting for at most `lease`, and has refused
+// every request since.
+Assertion CheckStopsAtLeaseEnd(const QuotaRecord& record, std::size_t region, Duration cut,
+                               Duration lease);
 
-// What each region admitted in a second, from `begin` to `end`.
-std::vector<MilliTokens> Admitted(const QuotaRecord& record, Duration begin, Duration end);
+// Returns the rate that each region admitted between `begin` and `end`.
+std::vector<MilliTokens> MeasureAdmittedRates(const QuotaRecord& record, Duration begin,
+                                              Duration end);
 
-// From `begin` to `end` each region admits at least half of what is usual for it.
-Claim GoOn(const QuotaRecord& record, const std::vector<MilliTokens>& usual, Duration begin,
-           Duration end);
+// Holds if each region admits at least half of its `usual` rate between `begin` and `end`.
+Assertion CheckKeepsAdmitting(const QuotaRecord& record, const std::vector<MilliTokens>& usual,
+                              Duration begin, Duration end);
 
-// In no interval so far was more admitted than the limits in force allow.
-Claim KeepTheBound(const QuotaRecord& record);
+// Holds if no interval so far has admitted more than the limits allow. See quota_bound.h.
+Assertion CheckBoundHolds(const QuotaRecord& record);
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

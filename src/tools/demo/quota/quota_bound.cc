@@ -5,13 +5,14 @@
 #include <limits>
 
 #include "common/base/check.h"
+#include "tools/demo/demo_runner.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 namespace {
 
-// Every interval that has begun, by the place of its begin among all begins: how much was admitted
-// in it, less what it may. It answers which one is worst after each admission, in the time of log
-// n.
+// Tracks the excess of every interval that has begun, which is what it has admitted minus what it
+// may admit. An interval is identified by the index of its start among all starts. This is a
+// segment tree, so it finds the worst interval after each admission in O(log n).
 class OpenIntervals {
  public:
   struct Worst {
@@ -26,30 +27,30 @@ class OpenIntervals {
     nodes_.resize(2 * leaves_);
   }
 
-  void Begin(std::size_t place, double excess) {
-    Node& leaf = nodes_[leaves_ + place];
-    leaf.worst = {leaf.admitted + excess, place};
-    Update(place);
+  void Open(std::size_t index, double excess) {
+    Node& leaf = nodes_[leaves_ + index];
+    leaf.worst = {leaf.admitted + excess, index};
+    Update(index);
   }
-  // In all intervals that began at `place` or before.
-  void Admit(std::size_t place, double cost) {
-    Node& leaf = nodes_[leaves_ + place];
+  // Adds the cost to all intervals that began at `index` or earlier.
+  void Admit(std::size_t index, double cost) {
+    Node& leaf = nodes_[leaves_ + index];
     leaf.admitted += cost;
     leaf.worst.excess += cost;
-    Update(place);
+    Update(index);
   }
   const Worst& worst() const { return nodes_[1].worst; }
 
  private:
-  // Of the begins below it: what was admitted there, and the worst interval, without what was
-  // admitted further right.
+  // A node covers a range of starts. It has the cost that was added within that range, and the
+  // range's worst interval, whose excess leaves out the cost that was added at later starts.
   struct Node {
     double admitted = 0;
     Worst worst;
   };
 
-  void Update(std::size_t place) {
-    for (std::size_t i = (leaves_ + place) / 2; i > 0; i /= 2) {
+  void Update(std::size_t index) {
+    for (std::size_t i = (leaves_ + index) / 2; i > 0; i /= 2) {
       const Node& left = nodes_[2 * i];
       const Node& right = nodes_[2 * i + 1];
       const double left_excess = left.worst.excess + right.admitted;
@@ -60,25 +61,21 @@ class OpenIntervals {
   }
 
   std::size_t leaves_ = 1;
-  std::vector<Node> nodes_;  // a tree: the children of i are 2 i and 2 i + 1
+  std::vector<Node> nodes_;  // The children of node i are 2 * i and 2 * i + 1.
 };
 
-struct Begin {
+struct IntervalStart {
   Duration at{};
   MilliTokens burst = 0;
 };
 
-double InSeconds(Duration time) {
-  return std::chrono::duration<double>(time).count();
-}
-
-// What all limits bring until then.
+// Returns the tokens that the rates of all limits have produced from time zero until `at`.
 double RefillUntil(Duration at, const std::vector<LimitInForce>& limits) {
   double refill = 0;
   for (std::size_t i = 0; i < limits.size(); ++i) {
     const Duration since = i == 0 ? Duration::zero() : limits[i].since;
     const Duration until = i + 1 < limits.size() ? std::min(at, limits[i + 1].since) : at;
-    refill += InSeconds(std::max(until - since, Duration::zero())) *
+    refill += ToSeconds(std::max(until - since, Duration::zero())) *
               static_cast<double>(limits[i].size.rate);
   }
   return refill;
@@ -92,56 +89,58 @@ MilliTokens BurstAt(Duration at, const std::vector<LimitInForce>& limits) {
   return burst;
 }
 
-// The worst interval begins with a question, or right before another burst.
-std::vector<Begin> BeginsOf(const std::vector<Admission>& admissions,
-                            const std::vector<LimitInForce>& limits) {
-  std::vector<Begin> begins;
+// The worst interval starts when a request is sent, or just before the burst changes.
+std::vector<IntervalStart> ListIntervalStarts(const std::vector<Admission>& admissions,
+                                              const std::vector<LimitInForce>& limits) {
+  std::vector<IntervalStart> starts;
   for (const Admission& admission : admissions) {
-    begins.push_back({admission.asked, BurstAt(admission.asked, limits)});
+    starts.push_back({admission.sent, BurstAt(admission.sent, limits)});
   }
   for (std::size_t i = 1; i < limits.size(); ++i) {
-    begins.push_back({limits[i].since, limits[i - 1].size.burst});
+    starts.push_back({limits[i].since, limits[i - 1].size.burst});
   }
-  std::sort(begins.begin(), begins.end(),
-            [](const Begin& a, const Begin& b) { return a.at < b.at; });
-  return begins;
+  std::sort(starts.begin(), starts.end(),
+            [](const IntervalStart& a, const IntervalStart& b) { return a.at < b.at; });
+  return starts;
 }
 
 }  // namespace
 
-BoundUse JudgeBound(const std::vector<Admission>& admissions,
-                    const std::vector<LimitInForce>& limits) {
-  HF_CHECK(!limits.empty(), "a bound has a limit");
-  const std::vector<Begin> begins = BeginsOf(admissions, limits);
-  std::vector<Admission> by_answer = admissions;
-  std::sort(by_answer.begin(), by_answer.end(),
-            [](const Admission& a, const Admission& b) { return a.answered < b.answered; });
-  OpenIntervals open(begins.size());
-  std::size_t begun = 0;
+WorstInterval FindWorstInterval(const std::vector<Admission>& admissions,
+                                const std::vector<LimitInForce>& limits) {
+  HF_CHECK(!limits.empty(), "a quota always has a limit in force");
+  const std::vector<IntervalStart> starts = ListIntervalStarts(admissions, limits);
+  std::vector<Admission> by_arrival = admissions;
+  std::sort(by_arrival.begin(), by_arrival.end(),
+            [](const Admission& a, const Admission& b) { return a.received < b.received; });
+  OpenIntervals open(starts.size());
+  std::size_t opened = 0;
   double worst = -std::numeric_limits<double>::infinity();
-  BoundUse use{.most = 0, .allowed = limits.front().size.burst, .begin = {}, .end = {}};
-  for (const Admission& admission : by_answer) {
-    for (; begun < begins.size() && begins[begun].at <= admission.answered; ++begun) {
-      open.Begin(begun,
-                 RefillUntil(begins[begun].at, limits) - static_cast<double>(begins[begun].burst));
+  WorstInterval result{
+      .above_refill = 0, .burst = limits.front().size.burst, .begin = {}, .end = {}};
+  for (const Admission& admission : by_arrival) {
+    for (; opened < starts.size() && starts[opened].at <= admission.received; ++opened) {
+      open.Open(opened,
+                RefillUntil(starts[opened].at, limits) - static_cast<double>(starts[opened].burst));
     }
-    const auto after = std::upper_bound(begins.begin(), begins.end(), admission.asked,
-                                        [](Duration at, const Begin& b) { return at < b.at; });
-    open.Admit(static_cast<std::size_t>(after - begins.begin()) - 1,
+    const auto after =
+        std::upper_bound(starts.begin(), starts.end(), admission.sent,
+                         [](Duration at, const IntervalStart& b) { return at < b.at; });
+    open.Admit(static_cast<std::size_t>(after - starts.begin()) - 1,
                static_cast<double>(admission.cost));
-    const double excess = open.worst().excess - RefillUntil(admission.answered, limits);
+    const double excess = open.worst().excess - RefillUntil(admission.received, limits);
     if (excess > worst) {
       worst = excess;
-      const Begin& begin = begins[open.worst().begin];
-      // Less than a thousandth of a token may come from rounding.
-      use = {.most =
-                 static_cast<MilliTokens>(std::max(excess + static_cast<double>(begin.burst), 0.0)),
-             .allowed = begin.burst,
-             .begin = begin.at,
-             .end = admission.answered};
+      const IntervalStart& start = starts[open.worst().begin];
+      // The cast drops fractions of a thousandth of a token, which may be rounding errors.
+      result = {.above_refill = static_cast<MilliTokens>(
+                    std::max(excess + static_cast<double>(start.burst), 0.0)),
+                .burst = start.burst,
+                .begin = start.at,
+                .end = admission.received};
     }
   }
-  return use;
+  return result;
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

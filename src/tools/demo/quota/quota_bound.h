@@ -1,7 +1,9 @@
-// Whether all regions together kept the bound of a quota: in any interval of length t at most
-// R t + B is admitted. Judged from outside of the agents, which decide at some moment between a
-// question and its answer: a request counts for the intervals that have both. So what is called a
-// violation is one, however late this process was.
+// Checks the guarantee of a quota with rate R and burst B: in any interval of length t, all regions
+// together admit at most R * t + B tokens.
+//
+// The check sees the agents only from outside. An agent decides at some moment between a request
+// and its response, so a request counts only for the intervals that contain both. A reported
+// violation is therefore real, however much this process was delayed.
 #pragma once
 
 #include <vector>
@@ -9,12 +11,12 @@
 #include "common/base/quota_size.h"
 #include "common/base/time.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 
-// Times count from any one moment.
+// An admitted request. All times in this file count from the same arbitrary origin.
 struct Admission {
-  Duration asked{};
-  Duration answered{};
+  Duration sent{};
+  Duration received{};
   MilliTokens cost = 0;
 };
 
@@ -23,17 +25,17 @@ struct LimitInForce {
   QuotaSize size;
 };
 
-// The interval that came closest to what it may admit, or went furthest beyond.
-struct BoundUse {
-  MilliTokens most = 0;     // that was admitted in it on top of R t
-  MilliTokens allowed = 0;  // B, when it began
+// The interval that came closest to the bound, or exceeded it the most.
+struct WorstInterval {
+  MilliTokens above_refill = 0;  // What was admitted in the interval on top of R * t.
+  MilliTokens burst = 0;         // The value of B when the interval began.
   Duration begin{};
   Duration end{};
-  bool holds() const { return most <= allowed; }
+  bool holds() const { return above_refill <= burst; }
 };
 
-// `limits` are in the order of their times; the first one also counts for what was before.
-BoundUse JudgeBound(const std::vector<Admission>& admissions,
-                    const std::vector<LimitInForce>& limits);
+// `limits` must be sorted by time and not be empty. The first one also applies before its time.
+WorstInterval FindWorstInterval(const std::vector<Admission>& admissions,
+                                const std::vector<LimitInForce>& limits);
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

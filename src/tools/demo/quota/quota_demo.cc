@@ -1,13 +1,10 @@
 #include "tools/demo/quota/quota_demo.h"
 
 #include <algorithm>
-#include <chrono>
-#include <csignal>
 #include <functional>
-#include <list>
 #include <memory>
+#include <sstream>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -16,26 +13,26 @@
 #include "client/connect/service.h"
 #include "common/cmdline/quota_text.h"
 #include "common/process/free_port.h"
-#include "common/process/local_server.h"
 #include "common/process/program_path.h"
-#include "tools/demo/locks/demo.h"
-#include "tools/demo/lossy_proxy.h"
+#include "tools/demo/fault_proxy.h"
+#include "tools/demo/holdfast_server.h"
 #include "tools/demo/quota/quota_assertions.h"
 #include "tools/demo/quota/quota_load.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 namespace {
 
 constexpr const char* kPool = "api";
 constexpr Duration kLease = Seconds(5);
 constexpr QuotaSize kPoolSize{.rate = 2000 * kOneToken, .burst = 1000 * kOneToken};
 constexpr QuotaSize kSmallerLimit{.rate = 1000 * kOneToken, .burst = 500 * kOneToken};
-constexpr std::size_t kCutOff = 2;  // the region that is
+constexpr std::size_t kCutOffRegion = 2;
 
 constexpr Duration kStepTimeout = Seconds(20);
-constexpr Duration kWatched = Seconds(2);
-constexpr Duration kServerAway = Millis(1500);
-constexpr std::chrono::milliseconds kLookEach{50};
+constexpr Duration kObservation = Seconds(2);
+constexpr Duration kServerDowntime = Millis(1500);
+constexpr Duration kPollInterval = Millis(50);
+constexpr Duration kSampleStep = Millis(500);
 
 using Rates = std::vector<MilliTokens>;
 
@@ -47,147 +44,131 @@ Rates PerSecond(const std::vector<MilliTokens>& tokens) {
   return rates;
 }
 
-double InSeconds(Duration time) {
-  return std::chrono::duration<double>(time).count();
-}
-
 class QuotaDemo {
  public:
-  QuotaDemo(DemoServer& server, DemoReport& report, QuotaRecord& record,
-            const std::stop_token& stop)
-      : server_(server), report_(report), record_(record), stop_(stop) {}
+  QuotaDemo(Fixture& fixture, Process& server, DemoReport& report, QuotaRecord& record,
+            std::stop_token stop)
+      : fixture_(fixture),
+        server_(server),
+        report_(report),
+        record_(record),
+        stop_(std::move(stop)) {}
 
   Status Run();
 
  private:
   Status StartAgents();
-  Status StartAgent(const std::string& region, const std::string& service, int port);
-  // Runs `holdfast quota ...` as people type it, and shows that.
-  Status Quota(const std::string& words);
+  // Runs `holdfast quota ARGUMENTS` as a user would, and shows the command in the report.
+  Status RunQuotaCommand(const std::string& arguments);
 
-  // Each returns false if it was stopped.
+  // These are the scenes. Each returns false if the demo must not continue.
   bool ShareTheLimit();
   bool FollowTheDemand();
   bool CutARegionOff();
   bool KillTheServer();
   Status LowerTheLimit();
 
-  Duration Now() const { return std::chrono::steady_clock::now() - report_.begin(); }
-  void Happens(const std::string& actor, const std::string& text, const std::string& mark);
-  void Ask(const Rates& rates, const std::string& mark);
-  void Assert(const char* actor, const Claim& claim, const std::string& more = {});
-  // Waits until the regions have these leases, and asserts that.
+  Duration Now() const { return report_.Elapsed(); }
+  // Adds `text` to the report and `label` to the plot.
+  void NoteEvent(const std::string& actor, const std::string& text, const std::string& label);
+  void SetDemand(const Rates& rates, const std::string& label);
+  // Records the assertion, unless the demo was interrupted before it could become true.
+  void Assert(const char* actor, const Assertion& assertion, const std::string& suffix = {});
+  // Waits until the regions have leased these rates, and asserts that they have.
   void AssertLeases(const Rates& rates, Duration since);
-  // Watches for a while, and asserts that and the bound.
-  void AssertLimitIsSpent(const QuotaSize& limit);
-  // Collects what agents answer, until the condition holds or the time is over.
-  bool WaitUntil(Duration limit, const std::function<bool()>& condition);
-  void Watch(Duration time) {
+  // Observes for a while, and asserts that the limit is used but not exceeded.
+  void AssertLimitIsUsed(const QuotaSize& limit);
+  // Collects responses until the condition holds or the timeout has passed.
+  bool WaitUntil(Duration timeout, const std::function<bool()>& condition);
+  void Observe(Duration time) {
     WaitUntil(time, [] { return false; });
   }
 
-  DemoServer& server_;
+  Fixture& fixture_;
+  Process& server_;
   DemoReport& report_;
   QuotaRecord& record_;
   const std::stop_token stop_;
-  std::unique_ptr<LossyProxy> link_;  // between the server and the region that is cut off
-  std::list<bench::LocalServer> agents_;
+  FaultProxy proxy_;  // It lies between the server and the region that gets cut off.
   std::unique_ptr<QuotaLoad> load_;
 };
 
-void QuotaDemo::Happens(const std::string& actor, const std::string& text,
-                        const std::string& mark) {
+void QuotaDemo::NoteEvent(const std::string& actor, const std::string& text,
+                          const std::string& label) {
   report_.Note(actor, text);
-  record_.Mark(Now(), mark);
+  record_.AddEvent(Now(), label);
 }
 
-void QuotaDemo::Ask(const Rates& rates, const std::string& mark) {
+void QuotaDemo::SetDemand(const Rates& rates, const std::string& label) {
   std::string text;
   for (std::size_t i = 0; i < rates.size(); ++i) {
-    text += fmt::format("{}{} {}", i == 0 ? "" : ", ", record_.regions()[i], ShowRate(rates[i]));
+    text +=
+        fmt::format("{}{} {}", i == 0 ? "" : ", ", record_.regions()[i], cli::ShowRate(rates[i]));
   }
-  Happens("clients", "ask for " + text, mark);
-  load_->Ask(rates);
+  NoteEvent("clients", "ask for " + text, label);
+  load_->SetRates(rates);
 }
 
-void QuotaDemo::Assert(const char* actor, const Claim& claim, const std::string& more) {
+void QuotaDemo::Assert(const char* actor, const Assertion& assertion, const std::string& suffix) {
   if (!stop_.stop_requested()) {
-    report_.Check(claim.holds, actor, claim.text + more);
+    report_.Check(assertion.holds, actor, assertion.text + suffix);
   }
 }
 
 void QuotaDemo::AssertLeases(const Rates& rates, Duration since) {
-  WaitUntil(kStepTimeout, [&] { return WhenLeased(record_, rates, since).has_value(); });
-  Assert("agents", LeasesFollow(record_, rates, since));
+  WaitUntil(kStepTimeout, [&] { return FindTimeWhenLeased(record_, rates, since).has_value(); });
+  Assert("agents", CheckLeasesFollowDemand(record_, rates, since));
 }
 
-void QuotaDemo::AssertLimitIsSpent(const QuotaSize& limit) {
-  Watch(kWatched);
-  const auto spent = [&] { return SpendTheLimit(record_, limit.rate, Now() - kWatched, Now()); };
-  WaitUntil(kStepTimeout, [&] { return spent().holds; });
-  Assert("agents", spent());
-  Assert("bound", KeepTheBound(record_));
+void QuotaDemo::AssertLimitIsUsed(const QuotaSize& limit) {
+  Observe(kObservation);
+  const auto used = [&] {
+    return CheckLimitIsUsed(record_, limit.rate, Now() - kObservation, Now());
+  };
+  WaitUntil(kStepTimeout, [&] { return used().holds; });
+  Assert("agents", used());
+  Assert("bound", CheckBoundHolds(record_));
 }
 
-bool QuotaDemo::WaitUntil(Duration limit, const std::function<bool()>& condition) {
-  const Duration end = Now() + limit;
-  for (;;) {
-    record_.Add(load_->Take());
-    const bool holds = condition();
-    if (holds || stop_.stop_requested() || Now() >= end) {
-      return holds;
-    }
-    std::this_thread::sleep_for(kLookEach);
-  }
-}
-
-Status QuotaDemo::StartAgent(const std::string& region, const std::string& service, int port) {
-  auto agent = bench::LocalServer::Start(
-      {.name = "the agent of region " + region,
-       .command = {ProgramPath(), "agent", "--region", region, "--endpoints", service, "--http",
-                   fmt::format("127.0.0.1:{}", port)},
-       .log_file = server_.folder() + "/agent-" + region + ".log",
-       .ready = [port] { return bench::Listens(port); },
-       // Nobody needs their leases any more.
-       .stop_signal = SIGKILL});
-  if (!agent.ok()) {
-    return agent.error();
-  }
-  agents_.push_back(std::move(*agent));
-  return {};
+bool QuotaDemo::WaitUntil(Duration timeout, const std::function<bool()>& condition) {
+  const auto collect_and_check = [&] {
+    record_.AddResponses(load_->TakeResponses());
+    return condition();
+  };
+  return PollUntil(collect_and_check, timeout, kPollInterval, stop_);
 }
 
 Status QuotaDemo::StartAgents() {
   const auto ports = bench::FreePorts(static_cast<int>(record_.regions().size()));
-  auto link = LossyProxy::Start(server_.address());
-  if (!ports.ok() || !link.ok()) {
-    return ports.ok() ? link.error() : ports.error();
+  const auto through_proxy = proxy_.AddRoute(server_.address());
+  if (!ports.ok() || !through_proxy.ok()) {
+    return ports.ok() ? through_proxy.error() : ports.error();
   }
-  link_ = std::move(*link);
   for (std::size_t i = 0; i < ports->size(); ++i) {
-    const std::string& service = i == kCutOff ? link_->address() : server_.address();
-    const Status started = StartAgent(record_.regions()[i], service, (*ports)[i]);
-    if (!started.ok()) {
-      return started;
+    const std::string& region = record_.regions()[i];
+    const Result<Process*> agent =
+        fixture_.Start({.name = "agent-" + region,
+                        .command = {cli::ProgramPath(), "agent", "--region", region, "--endpoints",
+                                    i == kCutOffRegion ? *through_proxy : server_.address(),
+                                    "--http", LoopbackAddress((*ports)[i])},
+                        .port = (*ports)[i]});
+    if (!agent.ok()) {
+      return agent.error();
     }
   }
   load_ = std::make_unique<QuotaLoad>(*ports, kPool, report_.begin());
   return {};
 }
 
-Status QuotaDemo::Quota(const std::string& words) {
-  report_.Note("you", "holdfast quota " + words);
-  std::vector<std::string> command = {ProgramPath(), "quota"};
-  for (std::size_t begin = 0; begin < words.size();) {
-    const std::size_t end = std::min(words.find(' ', begin), words.size());
-    command.push_back(words.substr(begin, end - begin));
-    begin = end + 1;
+Status QuotaDemo::RunQuotaCommand(const std::string& arguments) {
+  report_.Note("you", "holdfast quota " + arguments);
+  std::vector<std::string> command = {cli::ProgramPath(), "quota"};
+  std::istringstream words(arguments);
+  for (std::string word; words >> word;) {
+    command.push_back(word);
   }
   command.insert(command.end(), {"--endpoints", server_.address()});
-  return bench::RunToEnd({.name = "holdfast quota",
-                          .command = std::move(command),
-                          .log_file = server_.folder() + "/quota.log",
-                          .ready = {}});
+  return fixture_.RunCommand("quota", std::move(command));
 }
 
 Status QuotaDemo::Run() {
@@ -197,9 +178,10 @@ Status QuotaDemo::Run() {
   }
   report_.Note("server",
                fmt::format("listens on {}, and each region has an agent", server_.address()));
-  const Status created = Quota(fmt::format(
-      "create {} --rate {} --burst {} --regions {} --lease {}", kPool, ShowRate(kPoolSize.rate),
-      ShowTokens(kPoolSize.burst), fmt::join(record_.regions(), ","), ShowDuration(kLease)));
+  const Status created =
+      RunQuotaCommand(fmt::format("create {} --rate {} --burst {} --regions {} --lease {}", kPool,
+                                  cli::ShowRate(kPoolSize.rate), cli::ShowTokens(kPoolSize.burst),
+                                  fmt::join(record_.regions(), ","), cli::ShowDuration(kLease)));
   if (!created.ok()) {
     return created;
   }
@@ -211,93 +193,95 @@ Status QuotaDemo::Run() {
 
 bool QuotaDemo::ShareTheLimit() {
   Duration since = Now();
-  Ask(PerSecond({100, 100, 100}), "little is asked for");
+  SetDemand(PerSecond({100, 100, 100}), "low demand");
   AssertLeases(PerSecond({100, 100, 100}), since);
-  Watch(kWatched / 2);
+  Observe(kObservation / 2);
   since = Now();
-  Ask(PerSecond({1200, 1200, 1200}), "all are flooded");
+  SetDemand(PerSecond({1200, 1200, 1200}), "high demand");
   AssertLeases(PerSecond({667, 667, 667}), since);
-  AssertLimitIsSpent(kPoolSize);
+  AssertLimitIsUsed(kPoolSize);
   return !stop_.stop_requested();
 }
 
 bool QuotaDemo::FollowTheDemand() {
   report_.Scene("The demand moves from a to b, and the limit goes with it");
   Duration since = Now();
-  Ask(PerSecond({1600, 400, 400}), "most want a");
+  SetDemand(PerSecond({1600, 400, 400}), "peak in a");
   AssertLeases(PerSecond({1200, 400, 400}), since);
-  Watch(kWatched / 2);
+  Observe(kObservation / 2);
   since = Now();
-  Ask(PerSecond({400, 1600, 400}), "most want b");
+  SetDemand(PerSecond({400, 1600, 400}), "peak in b");
   AssertLeases(PerSecond({400, 1200, 400}), since);
-  AssertLimitIsSpent(kPoolSize);
+  AssertLimitIsUsed(kPoolSize);
   return !stop_.stop_requested();
 }
 
 bool QuotaDemo::CutARegionOff() {
-  const std::string& region = record_.regions()[kCutOff];
+  const std::string& region = record_.regions()[kCutOffRegion];
   report_.Scene("Region " + region + " is cut off from the server");
-  link_->Cut();
+  proxy_.SetLinkState(LinkState::kDown);
   const Duration cut = Now();
-  Happens("network", region + " cannot reach the server any more", region + " is cut off");
-  // A refusal before that may only mean that its tokens are spent for a moment.
-  Watch(kLease);
-  const auto stops = [&] { return StopsWithItsLease(record_, kCutOff, cut, kLease); };
+  NoteEvent("network", region + " cannot reach the server any more", region + " is cut off");
+  // A refusal before the lease has ended may only mean that the bucket is empty for a moment.
+  Observe(kLease);
+  const auto stops = [&] { return CheckStopsAtLeaseEnd(record_, kCutOffRegion, cut, kLease); };
   WaitUntil(kStepTimeout, [&] { return stops().holds; });
   Assert(region.c_str(), stops());
-  record_.Mark(LastAdmitted(record_, kCutOff), "its lease is over");
-  // What it had is free then, and goes to the others.
+  record_.AddEvent(FindLastAdmission(record_, kCutOffRegion), "its lease is over");
+  // The region's share is free again, and goes to the other regions.
   AssertLeases(PerSecond({400, 1600, 0}), cut);
-  Watch(kWatched / 2);
-  Assert("bound", KeepTheBound(record_));
-  link_->Heal();
+  Observe(kObservation / 2);
+  Assert("bound", CheckBoundHolds(record_));
+  proxy_.SetLinkState(LinkState::kUp);
   const Duration healed = Now();
-  Happens("network", region + " reaches the server again", region + " is back");
+  NoteEvent("network", region + " reaches the server again", region + " is back");
   AssertLeases(PerSecond({400, 1200, 400}), healed);
-  Watch(kWatched);
+  Observe(kObservation);
   return !stop_.stop_requested();
 }
 
 bool QuotaDemo::KillTheServer() {
   report_.Scene("The server is killed with kill -9 and started again");
   const Duration killed = Now();
-  const Rates usual = Admitted(record_, killed - kWatched, killed);
+  const Rates usual = MeasureAdmittedRates(record_, killed - kObservation, killed);
   server_.Kill();
-  Happens("server", "is killed", "server killed");
-  Watch(kServerAway);
+  NoteEvent("server", "is killed", "server killed");
+  Observe(kServerDowntime);
   const Status restarted = server_.Restart();
   const Duration back = Now();
-  record_.Mark(back, "server back");
+  record_.AddEvent(back, "server back");
   Assert("server",
          {restarted.ok(), restarted.ok() ? fmt::format("is back after {:.1f}s, from its journal",
-                                                       InSeconds(back - killed))
+                                                       ToSeconds(back - killed))
                                          : restarted.error().message});
-  Watch(Duration::zero());
-  // For longer nobody promises it.
-  const Duration surely = std::min(back, killed + kLease * 2 / 3);
-  Assert("agents", GoOn(record_, usual, killed, surely), " meanwhile");
-  // The leases that they had when it was killed are over then.
-  Watch(std::max(killed + kLease - back, Duration::zero()) + kWatched);
-  const auto go_on = [&] { return GoOn(record_, usual, Now() - kWatched, Now()); };
-  WaitUntil(kStepTimeout, [&] { return go_on().holds; });
-  Assert("agents", go_on(), ", on new leases by now");
-  Assert("bound", KeepTheBound(record_));
+  Observe(Duration::zero());
+  // A lease is renewed after a third of its time, so only two thirds are sure to be left.
+  const Duration promised_until = std::min(back, killed + kLease * 2 / 3);
+  Assert("agents", CheckKeepsAdmitting(record_, usual, killed, promised_until), " meanwhile");
+  // After this wait, the leases from before the kill have ended.
+  Observe(std::max(killed + kLease - back, Duration::zero()) + kObservation);
+  const auto keeps_admitting = [&] {
+    return CheckKeepsAdmitting(record_, usual, Now() - kObservation, Now());
+  };
+  WaitUntil(kStepTimeout, [&] { return keeps_admitting().holds; });
+  Assert("agents", keeps_admitting(), ", on new leases by now");
+  Assert("bound", CheckBoundHolds(record_));
   return restarted.ok() && !stop_.stop_requested();
 }
 
 Status QuotaDemo::LowerTheLimit() {
   report_.Scene("The limit is halved under load");
-  Connection connection;
+  cli::Connection connection;
   connection.endpoints = {server_.address()};
-  const auto client = Connect(connection);
+  const auto client = cli::Connect(connection);
   if (!client.ok()) {
     return client.error();
   }
   const Duration since = Now();
-  record_.Mark(since, "limit halved");
-  const Status set =
-      Quota(fmt::format("set {} --rate {} --burst {}", kPool, ShowRate(kSmallerLimit.rate),
-                        ShowTokens(kSmallerLimit.burst)));
+  record_.AddEvent(since, "limit halved");
+  const Status set = RunQuotaCommand(fmt::format("set {} --rate {} --burst {}", kPool,
+                                                 cli::ShowRate(kSmallerLimit.rate),
+                                                 cli::ShowTokens(kSmallerLimit.burst)));
   if (!set.ok()) {
     return set;
   }
@@ -308,23 +292,34 @@ Status QuotaDemo::LowerTheLimit() {
   });
   const Duration now = Now();
   if (in_force) {
-    record_.SetInForce(now, kSmallerLimit);
+    record_.AddLimit(now, kSmallerLimit);
   }
   Assert("server", {in_force, fmt::format("has it in force after {:.1f}s: no more is leased",
-                                          InSeconds(now - since))});
-  AssertLimitIsSpent(kSmallerLimit);
+                                          ToSeconds(now - since))});
+  AssertLimitIsUsed(kSmallerLimit);
   return {};
 }
 
 }  // namespace
 
-QuotaRecord NewQuotaRecord() {
-  return QuotaRecord({"a", "b", "c"}, kPoolSize);
+int RunQuotaDemo(const cli::Invocation& invocation, const OutputFiles& files) {
+  QuotaRecord record({"a", "b", "c"}, kPoolSize);
+  const auto run = [&](DemoReport& report, const std::stop_token& stop) -> Status {
+    const auto fixture = Fixture::Create();
+    const auto server = fixture.ok() ? StartHoldfastServer(**fixture) : fixture.error();
+    return server.ok() ? QuotaDemo(**fixture, **server, report, record, stop).Run()
+                       : server.error();
+  };
+  const auto draw = [&](bool passed) {
+    QuotaCurves curves = record.ToCurves(kSampleStep);
+    curves.title = passed && record.CheckBound().holds()
+                       ? "Three regions share a quota: all assertions hold"
+                       : "Three regions share a quota: an assertion does NOT hold";
+    return ToPlot(curves);
+  };
+  return RunDemo(
+      invocation, files,
+      {.run = run, .measurements = [&] { return record.ToObject(kSampleStep); }, .plot = draw});
 }
 
-Status ShowQuota(DemoReport& report, QuotaRecord& record, const std::stop_token& stop) {
-  const auto server = DemoServer::Start();
-  return server.ok() ? QuotaDemo(**server, report, record, stop).Run() : server.error();
-}
-
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

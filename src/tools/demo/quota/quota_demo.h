@@ -1,20 +1,14 @@
-// The demonstration of quotas: a server, an agent in each of three regions, and demand that moves,
-// while a region is cut off, the server is killed and the limit gets smaller.
+// `holdfast quota demo` runs a server and one agent in each of three regions. It moves the demand
+// between the regions, cuts one of them off, kills the server and lowers the limit, and asserts
+// that the shared limit holds throughout.
 #pragma once
 
-#include <stop_token>
+#include "common/cmdline/command_line.h"
+#include "tools/demo/demo_runner.h"
 
-#include "holdfast/result.h"
-#include "tools/demo/demo_report.h"
-#include "tools/demo/quota/quota_record.h"
+namespace holdfast::demo {
 
-namespace holdfast::cli {
+// Blocks for up to about a minute, and returns the exit code of the program.
+int RunQuotaDemo(const cli::Invocation& invocation, const OutputFiles& files);
 
-// Empty, for ShowQuota.
-QuotaRecord NewQuotaRecord();
-
-// Blocks for about a minute, or until `stop`; all processes that it starts have ended then. An
-// error if they cannot be started; what is wrong with their behaviour is in the report.
-Status ShowQuota(DemoReport& report, QuotaRecord& record, const std::stop_token& stop);
-
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

@@ -21,7 +21,9 @@
 #include <boost/beast/http/write.hpp>
 #include <fmt/format.h>
 
-namespace holdfast::cli {
+#include "common/base/check.h"
+
+namespace holdfast::demo {
 namespace {
 
 namespace asio = boost::asio;
@@ -30,56 +32,57 @@ using asio::ip::tcp;
 using boost::system::error_code;
 using SteadyTime = std::chrono::steady_clock::time_point;
 
-// Few requests that cost much: the machine has other things to do.
-constexpr std::uint64_t kTokensOfRequest = 10;
-// Who is later than that with a request leaves out what should have come meanwhile.
-constexpr std::chrono::milliseconds kCatchUp{100};
-constexpr std::chrono::milliseconds kConnectAgain{100};
-constexpr std::chrono::seconds kAnswerTime{5};
+// A few expensive requests give the same token rate as many cheap ones, with less CPU time.
+constexpr std::uint64_t kTokensPerRequest = 10;
+// A client that falls further behind its schedule than this skips the requests that it has missed.
+constexpr std::chrono::milliseconds kMaxLag{100};
+constexpr std::chrono::milliseconds kReconnectDelay{100};
+constexpr std::chrono::seconds kResponseTimeout{5};
 
 tcp::endpoint OnLoopback(int port) {
   return {asio::ip::address_v4::loopback(), static_cast<std::uint16_t>(port)};
 }
 
-// Those of all agents, for the thread that judges them.
-class Answers {
+// Passes the responses of all agents to the demo's main thread.
+class ResponseQueue {
  public:
-  explicit Answers(SteadyTime begin) : begin_(begin) {}
-  void Add(QuotaAnswer answer, SteadyTime asked) {
+  explicit ResponseQueue(SteadyTime begin) : begin_(begin) {}
+  void Add(QuotaResponse response, SteadyTime sent) {
     const std::lock_guard lock(mutex_);
-    answer.asked = asked - begin_;
-    answer.answered = std::chrono::steady_clock::now() - begin_;
-    answers_.push_back(answer);
+    response.sent = sent - begin_;
+    response.received = std::chrono::steady_clock::now() - begin_;
+    responses_.push_back(response);
   }
-  std::vector<QuotaAnswer> Take() {
+  std::vector<QuotaResponse> TakeResponses() {
     const std::lock_guard lock(mutex_);
-    return std::exchange(answers_, {});
+    return std::exchange(responses_, {});
   }
 
  private:
   const SteadyTime begin_;
   std::mutex mutex_;
-  std::vector<QuotaAnswer> answers_;
+  std::vector<QuotaResponse> responses_;
 };
 
-// The requests to one agent.
-class Asker {
+// Sends the requests to one agent, and reconnects after any error.
+class AgentClient {
  public:
-  Asker(asio::io_context& io, std::size_t region, int port, const std::string& pool,
-        Answers& answers)
-      : region_(region), agent_(OnLoopback(port)), answers_(answers), stream_(io), timer_(io) {
+  AgentClient(asio::io_context& io, std::size_t region, int port, const std::string& pool,
+              ResponseQueue& responses)
+      : region_(region), agent_(OnLoopback(port)), responses_(responses), stream_(io), timer_(io) {
     request_.method(http::verb::post);
     request_.target("/v1/allow");
     request_.set(http::field::host, "127.0.0.1");
     request_.set(http::field::content_type, "application/json");
-    request_.body() = fmt::format(R"({{"pool":"{}","cost":{}}})", pool, kTokensOfRequest);
+    request_.body() = fmt::format(R"({{"pool":"{}","cost":{}}})", pool, kTokensPerRequest);
     request_.prepare_payload();
   }
 
   void SetRate(MilliTokens rate) {
-    const bool idle = pause_ == Duration::zero();
-    pause_ = Duration(
-        static_cast<std::int64_t>(1e9 * kTokensOfRequest * kOneToken / static_cast<double>(rate)));
+    HF_CHECK(rate > 0, "a client has a positive demand");
+    const bool idle = interval_ == Duration::zero();
+    interval_ = Duration(
+        static_cast<std::int64_t>(1e9 * kTokensPerRequest * kOneToken / static_cast<double>(rate)));
     if (idle) {
       next_ = std::chrono::steady_clock::now();
       Connect();
@@ -88,33 +91,33 @@ class Asker {
 
  private:
   void Connect() {
-    stream_.expires_after(kAnswerTime);
+    stream_.expires_after(kResponseTimeout);
     stream_.async_connect(agent_, [this](const error_code& error) {
       if (error) {
         return ConnectLater();
       }
       error_code ignored;
       stream_.socket().set_option(tcp::no_delay(true), ignored);
-      Wait();
+      ScheduleRequest();
     });
   }
 
   void ConnectLater() {
     stream_.close();
     buffer_.clear();
-    timer_.expires_after(kConnectAgain);
+    timer_.expires_after(kReconnectDelay);
     timer_.async_wait([this](const error_code& /*error*/) { Connect(); });
   }
 
-  void Wait() {
-    next_ = std::max(next_ + pause_, std::chrono::steady_clock::now() - kCatchUp);
+  void ScheduleRequest() {
+    next_ = std::max(next_ + interval_, std::chrono::steady_clock::now() - kMaxLag);
     timer_.expires_at(next_);
     timer_.async_wait([this](const error_code& /*error*/) { Send(); });
   }
 
   void Send() {
-    asked_ = std::chrono::steady_clock::now();
-    stream_.expires_after(kAnswerTime);
+    sent_at_ = std::chrono::steady_clock::now();
+    stream_.expires_after(kResponseTimeout);
     http::async_write(stream_, request_, [this](const error_code& error, std::size_t /*bytes*/) {
       return error ? ConnectLater() : Receive();
     });
@@ -127,40 +130,40 @@ class Asker {
                        if (error) {
                          return ConnectLater();
                        }
-                       Note();
-                       Wait();
+                       RecordResponse();
+                       ScheduleRequest();
                      });
   }
 
-  void Note() {
+  void RecordResponse() {
     const boost::beast::string_view policy = (*response_)["RateLimit-Policy"];
-    // Without a lease the agent still tells the size of its last one.
+    // An agent without a lease responds with 503, but still reports the size of its last lease.
     const bool leased = response_->result() != http::status::service_unavailable;
-    answers_.Add({.region = region_,
-                  .asked = {},
-                  .answered = {},
-                  .cost = kTokensOfRequest * kOneToken,
-                  .admitted = response_->result() == http::status::ok,
-                  .leased = leased ? LeasedRate({policy.data(), policy.size()}) : 0},
-                 asked_);
+    responses_.Add({.region = region_,
+                    .sent = {},
+                    .received = {},
+                    .cost = kTokensPerRequest * kOneToken,
+                    .admitted = response_->result() == http::status::ok,
+                    .leased = leased ? ParseLeasedRate({policy.data(), policy.size()}) : 0},
+                   sent_at_);
   }
 
   const std::size_t region_;
   const tcp::endpoint agent_;
-  Answers& answers_;
+  ResponseQueue& responses_;
   boost::beast::tcp_stream stream_;
   asio::steady_timer timer_;
   boost::beast::flat_buffer buffer_;
   http::request<http::string_body> request_;
   std::optional<http::response<http::string_body>> response_;
-  Duration pause_{};  // between two requests; zero: nothing was asked for yet
+  Duration interval_{};  // The time between two requests. It is zero until SetRate is called.
   SteadyTime next_;
-  SteadyTime asked_;
+  SteadyTime sent_at_;
 };
 
 }  // namespace
 
-MilliTokens LeasedRate(std::string_view policy) {
+MilliTokens ParseLeasedRate(std::string_view policy) {
   constexpr std::string_view kBegin = "\"rate\";q=";
   constexpr std::string_view kMinute = ";w=60";
   if (!policy.starts_with(kBegin)) {
@@ -170,18 +173,19 @@ MilliTokens LeasedRate(std::string_view policy) {
   std::uint64_t tokens = 0;
   const char* const end = policy.data() + policy.size();
   const auto [rest, error] = std::from_chars(policy.data(), end, tokens);
-  const bool whole =
+  const bool is_valid =
       error == std::errc() &&
       std::string_view(rest, static_cast<std::size_t>(end - rest)).starts_with(kMinute);
-  return whole ? tokens * kOneToken / 60 : 0;
+  return is_valid ? tokens * kOneToken / 60 : 0;
 }
 
-// The thread, and what belongs to it.
+// Owns the thread and everything that runs on it.
 class QuotaLoad::Loop {
  public:
-  Loop(const std::vector<int>& ports, const std::string& pool, SteadyTime begin) : answers_(begin) {
+  Loop(const std::vector<int>& ports, const std::string& pool, SteadyTime begin)
+      : responses_(begin) {
     for (const int port : ports) {
-      askers_.emplace_back(io_, askers_.size(), port, pool, answers_);
+      clients_.emplace_back(io_, clients_.size(), port, pool, responses_);
     }
     thread_ = std::thread([this] { io_.run(); });
   }
@@ -192,21 +196,22 @@ class QuotaLoad::Loop {
   Loop(const Loop&) = delete;
   Loop& operator=(const Loop&) = delete;
 
-  void Ask(const std::vector<MilliTokens>& rates) {
+  void SetRates(const std::vector<MilliTokens>& rates) {
+    HF_CHECK(rates.size() == clients_.size(), "there is one rate for each agent");
     asio::post(io_, [this, rates] {
       auto rate = rates.begin();
-      for (Asker& asker : askers_) {
-        asker.SetRate(*rate++);
+      for (AgentClient& agent_client : clients_) {
+        agent_client.SetRate(*rate++);
       }
     });
   }
-  std::vector<QuotaAnswer> Take() { return answers_.Take(); }
+  std::vector<QuotaResponse> TakeResponses() { return responses_.TakeResponses(); }
 
  private:
-  Answers answers_;
+  ResponseQueue responses_;
   asio::io_context io_{1};
   const asio::executor_work_guard<asio::io_context::executor_type> work_{io_.get_executor()};
-  std::list<Asker> askers_;
+  std::list<AgentClient> clients_;
   std::thread thread_;
 };
 
@@ -214,12 +219,12 @@ QuotaLoad::QuotaLoad(const std::vector<int>& ports, const std::string& pool, Ste
     : loop_(std::make_unique<Loop>(ports, pool, begin)) {}
 QuotaLoad::~QuotaLoad() = default;
 
-void QuotaLoad::Ask(const std::vector<MilliTokens>& rates) {
-  loop_->Ask(rates);
+void QuotaLoad::SetRates(const std::vector<MilliTokens>& rates) {
+  loop_->SetRates(rates);
 }
 
-std::vector<QuotaAnswer> QuotaLoad::Take() {
-  return loop_->Take();
+std::vector<QuotaResponse> QuotaLoad::TakeResponses() {
+  return loop_->TakeResponses();
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

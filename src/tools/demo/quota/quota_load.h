@@ -1,5 +1,5 @@
-// Asks agents of the quota for tokens over HTTP, at a steady rate for each: one connection, one
-// request at a time.
+// The clients of `holdfast quota demo`. They request tokens from the agents over HTTP at a steady
+// rate. Each agent gets one connection with one request at a time, and one thread serves them all.
 #pragma once
 
 #include <chrono>
@@ -11,30 +11,30 @@
 #include "common/base/quota_size.h"
 #include "tools/demo/quota/quota_record.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 
-// The rate that an agent has leased, as the header RateLimit-Policy of its answers says it; 0 if it
-// does not.
-MilliTokens LeasedRate(std::string_view policy);
+// Returns the rate that an agent has leased, given the RateLimit-Policy header of its response.
+// Returns 0 if the header does not state one.
+MilliTokens ParseLeasedRate(std::string_view policy);
 
 class QuotaLoad {
  public:
-  // An agent for each region, by its port of loopback. `begin` is the moment from which the times
-  // of answers count. Nothing is asked for yet.
+  // `ports` has the loopback port of each region's agent. The times of responses count from
+  // `begin`. No request is sent until SetRates is called.
   QuotaLoad(const std::vector<int>& ports, const std::string& pool,
             std::chrono::steady_clock::time_point begin);
   ~QuotaLoad();
   QuotaLoad(const QuotaLoad&) = delete;
   QuotaLoad& operator=(const QuotaLoad&) = delete;
 
-  // Tokens a second of each region, from now on; each above 0.
-  void Ask(const std::vector<MilliTokens>& rates);
-  // What was answered since the last call, in order.
-  std::vector<QuotaAnswer> Take();
+  // Sets the demand of each region in tokens per second. Every rate must be positive.
+  void SetRates(const std::vector<MilliTokens>& rates);
+  // Returns the responses since the last call, in the order of their arrival.
+  std::vector<QuotaResponse> TakeResponses();
 
  private:
   class Loop;
   std::unique_ptr<Loop> loop_;
 };
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

@@ -1,5 +1,5 @@
-// What regions that share a quota were asked for, admitted and had leased, second by second, as a
-// picture.
+// The plot of `holdfast quota demo`: the rates that each region was asked for, admitted and had
+// leased over time.
 #pragma once
 
 #include <string>
@@ -8,9 +8,9 @@
 #include "common/base/quota_size.h"
 #include "common/base/time.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 
-// Each list has a rate for each step of time: tokens of one second.
+// Each list of MilliTokens has one rate per second for each step of time.
 struct QuotaCurves {
   struct Region {
     std::string name;
@@ -18,19 +18,19 @@ struct QuotaCurves {
     std::vector<MilliTokens> admitted;
     std::vector<MilliTokens> leased;
   };
-  struct Mark {
+  struct Event {
     Duration at{};
     std::string text;
   };
 
   std::string title;
   Duration step = Seconds(1);
-  std::vector<MilliTokens> limit;  // of all regions together
+  std::vector<MilliTokens> limit;  // The limit applies to all regions together.
   std::vector<Region> regions;
-  std::vector<Mark> marks;  // in the order of their times
+  std::vector<Event> events;  // They are sorted by time.
 };
 
-// An SVG with a panel for all regions together and one for each.
+// Returns an SVG with one panel for all regions together and one for each region.
 std::string ToPlot(const QuotaCurves& curves);
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

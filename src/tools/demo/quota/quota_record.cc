@@ -4,16 +4,16 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "tools/demo/demo_runner.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 namespace {
 
 MilliTokens PerSecond(MilliTokens tokens, Duration time) {
-  return static_cast<MilliTokens>(static_cast<double>(tokens) /
-                                  std::chrono::duration<double>(time).count());
+  return static_cast<MilliTokens>(static_cast<double>(tokens) / ToSeconds(time));
 }
 
-Object LimitRow(const LimitInForce& limit) {
+cli::Object LimitRow(const LimitInForce& limit) {
   return {{"since_ms", ToMillis(limit.since)},
           {"rate_milli", limit.size.rate},
           {"burst_milli", limit.size.burst}};
@@ -24,40 +24,40 @@ Object LimitRow(const LimitInForce& limit) {
 QuotaRecord::QuotaRecord(std::vector<std::string> regions, QuotaSize limit)
     : regions_(std::move(regions)), limits_{{Duration::zero(), limit}} {}
 
-void QuotaRecord::Add(const std::vector<QuotaAnswer>& answers) {
-  answers_.insert(answers_.end(), answers.begin(), answers.end());
+void QuotaRecord::AddResponses(const std::vector<QuotaResponse>& responses) {
+  responses_.insert(responses_.end(), responses.begin(), responses.end());
 }
 
-QuotaFlow QuotaRecord::Flow(std::size_t region, Duration begin, Duration end) const {
-  HF_CHECK(begin < end, "a flow takes time");
-  QuotaFlow sum;
-  for (const QuotaAnswer& answer : answers_) {
-    if (answer.region == region && answer.answered >= begin && answer.answered < end) {
-      sum.offered += answer.cost;
-      sum.admitted += answer.admitted ? answer.cost : 0;
+QuotaRates QuotaRecord::MeasureRates(std::size_t region, Duration begin, Duration end) const {
+  HF_CHECK(begin < end, "a rate is measured over a positive time");
+  QuotaRates sum;
+  for (const QuotaResponse& response : responses_) {
+    if (response.region == region && response.received >= begin && response.received < end) {
+      sum.offered += response.cost;
+      sum.admitted += response.admitted ? response.cost : 0;
     }
   }
   return {PerSecond(sum.offered, end - begin), PerSecond(sum.admitted, end - begin)};
 }
 
-BoundUse QuotaRecord::Bound() const {
+WorstInterval QuotaRecord::CheckBound() const {
   std::vector<Admission> admissions;
-  for (const QuotaAnswer& answer : answers_) {
-    if (answer.admitted) {
-      admissions.push_back({answer.asked, answer.answered, answer.cost});
+  for (const QuotaResponse& response : responses_) {
+    if (response.admitted) {
+      admissions.push_back({response.sent, response.received, response.cost});
     }
   }
-  return JudgeBound(admissions, limits_);
+  return FindWorstInterval(admissions, limits_);
 }
 
-QuotaCurves QuotaRecord::Curves(Duration step) const {
-  const Duration end = answers_.empty() ? Duration::zero() : answers_.back().answered;
+QuotaCurves QuotaRecord::ToCurves(Duration step) const {
+  const Duration end = responses_.empty() ? Duration::zero() : responses_.back().received;
   const auto steps = static_cast<std::size_t>(end / step);
   QuotaCurves curves{.title = {},
                      .step = step,
                      .limit = std::vector<MilliTokens>(steps),
                      .regions = {},
-                     .marks = marks_};
+                     .events = events_};
   for (const LimitInForce& limit : limits_) {
     const auto first = std::min(static_cast<std::size_t>(limit.since / step), steps);
     std::fill(curves.limit.begin() + static_cast<std::ptrdiff_t>(first), curves.limit.end(),
@@ -67,29 +67,29 @@ QuotaCurves QuotaRecord::Curves(Duration step) const {
     curves.regions.push_back({name, std::vector<MilliTokens>(steps),
                               std::vector<MilliTokens>(steps), std::vector<MilliTokens>(steps)});
   }
-  for (const QuotaAnswer& answer : answers_) {
-    QuotaCurves::Region& region = curves.regions[answer.region];
-    const auto at = static_cast<std::size_t>(answer.answered / step);
+  for (const QuotaResponse& response : responses_) {
+    QuotaCurves::Region& region = curves.regions[response.region];
+    const auto at = static_cast<std::size_t>(response.received / step);
     if (at >= steps) {
       break;
     }
-    region.offered[at] += PerSecond(answer.cost, step);
-    region.admitted[at] += answer.admitted ? PerSecond(answer.cost, step) : 0;
-    // Until another answer says something else.
+    region.offered[at] += PerSecond(response.cost, step);
+    region.admitted[at] += response.admitted ? PerSecond(response.cost, step) : 0;
+    // The lease stays the same until a later response reports another one.
     std::fill(region.leased.begin() + static_cast<std::ptrdiff_t>(at), region.leased.end(),
-              answer.leased);
+              response.leased);
   }
   return curves;
 }
 
-Object QuotaRecord::ToObject(Duration step) const {
-  const BoundUse bound = Bound();
-  const QuotaCurves curves = Curves(step);
-  std::vector<Object> limits;
+cli::Object QuotaRecord::ToObject(Duration step) const {
+  const WorstInterval bound = CheckBound();
+  const QuotaCurves curves = ToCurves(step);
+  std::vector<cli::Object> limits;
   for (const LimitInForce& limit : limits_) {
     limits.push_back(LimitRow(limit));
   }
-  std::vector<Object> samples;
+  std::vector<cli::Object> samples;
   for (std::size_t i = 0; i < curves.limit.size(); ++i) {
     for (const QuotaCurves::Region& region : curves.regions) {
       samples.push_back({{"at_ms", ToMillis(step) * static_cast<std::int64_t>(i)},
@@ -99,14 +99,14 @@ Object QuotaRecord::ToObject(Duration step) const {
                          {"leased_rate_milli", region.leased[i]}});
     }
   }
-  return {{"requests", answers_.size()},
-          {"bound", Object{{"holds", bound.holds()},
-                           {"most_milli", bound.most},
-                           {"allowed_milli", bound.allowed},
-                           {"begin_ms", ToMillis(bound.begin)},
-                           {"end_ms", ToMillis(bound.end)}}},
+  return {{"requests", responses_.size()},
+          {"bound", cli::Object{{"holds", bound.holds()},
+                                {"most_milli", bound.above_refill},
+                                {"allowed_milli", bound.burst},
+                                {"begin_ms", ToMillis(bound.begin)},
+                                {"end_ms", ToMillis(bound.end)}}},
           {"limits", std::move(limits)},
           {"samples", std::move(samples)}};
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

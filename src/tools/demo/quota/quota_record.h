@@ -1,5 +1,5 @@
-// What was seen of a quota while regions spent it: every answer of their agents, the limits that
-// were in force, and what happened. It has no clock; times count from its begin.
+// Everything that `holdfast quota demo` has observed: the responses of all agents, the limits that
+// were in force, and the events of the demo. It has no clock. Times count from the demo's start.
 #pragma once
 
 #include <cstddef>
@@ -12,19 +12,19 @@
 #include "tools/demo/quota/quota_bound.h"
 #include "tools/demo/quota/quota_plot.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 
-struct QuotaAnswer {
+struct QuotaResponse {
   std::size_t region = 0;
-  Duration asked{};
-  Duration answered{};
+  Duration sent{};  // When the request was sent.
+  Duration received{};
   MilliTokens cost = 0;
   bool admitted = false;
-  MilliTokens leased = 0;  // rate of the agent's lease, 0 without one
+  MilliTokens leased = 0;  // The rate of the agent's lease, or 0 if it has none.
 };
 
-// Tokens of one second.
-struct QuotaFlow {
+// Average rates, in tokens per second.
+struct QuotaRates {
   MilliTokens offered = 0;
   MilliTokens admitted = 0;
 };
@@ -33,26 +33,28 @@ class QuotaRecord {
  public:
   QuotaRecord(std::vector<std::string> regions, QuotaSize limit);
 
-  // In the order in which they came.
-  void Add(const std::vector<QuotaAnswer>& answers);
-  void SetInForce(Duration since, QuotaSize size) { limits_.push_back({since, size}); }
-  void Mark(Duration at, std::string text) { marks_.push_back({at, std::move(text)}); }
+  // Responses must be added in the order of their arrival, and limits in the order of their times.
+  void AddResponses(const std::vector<QuotaResponse>& responses);
+  void AddLimit(Duration since, QuotaSize size) { limits_.push_back({since, size}); }
+  // Adds an event that the plot shows.
+  void AddEvent(Duration at, std::string text) { events_.push_back({at, std::move(text)}); }
 
   const std::vector<std::string>& regions() const { return regions_; }
-  const std::vector<QuotaAnswer>& answers() const { return answers_; }
-  QuotaFlow Flow(std::size_t region, Duration begin, Duration end) const;
-  BoundUse Bound() const;
+  const std::vector<QuotaResponse>& responses() const { return responses_; }
+  // `begin` must be before `end`.
+  QuotaRates MeasureRates(std::size_t region, Duration begin, Duration end) const;
+  WorstInterval CheckBound() const;
 
-  // Whole steps only.
-  QuotaCurves Curves(Duration step) const;
-  // Everything measured, as fields of a report.
-  Object ToObject(Duration step) const;
+  // Returns the rates in each step of time. An incomplete last step is left out.
+  QuotaCurves ToCurves(Duration step) const;
+  // Returns all measurements as fields of the JSON report.
+  cli::Object ToObject(Duration step) const;
 
  private:
   const std::vector<std::string> regions_;
   std::vector<LimitInForce> limits_;
-  std::vector<QuotaAnswer> answers_;
-  std::vector<QuotaCurves::Mark> marks_;
+  std::vector<QuotaResponse> responses_;
+  std::vector<QuotaCurves::Event> events_;
 };
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

@@ -1,37 +1,38 @@
+// Tests of the measurements and the plot of the quota demo.
 #include "tools/demo/quota/quota_record.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 namespace {
 
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::Not;
 
-QuotaRecord Recorded() {
+QuotaRecord MakeRecord() {
   QuotaRecord record({"a", "b<c"}, {.rate = 100'000, .burst = 50'000});
-  record.Add({{0, Millis(100), Millis(110), 10'000, true, 60'000},
-              {1, Millis(200), Millis(210), 10'000, false, 0},
-              {0, Millis(600), Millis(610), 20'000, true, 80'000},
-              {1, Millis(1600), Millis(1610), 10'000, true, 20'000},
-              {1, Millis(2000), Millis(2010), 10'000, true, 20'000}});
-  record.SetInForce(Millis(1000), {.rate = 40'000, .burst = 20'000});
-  record.Mark(Millis(1000), "less & less");
+  record.AddResponses({{0, Millis(100), Millis(110), 10'000, true, 60'000},
+                       {1, Millis(200), Millis(210), 10'000, false, 0},
+                       {0, Millis(600), Millis(610), 20'000, true, 80'000},
+                       {1, Millis(1600), Millis(1610), 10'000, true, 20'000},
+                       {1, Millis(2000), Millis(2010), 10'000, true, 20'000}});
+  record.AddLimit(Millis(1000), {.rate = 40'000, .burst = 20'000});
+  record.AddEvent(Millis(1000), "less & less");
   return record;
 }
 
-TEST(QuotaRecord, AddsUpWhatARegionWasAskedForAndAdmitted) {
-  const QuotaRecord record = Recorded();
-  EXPECT_EQ(record.Flow(0, Seconds(0), Seconds(1)).admitted, 30'000);
-  EXPECT_EQ(record.Flow(0, Millis(500), Seconds(1)).admitted, 40'000);
-  EXPECT_EQ(record.Flow(1, Seconds(0), Seconds(2)).offered, 10'000);
-  EXPECT_EQ(record.Flow(1, Seconds(0), Seconds(1)).admitted, 0);
+TEST(QuotaRecord, MeasuresOfferedAndAdmittedRates) {
+  const QuotaRecord record = MakeRecord();
+  EXPECT_EQ(record.MeasureRates(0, Seconds(0), Seconds(1)).admitted, 30'000);
+  EXPECT_EQ(record.MeasureRates(0, Millis(500), Seconds(1)).admitted, 40'000);
+  EXPECT_EQ(record.MeasureRates(1, Seconds(0), Seconds(2)).offered, 10'000);
+  EXPECT_EQ(record.MeasureRates(1, Seconds(0), Seconds(1)).admitted, 0);
 }
 
 TEST(QuotaRecord, CurvesHaveARateForEachStep) {
-  const QuotaCurves curves = Recorded().Curves(Millis(500));
+  const QuotaCurves curves = MakeRecord().ToCurves(Millis(500));
   EXPECT_THAT(curves.limit, ElementsAre(100'000, 100'000, 40'000, 40'000));
   EXPECT_THAT(curves.regions[0].admitted, ElementsAre(20'000, 40'000, 0, 0));
   EXPECT_THAT(curves.regions[0].leased, ElementsAre(60'000, 80'000, 80'000, 80'000));
@@ -40,14 +41,14 @@ TEST(QuotaRecord, CurvesHaveARateForEachStep) {
 }
 
 TEST(QuotaRecord, ReportsTheBoundAndEachStep) {
-  const std::string json = ToJson(Recorded().ToObject(Millis(500)));
+  const std::string json = cli::ToJson(MakeRecord().ToObject(Millis(500)));
   EXPECT_THAT(json, HasSubstr(R"("bound":{"holds":true,)"));
   EXPECT_THAT(json, HasSubstr(R"({"since_ms":1000,"rate_milli":40000,"burst_milli":20000})"));
   EXPECT_THAT(json, HasSubstr(R"({"at_ms":500,"region":"a","offered_rate_milli":40000,)"));
 }
 
-TEST(QuotaPlot, HasAPanelForEachRegionAndItsMarks) {
-  QuotaCurves curves = Recorded().Curves(Millis(500));
+TEST(QuotaPlot, HasAPanelForEachRegionAndShowsTheEvents) {
+  QuotaCurves curves = MakeRecord().ToCurves(Millis(500));
   curves.title = "what was seen";
   const std::string svg = ToPlot(curves);
   for (const char* text :
@@ -59,4 +60,4 @@ TEST(QuotaPlot, HasAPanelForEachRegionAndItsMarks) {
 }
 
 }  // namespace
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

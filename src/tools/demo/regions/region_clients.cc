@@ -4,50 +4,52 @@
 #include <string>
 #include <utility>
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 namespace {
 
-constexpr Duration kLeadership = Seconds(4);
-constexpr Duration kTradeEvery = Millis(20);
-constexpr Duration kAskEvery = Millis(100);
-constexpr Duration kUnaware = Seconds(2);
-// Who is far from a domain lets those go first who are near.
+constexpr Duration kLeaseTtl = Seconds(4);
+constexpr Duration kTradeInterval = Millis(20);
+constexpr Duration kRequestInterval = Millis(100);
+// After a freeze, an old leader keeps trading for this long before it checks its lease.
+constexpr Duration kStaleTradingTime = Seconds(2);
+// A trader outside of the domain's region waits this long, so that the local trader usually leads.
 constexpr Duration kHeadStart = Millis(500);
 
-client::AcquireRequest RequestFor(std::string name_space, std::string resource, int region) {
+client::AcquireRequest MakeAcquireRequest(std::string name_space, std::string resource,
+                                          int region) {
   client::AcquireRequest request;
   request.namespace_name = std::move(name_space);
   request.resource = std::move(resource);
-  request.owner = kDemoRegions[static_cast<std::size_t>(region)];
-  request.ttl = kLeadership;
+  request.owner = RegionName(region);
+  request.ttl = kLeaseTtl;
   return request;
 }
 
 }  // namespace
 
-Result<std::unique_ptr<client::Client>> ClientIn(const RegionStage& stage, int region,
-                                                 Duration timeout) {
+Result<std::unique_ptr<client::Client>> ConnectToRegion(const RegionFixture& fixture, int region,
+                                                        Duration timeout) {
   client::ClientOptions options;
-  options.endpoints = stage.endpoints(region);
+  options.endpoints = fixture.endpoints(region);
   options.timeout = timeout;
   options.attempt_timeout = std::min(timeout, options.attempt_timeout);
   return client::Client::Create(options);
 }
 
-Status Traders::Start() {
-  for (int region = 0; region < RegionStage::kWitness; ++region) {
+Status RegionClients::Start() {
+  for (int region = 0; region < kRegionCount; ++region) {
     for (std::size_t job = 0; job < kAssets.size() + kDemoDomains.size(); ++job) {
-      // Too short for the library to try again: so a refusal shows at once.
-      auto made = ClientIn(stage_, region, Millis(500));
-      if (!made.ok()) {
-        return made.error();
+      // The timeout is too short for the library to retry, so a refusal becomes visible at once.
+      auto connected = ConnectToRegion(fixture_, region, Millis(500));
+      if (!connected.ok()) {
+        return connected.error();
       }
       threads_.emplace_back(
-          [this, client = std::move(*made), region, job](const std::stop_token& stop) {
+          [this, client = std::move(*connected), region, job](const std::stop_token& stop) {
             if (job < kAssets.size()) {
-              Campaign(*client, region, job, stop);
+              RunTrader(*client, region, job, stop);
             } else {
-              Sound(*client, region, job - kAssets.size(), stop);
+              RunProber(*client, region, job - kAssets.size(), stop);
             }
           });
     }
@@ -55,41 +57,43 @@ Status Traders::Start() {
   return {};
 }
 
-bool Traders::WaitWhileDark(int region, const std::stop_token& stop) const {
+bool RegionClients::WaitWhileFrozen(int region, const std::stop_token& stop) const {
   bool waited = false;
-  for (; dark_[static_cast<std::size_t>(region)] && !stop.stop_requested(); waited = true) {
-    std::this_thread::sleep_for(kTradeEvery);
+  for (; frozen_[static_cast<std::size_t>(region)] && !stop.stop_requested(); waited = true) {
+    std::this_thread::sleep_for(kTradeInterval);
   }
   return waited;
 }
 
-void Traders::Campaign(client::Client& client, int region, std::size_t asset,
-                       const std::stop_token& stop) {
-  std::this_thread::sleep_for(kAssets[asset].home == region ? Duration{} : kHeadStart);
+void RegionClients::RunTrader(client::Client& client, int region, std::size_t asset,
+                              const std::stop_token& stop) {
+  std::this_thread::sleep_for(kAssets[asset].home_region == region ? Duration{} : kHeadStart);
   while (!stop.stop_requested()) {
-    WaitWhileDark(region, stop);
-    const Duration asked_at = Now();
+    WaitWhileFrozen(region, stop);
+    const Duration sent_at = Now();
     const auto result =
-        client.Acquire(RequestFor(kAssets[asset].name_space, kAssets[asset].name, region));
+        client.Acquire(MakeAcquireRequest(kAssets[asset].name_space, kAssets[asset].name, region));
     if (result.ok() && result->granted() != nullptr) {
-      Lead(client, region, asset, *result->granted(), asked_at, stop);
+      TradeWhileLeader(client, region, asset, *result->granted(), sent_at, stop);
     }
     const std::optional<client::Home> home = client.LastHome();
-    const bool far = home && home->region != kDemoRegions[static_cast<std::size_t>(region)];
-    std::this_thread::sleep_for(result.ok() && far ? kHeadStart : kAskEvery);
+    const bool far = home && home->region != RegionName(region);
+    std::this_thread::sleep_for(result.ok() && far ? kHeadStart : kRequestInterval);
   }
 }
 
-void Traders::Lead(client::Client& client, int region, std::size_t asset,
-                   const client::Grant& grant, Duration asked_at, const std::stop_token& stop) {
+void RegionClients::TradeWhileLeader(client::Client& client, int region, std::size_t asset,
+                                     const client::Grant& grant, Duration sent_at,
+                                     const std::stop_token& stop) {
   const auto trade = [&] {
-    record_.Submit({Now(), asset, region, grant.fencing_token, grant.lease_id});
-    std::this_thread::sleep_for(kTradeEvery);
+    record_.SubmitTrade({Now(), asset, region, grant.fencing_token, grant.lease_id});
+    std::this_thread::sleep_for(kTradeInterval);
   };
-  Duration deadline = asked_at + grant.remaining;
-  for (Duration renew_at = asked_at + kLeadership / 4; !stop.stop_requested(); trade()) {
-    if (WaitWhileDark(region, stop)) {
-      for (const Duration aware = Now() + kUnaware; Now() < aware && !stop.stop_requested();) {
+  Duration deadline = sent_at + grant.remaining;
+  for (Duration renew_at = sent_at + kLeaseTtl / 4; !stop.stop_requested(); trade()) {
+    if (WaitWhileFrozen(region, stop)) {
+      for (const Duration until = Now() + kStaleTradingTime;
+           Now() < until && !stop.stop_requested();) {
         trade();
       }
     }
@@ -99,7 +103,7 @@ void Traders::Lead(client::Client& client, int region, std::size_t asset,
       if (result.ok()) {
         deadline = result->renewed() != nullptr ? now + result->renewed()->remaining : now;
       }
-      renew_at = Now() + (result.ok() ? kLeadership / 4 : kAskEvery);
+      renew_at = Now() + (result.ok() ? kLeaseTtl / 4 : kRequestInterval);
     }
     if (Now() >= deadline) {
       return;
@@ -107,24 +111,24 @@ void Traders::Lead(client::Client& client, int region, std::size_t asset,
   }
 }
 
-void Traders::Sound(client::Client& client, int region, std::size_t domain,
-                    const std::stop_token& stop) {
+void RegionClients::RunProber(client::Client& client, int region, std::size_t domain,
+                              const std::stop_token& stop) {
   const std::string name_space = std::string(kDemoDomains[domain]) + ".equities";
   for (int number = 0; !stop.stop_requested(); ++number) {
-    WaitWhileDark(region, stop);
-    const std::string resource =
-        "sounding/" + std::to_string(region) + "/" + std::to_string(number);
-    Sounding sounding{.at = Now(), .region = region, .domain = domain};
-    const auto result = client.Acquire(RequestFor(name_space, resource, region));
-    sounding.took = Now() - sounding.at;
+    WaitWhileFrozen(region, stop);
+    const std::string resource = "probe/" + std::to_string(region) + "/" + std::to_string(number);
+    Probe probe{.at = Now(), .region = region, .domain = domain};
+    const auto result = client.Acquire(MakeAcquireRequest(name_space, resource, region));
+    probe.latency = Now() - probe.at;
     if (const std::optional<client::Home> home = client.LastHome();
         home.has_value() && result.ok() && result->granted() != nullptr) {
-      sounding.served_by = home->region == kDemoRegions[0] ? 0 : 1;
-      (void)client.Release({name_space, resource, result->granted()->lease_id});  // or it runs out
+      probe.served_by = home->region == kDemoRegions[0] ? 0 : 1;
+      // If the release fails, the lease expires by itself.
+      (void)client.Release({name_space, resource, result->granted()->lease_id});
     }
-    record_.Add(sounding);
-    std::this_thread::sleep_for(kAskEvery);
+    record_.AddProbe(probe);
+    std::this_thread::sleep_for(kRequestInterval);
   }
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

@@ -1,182 +1,181 @@
 #include "tools/demo/regions/region_fixture.h"
 
-#include <csignal>
-#include <filesystem>
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/text_file.h"
 #include "common/process/free_port.h"
 #include "common/process/program_path.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 namespace {
 
-constexpr int kNodes = 2;
-constexpr int kPorts = 48;
-constexpr std::array kSitesOfVoters{0, 0, 1, 1, RegionStage::kWitness};
+constexpr int kNodesPerRegion = 2;
+constexpr int kPortCount = 32;  // That is enough for all listeners of all processes.
+constexpr int kWitnessSite = kRegionCount;
+constexpr std::array kGlobalMemberSites{0, 0, 1, 1, kWitnessSite};
 
-std::string Loopback(int port) {
-  return fmt::format("127.0.0.1:{}", port);
-}
-
-std::string Joined(const std::vector<std::string>& words) {
+std::string JoinWithCommas(const std::vector<std::string>& words) {
   return fmt::format("{}", fmt::join(words, ","));
 }
 
 }  // namespace
 
-RegionStage::RegionStage(bench::ScratchDirectory directory, std::vector<int> ports)
-    : directory_(std::move(directory)), ports_(std::move(ports)) {}
+RegionFixture::RegionFixture(std::unique_ptr<Fixture> fixture, std::vector<int> free_ports)
+    : fixture_(std::move(fixture)), free_ports_(std::move(free_ports)) {}
 
-Result<std::unique_ptr<RegionStage>> RegionStage::Start() {
+Result<std::unique_ptr<RegionFixture>> RegionFixture::Start() {
   if (!bench::ProgramExists("etcd")) {
-    return UnavailableError("the demonstration needs the program etcd: apt install etcd-server");
+    return UnavailableError("the demo needs the program etcd: apt install etcd-server");
   }
-  std::error_code ignored;
-  auto directory = bench::ScratchDirectory::Create(std::filesystem::temp_directory_path(ignored));
-  auto ports = bench::FreePorts(kPorts);
-  if (!directory.ok() || !ports.ok()) {
-    return directory.ok() ? ports.error() : directory.error();
+  auto fixture = Fixture::Create();
+  auto ports = bench::FreePorts(kPortCount);
+  if (!fixture.ok() || !ports.ok()) {
+    return fixture.ok() ? ports.error() : fixture.error();
   }
-  std::unique_ptr<RegionStage> stage(new RegionStage(std::move(*directory), std::move(*ports)));
-  Status started = stage->StartTier();
-  for (int region = 0; region < kWitness && started.ok(); ++region) {
-    started = stage->StartRegion(region);
+  std::unique_ptr<RegionFixture> regions(new RegionFixture(std::move(*fixture), std::move(*ports)));
+  Status started = regions->StartGlobalEtcd();
+  for (int region = 0; region < kRegionCount && started.ok(); ++region) {
+    started = regions->StartRegion(region);
   }
   if (!started.ok()) {
     return started.error();
   }
-  stage->wan_.Start();
-  return stage;
+  return regions;
 }
 
-int RegionStage::TakePort() {
-  const int port = ports_.back();
-  ports_.pop_back();
+int RegionFixture::TakePort() {
+  HF_CHECK(!free_ports_.empty(), "kPortCount covers all listeners");
+  const int port = free_ports_.back();
+  free_ports_.pop_back();
   return port;
 }
 
-Result<std::string> RegionStage::Way(int from, int to, int target) {
-  if (from == to) {
-    return Loopback(target);
+Result<std::string> RegionFixture::AddRoute(Link link, int port) {
+  if (link.client_site == link.server_site) {
+    return LoopbackAddress(port);
   }
-  const int port = TakePort();
-  const Status added = wan_.Add(from, port, to, target);
-  return added.ok() ? Result<std::string>(Loopback(port)) : added.error();
+  return proxy_.AddRoute(LoopbackAddress(port), link);
 }
 
-Status RegionStage::Run(int site, const std::string& name, std::vector<std::string> command) {
-  auto started = bench::LocalServer::Start({.name = name,
-                                            .command = std::move(command),
-                                            .log_file = directory_.path() + "/" + name + ".log",
-                                            .ready = [] { return true; },
-                                            .stop_signal = SIGKILL});
-  if (!started.ok()) {
-    return started.error();
+Status RegionFixture::StartProcess(int site, const std::string& name,
+                                   std::vector<std::string> command) {
+  const Result<Process*> process = fixture_->Start({.name = name, .command = std::move(command)});
+  if (!process.ok()) {
+    return process.error();
   }
-  sites_[static_cast<std::size_t>(site)].processes.push_back(started->pid());
-  processes_.push_back(std::move(*started));
+  sites_[static_cast<std::size_t>(site)].processes.push_back(*process);
   return {};
 }
 
-Status RegionStage::RunEtcd(int site, const std::string& name, int client, int peer,
-                            const std::string& advertised, const std::vector<std::string>& more) {
+Status RegionFixture::StartEtcd(int site, const std::string& name, int client_port, int peer_port,
+                                const std::string& advertised,
+                                const std::vector<std::string>& more_arguments) {
   std::vector<std::string> command{"etcd",
                                    "--name=" + name,
-                                   "--data-dir=" + directory_.path() + "/" + name,
-                                   "--listen-client-urls=http://" + Loopback(client),
-                                   "--advertise-client-urls=http://" + Loopback(client),
-                                   "--listen-peer-urls=http://" + Loopback(peer),
+                                   "--data-dir=" + fixture_->PathOf(name),
+                                   "--listen-client-urls=http://" + LoopbackAddress(client_port),
+                                   "--advertise-client-urls=http://" + LoopbackAddress(client_port),
+                                   "--listen-peer-urls=http://" + LoopbackAddress(peer_port),
                                    "--initial-advertise-peer-urls=http://" + advertised};
-  command.insert(command.end(), more.begin(), more.end());
-  return Run(site, name, std::move(command));
+  command.insert(command.end(), more_arguments.begin(), more_arguments.end());
+  return StartProcess(site, name, std::move(command));
 }
 
-// Members of etcd name their own address in what they send each other: so the links know the
-// caller.
-Status RegionStage::StartTier() {
-  std::vector<int> peers;
+// An etcd member has one peer address for callers from all sites. Members include their own address
+// in their requests, and the proxy uses that to tell which site a caller is in.
+Status RegionFixture::StartGlobalEtcd() {
+  std::vector<int> peer_ports;
   std::vector<std::string> advertised;
   std::vector<std::string> members;
-  for (const int site : kSitesOfVoters) {
-    peers.push_back(TakePort());
-    const Result<std::string> way = Way(Wan::kAnySite, site, peers.back());
-    if (!way.ok()) {
-      return way.error();
+  for (const int site : kGlobalMemberSites) {
+    peer_ports.push_back(TakePort());
+    const Result<std::string> route = AddRoute({kUnknownSite, site}, peer_ports.back());
+    if (!route.ok()) {
+      return route.error();
     }
-    wan_.Recognise("http://" + *way, site);
-    members.push_back(fmt::format("voter{}=http://{}", members.size(), *way));
-    advertised.push_back(*way);
-    voters_.emplace_back(site, TakePort());
+    proxy_.IdentifyClientsBy("http://" + *route, site);
+    members.push_back(fmt::format("voter{}=http://{}", members.size(), *route));
+    advertised.push_back(*route);
+    global_members_.push_back({site, TakePort()});
   }
   Status started;
-  for (std::size_t i = 0; i < voters_.size() && started.ok(); ++i) {
-    started = RunEtcd(voters_[i].first, fmt::format("voter{}", i), voters_[i].second, peers[i],
-                      advertised[i],
-                      {"--initial-cluster=" + Joined(members), "--heartbeat-interval=150",
-                       "--election-timeout=1500", "--pre-vote"});
+  for (std::size_t i = 0; i < global_members_.size() && started.ok(); ++i) {
+    started = StartEtcd(global_members_[i].site, fmt::format("voter{}", i),
+                        global_members_[i].client_port, peer_ports[i], advertised[i],
+                        {"--initial-cluster=" + JoinWithCommas(members), "--heartbeat-interval=150",
+                         "--election-timeout=1500", "--pre-vote"});
   }
   return started;
 }
 
-Status RegionStage::StartRegion(int region) {
-  const std::string name = kDemoRegions[static_cast<std::size_t>(region)];
-  std::vector<std::string> tier;
-  for (const int nearest : {region, kWitness, 1 - region}) {
-    for (const auto& [site, port] : voters_) {
+Status RegionFixture::StartRegion(int region) {
+  const std::string name = RegionName(region);
+  // The nodes list the members of the global etcd nearest first.
+  std::vector<std::string> global_endpoints;
+  for (const int nearest : {region, kWitnessSite, 1 - region}) {
+    for (const auto& [site, port] : global_members_) {
       if (site == nearest) {
-        const Result<std::string> way = Way(region, site, port);
-        if (!way.ok()) {
-          return way.error();
+        const Result<std::string> route = AddRoute({region, site}, port);
+        if (!route.ok()) {
+          return route.error();
         }
-        tier.push_back(*way);
+        global_endpoints.push_back(*route);
       }
     }
   }
-  std::vector<int> listeners;
-  std::vector<std::string> from_abroad;
-  for (int node = 0; node < kNodes; ++node) {
-    const Result<std::string> way = Way(1 - region, region, listeners.emplace_back(TakePort()));
-    if (!way.ok()) {
-      return way.error();
+  std::vector<int> node_ports;
+  std::vector<std::string> remote_addresses;
+  for (int node = 0; node < kNodesPerRegion; ++node) {
+    const Result<std::string> route =
+        AddRoute({1 - region, region}, node_ports.emplace_back(TakePort()));
+    if (!route.ok()) {
+      return route.error();
     }
-    from_abroad.push_back(*way);
+    remote_addresses.push_back(*route);
   }
-  const int etcd = TakePort();
-  const int peer = TakePort();
-  Status started = RunEtcd(region, name, etcd, peer, Loopback(peer),
-                           {"--initial-cluster=" + name + "=http://" + Loopback(peer)});
-  for (std::size_t i = 0; i < listeners.size() && started.ok(); ++i) {
+  const int etcd_port = TakePort();
+  const int peer_port = TakePort();
+  Status started =
+      StartEtcd(region, name, etcd_port, peer_port, LoopbackAddress(peer_port),
+                {"--initial-cluster=" + name + "=http://" + LoopbackAddress(peer_port)});
+  for (std::size_t i = 0; i < node_ports.size() && started.ok(); ++i) {
     const std::string node = fmt::format("{}-{}", name, i);
-    const std::string endpoint = Loopback(TakePort());
+    const std::string endpoint = LoopbackAddress(TakePort());
     sites_[static_cast<std::size_t>(region)].endpoints.push_back(endpoint);
-    started = Run(region, node,
-                  {ProgramPath(), "server", "--data-dir", directory_.path() + "/" + node,
-                   "--listen", endpoint, "--etcd", Loopback(etcd), "--node", node, "--node-listen",
-                   Loopback(listeners[i]), "--region", name, "--global", Joined(tier), "--set",
-                   "global.addresses=" + Joined(from_abroad)});
+    started = StartProcess(region, node,
+                           {cli::ProgramPath(), "server", "--data-dir", fixture_->PathOf(node),
+                            "--listen", endpoint, "--etcd", LoopbackAddress(etcd_port), "--node",
+                            node, "--node-listen", LoopbackAddress(node_ports[i]), "--region", name,
+                            "--global", JoinWithCommas(global_endpoints), "--set",
+                            "global.addresses=" + JoinWithCommas(remote_addresses)});
   }
   return started;
 }
 
-void RegionStage::SetDark(int region, bool dark) {
-  for (const pid_t process : At(region).processes) {
-    kill(process, dark ? SIGSTOP : SIGCONT);
+void RegionFixture::SetPartitioned(bool partitioned) {
+  proxy_.SetLinkState(partitioned ? LinkState::kStalled : LinkState::kUp, {0, 1});
+}
+
+void RegionFixture::SetFrozen(int region, bool frozen) {
+  for (const Process* process : sites_[static_cast<std::size_t>(region)].processes) {
+    process->SetFrozen(frozen);
   }
 }
 
-std::string RegionStage::Logged() const {
+std::string RegionFixture::ReadLogTails() const {
   constexpr std::size_t kBytes = 600;
   std::string all;
   for (const char* region : kDemoRegions) {
     const Result<std::string> text =
-        ReadTextFile(fmt::format("{}/{}-0.log", directory_.path(), region));
+        ReadTextFile(fixture_->PathOf(fmt::format("{}-0.log", region)));
     all += text.ok() ? "\n" + text->substr(text->size() - std::min(text->size(), kBytes)) : "";
   }
   return all;
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

@@ -1,59 +1,69 @@
-// The processes of `holdfast region demo`, on loopback: two regions, each with two nodes over an
-// etcd of its own, and a global tier with two voters in each region and one in a witness site.
+// The processes of `holdfast region demo`, all on loopback. Each of two regions has two nodes and
+// an etcd of its own. The global etcd, which decides who owns a domain, has two members in each
+// region and one in a witness site. Traffic between sites passes through a proxy that delays it.
 #pragma once
 
 #include <array>
-#include <list>
 #include <memory>
 #include <string>
 #include <vector>
 
-#include "common/process/local_server.h"
 #include "tools/demo/fault_proxy.h"
+#include "tools/demo/fixture.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 
+// A region is identified by its index in this list, which is also the number of its site.
 inline constexpr std::array kDemoRegions{"frankfurt", "virginia"};
+inline constexpr int kRegionCount = static_cast<int>(kDemoRegions.size());
 
-class RegionStage {
+inline const char* RegionName(int region) {
+  return kDemoRegions.at(static_cast<std::size_t>(region));
+}
+
+class RegionFixture {
  public:
-  static constexpr int kWitness = 2;  // sites 0 and 1 are the regions
   static constexpr Duration kRoundTrip = Millis(150);
 
-  // The processes run when it returns, and have yet to find each other. They die with the thread.
-  static Result<std::unique_ptr<RegionStage>> Start();
+  // Starts all processes, but does not wait until they have found each other.
+  static Result<std::unique_ptr<RegionFixture>> Start();
 
-  // For clients in that region.
-  const std::vector<std::string>& endpoints(int region) const { return At(region).endpoints; }
-  void SetCut(int a, int b, bool cut) { wan_.SetCut(a, b, cut); }
-  // Everything of the region stands still, and goes on later as if nothing had been.
-  void SetDark(int region, bool dark);
-  // The end of what the nodes have logged.
-  std::string Logged() const;
+  // Returns the addresses of the region's nodes, for clients in the same region.
+  const std::vector<std::string>& endpoints(int region) const {
+    return sites_.at(static_cast<std::size_t>(region)).endpoints;
+  }
+  // Stalls or heals the link between the two regions. Both still reach the witness.
+  void SetPartitioned(bool partitioned);
+  // Suspends all processes of the region, or lets them continue where they were.
+  void SetFrozen(int region, bool frozen);
+  // Returns the end of one node's log for each region, to explain an error.
+  std::string ReadLogTails() const;
 
  private:
   struct Site {
     std::vector<std::string> endpoints;
-    std::vector<pid_t> processes;
+    std::vector<Process*> processes;
+  };
+  struct GlobalMember {
+    int site = 0;
+    int client_port = 0;
   };
 
-  RegionStage(bench::ScratchDirectory directory, std::vector<int> ports);
-  const Site& At(int site) const { return sites_[static_cast<std::size_t>(site)]; }
+  RegionFixture(std::unique_ptr<Fixture> fixture, std::vector<int> free_ports);
   int TakePort();
-  // An address in the site `to`, as callers in `from` reach it.
-  Result<std::string> Way(int from, int to, int target);
-  Status Run(int site, const std::string& name, std::vector<std::string> command);
-  Status RunEtcd(int site, const std::string& name, int client, int peer,
-                 const std::string& advertised, const std::vector<std::string>& more);
-  Status StartTier();
+  // Returns the address under which the link's clients reach `port` in its server site.
+  Result<std::string> AddRoute(Link link, int port);
+  Status StartProcess(int site, const std::string& name, std::vector<std::string> command);
+  Status StartEtcd(int site, const std::string& name, int client_port, int peer_port,
+                   const std::string& advertised, const std::vector<std::string>& more_arguments);
+  Status StartGlobalEtcd();
   Status StartRegion(int region);
 
-  bench::ScratchDirectory directory_;
-  std::vector<int> ports_;
-  Wan wan_{kRoundTrip / 2};
-  std::array<Site, 3> sites_;
-  std::vector<std::pair<int, int>> voters_;  // site, port for clients
-  std::list<bench::LocalServer> processes_;
+  FaultProxy proxy_{kRoundTrip / 2};
+  const std::unique_ptr<Fixture> fixture_;
+  std::vector<int> free_ports_;
+  std::array<Site, kRegionCount + 1> sites_;  // The last site is the witness.
+  std::vector<GlobalMember> global_members_;
 };
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo

@@ -1,5 +1,6 @@
-// The trading engine of `holdfast region demo`, which is the protected resource, and the record of
-// all that the demonstration has seen. Times count from its beginning. Thread-safe.
+// Everything that `holdfast region demo` has observed. The record also plays the trading engine,
+// which is the resource that the locks protect. Times count from the start of the demo, and
+// regions are indexes into kDemoRegions.
 #pragma once
 
 #include <array>
@@ -12,12 +13,12 @@
 
 #include "common/cmdline/output.h"
 
-namespace holdfast::cli {
+namespace holdfast::demo {
 
 struct Asset {
   const char* name;
   const char* name_space;
-  int home;  // the region that has its domain at first
+  int home_region;  // This region owns the asset's domain at the start.
 };
 inline constexpr std::array<Asset, 4> kAssets{{{"sap", "eu.equities", 0},
                                                {"asml", "eu.equities", 0},
@@ -28,52 +29,57 @@ inline constexpr std::array kDemoDomains{"eu", "us"};
 struct Trade {
   Duration at{};
   std::size_t asset = 0;
-  int region = 0;  // of the trader
+  int region = 0;  // The region of the trader.
   std::uint64_t token = 0;
-  std::string lease;  // tells leaderships apart without the token
+  std::string lease;  // The lease id tells leaders apart even if their tokens were equal.
   bool accepted = false;
 };
 
-// One lock that was taken, and given back, to see how long that takes and who answers.
-struct Sounding {
+// One acquire that was sent only to measure its latency and to see which region serves it.
+struct Probe {
   Duration at{};
-  int region = 0;  // of the client
+  int region = 0;  // The region of the client.
   std::size_t domain = 0;
-  int served_by = -1;  // -1: nobody
-  Duration took{};     // of the acquire
+  int served_by = -1;  // It is -1 if the lock was not granted.
+  Duration latency{};
 };
 
-struct ExchangeHistory {
+struct RegionHistory {
   std::vector<Trade> trades;
-  std::vector<Sounding> soundings;
-  std::vector<std::pair<Duration, std::string>> marks;
+  std::vector<Probe> probes;
+  std::vector<std::pair<Duration, std::string>> events;
 
-  // Accepted of a leadership after one of another leadership that had come later.
-  std::uint64_t TradesOfTwoLeaders() const;
-  std::uint64_t Count(bool accepted, Duration since = {}) const;
-  // The newest that was accepted; null if there is none since then.
-  const Trade* Leader(std::size_t asset, Duration since) const;
-  // Of the first sounding since then that this region has served, when it was answered.
-  std::optional<Duration> FirstServed(std::size_t domain, int by, Duration since) const;
+  // Counts the trades that were accepted from a leader after a trade of one of its successors.
+  std::uint64_t CountTradesOfTwoLeaders() const;
+  std::uint64_t CountTrades(bool accepted, Duration since = {}) const;
+  // Returns null if no trade of the asset has been accepted since then.
+  const Trade* FindLastAcceptedTrade(std::size_t asset, Duration since) const;
+  // Returns when the region `by` first served a probe of the domain, at or after `since`.
+  std::optional<Duration> FindFirstServed(std::size_t domain, int by, Duration since) const;
+  // Covers the successful probes that clients in `region` have sent since then.
   std::optional<Duration> MedianLatency(int region, std::size_t domain, Duration since) const;
-  Object ToObject() const;
+  // Returns the measurements as fields of the JSON report.
+  cli::Object ToObject() const;
 };
 
-class ExchangeRecord {
+// All methods are thread-safe.
+class RegionRecord {
  public:
-  // The guard of docs/FENCING.md: refused below the highest token that was seen for the asset.
-  void Submit(Trade trade);
-  void Add(const Sounding& sounding);
-  void Mark(Duration at, std::string what);
-  ExchangeHistory History() const;
+  // Records the trade, and accepts it unless its fencing token is below the highest one that has
+  // been seen for the asset. This is the check that docs/FENCING.md asks of every resource.
+  void SubmitTrade(Trade trade);
+  void AddProbe(const Probe& probe);
+  // Adds an event that the plot shows.
+  void AddEvent(Duration at, std::string text);
+  RegionHistory CopyHistory() const;
 
  private:
   mutable std::mutex mutex_;
-  std::map<std::size_t, std::uint64_t> highest_;
-  ExchangeHistory history_;
+  std::map<std::size_t, std::uint64_t> highest_tokens_;  // The key is the asset.
+  RegionHistory history_;
 };
 
-// Latency, who serves each domain, and who leads each asset, over time, as SVG.
-std::string ToPlot(const ExchangeHistory& history, const std::string& title);
+// Returns an SVG of the latencies, the owner of each domain and the leader of each asset over time.
+std::string ToPlot(const RegionHistory& history, const std::string& title);
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::demo
