@@ -19,7 +19,7 @@ simulation_test(orders holdfast-orders-sim --seeds 1000)
 if(HOLDFAST_PLANTED_BUGS)
   simulation_test(planted holdfast-sim --planted all)
   # One of these runs replaces the disk of a node that could not load its snapshot.
-  simulation_test(planted_failed_start holdfast-sim --planted snapshot-forgets-requests --goes 5)
+  simulation_test(planted_failed_start holdfast-sim --planted snapshot-forgets-requests --rounds 5)
   simulation_test(regions_planted holdfast-sim --regions --planted all)
   simulation_test(agents_planted holdfast-sim --agents --planted all)
   simulation_test(mixed_planted holdfast-sim --mixed --planted all)

@@ -1,24 +1,26 @@
-// `holdfast-orders-sim`: lives of the order service from seeds, and the bugs that they must find.
+// `holdfast-orders-sim` runs simulations of the order service from seeds, and checks that they
+// catch the planted bugs. docs/SIMULATOR.md describes it.
 #include <array>
+#include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <fmt/core.h>
 
 #include "common/base/log.h"
-#include "common/base/planted.h"
-#include "common/cmdline/command_line.h"
 #include "tools/orders_sim/life.h"
+#include "tools/scheduler/seed_runner.h"
 
 namespace holdfast::orders {
 namespace {
 
-struct Plant {
+struct PlantedBug {
   const char* name;
   Bug bug;
-  const char* rule;  // that has to object
+  const char* rule;  // The bug counts as caught only by a violation that starts with this text.
 };
-constexpr std::array<Plant, 8> kPlants = {{
+constexpr std::array<PlantedBug, 8> kPlantedBugs = {{
     {"stock-back", Bug::kStockBackAfterTimeout, "the stock adds up"},
     {"new-key", Bug::kNewKeyAtRetry, "one wish has one effect"},
     {"token-only", Bug::kTokenIsOnlyGuard, "an operation has one effect"},
@@ -28,87 +30,75 @@ constexpr std::array<Plant, 8> kPlants = {{
     {"applied-twice", Bug::kMirrorAppliesTwice, "the other region"},
     {"overtaking", Bug::kEventsOvertake, "an event goes out when"},
 }};
-constexpr std::uint64_t kRepeatedEvery = 50;
 
-bool LiveThrough(std::uint64_t first, std::uint64_t seeds) {
+// The result of one run, with the field names that sim::RunSeeds expects.
+struct SeedResult {
+  std::string violation;
+  std::string trace;
   std::map<std::string, std::int64_t> counts;
-  int failed = 0;
-  for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
-    Lived lived = Live(seed);
-    if (seed % kRepeatedEvery == 0 && Live(seed).digest != lived.digest) {
-      lived.broken = "the same seed gave another life";
-    }
-    if (!lived.broken.empty()) {
+};
+
+SeedResult SimulateSeed(std::uint64_t seed) {
+  auto [violation, trace, counts] = Live(seed);
+  return {std::move(violation), std::move(trace), std::move(counts)};
+}
+
+bool RunAndReport(const sim::SeedOptions& options) {
+  std::map<std::string, std::int64_t> counts;
+  std::uint64_t failed = 0;
+  sim::RunSeeds(options, SimulateSeed, [&](std::uint64_t seed, const SeedResult& result) {
+    if (!result.violation.empty()) {
       ++failed;
-      fmt::print("holdfast-orders-sim --seed {}: {}\n", seed, lived.broken);
+      fmt::print("holdfast-orders-sim --seed {}: {}\n", seed, result.violation);
     }
-    for (const auto& [name, count] : lived.counts) {
+    for (const auto& [name, count] : result.counts) {
       counts[name] += count;
     }
-  }
+  });
   for (const auto& [name, count] : counts) {
     fmt::print("{:>9} {}\n", count, name);
   }
-  fmt::print("{} seeds, {} failed\n", seeds, failed);
+  fmt::print("{} seeds, {} failed\n", options.seeds, failed);
   return failed == 0;
 }
 
-void PrintTraces(std::uint64_t first, std::uint64_t seeds) {
-  for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
-    fmt::print("{} {}\n", seed, Live(seed).digest);
-  }
-}
-
-bool IsFound(const Plant& plant, std::uint64_t first, std::uint64_t seeds) {
-#ifdef HOLDFAST_PLANTED_BUGS
-  const PlantBug planted(plant.bug);
-#endif
-  for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
-    if (const std::string broken = Live(seed).broken; broken.starts_with(plant.rule)) {
-      fmt::print("{:<14} seed {}: {}\n", plant.name, seed, broken);
-      return true;
+bool CatchPlantedBugs(const sim::SeedOptions& options) {
+  bool all_caught = true;
+  for (const PlantedBug& planted : kPlantedBugs) {
+    const auto violation_of = [&](std::uint64_t seed) {
+      const std::string violation = SimulateSeed(seed).violation;
+      return violation.starts_with(planted.rule) ? violation : "";
+    };
+    if (options.planted == "all" || options.planted == planted.name) {
+      all_caught =
+          sim::CatchPlantedBug(options, planted.name, planted.bug, violation_of) && all_caught;
     }
   }
-  fmt::print("{:<14} NOT FOUND in {} seeds\n", plant.name, seeds);
-  return false;
+  return all_caught;
 }
 
-int Main(std::vector<const char*> words) {
-  std::optional<std::uint64_t> seed;
-  std::optional<std::uint64_t> seeds;
-  std::optional<std::string> planted;
-  bool logs = false;
-  bool trace = false;
-  std::vector<std::string> names = {"all"};
-  for (const Plant& plant : kPlants) {
-    names.emplace_back(plant.name);
+int RunProgram(const sim::SeedOptions& options) {
+  log::SetLevel(options.log ? log::Level::kDebug : log::Level::kNone);
+  if (options.trace) {
+    sim::PrintTraces(options, [](std::uint64_t seed) { return SimulateSeed(seed).trace; });
+    return cli::kDone;
   }
-  cli::CommandLine line("holdfast-orders-sim", "", "");
-  line.Local("live", "", "Live through simulated lives of the order service.")
-      .Number("--seed", seed, "The first seed (1); alone, the only one")
-      .Number("--seeds", seeds, "How many (1000)")
-      .Choice("--planted", planted, names, "With this bug, until a checker finds it")
-      .Flag("--trace", trace, "Only print the trace of each seed: equal in every build")
-      .Flag("--log", logs, "What the services log")
-      .Run([&](const cli::Invocation& /*invocation*/) {
-        log::SetLevel(logs ? log::Level::kDebug : log::Level::kNone);
-        const std::uint64_t count = seeds.value_or(seed.has_value() ? 1 : 1000);
-        if (trace) {
-          PrintTraces(seed.value_or(1), count);
-          return cli::kDone;
-        }
-        bool passed = planted.has_value() || LiveThrough(seed.value_or(1), count);
-        for (const Plant& plant : kPlants) {
-          if (planted == "all" || planted == plant.name) {
-            passed = IsFound(plant, seed.value_or(1), count) && passed;
-          }
-        }
-        return passed ? cli::kDone : cli::kFailed;
-      });
-  if (words.size() < 2 || std::string_view(words[1]) != "live") {
-    words.insert(words.begin() + 1, "live");
+  const bool passed = options.planted.empty() ? RunAndReport(options) : CatchPlantedBugs(options);
+  return passed ? cli::kDone : cli::kFailed;
+}
+
+int Main(std::vector<const char*> arguments) {
+  sim::SimulatorProgram program{
+      .name = "holdfast-orders-sim",
+      .purpose = "Simulate the order service under faults, once for each seed.",
+      .defaults = {.seeds = 1000, .twice_percent = 2},
+      .planted_bugs = {},
+      .add_flags = {},
+      .run = RunProgram};
+  for (const PlantedBug& planted : kPlantedBugs) {
+    program.planted_bugs.emplace_back(planted.name);
   }
-  return line.Run(static_cast<int>(words.size()), words.data());
+  return sim::RunSimulatorProgram(program, std::move(arguments));
 }
 
 }  // namespace

@@ -16,6 +16,9 @@ namespace holdfast::sim {
 
 class Scheduler {
  public:
+  Scheduler() = default;
+  explicit Scheduler(BootTime start) : now_(start) {}
+
   BootTime now() const { return now_; }
   void At(BootTime at, std::function<void()> run) {
     if (unused_.empty()) {
@@ -43,6 +46,10 @@ class Scheduler {
     }
     return true;
   }
+  // Advances the time to the next event and runs it. Returns false if there is none.
+  bool RunNext() { return !events_.empty() && Step(events_.top().at); }
+  // Returns BootTime::max() if no event is scheduled.
+  BootTime next_event_time() const { return events_.empty() ? BootTime::max() : events_.top().at; }
 
   void Note(std::uint64_t fact) {
     trace_ =

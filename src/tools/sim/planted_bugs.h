@@ -13,7 +13,7 @@ namespace holdfast::sim {
 struct PlantedBug {
   const char* name;
   Bug bug;
-  Lives lives = Lives::kClusters;
+  RunKind kind = RunKind::kClusters;
 };
 
 inline const std::vector<PlantedBug>& PlantedBugs() {
@@ -52,22 +52,22 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"key-change-decided-twice", Bug::kKeyChangeDecidedTwice},
       {"glance-testifies", Bug::kGlanceTestifies},
       {"allotted-token-reused", Bug::kAllottedTokenReused},
-      {"promoted-early", Bug::kPromotedEarly, Lives::kRegions},
-      {"served-past-validity", Bug::kServedPastValidity, Lives::kRegions},
-      {"validity-from-retry", Bug::kValidityFromRetry, Lives::kRegions},
-      {"tokens-above-ceiling", Bug::kTokensAboveCeiling, Lives::kRegions},
-      {"gate-two-skipped", Bug::kGateTwoSkipped, Lives::kRegions},
-      {"failsafe-with-one-missing", Bug::kFailsafeWithOneMissing, Lives::kRegions},
-      {"promotion-blocks-nothing", Bug::kPromotionBlocksNothing, Lives::kRegions},
-      {"released-before-drained", Bug::kReleasedBeforeDrained, Lives::kRegions},
-      {"safe-after-expired", Bug::kSafeAfterExpired, Lives::kAgents},
-      {"dead-process-keeps-lock", Bug::kDeadProcessKeepsLock, Lives::kAgents},
-      {"grace-from-receipt", Bug::kGraceFromReceipt, Lives::kAgents},
-      {"promise-beyond-session", Bug::kPromisesBeyondSession, Lives::kAgents},
-      {"old-incarnation-believed", Bug::kOldIncarnationBelieved, Lives::kAgents},
-      {"recovery-keeps-sessions", Bug::kRecoveryKeepsSessions, Lives::kMixed},
-      {"recovery-keeps-quota-leases", Bug::kRecoveryKeepsQuotaLeases, Lives::kMixed},
-      {"recovery-forgets-aliases", Bug::kRecoveryForgetsAliases, Lives::kMixed},
+      {"promoted-early", Bug::kPromotedEarly, RunKind::kRegions},
+      {"served-past-validity", Bug::kServedPastValidity, RunKind::kRegions},
+      {"validity-from-retry", Bug::kValidityFromRetry, RunKind::kRegions},
+      {"tokens-above-ceiling", Bug::kTokensAboveCeiling, RunKind::kRegions},
+      {"gate-two-skipped", Bug::kGateTwoSkipped, RunKind::kRegions},
+      {"failsafe-with-one-missing", Bug::kFailsafeWithOneMissing, RunKind::kRegions},
+      {"promotion-blocks-nothing", Bug::kPromotionBlocksNothing, RunKind::kRegions},
+      {"released-before-drained", Bug::kReleasedBeforeDrained, RunKind::kRegions},
+      {"safe-after-expired", Bug::kSafeAfterExpired, RunKind::kAgents},
+      {"dead-process-keeps-lock", Bug::kDeadProcessKeepsLock, RunKind::kAgents},
+      {"grace-from-receipt", Bug::kGraceFromReceipt, RunKind::kAgents},
+      {"promise-beyond-session", Bug::kPromisesBeyondSession, RunKind::kAgents},
+      {"old-incarnation-believed", Bug::kOldIncarnationBelieved, RunKind::kAgents},
+      {"recovery-keeps-sessions", Bug::kRecoveryKeepsSessions, RunKind::kMixed},
+      {"recovery-keeps-quota-leases", Bug::kRecoveryKeepsQuotaLeases, RunKind::kMixed},
+      {"recovery-forgets-aliases", Bug::kRecoveryForgetsAliases, RunKind::kMixed},
   };
   return bugs;
 }

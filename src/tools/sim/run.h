@@ -15,8 +15,9 @@
 
 namespace holdfast::sim {
 
-// See run.cc, globe_life.h, agents_life.h and mixed_run.h.
-enum class Lives { kClusters, kRegions, kAgents, kMixed };
+// What a run simulates: a cluster or a single server (run.cc), several regions (globe_life.h),
+// processes behind agents (agents_life.h), or a mix of features (mixed_run.h).
+enum class RunKind { kClusters, kRegions, kAgents, kMixed };
 
 struct RunOptions {
   std::uint64_t seed = 1;
@@ -24,7 +25,7 @@ struct RunOptions {
   std::set<std::string> without;  // fault classes that this run leaves out
   int clients = 8;                // of each load
   bool timeline = false;          // keep what happened, for people
-  Lives lives = Lives::kClusters;
+  RunKind kind = RunKind::kClusters;
 };
 
 struct RunResult {
