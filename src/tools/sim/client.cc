@@ -12,7 +12,7 @@
 namespace holdfast::sim {
 namespace {
 
-client::Failure Unanswered(client::FailureKind kind) {
+client::Failure SimulatedFailure(client::FailureKind kind) {
   return {kind, UnavailableError("simulated"), {}};
 }
 
@@ -24,16 +24,16 @@ Client::Client(Site& site, ClientLog& log, std::string name, const Dice& dice)
 }
 
 void Client::Crash() {
-  ++life_;
-  for (const auto& [attempt, sent] : sent_) {
-    site_.scheduler().In(dice_.UpTo(nastiness_.delay_max),
-                         [this, sent = sent, node_life = site_.LifeOf(sent.node)] {
-                           if (site_.LifeOf(sent.node) == node_life) {
-                             site_.Abandon(sent.node, sent.served);
+  ++incarnation_;
+  for (const auto& [attempt, pending] : pending_) {
+    site_.scheduler().In(dice_.UpTo(fault_rates_.delay_max),
+                         [this, pending = pending, node_incarnation = site_.LifeOf(pending.node)] {
+                           if (site_.LifeOf(pending.node) == node_incarnation) {
+                             site_.Abandon(pending.node, pending.request_number);
                            }
                          });
   }
-  sent_.clear();
+  pending_.clear();
   Forget();
   Start();
 }
@@ -44,8 +44,8 @@ void Client::WakeAt(BootTime true_time) {
     return;
   }
   turn_at_ = true_time;
-  site_.scheduler().At(true_time, [this, true_time, life = life_] {
-    if (life == life_ && turn_at_ == true_time) {
+  site_.scheduler().At(true_time, [this, true_time, incarnation = incarnation_] {
+    if (incarnation == incarnation_ && turn_at_ == true_time) {
       Deliver([] {});
     }
   });
@@ -53,18 +53,19 @@ void Client::WakeAt(BootTime true_time) {
 
 void Client::Deliver(std::function<void()> input) {
   if (site_.now() < paused_until_) {
-    site_.scheduler().At(paused_until_, [this, life = life_, input = std::move(input)] {
-      if (life == life_) {
-        Deliver(input);
-      }
-    });
+    site_.scheduler().At(paused_until_,
+                         [this, incarnation = incarnation_, input = std::move(input)] {
+                           if (incarnation == incarnation_) {
+                             Deliver(input);
+                           }
+                         });
     return;
   }
   input();
   Turn();
 }
 
-bool Client::IsCut(int node) const {
+bool Client::IsCutFrom(int node) const {
   const auto from = cut_from_.find(node);
   return site_.now() < cut_until_ || (from != cut_from_.end() && site_.now() < from->second);
 }
@@ -74,138 +75,143 @@ void Client::Send(std::uint64_t job, client::Outgoing&& outgoing) {
   const client::AttemptId attempt = outgoing.attempt.id;
   const int node = static_cast<int>(outgoing.attempt.endpoint);
   const Duration timeout = outgoing.attempt.deadline - Now();
-  const std::size_t logged =
-      log_.Asked(fmt::format("{}.{}", name_, life_), outgoing.request, site_.now());
-  sent_[attempt] = Sent{job, outgoing.request, node, logged, 0, false};
-  site_.scheduler().In(std::max(timeout, Duration::zero()), [this, attempt, life = life_] {
-    if (life == life_) {
-      End(attempt, Unanswered(client::FailureKind::kUnknown));
-    }
-  });
-  if (IsCut(node) || dice_.PerThousand(nastiness_.lost_requests)) {
+  const std::size_t log_index =
+      log_.Asked(fmt::format("{}.{}", name_, incarnation_), outgoing.request, site_.now());
+  pending_[attempt] = PendingAttempt{job, outgoing.request, node, log_index, 0, false};
+  site_.scheduler().In(
+      std::max(timeout, Duration::zero()), [this, attempt, incarnation = incarnation_] {
+        if (incarnation == incarnation_) {
+          CompleteAttempt(attempt, SimulatedFailure(client::FailureKind::kUnknown));
+        }
+      });
+  if (IsCutFrom(node) || dice_.PerThousand(fault_rates_.lost_requests)) {
     site_.Count("client request lost");
     return;
   }
-  Arrive(attempt, node, outgoing.request, false, life_);
+  TransmitAttempt(attempt, node, outgoing.request, false, incarnation_);
 }
 
-// The way of an answer. `arrive` runs unless it is lost, or the process that asked is gone.
-void Client::ComeBack(int node, int life, std::function<void()> arrive) {
-  if (IsCut(node) || dice_.PerThousand(nastiness_.lost_replies)) {
+// `on_arrival` runs unless the response is lost or the process that sent the request has crashed.
+void Client::TransmitReply(int node, int incarnation, std::function<void()> on_arrival) {
+  if (IsCutFrom(node) || dice_.PerThousand(fault_rates_.lost_replies)) {
     site_.Count("client reply lost");
     return;
   }
-  const bool late = dice_.PerThousand(nastiness_.late_replies);
+  const bool late = dice_.PerThousand(fault_rates_.late_replies);
   if (late) {
     site_.Count("client reply late");
   }
-  site_.scheduler().In(dice_.UpTo(late ? Seconds(1) : nastiness_.delay_max),
-                       [this, life, arrive = std::move(arrive)] {
-                         if (life == life_) {
-                           arrive();
+  site_.scheduler().In(dice_.UpTo(late ? Seconds(1) : fault_rates_.delay_max),
+                       [this, incarnation, on_arrival = std::move(on_arrival)] {
+                         if (incarnation == incarnation_) {
+                           on_arrival();
                          }
                        });
 }
 
-// On its way to the node, there, and back. `again`: nobody waits for the answer.
-void Client::Arrive(client::AttemptId attempt, int node, client::Request request, bool again,
-                    int life) {
-  site_.scheduler().In(dice_.UpTo(nastiness_.delay_max), [this, attempt, node,
-                                                          request = std::move(request), again,
-                                                          life] {
-    const auto fail = [this, attempt, again, life](client::FailureKind kind) {
-      if (!again && life == life_) {
-        End(attempt, Unanswered(kind));
+// Carries an attempt to the node and its response back. Nobody waits for a duplicate's response.
+void Client::TransmitAttempt(client::AttemptId attempt, int node, client::Request request,
+                             bool is_duplicate, int incarnation) {
+  site_.scheduler().In(dice_.UpTo(fault_rates_.delay_max), [this, attempt, node,
+                                                            request = std::move(request),
+                                                            is_duplicate, incarnation] {
+    const auto fail = [this, attempt, is_duplicate, incarnation](client::FailureKind kind) {
+      if (!is_duplicate && incarnation == incarnation_) {
+        CompleteAttempt(attempt, SimulatedFailure(kind));
       }
     };
     if (!site_.IsUp(node)) {
       fail(client::FailureKind::kNothingDone);
       return;
     }
-    if (site_.IsPaused(node)) {  // in the socket's buffer until it goes on
-      site_.scheduler().In(Millis(100), [this, attempt, node, request, again, life] {
-        Arrive(attempt, node, request, again, life);
+    if (site_.IsPaused(node)) {  // The request waits in the socket buffer.
+      site_.scheduler().In(Millis(100), [this, attempt, node, request, is_duplicate, incarnation] {
+        TransmitAttempt(attempt, node, request, is_duplicate, incarnation);
       });
       return;
     }
-    const std::uint64_t served = site_.Serve(
+    const std::uint64_t request_number = site_.Serve(
         node, CommandOf(request, name_, name_space_),
-        [this, attempt, node, request, again, life](engine::Reply&& reply) {
-          if (!again) {
-            if (const auto sent = sent_.find(attempt);
-                reply.home != nullptr && life == life_ && sent != sent_.end()) {
-              log_.AnsweredByDomain(sent->second.logged);
+        [this, attempt, node, request, is_duplicate, incarnation](engine::Reply&& reply) {
+          if (!is_duplicate) {
+            if (const auto pending = pending_.find(attempt);
+                reply.home != nullptr && incarnation == incarnation_ && pending != pending_.end()) {
+              log_.AnsweredByDomain(pending->second.log_index);
             }
-            ComeBack(node, life,
-                     [this, attempt, how = ReplyOf(request, reply)] { End(attempt, how); });
+            TransmitReply(node, incarnation, [this, attempt, outcome = ReplyOf(request, reply)] {
+              CompleteAttempt(attempt, outcome);
+            });
           }
         });
-    const bool repeated = !again && dice_.PerThousand(nastiness_.repeated_requests);
-    if (const auto found = sent_.find(attempt); !again && life == life_ && found != sent_.end()) {
-      found->second.served = served;
+    const bool repeated = !is_duplicate && dice_.PerThousand(fault_rates_.repeated_requests);
+    if (const auto found = pending_.find(attempt);
+        !is_duplicate && incarnation == incarnation_ && found != pending_.end()) {
+      found->second.request_number = request_number;
       found->second.repeated = repeated;
     }
     if (repeated) {
       site_.Count("client request repeated");
-      site_.scheduler().In(dice_.UpTo(Seconds(10)), [this, attempt, node, request, life] {
-        Arrive(attempt, node, request, true, life);
+      site_.scheduler().In(dice_.UpTo(Seconds(10)), [this, attempt, node, request, incarnation] {
+        TransmitAttempt(attempt, node, request, true, incarnation);
       });
     }
   });
 }
 
-void Client::Ask(int node, const core::Command& command,
-                 std::function<void(const engine::Reply&)> hear) {
+void Client::SendCommand(int node, const core::Command& command,
+                         std::function<void(const engine::Reply&)> on_reply) {
   ++operations_;
-  if (IsCut(node) || dice_.PerThousand(nastiness_.lost_requests)) {
+  if (IsCutFrom(node) || dice_.PerThousand(fault_rates_.lost_requests)) {
     site_.Count("client request lost");
     return;
   }
-  Travel(node, command, std::move(hear));
-  if (dice_.PerThousand(nastiness_.repeated_requests)) {
+  TransmitCommand(node, command, std::move(on_reply));
+  if (dice_.PerThousand(fault_rates_.repeated_requests)) {
     site_.Count("client request repeated");
     site_.scheduler().In(dice_.UpTo(Seconds(10)), [this, node, command] {
-      Travel(node, command, [](const engine::Reply&) {});
+      TransmitCommand(node, command, [](const engine::Reply&) {});
     });
   }
 }
 
-void Client::Travel(int node, const core::Command& command,
-                    std::function<void(const engine::Reply&)> hear) {
-  const auto back = [this, node, hear = std::move(hear), life = life_](engine::Reply&& reply) {
-    ComeBack(node, life, [this, hear, reply = std::make_shared<engine::Reply>(std::move(reply))] {
-      Deliver([hear, reply] { hear(*reply); });
-    });
+void Client::TransmitCommand(int node, const core::Command& command,
+                             std::function<void(const engine::Reply&)> on_reply) {
+  const auto send_reply = [this, node, on_reply = std::move(on_reply),
+                           incarnation = incarnation_](engine::Reply&& reply) {
+    TransmitReply(node, incarnation,
+                  [this, on_reply, reply = std::make_shared<engine::Reply>(std::move(reply))] {
+                    Deliver([on_reply, reply] { on_reply(*reply); });
+                  });
   };
-  site_.scheduler().In(dice_.UpTo(nastiness_.delay_max), [this, node, command, back] {
+  site_.scheduler().In(dice_.UpTo(fault_rates_.delay_max), [this, node, command, send_reply] {
     if (site_.IsUp(node) && !site_.IsPaused(node)) {
-      site_.Serve(node, command, back);
+      site_.Serve(node, command, send_reply);
     }
   });
 }
 
-void Client::End(client::AttemptId attempt,
-                 const std::variant<client::Reply, client::Failure>& how) {
-  Deliver([this, attempt, how] {
-    const auto found = sent_.find(attempt);
-    if (found == sent_.end()) {
+void Client::CompleteAttempt(client::AttemptId attempt,
+                             const std::variant<client::Reply, client::Failure>& outcome) {
+  Deliver([this, attempt, outcome] {
+    const auto found = pending_.find(attempt);
+    if (found == pending_.end()) {
       return;
     }
-    const Sent sent = std::move(found->second);
-    sent_.erase(found);
-    // "Nothing was done" does not hold for a copy that is still on its way.
-    if (!sent.repeated || std::holds_alternative<client::Reply>(how)) {
-      log_.Ended(sent.logged, how, site_.now());
+    const PendingAttempt pending = std::move(found->second);
+    pending_.erase(found);
+    // The log must not record a failure while a duplicate of the request may still take effect.
+    if (!pending.repeated || std::holds_alternative<client::Reply>(outcome)) {
+      log_.Ended(pending.log_index, outcome, site_.now());
     }
-    client::Machine* machine = MachineOf(sent.job);
+    client::Machine* machine = MachineOf(pending.job);
     if (machine == nullptr) {
       return;
     }
-    if (const auto* reply = std::get_if<client::Reply>(&how); reply != nullptr) {
+    if (const auto* reply = std::get_if<client::Reply>(&outcome); reply != nullptr) {
       machine->OnReply(attempt, *reply, Now());
     } else {
-      site_.Abandon(sent.node, sent.served);
-      machine->OnFailure(attempt, std::get<client::Failure>(how), Now());
+      site_.Abandon(pending.node, pending.request_number);
+      machine->OnFailure(attempt, std::get<client::Failure>(outcome), Now());
     }
   });
 }

@@ -1,6 +1,7 @@
-// A process of a simulated client and its way to the nodes: everything that the faults do to it.
-// What it asks for is up to the classes that derive from it, each for the load of one part; they
-// run state machines of the client library.
+// The base class of simulated client processes. It carries their requests to the nodes and the
+// responses back, and applies the faults that hit a client: lost, late and repeated messages,
+// pauses, partitions, crashes and wrong clocks. A subclass decides what to request, usually by
+// running state machines of the client library.
 #pragma once
 
 #include <cstdint>
@@ -19,64 +20,69 @@
 
 namespace holdfast::sim {
 
-// Shares are per thousand messages, each way.
-struct ClientNastiness {
+// How many of a thousand messages get each fault.
+struct ClientFaultRates {
   int lost_requests = 0;
   int lost_replies = 0;
-  int repeated_requests = 0;  // arrive once more, some seconds later
-  int late_replies = 0;       // by up to a second, which is less than the client waits
-  Duration delay_max = Millis(5);
+  int repeated_requests = 0;  // They arrive a second time, up to ten seconds later.
+  int late_replies = 0;       // They take up to a second, which is less than the client's timeout.
+  Duration delay_max = Millis(5);  // Every other message takes up to this long.
 };
 
 class Client {
  public:
-  // `name` is also its principal. The log gets all that it asks and is told.
+  // `name` is also the client's principal. `log` records every attempt and its response.
   Client(Site& site, ClientLog& log, std::string name, const Dice& dice);
   virtual ~Client() = default;
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
-  // The process begins, with nothing in its memory.
+  // Starts the process with empty memory.
   virtual void Start() = 0;
-  // Asks for nothing new, and gives back what it has.
+  // Stops sending new requests, and releases whatever the client holds.
   virtual void Finish() = 0;
+  // Returns whether the client has no unfinished work.
   virtual bool Idle() const = 0;
-  // What it is at, in words.
+  // Describes the unfinished work, for the message of a liveness violation.
   virtual std::string Describe() const = 0;
 
-  // The process stands still; it wakes up believing that no time has passed.
+  // Suspends the process. Its timers and responses wait until the pause is over.
   void Pause(Duration duration) { paused_until_ = site_.now() + duration; }
-  // Nothing passes between it and the nodes.
+  // Drops all messages between the client and every node.
   void CutOff(Duration duration) { cut_until_ = site_.now() + duration; }
-  // Nothing passes between it and one node.
+  // Drops all messages between the client and one node.
   void CutFrom(int node, Duration duration) { cut_from_[node] = site_.now() + duration; }
-  // The process dies: nothing is released, and another one begins in its place.
+  // Kills the process, which releases nothing, and starts a new one in its place.
   void Crash();
   void SetClock(const ClockFault& fault) { clocks_.Set(site_.now(), fault); }
-  void SetNastiness(const ClientNastiness& nastiness) { nastiness_ = nastiness; }
-  // The namespace of the requests that go through Send.
+  void SetFaultRates(const ClientFaultRates& rates) { fault_rates_ = rates; }
+  // Sets the namespace of the requests that go through Send.
   void SetNamespace(std::string name) { name_space_ = std::move(name); }
 
+  // Returns how many requests the client has sent, including retries.
   std::uint64_t operations() const { return operations_; }
 
  protected:
-  // Does what is due, and calls WakeAt. Runs after each input.
+  // Does the work that is due, and calls WakeAt for the next. It runs after each input.
   virtual void Turn() = 0;
-  // Of the job for which something was sent; null if that is over.
+  // Returns the state machine of a job that was passed to Send, or null if the job has ended.
   virtual client::Machine* MachineOf(std::uint64_t job) = 0;
-  // Drops all that was in the memory of the process, without a word to anybody.
+  // Drops everything that the crashed process had in memory, without sending anything.
   virtual void Forget() = 0;
 
-  // By the client's own clock.
+  // Returns the time on the client's own clock, which may run too fast or too slow.
   BootTime Now() const { return clocks_.Boot(site_.now()); }
   bool IsPaused() const { return site_.now() < paused_until_; }
+  // Schedules a call of Turn, unless an earlier one is scheduled. It takes the scheduler's time.
   void WakeAt(BootTime true_time);
-  // Runs it and then a turn, as soon as the process is not paused; never if it dies before.
+  // Runs `input` and then Turn as soon as the process is not paused, unless it crashes first.
   void Deliver(std::function<void()> input);
-  // The machine of the job hears how it ended.
+  // Sends one attempt. The job's state machine gets its response, its failure or its timeout.
   void Send(std::uint64_t job, client::Outgoing&& outgoing);
-  // For those who speak no client::Request and ask again by themselves: an answer may never come.
-  void Ask(int node, const core::Command& command, std::function<void(const engine::Reply&)> hear);
+  // Sends a command that has no client::Request. There is no timeout and `on_reply` may never run,
+  // so the caller has to retry by itself.
+  void SendCommand(int node, const core::Command& command,
+                   std::function<void(const engine::Reply&)> on_reply);
 
   Site& site_;
   const std::string name_;
@@ -84,27 +90,29 @@ class Client {
   std::uint64_t operations_ = 0;
 
  private:
-  struct Sent {
+  struct PendingAttempt {
     std::uint64_t job = 0;
     client::Request request;
     int node = 0;
-    std::size_t logged = 0;
-    std::uint64_t served = 0;  // what the node calls it
+    std::size_t log_index = 0;
+    std::uint64_t request_number = 0;  // Site::Serve has returned it, and Site::Abandon takes it.
     bool repeated = false;
   };
 
-  bool IsCut(int node) const;
-  void ComeBack(int node, int life, std::function<void()> arrive);
-  void Travel(int node, const core::Command& command,
-              std::function<void(const engine::Reply&)> hear);
-  void Arrive(client::AttemptId attempt, int node, client::Request request, bool again, int life);
-  void End(client::AttemptId attempt, const std::variant<client::Reply, client::Failure>& how);
+  bool IsCutFrom(int node) const;
+  void TransmitReply(int node, int incarnation, std::function<void()> on_arrival);
+  void TransmitCommand(int node, const core::Command& command,
+                       std::function<void(const engine::Reply&)> on_reply);
+  void TransmitAttempt(client::AttemptId attempt, int node, client::Request request,
+                       bool is_duplicate, int incarnation);
+  void CompleteAttempt(client::AttemptId attempt,
+                       const std::variant<client::Reply, client::Failure>& outcome);
 
   ClientLog& log_;
-  ClientNastiness nastiness_;
+  ClientFaultRates fault_rates_;
   std::string name_space_ = "default";
-  std::map<client::AttemptId, Sent> sent_;
-  int life_ = 0;
+  std::map<client::AttemptId, PendingAttempt> pending_;
+  int incarnation_ = 0;  // Each crash increments it, which cancels the events of the old process.
   BootTime paused_until_{};
   BootTime cut_until_{};
   std::map<int, BootTime> cut_from_;

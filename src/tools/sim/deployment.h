@@ -1,4 +1,4 @@
-// The service of a mixed run: one cluster, or two regions with a global tier.
+// The simulated service of a mixed run: one cluster, or two regions with a global tier.
 #pragma once
 
 #include <cstdint>
@@ -14,21 +14,22 @@ class Deployment {
  public:
   using Observer = std::function<void(const core::Batch&, const core::Applied&)>;
 
-  // No node runs yet.
+  // Creates the nodes without starting them.
   Deployment(std::uint64_t seed, bool regions);
 
+  // Returns the number of regions. A single cluster counts as one.
   int size() const { return globe_ != nullptr ? globe_->size() : 1; }
   Cluster& region(int number) { return globe_ != nullptr ? globe_->region(number) : *cluster_; }
-  // It has the time, the counts and the first violation of all regions.
+  // Returns the site that holds the time, the counts and the first violation of all regions.
   Site& site() { return region(0); }
-  // Null without regions.
+  // Returns null if the deployment is a single cluster.
   Globe* globe() { return globe_.get(); }
 
   // `observer` gets each batch of the region's log, after those that were added before it.
   void Observe(int region, Observer observer);
   // Sends the request to some running node. There may never be a reply.
   void Send(int region, EngineRequest request, OnReply reply = {});
-  // The state of the region's leader, or null if there is no leader.
+  // Returns the state of the region's leader, or null if there is no leader.
   const core::Machine* LeaderState(int region);
 
  private:

@@ -10,33 +10,37 @@
 namespace holdfast::sim {
 namespace {
 
-constexpr int kRecoveries = 5;
-constexpr Duration kBlock = Seconds(20);   // longer than any ttl here
-constexpr Duration kNotice = Seconds(10);  // that the log went back
-// With fewer revisions a restore of etcd does not show in etcd's own log.
-constexpr journal::etcd::Revision kRevisionsToTell = 1500;
+constexpr int kRecoveryRetries = 5;
+// After a recovery, grants are blocked for this long, which exceeds every ttl of these runs.
+constexpr Duration kBlock = Seconds(20);
+// The nodes must notice a rollback of the log within this time.
+constexpr Duration kDetectionTime = Seconds(10);
+// With fewer revisions than this, etcd's own state does not reveal that it was restored.
+constexpr journal::etcd::Revision kRevisionsToDetectRestore = 1500;
 
 }  // namespace
 
-Disaster::Disaster(Cluster& cluster, const Dice& dice, Duration life)
-    : cluster_(cluster), dice_(dice), backup_at_(cluster.now() + life / 4 + dice_.UpTo(life / 2)) {}
+Disaster::Disaster(Cluster& cluster, const Dice& dice, Duration run_time)
+    : cluster_(cluster),
+      dice_(dice),
+      backup_at_(cluster.now() + run_time / 4 + dice_.UpTo(run_time / 2)) {}
 
 void Disaster::TakeBackupWhenDue() {
-  if (etcd_then_.has_value() || cluster_.now() < backup_at_) {
+  if (etcd_backup_.has_value() || cluster_.now() < backup_at_) {
     return;
   }
-  etcd_then_ = cluster_.store();
+  etcd_backup_ = cluster_.store();
   for (int node = 0; node < cluster_.size(); ++node) {
-    disks_then_.push_back(std::make_unique<storage::SimulatedFileSystem>(cluster_.disk(node)));
+    disk_backups_.push_back(std::make_unique<storage::SimulatedFileSystem>(cluster_.disk(node)));
   }
 }
 
-void Disaster::Strike(bool lose_everything, core::Token highest) {
-  highest_ = highest;
+void Disaster::Strike(bool lose_everything, core::Token highest_token) {
+  highest_token_ = highest_token;
   if (lose_everything) {
-    LoseEverything();
-  } else if (etcd_then_.has_value()) {
-    GoBack();
+    RecoverAndCheck(0);
+  } else if (etcd_backup_.has_value()) {
+    RollBack();
   }
 }
 
@@ -50,78 +54,76 @@ void Disaster::StopNodes() {
   }
 }
 
-void Disaster::StartNodes(const std::vector<Disk>& disks, bool only_those_that_know) {
+void Disaster::StartNodes(const std::vector<DiskState>& disks, bool only_with_kept_disks) {
   for (int node = 0; node < cluster_.size(); ++node) {
-    const Disk disk = disks[static_cast<std::size_t>(node)];
-    if (cluster_.IsUp(node) || (only_those_that_know && disk != Disk::kKept)) {
+    const DiskState disk = disks[static_cast<std::size_t>(node)];
+    if (cluster_.IsUp(node) || (only_with_kept_disks && disk != DiskState::kKept)) {
       continue;
     }
-    if (disk == Disk::kOld) {
-      cluster_.PutDiskBack(node, *disks_then_[static_cast<std::size_t>(node)]);
-    } else if (disk == Disk::kLost) {
+    if (disk == DiskState::kFromBackup) {
+      cluster_.PutDiskBack(node, *disk_backups_[static_cast<std::size_t>(node)]);
+    } else if (disk == DiskState::kLost) {
       cluster_.LoseDisk(node);
     }
     cluster_.Start(node);
   }
 }
 
-void Disaster::PutBack(Way way) {
-  if (way == Way::kDeleted) {
+void Disaster::RollBackEtcd(Rollback rollback) {
+  if (rollback == Rollback::kLogDeleted) {
     const std::string all = "/t/";
     cluster_.store().Run({{}, {journal::etcd::Delete{all, journal::etcd::PrefixEnd(all)}}, {}});
     cluster_.Count("log deleted");
     return;
   }
-  cluster_.PutEtcdBack(*etcd_then_, way == Way::kFiles);
-  cluster_.Count(way == Way::kFiles ? "etcd's files put back" : "etcd restored from a backup");
+  cluster_.PutEtcdBack(*etcd_backup_, rollback == Rollback::kEtcdFilesCopied);
+  cluster_.Count(rollback == Rollback::kEtcdFilesCopied ? "etcd's files put back"
+                                                        : "etcd restored from a backup");
 }
 
-// etcd is put back to an older state, while nodes run or while they are stopped, and their disks
-// with it or not: nobody may serve what is left.
-void Disaster::GoBack() {
-  const auto way = static_cast<Way>(dice_.Below(3));
-  const bool shows = way == Way::kBackup && etcd_then_->revision() > kRevisionsToTell;
-  std::vector<Disk> disks;
+// Rolls etcd back while the nodes are running or stopped. In the second case, each node's disk may
+// be rolled back or lost as well. No node may serve the remaining log.
+void Disaster::RollBack() {
+  const auto rollback = static_cast<Rollback>(dice_.Below(3));
+  const bool etcd_reveals_it =
+      rollback == Rollback::kEtcdRestore && etcd_backup_->revision() > kRevisionsToDetectRestore;
+  std::vector<DiskState> disks;
   for (int node = 0; node < cluster_.size(); ++node) {
-    disks.push_back(static_cast<Disk>(dice_.Below(3)));
+    disks.push_back(static_cast<DiskState>(dice_.Below(3)));
   }
-  if (!shows) {  // then somebody has to know
-    disks[dice_.Below(disks.size())] = Disk::kKept;
+  if (!etcd_reveals_it) {  // Then only a node that has kept its disk can notice the rollback.
+    disks[dice_.Below(disks.size())] = DiskState::kKept;
   }
   const bool stopped = dice_.OneIn(2);
   if (stopped) {
     StopNodes();
   }
-  PutBack(way);
+  RollBackEtcd(rollback);
   if (stopped) {
-    if (!shows) {
+    if (!etcd_reveals_it) {
       StartNodes(disks, true);
-      cluster_.RunUntil([this] { return cluster_.LogIsStopped(); }, kNotice);
+      cluster_.RunUntil([this] { return cluster_.LogIsStopped(); }, kDetectionTime);
     }
     StartNodes(disks, false);
   }
-  const ProbedLock lock = ProbeLock(cluster_, "r0", "after-it-went-back", kNotice);
+  const ProbedLock lock = ProbeLock(cluster_, "r0", "after-it-went-back", kDetectionTime);
   if (lock.token.has_value()) {
     cluster_.Violated(
         fmt::format("I2: a log that went back is served: token {} is granted, {} was "
                     "before",
-                    *lock.token, highest_));
+                    *lock.token, highest_token_));
     return;
   }
   if (cluster_.Leader() >= 0) {
-    cluster_.Violated("I2: somebody leads on a log that went back");
+    cluster_.Violated("I2: a node leads on a log that went back");
     return;
   }
-  BeginNewLog(highest_);
+  RecoverAndCheck(highest_token_);
 }
 
-void Disaster::LoseEverything() {
-  BeginNewLog(0);
-}
-
-// All disks are lost: tokens go on above those that anybody has seen, and nothing is granted before
-// old promises are over.
-void Disaster::BeginNewLog(core::Token floor) {
+// Wipes all disks and begins a new log. Tokens must continue above all earlier ones (I2), and
+// nothing may be granted while an earlier lease could still be valid (I7).
+void Disaster::RecoverAndCheck(core::Token floor) {
   for (int node = 0; node < cluster_.size(); ++node) {
     if (cluster_.IsUp(node)) {
       cluster_.Kill(node);
@@ -133,17 +135,17 @@ void Disaster::BeginNewLog(core::Token floor) {
   options.block = kBlock;
   options.token_floor = floor;
   options.spare_entries = cluster_.store().spare_entries();
-  storage::SimulatedFileSystem nothing;
+  storage::SimulatedFileSystem empty_disk;
   const auto recover = [&] {
     return engine::RecoverCluster(
-        nothing, cluster_.clock(0),
+        empty_disk, cluster_.clock(0),
         [this](const etcd::Txn& txn) { return etcd::Answer(cluster_.store().Run(txn)); },
         [this](Duration duration) { cluster_.RunFor(duration); }, options);
   };
   auto recovered = recover();
-  for (int i = 0; i < kRecoveries && !recovered.ok() && recovered.error().code == ErrorCode::kBusy;
-       ++i) {
-    recovered = recover();  // a write of a dead node has arrived late
+  for (int i = 0;
+       i < kRecoveryRetries && !recovered.ok() && recovered.error().code == ErrorCode::kBusy; ++i) {
+    recovered = recover();  // A write of a dead node has arrived late.
   }
   if (!recovered.ok()) {
     cluster_.Violated("recovery: " + recovered.error().message);
@@ -154,16 +156,17 @@ void Disaster::BeginNewLog(core::Token floor) {
   }
   cluster_.BeginAnotherLog(true);
   const BootTime begun = cluster_.now();
-  const core::Token before = highest_;
+  const core::Token before = highest_token_;
   for (int node = 0; node < cluster_.size(); ++node) {
     cluster_.Start(node);
   }
-  // Where the policies are known, their longest ttl counts, which may be an hour.
+  // If the recovery knows the policies, it blocks for their longest ttl, which may be an hour. The
+  // check does not wait that long.
   const bool waits = recovered->block < 2 * kBlock;
   const ProbedLock lock =
       ProbeLock(cluster_, "r0", "recovered", waits ? kBlock + kLockWithin : kBlock);
   if (!lock.token && waits) {
-    cluster_.Violated("liveness: after a recovery r0 cannot be had: " + lock.said);
+    cluster_.Violated("liveness: after a recovery r0 cannot be acquired: " + lock.last_response);
   } else if (lock.token && *lock.token <= before) {
     cluster_.Violated(fmt::format("I2: after a recovery token {} is granted, {} was before",
                                   *lock.token, before));

@@ -1,6 +1,6 @@
-// What can befall a cluster once its life is over: every disk is lost, or the log under it goes
-// back. Then somebody begins a new log, as the manual says, and tokens go on above all that were
-// out.
+// The last phase of a cluster run, in which the cluster loses all of its disks or its log is rolled
+// back. No node may serve the old log afterwards. An operator then recovers the cluster as the
+// manual says, and new tokens must be higher than all earlier ones.
 #pragma once
 
 #include <memory>
@@ -18,32 +18,32 @@ namespace holdfast::sim {
 
 class Disaster {
  public:
-  // The backup is taken within `life`.
-  Disaster(Cluster& cluster, const Dice& dice, Duration life);
+  // The backup is scheduled for the middle half of `run_time`.
+  Disaster(Cluster& cluster, const Dice& dice, Duration run_time);
 
-  // To be called often.
+  // Copies etcd and all disks once the backup is due. Call it regularly.
   void TakeBackupWhenDue();
-  // `highest`: of the tokens that were granted.
-  void Strike(bool lose_everything, core::Token highest);
+  // Loses everything or rolls back to the backup, then recovers and checks the cluster. Without a
+  // backup a rollback does nothing. `highest_token` is the highest one that has been granted.
+  void Strike(bool lose_everything, core::Token highest_token);
 
  private:
-  enum class Disk { kKept, kOld, kLost };
-  enum class Way { kBackup, kFiles, kDeleted };
+  enum class DiskState { kKept, kFromBackup, kLost };
+  enum class Rollback { kEtcdRestore, kEtcdFilesCopied, kLogDeleted };
 
-  void LoseEverything();
-  void GoBack();
-  void PutBack(Way way);
+  void RollBack();
+  void RollBackEtcd(Rollback rollback);
   void StopNodes();
-  void StartNodes(const std::vector<Disk>& disks, bool only_those_that_know);
-  void BeginNewLog(core::Token floor);
+  void StartNodes(const std::vector<DiskState>& disks, bool only_with_kept_disks);
+  void RecoverAndCheck(core::Token floor);
 
   Cluster& cluster_;
   Dice dice_;
   const BootTime backup_at_;
-  core::Token highest_ = 0;
+  core::Token highest_token_ = 0;
 
-  std::optional<journal::etcd::FakeEtcd> etcd_then_;
-  std::vector<std::unique_ptr<storage::SimulatedFileSystem>> disks_then_;
+  std::optional<journal::etcd::FakeEtcd> etcd_backup_;
+  std::vector<std::unique_ptr<storage::SimulatedFileSystem>> disk_backups_;
 };
 
 }  // namespace holdfast::sim

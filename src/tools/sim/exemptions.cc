@@ -10,7 +10,7 @@ namespace {
 
 using check::ClientRule;
 
-// Whether the contradicting operations lie on both sides of the discontinuity.
+// Returns whether the contradicting operations lie on both sides of the discontinuity.
 bool Straddles(const check::ClientViolation& violation, const std::vector<check::ClientOp>& history,
                const Discontinuity& discontinuity) {
   BootTime first = BootTime::max();
@@ -23,20 +23,24 @@ bool Straddles(const check::ClientViolation& violation, const std::vector<check:
     return true;  // The search names only the place where it got stuck, which may be anywhere.
   }
   if (violation.rule == ClientRule::kI7) {
-    // The promise may not be among the operations, or an agent may have passed on an earlier one.
+    // The rule is that a lease does not end before its promised time. The grant or renewal that
+    // made the promise may be missing from the operations, or an agent may have passed on an
+    // earlier one.
     first -= kMixedTtlMax;
   }
   return first <= discontinuity.until && last >= discontinuity.from;
 }
 
+// A lost state explains a second response to one request id (I6), a history without one order, a
+// lease that is reported as ended early (I7), and a release of a lease that had ended (I4).
 bool IsAboutForgottenState(const check::ClientViolation& violation, const check::ClientOp& op) {
   return violation.rule == ClientRule::kI6 || violation.rule == ClientRule::kLinearizable ||
          (violation.rule == ClientRule::kI7 && op.answer == check::ClientAnswer::kNo) ||
          (violation.rule == ClientRule::kI4 && op.kind == check::ClientOpKind::kRelease);
 }
 
-// Whether one order explains the responses about the resource once we leave out what agents have
-// said about the ends of leases.
+// Returns whether one order explains the responses about the resource once we leave out what agents
+// have said about the ends of leases.
 bool IsExplainedByAgents(const std::string& resource, std::vector<check::ClientOp> history,
                          const std::set<std::string>& behind_agents) {
   std::erase_if(history, [&](const check::ClientOp& op) {

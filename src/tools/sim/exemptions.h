@@ -29,20 +29,22 @@ inline constexpr const char* kAgentEndsFirst = "exempt: an agent ends a lease be
 // ends.
 inline constexpr const char* kRestoredLimit = "exempt: quota leases of a lost, larger limit";
 
-// A period at whose end a namespace continued from another state than the one that it had before.
+// A period in which a namespace lost its state, through a restore, a recovery or a change of
+// region.
 struct Discontinuity {
   BootTime from{};
   BootTime until{};
 };
 
-// What may excuse a violation in the history of one namespace.
+// The facts about one namespace that may excuse a violation in its history.
 struct Circumstances {
   std::vector<Discontinuity> discontinuities;
-  bool fenced_domain = false;
-  std::set<std::string> behind_agents;  // The names of clients, without the number of their start.
+  bool fenced_domain = false;  // The namespace is fenced and belongs to a domain.
+  // These clients use an agent. Their names lack the suffix that numbers their restarts.
+  std::set<std::string> behind_agents;
 };
 
-// The exemption that covers the violation, or null if there is none.
+// Returns the exemption that covers the violation, or null if there is none.
 const char* ExemptionFor(const check::ClientViolation& violation,
                          const std::vector<check::ClientOp>& history,
                          const Circumstances& circumstances);

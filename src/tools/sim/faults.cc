@@ -126,8 +126,8 @@ Nastiness Faults::DrawNastiness() {
   return nasty;
 }
 
-ClientNastiness Faults::DrawClientNastiness() {
-  ClientNastiness nasty;
+ClientFaultRates Faults::DrawClientFaultRates() {
+  ClientFaultRates nasty;
   nasty.lost_requests = Share("client request lost", 60);
   nasty.lost_replies = Share("client reply lost", 60);
   nasty.repeated_requests = Share("client request repeated", 60);

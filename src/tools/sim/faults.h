@@ -25,7 +25,7 @@ class Faults {
   const std::set<std::string>& enabled() const { return enabled_; }
   // Of the two kinds of messages, as the classes that are on have it.
   Nastiness DrawNastiness();
-  ClientNastiness DrawClientNastiness();
+  ClientFaultRates DrawClientFaultRates();
   // To be called often.
   void StrikeWhatIsDue();
   // Everything that is down is started, clocks go right; messages are the caller's.

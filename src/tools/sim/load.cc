@@ -6,16 +6,16 @@
 
 namespace holdfast::sim {
 
-// A new load goes to the end and gets dice of its own, dice.Split(100), then 200 and so on: so the
-// clients of the others draw what they drew before.
+// Add a new load at the end and give it its own generator, dice.Split(300) and so on. Then the
+// clients of the other loads draw the same random numbers as before.
 std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice& dice) {
   std::vector<std::unique_ptr<Load>> loads;
   loads.push_back(std::make_unique<LockLoad>(site, clients, dice));
-  if (const Dice of_quota = dice.Split(100); Dice(of_quota).OneIn(4)) {
-    loads.push_back(std::make_unique<QuotaLoad>(site, of_quota));
+  if (const Dice quota_dice = dice.Split(100); Dice(quota_dice).OneIn(4)) {
+    loads.push_back(std::make_unique<QuotaLoad>(site, quota_dice));
   }
-  if (const Dice of_keys = dice.Split(200); Dice(of_keys).OneIn(5)) {
-    loads.push_back(std::make_unique<KeyLoad>(site, of_keys));
+  if (const Dice key_dice = dice.Split(200); Dice(key_dice).OneIn(5)) {
+    loads.push_back(std::make_unique<KeyLoad>(site, key_dice));
   }
   return loads;
 }

@@ -1,6 +1,7 @@
-// The load that a part of the core brings to a simulated life: clients that use the part, and what
-// must be true for them. run.cc has faults strike and the service heal, and knows nothing of parts.
-// Rules that need only the log belong to check::HistoryChecker.
+// The workload of one feature, such as locks or quota, in a simulation run: the clients that use
+// the feature, and the rules that must hold for them. run.cc injects the faults and heals the
+// service without knowing any feature. Rules that need only the log belong in
+// check::HistoryChecker.
 #pragma once
 
 #include <memory>
@@ -14,25 +15,28 @@
 
 namespace holdfast::sim {
 
-// Tells Site::Violated what it finds broken.
+// A load reports broken rules through Site::Violated.
 class Load {
  public:
   virtual ~Load() = default;
 
-  // The same ones for the whole life, which starts them, has faults hit them, and finishes them.
+  // The list never changes. The run starts these clients, injects faults into them and finishes
+  // them.
   virtual std::vector<Client*> clients() = 0;
 
-  // Before the clients start and anything is disturbed: settings that they need. Lets time run.
+  // Creates the settings that the clients need, before they and the faults start. It may advance
+  // time.
   virtual void Prepare() = 0;
-  // A batch of the log, in its order, each once.
+  // Is called once for each batch of the log, in order.
   virtual void OnApplied(const core::Batch& batch, const core::Applied& applied) = 0;
   // A restore or recovery has dropped the latest batches. The next batch begins the new log.
   virtual void OnStateLost() {}
-  // When all clients have come to their end and every node has the whole log. Lets time run.
+  // Is called when all clients have finished and every node has the whole log. It may advance time.
   virtual void CheckAtEnd() = 0;
 };
 
-// Those of all parts, each with so many clients. load.cc has the list.
+// Returns the loads of a cluster run. The lock load is always there and has `clients` clients.
+// `dice` decides whether the quota load and the Redis lock load are added.
 std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice& dice);
 
 }  // namespace holdfast::sim

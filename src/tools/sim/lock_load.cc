@@ -11,7 +11,8 @@
 namespace holdfast::sim {
 namespace {
 
-constexpr std::ptrdiff_t kMassExpiry = 4;  // leases in one batch, of eight resources
+// A batch that expires this many leases, out of eight resources, counts as a mass expiry.
+constexpr std::ptrdiff_t kMassExpiry = 4;
 
 }  // namespace
 
@@ -34,14 +35,15 @@ std::vector<Client*> LockLoad::clients() {
   return clients;
 }
 
-// No lock delay: it would hide a client that acts for too long. Somebody else gets the lock at its
-// deadline.
+// A lock-delay would hide a client that acts for too long. Without one, the next client gets the
+// lock exactly at the deadline.
 void LockLoad::Prepare() {
   core::ChangeNamespace change;
   change.name = "default";
   change.patch.protection = core::Guarantee::kFenced;
   change.patch.lock_delay = Duration::zero();
-  const auto done = std::make_shared<bool>(false);  // a node may answer after another one
+  // The flag is shared, because a node may still reply after this function has returned.
+  const auto done = std::make_shared<bool>(false);
   for (int node = 0; !*done; node = (node + 1) % site_.size()) {
     site_.Serve(node, core::Command{"admin", "", change},
                 [done](engine::Reply&& reply) { *done = *done || reply.index > 0; });
@@ -58,7 +60,7 @@ void LockLoad::OnApplied(const core::Batch& /*batch*/, const core::Applied& appl
   }
 }
 
-// What all clients believe at the moment when somebody else gets what they hold.
+// At the moment of a grant, no client may still believe that it holds the lock with an older token.
 void LockLoad::OnGranted(const core::Event& event) {
   granted_.emplace(ToHex(event.capability), event.token);
   for (const auto& worker : workers_) {
@@ -89,11 +91,11 @@ void LockLoad::CountRareOutcomes(const core::Applied& applied) {
 }
 
 void LockLoad::CheckAtEnd() {
-  JudgeClients();
-  CheckResources();
+  CheckClientHistories();
+  CheckLocksAreAvailable();
 }
 
-void LockLoad::JudgeClients() {
+void LockLoad::CheckClientHistories() {
   std::uint64_t undecided = 0;
   if (const std::string broken = log_.Judge(undecided); !broken.empty()) {
     site_.Violated("clients' history: " + broken);
@@ -101,13 +103,13 @@ void LockLoad::JudgeClients() {
   site_.counts()["history of a lock left undecided"] += undecided;
 }
 
-// Every lock can be had again: nobody's lease or place in a queue was left behind.
-void LockLoad::CheckResources() {
+// Every lock must be available again, which shows that no lease or waiter was left behind.
+void LockLoad::CheckLocksAreAvailable() {
   for (std::uint64_t i = 0; i < Worker::Options{}.resources && site_.violation().empty(); ++i) {
     const std::string resource = "r" + std::to_string(i);
     const ProbedLock lock = ProbeLock(site_, resource, "last-" + resource, kLockWithin);
     if (!lock.token) {
-      site_.Violated("liveness: " + resource + " cannot be had: " + lock.said);
+      site_.Violated("liveness: " + resource + " cannot be acquired: " + lock.last_response);
     } else if (*lock.token <= resources_.highest(resource)) {
       site_.Violated("I2: " + resource + " was written under a token that is not below a new one");
     }

@@ -1,4 +1,6 @@
-// The load of locks and sessions: workers, and what they believe to hold (I2, I5, I8).
+// The workload of locks and sessions. It runs workers, and checks that tokens only grow (I2), that
+// every acknowledged grant is in the log (I5), and that no client still acts under a lock when it
+// is granted to another one (I8).
 #pragma once
 
 #include <cstdint>
@@ -26,14 +28,14 @@ class LockLoad : public Load {
  private:
   void OnGranted(const core::Event& event);
   void CountRareOutcomes(const core::Applied& applied);
-  void JudgeClients();
-  void CheckResources();
+  void CheckClientHistories();
+  void CheckLocksAreAvailable();
 
   Site& site_;
   Resources resources_;
   ClientLog log_;
   std::vector<std::unique_ptr<Worker>> workers_;
-  std::set<std::pair<std::string, std::uint64_t>> granted_;  // lease and token
+  std::set<std::pair<std::string, std::uint64_t>> granted_;  // Each has a lease id and a token.
 };
 
 }  // namespace holdfast::sim

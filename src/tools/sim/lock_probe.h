@@ -1,4 +1,4 @@
-// Asks for a lock as somebody who has all the time, to see whether it can be had at all.
+// A liveness check that keeps requesting a lock, to see whether it can be acquired at all.
 #pragma once
 
 #include <optional>
@@ -10,16 +10,16 @@
 
 namespace holdfast::sim {
 
-// Enough for a lease, its grace after a failover, and a queue.
+// This is long enough for a lease, its grace period after a failover, and a queue of waiters.
 constexpr Duration kLockWithin = Seconds(60);
 
 struct ProbedLock {
-  std::optional<core::Token> token;
-  std::string said = "no answer";  // if it was not had
+  std::optional<core::Token> token;  // It is empty if the lock was not granted.
+  std::string last_response = "no response";
 };
 
-// Lets time run until the lock is had, at most `within`. Asks at any node that runs, again after a
-// refusal, under request ids that begin with `id`.
+// Advances time until the lock is granted or `within` has passed. It sends to any running node, and
+// retries after a refusal with a new request id. All its request ids start with `id`.
 ProbedLock ProbeLock(Site& site, const std::string& resource, const std::string& id,
                      Duration within);
 

@@ -30,9 +30,9 @@ MixedAdmin::MixedAdmin(Deployment& deployment, MixedLocks& locks, const MixedPla
   upgrade_at_ = now + dice_.UpTo(duration);
   alias_at_ = now + (dice_.OneIn(3) ? Duration{} : dice_.UpTo(duration / 2));
   alias_removed_at_ = alias_at_ + dice_.Between(Seconds(10), 2 * duration);
-  local_policies_[kLocalNamespace] = AnyPolicy(dice_.OneIn(2));
+  local_policies_[kLocalNamespace] = DrawPolicy(dice_.OneIn(2));
   if (plan.aliases) {
-    local_policies_[kAliasName] = AnyPolicy(false);
+    local_policies_[kAliasName] = DrawPolicy(false);
   }
   for (int region = 0; plan.upgrade && region < deployment.size(); ++region) {
     deployment.region(region).options.feature_level_max = kPreviousLevel;
@@ -44,7 +44,7 @@ MixedAdmin::MixedAdmin(Deployment& deployment, MixedLocks& locks, const MixedPla
 }
 
 // A lock-delay would hide a client that acts for a little too long, so most policies have none.
-core::PolicyPatch MixedAdmin::AnyPolicy(bool fenced) {
+core::PolicyPatch MixedAdmin::DrawPolicy(bool fenced) {
   core::PolicyPatch patch;
   patch.protection = fenced ? core::Guarantee::kFenced : core::Guarantee::kAdvisory;
   patch.ttl_default = Seconds(2);
@@ -73,7 +73,7 @@ void MixedAdmin::SetUp() {
     for (const char* name : {kAdvisoryDomainNamespace, kFencedDomainNamespace}) {
       if (state == nullptr || !HasPolicy(*state, name)) {
         ChangeNamespace(owner, core::NamespaceVerb::kCreate, name,
-                        AnyPolicy(std::string_view(name) == kFencedDomainNamespace));
+                        DrawPolicy(std::string_view(name) == kFencedDomainNamespace));
         return false;
       }
     }
@@ -88,7 +88,7 @@ void MixedAdmin::SetUp() {
   }
 }
 
-// Whether the namespace exists, with the wanted policy if it is a local one.
+// Returns whether the namespace exists, with the wanted policy if it is a local one.
 bool MixedAdmin::HasPolicy(const core::Machine& state, const std::string& name) const {
   const core::View answer = state.Answer(core::GetNamespace{name}, state.now());
   const auto& view = std::get<core::NamespaceView>(answer);
@@ -133,13 +133,13 @@ void MixedAdmin::OnApplied(const core::Batch& batch, const core::Applied& applie
       promises_grew_ =
           promises_grew_ || promise > before || change->verb == core::NamespaceVerb::kCreate;
     } else if (const auto* alias = std::get_if<core::SetAlias>(&body)) {
-      if (alias_ == Alias::kCreating && !alias->target.empty()) {
-        alias_ = Alias::kInForce;
+      if (alias_ == AliasState::kCreating && !alias->target.empty()) {
+        alias_ = AliasState::kInForce;
         locks_.SetAliasInForce(true);
         deployment_.site().Count("alias created");
-      } else if (alias_ == Alias::kRemoving && alias->target.empty()) {
-        alias_ = Alias::kRemoved;
-        local_policies_[kAliasName] = AnyPolicy(false);
+      } else if (alias_ == AliasState::kRemoving && alias->target.empty()) {
+        alias_ = AliasState::kRemoved;
+        local_policies_[kAliasName] = DrawPolicy(false);
         deployment_.site().Count("alias removed");
       }
     }
@@ -173,41 +173,41 @@ void MixedAdmin::Step() {
 void MixedAdmin::ChangePolicy() {
   deployment_.site().Count("policy changed");
   if (!plan_.regions || dice_.OneIn(2)) {
-    local_policies_[kLocalNamespace] = AnyPolicy(dice_.OneIn(2));
+    local_policies_[kLocalNamespace] = DrawPolicy(dice_.OneIn(2));
     return;
   }
   const bool fenced = dice_.OneIn(2);
   const int region = dice_.OneIn(2) ? 0 : 1;
   ChangeNamespace(region, core::NamespaceVerb::kSet,
-                  fenced ? kFencedDomainNamespace : kAdvisoryDomainNamespace, AnyPolicy(fenced));
+                  fenced ? kFencedDomainNamespace : kAdvisoryDomainNamespace, DrawPolicy(fenced));
 }
 
 // The name becomes an alias once, and may become a local namespace again. The administrator does
 // not create the alias a second time after a restore: the service has to remember it.
 void MixedAdmin::StepAlias() {
   const BootTime now = deployment_.site().now();
-  if (alias_ == Alias::kLocal && now >= alias_at_ && changing_) {
-    alias_ = Alias::kCreating;
+  if (alias_ == AliasState::kLocal && now >= alias_at_ && changing_) {
+    alias_ = AliasState::kCreating;
     local_policies_.erase(kAliasName);
     locks_.SuspendAliasClients(true);
-  } else if (alias_ == Alias::kInForce && changing_) {
+  } else if (alias_ == AliasState::kInForce && changing_) {
     locks_.SuspendAliasClients(false);
     if (now >= alias_removed_at_) {
-      alias_ = Alias::kRemoving;
+      alias_ = AliasState::kRemoving;
       locks_.SetAliasInForce(false);
     }
   }
-  if (alias_ == Alias::kCreating) {
+  if (alias_ == AliasState::kCreating) {
     deployment_.Send(
         0, core::Command{"admin", {}, core::SetAlias{{}, kAliasName, kAdvisoryDomainNamespace, 0}});
-  } else if (alias_ == Alias::kRemoving) {
+  } else if (alias_ == AliasState::kRemoving) {
     const auto on_reply = [this](engine::Reply&& reply) {
       // An earlier attempt has removed it, or a restore has.
       const auto* changed = region::OutcomeIn<core::NamespaceChanged>(reply);
-      if (alias_ == Alias::kRemoving && changed != nullptr &&
+      if (alias_ == AliasState::kRemoving && changed != nullptr &&
           changed->result == core::NamespaceResult::kNotFound) {
-        alias_ = Alias::kRemoved;
-        local_policies_[kAliasName] = AnyPolicy(false);
+        alias_ = AliasState::kRemoved;
+        local_policies_[kAliasName] = DrawPolicy(false);
       }
     };
     deployment_.Send(0, core::Command{"admin", {}, core::SetAlias{{}, kAliasName, {}, 0}},
@@ -215,7 +215,7 @@ void MixedAdmin::StepAlias() {
   }
 }
 
-// As the manual says: first the nodes one by one, then the agents, then the feature level.
+// Follows the manual: it upgrades the nodes one by one, then the agents, and then raises the level.
 void MixedAdmin::StepUpgrade() {
   const int nodes = deployment_.region(0).size();
   const int all_nodes = nodes * deployment_.size();

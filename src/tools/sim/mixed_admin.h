@@ -15,26 +15,27 @@ namespace holdfast::sim {
 
 class MixedAdmin {
  public:
-  // Its scheduled actions fall into the first `duration` of the run. No node may run yet.
+  // Schedules its actions within the first `duration` of the run. No node may be running yet.
   MixedAdmin(Deployment& deployment, MixedLocks& locks, const MixedPlan& plan, Dice dice,
              Duration duration);
 
-  // Starts the nodes and creates the namespaces. Lets time run.
+  // Starts the nodes and creates the namespaces. It advances time.
   void SetUp();
-  // Does what is due, and repeats what has not taken effect yet. To be called often.
+  // Does what is due, and repeats what has not taken effect yet. Call it regularly.
   void Step();
-  // From now on it begins no further change.
+  // Stops starting new changes of policies and aliases.
   void StopChanging() { changing_ = false; }
 
   void OnBackup() { promises_grew_ = false; }
-  // What the manual tells an operator to pass to this kind of recovery.
+  // Returns what the manual tells an operator to pass to this kind of recovery.
   StateLoss::Arguments ArgumentsFor(StateLoss::Kind kind) const;
+  // Schedules the steps that follow a restore or recovery.
   void OnStateLost();
 
  private:
-  enum class Alias { kLocal, kCreating, kInForce, kRemoving, kRemoved };
+  enum class AliasState { kLocal, kCreating, kInForce, kRemoving, kRemoved };
 
-  core::PolicyPatch AnyPolicy(bool fenced);
+  core::PolicyPatch DrawPolicy(bool fenced);
   void ChangeNamespace(int region, core::NamespaceVerb verb, const std::string& name,
                        const core::PolicyPatch& patch);
   bool HasPolicy(const core::Machine& state, const std::string& name) const;
@@ -55,12 +56,16 @@ class MixedAdmin {
   BootTime next_step_{};
   bool changing_ = true;
 
+  // These are the feature level and the local namespaces that the service should have.
   std::uint32_t level_ = 1;
-  std::map<std::string, core::PolicyPatch> local_policies_;  // as they should be
-  std::map<std::string, Duration> logged_promises_;          // ttl_max and lock-delay, in the log
-  bool promises_grew_ = false;                               // since the last backup
+  std::map<std::string, core::PolicyPatch> local_policies_;
+  // For each namespace in the log, this is ttl_max plus the lock-delay: the longest time for which
+  // a grant keeps others out.
+  std::map<std::string, Duration> logged_promises_;
+  // Whether one of those has grown since the last backup, in which case a restore needs `--block`.
+  bool promises_grew_ = false;
 
-  Alias alias_ = Alias::kLocal;
+  AliasState alias_ = AliasState::kLocal;
   BootTime alias_at_{};
   BootTime alias_removed_at_{};
   BootTime upgrade_at_{};

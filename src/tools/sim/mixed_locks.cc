@@ -13,11 +13,11 @@ namespace {
 
 constexpr std::uint64_t kMixedResources = 3;
 constexpr int kMixedAgents = 2;
-// Enough for the longest wait: 10 min 10 s for an alias that was being changed at a loss of state.
+// This covers the longest wait: 10 min 10 s for an alias that was being changed at a loss of state.
 constexpr Duration kAvailableWithin = Seconds(800);
 constexpr Duration kProbeEvery = Millis(500);
 
-// Copies of a request arrive at most so much later than the request.
+// Copies of a request arrive at most this much later than the request.
 constexpr Duration kLateRequests = Seconds(15);
 
 void ForgetResponse(check::ClientOp& op) {
@@ -26,7 +26,7 @@ void ForgetResponse(check::ClientOp& op) {
   op.cancel.reset();
 }
 
-// The history as it was at `end`: later responses have not arrived yet.
+// Returns the history as it was at `end`, when later responses had not arrived yet.
 std::vector<check::ClientOp> HistoryBefore(const std::vector<check::ClientOp>& history,
                                            BootTime end) {
   std::vector<check::ClientOp> before;
@@ -42,8 +42,9 @@ std::vector<check::ClientOp> HistoryBefore(const std::vector<check::ClientOp>& h
   return before;
 }
 
-// The history from `start` on, as if the namespace had begun then. Earlier acquires may still take
-// effect. Until its first new grant a lock may have a restored holder, whom this history lacks.
+// Returns the history from `start` on, as if the namespace had begun then. Earlier acquires may
+// still take effect. Until its first new grant a lock may have a restored holder, whom this history
+// lacks.
 std::vector<check::ClientOp> HistoryAfter(const std::vector<check::ClientOp>& history,
                                           BootTime start) {
   std::map<std::string, BootTime> first_grants;
@@ -153,14 +154,14 @@ void MixedLocks::AddWorker(Site& site, int region, const std::string& name_space
 std::vector<Client*> MixedLocks::clients() {
   std::vector<Client*> clients;
   clients.reserve(workers_.size());
-  for (const Placed& placed : workers_) {
+  for (const PlacedWorker& placed : workers_) {
     clients.push_back(placed.worker.get());
   }
   return clients;
 }
 
 void MixedLocks::SuspendAliasClients(bool suspend) {
-  for (const Placed& placed : workers_) {
+  for (const PlacedWorker& placed : workers_) {
     if (placed.name_space == kAliasName) {
       suspend ? placed.worker->Finish() : placed.worker->Resume();
     }
@@ -207,8 +208,8 @@ void MixedLocks::OnApplied(int region, const core::Batch& batch, const core::App
   }
 }
 
-bool MixedLocks::SharesLocks(const Placed& a, const Placed& b) const {
-  const auto resolved = [this](const Placed& placed) -> std::string_view {
+bool MixedLocks::SharesLocks(const PlacedWorker& a, const PlacedWorker& b) const {
+  const auto resolved = [this](const PlacedWorker& placed) -> std::string_view {
     if (alias_in_force_ && placed.name_space == kAliasName) {
       return kAdvisoryDomainNamespace;
     }
@@ -217,7 +218,8 @@ bool MixedLocks::SharesLocks(const Placed& a, const Placed& b) const {
   return resolved(a) == resolved(b);
 }
 
-void MixedLocks::CheckWrite(const Placed& writer, const std::string& resource, core::Token token) {
+void MixedLocks::CheckWrite(const PlacedWorker& writer, const std::string& resource,
+                            core::Token token) {
   Site& site = deployment_.site();
   const auto report = [&](core::Token other, const std::string& what) {
     if (writer.name_space == kFencedDomainNamespace &&
@@ -228,7 +230,7 @@ void MixedLocks::CheckWrite(const Placed& writer, const std::string& resource, c
                                 writer.name_space, resource, token, what, other));
     }
   };
-  for (const Placed& other : workers_) {
+  for (const PlacedWorker& other : workers_) {
     if (&other == &writer || !SharesLocks(writer, other)) {
       continue;
     }
@@ -243,8 +245,9 @@ void MixedLocks::CheckWrite(const Placed& writer, const std::string& resource, c
   highest = std::max(highest, token);
 }
 
-// Takes the lock and releases it again.
-bool MixedLocks::Probe(const Placed& placed, const std::string& resource, std::string& response) {
+// Tries once to acquire the lock, and releases it again. On failure, `response` says why.
+bool MixedLocks::Probe(const PlacedWorker& placed, const std::string& resource,
+                       std::string& response) {
   const auto result = std::make_shared<std::string>("no response");
   const auto on_reply = [this, result, region = placed.region, name_space = placed.name_space,
                          resource](engine::Reply&& reply) {
@@ -270,7 +273,7 @@ bool MixedLocks::Probe(const Placed& placed, const std::string& resource, std::s
 void MixedLocks::CheckAvailability() {
   Site& site = deployment_.site();
   const BootTime deadline = site.now() + kAvailableWithin;
-  for (const Placed& placed : workers_) {
+  for (const PlacedWorker& placed : workers_) {
     for (std::uint64_t i = 0; i < kMixedResources; ++i) {
       const std::string resource = "r" + std::to_string(i);
       std::string response;
@@ -300,7 +303,8 @@ void MixedLocks::CheckHistories() {
 }
 
 // The search for one order stops at the first response that it cannot explain. So the parts before
-// the first and after the last discontinuity are also checked by themselves, where none excuses.
+// the first and after the last discontinuity are also checked by themselves, where no exemption for
+// a lost state applies.
 void MixedLocks::CheckHistory(const std::string& name_space,
                               const std::vector<check::ClientOp>& history) {
   Site& site = deployment_.site();
@@ -309,7 +313,7 @@ void MixedLocks::CheckHistory(const std::string& name_space,
       name_space == kFencedDomainNamespace, behind_agents_};
   check::ClientCheckOptions options = ClientLog::CheckOptions();
   options.violations_max = std::numeric_limits<std::size_t>::max();
-  const auto judge = [&](const std::vector<check::ClientOp>& ops) {
+  const auto check_part = [&](const std::vector<check::ClientOp>& ops) {
     for (const check::ClientViolation& violation : JudgeClientHistory(ops, options).violations) {
       if (const char* exemption = ExemptionFor(violation, ops, circumstances)) {
         ++site.counts()[exemption];
@@ -321,13 +325,13 @@ void MixedLocks::CheckHistory(const std::string& name_space,
       }
     }
   };
-  judge(history);
+  check_part(history);
   if (!circumstances.discontinuities.empty()) {
     const BootTime first = circumstances.discontinuities.front().from;
     const BootTime last = circumstances.discontinuities.back().until;
     circumstances.discontinuities.clear();
-    judge(HistoryBefore(history, first));
-    judge(HistoryAfter(history, last + kMixedTtlMax));
+    check_part(HistoryBefore(history, first));
+    check_part(HistoryAfter(history, last + kMixedTtlMax));
   }
 }
 

@@ -27,22 +27,25 @@ class MixedLocks {
 
   std::vector<Client*> clients();
   const std::vector<std::unique_ptr<AgentSite>>& agents() const { return agents_; }
-  // The highest fencing token that any region has issued.
+  // Returns the highest fencing token that any region has issued.
   core::Token highest_token() const { return highest_token_; }
 
-  // The clients of kAliasName let go of their locks, so that it can become an alias, or continue.
+  // Makes the clients of kAliasName release their locks so that it can become an alias, or resumes
+  // them.
   void SuspendAliasClients(bool suspend);
   // While this is true, kAliasName and kAdvisoryDomainNamespace have the same locks.
   void SetAliasInForce(bool in_force) { alias_in_force_ = in_force; }
   // Region a has been down since `from`, and continues from a recovered state now.
   void OnStateLost(BootTime from);
 
-  // Every lock must be available again in every region. Lets time run.
+  // Every lock must be available again in every region. It advances time.
   void CheckAvailability();
+  // Checks the clients' histories of all namespaces, with the exceptions of exemptions.h.
   void CheckHistories();
 
  private:
-  struct Placed {
+  // A worker, with the region and the namespace that it uses.
+  struct PlacedWorker {
     int region = 0;
     std::string name_space;
     std::unique_ptr<Worker> worker;
@@ -50,18 +53,18 @@ class MixedLocks {
 
   void AddWorker(Site& site, int region, const std::string& name_space, bool sessions);
   void OnApplied(int region, const core::Batch& batch, const core::Applied& applied);
-  bool SharesLocks(const Placed& a, const Placed& b) const;
-  void CheckWrite(const Placed& writer, const std::string& resource, core::Token token);
-  bool Probe(const Placed& placed, const std::string& resource, std::string& response);
+  bool SharesLocks(const PlacedWorker& a, const PlacedWorker& b) const;
+  void CheckWrite(const PlacedWorker& writer, const std::string& resource, core::Token token);
+  bool Probe(const PlacedWorker& placed, const std::string& resource, std::string& response);
   void CheckHistory(const std::string& name_space, const std::vector<check::ClientOp>& history);
 
   Deployment& deployment_;
   engine::WatchHub& hub_;
   Dice dice_;
   std::vector<std::unique_ptr<AgentSite>> agents_;
-  std::map<std::string, Resources> resources_;  // by namespace
-  std::map<std::string, ClientLog> logs_;       // by namespace
-  std::vector<Placed> workers_;
+  std::map<std::string, Resources> resources_;  // The keys of both maps are namespaces.
+  std::map<std::string, ClientLog> logs_;
+  std::vector<PlacedWorker> workers_;
   std::set<std::string> behind_agents_;
 
   bool alias_in_force_ = false;
@@ -69,8 +72,10 @@ class MixedLocks {
   std::uint64_t probes_ = 0;
   core::Token highest_token_ = 0;
   std::set<core::Token> granted_;
-  std::vector<std::uint64_t> domain_epochs_;            // by region: the last one that it began
-  std::map<core::Token, std::uint64_t> fenced_epochs_;  // of each grant in the fenced namespace
+  // For each region, this is the latest epoch in which it began to own the domain.
+  std::vector<std::uint64_t> domain_epochs_;
+  // For each token of the fenced namespace, this is the epoch in which it was granted.
+  std::map<core::Token, std::uint64_t> fenced_epochs_;
   // The highest token under which a client has written, by namespace and resource.
   std::map<std::pair<std::string, std::string>, core::Token> written_;
   std::vector<Discontinuity> local_discontinuities_;

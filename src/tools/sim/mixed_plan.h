@@ -21,7 +21,7 @@ inline constexpr Duration kMixedTtlMax = Seconds(12);
 inline constexpr Duration kMixedLockDelayMax = Seconds(1);
 
 struct MixedPlan {
-  // Chooses by chance. Whatever `without` names stays off, and the other choices do not change.
+  // Chooses at random. Whatever `without` names stays off, and the other choices do not change.
   MixedPlan(Dice dice, const std::set<std::string>& without);
 
   bool sessions = false;
@@ -30,7 +30,7 @@ struct MixedPlan {
   bool reserves = false;  // One of the pools has a reserve.
   bool redis_locks = false;
   bool regions = false;
-  bool aliases = false;  // Only with regions.
+  bool aliases = false;  // It is chosen only together with regions.
 
   bool restore = false;
   bool recover = false;
@@ -38,7 +38,7 @@ struct MixedPlan {
   bool upgrade = false;
   bool policy_changes = false;
 
-  // The names of everything that is on.
+  // These are the names of all choices that are on.
   std::set<std::string> chosen;
 };
 

@@ -15,27 +15,28 @@ namespace holdfast::sim {
 namespace {
 
 constexpr Duration kMixedStep = Millis(250);
-// Clients work on for so long after a recovery, which is well beyond the block of their locks.
+// Clients keep working for this long after a recovery, which is well beyond the block of their
+// locks.
 constexpr Duration kWorkAfterLoss = Seconds(35);
 constexpr Duration kLongestFault = Seconds(15);
 constexpr Duration kIdleWithin = Seconds(150);
 
-// The fault classes of single clusters that a mixed run leaves out. They are about etcd and
+// Returns the fault classes of single clusters that a mixed run leaves out. They are about etcd and
 // snapshots, and the features above the log see them only as a failover.
-std::set<std::string> FaultsLeftOut(const RunOptions& options, const MixedPlan& plan) {
-  const std::set<std::string> of_failover{
+std::set<std::string> ListExcludedFaults(const RunOptions& options, const MixedPlan& plan) {
+  const std::set<std::string> failover_faults{
       "node killed",        "power cut",          "node paused", "node clock rate",
       "wall clock stepped", "etcd reply lost",    "link broken", "node cut from etcd",
       "hand-over",          "node cut from peers"};
-  std::set<std::string> left_out = options.without;
+  std::set<std::string> excluded = options.without;
   for (const std::string& name : FaultClasses()) {
     const bool kept = name.starts_with("client") || name == "lock broken" ||
-                      (plan.failover && of_failover.contains(name));
+                      (plan.failover && failover_faults.contains(name));
     if (!kept) {
-      left_out.insert(name);
+      excluded.insert(name);
     }
   }
-  return left_out;
+  return excluded;
 }
 
 class MixedRun {
@@ -54,7 +55,7 @@ class MixedRun {
     }
     AddLoads();
     faults_ = std::make_unique<Faults>(site(), &deployment_.region(0), nullptr, clients_,
-                                       dice_.Split(8), FaultsLeftOut(options, plan_));
+                                       dice_.Split(8), ListExcludedFaults(options, plan_));
   }
 
   RunResult Run() {
@@ -64,29 +65,29 @@ class MixedRun {
     const bool restore_first = dice_.OneIn(2);
     for (const bool restore : {restore_first, !restore_first}) {
       if (restore ? plan_.restore : plan_.recover) {
-        LoseState(restore ? StateLoss::Kind::kRestore : AnyRecovery());
+        LoseState(restore ? StateLoss::Kind::kRestore : DrawRecoveryKind());
       }
     }
-    Work(std::max(end, lost_at_ + kWorkAfterLoss) - site().now());
+    RunWithFaults(std::max(end, lost_at_ + kWorkAfterLoss) - site().now());
     const BootTime healed = site().now();
-    if (Healthy()) {
+    if (IsHealthy()) {
       Heal();
     }
     const BootTime served = site().now();
     for (const auto& load : loads_) {
-      if (Healthy()) {
+      if (IsHealthy()) {
         load->CheckAtEnd();
       }
     }
-    if (Healthy()) {
+    if (IsHealthy()) {
       locks_.CheckHistories();
     }
-    return ResultOf(site().now() - begun, served - healed);
+    return MakeResult(site().now() - begun, served - healed);
   }
 
  private:
   Site& site() { return deployment_.site(); }
-  bool Healthy() { return site().violation().empty(); }
+  bool IsHealthy() { return site().violation().empty(); }
 
   void AddLoads() {
     if (plan_.quota) {
@@ -114,7 +115,7 @@ class MixedRun {
       agent->Start(0);
     }
     for (Client* client : clients_) {
-      client->SetNastiness(faults_->DrawClientNastiness());
+      client->SetFaultRates(faults_->DrawClientFaultRates());
       client->Start();
     }
     // The administrator keeps working while the checks at the end let time run.
@@ -128,13 +129,13 @@ class MixedRun {
     site().scheduler().In(kMixedStep, [this] { StepAdmin(); });
   }
 
-  // Lets the clients work while faults strike.
-  void Work(Duration duration) {
-    for (const BootTime end = site().now() + duration; site().now() < end && Healthy();) {
+  // Lets the clients work while faults are injected.
+  void RunWithFaults(Duration duration) {
+    for (const BootTime end = site().now() + duration; site().now() < end && IsHealthy();) {
       faults_->StrikeWhatIsDue();
       if (plan_.failover) {
-        DisturbAgents();
-        DisturbRegions();
+        InjectAgentFaults();
+        InjectRegionFaults();
       }
       site().RunFor(kMixedStep);
       CheckState();
@@ -151,7 +152,7 @@ class MixedRun {
     }
   }
 
-  void DisturbAgents() {
+  void InjectAgentFaults() {
     for (const auto& agent : locks_.agents()) {
       if (!dice_.OneIn(80) || !agent->IsUp(0)) {
         continue;
@@ -167,7 +168,7 @@ class MixedRun {
     }
   }
 
-  void DisturbRegions() {
+  void InjectRegionFaults() {
     Globe* globe = deployment_.globe();
     if (globe == nullptr || !dice_.OneIn(80)) {
       return;
@@ -183,7 +184,7 @@ class MixedRun {
     }
   }
 
-  StateLoss::Kind AnyRecovery() {
+  StateLoss::Kind DrawRecoveryKind() {
     return dice_.OneIn(2)   ? StateLoss::Kind::kRecoverOldCopies
            : dice_.OneIn(2) ? StateLoss::Kind::kRecoverCurrent
                             : StateLoss::Kind::kRecoverFromNothing;
@@ -191,16 +192,16 @@ class MixedRun {
 
   // A second loss in the same run often has its backup from within the block of the first.
   void LoseState(StateLoss::Kind kind) {
-    Work(dice_.Between(Seconds(3), options_.faults_for / 3));
-    for (const BootTime end = site().now() + kIdleWithin; Healthy() && !loss_.TakeBackup();) {
-      Work(kMixedStep);
+    RunWithFaults(dice_.Between(Seconds(3), options_.faults_for / 3));
+    for (const BootTime end = site().now() + kIdleWithin; IsHealthy() && !loss_.TakeBackup();) {
+      RunWithFaults(kMixedStep);
       if (site().now() > end) {
         site().Violated("liveness: no backup can be taken");
       }
     }
     admin_.OnBackup();
-    Work(dice_.UpTo(options_.faults_for / 3));
-    if (!Healthy()) {
+    RunWithFaults(dice_.UpTo(options_.faults_for / 3));
+    if (!IsHealthy()) {
       return;
     }
     const BootTime stopped = site().now();
@@ -221,7 +222,7 @@ class MixedRun {
     admin_.StopChanging();
     deployment_.region(0).SetNastiness({});
     for (Client* client : clients_) {
-      client->SetNastiness({});
+      client->SetFaultRates({});
       client->Finish();
     }
     site().RunFor(Seconds(6));
@@ -244,7 +245,7 @@ class MixedRun {
              std::get<core::CountsView>(state->Answer(core::GetCounts{}, state->now()))
                      .grants_blocked_for == Duration{};
     };
-    for (const BootTime end = site().now() + kIdleWithin; Healthy() && !unblocked();) {
+    for (const BootTime end = site().now() + kIdleWithin; IsHealthy() && !unblocked();) {
       site().RunFor(Seconds(1));
       if (site().now() > end) {
         site().Violated("liveness: the block after a recovery does not end");
@@ -252,7 +253,7 @@ class MixedRun {
     }
   }
 
-  RunResult ResultOf(Duration simulated, Duration recovered_in) {
+  RunResult MakeResult(Duration simulated, Duration recovered_in) {
     RunResult result;
     result.seed = options_.seed;
     result.violation = site().violation();

@@ -11,8 +11,9 @@
 
 namespace holdfast::sim {
 
-// May throw what a broken check does; Run catches that.
+// A failed HF_CHECK throws an exception, which Run catches.
 RunResult RunMixed(const RunOptions& options);
+// Returns the events that must occur at least once in a batch of mixed runs.
 const std::vector<std::string>& RareEventsOfMixedRuns();
 
 }  // namespace holdfast::sim

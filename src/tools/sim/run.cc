@@ -71,7 +71,7 @@ class Life {
       cluster_->SetNastiness(faults_->DrawNastiness());
     }
     for (Client* client : clients_) {
-      client->SetNastiness(faults_->DrawClientNastiness());
+      client->SetFaultRates(faults_->DrawClientFaultRates());
       client->Start();
     }
     while (Passed(begun) < options_.faults_for && Sound()) {
@@ -139,7 +139,7 @@ class Life {
       cluster_->SetNastiness({});
     }
     for (Client* client : clients_) {
-      client->SetNastiness({});
+      client->SetFaultRates({});
       client->Finish();
     }
     site_->RunFor(kSettle);
@@ -234,10 +234,10 @@ class Life {
 RunResult Run(const RunOptions& options) {
   SetCheckHandler([](const std::string& what) { throw std::logic_error("broken check: " + what); });
   try {
-    return options.lives == Lives::kRegions  ? RunGlobe(options)
-           : options.lives == Lives::kAgents ? RunAgents(options)
-           : options.lives == Lives::kMixed  ? RunMixed(options)
-                                             : Life(options).Run();
+    return options.kind == RunKind::kRegions  ? RunGlobe(options)
+           : options.kind == RunKind::kAgents ? RunAgents(options)
+           : options.kind == RunKind::kMixed  ? RunMixed(options)
+                                              : Life(options).Run();
   } catch (const std::exception& error) {
     RunResult result;
     result.seed = options.seed;

@@ -33,8 +33,9 @@ class StateLoss {
 
   // Returns false if the backup is not possible now, for example without a leader.
   bool TakeBackup();
+  // Kills all nodes, and advances time until their last requests have reached etcd.
   void StopNodes();
-  // Begins the new log, which lets time run. Needs a backup and stopped nodes.
+  // Runs the restore or recovery, which advances time. It needs a backup and stopped nodes.
   void BeginNewLog(Kind kind, const Arguments& arguments);
   void StartNodes();
 
@@ -47,7 +48,7 @@ class StateLoss {
   Dice dice_;
   std::optional<journal::etcd::FakeEtcd> etcd_copy_;
   std::unique_ptr<storage::SimulatedFileSystem> disk_copy_;
-  std::string backup_file_;  // On the copy of the disk.
+  std::string backup_file_;  // The file lies on `disk_copy_`.
 };
 
 }  // namespace holdfast::sim
