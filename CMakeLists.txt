@@ -59,7 +59,7 @@ add_folders(client bucket library exec connect)
 add_folders(service core codec journal engine replication replication/etcd replication/peers rights region quota
                     redis_locks relay observe api front front/grpc front/http front/resp server)
 add_folders(agent quota envoy sessions daemon)
-add_folders(tools check verify quota_sim demo demo/locks demo/quota demo/regions)
+add_folders(tools check verify scheduler quota_sim demo demo/locks demo/quota demo/regions)
 add_folders(programs holdfast)
 if(HOLDFAST_SERVER_ONLY)
   return()

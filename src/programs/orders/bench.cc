@@ -30,8 +30,8 @@ struct Trial {
   std::string group;
   std::string name;
   int items = kSpread;
-  Words options = {};  // of the services
-  bool alone = false;  // one client
+  Arguments options = {};  // of the services
+  bool alone = false;      // one client
   int services = 1;
   SqlForm form = SqlForm::kRoundTrips;
 };
@@ -67,15 +67,15 @@ std::vector<Trial> AllTrials() {
   return trials;
 }
 
-Result<std::vector<Process*>> StartServices(Stage& stage, const Trial& trial) {
-  Result<Words> store = Words{"--data-dir", stage.PathOf("orders")};
+Result<std::vector<Process*>> StartServices(OrdersFixture& stage, const Trial& trial) {
+  Result<Arguments> store = Arguments{"--data-dir", stage.PathOf("orders")};
   if (trial.group == "dynamodb" || trial.group == "conflicts") {
-    store = stage.StartDynamoDb(trial.group == "conflicts" ? Words{"hold=5ms"} : Words());
+    store = stage.StartDynamoDb(trial.group == "conflicts" ? Arguments{"hold=5ms"} : Arguments());
   }
   if (!store.ok()) {
     return store.error();
   }
-  Words words = Words{"serve", "--log-level", "error"} + *store + trial.options;
+  Arguments words = Arguments{"serve", "--log-level", "error"} + *store + trial.options;
   if (words.back() == "--events") {
     words.push_back(stage.PathOf("events"));
   } else if (words.back() == "--holdfast") {
@@ -133,7 +133,7 @@ Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
   if (!folder.ok()) {
     return folder.error();
   }
-  Stage stage(std::move(*folder));
+  OrdersFixture stage(std::move(*folder));
   const auto services = StartServices(stage, trial);
   const auto result = services.ok() ? OrderFrom(*services, load) : services.error();
   if (!result.ok()) {
@@ -145,7 +145,7 @@ Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
   }
   Measured measured{
       *result, SumOf(*services, "conflicts_total") / operations,
-      trial.options == Words{"--events"} ? SumOf(*services, "outbox_lag_seconds") : 0};
+      trial.options == Arguments{"--events"} ? SumOf(*services, "outbox_lag_seconds") : 0};
   const Result<Books> books = Desk({services->front()->url()}).Read<Books>("/v1/books");
   if (books.ok() &&
       (!books->balanced || books->orders < static_cast<std::int64_t>(result->operations))) {
@@ -237,7 +237,7 @@ Result<std::string> RunTrials(const BenchOptions& options, bool live) {
     if (options.only.empty() ||
         std::count(options.only.begin(), options.only.end(), trial.group) > 0) {
       const Result<Measured> measured =
-          Uninterrupted().ok() ? Measure(trial, options) : Uninterrupted().error();
+          CheckNotInterrupted().ok() ? Measure(trial, options) : CheckNotInterrupted().error();
       if (!measured.ok() && measured.error().code != ErrorCode::kNotFound) {
         return measured.error();
       }

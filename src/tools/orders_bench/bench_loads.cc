@@ -82,7 +82,7 @@ class Buyer final : public bench::LoadConnection {
           : recorder_.Failed("not committed", now);
     step_ = 0;
     Begin(now);
-    return Uninterrupted();
+    return CheckNotInterrupted();
   }
 
   const Protocol& protocol_;
@@ -129,7 +129,7 @@ std::string SqlMessage(const Purchase& purchase, std::size_t step) {
       .append(bench::kPostgresSync);
 }
 
-Status PrepareAll(PGconn* session, const Words& statements) {
+Status PrepareAll(PGconn* session, const Arguments& statements) {
   constexpr std::array<Oid, 4> kTexts = {25, 25, 25, 25};
   for (std::size_t i = 0; i < statements.size(); ++i) {
     const std::unique_ptr<PGresult, void (*)(PGresult*)> result(
@@ -182,11 +182,12 @@ Result<bench::LoadResult> OrderFromPostgres(const std::string& programs,
     return server.error();
   }
   // PostgreSQL runs the main statement first, and then the others from the last to the first.
-  const Words statements =
+  const Arguments statements =
       form == SqlForm::kRoundTrips
-          ? Words(kStatements.begin(), kStatements.end())
-          : Words{fmt::format("WITH a AS ({}), b AS ({}), c AS ({}), d AS ({}) {}", kStatements[5],
-                              kStatements[4], kStatements[3], kStatements[2], kStatements[1])};
+          ? Arguments(kStatements.begin(), kStatements.end())
+          : Arguments{fmt::format("WITH a AS ({}), b AS ({}), c AS ({}), d AS ({}) {}",
+                                  kStatements[5], kStatements[4], kStatements[3], kStatements[2],
+                                  kStatements[1])};
   std::vector<bench::PostgresSession> sessions;
   std::vector<FileDescriptor> sockets;
   while (std::ssize(sockets) < load.clients) {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/demo/orders/stage.h"
+#include "tools/demo/orders/orders_fixture.h"
 #include "tools/load/recorder.h"
 
 namespace holdfast::orders {

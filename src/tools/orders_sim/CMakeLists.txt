@@ -3,8 +3,8 @@ if(NOT HOLDFAST_TESTS)
 endif()
 holdfast_module(orders_sim
   SOURCES judge.cc life.cc site.cc
-  DEPS base keyspace orders orders_store values
+  DEPS base keyspace orders orders_store scheduler values
   LIBS fmt::fmt
   TESTS scenario_test.cc stores_test.cc
   TEST_LABELS scenario)
-holdfast_program(holdfast-orders-sim SOURCES main.cc DEPS cmdline orders_sim)
+holdfast_program(holdfast-orders-sim SOURCES main.cc DEPS orders_sim scheduler)

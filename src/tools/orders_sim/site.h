@@ -11,6 +11,7 @@
 #include "common/base/check.h"
 #include "orders/core/world.h"
 #include "orders/store/embedded_store.h"
+#include "tools/scheduler/scheduler.h"
 
 namespace holdfast::orders {
 
@@ -18,11 +19,11 @@ class VirtualWorld final : public World {
  public:
   explicit VirtualWorld(std::uint64_t seed) : dice_(seed) {}
 
-  WallTime Now() override { return WallTime(Seconds(1'800'000'000) + now_.time_since_epoch()); }
-  BootTime Ticks() override { return now_; }
+  WallTime Now() override { return WallTime(Seconds(1'800'000'000) + Ticks().time_since_epoch()); }
+  BootTime Ticks() override { return scheduler_.now(); }
   std::uint64_t Draw() override { return dice_(); }
   void After(Duration delay, std::function<void()> then) override {
-    timers_.emplace(now_ + delay, std::move(then));
+    scheduler_.In(delay, std::move(then));
   }
 
   std::int64_t Between(std::int64_t least, std::int64_t most) {
@@ -34,10 +35,8 @@ class VirtualWorld final : public World {
   template <typename T>
   T Run(Task<T>&& task) {
     while (!task.done()) {
-      HF_CHECK(!timers_.empty(), "a task waits for nothing");
-      auto next = timers_.extract(timers_.begin());
-      now_ = next.key();
-      next.mapped()();
+      const bool ran = scheduler_.RunNext();
+      HF_CHECK(ran, "a task waits for nothing");
     }
     return task.Take();
   }
@@ -45,8 +44,7 @@ class VirtualWorld final : public World {
 
  private:
   std::mt19937_64 dice_;
-  BootTime now_{};
-  std::multimap<BootTime, std::function<void()>> timers_;
+  sim::Scheduler scheduler_{BootTime{}};
 };
 
 // The same world, for somebody whose time of day is wrong.

@@ -64,10 +64,7 @@ void Rehearsal::Run(Duration duration) {
   const BootTime end = now_ + duration;
   while (now_ < end) {
     Serve(NextMoment(end));
-    while (!arriving_.empty() && arriving_.begin()->first <= now_) {
-      const auto message = arriving_.extract(arriving_.begin());
-      message.mapped()();
-    }
+    arriving_.RunFor(now_ - arriving_.now());
     if (now_ >= next_tick_) {
       next_tick_ = now_ + kTickEach;
       if (up_) {
@@ -90,9 +87,7 @@ BootTime Rehearsal::NextMoment(BootTime end) const {
   if (uneven_) {
     next = std::min(next, now_ + kUnevenEach);
   }
-  if (!arriving_.empty()) {
-    next = std::min(next, arriving_.begin()->first);
-  }
+  next = std::min(next, arriving_.next_event_time());
   for (const auto& agent : agents_) {
     next = std::min(next, agent->NextWake());
   }
@@ -149,7 +144,7 @@ void Rehearsal::Send(std::size_t region, const std::function<void()>& arrive) {
     return percent > 0 && random_() % 100 < percent;
   };
   const auto put = [&](Duration later) {
-    arriving_.emplace(now_ + later, [this, region, arrive] {
+    arriving_.At(now_ + later, [this, region, arrive] {
       if (!links_[region].cut) {
         arrive();
       }

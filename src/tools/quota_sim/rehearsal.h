@@ -9,7 +9,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <random>
 #include <string>
@@ -21,6 +20,7 @@
 #include "tools/quota_sim/agent.h"
 #include "tools/quota_sim/bound.h"
 #include "tools/quota_sim/service.h"
+#include "tools/scheduler/scheduler.h"
 
 namespace holdfast::rehearsal {
 
@@ -97,7 +97,7 @@ class Rehearsal {
   Service service_;
   std::vector<std::unique_ptr<Agent>> agents_;
   std::vector<Link> links_;
-  std::multimap<BootTime, std::function<void()>> arriving_;
+  sim::Scheduler arriving_{now_};
   Bound bound_;
   std::string violation_;
 };

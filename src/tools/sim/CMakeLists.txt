@@ -5,7 +5,7 @@ holdfast_module(sim
           state_loss.cc node.cc quota_agent.cc quota_load.cc quota_meter.cc run.cc server.cc trader.cc
           translate.cc worker.cc
   DEPS agent_sessions base bucket check client core engine gossip journal quota quota_sim redis_locks region
-       relay replication replication_testing storage_testing)
+       relay replication replication_testing scheduler storage_testing)
 
 holdfast_program(holdfast-sim SOURCES main.cc DEPS sim
-                 LIBS CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json)
+                 LIBS fmt::fmt nlohmann_json::nlohmann_json)

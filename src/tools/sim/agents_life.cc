@@ -212,7 +212,7 @@ class AgentsLife {
       agent->Start(0);
     }
     for (const Process& process : processes_) {
-      process.worker->SetNastiness(faults_->DrawClientNastiness());
+      process.worker->SetFaultRates(faults_->DrawClientFaultRates());
       process.worker->Start();
     }
   }
@@ -288,7 +288,7 @@ class AgentsLife {
   void Heal() {
     cluster_.SetNastiness({});
     for (const Process& process : processes_) {
-      process.worker->SetNastiness({});
+      process.worker->SetFaultRates({});
     }
     for (const auto& agent : agents_) {
       agent->delay_max = Millis(3);

@@ -96,8 +96,8 @@ void QuotaAgent::Renew(const bucket::Renew& renew) {
   for (const bucket::Acknowledged& receipt : renew.acknowledged) {
     command.receipts.push_back({receipt.pool, receipt.epoch, receipt.cut});
   }
-  Ask(NextNode(), core::Command{name_, "default", std::move(command)},
-      [this, renew](const engine::Reply& reply) { OnRenewal(renew, reply); });
+  SendCommand(NextNode(), core::Command{name_, "default", std::move(command)},
+              [this, renew](const engine::Reply& reply) { OnRenewal(renew, reply); });
 }
 
 void QuotaAgent::OnRenewal(const bucket::Renew& renew, const engine::Reply& reply) {
@@ -130,9 +130,11 @@ void QuotaAgent::SayFarewell() {
     ended_ = true;
     return;
   }
-  Ask(NextNode(), core::Command{name_, "default", farewell_}, [this](const engine::Reply& reply) {
-    ended_ = ended_ || (farewells_left_ > 0 && std::holds_alternative<core::Outcome>(reply.answer));
-  });
+  SendCommand(
+      NextNode(), core::Command{name_, "default", farewell_}, [this](const engine::Reply& reply) {
+        ended_ =
+            ended_ || (farewells_left_ > 0 && std::holds_alternative<core::Outcome>(reply.answer));
+      });
   WakeAt(site_.now() + kFarewellEach);
 }
 
