@@ -32,7 +32,7 @@ struct Trial {
   std::string group;
   std::string name;
   int items = kSpread;
-  Words options = {};          // Extra flags of the services.
+  Arguments options = {};      // Extra flags of the services.
   bool single_client = false;  // True for a single client.
   int services = 1;
   SqlForm form = SqlForm::kRoundTrips;
@@ -69,15 +69,15 @@ std::vector<Trial> AllTrials() {
   return trials;
 }
 
-Result<std::vector<Process*>> StartServices(Stage& stage, const Trial& trial) {
-  Result<Words> store = Words{"--data-dir", stage.PathOf("orders")};
+Result<std::vector<Process*>> StartServices(OrdersFixture& stage, const Trial& trial) {
+  Result<Arguments> store = Arguments{"--data-dir", stage.PathOf("orders")};
   if (trial.group == "dynamodb" || trial.group == "conflicts") {
-    store = stage.StartDynamoDb(trial.group == "conflicts" ? Words{"hold=5ms"} : Words());
+    store = stage.StartDynamoDb(trial.group == "conflicts" ? Arguments{"hold=5ms"} : Arguments());
   }
   if (!store.ok()) {
     return store.error();
   }
-  Words words = Words{"serve", "--log-level", "error"} + *store + trial.options;
+  Arguments words = Arguments{"serve", "--log-level", "error"} + *store + trial.options;
   if (words.back() == "--events") {
     words.push_back(stage.PathOf("events"));
   } else if (words.back() == "--holdfast") {
@@ -136,7 +136,7 @@ Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
   if (!scratch.ok()) {
     return scratch.error();
   }
-  Stage stage(std::move(*scratch));
+  OrdersFixture stage(std::move(*scratch));
   const auto services = StartServices(stage, trial);
   const auto result = services.ok() ? RunServiceLoad(*services, load) : services.error();
   if (!result.ok()) {
@@ -148,7 +148,7 @@ Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
   }
   Measured measured{
       *result, SumMetric(*services, "conflicts_total") / operations,
-      trial.options == Words{"--events"} ? SumMetric(*services, "outbox_lag_seconds") : 0};
+      trial.options == Arguments{"--events"} ? SumMetric(*services, "outbox_lag_seconds") : 0};
   const Result<ConsistencyReport> report =
       AdminClient({services->front()->url()}).Read<ConsistencyReport>("/v1/books");
   if (report.ok() &&
@@ -242,7 +242,7 @@ Result<std::string> RunTrials(const BenchOptions& options, bool live) {
     if (options.only.empty() ||
         std::count(options.only.begin(), options.only.end(), trial.group) > 0) {
       const Result<Measured> measured =
-          Uninterrupted().ok() ? Measure(trial, options) : Uninterrupted().error();
+          CheckNotInterrupted().ok() ? Measure(trial, options) : CheckNotInterrupted().error();
       if (!measured.ok() && measured.error().code != ErrorCode::kNotFound) {
         return measured.error();
       }

@@ -2,24 +2,26 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <random>
 
 #include "common/base/check.h"
 #include "orders/core/environment.h"
+#include "tools/scheduler/scheduler.h"
 
 namespace holdfast::orders {
 
 // Time advances only in Run(), from one timer to the next.
 class VirtualEnvironment final : public Environment {
  public:
-  explicit VirtualEnvironment(std::uint64_t seed) : dice_(seed) {}
+  explicit VirtualEnvironment(std::uint64_t seed) : random_(seed) {}
 
-  WallTime Now() override { return WallTime(Seconds(1'800'000'000) + now_.time_since_epoch()); }
-  BootTime MonotonicNow() override { return now_; }
-  std::uint64_t Random() override { return dice_(); }
+  WallTime Now() override {
+    return WallTime(Seconds(1'800'000'000) + scheduler_.now().time_since_epoch());
+  }
+  BootTime MonotonicNow() override { return scheduler_.now(); }
+  std::uint64_t Random() override { return random_(); }
   void After(Duration delay, std::function<void()> callback) override {
-    timers_.emplace(now_ + delay, std::move(callback));
+    scheduler_.In(delay, std::move(callback));
   }
 
   // Returns a random number from `min` to `max`, inclusive.
@@ -33,10 +35,8 @@ class VirtualEnvironment final : public Environment {
   template <typename T>
   T Run(Task<T>&& task) {
     while (!task.done()) {
-      HF_CHECK(!timers_.empty(), "an unfinished task waits for a timer");
-      auto next = timers_.extract(timers_.begin());
-      now_ = next.key();
-      next.mapped()();
+      const bool ran = scheduler_.RunNext();
+      HF_CHECK(ran, "an unfinished task waits for a timer");
     }
     return task.Take();
   }
@@ -44,9 +44,8 @@ class VirtualEnvironment final : public Environment {
   void Advance(Duration time) { Run(Pause(time)); }
 
  private:
-  std::mt19937_64 dice_;
-  BootTime now_{};
-  std::multimap<BootTime, std::function<void()>> timers_;
+  std::mt19937_64 random_;
+  sim::Scheduler scheduler_{BootTime{}};
 };
 
 // Wraps an environment and shifts its time of day, like a machine with a wrong clock.

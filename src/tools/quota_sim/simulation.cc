@@ -66,10 +66,7 @@ void Simulation::Run(Duration duration) {
   const BootTime end = now_ + duration;
   while (now_ < end) {
     Serve(NextMoment(end));
-    while (!arriving_.empty() && arriving_.begin()->first <= now_) {
-      const auto message = arriving_.extract(arriving_.begin());
-      message.mapped()();
-    }
+    arriving_.RunFor(now_ - arriving_.now());
     if (now_ >= next_tick_) {
       next_tick_ = now_ + kTickInterval;
       if (up_) {
@@ -92,9 +89,7 @@ BootTime Simulation::NextMoment(BootTime end) const {
   if (uneven_) {
     next = std::min(next, now_ + kFluctuationInterval);
   }
-  if (!arriving_.empty()) {
-    next = std::min(next, arriving_.begin()->first);
-  }
+  next = std::min(next, arriving_.next_event_time());
   for (const auto& agent : agents_) {
     next = std::min(next, agent->NextWake());
   }
@@ -152,7 +147,7 @@ void Simulation::Send(std::size_t region, const std::function<void()>& arrive) {
     return percent > 0 && random_() % 100 < percent;
   };
   const auto put = [&](Duration later) {
-    arriving_.emplace(now_ + later, [this, region, arrive] {
+    arriving_.At(now_ + later, [this, region, arrive] {
       if (!links_[region].cut) {
         arrive();
       }

@@ -12,7 +12,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <random>
 #include <string>
@@ -24,6 +23,7 @@
 #include "tools/quota_sim/admission_bound.h"
 #include "tools/quota_sim/simulated_agent.h"
 #include "tools/quota_sim/simulated_service.h"
+#include "tools/scheduler/scheduler.h"
 
 namespace holdfast::quota_sim {
 
@@ -101,7 +101,7 @@ class Simulation {
   std::vector<std::unique_ptr<SimulatedAgent>> agents_;
   std::vector<Link> links_;
   // The virtual-time queue: the messages in flight, by arrival time.
-  std::multimap<BootTime, std::function<void()>> arriving_;
+  sim::Scheduler arriving_{now_};
   AdmissionBound bound_;
   std::string violation_;
 };

@@ -98,8 +98,8 @@ void QuotaAgent::Renew(const bucket::RenewRequest& renew) {
   for (const bucket::Acknowledgement& receipt : renew.acknowledged) {
     command.receipts.push_back({receipt.pool, receipt.epoch, receipt.cut});
   }
-  Ask(NextNode(), core::Command{name_, "default", std::move(command)},
-      [this, renew](const engine::Reply& reply) { OnRenewal(renew, reply); });
+  SendCommand(NextNode(), core::Command{name_, "default", std::move(command)},
+              [this, renew](const engine::Reply& reply) { OnRenewal(renew, reply); });
 }
 
 void QuotaAgent::OnRenewal(const bucket::RenewRequest& renew, const engine::Reply& reply) {
@@ -132,10 +132,11 @@ void QuotaAgent::SendLeave() {
     ended_ = true;
     return;
   }
-  Ask(NextNode(), core::Command{name_, "default", leave_}, [this](const engine::Reply& reply) {
-    ended_ =
-        ended_ || (leave_attempts_left_ > 0 && std::holds_alternative<core::Outcome>(reply.answer));
-  });
+  SendCommand(
+      NextNode(), core::Command{name_, "default", leave_}, [this](const engine::Reply& reply) {
+        ended_ = ended_ ||
+                 (leave_attempts_left_ > 0 && std::holds_alternative<core::Outcome>(reply.answer));
+      });
   WakeAt(site_.now() + kLeaveRetryInterval);
 }
 
