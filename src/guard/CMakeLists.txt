@@ -1,5 +1,5 @@
 holdfast_module(guard
-  SOURCES fence_log.cc gate.cc guard.cc message.cc passage.cc required_lock.cc routes.cc wire.cc
+  SOURCES fence_log.cc write_sequencer.cc guard.cc message_parser.cc proxy_connection.cc required_lock.cc routes.cc wire.cc
   DEPS base metrics net storage
   LIBS Boost::headers fmt::fmt nlohmann_json::nlohmann_json
   TESTS fence_test.cc required_lock_test.cc

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "common/storage/file_system.h"
-#include "guard/gate.h"
+#include "guard/write_sequencer.h"
 
 namespace holdfast::fence {
 

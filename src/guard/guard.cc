@@ -11,7 +11,7 @@
 #include "common/net/listen.h"
 #include "common/storage/posix_file_system.h"
 #include "guard/fence_log.h"
-#include "guard/passage.h"
+#include "guard/proxy_connection.h"
 #include "guard/required_lock.h"
 #include "guard/routes.h"
 

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "guard/message.h"
+#include "guard/message_parser.h"
 #include "guard/routes.h"
 #include "holdfast/result.h"
 

@@ -12,7 +12,7 @@
 #include <boost/asio/write.hpp>
 
 #include "agent/quota/listener.h"
-#include "agent/quota/resp_talk.h"
+#include "agent/quota/resp_commands.h"
 #include "client/library/wire.h"
 #include "common/base/clock.h"
 #include "service/front/resp/resp_front.h"

@@ -8,7 +8,7 @@
 #include "agent/quota/agent.h"
 #include "agent/quota/throttle_pools.h"
 #include "holdfast/result.h"
-#include "service/front/resp/guest.h"
+#include "service/front/resp/command_extension.h"
 
 namespace holdfast::agent {
 

@@ -1,5 +1,5 @@
 holdfast_module(gossip
-  SOURCES keys.cc membership.cc message.cc probes.cc roster.cc way.cc
+  SOURCES keyring.cc membership.cc message.cc probes.cc member_table.cc link.cc
   DEPS base
   LIBS fmt::fmt OpenSSL::Crypto
   TESTS gossip_test.cc)

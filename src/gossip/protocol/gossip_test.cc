@@ -1,11 +1,11 @@
-// The pieces of gossip. Whole companies are in tests/cluster/company_test.cc.
+// The pieces of gossip. Whole companies are in tests/cluster/gossip_simulation_test.cc.
 #include <random>
 #include <string>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "gossip/protocol/keys.h"
+#include "gossip/protocol/keyring.h"
 #include "gossip/protocol/membership.h"
 
 namespace holdfast::gossip {

@@ -25,9 +25,9 @@
 #include <utility>
 #include <vector>
 
+#include "gossip/protocol/link.h"
+#include "gossip/protocol/member_table.h"
 #include "gossip/protocol/message.h"
-#include "gossip/protocol/roster.h"
-#include "gossip/protocol/way.h"
 
 namespace holdfast::gossip {
 

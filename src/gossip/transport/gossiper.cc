@@ -26,7 +26,7 @@
 #include "common/base/text_file.h"
 #include "common/metrics/metric_families.h"
 #include "common/net/listen.h"
-#include "gossip/protocol/keys.h"
+#include "gossip/protocol/keyring.h"
 #include "gossip/transport/udp.h"
 #include "holdfast/v1/gossip.pb.h"
 

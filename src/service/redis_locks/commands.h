@@ -1,9 +1,9 @@
 // The commands of Redis that lock libraries use, each a function of a draft.
 #pragma once
 
-#include "service/redis_locks/draft.h"
 #include "service/redis_locks/scripts.h"
 #include "service/redis_locks/value.h"
+#include "service/redis_locks/working_set.h"
 
 namespace holdfast::redis_locks {
 

@@ -6,7 +6,7 @@
 #include <map>
 #include <set>
 
-#include "service/redis_locks/exchange.h"
+#include "service/redis_locks/job_executor.h"
 #include "tools/sim/load.h"
 
 namespace holdfast::sim {

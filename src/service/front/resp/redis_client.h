@@ -8,7 +8,7 @@
 #include "service/front/loop.h"
 #include "service/front/resp/poller.h"
 #include "service/front/resp/resp_writer.h"
-#include "service/redis_locks/dialogue.h"
+#include "service/redis_locks/connection_state.h"
 
 namespace holdfast::resp {
 

@@ -6,7 +6,7 @@
 #include <map>
 
 #include "service/front/leader_feed.h"
-#include "service/front/resp/guest.h"
+#include "service/front/resp/command_extension.h"
 #include "service/front/resp/redis_client.h"
 #include "service/front/resp/resp_parser.h"
 #include "service/front/resp/resp_session.h"

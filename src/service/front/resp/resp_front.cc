@@ -15,7 +15,7 @@
 #include "common/net/listen.h"
 #include "service/front/resp/resp_connection.h"
 #include "service/observe/audit.h"
-#include "service/redis_locks/exchange.h"
+#include "service/redis_locks/job_executor.h"
 
 namespace holdfast::resp {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "holdfast/result.h"
 #include "service/front/front_handle.h"
-#include "service/front/resp/guest.h"
+#include "service/front/resp/command_extension.h"
 #include "service/front/resp/resp_timeouts.h"
 
 namespace holdfast::resp {

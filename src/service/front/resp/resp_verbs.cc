@@ -5,7 +5,7 @@
 #include "service/api/arguments.h"
 #include "service/api/table.h"
 #include "service/core/validate.h"
-#include "service/redis_locks/dialogue.h"
+#include "service/redis_locks/connection_state.h"
 
 namespace holdfast::resp {
 

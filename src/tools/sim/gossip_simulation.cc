@@ -1,4 +1,4 @@
-#include "tools/sim/company.h"
+#include "tools/sim/gossip_simulation.h"
 
 #include <algorithm>
 #include <utility>

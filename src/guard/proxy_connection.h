@@ -2,7 +2,7 @@
 #pragma once
 
 #include "guard/guard.h"
-#include "guard/message.h"
+#include "guard/message_parser.h"
 #include "guard/wire.h"
 #include "holdfast/fence.h"
 

@@ -5,7 +5,7 @@
 #include <set>
 #include <variant>
 
-#include "service/redis_locks/exchange.h"
+#include "service/redis_locks/job_executor.h"
 
 namespace holdfast::redis_locks {
 

@@ -1,4 +1,4 @@
-#include "guard/passage.h"
+#include "guard/proxy_connection.h"
 
 #include <map>
 

@@ -1,10 +1,10 @@
 // Members that gossip, in single situations and virtual time.
-#include "tools/sim/company.h"
+#include "tools/sim/gossip_simulation.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tools/sim/gossip_life.h"
+#include "tools/sim/gossip_run.h"
 
 namespace holdfast::sim {
 namespace {

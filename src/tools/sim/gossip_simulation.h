@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/protocol/keys.h"
+#include "gossip/protocol/keyring.h"
 #include "gossip/protocol/membership.h"
 #include "tools/scheduler/dice.h"
 #include "tools/scheduler/scheduler.h"

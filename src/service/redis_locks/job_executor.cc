@@ -1,4 +1,4 @@
-#include "service/redis_locks/exchange.h"
+#include "service/redis_locks/job_executor.h"
 
 #include <fmt/core.h>
 

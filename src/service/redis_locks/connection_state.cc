@@ -1,4 +1,4 @@
-#include "service/redis_locks/dialogue.h"
+#include "service/redis_locks/connection_state.h"
 
 #include <array>
 

@@ -1,4 +1,4 @@
-#include "gossip/protocol/way.h"
+#include "gossip/protocol/link.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,5 +1,5 @@
 // Commands of Redis against a checked machine, in virtual time.
-#include "service/redis_locks/dialogue.h"
+#include "service/redis_locks/connection_state.h"
 
 #include <random>
 

@@ -1,4 +1,4 @@
-#include "agent/quota/resp_talk.h"
+#include "agent/quota/resp_commands.h"
 
 #include <random>
 

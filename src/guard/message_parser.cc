@@ -1,4 +1,4 @@
-#include "guard/message.h"
+#include "guard/message_parser.h"
 
 #include <array>
 

@@ -1,4 +1,4 @@
-#include "tools/sim/gossip_life.h"
+#include "tools/sim/gossip_run.h"
 
 #include <algorithm>
 #include <map>
@@ -8,7 +8,7 @@
 
 #include <fmt/core.h>
 
-#include "tools/sim/company.h"
+#include "tools/sim/gossip_simulation.h"
 
 namespace holdfast::sim {
 namespace {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "common/base/time.h"
+#include "gossip/protocol/link.h"
 #include "gossip/protocol/message.h"
-#include "gossip/protocol/way.h"
 
 namespace holdfast::gossip {
 

@@ -1,4 +1,4 @@
-#include "service/redis_locks/draft.h"
+#include "service/redis_locks/working_set.h"
 
 #include "common/base/lock_name.h"
 #include "service/core/limits.h"

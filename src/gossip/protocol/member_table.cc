@@ -1,4 +1,4 @@
-#include "gossip/protocol/roster.h"
+#include "gossip/protocol/member_table.h"
 
 #include <algorithm>
 #include <functional>

@@ -1,4 +1,4 @@
-#include "gossip/protocol/keys.h"
+#include "gossip/protocol/keyring.h"
 
 #include <algorithm>
 #include <array>

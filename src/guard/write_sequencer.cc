@@ -1,4 +1,4 @@
-#include "guard/gate.h"
+#include "guard/write_sequencer.h"
 
 #include "common/base/planted.h"
 
