@@ -1,4 +1,4 @@
-// The messages of gossip.proto, both ways.
+// Encodes the ListMembers request of gossip.proto, and decodes its response.
 #include <array>
 
 #include "client/library/decode_parts.h"

@@ -1,3 +1,4 @@
+// Parses the gossip key file, and signs and verifies datagrams.
 #include "gossip/protocol/keyring.h"
 
 #include <algorithm>
@@ -17,58 +18,58 @@ namespace {
 
 constexpr std::size_t kSignatureBytes = 16;
 
-std::string SignatureOf(const std::string& key, std::string_view message) {
+std::string ComputeSignature(const std::string& key, std::string_view message) {
   std::array<unsigned char, EVP_MAX_MD_SIZE> mac{};
-  const unsigned char* done = HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
-                                   reinterpret_cast<const unsigned char*>(message.data()),
-                                   message.size(), mac.data(), nullptr);
-  HF_CHECK(done != nullptr, "OpenSSL has HMAC-SHA-256");
+  const unsigned char* result = HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
+                                     reinterpret_cast<const unsigned char*>(message.data()),
+                                     message.size(), mac.data(), nullptr);
+  HF_CHECK(result != nullptr, "OpenSSL has HMAC-SHA-256");
   return {mac.begin(), mac.begin() + kSignatureBytes};
 }
 
 }  // namespace
 
-Result<Keys> Keys::Parse(std::string_view text) {
-  const auto bad = [](std::string why) {
+Result<Keyring> Keyring::Parse(std::string_view text) {
+  const auto invalid = [](std::string reason) {
     return InvalidArgument("key_file",
                            fmt::format("1 to {} lines of at least {} characters, as `openssl rand "
                                        "-base64 32` prints them",
-                                       kMost, kShortest),
-                           std::move(why));
+                                       kMaxKeys, kMinKeyLength),
+                           std::move(reason));
   };
   std::vector<std::string> keys = TokensOf(text);
   for (const std::string& key : keys) {
     if (!std::all_of(key.begin(), key.end(), [](char c) { return c > ' ' && c <= '~'; })) {
-      return bad("a key has blanks, or is not saved as ASCII or UTF-8");
+      return invalid("a key has blanks, or is not saved as ASCII or UTF-8");
     }
-    if (key.size() < kShortest) {
-      return bad(fmt::format("a key has only {} characters", key.size()));
+    if (key.size() < kMinKeyLength) {
+      return invalid(fmt::format("a key has only {} characters", key.size()));
     }
   }
-  if (keys.empty() || keys.size() > kMost) {
-    return bad(fmt::format("there are {} keys", keys.size()));
+  if (keys.empty() || keys.size() > kMaxKeys) {
+    return invalid(fmt::format("there are {} keys", keys.size()));
   }
-  return Keys(std::move(keys));
+  return Keyring(std::move(keys));
 }
 
-std::string Keys::Sign(std::string message) const {
-  message += SignatureOf(keys_.front(), message);
+std::string Keyring::Sign(std::string message) const {
+  message += ComputeSignature(keys_.front(), message);
   return message;
 }
 
-std::optional<std::string_view> Keys::Verify(std::string_view datagram) const {
+std::optional<std::string_view> Keyring::Verify(std::string_view datagram) const {
   if (datagram.size() < kSignatureBytes) {
     return std::nullopt;
   }
   const std::string_view message = datagram.substr(0, datagram.size() - kSignatureBytes);
-  const bool is_ours = std::any_of(keys_.begin(), keys_.end(), [&](const std::string& key) {
-    return CRYPTO_memcmp(SignatureOf(key, message).data(), &datagram[message.size()],
+  const bool is_authentic = std::any_of(keys_.begin(), keys_.end(), [&](const std::string& key) {
+    return CRYPTO_memcmp(ComputeSignature(key, message).data(), &datagram[message.size()],
                          kSignatureBytes) == 0;
   });
-  return is_ours ? std::optional(message) : std::nullopt;
+  return is_authentic ? std::optional(message) : std::nullopt;
 }
 
-std::string Keys::fingerprint() const {
+std::string Keyring::fingerprint() const {
   return Fingerprint(keys_.front());
 }
 

@@ -1,6 +1,8 @@
-// The shared keys of gossip. The first one signs (HMAC-SHA-256, cut to 128 bits), any of them is
-// taken: so a key is changed by adding the new one everywhere, moving it to the top, and removing
-// the old one. Messages are not secret. Pure; any thread.
+// The shared keys that authenticate gossip messages. The first key signs (HMAC-SHA-256, truncated
+// to 128 bits), and a signature from any key is accepted. To rotate a key, add the new one on all
+// members, then move it to the top, then remove the old one. Messages are not encrypted.
+//
+// A Keyring is immutable, so any thread may use it.
 #pragma once
 
 #include <optional>
@@ -13,26 +15,27 @@
 
 namespace holdfast::gossip {
 
-class Keys {
+class Keyring {
  public:
-  static constexpr std::size_t kShortest = 32;
-  static constexpr std::size_t kMost = 4;
+  static constexpr std::size_t kMinKeyLength = 32;
+  static constexpr std::size_t kMaxKeys = 4;
 
-  // One key in each line, as common/base/text_file.h reads tokens. kInvalidArgument says what is
-  // wrong.
-  static Result<Keys> Parse(std::string_view text);
+  // Parses a key file with one key per line. Comments and blank lines are skipped as in
+  // common/base/text_file.h. Returns kInvalidArgument with the reason if a key is unusable.
+  static Result<Keyring> Parse(std::string_view text);
 
+  // Returns the message with its signature appended.
   std::string Sign(std::string message) const;
-  // Nothing if none of the keys has signed it.
+  // Returns the message without its signature, or nullopt if none of the keys signed it.
   std::optional<std::string_view> Verify(std::string_view datagram) const;
 
   std::size_t size() const { return keys_.size(); }
-  // Of the one that signs, to compare in logs.
+  // Returns the fingerprint of the signing key, which is safe to log and to compare across members.
   std::string fingerprint() const;
-  bool operator==(const Keys&) const = default;
+  bool operator==(const Keyring&) const = default;
 
  private:
-  explicit Keys(std::vector<std::string> keys) : keys_(std::move(keys)) {}
+  explicit Keyring(std::vector<std::string> keys) : keys_(std::move(keys)) {}
   std::vector<std::string> keys_;
 };
 

@@ -1,3 +1,4 @@
+// Estimates the round-trip time of a link, and decides when an ack is overdue.
 #include "gossip/protocol/link.h"
 
 #include <algorithm>
@@ -8,48 +9,49 @@
 namespace holdfast::gossip {
 namespace {
 
-constexpr double kThreshold = 8;
-// Of a way that was never measured: it may cross an ocean.
-constexpr double kMeanAssumed = 0.2;
-// One that was regular so far is not held to it.
-constexpr double kDeviationMin = 0.025;
+constexpr double kPhiThreshold = 8;
+// A link without measurements is assumed to be intercontinental. The unit is seconds.
+constexpr double kDefaultMean = 0.2;
+// This floor allows some jitter even on a link that has had none so far.
+constexpr double kMinDeviation = 0.025;
 
-float SecondsOf(Duration time) {
+float ToSeconds(Duration time) {
   return std::chrono::duration<float>(time).count();
 }
 
 }  // namespace
 
-void Way::OnPing(BootTime now) {
-  unanswered_since_ = std::min(unanswered_since_, now);
+void Link::OnPing(BootTime now) {
+  unacked_since_ = std::min(unacked_since_, now);
 }
 
-// With the weights of TCP (RFC 6298). An outage teaches nothing, so it counts as a second.
-void Way::OnAck(Duration round_trip) {
-  const float sample = SecondsOf(std::clamp<Duration>(round_trip, Duration(1000), Seconds(1)));
+// The averages use TCP's weights (RFC 6298). A sample is capped at one second, because an outage
+// says nothing about the normal round trip.
+void Link::OnAck(Duration round_trip) {
+  const float sample = ToSeconds(std::clamp<Duration>(round_trip, Duration(1000), Seconds(1)));
   mean_ = mean_ == 0 ? sample : mean_;
   deviation_ += (std::abs(sample - mean_) - deviation_) / 4;
   mean_ += (sample - mean_) / 8;
-  unanswered_since_ = BootTime::max();
+  unacked_since_ = BootTime::max();
   closed_ = false;
 }
 
-bool Way::IsOverdue(Duration waited) const {
-  return PhiOf(SecondsOf(waited), mean_ == 0 ? kMeanAssumed : mean_,
-               std::max<double>(deviation_, kDeviationMin)) >= kThreshold;
+bool Link::IsOverdue(Duration waited) const {
+  return PhiOf(ToSeconds(waited), mean_ == 0 ? kDefaultMean : mean_,
+               std::max<double>(deviation_, kMinDeviation)) >= kPhiThreshold;
 }
 
-WayState Way::StateAt(BootTime now) const {
+LinkState Link::StateAt(BootTime now) const {
   if (closed_) {
-    return WayState::kClosed;
+    return LinkState::kClosed;
   }
-  if (now > unanswered_since_ && IsOverdue(now - unanswered_since_)) {
-    return WayState::kDoubtful;
+  if (now > unacked_since_ && IsOverdue(now - unacked_since_)) {
+    return LinkState::kDoubtful;
   }
-  return mean_ == 0 ? WayState::kUntried : WayState::kOpen;
+  return mean_ == 0 ? LinkState::kUntried : LinkState::kOpen;
 }
 
-std::optional<Duration> Way::round_trip() const {
+std::optional<Duration> Link::round_trip() const {
   return mean_ == 0 ? std::nullopt
                     : std::optional(std::chrono::duration_cast<Duration>(
                           std::chrono::duration<float>(mean_)));

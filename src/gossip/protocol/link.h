@@ -1,5 +1,7 @@
-// The way to one member without a detour, as this one has measured it. Others may reach a member
-// that we do not, so it is alive all the same: routes go by this. No I/O, no clock.
+// Tracks the quality of the direct network link to one member, from the round trips of pings. A
+// member can be alive although the link to it is down, because others still reach it. Agents
+// therefore choose a node by link state, not only by member state. The API calls a link a "way".
+// This class does no I/O and reads no clock.
 #pragma once
 
 #include <cstdint>
@@ -9,25 +11,29 @@
 
 namespace holdfast::gossip {
 
-enum class WayState : std::uint8_t { kUntried, kOpen, kDoubtful, kClosed };
+// A link is doubtful while an ack is overdue, and closed after a probe got no direct ack. The
+// values match Member::Way in gossip.proto.
+enum class LinkState : std::uint8_t { kUntried, kOpen, kDoubtful, kClosed };
 
-class Way {
+class Link {
  public:
   void OnPing(BootTime now);
   void OnAck(Duration round_trip);
-  // A probe has ended without a direct answer.
-  void OnSilence() { closed_ = true; }
+  // Records that a probe ended without a direct ack.
+  void OnProbeFailed() { closed_ = true; }
 
-  // Phi (common/base/phi.h) of so long a wait, over the round trips that were seen, is above 8.
+  // Returns whether an ack should have arrived after this long. That is so when the phi accrual
+  // value (common/base/phi.h), computed from the measured round trips, reaches 8.
   bool IsOverdue(Duration waited) const;
-  WayState StateAt(BootTime now) const;
+  LinkState StateAt(BootTime now) const;
+  // Returns the average round trip, or nullopt before the first ack.
   std::optional<Duration> round_trip() const;
 
  private:
-  // Seconds, moving averages. The mean is 0 before the first answer.
+  // These are moving averages in seconds. The mean is 0 before the first ack.
   float mean_ = 0;
   float deviation_ = 0;
-  BootTime unanswered_since_ = BootTime::max();
+  BootTime unacked_since_ = BootTime::max();
   bool closed_ = false;
 };
 

@@ -1,3 +1,4 @@
+// Maintains the member table, its digests and the broadcast queue.
 #include "gossip/protocol/member_table.h"
 
 #include <algorithm>
@@ -9,145 +10,150 @@
 namespace holdfast::gossip {
 namespace {
 
-std::uint64_t Mixed(std::uint64_t x) {
+std::uint64_t Mix(std::uint64_t x) {
   x = (x ^ (x >> 30U)) * 0xbf58476d1ce4e5b9U;
   x = (x ^ (x >> 27U)) * 0x94d049bb133111ebU;
   return x ^ (x >> 31U);
 }
 
-// Four for each decimal digit of the number of members.
-std::size_t TimesToSend(std::size_t members) {
-  std::size_t times = 0;
+// An update is transmitted four times for each decimal digit of the number of members.
+std::size_t TransmitLimit(std::size_t members) {
+  std::size_t transmissions = 0;
   for (; members > 0; members /= 10) {
-    times += 4;
+    transmissions += 4;
   }
-  return times;
+  return transmissions;
 }
 
 }  // namespace
 
-std::size_t Chance::Below(std::size_t bound) {
+std::size_t Random::Below(std::size_t bound) {
   state_ += 0x9e3779b97f4a7c15U;
-  return Mixed(state_) % bound;
+  return Mix(state_) % bound;
 }
 
-std::uint32_t HashOf(const std::string& name) {
-  return static_cast<std::uint32_t>(Mixed(Crc32c(name))) | 1U << 31U;  // never 0
+std::uint32_t HashName(const std::string& name) {
+  // The top bit keeps it from being 0.
+  return static_cast<std::uint32_t>(Mix(Crc32c(name))) | 1U << 31U;
 }
 
-Peer* Roster::Find(const std::string& name) {
+Peer* MemberTable::Find(const std::string& name) {
   const auto found = peers_.find(name);
   return found == peers_.end() ? nullptr : &found->second;
 }
 
-Peer* Roster::Add(const Rumour& word, BootTime now) {
-  if (peers_.size() >= kMembersMax) {
-    ForgetBefore(now);
+Peer* MemberTable::Add(const Update& update, BootTime now) {
+  if (peers_.size() >= kMaxMembers) {
+    RemoveInactiveBefore(now);
   }
-  if (peers_.size() >= kMembersMax) {
+  if (peers_.size() >= kMaxMembers) {
     return nullptr;
   }
-  Peer& peer = peers_[word.card.name] = {word, now, {}, HashOf(word.card.name)};
+  Peer& peer = peers_[update.info.name] = {update, now, {}, HashName(update.info.name)};
   order_.push_back(&peer);
-  std::swap(order_.back(), order_[chance_.Below(order_.size())]);
-  Count(peer, true);
+  std::swap(order_.back(), order_[random_.Below(order_.size())]);
+  UpdateTotals(peer, true);
   return &peer;
 }
 
-void Roster::Change(Peer& peer, const Rumour& word, BootTime now) {
-  Count(peer, false);
-  if (peer.word.card.address != word.card.address || !IsLive(peer.word.state)) {
-    peer.way = {};
+void MemberTable::Apply(Peer& peer, const Update& update, BootTime now) {
+  UpdateTotals(peer, false);
+  if (peer.latest.info.address != update.info.address || !IsLive(peer.latest.state)) {
+    peer.link = {};
   }
-  peer.word = word;
+  peer.latest = update;
   peer.since = now;
-  Count(peer, true);
+  UpdateTotals(peer, true);
 }
 
-void Roster::Toggle(std::uint32_t hash, std::uint64_t incarnation) {
-  const auto mark = static_cast<std::uint32_t>(Mixed(Mixed(hash) + incarnation));
-  buckets_[hash % kBuckets] ^= mark;
-  digest_ ^= mark;
+void MemberTable::ToggleDigest(std::uint32_t hash, std::uint64_t incarnation) {
+  const auto entry_hash = static_cast<std::uint32_t>(Mix(Mix(hash) + incarnation));
+  buckets_[hash % kBuckets] ^= entry_hash;
+  digest_ ^= entry_hash;
 }
 
-void Roster::Count(const Peer& peer, bool in) {
-  if (IsLive(peer.word.state)) {
-    Toggle(peer.hash, peer.word.incarnation);
-    live_ = in ? live_ + 1 : live_ - 1;
+void MemberTable::UpdateTotals(const Peer& peer, bool is_added) {
+  if (IsLive(peer.latest.state)) {
+    ToggleDigest(peer.hash, peer.latest.incarnation);
+    live_ = is_added ? live_ + 1 : live_ - 1;
   }
 }
 
-void Roster::ForgetBefore(BootTime time) {
-  const auto goes = [&](const Peer* peer) {
-    return !IsLive(peer->word.state) && peer->since < time;
+void MemberTable::RemoveInactiveBefore(BootTime time) {
+  const auto is_expired = [&](const Peer* peer) {
+    return !IsLive(peer->latest.state) && peer->since < time;
   };
   if (live_ == order_.size()) {
     return;
   }
-  for (std::vector<News>& level : news_) {
-    news_count_ -= std::erase_if(level, [&](const News& news) { return goes(news.peer); });
+  for (std::vector<Broadcast>& level : broadcasts_) {
+    broadcast_count_ -= std::erase_if(
+        level, [&](const Broadcast& broadcast) { return is_expired(broadcast.peer); });
   }
-  const auto gone = std::stable_partition(order_.begin(), order_.end(), std::not_fn(goes));
-  std::for_each(gone, order_.end(),
-                [&](const Peer* peer) { peers_.erase(std::string(peer->word.card.name)); });
-  order_.erase(gone, order_.end());
+  const auto expired = std::stable_partition(order_.begin(), order_.end(), std::not_fn(is_expired));
+  std::for_each(expired, order_.end(),
+                [&](const Peer* peer) { peers_.erase(std::string(peer->latest.info.name)); });
+  order_.erase(expired, order_.end());
 }
 
-Peer* Roster::Next() {
+Peer* MemberTable::NextProbeTarget() {
   while (live_ > 0) {
-    turn_ = (turn_ + 1) % order_.size();
-    if (IsLive(order_[turn_]->word.state)) {
-      return order_[turn_];
+    probe_index_ = (probe_index_ + 1) % order_.size();
+    if (IsLive(order_[probe_index_]->latest.state)) {
+      return order_[probe_index_];
     }
   }
   return nullptr;
 }
 
-std::vector<Peer*> Roster::Some(std::size_t count, const Peer* but) {
-  std::vector<Peer*> some;
-  const std::size_t first = order_.empty() ? 0 : chance_.Below(order_.size());
-  for (std::size_t i = 0; i < order_.size() && some.size() < count; ++i) {
+std::vector<Peer*> MemberTable::PickRandom(std::size_t count, const Peer* except) {
+  std::vector<Peer*> picked;
+  const std::size_t first = order_.empty() ? 0 : random_.Below(order_.size());
+  for (std::size_t i = 0; i < order_.size() && picked.size() < count; ++i) {
     Peer* peer = order_[(first + i) % order_.size()];
-    if (peer != but && IsLive(peer->word.state)) {
-      some.push_back(peer);
+    if (peer != except && IsLive(peer->latest.state)) {
+      picked.push_back(peer);
     }
   }
-  return some;
+  return picked;
 }
 
-void Roster::Spread(Peer& peer) {
-  news_.resize(std::max(news_.size(), TimesToSend(live_ + 1)));
-  news_.front().push_back({&peer, ++peer.news});
-  // With nobody to tell, nothing would ever take the void ones out.
-  if (++news_count_ > 2 * order_.size() + kBuckets) {
-    for (std::vector<News>& level : news_) {
-      news_count_ -=
-          std::erase_if(level, [](const News& one) { return one.number != one.peer->news; });
+void MemberTable::QueueBroadcast(Peer& peer) {
+  broadcasts_.resize(std::max(broadcasts_.size(), TransmitLimit(live_ + 1)));
+  broadcasts_.front().push_back({&peer, ++peer.broadcast_version});
+  // A member without live peers sends nothing, so obsolete entries must also be removed here.
+  if (++broadcast_count_ > 2 * order_.size() + kBuckets) {
+    for (std::vector<Broadcast>& level : broadcasts_) {
+      broadcast_count_ -= std::erase_if(level, [](const Broadcast& entry) {
+        return entry.version != entry.peer->broadcast_version;
+      });
     }
   }
 }
 
-void Roster::AddNews(Message& message) {
-  std::size_t size = SizeOf(message);
-  std::vector<std::pair<std::size_t, News>> sent;
-  for (std::size_t times = 0; times < news_.size() && size <= kMessageBytes; ++times) {
-    for (std::vector<News>& level = news_[times]; !level.empty(); level.pop_back(), --news_count_) {
-      const News news = level.back();
-      if (news.number != news.peer->news) {
+void MemberTable::AddBroadcasts(Message& message) {
+  std::size_t size = MaxEncodedSize(message);
+  std::vector<std::pair<std::size_t, Broadcast>> sent;
+  for (std::size_t transmissions = 0;
+       transmissions < broadcasts_.size() && size <= kMaxMessageBytes; ++transmissions) {
+    for (std::vector<Broadcast>& level = broadcasts_[transmissions]; !level.empty();
+         level.pop_back(), --broadcast_count_) {
+      const Broadcast broadcast = level.back();
+      if (broadcast.version != broadcast.peer->broadcast_version) {
         continue;
       }
-      size += SizeOf(news.peer->word);
-      if (size > kMessageBytes) {
+      size += MaxEncodedSize(broadcast.peer->latest);
+      if (size > kMaxMessageBytes) {
         break;
       }
-      message.rumours.push_back(news.peer->word);
-      sent.emplace_back(times + 1, news);
+      message.updates.push_back(broadcast.peer->latest);
+      sent.emplace_back(transmissions + 1, broadcast);
     }
   }
-  for (const auto& [times, news] : sent) {
-    if (times < news_.size()) {
-      news_[times].push_back(news);
-      ++news_count_;
+  for (const auto& [transmissions, broadcast] : sent) {
+    if (transmissions < broadcasts_.size()) {
+      broadcasts_[transmissions].push_back(broadcast);
+      ++broadcast_count_;
     }
   }
 }

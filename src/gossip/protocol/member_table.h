@@ -1,4 +1,5 @@
-// The other members as one knows them, and which of that is still news. No I/O, no clock.
+// The table of the other members, with the digests that detect differences between two tables and
+// the queue of updates that still have to be broadcast. It does no I/O and reads no clock.
 #pragma once
 
 #include <array>
@@ -13,78 +14,92 @@
 
 namespace holdfast::gossip {
 
-// SplitMix64: all chance of gossip comes from one seed.
-class Chance {
+// A SplitMix64 generator. All randomness in gossip comes from one seed, so that a simulation run
+// can be repeated.
+class Random {
  public:
-  explicit Chance(std::uint64_t seed) : state_(seed) {}
-  // `bound` is above 0.
+  explicit Random(std::uint64_t seed) : state_(seed) {}
+  // Returns a number in [0, bound). `bound` must be positive.
   std::size_t Below(std::size_t bound);
 
  private:
   std::uint64_t state_;
 };
 
-std::uint32_t HashOf(const std::string& name);
+// Returns a hash that is the same on all members and is never 0.
+std::uint32_t HashName(const std::string& name);
 
+// What this member knows about another one.
 struct Peer {
-  Rumour word;  // the newest about it
-  BootTime since{};
-  Way way;
-  std::uint32_t hash = 0;  // of its name
-  std::uint32_t news = 0;  // rises with each word that is to be spread
+  Update latest;
+  BootTime since{};  // `latest` was applied at this time.
+  Link link;
+  std::uint32_t hash = 0;  // This is HashName of its name.
+  // This rises with each queued broadcast, which supersedes the earlier ones.
+  std::uint32_t broadcast_version = 0;
 };
 
-class Roster {
+class MemberTable {
  public:
-  static constexpr std::size_t kMembersMax = 10'000;
+  static constexpr std::size_t kMaxMembers = 10'000;
   static constexpr std::size_t kBuckets = 128;
 
-  explicit Roster(Chance& chance) : chance_(chance) {}
+  explicit MemberTable(Random& random) : random_(random) {}
 
-  // Null: unknown. A peer stays where it is until ForgetBefore.
+  // Returns null for an unknown name. The pointer stays valid until RemoveInactiveBefore runs.
   Peer* Find(const std::string& name);
-  // Null: there are too many.
-  Peer* Add(const Rumour& word, BootTime now);
-  void Change(Peer& peer, const Rumour& word, BootTime now);
-  // Those that are dead or have left since before that.
-  void ForgetBefore(BootTime time);
-  // The member itself counts in the digests.
-  void CountSelf(std::uint32_t hash, std::uint64_t incarnation) { Toggle(hash, incarnation); }
+  // Adds an unknown member. If the table is full, it first removes inactive members, and returns
+  // null if that does not help.
+  Peer* Add(const Update& update, BootTime now);
+  // Replaces the peer's latest update. A new address or a comeback resets its link statistics.
+  void Apply(Peer& peer, const Update& update, BootTime now);
+  // Removes the members that have been dead or gone since before `time`.
+  void RemoveInactiveBefore(BootTime time);
+  // Adds the local member to the digests. A second call with the same arguments removes it.
+  void ToggleSelf(std::uint32_t hash, std::uint64_t incarnation) {
+    ToggleDigest(hash, incarnation);
+  }
 
-  // In an order that is each member's own.
+  // Returns all peers, in a random order that differs from member to member.
   const std::vector<Peer*>& all() const { return order_; }
+  // Returns the number of peers that are alive or suspect.
   std::size_t live() const { return live_; }
-  // The next one in turn, and up to `count` different ones by chance; only live ones.
-  Peer* Next();
-  std::vector<Peer*> Some(std::size_t count, const Peer* but);
+  // Returns the next live peer in round-robin order, or null if there is none.
+  Peer* NextProbeTarget();
+  // Returns up to `count` distinct live peers other than `except`, which may be null.
+  std::vector<Peer*> PickRandom(std::size_t count, const Peer* except);
 
-  // Of names and incarnations of the live ones: equal where two members know the same.
+  // The digests cover the names and incarnations of live members. Two members that know the same
+  // have equal digests.
   const std::array<std::uint32_t, kBuckets>& buckets() const { return buckets_; }
   std::uint32_t digest() const { return digest_; }
 
-  // Its word goes out with the next messages, a number of times that grows as log N.
-  void Spread(Peer& peer);
-  // Adds what was sent least often, as far as there is room.
-  void AddNews(Message& message);
-  bool HasNews() const { return news_count_ > 0; }
+  // Queues the peer's latest update. It is piggybacked on outgoing messages O(log N) times.
+  void QueueBroadcast(Peer& peer);
+  // Fills the free space of the message with the queued updates that were sent least often.
+  void AddBroadcasts(Message& message);
+  bool HasBroadcasts() const { return broadcast_count_ > 0; }
 
  private:
-  struct News {
+  struct Broadcast {
     Peer* peer;
-    std::uint32_t number;  // as Peer::news; an older one is void
+    // The entry is obsolete if this differs from Peer::broadcast_version.
+    std::uint32_t version;
   };
-  void Toggle(std::uint32_t hash, std::uint64_t incarnation);
-  void Count(const Peer& peer, bool in);
+  void ToggleDigest(std::uint32_t hash, std::uint64_t incarnation);
+  void UpdateTotals(const Peer& peer, bool is_added);
 
-  Chance& chance_;
-  std::unordered_map<std::string, Peer> peers_;  // never walked: its order is not ours
+  Random& random_;
+  // Never iterate over this map: its order is not deterministic.
+  std::unordered_map<std::string, Peer> peers_;
   std::vector<Peer*> order_;
-  std::size_t turn_ = 0;
+  std::size_t probe_index_ = 0;
   std::size_t live_ = 0;
   std::array<std::uint32_t, kBuckets> buckets_{};
   std::uint32_t digest_ = 0;
-  std::vector<std::vector<News>> news_;  // by how often it was sent; the newest last
-  std::size_t news_count_ = 0;
+  // The index is the number of transmissions so far. Within each list the newest entry is last.
+  std::vector<std::vector<Broadcast>> broadcasts_;
+  std::size_t broadcast_count_ = 0;
 };
 
 }  // namespace holdfast::gossip

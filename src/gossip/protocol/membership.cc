@@ -1,4 +1,4 @@
-// What a member believes, and how it tells the others.
+// Merges updates about members into the member table, and spreads them to the other members.
 #include "gossip/protocol/membership.h"
 
 #include <algorithm>
@@ -10,75 +10,78 @@ namespace holdfast::gossip {
 namespace {
 
 constexpr std::size_t kFanOut = 3;
-constexpr std::size_t kPulledMessagesMax = 16;
-constexpr Duration kPullEach = Seconds(5);
-constexpr Duration kReachEach = Seconds(1);
-constexpr Duration kJoiningFor = Seconds(5);
-// It is woken at least each kNewsEach.
-constexpr Duration kLate = Millis(100);
+constexpr std::size_t kMaxSyncResponses = 16;
+constexpr Duration kSyncInterval = Seconds(5);
+constexpr Duration kContactInterval = Seconds(1);
+constexpr Duration kJoinPeriod = Seconds(5);
+// A member runs at least once per kGossipInterval. A delay beyond that by more than this is a
+// pause.
+constexpr Duration kPauseThreshold = Millis(100);
 
-bool IsNewer(const Rumour& a, const Rumour& b) {
+bool IsNewer(const Update& a, const Update& b) {
   return std::tie(a.incarnation, a.state) > std::tie(b.incarnation, b.state);
 }
 
 }  // namespace
 
-Membership::Membership(Card self, std::uint64_t incarnation, std::uint64_t seed, BootTime now)
+Membership::Membership(MemberInfo self, std::uint64_t incarnation, std::uint64_t seed, BootTime now)
     : self_{std::move(self), incarnation},
-      hash_(HashOf(self_.card.name)),
-      chance_(seed),
+      hash_(HashName(self_.info.name)),
+      random_(seed),
       started_at_(now),
-      awake_at_(now),
-      probe_at_(now + Duration(static_cast<Duration::rep>(chance_.Below(kProbeEach.count())))),
-      news_at_(now),
-      reach_at_(now),
-      may_pull_at_(now) {
-  roster_.CountSelf(hash_, incarnation);
-  reaches_ = chance_.Below(Roster::kBuckets);
+      last_run_at_(now),
+      next_probe_at_(now +
+                     Duration(static_cast<Duration::rep>(random_.Below(kProbeInterval.count())))),
+      next_gossip_at_(now),
+      next_contact_at_(now),
+      next_sync_at_(now) {
+  members_.ToggleSelf(hash_, incarnation);
+  contact_rounds_ = random_.Below(MemberTable::kBuckets);
 }
 
 void Membership::SetSeeds(std::vector<std::string> seeds) {
-  std::erase(seeds, self_.card.address);
+  std::erase(seeds, self_.info.address);
   seeds_ = std::move(seeds);
 }
 
-void Membership::SetCard(const Card& card) {
-  if (card != self_.card) {
-    self_.card = card;
-    Incarnate(self_.incarnation + 1);
+void Membership::SetInfo(const MemberInfo& info) {
+  if (info != self_.info) {
+    self_.info = info;
+    SetIncarnation(self_.incarnation + 1);
   }
 }
 
-void Membership::Incarnate(std::uint64_t incarnation) {
-  roster_.CountSelf(hash_, self_.incarnation);  // which takes it out
+void Membership::SetIncarnation(std::uint64_t incarnation) {
+  // This removes the old incarnation from the digests.
+  members_.ToggleSelf(hash_, self_.incarnation);
   self_.incarnation = incarnation;
-  roster_.CountSelf(hash_, incarnation);
-  own_news_ = 4 * kFanOut;
-  for (const Peer* peer : roster_.Some(kFanOut, nullptr)) {
-    Send(peer->word.card.address, {});
+  members_.ToggleSelf(hash_, incarnation);
+  self_broadcasts_left_ = 4 * kFanOut;
+  for (const Peer* peer : members_.PickRandom(kFanOut, nullptr)) {
+    Send(peer->latest.info.address, {});
   }
 }
 
 void Membership::Leave() {
   self_.state = State::kLeft;
-  for (const Peer* peer : roster_.Some(4 * kFanOut, nullptr)) {
-    Send(peer->word.card.address, {});
+  for (const Peer* peer : members_.PickRandom(4 * kFanOut, nullptr)) {
+    Send(peer->latest.info.address, {});
   }
 }
 
-void Membership::NotePause(BootTime now) {
-  const Duration pause = now - std::exchange(awake_at_, now) - kNewsEach;
-  if (pause <= kLate) {
+void Membership::CompensateForPause(BootTime now) {
+  const Duration pause = now - std::exchange(last_run_at_, now) - kGossipInterval;
+  if (pause <= kPauseThreshold) {
     return;
   }
-  FeelWorse();
-  // Their answers may be waiting in the socket, and would seem slow.
+  DegradeLocalHealth();
+  // Acks may have been waiting in the socket during the pause, and must not count as late.
   for (Probe& probe : probes_) {
-    probe.look_at = now + kProbeEach;
+    probe.check_at = now + kProbeInterval;
   }
   for (auto& [name, suspicion] : suspicions_) {
-    suspicion.since += pause + kNewsEach;
-    suspicion.doubted_at += pause + kNewsEach;
+    suspicion.since += pause + kGossipInterval;
+    suspicion.queried_at += pause + kGossipInterval;
   }
 }
 
@@ -87,289 +90,301 @@ bool Membership::OnPacket(std::string_view bytes, BootTime now) {
   if (!message.has_value()) {
     return false;
   }
-  NotePause(now);
-  const Card& sender = message->from.card;
-  if (sender.name == self_.card.name) {
-    tally_.namesakes += sender.address != self_.card.address ? 1 : 0;
+  CompensateForPause(now);
+  const MemberInfo& sender = message->from.info;
+  if (sender.name == self_.info.name) {
+    stats_.name_conflicts += sender.address != self_.info.address ? 1 : 0;
     return true;
   }
-  Hear(message->from, Source::kFresh, now);
-  const Source source = message->kind == Kind::kPulled ? Source::kPulled : Source::kFresh;
-  for (const Rumour& rumour : message->rumours) {
-    const bool is_stranger = Hear(rumour, source, now);
-    learned_ = learned_ || (is_stranger && source == Source::kPulled);
+  MergeUpdate(message->from, Source::kPiggybacked, now);
+  const Source source =
+      message->type == MessageType::kSyncResponse ? Source::kSyncResponse : Source::kPiggybacked;
+  for (const Update& update : message->updates) {
+    const bool is_new_member = MergeUpdate(update, source, now);
+    sync_found_member_ = sync_found_member_ || (is_new_member && source == Source::kSyncResponse);
   }
   if (message->from.state == State::kAlive) {
-    Correct(message->from, sender.address);
+    SendNewerUpdate(message->from, sender.address);
   }
-  switch (message->kind) {
-    case Kind::kPing:
-      if (message->target == self_.card.name) {  // else somebody else has had this address
-        Send(sender.address,
-             {.kind = Kind::kAck, .target = message->target, .stamp = message->stamp});
+  switch (message->type) {
+    case MessageType::kPing:
+      // Otherwise the ping is for an earlier owner of this address.
+      if (message->target == self_.info.name) {
+        Send(sender.address, {.type = MessageType::kAck,
+                              .target = message->target,
+                              .timestamp = message->timestamp});
       }
       break;
-    case Kind::kAck:
+    case MessageType::kAck:
       OnAck(*message, now);
-      if (message->digest != roster_.digest() && now >= may_pull_at_) {
-        Pull(sender.address, now);
+      if (message->digest != members_.digest() && now >= next_sync_at_) {
+        RequestSync(sender.address, now);
       }
       break;
-    case Kind::kPingFor:
-      OnPingFor(*message, now);
+    case MessageType::kPingRequest:
+      OnPingRequest(*message, now);
       break;
-    case Kind::kNack:
+    case MessageType::kNack:
       OnNack(*message);
       break;
-    case Kind::kDoubt:
-      if (!message->rumours.empty()) {
-        Correct(message->rumours.front(), sender.address);
+    case MessageType::kSuspectQuery:
+      if (!message->updates.empty()) {
+        SendNewerUpdate(message->updates.front(), sender.address);
       }
       break;
-    case Kind::kPull:
-      OnPull(*message);
+    case MessageType::kSyncRequest:
+      OnSyncRequest(*message);
       break;
-    case Kind::kPulled:
-      if (learned_) {
-        may_pull_at_ = now;  // there may be more where these came from
+    case MessageType::kSyncResponse:
+      if (sync_found_member_) {
+        next_sync_at_ = now;  // The sender may know more new members.
       }
-      if (message->stamp != 0 && learned_) {
-        Pull(sender.address, now);
+      if (message->timestamp != 0 && sync_found_member_) {
+        RequestSync(sender.address, now);
       }
       break;
-    case Kind::kNews:
+    case MessageType::kGossip:
       break;
   }
   return true;
 }
 
-// True if it was of a member that is new to this one.
-bool Membership::Hear(const Rumour& rumour, Source source, BootTime now) {
-  if (rumour.card.name == self_.card.name) {
-    HearOfSelf(rumour, now);
+// Returns true if the update added a member to the table.
+bool Membership::MergeUpdate(const Update& update, Source source, BootTime now) {
+  if (update.info.name == self_.info.name) {
+    RefuteIfNeeded(update, now);
     return false;
   }
-  Peer* peer = roster_.Find(rumour.card.name);
+  Peer* peer = members_.Find(update.info.name);
   if (peer == nullptr) {
-    peer = IsLive(rumour.state) ? roster_.Add({rumour.card, rumour.incarnation}, now) : nullptr;
-    if (peer != nullptr && source == Source::kFresh) {
-      roster_.Spread(*peer);
+    peer = IsLive(update.state) ? members_.Add({update.info, update.incarnation}, now) : nullptr;
+    if (peer != nullptr && source == Source::kPiggybacked) {
+      members_.QueueBroadcast(*peer);
     }
     if (peer != nullptr && on_change) {
-      on_change(peer->word);
+      on_change(peer->latest);
     }
     return peer != nullptr;
   }
-  // What was pulled may be old, or from the other side of a cut: the member gets its hearing.
-  const bool may_be_wrong =
-      source == Source::kPulled && rumour.state == State::kDead && IsLive(peer->word.state);
-  const auto rank = std::tuple(rumour.incarnation, may_be_wrong ? State::kSuspect : rumour.state);
-  const auto known = std::tuple(peer->word.incarnation, peer->word.state);
+  // A sync response may be stale, or come from the other side of a partition. A live member that it
+  // reports as dead is therefore only suspected, and gets a chance to refute that.
+  const bool may_be_stale =
+      source == Source::kSyncResponse && update.state == State::kDead && IsLive(peer->latest.state);
+  const auto rank = std::tuple(update.incarnation, may_be_stale ? State::kSuspect : update.state);
+  const auto known = std::tuple(peer->latest.incarnation, peer->latest.state);
   if (rank > known ||
       (Planted(Bug::kOldIncarnationBelieved) && std::get<0>(rank) < std::get<0>(known))) {
-    Rumour word = rumour;
-    word.state = std::get<State>(rank);
-    Believe(*peer, word, now);
-  } else if (rank == known && rumour.state == State::kSuspect) {
-    Confirm(*peer, rumour.accuser);
+    Update accepted = update;
+    accepted.state = std::get<State>(rank);
+    ApplyUpdate(*peer, accepted, now);
+  } else if (rank == known && update.state == State::kSuspect) {
+    ConfirmSuspicion(*peer, update.accuser);
   }
   return false;
 }
 
-void Membership::Believe(Peer& peer, const Rumour& rumour, BootTime now) {
-  if (suspicions_.erase(rumour.card.name) > 0 && rumour.state == State::kAlive) {
-    ++tally_.refuted_others;
+void Membership::ApplyUpdate(Peer& peer, const Update& update, BootTime now) {
+  if (suspicions_.erase(update.info.name) > 0 && update.state == State::kAlive) {
+    ++stats_.refuted_others;
   }
-  roster_.Change(peer, rumour, now);
-  roster_.Spread(peer);
-  if (rumour.state == State::kSuspect) {
-    suspicions_[rumour.card.name] = {now, {rumour.accuser}};
+  members_.Apply(peer, update, now);
+  members_.QueueBroadcast(peer);
+  if (update.state == State::kSuspect) {
+    suspicions_[update.info.name] = {now, {update.accuser}};
   }
   if (on_change) {
-    on_change(rumour);
+    on_change(update);
   }
 }
 
-// Each other member that has probed it in vain shortens the suspicion.
-void Membership::Confirm(Peer& peer, std::uint32_t accuser) {
-  std::vector<std::uint32_t>& accusers = suspicions_.at(peer.word.card.name).accusers;
+// Each further member whose probe failed shortens the suspicion timeout.
+void Membership::ConfirmSuspicion(Peer& peer, std::uint32_t accuser) {
+  std::vector<std::uint32_t>& accusers = suspicions_.at(peer.latest.info.name).accusers;
   if (accusers.size() <= kFanOut && std::count(accusers.begin(), accusers.end(), accuser) == 0) {
     accusers.push_back(accuser);
-    peer.word.accuser = accuser;
-    roster_.Spread(peer);
+    peer.latest.accuser = accuser;
+    members_.QueueBroadcast(peer);
   }
 }
 
-void Membership::HearOfSelf(const Rumour& rumour, BootTime now) {
-  const bool is_other = rumour.card != self_.card;
+void Membership::RefuteIfNeeded(const Update& update, BootTime now) {
+  const bool info_differs = update.info != self_.info;
   if (self_.state == State::kLeft ||
-      !(IsNewer(rumour, self_) || (rumour.incarnation == self_.incarnation && is_other))) {
+      !(IsNewer(update, self_) || (update.incarnation == self_.incarnation && info_differs))) {
     return;
   }
-  // Two that have one name must not outbid each other as fast as they can.
-  if (rumour.card.address != self_.card.address) {
-    if (now < may_rename_at_) {
+  // Two members with the same name must not outbid each other's incarnation at full speed.
+  if (update.info.address != self_.info.address) {
+    if (now < next_conflict_refutation_at_) {
       return;
     }
-    tally_.namesakes += may_rename_at_ != BootTime{} ? 1 : 0;
-    may_rename_at_ = now + kSuspectMin;
+    stats_.name_conflicts += next_conflict_refutation_at_ != BootTime{} ? 1 : 0;
+    next_conflict_refutation_at_ = now + kMinSuspicionTimeout;
   }
-  if (rumour.state == State::kSuspect) {
-    ++tally_.refuted_own;
-    FeelWorse();
+  if (update.state == State::kSuspect) {
+    ++stats_.refuted_self;
+    DegradeLocalHealth();
   }
-  Incarnate(rumour.incarnation + 1);
+  SetIncarnation(update.incarnation + 1);
 }
 
-// Tells what it knows better.
-void Membership::Correct(const Rumour& heard, const std::string& address) {
-  const Peer* peer = roster_.Find(heard.card.name);
+// Sends the local update about a member to `address` if it is newer than the received one, or
+// conflicts with it.
+void Membership::SendNewerUpdate(const Update& received, const std::string& address) {
+  const Peer* peer = members_.Find(received.info.name);
   if (peer != nullptr &&
-      (IsNewer(peer->word, heard) ||
-       (peer->word.incarnation == heard.incarnation && peer->word.card != heard.card))) {
-    Send(address, {.rumours = {peer->word}});
+      (IsNewer(peer->latest, received) ||
+       (peer->latest.incarnation == received.incarnation && peer->latest.info != received.info))) {
+    Send(address, {.updates = {peer->latest}});
   }
 }
 
 void Membership::Send(const std::string& address, Message message) {
   message.from = self_;
-  message.digest = roster_.digest();
-  if (message.kind != Kind::kPulled) {
-    roster_.AddNews(message);
+  message.digest = members_.digest();
+  if (message.type != MessageType::kSyncResponse) {
+    members_.AddBroadcasts(message);
   }
   packets_.push_back({address, Encode(message)});
 }
 
-void Membership::SendNews(BootTime now) {
-  news_at_ = now + kNewsEach;
-  for (std::size_t i = 0; i < kFanOut && (roster_.HasNews() || own_news_ > 0); ++i) {
-    own_news_ -= std::min<std::size_t>(own_news_, 1);
-    for (const Peer* peer : roster_.Some(1, nullptr)) {
-      Send(peer->word.card.address, {});
+void Membership::SendGossip(BootTime now) {
+  next_gossip_at_ = now + kGossipInterval;
+  for (std::size_t i = 0; i < kFanOut && (members_.HasBroadcasts() || self_broadcasts_left_ > 0);
+       ++i) {
+    self_broadcasts_left_ -= std::min<std::size_t>(self_broadcasts_left_, 1);
+    for (const Peer* peer : members_.PickRandom(1, nullptr)) {
+      Send(peer->latest.info.address, {});
     }
   }
 }
 
-void Membership::Pull(const std::string& address, BootTime now) {
-  may_pull_at_ = now + kPullEach;
-  learned_ = false;
-  const auto& buckets = roster_.buckets();
-  Send(address, {.kind = Kind::kPull, .buckets = {buckets.begin(), buckets.end()}});
+void Membership::RequestSync(const std::string& address, BootTime now) {
+  next_sync_at_ = now + kSyncInterval;
+  sync_found_member_ = false;
+  const auto& buckets = members_.buckets();
+  Send(address, {.type = MessageType::kSyncRequest, .buckets = {buckets.begin(), buckets.end()}});
 }
 
-// From a bucket by chance on, so that one who asks again gets others.
-void Membership::OnPull(const Message& message) {
-  if (message.buckets.size() != Roster::kBuckets) {
+// The response starts at a random bucket, so that a repeated request returns other members.
+void Membership::OnSyncRequest(const Message& message) {
+  if (message.buckets.size() != MemberTable::kBuckets) {
     return;
   }
-  const std::size_t first = chance_.Below(Roster::kBuckets);
-  std::vector<std::pair<std::size_t, const Peer*>> wanted;
-  for (const Peer* peer : roster_.all()) {
-    const std::size_t bucket = peer->hash % Roster::kBuckets;
-    if (message.buckets[bucket] != roster_.buckets()[bucket]) {
-      wanted.emplace_back((bucket + first) % Roster::kBuckets, peer);
+  const std::size_t first = random_.Below(MemberTable::kBuckets);
+  std::vector<std::pair<std::size_t, const Peer*>> differing;
+  for (const Peer* peer : members_.all()) {
+    const std::size_t bucket = peer->hash % MemberTable::kBuckets;
+    if (message.buckets[bucket] != members_.buckets()[bucket]) {
+      differing.emplace_back((bucket + first) % MemberTable::kBuckets, peer);
     }
   }
-  // The live ones first: there may be far more of the others.
-  std::stable_sort(wanted.begin(), wanted.end(), [](const auto& a, const auto& b) {
-    return std::pair(!IsLive(a.second->word.state), a.first) <
-           std::pair(!IsLive(b.second->word.state), b.first);
+  // Live members come first, because there may be far more dead ones.
+  std::stable_sort(differing.begin(), differing.end(), [](const auto& a, const auto& b) {
+    return std::pair(!IsLive(a.second->latest.state), a.first) <
+           std::pair(!IsLive(b.second->latest.state), b.first);
   });
-  auto next = wanted.begin();
-  for (std::size_t sent = 1; sent <= kPulledMessagesMax; ++sent) {
-    Message part{.kind = Kind::kPulled, .from = self_};
-    for (std::size_t size = SizeOf(part);
-         next != wanted.end() && (size += SizeOf(next->second->word)) <= kMessageBytes; ++next) {
-      part.rumours.push_back(next->second->word);
+  auto next = differing.begin();
+  for (std::size_t sent = 1; sent <= kMaxSyncResponses; ++sent) {
+    Message part{.type = MessageType::kSyncResponse, .from = self_};
+    for (std::size_t size = MaxEncodedSize(part);
+         next != differing.end() &&
+         (size += MaxEncodedSize(next->second->latest)) <= kMaxMessageBytes;
+         ++next) {
+      part.updates.push_back(next->second->latest);
     }
-    part.stamp = sent == kPulledMessagesMax && next != wanted.end() ? 1 : 0;
-    Send(message.from.card.address, std::move(part));
-    if (next == wanted.end()) {
+    part.timestamp = sent == kMaxSyncResponses && next != differing.end() ? 1 : 0;
+    Send(message.from.info.address, std::move(part));
+    if (next == differing.end()) {
       break;
     }
   }
 }
 
-// Seeds and the dead are tried now and then, so that two halves find each other after a cut. The
-// more members there are, the less often each does it.
-void Membership::Reach(BootTime now) {
+// Contacts a seed and a dead member from time to time, so that the two sides of a partition find
+// each other after it heals. Each member does this less often as the group grows.
+void Membership::ContactSeedsAndDeadMembers(BootTime now) {
   constexpr std::size_t kEveryNth = 10;
-  reach_at_ = now + kReachEach;
-  const std::size_t live = roster_.live();
-  const bool joins = live == 0 || now < started_at_ + kJoiningFor;
-  const bool is_turn = ++reaches_ % kEveryNth == 0;
-  if (!seeds_.empty() && (joins || (is_turn && chance_.Below(live) < seeds_.size()))) {
-    Pull(seeds_[(reaches_ / (joins ? 1 : kEveryNth)) % seeds_.size()], now);
+  next_contact_at_ = now + kContactInterval;
+  const std::size_t live = members_.live();
+  const bool is_joining = live == 0 || now < started_at_ + kJoinPeriod;
+  const bool is_due = ++contact_rounds_ % kEveryNth == 0;
+  if (!seeds_.empty() && (is_joining || (is_due && random_.Below(live) < seeds_.size()))) {
+    RequestSync(seeds_[(contact_rounds_ / (is_joining ? 1 : kEveryNth)) % seeds_.size()], now);
   }
-  if (is_turn && !roster_.all().empty()) {
-    const Peer& peer = *roster_.all()[chance_.Below(roster_.all().size())];
-    if (peer.word.state == State::kDead) {
-      Send(peer.word.card.address,
-           {.kind = Kind::kPing, .target = peer.word.card.name, .rumours = {peer.word}});
+  if (is_due && !members_.all().empty()) {
+    const Peer& peer = *members_.all()[random_.Below(members_.all().size())];
+    if (peer.latest.state == State::kDead) {
+      Send(peer.latest.info.address,
+           {.type = MessageType::kPing, .target = peer.latest.info.name, .updates = {peer.latest}});
     }
-    roster_.ForgetBefore(now - kDeadKept);
+    members_.RemoveInactiveBefore(now - kDeadRetention);
   }
 }
 
 void Membership::Advance(BootTime now) {
-  NotePause(now);
+  CompensateForPause(now);
   AdvanceProbes(now);
   AdvanceSuspicions(now);
-  if (now >= reach_at_) {
-    Reach(now);
+  if (now >= next_contact_at_) {
+    ContactSeedsAndDeadMembers(now);
   }
-  if (now >= news_at_) {
-    SendNews(now);
+  if (now >= next_gossip_at_) {
+    SendGossip(now);
   }
 }
 
 BootTime Membership::NextWake() const {
-  BootTime wake = std::min({probe_at_, news_at_, reach_at_});
+  BootTime wake = std::min({next_probe_at_, next_gossip_at_, next_contact_at_});
   for (const Probe& probe : probes_) {
-    wake = std::min(wake, probe.look_at);
+    wake = std::min(wake, probe.check_at);
   }
-  return wake;  // suspicions and errands need be no more exact than news
+  // Suspicions and relayed pings are precise enough if they are checked at each gossip interval.
+  return wake;
 }
 
 std::vector<Member> Membership::List(BootTime now) const {
-  std::vector<Member> members{{self_, WayState::kOpen, {}}};
-  for (const Peer* peer : roster_.all()) {
-    members.push_back({peer->word, peer->way.StateAt(now), peer->way.round_trip()});
+  std::vector<Member> members{{self_, LinkState::kOpen, {}}};
+  for (const Peer* peer : members_.all()) {
+    members.push_back({peer->latest, peer->link.StateAt(now), peer->link.round_trip()});
   }
-  std::sort(members.begin(), members.end(),
-            [](const Member& a, const Member& b) { return a.word.card.name < b.word.card.name; });
+  std::sort(members.begin(), members.end(), [](const Member& a, const Member& b) {
+    return a.latest.info.name < b.latest.info.name;
+  });
   return members;
 }
 
-Ways Membership::WaysToFavoured(BootTime now) const {
-  // Round trips that differ by less are the same: then each member has a node of its own liking.
+NodeAddresses Membership::GetNodeAddresses(BootTime now) const {
+  // Round trips are compared in steps of this size. Ties keep the table's random order, which
+  // spreads the members over equally near nodes.
   constexpr Duration kStep = Millis(2);
-  std::vector<Peer*> nodes = Favoured();
+  std::vector<Peer*> nodes = TrackedNodes();
   const auto rank = [&](const Peer* peer) {
-    return peer->way.round_trip().value_or(Seconds(1)) / kStep;
+    return peer->link.round_trip().value_or(Seconds(1)) / kStep;
   };
   std::stable_sort(nodes.begin(), nodes.end(),
                    [&](const Peer* a, const Peer* b) { return rank(a) < rank(b); });
-  Ways ways;
+  NodeAddresses addresses;
   for (const Peer* node : nodes) {
-    const bool good =
-        node->word.state == State::kAlive && node->way.StateAt(now) <= WayState::kOpen;
-    (good ? ways.good : ways.bad).push_back(node->word.card.client_address);
+    const bool is_reachable =
+        node->latest.state == State::kAlive && node->link.StateAt(now) <= LinkState::kOpen;
+    (is_reachable ? addresses.reachable : addresses.unreachable)
+        .push_back(node->latest.info.client_address);
   }
-  // A node that was there before under another name.
-  std::erase_if(ways.bad, [&](const std::string& address) {
-    return std::count(ways.good.begin(), ways.good.end(), address) > 0;
+  // A node that was restarted under a new name is also listed under its old one.
+  std::erase_if(addresses.unreachable, [&](const std::string& address) {
+    return std::count(addresses.reachable.begin(), addresses.reachable.end(), address) > 0;
   });
-  return ways;
+  return addresses;
 }
 
-Tally Membership::Count() const {
-  Tally tally = tally_;
-  tally.by_state[0] = 1;
-  for (const Peer* peer : roster_.all()) {
-    ++tally.by_state[static_cast<std::size_t>(peer->word.state) - 1];
+Stats Membership::GetStats() const {
+  Stats stats = stats_;
+  stats.by_state[0] = 1;
+  for (const Peer* peer : members_.all()) {
+    ++stats.by_state[static_cast<std::size_t>(peer->latest.state) - 1];
   }
-  return tally;
+  return stats;
 }
 
 }  // namespace holdfast::gossip

@@ -1,3 +1,4 @@
+// Encodes, decodes and validates gossip messages. The order of the fields is the wire format.
 #include "gossip/protocol/message.h"
 
 #include <algorithm>
@@ -8,32 +9,33 @@
 namespace holdfast::gossip {
 
 template <typename A>
-void Archive(A& a, Rumour& x) {
-  Card& card = x.card;
-  a(card.name, card.is_node, card.region, card.address, card.client_address, card.cluster,
+void Archive(A& a, Update& x) {
+  MemberInfo& info = x.info;
+  a(info.name, info.is_node, info.region, info.address, info.client_address, info.cluster,
     x.incarnation, x.state, x.accuser);
 }
 
 namespace {
 
 constexpr std::uint32_t kWireVersion = 1;
-// Leaves room to refute it for ever.
-constexpr std::uint64_t kIncarnationMax = std::uint64_t{1} << 53U;
+// This limit leaves room to refute any accepted incarnation with a higher one.
+constexpr std::uint64_t kMaxIncarnation = std::uint64_t{1} << 53U;
 
-bool IsText(const std::string& text) {
-  return text.size() <= kTextBytes &&
+bool IsValidText(const std::string& text) {
+  return text.size() <= kMaxTextBytes &&
          std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c <= '~'; });
 }
 
-bool IsSound(const Rumour& rumour) {
-  return IsValid(rumour.card) && rumour.incarnation < kIncarnationMax;
+bool IsValidUpdate(const Update& update) {
+  return IsValid(update.info) && update.incarnation < kMaxIncarnation;
 }
 
 }  // namespace
 
-bool IsValid(const Card& card) {
-  return !card.name.empty() && !card.address.empty() && IsText(card.name) && IsText(card.region) &&
-         IsText(card.address) && IsText(card.client_address) && IsText(card.cluster);
+bool IsValid(const MemberInfo& info) {
+  return !info.name.empty() && !info.address.empty() && IsValidText(info.name) &&
+         IsValidText(info.region) && IsValidText(info.address) &&
+         IsValidText(info.client_address) && IsValidText(info.cluster);
 }
 
 const char* Name(State state) {
@@ -41,20 +43,20 @@ const char* Name(State state) {
   return kNames[static_cast<std::size_t>(state)];
 }
 
-std::size_t SizeOf(const Rumour& rumour) {
+std::size_t MaxEncodedSize(const Update& update) {
   constexpr std::size_t kLengthsAndNumbers = 20;
-  const Card& card = rumour.card;
-  return kLengthsAndNumbers + card.name.size() + card.region.size() + card.address.size() +
-         card.client_address.size() + card.cluster.size();
+  const MemberInfo& info = update.info;
+  return kLengthsAndNumbers + info.name.size() + info.region.size() + info.address.size() +
+         info.client_address.size() + info.cluster.size();
 }
 
-std::size_t SizeOf(const Message& message) {
+std::size_t MaxEncodedSize(const Message& message) {
   constexpr std::size_t kLengthsAndNumbers = 22;
   constexpr std::size_t kBucketBytes = 5;
-  std::size_t size = kLengthsAndNumbers + SizeOf(message.from) + message.target.size() +
+  std::size_t size = kLengthsAndNumbers + MaxEncodedSize(message.from) + message.target.size() +
                      kBucketBytes * message.buckets.size();
-  for (const Rumour& rumour : message.rumours) {
-    size += SizeOf(rumour);
+  for (const Update& update : message.updates) {
+    size += MaxEncodedSize(update);
   }
   return size;
 }
@@ -62,8 +64,8 @@ std::size_t SizeOf(const Message& message) {
 std::string Encode(const Message& message) {
   ByteWriter out;
   ArchiveWriter writer(out);
-  writer(kWireVersion, message.kind, message.from, message.target, message.stamp, message.digest,
-         message.buckets, message.rumours);
+  writer(kWireVersion, message.type, message.from, message.target, message.timestamp,
+         message.digest, message.buckets, message.updates);
   return out.Take();
 }
 
@@ -74,13 +76,13 @@ std::optional<Message> Decode(std::string_view bytes) {
   Message message;
   reader(version);
   if (version == kWireVersion) {
-    reader(message.kind, message.from, message.target, message.stamp, message.digest,
-           message.buckets, message.rumours);
+    reader(message.type, message.from, message.target, message.timestamp, message.digest,
+           message.buckets, message.updates);
   }
-  const bool sound = version == kWireVersion && in.ok() && IsSound(message.from) &&
-                     IsText(message.target) &&
-                     std::all_of(message.rumours.begin(), message.rumours.end(), IsSound);
-  return sound ? std::optional(std::move(message)) : std::nullopt;
+  const bool is_valid = version == kWireVersion && in.ok() && IsValidUpdate(message.from) &&
+                        IsValidText(message.target) &&
+                        std::all_of(message.updates.begin(), message.updates.end(), IsValidUpdate);
+  return is_valid ? std::optional(std::move(message)) : std::nullopt;
 }
 
 }  // namespace holdfast::gossip

@@ -1,4 +1,5 @@
-// What members say to each other, in one datagram each (docs/formats/agent.md). Pure; any thread.
+// The messages of the gossip protocol and their encoding. Each message is one UDP datagram
+// (docs/formats/agent.md). All functions are pure.
 #pragma once
 
 #include <cstddef>
@@ -10,24 +11,27 @@
 
 namespace holdfast::gossip {
 
-// With its signature and the headers of UDP and IPv6 it fits into the 1,280 bytes of any link.
-inline constexpr std::size_t kMessageBytes = 1200;
-inline constexpr std::size_t kTextBytes = 80;  // each text of a card
+// With its signature and the UDP and IPv6 headers, a message of this size fits into 1,280 bytes,
+// the minimum MTU of IPv6.
+inline constexpr std::size_t kMaxMessageBytes = 1200;
+// This limit applies to each string in a MemberInfo.
+inline constexpr std::size_t kMaxTextBytes = 80;
 
-// Who a member is. Only it changes that, under a new incarnation.
-struct Card {
+// Describes a member. Only the member itself changes this, and it then raises its incarnation.
+struct MemberInfo {
   std::string name;
-  bool is_node = false;  // else an agent
+  bool is_node = false;  // A member is either a server node or an agent.
   std::string region;
-  std::string address;         // of its gossip: IP:PORT
-  std::string client_address;  // of a node
-  std::string cluster;         // of a node
-  bool operator==(const Card&) const = default;
+  std::string address;         // The member gossips at this IP:PORT.
+  std::string client_address;  // Clients reach a node here. It is empty for an agent.
+  std::string cluster;         // This identifies a node's cluster. It is empty for an agent.
+  bool operator==(const MemberInfo&) const = default;
 };
-// Printable, without blanks, not too long; with a name and an address.
-bool IsValid(const Card& card);
+// Returns whether the name and the address are set, and every string is printable, has no spaces
+// and is within the size limit.
+bool IsValid(const MemberInfo& info);
 
-// Of one incarnation, a later state is the newer word.
+// The state of a member. Within one incarnation, a higher value overrides a lower one.
 enum class State : std::uint8_t { kAlive = 1, kSuspect, kDead, kLeft };
 constexpr bool EnumInRange(State state) {
   return state >= State::kAlive && state <= State::kLeft;
@@ -35,44 +39,57 @@ constexpr bool EnumInRange(State state) {
 constexpr bool IsLive(State state) {
   return state <= State::kSuspect;
 }
-const char* Name(State state);  // "alive"
+const char* Name(State state);  // Returns the name in lower case, such as "alive".
 
-struct Rumour {
-  Card card;
+// A statement about one member. Only the member itself raises its incarnation, which is how it
+// refutes a suspicion.
+struct Update {
+  MemberInfo info;
   std::uint64_t incarnation = 0;
   State state = State::kAlive;
-  std::uint32_t accuser = 0;  // of a suspect: a hash of the name of one who has probed it in vain
+  // For kSuspect, this is the name hash of a member whose probe failed.
+  std::uint32_t accuser = 0;
 };
 
-enum class Kind : std::uint8_t {
-  kNews = 1,  // only rumours
-  kPing,      // `target` is to answer
-  kAck,       // `target` has answered: the sender itself, or whom it pinged for the receiver
-  kPingFor,   // ping `target`, of whom the first rumour tells, for the sender
-  kNack,      // `target` has not answered, but the sender is there
-  kDoubt,     // does the receiver know better than the first rumour?
-  kPull,      // send the members of those buckets that differ
-  kPulled,    // some of them; `stamp` is 1 in the last message if there are more
+enum class MessageType : std::uint8_t {
+  kGossip = 1,  // Carries only updates.
+  kPing,        // Asks `target` to send an ack.
+  // Reports that `target` responded. That is the sender, or a member that it pinged on request.
+  kAck,
+  // Asks the receiver to ping `target`, which the first update describes.
+  kPingRequest,
+  // Reports that `target` has not responded yet. It proves that the sender is reachable.
+  kNack,
+  // Asks whether the receiver has newer information than the first update.
+  kSuspectQuery,
+  kSyncRequest,  // Asks for the members in those buckets whose digests differ.
+  // Carries such members. `timestamp` is 1 in the last message if more are left.
+  kSyncResponse,
 };
-constexpr bool EnumInRange(Kind kind) {
-  return kind >= Kind::kNews && kind <= Kind::kPulled;
+constexpr bool EnumInRange(MessageType type) {
+  return type >= MessageType::kGossip && type <= MessageType::kSyncResponse;
 }
 
 struct Message {
-  Kind kind = Kind::kNews;
-  Rumour from = {};  // answers go to its address, which is signed, and not to that of the datagram
+  MessageType type = MessageType::kGossip;
+  // This describes the sender. Responses go to the address in it, which is signed, and not to the
+  // source address of the datagram.
+  Update from = {};
   std::string target = {};
-  std::uint64_t stamp = 0;   // of the pinger's own clock, and given back
-  std::uint32_t digest = 0;  // of the live members that the sender knows
+  // A ping carries the time on its sender's clock, and the ack echoes it.
+  std::uint64_t timestamp = 0;
+  // This is the digest of all live members that the sender knows.
+  std::uint32_t digest = 0;
+  // A sync request carries the sender's digest of each bucket.
   std::vector<std::uint32_t> buckets = {};
-  std::vector<Rumour> rumours = {};
+  std::vector<Update> updates = {};
 };
 
-// At most.
-std::size_t SizeOf(const Rumour& rumour);
-std::size_t SizeOf(const Message& message);
+// These return an upper bound of the encoded size.
+std::size_t MaxEncodedSize(const Update& update);
+std::size_t MaxEncodedSize(const Message& message);
 std::string Encode(const Message& message);
-// Nothing if it is none of this version.
+// Returns nullopt if the bytes are not a valid message of this protocol version.
 std::optional<Message> Decode(std::string_view bytes);
 
 }  // namespace holdfast::gossip

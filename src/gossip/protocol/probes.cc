@@ -1,4 +1,5 @@
-// Who answers: probes, and the suspicions that follow from them.
+// The failure detector of Membership: direct and indirect probes, and the suspicions that they
+// raise.
 #include <algorithm>
 #include <array>
 
@@ -7,63 +8,65 @@
 namespace holdfast::gossip {
 namespace {
 
-constexpr std::size_t kHelpers = 3;
-constexpr std::size_t kHealthWorst = 7;
-constexpr std::size_t kErrandsMax = 256;
-constexpr std::size_t kFavouredMax = 16;
-constexpr Duration kLookEach = Millis(50);
-// For two round trips over an ocean; a helper says before that it has no answer.
-constexpr Duration kIndirectFor = Millis(800);
-constexpr Duration kNackAfter = Millis(400);
-// Others are asked twice before a suspicion ends.
-constexpr int kDoubts = 2;
-constexpr Duration kDoubtEach = Millis(500);
+constexpr std::size_t kIndirectProbers = 3;
+constexpr std::size_t kWorstHealth = 7;
+constexpr std::size_t kMaxRelayedPings = 256;
+constexpr std::size_t kMaxTrackedNodeProbes = 16;
+constexpr Duration kCheckInterval = Millis(50);
+// The timeout allows two intercontinental round trips. A relaying member sends its nack earlier.
+constexpr Duration kIndirectProbeTimeout = Millis(800);
+constexpr Duration kNackDelay = Millis(400);
+// Other members are queried twice before a suspect is declared dead.
+constexpr int kSuspectQueryRounds = 2;
+constexpr Duration kSuspectQueryInterval = Millis(500);
 
-std::uint64_t StampOf(BootTime time) {
+std::uint64_t ToTimestamp(BootTime time) {
   return static_cast<std::uint64_t>(time.time_since_epoch().count());
 }
 
 }  // namespace
 
-// A member that misses answers may be the slow one itself: it probes less, and waits longer.
-void Membership::FeelWorse() {
-  tally_.health = std::min(tally_.health + 1, kHealthWorst);
+// A member that misses acks may itself be the slow one. A worse score makes it probe less often and
+// wait longer.
+void Membership::DegradeLocalHealth() {
+  stats_.health = std::min(stats_.health + 1, kWorstHealth);
 }
 
-std::vector<Peer*> Membership::Favoured() const {
+std::vector<Peer*> Membership::TrackedNodes() const {
   std::vector<Peer*> nodes;
-  if (favoured_.empty()) {
+  if (tracked_cluster_.empty()) {
     return nodes;
   }
-  for (Peer* peer : roster_.all()) {
-    const Card& card = peer->word.card;
-    if (card.is_node && card.cluster == favoured_ && !card.client_address.empty()) {
+  for (Peer* peer : members_.all()) {
+    const MemberInfo& info = peer->latest.info;
+    if (info.is_node && info.cluster == tracked_cluster_ && !info.client_address.empty()) {
       nodes.push_back(peer);
     }
   }
   return nodes;
 }
 
-void Membership::MeasureWays(BootTime now) {
-  for (Peer* node : Favoured()) {
-    if (IsLive(node->word.state) && probes_.size() < kFavouredMax) {
-      StartProbe(*node, /*only_measures=*/true, now);
+void Membership::ProbeTrackedNodes(BootTime now) {
+  for (Peer* node : TrackedNodes()) {
+    if (IsLive(node->latest.state) && probes_.size() < kMaxTrackedNodeProbes) {
+      StartProbe(*node, /*link_only=*/true, now);
     }
   }
 }
 
-void Membership::StartProbe(Peer& peer, bool only_measures, BootTime now) {
-  probes_.push_back({peer.word.card.name, now, now + kLookEach, only_measures});
+void Membership::StartProbe(Peer& peer, bool link_only, BootTime now) {
+  probes_.push_back({peer.latest.info.name, now, now + kCheckInterval, link_only});
   Ping(peer, now);
 }
 
 void Membership::Ping(Peer& peer, BootTime now) {
-  Message ping{.kind = Kind::kPing, .target = peer.word.card.name, .stamp = StampOf(now)};
-  if (peer.word.state == State::kSuspect) {
-    ping.rumours.push_back(peer.word);
+  Message ping{
+      .type = MessageType::kPing, .target = peer.latest.info.name, .timestamp = ToTimestamp(now)};
+  if (peer.latest.state == State::kSuspect) {
+    ping.updates.push_back(peer.latest);
   }
-  peer.way.OnPing(now);
-  Send(peer.word.card.address, std::move(ping));
+  peer.link.OnPing(now);
+  Send(peer.latest.info.address, std::move(ping));
 }
 
 void Membership::AdvanceProbes(BootTime now) {
@@ -72,162 +75,169 @@ void Membership::AdvanceProbes(BootTime now) {
       probes_.push_back(std::move(probe));
     }
   }
-  for (Errand& errand : errands_) {
-    if (now >= errand.sent + kNackAfter && !std::exchange(errand.nacked, true)) {
-      Send(errand.address, {.kind = Kind::kNack, .target = errand.target, .stamp = errand.stamp});
+  for (RelayedPing& relayed : relayed_pings_) {
+    if (now >= relayed.sent + kNackDelay && !std::exchange(relayed.nacked, true)) {
+      Send(relayed.address,
+           {.type = MessageType::kNack, .target = relayed.target, .timestamp = relayed.timestamp});
     }
   }
-  std::erase_if(errands_, [&](const Errand& errand) { return now >= errand.sent + kIndirectFor; });
-  if (now < probe_at_) {
+  std::erase_if(relayed_pings_, [&](const RelayedPing& relayed) {
+    return now >= relayed.sent + kIndirectProbeTimeout;
+  });
+  if (now < next_probe_at_) {
     return;
   }
-  probe_at_ = now + kProbeEach * static_cast<int>(tally_.health + 1);
-  Peer* next = roster_.Next();
+  next_probe_at_ = now + kProbeInterval * static_cast<int>(stats_.health + 1);
+  Peer* next = members_.NextProbeTarget();
   if (next == nullptr) {
     return;
   }
-  StartProbe(*next, /*only_measures=*/false, now);
-  if (!favoured_.empty() && chance_.Below(roster_.live()) < kFavouredMax) {
-    const std::vector<Peer*> nodes = Favoured();
-    Peer* node = nodes.empty() ? nullptr : nodes[chance_.Below(nodes.size())];
-    if (node != nullptr && node != next && IsLive(node->word.state)) {
-      StartProbe(*node, /*only_measures=*/true, now);
+  StartProbe(*next, /*link_only=*/false, now);
+  if (!tracked_cluster_.empty() && random_.Below(members_.live()) < kMaxTrackedNodeProbes) {
+    const std::vector<Peer*> nodes = TrackedNodes();
+    Peer* node = nodes.empty() ? nullptr : nodes[random_.Below(nodes.size())];
+    if (node != nullptr && node != next && IsLive(node->latest.state)) {
+      StartProbe(*node, /*link_only=*/true, now);
     }
   }
 }
 
-// False: it is over.
+// Returns false if the probe has ended.
 bool Membership::AdvanceProbe(Probe& probe, BootTime now) {
-  if (now < probe.look_at) {
+  if (now < probe.check_at) {
     return true;
   }
-  Peer* peer = roster_.Find(probe.target);
-  if (peer == nullptr || !IsLive(peer->word.state)) {
+  Peer* peer = members_.Find(probe.target);
+  if (peer == nullptr || !IsLive(peer->latest.state)) {
     return false;
   }
   if (probe.is_indirect) {
-    peer->way.OnSilence();
-    if (!probe.reached && !probe.only_measures) {
-      if (probe.nacks_owed > 0) {
-        FeelWorse();
+    peer->link.OnProbeFailed();
+    if (!probe.reached && !probe.link_only) {
+      if (probe.expected_nacks > 0) {
+        DegradeLocalHealth();
       }
-      // It may have started anew meanwhile.
-      if (peer->word.incarnation == probe.incarnation) {
-        Accuse(*peer, now);
+      // The peer may have restarted since the probe began.
+      if (peer->latest.incarnation == probe.incarnation) {
+        Suspect(*peer, now);
       }
     }
     return false;
   }
-  if (now < probe.sent + kProbeEach && !peer->way.IsOverdue(now - probe.sent)) {
-    probe.look_at = now + kLookEach;
+  if (now < probe.sent + kProbeInterval && !peer->link.IsOverdue(now - probe.sent)) {
+    probe.check_at = now + kCheckInterval;
     return true;
   }
   probe.is_indirect = true;
-  probe.incarnation = peer->word.incarnation;
-  probe.look_at = now + kIndirectFor * static_cast<int>(tally_.health + 1);
+  probe.incarnation = peer->latest.incarnation;
+  probe.check_at = now + kIndirectProbeTimeout * static_cast<int>(stats_.health + 1);
   Ping(*peer, now);
-  for (const Peer* helper : roster_.Some(probe.only_measures ? 0 : kHelpers, peer)) {
-    ++probe.nacks_owed;
-    Send(helper->word.card.address, {.kind = Kind::kPingFor,
-                                     .target = probe.target,
-                                     .stamp = StampOf(now),
-                                     .rumours = {peer->word}});
+  for (const Peer* prober : members_.PickRandom(probe.link_only ? 0 : kIndirectProbers, peer)) {
+    ++probe.expected_nacks;
+    Send(prober->latest.info.address, {.type = MessageType::kPingRequest,
+                                       .target = probe.target,
+                                       .timestamp = ToTimestamp(now),
+                                       .updates = {peer->latest}});
   }
   return true;
 }
 
-void Membership::Accuse(Peer& peer, BootTime now) {
-  if (peer.word.state == State::kSuspect) {
-    Confirm(peer, hash_);
+void Membership::Suspect(Peer& peer, BootTime now) {
+  if (peer.latest.state == State::kSuspect) {
+    ConfirmSuspicion(peer, hash_);
   } else {
-    ++tally_.suspicions;
-    Believe(peer, {peer.word.card, peer.word.incarnation, State::kSuspect, hash_}, now);
+    ++stats_.suspicions;
+    ApplyUpdate(peer, {peer.latest.info, peer.latest.incarnation, State::kSuspect, hash_}, now);
   }
-  Send(peer.word.card.address, {.rumours = {peer.word}});
+  Send(peer.latest.info.address, {.updates = {peer.latest}});
 }
 
 void Membership::OnAck(const Message& message, BootTime now) {
-  if (message.stamp == 0 || message.stamp > StampOf(now)) {
-    return;  // not to a ping of this start
+  if (message.timestamp == 0 || message.timestamp > ToTimestamp(now)) {
+    return;  // This is not an ack for a ping that this process sent.
   }
-  const BootTime sent{Duration(static_cast<Duration::rep>(message.stamp))};
-  const bool is_direct = message.target == message.from.card.name;
-  const auto is_for_it = [&](const auto& any) {
-    return any.target == message.target && any.sent <= sent;
+  const BootTime sent{Duration(static_cast<Duration::rep>(message.timestamp))};
+  const bool is_direct = message.target == message.from.info.name;
+  const auto matches = [&](const auto& ping) {
+    return ping.target == message.target && ping.sent <= sent;
   };
-  bool was_wanted = false;
+  bool was_expected = false;
   for (Probe& probe : probes_) {
-    if (is_for_it(probe) && !std::exchange(probe.reached, true)) {
-      tally_.health -= std::min<std::size_t>(tally_.health, 1);
+    if (matches(probe) && !std::exchange(probe.reached, true)) {
+      stats_.health -= std::min<std::size_t>(stats_.health, 1);
     }
-    was_wanted = was_wanted || is_for_it(probe);
+    was_expected = was_expected || matches(probe);
   }
   if (!is_direct) {
     return;
   }
-  std::erase_if(probes_, is_for_it);
-  for (const Errand& errand : errands_) {
-    if (is_for_it(errand)) {
-      was_wanted = true;
-      Send(errand.address, {.kind = Kind::kAck,
-                            .target = errand.target,
-                            .stamp = errand.stamp,
-                            .rumours = {message.from}});
+  std::erase_if(probes_, matches);
+  for (const RelayedPing& relayed : relayed_pings_) {
+    if (matches(relayed)) {
+      was_expected = true;
+      Send(relayed.address, {.type = MessageType::kAck,
+                             .target = relayed.target,
+                             .timestamp = relayed.timestamp,
+                             .updates = {message.from}});
     }
   }
-  std::erase_if(errands_, is_for_it);
-  if (Peer* peer = was_wanted ? roster_.Find(message.target) : nullptr) {
-    peer->way.OnAck(now - sent);
+  std::erase_if(relayed_pings_, matches);
+  if (Peer* peer = was_expected ? members_.Find(message.target) : nullptr) {
+    peer->link.OnAck(now - sent);
   }
 }
 
 void Membership::OnNack(const Message& message) {
   for (Probe& probe : probes_) {
-    if (probe.target == message.target && probe.nacks_owed > 0) {
-      --probe.nacks_owed;
+    if (probe.target == message.target && probe.expected_nacks > 0) {
+      --probe.expected_nacks;
     }
   }
 }
 
-void Membership::OnPingFor(const Message& message, BootTime now) {
-  if (message.rumours.empty() || errands_.size() >= kErrandsMax) {
+void Membership::OnPingRequest(const Message& message, BootTime now) {
+  if (message.updates.empty() || relayed_pings_.size() >= kMaxRelayedPings) {
     return;
   }
-  errands_.push_back({message.target, now, message.from.card.address, message.stamp});
-  Send(message.rumours.front().card.address,
-       {.kind = Kind::kPing, .target = message.target, .stamp = StampOf(now)});
+  relayed_pings_.push_back({message.target, now, message.from.info.address, message.timestamp});
+  Send(message.updates.front().info.address,
+       {.type = MessageType::kPing, .target = message.target, .timestamp = ToTimestamp(now)});
 }
 
-// It falls with the logarithm of the confirmations, of which a small company has fewer to give.
-BootTime Membership::DeadlineOf(const Suspicion& suspicion) const {
-  constexpr std::array kLogs{0, 693, 1099, 1386};  // 1000 ln(1 + n)
-  const std::size_t possible = std::min(kHelpers, roster_.live() - 1);
+// The timeout falls with the logarithm of the number of confirmations. A small group needs fewer,
+// because it has fewer members that could confirm.
+BootTime Membership::SuspicionDeadline(const Suspicion& suspicion) const {
+  constexpr std::array kLogs{0, 693, 1099, 1386};  // These are 1000 ln(1 + n).
+  const std::size_t possible = std::min(kIndirectProbers, members_.live() - 1);
   const std::size_t confirmed = std::min(suspicion.accusers.size() - 1, possible);
-  return suspicion.since + (possible == 0 ? kSuspectMin
-                                          : kSuspectMax - (kSuspectMax - kSuspectMin) *
-                                                              kLogs[confirmed] / kLogs[possible]);
+  return suspicion.since +
+         (possible == 0 ? kMinSuspicionTimeout
+                        : kMaxSuspicionTimeout - (kMaxSuspicionTimeout - kMinSuspicionTimeout) *
+                                                     kLogs[confirmed] / kLogs[possible]);
 }
 
 void Membership::AdvanceSuspicions(BootTime now) {
   std::vector<std::string> dead;
   for (auto& [name, suspicion] : suspicions_) {
-    const BootTime step_at = DeadlineOf(suspicion) - kDoubtEach * (kDoubts - suspicion.doubts);
-    if (now < std::max(step_at, suspicion.doubted_at + kDoubtEach)) {
+    const BootTime step_at = SuspicionDeadline(suspicion) -
+                             kSuspectQueryInterval * (kSuspectQueryRounds - suspicion.queries_sent);
+    if (now < std::max(step_at, suspicion.queried_at + kSuspectQueryInterval)) {
       continue;
     }
-    if (suspicion.doubts++ == kDoubts) {
+    if (suspicion.queries_sent++ == kSuspectQueryRounds) {
       dead.push_back(name);
       continue;
     }
-    suspicion.doubted_at = now;
-    const Peer* suspect = roster_.Find(name);
-    for (const Peer* other : roster_.Some(kHelpers, suspect)) {
-      Send(other->word.card.address, {.kind = Kind::kDoubt, .rumours = {suspect->word}});
+    suspicion.queried_at = now;
+    const Peer* suspect = members_.Find(name);
+    for (const Peer* other : members_.PickRandom(kIndirectProbers, suspect)) {
+      Send(other->latest.info.address,
+           {.type = MessageType::kSuspectQuery, .updates = {suspect->latest}});
     }
   }
   for (const std::string& name : dead) {
-    Peer& peer = *roster_.Find(name);
-    Believe(peer, {peer.word.card, peer.word.incarnation, State::kDead}, now);
+    Peer& peer = *members_.Find(name);
+    ApplyUpdate(peer, {peer.latest.info, peer.latest.incarnation, State::kDead}, now);
   }
 }
 

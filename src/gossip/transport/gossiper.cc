@@ -1,3 +1,4 @@
+// The threads, files, log messages and metrics around the gossip protocol.
 #include "gossip/transport/gossiper.h"
 
 #include <algorithm>
@@ -30,31 +31,31 @@
 #include "gossip/transport/udp.h"
 #include "holdfast/v1/gossip.pb.h"
 
-namespace holdfast::gossiper {
+namespace holdfast::gossip {
 namespace {
 
-constexpr Duration kWaysEach = Millis(200);
-constexpr Duration kChoresEach = Seconds(1);
-constexpr Duration kComplainEach = Seconds(30);
-constexpr Duration kAloneFor = Seconds(3);
-constexpr int kDatagramsInATurn = 256;
-constexpr std::size_t kKeyFileBytes = 64 << 10U;
+constexpr Duration kPublishInterval = Millis(200);
+constexpr Duration kMaintenanceInterval = Seconds(1);
+constexpr Duration kLogInterval = Seconds(30);
+constexpr Duration kAloneWarningDelay = Seconds(3);
+constexpr int kMaxDatagramsPerIteration = 256;
+constexpr std::size_t kMaxFileBytes = 64 << 10U;
 
-Result<gossip::Keys> ReadKeys(const std::string& path) {
+Result<Keyring> ReadKeys(const std::string& path) {
   const Result<std::string> text = path.empty()
                                        ? InvalidArgument({}, {}, "gossip needs a shared key")
-                                       : ReadTextFile(path, kKeyFileBytes);
+                                       : ReadTextFile(path, kMaxFileBytes);
   if (!text.ok()) {
     return InvalidArgument("key_file", "a file with a key: `openssl rand -base64 32`",
                            text.error().message);
   }
-  Result<gossip::Keys> keys = gossip::Keys::Parse(*text);
+  Result<Keyring> keys = Keyring::Parse(*text);
   return keys.ok() ? keys : keys.error().WithContext(path);
 }
 
-// 0 if the file is lost or damaged: the others will tell.
+// Returns 0 if the file is missing or corrupt. The other members then correct the incarnation.
 std::uint64_t ReadIncarnation(const std::string& path) {
-  const Result<std::string> text = ReadTextFile(path, kKeyFileBytes);
+  const Result<std::string> text = ReadTextFile(path, kMaxFileBytes);
   std::uint32_t incarnation = 0;
   if (text.ok()) {
     std::from_chars(text->data(), text->data() + text->size(), incarnation);
@@ -62,7 +63,7 @@ std::uint64_t ReadIncarnation(const std::string& path) {
   return incarnation;
 }
 
-// Not synced, for the same reason, and since a refutation must not wait for a disk.
+// The file is not synced, because its loss is harmless and a refutation must not wait for the disk.
 bool WriteIncarnation(const std::string& path, std::uint64_t incarnation) {
   std::ofstream file(path + ".new");
   file << incarnation << "\n";
@@ -70,7 +71,7 @@ bool WriteIncarnation(const std::string& path, std::uint64_t incarnation) {
   return file.good() && std::rename((path + ".new").c_str(), path.c_str()) == 0;
 }
 
-Result<std::string> AddressOf(const Options& options, const UdpSocket& socket) {
+Result<std::string> GetAdvertisedAddress(const GossiperOptions& options, const UdpSocket& socket) {
   const std::string& bound = socket.address();
   const std::string given = net::HasPort(options.address)
                                 ? options.address
@@ -86,58 +87,59 @@ Result<std::string> AddressOf(const Options& options, const UdpSocket& socket) {
   return found.front();
 }
 
-// Lets one line through now and then.
-class Complaint {
+// Limits a recurring log message to one per kLogInterval.
+class LogLimiter {
  public:
-  bool IsDue(BootTime now) {
-    const bool due = now >= at_;
-    at_ = due ? now + kComplainEach : at_;
+  bool Allow(BootTime now) {
+    const bool due = now >= next_at_;
+    next_at_ = due ? now + kLogInterval : next_at_;
     return due;
   }
 
  private:
-  BootTime at_{};
+  BootTime next_at_{};
 };
 
 }  // namespace
 
 class Gossiper::Impl {
  public:
-  Impl(Options options, std::vector<std::string> join, gossip::Keys keys,
+  Impl(GossiperOptions options, std::vector<std::string> join, Keyring keys,
        std::unique_ptr<UdpSocket> socket, std::uint64_t incarnation)
       : options_(std::move(options)),
         join_(std::move(join)),
         socket_(std::move(socket)),
         keys_(std::move(keys)),
-        stored_(incarnation),
-        membership_(options_.card, incarnation, Seed(), BootNow()) {
-    membership_.on_change = [](const gossip::Rumour& word) {
-      log::Debug("gossip member={} state={} incarnation={}", word.card.name, Name(word.state),
-                 word.incarnation);
+        stored_incarnation_(incarnation),
+        membership_(options_.info, incarnation, RandomSeed(), BootNow()) {
+    membership_.on_change = [](const Update& update) {
+      log::Debug("gossip member={} state={} incarnation={}", update.info.name, Name(update.state),
+                 update.incarnation);
     };
-    log::Info("gossips name={} address={} incarnation={} key={}", options_.card.name,
-              options_.card.address, incarnation, keys_.fingerprint());
-    chores_ = std::jthread([this](const std::stop_token& stop) { DoChores(stop); });
-    thread_ = std::jthread([this](const std::stop_token& stop) { Run(stop); });
+    log::Info("gossip started name={} address={} incarnation={} key={}", options_.info.name,
+              options_.info.address, incarnation, keys_.fingerprint());
+    maintenance_thread_ =
+        std::jthread([this](const std::stop_token& stop) { RunMaintenance(stop); });
+    protocol_thread_ = std::jthread([this](const std::stop_token& stop) { Run(stop); });
   }
 
-  void MeasureWays() { measures_ = true; }
+  void ProbeTrackedNodes() { probe_requested_ = true; }
 
   void List(v1::ListMembersResponse& response) const {
     const std::lock_guard lock(mutex_);
-    response.set_self(options_.card.name);
-    for (const gossip::Member& from : membership_.List(BootNow())) {
-      const gossip::Card& card = from.word.card;
+    response.set_self(options_.info.name);
+    for (const Member& from : membership_.List(BootNow())) {
+      const MemberInfo& info = from.latest.info;
       v1::Member& to = *response.add_members();
-      to.set_name(card.name);
-      to.set_is_node(card.is_node);
-      to.set_region(card.region);
-      to.set_address(card.address);
-      to.set_client_address(card.client_address);
-      to.set_cluster(card.cluster);
-      to.set_state(static_cast<v1::Member::State>(from.word.state));
-      to.set_incarnation(from.word.incarnation);
-      to.set_way(static_cast<v1::Member::Way>(from.way));
+      to.set_name(info.name);
+      to.set_is_node(info.is_node);
+      to.set_region(info.region);
+      to.set_address(info.address);
+      to.set_client_address(info.client_address);
+      to.set_cluster(info.cluster);
+      to.set_state(static_cast<v1::Member::State>(from.latest.state));
+      to.set_incarnation(from.latest.incarnation);
+      to.set_way(static_cast<v1::Member::Way>(from.link));
       if (const auto& time = from.round_trip) {
         to.mutable_round_trip()->set_seconds(*time / Seconds(1));
         to.mutable_round_trip()->set_nanos(static_cast<int>((*time % Seconds(1)).count()));
@@ -148,20 +150,20 @@ class Gossiper::Impl {
   std::string Metrics() const {
     using Type = rpc::MetricFamilies::Type;
     const std::lock_guard lock(mutex_);
-    const gossip::Tally tally = membership_.Count();
+    const Stats stats = membership_.GetStats();
     rpc::MetricFamilies families;
     families.Open("holdfast_gossip_members", Type::Gauge, "Members, with this one.");
-    for (std::size_t i = 0; i < tally.by_state.size(); ++i) {
-      families.Add({{"state", Name(static_cast<gossip::State>(i + 1))}},
-                   static_cast<double>(tally.by_state[i]));
+    for (std::size_t i = 0; i < stats.by_state.size(); ++i) {
+      families.Add({{"state", Name(static_cast<State>(i + 1))}},
+                   static_cast<double>(stats.by_state[i]));
     }
     families.Counter("holdfast_gossip_suspicions_total", "Suspicions that this member has raised.",
-                     tally.suspicions);
+                     stats.suspicions);
     families.Open("holdfast_gossip_refuted_total", Type::Counter, "Suspicions that were false.");
-    families.Add({{"of", "self"}}, static_cast<double>(tally.refuted_own));
-    families.Add({{"of", "others"}}, static_cast<double>(tally.refuted_others));
+    families.Add({{"of", "self"}}, static_cast<double>(stats.refuted_self));
+    families.Add({{"of", "others"}}, static_cast<double>(stats.refuted_others));
     families.Gauge("holdfast_gossip_health", "0: well; at 7 it waits eight times as long.",
-                   tally.health);
+                   stats.health);
     families.Counter("holdfast_gossip_sent_bytes_total", "Bytes of its datagrams.", sent_bytes_);
     families.Counter("holdfast_gossip_refused_total",
                      "Datagrams that none of its keys has signed, or that it cannot read.",
@@ -170,7 +172,7 @@ class Gossiper::Impl {
   }
 
  private:
-  static std::uint64_t Seed() {
+  static std::uint64_t RandomSeed() {
     std::uint64_t seed = 0;
     std::memcpy(&seed, RandomId().data(), sizeof seed);
     return seed;
@@ -178,11 +180,11 @@ class Gossiper::Impl {
 
   void Run(const std::stop_token& stop) {
     pthread_setname_np(pthread_self(), "gossip");
-    for (BootTime ways_at{}; !stop.stop_requested();) {
-      const BootTime wake = Turn();
-      if (BootNow() >= ways_at) {
-        ways_at = BootNow() + kWaysEach;
-        TellWays();
+    for (BootTime publish_at{}; !stop.stop_requested();) {
+      const BootTime wake = RunOnce();
+      if (BootNow() >= publish_at) {
+        publish_at = BootNow() + kPublishInterval;
+        PublishState();
       }
       pollfd readable{socket_->descriptor(), POLLIN, 0};
       poll(&readable, 1,
@@ -193,101 +195,103 @@ class Gossiper::Impl {
     SendAll();
   }
 
-  BootTime Turn() {
+  BootTime RunOnce() {
     const std::lock_guard lock(mutex_);
-    for (int i = 0; i < kDatagramsInATurn; ++i) {
+    for (int i = 0; i < kMaxDatagramsPerIteration; ++i) {
       const std::optional<UdpSocket::Datagram> datagram = socket_->Receive();
       if (!datagram.has_value()) {
         break;
       }
-      Take(*datagram);
+      HandleDatagram(*datagram);
     }
-    if (measures_.exchange(false)) {
-      membership_.MeasureWays(BootNow());
+    if (probe_requested_.exchange(false)) {
+      membership_.ProbeTrackedNodes(BootNow());
     }
     membership_.Advance(BootNow());
     SendAll();
     return membership_.NextWake();
   }
 
-  void Take(const UdpSocket::Datagram& datagram) {
+  void HandleDatagram(const UdpSocket::Datagram& datagram) {
     const std::optional<std::string_view> message = keys_.Verify(datagram.bytes);
     if (message.has_value() && membership_.OnPacket(*message, BootNow())) {
       return;
     }
     ++refused_;
-    if (of_strangers_.IsDue(BootNow())) {
-      log::Warning("gossip is refused from={} error=\"{}\"", datagram.from,
-                   message.has_value() ? "it is of another version of Holdfast"
+    if (refused_log_.Allow(BootNow())) {
+      log::Warning("gossip message refused from={} error=\"{}\"", datagram.from,
+                   message.has_value() ? "it comes from another version of Holdfast"
                                        : "it is signed with a key that this member does not have: "
-                                         "that of another cluster?");
+                                         "does it come from another cluster?");
     }
   }
 
   void SendAll() {
     if (const std::uint64_t incarnation = membership_.incarnation();
-        std::exchange(stored_, incarnation) != incarnation &&
-        !WriteIncarnation(options_.incarnation_file, incarnation) && of_file_.IsDue(BootNow())) {
+        std::exchange(stored_incarnation_, incarnation) != incarnation &&
+        !WriteIncarnation(options_.incarnation_file, incarnation) && file_log_.Allow(BootNow())) {
       log::Warning("gossip cannot write {}", options_.incarnation_file);
     }
-    for (gossip::Packet& packet : membership_.TakePackets()) {
+    for (Packet& packet : membership_.TakePackets()) {
       const std::string datagram = keys_.Sign(std::move(packet.bytes));
       sent_bytes_ += datagram.size();
       socket_->Send(packet.address, datagram);
     }
   }
 
-  // Those that it calls may call it, so it holds no mutex meanwhile.
-  void TellWays() {
-    gossip::Card card = options_.card;
-    card.cluster = options_.cluster ? options_.cluster() : std::string();
+  // Exchanges the cluster and the node addresses with the callbacks. They may call this object, so
+  // they run without the mutex.
+  void PublishState() {
+    MemberInfo info = options_.info;
+    info.cluster = options_.cluster ? options_.cluster() : std::string();
     std::unique_lock lock(mutex_);
-    if (card.is_node) {
-      membership_.SetCard(card);
+    if (info.is_node) {
+      membership_.SetInfo(info);
       return;
     }
-    membership_.Favour(card.cluster);
-    const gossip::Ways ways = membership_.WaysToFavoured(BootNow());
+    membership_.TrackCluster(info.cluster);
+    const NodeAddresses addresses = membership_.GetNodeAddresses(BootNow());
     lock.unlock();
-    if (options_.on_ways) {
-      options_.on_ways(ways);
+    if (options_.on_node_addresses) {
+      options_.on_node_addresses(addresses);
     }
   }
 
-  void DoChores(const std::stop_token& stop) {
-    pthread_setname_np(pthread_self(), "gossip chores");
-    constexpr int kLookUpEvery = 30;
-    std::condition_variable_any never;
+  void RunMaintenance(const std::stop_token& stop) {
+    pthread_setname_np(pthread_self(), "gossip upkeep");
+    constexpr int kRoundsPerLookup = 30;
+    std::condition_variable_any sleeper;
     const BootTime started_at = BootNow();
     bool is_alone = true;
     for (int round = 0; !stop.stop_requested(); ++round) {
       std::optional<std::vector<std::string>> seeds;
-      if (is_alone || round % kLookUpEvery == 0) {
-        seeds = LookUpSeeds();
+      if (is_alone || round % kRoundsPerLookup == 0) {
+        seeds = ResolveSeeds();
       }
-      const Result<gossip::Keys> keys = ReadKeys(options_.key_file);
+      const Result<Keyring> keys = ReadKeys(options_.key_file);
       std::unique_lock lock(mutex_);
       if (seeds.has_value()) {
         membership_.SetSeeds(std::move(*seeds));
       }
-      UseKeys(keys);
+      UpdateKeys(keys);
       is_alone = membership_.live_peers() == 0;
-      if (is_alone && !join_.empty() && BootNow() > started_at + kAloneFor &&
-          of_silence_.IsDue(BootNow())) {
+      if (is_alone && !join_.empty() && BootNow() > started_at + kAloneWarningDelay &&
+          alone_log_.Allow(BootNow())) {
         log::Warning(
-            "gossip has no answer from={} error=\"they are down, out of reach over UDP, "
-            "or have another key than {}\"",
+            "no gossip seed responds from={} error=\"they are down, unreachable over UDP, "
+            "or use a key other than {}\"",
             fmt::join(join_, ","), keys_.fingerprint());
       }
-      const std::uint64_t namesakes = membership_.Count().namesakes;
-      if (std::exchange(namesakes_, namesakes) != namesakes && of_namesake_.IsDue(BootNow())) {
-        log::Warning("another member of the gossip is called {}, too", options_.card.name);
+      const std::uint64_t name_conflicts = membership_.GetStats().name_conflicts;
+      if (std::exchange(name_conflicts_, name_conflicts) != name_conflicts &&
+          name_conflict_log_.Allow(BootNow())) {
+        log::Warning("another gossip member has the same name name={}", options_.info.name);
       }
-      never.wait_for(lock, stop, kChoresEach, [] { return false; });
+      sleeper.wait_for(lock, stop, kMaintenanceInterval, [] { return false; });
     }
   }
 
-  std::vector<std::string> LookUpSeeds() const {
+  std::vector<std::string> ResolveSeeds() const {
     std::vector<std::string> seeds;
     for (const std::string& name : join_) {
       const std::vector<std::string> found = Resolve(name);
@@ -296,36 +300,36 @@ class Gossiper::Impl {
     return seeds;
   }
 
-  void UseKeys(const Result<gossip::Keys>& keys) {
-    if (!keys.ok() && of_keys_.IsDue(BootNow())) {
-      log::Error("the keys of gossip cannot be read again, the old ones stay error=\"{}\"",
+  void UpdateKeys(const Result<Keyring>& keys) {
+    if (!keys.ok() && keys_log_.Allow(BootNow())) {
+      log::Error("cannot reload the gossip keys; keeping the old ones error=\"{}\"",
                  keys.error().message);
     } else if (keys.ok() && *keys != keys_) {
       keys_ = *keys;
-      log::Info("gossip has other keys count={} key={}", keys_.size(), keys_.fingerprint());
+      log::Info("gossip keys reloaded count={} key={}", keys_.size(), keys_.fingerprint());
     }
   }
 
-  const Options options_;
+  const GossiperOptions options_;
   const std::vector<std::string> join_;
   const std::unique_ptr<UdpSocket> socket_;
-  std::atomic<bool> measures_{false};
+  std::atomic<bool> probe_requested_{false};
 
-  mutable std::mutex mutex_;  // of all that follows
-  gossip::Keys keys_;
-  std::uint64_t stored_;
-  gossip::Membership membership_;
+  mutable std::mutex mutex_;  // This protects the fields below.
+  Keyring keys_;
+  std::uint64_t stored_incarnation_;
+  Membership membership_;
   std::uint64_t sent_bytes_ = 0;
   std::uint64_t refused_ = 0;
-  std::uint64_t namesakes_ = 0;
-  Complaint of_strangers_;
-  Complaint of_file_;
-  Complaint of_silence_;
-  Complaint of_namesake_;
-  Complaint of_keys_;
+  std::uint64_t name_conflicts_ = 0;
+  LogLimiter refused_log_;
+  LogLimiter file_log_;
+  LogLimiter alone_log_;
+  LogLimiter name_conflict_log_;
+  LogLimiter keys_log_;
 
-  std::jthread chores_;
-  std::jthread thread_;
+  std::jthread maintenance_thread_;
+  std::jthread protocol_thread_;
 };
 
 std::string HostName() {
@@ -333,8 +337,8 @@ std::string HostName() {
   return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "localhost";
 }
 
-Result<std::unique_ptr<Gossiper>> Gossiper::Start(Options options) {
-  Result<gossip::Keys> keys = ReadKeys(options.key_file);
+Result<std::unique_ptr<Gossiper>> Gossiper::Start(GossiperOptions options) {
+  Result<Keyring> keys = ReadKeys(options.key_file);
   if (!keys.ok()) {
     return keys.error();
   }
@@ -343,18 +347,19 @@ Result<std::unique_ptr<Gossiper>> Gossiper::Start(Options options) {
     return join.error();
   }
   auto socket = UdpSocket::Bind(options.listen);
-  const Result<std::string> address = socket.ok() ? AddressOf(options, **socket) : socket.error();
+  const Result<std::string> address =
+      socket.ok() ? GetAdvertisedAddress(options, **socket) : socket.error();
   if (!address.ok()) {
     return address.error();
   }
-  options.card.address = *address;
-  if (options.card.name.empty()) {
-    options.card.name = HostName() + address->substr(address->rfind(':'));
+  options.info.address = *address;
+  if (options.info.name.empty()) {
+    options.info.name = HostName() + address->substr(address->rfind(':'));
   }
-  if (!gossip::IsValid(options.card)) {
-    return InvalidArgument("name",
-                           fmt::format("at most {} characters without blanks", gossip::kTextBytes),
-                           "name, region or address of this member cannot be told to others");
+  if (!IsValid(options.info)) {
+    return InvalidArgument(
+        "name", fmt::format("at most {} characters without blanks", gossip::kMaxTextBytes),
+        "the name, region or address of this member is not valid for gossip");
   }
   const std::uint64_t incarnation = ReadIncarnation(options.incarnation_file) + 1;
   if (!WriteIncarnation(options.incarnation_file, incarnation)) {
@@ -368,8 +373,8 @@ Result<std::unique_ptr<Gossiper>> Gossiper::Start(Options options) {
 Gossiper::Gossiper(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Gossiper::~Gossiper() = default;
 
-void Gossiper::MeasureWays() {
-  impl_->MeasureWays();
+void Gossiper::ProbeTrackedNodes() {
+  impl_->ProbeTrackedNodes();
 }
 
 void Gossiper::List(v1::ListMembersResponse& response) const {
@@ -380,4 +385,4 @@ std::string Gossiper::Metrics() const {
   return impl_->Metrics();
 }
 
-}  // namespace holdfast::gossiper
+}  // namespace holdfast::gossip

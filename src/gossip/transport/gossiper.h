@@ -1,6 +1,6 @@
-// A member of the gossip, for nodes and agents alike: gives gossip/protocol/membership.h a socket,
-// a clock, its keys and a file for its incarnation. One thread gossips; another one reads keys and
-// looks up names, which may take long.
+// Runs the gossip protocol in a node or an agent. It connects a Membership to a UDP socket, a
+// clock, the key file and the incarnation file. One thread runs the protocol. A second one reloads
+// the keys and resolves host names, which may block.
 #pragma once
 
 #include <functional>
@@ -15,40 +15,44 @@ namespace holdfast::v1 {
 class ListMembersResponse;
 }
 
-namespace holdfast::gossiper {
+namespace holdfast::gossip {
 
 inline constexpr int kDefaultPort = 7470;
 
-struct Options {
-  std::string listen;    // HOST:PORT, for UDP
-  std::string address;   // at which others reach that; empty: `listen`
-  std::string join;      // HOST:PORT,... of some members
-  std::string key_file;  // read again every second
+struct GossiperOptions {
+  std::string listen;  // The UDP socket binds to this HOST:PORT.
+  // Others reach the socket at this address. It defaults to `listen`.
+  std::string address;
+  std::string join;      // This is a comma-separated list of the seeds' HOST:PORT.
+  std::string key_file;  // This file is reloaded every second.
   std::string incarnation_file;
-  gossip::Card card;  // its address is filled in
-  // Both are asked now and then on the thread that gossips, and may be empty. Of a node its own
-  // cluster, of an agent the one that it needs ways to.
+  MemberInfo info;  // Start fills in the address, and the name if it is empty.
+  // Both callbacks are optional, and run periodically on the protocol thread. `cluster` returns a
+  // node's own cluster, or the cluster that an agent needs to reach. `on_node_addresses` gives an
+  // agent the addresses of that cluster's nodes.
   std::function<std::string()> cluster;
-  std::function<void(const gossip::Ways&)> on_ways;
+  std::function<void(const NodeAddresses&)> on_node_addresses;
 };
 
-// The name of this machine.
+// Returns the host name of this machine, or "localhost" if that fails.
 std::string HostName();
 
-// Thread-safe.
+// All methods are thread-safe.
 class Gossiper {
  public:
-  // kInvalidArgument names the option, without what a program puts in front of it.
-  static Result<std::unique_ptr<Gossiper>> Start(Options options);
-  // Says goodbye.
+  // Starts both threads. A kInvalidArgument error names the field of Options, without the prefix
+  // that the program's flag or setting has.
+  static Result<std::unique_ptr<Gossiper>> Start(GossiperOptions options);
+  // Tells the other members that this one leaves.
   ~Gossiper();
   Gossiper(const Gossiper&) = delete;
   Gossiper& operator=(const Gossiper&) = delete;
 
-  // Soon; it does not block, and calls nothing.
-  void MeasureWays();
+  // Schedules a ping of the tracked cluster's nodes. It does not block, and runs no callback.
+  void ProbeTrackedNodes();
+  // Fills the response with all known members.
   void List(v1::ListMembersResponse& response) const;
-  // In the text format of Prometheus.
+  // Returns the metrics in the Prometheus text format.
   std::string Metrics() const;
 
  private:
@@ -57,4 +61,4 @@ class Gossiper {
   const std::unique_ptr<Impl> impl_;
 };
 
-}  // namespace holdfast::gossiper
+}  // namespace holdfast::gossip

@@ -1,3 +1,4 @@
+// Implements the gossip socket on the POSIX socket API.
 #include "gossip/transport/udp.h"
 
 #include <algorithm>
@@ -7,17 +8,16 @@
 
 #include <netdb.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "common/base/errors.h"
 #include "common/net/listen.h"
 
-namespace holdfast::gossiper {
+namespace holdfast::gossip {
 namespace {
 
 using Addresses = std::unique_ptr<addrinfo, decltype(&freeaddrinfo)>;
 
-// Null: there are none.
+// Returns null if the address is malformed or does not resolve.
 Addresses LookUp(const std::string& address, int family, int flags) {
   addrinfo* found = nullptr;
   if (net::HasPort(address)) {
@@ -35,7 +35,7 @@ Addresses LookUp(const std::string& address, int family, int flags) {
   return {found, freeaddrinfo};
 }
 
-std::string TextOf(const sockaddr* address, socklen_t size) {
+std::string FormatAddress(const sockaddr* address, socklen_t size) {
   std::array<char, NI_MAXHOST> host{};
   std::array<char, NI_MAXSERV> port{};
   getnameinfo(address, size, host.data(), host.size(), port.data(), port.size(),
@@ -49,56 +49,51 @@ std::string TextOf(const sockaddr* address, socklen_t size) {
 std::vector<std::string> Resolve(const std::string& address) {
   std::vector<std::string> all;
   const Addresses found = LookUp(address, AF_UNSPEC, 0);
-  for (const addrinfo* one = found.get(); one != nullptr; one = one->ai_next) {
-    all.push_back(TextOf(one->ai_addr, one->ai_addrlen));
+  for (const addrinfo* entry = found.get(); entry != nullptr; entry = entry->ai_next) {
+    all.push_back(FormatAddress(entry->ai_addr, entry->ai_addrlen));
   }
-  std::sort(all.begin(), all.end());  // IPv4 first
+  std::sort(all.begin(), all.end());  // This puts IPv4 addresses first.
   return all;
 }
 
 Result<std::unique_ptr<UdpSocket>> UdpSocket::Bind(const std::string& address) {
-  const auto cannot = [&](const std::string& why) {
-    return UnavailableError("cannot gossip on " + address + ": " + why);
+  const auto bind_error = [&](const std::string& reason) {
+    return UnavailableError("cannot gossip on " + address + ": " + reason);
   };
   const std::vector<std::string> resolved = Resolve(address);
   const Addresses local = LookUp(resolved.empty() ? "" : resolved.front(), AF_UNSPEC, 0);
   if (local == nullptr) {
-    return cannot("it takes HOST:PORT, with a host that is known");
+    return bind_error("it takes HOST:PORT, with a host that is known");
   }
-  std::unique_ptr<UdpSocket> made(new UdpSocket(
+  std::unique_ptr<UdpSocket> udp(new UdpSocket(
       socket(local->ai_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), local->ai_family));
   sockaddr_storage bound{};
   socklen_t size = sizeof bound;
-  if (made->descriptor_ < 0 || bind(made->descriptor_, local->ai_addr, local->ai_addrlen) != 0 ||
-      getsockname(made->descriptor_, reinterpret_cast<sockaddr*>(&bound), &size) != 0) {
-    return cannot(std::generic_category().message(errno));
+  if (udp->descriptor() < 0 || bind(udp->descriptor(), local->ai_addr, local->ai_addrlen) != 0 ||
+      getsockname(udp->descriptor(), reinterpret_cast<sockaddr*>(&bound), &size) != 0) {
+    return bind_error(std::generic_category().message(errno));
   }
-  made->address_ = TextOf(reinterpret_cast<sockaddr*>(&bound), size);
-  return made;
-}
-
-UdpSocket::~UdpSocket() {
-  if (descriptor_ >= 0) {
-    close(descriptor_);
-  }
+  udp->address_ = FormatAddress(reinterpret_cast<sockaddr*>(&bound), size);
+  return udp;
 }
 
 void UdpSocket::Send(const std::string& address, std::string_view bytes) const {
   if (const Addresses to = LookUp(address, family_, AI_NUMERICHOST | AI_V4MAPPED)) {
-    sendto(descriptor_, bytes.data(), bytes.size(), 0, to->ai_addr, to->ai_addrlen);
+    sendto(descriptor(), bytes.data(), bytes.size(), 0, to->ai_addr, to->ai_addrlen);
   }
 }
 
 std::optional<UdpSocket::Datagram> UdpSocket::Receive() const {
-  std::array<char, 2048> bytes{};  // a longer one is cut, and its signature wrong
+  // A longer datagram is truncated, and then fails the signature check.
+  std::array<char, 2048> bytes{};
   sockaddr_storage from{};
   auto* address = reinterpret_cast<sockaddr*>(&from);
   socklen_t size = sizeof from;
-  const ssize_t got = recvfrom(descriptor_, bytes.data(), bytes.size(), 0, address, &size);
-  if (got < 0) {
+  const ssize_t received = recvfrom(descriptor(), bytes.data(), bytes.size(), 0, address, &size);
+  if (received < 0) {
     return std::nullopt;
   }
-  return Datagram{TextOf(address, size), {bytes.data(), static_cast<std::size_t>(got)}};
+  return Datagram{FormatAddress(address, size), {bytes.data(), static_cast<std::size_t>(received)}};
 }
 
-}  // namespace holdfast::gossiper
+}  // namespace holdfast::gossip

@@ -1,4 +1,4 @@
-// The socket of gossip.
+// A non-blocking UDP socket for gossip, and host name resolution.
 #pragma once
 
 #include <memory>
@@ -7,11 +7,12 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/file_descriptor.h"
 #include "holdfast/result.h"
 
-namespace holdfast::gossiper {
+namespace holdfast::gossip {
 
-// All addresses of HOST:PORT, as IP:PORT. May take as long as the name service does.
+// Resolves HOST:PORT to all of its IP:PORT addresses, or to none on failure. It may block on DNS.
 std::vector<std::string> Resolve(const std::string& address);
 
 class UdpSocket {
@@ -21,26 +22,26 @@ class UdpSocket {
     std::string bytes;
   };
 
-  // HOST:PORT; port 0 takes a free one. kUnavailable says why not.
+  // Binds to HOST:PORT. Port 0 selects a free port. Returns kUnavailable with the reason on
+  // failure.
   static Result<std::unique_ptr<UdpSocket>> Bind(const std::string& address);
-  ~UdpSocket();
-  UdpSocket(const UdpSocket&) = delete;
-  UdpSocket& operator=(const UdpSocket&) = delete;
 
-  int descriptor() const { return descriptor_; }
-  // IP:PORT with the port that it has.
+  int descriptor() const { return descriptor_.get(); }
+  // Returns the bound IP:PORT.
   const std::string& address() const { return address_; }
 
-  // Neither blocks. What cannot be sent is lost, as it may be on the way. `address`: IP:PORT.
+  // Sends a datagram to IP:PORT without blocking. Errors are ignored, because UDP may lose it
+  // anyway.
   void Send(const std::string& address, std::string_view bytes) const;
+  // Returns the next datagram, or nullopt if none is waiting.
   std::optional<Datagram> Receive() const;
 
  private:
   UdpSocket(int descriptor, int family) : descriptor_(descriptor), family_(family) {}
 
-  const int descriptor_;
+  const FileDescriptor descriptor_;
   const int family_;
   std::string address_;
 };
 
-}  // namespace holdfast::gossiper
+}  // namespace holdfast::gossip

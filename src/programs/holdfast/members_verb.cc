@@ -1,4 +1,4 @@
-// `holdfast members`: who is known by gossip.
+// The `holdfast members` command, which lists the members that a node or an agent knows by gossip.
 #include <cmath>
 #include <string>
 #include <utility>
@@ -7,12 +7,13 @@
 #include <fmt/format.h>
 
 #include "client/connect/service.h"
+#include "common/base/errors.h"
 #include "programs/holdfast/verbs.h"
 
 namespace holdfast::cli {
 namespace {
 
-Object RowOf(const client::Member& member, Format format) {
+Object MakeRow(const client::Member& member, Format format) {
   const double micros = std::round(
       std::chrono::duration<double, std::micro>(member.round_trip.value_or(Duration{})).count());
   Object row{{"name", member.name},
@@ -38,15 +39,12 @@ int ShowMembers(const Invocation& invocation, client::Client& client) {
     return Fail(invocation, members.error());
   }
   if (members->self.empty()) {
-    return Fail(invocation, {ErrorCode::kUnsupported,
-                             "the one that was asked does not gossip: a node needs gossip.listen, "
-                             "an agent --gossip",
-                             {},
-                             {}});
+    return Fail(invocation, UnsupportedError("the endpoint does not gossip: a node needs "
+                                             "gossip.listen, and an agent needs --gossip"));
   }
   std::vector<Object> rows;
   for (const client::Member& member : members->members) {
-    rows.push_back(RowOf(member, invocation.format));
+    rows.push_back(MakeRow(member, invocation.format));
   }
   Print(invocation.format, {{"seen_by", members->self}, {"members", std::move(rows)}});
   return kDone;
@@ -56,8 +54,8 @@ int ShowMembers(const Invocation& invocation, client::Client& client) {
 
 void AddMembersVerb(CommandLine& line) {
   line.OnService("members", "Service",
-                 "Nodes and agents as the one that is asked knows them by gossip, and its own way "
-                 "to each. Nothing that is shown here decides who owns what.")
+                 "List the nodes and agents that the endpoint knows by gossip, with the state of "
+                 "its direct link (way) to each. Gossip never decides who owns a lock.")
       .Example("holdfast members")
       .Exits({})
       .Run([](const Invocation& invocation) {

@@ -1,4 +1,4 @@
-// The verb of gossip, as convert.h has those of locks.
+// The server-side part of the ListMembers method of the API.
 #pragma once
 
 #include "service/api/convert.h"
@@ -9,6 +9,7 @@ class ListMembersRequest;
 
 namespace holdfast::api {
 
+// Fills the response with the members that this server knows. It stays empty if gossip is off.
 void Complete(const Surroundings& server, const Caller& caller,
               const v1::ListMembersRequest& request, v1::ListMembersResponse& response);
 

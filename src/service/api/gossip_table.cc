@@ -1,3 +1,4 @@
+// Registers the ListMembers method in the API table.
 #include "holdfast/v1/gossip.pb.h"
 #include "service/api/any_verb.h"
 #include "service/api/gossip.h"
@@ -10,7 +11,8 @@ Result<EngineRequest> ReadMembers(v1::ListMembersRequest& /*request*/,
   return EngineRequest(core::Query(core::GetCounts{}));
 }
 
-// The members are of most interest when the log is out of reach.
+// Errors from the engine are ignored, except for failed authentication, because the member list is
+// most useful when the log is unavailable.
 Status WriteMembers(const v1::ListMembersRequest& /*request*/, engine::Reply& reply,
                     v1::ListMembersResponse& /*response*/) {
   const Error* error = std::get_if<Error>(&reply.answer);

@@ -1,3 +1,4 @@
+// Injects faults into the gossip simulation, checks its invariants, and takes its measurements.
 #include "tools/sim/gossip_run.h"
 
 #include <algorithm>
@@ -13,231 +14,243 @@
 namespace holdfast::sim {
 namespace {
 
-constexpr Duration kLookEach = Millis(50);
-constexpr Duration kWithinAMinute = Seconds(60);
-constexpr Duration kStallAtMost = Seconds(2);
+constexpr Duration kConvergenceCheckInterval = Millis(50);
+constexpr Duration kConvergenceTimeout = Seconds(60);
+constexpr Duration kMaxMemberStall = Seconds(2);
 
-std::optional<Duration> UntilAllAgree(Company& company, Duration at_most = kWithinAMinute) {
-  for (Duration passed{}; passed <= at_most; passed += kLookEach) {
-    if (company.Agrees()) {
-      return passed;
+std::optional<Duration> RunUntilConverged(GossipSimulation& simulation,
+                                          Duration timeout = kConvergenceTimeout) {
+  for (Duration elapsed{}; elapsed <= timeout; elapsed += kConvergenceCheckInterval) {
+    if (simulation.HasConverged()) {
+      return elapsed;
     }
-    company.scheduler().RunFor(kLookEach);
+    simulation.scheduler().RunFor(kConvergenceCheckInterval);
   }
   return std::nullopt;
 }
 
-std::uint64_t SumOf(Company& company, std::uint64_t gossip::Tally::*count) {
+std::uint64_t SumOf(GossipSimulation& simulation, std::uint64_t gossip::Stats::*count) {
   std::uint64_t sum = 0;
-  for (std::size_t member = 0; member < company.size(); ++member) {
-    sum += company.IsUp(member) ? company.At(member).Count().*count : 0;
+  for (std::size_t member = 0; member < simulation.size(); ++member) {
+    sum += simulation.IsUp(member) ? simulation.At(member).GetStats().*count : 0;
   }
   return sum;
 }
 
-class GossipLife {
+class GossipRun {
  public:
-  GossipLife(const RunOptions& options, RunResult& result)
+  GossipRun(const RunOptions& options, RunResult& result)
       : result_(result),
         dice_(Dice(options.seed).Split(7)),
-        company_(dice_.Next(), 4 + dice_.Below(9)),
-        cuts_(dice_.OneIn(3)),
-        was_down_(company_.size()) {
-    company_.network.lost = static_cast<int>(dice_.Below(50));
-    company_.network.replayed = dice_.OneIn(2) ? 20 : 0;
-    company_.network.regions = 1 + dice_.Below(3);
-    company_.on_change = std::bind_front(&GossipLife::OnChange, this);
+        simulation_(dice_.Next(), 4 + dice_.Below(9)),
+        has_partitions_(dice_.OneIn(3)),
+        was_down_(simulation_.size()) {
+    simulation_.network.lost = static_cast<int>(dice_.Below(50));
+    simulation_.network.replayed = dice_.OneIn(2) ? 20 : 0;
+    simulation_.network.regions = 1 + dice_.Below(3);
+    simulation_.on_change = std::bind_front(&GossipRun::OnChange, this);
   }
 
   void Run() {
     constexpr std::size_t kSteps = 40;
-    const std::string old_key(gossip::Keys::kShortest, 'o');
-    const std::string new_key(gossip::Keys::kShortest, 'n');
+    const std::string old_key(gossip::Keyring::kMinKeyLength, 'o');
+    const std::string new_key(gossip::Keyring::kMinKeyLength, 'n');
     const std::vector<std::string> key_files{old_key, old_key + "\n" + new_key,
                                              new_key + "\n" + old_key, new_key};
-    for (std::size_t member = 0; member < company_.size(); ++member) {
-      company_.SetKeys(member, old_key);
+    for (std::size_t member = 0; member < simulation_.size(); ++member) {
+      simulation_.SetKeys(member, old_key);
       Start(member);
     }
     for (std::size_t step = 0; step < kSteps; ++step) {
-      // One member after the other, and each of the three changes when all have the one before.
-      for (std::size_t member = 0; member < company_.size(); ++member) {
+      // The key rotation has three phases. Members enter a phase one by one, and the next phase
+      // starts when all have done so.
+      for (std::size_t member = 0; member < simulation_.size(); ++member) {
         if (member % 10 == step % 10) {
-          company_.SetKeys(member, key_files[step / 10]);
+          simulation_.SetKeys(member, key_files[step / 10]);
         }
       }
-      Strike(dice_.Below(company_.size()));
-      company_.scheduler().RunFor(Seconds(1));
+      InjectFault(dice_.Below(simulation_.size()));
+      simulation_.scheduler().RunFor(Seconds(1));
     }
     ++result_.counts["key changed"];
-    company_.network.is_cut = {};
-    company_.network.lost = 0;
-    company_.network.replayed = 0;
-    company_.scheduler().RunFor(Seconds(10));
-    if (!UntilAllAgree(company_, 3 * kWithinAMinute).has_value()) {
-      Violated("liveness: members do not agree on who is there");
+    simulation_.network.is_partitioned = {};
+    simulation_.network.lost = 0;
+    simulation_.network.replayed = 0;
+    simulation_.scheduler().RunFor(Seconds(10));
+    if (!RunUntilConverged(simulation_, 3 * kConvergenceTimeout).has_value()) {
+      ReportViolation("liveness: members do not agree on who is there");
     }
-    result_.counts["suspicion refuted"] += SumOf(company_, &gossip::Tally::refuted_own);
-    result_.trace ^= company_.scheduler().trace();
-    result_.events += company_.scheduler().events();
+    result_.counts["suspicion refuted"] += SumOf(simulation_, &gossip::Stats::refuted_self);
+    result_.trace ^= simulation_.scheduler().trace();
+    result_.events += simulation_.scheduler().events();
   }
 
  private:
   void Start(std::size_t member) {
-    std::erase_if(believed_, [&](const auto& one) { return one.first.first == member; });
-    company_.Start(member);
+    std::erase_if(believed_, [&](const auto& entry) { return entry.first.first == member; });
+    simulation_.Start(member);
   }
 
-  // The first seed stays: members that are all new and find no seed cannot find each other.
-  void Strike(std::size_t member) {
-    if (!company_.IsUp(member)) {
+  // The first seed is never killed, because freshly started members cannot find each other without
+  // a seed.
+  void InjectFault(std::size_t member) {
+    if (!simulation_.IsUp(member)) {
       if (dice_.OneIn(2)) {
-        company_.LoseFile(member);
+        simulation_.DeleteIncarnationFile(member);
       }
       Start(member);
     } else if (member != 0 && dice_.OneIn(5)) {
-      company_.Kill(member);
+      simulation_.Kill(member);
       was_down_[member] = true;
-    } else if (cuts_ && dice_.OneIn(5)) {
+    } else if (has_partitions_ && dice_.OneIn(5)) {
       const bool both_ways = dice_.OneIn(2);
-      company_.network.is_cut = [member, both_ways](std::size_t from, std::size_t to) {
+      simulation_.network.is_partitioned = [member, both_ways](std::size_t from, std::size_t to) {
         return (from < member && to >= member) || (both_ways && from >= member && to < member);
       };
-    } else if (dice_.OneIn(2) && company_.scheduler().now() >= may_stall_at_) {
-      company_.Stall(member, dice_.UpTo(kStallAtMost));
-      may_stall_at_ = company_.scheduler().now() + 2 * kStallAtMost;
+    } else if (dice_.OneIn(2) && simulation_.scheduler().now() >= may_stall_at_) {
+      simulation_.Stall(member, dice_.UpTo(kMaxMemberStall));
+      may_stall_at_ = simulation_.scheduler().now() + 2 * kMaxMemberStall;
     }
   }
 
-  void OnChange(std::size_t member, const gossip::Rumour& word) {
-    const std::size_t other = Company::NumberOf(word.card.name);
+  void OnChange(std::size_t member, const gossip::Update& update) {
+    const std::size_t other = GossipSimulation::IndexOf(update.info.name);
     std::uint64_t& believed = believed_[{member, other}];
-    if (word.incarnation < believed) {
-      Violated(fmt::format("incarnations: {} believes {} of {} after {}", Company::NameOf(member),
-                           word.incarnation, word.card.name, believed));
+    if (update.incarnation < believed) {
+      ReportViolation(fmt::format("incarnations: {} believes {} of {} after {}",
+                                  GossipSimulation::NameOf(member), update.incarnation,
+                                  update.info.name, believed));
     }
-    believed = word.incarnation;
-    if (word.state == gossip::State::kDead) {
+    believed = update.incarnation;
+    if (update.state == gossip::State::kDead) {
       ++result_.counts["member found dead"];
-      if (!cuts_ && !was_down_[other]) {
-        Violated(fmt::format("false death: {} has {} for dead", Company::NameOf(member),
-                             word.card.name));
+      if (!has_partitions_ && !was_down_[other]) {
+        ReportViolation(fmt::format("false death: {} has {} for dead",
+                                    GossipSimulation::NameOf(member), update.info.name));
       }
     }
   }
 
-  void Violated(const std::string& rule) {
+  void ReportViolation(const std::string& rule) {
     result_.violation = result_.violation.empty() ? rule : result_.violation;
   }
 
   RunResult& result_;
   Dice dice_;
-  Company company_;
-  const bool cuts_;
+  GossipSimulation simulation_;
+  const bool has_partitions_;
   std::vector<bool> was_down_;
   BootTime may_stall_at_{};
   std::map<std::pair<std::size_t, std::size_t>, std::uint64_t> believed_;
 };
 
-// For each member and second: the mean, and the most.
-std::pair<std::uint64_t, std::uint64_t> BytesOver(Company& company, Duration time) {
+// Returns the mean and the maximum of the bytes that a member sends per second.
+std::pair<std::uint64_t, std::uint64_t> MeasureTraffic(GossipSimulation& simulation,
+                                                       Duration time) {
   std::vector<std::uint64_t> before;
-  for (std::size_t member = 0; member < company.size(); ++member) {
-    before.push_back(company.bytes_sent(member));
+  for (std::size_t member = 0; member < simulation.size(); ++member) {
+    before.push_back(simulation.bytes_sent(member));
   }
-  company.scheduler().RunFor(time);
+  simulation.scheduler().RunFor(time);
   std::uint64_t sum = 0;
-  std::uint64_t most = 0;
-  for (std::size_t member = 0; member < company.size(); ++member) {
-    sum += company.bytes_sent(member) - before[member];
-    most = std::max(most, company.bytes_sent(member) - before[member]);
+  std::uint64_t max = 0;
+  for (std::size_t member = 0; member < simulation.size(); ++member) {
+    sum += simulation.bytes_sent(member) - before[member];
+    max = std::max(max, simulation.bytes_sent(member) - before[member]);
   }
   const auto seconds = static_cast<std::uint64_t>(time / Seconds(1));
-  return {sum / company.size() / seconds, most / seconds};
+  return {sum / simulation.size() / seconds, max / seconds};
 }
 
-void StartSoon(Company& company, std::size_t member) {
-  company.scheduler().In(company.dice().UpTo(Seconds(2)),
-                         [&company, member] { company.Start(member); });
+void StartSoon(GossipSimulation& simulation, std::size_t member) {
+  simulation.scheduler().In(simulation.dice().UpTo(Seconds(2)),
+                            [&simulation, member] { simulation.Start(member); });
 }
 
-void Overload(Company& company, std::size_t member, BootTime until) {
-  if (company.scheduler().now() < until) {
-    const Duration stall = company.dice().UpTo(kStallAtMost);
-    company.Stall(member, stall);
-    company.scheduler().In(stall + company.dice().UpTo(kStallAtMost),
-                           [&company, member, until] { Overload(company, member, until); });
+void Overload(GossipSimulation& simulation, std::size_t member, BootTime until) {
+  if (simulation.scheduler().now() < until) {
+    const Duration stall = simulation.dice().UpTo(kMaxMemberStall);
+    simulation.Stall(member, stall);
+    simulation.scheduler().In(
+        stall + simulation.dice().UpTo(kMaxMemberStall),
+        [&simulation, member, until] { Overload(simulation, member, until); });
   }
 }
 
-void MeasureTrouble(Company& company, Duration time, GossipFigures& figures) {
+void MeasureUnderStress(GossipSimulation& simulation, Duration time,
+                        GossipMeasurements& measurements) {
   constexpr std::size_t kEveryNth = 20;
-  company.network.lost = 50;
-  for (std::size_t member = kEveryNth - 1; member + 1 < company.size(); member += kEveryNth) {
-    Overload(company, member, company.scheduler().now() + time);
+  simulation.network.lost = 50;
+  for (std::size_t member = kEveryNth - 1; member + 1 < simulation.size(); member += kEveryNth) {
+    Overload(simulation, member, simulation.scheduler().now() + time);
   }
-  company.on_change = [&](std::size_t /*member*/, const gossip::Rumour& word) {
-    const bool is_up = company.IsUp(Company::NumberOf(word.card.name));
-    figures.false_deaths += is_up && word.state == gossip::State::kDead ? 1 : 0;
+  simulation.on_change = [&](std::size_t /*member*/, const gossip::Update& update) {
+    const bool is_up = simulation.IsUp(GossipSimulation::IndexOf(update.info.name));
+    measurements.false_deaths += is_up && update.state == gossip::State::kDead ? 1 : 0;
   };
-  figures.troubled_bytes = BytesOver(company, time).first;
-  company.scheduler().RunFor(gossip::Membership::kSuspectMin + kStallAtMost);
-  figures.false_suspicions = SumOf(company, &gossip::Tally::refuted_own);
-  company.on_change = {};
-  company.network.lost = 0;
+  measurements.stressed_bytes = MeasureTraffic(simulation, time).first;
+  simulation.scheduler().RunFor(gossip::Membership::kMinSuspicionTimeout + kMaxMemberStall);
+  measurements.false_suspicions = SumOf(simulation, &gossip::Stats::refuted_self);
+  simulation.on_change = {};
+  simulation.network.lost = 0;
 }
 
-// The witnesses have seen the others die, under no lower incarnations than these will begin with.
-std::optional<Duration> MeasureMassRestart(Company& company) {
+// The survivors see the others die with incarnations at least as high as those that they restart
+// with.
+std::optional<Duration> MeasureMassRestart(GossipSimulation& simulation) {
   constexpr std::size_t kEveryNth = 10;
   std::vector<std::size_t> restarted;
-  for (std::size_t member = 0; member < company.size(); ++member) {
-    if (member % kEveryNth != kEveryNth - 1 && company.IsUp(member)) {
-      company.Kill(member);
-      company.LoseFile(member);
+  for (std::size_t member = 0; member < simulation.size(); ++member) {
+    if (member % kEveryNth != kEveryNth - 1 && simulation.IsUp(member)) {
+      simulation.Kill(member);
+      simulation.DeleteIncarnationFile(member);
       restarted.push_back(member);
     }
   }
-  company.scheduler().RunFor(kWithinAMinute);
+  simulation.scheduler().RunFor(kConvergenceTimeout);
   for (const std::size_t member : restarted) {
-    StartSoon(company, member);
+    StartSoon(simulation, member);
   }
-  company.scheduler().RunFor(Seconds(2));
-  const std::optional<Duration> rest = UntilAllAgree(company);
+  simulation.scheduler().RunFor(Seconds(2));
+  const std::optional<Duration> rest = RunUntilConverged(simulation);
   return rest.has_value() ? std::optional(*rest + Seconds(2)) : std::nullopt;
 }
 
 }  // namespace
 
-void AddGossipLife(const RunOptions& options, RunResult& result) {
-  GossipLife(options, result).Run();
+void AddGossipRun(const RunOptions& options, RunResult& result) {
+  GossipRun(options, result).Run();
 }
 
-bool GossipFigures::AreReached() const {
-  return new_member.value_or(kWithinAMinute) <= Seconds(5) &&
-         dead_member.value_or(kWithinAMinute) <= Seconds(10) && false_deaths == 0 &&
-         mass_restart.value_or(kWithinAMinute) <= Seconds(30);
+bool GossipMeasurements::MeetsTargets() const {
+  return new_member.value_or(kConvergenceTimeout) <= Seconds(5) &&
+         dead_member.value_or(kConvergenceTimeout) <= Seconds(10) && false_deaths == 0 &&
+         mass_restart.value_or(kConvergenceTimeout) <= Seconds(30);
 }
 
-GossipFigures MeasureGossip(std::uint64_t seed, std::size_t members, Duration troubled_for) {
-  Company company(seed, members + 1);
-  company.network.regions = 3;
+GossipMeasurements MeasureGossip(std::uint64_t seed, std::size_t members,
+                                 Duration stress_duration) {
+  GossipSimulation simulation(seed, members + 1);
+  simulation.network.regions = 3;
   for (std::size_t member = 0; member < members; ++member) {
-    StartSoon(company, member);
+    StartSoon(simulation, member);
   }
-  company.scheduler().RunFor(Seconds(2));
-  UntilAllAgree(company);
-  company.scheduler().RunFor(Seconds(20));  // until the news of that are told
-  GossipFigures figures;
-  std::tie(figures.quiet_bytes, figures.quiet_bytes_max) = BytesOver(company, Seconds(10));
-  company.Start(members);
-  figures.new_member = UntilAllAgree(company);
-  company.scheduler().RunFor(Seconds(5));
-  company.Kill(Company::kSeeds + company.dice().Below(members - Company::kSeeds));
-  figures.dead_member = UntilAllAgree(company);
-  MeasureTrouble(company, troubled_for, figures);
-  figures.mass_restart = MeasureMassRestart(company);
-  return figures;
+  simulation.scheduler().RunFor(Seconds(2));
+  RunUntilConverged(simulation);
+  // This lets the broadcasts about the joins finish.
+  simulation.scheduler().RunFor(Seconds(20));
+  GossipMeasurements measurements;
+  std::tie(measurements.quiet_bytes, measurements.quiet_bytes_max) =
+      MeasureTraffic(simulation, Seconds(10));
+  simulation.Start(members);
+  measurements.new_member = RunUntilConverged(simulation);
+  simulation.scheduler().RunFor(Seconds(5));
+  simulation.Kill(GossipSimulation::kSeeds +
+                  simulation.dice().Below(members - GossipSimulation::kSeeds));
+  measurements.dead_member = RunUntilConverged(simulation);
+  MeasureUnderStress(simulation, stress_duration, measurements);
+  measurements.mass_restart = MeasureMassRestart(simulation);
+  return measurements;
 }
 
 }  // namespace holdfast::sim

@@ -1,4 +1,5 @@
-// Simulated gossip: a small company under faults from a seed, and the figures of a large one.
+// Two uses of the gossip simulation: a run that checks a small group under random faults, and a
+// measurement of convergence times and traffic in a large group.
 #pragma once
 
 #include <cstddef>
@@ -10,29 +11,34 @@
 
 namespace holdfast::sim {
 
-// Members die, come back with and without their files, stall and are cut apart, while the key is
-// changed. No belief may go back to an older incarnation, nobody may be dead who was within reach,
-// and in the end all must agree. Adds what happened to `result`.
-void AddGossipLife(const RunOptions& options, RunResult& result);
+// Runs a small group whose members crash, restart with or without their incarnation files, stall
+// and get partitioned, while the key is rotated. It checks that no member goes back to an older
+// incarnation of another, that no reachable member is declared dead, and that all converge in the
+// end. Adds the counts, the trace and any violation to `result`.
+void AddGossipRun(const RunOptions& options, RunResult& result);
 
-// In three regions that are 150 ms apart and back. Times are until every member knows; nothing:
-// that did not happen within a minute.
-struct GossipFigures {
-  // Bytes that a member sends in a second while nothing changes: the mean, and the most of any.
+// Measurements in three regions with a round trip of 150 ms between them. Each duration is the time
+// until every member knows of the change, or nullopt if that took more than a minute.
+struct GossipMeasurements {
+  // These are the mean and the maximum of the bytes that a member sends per second while nothing
+  // changes.
   std::uint64_t quiet_bytes = 0;
   std::uint64_t quiet_bytes_max = 0;
   std::optional<Duration> new_member;
   std::optional<Duration> dead_member;
-  // With 5 % of the datagrams lost, and each twentieth machine stalled half of the time, for up to
-  // 2 s on end.
+  // These are measured under stress: 5 % of the datagrams are lost, and every twentieth machine is
+  // stalled half of the time, for up to 2 s at once.
   std::uint64_t false_suspicions = 0;
   std::uint64_t false_deaths = 0;
-  std::uint64_t troubled_bytes = 0;
-  // All start anew within two seconds without their files, but for a tenth that has them for dead.
+  std::uint64_t stressed_bytes = 0;
+  // Nine in ten members restart within two seconds without their incarnation files, after the rest
+  // have declared them dead.
   std::optional<Duration> mass_restart;
 
-  bool AreReached() const;
+  // Returns whether the convergence times are within their targets and no member was wrongly
+  // declared dead.
+  bool MeetsTargets() const;
 };
-GossipFigures MeasureGossip(std::uint64_t seed, std::size_t members, Duration troubled_for);
+GossipMeasurements MeasureGossip(std::uint64_t seed, std::size_t members, Duration stress_duration);
 
 }  // namespace holdfast::sim

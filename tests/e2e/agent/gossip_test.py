@@ -75,7 +75,7 @@ class Members(Case):
         self.write("other", secrets.token_urlsafe(32))
         stranger = self.member(self.service.address, "stranger", "other")
         harness.wait_until(lambda: "a key that this member does not have" in self.service.logged(), self.service.logged)
-        harness.wait_until(lambda: "or have another key" in stranger.logged(), stranger.logged)
+        harness.wait_until(lambda: "or use a key other than" in stranger.logged(), stranger.logged)
         self.assertEqual(list(self.members(stranger)), ["stranger"])
         self.assertNotIn("stranger", self.members(self.service))
         stranger.json("acquire", "x")  # the configured endpoint works all the same
@@ -85,9 +85,9 @@ class Members(Case):
         for step, keys in enumerate(([self.key, new], [new, self.key], [new]), 1):
             self.write("key", "\r\n".join(keys))
             for member in (self.service, self.a, self.b):
-                harness.wait_until(lambda: member.logged().count("has other keys") == step, member.logged)
+                harness.wait_until(lambda: member.logged().count("keys reloaded") == step, member.logged)
         self.write("key", "short")
-        harness.wait_until(lambda: "the old ones stay" in self.a.logged(), self.a.logged)
+        harness.wait_until(lambda: "keeping the old ones" in self.a.logged(), self.a.logged)
         self.write("new", new)
         self.member(self.service.address, "c", "new")
         self.wait_state(self.a, "c", "ALIVE")
