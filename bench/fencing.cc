@@ -1,7 +1,8 @@
-// What Redis locks, Redlock's tokens and guards cost, each beside the same without Holdfast in the
-// same run. Starts its servers on loopback, with their data below the working directory.
+// Measures the cost of Redis locks, of Redlock's tokens and of the guards, each against a baseline
+// without Holdfast in the same run. It starts its own servers on loopback, with their data below
+// the working directory.
 //
-//   fencing [locks] [redlock] [http] [postgres]      all of them take three minutes
+// Usage: fencing [locks] [redlock] [http] [postgres]. All four together take three minutes.
 #include <filesystem>
 #include <fstream>
 #include <random>
@@ -22,9 +23,9 @@
 namespace holdfast::bench {
 namespace {
 
-void Expect(bool is, const std::string& otherwise) {
-  if (!is) {
-    throw std::runtime_error(otherwise);
+void Expect(bool condition, const std::string& message) {
+  if (!condition) {
+    throw std::runtime_error(message);
   }
 }
 void Must(const Status& status) {
@@ -35,19 +36,20 @@ T Must(Result<T> result) {
   Must(result.ok() ? Status() : result.error());
   return std::move(*result);
 }
-LoadResult Clean(Result<LoadResult> result) {
+LoadResult RequireNoErrors(Result<LoadResult> result) {
   Expect(!result.ok() || Total(result->errors) + Total(result->refusals) == 0,
          "a load was refused");
   return Must(std::move(result));
 }
 
-// Medians of one client. What is compared takes turns, since the speed of a machine drifts.
-class Watch {
+// Records the median times of named actions. Callers alternate the actions that they compare,
+// because the speed of a machine drifts.
+class Stopwatch {
  public:
-  template <typename Act>
-  void Time(const std::string& name, const Act& act) {
+  template <typename Action>
+  void Time(const std::string& name, const Action& action) {
     const LoadTime from = LoadClock::now();
-    act();
+    action();
     times_[name].Record(LoadClock::now() - from);
   }
   double operator[](const std::string& name) { return ToMillisExact(times_[name].Quantile(0.5)); }
@@ -56,20 +58,20 @@ class Watch {
   std::map<std::string, Histogram> times_;
 };
 
-struct Service {
-  const char* shape = "";
+struct Deployment {
+  const char* mode = "";
   int resp = 0;
   std::unique_ptr<client::Client> client;
 };
 
-void ForBothShapes(const PeersBenchOptions& options,
-                   const std::function<void(const Service&)>& measure) {
-  const auto at = [&](const char* shape, const std::string& endpoint, int resp) {
-    client::ClientOptions where;
-    where.endpoints = {endpoint};
-    const Service service{shape, resp, Must(client::Client::Create(where))};
-    Must(service.client->SetFeatureLevel(3));
-    measure(service);
+void ForEachDeployment(const PeersBenchOptions& options,
+                       const std::function<void(const Deployment&)>& measure) {
+  const auto at = [&](const char* mode, const std::string& endpoint, int resp) {
+    client::ClientOptions client_options;
+    client_options.endpoints = {endpoint};
+    const Deployment deployment{mode, resp, Must(client::Client::Create(client_options))};
+    Must(deployment.client->SetFeatureLevel(3));
+    measure(deployment);
   };
   auto server = Must(StartServer(options, {}, "holdfast"));
   at("embedded", Listen(server->port), server->second_port);
@@ -88,69 +90,71 @@ std::unique_ptr<Running> StartPeer(const PeersBenchOptions& options, const char*
 
 void MeasureLocks(const PeersBenchOptions& options) {
   const auto redis = StartPeer(options, "redis");
-  ForBothShapes(options, [&](const Service& service) {
+  ForEachDeployment(options, [&](const Deployment& deployment) {
     for (int round = 0; round < 7; ++round) {
       PeerLoadOptions load;
       load.connections = 64;
       load.warm_up = Millis(300);
       load.duration = Millis(1500);
       load.port = redis->port;
-      const LoadResult theirs = Clean(RunRespLoad(load, RespSystem::kRedis));
-      load.port = service.resp;
-      const LoadResult ours = Clean(RunRespLoad(load, RespSystem::kRedis));
+      const LoadResult redis_result = RequireNoErrors(RunRespLoad(load, RespSystem::kRedis));
+      load.port = deployment.resp;
+      const LoadResult holdfast_result = RequireNoErrors(RunRespLoad(load, RespSystem::kRedis));
       fmt::print(
           "locks, {}, 64 clients: {:.0f} pairs/s, p99 {:.1f} ms; durable Redis {:.0f}, {:.1f} ms: "
           "{:.2f} times\n",
-          service.shape, ours.pairs_per_s, ours.pair.p99_ms, theirs.pairs_per_s, theirs.pair.p99_ms,
-          ours.pairs_per_s / theirs.pairs_per_s);
+          deployment.mode, holdfast_result.pairs_per_s, holdfast_result.pair.p99_ms,
+          redis_result.pairs_per_s, redis_result.pair.p99_ms,
+          holdfast_result.pairs_per_s / redis_result.pairs_per_s);
     }
-    const FileDescriptor socket = Must(ConnectTo(service.resp));
-    Watch watch;
+    const FileDescriptor socket = Must(ConnectTo(deployment.resp));
+    Stopwatch stopwatch;
     for (int i = 0; i < 2000; ++i) {
-      for (const std::string answer : {"+OK", "$"}) {
-        watch.Time(answer, [&] {
-          Expect(Must(Call(socket, {"SET", std::to_string(i), "v", "NX", "EX", "60"})) == answer,
+      for (const std::string reply : {"+OK", "$"}) {
+        stopwatch.Time(reply, [&] {
+          Expect(Must(Call(socket, {"SET", std::to_string(i), "v", "NX", "EX", "60"})) == reply,
                  "SET");
         });
       }
     }
     fmt::print("locks, {}, one client: grant {:.3f} ms, refusal {:.3f} ms: {:.2f} of it\n",
-               service.shape, watch["+OK"], watch["$"], watch["$"] / watch["+OK"]);
+               deployment.mode, stopwatch["+OK"], stopwatch["$"],
+               stopwatch["$"] / stopwatch["+OK"]);
   });
 }
 
 void MeasureRedlock(const PeersBenchOptions& options) {
   const auto masters = StartPeer(options, "redlock");
-  client::RedlockOptions where{.masters = {}, .longest_ttl = Seconds(2)};
-  std::transform(masters->ports.begin(), masters->ports.end(), std::back_inserter(where.masters),
-                 Listen);
-  PeerLoadOptions lean;
-  lean.ports = masters->ports;
-  lean.warm_up = Millis(20);
-  lean.duration = Millis(200);
-  ForBothShapes(options, [&](const Service& service) {
-    const auto redlock = Must(service.client->UseRedlock(where));
+  client::RedlockOptions client_options{.masters = {}, .longest_ttl = Seconds(2)};
+  std::transform(masters->ports.begin(), masters->ports.end(),
+                 std::back_inserter(client_options.masters), Listen);
+  PeerLoadOptions without_token;
+  without_token.ports = masters->ports;
+  without_token.warm_up = Millis(20);
+  without_token.duration = Millis(200);
+  ForEachDeployment(options, [&](const Deployment& deployment) {
+    const auto redlock = Must(deployment.client->UseRedlock(client_options));
     client::LockGoal goal;
     goal.acquire.resource = "fenced";
-    goal.acquire.wait = Seconds(10);  // until the masters have a vote
+    goal.acquire.wait = Seconds(10);  // Freshly started masters cannot vote at first.
     const auto median_of = [&](auto& locks) {
-      Watch watch;
+      Stopwatch stopwatch;
       for (int i = 0; i < 150; ++i) {
         std::unique_ptr<client::Hold> hold;
-        watch.Time("", [&] {
+        stopwatch.Time("", [&] {
           Expect((hold = locks.Lock(goal))->WaitUntilAcquired().state == client::LockState::kHeld,
                  "no lock");
         });
         hold->Release();
         hold->WaitUntilOver();
       }
-      return watch[""];
+      return stopwatch[""];
     };
     std::array<std::array<double, 4>, 21> rounds{};
     for (auto& [times, with, without, acquire] : rounds) {
       with = median_of(*redlock);
-      without = Clean(RunRedlockLoad(lean)).acquire.p50_ms;
-      acquire = median_of(*service.client);
+      without = RequireNoErrors(RunRedlockLoad(without_token)).acquire.p50_ms;
+      acquire = median_of(*deployment.client);
       times = with / (without + acquire);
     }
     std::sort(rounds.begin(), rounds.end());
@@ -158,21 +162,22 @@ void MeasureRedlock(const PeersBenchOptions& options) {
     fmt::print(
         "redlock, {}: with token {:.3f} ms; without {:.3f}, one acquire {:.3f}: {:.2f} times their "
         "sum ({:.2f} to {:.2f})\n",
-        service.shape, with, without, acquire, times, rounds.front()[0], rounds.back()[0]);
+        deployment.mode, with, without, acquire, times, rounds.front()[0], rounds.back()[0]);
   });
 }
 
-// All clients send, then all read. Each has a lock of its own, whose token rises by `step`.
+// In each round all clients send a write, and then all read the response. Each client has its own
+// lock, whose token rises if `step` is not 0.
 void MeasureWrites(const char* name, int port, int clients, int step) {
   std::vector<FileDescriptor> sockets;
   while (std::ssize(sockets) < clients) {
     sockets.push_back(Must(ConnectTo(port)));
   }
-  Watch watch;
+  Stopwatch stopwatch;
   int writes = 0;
   for (const LoadTime end = LoadClock::now() + Seconds(2); LoadClock::now() < end;
        writes += clients) {
-    watch.Time("", [&] {
+    stopwatch.Time("", [&] {
       for (const FileDescriptor& socket : sockets) {
         Must(SendAll(socket, fmt::format("PUT /{0} HTTP/1.1\r\nHost: a\r\nHoldfast-Fence: "
                                          "{1}@{0}\r\nContent-Length: 100\r\n\r\n{2:100}",
@@ -187,7 +192,7 @@ void MeasureWrites(const char* name, int port, int clients, int step) {
     });
   }
   fmt::print("http, {} clients, {}: {} writes/s, p50 {:.3f} ms\n", clients, name, writes / 2,
-             watch[""]);
+             stopwatch[""]);
 }
 
 void MeasureHttp(const PeersBenchOptions& options) {
@@ -228,12 +233,12 @@ void MeasurePostgres(const PeersBenchOptions& options) {
                     table));
   }
   sql("SELECT holdfast.guard('whole', 'all'), holdfast.guard('single', 'row/{id}'); ANALYZE");
-  std::minstd_rand dice;
+  std::minstd_rand random;
   for (const int updates : {1, 10}) {
-    Watch watch;
+    Stopwatch stopwatch;
     std::uint64_t id = 0;
     const auto transaction = [&](const char* table, const std::string& fence) {
-      watch.Time(table, [&] {
+      stopwatch.Time(table, [&] {
         sql(fence.empty() ? "BEGIN" : "BEGIN; SET LOCAL holdfast.fence = '" + fence + "'");
         for (int update = 0; update < updates; ++update) {
           sql(fmt::format("UPDATE {} SET n = n + 1 WHERE id = {}", table, id));
@@ -242,7 +247,7 @@ void MeasurePostgres(const PeersBenchOptions& options) {
       });
     };
     for (int i = 0; i < 4000; ++i) {
-      id = dice() % 100'000;
+      id = random() % 100'000;
       transaction("plain", "");
       transaction("whole", "42@all");
       transaction("single", fmt::format("{}@row/{}", updates * 10'000 + i, id));
@@ -250,26 +255,26 @@ void MeasurePostgres(const PeersBenchOptions& options) {
     fmt::print(
         "postgres, {} updates a transaction: {:.3f} ms; one lock for the table {:+.0f} %, a lock "
         "for each row and a new token {:+.0f} %\n",
-        updates, watch["plain"], 100 * watch["whole"] / watch["plain"] - 100,
-        100 * watch["single"] / watch["plain"] - 100);
+        updates, stopwatch["plain"], 100 * stopwatch["whole"] / stopwatch["plain"] - 100,
+        100 * stopwatch["single"] / stopwatch["plain"] - 100);
   }
 }
 
-void Run(const std::vector<std::string>& words) {
+void Run(const std::vector<std::string>& arguments) {
   const std::map<std::string, void (*)(const PeersBenchOptions&)> parts = {
       {"locks", MeasureLocks},
       {"redlock", MeasureRedlock},
       {"http", MeasureHttp},
       {"postgres", MeasurePostgres}};
   PeersBenchOptions options;
-  options.holdfast = std::filesystem::absolute(words[0]).parent_path() / "holdfast";
+  options.holdfast = std::filesystem::absolute(arguments[0]).parent_path() / "holdfast";
   options.work_dir = std::filesystem::current_path();
   Must(CheckOnDisk(options.work_dir));
-  Expect(std::all_of(words.begin() + 1, words.end(),
-                     [&](const std::string& word) { return parts.contains(word); }),
+  Expect(std::all_of(arguments.begin() + 1, arguments.end(),
+                     [&](const std::string& argument) { return parts.contains(argument); }),
          "there are locks, redlock, http and postgres");
   for (const auto& [name, measure] : parts) {
-    if (words.size() == 1 || std::count(words.begin() + 1, words.end(), name) > 0) {
+    if (arguments.size() == 1 || std::count(arguments.begin() + 1, arguments.end(), name) > 0) {
       measure(options);
     }
   }
@@ -279,7 +284,8 @@ void Run(const std::vector<std::string>& words) {
 }  // namespace holdfast::bench
 
 int main(int argc, char** argv) {
-  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);  // as the programs do
+  // The Holdfast programs turn this off too.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   try {
     holdfast::bench::Run({argv, argv + argc});
     return 0;

@@ -1,3 +1,4 @@
+// Reads, appends to and compacts the guard's file of tokens.
 #include "guard/fence_log.h"
 
 #include <fmt/core.h>
@@ -9,25 +10,25 @@
 #include "common/base/text.h"
 #include "common/storage/replace_file.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 namespace {
 
-constexpr std::string_view kHeading = "holdfast fences 1\n";
-constexpr std::string_view kUnanswered = "unanswered_ms=";
+constexpr std::string_view kFileHeader = "holdfast fences 1\n";
+constexpr std::string_view kDrainTimeField = "unanswered_ms=";
 constexpr std::size_t kChecksumDigits = 8;
 constexpr std::uint64_t kSlackBytes = std::uint64_t{1} << 20U;
 
-// Each of the fields has a tab before it.
-std::string LineOf(std::string_view fields) {
+// Each field in `fields` must begin with a tab.
+std::string FormatLine(std::string_view fields) {
   return fmt::format("{:08x}{}\n", Crc32c(fields), fields);
 }
 
-std::string LineOf(Duration unanswered) {
-  return LineOf(fmt::format("\t{}{}", kUnanswered,
-                            std::chrono::ceil<std::chrono::milliseconds>(unanswered).count()));
+std::string FormatLine(Duration drain_time) {
+  return FormatLine(fmt::format("\t{}{}", kDrainTimeField,
+                                std::chrono::ceil<std::chrono::milliseconds>(drain_time).count()));
 }
 
-bool ReadLine(std::string_view line, Remembered& remembered) {
+bool ParseLine(std::string_view line, RecoveredState& recovered) {
   if (line.size() < kChecksumDigits ||
       !line.starts_with(fmt::format("{:08x}", Crc32c(line.substr(kChecksumDigits))))) {
     return false;
@@ -35,11 +36,11 @@ bool ReadLine(std::string_view line, Remembered& remembered) {
   for (CutAt(line, '\t'); !line.empty();) {
     const std::string_view field = CutAt(line, '\t');
     if (const std::optional<Fence> fence = Fence::Parse(field)) {
-      std::uint64_t& token = remembered.tokens[fence->lock];
+      std::uint64_t& token = recovered.tokens[fence->lock];
       token = std::max(token, fence->token);
-    } else if (std::int32_t millis = 0; field.starts_with(kUnanswered)) {
-      std::from_chars(field.begin() + kUnanswered.size(), field.end(), millis);
-      remembered.unanswered = Millis(millis);
+    } else if (std::int32_t millis = 0; field.starts_with(kDrainTimeField)) {
+      std::from_chars(field.begin() + kDrainTimeField.size(), field.end(), millis);
+      recovered.drain_time = Millis(millis);
     }
   }
   return true;
@@ -47,10 +48,10 @@ bool ReadLine(std::string_view line, Remembered& remembered) {
 
 }  // namespace
 
-Result<Remembered> FenceLog::Read() const {
+Result<RecoveredState> FenceLog::Read() const {
   const auto file = files_.Open(path_, /*read_only=*/true);
   if (!file.ok()) {
-    return file.error().code == ErrorCode::kNotFound ? Result<Remembered>(Remembered())
+    return file.error().code == ErrorCode::kNotFound ? Result<RecoveredState>(RecoveredState())
                                                      : file.error();
   }
   const Result<std::uint64_t> size = (*file)->Size();
@@ -58,48 +59,50 @@ Result<Remembered> FenceLog::Read() const {
   if (!text.ok()) {
     return text.error();
   }
-  if (!text->starts_with(kHeading)) {
+  if (!text->starts_with(kFileHeader)) {
     return CorruptError(path_ + " is damaged, or of a later release");
   }
-  Remembered remembered;
-  std::string_view rest = std::string_view(*text).substr(kHeading.size());
+  RecoveredState recovered;
+  std::string_view rest = std::string_view(*text).substr(kFileHeader.size());
   for (std::size_t number = 2; number <= 3 || !rest.empty(); ++number) {
-    // A crash can tear the last line that was appended; nothing has passed on its word.
-    const bool whole = rest.find('\n') != std::string_view::npos;
+    // A crash can tear the last appended line. That is harmless, because no write was forwarded on
+    // the strength of it.
+    const bool is_complete = rest.find('\n') != std::string_view::npos;
     const std::string_view line = CutAt(rest, '\n');
     const bool torn =
-        number > 3 && rest.empty() && (!whole || line.find('\0') != std::string_view::npos);
-    if (!ReadLine(line, remembered) && !torn) {
+        number > 3 && rest.empty() && (!is_complete || line.find('\0') != std::string_view::npos);
+    if (!ParseLine(line, recovered) && !torn) {
       return CorruptError(fmt::format("line {} of {} is damaged", number, path_));
     }
   }
-  return remembered;
+  return recovered;
 }
 
-Result<Remembered> FenceLog::Open(Duration upstream_limit) {
-  const Status made = files_.CreateDirectory(directory_);
-  auto lock = made.ok() ? files_.LockDirectory(directory_) : made.error();
+Result<RecoveredState> FenceLog::Open(Duration upstream_limit) {
+  HF_CHECK(lock_ == nullptr, "the log is opened once");
+  const Status created = files_.CreateDirectory(directory_);
+  auto lock = created.ok() ? files_.LockDirectory(directory_) : created.error();
   if (!lock.ok()) {
     return lock.error();
   }
   lock_ = std::move(*lock);
-  Result<Remembered> remembered = Read();
+  Result<RecoveredState> recovered = Read();
   if (const Status written =
-          remembered.ok()
-              ? Rewrite(remembered->tokens, std::max(remembered->unanswered, upstream_limit))
+          recovered.ok()
+              ? Rewrite(recovered->tokens, std::max(recovered->drain_time, upstream_limit))
               : Status();
       !written.ok()) {
     return written.error();
   }
-  return remembered;
+  return recovered;
 }
 
-Status FenceLog::Rewrite(const Tokens& tokens, Duration unanswered) {
+Status FenceLog::Rewrite(const Tokens& tokens, Duration drain_time) {
   std::string text;
   for (const auto& [lock, token] : tokens) {
     text += '\t' + Fence{token, lock}.Text();
   }
-  text = std::string(kHeading) + LineOf(text) + LineOf(unanswered);
+  text = std::string(kFileHeader) + FormatLine(text) + FormatLine(drain_time);
   const std::string temporary = path_ + ".new";
   storage::ReplaceProgress progress;
   Status replaced = storage::ReplaceFile(
@@ -127,6 +130,7 @@ Status FenceLog::CheckSync(Status synced) {
 }
 
 Status FenceLog::Append(const std::string& line) {
+  HF_CHECK(file_ != nullptr, "the log is open");
   HF_CHECK(!is_broken_, "nothing is written after a failed sync");
   // A crash could mix two different lines at one offset into one that looks damaged, not torn.
   HF_CHECK(unwritten_.empty() || unwritten_ == line, "a failed write is repeated unchanged");
@@ -141,8 +145,8 @@ Status FenceLog::Append(const std::string& line) {
 
 // A lack of space or descriptors only postpones this, because the old file is complete.
 Status FenceLog::Compact() {
-  const Result<Remembered> all = Read();
-  Status compacted = all.ok() ? Rewrite(all->tokens, all->unanswered) : all.error();
+  const Result<RecoveredState> all = Read();
+  Status compacted = all.ok() ? Rewrite(all->tokens, all->drain_time) : all.error();
   is_broken_ = is_broken_ || (!all.ok() && all.error().code == ErrorCode::kCorrupt);
   if (compacted.ok() || is_broken_) {
     return compacted;
@@ -156,16 +160,18 @@ Status FenceLog::Compact() {
 Status FenceLog::Add(const std::vector<Fence>& fences) {
   std::string fields;
   for (const Fence& fence : fences) {
+    // Fence::Parse rejects control characters, so no client can supply these separators.
+    HF_CHECK(fence.lock.find_first_of("\t\n") == std::string::npos, "a lock name has no separator");
     fields += '\t' + fence.Text();
   }
-  if (Status appended = Append(LineOf(fields)); !appended.ok() || size_ < rewrite_at_) {
+  if (Status appended = Append(FormatLine(fields)); !appended.ok() || size_ < rewrite_at_) {
     return appended;
   }
   return Compact();
 }
 
-Status FenceLog::Close(Duration unanswered) {
-  return Append(LineOf(unanswered));
+Status FenceLog::Close(Duration drain_time) {
+  return Append(FormatLine(drain_time));
 }
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

@@ -1,14 +1,17 @@
-// The highest tokens of a guard on disk (docs/formats/fences.md). For one thread at a time.
+// Stores the highest token of each lock in an append-only file, which is compacted from time to
+// time (docs/formats/fences.md). This class is not thread-safe.
 #pragma once
 
 #include "common/storage/file_system.h"
 #include "guard/write_sequencer.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 
-struct Remembered {
+// What the previous run of the guard left on disk.
+struct RecoveredState {
   Tokens tokens = {};
-  Duration unanswered{};  // for so long after its end, writes of the guard may be at work
+  // Writes of the previous run may still be running upstream for this long.
+  Duration drain_time{};
 };
 
 class FenceLog {
@@ -16,20 +19,22 @@ class FenceLog {
   FenceLog(storage::FileSystem& files, const std::string& directory)
       : files_(files), directory_(directory), path_(directory + "/fences") {}
 
-  // What the guard before has left. Notes that writes of this one can take `upstream_limit`.
-  Result<Remembered> Open(Duration upstream_limit);
-  // Durable when it returns. After an error, such as a full disk, a part of the line may be in the
-  // file. Unless the log is broken, the next call must then be Add with the same fences.
+  // Locks the directory, reads the file, and records that writes of this run can take up to
+  // `upstream_limit`. It must be called once, before the other methods.
+  Result<RecoveredState> Open(Duration upstream_limit);
+  // Stores the tokens, which are durable when it returns. After an error, such as a full disk, part
+  // of the line may be in the file. Unless the log is broken, the next call must then be Add with
+  // the same fences.
   Status Add(const std::vector<Fence>& fences);
-  // Nothing is passed on any more.
-  Status Close(Duration unanswered);
+  // Records a clean stop, after which writes may still be running upstream for `drain_time`.
+  Status Close(Duration drain_time);
 
-  // Whether a sync has failed or the file is damaged. Nothing more may be written then.
+  // Returns whether a sync has failed or the file is corrupt. Nothing more may be written then.
   bool is_broken() const { return is_broken_; }
 
  private:
-  Result<Remembered> Read() const;
-  Status Rewrite(const Tokens& tokens, Duration unanswered);
+  Result<RecoveredState> Read() const;
+  Status Rewrite(const Tokens& tokens, Duration drain_time);
   Status Append(const std::string& line);
   Status Compact();
   // Returns the result of a sync, and marks the log as broken if it failed.
@@ -42,8 +47,8 @@ class FenceLog {
   std::unique_ptr<storage::File> file_;
   std::uint64_t size_ = 0;
   std::uint64_t rewrite_at_ = 0;
-  std::string unwritten_;  // the line whose write has failed
+  std::string unwritten_;  // This is the line whose write failed, if any.
   bool is_broken_ = false;
 };
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

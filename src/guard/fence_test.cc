@@ -1,3 +1,4 @@
+// Tests the write sequencer, the token log, and the header-only FencedFile.
 #include <atomic>
 #include <csignal>
 #include <filesystem>
@@ -12,111 +13,112 @@
 #include "guard/fence_log.h"
 #include "holdfast/fenced_file.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 namespace {
 
-// A gate and its log before a service that is slow and loses answers, on a machine that loses
-// power.
-class GuardLife {
+// Simulates a sequencer and its log on a machine that loses power, in front of a service that is
+// slow and loses responses.
+class GuardSimulation {
  public:
-  explicit GuardLife(unsigned seed) : dice_(seed) { Start(); }
+  explicit GuardSimulation(unsigned seed) : random_(seed) { Restart(); }
 
-  // I3: no write lands after one with a higher token.
-  bool Holds() {
-    for (int step = 0; step < 600 && holds_; ++step) {
+  // Returns whether all writes finished and none was applied after one with a higher token
+  // (invariant I3).
+  bool Run() {
+    for (int step = 0; step < 600 && is_ordered_; ++step) {
       now_ += Millis(1);
       newest_ += OneIn(20) ? 1 : 0;
-      if (const Fence fence{newest_ - dice_() % 3, "lock"};
-          step < 500 && fence.token >= gate_->Highest(fence.lock)) {
+      if (const Fence fence{newest_ - random_() % 3, "lock"};
+          step < 500 && fence.token >= sequencer_->HighestToken(fence.lock)) {
         tokens_.push_back(fence.token);
-        if (gate_->Enter(tokens_.size() - 1, fence, now_)) {
+        if (sequencer_->Submit(tokens_.size() - 1, fence, now_)) {
           Send(fence.token);
         }
       }
-      Land();
-      Decide();
+      CompleteWrites();
+      ApplyDecisions();
       if (OneIn(100)) {
         disk_.PowerOffAtSyncPoint(disk_.SyncPoints());
         EXPECT_FALSE(log_->Add(to_store_).ok());
-        Start();
+        Restart();
       }
     }
-    return holds_ && landed_ > 0 && gate_->running() == 0 &&
-           gate_->WantedSince("lock") == BootTime::max();
+    return is_ordered_ && last_applied_ > 0 && sequencer_->running() == 0 &&
+           sequencer_->ContendedSince("lock") == BootTime::max();
   }
 
  private:
   static constexpr Duration kLimit = Millis(10);
   struct Write {
     std::uint64_t token = 0;
-    bool answers = true;
+    bool gets_response = true;
   };
 
-  bool OneIn(unsigned count) { return dice_() % count == 0; }
-  void Start() {
+  bool OneIn(unsigned count) { return random_() % count == 0; }
+  void Restart() {
     log_.reset();
-    disk_.CrashPower(dice_(), storage::FateOdds());
-    Result<Remembered> remembered = log_.emplace(disk_, "guard").Open(kLimit);
-    gate_.emplace(std::move(remembered->tokens), now_ + remembered->unanswered);
+    disk_.CrashPower(random_(), storage::FateOdds());
+    Result<RecoveredState> recovered = log_.emplace(disk_, "guard").Open(kLimit);
+    sequencer_.emplace(std::move(recovered->tokens), now_ + recovered->drain_time);
     to_store_.clear();
-    for (auto& [at, write] : at_work_) {
-      write.answers = false;
+    for (auto& [at, write] : in_flight_) {
+      write.gets_response = false;
     }
   }
   void Send(std::uint64_t token) {
     const Write write{token, !OneIn(10)};
-    at_work_.emplace(now_ + Millis(static_cast<int>(dice_() % 10)), write);
-    if (!write.answers) {
-      gate_->Leave("lock", now_ + kLimit, now_);
+    in_flight_.emplace(now_ + Millis(static_cast<int>(random_() % 10)), write);
+    if (!write.gets_response) {
+      sequencer_->FinishWrite("lock", now_ + kLimit, now_);
     }
   }
-  void Land() {
-    while (!at_work_.empty() && at_work_.begin()->first <= now_) {
-      const Write write = at_work_.extract(at_work_.begin()).mapped();
-      holds_ = holds_ && std::exchange(landed_, write.token) <= write.token;
-      if (write.answers) {
-        gate_->Leave("lock", {}, now_);
+  void CompleteWrites() {
+    while (!in_flight_.empty() && in_flight_.begin()->first <= now_) {
+      const Write write = in_flight_.extract(in_flight_.begin()).mapped();
+      is_ordered_ = is_ordered_ && std::exchange(last_applied_, write.token) <= write.token;
+      if (write.gets_response) {
+        sequencer_->FinishWrite("lock", {}, now_);
       }
     }
   }
-  void Decide() {
+  void ApplyDecisions() {
     if (!to_store_.empty() && OneIn(3) && log_->Add(to_store_).ok()) {
       for (const Fence& fence : std::exchange(to_store_, {})) {
-        gate_->Stored(fence, now_);
+        sequencer_->OnStored(fence, now_);
       }
     }
-    gate_->Advance(now_);
-    const Gate::Decisions decisions = gate_->TakeDecisions();
+    sequencer_->Advance(now_);
+    const WriteSequencer::Decisions decisions = sequencer_->TakeDecisions();
     to_store_.insert(to_store_.end(), decisions.to_store.begin(), decisions.to_store.end());
-    for (const Gate::Ticket ticket : decisions.passed) {
-      Send(tokens_[ticket]);
+    for (const WriteSequencer::WriteId id : decisions.admitted) {
+      Send(tokens_[id]);
     }
   }
 
-  std::mt19937 dice_;
+  std::mt19937 random_;
   storage::SimulatedFileSystem disk_;
   std::optional<FenceLog> log_;
-  std::optional<Gate> gate_;
+  std::optional<WriteSequencer> sequencer_;
   BootTime now_{};
   std::uint64_t newest_ = 3;
-  std::vector<std::uint64_t> tokens_;  // by ticket
+  std::vector<std::uint64_t> tokens_;  // The index is the WriteId.
   std::vector<Fence> to_store_;
-  std::multimap<BootTime, Write> at_work_;
-  std::uint64_t landed_ = 0;
-  bool holds_ = true;
+  std::multimap<BootTime, Write> in_flight_;
+  std::uint64_t last_applied_ = 0;
+  bool is_ordered_ = true;
 };
 
-// 0: none.
+// Returns 0 if all seeds pass.
 unsigned FirstSeedThatFails() {
   for (unsigned seed = 1; seed <= 1000; ++seed) {
-    if (!GuardLife(seed).Holds()) {
+    if (!GuardSimulation(seed).Run()) {
       return seed;
     }
   }
   return 0;
 }
 
-TEST(Gate, NoWriteLandsAfterOneWithAHigherToken) {
+TEST(WriteSequencer, NoWriteIsAppliedAfterOneWithAHigherToken) {
   EXPECT_EQ(FirstSeedThatFails(), 0U);
 #ifdef HOLDFAST_PLANTED_BUGS
   for (const Bug bug :
@@ -127,7 +129,7 @@ TEST(Gate, NoWriteLandsAfterOneWithAHigherToken) {
 #endif
 }
 
-TEST(FenceLog, StaysSmallAndRefusesDamage) {
+TEST(FenceLog, StaysSmallAndDetectsCorruption) {
   storage::SimulatedFileSystem disk;
   const std::string lock(250, 'x');
   {
@@ -138,9 +140,9 @@ TEST(FenceLog, StaysSmallAndRefusesDamage) {
     }
   }
   EXPECT_LT(*(*disk.Open("guard/fences", true))->Size(), 1'100'000U);
-  const Result<Remembered> remembered = FenceLog(disk, "guard").Open(Seconds(1));
-  EXPECT_EQ(remembered->tokens, (Tokens{{"early", 1}, {lock, 100}}));
-  EXPECT_EQ(remembered->unanswered, Seconds(7));
+  const Result<RecoveredState> recovered = FenceLog(disk, "guard").Open(Seconds(1));
+  EXPECT_EQ(recovered->tokens, (Tokens{{"early", 1}, {lock, 100}}));
+  EXPECT_EQ(recovered->drain_time, Seconds(7));
   disk.FlipBit("guard/fences", 40, 1);
   EXPECT_EQ(FenceLog(disk, "guard").Open(Seconds(1)).error().code, ErrorCode::kCorrupt);
 }
@@ -226,4 +228,4 @@ TEST_F(FencedFiles, WaitThroughSignals) {
 }
 
 }  // namespace
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

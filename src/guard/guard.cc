@@ -1,7 +1,10 @@
+// The guard's main loop. It accepts connections, decides whether each write may be forwarded,
+// stores new tokens on a second thread, and serves metrics.
 #include "guard/guard.h"
 
 #include <list>
 
+#include "common/base/check.h"
 #include "common/base/lock_name.h"
 #include "common/base/log.h"
 #include "common/base/log_throttle.h"
@@ -15,16 +18,16 @@
 #include "guard/required_lock.h"
 #include "guard/routes.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 namespace {
 
-constexpr Duration kSweepEvery = Millis(20);
-constexpr Duration kLookEvery = Seconds(1);
-constexpr Duration kStopWithin = Seconds(5);
+constexpr Duration kSweepInterval = Millis(20);
+constexpr Duration kDisconnectCheckInterval = Seconds(1);
+constexpr Duration kShutdownTimeout = Seconds(5);
 constexpr Duration kStoreRetryDelay = Millis(250);
 constexpr std::size_t kGuardDescriptorReserve = 64;
 
-Result<Upstream> UpstreamOf(const GuardOptions& options) {
+Result<Upstream> ParseUpstream(const GuardOptions& options) {
   const std::string url = Lower(Trim(options.upstream));
   std::string_view rest = url;
   rest.remove_prefix(rest.starts_with("http://") ? 7 : 0);
@@ -69,8 +72,8 @@ Status CheckOptions(const GuardOptions& options) {
   return {};
 }
 
-// The response to a request for which RequiredLock has failed.
-Problem ProblemOfPaths(const Error& error) {
+// Returns the response to a request for which RequiredLock failed.
+Problem RoutingProblem(const Error& error) {
   if (error.code == ErrorCode::kNotFound) {
     return {403, "NO_ROUTE", error.message};
   }
@@ -80,54 +83,57 @@ Problem ProblemOfPaths(const Error& error) {
   return {400, "BAD_REQUEST", error.message};
 }
 
-class Guard final : public Keeper {
+class Guard final : public AdmissionController {
  public:
-  Guard(const GuardOptions& options, Routes routes, FenceLog& log, Remembered remembered)
+  Guard(const GuardOptions& options, Routes routes, FenceLog& log, RecoveredState recovered)
       : options_(options),
         routes_(std::move(routes)),
         log_(log),
-        gate_(std::move(remembered.tokens), EventLoop::Now() + remembered.unanswered) {}
+        sequencer_(std::move(recovered.tokens), EventLoop::Now() + recovered.drain_time) {}
 
-  // The address that it has.
+  // Returns the bound address. A null `upstream` selects the control listener.
   Result<std::string> Listen(const std::string& address, const Upstream* upstream);
   Status Run(const std::stop_token& stop);
 
-  Task<Admission> Admit(const std::string& method, const std::string& target, const Head& head,
-                        Wire& client) override;
-  void Leave(const std::string& lock, std::optional<BootTime> unanswered_since) override;
-  BootTime WantedSince(const std::string& lock) const override { return gate_.WantedSince(lock); }
+  Task<Admission> Admit(const std::string& method, const std::string& target,
+                        const MessageHead& head, AsyncSocket& client) override;
+  void FinishWrite(const std::string& lock, std::optional<BootTime> unacknowledged_since) override;
+  BootTime ContendedSince(const std::string& lock) const override {
+    return sequencer_.ContendedSince(lock);
+  }
   std::string Metrics() const override;
 
  private:
-  enum class Fate { kPassed, kOvertaken, kSentAway };
+  enum class WaitResult { kAdmitted, kSuperseded, kCancelled };
   struct Waiter {
-    Promise<Fate> fate;
+    Promise<WaitResult> result;
     std::string lock;
-    Wire* client = nullptr;
-    BootTime look_at{};  // whether it is still there
+    AsyncSocket* client = nullptr;
+    // The client is next checked for a disconnect at this time.
+    BootTime check_at{};
   };
 
-  void SendAwayWaiters(BootTime now);
+  void CancelWaiters(BootTime now);
   Task<> Sweep(const std::stop_token& stop);
-  Task<> Store();
-  void CarryOut();
+  Task<> StoreTokens();
+  void ApplyDecisions();
   void RecordStoreFailure(const Error& error);
-  // Why writes are answered with 503 at present, or `otherwise`.
-  std::string WhyUnavailable(const char* otherwise) const;
-  Admission Refusal(Problem problem);
-  Admission Refusal(const FenceCheck& check);
+  // Returns why writes currently get status 503, or `fallback`.
+  std::string UnavailableReason(const char* fallback) const;
+  Admission Refuse(Problem problem);
+  Admission Refuse(const FenceCheck& check);
 
   const GuardOptions& options_;
   const Routes routes_;
   FenceLog& log_;
-  Gate gate_;
-  Gate::Ticket tickets_ = 0;
-  std::map<Gate::Ticket, Waiter> waiting_;
+  WriteSequencer sequencer_;
+  WriteSequencer::WriteId last_write_id_ = 0;
+  std::map<WriteSequencer::WriteId, Waiter> waiting_;
   std::vector<Fence> to_store_;
   bool storing_ = false;
   bool stopping_ = false;
-  Status disk_;  // an error ends the guard
-  // Why tokens cannot be stored at present; empty while they can.
+  Status fatal_error_;  // A disk error here stops the guard.
+  // This says why tokens cannot be stored at present. It is empty while they can.
   std::string store_failure_;
   std::uint64_t store_failures_ = 0;
   log::Throttle store_failure_log_;
@@ -136,44 +142,47 @@ class Guard final : public Keeper {
                                                   {"FENCE_MISSING", 0},
                                                   {"FENCE_MALFORMED", 0},
                                                   {"FENCE_OTHER_LOCK", 0}};
-  std::uint64_t unanswered_ = 0;
-  std::uint64_t turned_away_ = 0;
-  BootTime warn_from_{};
+  std::uint64_t unacknowledged_writes_ = 0;
+  std::uint64_t refused_connections_ = 0;
+  BootTime next_warning_at_{};
   std::list<net::ConnectionLimiter> limiters_;
-  const std::unique_ptr<EventLoop> loop_ = EventLoop::Make();
-  std::array<std::list<Passage>, 2> passages_;  // of each listener
+  const std::unique_ptr<EventLoop> loop_ = EventLoop::Create();
+  // There is one list for each listener.
+  std::array<std::list<ProxyConnection>, 2> connections_;
   TaskGroup tasks_;
 };
 
 Result<std::string> Guard::Listen(const std::string& address, const Upstream* upstream) {
   const bool is_proxy = upstream != nullptr;
-  std::list<Passage>& passages = passages_.at(is_proxy ? 0 : 1);
+  std::list<ProxyConnection>& connections = connections_.at(is_proxy ? 0 : 1);
   const net::ConnectionLimiter& limiter = limiters_.emplace_back(net::ConnectionLimiter::Options{
       .listener = is_proxy ? "proxy" : "control",
       .priority = is_proxy ? net::Priority::kLow : net::Priority::kHigh,
       .max_connections = options_.connections_max,
       .descriptors_per_connection = is_proxy ? 2U : 1U,
-      .count_open = [&passages] { return passages.size(); },
-      .close_idle = [&passages] { return passages.remove_if(std::mem_fn(&Passage::done)) > 0; },
+      .count_open = [&connections] { return connections.size(); },
+      .close_idle =
+          [&connections] { return connections.remove_if(std::mem_fn(&ProxyConnection::done)) > 0; },
       .refusal =
           [this](const std::string& reason) {
-            ++turned_away_;
+            ++refused_connections_;
             return ConnectionRefusal(reason);
           }});
-  const Result<int> port = loop_->Listen(
-      address, limiter, [this, upstream, &passages, &limiter](std::unique_ptr<Wire> wire) {
-        passages.emplace_back(*loop_, *this, upstream, limiter, std::move(wire));
-      });
+  const Result<int> port =
+      loop_->Listen(address, limiter,
+                    [this, upstream, &connections, &limiter](std::unique_ptr<AsyncSocket> socket) {
+                      connections.emplace_back(*loop_, *this, upstream, limiter, std::move(socket));
+                    });
   return port.ok() ? Result<std::string>(net::WithPort(address, *port)) : port.error();
 }
 
 Status Guard::Run(const std::stop_token& stop) {
   loop_->Run(Sweep(stop));
-  // If writes are still under way the file says so already.
-  if (!disk_.ok() || storing_ || gate_.running() > 0) {
-    return disk_;
+  // If writes are still running, the drain time that Open recorded must stay in effect.
+  if (!fatal_error_.ok() || storing_ || sequencer_.running() > 0) {
+    return fatal_error_;
   }
-  Status closed = log_.Close(std::max(gate_.quiet_at() - EventLoop::Now(), Duration{}));
+  Status closed = log_.Close(std::max(sequencer_.drained_at() - EventLoop::Now(), Duration{}));
   if (closed.ok() || log_.is_broken()) {
     return closed;
   }
@@ -184,76 +193,79 @@ Status Guard::Run(const std::stop_token& stop) {
 }
 
 Task<> Guard::Sweep(const std::stop_token& stop) {
-  for (BootTime end = BootTime::max(); disk_.ok();) {
-    co_await loop_->Pause(kSweepEvery);
+  for (BootTime end = BootTime::max(); fatal_error_.ok();) {
+    co_await loop_->Sleep(kSweepInterval);
     const BootTime now = EventLoop::Now();
     if (stop.stop_requested() && !std::exchange(stopping_, true)) {
-      end = now + kStopWithin;
+      end = now + kShutdownTimeout;
     }
-    SendAwayWaiters(now);
+    CancelWaiters(now);
     if (now >= end ||
-        (stopping_ && gate_.running() == 0 && (!storing_ || !store_failure_.empty()))) {
+        (stopping_ && sequencer_.running() == 0 && (!storing_ || !store_failure_.empty()))) {
       break;
     }
-    gate_.Advance(now);
-    CarryOut();
-    for (std::list<Passage>& passages : passages_) {
-      passages.remove_if(std::mem_fn(&Passage::done));
-      for (Passage& passage : passages) {
-        passage.Sweep(now);
+    sequencer_.Advance(now);
+    ApplyDecisions();
+    for (std::list<ProxyConnection>& connections : connections_) {
+      connections.remove_if(std::mem_fn(&ProxyConnection::done));
+      for (ProxyConnection& connection : connections) {
+        connection.Sweep(now);
       }
     }
   }
   co_return Done();
 }
 
-// Clients that give up and try again would take all connections.
-void Guard::SendAwayWaiters(BootTime now) {
-  std::vector<Promise<Fate>> sent_away;
+// Cancels the waiting writes that cannot succeed or whose client has disconnected. Otherwise
+// clients that time out and retry would use up all connections.
+void Guard::CancelWaiters(BootTime now) {
+  std::vector<Promise<WaitResult>> cancelled;
   for (auto at = waiting_.begin(); at != waiting_.end();) {
     Waiter& waiter = at->second;
-    const bool looks = now >= waiter.look_at;
-    waiter.look_at = looks ? now + kLookEvery : waiter.look_at;
-    if (stopping_ || !store_failure_.empty() || (looks && waiter.client->HasGone())) {
-      gate_.Withdraw(at->first, waiter.lock);
-      sent_away.push_back(waiter.fate);
+    const bool is_check_due = now >= waiter.check_at;
+    waiter.check_at = is_check_due ? now + kDisconnectCheckInterval : waiter.check_at;
+    if (stopping_ || !store_failure_.empty() || (is_check_due && waiter.client->HasPeerClosed())) {
+      sequencer_.Cancel(at->first, waiter.lock);
+      cancelled.push_back(waiter.result);
       at = waiting_.erase(at);
     } else {
       ++at;
     }
   }
-  for (const Promise<Fate>& fate : sent_away) {
-    fate.Keep(Fate::kSentAway);
+  for (const Promise<WaitResult>& result : cancelled) {
+    result.Keep(WaitResult::kCancelled);
   }
 }
 
-// What comes during one sync shares the next.
-Task<> Guard::Store() {
+// Tokens that arrive during one sync share the next one.
+Task<> Guard::StoreTokens() {
+  HF_CHECK(!storing_, "one task at a time writes the log");
   storing_ = true;
   std::vector<Fence> fences;
   while (!fences.empty() || !to_store_.empty()) {
     if (fences.empty()) {  // Otherwise this is a retry, which must have the same fences.
       fences.swap(to_store_);
     }
-    const Task<Status> writing = loop_->Aside([this, fences] { return log_.Add(fences); });
+    const Task<Status> writing =
+        loop_->RunInBackground([this, fences] { return log_.Add(fences); });
     const Status stored = co_await writing;
     if (log_.is_broken()) {
-      disk_ = stored;
+      fatal_error_ = stored;
       co_return Done();
     }
     if (!stored.ok()) {
       RecordStoreFailure(stored.error());
-      co_await loop_->Pause(kStoreRetryDelay);
+      co_await loop_->Sleep(kStoreRetryDelay);
       continue;
     }
     if (!std::exchange(store_failure_, "").empty()) {
       log::Info("tokens can be stored again");
     }
     for (const Fence& fence : fences) {
-      gate_.Stored(fence, EventLoop::Now());
+      sequencer_.OnStored(fence, EventLoop::Now());
     }
     fences.clear();
-    CarryOut();
+    ApplyDecisions();
   }
   storing_ = false;
   co_return Done();
@@ -268,90 +280,97 @@ void Guard::RecordStoreFailure(const Error& error) {
   }
 }
 
-std::string Guard::WhyUnavailable(const char* otherwise) const {
+std::string Guard::UnavailableReason(const char* fallback) const {
   if (stopping_) {
     return "the guard is stopping";
   }
-  return store_failure_.empty() ? otherwise : "a new token cannot be stored: " + store_failure_;
+  return store_failure_.empty() ? fallback : "a new token cannot be stored: " + store_failure_;
 }
 
-void Guard::CarryOut() {
-  const Gate::Decisions decisions = gate_.TakeDecisions();
+void Guard::ApplyDecisions() {
+  const WriteSequencer::Decisions decisions = sequencer_.TakeDecisions();
   to_store_.insert(to_store_.end(), decisions.to_store.begin(), decisions.to_store.end());
   if (!storing_ && !to_store_.empty()) {
-    tasks_.Add(Store());
+    tasks_.Add(StoreTokens());
   }
-  for (const bool passed : {false, true}) {
-    for (const Gate::Ticket ticket : passed ? decisions.passed : decisions.overtaken) {
-      waiting_.extract(ticket).mapped().fate.Keep(passed ? Fate::kPassed : Fate::kOvertaken);
+  for (const bool admitted : {false, true}) {
+    for (const WriteSequencer::WriteId id : admitted ? decisions.admitted : decisions.superseded) {
+      const auto waiter = waiting_.extract(id);
+      HF_CHECK(!waiter.empty(), "each waiting write is decided once");
+      waiter.mapped().result.Keep(admitted ? WaitResult::kAdmitted : WaitResult::kSuperseded);
     }
   }
 }
 
-Task<Admission> Guard::Admit(const std::string& method, const std::string& target, const Head& head,
-                             Wire& client) {
+Task<Admission> Guard::Admit(const std::string& method, const std::string& target,
+                             const MessageHead& head, AsyncSocket& client) {
   Result<std::string> lock = RequiredLock(routes_, method, target, head);
   if (!lock.ok()) {
-    co_return Refusal(ProblemOfPaths(lock.error()));
+    co_return Refuse(RoutingProblem(lock.error()));
   }
   if (lock->empty()) {
     co_return Admission();
   }
-  FenceCheck check = FenceCheck::Of(head.Field(options_.header), {gate_.Highest(*lock), *lock});
+  FenceCheck check =
+      FenceCheck::Of(head.Field(options_.header), {sequencer_.HighestToken(*lock), *lock});
   if (check.verdict != FenceVerdict::kAccepted) {
-    co_return Refusal(check);
+    co_return Refuse(check);
   }
   if (stopping_ || (!store_failure_.empty() && check.offered.token > check.highest.token) ||
-      (check.highest.token == 0 && gate_.locks() >= options_.locks_max)) {
-    co_return Refusal(Problem{503, "UNAVAILABLE",
-                              WhyUnavailable("the guard remembers --max-locks locks already")});
+      (check.highest.token == 0 && sequencer_.locks() >= options_.locks_max)) {
+    co_return Refuse(Problem{503, "UNAVAILABLE",
+                             UnavailableReason("the guard remembers --max-locks locks already")});
   }
-  if (!gate_.Enter(++tickets_, check.offered, EventLoop::Now())) {
-    waiting_[tickets_] = {{}, *lock, &client, EventLoop::Now() + kLookEvery};
-    const Task<Fate> deciding = waiting_[tickets_].fate.Wait();
-    CarryOut();
-    const Fate fate = co_await deciding;
-    if (fate == Fate::kSentAway) {
-      co_return Refusal(
-          Problem{503, "UNAVAILABLE", WhyUnavailable("the client has closed while it waited")});
+  if (!sequencer_.Submit(++last_write_id_, check.offered, EventLoop::Now())) {
+    waiting_[last_write_id_] = {{}, *lock, &client, EventLoop::Now() + kDisconnectCheckInterval};
+    const Task<WaitResult> decision = waiting_[last_write_id_].result.Wait();
+    ApplyDecisions();
+    const WaitResult result = co_await decision;
+    if (result == WaitResult::kCancelled) {
+      co_return Refuse(
+          Problem{503, "UNAVAILABLE", UnavailableReason("the client has closed while it waited")});
     }
-    if (fate == Fate::kOvertaken) {
+    if (result == WaitResult::kSuperseded) {
       check.verdict = FenceVerdict::kStale;
-      check.highest.token = gate_.Highest(*lock);
-      co_return Refusal(check);
+      check.highest.token = sequencer_.HighestToken(*lock);
+      co_return Refuse(check);
     }
   }
   ++writes_["ACCEPTED"];
   co_return Admission{.lock = std::move(*lock)};
 }
 
-Admission Guard::Refusal(const FenceCheck& check) {
+Admission Guard::Refuse(const FenceCheck& check) {
+  HF_CHECK(check.verdict != FenceVerdict::kAccepted, "an accepted write is not refused");
+  // The index is the FenceVerdict.
   constexpr std::array kStatuses = {200, 428, 400, 403, 409};
   std::string detail = check.Explanation();
   if (check.verdict == FenceVerdict::kMissing) {
     detail += ", in the header " + options_.header;
   } else if (check.verdict == FenceVerdict::kOtherLock && options_.routes.empty()) {
     detail += ": a path is the name of its lock, unless the guard has a --route";
-  } else if (check.verdict == FenceVerdict::kStale && EventLoop::Now() >= warn_from_) {
-    warn_from_ = EventLoop::Now() + Seconds(1);
-    log::Warning("a late write is refused token={} highest={} lock={}", check.offered.token,
-                 check.highest.token, LockNameOfKey(check.offered.lock));
+  } else if (check.verdict == FenceVerdict::kStale && EventLoop::Now() >= next_warning_at_) {
+    next_warning_at_ = EventLoop::Now() + Seconds(1);
+    log::Warning("refused a write with a stale token token={} highest={} lock={}",
+                 check.offered.token, check.highest.token, LockNameOfKey(check.offered.lock));
   }
-  return Refusal(Problem{kStatuses.at(static_cast<std::size_t>(check.verdict)),
-                         FenceVerdictName(check.verdict), detail, check});
+  return Refuse(Problem{kStatuses.at(static_cast<std::size_t>(check.verdict)),
+                        FenceVerdictName(check.verdict), detail, check});
 }
 
-Admission Guard::Refusal(Problem problem) {
+Admission Guard::Refuse(Problem problem) {
   ++writes_[problem.code];
   return {std::move(problem)};
 }
 
-void Guard::Leave(const std::string& lock, std::optional<BootTime> unanswered_since) {
-  unanswered_ += unanswered_since.has_value() ? 1 : 0;
-  gate_.Leave(
-      lock, unanswered_since.has_value() ? *unanswered_since + options_.upstream_limit : BootTime(),
-      EventLoop::Now());
-  CarryOut();
+void Guard::FinishWrite(const std::string& lock, std::optional<BootTime> unacknowledged_since) {
+  unacknowledged_writes_ += unacknowledged_since.has_value() ? 1 : 0;
+  sequencer_.FinishWrite(lock,
+                         unacknowledged_since.has_value()
+                             ? *unacknowledged_since + options_.upstream_limit
+                             : BootTime(),
+                         EventLoop::Now());
+  ApplyDecisions();
 }
 
 std::string Guard::Metrics() const {
@@ -362,15 +381,18 @@ std::string Guard::Metrics() const {
     families.Add({{"verdict", verdict}}, static_cast<double>(count));
   }
   families.Counter("holdfast_guard_unanswered_total",
-                   "Writes of which the upstream has not said that they are over.", unanswered_);
+                   "Writes of which the upstream has not said that they are over.",
+                   unacknowledged_writes_);
   families.Counter("holdfast_guard_turned_away_total", "Connections that were refused.",
-                   turned_away_);
+                   refused_connections_);
   families.Counter("holdfast_guard_store_failures_total",
                    "Attempts to store tokens that failed, as on a full disk.", store_failures_);
-  families.Gauge("holdfast_guard_running", "Writes that are with the upstream.", gate_.running());
+  families.Gauge("holdfast_guard_running", "Writes that are with the upstream.",
+                 sequencer_.running());
   families.Gauge("holdfast_guard_waiting", "Writes with a newer token that have not passed yet.",
                  waiting_.size());
-  families.Gauge("holdfast_guard_locks", "Locks whose highest token is remembered.", gate_.locks());
+  families.Gauge("holdfast_guard_locks", "Locks whose highest token is remembered.",
+                 sequencer_.locks());
   return families.Text() + net::ConnectionLimiter::Metrics("holdfast_guard_");
 }
 
@@ -381,33 +403,33 @@ Status RunGuard(const GuardOptions& options, const std::stop_token& stop) {
   valid = valid.ok() ? net::ReserveDescriptors(kGuardDescriptorReserve) : valid;
   const Result<Upstream> upstream = !valid.ok()                ? valid.error()
                                     : options.upstream.empty() ? Upstream()
-                                                               : UpstreamOf(options);
+                                                               : ParseUpstream(options);
   Result<Routes> routes = upstream.ok() ? Routes::Parse(options.routes) : upstream.error();
   storage::PosixFileSystem files;
   FenceLog fences(files, options.data_directory);
-  Result<Remembered> remembered = routes.ok() ? fences.Open(upstream->limit) : routes.error();
-  if (!remembered.ok()) {
-    return remembered.error();
+  Result<RecoveredState> recovered = routes.ok() ? fences.Open(upstream->limit) : routes.error();
+  if (!recovered.ok()) {
+    return recovered.error();
   }
-  const Duration unanswered = remembered->unanswered;
-  const std::size_t locks = remembered->tokens.size();
-  Guard guard(options, std::move(*routes), fences, std::move(*remembered));
+  const Duration drain_time = recovered->drain_time;
+  const std::size_t locks = recovered->tokens.size();
+  Guard guard(options, std::move(*routes), fences, std::move(*recovered));
   const Result<std::string> off = std::string("off");
   const auto listen = options.upstream.empty() ? off : guard.Listen(options.listen, &*upstream);
   const auto control = !listen.ok()              ? listen
                        : options.control.empty() ? off
                                                  : guard.Listen(options.control, nullptr);
   if (!control.ok()) {
-    const Status closed = fences.Close(unanswered);
+    const Status closed = fences.Close(drain_time);
     return closed.ok() ? control.error() : closed;
   }
-  if (unanswered > Duration{}) {
-    log::Warning("writes of the last run may still be at work, so newer tokens wait wait_ms={}",
-                 ToMillis(unanswered));
+  if (drain_time > Duration{}) {
+    log::Warning("writes of the previous run may still be running, so newer tokens wait wait_ms={}",
+                 ToMillis(drain_time));
   }
   log::Info("guard is ready listen={} control={} data_dir={} locks={}", *listen, *control,
             options.data_directory, locks);
   return guard.Run(stop);
 }
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

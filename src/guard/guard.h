@@ -1,4 +1,5 @@
-// `holdfast guard`: a reverse proxy that fences the writes to an HTTP service (docs/FENCING.md).
+// The entry point of `holdfast guard`, a reverse proxy that checks the fencing tokens of writes to
+// an HTTP service (docs/FENCING.md).
 #pragma once
 
 #include <stop_token>
@@ -8,21 +9,25 @@
 #include "common/base/time.h"
 #include "holdfast/result.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 
 struct GuardOptions {
   std::string listen = "127.0.0.1:7460";
-  std::string upstream;  // http://HOST[:PORT]; empty: it only answers checks
-  std::string control;   // HOST:PORT for /check, /metrics and /healthz; empty: none
+  // This is http://HOST[:PORT]. If it is empty, the guard serves only the control listener.
+  std::string upstream;
+  std::string control;  // If set, this HOST:PORT serves /check, /metrics and /healthz.
   std::string data_directory = "holdfast-guard";
+  // This request header carries the fence, TOKEN@LOCK.
   std::string header = "Holdfast-Fence";
+  // Each route is /PATH=LOCK (routes.h).
   std::vector<std::string> routes;
+  // This is the longest that the service can work on one request.
   Duration upstream_limit = Seconds(30);
   std::size_t connections_max = 1024;
   std::size_t locks_max = 10'000'000;
 };
 
-// Until `stop`, or until a sync of the tokens fails.
+// Runs the guard on the calling thread until `stop` is requested or a sync of the token file fails.
 Status RunGuard(const GuardOptions& options, const std::stop_token& stop);
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

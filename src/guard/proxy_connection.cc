@@ -1,3 +1,4 @@
+// Serves the proxy and control requests of one connection, and streams their bodies.
 #include "guard/proxy_connection.h"
 
 #include <map>
@@ -5,39 +6,42 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "common/base/check.h"
 #include "common/base/text.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 namespace {
 
-constexpr Duration kIdleMax = Seconds(75);
+constexpr Duration kIdleTimeout = Seconds(75);
 constexpr Duration kLinger = Seconds(2);
-// A connection that the upstream closes while a write is sent would cost the next holder a whole
-// limit, so none is used that could be near its idle timeout.
-constexpr Duration kReuseWithin = Seconds(1);
+// If the upstream closes an idle connection just as a write is sent, the outcome is unknown, and
+// the next holder must wait for the full upstream limit. So a connection is reused only well before
+// any idle timeout.
+constexpr Duration kUpstreamReuseWindow = Seconds(1);
 
-enum class HeadIs { kThere, kMalformed, kMissing };
+enum class HeadResult { kComplete, kMalformed, kMissing };
 
-Task<HeadIs> ReadHead(Wire& wire, Message& message) {
-  while (message.Take(wire.in)) {
+Task<HeadResult> ReadHead(AsyncSocket& socket, MessageParser& message) {
+  while (message.Parse(socket.in)) {
     if (message.has_head()) {
-      co_return HeadIs::kThere;
+      co_return HeadResult::kComplete;
     }
-    const Wire::Read read = co_await wire.Receive();
-    if (read != Wire::Read::kMore) {
-      co_return HeadIs::kMissing;
+    const AsyncSocket::Read read = co_await socket.Receive();
+    if (read != AsyncSocket::Read::kMore) {
+      co_return HeadResult::kMissing;
     }
   }
-  co_return HeadIs::kMalformed;
+  co_return HeadResult::kMalformed;
 }
 
-Task<bool> ReadBody(Wire& wire, Message& message) {
-  const Wire::Read read = co_await wire.Receive();
-  co_return read == Wire::Read::kMore ? message.Take(wire.in)
-                                      : read == Wire::Read::kEnd&& message.TakeEnd();
+Task<bool> ReadBody(AsyncSocket& socket, MessageParser& message) {
+  const AsyncSocket::Read read = co_await socket.Receive();
+  co_return read == AsyncSocket::Read::kMore
+      ? message.Parse(socket.in)
+      : read == AsyncSocket::Read::kEnd&& message.ParseEndOfStream();
 }
 
-void MoveBody(Message& message, bool chunked, std::string& out) {
+void MoveBody(MessageParser& message, bool chunked, std::string& out) {
   if (chunked && !message.body.empty()) {
     fmt::format_to(std::back_inserter(out), "{:x}\r\n{}\r\n", message.body.size(), message.body);
   } else {
@@ -47,7 +51,7 @@ void MoveBody(Message& message, bool chunked, std::string& out) {
   out += chunked && message.done() ? "0\r\n\r\n" : "";
 }
 
-const char* TitleOf(int status) {
+const char* StatusText(int status) {
   static const std::map<int, const char*> titles = {{200, "OK"},
                                                     {400, "Bad Request"},
                                                     {403, "Forbidden"},
@@ -60,8 +64,8 @@ const char* TitleOf(int status) {
   return titles.at(status);
 }
 
-const char* EndOfHead(bool goes_on) {
-  return goes_on ? "\r\n" : "Connection: close\r\n\r\n";
+const char* EndOfHead(bool keep_open) {
+  return keep_open ? "\r\n" : "Connection: close\r\n\r\n";
 }
 
 std::string ProblemFields(const Problem& problem) {
@@ -70,7 +74,7 @@ std::string ProblemFields(const Problem& problem) {
 
 std::string ProblemBody(const Problem& problem) {
   nlohmann::ordered_json json = {{"type", "about:blank"},
-                                 {"title", TitleOf(problem.status)},
+                                 {"title", StatusText(problem.status)},
                                  {"status", problem.status},
                                  {"code", problem.code},
                                  {"detail", problem.detail}};
@@ -89,85 +93,90 @@ std::string ProblemBody(const Problem& problem) {
 std::string ConnectionRefusal(const std::string& reason) {
   const Problem problem{503, "UNAVAILABLE", reason};
   const std::string body = ProblemBody(problem);
-  return fmt::format("HTTP/1.1 503 {}\r\n{}Content-Length: {}\r\n{}{}", TitleOf(503),
+  return fmt::format("HTTP/1.1 503 {}\r\n{}Content-Length: {}\r\n{}{}", StatusText(503),
                      ProblemFields(problem), body.size(), EndOfHead(false), body);
 }
 
-Passage::Passage(EventLoop& loop, Keeper& keeper, const Upstream* upstream,
-                 const net::ConnectionLimiter& limiter, std::unique_ptr<Wire> client)
+ProxyConnection::ProxyConnection(EventLoop& loop, AdmissionController& controller,
+                                 const Upstream* upstream, const net::ConnectionLimiter& limiter,
+                                 std::unique_ptr<AsyncSocket> client)
     : loop_(loop),
-      keeper_(keeper),
+      controller_(controller),
       upstream_(upstream),
       limiter_(limiter),
       client_(std::move(client)),
-      peer_(client_->Peer()),
+      peer_(client_->PeerAddress()),
       task_(Serve()) {}
 
-Passage::~Passage() {
-  if (!lock_.empty() && server_ != nullptr) {
-    server_->Cut();
+ProxyConnection::~ProxyConnection() {
+  if (!lock_.empty() && upstream_socket_ != nullptr) {
+    upstream_socket_->Abort();
   }
 }
 
-bool Passage::IsWaitingForHead() const {
+bool ProxyConnection::IsWaitingForHead() const {
   return !request_->has_head() && !client_->in.empty();
 }
 
-void Passage::Sweep(BootTime now) {
-  // A holder that sends or reads slowly must not keep its successor out for ever.
-  if (now < deadline_ && (lock_.empty() || keeper_.WantedSince(lock_) > now - upstream_->limit)) {
+void ProxyConnection::Sweep(BootTime now) {
+  // A holder that sends or reads slowly must not block its successor forever.
+  if (now < deadline_ &&
+      (lock_.empty() || controller_.ContendedSince(lock_) > now - upstream_->limit)) {
     return;
   }
   if (!std::exchange(timed_out_, true) && IsWaitingForHead()) {
     limiter_.RecordTimeout("a request");
   }
-  if (!awaits_upstream_) {  // else it is told
-    client_->Cut();
+  // A client that is waiting for the upstream gets a 504 response instead.
+  if (!awaits_upstream_) {
+    client_->Abort();
   }
-  if (server_ != nullptr) {
-    server_->Cut();
+  if (upstream_socket_ != nullptr) {
+    upstream_socket_->Abort();
   }
 }
 
-Task<> Passage::Serve() {
-  for (bool goes_on = true; goes_on;) {
-    request_ = Message::Make(Message::Is::kRequest);
-    deadline_ = EventLoop::Now() + kIdleMax;
-    const HeadIs head = co_await ReadHead(*client_, *request_);
-    deadline_ = BootTime::max();  // the gate bounds its own wait
-    request_->head.keep_alive = request_->head.keep_alive && request_->head.is_1_1;
-    if (head == HeadIs::kMissing) {
+Task<> ProxyConnection::Serve() {
+  for (bool keep_open = true; keep_open;) {
+    HF_CHECK(lock_.empty(), "the previous write has finished");
+    request_ = MessageParser::Create(MessageParser::Type::kRequest);
+    deadline_ = EventLoop::Now() + kIdleTimeout;
+    const HeadResult head = co_await ReadHead(*client_, *request_);
+    deadline_ = BootTime::max();  // The write sequencer bounds the wait for admission.
+    request_->head.keep_alive = request_->head.keep_alive && request_->head.is_http_1_1;
+    if (head == HeadResult::kMissing) {
       co_return Done();
     }
-    if (head == HeadIs::kMalformed || !request_->head.target.starts_with('/') ||
-        !request_->Take(client_->in)) {
+    if (head == HeadResult::kMalformed || !request_->head.target.starts_with('/') ||
+        !request_->Parse(client_->in)) {
       const Problem problem{
           400, "BAD_REQUEST",
           "this is no request of HTTP/1.1 for a path, with at most 32 KiB of headers"};
       request_->head.keep_alive = false;
-      goes_on = co_await Refuse(problem);
+      keep_open = co_await Refuse(problem);
     } else if (upstream_ == nullptr) {
-      goes_on = co_await Control();
+      keep_open = co_await HandleControlRequest();
     } else {
-      goes_on = co_await Proxy();
+      keep_open = co_await HandleProxyRequest();
     }
   }
-  // To close with bytes unread would reset the connection, and the answer with it.
-  server_.reset();
-  client_->EndSending();
+  // Closing with unread input would reset the connection, which can discard the response.
+  upstream_socket_.reset();
+  client_->ShutdownSend();
   deadline_ = EventLoop::Now() + kLinger;
-  for (Wire::Read read = Wire::Read::kMore; read == Wire::Read::kMore; client_->in.clear()) {
+  for (AsyncSocket::Read read = AsyncSocket::Read::kMore; read == AsyncSocket::Read::kMore;
+       client_->in.clear()) {
     read = co_await client_->Receive();
   }
   co_return Done();
 }
 
-Task<bool> Passage::Control() {
-  const Head& head = request_->head;
+Task<bool> ProxyConnection::HandleControlRequest() {
+  const MessageHead& head = request_->head;
   const std::string path = head.target.substr(0, head.target.find('?'));
   if (path == "/metrics" || path == "/healthz") {
-    const std::string text = path == "/metrics" ? keeper_.Metrics() : "ok\n";
-    co_return co_await Answer(200, "Content-Type: text/plain; version=0.0.4\r\n", text);
+    const std::string text = path == "/metrics" ? controller_.Metrics() : "ok\n";
+    co_return co_await Respond(200, "Content-Type: text/plain; version=0.0.4\r\n", text);
   }
   const std::string method = head.Field("X-Original-Method");
   const std::string target = head.Field("X-Original-URI");
@@ -177,35 +186,37 @@ Task<bool> Passage::Control() {
         "here are /metrics, /healthz, and /check with X-Original-URI and X-Original-Method"};
     co_return co_await Refuse(problem);
   }
-  Admission admission = co_await keeper_.Admit(method, target, head, *client_);
+  Admission admission = co_await controller_.Admit(method, target, head, *client_);
   if (admission.problem.has_value()) {
-    admission.problem->status =
-        admission.problem->status < 500 ? 403 : 503;  // all that nginx takes for a no
+    // nginx's auth_request treats only 401 and 403 as a refusal.
+    admission.problem->status = admission.problem->status < 500 ? 403 : 503;
     co_return co_await Refuse(*admission.problem);
   }
   lock_ = std::move(admission.lock);
-  Leave(true);
-  co_return co_await Answer(200, "", "");
+  FinishWrite(true);
+  co_return co_await Respond(200, "", "");
 }
 
-Task<bool> Passage::Proxy() {
-  Admission admission = co_await keeper_.Admit(request_->head.method, request_->head.target,
-                                               request_->head, *client_);
+Task<bool> ProxyConnection::HandleProxyRequest() {
+  HF_CHECK(upstream_ != nullptr, "the control listener does not proxy");
+  Admission admission = co_await controller_.Admit(request_->head.method, request_->head.target,
+                                                   request_->head, *client_);
   if (admission.problem.has_value()) {
     co_return co_await Refuse(*admission.problem);
   }
   lock_ = std::move(admission.lock);
   const BootTime now = EventLoop::Now();
   deadline_ = now + upstream_->limit;
-  timed_out_ = upload_broke_ = false;
+  timed_out_ = request_body_failed_ = false;
   awaits_upstream_ = true;
-  if (server_ == nullptr || now - last_sent_ > kReuseWithin || !server_->IsSilent()) {
-    server_ = loop_.NewWire();
-    const Status connected = co_await server_->Connect(upstream_->host, upstream_->port);
+  if (upstream_socket_ == nullptr || now - last_sent_ > kUpstreamReuseWindow ||
+      !upstream_socket_->IsIdle()) {
+    upstream_socket_ = loop_.NewSocket();
+    const Status connected = co_await upstream_socket_->Connect(upstream_->host, upstream_->port);
     if (!connected.ok()) {
       awaits_upstream_ = false;
-      server_.reset();
-      Leave(true);
+      upstream_socket_.reset();
+      FinishWrite(true);
       const Problem problem{502, "UPSTREAM_UNREACHABLE",
                             connected.error().message + "; nothing was sent"};
       co_return co_await Refuse(problem);
@@ -214,60 +225,65 @@ Task<bool> Passage::Proxy() {
   co_return co_await Forward();
 }
 
-// The upstream may answer while the request is still being sent.
-Task<bool> Passage::Forward() {
-  std::optional<Task<bool>> upload(Upload());
-  std::unique_ptr<Message> response;
-  HeadIs head = HeadIs::kThere;
-  while (head == HeadIs::kThere && (response == nullptr || response->head.status < 200)) {
-    response = Message::Make(request_->head.method == "HEAD" ? Message::Is::kResponseToHead
-                                                             : Message::Is::kResponse);
-    head = co_await ReadHead(*server_, *response);
+// The upstream may respond while the request is still being sent.
+Task<bool> ProxyConnection::Forward() {
+  HF_CHECK(upstream_socket_ != nullptr && request_->has_head(), "a request is ready to forward");
+  std::optional<Task<bool>> upload(SendRequest());
+  std::unique_ptr<MessageParser> response;
+  HeadResult head = HeadResult::kComplete;
+  while (head == HeadResult::kComplete && (response == nullptr || response->head.status < 200)) {
+    response =
+        MessageParser::Create(request_->head.method == "HEAD" ? MessageParser::Type::kResponseToHead
+                                                              : MessageParser::Type::kResponse);
+    head = co_await ReadHead(*upstream_socket_, *response);
   }
   awaits_upstream_ = false;
-  bool goes_on = false;
-  if (head == HeadIs::kThere) {
-    goes_on = co_await Download(*response);
+  bool keep_open = false;
+  if (head == HeadResult::kComplete) {
+    keep_open = co_await RelayResponse(*response);
   }
-  const bool whole = head == HeadIs::kThere && response->done() && upload->done() && upload->Take();
+  const bool is_complete =
+      head == HeadResult::kComplete && response->done() && upload->done() && upload->Take();
   upload.reset();
-  if (!whole) {
-    server_->Cut();
+  if (!is_complete) {
+    upstream_socket_->Abort();
   }
-  if (!whole || !response->head.keep_alive) {
-    server_.reset();
+  if (!is_complete || !response->head.keep_alive) {
+    upstream_socket_.reset();
   }
-  if (head == HeadIs::kThere && !response->done()) {
-    last_sent_ = EventLoop::Now();  // a slow reader may have held up its work until now
+  if (head == HeadResult::kComplete && !response->done()) {
+    // A slow reader may have delayed the upstream's work until now.
+    last_sent_ = EventLoop::Now();
   }
-  // 502 and 504 come from another proxy, which does not know either.
-  Leave(head == HeadIs::kThere && response->done() && response->head.status != 502 &&
-        response->head.status != 504);
-  if (head == HeadIs::kThere) {
-    co_return goes_on;
+  // Status 502 or 504 comes from another proxy, which does not know the outcome either.
+  FinishWrite(head == HeadResult::kComplete && response->done() && response->head.status != 502 &&
+              response->head.status != 504);
+  if (head == HeadResult::kComplete) {
+    co_return keep_open;
   }
   Problem problem{timed_out_ ? 504 : 502, "OUTCOME_UNKNOWN",
                   "the upstream has not answered: this may have been done or not"};
-  if (upload_broke_) {
+  if (request_body_failed_) {
     problem = {400, "BAD_REQUEST", "the body is malformed or cut short"};
   }
   co_return co_await Refuse(problem);
 }
 
-Task<bool> Passage::Upload() {
-  const Head& head = request_->head;
+Task<bool> ProxyConnection::SendRequest() {
+  const MessageHead& head = request_->head;
   const bool chunked = head.has_body && !head.length.has_value();
   std::string out = fmt::format("{} {} HTTP/1.1\r\n", head.method, head.target);
   head.AppendFields(chunked, out);
   out += head.Field("Host").empty() ? "Host: " + upstream_->authority + "\r\n" : "";
   out.append("X-Forwarded-For: ").append(peer_).append("\r\n\r\n");
-  if (!request_->done() && head.is_1_1 && Lower(head.Field("Expect")) == "100-continue") {
+  if (!request_->done() && head.is_http_1_1 && Lower(head.Field("Expect")) == "100-continue") {
     co_await client_->Send("HTTP/1.1 100 Continue\r\n\r\n");
   }
   for (;; out.clear()) {
     MoveBody(*request_, chunked, out);
-    last_sent_ = BootTime::max();  // any moment, while it sends
-    const bool sent = co_await server_->Send(out);
+    // While the send is in progress, the upstream can get bytes at any moment.
+    last_sent_ = BootTime::max();
+    const bool sent = co_await upstream_socket_->Send(out);
     last_sent_ = EventLoop::Now();
     deadline_ = last_sent_ + upstream_->limit;
     if (!sent || request_->done()) {
@@ -275,55 +291,58 @@ Task<bool> Passage::Upload() {
     }
     const bool more = co_await ReadBody(*client_, *request_);
     if (!more) {
-      upload_broke_ = true;
-      server_->Cut();
+      request_body_failed_ = true;
+      upstream_socket_->Abort();
       co_return false;
     }
   }
 }
 
-// Reads the answer to a write to its end also if the client has gone: then it is known to be over.
-Task<bool> Passage::Download(Message& response) {
-  const bool goes_on = request_->head.keep_alive && request_->done();
+// The response to a write is read to its end even if the client has disconnected, because that
+// proves that the write has finished.
+Task<bool> ProxyConnection::RelayResponse(MessageParser& response) {
+  const bool keep_open = request_->head.keep_alive && request_->done();
   const bool chunked =
-      response.head.has_body && !response.head.length.has_value() && request_->head.is_1_1;
+      response.head.has_body && !response.head.length.has_value() && request_->head.is_http_1_1;
   std::string out = fmt::format("HTTP/1.1 {} {}\r\n", response.head.status, response.head.reason);
   response.head.AppendFields(chunked, out);
-  out += EndOfHead(goes_on);
-  for (bool more = response.Take(server_->in); more; out.clear()) {
+  out += EndOfHead(keep_open);
+  for (bool more = response.Parse(upstream_socket_->in); more; out.clear()) {
     MoveBody(response, chunked, out);
     const bool sent = co_await client_->Send(out);
     if (response.done() || (!sent && lock_.empty())) {
-      co_return sent&& goes_on;
+      co_return sent&& keep_open;
     }
     deadline_ = sent ? EventLoop::Now() + upstream_->limit : deadline_;
-    more = co_await ReadBody(*server_, response);
+    more = co_await ReadBody(*upstream_socket_, response);
   }
-  client_->Cut();
+  client_->Abort();
   co_return false;
 }
 
-void Passage::Leave(bool answered) {
+void ProxyConnection::FinishWrite(bool acknowledged) {
   if (!lock_.empty()) {
-    // An upstream that was waiting for more of the body begins its work when it is cut off.
+    // An upstream that was waiting for more of the body may start its work when the connection is
+    // aborted.
     const BootTime since =
         request_->done() ? std::min(last_sent_, EventLoop::Now()) : EventLoop::Now();
-    keeper_.Leave(std::exchange(lock_, ""), answered ? std::nullopt : std::optional(since));
+    controller_.FinishWrite(std::exchange(lock_, ""),
+                            acknowledged ? std::nullopt : std::optional(since));
   }
 }
 
-Task<bool> Passage::Refuse(const Problem& problem) {
-  return Answer(problem.status, ProblemFields(problem), ProblemBody(problem));
+Task<bool> ProxyConnection::Refuse(const Problem& problem) {
+  return Respond(problem.status, ProblemFields(problem), ProblemBody(problem));
 }
 
-Task<bool> Passage::Answer(int status, std::string fields, std::string body) {
-  const bool goes_on = request_->head.keep_alive && request_->done();
-  fields += fmt::format("Content-Length: {}\r\n{}", body.size(), EndOfHead(goes_on));
-  body = fmt::format("HTTP/1.1 {} {}\r\n{}{}", status, TitleOf(status), fields,
+Task<bool> ProxyConnection::Respond(int status, std::string fields, std::string body) {
+  const bool keep_open = request_->head.keep_alive && request_->done();
+  fields += fmt::format("Content-Length: {}\r\n{}", body.size(), EndOfHead(keep_open));
+  body = fmt::format("HTTP/1.1 {} {}\r\n{}{}", status, StatusText(status), fields,
                      request_->head.method == "HEAD" ? "" : body);
-  deadline_ = EventLoop::Now() + kIdleMax;
+  deadline_ = EventLoop::Now() + kIdleTimeout;
   const bool sent = co_await client_->Send(body);
-  co_return sent&& goes_on;
+  co_return sent&& keep_open;
 }
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

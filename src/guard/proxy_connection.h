@@ -1,4 +1,5 @@
-// One connection to the guard: its requests, one after the other, and their way to the upstream.
+// One client connection to the guard. It handles the client's requests one at a time, and streams
+// each admitted request to the upstream service and the response back.
 #pragma once
 
 #include "guard/guard.h"
@@ -6,8 +7,9 @@
 #include "guard/wire.h"
 #include "holdfast/fence.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 
+// An error response, which is sent as application/problem+json.
 struct Problem {
   int status = 0;
   std::string code = {};
@@ -15,76 +17,85 @@ struct Problem {
   FenceCheck check = {};
 };
 
-// The complete 503 response for a connection that is refused.
+// Returns the complete 503 response for a connection that is refused.
 std::string ConnectionRefusal(const std::string& reason);
 
-// Without a problem it may pass; with a lock, Leave follows.
+// The decision about a request. It may be forwarded if there is no problem. If `lock` is set, it is
+// a fenced write, and the connection must call FinishWrite when it ends.
 struct Admission {
   std::optional<Problem> problem = {};
   std::string lock = {};
 };
 
-// What all connections share.
-class Keeper {
+// The interface to the state that all connections share.
+class AdmissionController {
  public:
-  virtual ~Keeper() = default;
+  virtual ~AdmissionController() = default;
+  // Checks the request's fence. A write with a new token waits here until the older writes have
+  // drained.
   virtual Task<Admission> Admit(const std::string& method, const std::string& target,
-                                const Head& head, Wire& client) = 0;
-  // `unanswered_since`: the upstream got its last byte then, and has not said that it is done.
-  virtual void Leave(const std::string& lock, std::optional<BootTime> unanswered_since) = 0;
-  virtual BootTime WantedSince(const std::string& lock) const = 0;
+                                const MessageHead& head, AsyncSocket& client) = 0;
+  // Ends an admitted write. `unacknowledged_since` is set if the upstream did not confirm that it
+  // has finished. It is the time when the upstream got the last byte.
+  virtual void FinishWrite(const std::string& lock,
+                           std::optional<BootTime> unacknowledged_since) = 0;
+  // Returns since when a newer token has been waiting for the lock, or BootTime::max().
+  virtual BootTime ContendedSince(const std::string& lock) const = 0;
   virtual std::string Metrics() const = 0;
 };
 
+// The protected service. `limit` is the longest that it can work on one request.
 struct Upstream {
   std::string authority, host, port;
   Duration limit{};
 };
 
-class Passage {
+class ProxyConnection {
  public:
-  // Without an upstream it is of the control listener.
-  Passage(EventLoop& loop, Keeper& keeper, const Upstream* upstream,
-          const net::ConnectionLimiter& limiter, std::unique_ptr<Wire> client);
+  // Starts to serve the client. `upstream` is null for a connection of the control listener.
+  ProxyConnection(EventLoop& loop, AdmissionController& controller, const Upstream* upstream,
+                  const net::ConnectionLimiter& limiter, std::unique_ptr<AsyncSocket> client);
 
-  ~Passage();
-  Passage(const Passage&) = delete;
-  Passage& operator=(const Passage&) = delete;
+  ~ProxyConnection();
+  ProxyConnection(const ProxyConnection&) = delete;
+  ProxyConnection& operator=(const ProxyConnection&) = delete;
 
   bool done() const { return task_.done(); }
-  // Ends what takes too long.
+  // Aborts whatever has exceeded its deadline. The owner must call this periodically.
   void Sweep(BootTime now);
 
  private:
   Task<> Serve();
-  // These say whether the connection can take another request.
-  Task<bool> Control();
-  Task<bool> Proxy();
+  // These return whether the connection can take another request.
+  Task<bool> HandleControlRequest();
+  Task<bool> HandleProxyRequest();
   Task<bool> Forward();
   Task<bool> Refuse(const Problem& problem);
-  Task<bool> Answer(int status, std::string fields, std::string body);
+  Task<bool> Respond(int status, std::string fields, std::string body);
 
-  Task<bool> Upload();
-  Task<bool> Download(Message& response);
-  void Leave(bool answered);
-  // Whether the client has sent a part of a header field or of the request line.
+  // Streams the request upstream. Returns whether all of it was sent.
+  Task<bool> SendRequest();
+  // Streams the response to the client. Returns whether the connection can take another request.
+  Task<bool> RelayResponse(MessageParser& response);
+  void FinishWrite(bool acknowledged);
+  // Returns whether the client has sent a part of a header field or of the request line.
   bool IsWaitingForHead() const;
 
   EventLoop& loop_;
-  Keeper& keeper_;
+  AdmissionController& controller_;
   const Upstream* const upstream_;
   const net::ConnectionLimiter& limiter_;
-  const std::unique_ptr<Wire> client_;
+  const std::unique_ptr<AsyncSocket> client_;
   const std::string peer_;
-  std::unique_ptr<Wire> server_;
-  std::unique_ptr<Message> request_;
-  std::string lock_;      // under which a write has passed
-  BootTime deadline_{};   // of what it waits for
-  BootTime last_sent_{};  // to the upstream
+  std::unique_ptr<AsyncSocket> upstream_socket_;
+  std::unique_ptr<MessageParser> request_;
+  std::string lock_;      // This names the lock while a fenced write is running.
+  BootTime deadline_{};   // The current wait times out at this time.
+  BootTime last_sent_{};  // Bytes were last sent upstream at this time.
   bool awaits_upstream_ = false;
   bool timed_out_ = false;
-  bool upload_broke_ = false;  // by the client's fault
+  bool request_body_failed_ = false;  // The client's body was malformed or truncated.
   const Task<> task_;
 };
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

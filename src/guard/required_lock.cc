@@ -1,3 +1,4 @@
+// Finds every path that a request can change, and the lock that guards those paths.
 #include "guard/required_lock.h"
 
 #include <algorithm>
@@ -10,7 +11,7 @@
 #include "common/base/lock_name.h"
 #include "common/base/text.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 namespace {
 
 using Names = std::initializer_list<std::string_view>;
@@ -28,7 +29,7 @@ bool IsOneOf(std::string_view name, Names names) {
 
 // Returns the values of the headers with these names, which are in lower case. An underscore counts
 // as a hyphen, because CGI and its descendants give both the same name.
-std::vector<std::string> HeaderValues(const Head& head, Names names) {
+std::vector<std::string> HeaderValues(const MessageHead& head, Names names) {
   std::vector<std::string> values;
   for (const auto& [name, value] : head.fields) {
     std::string normalized = Lower(name);
@@ -42,7 +43,7 @@ std::vector<std::string> HeaderValues(const Head& head, Names names) {
 
 // Returns, in lower case, each method that writes and that the service might carry out.
 std::set<std::string> WriteMethods(const std::string& method, std::string_view target,
-                                   const Head& head) {
+                                   const MessageHead& head) {
   std::vector<std::string> overrides =
       HeaderValues(head, {"x-http-method-override", "x-http-method", "x-method-override"});
   for (CutAt(target, '?'); !target.empty();) {
@@ -68,7 +69,7 @@ std::set<std::string> WriteMethods(const std::string& method, std::string_view t
 
 // WebDAV's DELETE and MOVE act on a whole collection, with or without a Depth header (RFC 4918,
 // 9.6.1 and 9.9.2). For the methods that are excepted here, the depth is that of a read.
-bool IsRecursive(const std::set<std::string>& methods, const Head& head) {
+bool IsRecursive(const std::set<std::string>& methods, const MessageHead& head) {
   const std::vector<std::string> depths = HeaderValues(head, {"depth"});
   const bool has_depth = std::any_of(depths.begin(), depths.end(),
                                      [](const std::string& depth) { return depth != "0"; });
@@ -95,7 +96,7 @@ std::string PathOfUrl(std::string_view url) {
 
 // Adds the lock of the path to `locks`, unless it has none.
 Status AddLockOf(const Routes& routes, const WrittenPath& written, std::set<std::string>& locks) {
-  const Result<std::string> lock = routes.LockOf(written.path);
+  const Result<std::string> lock = routes.FindLock(written.path);
   if (!lock.ok()) {
     return lock.error();
   }
@@ -132,7 +133,7 @@ Status AddRoutedLocksOf(const Routes& routes, const WrittenPath& written,
 }  // namespace
 
 Result<std::string> RequiredLock(const Routes& routes, const std::string& method,
-                                 const std::string& target, const Head& head) {
+                                 const std::string& target, const MessageHead& head) {
   const std::set<std::string> methods = WriteMethods(method, target, head);
   if (methods.empty()) {
     return std::string();
@@ -173,4 +174,4 @@ Result<std::string> RequiredLock(const Routes& routes, const std::string& method
   return locks.empty() ? std::string() : *locks.begin();
 }
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

@@ -8,12 +8,12 @@
 #include "guard/routes.h"
 #include "holdfast/result.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 
-// Returns an empty name if the request only reads, or if no lock guards what it writes. The errors
-// are those of Routes::LockOf, and kPermissionDenied if the request can change the paths of more
-// than one lock, which one fence cannot cover.
+// Returns the lock's name, which is empty if the request only reads or if no lock guards what it
+// writes. The errors are those of Routes::FindLock, and kPermissionDenied if the request can change
+// the paths of more than one lock, which one fence cannot cover.
 Result<std::string> RequiredLock(const Routes& routes, const std::string& method,
-                                 const std::string& target, const Head& head);
+                                 const std::string& target, const MessageHead& head);
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

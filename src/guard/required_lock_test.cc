@@ -1,8 +1,9 @@
+// Tests which lock a request needs, especially if its headers name a second path or another method.
 #include "guard/required_lock.h"
 
 #include <gtest/gtest.h>
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 namespace {
 
 using HeaderList = std::vector<std::pair<std::string, std::string>>;
@@ -12,7 +13,7 @@ std::string LockFor(const std::string& method, const std::string& target,
                     const HeaderList& headers = {}) {
   const Result<Routes> routes =
       Routes::Parse({"/docs/{id}=docs/{id}", "/docs=", "/spool=", "/shop/cart=shop", "/shop=shop"});
-  Head head;
+  MessageHead head;
   head.fields = headers;
   const Result<std::string> lock = RequiredLock(*routes, method, target, head);
   return lock.ok() ? *lock : ErrorCodeName(lock.error().code);
@@ -85,7 +86,7 @@ TEST(RequiredLock, IgnoresHeadersThatNameNoGuardedPath) {
   for (const char* name : {"Destination", "X-Original-URL", "X-Rewrite-URL"}) {
     for (const char* value : {"warehouse-3", "/api/docs/1", "https://any/hook", "/spool/a"}) {
       EXPECT_EQ(LockFor("POST", "/docs/1", {{name, value}}), "docs/1") << name << ": " << value;
-      Head head;
+      MessageHead head;
       head.fields.emplace_back(name, value);
       const Result<std::string> lock = RequiredLock(*no_routes, "POST", "/docs/1", head);
       EXPECT_EQ(lock.ok() ? *lock : lock.error().message, "docs/1") << name << ": " << value;
@@ -105,4 +106,4 @@ TEST(RequiredLock, IgnoresPathsThatAreOnlyRead) {
 }
 
 }  // namespace
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

@@ -1,17 +1,19 @@
+// Parses the guard's routes and matches paths against them.
 #include "guard/routes.h"
 
 #include <fmt/format.h>
 
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/lock_name.h"
 #include "common/base/text.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 namespace {
 
 using Segments = std::vector<std::string>;
 
-Segments SegmentsOf(std::string_view path) {
+Segments SplitPath(std::string_view path) {
   Segments segments;
   while (!path.empty()) {
     if (const std::string_view segment = CutAt(path, '/'); !segment.empty()) {
@@ -25,28 +27,31 @@ bool IsVariable(std::string_view segment) {
   return segment.starts_with('{') && segment.ends_with('}');
 }
 
-// Whether the segments that both have agree.
-bool BeginAlike(const Segments& pattern, const Segments& path) {
-  const auto fits = [](const std::string& wanted, const std::string& is) {
-    return IsVariable(wanted) || wanted == is;
+// Returns whether the pattern and the path match up to the length of the shorter one.
+bool PrefixMatches(const Segments& pattern, const Segments& path) {
+  const auto matches = [](const std::string& expected, const std::string& actual) {
+    return IsVariable(expected) || expected == actual;
   };
-  const auto ends = std::mismatch(pattern.begin(), pattern.end(), path.begin(), path.end(), fits);
+  const auto ends =
+      std::mismatch(pattern.begin(), pattern.end(), path.begin(), path.end(), matches);
   return ends.first == pattern.end() || ends.second == path.end();
 }
 
-// Braces around anything else stay, as in the hash tags of Redis.
-std::string Filled(std::string_view lock, const Segments& pattern, const Segments& path) {
-  std::string filled;
+// Replaces the pattern's variables in `lock`. Braces around anything else are kept, as in a Redis
+// hash tag.
+std::string ExpandLockName(std::string_view lock, const Segments& pattern, const Segments& path) {
+  HF_CHECK(pattern.size() <= path.size(), "the path has a segment for each variable");
+  std::string name;
   while (!lock.empty()) {
     const auto variable =
         std::find_if(pattern.begin(), pattern.end(), [&](const std::string& segment) {
           return IsVariable(segment) && lock.starts_with(segment);
         });
-    filled += variable == pattern.end() ? lock.substr(0, 1)
-                                        : *(path.begin() + (variable - pattern.begin()));
+    name += variable == pattern.end() ? lock.substr(0, 1)
+                                      : *(path.begin() + (variable - pattern.begin()));
     lock.remove_prefix(variable == pattern.end() ? 1 : variable->size());
   }
-  return filled;
+  return name;
 }
 
 }  // namespace
@@ -56,12 +61,12 @@ Result<Routes> Routes::Parse(const std::vector<std::string>& texts) {
   for (const std::string& text : texts) {
     std::string_view lock = text;
     const std::string_view path = Trim(CutAt(lock, '='));
-    Route route{SegmentsOf(path), std::string(Trim(lock))};
-    const bool whole =
+    Route route{SplitPath(path), std::string(Trim(lock))};
+    const bool has_valid_segments =
         std::all_of(route.path.begin(), route.path.end(), [](const std::string& segment) {
           return IsVariable(segment) || segment.find_first_of("{}*?") == std::string::npos;
         });
-    if (!path.starts_with('/') || text.find('=') == std::string::npos || !whole) {
+    if (!path.starts_with('/') || text.find('=') == std::string::npos || !has_valid_segments) {
       return InvalidArgument("route", "/PATH=LOCK, where {name} stands for a whole segment",
                              "cannot read the route " + text);
     }
@@ -70,11 +75,11 @@ Result<Routes> Routes::Parse(const std::vector<std::string>& texts) {
   return routes;
 }
 
-Result<std::string> Routes::LockOf(std::string_view target) const {
+Result<std::string> Routes::FindLock(std::string_view target) const {
   if (!target.starts_with('/') || target.find('#') != std::string_view::npos) {
     return InvalidArgument("path", "", "the path of a write must begin with / and have no #");
   }
-  const Segments path = SegmentsOf(CutAt(target, '?'));
+  const Segments path = SplitPath(CutAt(target, '?'));
   for (const std::string& segment : path) {
     const std::string name = segment.substr(0, segment.find(';'));
     if (name == "." || name == ".." || segment.find_first_of("/\\") != std::string::npos ||
@@ -87,18 +92,19 @@ Result<std::string> Routes::LockOf(std::string_view target) const {
     return fmt::format("{}", fmt::join(path, "/"));
   }
   for (const Route& route : routes_) {
-    if (route.path.size() <= path.size() && BeginAlike(route.path, path)) {
-      return Filled(route.lock, route.path, path);
+    if (route.path.size() <= path.size() && PrefixMatches(route.path, path)) {
+      return ExpandLockName(route.lock, route.path, path);
     }
   }
   return NotFoundError("no --route of the guard says which lock guards this path");
 }
 
 bool Routes::HasOtherLocksBelow(std::string_view target) const {
-  const std::string own = *LockOf(target);
-  const Segments path = SegmentsOf(CutAt(target, '?'));
+  const Result<std::string> own = FindLock(target);
+  HF_CHECK(own.ok(), "the target has a route");
+  const Segments path = SplitPath(CutAt(target, '?'));
   for (const Route& route : routes_) {
-    if (!BeginAlike(route.path, path)) {
+    if (!PrefixMatches(route.path, path)) {
       continue;
     }
     if (route.path.size() <= path.size()) {
@@ -106,11 +112,11 @@ bool Routes::HasOtherLocksBelow(std::string_view target) const {
     }
     Segments below = route.path;
     std::copy(path.begin(), path.end(), below.begin());
-    if (!route.lock.empty() && Filled(route.lock, route.path, below) != own) {
+    if (!route.lock.empty() && ExpandLockName(route.lock, route.path, below) != *own) {
       return true;
     }
   }
   return false;
 }
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

@@ -1,4 +1,4 @@
-// Which lock guards which path.
+// Maps the path of a request to the name of the lock that guards it.
 #pragma once
 
 #include <string>
@@ -7,20 +7,22 @@
 
 #include "holdfast/result.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 
 class Routes {
  public:
-  // Each is PATH=LOCK, such as /orders/{id}=orders/{id}, and holds for all below that path too. The
-  // first that fits counts. Without any, a path is the name of its lock.
+  // Each route is PATH=LOCK, such as /orders/{id}=orders/{id}, and also covers everything below
+  // that path. The first matching route wins. Without any routes, a path is the name of its own
+  // lock.
   static Result<Routes> Parse(const std::vector<std::string>& texts);
 
-  // Empty: a route says that none does. kNotFound: no route fits. kInvalidArgument: a service might
-  // take the path for another one.
-  Result<std::string> LockOf(std::string_view target) const;
+  // Returns the lock's name, which is empty if the route leaves the path unguarded. Returns
+  // kNotFound if no route matches, and kInvalidArgument if a service might interpret the path as a
+  // different one.
+  Result<std::string> FindLock(std::string_view target) const;
 
-  // Whether a route gives a path below the target another lock than the target's own. LockOf must
-  // have succeeded for it.
+  // Returns whether a route maps a path below the target to a different lock than the target's.
+  // FindLock must have succeeded for the target.
   bool HasOtherLocksBelow(std::string_view target) const;
 
   bool empty() const { return routes_.empty(); }
@@ -33,4 +35,4 @@ class Routes {
   std::vector<Route> routes_;
 };
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

@@ -1,4 +1,5 @@
-// Operations only wait until a socket is ready, so none holds a buffer of a task that has ended.
+// Implements the sockets and the event loop on Asio. Asynchronous operations only wait for
+// readiness, so none of them can hold a buffer of a cancelled task.
 #include "guard/wire.h"
 
 #include <list>
@@ -13,138 +14,141 @@
 #include "common/base/errors.h"
 #include "common/net/acceptor.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 namespace {
 
 namespace asio = boost::asio;
 using asio::ip::tcp;
-using Trouble = boost::system::error_code;
+using AsioError = boost::system::error_code;
 
-// What `begin` tells its handler.
-template <typename Begin>
-Task<Trouble> Outcome(const Begin& begin) {
-  const Promise<Trouble> promise;
-  begin([promise](const Trouble& trouble) { promise.Keep(trouble); });
+// Calls `start` with a completion handler, and returns the error code that the handler gets.
+template <typename Start>
+Task<AsioError> Await(const Start& start) {
+  const Promise<AsioError> promise;
+  start([promise](const AsioError& error) { promise.Keep(error); });
   return promise.Wait();
 }
 
 template <typename Socket>
-Task<Trouble> Ready(Socket& socket, asio::socket_base::wait_type what) {
-  return Outcome([&](auto handler) { socket.async_wait(what, std::move(handler)); });
+Task<AsioError> WaitUntilReady(Socket& socket, asio::socket_base::wait_type what) {
+  return Await([&](auto handler) { socket.async_wait(what, std::move(handler)); });
 }
 
-class TcpWire final : public Wire {
+class AsioSocket final : public AsyncSocket {
  public:
-  explicit TcpWire(tcp::socket socket) : socket_(std::move(socket)) { Prepare(); }
+  explicit AsioSocket(tcp::socket socket) : socket_(std::move(socket)) { Configure(); }
 
   Task<Read> Receive() override {
-    static thread_local std::array<char, std::size_t{64} << 10U> piece;
-    Trouble trouble = asio::error::would_block;
-    while (trouble == asio::error::would_block) {
-      trouble = co_await Ready(socket_, tcp::socket::wait_read);
-      in.append(piece.data(), trouble ? 0 : socket_.read_some(asio::buffer(piece), trouble));
+    static thread_local std::array<char, std::size_t{64} << 10U> buffer;
+    AsioError error = asio::error::would_block;
+    while (error == asio::error::would_block) {
+      error = co_await WaitUntilReady(socket_, tcp::socket::wait_read);
+      in.append(buffer.data(), error ? 0 : socket_.read_some(asio::buffer(buffer), error));
     }
-    co_return !trouble ? Read::kMore : trouble == asio::error::eof ? Read::kEnd : Read::kFailed;
+    co_return !error ? Read::kMore : error == asio::error::eof ? Read::kEnd : Read::kFailed;
   }
 
   Task<bool> Send(std::string_view bytes) override {
-    Trouble trouble;
-    while (!bytes.empty() && !trouble) {
-      bytes.remove_prefix(socket_.write_some(asio::buffer(bytes), trouble));
-      if (trouble == asio::error::would_block) {
-        trouble = co_await Ready(socket_, tcp::socket::wait_write);
+    AsioError error;
+    while (!bytes.empty() && !error) {
+      bytes.remove_prefix(socket_.write_some(asio::buffer(bytes), error));
+      if (error == asio::error::would_block) {
+        error = co_await WaitUntilReady(socket_, tcp::socket::wait_write);
       }
     }
-    co_return !trouble;
+    co_return !error;
   }
 
   Task<Status> Connect(const std::string& host, const std::string& port) override {
     tcp::resolver resolver(socket_.get_executor());
     const auto found = std::make_shared<tcp::resolver::results_type>();
-    const Task<Trouble> resolving = Outcome([&](auto handler) {
+    const Task<AsioError> resolving = Await([&](auto handler) {
       resolver.async_resolve(
           host, port, tcp::resolver::numeric_service,
-          [found, handler](const Trouble& trouble, const tcp::resolver::results_type& results) {
+          [found, handler](const AsioError& error, const tcp::resolver::results_type& results) {
             *found = results;
-            handler(trouble);
+            handler(error);
           });
     });
-    Trouble trouble = co_await resolving;
-    for (auto next = found->begin(); next != found->end() && !cut_; ++next) {
-      socket_.close(trouble);
-      const Task<Trouble> connecting = Outcome(
-          [&](auto handler) { socket_.async_connect(next->endpoint(), std::move(handler)); });
-      trouble = co_await connecting;
-      if (!trouble) {
-        Prepare();
-        // Also when this process is killed, the kernel must not deliver a write at any later time.
-        socket_.set_option(tcp::socket::linger(true, 0), trouble);
+    AsioError error = co_await resolving;
+    for (auto next = found->begin(); next != found->end() && !aborted_; ++next) {
+      socket_.close(error);
+      const Task<AsioError> connecting =
+          Await([&](auto handler) { socket_.async_connect(next->endpoint(), std::move(handler)); });
+      error = co_await connecting;
+      if (!error) {
+        Configure();
+        // A zero linger time makes a close discard unsent data. So the kernel cannot deliver a
+        // write late, even if this process is killed.
+        socket_.set_option(tcp::socket::linger(true, 0), error);
         co_return Status();
       }
     }
-    co_return UnavailableError(cut_ ? "no answer in time" : trouble.message());
+    co_return UnavailableError(aborted_ ? "no answer in time" : error.message());
   }
 
-  bool IsSilent() override { return in.empty() && Peek() == asio::error::would_block; }
-  bool HasGone() override {
-    pollfd look{socket_.native_handle(), POLLRDHUP, 0};
-    return poll(&look, 1, 0) > 0;
+  bool IsIdle() override { return in.empty() && Peek() == asio::error::would_block; }
+  bool HasPeerClosed() override {
+    pollfd request{socket_.native_handle(), POLLRDHUP, 0};
+    return poll(&request, 1, 0) > 0;
   }
-  void EndSending() override {
-    Trouble ignored;
+  void ShutdownSend() override {
+    AsioError ignored;
     socket_.shutdown(tcp::socket::shutdown_send, ignored);
   }
-  void Cut() override {
-    Trouble ignored;
-    cut_ = true;
+  void Abort() override {
+    AsioError ignored;
+    aborted_ = true;
     socket_.set_option(tcp::socket::linger(true, 0), ignored);
     socket_.close(ignored);
   }
-  std::string Peer() const override {
-    Trouble ignored;
+  std::string PeerAddress() const override {
+    AsioError ignored;
     return socket_.remote_endpoint(ignored).address().to_string();
   }
 
  private:
-  void Prepare() {
-    Trouble ignored;
+  void Configure() {
+    AsioError ignored;
     socket_.non_blocking(true, ignored);
     socket_.set_option(tcp::no_delay(true), ignored);
   }
-  Trouble Peek() {
+  AsioError Peek() {
     char byte = 0;
-    Trouble trouble;
-    socket_.receive(asio::buffer(&byte, 1), tcp::socket::message_peek, trouble);
-    return trouble;
+    AsioError error;
+    socket_.receive(asio::buffer(&byte, 1), tcp::socket::message_peek, error);
+    return error;
   }
 
   tcp::socket socket_;
-  bool cut_ = false;
+  bool aborted_ = false;
 };
 
 class AsioLoop final : public EventLoop {
  public:
-  std::unique_ptr<Wire> NewWire() override { return std::make_unique<TcpWire>(tcp::socket(io_)); }
+  std::unique_ptr<AsyncSocket> NewSocket() override {
+    return std::make_unique<AsioSocket>(tcp::socket(io_));
+  }
 
   Result<int> Listen(const std::string& address, const net::ConnectionLimiter& limiter,
-                     std::function<void(std::unique_ptr<Wire>)> take) override {
-    const auto wrap = [take = std::move(take)](tcp::socket&& socket) {
-      take(std::make_unique<TcpWire>(std::move(socket)));
+                     std::function<void(std::unique_ptr<AsyncSocket>)> on_accept) override {
+    const auto wrap = [on_accept = std::move(on_accept)](tcp::socket&& socket) {
+      on_accept(std::make_unique<AsioSocket>(std::move(socket)));
     };
     return acceptors_.emplace_back(io_, limiter, wrap).Listen(address);
   }
 
-  Task<> Pause(Duration time) override {
+  Task<> Sleep(Duration time) override {
     asio::steady_timer timer(io_, time);
-    const Task<Trouble> waiting =
-        Outcome([&](auto handler) { timer.async_wait(std::move(handler)); });
+    const Task<AsioError> waiting =
+        Await([&](auto handler) { timer.async_wait(std::move(handler)); });
     co_await waiting;
     co_return Done();
   }
 
-  Task<Status> Aside(std::function<Status()> work) override {
+  Task<Status> RunInBackground(std::function<Status()> work) override {
     const Promise<Status> promise;
-    asio::post(second_, [this, promise, work = std::move(work)] {
+    asio::post(background_, [this, promise, work = std::move(work)] {
       asio::post(io_, [promise, status = work()] { promise.Keep(status); });
     });
     return promise.Wait();
@@ -153,23 +157,24 @@ class AsioLoop final : public EventLoop {
   void Run(const Task<>& until_done) override {
     while (!until_done.done() && io_.run_one() > 0) {
     }
-    second_.join();
+    background_.join();
   }
 
  private:
   asio::io_context io_{1};
   std::list<net::Acceptor> acceptors_;
-  asio::thread_pool second_{1};
+  asio::thread_pool background_{1};
 };
 
 }  // namespace
 
-std::unique_ptr<EventLoop> EventLoop::Make() {
+std::unique_ptr<EventLoop> EventLoop::Create() {
   return std::make_unique<AsioLoop>();
 }
 
 BootTime EventLoop::Now() {
-  return BootTime(std::chrono::steady_clock::now().time_since_epoch());  // may lag, which is safe
+  // This clock may stop in suspend. That is safe, because it only lengthens waits.
+  return BootTime(std::chrono::steady_clock::now().time_since_epoch());
 }
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

@@ -1,4 +1,5 @@
-// Sockets for coroutines, on one thread.
+// TCP sockets and an event loop for coroutines. They hide Asio from the rest of the guard.
+// Everything runs on the loop's thread, except the work given to RunInBackground.
 #pragma once
 
 #include <functional>
@@ -11,44 +12,47 @@
 #include "common/net/connection_limiter.h"
 #include "holdfast/result.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 
-class Wire {
+class AsyncSocket {
  public:
-  virtual ~Wire() = default;
+  virtual ~AsyncSocket() = default;
 
   enum class Read { kMore, kEnd, kFailed };
   // Appends up to 64 KiB to `in`.
   virtual Task<Read> Receive() = 0;
   virtual Task<bool> Send(std::string_view bytes) = 0;
   virtual Task<Status> Connect(const std::string& host, const std::string& port) = 0;
-  // The other side has neither closed nor sent anything.
-  virtual bool IsSilent() = 0;
-  // It has closed, if only for sending.
-  virtual bool HasGone() = 0;
-  virtual void EndSending() = 0;
-  // Whatever waits fails soon. What was not sent yet never is.
-  virtual void Cut() = 0;
-  virtual std::string Peer() const = 0;
+  // Returns whether the peer has neither closed the connection nor sent anything.
+  virtual bool IsIdle() = 0;
+  // Returns whether the peer has closed the connection, or at least its sending side.
+  virtual bool HasPeerClosed() = 0;
+  virtual void ShutdownSend() = 0;
+  // Resets the connection. Pending operations fail soon, and unsent data is discarded.
+  virtual void Abort() = 0;
+  virtual std::string PeerAddress() const = 0;
 
+  // This holds the received bytes that the caller has not consumed yet.
   std::string in;
 };
 
 class EventLoop {
  public:
-  static std::unique_ptr<EventLoop> Make();
+  static std::unique_ptr<EventLoop> Create();
   virtual ~EventLoop() = default;
 
   static BootTime Now();
-  virtual std::unique_ptr<Wire> NewWire() = 0;
-  // Returns the port. While Run runs, `take` gets each connection that `limiter` admits.
+  virtual std::unique_ptr<AsyncSocket> NewSocket() = 0;
+  // Returns the bound port. While Run is running, `on_accept` gets each connection that `limiter`
+  // admits.
   virtual Result<int> Listen(const std::string& address, const net::ConnectionLimiter& limiter,
-                             std::function<void(std::unique_ptr<Wire>)> take) = 0;
-  virtual Task<> Pause(Duration time) = 0;
-  // On a second thread, one after the other. It may outlive the task, until Run returns.
-  virtual Task<Status> Aside(std::function<Status()> work) = 0;
-  // Once.
+                             std::function<void(std::unique_ptr<AsyncSocket>)> on_accept) = 0;
+  virtual Task<> Sleep(Duration time) = 0;
+  // Runs `work` on a second thread, one job at a time. The job may outlive the task, but Run waits
+  // for it.
+  virtual Task<Status> RunInBackground(std::function<Status()> work) = 0;
+  // Runs the loop until the task is done. It may be called only once.
   virtual void Run(const Task<>& until_done) = 0;
 };
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

@@ -1,6 +1,7 @@
-// Decides which writes an HTTP service gets, and when. The service compares nothing, so writes of
-// two tokens of one lock must never be at work together: a newer token waits until the older
-// writes are over, is stored, and only then passes. No I/O, no clock.
+// Decides when each write may be forwarded to the upstream service. The service does not compare
+// tokens, so writes with two different tokens of one lock must never run at the same time. A write
+// with a newer token therefore waits until the older writes have drained and its token is stored on
+// disk. This is a state machine without I/O or a clock.
 #pragma once
 
 #include <map>
@@ -13,63 +14,73 @@
 #include "common/base/time.h"
 #include "holdfast/fence.h"
 
-namespace holdfast::fence {
+namespace holdfast::guard {
 
-using Tokens = std::unordered_map<std::string, std::uint64_t>;  // by lock
+// Maps each lock name to its highest fencing token.
+using Tokens = std::unordered_map<std::string, std::uint64_t>;
 
-class Gate {
+class WriteSequencer {
  public:
-  using Ticket = std::uint64_t;
+  using WriteId = std::uint64_t;
+  // What the caller must do next.
   struct Decisions {
-    std::vector<Ticket> passed;  // Leave follows for each
-    std::vector<Ticket> overtaken;
-    std::vector<Fence> to_store;  // Stored follows for each
+    // Forward these writes, and call FinishWrite for each.
+    std::vector<WriteId> admitted;
+    // Refuse these writes, because a still newer token arrived while they waited.
+    std::vector<WriteId> superseded;
+    // Store these tokens durably, and call OnStored for each.
+    std::vector<Fence> to_store;
   };
 
-  // Until `quiet_at`, writes that an earlier guard passed may be at work.
-  Gate(Tokens stored, BootTime quiet_at) : stored_(std::move(stored)), inherited_until_(quiet_at) {}
+  // Writes that the previous run of the guard forwarded may still be running until `drained_at`.
+  WriteSequencer(Tokens stored, BootTime drained_at)
+      : stored_(std::move(stored)), previous_run_drained_at_(drained_at) {}
 
-  // Also one that only waits: else the older holder could keep it out for ever.
-  std::uint64_t Highest(const std::string& lock) const;
-  // For a fence that is not below Highest. True: it has passed, else a decision follows.
-  bool Enter(Ticket ticket, const Fence& fence, BootTime now);
-  // The service has answered, or can be at work until `quiet_at`.
-  void Leave(const std::string& lock, BootTime quiet_at, BootTime now);
-  // Of one that waits. Its token goes on, and is stored in its turn.
-  void Withdraw(Ticket ticket, const std::string& lock) {
-    std::erase(busy_.at(lock).waiting, ticket);
-  }
-  void Stored(const Fence& fence, BootTime now);
+  // Returns the highest token seen for the lock, or 0. A token that is still waiting counts too,
+  // because otherwise the older holder could starve it.
+  std::uint64_t HighestToken(const std::string& lock) const;
+  // Submits a write whose token is not below HighestToken. Returns true if it may be forwarded at
+  // once. Otherwise its id appears in a later TakeDecisions.
+  bool Submit(WriteId id, const Fence& fence, BootTime now);
+  // Ends a forwarded write. If the service did not respond, it may still be working on the write
+  // until `drained_at`.
+  void FinishWrite(const std::string& lock, BootTime drained_at, BootTime now);
+  // Cancels a waiting write. Its token remains the highest, and is still stored.
+  void Cancel(WriteId id, const std::string& lock);
+  void OnStored(const Fence& fence, BootTime now);
+  // Reevaluates all waiting writes. The caller must call this periodically.
   void Advance(BootTime now);
   Decisions TakeDecisions() { return std::exchange(decisions_, {}); }
 
-  // Since when a newer token waits for the writes under this lock; else the end of time.
-  BootTime WantedSince(const std::string& lock) const;
-  // When all writes that have left are over.
-  BootTime quiet_at() const { return std::max(inherited_until_, quiet_at_); }
+  // Returns since when a newer token has been waiting for this lock, or BootTime::max() if none is.
+  BootTime ContendedSince(const std::string& lock) const;
+  // Returns the time by which all finished writes have certainly stopped running upstream.
+  BootTime drained_at() const { return std::max(previous_run_drained_at_, drained_at_); }
   std::size_t running() const { return running_; }
   std::size_t locks() const { return stored_.size(); }
 
  private:
-  struct Busy {
-    std::size_t running = 0;  // all with the stored token
-    BootTime quiet_at{};
-    std::uint64_t next = 0;  // the token of those who wait
-    std::vector<Ticket> waiting;
-    BootTime wanted_since = BootTime::max();
+  struct LockState {
+    std::size_t running = 0;  // All running writes have the stored token.
+    BootTime drained_at{};
+    std::uint64_t pending_token = 0;  // The waiting writes have this token.
+    std::vector<WriteId> waiting;
+    BootTime contended_since = BootTime::max();
     bool storing = false;
   };
-  using Locks = std::map<std::string, Busy>;
+  using Locks = std::map<std::string, LockState>;
 
-  void Review(Locks::iterator lock, BootTime now);
+  void Reevaluate(Locks::iterator lock, BootTime now);
 
   Tokens stored_;
-  Locks busy_;
-  const BootTime inherited_until_;
-  std::set<std::string> unburdened_;  // locks that the earlier guard did not know
-  BootTime quiet_at_{};
+  // This holds only the locks that have running, draining or waiting writes.
+  Locks active_;
+  const BootTime previous_run_drained_at_;
+  // The previous run did not know these locks, so they need not wait for its writes.
+  std::set<std::string> new_locks_;
+  BootTime drained_at_{};
   std::size_t running_ = 0;
   Decisions decisions_;
 };
 
-}  // namespace holdfast::fence
+}  // namespace holdfast::guard

@@ -1,8 +1,10 @@
-// `holdfast guard` and `holdfast fence check`: the guards that are programs.
+// The commands `holdfast guard` and `holdfast fence check`, which check fencing tokens in front of
+// an HTTP service and a file.
 #include <cstdlib>
 
 #include "client/connect/service.h"
 #include "client/exec/signals.h"
+#include "common/base/errors.h"
 #include "common/base/text.h"
 #include "guard/guard.h"
 #include "holdfast/fenced_file.h"
@@ -13,83 +15,80 @@ namespace {
 
 constexpr const char* kGuardsChapter = "Guards";
 
-struct GuardWords {
-  fence::GuardOptions guard;
+struct GuardFlags {
+  guard::GuardOptions options;
   std::optional<Duration> limit;
   std::optional<std::uint64_t> connections, locks;
 };
 
-int ServeAsGuard(const Invocation& invocation, const GuardWords& words) {
-  fence::GuardOptions options = words.guard;
-  options.upstream_limit = words.limit.value_or(options.upstream_limit);
-  options.connections_max = words.connections.value_or(options.connections_max);
-  options.locks_max = words.locks.value_or(options.locks_max);
+int RunGuardCommand(const Invocation& invocation, const GuardFlags& flags) {
+  guard::GuardOptions options = flags.options;
+  options.upstream_limit = flags.limit.value_or(options.upstream_limit);
+  options.connections_max = flags.connections.value_or(options.connections_max);
+  options.locks_max = flags.locks.value_or(options.locks_max);
   SignalWatch signals;
   std::stop_source stop;
   const SignalWatch::Scope scope(signals, [&](int /*signal*/) { stop.request_stop(); });
-  const Status ran = fence::RunGuard(options, stop.get_token());
-  return ran.ok() ? kDone : Fail(invocation, ran.error());
+  const Status status = guard::RunGuard(options, stop.get_token());
+  return status.ok() ? kDone : Fail(invocation, status.error());
 }
 
-struct FenceWords {
+struct FenceFlags {
   std::string file;
   std::optional<std::string> fence;
   std::vector<std::string> command;
 };
 
-// The command takes the place of this process and has its flock, so no kill can part the two.
-std::error_code BecomeCommand(std::vector<std::string> command, int lock) {
-  std::vector<char*> words;
-  for (std::string& word : command) {
-    words.push_back(word.data());
+// Replaces this process with the command, which inherits the flock. So no signal can release the
+// lock while the command keeps running.
+std::error_code ExecCommand(std::vector<std::string> command, int lock) {
+  std::vector<char*> argv;
+  for (std::string& argument : command) {
+    argv.push_back(argument.data());
   }
-  words.push_back(nullptr);
-  if (fcntl(lock, F_DUPFD, 10) >= 0) {  // above those that shell scripts redirect
-    execvp(words.front(), words.data());
+  argv.push_back(nullptr);
+  // Shell scripts redirect descriptors 0 to 9, so the copy gets a higher number.
+  if (fcntl(lock, F_DUPFD, 10) >= 0) {
+    execvp(argv.front(), argv.data());
   }
   return {errno, std::generic_category()};
 }
 
-// With a command, standard output is the command's, as it is with `holdfast lock`.
-int FailFenceCheck(const Invocation& invocation, const FenceWords& words, const Error& error) {
-  if (words.command.empty()) {
+// Reports an error. If there is a command, standard output belongs to it, as with `holdfast lock`.
+int FailFenceCheck(const Invocation& invocation, const FenceFlags& flags, const Error& error) {
+  if (flags.command.empty()) {
     return Fail(invocation, error);
   }
   PrintErrorNotice(invocation.format, error);
   return ExitCodeOf(error);
 }
 
-int CheckFence(const Invocation& invocation, const FenceWords& words) {
+int CheckFence(const Invocation& invocation, const FenceFlags& flags) {
   const char* inherited =
       std::getenv("HOLDFAST_FENCE");  // NOLINT(concurrency-mt-unsafe): one thread
-  const std::string fence = words.fence.value_or(inherited == nullptr ? "" : inherited);
-  const std::string file = words.file.substr(0, words.file.find_last_not_of('/') + 1);
+  const std::string fence = flags.fence.value_or(inherited == nullptr ? "" : inherited);
+  const std::string file = flags.file.substr(0, flags.file.find_last_not_of('/') + 1);
   if (file.empty()) {
-    return FailFenceCheck(invocation, words,
+    return FailFenceCheck(invocation, flags,
                           InvalidArgument("file", "a file or folder", "there is nothing to guard"));
   }
-  std::error_code cannot_run;
+  std::error_code exec_error;
   const FencedWrite write = FencedFile(file).Guard(Trim(fence), [&](int lock) {
-    cannot_run = words.command.empty() ? cannot_run : BecomeCommand(words.command, lock);
-    return cannot_run;
+    exec_error = flags.command.empty() ? exec_error : ExecCommand(flags.command, lock);
+    return exec_error;
   });
-  if (cannot_run) {
+  if (exec_error) {
     PrintErrorNotice(invocation.format,
-                     {ErrorCode::kIo,
-                      "cannot run " + words.command.front() + ": " + cannot_run.message(),
-                      {},
-                      {}});
-    return cannot_run == std::errc::no_such_file_or_directory ? 127 : 126;
+                     IoError("cannot run " + flags.command.front() + ": " + exec_error.message()));
+    return exec_error == std::errc::no_such_file_or_directory ? 127 : 126;
   }
   if (write.error) {
     const bool damaged = write.error == std::errc::bad_message;
-    return FailFenceCheck(
-        invocation, words,
-        {damaged ? ErrorCode::kCorrupt : ErrorCode::kIo,
-         file + ".token: " +
-             (damaged ? "it is not one line TOKEN@LOCK in UTF-8" : write.error.message()),
-         {},
-         {}});
+    return FailFenceCheck(invocation, flags,
+                          MakeError(damaged ? ErrorCode::kCorrupt : ErrorCode::kIo,
+                                    file + ".token: " +
+                                        (damaged ? "it is not one line TOKEN@LOCK in UTF-8"
+                                                 : write.error.message())));
   }
   const FenceCheck& check = write.check;
   const Object verdict = {
@@ -97,7 +96,7 @@ int CheckFence(const Invocation& invocation, const FenceWords& words) {
       {"detail", check.Explanation()},
       {"fencing_token", Token(check.offered.token)},
       {"highest_token", Token(write.written() ? check.offered.token : check.highest.token)}};
-  if (words.command.empty() && (write.written() || invocation.format == Format::kJson)) {
+  if (flags.command.empty() && (write.written() || invocation.format == Format::kJson)) {
     Print(invocation.format, verdict);
   } else {
     PrintNotice(invocation.format, FenceVerdictName(check.verdict) + (": " + check.Explanation()),
@@ -109,35 +108,37 @@ int CheckFence(const Invocation& invocation, const FenceWords& words) {
 }  // namespace
 
 void AddFenceVerbs(CommandLine& line) {
-  const auto guard = std::make_shared<GuardWords>();
+  const auto flags = std::make_shared<GuardFlags>();
   line.Local(
           "guard", kGuardsChapter,
           "A reverse proxy for an HTTP service that cannot check tokens. A write needs the header "
-          "Holdfast-Fence: TOKEN@LOCK. It is refused if a higher token has been here, and waits "
-          "until the writes of lower ones are over. It needs no Holdfast server.")
-      .Text("--upstream", guard->guard.upstream, "The service: http://HOST[:PORT]")
-      .Time("--upstream-limit", guard->limit,
-            "The longest that it can work on a request, its queue included (30s)")
-      .Texts("--route", guard->guard.routes,
+          "Holdfast-Fence: TOKEN@LOCK. It is refused if the guard has seen a higher token, and "
+          "waits until writes with lower tokens have finished. The guard needs no Holdfast server.")
+      .Text("--upstream", flags->options.upstream, "The service: http://HOST[:PORT]")
+      .Time("--upstream-limit", flags->limit,
+            "The longest that the service can take for a request, including queueing (30s)")
+      .Texts("--route", flags->options.routes,
              "/PATH=LOCK, any number of times (a path is the name of its lock)")
-      .Text("--listen", guard->guard.listen, "HOST:PORT (127.0.0.1:7460)")
-      .Text("--control", guard->guard.control,
+      .Text("--listen", flags->options.listen, "HOST:PORT (127.0.0.1:7460)")
+      .Text("--control", flags->options.control,
             "HOST:PORT for /metrics, /healthz, and /check for nginx (none)")
-      .Path("--data-dir", guard->guard.data_directory, "Keeps the highest tokens (holdfast-guard)")
-      .Text("--header", guard->guard.header, "Has the fence (Holdfast-Fence)")
-      .Number("--max-connections", guard->connections, "Of each listener; more get 503 (1024)")
-      .Number("--max-locks", guard->locks, "Writes under further locks are refused (10000000)")
+      .Path("--data-dir", flags->options.data_directory,
+            "Where the highest tokens are stored (holdfast-guard)")
+      .Text("--header", flags->options.header, "The header that carries the fence (Holdfast-Fence)")
+      .Number("--max-connections", flags->connections,
+              "Per listener; further connections get 503 (1024)")
+      .Number("--max-locks", flags->locks, "Writes under further locks are refused (10000000)")
       .Example(
           "holdfast guard --upstream http://127.0.0.1:8080 --route '/v1/orders/{id}=orders/{id}'")
       .Exits({kDamaged})
-      .Run([guard](const Invocation& invocation) { return ServeAsGuard(invocation, *guard); });
+      .Run([flags](const Invocation& invocation) { return RunGuardCommand(invocation, *flags); });
 
-  const auto check = std::make_shared<FenceWords>();
+  const auto check = std::make_shared<FenceFlags>();
   line.DescribeGroup("fence", kGuardsChapter, "Guard a file or folder in a script.");
   line.Local("fence check", kGuardsChapter,
-             "Refuse a fence below the highest that FILE has seen, which FILE.token keeps. With a "
-             "command, check and command are one step: other writers wait until it has ended. "
-             "Without, a newer holder may write before the script goes on.")
+             "Refuse a token below the highest one in FILE.token. With a command, the check and "
+             "the command are atomic: other writers wait until it has ended. Without one, a newer "
+             "holder may write before the script continues.")
       .Path("FILE", check->file, "What is guarded; it need not exist")
       .Required()
       .Command(check->command, " [-- COMMAND [ARGUMENT]...]")
