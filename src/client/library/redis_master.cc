@@ -1,3 +1,4 @@
+// Connects to a Redis master, authenticates, and matches its replies to the pending commands.
 #include "client/library/redis_master.h"
 
 #include <array>
@@ -7,7 +8,6 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "common/base/check.h"
 #include "common/base/errors.h"
@@ -15,30 +15,26 @@
 namespace holdfast::client {
 namespace {
 
-constexpr std::size_t kBallotsMax = 65'536;
+constexpr std::size_t kMaxPendingCommands = 65'536;
 
-Error OutOfReach(int number) {
+Error UnavailableFromErrno(int number) {
   return UnavailableError(std::generic_category().message(number));
 }
 
 }  // namespace
 
-RedisMaster::RedisMaster(RedisUrl url, Duration patience)
+RedisMaster::RedisMaster(RedisUrl url, Duration timeout)
     : url_(std::move(url)),
       name_(url_.host + ":" + url_.port),
-      patience_(patience),
+      timeout_(timeout),
       wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
       identity_{.master = name_},
       thread_([this] { Run(); }) {
-  HF_CHECK(wake_ >= 0, "an eventfd");
+  HF_CHECK(wake_.ok(), "an eventfd");
 }
 
 RedisMaster::~RedisMaster() {
   Stop();
-  close(wake_);
-  if (socket_ >= 0) {
-    close(socket_);
-  }
 }
 
 void RedisMaster::Stop() {
@@ -49,16 +45,16 @@ void RedisMaster::Stop() {
 }
 
 void RedisMaster::Wake() const {
-  eventfd_write(wake_, 1);
+  eventfd_write(wake_.get(), 1);
 }
 
-void RedisMaster::Ask(const std::string& command, OnVote on_vote) {
+void RedisMaster::Send(const std::string& command, OnVote on_vote) {
   std::unique_lock lock(mutex_);
-  if (asked_.size() >= kBallotsMax) {
+  if (pending_.size() >= kMaxPendingCommands) {
     lock.unlock();
-    return on_vote({.error = OutOfReach(ENOBUFS), .master = name_});
+    return on_vote({.error = UnavailableFromErrno(ENOBUFS), .master = name_});
   }
-  asked_.push_back({std::move(on_vote), clock_.Now()});
+  pending_.push_back({std::move(on_vote), clock_.Now()});
   out_ += command;
   SendLocked();
   if (!out_.empty()) {
@@ -66,10 +62,10 @@ void RedisMaster::Ask(const std::string& command, OnVote on_vote) {
   }
 }
 
-// An error shows to the reader.
+// A send error is ignored here, because the reading thread sees it too.
 void RedisMaster::SendLocked() {
   if (ready_ && !out_.empty()) {
-    const ssize_t sent = send(socket_, out_.data(), out_.size(), MSG_NOSIGNAL);
+    const ssize_t sent = send(socket_.get(), out_.data(), out_.size(), MSG_NOSIGNAL);
     out_.erase(0, static_cast<std::size_t>(std::max<ssize_t>(sent, 0)));
   }
 }
@@ -77,38 +73,36 @@ void RedisMaster::SendLocked() {
 void RedisMaster::Run() {
   while (!stopping_) {
     std::unique_lock lock(mutex_);
-    const bool idle = asked_.empty();
+    const bool idle = pending_.empty();
     lock.unlock();
     if (idle) {
       Await(0, Seconds(60));
       continue;
     }
-    Status status = Dial();
-    status = status.ok() ? Greet() : status;
-    status = status.ok() ? Converse() : status;
+    Status status = Connect();
+    status = status.ok() ? Handshake() : status;
+    status = status.ok() ? ServeConnection() : status;
     if (stopping_) {
       return;
     }
     lock.lock();
     ready_ = false;
     out_.clear();
-    const std::deque<Asked> lost = std::exchange(asked_, {});
+    const std::deque<PendingCommand> failed_commands = std::exchange(pending_, {});
     lock.unlock();
-    if (socket_ >= 0) {
-      close(std::exchange(socket_, -1));
-    }
+    socket_.Close();
     in_.clear();
-    for (const Asked& asked : lost) {
-      asked.on_vote({.error = status.error(), .master = name_});
+    for (const PendingCommand& command : failed_commands) {
+      command.on_vote({.error = status.error(), .master = name_});
     }
   }
 }
 
-bool RedisMaster::Await(short events, Duration at_most) {
-  std::array<pollfd, 2> waits = {{{socket_, events, 0}, {wake_, POLLIN, 0}}};
-  poll(waits.data(), waits.size(), static_cast<int>(ToMillis(at_most)) + 1);
+bool RedisMaster::Await(short events, Duration max_wait) {
+  std::array<pollfd, 2> waits = {{{socket_.get(), events, 0}, {wake_.get(), POLLIN, 0}}};
+  poll(waits.data(), waits.size(), static_cast<int>(ToMillis(max_wait)) + 1);
   if (eventfd_t count = 0; waits[1].revents != 0) {
-    eventfd_read(wake_, &count);
+    eventfd_read(wake_.get(), &count);
   }
   return waits[0].revents != 0;
 }
@@ -122,7 +116,7 @@ bool RedisMaster::AwaitUntil(short events, BootTime deadline) {
   return false;
 }
 
-Status RedisMaster::Dial() {
+Status RedisMaster::Connect() {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
@@ -133,86 +127,89 @@ Status RedisMaster::Dial() {
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(found, freeaddrinfo);
   int error = 0;
   for (; found != nullptr; found = found->ai_next) {
-    socket_ = socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    error = socket_ >= 0 && connect(socket_, found->ai_addr, found->ai_addrlen) == 0 ? 0 : errno;
+    socket_ =
+        FileDescriptor(socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    error =
+        socket_.ok() && connect(socket_.get(), found->ai_addr, found->ai_addrlen) == 0 ? 0 : errno;
     if (socklen_t size = sizeof error;
-        error == EINPROGRESS && (!AwaitUntil(POLLOUT, clock_.Now() + patience_) ||
-                                 getsockopt(socket_, SOL_SOCKET, SO_ERROR, &error, &size) != 0)) {
+        error == EINPROGRESS &&
+        (!AwaitUntil(POLLOUT, clock_.Now() + timeout_) ||
+         getsockopt(socket_.get(), SOL_SOCKET, SO_ERROR, &error, &size) != 0)) {
       error = ETIMEDOUT;
     }
     if (const int on = 1; error == 0) {
-      setsockopt(socket_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+      setsockopt(socket_.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
       return {};
     }
-    if (socket_ >= 0) {
-      close(std::exchange(socket_, -1));
-    }
+    socket_.Close();
   }
-  return OutOfReach(error);
+  return UnavailableFromErrno(error);
 }
 
 Status RedisMaster::Receive() {
-  std::array<char, 4096> piece{};
-  const ssize_t size = recv(socket_, piece.data(), piece.size(), 0);
+  std::array<char, 4096> buffer{};
+  const ssize_t size = recv(socket_.get(), buffer.data(), buffer.size(), 0);
   if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR)) {
-    return OutOfReach(size == 0 ? ECONNRESET : errno);
+    return UnavailableFromErrno(size == 0 ? ECONNRESET : errno);
   }
-  in_.append(piece.data(), static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
+  in_.append(buffer.data(), static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
   return {};
 }
 
-Result<std::string> RedisMaster::Say(const std::string& command) {
-  if (send(socket_, command.data(), command.size(), MSG_NOSIGNAL) != std::ssize(command)) {
-    return OutOfReach(ECONNRESET);
+Result<std::string> RedisMaster::Call(const std::string& command) {
+  if (send(socket_.get(), command.data(), command.size(), MSG_NOSIGNAL) != std::ssize(command)) {
+    return UnavailableFromErrno(ECONNRESET);
   }
-  for (const BootTime deadline = clock_.Now() + patience_; AwaitUntil(POLLIN, deadline);) {
+  for (const BootTime deadline = clock_.Now() + timeout_; AwaitUntil(POLLIN, deadline);) {
     if (const Status received = Receive(); !received.ok()) {
       return received.error();
     }
-    if (const auto answer = TakeRedisAnswer(in_)) {
-      return answer->kind == '+' || answer->kind == '$' ? Result<std::string>(answer->text)
-                                                        : ErrorOf(*answer);
+    if (const auto reply = ParseRedisReply(in_)) {
+      return reply->kind == '+' || reply->kind == '$' ? Result<std::string>(reply->text)
+                                                      : ErrorOf(*reply);
     }
   }
-  return OutOfReach(ETIMEDOUT);
+  return UnavailableFromErrno(ETIMEDOUT);
 }
 
-Status RedisMaster::Greet() {
-  Result<std::string> said = std::string();
+Status RedisMaster::Handshake() {
+  Result<std::string> response = std::string();
   if (!url_.user.empty() || !url_.password.empty()) {
-    said = Say(url_.user.empty() ? RedisCommand({"AUTH", url_.password})
-                                 : RedisCommand({"AUTH", url_.user, url_.password}));
+    response = Call(url_.user.empty() ? EncodeRedisCommand({"AUTH", url_.password})
+                                      : EncodeRedisCommand({"AUTH", url_.user, url_.password}));
   }
-  said = said.ok() && url_.database != "0" ? Say(RedisCommand({"SELECT", url_.database})) : said;
-  said = said.ok() ? Say(RedisCommand({"INFO", "server"})) : said;
-  return said.ok() ? ReadRedisInfo(*said, clock_.Now(), identity_) : said.error();
+  response = response.ok() && url_.database != "0"
+                 ? Call(EncodeRedisCommand({"SELECT", url_.database}))
+                 : response;
+  response = response.ok() ? Call(EncodeRedisCommand({"INFO", "server"})) : response;
+  return response.ok() ? ParseRedisInfo(*response, clock_.Now(), identity_) : response.error();
 }
 
-Status RedisMaster::Converse() {
+Status RedisMaster::ServeConnection() {
   while (!stopping_) {
     std::unique_lock lock(mutex_);
     ready_ = true;
     SendLocked();
     const short events = out_.empty() ? POLLIN : POLLIN | POLLOUT;
-    const bool overdue = !asked_.empty() && clock_.Now() - asked_.front().at > patience_;
+    const bool overdue = !pending_.empty() && clock_.Now() - pending_.front().sent_at > timeout_;
     lock.unlock();
-    if (Status received = Await(events, overdue ? Duration{} : patience_ / 2) ? Receive()
-                          : overdue ? OutOfReach(ETIMEDOUT)
+    if (Status received = Await(events, overdue ? Duration{} : timeout_ / 2) ? Receive()
+                          : overdue ? UnavailableFromErrno(ETIMEDOUT)
                                     : Status();
         !received.ok()) {
       return received;
     }
-    while (const auto answer = TakeRedisAnswer(in_)) {
+    while (const auto reply = ParseRedisReply(in_)) {
       lock.lock();
-      if (answer->kind == 0 || asked_.empty()) {
-        return ErrorOf(*answer);
+      if (reply->kind == 0 || pending_.empty()) {
+        return ErrorOf(*reply);
       }
-      const OnVote on_vote = std::move(asked_.front().on_vote);
-      asked_.pop_front();
+      const OnVote on_vote = std::move(pending_.front().on_vote);
+      pending_.pop_front();
       lock.unlock();
       Vote vote = identity_;
-      vote.yes = answer->text == "OK" || answer->text == "1";
-      vote.error = answer->kind == '-' ? std::optional(ErrorOf(*answer)) : std::nullopt;
+      vote.yes = reply->text == "OK" || reply->text == "1";
+      vote.error = reply->kind == '-' ? std::optional(ErrorOf(*reply)) : std::nullopt;
       on_vote(vote);
     }
   }

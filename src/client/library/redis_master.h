@@ -1,6 +1,6 @@
-// The connection to one master of Redlock, made when it is needed. Whoever asks writes to it at
-// once; its own thread connects and reads, so a master that hangs holds up no other. A restart of
-// the master ends the connection, and the next one asks again since when it runs.
+// The connection to one Redis master of a Redlock, which is opened on demand. Callers write to the
+// socket directly. A thread per master connects and reads, so a master that hangs delays no other.
+// A restart of the master breaks the connection, and each new connection queries the uptime again.
 #pragma once
 
 #include <deque>
@@ -10,37 +10,39 @@
 
 #include "client/library/redis_wire.h"
 #include "common/base/clock.h"
+#include "common/base/file_descriptor.h"
 
 namespace holdfast::client {
 
 class RedisMaster {
  public:
-  // By the master's thread, or within Ask.
+  // Runs on the master's thread, or inside Send.
   using OnVote = std::function<void(const Vote&)>;
 
-  // A connection that is silent for `patience` is given up.
-  RedisMaster(RedisUrl url, Duration patience);
+  // The connection is closed if a reply takes longer than `timeout`.
+  RedisMaster(RedisUrl url, Duration timeout);
   ~RedisMaster();
   RedisMaster(const RedisMaster&) = delete;
   RedisMaster& operator=(const RedisMaster&) = delete;
 
-  void Ask(const std::string& command, OnVote on_vote);
-  // Ends the thread. Commands are still sent if there is a connection.
+  // Sends an encoded command. Its reply, or the failure of the connection, is reported as a vote.
+  void Send(const std::string& command, OnVote on_vote);
+  // Stops the thread. Later commands are still sent if the connection is open.
   void Stop();
 
  private:
-  struct Asked {
+  struct PendingCommand {
     OnVote on_vote;
-    BootTime at{};
+    BootTime sent_at{};
   };
 
   void Run();
-  Status Dial();
-  Status Greet();
-  Status Converse();
-  Result<std::string> Say(const std::string& command);
-  // False: something else has ended the wait.
-  bool Await(short events, Duration at_most);
+  Status Connect();
+  Status Handshake();
+  Status ServeConnection();
+  Result<std::string> Call(const std::string& command);
+  // Waits for socket events. Returns false after a timeout or a wake-up.
+  bool Await(short events, Duration max_wait);
   bool AwaitUntil(short events, BootTime deadline);
   Status Receive();
   void SendLocked();
@@ -48,18 +50,20 @@ class RedisMaster {
 
   const RedisUrl url_;
   const std::string name_;
-  const Duration patience_;
-  const int wake_;  // an eventfd
+  const Duration timeout_;
+  const FileDescriptor wake_;  // This eventfd wakes the thread.
   std::atomic<bool> stopping_{false};
   SystemClock clock_;
-  int socket_ = -1;  // others use it only while ready_
+  FileDescriptor socket_;  // Other threads use the socket only while `ready_` is true.
   std::string in_;
+  // This holds the master's name, run id and start time, which are copied into each vote.
   Vote identity_;
 
+  // This protects the three fields below.
   std::mutex mutex_;
   bool ready_ = false;
   std::string out_;
-  std::deque<Asked> asked_;
+  std::deque<PendingCommand> pending_;
 
   std::thread thread_;
 };

@@ -1,3 +1,4 @@
+// Parses Redis URLs and replies, and encodes the commands of Redlock.
 #include "client/library/redis_wire.h"
 
 #include <charconv>
@@ -11,9 +12,9 @@
 namespace holdfast::client {
 namespace {
 
-constexpr std::size_t kRedisAnswerBytesMax = std::size_t{1} << 20U;
+constexpr std::size_t kMaxRedisReplyBytes = std::size_t{1} << 20U;
 
-std::optional<std::uint32_t> WholeNumber(std::string_view text) {
+std::optional<std::uint32_t> ParseUnsigned(std::string_view text) {
   std::uint32_t number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   return error == std::errc() && end == text.data() + text.size() ? std::optional(number)
@@ -23,13 +24,14 @@ std::optional<std::uint32_t> WholeNumber(std::string_view text) {
 }  // namespace
 
 Result<RedisUrl> ParseRedisUrl(std::string_view text) {
-  const auto wrong = [](const char* why) {
-    return InvalidArgument("masters", "redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]", why);
+  const auto invalid = [](const char* reason) {
+    return InvalidArgument("masters", "redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]", reason);
   };
   text = Trim(text);
   if (const std::size_t end = text.find("://"); end != std::string_view::npos) {
     if (const std::string scheme = Lower(text.substr(0, end)); scheme != "redis") {
-      return wrong(scheme == "rediss" ? "TLS to Redis needs a tunnel" : "the scheme is not redis");
+      return invalid(scheme == "rediss" ? "TLS to Redis needs a tunnel"
+                                        : "the scheme is not redis");
     }
     text.remove_prefix(end + 3);
   }
@@ -49,70 +51,71 @@ Result<RedisUrl> ParseRedisUrl(std::string_view text) {
     url.host = CutAt(address, ':');
   }
   url.port = address.empty() ? url.port : std::string(address);
-  if (const std::uint32_t port = WholeNumber(url.port).value_or(0); port == 0 || port > 65535) {
-    return wrong("the port is not from 1 to 65535");
+  if (const std::uint32_t port = ParseUnsigned(url.port).value_or(0); port == 0 || port > 65535) {
+    return invalid("the port is not from 1 to 65535");
   }
-  if (url.host.empty() || !WholeNumber(url.database)) {
-    return wrong(url.host.empty() ? "there is no host" : "the database is not a number");
+  if (url.host.empty() || !ParseUnsigned(url.database)) {
+    return invalid(url.host.empty() ? "there is no host" : "the database is not a number");
   }
   return url;
 }
 
-std::string RedisCommand(std::initializer_list<std::string_view> words) {
-  std::string bytes = fmt::format("*{}\r\n", words.size());
-  for (const std::string_view word : words) {
-    fmt::format_to(std::back_inserter(bytes), "${}\r\n{}\r\n", word.size(), word);
+std::string EncodeRedisCommand(std::initializer_list<std::string_view> arguments) {
+  std::string bytes = fmt::format("*{}\r\n", arguments.size());
+  for (const std::string_view argument : arguments) {
+    fmt::format_to(std::back_inserter(bytes), "${}\r\n{}\r\n", argument.size(), argument);
   }
   return bytes;
 }
 
-std::string RedisCommand(const Ballot& ballot) {
-  const std::string millis = std::to_string(ToMillis(ballot.ttl));
-  if (ballot.is == Ballot::Is::kTake) {
-    return RedisCommand({"SET", ballot.key, ballot.value, "NX", "PX", millis});
+std::string EncodeRedisCommand(const RedlockRequest& request) {
+  const std::string millis = std::to_string(ToMillis(request.ttl));
+  if (request.type == RedlockRequest::Type::kAcquire) {
+    return EncodeRedisCommand({"SET", request.key, request.value, "NX", "PX", millis});
   }
-  // An expiry of 0 deletes.
-  return RedisCommand(
+  // PEXPIRE with 0 deletes the key, so one script serves for both extension and release.
+  return EncodeRedisCommand(
       {"EVAL",
        "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('PEXPIRE', KEYS[1], ARGV[2])",
-       "1", ballot.key, ballot.value, ballot.is == Ballot::Is::kExtend ? millis : "0"});
+       "1", request.key, request.value,
+       request.type == RedlockRequest::Type::kExtend ? millis : "0"});
 }
 
-std::optional<RedisAnswer> TakeRedisAnswer(std::string& in) {
-  if (in.size() > kRedisAnswerBytesMax || (!in.empty() && in.find_first_of("+-:$") != 0)) {
-    return RedisAnswer();
+std::optional<RedisReply> ParseRedisReply(std::string& in) {
+  if (in.size() > kMaxRedisReplyBytes || (!in.empty() && in.find_first_of("+-:$") != 0)) {
+    return RedisReply();
   }
   std::size_t end = in.find("\r\n");
   if (end == std::string::npos) {
     return std::nullopt;
   }
-  RedisAnswer answer{in.front(), in.substr(1, end - 1)};
-  if (const auto size = answer.kind == '$' ? WholeNumber(answer.text) : std::nullopt) {
+  RedisReply reply{in.front(), in.substr(1, end - 1)};
+  if (const auto size = reply.kind == '$' ? ParseUnsigned(reply.text) : std::nullopt) {
     if (in.size() < end + 4 + *size) {
       return std::nullopt;
     }
-    answer.text = in.substr(end + 2, *size);
+    reply.text = in.substr(end + 2, *size);
     end += 2 + *size;
   }
   in.erase(0, end + 2);
-  return answer;
+  return reply;
 }
 
-Error ErrorOf(const RedisAnswer& answer) {
-  const std::string& text = answer.text;
-  // Of a command that it does not know Redis repeats the arguments, and those of AUTH are secret.
+Error ErrorOf(const RedisReply& reply) {
+  const std::string& text = reply.text;
+  // Redis echoes the arguments of an unknown command, and the arguments of AUTH are secret.
   const std::size_t shown = std::min<std::size_t>(text.find(", with args"), 200);
   const ErrorCode code = text.starts_with("NOAUTH") || text.starts_with("WRONGPASS")
                              ? ErrorCode::kUnauthenticated
                          : text.starts_with("NOPERM") ? ErrorCode::kPermissionDenied
                                                       : ErrorCode::kUnavailable;
   return {code,
-          answer.kind == '-' ? text.substr(0, shown) : "it does not answer as Redis does",
+          reply.kind == '-' ? text.substr(0, shown) : "the reply is not in the Redis protocol",
           {},
           {}};
 }
 
-Status ReadRedisInfo(std::string_view info, BootTime now, Vote& vote) {
+Status ParseRedisInfo(std::string_view info, BootTime now, Vote& vote) {
   std::optional<std::uint32_t> uptime;
   vote.run_id.clear();
   while (!info.empty()) {
@@ -121,14 +124,14 @@ Status ReadRedisInfo(std::string_view info, BootTime now, Vote& vote) {
     if (key == "run_id") {
       vote.run_id = CutAt(line, '\r');
     } else if (key == "uptime_in_seconds") {
-      uptime = WholeNumber(CutAt(line, '\r'));
+      uptime = ParseUnsigned(CutAt(line, '\r'));
     }
   }
   if (!uptime.has_value() || vote.run_id.empty()) {
     return UnavailableError(
         "its INFO lacks uptime_in_seconds or run_id, so a restart would go unseen");
   }
-  // It is the difference of two whole seconds, so up to one too many.
+  // Redis computes the uptime from two whole seconds, so it can be up to one second too high.
   vote.started_by = std::min(now, now - Seconds(*uptime) + Seconds(1));
   return {};
 }

@@ -1,4 +1,5 @@
-// The little of Redis that Redlock needs: its URLs, three commands, and answers of one piece.
+// The small part of the Redis protocol that Redlock needs: URLs, three commands, and replies that
+// are not arrays.
 #pragma once
 
 #include <initializer_list>
@@ -13,21 +14,24 @@ namespace holdfast::client {
 struct RedisUrl {
   std::string user, password, host, port = "6379", database = "0";
 };
-// An error never repeats the URL, which may have a password.
+// Parses redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]. An error never includes the URL, which
+// may contain a password.
 Result<RedisUrl> ParseRedisUrl(std::string_view text);
 
-std::string RedisCommand(std::initializer_list<std::string_view> words);
-std::string RedisCommand(const Ballot& ballot);
+std::string EncodeRedisCommand(std::initializer_list<std::string_view> arguments);
+std::string EncodeRedisCommand(const RedlockRequest& request);
 
-struct RedisAnswer {
-  char kind = 0;  // one of + - : $, or 0 for anything else, after which no more can be read
+struct RedisReply {
+  // This is one of + - : $. It is 0 for anything else, and the stream is then unusable.
+  char kind = 0;
   std::string text;
 };
-// From the beginning of `in`. Nothing: it is not all there.
-std::optional<RedisAnswer> TakeRedisAnswer(std::string& in);
-Error ErrorOf(const RedisAnswer& answer);
+// Removes one reply from the start of `in`. Returns nullopt if the reply is incomplete.
+std::optional<RedisReply> ParseRedisReply(std::string& in);
+// Converts an error reply or an unexpected reply to an Error.
+Error ErrorOf(const RedisReply& reply);
 
-// Fills in who the master is, from the answer to INFO that came at `now`.
-Status ReadRedisInfo(std::string_view info, BootTime now, Vote& vote);
+// Sets the run id and the start time in `vote` from an INFO reply that arrived at `now`.
+Status ParseRedisInfo(std::string_view info, BootTime now, Vote& vote);
 
 }  // namespace holdfast::client

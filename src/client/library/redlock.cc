@@ -1,3 +1,5 @@
+// Implements the public Redlock class, which connects a RedlockFlow to the Redis masters and to the
+// client's background thread.
 #include "holdfast/redlock.h"
 
 #include "client/library/hold_impl.h"
@@ -14,31 +16,32 @@ struct Redlock::Impl {
 
 namespace {
 
-// Brings the votes of one round to the background thread. To wake that costs more than a vote, so
-// a yes waits for a majority, and what comes after the decision is dropped.
-class BallotBox : public std::enable_shared_from_this<BallotBox> {
+// Passes the votes of one round to the background thread. Waking that thread costs more than
+// handling a vote, so positive votes are held until they can form a majority. Votes that arrive
+// after the decision are dropped.
+class VoteCollector : public std::enable_shared_from_this<VoteCollector> {
  public:
-  BallotBox(Runner& runner, std::weak_ptr<RedlockFlow> flow, std::uint64_t round,
-            std::size_t majority)
-      : runner_(runner), flow_(std::move(flow)), round_(round), wanted_(majority) {}
+  VoteCollector(Runner& runner, std::weak_ptr<RedlockFlow> flow, std::uint64_t round,
+                std::size_t majority)
+      : runner_(runner), flow_(std::move(flow)), round_(round), votes_needed_(majority) {}
 
-  void Cast(const Vote& vote) {
+  void AddVote(const Vote& vote) {
     std::unique_lock lock(mutex_);
     votes_.push_back(vote);
-    if ((votes_.size() >= wanted_ || !vote.yes) && std::exchange(wakes_, false)) {
+    if ((votes_.size() >= votes_needed_ || !vote.yes) && std::exchange(may_post_, false)) {
       lock.unlock();
-      runner_.Post(std::bind_front(&BallotBox::Count, shared_from_this()));
+      runner_.Post(std::bind_front(&VoteCollector::DeliverVotes, shared_from_this()));
     }
   }
 
  private:
-  void Count() {
+  void DeliverVotes() {
     for (const auto flow = flow_.lock(); flow != nullptr && flow->IsOpen(round_);) {
       std::unique_lock lock(mutex_);
       const std::vector<Vote> votes = std::exchange(votes_, {});
-      wanted_ = 1;
-      wakes_ = votes.empty();
-      if (wakes_) {
+      votes_needed_ = 1;
+      may_post_ = votes.empty();
+      if (may_post_) {
         return;
       }
       lock.unlock();
@@ -53,22 +56,23 @@ class BallotBox : public std::enable_shared_from_this<BallotBox> {
   const std::weak_ptr<RedlockFlow> flow_;
   const std::uint64_t round_;
   std::mutex mutex_;
-  std::size_t wanted_;
+  std::size_t votes_needed_;
   std::vector<Vote> votes_;
-  bool wakes_ = true;
+  bool may_post_ = true;
 };
 
-// On the background thread.
+// This runs on the background thread.
 void StartRedlockFlow(Redlock::Impl redlock, const std::shared_ptr<Hold::Impl>& hold,
                       const LockGoal& goal) {
   Runner& runner = redlock.runner;
   const auto self = std::make_shared<std::weak_ptr<RedlockFlow>>();
-  redlock.options.ask = [&runner, self, masters = redlock.masters](const Ballot& ballot) {
-    const std::string command = RedisCommand(ballot);
-    const auto box =
-        std::make_shared<BallotBox>(runner, *self, ballot.round, masters->size() / 2 + 1);
+  redlock.options.broadcast = [&runner, self,
+                               masters = redlock.masters](const RedlockRequest& request) {
+    const std::string command = EncodeRedisCommand(request);
+    const auto collector =
+        std::make_shared<VoteCollector>(runner, *self, request.round, masters->size() / 2 + 1);
     for (RedisMaster& master : *masters) {
-      master.Ask(command, std::bind_front(&BallotBox::Cast, box));
+      master.Send(command, std::bind_front(&VoteCollector::AddVote, collector));
     }
   };
   auto flow = std::make_shared<RedlockFlow>(

@@ -1,3 +1,4 @@
+// Acquires, extends and releases a Redlock lock in rounds of votes.
 #include "client/library/redlock_flow.h"
 
 #include <fmt/core.h>
@@ -22,7 +23,7 @@ RedlockFlow::RedlockFlow(CallShared& shared, LockGoal goal, Options options, Loc
   update_.resource = goal_.acquire.resource;
 }
 
-Status RedlockFlow::CheckGoal() const {
+Status RedlockFlow::ValidateGoal() const {
   if (ttl_ < Millis(100) || ttl_ > options_.redlock.longest_ttl) {
     return InvalidArgument(
         "ttl",
@@ -37,9 +38,9 @@ Status RedlockFlow::CheckGoal() const {
 }
 
 void RedlockFlow::Advance(BootTime now, std::vector<Outgoing>& out) {
-  if (const Status valid = rounds_ == 0 ? CheckGoal() : Status(); !valid.ok() && !Done()) {
+  if (const Status valid = rounds_ == 0 ? ValidateGoal() : Status(); !valid.ok() && !Done()) {
     update_.error = valid.error();
-    Become(LockState::kNotAcquired);
+    SetState(LockState::kNotAcquired);
   }
   if (update_.state == LockState::kHeld && now >= update_.deadline) {
     Lose(Cause::kExpired);
@@ -48,39 +49,41 @@ void RedlockFlow::Advance(BootTime now, std::vector<Outgoing>& out) {
     return;
   }
   if (!round_.has_value() && now >= due_) {
-    BeginRound(update_.state == LockState::kHeld ? Ballot::Is::kExtend : Ballot::Is::kTake, now);
+    BeginRound(update_.state == LockState::kHeld ? RedlockRequest::Type::kExtend
+                                                 : RedlockRequest::Type::kAcquire,
+               now);
   } else if (round_.has_value() &&
-             (round_->yes >= majority() || Blocks(round_->no) || now >= due_ ||
+             (round_->yes >= majority() || PreventsMajority(round_->no) || now >= due_ ||
               round_->yes + round_->no + round_->failed == options_.redlock.masters.size())) {
     const Round round = *std::exchange(round_, std::nullopt);
-    round.is == Ballot::Is::kTake     ? OnTaken(round, now)
-    : round.is == Ballot::Is::kExtend ? OnExtended(round, now)
-                                      : OnGivenBack(round);
+    round.type == RedlockRequest::Type::kAcquire  ? OnAcquireRound(round, now)
+    : round.type == RedlockRequest::Type::kExtend ? OnExtendRound(round, now)
+                                                  : OnReleaseRound(round);
   }
-  if (allot_.has_value() && !allotted_.has_value()) {
-    allot_->Advance(now, out);
+  if (token_call_.has_value() && !token_response_.has_value()) {
+    token_call_->Advance(now, out);
   }
-  if (allotted_.has_value()) {
-    allot_.reset();
-    OnToken(*std::exchange(allotted_, std::nullopt), now);
+  if (token_response_.has_value()) {
+    token_call_.reset();
+    OnToken(*std::exchange(token_response_, std::nullopt), now);
   }
 }
 
 BootTime RedlockFlow::NextWake() const {
-  return allot_.has_value()                  ? allot_->NextWake()
+  return token_call_.has_value()             ? token_call_->NextWake()
          : update_.state == LockState::kHeld ? std::min(due_, update_.deadline)
                                              : due_;
 }
 
-void RedlockFlow::BeginRound(Ballot::Is is, BootTime now) {
-  if (is == Ballot::Is::kTake) {
+void RedlockFlow::BeginRound(RedlockRequest::Type type, BootTime now) {
+  if (type == RedlockRequest::Type::kAcquire) {
     value_ = ToHex(shared_.random.Draw());
     update_.error.reset();
     update_.refusal.reset();
   }
-  round_ = Round{is, now};
+  round_ = Round{type, now};
   due_ = now + std::min(options_.redlock.master_timeout, ttl_ / 3);
-  options_.ask({is, ++rounds_, update_.resource, value_, ttl_});
+  options_.broadcast({type, ++rounds_, update_.resource, value_, ttl_});
 }
 
 void RedlockFlow::OnVote(std::uint64_t round, const Vote& vote) {
@@ -88,16 +91,16 @@ void RedlockFlow::OnVote(std::uint64_t round, const Vote& vote) {
     return;
   }
   const Duration longest = options_.redlock.longest_ttl;
-  const Duration out_for = vote.started_by + longest + MarginOf(longest) - round_->sent;
+  const Duration quarantine_left = vote.started_by + longest + MarginOf(longest) - round_->sent;
   std::optional<Error> error = vote.error;
   if (!error && !round_->voters.insert(vote.run_id).second) {
     error = InvalidArgument("masters", "independent masters",
                             "it is the same Redis as another of the masters");
-  } else if (!error && vote.yes && round_->is == Ballot::Is::kTake && out_for > Duration{} &&
-             !Planted(Bug::kRedlockCountsYoungMasters)) {
+  } else if (!error && vote.yes && round_->type == RedlockRequest::Type::kAcquire &&
+             quarantine_left > Duration{} && !Planted(Bug::kRedlockCountsYoungMasters)) {
     error = UnavailableError(fmt::format(
         "it has just started and may have forgotten locks, so it has no vote for another {} ms",
-        ToMillis(out_for)));
+        ToMillis(quarantine_left)));
   }
   ++(error ? round_->failed : vote.yes ? round_->yes : round_->no);
   if (error && (!round_->error || error->code != ErrorCode::kUnavailable)) {
@@ -105,33 +108,35 @@ void RedlockFlow::OnVote(std::uint64_t round, const Vote& vote) {
   }
 }
 
-Error RedlockFlow::NoMajority(const Round& round) const {
+Error RedlockFlow::NoMajorityError(const Round& round) const {
   return round.error.value_or(UnavailableError("too few answer in time"))
       .WithContext(fmt::format("no majority of {} Redis masters", options_.redlock.masters.size()));
 }
 
-void RedlockFlow::OnTaken(const Round& round, BootTime now) {
+void RedlockFlow::OnAcquireRound(const Round& round, BootTime now) {
   if (round.yes < majority()) {
-    const bool misnamed =
+    const bool has_duplicate_master =
         round.error.has_value() && round.error->code == ErrorCode::kInvalidArgument;
-    if (!misnamed && (round.yes + round.no >= majority() || Blocks(round.no))) {
+    if (!has_duplicate_master &&
+        (round.yes + round.no >= majority() || PreventsMajority(round.no))) {
       update_.refusal.emplace().code =
           goal_.acquire.wait > Duration{} ? RefusalCode::kWaitTimeout : RefusalCode::kHeld;
     } else {
-      update_.error = NoMajority(round);
+      update_.error = NoMajorityError(round);
     }
-    return TryAgainOrEnd(now);
+    return RetryOrFail(now);
   }
   voted_at_ = round.sent;
   update_.deadline = LocalDeadline({round.sent + ttl_, ttl_}, goal_.stop_time);
   due_ = kNever;
-  // A token that is allotted and never heard of does no harm, so the outcome is never unknown.
-  allot_.emplace(
+  // An allocated token that never reaches the client is harmless, so the call is retried like a
+  // read and its outcome is never unknown.
+  token_call_.emplace(
       shared_, EncodeAllotToken(goal_.acquire.namespace_name, LockNameOfKey(update_.resource)),
       CallOptions{.repeat = Repeat::kRead,
                   .attempt_timeout = options_.service.attempt_timeout,
                   .deadline = std::min(now + options_.service.timeout, update_.deadline)},
-      [this](Result<SingleCall::Answer> answer) { allotted_ = std::move(answer); }, now);
+      [this](Result<SingleCall::Answer> answer) { token_response_ = std::move(answer); }, now);
 }
 
 void RedlockFlow::OnToken(const Result<SingleCall::Answer>& answer, BootTime now) {
@@ -141,7 +146,7 @@ void RedlockFlow::OnToken(const Result<SingleCall::Answer>& answer, BootTime now
   } else if (token->refusal.has_value()) {
     update_.refusal = token->refusal;
   } else if (now >= update_.deadline && !Planted(Bug::kRedlockTrustsItsMajority)) {
-    // Another may hold the lock by now, and with a lower token than this one.
+    // Another client may hold the lock by now, with a lower token than this one.
     update_.error = UnavailableError("the lock was over when its token came");
   } else {
     update_.grant = Grant{.lease_id = value_,
@@ -150,90 +155,90 @@ void RedlockFlow::OnToken(const Result<SingleCall::Answer>& answer, BootTime now
                           .remaining = voted_at_ + ttl_ - now,
                           .lease_fp = Fingerprint(value_)};
     due_ = voted_at_ + (update_.deadline - voted_at_) / 3;
-    return Become(LockState::kHeld);
+    return SetState(LockState::kHeld);
   }
-  TryAgainOrEnd(now);
+  RetryOrFail(now);
 }
 
-void RedlockFlow::TryAgainOrEnd(BootTime now) {
-  BeginRound(Ballot::Is::kGiveBack, now);
-  const bool may_pass = update_.error.has_value()
-                            ? update_.error->code == ErrorCode::kUnavailable ||
-                                  update_.error->code == ErrorCode::kOverloaded ||
-                                  update_.error->code == ErrorCode::kDeadlineExceeded
-                            : update_.refusal->code != RefusalCode::kFencingRequired;
-  if (may_pass && now < wait_until_) {
+void RedlockFlow::RetryOrFail(BootTime now) {
+  BeginRound(RedlockRequest::Type::kRelease, now);
+  const bool is_transient = update_.error.has_value()
+                                ? update_.error->code == ErrorCode::kUnavailable ||
+                                      update_.error->code == ErrorCode::kOverloaded ||
+                                      update_.error->code == ErrorCode::kDeadlineExceeded
+                                : update_.refusal->code != RefusalCode::kFencingRequired;
+  if (is_transient && now < wait_until_) {
     round_.reset();
     due_ = std::min(now + DrawBetween(shared_.random, Millis(20), Millis(200)), wait_until_);
   }
 }
 
-void RedlockFlow::OnExtended(const Round& round, BootTime now) {
+void RedlockFlow::OnExtendRound(const Round& round, BootTime now) {
   if (round.yes >= majority()) {
     update_.error.reset();
     update_.deadline = LocalDeadline({round.sent + ttl_, ttl_}, goal_.stop_time);
     due_ = round.sent + (update_.deadline - round.sent) / 3;
-    Become(LockState::kHeld);
-  } else if (Blocks(round.no)) {
+    SetState(LockState::kHeld);
+  } else if (PreventsMajority(round.no)) {
     Lose(Cause::kBroken);
   } else {
-    update_.error = NoMajority(round);
+    update_.error = NoMajorityError(round);
     due_ = now + std::min(ttl_ / 20, Seconds(1));
   }
 }
 
-// Its keys stay until they expire: the work may still be stopping.
+// The keys are left to expire, because the protected work may still be stopping.
 void RedlockFlow::Lose(Cause cause) {
   update_.cause = cause;
-  Become(LockState::kLost);
+  SetState(LockState::kLost);
 }
 
 void RedlockFlow::Release(BootTime now) {
-  if (Done() || (round_.has_value() && round_->is == Ballot::Is::kGiveBack)) {
+  if (Done() || (round_.has_value() && round_->type == RedlockRequest::Type::kRelease)) {
     return;
   }
   if (update_.state == LockState::kHeld && now >= update_.deadline) {
     return Lose(Cause::kExpired);
   }
-  allot_.reset();
-  allotted_.reset();
+  token_call_.reset();
+  token_response_.reset();
   update_.error.reset();
-  BeginRound(Ballot::Is::kGiveBack, now);
+  BeginRound(RedlockRequest::Type::kRelease, now);
   if (update_.state == LockState::kHeld) {
-    Become(LockState::kReleasing);
+    SetState(LockState::kReleasing);
   } else {
     update_.refusal.emplace().code = RefusalCode::kCancelled;
   }
 }
 
-void RedlockFlow::OnGivenBack(const Round& round) {
+void RedlockFlow::OnReleaseRound(const Round& round) {
   if (update_.state != LockState::kReleasing) {
-    return Become(LockState::kNotAcquired);
+    return SetState(LockState::kNotAcquired);
   }
-  if (Blocks(round.no)) {
+  if (PreventsMajority(round.no)) {
     return Lose(Cause::kBroken);
   }
   if (round.yes + round.no < majority()) {
-    update_.error = NoMajority(round);
+    update_.error = NoMajorityError(round);
   }
   update_.cause = Cause::kReleased;
-  Become(LockState::kReleased);
+  SetState(LockState::kReleased);
 }
 
-void RedlockFlow::Become(LockState state) {
+void RedlockFlow::SetState(LockState state) {
   update_.state = state;
   on_update_(update_);
 }
 
 void RedlockFlow::OnReply(AttemptId attempt, const Reply& reply, BootTime now) {
-  if (allot_.has_value()) {
-    allot_->OnReply(attempt, reply, now);
+  if (token_call_.has_value()) {
+    token_call_->OnReply(attempt, reply, now);
   }
 }
 
 void RedlockFlow::OnFailure(AttemptId attempt, const Failure& failure, BootTime now) {
-  if (allot_.has_value()) {
-    allot_->OnFailure(attempt, failure, now);
+  if (token_call_.has_value()) {
+    token_call_->OnFailure(attempt, failure, now);
   }
 }
 

@@ -1,5 +1,6 @@
-// One lock by Redlock: the votes of a majority, then a token from Holdfast, then a look whether the
-// votes still count. No I/O, no clock.
+// The state machine of one Redlock lock. It collects the votes of a majority of the Redis masters,
+// gets a fencing token from Holdfast, and then checks that the votes have not expired. It does no
+// I/O and reads no clock.
 #pragma once
 
 #include <set>
@@ -10,21 +11,24 @@
 
 namespace holdfast::client {
 
-// For all masters.
-struct Ballot {
-  enum class Is { kTake, kExtend, kGiveBack };
-  Is is = Is::kTake;
+// The request that one round sends to all masters.
+struct RedlockRequest {
+  enum class Type { kAcquire, kExtend, kRelease };
+  Type type = Type::kAcquire;
   std::uint64_t round = 0;
   std::string key = {};
   std::string value = {};
   Duration ttl{};
 };
 
+// One master's response to a RedlockRequest.
 struct Vote {
   bool yes = false;
   std::optional<Error> error = {};
-  std::string master = {};  // for people
-  std::string run_id = {};  // equal if two addresses lead to one master
+  std::string master = {};  // This names the master in error messages.
+  // Two addresses that lead to the same master have equal run ids.
+  std::string run_id = {};
+  // The master started no later than this.
   BootTime started_by{};
 };
 
@@ -33,12 +37,15 @@ class RedlockFlow final : public HoldMachine {
   struct Options {
     RedlockOptions redlock;
     FlowOptions service;
-    std::function<void(const Ballot&)> ask;  // votes come later, at most one of each master
+    // This sends a request to all masters. Their votes must arrive later through OnVote, at most
+    // one from each.
+    std::function<void(const RedlockRequest&)> broadcast;
   };
 
   RedlockFlow(CallShared& shared, LockGoal goal, Options options, LockCallback on_update,
               BootTime now);
 
+  // Returns whether the round is still collecting votes.
   bool IsOpen(std::uint64_t round) const { return round_.has_value() && round == rounds_; }
   void OnVote(std::uint64_t round, const Vote& vote);
   void Release(BootTime now) override;
@@ -52,7 +59,7 @@ class RedlockFlow final : public HoldMachine {
 
  private:
   struct Round {
-    Ballot::Is is = Ballot::Is::kTake;
+    RedlockRequest::Type type = RedlockRequest::Type::kAcquire;
     BootTime sent{};
     std::set<std::string> voters = {};
     std::size_t yes = 0;
@@ -61,18 +68,18 @@ class RedlockFlow final : public HoldMachine {
     std::optional<Error> error = {};
   };
 
-  void BeginRound(Ballot::Is is, BootTime now);
-  void OnTaken(const Round& round, BootTime now);
-  void OnExtended(const Round& round, BootTime now);
-  void OnGivenBack(const Round& round);
+  void BeginRound(RedlockRequest::Type type, BootTime now);
+  void OnAcquireRound(const Round& round, BootTime now);
+  void OnExtendRound(const Round& round, BootTime now);
+  void OnReleaseRound(const Round& round);
   void OnToken(const Result<SingleCall::Answer>& answer, BootTime now);
-  void TryAgainOrEnd(BootTime now);
+  void RetryOrFail(BootTime now);
   void Lose(Cause cause);
-  void Become(LockState state);
-  Status CheckGoal() const;
-  Error NoMajority(const Round& round) const;
+  void SetState(LockState state);
+  Status ValidateGoal() const;
+  Error NoMajorityError(const Round& round) const;
   std::size_t majority() const { return options_.redlock.masters.size() / 2 + 1; }
-  bool Blocks(std::size_t masters) const {
+  bool PreventsMajority(std::size_t masters) const {
     return masters + majority() > options_.redlock.masters.size();
   }
 
@@ -83,13 +90,14 @@ class RedlockFlow final : public HoldMachine {
   const Duration ttl_;
   const BootTime wait_until_;
   LockUpdate update_;
-  std::string value_;  // a new one for each try, so that a late release cannot hit the next
+  // Each attempt uses a new value, so that a delayed release cannot free the next attempt's lock.
+  std::string value_;
   std::uint64_t rounds_ = 0;
   std::optional<Round> round_;
-  BootTime due_;  // the end of the round, or the beginning of the next
+  BootTime due_;  // The current round times out, or the next one starts, at this time.
   BootTime voted_at_{};
-  std::optional<SingleCall> allot_;
-  std::optional<Result<SingleCall::Answer>> allotted_;
+  std::optional<SingleCall> token_call_;
+  std::optional<Result<SingleCall::Answer>> token_response_;
 };
 
 }  // namespace holdfast::client

@@ -1,3 +1,5 @@
+// The `holdfast redlock` command, which runs a program while it holds a Redlock lock with a fencing
+// token.
 #include <cstdlib>
 
 #include "common/base/text.h"
@@ -7,50 +9,51 @@
 namespace holdfast::cli {
 namespace {
 
-struct RedlockWords {
+struct RedlockFlags {
   HoldingCommand holding;
   std::vector<std::string> masters;
   std::optional<Duration> longest_ttl, master_timeout;
 };
 
-int HoldByRedlock(const Invocation& invocation, RedlockWords words) {
-  client::RedlockOptions& options = words.holding.redlock.emplace();
-  options.masters = words.masters;
+int RunWithRedlock(const Invocation& invocation, RedlockFlags flags) {
+  client::RedlockOptions& options = flags.holding.redlock.emplace();
+  options.masters = flags.masters;
   const char* inherited =
       std::getenv("HOLDFAST_REDIS");  // NOLINT(concurrency-mt-unsafe): one thread
-  for (std::string_view rest = inherited != nullptr && words.masters.empty() ? inherited : "";
+  for (std::string_view rest = inherited != nullptr && flags.masters.empty() ? inherited : "";
        !Trim(rest).empty();) {
     options.masters.emplace_back(CutAt(rest, ','));
   }
-  options.longest_ttl = words.longest_ttl.value_or(options.longest_ttl);
-  options.master_timeout = words.master_timeout.value_or(options.master_timeout);
-  std::optional<Duration>& ttl = words.holding.goal.acquire.ttl;
+  options.longest_ttl = flags.longest_ttl.value_or(options.longest_ttl);
+  options.master_timeout = flags.master_timeout.value_or(options.master_timeout);
+  std::optional<Duration>& ttl = flags.holding.goal.acquire.ttl;
   ttl = ttl.value_or(std::min(Seconds(30), options.longest_ttl));
-  words.holding.wait = words.holding.wait.value_or(Duration::zero());
-  return RunHolding(invocation, words.holding);
+  flags.holding.wait = flags.holding.wait.value_or(Duration::zero());
+  return RunHolding(invocation, flags.holding);
 }
 
 }  // namespace
 
 void AddRedlockVerb(CommandLine& line) {
-  const auto words = std::make_shared<RedlockWords>();
-  HoldingCommand& holding = words->holding;
+  const auto flags = std::make_shared<RedlockFlags>();
+  HoldingCommand& holding = flags->holding;
   line.OnService(
           "redlock", "Locks",
-          "As `lock`, but the lock is held on a majority of Redis masters, where other "
+          "Like `lock`, but the lock is held on a majority of Redis masters, where other "
           "Redlock clients see it. Holdfast gives the fencing token; without one the command "
           "is not run.")
       .Text("NAME", holding.goal.acquire.resource, "The key in Redis")
       .Required()
       .Command(holding.command)
-      .Names("--redis", words->masters,
+      .Names("--redis", flags->masters,
              "The masters: redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE] (HOLDFAST_REDIS, which "
              "hides passwords from ps)")
       .Time("--ttl", holding.goal.acquire.ttl, "Lifetime of the keys (30s)")
-      .Time("--longest-ttl", words->longest_ttl,
-            "Of any client of this lock; a master has no vote for so long after its start (1m)")
-      .Time("--redis-timeout", words->master_timeout, "For the answers of the masters (1s)")
-      .Time("--wait", holding.wait, "Try again for this long (0s: try once)")
+      .Time(
+          "--longest-ttl", flags->longest_ttl,
+          "The longest ttl that any client uses; a restarted master cannot vote for this long (1m)")
+      .Time("--redis-timeout", flags->master_timeout, "How long to wait for the masters (1s)")
+      .Time("--wait", holding.wait, "Retry for this long (0s: try once)")
       .Time("--stop-time", holding.stop_time,
             "From SIGTERM to SIGKILL (5s, or a quarter of the ttl)")
       .Number("--conflict-exit-code", holding.conflict_exit_code,
@@ -60,7 +63,7 @@ void AddRedlockVerb(CommandLine& line) {
       .Example("holdfast redlock billing --redis redis://a,redis://b,redis://c -- ./bill")
       .Exits({kNotAcquired, kOwnershipLost})
       .Note(kCommandExits)
-      .Run([words](const Invocation& invocation) { return HoldByRedlock(invocation, *words); });
+      .Run([flags](const Invocation& invocation) { return RunWithRedlock(invocation, *flags); });
 }
 
 }  // namespace holdfast::cli
