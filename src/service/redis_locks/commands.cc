@@ -1,3 +1,5 @@
+// Implements the Redis commands that lock libraries use. docs/REDIS.md lists how they differ from
+// Redis.
 #include "service/redis_locks/commands.h"
 
 #include <array>
@@ -10,21 +12,21 @@
 namespace holdfast::redis_locks {
 namespace {
 
-using Key = Draft::Key;
+using Key = WorkingSet::Key;
 using Failure = std::optional<Value>;
 
-Value Flag(bool is) {
-  return Value::Integer(is ? 1 : 0);
+Value BooleanReply(bool value) {
+  return Value::Integer(value ? 1 : 0);
 }
 
-Value Unconditional() {
+Value UnconditionalSetError() {
   return Value::Error(
       "ERR Holdfast keeps locks, not data: SET needs NX, XX or IFEQ, unless a script has found the "
       "key absent or has read its value");
 }
 
-Failure CheckLock(Key key, std::string_view value) {
-  if (key == Draft::kNoLock) {
+Failure ValidateKeyAndValue(Key key, std::string_view value) {
+  if (key == WorkingSet::kNoLock) {
     return Value::Error(fmt::format(
         "ERR the key of a lock has 1 to {} bytes, where each but a-z 0-9 . _ : - / counts as three",
         core::kResourceBytesMax));
@@ -36,8 +38,9 @@ Failure CheckLock(Key key, std::string_view value) {
   return std::nullopt;
 }
 
-// A short one is lengthened. A long one is refused: its holder would act beyond its lock.
-Failure ReadTtl(std::int64_t count, Duration unit, Duration& ttl) {
+// A TTL below the minimum is rounded up. One above the maximum is refused, because shortening it
+// would let the holder act after its lock has expired.
+Failure ParseTtl(std::int64_t count, Duration unit, Duration& ttl) {
   if (count <= 0 || count > core::kKeyTtlMax / unit) {
     return Value::Error("ERR invalid expire time: a lock lasts from 1 ms to 24 hours");
   }
@@ -46,27 +49,30 @@ Failure ReadTtl(std::int64_t count, Duration unit, Duration& ttl) {
 }
 
 struct SetOptions {
-  enum class If : std::uint8_t { kAlways, kAbsent, kThere, kEqual };
-  If when = If::kAlways;
+  enum class Condition : std::uint8_t { kAlways, kAbsent, kPresent, kEqual };
+  Condition condition = Condition::kAlways;
   std::string_view expected;
   Duration ttl{};
 };
 
-Failure ReadSetOptions(Words words, SetOptions& options) {
-  using If = SetOptions::If;
-  for (std::size_t at = 0; at < words.size(); ++at) {
-    const std::string_view word = words[at];
-    const bool more = at + 1 < words.size();
-    if (options.when == If::kAlways && (IsWord(word, "NX") || IsWord(word, "XX"))) {
-      options.when = IsWord(word, "NX") ? If::kAbsent : If::kThere;
-    } else if (options.when == If::kAlways && more && IsWord(word, "IFEQ")) {
-      options.when = If::kEqual;
-      options.expected = words[++at];
-    } else if (options.ttl == Duration{} && more && (IsWord(word, "PX") || IsWord(word, "EX"))) {
-      const auto count = IntegerOf(words[++at]);
+Failure ParseSetOptions(Arguments arguments, SetOptions& options) {
+  using Condition = SetOptions::Condition;
+  for (std::size_t at = 0; at < arguments.size(); ++at) {
+    const std::string_view argument = arguments[at];
+    const bool more = at + 1 < arguments.size();
+    if (options.condition == Condition::kAlways &&
+        (EqualsKeyword(argument, "NX") || EqualsKeyword(argument, "XX"))) {
+      options.condition = EqualsKeyword(argument, "NX") ? Condition::kAbsent : Condition::kPresent;
+    } else if (options.condition == Condition::kAlways && more && EqualsKeyword(argument, "IFEQ")) {
+      options.condition = Condition::kEqual;
+      options.expected = arguments[++at];
+    } else if (options.ttl == Duration{} && more &&
+               (EqualsKeyword(argument, "PX") || EqualsKeyword(argument, "EX"))) {
+      const auto count = ParseInteger(arguments[++at]);
       if (Failure failure =
-              count ? ReadTtl(*count, IsWord(word, "PX") ? Millis(1) : Seconds(1), options.ttl)
-                    : NoInteger()) {
+              count ? ParseTtl(*count, EqualsKeyword(argument, "PX") ? Millis(1) : Seconds(1),
+                               options.ttl)
+                    : NotAnIntegerError()) {
         return failure;
       }
     } else {
@@ -77,195 +83,206 @@ Failure ReadSetOptions(Words words, SetOptions& options) {
   return std::nullopt;
 }
 
-Value SetIf(Scope& scope, std::string_view name, std::string_view value,
+Value SetIf(CommandContext& context, std::string_view name, std::string_view value,
             const SetOptions& options) {
-  Draft& draft = scope.draft;
-  const Key key = draft.Find(name);
-  if (Failure failure = CheckLock(key, value)) {
+  WorkingSet& working_set = context.working_set;
+  const Key key = working_set.Find(name);
+  if (Failure failure = ValidateKeyAndValue(key, value)) {
     return *failure;
   }
-  bool holds = false;
-  switch (options.when) {
-    case SetOptions::If::kAlways:
-      return draft.Knows(key) && draft.Put(key, value, options.ttl) ? Value::Ok() : Unconditional();
-    case SetOptions::If::kAbsent:
-      holds = !draft.Exists(key);
+  bool condition_holds = false;
+  switch (options.condition) {
+    case SetOptions::Condition::kAlways:
+      return working_set.IsKnown(key) && working_set.Put(key, value, options.ttl)
+                 ? Value::Ok()
+                 : UnconditionalSetError();
+    case SetOptions::Condition::kAbsent:
+      condition_holds = !working_set.Exists(key);
       break;
-    case SetOptions::If::kThere:
-      holds = draft.Equals(key, value) || draft.Exists(key);
+    case SetOptions::Condition::kPresent:
+      condition_holds = working_set.Equals(key, value) || working_set.Exists(key);
       break;
-    case SetOptions::If::kEqual:
-      holds = draft.Equals(key, options.expected);
+    case SetOptions::Condition::kEqual:
+      condition_holds = working_set.Equals(key, options.expected);
       break;
   }
-  return holds && draft.Put(key, value, options.ttl) ? Value::Ok() : Value();
+  return condition_holds && working_set.Put(key, value, options.ttl) ? Value::Ok() : Value();
 }
 
-Value Set(Scope& scope, Words words) {
+Value Set(CommandContext& context, Arguments arguments) {
   SetOptions options;
-  const Failure failure = ReadSetOptions(words.subspan(3), options);
-  return failure ? *failure : SetIf(scope, words[1], words[2], options);
+  const Failure failure = ParseSetOptions(arguments.subspan(3), options);
+  return failure ? *failure : SetIf(context, arguments[1], arguments[2], options);
 }
 
-Value SetAll(Scope& scope, Words words) {
-  if (words.size() % 2 == 0) {
-    return *CheckArity(0, words);
+Value SetAll(CommandContext& context, Arguments arguments) {
+  if (arguments.size() % 2 == 0) {
+    return *CheckArity(0, arguments);
   }
-  for (std::size_t at = 1; at < words.size(); at += 2) {
-    if (Value set = SetIf(scope, words[at], words[at + 1], {}); set.failed()) {
+  for (std::size_t at = 1; at < arguments.size(); at += 2) {
+    if (Value set = SetIf(context, arguments[at], arguments[at + 1], {}); set.is_error()) {
       return set;
     }
   }
   return Value::Ok();
 }
 
-Value SetAllIfAbsent(Scope& scope, Words words) {
+Value SetAllIfAbsent(CommandContext& context, Arguments arguments) {
   bool any = false;
-  for (std::size_t at = 1; at < words.size(); at += 2) {
-    any = scope.draft.Exists(scope.draft.Find(words[at])) || any;
+  for (std::size_t at = 1; at < arguments.size(); at += 2) {
+    any = context.working_set.Exists(context.working_set.Find(arguments[at])) || any;
   }
-  const Value set = any && words.size() % 2 == 1 ? Value() : SetAll(scope, words);
-  return set.failed() ? set : Flag(!any);
+  const Value set = any && arguments.size() % 2 == 1 ? Value() : SetAll(context, arguments);
+  return set.is_error() ? set : BooleanReply(!any);
 }
 
-// KEY#VALUE is the token of KEY while VALUE holds it, and KEY# that of any holder. Both may have a
-// # of their own.
-Value ValueOrToken(Draft& draft, std::string_view name) {
-  if (const Key key = draft.Find(name); draft.Exists(key)) {
-    return Value::Bytes(draft.ValueOf(key));
+// Returns the value of the key, or a fencing token: KEY#VALUE is the token of KEY while VALUE holds
+// it, and KEY# is the token of any holder. Both KEY and VALUE may contain '#' themselves.
+Value ValueOrToken(WorkingSet& working_set, std::string_view name) {
+  if (const Key key = working_set.Find(name); working_set.Exists(key)) {
+    return Value::Bytes(working_set.ValueOf(key));
   }
   for (std::size_t at = name.find('#'); at <= core::kResourceBytesMax;
        at = name.find('#', at + 1)) {
-    const Key key = draft.Find(name.substr(0, at));
+    const Key key = working_set.Find(name.substr(0, at));
     const std::string_view value = name.substr(at + 1);
-    if ((value.empty() ? draft.Exists(key) : draft.Equals(key, value)) && draft.TokenOf(key) != 0) {
-      return Value::Bytes(std::to_string(draft.TokenOf(key)));
+    if ((value.empty() ? working_set.Exists(key) : working_set.Equals(key, value)) &&
+        working_set.TokenOf(key) != 0) {
+      return Value::Bytes(std::to_string(working_set.TokenOf(key)));
     }
   }
   return {};
 }
 
-Value Get(Scope& scope, Words words) {
-  return ValueOrToken(scope.draft, words[1]);
+Value Get(CommandContext& context, Arguments arguments) {
+  return ValueOrToken(context.working_set, arguments[1]);
 }
 
-Value GetAll(Scope& scope, Words words) {
+Value GetAll(CommandContext& context, Arguments arguments) {
   Value all = Value::Array();
-  for (const std::string_view name : words.subspan(1)) {
-    all.items.push_back(ValueOrToken(scope.draft, name));
+  for (const std::string_view name : arguments.subspan(1)) {
+    all.items.push_back(ValueOrToken(context.working_set, name));
   }
   return all;
 }
 
-Value GetRange(Scope& scope, Words words) {
-  const auto from = IntegerOf(words[2]);
-  const auto to = IntegerOf(words[3]);
+Value GetRange(CommandContext& context, Arguments arguments) {
+  const auto from = ParseInteger(arguments[2]);
+  const auto to = ParseInteger(arguments[3]);
   if (!from || !to) {
-    return NoInteger();
+    return NotAnIntegerError();
   }
-  const std::string value = Get(scope, words).text;
-  const auto place = [&](std::int64_t at) {
+  const std::string value = Get(context, arguments).text;
+  const auto to_index = [&](std::int64_t at) {
     return static_cast<std::size_t>(at < 0 ? std::max<std::int64_t>(std::ssize(value) + at, 0)
                                            : at);
   };
-  const bool empty =
-      (*from < 0 && *from > *to) || place(*from) > place(*to) || place(*from) >= value.size();
-  return Value::Bytes(empty ? "" : value.substr(place(*from), place(*to) - place(*from) + 1));
+  const bool empty = (*from < 0 && *from > *to) || to_index(*from) > to_index(*to) ||
+                     to_index(*from) >= value.size();
+  return Value::Bytes(empty ? ""
+                            : value.substr(to_index(*from), to_index(*to) - to_index(*from) + 1));
 }
 
-Value Delete(Scope& scope, Words words) {
-  return Value::Integer(std::count_if(words.begin() + 1, words.end(), [&](std::string_view name) {
-    return scope.draft.Erase(scope.draft.Find(name));
-  }));
+Value Delete(CommandContext& context, Arguments arguments) {
+  return Value::Integer(
+      std::count_if(arguments.begin() + 1, arguments.end(), [&](std::string_view name) {
+        return context.working_set.Erase(context.working_set.Find(name));
+      }));
 }
 
-Value DeleteIf(Scope& scope, Words words) {
-  if (words.size() == 2) {
-    return Delete(scope, words);
+Value DeleteIf(CommandContext& context, Arguments arguments) {
+  if (arguments.size() == 2) {
+    return Delete(context, arguments);
   }
-  if (words.size() != 4 || !IsWord(words[2], "IFEQ")) {
+  if (arguments.size() != 4 || !EqualsKeyword(arguments[2], "IFEQ")) {
     return Value::Error("ERR syntax error; accepted: DELEX key [IFEQ value]");
   }
-  const Key key = scope.draft.Find(words[1]);
-  return Flag(scope.draft.Equals(key, words[3]) && scope.draft.Erase(key));
+  const Key key = context.working_set.Find(arguments[1]);
+  return BooleanReply(context.working_set.Equals(key, arguments[3]) &&
+                      context.working_set.Erase(key));
 }
 
-Value Exists(Scope& scope, Words words) {
-  if (!scope.in_script) {
-    scope.draft.Testify();
+Value Exists(CommandContext& context, Arguments arguments) {
+  if (!context.in_script) {
+    context.working_set.RequireFreshRead();
   }
-  return Value::Integer(std::count_if(words.begin() + 1, words.end(), [&](std::string_view name) {
-    return scope.draft.Exists(scope.draft.Find(name));
-  }));
+  return Value::Integer(
+      std::count_if(arguments.begin() + 1, arguments.end(), [&](std::string_view name) {
+        return context.working_set.Exists(context.working_set.Find(name));
+      }));
 }
 
 template <std::int64_t kUnitMillis>
-Value TimeLeft(Scope& scope, Words words) {
-  const Key key = scope.draft.Find(words[1]);
-  return Value::Integer(scope.draft.Exists(key)
-                            ? (ToMillis(scope.draft.Left(key)) + kUnitMillis / 2) / kUnitMillis
+Value TimeLeft(CommandContext& context, Arguments arguments) {
+  const Key key = context.working_set.Find(arguments[1]);
+  return Value::Integer(context.working_set.Exists(key)
+                            ? (ToMillis(context.working_set.TimeToLive(key)) + kUnitMillis / 2) /
+                                  kUnitMillis
                             : -2);
 }
 
 template <std::int64_t kUnitMillis>
-Value Expire(Scope& scope, Words words) {
-  const auto count = IntegerOf(words[2]);
+Value Expire(CommandContext& context, Arguments arguments) {
+  const auto count = ParseInteger(arguments[2]);
   if (!count || *count <= 0) {
-    return count ? Delete(scope, words.first(2)) : NoInteger();
+    return count ? Delete(context, arguments.first(2)) : NotAnIntegerError();
   }
   Duration ttl{};
-  const Failure failure = ReadTtl(*count, Millis(kUnitMillis), ttl);
-  return failure ? *failure : Flag(scope.draft.Retime(scope.draft.Find(words[1]), ttl));
+  const Failure failure = ParseTtl(*count, Millis(kUnitMillis), ttl);
+  return failure ? *failure
+                 : BooleanReply(
+                       context.working_set.SetTtl(context.working_set.Find(arguments[1]), ttl));
 }
 
-Value Persist(Scope& scope, Words words) {
-  return Flag(scope.draft.Retime(scope.draft.Find(words[1]), {}));
+Value Persist(CommandContext& context, Arguments arguments) {
+  return BooleanReply(context.working_set.SetTtl(context.working_set.Find(arguments[1]), {}));
 }
 
-Value CallOfScript(Scope& scope, Words words) {
-  const Command* command = FindCommand(words[0]);
-  if (command != nullptr && command->keys != Command::Keys::kOfScript) {
-    return Execute(*command, scope, words);
+Value CallFromScript(CommandContext& context, Arguments arguments) {
+  const Command* command = FindCommand(arguments[0]);
+  if (command != nullptr && command->keys != Command::Keys::kScript) {
+    return Execute(*command, context, arguments);
   }
   std::string text =
       fmt::format("ERR unknown command '{}' in a script: Holdfast keeps locks, and accepts",
-                  words[0].substr(0, 64));
+                  arguments[0].substr(0, 64));
   for (const Command& known : Commands()) {
-    text += known.keys == Command::Keys::kOfScript ? "" : fmt::format(" {}", known.name);
+    text += known.keys == Command::Keys::kScript ? "" : fmt::format(" {}", known.name);
   }
   return Value::Error(text);
 }
 
-Value Eval(Scope& scope, Words words) {
-  const auto count = IntegerOf(words[2]);
-  if (!count || *count < 0 || *count > std::ssize(words) - 3) {
+Value Eval(CommandContext& context, Arguments arguments) {
+  const auto count = ParseInteger(arguments[2]);
+  if (!count || *count < 0 || *count > std::ssize(arguments) - 3) {
     return Value::Error("ERR the number of keys must be from 0 to the number of arguments");
   }
-  const Words keys = words.subspan(3, static_cast<std::size_t>(*count));
-  const Result<const Script*> script =
-      IsWord(words[0], "EVAL") ? scope.scripts.OfText(words[1]) : scope.scripts.OfSha1(words[1]);
+  const Arguments keys = arguments.subspan(3, static_cast<std::size_t>(*count));
+  const Result<const Script*> script = EqualsKeyword(arguments[0], "EVAL")
+                                           ? context.scripts.GetOrCompile(arguments[1])
+                                           : context.scripts.FindBySha1(arguments[1]);
   if (!script.ok() || *script == nullptr) {
     return Value::Error(script.ok() ? "NOSCRIPT No matching script. Please use EVAL."
                                     : "ERR " + script.error().message);
   }
-  Scope inner{scope.draft, scope.scripts, true};
-  return scope.scripts.Run(**script, keys, words.subspan(3 + keys.size()),
-                           [&](Words call) { return CallOfScript(inner, call); });
+  CommandContext inner{context.working_set, context.scripts, true};
+  return context.scripts.Run(**script, keys, arguments.subspan(3 + keys.size()),
+                             [&](Arguments call) { return CallFromScript(inner, call); });
 }
 
-Value Manage(Scope& scope, Words words) {
-  if (IsWord(words[1], "LOAD") && words.size() == 3) {
-    const Result<const Script*> script = scope.scripts.Load(words[2]);
+Value ScriptCommand(CommandContext& context, Arguments arguments) {
+  if (EqualsKeyword(arguments[1], "LOAD") && arguments.size() == 3) {
+    const Result<const Script*> script = context.scripts.Load(arguments[2]);
     return script.ok() ? Value::Bytes((*script)->sha1)
                        : Value::Error("ERR " + script.error().message);
   }
-  if (!IsWord(words[1], "EXISTS") || words.size() < 3) {
+  if (!EqualsKeyword(arguments[1], "EXISTS") || arguments.size() < 3) {
     return Value::Error(
         "ERR unknown subcommand; accepted: SCRIPT LOAD text, SCRIPT EXISTS sha1 ...");
   }
   Value all = Value::Array();
-  for (const std::string_view sha1 : words.subspan(2)) {
-    all.items.push_back(Flag(scope.scripts.OfSha1(sha1) != nullptr));
+  for (const std::string_view sha1 : arguments.subspan(2)) {
+    all.items.push_back(BooleanReply(context.scripts.FindBySha1(sha1) != nullptr));
   }
   return all;
 }
@@ -275,60 +292,70 @@ Value Manage(Scope& scope, Words words) {
 std::span<const Command> Commands() {
   using Keys = Command::Keys;
   static constexpr auto kCommands = std::to_array<Command>({
-      {"SET", -3, Keys::kFirst, Set},           {"GET", 2, Keys::kFirst, Get},
-      {"DEL", -2, Keys::kAll, Delete},          {"EVALSHA", -3, Keys::kOfScript, Eval},
-      {"EVAL", -3, Keys::kOfScript, Eval},      {"EXISTS", -2, Keys::kAll, Exists},
-      {"PEXPIRE", 3, Keys::kFirst, Expire<1>},  {"EXPIRE", 3, Keys::kFirst, Expire<1000>},
-      {"PERSIST", 2, Keys::kFirst, Persist},    {"PTTL", 2, Keys::kFirst, TimeLeft<1>},
-      {"TTL", 2, Keys::kFirst, TimeLeft<1000>}, {"SETNX", 3, Keys::kFirst, SetAllIfAbsent},
-      {"DELEX", -2, Keys::kFirst, DeleteIf},    {"UNLINK", -2, Keys::kAll, Delete},
-      {"GETRANGE", 4, Keys::kFirst, GetRange},  {"MGET", -2, Keys::kAll, GetAll},
-      {"MSET", -3, Keys::kPairs, SetAll},       {"MSETNX", -3, Keys::kPairs, SetAllIfAbsent},
-      {"SCRIPT", -2, Keys::kOfScript, Manage},
+      {"SET", -3, Keys::kFirst, Set},
+      {"GET", 2, Keys::kFirst, Get},
+      {"DEL", -2, Keys::kAll, Delete},
+      {"EVALSHA", -3, Keys::kScript, Eval},
+      {"EVAL", -3, Keys::kScript, Eval},
+      {"EXISTS", -2, Keys::kAll, Exists},
+      {"PEXPIRE", 3, Keys::kFirst, Expire<1>},
+      {"EXPIRE", 3, Keys::kFirst, Expire<1000>},
+      {"PERSIST", 2, Keys::kFirst, Persist},
+      {"PTTL", 2, Keys::kFirst, TimeLeft<1>},
+      {"TTL", 2, Keys::kFirst, TimeLeft<1000>},
+      {"SETNX", 3, Keys::kFirst, SetAllIfAbsent},
+      {"DELEX", -2, Keys::kFirst, DeleteIf},
+      {"UNLINK", -2, Keys::kAll, Delete},
+      {"GETRANGE", 4, Keys::kFirst, GetRange},
+      {"MGET", -2, Keys::kAll, GetAll},
+      {"MSET", -3, Keys::kPairs, SetAll},
+      {"MSETNX", -3, Keys::kPairs, SetAllIfAbsent},
+      {"SCRIPT", -2, Keys::kScript, ScriptCommand},
   });
   return kCommands;
 }
 
 const Command* FindCommand(std::string_view name) {
   for (const Command& command : Commands()) {
-    if (IsWord(name, command.name)) {
+    if (EqualsKeyword(name, command.name)) {
       return &command;
     }
   }
   return nullptr;
 }
 
-std::optional<Value> CheckArity(int arity, Words words) {
-  if (arity < 0 ? std::ssize(words) >= -arity : std::ssize(words) == arity) {
+std::optional<Value> CheckArity(int arity, Arguments arguments) {
+  if (arity < 0 ? std::ssize(arguments) >= -arity : std::ssize(arguments) == arity) {
     return std::nullopt;
   }
-  return Value::Error("ERR wrong number of arguments for '" + Lower(words[0]) + "' command");
+  return Value::Error("ERR wrong number of arguments for '" + Lower(arguments[0]) + "' command");
 }
 
-Words KeysOf(const Command& command, Words words) {
-  if (command.keys != Command::Keys::kOfScript) {
-    return words.subspan(
-        1, command.keys == Command::Keys::kFirst && words.size() > 1 ? 1 : words.size() - 1);
+Arguments GetKeyArguments(const Command& command, Arguments arguments) {
+  if (command.keys != Command::Keys::kScript) {
+    return arguments.subspan(1, command.keys == Command::Keys::kFirst && arguments.size() > 1
+                                    ? 1
+                                    : arguments.size() - 1);
   }
-  const std::int64_t count = words.size() > 3 ? IntegerOf(words[2]).value_or(0) : 0;
-  return count > 0 && count <= std::ssize(words) - 3
-             ? words.subspan(3, static_cast<std::size_t>(count))
-             : Words();
+  const std::int64_t count = arguments.size() > 3 ? ParseInteger(arguments[2]).value_or(0) : 0;
+  return count > 0 && count <= std::ssize(arguments) - 3
+             ? arguments.subspan(3, static_cast<std::size_t>(count))
+             : Arguments();
 }
 
-Value Execute(const Command& command, Scope& scope, Words words) {
-  if (Failure wrong = CheckArity(command.arity, words)) {
-    return *wrong;
+Value Execute(const Command& command, CommandContext& context, Arguments arguments) {
+  if (Failure arity_error = CheckArity(command.arity, arguments)) {
+    return *arity_error;
   }
-  if (command.keys == Command::Keys::kAll && words.size() > 1 + core::kKeysAtOnceMax) {
-    return Value::Error(kTooManyKeys);
+  if (command.keys == Command::Keys::kAll && arguments.size() > 1 + core::kKeysAtOnceMax) {
+    return Value::Error(kTooManyKeysError);
   }
-  const std::size_t before = scope.draft.changes();
-  Value answer = command.run(scope, words);
-  if (answer.failed()) {
-    scope.draft.UndoAllBut(before);
+  const std::size_t before = context.working_set.change_count();
+  Value reply = command.run(context, arguments);
+  if (reply.is_error()) {
+    context.working_set.RollBackTo(before);
   }
-  return answer;
+  return reply;
 }
 
 }  // namespace holdfast::redis_locks

@@ -1,4 +1,5 @@
-// The commands of Redis that lock libraries use, each a function of a draft.
+// The Redis commands that lock libraries use. Each is a function that reads and changes a
+// WorkingSet, and does no I/O.
 #pragma once
 
 #include "service/redis_locks/scripts.h"
@@ -7,33 +8,36 @@
 
 namespace holdfast::redis_locks {
 
-inline constexpr const char* kTooManyKeys =
+inline constexpr const char* kTooManyKeysError =
     "ERR a command, script or transaction uses at most 100 keys";
 
-struct Scope {
-  Draft& draft;
-  ScriptUse& scripts;
+// What a command runs against.
+struct CommandContext {
+  WorkingSet& working_set;
+  ScriptContext& scripts;
   bool in_script = false;
 };
 
 struct Command {
-  // Which of its words are keys.
-  enum class Keys : std::uint8_t { kFirst, kAll, kPairs, kOfScript };
+  // Tells which arguments are keys. kScript marks EVAL, EVALSHA and SCRIPT.
+  enum class Keys : std::uint8_t { kFirst, kAll, kPairs, kScript };
 
   std::string_view name;
-  int arity = 0;  // as Redis counts: words with the name; below zero, at least so many
+  // As in Redis, the arity includes the name, and a negative one is a minimum.
+  int arity = 0;
   Keys keys = Keys::kFirst;
-  Value (*run)(Scope& scope, Words words) = nullptr;
+  Value (*run)(CommandContext& context, Arguments arguments) = nullptr;
 };
 
 std::span<const Command> Commands();
-// In any case. Null: there is none.
+// Finds a command by name, ignoring case. Returns null if there is none.
 const Command* FindCommand(std::string_view name);
-// An error, unless there are that many.
-std::optional<Value> CheckArity(int arity, Words words);
-// Perhaps with other words among them. None: they are not known.
-Words KeysOf(const Command& command, Words words);
-// One that fails changes nothing.
-Value Execute(const Command& command, Scope& scope, Words words);
+// Returns an error reply if the number of arguments does not match `arity`.
+std::optional<Value> CheckArity(int arity, Arguments arguments);
+// Returns a range of arguments that includes all keys, and may include values too. It is empty if
+// the keys are not known in advance.
+Arguments GetKeyArguments(const Command& command, Arguments arguments);
+// Runs the command. If it returns an error, its changes are rolled back.
+Value Execute(const Command& command, CommandContext& context, Arguments arguments);
 
 }  // namespace holdfast::redis_locks

@@ -1,5 +1,5 @@
-// What one connection of a Redis client remembers: its database, its transaction, and which of its
-// commands are under way. No I/O.
+// The Redis state of one client connection: the selected database, the open transaction, the
+// subscriptions, and the commands in progress. It does no I/O.
 #pragma once
 
 #include <set>
@@ -9,40 +9,45 @@
 
 namespace holdfast::redis_locks {
 
-class Dialogue {
+class ConnectionState {
  public:
   static constexpr std::int64_t kDatabases = 16;
-  struct Verb {
+  struct StateCommand {
     std::string_view name;
     int arity = 0;
   };
-  // Beside Commands().
-  static std::span<const Verb> Verbs();
+  // Returns the commands that change this state, such as SELECT and MULTI. They are not in
+  // Commands().
+  static std::span<const StateCommand> StateCommands();
 
-  // Whether a command of this name is for Take.
-  bool Takes(std::string_view name) const;
-  // Commands about different keys run side by side, and share a commit. Others wait their turn.
-  bool MustWait(Words words) const;
-  // The answer, or what an exchange has to find out; then Finished follows.
-  std::variant<Value, Job> Take(Words words, Asker asker);
-  void Finished(const Exchange& exchange);
+  // Returns whether a command with this name must be passed to Accept.
+  bool Handles(std::string_view name) const;
+  // Returns whether the command must wait for the running ones. Commands on different keys run
+  // concurrently, so that they can share a commit.
+  bool MustWait(Arguments arguments) const;
+  // Returns either the reply or a job to execute. After a job, the caller must call OnJobFinished.
+  std::variant<Value, Job> Accept(Arguments arguments, ClientIdentity client);
+  void OnJobFinished(const JobExecutor& executor);
   bool subscribed() const { return !channels_.empty(); }
 
  private:
-  std::variant<Value, Job> Decide(Words words);
+  std::variant<Value, Job> Dispatch(Arguments arguments);
   std::variant<Value, Job> EndTransaction(bool run);
-  Value Enqueue(const Command* command, Words words);
-  Value Select(std::string_view word);
-  Value Subscribe(Words channels, bool joins);
+  Value Enqueue(const Command* command, Arguments arguments);
+  Value Select(std::string_view argument);
+  Value Subscribe(Arguments channels, bool is_subscribe);
 
   std::int64_t database_ = 0;
-  std::optional<std::vector<Line>> queued_;  // since MULTI
-  bool spoiled_ = false;
-  Watched watched_;
+  // This is set from MULTI until EXEC or DISCARD.
+  std::optional<std::vector<Invocation>> queued_;
+  bool transaction_failed_ = false;
+  WatchedKeys watched_;
   bool watch_failed_ = false;
   std::set<std::string, std::less<>> channels_;
   std::size_t running_ = 0;
-  std::vector<std::size_t> busy_;  // hashes of their keys; none of a job that runs alone
+  // This holds the key hashes of the running jobs. It is empty while a job runs that must run
+  // alone.
+  std::vector<std::size_t> busy_keys_;
 };
 
 }  // namespace holdfast::redis_locks

@@ -1,4 +1,4 @@
-// Commands of Redis against a checked machine, in virtual time.
+// Tests Redis commands against the core state machine with its invariant checker, in virtual time.
 #include "service/redis_locks/connection_state.h"
 
 #include <random>
@@ -19,7 +19,7 @@ namespace {
 using ::testing::HasSubstr;
 using ::testing::StartsWith;
 
-constexpr const char* kProlong =
+constexpr const char* kExtendScript =
     "if redis.call('get', KEYS[1]) ~= ARGV[1] then return 0 end "
     "redis.call('pexpire', KEYS[1], redis.call('pttl', KEYS[1]) + ARGV[2]) return 1";
 
@@ -27,14 +27,14 @@ class RedisLocks : public ::testing::Test {
  public:
   RedisLocks() { log::SetLevel(log::Level::kNone); }
   ~RedisLocks() override {
-    EXPECT_EQ(checked.violation().substr(0, 2), broken) << checked.violation();
+    EXPECT_EQ(checked.violation().substr(0, 2), expected_violation) << checked.violation();
   }
 
   const core::Applied& Apply(std::vector<core::Command> commands, Duration later = {}) {
     const core::Machine& machine = checked.machine();
     return checked.Apply({machine.index() + 1, 1, machine.now() + later, {}, std::move(commands)});
   }
-  const core::Outcome& Native(core::CommandBody body) {
+  const core::Outcome& ApplyNative(core::CommandBody body) {
     return Apply({{"p", "default", std::move(body)}}).outcomes[0];
   }
   const core::Outcome& Acquire(const std::string& name, Duration wait = {}) {
@@ -44,7 +44,7 @@ class RedisLocks : public ::testing::Test {
     acquire.lease_id = Hash128(acquire.request_id);
     acquire.ttl = Seconds(1);
     acquire.wait = wait;
-    return Native(acquire);
+    return ApplyNative(acquire);
   }
 
   engine::Reply Serve(engine::Request request) {
@@ -56,7 +56,7 @@ class RedisLocks : public ::testing::Test {
       return {0, admitted.error()};
     }
     if (auto* change = std::get_if<core::ChangeKeys>(&command.body)) {
-      std::exchange(in_between, [] {})();
+      std::exchange(before_next_change, [] {})();
       change->lease_id = Hash128(std::to_string(checked.machine().index()));
     }
     auto& outcome = const_cast<core::Outcome&>(Apply({command}).outcomes[0]);
@@ -64,107 +64,111 @@ class RedisLocks : public ::testing::Test {
                               : engine::Reply{0, std::move(outcome)};
   }
 
-  std::string Say(std::initializer_list<std::string_view> words, const char* from = "here") {
-    Dialogue& dialogue = dialogues[from];
-    auto taken = dialogue.Take({words.begin(), words.size()}, {"p", from});
-    if (Job* job = std::get_if<Job>(&taken)) {
-      Exchange exchange(desk, std::move(*job));
+  std::string Execute(std::initializer_list<std::string_view> arguments,
+                      const char* from = "here") {
+    ConnectionState& connection = connections[from];
+    auto result = connection.Accept({arguments.begin(), arguments.size()}, {"p", from});
+    if (Job* job = std::get_if<Job>(&result)) {
+      JobExecutor executor(shared, std::move(*job));
       BootTime now;
-      for (auto next = exchange.Begin(); next != Exchange::Next::kAnswer; now += Exchange::kPause) {
-        engine::Reply reply = Serve(exchange.Question());
-        next = exchange.OnReply(reply, now);
+      for (auto next = executor.Begin(); next != JobExecutor::Next::kDone;
+           now += JobExecutor::kRetryDelay) {
+        engine::Reply response = Serve(executor.BuildRequest());
+        next = executor.OnReply(response, now);
       }
-      dialogue.Finished(exchange);
-      taken = exchange.answer();
+      connection.OnJobFinished(executor);
+      result = executor.reply();
     }
-    const Value& value = std::get<Value>(taken);
-    return value.is <= Value::Is::kNullArray ? "nil"
-           : value.is == Value::Is::kInteger ? std::to_string(value.number)
-                                             : value.text;
+    const Value& value = std::get<Value>(result);
+    return value.type <= Value::Type::kNullArray ? "nil"
+           : value.type == Value::Type::kInteger ? std::to_string(value.number)
+                                                 : value.text;
   }
-  std::string Take(std::string_view key, std::string_view value = "v") {
-    return Say({"SET", key, value, "NX", "PX", "500"});
+  std::string Lock(std::string_view key, std::string_view value = "v") {
+    return Execute({"SET", key, value, "NX", "PX", "500"});
   }
 
   check::CheckedMachine checked;
-  Desk desk{"front", true};
-  std::map<std::string, Dialogue> dialogues;
-  std::function<void()> in_between = [] {};  // a read and the next change
+  SharedState shared{"front", true};
+  std::map<std::string, ConnectionState> connections;
+  // This runs once, between a read and the next change.
+  std::function<void()> before_next_change = [] {};
   int lost_replies = 0;
-  std::string broken;
+  std::string expected_violation;
 };
 
-TEST_F(RedisLocks, AKeyEndsAtItsExpiryWithoutDelayAndARefusalIsNotJournaled) {
-  EXPECT_EQ(Take("k"), "OK");
+TEST_F(RedisLocks, AKeyExpiresWithoutLockDelayAndARefusalIsNotJournaled) {
+  EXPECT_EQ(Lock("k"), "OK");
   Apply({}, Millis(500));
   checked.ReplaceBySnapshot();
   const std::uint64_t index = checked.machine().index();
-  EXPECT_EQ(Take("k"), "nil");
-  EXPECT_EQ(Say({"GET", "k#v"}), "1");
+  EXPECT_EQ(Lock("k"), "nil");
+  EXPECT_EQ(Execute({"GET", "k#v"}), "1");
   EXPECT_EQ(checked.machine().index(), index);
   Apply({}, Millis(1));
-  EXPECT_EQ(Take("k", "w"), "OK");
-  EXPECT_EQ(Say({"GET", "k#v"}), "nil");
+  EXPECT_EQ(Lock("k", "w"), "OK");
+  EXPECT_EQ(Execute({"GET", "k#v"}), "nil");
   checked.CompareDigests();
 }
 
 TEST_F(RedisLocks, ANativeWaiterGetsTheKeyAndKeepsItsLockDelay) {
-  Take("k");
+  Lock("k");
   Acquire("k", Seconds(5));
-  EXPECT_EQ(Say({"DEL", "k"}), "1");
-  EXPECT_EQ(Say({"DELEX", "k", "IFEQ", Say({"GET", "k"})}), "0");
+  EXPECT_EQ(Execute({"DEL", "k"}), "1");
+  EXPECT_EQ(Execute({"DELEX", "k", "IFEQ", Execute({"GET", "k"})}), "0");
   Acquire("n");
   Apply({}, Seconds(1));
   Apply({}, Seconds(1));
-  EXPECT_EQ(Take("n"), "nil");
-  EXPECT_EQ(Say({"PTTL", "n"}), "9000");
+  EXPECT_EQ(Lock("n"), "nil");
+  EXPECT_EQ(Execute({"PTTL", "n"}), "9000");
 }
 
 TEST_F(RedisLocks, SeveralKeysChangeAllOrNone) {
-  in_between = [&] { Acquire("b"); };
-  EXPECT_EQ(Say({"MSETNX", "a", "v", "b", "v"}), "0");
-  EXPECT_THAT(Say({"EVAL", "redis.call('setnx', 'a', 'v') error('no')", "0"}), StartsWith("ERR"));
-  EXPECT_EQ(Say({"EXISTS", "a"}), "0");
+  before_next_change = [&] { Acquire("b"); };
+  EXPECT_EQ(Execute({"MSETNX", "a", "v", "b", "v"}), "0");
+  EXPECT_THAT(Execute({"EVAL", "redis.call('setnx', 'a', 'v') error('no')", "0"}),
+              StartsWith("ERR"));
+  EXPECT_EQ(Execute({"EXISTS", "a"}), "0");
 }
 
 TEST_F(RedisLocks, TwoExtensionsAtOnceBothCount) {
-  Take("k");
-  in_between = [&] { Say({"EVAL", kProlong, "1", "k", "v", "7000"}, "there"); };
-  Say({"EVAL", kProlong, "1", "k", "v", "100"});
-  EXPECT_EQ(Say({"PTTL", "k"}), "7600");
+  Lock("k");
+  before_next_change = [&] { Execute({"EVAL", kExtendScript, "1", "k", "v", "7000"}, "there"); };
+  Execute({"EVAL", kExtendScript, "1", "k", "v", "100"});
+  EXPECT_EQ(Execute({"PTTL", "k"}), "7600");
 }
 
-TEST_F(RedisLocks, AChangeWhoseReplyIsLostIsMadeOnce) {
-  Take("k");
+TEST_F(RedisLocks, AChangeWhoseReplyIsLostAppliesOnce) {
+  Lock("k");
   lost_replies = 3;
-  EXPECT_EQ(Say({"EVAL", kProlong, "1", "k", "v", "100"}), "1");
-  EXPECT_EQ(Say({"PTTL", "k"}), "600");
+  EXPECT_EQ(Execute({"EVAL", kExtendScript, "1", "k", "v", "100"}), "1");
+  EXPECT_EQ(Execute({"PTTL", "k"}), "600");
   lost_replies = 1000;
-  EXPECT_THAT(Take("other"), StartsWith("UNKNOWNOUTCOME"));
+  EXPECT_THAT(Lock("other"), StartsWith("UNKNOWNOUTCOME"));
 }
 
 TEST_F(RedisLocks, ALockThatIsBeingBrokenIsReleasedButNotExtended) {
-  Take("k");
-  Native(core::Break{"k", "stuck"});
-  EXPECT_EQ(Say({"EVAL", kProlong, "1", "k", "v", "100"}), "0");
-  Say({"WATCH", "k"});
-  Say({"MULTI"});
-  Say({"PEXPIRE", "k", "9000"});
-  EXPECT_EQ(Say({"EXEC"}), "nil");
-  EXPECT_EQ(Say({"DELEX", "k", "IFEQ", "v"}, "there"), "1");
+  Lock("k");
+  ApplyNative(core::Break{"k", "stuck"});
+  EXPECT_EQ(Execute({"EVAL", kExtendScript, "1", "k", "v", "100"}), "0");
+  Execute({"WATCH", "k"});
+  Execute({"MULTI"});
+  Execute({"PEXPIRE", "k", "9000"});
+  EXPECT_EQ(Execute({"EXEC"}), "nil");
+  EXPECT_EQ(Execute({"DELEX", "k", "IFEQ", "v"}, "there"), "1");
 }
 
 TEST_F(RedisLocks, ARecoveryWaitsForTheLongestExpiry) {
-  Say({"SET", "k", "v", "NX", "EX", "7200"});
-  Say({"DEL", "k"});
+  Execute({"SET", "k", "v", "NX", "EX", "7200"});
+  Execute({"DEL", "k"});
   checked.ReplaceBySnapshot();
-  Take("restored");
+  Lock("restored");
   const core::BeginRecovery recovery = checked.machine().PlanRecovery({.token_floor = 100});
   EXPECT_GE(recovery.namespaces.at(0).times.locks, Seconds(7200));
-  Native(recovery);
-  EXPECT_EQ(Say({"PEXPIRE", "restored", "500"}), "0");
-  EXPECT_THAT(Take("k"), HasSubstr("GRANTS_BLOCKED"));
-  EXPECT_FALSE(core::Succeeded(Native(core::AllotToken{"k"})));
+  ApplyNative(recovery);
+  EXPECT_EQ(Execute({"PEXPIRE", "restored", "500"}), "0");
+  EXPECT_THAT(Lock("k"), HasSubstr("GRANTS_BLOCKED"));
+  EXPECT_FALSE(core::Succeeded(ApplyNative(core::AllotToken{"k"})));
 }
 
 TEST_F(RedisLocks, ScriptsEndAndLeaveNothingBehind) {
@@ -175,76 +179,79 @@ TEST_F(RedisLocks, ScriptsEndAndLeaveNothingBehind) {
         "unpack({}, 1, 1e7)", "redis.call = nil", "x = 1", "return ('%p'):format('a')",
         "return tostring({})", "table.insert(string, 1)", "return (''):rep(1e18)",
         "return load('')", "\x1bLua"}) {
-    EXPECT_THAT(Say({"EVAL", script, "0"}), StartsWith("ERR")) << script;
+    EXPECT_THAT(Execute({"EVAL", script, "0"}), StartsWith("ERR")) << script;
   }
-  EXPECT_EQ(Say({"EVAL", "return redis.call('set', 'k', 3000 / 2, 'nx') and redis.call('get', 'k')",
-                 "0"}),
-            "1500");
+  EXPECT_EQ(
+      Execute({"EVAL", "return redis.call('set', 'k', 3000 / 2, 'nx') and redis.call('get', 'k')",
+               "0"}),
+      "1500");
 }
 
 TEST_F(RedisLocks, AnErrorOfAScriptShowsNoAddress) {
   for (const char* script : {"return redis[{}]", "redis[{}] = 1", "return math[pcall]",
                              "return ('')[{}]", "return _ENV[function() end]",
                              "error(select(2, pcall(function() return table[{}] end)))"}) {
-    const std::string answer = Say({"EVAL", script, "0"});
-    EXPECT_THAT(answer, HasSubstr("a key that is a ")) << script;
-    EXPECT_THAT(answer, ::testing::Not(HasSubstr("0x"))) << script;
+    const std::string reply = Execute({"EVAL", script, "0"});
+    EXPECT_THAT(reply, HasSubstr("a key that is a ")) << script;
+    EXPECT_THAT(reply, ::testing::Not(HasSubstr("0x"))) << script;
   }
-  EXPECT_THAT(Say({"EVAL", "return redis.sha1hex", "0"}), HasSubstr("'sha1hex' is not available"));
+  EXPECT_THAT(Execute({"EVAL", "return redis.sha1hex", "0"}),
+              HasSubstr("'sha1hex' is not available"));
 }
 
-// This is what an alias of a deleted namespace looks like: it exists, and yet is not found.
+// An alias of a deleted namespace behaves like this: it exists, and yet is not found.
 TEST_F(RedisLocks, ANamespaceThatStaysMissingIsCreatedOnlyOnce) {
-  const std::vector<std::string_view> words{"SET", "k", "v", "NX"};
-  Exchange exchange(desk, std::get<Job>(dialogues["here"].Take(words, {"p", "here"})));
+  const std::vector<std::string_view> arguments{"SET", "k", "v", "NX"};
+  JobExecutor executor(shared, std::get<Job>(connections["here"].Accept(arguments, {"p", "here"})));
   int creations = 0;
-  for (auto next = exchange.Begin(); next != Exchange::Next::kAnswer;) {
-    const engine::Request question = exchange.Question();
-    const auto* command = std::get_if<core::Command>(&question);
-    engine::Reply reply{0, core::View(core::NoSuchNamespace{})};
+  for (auto next = executor.Begin(); next != JobExecutor::Next::kDone;) {
+    const engine::Request request = executor.BuildRequest();
+    const auto* command = std::get_if<core::Command>(&request);
+    engine::Reply response{0, core::View(core::NoSuchNamespace{})};
     if (command != nullptr && std::holds_alternative<core::ChangeKeys>(command->body)) {
-      reply.answer = Error{ErrorCode::kNotFound, "there is no namespace eu.books", "namespace", ""};
+      response.answer =
+          Error{ErrorCode::kNotFound, "there is no namespace eu.books", "namespace", ""};
     } else if (command != nullptr) {
       ++creations;
-      reply.answer = core::Outcome(core::NamespaceChanged{core::NamespaceResult::kExists, {}});
+      response.answer = core::Outcome(core::NamespaceChanged{core::NamespaceResult::kExists, {}});
     }
-    next = exchange.OnReply(reply, {});
+    next = executor.OnReply(response, {});
   }
   EXPECT_EQ(creations, 1);
-  EXPECT_THAT(exchange.answer().text, StartsWith("NOTFOUND "));
+  EXPECT_THAT(executor.reply().text, StartsWith("NOTFOUND "));
 }
 
 TEST_F(RedisLocks, AllRunsOfOneCommandShareABudget) {
   for (int i = 1; i <= 20; ++i) {
-    Take(std::to_string(i));
+    Lock(std::to_string(i));
   }
   const char* script =
       "for i = 1, ARGV[1] + 0 do end for i = 1, 99 do if redis.call('exists', i) == 0 then return "
       "i end end";
-  EXPECT_EQ(Say({"EVAL", script, "0", "1"}), "21");
-  EXPECT_THAT(Say({"EVAL", script, "0", "9000"}), HasSubstr("steps"));
+  EXPECT_EQ(Execute({"EVAL", script, "0", "1"}), "21");
+  EXPECT_THAT(Execute({"EVAL", script, "0", "9000"}), HasSubstr("steps"));
 }
 
-TEST_F(RedisLocks, RandomCommandsAnswerAsAMapWithDeadlines) {
-  std::minstd_rand dice(18);
+TEST_F(RedisLocks, RandomCommandsMatchAMapWithDeadlines) {
+  std::minstd_rand random(18);
   std::map<std::string, std::pair<std::string, Timestamp>> model;
   for (int step = 0; step < 3000; ++step) {
-    Apply({}, Millis(static_cast<int>(dice() % 60)));
+    Apply({}, Millis(static_cast<int>(random() % 60)));
     const Timestamp now = checked.machine().now();
     std::erase_if(model, [&](const auto& entry) { return entry.second.second < now; });
-    const std::string key = "K " + std::to_string(dice() % 3);
-    const std::string value = std::to_string(dice() % 2);
-    const std::string old = std::to_string(dice() % 2);
-    const int ttl = 100 + static_cast<int>(dice() % 900);
+    const std::string key = "K " + std::to_string(random() % 3);
+    const std::string value = std::to_string(random() % 2);
+    const std::string old = std::to_string(random() % 2);
+    const int ttl = 100 + static_cast<int>(random() % 900);
     const bool equal = model.contains(key) && model[key].first == old;
-    const auto verb = dice() % 3;
-    const bool does = verb == 0 ? !model.contains(key) : equal;
-    const std::string answer =
-        verb == 0   ? Say({"SET", key, value, "NX", "PX", std::to_string(ttl)})
-        : verb == 1 ? Say({"SET", key, value, "IFEQ", old, "PX", std::to_string(ttl)})
-                    : Say({"DELEX", key, "IFEQ", old});
-    ASSERT_EQ(answer == "OK" || answer == "1", does) << step;
-    if (does) {
+    const auto verb = random() % 3;
+    const bool succeeds = verb == 0 ? !model.contains(key) : equal;
+    const std::string reply =
+        verb == 0   ? Execute({"SET", key, value, "NX", "PX", std::to_string(ttl)})
+        : verb == 1 ? Execute({"SET", key, value, "IFEQ", old, "PX", std::to_string(ttl)})
+                    : Execute({"DELEX", key, "IFEQ", old});
+    ASSERT_EQ(reply == "OK" || reply == "1", succeeds) << step;
+    if (succeeds) {
       model[key] = {value, now + Millis(verb == 2 ? -1 : ttl)};
     }
     if (step % 100 == 0) {
@@ -257,22 +264,22 @@ TEST_F(RedisLocks, RandomCommandsAnswerAsAMapWithDeadlines) {
 #ifdef HOLDFAST_PLANTED_BUGS
 TEST_F(RedisLocks, TheCheckerSeesALateReleaseThatFreesTheNextHolder) {
   const PlantBug bug(Bug::kKeyGuardIgnored);
-  Take("k");
-  in_between = [&] {
+  Lock("k");
+  before_next_change = [&] {
     Apply({}, Seconds(1));
-    Take("k", "next");
+    Lock("k", "next");
   };
-  Say({"DELEX", "k", "IFEQ", "v"});
-  broken = "I4";
+  Execute({"DELEX", "k", "IFEQ", "v"});
+  expected_violation = "I4";
 }
 #endif
 
-TEST(LockNames, EachKeyHasItsOwnAndANameStays) {
-  std::minstd_rand dice(18);
+TEST(LockNames, AreUniquePerKeyAndValidNamesAreUnchanged) {
+  std::minstd_rand random(18);
   constexpr std::string_view kLetters("a4//..%_A \xff\0", 12);
   for (int i = 0; i < 20'000; ++i) {
-    std::string key(1 + dice() % 6, ' ');
-    std::generate(key.begin(), key.end(), [&] { return kLetters[dice() % kLetters.size()]; });
+    std::string key(1 + random() % 6, ' ');
+    std::generate(key.begin(), key.end(), [&] { return kLetters[random() % kLetters.size()]; });
     const std::string name = LockNameOfKey(key);
     ASSERT_TRUE(core::ValidateLockName(name).ok()) << name;
     ASSERT_EQ(KeyOfLockName(name), key);

@@ -1,3 +1,4 @@
+// The steps of a Redis job: read the keys, run the commands, propose the changes, and retry.
 #include "service/redis_locks/job_executor.h"
 
 #include <fmt/core.h>
@@ -8,10 +9,10 @@
 namespace holdfast::redis_locks {
 namespace {
 
-constexpr int kQuestionsMax = 400;
+constexpr int kMaxRequests = 400;
 
-Value ErrorOf(const core::Refused& refused) {
-  const std::string why =
+Value RefusalToReply(const core::Refused& refused) {
+  const std::string reason =
       refused.code == core::RefusalCode::kFencingRequired
           ? "the namespace is strict, and its protection is not fenced"
       : refused.code == core::RefusalCode::kGrantsBlocked
@@ -19,10 +20,10 @@ Value ErrorOf(const core::Refused& refused) {
                 "after a recovery or a change of regions nothing is granted for another {} ms",
                 ToMillis(refused.retry_after.value_or(Duration{})))
           : "the limit is " + refused.limit;
-  return Value::Error(fmt::format("ERR {}: {}", core::RefusalName(refused.code), why));
+  return Value::Error(fmt::format("ERR {}: {}", core::RefusalName(refused.code), reason));
 }
 
-const char* PrefixOfFailure(ErrorCode code) {
+const char* RedisErrorCode(ErrorCode code) {
   return code == ErrorCode::kUnavailable || code == ErrorCode::kUnknownOutcome ? "LOADING"
          : code == ErrorCode::kOverloaded                                      ? "TRYAGAIN"
          : code == ErrorCode::kUnauthenticated                                 ? "NOAUTH"
@@ -33,232 +34,243 @@ const char* PrefixOfFailure(ErrorCode code) {
 
 }  // namespace
 
-Line::Line(const Command& command, Words words)
-    : command_(&command), words_(words.begin(), words.end()) {
+Invocation::Invocation(const Command& command, Arguments arguments)
+    : command_(&command), arguments_(arguments.begin(), arguments.end()) {
   std::size_t size = 0;
-  for (const std::string_view word : words) {
-    size += word.size();
+  for (const std::string_view argument : arguments) {
+    size += argument.size();
   }
   bytes_.resize(size);
-  char* place = bytes_.data();
-  for (std::string_view& word : words_) {
-    word = {place, word.copy(place, word.size())};
-    place += word.size();
+  char* position = bytes_.data();
+  for (std::string_view& argument : arguments_) {
+    argument = {position, argument.copy(position, argument.size())};
+    position += argument.size();
   }
 }
 
-void Line::Foresee(Draft& draft) const {
-  for (const std::string_view key : command_->keys == Command::Keys::kPairs ? Words() : keys()) {
-    draft.Find(key);
+void Invocation::DeclareKeys(WorkingSet& working_set) const {
+  for (const std::string_view key :
+       command_->keys == Command::Keys::kPairs ? Arguments() : keys()) {
+    working_set.Find(key);
   }
 }
 
-Exchange::Exchange(Desk& desk, Job job)
-    : desk_(desk),
+JobExecutor::JobExecutor(SharedState& shared, Job job)
+    : shared_(shared),
       job_(std::move(job)),
-      draft_(std::move(job_.asker)),
-      scripts_(desk.scripts, !desk.alone),
-      glances_(!desk.alone) {}
+      working_set_(std::move(job_.client)),
+      scripts_(shared.scripts, !shared.is_standalone),
+      allow_stale_read_(!shared.is_standalone) {}
 
-Exchange::Next Exchange::Begin() {
-  return job_.uses_scripts ? Ask(Asks::kScriptRight) : Start();
+JobExecutor::Next JobExecutor::Begin() {
+  return job_.uses_scripts ? StartRequest(RequestType::kScriptRight) : Start();
 }
 
-Exchange::Next Exchange::Start() {
-  if (job_.is == Job::Is::kQueuedScript) {
-    return Answer({Value::Is::kStatus, 0, "QUEUED"});
+JobExecutor::Next JobExecutor::Start() {
+  if (job_.type == Job::Type::kQueuedScript) {
+    return Finish({Value::Type::kStatus, 0, "QUEUED"});
   }
-  for (const Line& line : job_.lines) {
-    line.Foresee(draft_);
+  for (const Invocation& invocation : job_.invocations) {
+    invocation.DeclareKeys(working_set_);
   }
-  return draft_.incomplete() ? Ask(Asks::kKeys) : Evaluate();
+  return working_set_.has_unread_keys() ? StartRequest(RequestType::kReadKeys) : Evaluate();
 }
 
-Value Exchange::RunJob() {
-  draft_.BeginRun();
-  Scope scope{draft_, scripts_};
-  if (job_.is == Job::Is::kCommand) {
-    return job_.lines.front().Run(scope);
+Value JobExecutor::RunJob() {
+  working_set_.BeginRun();
+  CommandContext context{working_set_, scripts_};
+  if (job_.type == Job::Type::kCommand) {
+    return job_.invocations.front().Run(context);
   }
   bool unchanged = true;
   for (auto& [name, stamp] : job_.watched) {
-    const Draft::Key key = draft_.Find(name);
-    if (job_.is == Job::Is::kWatch) {
-      stamp = draft_.StampOf(key);
+    const WorkingSet::Key key = working_set_.Find(name);
+    if (job_.type == Job::Type::kWatch) {
+      stamp = working_set_.VersionOf(key);
     }
-    unchanged = stamp == draft_.StampOf(key) && unchanged;
-    if (draft_.Exists(key)) {
-      draft_.ValueOf(key);  // the client has compared it, between WATCH and MULTI
+    unchanged = stamp == working_set_.VersionOf(key) && unchanged;
+    if (working_set_.Exists(key)) {
+      // The client compared the value between WATCH and MULTI.
+      working_set_.ValueOf(key);
     }
   }
-  if (job_.is == Job::Is::kWatch || !unchanged) {
-    return unchanged ? Value::Ok() : Value{Value::Is::kNullArray};
+  if (job_.type == Job::Type::kWatch || !unchanged) {
+    return unchanged ? Value::Ok() : Value{Value::Type::kNullArray};
   }
-  Value all = Value::Array();
-  for (const Line& line : job_.lines) {
-    all.items.push_back(line.Run(scope));
+  Value replies = Value::Array();
+  for (const Invocation& invocation : job_.invocations) {
+    replies.items.push_back(invocation.Run(context));
   }
-  // StackExchange.Redis takes a transaction that ran for an extension, whatever its parts answer.
-  return draft_.wants_another_run() && !job_.watched.empty() ? Value{Value::Is::kNullArray} : all;
+  // StackExchange.Redis treats any transaction that ran as a successful extension, whatever its
+  // commands return. So the transaction must abort.
+  return working_set_.needs_rerun() && !job_.watched.empty() ? Value{Value::Type::kNullArray}
+                                                             : replies;
 }
 
-Exchange::Next Exchange::Evaluate() {
-  answer_ = RunJob();
-  if (draft_.wants_another_run() && job_.watched.empty()) {
-    answer_ = RunJob();
+JobExecutor::Next JobExecutor::Evaluate() {
+  reply_ = RunJob();
+  if (working_set_.needs_rerun() && job_.watched.empty()) {
+    reply_ = RunJob();
   }
-  if (answer_.is == Value::Is::kNullArray) {
-    draft_.UndoAllBut(0);
+  if (reply_.type == Value::Type::kNullArray) {
+    working_set_.RollBackTo(0);
   }
-  if (draft_.overfull()) {
-    return Answer(Value::Error(kTooManyKeys));
+  if (working_set_.has_too_many_keys()) {
+    return Finish(Value::Error(kTooManyKeysError));
   }
-  if (draft_.incomplete()) {
-    return Ask(Asks::kKeys);
+  if (working_set_.has_unread_keys()) {
+    return StartRequest(RequestType::kReadKeys);
   }
-  if (!scripts_.to_find().empty() || scripts_.to_keep()) {
-    return Ask(scripts_.to_find().empty() ? Asks::kKeepScript : Asks::kFindScript);
+  if (!scripts_.to_find().empty() || scripts_.to_store()) {
+    return StartRequest(scripts_.to_find().empty() ? RequestType::kStoreScript
+                                                   : RequestType::kFindScript);
   }
-  if (draft_.changes() > 0) {
-    desk_.undecided.erase(std::exchange(sequence_, ++desk_.last_sequence));
-    desk_.undecided.insert(desk_.undecided.end(), sequence_);
-    return Ask(Asks::kChange);
+  if (working_set_.change_count() > 0) {
+    shared_.pending_sequences.erase(std::exchange(sequence_, ++shared_.last_sequence));
+    shared_.pending_sequences.insert(shared_.pending_sequences.end(), sequence_);
+    return StartRequest(RequestType::kChangeKeys);
   }
-  // A deposed leader may refuse a lock that is free by now. It must not say "you still hold it".
-  if (glances_ && draft_.testifies() && !draft_.Resources().empty() &&
+  // A deposed leader may refuse a lock that is free by now, which is harmless. But it must not tell
+  // a client that it still holds a lock, so such a reply needs a fresh read.
+  if (allow_stale_read_ && working_set_.needs_fresh_read() && !working_set_.Resources().empty() &&
       !Planted(Bug::kGlanceTestifies)) {
-    glances_ = false;
-    return Ask(Asks::kKeys);
+    allow_stale_read_ = false;
+    return StartRequest(RequestType::kReadKeys);
   }
-  return Next::kAnswer;
+  return Next::kDone;
 }
 
-Exchange::Next Exchange::Ask(Asks what) {
-  asks_ = what;
-  // Each script is looked up and stored at most once, so these questions cannot repeat.
-  const bool about_script = what == Asks::kFindScript || what == Asks::kKeepScript;
-  return about_script || ++questions_ <= kQuestionsMax
-             ? Next::kAsk
-             : Answer(Value::Error("TRYAGAIN the keys keep changing; nothing was done"));
+JobExecutor::Next JobExecutor::StartRequest(RequestType type) {
+  request_type_ = type;
+  // Each script is looked up and stored at most once, so these requests cannot repeat.
+  const bool about_script = type == RequestType::kFindScript || type == RequestType::kStoreScript;
+  return about_script || ++request_count_ <= kMaxRequests
+             ? Next::kSendRequest
+             : Finish(Value::Error("TRYAGAIN the keys keep changing; nothing was done"));
 }
 
-Exchange::Next Exchange::Answer(Value value) {
-  answer_ = std::move(value);
-  return Next::kAnswer;
+JobExecutor::Next JobExecutor::Finish(Value value) {
+  reply_ = std::move(value);
+  return Next::kDone;
 }
 
-engine::Request Exchange::Question() const {
-  const Asker& asker = draft_.asker();
+engine::Request JobExecutor::BuildRequest() const {
+  const ClientIdentity& client = working_set_.client();
   const std::string name_space =
       job_.database == 0 ? "default" : "redis-" + std::to_string(job_.database);
-  switch (asks_) {
-    case Asks::kScriptRight:
+  switch (request_type_) {
+    case RequestType::kScriptRight:
       return core::Query(core::FindScript{});
-    case Asks::kKeys:
-      return core::Query(core::ReadKeys{name_space, draft_.Resources(), glances_});
-    case Asks::kChange:
+    case RequestType::kReadKeys:
+      return core::Query(core::ReadKeys{name_space, working_set_.Resources(), allow_stale_read_});
+    case RequestType::kChangeKeys:
       return core::Command{
-          asker.principal, name_space,
-          core::ChangeKeys{
-              draft_.Steps(), asker.owner, {desk_.id, sequence_, *desk_.undecided.begin()}}};
-    case Asks::kFindScript:
+          client.principal, name_space,
+          core::ChangeKeys{working_set_.BuildSteps(),
+                           client.owner,
+                           {shared_.id, sequence_, *shared_.pending_sequences.begin()}}};
+    case RequestType::kFindScript:
       return core::Query(core::FindScript{*scripts_.to_find().begin()});
-    case Asks::kKeepScript:
-      return core::Command{asker.principal, "", *scripts_.to_keep()};
-    case Asks::kLevel:
-      return core::Command{asker.principal, "",
+    case RequestType::kStoreScript:
+      return core::Command{client.principal, "", *scripts_.to_store()};
+    case RequestType::kSetFeatureLevel:
+      return core::Command{client.principal, "",
                            core::SetFeatureLevel{core::KeyMessages::kFirstLevel}};
-    case Asks::kNamespace:
+    case RequestType::kCreateNamespace:
       break;
   }
   core::ChangeNamespace create;
   create.verb = core::NamespaceVerb::kCreate;
   create.name = name_space;
-  return core::Command{asker.principal, "", create};
+  return core::Command{client.principal, "", create};
 }
 
-Exchange::Next Exchange::OnReply(engine::Reply& reply, BootTime now) {
-  if (const auto* error = std::get_if<Error>(&reply.answer)) {
+JobExecutor::Next JobExecutor::OnReply(engine::Reply& response, BootTime now) {
+  if (const auto* error = std::get_if<Error>(&response.answer)) {
     return OnError(*error, now);
   }
-  if (const auto* outcome = std::get_if<core::Outcome>(&reply.answer)) {
+  if (const auto* outcome = std::get_if<core::Outcome>(&response.answer)) {
     return OnOutcome(*outcome);
   }
   if (checks_script_right()) {
     return OnScriptsAllowed();
   }
-  auto& view = std::get<core::View>(reply.answer);
+  auto& view = std::get<core::View>(response.answer);
   if (const auto* script = std::get_if<core::ScriptView>(&view)) {
-    scripts_.Found(*script);
+    scripts_.OnLookupResult(*script);
     if (!scripts_.to_find().empty()) {
-      return Ask(Asks::kFindScript);
+      return StartRequest(RequestType::kFindScript);
     }
   } else if (auto* keys = std::get_if<core::KeysView>(&view)) {
-    draft_.Learn(std::move(keys->keys));
+    working_set_.SetKeyStates(std::move(keys->keys));
   } else {
-    draft_.Learn({});  // nobody has used the database yet
+    // The namespace of this database does not exist yet.
+    working_set_.SetKeyStates({});
   }
   return Evaluate();
 }
 
-Exchange::Next Exchange::OnOutcome(const core::Outcome& outcome) {
-  may_be_done_ = false;
+JobExecutor::Next JobExecutor::OnOutcome(const core::Outcome& outcome) {
+  may_have_applied_ = false;
   if (const auto* changed = std::get_if<core::KeysChanged>(&outcome)) {
-    return changed->done ? Next::kAnswer : Ask(Asks::kKeys);
+    return changed->done ? Next::kDone : StartRequest(RequestType::kReadKeys);
   }
   if (const auto* refused = std::get_if<core::Refused>(&outcome)) {
-    return Answer(ErrorOf(*refused));
+    return Finish(RefusalToReply(*refused));
   }
-  if (const auto* made = std::get_if<core::NamespaceChanged>(&outcome);
-      made != nullptr && made->result == core::NamespaceResult::kLimit) {
-    return Answer(Value::Error("ERR the database needs a namespace, and there are too many"));
+  if (const auto* created = std::get_if<core::NamespaceChanged>(&outcome);
+      created != nullptr && created->result == core::NamespaceResult::kLimit) {
+    return Finish(Value::Error("ERR the database needs a namespace, and there are too many"));
   }
-  if (asks_ == Asks::kKeepScript) {
-    scripts_.Kept();
-  } else if (asks_ == Asks::kNamespace) {
+  if (request_type_ == RequestType::kStoreScript) {
+    scripts_.OnStored();
+  } else if (request_type_ == RequestType::kCreateNamespace) {
     tried_namespace_ = true;
-  } else if (asks_ == Asks::kLevel) {
+  } else if (request_type_ == RequestType::kSetFeatureLevel) {
     tried_level_ = true;
-    log::Warning(
-        "a Redis client locks: the feature level is 3 now, and older programs refuse the data");
+    log::Warning("a Redis lock raised the feature level to 3; older programs now refuse the data");
   }
   return Evaluate();
 }
 
-Exchange::Next Exchange::OnError(const Error& error, BootTime now) {
+JobExecutor::Next JobExecutor::OnError(const Error& error, BootTime now) {
   const bool unknown = error.code == ErrorCode::kUnknownOutcome;
-  may_be_done_ = may_be_done_ || (unknown && asks_ == Asks::kChange);
+  may_have_applied_ = may_have_applied_ || (unknown && request_type_ == RequestType::kChangeKeys);
   if (unknown || error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kOverloaded) {
-    troubled_since_ = troubled_since_.value_or(now - job_.waited);
-    // Through an agent the namespace may be created only on the link that found it missing.
-    asks_ = asks_ == Asks::kNamespace ? Asks::kChange : asks_;
-    return now - *troubled_since_ < kPatience ? Next::kPauseAndAsk : Fail(error);
+    failing_since_ = failing_since_.value_or(now - job_.waited);
+    // Through an agent, the namespace may be created only on the link that found it missing. So the
+    // retry starts with the change again.
+    request_type_ =
+        request_type_ == RequestType::kCreateNamespace ? RequestType::kChangeKeys : request_type_;
+    return now - *failing_since_ < kRetryTimeout ? Next::kRetryAfterDelay : Fail(error);
   }
-  if (asks_ == Asks::kChange && error.code == ErrorCode::kNotFound && !tried_namespace_) {
-    return Ask(Asks::kNamespace);
+  if (request_type_ == RequestType::kChangeKeys && error.code == ErrorCode::kNotFound &&
+      !tried_namespace_) {
+    return StartRequest(RequestType::kCreateNamespace);
   }
-  if (asks_ == Asks::kChange && error.code == ErrorCode::kUnsupported && desk_.alone &&
-      !tried_level_) {
-    return Ask(Asks::kLevel);
+  if (request_type_ == RequestType::kChangeKeys && error.code == ErrorCode::kUnsupported &&
+      shared_.is_standalone && !tried_level_) {
+    return StartRequest(RequestType::kSetFeatureLevel);
   }
   return Fail(error);
 }
 
-Exchange::Next Exchange::Fail(const Error& error) {
-  // Libraries send again by themselves after LOADING, so it is said only if nothing was done.
-  if (may_be_done_) {
-    return Answer(
+JobExecutor::Next JobExecutor::Fail(const Error& error) {
+  // Libraries retry by themselves after LOADING, so that code is used only if nothing was changed.
+  if (may_have_applied_) {
+    return Finish(
         Value::Error("UNKNOWNOUTCOME the leader was lost: this may have been done or not"));
   }
   if (error.code == ErrorCode::kUnsupported) {
-    if (!std::exchange(desk_.told_of_level, true)) {  // some libraries take an error for "not free"
+    // This is logged because some libraries treat any error as "the lock is held".
+    if (!std::exchange(shared_.logged_feature_level, true)) {
       log::Warning("a Redis client is refused until `holdfast feature-level 3`");
     }
-    return Answer(
+    return Finish(
         Value::Error("ERR Redis locks need feature level 3; when all nodes run this release, type "
                      "`holdfast feature-level 3`"));
   }
-  return Answer(Value::Error(fmt::format("{} {}{}{}", PrefixOfFailure(error.code), error.message,
+  return Finish(Value::Error(fmt::format("{} {}{}{}", RedisErrorCode(error.code), error.message,
                                          error.limit.empty() ? "" : "; limit: ", error.limit)));
 }
 

@@ -1,6 +1,8 @@
-// One command, script or transaction on its way: it reads its keys, runs on what it read, and
-// proposes what it would change on condition that they are still so; if not, it begins again. What
-// changes nothing is not journaled. No I/O, no clock.
+// Executes one Redis command, script or transaction with optimistic concurrency control. It reads
+// the keys, runs the commands on that state, and proposes the changes on condition that the keys
+// are unchanged. If they have changed, it starts over. A job that changes nothing writes nothing to
+// the log. This is a state machine without I/O or a clock: the caller sends its requests to the
+// engine.
 #pragma once
 
 #include <map>
@@ -13,90 +15,104 @@
 
 namespace holdfast::redis_locks {
 
-// What the exchanges of one front share.
-struct Desk {
-  // `unique`: of this start of the front. `is_alone`: the server is no node of a cluster.
-  Desk(std::string unique, bool is_alone) : id(std::move(unique)), alone(is_alone) {}
+// The state that all executors of one RESP front share.
+struct SharedState {
+  // `unique` identifies this start of the front. `standalone` means that the server is not a node
+  // of a cluster.
+  SharedState(std::string unique, bool standalone)
+      : id(std::move(unique)), is_standalone(standalone) {}
 
   const std::string id;
-  const bool alone;
+  const bool is_standalone;
   ScriptCache scripts;
   std::uint64_t last_sequence = 0;
-  absl::btree_set<std::uint64_t> undecided;
-  bool told_of_level = false;
+  // These are the sequence numbers of the changes in flight. The engine may forget the results of
+  // all that are lower than the lowest one.
+  absl::btree_set<std::uint64_t> pending_sequences;
+  bool logged_feature_level = false;
 };
 
-// A command with a copy of its words.
-class Line {
+// A command together with its own copy of the arguments.
+class Invocation {
  public:
-  Line(const Command& command, Words words);
-  Line(Line&&) = default;
-  Line& operator=(Line&&) = default;
-  ~Line() = default;
+  Invocation(const Command& command, Arguments arguments);
+  Invocation(Invocation&&) = default;
+  Invocation& operator=(Invocation&&) = default;
+  ~Invocation() = default;
 
-  Value Run(Scope& scope) const { return Execute(*command_, scope, words_); }
-  Words keys() const { return KeysOf(*command_, words_); }
-  // Names the keys that it will surely need.
-  void Foresee(Draft& draft) const;
+  Value Run(CommandContext& context) const { return Execute(*command_, context, arguments_); }
+  Arguments keys() const { return GetKeyArguments(*command_, arguments_); }
+  // Adds the keys that the command is certain to need, so that they are read before the first run.
+  void DeclareKeys(WorkingSet& working_set) const;
   std::size_t bytes() const { return bytes_.size(); }
 
  private:
   const Command* command_;
   std::vector<char> bytes_;
-  std::vector<std::string_view> words_;
+  std::vector<std::string_view> arguments_;
 };
 
-using Watched = std::map<std::string, core::KeyStamp>;
+// Maps each key of a WATCH to the version that it had then.
+using WatchedKeys = std::map<std::string, core::KeyStamp>;
 
+// The work that one command of a client causes.
 struct Job {
   // kQueuedScript runs nothing. It checks the right to a script that was queued after MULTI.
-  enum class Is : std::uint8_t { kCommand, kWatch, kTransaction, kQueuedScript };
-  Is is = Is::kCommand;
+  enum class Type : std::uint8_t { kCommand, kWatch, kTransaction, kQueuedScript };
+  Type type = Type::kCommand;
   std::int64_t database = 0;
-  Asker asker = {};
-  std::vector<Line> lines = {};
-  Watched watched = {};       // kWatch fills in the stamps, kTransaction depends on them
-  Duration waited{};          // behind earlier commands, which counts against its patience
-  bool uses_scripts = false;  // the right to use scripts is checked before anything else
+  ClientIdentity client = {};
+  std::vector<Invocation> invocations = {};
+  // kWatch fills in the versions, and kTransaction checks them.
+  WatchedKeys watched = {};
+  // The time spent behind earlier commands counts against the retry timeout.
+  Duration waited{};
+  // The right to use scripts is checked before anything else.
+  bool uses_scripts = false;
 };
 
-class Exchange {
+class JobExecutor {
  public:
-  // How long it asks again while nobody leads, and how often.
-  static constexpr Duration kPatience = Seconds(2);
-  static constexpr Duration kPause = Millis(20);
-  enum class Next : std::uint8_t { kAsk, kPauseAndAsk, kAnswer };
+  // While there is no leader, a request is retried for this long, with this delay between attempts.
+  static constexpr Duration kRetryTimeout = Seconds(2);
+  static constexpr Duration kRetryDelay = Millis(20);
+  // Tells the caller what to do: send BuildRequest() now, send it after kRetryDelay, or return
+  // reply() to the client.
+  enum class Next : std::uint8_t { kSendRequest, kRetryAfterDelay, kDone };
 
-  Exchange(Desk& desk, Job job);
-  ~Exchange() { desk_.undecided.erase(sequence_); }
-  Exchange(const Exchange&) = delete;
-  Exchange& operator=(const Exchange&) = delete;
+  JobExecutor(SharedState& shared, Job job);
+  ~JobExecutor() { shared_.pending_sequences.erase(sequence_); }
+  JobExecutor(const JobExecutor&) = delete;
+  JobExecutor& operator=(const JobExecutor&) = delete;
 
   Next Begin();
-  engine::Request Question() const;
-  // The question prepares the service for a change that the asker had the right to propose, and
-  // needs no right itself.
-  bool prepares() const { return asks_ == Asks::kLevel || asks_ == Asks::kNamespace; }
-  // The question only checks the right to use scripts. A driver that has checked this right itself
-  // can call OnScriptsAllowed instead of sending it.
-  bool checks_script_right() const { return asks_ == Asks::kScriptRight; }
+  engine::Request BuildRequest() const;
+  // Returns whether the request only raises the feature level or creates the namespace for a change
+  // that the client was allowed to propose. Such a request needs no permission of its own.
+  bool is_setup_request() const {
+    return request_type_ == RequestType::kSetFeatureLevel ||
+           request_type_ == RequestType::kCreateNamespace;
+  }
+  // Returns whether the request only checks the right to use scripts. A caller that has checked
+  // this right itself can call OnScriptsAllowed instead of sending it.
+  bool checks_script_right() const { return request_type_ == RequestType::kScriptRight; }
   Next OnScriptsAllowed() { return Start(); }
-  Next OnReply(engine::Reply& reply, BootTime now);
-  // Instead of asking.
+  Next OnReply(engine::Reply& response, BootTime now);
+  // Ends the job with an error instead of sending the request.
   Next Fail(const Error& error);
 
-  const Value& answer() const { return answer_; }
+  const Value& reply() const { return reply_; }
   const Job& job() const { return job_; }
 
  private:
-  enum class Asks : std::uint8_t {
+  enum class RequestType : std::uint8_t {
     kScriptRight,
-    kKeys,
-    kChange,
+    kReadKeys,
+    kChangeKeys,
     kFindScript,
-    kKeepScript,
-    kLevel,
-    kNamespace
+    kStoreScript,
+    kSetFeatureLevel,
+    kCreateNamespace
   };
 
   Next Start();
@@ -104,23 +120,23 @@ class Exchange {
   Value RunJob();
   Next OnOutcome(const core::Outcome& outcome);
   Next OnError(const Error& error, BootTime now);
-  Next Ask(Asks what);
-  Next Answer(Value value);
+  Next StartRequest(RequestType type);
+  Next Finish(Value value);
 
-  Desk& desk_;
+  SharedState& shared_;
   Job job_;
-  Draft draft_;
-  ScriptUse scripts_;
-  Value answer_;
-  Asks asks_ = Asks::kKeys;
-  bool glances_;
-  std::uint64_t sequence_ = 0;  // of the change that is proposed
-  bool may_be_done_ = false;
-  // Each preparation is tried once. If the change still fails, the client gets that error.
+  WorkingSet working_set_;
+  ScriptContext scripts_;
+  Value reply_;
+  RequestType request_type_ = RequestType::kReadKeys;
+  bool allow_stale_read_;
+  std::uint64_t sequence_ = 0;  // This numbers the proposed change.
+  bool may_have_applied_ = false;
+  // Each setup request is tried once. If the change still fails, the client gets that error.
   bool tried_level_ = false;
   bool tried_namespace_ = false;
-  int questions_ = 0;
-  std::optional<BootTime> troubled_since_;
+  int request_count_ = 0;
+  std::optional<BootTime> failing_since_;
 };
 
 }  // namespace holdfast::redis_locks

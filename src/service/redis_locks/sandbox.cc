@@ -1,4 +1,5 @@
-// Lua is linked in its C++ build, whose errors are exceptions: they unwind the functions here.
+// The Lua sandbox: its allowed functions, its limits, and the conversion of values. Lua is linked
+// in its C++ build, so its errors are exceptions that unwind the functions in this file.
 #include "service/redis_locks/sandbox.h"
 
 #include <cstdlib>
@@ -12,18 +13,19 @@ namespace holdfast::redis_locks {
 namespace {
 
 constexpr int kStepsMax = 10'000;
-constexpr int kStepsAtOnce = 100;
+constexpr int kStepsPerHook = 100;
 constexpr std::size_t kBytesMax = std::size_t{1} << 20U;
-// One instruction can compare two strings or copy the stack, so these bound its time.
+// One instruction can compare two strings or copy the stack, so these limits bound its time.
 constexpr std::size_t kStringBytesMax = core::kKeyValueBytesMax + 512;
 constexpr std::size_t kBlockBytesMax = std::size_t{64} << 10U;
-constexpr int kStepsToBegin = 20;
-constexpr std::size_t kBytesOfAStep = 512;
+constexpr int kStartupSteps = 20;
+constexpr std::size_t kBytesPerStep = 512;
 constexpr int kDepthMax = 8;
 constexpr int kGarbageKibMax = 128;
 
-// Only what is named here can be reached. Patterns, rep, sort and move are left out: one call of
-// them can take any time. Gives the globals that scripts see, and the table behind them.
+// Builds the environment of scripts, which can reach only what is named here. Patterns, rep, sort
+// and move are left out, because one call of them can take unbounded time. The prelude returns the
+// read-only globals that scripts see, and the table behind them.
 constexpr std::string_view kPrelude = R"(
 local call, quiet_call, try, spend = ...
 local function quoted(name)  -- the text of a table or function is its address
@@ -78,21 +80,21 @@ globals.redis = sealed{call = call, pcall = quiet_call,
   replicate_commands = function() return true end}
 return sealed(globals), globals
 )";
-// Their places in the registry.
+// These are indexes in Lua's registry.
 constexpr lua_Integer kSealed = LUA_RIDX_LAST + 1;
 constexpr lua_Integer kGlobals = LUA_RIDX_LAST + 2;
 constexpr lua_Integer kFirstLoaded = LUA_RIDX_LAST + 3;
 constexpr std::size_t kLoadedBytesMax = 1024;
 
 // NOLINTBEGIN(cppcoreguidelines-no-malloc): Lua asks for realloc
-void* Allocate(void* of, void* block, std::size_t old_size, std::size_t size) {
+void* Allocate(void* budget, void* block, std::size_t old_size, std::size_t size) {
   if (size == 0) {
     std::free(block);
     return nullptr;
   }
-  // Of a new block, `old_size` is the type.
+  // For a new block, Lua passes the type of the object in `old_size`.
   if (block == nullptr || size > old_size) {
-    std::size_t& left = static_cast<Sandbox::Budget*>(of)->bytes;
+    std::size_t& left = static_cast<Sandbox::Budget*>(budget)->bytes;
     if (size > std::min(left, block == nullptr && old_size == LUA_TSTRING ? kStringBytesMax
                                                                           : kBlockBytesMax)) {
       return nullptr;
@@ -103,14 +105,14 @@ void* Allocate(void* of, void* block, std::size_t old_size, std::size_t size) {
 }
 // NOLINTEND(cppcoreguidelines-no-malloc)
 
-Sandbox::Budget& BudgetOf(lua_State* lua) {
+Sandbox::Budget& GetBudget(lua_State* lua) {
   void* budget = nullptr;
   lua_getallocf(lua, &budget);
   return *static_cast<Sandbox::Budget*>(budget);
 }
 
-void Spend(lua_State* lua, std::int64_t steps) {
-  std::int64_t& left = BudgetOf(lua).steps;
+void ChargeSteps(lua_State* lua, std::int64_t steps) {
+  std::int64_t& left = GetBudget(lua).steps;
   left -= std::clamp<std::int64_t>(steps, 0, kStepsMax + 1);
   if (left < 0) {
     luaL_error(lua, "a lock script may take %d steps, and all runs of a command four times that",
@@ -118,40 +120,40 @@ void Spend(lua_State* lua, std::int64_t steps) {
   }
 }
 
-// pcall, but for the end of the budget.
-int Try(lua_State* lua) {
+// Works like Lua's pcall, but does not catch an exhausted budget.
+int ProtectedCall(lua_State* lua) {
   luaL_checkany(lua, 1);
   const int status = lua_pcall(lua, lua_gettop(lua) - 1, LUA_MULTRET, 0);
   if (status == LUA_ERRMEM) {
     return lua_error(lua);
   }
   luaL_checkstack(lua, 4, nullptr);
-  Spend(lua, status == LUA_OK ? 0 : kStepsAtOnce);
+  ChargeSteps(lua, status == LUA_OK ? 0 : kStepsPerHook);
   lua_pushboolean(lua, status == LUA_OK ? 1 : 0);
   lua_insert(lua, 1);
   return lua_gettop(lua);
 }
 
-std::string_view TextAt(lua_State* lua, int place) {
+std::string_view TextAt(lua_State* lua, int index) {
   std::size_t size = 0;
-  const char* text = lua_tolstring(lua, place, &size);
+  const char* text = lua_tolstring(lua, index, &size);
   return {text, size};
 }
 
 void Push(lua_State* lua, const Value& value) {  // NOLINT(misc-no-recursion)
-  if (value.is == Value::Is::kInteger) {
+  if (value.type == Value::Type::kInteger) {
     lua_pushinteger(lua, value.number);
-  } else if (value.is == Value::Is::kBytes) {
+  } else if (value.type == Value::Type::kBytes) {
     lua_pushlstring(lua, value.text.data(), value.text.size());
-  } else if (value.is == Value::Is::kStatus || value.failed()) {
+  } else if (value.type == Value::Type::kStatus || value.is_error()) {
     lua_createtable(lua, 0, 1);
     lua_pushlstring(lua, value.text.data(), value.text.size());
-    lua_setfield(lua, -2, value.failed() ? "err" : "ok");
-  } else if (value.is == Value::Is::kArray) {
+    lua_setfield(lua, -2, value.is_error() ? "err" : "ok");
+  } else if (value.type == Value::Type::kArray) {
     lua_newtable(lua);
-    for (lua_Integer place = 0; const Value& item : value.items) {
+    for (lua_Integer index = 0; const Value& item : value.items) {
       Push(lua, item);
-      lua_rawseti(lua, -2, ++place);
+      lua_rawseti(lua, -2, ++index);
     }
   } else {
     lua_pushboolean(lua, 0);
@@ -161,29 +163,30 @@ void Push(lua_State* lua, const Value& value) {  // NOLINT(misc-no-recursion)
 template <bool kRaises>
 int CallCommand(lua_State* lua) {
   const int count = std::max(lua_gettop(lua), 1);
-  Spend(lua, count);
-  std::vector<std::string_view> words;
-  words.reserve(static_cast<std::size_t>(count));
-  for (int place = 1; place <= count; ++place) {
-    // In the Lua of Redis 3000 / 2 is "1500", here it would be "1500.0".
-    int whole = 0;
+  ChargeSteps(lua, count);
+  std::vector<std::string_view> arguments;
+  arguments.reserve(static_cast<std::size_t>(count));
+  for (int index = 1; index <= count; ++index) {
+    // Redis's Lua 5.1 formats 3000 / 2 as "1500", but Lua 5.4 would give "1500.0".
+    int is_integer = 0;
     const lua_Integer number =
-        lua_type(lua, place) == LUA_TNUMBER ? lua_tointegerx(lua, place, &whole) : 0;
-    if (whole != 0) {
+        lua_type(lua, index) == LUA_TNUMBER ? lua_tointegerx(lua, index, &is_integer) : 0;
+    if (is_integer != 0) {
       lua_pushinteger(lua, number);
-      lua_replace(lua, place);
+      lua_replace(lua, index);
     }
-    luaL_checkstring(lua, place);
-    words.push_back(TextAt(lua, place));
-    Spend(lua, std::count(words.back().begin(), words.back().end(), '#'));  // each may part a key
+    luaL_checkstring(lua, index);
+    arguments.push_back(TextAt(lua, index));
+    // Each '#' may cost a key lookup.
+    ChargeSteps(lua, std::count(arguments.back().begin(), arguments.back().end(), '#'));
   }
-  const Value answer = (*BudgetOf(lua).call)(words);
-  Push(lua, answer);
-  return kRaises && answer.failed() ? lua_error(lua) : 1;
+  const Value reply = (*GetBudget(lua).call)(arguments);
+  Push(lua, reply);
+  return kRaises && reply.is_error() ? lua_error(lua) : 1;
 }
 
-// Of the table on top.
-std::optional<std::string> FieldOf(lua_State* lua, const char* name) {
+// Returns a string field of the table on top of the stack.
+std::optional<std::string> GetStringField(lua_State* lua, const char* name) {
   std::optional<std::string> text;
   lua_pushstring(lua, name);
   if (lua_rawget(lua, -2) == LUA_TSTRING) {
@@ -193,8 +196,8 @@ std::optional<std::string> FieldOf(lua_State* lua, const char* name) {
   return text;
 }
 
-// What is on top, as Redis converts it.
-Value AnswerOf(lua_State* lua, int depth) {  // NOLINT(misc-no-recursion)
+// Converts the value on top of the stack to a reply, by the rules of Redis.
+Value ToReply(lua_State* lua, int depth) {  // NOLINT(misc-no-recursion)
   if (lua_type(lua, -1) == LUA_TNUMBER) {
     const double number = lua_tonumber(lua, -1);
     return Value::Integer(lua_isinteger(lua, -1) != 0           ? lua_tointeger(lua, -1)
@@ -208,29 +211,29 @@ Value AnswerOf(lua_State* lua, int depth) {  // NOLINT(misc-no-recursion)
     return lua_type(lua, -1) == LUA_TBOOLEAN && lua_toboolean(lua, -1) != 0 ? Value::Integer(1)
                                                                             : Value();
   }
-  if (const auto error = FieldOf(lua, "err")) {
+  if (const auto error = GetStringField(lua, "err")) {
     return Value::Error(error->find(' ') == std::string::npos ? "ERR " + *error : *error);
   }
-  if (const auto status = FieldOf(lua, "ok")) {
-    return {Value::Is::kStatus, 0, *status};
+  if (const auto status = GetStringField(lua, "ok")) {
+    return {Value::Type::kStatus, 0, *status};
   }
   if (depth == kDepthMax) {
     luaL_error(lua, "the answer of a lock script may be %d tables deep", kDepthMax);
   }
   Value all = Value::Array();
   for (; lua_rawgeti(lua, -1, std::ssize(all.items) + 1) != LUA_TNIL; lua_pop(lua, 1)) {
-    all.items.push_back(AnswerOf(lua, depth + 1));
-    Spend(lua, 4 + std::ssize(all.items.back().text) / 16);
+    all.items.push_back(ToReply(lua, depth + 1));
+    ChargeSteps(lua, 4 + std::ssize(all.items.back().text) / 16);
   }
   lua_pop(lua, 1);
   return all;
 }
 
-void SetList(lua_State* lua, const char* name, Words words) {
-  lua_createtable(lua, static_cast<int>(words.size()), 0);
-  for (lua_Integer place = 0; const std::string_view word : words) {
-    lua_pushlstring(lua, word.data(), word.size());
-    lua_rawseti(lua, -2, ++place);
+void SetList(lua_State* lua, const char* name, Arguments arguments) {
+  lua_createtable(lua, static_cast<int>(arguments.size()), 0);
+  for (lua_Integer index = 0; const std::string_view argument : arguments) {
+    lua_pushlstring(lua, argument.data(), argument.size());
+    lua_rawseti(lua, -2, ++index);
   }
   lua_setfield(lua, -2, name);
 }
@@ -245,8 +248,9 @@ void LoadChunk(lua_State* lua, std::string_view chunk, const char* mode) {
 
 Sandbox::Sandbox() : budget_{.bytes = kBytesMax}, lua_(lua_newstate(Allocate, &budget_)) {
   HF_CHECK(lua_ != nullptr, "Lua has memory to begin with");
-  lua_gc(lua_, LUA_GCSTOP);  // it collects between scripts, so that each has the same room
-  const auto failure = Protected([this] {
+  // Garbage is collected only between scripts, so that each has the same memory available.
+  lua_gc(lua_, LUA_GCSTOP);
+  const auto failure = RunProtected([this] {
     for (const luaL_Reg& library : {luaL_Reg{"_G", luaopen_base},
                                     {"math", luaopen_math},
                                     {"string", luaopen_string},
@@ -256,9 +260,9 @@ Sandbox::Sandbox() : budget_{.bytes = kBytesMax}, lua_(lua_newstate(Allocate, &b
     LoadChunk(lua_, kPrelude, "t");
     lua_pushcfunction(lua_, CallCommand<true>);
     lua_pushcfunction(lua_, CallCommand<false>);
-    lua_pushcfunction(lua_, Try);
+    lua_pushcfunction(lua_, ProtectedCall);
     const lua_CFunction spend = [](lua_State* lua) {
-      Spend(lua, luaL_checkinteger(lua, 1));
+      ChargeSteps(lua, luaL_checkinteger(lua, 1));
       return 0;
     };
     lua_pushcfunction(lua_, spend);
@@ -273,11 +277,11 @@ Sandbox::~Sandbox() {
   lua_close(lua_);
 }
 
-std::optional<std::string> Sandbox::Protected(const std::function<void()>& work) {
+std::optional<std::string> Sandbox::RunProtected(const std::function<void()>& work) {
   budget_ = {kStepsMax, kBytesMax};
   lua_sethook(
-      lua_, [](lua_State* lua, lua_Debug* /*where*/) { Spend(lua, kStepsAtOnce); }, LUA_MASKCOUNT,
-      kStepsAtOnce);
+      lua_, [](lua_State* lua, lua_Debug* /*where*/) { ChargeSteps(lua, kStepsPerHook); },
+      LUA_MASKCOUNT, kStepsPerHook);
   const lua_CFunction enter = [](lua_State* lua) {
     (**static_cast<const std::function<void()>**>(lua_touserdata(lua, 1)))();
     return 0;
@@ -295,7 +299,7 @@ std::optional<std::string> Sandbox::Protected(const std::function<void()>& work)
         lua_type(lua_, -1) == LUA_TSTRING ? TextAt(lua_, -1) : "the script has raised an error";
   }
   lua_settop(lua_, 0);
-  budget_.steps -= static_cast<std::int64_t>((kBytesMax - budget_.bytes) / kBytesOfAStep);
+  budget_.steps -= static_cast<std::int64_t>((kBytesMax - budget_.bytes) / kBytesPerStep);
   if (lua_gc(lua_, LUA_GCCOUNT) > kGarbageKibMax) {
     budget_.bytes = kBytesMax;
     lua_gc(lua_, LUA_GCCOLLECT);
@@ -306,7 +310,7 @@ std::optional<std::string> Sandbox::Protected(const std::function<void()>& work)
 Result<std::string> Sandbox::Compile(std::string_view text) {
   std::string code;
   const auto failure =
-      text.size() > core::kScriptBytesMax ? "a lock script has at most 16 KiB" : Protected([&] {
+      text.size() > core::kScriptBytesMax ? "a lock script has at most 16 KiB" : RunProtected([&] {
         LoadChunk(lua_, text, "t");
         const lua_Writer append = [](lua_State* /*lua*/, const void* piece, std::size_t size,
                                      void* to) {
@@ -321,29 +325,31 @@ Result<std::string> Sandbox::Compile(std::string_view text) {
   return code;
 }
 
-// A function has nothing that a run could change but its globals, which each run sets.
+// Compiled functions can be reused, because a run can change only their globals, which each run
+// resets.
 void Sandbox::PushFunction(const std::string& code) {
-  if (const auto* kept = std::find(loaded_.begin(), loaded_.end(), code); kept != loaded_.end()) {
-    lua_rawgeti(lua_, LUA_REGISTRYINDEX, kFirstLoaded + (kept - loaded_.begin()));
+  if (const auto* cached = std::find(loaded_.begin(), loaded_.end(), code);
+      cached != loaded_.end()) {
+    lua_rawgeti(lua_, LUA_REGISTRYINDEX, kFirstLoaded + (cached - loaded_.begin()));
     return;
   }
   LoadChunk(lua_, code, "b");
   if (code.size() <= kLoadedBytesMax) {
-    const std::size_t place = next_loaded_++ % loaded_.size();
+    const std::size_t index = next_loaded_++ % loaded_.size();
     lua_pushvalue(lua_, -1);
-    lua_rawseti(lua_, LUA_REGISTRYINDEX, kFirstLoaded + static_cast<lua_Integer>(place));
-    loaded_.at(place) = code;
+    lua_rawseti(lua_, LUA_REGISTRYINDEX, kFirstLoaded + static_cast<lua_Integer>(index));
+    loaded_.at(index) = code;
   }
 }
 
-Value Sandbox::Run(const std::string& code, Words keys, Words arguments, const Call& call,
+Value Sandbox::Run(const std::string& code, Arguments keys, Arguments arguments, const Call& call,
                    std::int64_t& steps) {
   const std::int64_t granted = std::min<std::int64_t>(steps, kStepsMax);
-  Value answer;
-  const auto failure = Protected([&] {
+  Value reply;
+  const auto failure = RunProtected([&] {
     budget_.call = &call;
     budget_.steps = granted;
-    Spend(lua_, kStepsToBegin);
+    ChargeSteps(lua_, kStartupSteps);
     lua_rawgeti(lua_, LUA_REGISTRYINDEX, kGlobals);
     SetList(lua_, "KEYS", keys);
     SetList(lua_, "ARGV", arguments);
@@ -356,14 +362,14 @@ Value Sandbox::Run(const std::string& code, Words keys, Words arguments, const C
     set_globals();
     lua_pushvalue(lua_, function);
     const int status = lua_pcall(lua_, 0, 1, 0);
-    set_globals();  // else what the script has put there would stay in memory
-    if (status != LUA_OK && (lua_type(lua_, -1) != LUA_TTABLE || !FieldOf(lua_, "err"))) {
+    set_globals();  // This releases anything that the script assigned to _ENV.
+    if (status != LUA_OK && (lua_type(lua_, -1) != LUA_TTABLE || !GetStringField(lua_, "err"))) {
       lua_error(lua_);
     }
-    answer = AnswerOf(lua_, 0);
+    reply = ToReply(lua_, 0);
   });
   steps -= granted - budget_.steps;
-  return failure.has_value() ? Value::Error("ERR " + *failure) : answer;
+  return failure.has_value() ? Value::Error("ERR " + *failure) : reply;
 }
 
 }  // namespace holdfast::redis_locks

@@ -1,5 +1,6 @@
-// Lua 5.4 for the scripts of lock libraries. A script sees no clock, no chance and nothing of an
-// earlier one, so it can be run again; what it may spend is counted. Not thread-safe.
+// Runs the Lua 5.4 scripts of lock libraries. A script has no access to a clock, to randomness or
+// to the state of earlier scripts, so it can safely be run again. Its instructions and memory are
+// limited. This class is not thread-safe.
 #pragma once
 
 #include <array>
@@ -15,32 +16,37 @@ namespace holdfast::redis_locks {
 
 class Sandbox {
  public:
-  // What redis.call does.
-  using Call = std::function<Value(Words)>;
+  // Executes a command for redis.call and redis.pcall.
+  using Call = std::function<Value(Arguments)>;
 
   Sandbox();
   ~Sandbox();
   Sandbox(const Sandbox&) = delete;
   Sandbox& operator=(const Sandbox&) = delete;
 
+  // Returns the bytecode of the script, or kInvalidArgument.
   Result<std::string> Compile(std::string_view text);
-  // `code` must come from Compile: Lua trusts it. What it spends is taken from `steps`.
-  Value Run(const std::string& code, Words keys, Words arguments, const Call& call,
+  // Runs a script, and subtracts the steps that it used from `steps`. `code` must come from
+  // Compile, because Lua does not validate bytecode.
+  Value Run(const std::string& code, Arguments keys, Arguments arguments, const Call& call,
             std::int64_t& steps);
 
+  // What the current run may still use. It is public for Lua's C callbacks.
   struct Budget {
     std::int64_t steps = 0;
-    std::size_t bytes = 0;  // what is freed does not come back, so this bounds the copying too
+    // Freed memory is not credited, so this also bounds the bytes copied.
+    std::size_t bytes = 0;
     const Call* call = nullptr;
   };
 
  private:
-  // Where Lua may raise errors. The text of one.
-  std::optional<std::string> Protected(const std::function<void()>& work);
+  // Runs `work`, which may raise Lua errors. Returns the error message, if any.
+  std::optional<std::string> RunProtected(const std::function<void()>& work);
 
   void PushFunction(const std::string& code);
 
-  std::array<std::string, 8> loaded_;  // the code of the functions that Lua keeps
+  // This is the bytecode of the functions cached in Lua's registry.
+  std::array<std::string, 8> loaded_;
   std::size_t next_loaded_ = 0;
   Budget budget_;
   lua_State* lua_;

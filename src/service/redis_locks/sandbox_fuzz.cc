@@ -1,4 +1,5 @@
-// Any script ends, proposes only what the core accepts, and leaves nothing for the next one.
+// Fuzzes the sandbox. Every script must terminate, propose only changes that the core accepts, and
+// leave no state behind for the next script.
 #include <array>
 
 #include "common/base/check.h"
@@ -7,8 +8,8 @@
 namespace holdfast::redis_locks {
 namespace {
 
-// Bytes above 127 stand for pieces of Lua, since few random texts would compile.
-std::string ScriptOf(std::string_view bytes) {
+// Bytes above 127 stand for fragments of Lua, because few random texts would compile.
+std::string MakeScript(std::string_view bytes) {
   constexpr std::array kPieces = {"return ",
                                   "while true do ",
                                   "for i=1,99 do ",
@@ -54,25 +55,25 @@ std::string ScriptOf(std::string_view bytes) {
 
 Value RunScript(std::string_view text) {
   static ScriptCache cache;
-  ScriptUse scripts(cache, false);
-  Draft draft({});
-  draft.Find("held");
-  draft.Find("free");
-  draft.Learn({{core::KeyUse::kHeld, {1}, Seconds(1), "mine"}});
-  Scope scope{draft, scripts};
-  const std::array<std::string_view, 6> words = {"EVAL", text, "2", "held", "free", "mine"};
-  Value answer = Execute(*FindCommand("EVAL"), scope, words);
-  HF_CHECK(
-      draft.changes() == 0 ||
-          (!answer.failed() && core::Check(core::ChangeKeys{draft.Steps(), "", {"c", 1}}).ok()),
-      "a script proposes a valid change, or none");
-  return answer;
+  ScriptContext scripts(cache, false);
+  WorkingSet working_set({});
+  working_set.Find("held");
+  working_set.Find("free");
+  working_set.SetKeyStates({{core::KeyUse::kHeld, {1}, Seconds(1), "mine"}});
+  CommandContext context{working_set, scripts};
+  const std::array<std::string_view, 6> arguments = {"EVAL", text, "2", "held", "free", "mine"};
+  Value reply = Execute(*FindCommand("EVAL"), context, arguments);
+  HF_CHECK(working_set.change_count() == 0 ||
+               (!reply.is_error() &&
+                core::Check(core::ChangeKeys{working_set.BuildSteps(), "", {"c", 1}}).ok()),
+           "a script proposes a valid change, or none");
+  return reply;
 }
 
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  RunScript(ScriptOf({reinterpret_cast<const char*>(data), size}));
+  RunScript(MakeScript({reinterpret_cast<const char*>(data), size}));
   HF_CHECK(RunScript("return redis.call('get', KEYS[1]):upper()").text == "MINE",
            "the next script runs");
   return 0;

@@ -1,3 +1,4 @@
+// Implements the script cache and the sharing of scripts through the log.
 #include "service/redis_locks/scripts.h"
 
 #include "common/base/sha1.h"
@@ -6,11 +7,11 @@
 namespace holdfast::redis_locks {
 namespace {
 
-constexpr std::size_t kScriptsCached = 1024;
+constexpr std::size_t kCacheCapacity = 1024;
 
 }  // namespace
 
-const Script* ScriptCache::Use(const Index& index, std::string_view key) {
+const Script* ScriptCache::Lookup(const Index& index, std::string_view key) {
   const auto found = index.find(key);
   if (found == index.end()) {
     return nullptr;
@@ -19,15 +20,15 @@ const Script* ScriptCache::Use(const Index& index, std::string_view key) {
   return &scripts_.front();
 }
 
-Result<const Script*> ScriptCache::OfText(std::string_view text) {
-  if (const Script* known = Use(by_text_, text)) {
+Result<const Script*> ScriptCache::GetOrCompile(std::string_view text) {
+  if (const Script* known = Lookup(by_text_, text)) {
     return known;
   }
   Result<std::string> code = sandbox_.Compile(text);
   if (!code.ok()) {
     return code.error();
   }
-  if (scripts_.size() == kScriptsCached) {
+  if (scripts_.size() == kCacheCapacity) {
     by_sha1_.erase(scripts_.back().sha1);
     by_text_.erase(scripts_.back().text);
     scripts_.pop_back();
@@ -38,39 +39,41 @@ Result<const Script*> ScriptCache::OfText(std::string_view text) {
   return &scripts_.front();
 }
 
-const Script* ScriptUse::OfSha1(std::string_view sha1) {
-  if (const Script* known = cache_.OfSha1(sha1)) {
+const Script* ScriptContext::FindBySha1(std::string_view sha1) {
+  if (const Script* known = cache_.FindBySha1(sha1)) {
     return known;
   }
   const std::string lower = Lower(sha1);
-  const Script* script = cache_.OfSha1(lower);
-  if (script == nullptr && shared_ && lower.size() == kSha1Digits && !in_log_.contains(lower)) {
+  const Script* script = cache_.FindBySha1(lower);
+  if (script == nullptr && is_clustered_ && lower.size() == kSha1Digits &&
+      !in_log_.contains(lower)) {
     to_find_.insert(lower);
   }
   return script;
 }
 
-Result<const Script*> ScriptUse::Load(std::string_view text) {
-  Result<const Script*> script = cache_.OfText(text);
-  if (script.ok() && shared_) {
-    // Some libraries load before each lock, which must not cost the log a copy each time.
-    if (const auto asked = in_log_.find((*script)->sha1); asked == in_log_.end()) {
+Result<const Script*> ScriptContext::Load(std::string_view text) {
+  Result<const Script*> script = cache_.GetOrCompile(text);
+  if (script.ok() && is_clustered_) {
+    // Some libraries load the script before every lock, which must not add a copy to the log each
+    // time.
+    if (const auto lookup = in_log_.find((*script)->sha1); lookup == in_log_.end()) {
       to_find_.insert((*script)->sha1);
-    } else if (!asked->second) {
-      to_keep_ = {(*script)->sha1, (*script)->text};
+    } else if (!lookup->second) {
+      to_store_ = {(*script)->sha1, (*script)->text};
     }
   }
   return script;
 }
 
-void ScriptUse::Found(const core::ScriptView& view) {
-  in_log_[*to_find_.begin()] = view.text.has_value() && cache_.OfText(*view.text).ok();
+void ScriptContext::OnLookupResult(const core::ScriptView& view) {
+  in_log_[*to_find_.begin()] = view.text.has_value() && cache_.GetOrCompile(*view.text).ok();
   to_find_.erase(to_find_.begin());
 }
 
-void ScriptUse::Kept() {
-  in_log_[to_keep_->sha1] = true;
-  to_keep_.reset();
+void ScriptContext::OnStored() {
+  in_log_[to_store_->sha1] = true;
+  to_store_.reset();
 }
 
 }  // namespace holdfast::redis_locks

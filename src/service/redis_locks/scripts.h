@@ -1,4 +1,5 @@
-// The scripts that a node has seen, and how a command comes by one that only the log has.
+// Caches the compiled Lua scripts of a node, and tracks the scripts that a command must fetch from
+// the log or store in it.
 #pragma once
 
 #include <list>
@@ -15,19 +16,20 @@ namespace holdfast::redis_locks {
 struct Script {
   std::string sha1;
   std::string text;
+  // This is the Lua bytecode.
   std::string code;
 };
 
-// The one that was not used for longest makes room. A pointer is good until the next OfText.
+// A least-recently-used cache. A returned pointer is valid until the next call of GetOrCompile.
 class ScriptCache {
  public:
-  Result<const Script*> OfText(std::string_view text);
-  const Script* OfSha1(std::string_view sha1) { return Use(by_sha1_, sha1); }
+  Result<const Script*> GetOrCompile(std::string_view text);
+  const Script* FindBySha1(std::string_view sha1) { return Lookup(by_sha1_, sha1); }
   Sandbox& sandbox() { return sandbox_; }
 
  private:
   using Index = std::unordered_map<std::string_view, std::list<Script>::iterator>;
-  const Script* Use(const Index& index, std::string_view key);
+  const Script* Lookup(const Index& index, std::string_view key);
 
   Sandbox sandbox_;
   std::list<Script> scripts_;
@@ -35,34 +37,37 @@ class ScriptCache {
   Index by_text_;
 };
 
-// Of one command. As with a draft, a run that has left a wish here does not count.
-class ScriptUse {
+// Gives one command access to scripts. If a run leaves something in to_find() or to_store(), its
+// result is void: the caller must do those requests and run the command again.
+class ScriptContext {
  public:
-  // `shared`: there are other nodes.
-  ScriptUse(ScriptCache& cache, bool shared) : cache_(cache), shared_(shared) {}
+  // `is_clustered` means that there are other nodes, with which scripts are shared through the log.
+  ScriptContext(ScriptCache& cache, bool is_clustered)
+      : cache_(cache), is_clustered_(is_clustered) {}
 
-  Value Run(const Script& script, Words keys, Words arguments, const Sandbox::Call& call) {
+  Value Run(const Script& script, Arguments keys, Arguments arguments, const Sandbox::Call& call) {
     return cache_.sandbox().Run(script.code, keys, arguments, call, steps_);
   }
-  Result<const Script*> OfText(std::string_view text) { return cache_.OfText(text); }
-  // Null: there is none.
-  const Script* OfSha1(std::string_view sha1);
-  // For all nodes.
+  Result<const Script*> GetOrCompile(std::string_view text) { return cache_.GetOrCompile(text); }
+  // Returns null if the script is unknown. In a cluster it is then added to to_find().
+  const Script* FindBySha1(std::string_view sha1);
+  // Implements SCRIPT LOAD, which makes the script available on all nodes.
   Result<const Script*> Load(std::string_view text);
 
-  // The digests to look up in the log. Found takes the response for the first one.
+  // Returns the digests to look up in the log. OnLookupResult takes the response for the first one.
   const std::set<std::string>& to_find() const { return to_find_; }
-  const std::optional<core::KeepScript>& to_keep() const { return to_keep_; }
-  void Found(const core::ScriptView& view);
-  void Kept();
+  const std::optional<core::KeepScript>& to_store() const { return to_store_; }
+  void OnLookupResult(const core::ScriptView& view);
+  void OnStored();
 
  private:
   ScriptCache& cache_;
-  const bool shared_;
-  std::int64_t steps_ = 40'000;  // for all scripts of the command, however often they are run
-  std::map<std::string, bool> in_log_;  // of those that were asked for
+  const bool is_clustered_;
+  // This budget covers all runs of all scripts of the command.
+  std::int64_t steps_ = 40'000;
+  std::map<std::string, bool> in_log_;  // This records the result of each lookup.
   std::set<std::string> to_find_;
-  std::optional<core::KeepScript> to_keep_;
+  std::optional<core::KeepScript> to_store_;
 };
 
 }  // namespace holdfast::redis_locks

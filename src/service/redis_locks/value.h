@@ -1,4 +1,4 @@
-// What a command of Redis is given, and what it answers.
+// The arguments of a Redis command, the value that it replies with, and helpers to parse arguments.
 #pragma once
 
 #include <algorithm>
@@ -12,12 +12,13 @@
 
 namespace holdfast::redis_locks {
 
-// With the name first.
-using Words = std::span<const std::string_view>;
+// The first argument is the name of the command.
+using Arguments = std::span<const std::string_view>;
 
+// A Redis reply, independent of the protocol version.
 struct Value {  // NOLINT(misc-no-recursion)
-  // kPushes: each item is an answer by itself.
-  enum class Is : std::uint8_t {
+  // kPushes is a list of items that are each sent as a separate reply.
+  enum class Type : std::uint8_t {
     kNull,
     kNullArray,
     kInteger,
@@ -28,35 +29,36 @@ struct Value {  // NOLINT(misc-no-recursion)
     kPushes
   };
 
-  static Value Integer(std::int64_t number) { return {Is::kInteger, number}; }
-  static Value Bytes(std::string_view bytes) { return {Is::kBytes, 0, std::string(bytes)}; }
-  static Value Ok() { return {Is::kStatus, 0, "OK"}; }
-  // Its first word is the code.
-  static Value Error(std::string text) { return {Is::kError, 0, std::move(text)}; }
+  static Value Integer(std::int64_t number) { return {Type::kInteger, number}; }
+  static Value Bytes(std::string_view bytes) { return {Type::kBytes, 0, std::string(bytes)}; }
+  static Value Ok() { return {Type::kStatus, 0, "OK"}; }
+  // The first word of `text` is the error code, such as ERR.
+  static Value Error(std::string text) { return {Type::kError, 0, std::move(text)}; }
   static Value Array(std::vector<Value> items = {}) {
-    return {Is::kArray, 0, {}, std::move(items)};
+    return {Type::kArray, 0, {}, std::move(items)};
   }
-  bool failed() const { return is == Is::kError; }
+  bool is_error() const { return type == Type::kError; }
 
-  Is is = Is::kNull;
+  Type type = Type::kNull;
   std::int64_t number = 0;
   std::string text = {};
   std::vector<Value> items = {};
 };
 
-inline bool IsWord(std::string_view word, std::string_view capitals) {
+// Compares an argument with an upper-case keyword, ignoring the case of the argument.
+inline bool EqualsKeyword(std::string_view argument, std::string_view keyword) {
   return std::equal(
-      word.begin(), word.end(), capitals.begin(), capitals.end(),
-      [](char any, char capital) { return any == capital || any == capital + ('a' - 'A'); });
+      argument.begin(), argument.end(), keyword.begin(), keyword.end(),
+      [](char actual, char upper) { return actual == upper || actual == upper + ('a' - 'A'); });
 }
 
-inline std::optional<std::int64_t> IntegerOf(std::string_view word) {
+inline std::optional<std::int64_t> ParseInteger(std::string_view argument) {
   std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(word.begin(), word.end(), number);
-  return error == std::errc() && end == word.end() ? std::optional(number) : std::nullopt;
+  const auto [end, error] = std::from_chars(argument.begin(), argument.end(), number);
+  return error == std::errc() && end == argument.end() ? std::optional(number) : std::nullopt;
 }
 
-inline Value NoInteger() {
+inline Value NotAnIntegerError() {
   return Value::Error("ERR value is not an integer or out of range");
 }
 

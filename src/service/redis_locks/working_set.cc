@@ -1,3 +1,4 @@
+// Tracks the reads and changes of one Redis command, and decides which keys the client may change.
 #include "service/redis_locks/working_set.h"
 
 #include "common/base/lock_name.h"
@@ -7,8 +8,8 @@ namespace holdfast::redis_locks {
 
 using core::KeyUse;
 
-Draft::Key Draft::Find(std::string_view key) {
-  // Most commands are about one key, and most keys are their own names.
+WorkingSet::Key WorkingSet::Find(std::string_view key) {
+  // This is a fast path: most commands use one key, and most keys need no escaping.
   if (!entries_.empty() && entries_.front().resource == key &&
       key.find('%') == std::string_view::npos) {
     return 0;
@@ -23,32 +24,32 @@ Draft::Key Draft::Find(std::string_view key) {
     }
   }
   if (entries_.size() == core::kKeysAtOnceMax) {
-    overfull_ = true;
+    has_too_many_keys_ = true;
     return kNoLock;
   }
   entries_.push_back({std::move(resource)});
   return entries_.size() - 1;
 }
 
-const Draft::Change* Draft::LastChange(Key key) const {
+const WorkingSet::Change* WorkingSet::LastChange(Key key) const {
   const auto found = std::find_if(changes_.rbegin(), changes_.rend(),
                                   [&](const Change& change) { return change.key == key; });
   return found == changes_.rend() ? nullptr : &*found;
 }
 
-bool Draft::Exists(Key key) {
+bool WorkingSet::Exists(Key key) {
   if (key == kNoLock) {
     return false;
   }
-  entries_[key].looked = true;
+  entries_[key].was_checked = true;
   const Change* change = LastChange(key);
   const bool exists =
       change != nullptr ? change->value.has_value() : entries_[key].state.use != KeyUse::kFree;
-  testifies_ = testifies_ || !exists;
+  needs_fresh_read_ = needs_fresh_read_ || !exists;
   return exists;
 }
 
-std::string Draft::Peek(Key key) const {
+std::string WorkingSet::Peek(Key key) const {
   if (const Change* change = LastChange(key)) {
     return *change->value;
   }
@@ -57,53 +58,54 @@ std::string Draft::Peek(Key key) const {
                                       : state.value;
 }
 
-std::string Draft::ValueOf(Key key) {
-  Testify();
-  entries_[key].compared = true;
+std::string WorkingSet::ValueOf(Key key) {
+  RequireFreshRead();
+  entries_[key].value_was_read = true;
   return Peek(key);
 }
 
-bool Draft::Equals(Key key, std::string_view value) {
-  Testify();
+bool WorkingSet::Equals(Key key, std::string_view value) {
+  RequireFreshRead();
   if (!Exists(key) || Peek(key) != value) {
     return false;
   }
-  entries_[key].compared = true;
+  entries_[key].value_was_read = true;
   return true;
 }
 
-Duration Draft::Left(Key key) {
-  Testify();
+Duration WorkingSet::TimeToLive(Key key) {
+  RequireFreshRead();
   const Change* change = LastChange(key);
   return change == nullptr ? entries_[key].state.left
                            : core::KeyStep{.ttl = change->ttl}.Lifetime();
 }
 
-core::Token Draft::TokenOf(Key key) {
+core::Token WorkingSet::TokenOf(Key key) {
   const core::KeyState& state = entries_[key].state;
   const bool replaced = LastChange(key) != nullptr && Peek(key) != state.value;
-  return replaced || state.use == KeyUse::kDelayed ? 0 : StampOf(key).token;
+  return replaced || state.use == KeyUse::kDelayed ? 0 : VersionOf(key).token;
 }
 
-core::KeyStamp Draft::StampOf(Key key) {
-  Testify();
+core::KeyStamp WorkingSet::VersionOf(Key key) {
+  RequireFreshRead();
   return key == kNoLock ? core::KeyStamp() : entries_[key].state.stamp;
 }
 
-// A library that deletes without a look means "mine". That is believed only of the one who took
-// it, as far as can be told.
-bool Draft::MayChange(Key key) const {
+// A library that deletes a key without reading it assumes that the key is its own. That is allowed
+// only for the identity and address that acquired it.
+bool WorkingSet::MayChange(Key key) const {
   const core::KeyState& state = entries_[key].state;
   // An agent removes the owner from the keys of an identity that has `any_address`.
-  const bool address_fits =
-      state.owner == asker_.owner || asker_.any_address || state.owner.empty();
+  const bool address_matches =
+      state.owner == client_.owner || client_.any_address || state.owner.empty();
   return state.use == KeyUse::kFree ||
          (state.use < KeyUse::kNative &&
-          (entries_[key].compared || (state.principal == asker_.principal && address_fits)));
+          (entries_[key].value_was_read ||
+           (state.principal == client_.principal && address_matches)));
 }
 
-bool Draft::Put(Key key, std::string_view value, Duration ttl) {
-  Testify();
+bool WorkingSet::Put(Key key, std::string_view value, Duration ttl) {
+  RequireFreshRead();
   if (!MayChange(key)) {
     return false;
   }
@@ -111,24 +113,24 @@ bool Draft::Put(Key key, std::string_view value, Duration ttl) {
     for (Entry& entry : entries_) {
       entry.state.use = entry.state.use == KeyUse::kEnding ? KeyUse::kNative : entry.state.use;
     }
-    again_ = true;
+    needs_rerun_ = true;
     return false;
   }
   changes_.push_back({key, std::string(value), ttl});
   return true;
 }
 
-bool Draft::Knows(Key key) {
-  return key != kNoLock && entries_[key].looked &&
-         (entries_[key].compared || LastChange(key) != nullptr || !Exists(key));
+bool WorkingSet::IsKnown(Key key) {
+  return key != kNoLock && entries_[key].was_checked &&
+         (entries_[key].value_was_read || LastChange(key) != nullptr || !Exists(key));
 }
 
-bool Draft::Retime(Key key, Duration ttl) {
+bool WorkingSet::SetTtl(Key key, Duration ttl) {
   return Exists(key) && Put(key, Peek(key), ttl);
 }
 
-bool Draft::Erase(Key key) {
-  Testify();
+bool WorkingSet::Erase(Key key) {
+  RequireFreshRead();
   if (!Exists(key) || !MayChange(key)) {
     return false;
   }
@@ -136,17 +138,17 @@ bool Draft::Erase(Key key) {
   return true;
 }
 
-void Draft::BeginRun() {
+void WorkingSet::BeginRun() {
   changes_.clear();
-  again_ = false;
-  testifies_ = false;
+  needs_rerun_ = false;
+  needs_fresh_read_ = false;
   for (Entry& entry : entries_) {
-    entry.looked = false;
-    entry.compared = false;
+    entry.was_checked = false;
+    entry.value_was_read = false;
   }
 }
 
-std::vector<std::string> Draft::Resources() const {
+std::vector<std::string> WorkingSet::Resources() const {
   std::vector<std::string> resources;
   resources.reserve(entries_.size());
   for (const Entry& entry : entries_) {
@@ -155,14 +157,14 @@ std::vector<std::string> Draft::Resources() const {
   return resources;
 }
 
-void Draft::Learn(std::vector<core::KeyState>&& states) {
+void WorkingSet::SetKeyStates(std::vector<core::KeyState>&& states) {
   states.resize(entries_.size());
-  for (read_ = 0; read_ < entries_.size(); ++read_) {
-    entries_[read_].state = std::move(states[read_]);
+  for (read_count_ = 0; read_count_ < entries_.size(); ++read_count_) {
+    entries_[read_count_].state = std::move(states[read_count_]);
   }
 }
 
-std::vector<core::KeyStep> Draft::Steps() const {
+std::vector<core::KeyStep> WorkingSet::BuildSteps() const {
   std::vector<core::KeyStep> steps;
   for (Key key = 0; key < entries_.size() && !changes_.empty(); ++key) {
     const core::KeyState& state = entries_[key].state;
@@ -174,7 +176,7 @@ std::vector<core::KeyStep> Draft::Steps() const {
       continue;
     }
     step.ttl = change->ttl;
-    // Another value may be another holder, which must not share a token with this one.
+    // A different value may belong to a different holder, which must get a new token.
     if (held && change->value == state.value) {
       step.verb = core::KeyVerb::kRetime;
     } else {

@@ -1,7 +1,7 @@
-// The keys that a command, a script or a transaction has read, and what it would make of them.
+// The keys that a command, script or transaction has read, and the changes that it wants to make.
 //
-// A key that was not read yet looks free, and the draft is incomplete then: whoever runs commands
-// on it reads, and runs them again.
+// A key that has not been read from the engine yet appears to be free, and has_unread_keys() is
+// then true. The caller must read the keys and run the commands again.
 #pragma once
 
 #include <optional>
@@ -13,71 +13,79 @@
 
 namespace holdfast::redis_locks {
 
-struct Asker {
+// Identifies the client, to decide whether it may change a lock without knowing its value.
+struct ClientIdentity {
   std::string principal = {};
-  std::string owner = {};    // names the machine that it comes from
-  bool any_address = false;  // all machines of the principal count as one
+  std::string owner = {};    // This names the client's machine.
+  bool any_address = false;  // All machines of the principal count as one.
 };
 
-class Draft {
+class WorkingSet {
  public:
   using Key = std::size_t;
-  // Can be no lock: is absent, and stays so.
+  // Stands for a key that is not a valid lock name. It never exists and cannot be set.
   static constexpr Key kNoLock = SIZE_MAX;
 
-  explicit Draft(Asker asker) : asker_(std::move(asker)) {}
-  const Asker& asker() const { return asker_; }
+  explicit WorkingSet(ClientIdentity client) : client_(std::move(client)) {}
+  const ClientIdentity& client() const { return client_; }
 
-  // ---- For commands.
+  // The following methods are for the commands.
 
+  // Returns the handle of a key, and adds the key to the set if it is new.
   Key Find(std::string_view key);
   bool Exists(Key key);
-  // These three are for a key that exists. Who has read the value may change the key.
+  // Returns the value of an existing key. Reading the value gives the right to change the key.
   std::string ValueOf(Key key);
-  Duration Left(Key key);
-  // 0: it has none yet, or no more.
+  // Returns the remaining time of an existing key.
+  Duration TimeToLive(Key key);
+  // Returns the fencing token of an existing key. It is 0 if the key is in its lock-delay, or if
+  // this run has set a new value, which has no token yet.
   core::Token TokenOf(Key key);
-  core::KeyStamp StampOf(Key key);
-  // This run has found it absent, or knows its value.
-  bool Knows(Key key);
-  // As ValueOf, but only an equal one gives the right to change it.
+  core::KeyStamp VersionOf(Key key);
+  // Returns whether this run has found the key absent or knows its value.
+  bool IsKnown(Key key);
+  // Returns whether the key has this value. Only a match gives the right to change the key.
   bool Equals(Key key, std::string_view value);
 
-  // False: it is another's. A `ttl` of 0 is none.
+  // These return false if the key belongs to another client. A `ttl` of 0 means no expiry.
   bool Put(Key key, std::string_view value, Duration ttl);
-  bool Retime(Key key, Duration ttl);
+  bool SetTtl(Key key, Duration ttl);
   bool Erase(Key key);
 
-  std::size_t changes() const { return changes_.size(); }
-  void UndoAllBut(std::size_t changes) { changes_.resize(changes); }
-  // The answer tells how things are, and is not just a refusal.
-  void Testify() { testifies_ = true; }
+  std::size_t change_count() const { return changes_.size(); }
+  // Discards all changes but the first `count`.
+  void RollBackTo(std::size_t count) { changes_.resize(count); }
+  // Notes that the reply reports the state of a key and is not just a refusal, so it must not be
+  // based on a stale read.
+  void RequireFreshRead() { needs_fresh_read_ = true; }
 
-  // ---- For whoever runs them.
+  // The following methods are for the executor that runs the commands.
 
+  // Discards the changes and marks of the previous run. The keys and their states are kept.
   void BeginRun();
-  bool incomplete() const { return read_ < entries_.size(); }
-  bool overfull() const { return overfull_; }
-  // A lock that must end was to be extended. In the next run it looks like another's, so that a
-  // library hears of it in the words of its own script.
-  bool wants_another_run() const { return again_; }
-  bool testifies() const { return testifies_; }
+  bool has_unread_keys() const { return read_count_ < entries_.size(); }
+  bool has_too_many_keys() const { return has_too_many_keys_; }
+  // Returns whether the run tried to extend a lock that cannot be extended. In the next run that
+  // lock appears to belong to another client, so that the library's script fails in its usual way.
+  bool needs_rerun() const { return needs_rerun_; }
+  bool needs_fresh_read() const { return needs_fresh_read_; }
+  // Returns the lock names of all keys in the set.
   std::vector<std::string> Resources() const;
-  // Of Resources(); those that lack are free.
-  void Learn(std::vector<core::KeyState>&& states);
-  // None: nothing changes.
-  std::vector<core::KeyStep> Steps() const;
+  // Stores the states that were read, in the order of Resources(). Missing ones are free.
+  void SetKeyStates(std::vector<core::KeyState>&& states);
+  // Returns the conditional steps to propose, or none if the run changed nothing.
+  std::vector<core::KeyStep> BuildSteps() const;
 
  private:
   struct Entry {
     std::string resource;
     core::KeyState state = {};
-    bool looked = false;
-    bool compared = false;
+    bool was_checked = false;
+    bool value_was_read = false;
   };
   struct Change {
     Key key = 0;
-    std::optional<std::string> value;  // none: it is erased
+    std::optional<std::string> value;  // The key is erased if this is nullopt.
     Duration ttl{};
   };
 
@@ -85,13 +93,13 @@ class Draft {
   bool MayChange(Key key) const;
   std::string Peek(Key key) const;
 
-  Asker asker_;
+  ClientIdentity client_;
   std::vector<Entry> entries_;
-  std::size_t read_ = 0;
+  std::size_t read_count_ = 0;
   std::vector<Change> changes_;
-  bool overfull_ = false;
-  bool again_ = false;
-  bool testifies_ = false;
+  bool has_too_many_keys_ = false;
+  bool needs_rerun_ = false;
+  bool needs_fresh_read_ = false;
 };
 
 }  // namespace holdfast::redis_locks

@@ -1,3 +1,4 @@
+// Drives the simulated Redis clients and checks their replies.
 #include "tools/sim/key_load.h"
 
 #include <fmt/core.h>
@@ -5,8 +6,9 @@
 namespace holdfast::sim {
 namespace {
 
-constexpr Duration kKeyBelieved = Millis(950);  // of 1000
-constexpr Duration kConnectionLost = Seconds(8);
+// A client relies on 950 ms of its 1000 ms TTL.
+constexpr Duration kAssumedHoldTime = Millis(950);
+constexpr Duration kRedisOperationTimeout = Seconds(8);
 
 }  // namespace
 
@@ -14,98 +16,101 @@ void KeyLoad::Prepare() {
   for (int node = 0; !prepared_; node = (node + 1) % site_.size()) {
     site_.Serve(node,
                 core::Command{"admin", "", core::SetFeatureLevel{core::KeyMessages::kFirstLevel}},
-                [this](engine::Reply&& reply) {
-                  prepared_ = prepared_ || std::holds_alternative<core::Outcome>(reply.answer);
+                [this](engine::Reply&& response) {
+                  prepared_ = prepared_ || std::holds_alternative<core::Outcome>(response.answer);
                 });
     site_.RunFor(Millis(500));
   }
   for (const char* name : {"a", "b", "c", "d"}) {
-    Begin(lockers_.emplace_back(name, site_.size() == 1));
+    StartOperation(redis_clients_.emplace_back(name, site_.size() == 1));
   }
 }
 
-void KeyLoad::Later(Locker& locker, Duration time, const std::function<void()>& act) {
-  site_.scheduler().In(time, [this, &locker, turn = locker.turn, act] {
-    if (locker.turn == turn && !ending_) {
-      act();
+void KeyLoad::Schedule(RedisClient& redis, Duration time, const std::function<void()>& action) {
+  site_.scheduler().In(time, [this, &redis, generation = redis.generation, action] {
+    if (redis.generation == generation && !ending_) {
+      action();
     }
   });
 }
 
-void KeyLoad::Begin(Locker& locker) {
-  ++locker.turn;
-  locker.node = static_cast<int>(dice_.Below(static_cast<std::uint64_t>(site_.size())));
-  locker.sent = site_.now();
-  if (!Runs(locker.node)) {
-    return Later(locker, Millis(200), [this, &locker] { Begin(locker); });
+void KeyLoad::StartOperation(RedisClient& redis) {
+  ++redis.generation;
+  redis.node = static_cast<int>(dice_.Below(static_cast<std::uint64_t>(site_.size())));
+  redis.sent = site_.now();
+  if (!IsRunning(redis.node)) {
+    return Schedule(redis, Millis(200), [this, &redis] { StartOperation(redis); });
   }
   if (dice_.OneIn(20)) {
-    site_.Serve(locker.node, core::Command{"redis", "default", core::AllotToken{"elsewhere"}},
-                [](engine::Reply&& /*reply*/) {});
+    site_.Serve(redis.node, core::Command{"redis", "default", core::AllotToken{"elsewhere"}},
+                [](engine::Reply&& /*response*/) {});
   }
-  const std::string any_holder = locker.key + '#';
-  std::vector<std::string_view> words;
-  if (!locker.key.empty() && dice_.OneIn(3)) {
-    locker.does = Does::kLook;
-    words = {"GET", any_holder};
-  } else if (locker.believes_until == BootTime()) {
-    locker.does = Does::kTake;
-    locker.key = fmt::format("key{}", dice_.Below(2));
-    locker.value = locker.desk.id + std::to_string(locker.turn);
-    words = {"SET", locker.key, locker.value, "NX", "PX", "1000"};
+  const std::string any_holder = redis.key + '#';
+  std::vector<std::string_view> arguments;
+  if (!redis.key.empty() && dice_.OneIn(3)) {
+    redis.operation = Operation::kRead;
+    arguments = {"GET", any_holder};
+  } else if (redis.holds_until == BootTime()) {
+    redis.operation = Operation::kAcquire;
+    redis.key = fmt::format("key{}", dice_.Below(2));
+    redis.value = redis.shared.id + std::to_string(redis.generation);
+    arguments = {"SET", redis.key, redis.value, "NX", "PX", "1000"};
   } else if (dice_.OneIn(2)) {
-    locker.does = Does::kExtend;
-    words = {"SET", locker.key, locker.value, "IFEQ", locker.value, "PX", "1000"};
+    redis.operation = Operation::kExtend;
+    arguments = {"SET", redis.key, redis.value, "IFEQ", redis.value, "PX", "1000"};
   } else {
-    locker.does = Does::kRelease;
-    locker.believes_until = {};
-    words = {"EVAL", "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1])",
-             "1", locker.key, locker.value};
+    redis.operation = Operation::kRelease;
+    redis.holds_until = {};
+    arguments = {"EVAL",
+                 "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1])", "1",
+                 redis.key, redis.value};
   }
-  locker.newest_when_sent = newest_[locker.key];
-  redis_locks::Job job{.asker = {"redis", locker.desk.id}};
-  job.lines.emplace_back(*redis_locks::FindCommand(words[0]), words);
-  Later(locker, kConnectionLost, [this, &locker] { Begin(locker); });
-  Proceed(locker, locker.exchange.emplace(locker.desk, std::move(job)).Begin());
+  redis.newest_when_sent = newest_[redis.key];
+  redis_locks::Job job{.client = {"redis", redis.shared.id}};
+  job.invocations.emplace_back(*redis_locks::FindCommand(arguments[0]), arguments);
+  Schedule(redis, kRedisOperationTimeout, [this, &redis] { StartOperation(redis); });
+  Continue(redis, redis.executor.emplace(redis.shared, std::move(job)).Begin());
 }
 
-void KeyLoad::Proceed(Locker& locker, redis_locks::Exchange::Next next) {
-  using redis_locks::Exchange;
-  if (next == Exchange::Next::kAnswer) {
-    Judge(locker, locker.exchange->answer());
-    return Later(locker, dice_.UpTo(Millis(dice_.OneIn(8) ? 1500 : 400)),
-                 [this, &locker] { Begin(locker); });
+void KeyLoad::Continue(RedisClient& redis, redis_locks::JobExecutor::Next next) {
+  using redis_locks::JobExecutor;
+  if (next == JobExecutor::Next::kDone) {
+    CheckReply(redis, redis.executor->reply());
+    return Schedule(redis, dice_.UpTo(Millis(dice_.OneIn(8) ? 1500 : 400)),
+                    [this, &redis] { StartOperation(redis); });
   }
-  const auto on_reply = [this, &locker, turn = locker.turn](engine::Reply&& reply) {
-    if (locker.turn == turn) {
-      Proceed(locker, locker.exchange->OnReply(reply, site_.now()));
+  const auto on_reply = [this, &redis, generation = redis.generation](engine::Reply&& response) {
+    if (redis.generation == generation) {
+      Continue(redis, redis.executor->OnReply(response, site_.now()));
     }
   };
-  // Now and then the front is slow between its read and its change.
-  Later(locker,
-        next == Exchange::Next::kPauseAndAsk ? Exchange::kPause
-                                             : dice_.UpTo(Millis(dice_.OneIn(20) ? 1500 : 2)),
-        [this, &locker, on_reply] {
-          if (Runs(locker.node)) {
-            site_.Serve(locker.node, locker.exchange->Question(), on_reply);
-          }
-        });
+  // Sometimes the front is slow between its read and its change.
+  Schedule(redis,
+           next == JobExecutor::Next::kRetryAfterDelay
+               ? JobExecutor::kRetryDelay
+               : dice_.UpTo(Millis(dice_.OneIn(20) ? 1500 : 2)),
+           [this, &redis, on_reply] {
+             if (IsRunning(redis.node)) {
+               site_.Serve(redis.node, redis.executor->BuildRequest(), on_reply);
+             }
+           });
 }
 
-void KeyLoad::Judge(Locker& locker, const redis_locks::Value& answer) {
-  const bool done = answer.text == "OK";
+void KeyLoad::CheckReply(RedisClient& redis, const redis_locks::Value& reply) {
+  const bool done = reply.text == "OK";
   if (done) {
-    locker.believes_until = locker.sent + kKeyBelieved;
+    redis.holds_until = redis.sent + kAssumedHoldTime;
   }
-  if (locker.does == Does::kTake && !done && !answer.text.starts_with("UNKNOWNOUTCOME")) {
-    denied_.insert(locker.value);
+  if (redis.operation == Operation::kAcquire && !done &&
+      !reply.text.starts_with("UNKNOWNOUTCOME")) {
+    denied_.insert(redis.value);
   }
-  if (done && !granted_.contains(locker.value)) {
+  if (done && !granted_.contains(redis.value)) {
     site_.Violated("I5: a key is answered as taken, and the log does not have it");
   }
-  if (const auto token = redis_locks::IntegerOf(answer.text);
-      locker.does == Does::kLook && token &&
-      static_cast<core::Token>(*token) < locker.newest_when_sent) {
+  if (const auto token = redis_locks::ParseInteger(reply.text);
+      redis.operation == Operation::kRead && token &&
+      static_cast<core::Token>(*token) < redis.newest_when_sent) {
     site_.Violated(
         "I5: a key is said to be held by a lease whose successor was granted before the question");
   }
@@ -117,8 +122,8 @@ void KeyLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) 
       continue;
     }
     newest_[event.resource] = event.token;
-    for (const Locker& locker : lockers_) {
-      if (locker.key == event.resource && site_.now() < locker.believes_until) {
+    for (const RedisClient& redis : redis_clients_) {
+      if (redis.key == event.resource && site_.now() < redis.holds_until) {
         site_.Violated("I7: " + event.resource + " is granted while a Redis client may rely on it");
       }
     }
@@ -132,11 +137,11 @@ void KeyLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) 
   }
 }
 
-// A restored key may have had successors, which the new log does not know.
+// A restored key may have had later holders that the new log does not know.
 void KeyLoad::OnStateLost() {
   newest_.clear();
-  for (Locker& locker : lockers_) {
-    locker.newest_when_sent = 0;
+  for (RedisClient& redis : redis_clients_) {
+    redis.newest_when_sent = 0;
   }
 }
 

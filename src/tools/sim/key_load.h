@@ -1,5 +1,6 @@
-// The load of Redis locks: clients take, read, extend and release a few keys at any node, through
-// the exchanges of the RESP front. What they are told is held against the log.
+// The simulator's workload for Redis locks. Clients acquire, read, extend and release a few keys at
+// random nodes, through the same JobExecutor that the RESP front uses. Their replies are checked
+// against the log.
 #pragma once
 
 #include <deque>
@@ -15,39 +16,42 @@ class KeyLoad final : public Load {
  public:
   KeyLoad(Site& site, const Dice& dice) : site_(site), dice_(dice) {}
 
-  std::vector<Client*> clients() override { return {}; }  // they live in the nodes' fronts
+  // The clients run inside the nodes' fronts, so the simulated network has none.
+  std::vector<Client*> clients() override { return {}; }
   void Prepare() override;
   void OnApplied(const core::Batch& batch, const core::Applied& applied) override;
   void OnStateLost() override;
   void CheckAtEnd() override;
 
  private:
-  enum class Does { kTake, kLook, kExtend, kRelease };
-  struct Locker {
-    Locker(const std::string& name, bool alone) : desk(name, alone) {}
-    redis_locks::Desk desk;
-    std::optional<redis_locks::Exchange> exchange;
-    std::uint64_t turn = 0;
+  enum class Operation { kAcquire, kRead, kExtend, kRelease };
+  struct RedisClient {
+    RedisClient(const std::string& name, bool standalone) : shared(name, standalone) {}
+    redis_locks::SharedState shared;
+    std::optional<redis_locks::JobExecutor> executor;
+    std::uint64_t generation = 0;
     int node = 0;
-    Does does = Does::kTake;
+    Operation operation = Operation::kAcquire;
     std::string key, value;
     BootTime sent{};
-    BootTime believes_until{};
+    BootTime holds_until{};
     core::Token newest_when_sent = 0;
   };
 
-  void Begin(Locker& locker);
-  void Proceed(Locker& locker, redis_locks::Exchange::Next next);
-  void Judge(Locker& locker, const redis_locks::Value& answer);
-  // Unless the locker has begun something else by then.
-  void Later(Locker& locker, Duration time, const std::function<void()>& act);
-  bool Runs(int node) const { return site_.IsUp(node) && !site_.IsPaused(node); }
+  void StartOperation(RedisClient& redis);
+  void Continue(RedisClient& redis, redis_locks::JobExecutor::Next next);
+  void CheckReply(RedisClient& redis, const redis_locks::Value& reply);
+  // Runs `action` after `time`, unless the client has started another operation by then.
+  void Schedule(RedisClient& redis, Duration time, const std::function<void()>& action);
+  bool IsRunning(int node) const { return site_.IsUp(node) && !site_.IsPaused(node); }
 
   Site& site_;
   Dice dice_;
-  std::deque<Locker> lockers_;
-  std::map<std::string, core::Token> newest_;  // by key
-  std::set<std::string> granted_, denied_;     // values
+  std::deque<RedisClient> redis_clients_;
+  // This maps each key to its latest token.
+  std::map<std::string, core::Token> newest_;
+  // These hold the values that were granted and refused.
+  std::set<std::string> granted_, denied_;
   bool prepared_ = false;
   bool ending_ = false;
 };

@@ -1,84 +1,87 @@
+// Sends the requests of Redis jobs to the engine, and encodes their replies.
 #include "service/front/resp/redis_client.h"
 
+#include "common/base/errors.h"
 #include "service/front/resp/resp_parser.h"
 
 namespace holdfast::resp {
 
-class RedisClient::Running final : public front::Call {
+class RedisClient::RunningJob final : public front::Call {
  public:
-  using Next = redis_locks::Exchange::Next;
+  using Next = redis_locks::JobExecutor::Next;
 
-  Running(RedisClient& client, Caller caller, std::uint32_t cookie, redis_locks::Job&& job)
+  RunningJob(RedisClient& client, Caller caller, std::uint32_t cookie, redis_locks::Job&& job)
       : Call(client.loop_),
         client_(client.shared_from_this()),
         caller_(std::move(caller)),
         cookie_(cookie),
-        exchange_(client.desk_, std::move(job)) {
+        executor_(client.shared_, std::move(job)) {
     ActFor(client.sender_);
-    if (!Proceed(exchange_.Begin())) {
-      loop().FlushLater(*this);  // which ends it
+    if (!Continue(executor_.Begin())) {
+      loop().FlushLater(*this);  // The end of the turn deletes this finished call.
     }
   }
 
-  void OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) override {
-    Proceed(exchange_.OnReply(reply, loop().clock().Now()));
+  void OnReply(std::uint32_t /*cookie*/, engine::Reply& response) override {
+    Continue(executor_.OnReply(response, loop().clock().Now()));
     client_->RunUnread(caller_);
   }
 
  private:
-  void OnPaused(bool /*ok*/) {
-    Proceed(Next::kAsk);
+  void OnRetryTimer(bool /*ok*/) {
+    Continue(Next::kSendRequest);
     client_->RunUnread(caller_);
   }
 
-  // False: it is answered.
-  bool Proceed(Next next) {
-    if (next != Next::kAnswer && loop().closed()) {
-      exchange_.Fail({ErrorCode::kUnavailable, "the server has stopped", "", ""});
-    } else if (next == Next::kPauseAndAsk) {
-      client_->poller_.After(redis_locks::Exchange::kPause,
-                             *static_cast<rpc::Completion*>(Expect(paused_)));
+  // Performs the executor's next step. Returns false if the job has finished.
+  bool Continue(Next next) {
+    if (next != Next::kDone && loop().closed()) {
+      executor_.Fail(UnavailableError("the server has stopped"));
+    } else if (next == Next::kRetryAfterDelay) {
+      client_->poller_.After(redis_locks::JobExecutor::kRetryDelay,
+                             *static_cast<rpc::Completion*>(Expect(retry_step_)));
       return true;
-    } else if (next == Next::kAsk) {
-      engine::Request question = exchange_.Question();
-      const Status may = exchange_.prepares() ? Status() : loop().Permit(*caller_, question);
+    } else if (next == Next::kSendRequest) {
+      engine::Request request = executor_.BuildRequest();
+      const Status permitted =
+          executor_.is_setup_request() ? Status() : loop().Permit(*caller_, request);
       // An agent permits everything here, so its check has to go on to the sidecar.
-      if (may.ok() && exchange_.checks_script_right() && loop().agency() == nullptr) {
-        return Proceed(exchange_.OnScriptsAllowed());
+      if (permitted.ok() && executor_.checks_script_right() && loop().agency() == nullptr) {
+        return Continue(executor_.OnScriptsAllowed());
       }
-      if (may.ok()) {
-        loop().Propose(*this, 0, std::move(question));
+      if (permitted.ok()) {
+        loop().Propose(*this, 0, std::move(request));
         return true;
       }
-      exchange_.Fail(may.error());
+      executor_.Fail(permitted.error());
     }
-    client_->dialogue_.Finished(exchange_);
-    client_->on_answer_(cookie_, exchange_.answer());
+    client_->state_.OnJobFinished(executor_);
+    client_->on_reply_(cookie_, executor_.reply());
     return false;
   }
 
   const std::shared_ptr<RedisClient> client_;
   const std::shared_ptr<const api::Caller> caller_;
   const std::uint32_t cookie_;
-  redis_locks::Exchange exchange_;
-  Step<Running> paused_{*this, &Running::OnPaused};
+  redis_locks::JobExecutor executor_;
+  Step<RunningJob> retry_step_{*this, &RunningJob::OnRetryTimer};
 };
 
-void RedisClient::Run(redis_locks::Words words, const Caller& caller, std::uint32_t cookie,
+void RedisClient::Run(redis_locks::Arguments arguments, const Caller& caller, std::uint32_t cookie,
                       BootTime arrived) {
-  auto taken = dialogue_.Take(words, {caller->principal, owner_, caller->any_address});
-  if (auto* job = std::get_if<redis_locks::Job>(&taken)) {
+  auto result = state_.Accept(arguments, {caller->principal, owner_, caller->any_address});
+  if (auto* job = std::get_if<redis_locks::Job>(&result)) {
     job->waited = loop_.clock().Now() - arrived;
-    new Running(*this, caller, cookie, std::move(*job));
+    new RunningJob(*this, caller, cookie, std::move(*job));
   } else {
-    on_answer_(cookie, std::get<redis_locks::Value>(taken));
+    on_reply_(cookie, std::get<redis_locks::Value>(result));
   }
 }
 
-void RedisClient::Leave(std::string_view unread, const Caller& caller) {
-  on_answer_ = [](std::uint32_t /*cookie*/, const redis_locks::Value& /*unheard*/) {};
+void RedisClient::OnDisconnect(std::string_view unread, const Caller& caller) {
+  on_reply_ = [](std::uint32_t /*cookie*/, const redis_locks::Value& /*reply*/) {};
   unread_ = unread;
-  left_at_ = loop_.clock().Now();
+  disconnected_at_ = loop_.clock().Now();
   RunUnread(caller);
 }
 
@@ -87,45 +90,46 @@ void RedisClient::RunUnread(const Caller& caller) {
   while (unread_from_ < unread_.size() && caller != nullptr && !loop_.closed() &&
          parser.Parse(std::string_view(unread_).substr(unread_from_)) ==
              RespParser::Result::kCommand) {
-    const redis_locks::Words words = parser.arguments();
-    const bool runs = !words.empty() && dialogue_.Takes(words[0]);
-    // Any other command could change who asks, or has to come first.
-    if (runs ? dialogue_.MustWait(words)
-             : !words.empty() && !redis_locks::IsWord(words[0], "PING")) {
+    const redis_locks::Arguments arguments = parser.arguments();
+    const bool is_redis_command = !arguments.empty() && state_.Handles(arguments[0]);
+    // Any other command could change the caller's identity, or would have to run first.
+    if (is_redis_command
+            ? state_.MustWait(arguments)
+            : !arguments.empty() && !redis_locks::EqualsKeyword(arguments[0], "PING")) {
       return;
     }
     unread_from_ += parser.consumed();
-    if (runs) {
-      Run(words, caller, 0, left_at_);
+    if (is_redis_command) {
+      Run(arguments, caller, 0, disconnected_at_);
     }
   }
 }
 
 void WriteValue(const redis_locks::Value& value, RespWriter& writer) {  // NOLINT(misc-no-recursion)
-  using Is = redis_locks::Value::Is;
-  switch (value.is) {
-    case Is::kNull:
+  using Type = redis_locks::Value::Type;
+  switch (value.type) {
+    case Type::kNull:
       return writer.Null();
-    case Is::kNullArray:
+    case Type::kNullArray:
       return writer.version() == 3 ? writer.Null() : writer.Raw("*-1\r\n");
-    case Is::kInteger:
+    case Type::kInteger:
       return writer.Integer(value.number);
-    case Is::kBytes:
+    case Type::kBytes:
       return writer.Bulk(value.text);
-    case Is::kStatus:
-    case Is::kError: {
-      std::string line = (value.failed() ? '-' : '+') + value.text;
+    case Type::kStatus:
+    case Type::kError: {
+      std::string line = (value.is_error() ? '-' : '+') + value.text;
       std::replace_if(
           line.begin(), line.end(), [](char c) { return c == '\r' || c == '\n'; }, ' ');
       return writer.Raw(line.append("\r\n"));
     }
-    case Is::kArray:
+    case Type::kArray:
       writer.Array(value.items.size());
       for (const redis_locks::Value& item : value.items) {
         WriteValue(item, writer);
       }
       return;
-    case Is::kPushes:
+    case Type::kPushes:
       for (const redis_locks::Value& push : value.items) {
         writer.version() == 3 ? writer.Push(push.items.size()) : writer.Array(push.items.size());
         for (const redis_locks::Value& item : push.items) {

@@ -1,5 +1,5 @@
-// The side of a connection that Redis lock libraries speak to: gives the exchanges of redis_locks
-// the loop, the rights of the caller and a timer.
+// Runs the Redis lock commands of one RESP connection. It connects the state machines of
+// service/redis_locks to the engine, the caller's permissions and a timer.
 #pragma once
 
 #include <functional>
@@ -12,44 +12,48 @@
 
 namespace holdfast::resp {
 
-// Outlives its connection until the commands that were read have run: clients close right after a
-// release.
+// A RedisClient outlives its connection until all commands that were received have run, because
+// clients often close the connection right after sending a release.
 class RedisClient : public std::enable_shared_from_this<RedisClient> {
  public:
-  using OnAnswer = std::function<void(std::uint32_t cookie, const redis_locks::Value&)>;
+  using ReplyCallback = std::function<void(std::uint32_t cookie, const redis_locks::Value&)>;
   using Caller = std::shared_ptr<const api::Caller>;
 
-  RedisClient(front::Loop& loop, redis_locks::Desk& desk, Poller& poller, const std::string& peer,
-              OnAnswer on_answer)
+  RedisClient(front::Loop& loop, redis_locks::SharedState& shared, Poller& poller,
+              const std::string& peer, ReplyCallback on_reply)
       : loop_(loop),
-        desk_(desk),
+        shared_(shared),
         poller_(poller),
         owner_("redis@" + peer),
-        on_answer_(std::move(on_answer)) {}
+        on_reply_(std::move(on_reply)) {}
 
-  const redis_locks::Dialogue& dialogue() const { return dialogue_; }
-  void ActFor(std::shared_ptr<const engine::Sender> sender) { sender_ = std::move(sender); }
-  // A command that the dialogue takes, and that need not wait. The answer may come at once.
-  void Run(redis_locks::Words words, const Caller& caller, std::uint32_t cookie, BootTime arrived);
-  // Nothing is answered any more. `unread`: commands that were waiting for their turn.
-  void Leave(std::string_view unread, const Caller& caller);
+  const redis_locks::ConnectionState& state() const { return state_; }
+  // At an agent, this sets the local process on whose behalf requests are sent.
+  void SetSender(std::shared_ptr<const engine::Sender> sender) { sender_ = std::move(sender); }
+  // Runs a command that state() handles and that need not wait. The reply callback gets `cookie`,
+  // and may run before this returns.
+  void Run(redis_locks::Arguments arguments, const Caller& caller, std::uint32_t cookie,
+           BootTime arrived);
+  // Discards all further replies. `unread` holds the commands that were received but not started.
+  void OnDisconnect(std::string_view unread, const Caller& caller);
 
  private:
-  class Running;
+  class RunningJob;
   void RunUnread(const Caller& caller);
 
   front::Loop& loop_;
-  redis_locks::Desk& desk_;
+  redis_locks::SharedState& shared_;
   Poller& poller_;
   std::string owner_;
-  std::shared_ptr<const engine::Sender> sender_;  // at an agent
-  OnAnswer on_answer_;
-  redis_locks::Dialogue dialogue_;
+  std::shared_ptr<const engine::Sender> sender_;  // This is null except at an agent.
+  ReplyCallback on_reply_;
+  redis_locks::ConnectionState state_;
   std::string unread_;
   std::size_t unread_from_ = 0;
-  BootTime left_at_{};
+  BootTime disconnected_at_{};
 };
 
+// Encodes a reply in the writer's protocol version.
 void WriteValue(const redis_locks::Value& value, RespWriter& writer);
 
 }  // namespace holdfast::resp
