@@ -1,99 +1,43 @@
+// Parses HOLDFAST.ALLOW and CL.THROTTLE, takes their tokens, and writes their replies.
 #include "agent/quota/resp_commands.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "agent/quota/limit_answer.h"
 #include "agent/quota/questions.h"
+#include "common/base/text.h"
 #include "service/front/resp/resp_error.h"
 
 namespace holdfast::agent {
-namespace {
 
-constexpr std::size_t kNameShown = 64;
-
-const std::vector<resp::RespCommand>& Commands() {
-  static const std::vector<resp::RespCommand> commands{{"HOLDFAST.ALLOW", 1}, {"CL.THROTTLE", 4}};
-  return commands;
+const std::vector<resp::RespCommand>& QuotaCommands::commands() const {
+  static const std::vector<resp::RespCommand> all{{"HOLDFAST.ALLOW", 1}, {"CL.THROTTLE", 4}};
+  return all;
 }
 
-std::string Lower(std::string_view name) {
-  std::string lower(name);
-  std::transform(lower.begin(), lower.end(), lower.begin(), [](char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  });
-  return lower;
-}
-
-}  // namespace
-
-std::size_t RespTalk::Read(std::string_view input, BootTime now) {
-  std::size_t taken = 0;
-  while (!is_over_) {
-    switch (parser_.Parse(input.substr(taken))) {
-      case resp::RespParser::Result::kNeedMore:
-        return taken;
-      case resp::RespParser::Result::kBroken:
-        Writer().Error("ERR", std::string("Protocol error: ") + parser_.error());
-        is_over_ = true;
-        break;
-      case resp::RespParser::Result::kCommand:
-        taken += parser_.consumed();
-        if (!parser_.arguments().empty()) {
-          Execute(parser_.arguments(), now);
-        }
-        break;
-    }
+QuotaCommands::Retry QuotaCommands::Execute(const Arguments& arguments, resp::RespWriter& writer) {
+  const resp::RespCommand& command = *resp::FindCommand(commands(), arguments.front());
+  // Both commands have one optional argument.
+  const std::size_t count = arguments.size() - 1;
+  if (count < command.positional || count > command.positional + 1) {
+    writer.Error("ERR", "wrong number of arguments for '" + Lower(command.name) + "' command");
+    return nullptr;
   }
-  return input.size();
-}
-
-bool RespTalk::IsOfQuota(std::string_view name) {
-  return resp::FindCommand(Commands(), name) != nullptr;
-}
-
-void RespTalk::Run(const Arguments& arguments, int version, BootTime now) {
-  session_.version = version;
-  Execute(arguments, now);
-}
-
-void RespTalk::Execute(const Arguments& arguments, BootTime now) {
-  if (resp::IsHttp(arguments.front())) {
-    is_over_ = true;
-    return;
+  if (command.name == "CL.THROTTLE") {
+    return ExecuteThrottle(arguments, writer);
   }
-  const resp::RespCommand* command = resp::FindCommand(Commands(), arguments.front());
-  if (command == nullptr) {
-    const resp::RespService service{nullptr, Commands()};
-    std::string answer;
-    if (resp::AnswerSessionCommand(service, arguments, session_, answer)) {
-      Writer().Raw(answer);
-      is_over_ = session_.quit;
-    } else {
-      Writer().Error(
-          "ERR", "unknown command '" + std::string(arguments.front().substr(0, kNameShown)) + "'");
-    }
-    return;
-  }
-  const std::size_t given = arguments.size() - 1;
-  if (given < command->positional || given > command->positional + 1) {
-    Writer().Error("ERR", "wrong number of arguments for '" + Lower(command->name) + "' command");
-  } else if (command == Commands().data()) {
-    Allow(arguments);
-  } else {
-    StartThrottle(arguments, now);
-  }
+  ExecuteAllow(arguments, writer);
+  return nullptr;
 }
 
 // HOLDFAST.ALLOW pool [cost]
-void RespTalk::Allow(const Arguments& arguments) {
-  resp::RespWriter writer = Writer();
-  const Result<Wish> wish =
+void QuotaCommands::ExecuteAllow(const Arguments& arguments, resp::RespWriter& writer) const {
+  const Result<Wish> request =
       WishOf(std::string(arguments[1]), arguments.size() > 2 ? std::string(arguments[2]) : "");
-  if (!wish.ok()) {
-    return WriteError(wish.error(), writer);
+  if (!request.ok()) {
+    return WriteError(request.error(), writer);
   }
-  const Result<Taken> taken = desk_.take(wish->pool, wish->cost);
+  const Result<Taken> taken = take_(request->pool, request->cost);
   if (!taken.ok()) {
     return WriteError(taken.error(), writer);
   }
@@ -115,30 +59,34 @@ void RespTalk::Allow(const Arguments& arguments) {
 }
 
 // CL.THROTTLE key max_burst count period [quantity]
-void RespTalk::StartThrottle(const Arguments& arguments, BootTime now) {
-  resp::RespWriter writer = Writer();
+QuotaCommands::Retry QuotaCommands::ExecuteThrottle(const Arguments& arguments,
+                                                    resp::RespWriter& writer) {
   Result<Throttle> throttle = ReadThrottle({arguments.begin() + 1, arguments.end()});
   if (!throttle.ok()) {
-    return WriteError(throttle.error(), writer);
+    WriteError(throttle.error(), writer);
+    return nullptr;
   }
-  Question question{.throttle = std::move(*throttle)};
-  if (!Answer(question, now, writer)) {
-    held_.push_back({std::move(question), session_.version, {}});
-    ++waiting_;
+  ThrottleCommand command{.throttle = std::move(*throttle)};
+  if (TryThrottle(command, writer)) {
+    return nullptr;
   }
+  return [this, waiting = std::move(command)](resp::RespWriter& retry_writer) mutable {
+    return TryThrottle(waiting, retry_writer);
+  };
 }
 
-bool RespTalk::Answer(Question& question, BootTime now, resp::RespWriter& writer) {
-  const Throttle& throttle = question.throttle;
-  const auto standing = desk_.pools.Look(throttle.pool, throttle.limit, now);
-  if (!standing.ok()) {
-    WriteError(standing.error(), writer);
+bool QuotaCommands::TryThrottle(ThrottleCommand& command, resp::RespWriter& writer) {
+  const BootTime now = now_();
+  const Throttle& throttle = command.throttle;
+  const auto pool_state = pools_.Look(throttle.pool, throttle.limit, now);
+  if (!pool_state.ok()) {
+    WriteError(pool_state.error(), writer);
     return true;
   }
   bucket::Decision decision{.retry_after = Seconds(1)};
   bool has_lease = false;
-  if (standing->exists) {
-    const Result<Taken> taken = Take(question);
+  if (pool_state->exists) {
+    const Result<Taken> taken = TakeForThrottle(command);
     if (!taken.ok()) {
       WriteError(taken.error(), writer);
       return true;
@@ -146,11 +94,11 @@ bool RespTalk::Answer(Question& question, BootTime now, resp::RespWriter& writer
     decision = taken->decision;
     has_lease = taken->lease.burst > 0;
     if (!has_lease) {
-      desk_.pools.Missed(throttle.pool, now);
+      pools_.Missed(throttle.pool, now);
     }
   }
-  // More than the burst is never there, however long it waits.
-  if (!has_lease && !decision.admitted && standing->is_new &&
+  // A cost above the burst can never be paid, so such a command does not wait.
+  if (!has_lease && !decision.admitted && pool_state->is_new &&
       throttle.cost <= throttle.limit.burst) {
     return false;
   }
@@ -158,50 +106,27 @@ bool RespTalk::Answer(Question& question, BootTime now, resp::RespWriter& writer
   return true;
 }
 
-// A pool without a lease is told once what is wanted of it, and then only looked at: else all that
-// this asks while it waits would count as demand.
-Result<Taken> RespTalk::Take(Question& question) {
-  const Throttle& throttle = question.throttle;
-  const auto take = [&](MilliTokens cost) { return desk_.take(throttle.pool, cost); };
+// A waiting command takes its cost once, which reports its demand. Until there is a lease, its
+// retries take 0 tokens, because otherwise each retry would count as more demand.
+Result<Taken> QuotaCommands::TakeForThrottle(ThrottleCommand& command) const {
+  const Throttle& throttle = command.throttle;
+  const auto take = [&](MilliTokens cost) { return take_(throttle.pool, cost); };
   const auto has_lease = [](const Result<Taken>& taken) {
     return taken.ok() && taken->lease.burst > 0;
   };
-  const bool is_possible = throttle.cost <= throttle.limit.burst;
-  if (is_possible && !std::exchange(question.is_told, true)) {
+  const bool fits_burst = throttle.cost <= throttle.limit.burst;
+  if (fits_burst && !std::exchange(command.demand_reported, true)) {
     Result<Taken> taken = take(throttle.cost);
     return throttle.cost > 0 || has_lease(taken) ? taken : take(throttle.price);
   }
   Result<Taken> taken = take(0);
-  if (is_possible && throttle.cost > 0 && has_lease(taken)) {
+  if (fits_burst && throttle.cost > 0 && has_lease(taken)) {
     return take(throttle.cost);
   }
   if (taken.ok()) {
-    taken->decision.admitted = is_possible && has_lease(taken);
+    taken->decision.admitted = fits_burst && has_lease(taken);
   }
   return taken;
-}
-
-void RespTalk::Retry(BootTime now) {
-  for (Held& held : held_) {
-    if (!held.question.has_value()) {
-      continue;
-    }
-    std::string answer;
-    resp::RespWriter writer(answer, held.version);
-    if (Answer(*held.question, now, writer)) {
-      held.answers.insert(0, answer);
-      held.question.reset();
-      --waiting_;
-    }
-  }
-}
-
-std::string RespTalk::TakeAnswers() {
-  for (const Held& held : held_) {
-    answers_ += held.answers;
-  }
-  held_.clear();
-  return std::exchange(answers_, {});
 }
 
 }  // namespace holdfast::agent

@@ -1,7 +1,7 @@
-// The Redis protocol for the processes around an agent, on a thread of its own (resp_talk.h).
+// Serves the agent's quota commands (resp_commands.h) over the Redis protocol, either on a port of
+// their own or as an extension of the RESP front that also serves locks.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 
@@ -9,36 +9,23 @@
 #include "agent/quota/throttle_pools.h"
 #include "holdfast/result.h"
 #include "service/front/resp/command_extension.h"
+#include "service/front/resp/extension_server.h"
 
 namespace holdfast::agent {
 
-class RespFront {
- public:
-  struct Options {
-    std::string listen;      // HOST:PORT; port 0 takes a free one
-    std::string name_space;  // of the agent
-    ThrottlePools::Options pools;
-  };
-
-  // The agent has to outlive it.
-  static Result<std::unique_ptr<RespFront>> Start(Agent& agent, const Options& options);
-  // Cuts the connections.
-  ~RespFront();
-  RespFront(const RespFront&) = delete;
-  RespFront& operator=(const RespFront&) = delete;
-
-  // HOST:PORT with the port that it has.
-  const std::string& address() const;
-
- private:
-  class Impl;
-  explicit RespFront(std::unique_ptr<Impl> impl);
-  std::unique_ptr<Impl> impl_;
+struct RespFrontOptions {
+  std::string listen;      // This HOST:PORT is used only by StartRespFront.
+  std::string name_space;  // The pools of CL.THROTTLE are created in this namespace.
+  ThrottlePools::Options pools;
 };
 
-// The same commands for the connections of another front, which has one thread. `listen` is not
-// looked at. The agent has to outlive them.
-std::function<std::unique_ptr<resp::Guest>()> GuestsOf(Agent& agent,
-                                                       const RespFront::Options& options);
+// Returns the quota commands for one RESP server. The agent must outlive them.
+std::shared_ptr<resp::CommandExtension> MakeQuotaExtension(Agent& agent,
+                                                           const RespFrontOptions& options);
+
+// Starts a server for the quota commands alone. The agent must outlive it.
+Result<std::unique_ptr<resp::ExtensionServer>> StartRespFront(Agent& agent,
+
+                                                              const RespFrontOptions& options);
 
 }  // namespace holdfast::agent

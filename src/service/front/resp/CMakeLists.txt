@@ -1,9 +1,10 @@
 holdfast_module(resp_front
-  SOURCES poller.cc redis_client.cc resp_at_agent.cc resp_connection.cc resp_front.cc resp_parser.cc
-          resp_replies.cc resp_session.cc resp_timeouts.cc resp_verbs.cc resp_watches.cc
+  SOURCES client_stream.cc extension_server.cc extension_session.cc poller.cc redis_client.cc
+          resp_at_agent.cc resp_connection.cc resp_front.cc resp_listener.cc resp_parser.cc resp_replies.cc
+          resp_session.cc resp_timeouts.cc resp_verbs.cc resp_watches.cc
   DEPS api base core engine front grpc net observe redis_locks
   LIBS fmt::fmt
-  TESTS resp_parser_test.cc resp_verbs_test.cc
+  TESTS client_stream_test.cc resp_parser_test.cc resp_verbs_test.cc
   TEST_LABELS unit)
 target_compile_definitions(holdfast_resp_front PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
 # Without the fronts: what is fuzzed needs no I/O.

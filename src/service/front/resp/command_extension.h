@@ -1,31 +1,41 @@
-// Commands of another part of an agent, on a connection of the RESP front.
+// Lets another component add its own commands to a RESP server. An agent uses this for its quota
+// commands, HOLDFAST.ALLOW and CL.THROTTLE.
 #pragma once
 
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/base/time.h"
+#include "service/front/resp/resp_session.h"
+#include "service/front/resp/resp_writer.h"
+
 namespace holdfast::resp {
 
-// One for each connection, on the thread of the front. One command at a time.
-class Guest {
+// One extension serves all connections of a server, and is called only on that server's thread.
+class CommandExtension {
  public:
-  virtual ~Guest() = default;
-  virtual bool Takes(std::string_view name) const = 0;
-  // The answer in this version of the protocol. Nothing: not yet, and Retry is to be called every
-  // few milliseconds until it has one.
-  virtual std::optional<std::string> Run(const std::vector<std::string_view>& arguments,
-                                         int version) = 0;
-  virtual std::optional<std::string> Retry() = 0;
+  // Retries a command that is waiting. Returns true if it has written the reply, and otherwise
+  // writes nothing. The server calls it once per kRetryInterval, or drops it if the client leaves.
+  using Retry = std::function<bool(RespWriter&)>;
+  static constexpr Duration kRetryInterval = Millis(10);
+
+  virtual ~CommandExtension() = default;
+
+  virtual const std::vector<RespCommand>& commands() const = 0;
+
+  // Executes a command whose name is in commands(). It either writes the reply and returns an empty
+  // function, or writes nothing and returns the function that completes the command later.
+  virtual Retry Execute(const std::vector<std::string_view>& arguments, RespWriter& writer) = 0;
 };
 
-// What the front of an agent is given.
+// The additional options of the RESP front of an agent that serves locks.
 struct AgentExtras {
-  std::string host;  // stands for the address of every client, as the owner of its keys
-  std::function<std::unique_ptr<Guest>()> make_guest;  // may be empty
+  // This replaces each client's address as the owner of its Redis locks.
+  std::string host;
+  std::shared_ptr<CommandExtension> extension;  // This may be null.
 };
 
 }  // namespace holdfast::resp

@@ -1,7 +1,8 @@
-// Sockets and timers of the RESP front, straight on epoll. Asio needs a second system call for each
-// read, which here is each command, and a twentieth of its time. For one thread, but Wake.
+// The event loop of the RESP servers: sockets and timers directly on epoll. Asio needs a second
+// system call for each read, which costs about 5 % of the time of a command. Only Wake may be
+// called from another thread.
 //
-// Every completion that is given comes exactly once, and never within the call that takes it.
+// Each completion that is passed in runs exactly once, and never inside the call that takes it.
 #pragma once
 
 #include <chrono>
@@ -13,6 +14,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/file_descriptor.h"
 #include "common/base/time.h"
 #include "common/grpc/completion.h"
 
@@ -22,63 +24,68 @@ class RespSocket;
 
 class Poller {
  public:
-  // `woken` comes after each Wake, or after several.
-  explicit Poller(rpc::Completion& woken);
-  ~Poller();
+  // `on_wake` runs after Wake. Several calls of Wake may be merged into one.
+  explicit Poller(rpc::Completion& on_wake);
   Poller(const Poller&) = delete;
   Poller& operator=(const Poller&) = delete;
 
   void Wake() const;
+  // Runs `done` after `time`. A timer cannot be cancelled.
   void After(Duration time, rpc::Completion& done);
-  // Waits for something, and completes all that is ready.
-  void Turn();
-  // Completes what closed sockets owe, and fails the timers.
-  void RunOut();
+  // Waits for an event or a timer, and runs all completions that are ready.
+  void RunOnce();
+  // Fails all timers, and runs the outstanding completions of closed sockets.
+  void Drain();
 
  private:
   friend class RespSocket;
   using Clock = std::chrono::steady_clock;
   int Poll(int millis);
 
-  const int epoll_;
-  const int wake_;
-  rpc::Completion& woken_;
+  const FileDescriptor epoll_;
+  const FileDescriptor wake_;
+  rpc::Completion& on_wake_;
   std::multimap<Clock::time_point, rpc::Completion*> timers_;
   std::vector<rpc::Completion*> failed_;
 };
 
-// To be destroyed only when it owes nothing.
+// A socket on a Poller. It may be destroyed only when none of its completions is outstanding.
 class RespSocket {
  public:
-  // Takes the descriptor, which does not block. `gone` fails when it is broken or closed.
-  RespSocket(Poller& poller, int descriptor, rpc::Completion& gone);
+  // Takes ownership of a non-blocking descriptor. `on_close` runs, with false, when the socket
+  // breaks or is closed.
+  RespSocket(Poller& poller, int descriptor, rpc::Completion& on_close);
   ~RespSocket() = default;
   RespSocket(const RespSocket&) = delete;
   RespSocket& operator=(const RespSocket&) = delete;
 
   int descriptor() const { return descriptor_; }
   std::string PeerAddress() const;
-  // One of each at a time. With the room `{}`, it only waits until something is there.
-  void Read(std::span<char> room, rpc::Completion& done);
+  // At most one read and one write may be outstanding. With an empty buffer, Read only waits until
+  // the socket is readable. The end of the input closes the socket.
+  void Read(std::span<char> buffer, rpc::Completion& done);
+  // Returns the number of bytes of the last read.
   std::size_t received() const { return received_; }
   void WriteAll(std::string_view bytes, rpc::Completion& done);
-  // As much as fits now. Nothing: it is broken.
-  std::optional<std::size_t> WriteSome(std::string_view bytes) const;
+  // Writes as much as fits without blocking, and returns the count. Returns nullopt if the socket
+  // is broken.
+  std::optional<std::size_t> TryWrite(std::string_view bytes) const;
+  // Closes the socket, and fails its outstanding completions.
   void Close();
 
  private:
   friend class Poller;
   void OnEvents(std::uint32_t events);
   void Await(rpc::Completion*& slot, rpc::Completion& done);
-  void Watch();
+  void UpdateInterest();
 
   Poller& poller_;
   int descriptor_;
-  std::uint32_t watched_ = 0;
-  rpc::Completion* gone_;
+  std::uint32_t interest_ = 0;
+  rpc::Completion* on_close_;
   rpc::Completion* read_ = nullptr;
   rpc::Completion* written_ = nullptr;
-  std::span<char> room_;
+  std::span<char> buffer_;
   std::size_t received_ = 0;
   std::string_view unwritten_;
 };

@@ -1,21 +1,25 @@
-// What a connection does only at an agent.
+// The methods of RespConnection that only an agent uses: it tags requests with the local process
+// that sent them, and serves HOLDFAST.LINGER and the commands of an extension.
 #include "service/api/arguments.h"
 #include "service/front/resp/resp_connection.h"
 
 namespace holdfast::resp {
 
-void RespConnection::NameSender() {
+void RespConnection::UpdateSender() {
   if (loop().agency() != nullptr && session_.caller != nullptr) {
     ActFor(std::make_shared<const engine::Sender>(
         engine::Sender{session_.caller->authorization, session_.id, on_socket_, linger_}));
-    redis_->ActFor(sender());
+    redis_->SetSender(sender());
   }
 }
 
-// HOLDFAST.LINGER time|forever, and the commands of the guest.
+// Returns false if the command is neither `HOLDFAST.LINGER time|forever` nor one of the extension.
 bool RespConnection::ExecuteAtAgent(const std::vector<std::string_view>& arguments) {
-  if (guest_ != nullptr && guest_->Takes(arguments.front())) {
-    OnGuestAnswer(guest_->Run(arguments, session_.version));
+  if (extension_ != nullptr && FindCommand(extension_->commands(), arguments.front()) != nullptr) {
+    std::string reply;
+    RespWriter writer(reply, session_.version);
+    extension_retry_ = extension_->Execute(arguments, writer);
+    ContinueExtensionCommand(reply);
     return true;
   }
   if (!api::EqualsIgnoringCase(arguments.front(), "HOLDFAST.LINGER")) {
@@ -27,27 +31,31 @@ bool RespConnection::ExecuteAtAgent(const std::vector<std::string_view>& argumen
     return true;
   }
   linger_ = *linger;
-  NameSender();
+  UpdateSender();
   Answer([](RespWriter& writer) { writer.Simple("OK"); });
   return true;
 }
 
-void RespConnection::OnGuestAnswer(const std::optional<std::string>& answer) {
-  constexpr Duration kRetryEach = Millis(10);
-  guest_runs_ = !answer.has_value();
-  if (guest_runs_) {
-    poller_.After(kRetryEach, Owed(guest_step_));
+// Schedules a retry if the command is still waiting, and otherwise queues its reply.
+void RespConnection::ContinueExtensionCommand(std::string_view reply) {
+  if (extension_retry_) {
+    poller_.After(CommandExtension::kRetryInterval, Owed(extension_step_));
   } else {
-    Answer([&](RespWriter& writer) { writer.Raw(*answer); });
+    Answer([&](RespWriter& writer) { writer.Raw(reply); });
   }
 }
 
-void RespConnection::OnGuestDue(bool ok) {
-  if (ok && !dropped_) {
-    OnGuestAnswer(guest_->Retry());
-    FlushSlots();
-    loop().FlushLater(*this);
+void RespConnection::OnExtensionTimer(bool ok) {
+  if (!ok || stream_.is_closed()) {
+    return;
   }
+  std::string reply;
+  if (RespWriter writer(reply, session_.version); extension_retry_(writer)) {
+    extension_retry_ = nullptr;
+  }
+  ContinueExtensionCommand(reply);
+  FlushSlots();
+  loop().FlushLater(*this);
 }
 
 }  // namespace holdfast::resp

@@ -1,37 +1,33 @@
 #include "service/front/resp/resp_connection.h"
 
-#include <algorithm>
-#include <cstring>
 #include <utility>
 
 namespace holdfast::resp {
 
-RespConnection::RespConnection(front::Loop& loop, redis_locks::Desk& desk, Poller& poller,
-                               TimeoutMonitor& timeouts, const front::Arrival& arrival,
-                               const AgentExtras& extras)
+RespConnection::RespConnection(front::Loop& loop, redis_locks::SharedState& redis_state,
+                               Poller& poller, TimeoutMonitor& timeouts,
+                               const front::Arrival& arrival, const AgentExtras& extras)
     : front::Call(loop),
       poller_(poller),
-      timeouts_(timeouts),
-      guest_(extras.make_guest ? extras.make_guest() : nullptr),
+      extension_(extras.extension),
       on_socket_(arrival.on_socket),
-      socket_(poller, arrival.descriptor, Owed(gone_step_)) {
-  redis_ = std::make_shared<RedisClient>(loop, desk, poller,
-                                         extras.host.empty() ? socket_.PeerAddress() : extras.host,
+      stream_(*this, {.keep_after_first_command = loop.agency() != nullptr}, poller, timeouts,
+              arrival.descriptor, Owed(released_step_)) {
+  redis_ = std::make_shared<RedisClient>(loop, redis_state, poller,
+                                         extras.host.empty() ? stream_.PeerAddress() : extras.host,
                                          std::bind_front(&RespConnection::OnRedisAnswer, this));
   session_.id = arrival.connection;
-  input_.resize(kFirstInputBytes);
   if (loop.authenticator().IsOpen() || loop.agency() != nullptr) {
     session_.caller = *loop.authenticator().Authenticate({});
   }
-  SetWaiting(waits_.authentication, session_.caller == nullptr);
-  NameSender();
+  stream_.SetAwaitsAuthentication(session_.caller == nullptr);
+  UpdateSender();
   loop.AddWaiting(*this);
   wake_ = loop.AddWakeable(*this);
-  Read();
+  stream_.Start();
 }
 
 RespConnection::~RespConnection() {
-  timeouts_.Forget(*this);
   for (const auto& [id, watch] : watches_) {
     Unsubscribe(watch);
   }
@@ -41,93 +37,18 @@ RespConnection::~RespConnection() {
   loop().Leave();
 }
 
-void RespConnection::Read() {
-  // A stalled one reads on for a while, to see whether its client goes.
-  if (reading_ || dropped_ || !MayRead() ||
-      (stalled_ && input_end_ - input_begin_ > kReadAheadBytes)) {
-    return;
-  }
-  if (input_begin_ > 0) {
-    std::memmove(input_.data(), input_.data() + input_begin_, input_end_ - input_begin_);
-    input_end_ -= input_begin_;
-    input_begin_ = 0;
-  }
-  if (input_.size() - input_end_ < kFirstInputBytes / 2) {
-    input_.resize(std::min(input_.size() + std::max(input_.size(), kReadAheadBytes),
-                           RespParser::kCommandBytesMax + kReadAheadBytes));
-  }
-  reading_ = true;
-  socket_.Read(std::span(input_).subspan(input_end_), Owed(read_step_));
-}
-
-void RespConnection::OnRead(bool ok) {
-  reading_ = false;
-  if (!ok || dropped_) {
-    Drop();  // the client has gone, or closed its side: it reads no answers
-    return;
-  }
-  input_end_ += socket_.received();
-  received_at_ = loop().clock().Now();
-  TakeCommands();
-  loop().FlushLater(*this);
-  Read();
-}
-
-void RespConnection::TakeCommands() {
-  while (MayRead()) {
-    switch (parser_.Parse({input_.data() + input_begin_, input_end_ - input_begin_})) {
-      case RespParser::Result::kNeedMore:
-        return SetWaiting(waits_.command, input_begin_ < input_end_);
-      case RespParser::Result::kBroken:
-        Answer([&](RespWriter& writer) {
-          writer.Error("ERR", std::string("Protocol error: ") + parser_.error());
-        });
-        closing_ = true;
-        return;
-      case RespParser::Result::kCommand:
-        waits_.command.reset();
-        may_hold_locks_ = loop().agency() != nullptr;
-        stalled_ = MustWait(parser_.arguments());
-        if (stalled_) {
-          return;
-        }
-        input_begin_ += parser_.consumed();
-        if (!parser_.arguments().empty()) {
-          Execute(parser_.arguments());
-        }
-        break;
-    }
-  }
-  waits_.command.reset();  // The server has stopped reading, so the client is not the slow one.
-}
-
-void RespConnection::SetWaiting(std::optional<BootTime>& since, bool is_waiting) {
-  if (!is_waiting) {
-    since.reset();
-  } else if (!since.has_value()) {
-    since = loop().clock().Now();
-    timeouts_.Watch(*this);
-  }
-}
-
-void RespConnection::Disconnect(const char* code, const char* message) {
-  if (slots_.empty() && unsent() == 0) {
-    std::string reply;
-    RespWriter(reply, session_.version).Error(code, message);
-    socket_.WriteSome(reply);
-  }
-  Drop();
+void RespConnection::OnProtocolError(const std::string& message) {
+  Answer([&](RespWriter& writer) { writer.Error("ERR", message); });
 }
 
 void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
   if (IsHttp(arguments.front())) {
-    closing_ = true;
-    return;
+    return stream_.CloseAfterReplies();
   }
   if (loop().agency() != nullptr && ExecuteAtAgent(arguments)) {
     return;
   }
-  if (session_.caller != nullptr && redis_->dialogue().Takes(arguments.front())) {
+  if (session_.caller != nullptr && redis_->state().Handles(arguments.front())) {
     return ExecuteRedis(arguments);
   }
   const RespVerb* verb = FindVerb(arguments.front());
@@ -138,9 +59,11 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
     if (const auto refused = std::exchange(session_.refused_token, std::nullopt)) {
       loop().AuditDenial("", "AUTH", "", *refused);
     }
-    closing_ = closing_ || session_.quit;
-    SetWaiting(waits_.authentication, session_.caller == nullptr);
-    NameSender();
+    if (session_.quit) {
+      stream_.CloseAfterReplies();
+    }
+    stream_.SetAwaitsAuthentication(session_.caller == nullptr);
+    UpdateSender();
     return;
   }
   if (session_.caller == nullptr) {
@@ -172,11 +95,11 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
 
 // The engine keeps native verbs in order, but a command of Redis goes there several times.
 bool RespConnection::MustWait(const std::vector<std::string_view>& arguments) const {
-  if (guest_runs_ || slots_.empty() || arguments.empty()) {
-    return guest_runs_;
+  if (extension_retry_ || slots_.empty() || arguments.empty()) {
+    return extension_retry_ != nullptr;
   }
-  if (redis_->dialogue().Takes(arguments.front())) {
-    return !slots_.front().of_redis || redis_->dialogue().MustWait(arguments);
+  if (redis_->state().Handles(arguments.front())) {
+    return !slots_.front().of_redis || redis_->state().MustWait(arguments);
   }
   return slots_.front().of_redis;
 }
@@ -184,7 +107,7 @@ bool RespConnection::MustWait(const std::vector<std::string_view>& arguments) co
 void RespConnection::ExecuteRedis(const std::vector<std::string_view>& arguments) {
   NewSlot().of_redis = true;
   redis_->Run(arguments, session_.caller, CookieOfLast(), received_at_);
-  session_.subscribed = redis_->dialogue().subscribed();
+  session_.subscribed = redis_->state().subscribed();
 }
 
 void RespConnection::OnRedisAnswer(std::uint32_t cookie, const redis_locks::Value& value) {
@@ -247,9 +170,9 @@ void RespConnection::OnReply(std::uint32_t cookie, engine::Reply& reply) {
 }
 
 void RespConnection::FlushSlots() {
-  resumes_ = std::exchange(stalled_, false) || resumes_;
+  stream_.Resume();
   while (!slots_.empty() && slots_.front().tag == 0 && !slots_.front().of_redis) {
-    out_ += slots_.front().reply;
+    stream_.output() += slots_.front().reply;
     held_back_ -= slots_.front().reply.size();
     slots_.pop_front();
     first_slot_ = (first_slot_ + 1) & kCookieMask;
@@ -258,7 +181,7 @@ void RespConnection::FlushSlots() {
 
 void RespConnection::PushOutcome(std::uint32_t cookie, engine::Reply& reply) {
   const auto found = async_.find(cookie);
-  RespWriter writer(out_, 3);
+  RespWriter writer(stream_.output(), 3);
   writer.Push(3);
   writer.Bulk("holdfast.outcome");
   writer.Bulk(found->second.request_id);
@@ -266,47 +189,10 @@ void RespConnection::PushOutcome(std::uint32_t cookie, engine::Reply& reply) {
   async_.erase(found);
 }
 
-void RespConnection::Send() {
-  if (dropped_ || writing_) {
-    return;
+void RespConnection::OnOutputSent() {
+  if (std::exchange(events_wait_, false)) {
+    OnWake();
   }
-  if (!out_.empty()) {
-    const std::optional<std::size_t> sent = socket_.WriteSome(out_);
-    if (!sent.has_value()) {
-      return Drop();
-    }
-    if (sent == out_.size()) {
-      out_.clear();
-      if (std::exchange(events_wait_, false)) {
-        OnWake();
-      }
-    } else {
-      sending_ = std::exchange(out_, {}).substr(*sent);
-      writing_ = true;
-      SetWaiting(waits_.reading, true);
-      socket_.WriteAll(sending_, Owed(written_step_));
-      return;
-    }
-  }
-  if (closing_ && slots_.empty()) {
-    Drop();
-  } else if (MayRead() && !stalled_ && (std::exchange(resumes_, false) || !reading_)) {
-    TakeCommands();  // it was held back by its answers
-    resumes_ = resumes_ || !MayRead();
-    loop().FlushLater(*this);
-    Read();
-  }
-}
-
-void RespConnection::OnWritten(bool ok) {
-  writing_ = false;
-  waits_.reading.reset();
-  sending_.clear();
-  if (!ok || dropped_) {
-    return Drop();
-  }
-  events_wait_ = false;
-  OnWake();
 }
 
 void RespConnection::OnStop() {
@@ -321,21 +207,16 @@ void RespConnection::OnStop() {
     }
   }
   FlushSlots();
-  closing_ = true;
+  stream_.CloseAfterReplies();
   loop().FlushLater(*this);
 }
 
 // The end of the connection, whoever wants it: waiters are detached, and what is owed comes back as
 // cancelled.
-void RespConnection::Drop() {
-  if (dropped_) {
-    return;
-  }
-  dropped_ = true;
-  const bool goes_on = !closing_ && (slots_.empty() || slots_.front().of_redis);
-  redis_->Leave({input_.data() + input_begin_, goes_on ? input_end_ - input_begin_ : 0},
-                session_.caller);
-  closing_ = true;
+void RespConnection::OnDisconnect(std::string_view unread) {
+  // Unread Redis commands still run, unless they would overtake a native one.
+  const bool runs_unread = slots_.empty() || slots_.front().of_redis;
+  redis_->OnDisconnect(runs_unread ? unread : std::string_view(), session_.caller);
   for (const Slot& slot : slots_) {
     if (slot.tag != 0) {
       loop().Abandon(slot.tag);
@@ -346,7 +227,6 @@ void RespConnection::Drop() {
     loop().Abandon(call.tag);
   }
   async_.clear();
-  socket_.Close();
 }
 
 }  // namespace holdfast::resp

@@ -1,52 +1,35 @@
-// One client of the RESP front: reads commands, gives them to the loop, answers in order. Its
-// pushes are in resp_watches.cc.
+// One client of the RESP front. It passes the commands of its ClientStream to the engine, and
+// replies in order. Its pushes are in resp_watches.cc.
 #pragma once
 
 #include <deque>
 #include <map>
 
 #include "service/front/leader_feed.h"
+#include "service/front/resp/client_stream.h"
 #include "service/front/resp/command_extension.h"
 #include "service/front/resp/redis_client.h"
-#include "service/front/resp/resp_parser.h"
 #include "service/front/resp/resp_session.h"
-#include "service/front/resp/resp_timeouts.h"
 #include "service/front/resp/resp_verbs.h"
 
 namespace holdfast::resp {
 
-class RespConnection final : public front::Call {
+class RespConnection final : public front::Call, private ClientStream::Handler {
  public:
-  // Since when the connection has been waiting for each thing that its client owes.
-  struct Waits {
-    std::optional<BootTime> authentication;
-    std::optional<BootTime> command;  // the rest of one that has begun
-    std::optional<BootTime> reading;  // of replies that did not fit into the socket
-  };
-
   // Owns itself (service/front/call.h). The loop has admitted it.
-  RespConnection(front::Loop& loop, redis_locks::Desk& desk, Poller& poller,
+  RespConnection(front::Loop& loop, redis_locks::SharedState& redis_state, Poller& poller,
                  TimeoutMonitor& timeouts, const front::Arrival& arrival,
                  const AgentExtras& extras);
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override;
-  void OnTurnEnd() override { Send(); }
+  void OnTurnEnd() override { stream_.Flush(); }
   void OnStop() override;
-  void OnClose() override { Drop(); }
+  void OnClose() override { stream_.Close(); }
   void OnWake() override;
 
-  // Empty if the connection must not time out. At an agent that holds from the first command on:
-  // closing would release the locks of a process that may only be paused.
-  Waits waits() const { return dropped_ || may_hold_locks_ ? Waits() : waits_; }
-  // Closes the connection. The client gets the error unless other replies are still due.
-  void Disconnect(const char* code, const char* message);
-
  private:
-  static constexpr std::size_t kFirstInputBytes = std::size_t{4} << 10U;
-  static constexpr std::size_t kReadAheadBytes = std::size_t{16} << 10U;
-  // A client that sends more without reading answers is not read from.
-  static constexpr std::size_t kUnansweredMax = 4096;
-  static constexpr std::size_t kUnsentMax = std::size_t{1} << 20U;
+  // Watch events are taken from the hub only while less output than this is buffered.
+  static constexpr std::size_t kEventBytesMax = std::size_t{16} << 10U;
   static constexpr std::size_t kListsMax = 2;
   static constexpr std::size_t kAsyncMax = 16'384;
   static constexpr std::size_t kWatchesMax = 64;
@@ -83,20 +66,31 @@ class RespConnection final : public front::Call {
   rpc::Completion& Owed(rpc::Completion& step) {
     return *static_cast<rpc::Completion*>(Expect(step));
   }
-  void Read();
-  void OnRead(bool ok);
-  void OnWritten(bool ok);
-  void TakeCommands();
-  void SetWaiting(std::optional<BootTime>& since, bool is_waiting);
-  void Execute(const std::vector<std::string_view>& arguments);
-  bool MustWait(const std::vector<std::string_view>& arguments) const;
+
+  // These implement ClientStream::Handler.
+  bool CanAcceptCommands() const override {
+    return slots_.size() < ClientStream::kMaxPendingReplies &&
+           stream_.unsent_bytes() + held_back_ < ClientStream::kMaxUnsentBytes &&
+           lists_ < kListsMax;
+  }
+  bool MustWait(const std::vector<std::string_view>& arguments) const override;
+  void Execute(const std::vector<std::string_view>& arguments) override;
+  void OnProtocolError(const std::string& message) override;
+  bool HasPendingReplies() const override { return !slots_.empty(); }
+  void ScheduleFlush() override { loop().FlushLater(*this); }
+  void OnInput() override { received_at_ = loop().clock().Now(); }
+  void OnOutputSent() override;
+  void OnDisconnect(std::string_view unread) override;
+  // Until this step has run, the stream keeps the call alive.
+  void OnStreamReleased(bool /*ok*/) {}
+
   void ExecuteRedis(const std::vector<std::string_view>& arguments);
   void OnRedisAnswer(std::uint32_t cookie, const redis_locks::Value& value);
   bool ExecuteWatch(const std::vector<std::string_view>& arguments);
-  void NameSender();
+  void UpdateSender();
   bool ExecuteAtAgent(const std::vector<std::string_view>& arguments);
-  void OnGuestAnswer(const std::optional<std::string>& answer);
-  void OnGuestDue(bool ok);
+  void ContinueExtensionCommand(std::string_view reply);
+  void OnExtensionTimer(bool ok);
   void Propose(api::RespRequest&& call, bool lists);
   void ProposeWatch(WatchCall&& watch, bool observe);
   void Unwatch(const std::vector<std::string_view>& arguments);
@@ -105,9 +99,8 @@ class RespConnection final : public front::Call {
     watch.hub->Unsubscribe(watch.id);
     --loop().watches();
   }
-  void OnGone(bool /*ok*/) { Drop(); }
   void PumpWatch(std::uint32_t id, Watching& watch);
-  void AskLeader(std::uint32_t id, Watching& watch);
+  void QueryLeader(std::uint32_t id, Watching& watch);
   void PushLeader(std::uint32_t id, engine::Reply& reply);
   void PushOutcome(std::uint32_t cookie, engine::Reply& reply);
 
@@ -126,28 +119,15 @@ class RespConnection final : public front::Call {
     Answer([&](RespWriter& writer) { WriteError(error, writer); });
   }
   void FlushSlots();
-  void Send();
-  void Drop();
-  std::size_t unsent() const { return out_.size() + sending_.size() + held_back_; }
-  bool MayRead() const {
-    return !closing_ && slots_.size() < kUnansweredMax && unsent() < kUnsentMax &&
-           lists_ < kListsMax;
-  }
 
   RespSession session_;
   std::shared_ptr<RedisClient> redis_;
   Poller& poller_;
-  TimeoutMonitor& timeouts_;
-  Waits waits_;
-  bool may_hold_locks_ = false;
-  std::unique_ptr<Guest> guest_;                 // may be null
-  std::optional<Duration> linger_ = Duration{};  // at an agent
+  const std::shared_ptr<CommandExtension> extension_;  // This may be null.
+  CommandExtension::Retry extension_retry_;  // This is set while an extension command waits.
+  // At an agent, the locks of this client outlive its connection by this long, or forever.
+  std::optional<Duration> linger_ = Duration{};
   const bool on_socket_;
-  bool guest_runs_ = false;
-  RespParser parser_;
-  std::string input_;            // its size is the room for reading
-  std::size_t input_begin_ = 0;  // not parsed yet: from here
-  std::size_t input_end_ = 0;    // to here
   BootTime received_at_{};
   std::deque<Slot> slots_;
   std::uint32_t first_slot_ = 0;  // the cookie of slots_.front()
@@ -158,26 +138,16 @@ class RespConnection final : public front::Call {
   Watches watches_;
   std::uint32_t next_watch_ = 1;
   std::function<void()> wake_;
-  std::string out_;      // answered, to be sent
-  std::string sending_;  // what a write in flight holds
-  bool reading_ = false;
-  bool writing_ = false;
-  bool closing_ = false;  // nothing more is read; closed when everything is answered and sent
-  bool dropped_ = false;
-  bool stalled_ = false;      // the next command must see the effect of one that still runs
-  bool resumes_ = false;      // commands that are read may be due
   bool events_wait_ = false;  // until what was answered is sent
-  Step<RespConnection> gone_step_{*this, &RespConnection::OnGone};
-  Step<RespConnection> read_step_{*this, &RespConnection::OnRead};
-  Step<RespConnection> written_step_{*this, &RespConnection::OnWritten};
-  Step<RespConnection> guest_step_{*this, &RespConnection::OnGuestDue};
-  RespSocket socket_;
+  Step<RespConnection> released_step_{*this, &RespConnection::OnStreamReleased};
+  Step<RespConnection> extension_step_{*this, &RespConnection::OnExtensionTimer};
+  ClientStream stream_;
 };
 
 template <typename Write>
 void RespConnection::Answer(const Write& write) {
   if (slots_.empty()) {
-    RespWriter writer(out_, session_.version);
+    RespWriter writer(stream_.output(), session_.version);
     write(writer);
   } else {
     Slot& slot = NewSlot();

@@ -1,4 +1,4 @@
-// How an error of ours looks to a Redis client; docs/RESP.md has the codes.
+// Encodes a Holdfast error as a RESP error reply. docs/RESP.md lists the error codes.
 #pragma once
 
 #include "holdfast/result.h"

@@ -4,36 +4,16 @@
 #include <thread>
 #include <utility>
 
-#include <fcntl.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <pthread.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "common/net/connection_limiter.h"
-#include "common/net/listen.h"
 #include "service/front/resp/resp_connection.h"
+#include "service/front/resp/resp_listener.h"
 #include "service/observe/audit.h"
 #include "service/redis_locks/job_executor.h"
 
 namespace holdfast::resp {
 namespace {
-
-// Finds clients that are gone without a word: after 10 s of silence it asks, and gives up after 15
-// s.
-void SetSocketOptions(int socket) {
-  const int on = 1;
-  setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-  const std::pair<int, int> options[] = {{TCP_NODELAY, 1},
-                                         {TCP_KEEPIDLE, 10},
-                                         {TCP_KEEPINTVL, 5},
-                                         {TCP_KEEPCNT, 3},
-                                         {TCP_USER_TIMEOUT, 25'000}};
-  for (const auto& [option, value] : options) {
-    setsockopt(socket, IPPROTO_TCP, option, &value, sizeof value);
-  }
-}
 
 class RespFront final : public front::FrontHandle {
  public:
@@ -58,16 +38,11 @@ class RespFront final : public front::FrontHandle {
   RespFront& operator=(const RespFront&) = delete;
 
   Status Listen(const std::string& listen) {
-    Result<net::ListeningSocket> socket = net::Listen(listen);
-    if (!socket.ok()) {
-      Error error = socket.error();
+    if (const Status listening = listener_.Listen(listen); !listening.ok()) {
+      Error error = listening.error();
       error.field = "resp_listen";
       return error;
     }
-    fcntl(socket->descriptor, F_SETFL, O_NONBLOCK);
-    listener_.emplace(poller_, socket->descriptor, acceptable_);
-    address_ = net::WithPort(listen, socket->port);
-    listener_->Read({}, acceptable_);
     Start();
     return {};
   }
@@ -94,7 +69,7 @@ class RespFront final : public front::FrontHandle {
     thread_.join();
   }
 
-  const std::string& address() const override { return address_; }
+  const std::string& address() const override { return listener_.address(); }
   const char* name() const override { return "resp"; }
   observe::FrontCounters counters() const override { return loop_.counters(); }
   const observe::RequestMeter& meter() const override { return loop_.meter(); }
@@ -112,28 +87,13 @@ class RespFront final : public front::FrontHandle {
   }
   void OnGraceOver(bool /*ok*/) { mailbox_->PostClose(); }
 
-  void Accept(bool ok) {
-    if (!ok || listener_->descriptor() < 0) {
-      return;
-    }
-    const net::ConnectionLimiter::Accepted accepted = limiter_.Accept(listener_->descriptor());
-    if (accepted.retry_later) {
-      return poller_.After(net::kAcceptRetryDelay, acceptable_);
-    }
-    listener_->Read({}, acceptable_);
-    if (accepted.descriptor >= 0) {
-      SetSocketOptions(accepted.descriptor);
-      Serve({accepted.descriptor, ++connections_});
-    }
-  }
-
   // A connection counts as one open call. Returns false if it is refused for that.
   bool Serve(const front::Arrival& arrival) {
     if (const Status admitted = loop_.Admit(); !admitted.ok()) {
       limiter_.Refuse(arrival.descriptor, admitted.error().message);
       return false;
     }
-    new RespConnection(loop_, desk_, poller_, timeouts_, arrival, extras_);
+    new RespConnection(loop_, redis_state_, poller_, timeouts_, arrival, extras_);
     return true;
   }
 
@@ -141,18 +101,16 @@ class RespFront final : public front::FrontHandle {
     loop_.Begin();
     bool winds_down = false;
     while (!loop_.close_wanted() && !(loop_.stopping() && loop_.counters().calls == 0)) {
-      poller_.Turn();
+      poller_.RunOnce();
       loop_.EndTurn();
       if (loop_.stopping() && !std::exchange(winds_down, true)) {
-        if (listener_.has_value()) {
-          listener_->Close();
-        }
+        listener_.Close();
         poller_.After(grace_, grace_over_);
       }
     }
     // Connections that outlived the grace lose what they are owed; then their handlers run out.
     loop_.Close();
-    poller_.RunOut();
+    poller_.Drain();
     loop_.EndTurn();
   }
 
@@ -161,18 +119,19 @@ class RespFront final : public front::FrontHandle {
   std::mutex arrivals_mutex_;
   std::vector<front::Arrival> arrivals_;
   rpc::Event<RespFront> woken_{*this, &RespFront::OnWoken};
-  rpc::Event<RespFront> acceptable_{*this, &RespFront::Accept};
   rpc::Event<RespFront> grace_over_{*this, &RespFront::OnGraceOver};
   Poller poller_{woken_};
   const net::ConnectionLimiter limiter_;
   TimeoutMonitor timeouts_;
-  std::optional<RespSocket> listener_;
+  RespListener listener_{poller_, limiter_, [this](int descriptor) {
+                           Serve({descriptor, ++connections_});
+                         }};
   Duration grace_{};  // read after the mailbox has told of the stop
   std::shared_ptr<front::Mailbox> mailbox_;
-  redis_locks::Desk desk_{ToHex(RandomId()).substr(0, 15), !context_.runner.Replicated()};
+  redis_locks::SharedState redis_state_{ToHex(RandomId()).substr(0, 15),
+                                        !context_.runner.Replicated()};
   front::Loop loop_;
   std::uint64_t connections_ = 0;
-  std::string address_;
   std::thread thread_;
 };
 
@@ -193,13 +152,6 @@ std::unique_ptr<front::FrontHandle> StartRespFront(const front::FrontContext& co
   auto front = std::make_unique<RespFront>(context, std::move(extras), RespTimeouts());
   front->Start();
   return front;
-}
-
-std::string ConnectionRefusal(const std::string& reason, ErrorCode code) {
-  std::string text;
-  RespWriter writer(text, 2);
-  WriteError({code, reason, "", ""}, writer);
-  return text;
 }
 
 }  // namespace holdfast::resp

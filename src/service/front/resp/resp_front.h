@@ -23,7 +23,4 @@ Result<std::unique_ptr<front::FrontHandle>> StartRespFront(const front::FrontCon
 std::unique_ptr<front::FrontHandle> StartRespFront(const front::FrontContext& context,
                                                    AgentExtras extras);
 
-// The complete error reply for a connection that is refused.
-std::string ConnectionRefusal(const std::string& reason, ErrorCode code = ErrorCode::kOverloaded);
-
 }  // namespace holdfast::resp

@@ -1,21 +1,24 @@
+// Checks the waiting RESP streams periodically, and closes those that have timed out.
 #include "service/front/resp/resp_timeouts.h"
 
 #include <utility>
 
-#include "service/front/resp/resp_connection.h"
+#include "service/front/resp/client_stream.h"
 
 namespace holdfast::resp {
 namespace {
 
 constexpr Duration kTimeoutCheckInterval = Millis(250);
+constexpr Duration kLingerTimeout = Seconds(1);
 
 }  // namespace
 
-void TimeoutMonitor::Watch(RespConnection& connection) {
-  watched_.insert(&connection);
+BootTime TimeoutMonitor::Watch(ClientStream& stream) {
+  watched_.insert(&stream);
   if (!std::exchange(timer_is_set_, true)) {
     poller_.After(kTimeoutCheckInterval, timer_);
   }
+  return clock_.Now();
 }
 
 void TimeoutMonitor::OnTimer(bool ok) {
@@ -29,23 +32,25 @@ void TimeoutMonitor::OnTimer(bool ok) {
   }
 }
 
-bool TimeoutMonitor::Check(RespConnection& connection, BootTime now) const {
-  const RespConnection::Waits waits = connection.waits();
+bool TimeoutMonitor::Check(ClientStream& stream, BootTime now) const {
+  const ClientStream::Waits waits = stream.waits();
   const auto exceeds = [now](const std::optional<BootTime>& since, Duration timeout) {
     return since.has_value() && now - *since > timeout;
   };
   if (exceeds(waits.authentication, timeouts_.authentication)) {
     limiter_.RecordTimeout("authentication");
-    connection.Disconnect("NOAUTH", "the connection did not authenticate in time");
+    stream.CloseForTimeout("NOAUTH", "the connection did not authenticate in time");
   } else if (exceeds(waits.reading, timeouts_.request)) {
     limiter_.RecordTimeout("the client to read");
-    connection.Disconnect("ERR", "the replies were not read in time");
+    stream.CloseForTimeout("ERR", "the replies were not read in time");
   } else if (exceeds(waits.command, timeouts_.request)) {
     limiter_.RecordTimeout("a request");
-    connection.Disconnect("ERR", "Protocol error: the command was not completed in time");
+    stream.CloseForTimeout("ERR", "Protocol error: the command was not completed in time");
+  } else if (exceeds(waits.closing, kLingerTimeout)) {
+    stream.Close();
   } else {
     return waits.authentication.has_value() || waits.reading.has_value() ||
-           waits.command.has_value();
+           waits.command.has_value() || waits.closing.has_value();
   }
   return false;
 }

@@ -1,5 +1,5 @@
 // Closes RESP connections that do not authenticate, stop in the middle of a command, or do not read
-// their replies. An idle connection is never closed. For the thread of the front.
+// their replies. An idle connection is never closed. It is used only on the thread of its Poller.
 #pragma once
 
 #include <unordered_set>
@@ -11,7 +11,7 @@
 
 namespace holdfast::resp {
 
-class RespConnection;
+class ClientStream;
 
 struct RespTimeouts {
   // The time to authenticate, where identities are required.
@@ -20,7 +20,7 @@ struct RespTimeouts {
   Duration request = net::kSlowClientTimeout;
 };
 
-// Only connections that wait for their client are checked, so idle ones cost nothing.
+// Only streams that wait for their client are checked, so idle ones cost nothing.
 class TimeoutMonitor {
  public:
   // The references must outlive the monitor.
@@ -28,21 +28,21 @@ class TimeoutMonitor {
                  const net::ConnectionLimiter& limiter)
       : timeouts_(timeouts), clock_(clock), poller_(poller), limiter_(limiter) {}
 
-  // Checks the connection regularly, until it no longer waits for its client.
-  void Watch(RespConnection& connection);
-  // Must be called before a connection is destroyed.
-  void Forget(RespConnection& connection) { watched_.erase(&connection); }
+  // Checks the stream regularly, until it no longer waits for its client. Returns the current time.
+  BootTime Watch(ClientStream& stream);
+  // Must be called before a stream is destroyed.
+  void Forget(ClientStream& stream) { watched_.erase(&stream); }
 
  private:
   void OnTimer(bool ok);
-  // Returns whether the connection must be checked again.
-  bool Check(RespConnection& connection, BootTime now) const;
+  // Returns whether the stream must be checked again.
+  bool Check(ClientStream& stream, BootTime now) const;
 
   const RespTimeouts timeouts_;
   Clock& clock_;
   Poller& poller_;
   const net::ConnectionLimiter& limiter_;
-  std::unordered_set<RespConnection*> watched_;
+  std::unordered_set<ClientStream*> watched_;
   bool timer_is_set_ = false;
   rpc::Event<TimeoutMonitor> timer_{*this, &TimeoutMonitor::OnTimer};
 };

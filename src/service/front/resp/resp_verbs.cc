@@ -31,8 +31,9 @@ const std::vector<RespCommand>& AllCommands() {
     for (const redis_locks::Command& command : redis_locks::Commands()) {
       all.push_back({command.name, static_cast<std::size_t>(std::abs(command.arity) - 1)});
     }
-    for (const redis_locks::Dialogue::Verb& verb : redis_locks::Dialogue::Verbs()) {
-      all.push_back({verb.name, static_cast<std::size_t>(std::abs(verb.arity) - 1)});
+    for (const redis_locks::ConnectionState::StateCommand& command :
+         redis_locks::ConnectionState::StateCommands()) {
+      all.push_back({command.name, static_cast<std::size_t>(std::abs(command.arity) - 1)});
     }
     return all;
   }();

@@ -1,10 +1,12 @@
-// The watches of a connection, and the leaders that it observes.
+// The methods of RespConnection that serve watches and leader observation as RESP3 pushes.
+#include "common/base/errors.h"
 #include "service/api/arguments.h"
 #include "service/front/resp/resp_connection.h"
 
 namespace holdfast::resp {
 
-// HOLDFAST.WATCH and HOLDFAST.OBSERVE subscribe, HOLDFAST.UNWATCH ends either.
+// HOLDFAST.WATCH and HOLDFAST.OBSERVE subscribe, and HOLDFAST.UNWATCH ends either. Returns false
+// for any other command.
 bool RespConnection::ExecuteWatch(const std::vector<std::string_view>& arguments) {
   const bool observe = api::EqualsIgnoringCase(arguments.front(), "HOLDFAST.OBSERVE");
   if (api::EqualsIgnoringCase(arguments.front(), "HOLDFAST.UNWATCH")) {
@@ -25,22 +27,21 @@ bool RespConnection::ExecuteWatch(const std::vector<std::string_view>& arguments
     AnswerError(InvalidArgument("version", "version 3 of the protocol",
                                 "watches need pushes: send HELLO 3 first"));
   } else if (watches_.size() >= kWatchesMax) {
-    AnswerError(
-        {ErrorCode::kOverloaded, "too many watches on this connection, the limit is 64", "", ""});
+    AnswerError(OverloadedError("too many watches on this connection, the limit is 64"));
   } else {
     ProposeWatch(std::move(*watch), observe);
   }
   return true;
 }
 
-// First whether the namespace exists and may be used; the subscription follows.
+// First checks that the namespace exists and may be used. Subscribe handles the reply.
 void RespConnection::ProposeWatch(WatchCall&& watch, bool observe) {
   const engine::WatchFilter& filter = watch.filter;
   api::EngineRequest exists =
       observe ? core::Query(core::Leader{filter.name_space, filter.prefix})
               : core::Query(core::GetNamespace{filter.name_space, filter.prefix});
-  if (const Status may = loop().Permit(*session_.caller, exists); !may.ok()) {
-    return AnswerError(may.error());
+  if (const Status permitted = loop().Permit(*session_.caller, exists); !permitted.ok()) {
+    return AnswerError(permitted.error());
   }
   Slot& slot = NewSlot();
   slot.watch = std::make_unique<WatchCall>(std::move(watch));
@@ -77,9 +78,10 @@ void RespConnection::Subscribe(Slot& slot, engine::Reply& reply, RespWriter& wri
   if (slot.observe) {
     const engine::WatchFilter& filter = slot.watch->filter;
     watch.leader.emplace(core::Query(core::Leader{filter.name_space, filter.prefix}));
-    AskLeader(id, watch);
+    QueryLeader(id, watch);
   }
-  wake_();  // what it missed since AFTER is there already, and the hub wakes nobody for it
+  // The events since AFTER are already buffered, and the hub sends no wake-up for them.
+  wake_();
 }
 
 void RespConnection::Unwatch(const std::vector<std::string_view>& arguments) {
@@ -108,36 +110,39 @@ void RespConnection::OnWake() {
   loop().FlushLater(*this);
 }
 
-// A client that does not read keeps its events in the hub, whose buffer has a bound.
+// The events of a client that does not read stay in the hub, whose buffer is bounded.
 void RespConnection::PumpWatch(std::uint32_t id, Watching& watch) {
-  constexpr std::size_t kTakenAtOnce = 64;
-  if (dropped_ || writing_ || out_.size() >= kReadAheadBytes) {
+  constexpr std::size_t kEventsPerBatch = 64;
+  if (stream_.is_closed() || stream_.is_writing() || stream_.output().size() >= kEventBytesMax) {
     events_wait_ = true;
     return;
   }
-  const auto items = watch.hub->Take(watch.id, kTakenAtOnce);
+  const auto items = watch.hub->Take(watch.id, kEventsPerBatch);
   if (watch.leader && engine::EndOf(items) == nullptr) {
     watch.leader->OnItems(items);
-    AskLeader(id, watch);
+    QueryLeader(id, watch);
   } else {
-    RespWriter writer(out_, 3);
+    RespWriter writer(stream_.output(), 3);
     for (const engine::WatchItem& item : items) {
       WriteWatchItem(id, item, writer);
     }
   }
-  // A push cannot be an error: the client hears why when it watches anew.
-  closing_ = closing_ || engine::EndOf(items) != nullptr;
-  if (items.size() == kTakenAtOnce) {
+  // A push cannot carry an error, so the connection is closed. The client learns the reason when it
+  // watches again.
+  if (engine::EndOf(items) != nullptr) {
+    stream_.CloseAfterReplies();
+  }
+  if (items.size() == kEventsPerBatch) {
     wake_();
   }
 }
 
-void RespConnection::AskLeader(std::uint32_t id, Watching& watch) {
-  if (dropped_) {
+void RespConnection::QueryLeader(std::uint32_t id, Watching& watch) {
+  if (stream_.is_closed()) {
     return;
   }
-  if (auto question = watch.leader->Ask()) {
-    loop().Propose(*this, id | kLeaderCookie, std::move(*question));
+  if (auto query = watch.leader->Ask()) {
+    loop().Propose(*this, id | kLeaderCookie, std::move(*query));
   }
 }
 
@@ -149,16 +154,17 @@ void RespConnection::PushLeader(std::uint32_t id, engine::Reply& reply) {
   Watching& watch = found->second;
   watch.leader->OnReply(reply);
   if (std::holds_alternative<Error>(reply.answer)) {
-    return Drop();  // it would take the last leader for the present one: it observes anew
+    // Otherwise the client would keep a stale leader. It observes again after reconnecting.
+    return stream_.Close();
   }
   if (watch.leader->TakeNews()) {
-    RespWriter writer(out_, 3);
+    RespWriter writer(stream_.output(), 3);
     writer.Push(3);
     writer.Bulk("holdfast.leader");
     writer.Integer(id);
     WriteReply({}, reply, writer);
   }
-  AskLeader(id, watch);
+  QueryLeader(id, watch);
 }
 
 }  // namespace holdfast::resp

@@ -1,0 +1,206 @@
+// Moves the bytes of one RESP connection between its socket, its parser and its handler.
+#include "service/front/resp/client_stream.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include <sys/socket.h>
+
+#include "service/front/resp/resp_writer.h"
+
+namespace holdfast::resp {
+namespace {
+
+constexpr std::size_t kInitialInputBytes = std::size_t{4} << 10U;
+constexpr std::size_t kReadAheadBytes = std::size_t{16} << 10U;
+
+}  // namespace
+
+ClientStream::ClientStream(Handler& handler, const Options& options, Poller& poller,
+                           TimeoutMonitor& timeouts, int descriptor, rpc::Completion& released)
+    : handler_(handler),
+      options_(options),
+      timeouts_(timeouts),
+      released_(released),
+      input_(kInitialInputBytes, '\0'),
+      socket_(poller, descriptor, closed_event_) {}
+
+bool ClientStream::MustFinishRepliesFirst() const {
+  return !options_.read_ahead && (unsent_bytes() > 0 || handler_.HasPendingReplies());
+}
+
+void ClientStream::Read() {
+  // A stalled stream keeps reading for a while, to notice if its client disconnects.
+  if (reading_ || !CanAcceptCommands() || MustFinishRepliesFirst() ||
+      (stalled_ && input_end_ - input_begin_ > kReadAheadBytes)) {
+    return;
+  }
+  if (input_begin_ > 0) {
+    std::memmove(input_.data(), input_.data() + input_begin_, input_end_ - input_begin_);
+    input_end_ -= input_begin_;
+    input_begin_ = 0;
+  }
+  if (input_.size() - input_end_ < kInitialInputBytes / 2) {
+    input_.resize(std::min(input_.size() + std::max(input_.size(), kReadAheadBytes),
+                           RespParser::kCommandBytesMax + kReadAheadBytes));
+  }
+  reading_ = true;
+  socket_.Read(std::span(input_).subspan(input_end_), read_event_);
+}
+
+void ClientStream::OnRead(bool ok) {
+  reading_ = false;
+  if (!ok || closed_) {
+    Close();
+    return ReleaseIfDone();
+  }
+  if (waits_.closing.has_value()) {
+    return Linger();
+  }
+  input_end_ += socket_.received();
+  handler_.OnInput();
+  ExecuteCommands();
+  Read();
+  handler_.ScheduleFlush();
+}
+
+void ClientStream::ExecuteCommands() {
+  while (CanAcceptCommands()) {
+    const std::size_t size = std::min(input_end_ - input_begin_, options_.max_command_bytes);
+    switch (parser_.Parse({input_.data() + input_begin_, size})) {
+      case RespParser::Result::kNeedMore:
+        if (size == options_.max_command_bytes) {
+          return RejectInput("too big request, the limit is " + std::to_string(size >> 10U) +
+                             " KiB");
+        }
+        return SetWaiting(waits_.command, size > 0);
+      case RespParser::Result::kBroken:
+        return RejectInput(parser_.error());
+      case RespParser::Result::kCommand:
+        waits_.command.reset();
+        timeouts_disabled_ = options_.keep_after_first_command;
+        stalled_ = handler_.MustWait(parser_.arguments());
+        if (stalled_) {
+          return;
+        }
+        input_begin_ += parser_.consumed();
+        if (!parser_.arguments().empty()) {
+          handler_.Execute(parser_.arguments());
+        }
+        break;
+    }
+  }
+  waits_.command.reset();  // The server has stopped reading, so the client is not the slow one.
+}
+
+void ClientStream::RejectInput(const std::string& reason) {
+  handler_.OnProtocolError("Protocol error: " + reason);
+  closing_ = true;
+}
+
+void ClientStream::Resume() {
+  resumes_ = std::exchange(stalled_, false) || resumes_;
+}
+
+void ClientStream::Flush() {
+  if (closed_ || writing_ || !WriteOutput()) {
+    return;
+  }
+  if (closing_ && !handler_.HasPendingReplies()) {
+    return options_.linger ? Linger() : Close();
+  }
+  if (!stalled_ && (resumes_ || !reading_) && CanAcceptCommands() && !MustFinishRepliesFirst()) {
+    resumes_ = false;
+    ExecuteCommands();
+    resumes_ = resumes_ || !CanAcceptCommands();
+    Read();
+    handler_.ScheduleFlush();
+  }
+}
+
+bool ClientStream::WriteOutput() {
+  if (output_.empty()) {
+    return true;
+  }
+  const std::optional<std::size_t> sent = socket_.TryWrite(output_);
+  if (!sent.has_value()) {
+    Close();
+    return false;
+  }
+  if (*sent < output_.size()) {
+    sending_ = std::exchange(output_, {}).substr(*sent);
+    writing_ = true;
+    SetWaiting(waits_.reading, true);
+    socket_.WriteAll(sending_, written_event_);
+    return false;
+  }
+  output_.clear();
+  handler_.OnOutputSent();
+  return true;
+}
+
+void ClientStream::OnWritten(bool ok) {
+  writing_ = false;
+  waits_.reading.reset();
+  sending_.clear();
+  if (!ok || closed_) {
+    Close();
+    return ReleaseIfDone();
+  }
+  handler_.OnOutputSent();
+  handler_.ScheduleFlush();
+}
+
+// Discards input until the client closes its side, or until the TimeoutMonitor closes the stream.
+void ClientStream::Linger() {
+  if (!waits_.closing.has_value()) {
+    shutdown(socket_.descriptor(), SHUT_WR);
+    waits_ = {};
+    SetWaiting(waits_.closing, true);
+  }
+  if (!std::exchange(reading_, true)) {
+    socket_.Read(input_, read_event_);
+  }
+}
+
+void ClientStream::SetWaiting(std::optional<BootTime>& since, bool is_waiting) {
+  if (!is_waiting) {
+    since.reset();
+  } else if (!since.has_value()) {
+    since = timeouts_.Watch(*this);
+  }
+}
+
+void ClientStream::CloseForTimeout(const char* code, const char* message) {
+  if (options_.report_timeouts && !handler_.HasPendingReplies() && unsent_bytes() == 0) {
+    std::string reply;
+    RespWriter(reply, 2).Error(code, message);  // An error looks the same in both versions.
+    socket_.TryWrite(reply);
+  }
+  Close();
+}
+
+void ClientStream::Close() {
+  if (std::exchange(closed_, true)) {
+    return;
+  }
+  const bool was_closing = std::exchange(closing_, true);
+  handler_.OnDisconnect(
+      {input_.data() + input_begin_, was_closing ? 0 : input_end_ - input_begin_});
+  socket_.Close();
+}
+
+void ClientStream::OnSocketClosed(bool /*ok*/) {
+  socket_closed_ = true;
+  Close();
+  ReleaseIfDone();
+}
+
+void ClientStream::ReleaseIfDone() {
+  if (socket_closed_ && !reading_ && !writing_) {
+    released_.OnCompletion(true);
+  }
+}
+
+}  // namespace holdfast::resp
