@@ -21,9 +21,9 @@ Arguments GetJobKeys(const Job& job) {
 }
 
 const ConnectionState::StateCommand* FindStateCommand(std::string_view name) {
-  for (const ConnectionState::StateCommand& verb : ConnectionState::StateCommands()) {
-    if (EqualsKeyword(name, verb.name)) {
-      return &verb;
+  for (const ConnectionState::StateCommand& state_command : ConnectionState::StateCommands()) {
+    if (EqualsKeyword(name, state_command.name)) {
+      return &state_command;
     }
   }
   return nullptr;
@@ -91,14 +91,14 @@ void ConnectionState::OnJobFinished(const JobExecutor& executor) {
 
 std::variant<Value, Job> ConnectionState::Dispatch(Arguments arguments) {
   const Command* command = FindCommand(arguments[0]);
-  const StateCommand* verb = command == nullptr ? FindStateCommand(arguments[0]) : nullptr;
-  if (auto arity_error = CheckArity(command != nullptr ? command->arity
-                                    : verb != nullptr  ? verb->arity
-                                                       : -1,
+  const StateCommand* state_command = command == nullptr ? FindStateCommand(arguments[0]) : nullptr;
+  if (auto arity_error = CheckArity(command != nullptr         ? command->arity
+                                    : state_command != nullptr ? state_command->arity
+                                                               : -1,
                                     arguments)) {
     return *arity_error;
   }
-  const std::string_view name = verb == nullptr ? "" : verb->name;
+  const std::string_view name = state_command == nullptr ? "" : state_command->name;
   if (name == "EXEC" || name == "DISCARD") {
     return EndTransaction(name == "EXEC");
   }

@@ -244,15 +244,15 @@ TEST_F(RedisLocks, RandomCommandsMatchAMapWithDeadlines) {
     const std::string old = std::to_string(random() % 2);
     const int ttl = 100 + static_cast<int>(random() % 900);
     const bool equal = model.contains(key) && model[key].first == old;
-    const auto verb = random() % 3;
-    const bool succeeds = verb == 0 ? !model.contains(key) : equal;
+    const auto operation = random() % 3;
+    const bool succeeds = operation == 0 ? !model.contains(key) : equal;
     const std::string reply =
-        verb == 0   ? Execute({"SET", key, value, "NX", "PX", std::to_string(ttl)})
-        : verb == 1 ? Execute({"SET", key, value, "IFEQ", old, "PX", std::to_string(ttl)})
-                    : Execute({"DELEX", key, "IFEQ", old});
+        operation == 0   ? Execute({"SET", key, value, "NX", "PX", std::to_string(ttl)})
+        : operation == 1 ? Execute({"SET", key, value, "IFEQ", old, "PX", std::to_string(ttl)})
+                         : Execute({"DELEX", key, "IFEQ", old});
     ASSERT_EQ(reply == "OK" || reply == "1", succeeds) << step;
     if (succeeds) {
-      model[key] = {value, now + Millis(verb == 2 ? -1 : ttl)};
+      model[key] = {value, now + Millis(operation == 2 ? -1 : ttl)};
     }
     if (step % 100 == 0) {
       checked.ReplaceBySnapshot();

@@ -83,12 +83,12 @@ Value JobExecutor::RunJob() {
     return job_.invocations.front().Run(context);
   }
   bool unchanged = true;
-  for (auto& [name, stamp] : job_.watched) {
+  for (auto& [name, version] : job_.watched) {
     const WorkingSet::Key key = working_set_.Find(name);
     if (job_.type == Job::Type::kWatch) {
-      stamp = working_set_.VersionOf(key);
+      version = working_set_.VersionOf(key);
     }
-    unchanged = stamp == working_set_.VersionOf(key) && unchanged;
+    unchanged = version == working_set_.VersionOf(key) && unchanged;
     if (working_set_.Exists(key)) {
       // The client compared the value between WATCH and MULTI.
       working_set_.ValueOf(key);

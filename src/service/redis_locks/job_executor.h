@@ -53,7 +53,7 @@ class Invocation {
 };
 
 // Maps each key of a WATCH to the version that it had then.
-using WatchedKeys = std::map<std::string, core::KeyStamp>;
+using WatchedKeys = std::map<std::string, core::KeyVersion>;
 
 // The work that one command of a client causes.
 struct Job {

@@ -59,7 +59,7 @@ Value RunScript(std::string_view text) {
   WorkingSet working_set({});
   working_set.Find("held");
   working_set.Find("free");
-  working_set.SetKeyStates({{core::KeyUse::kHeld, {1}, Seconds(1), "mine"}});
+  working_set.SetKeyStates({{core::KeyStatus::kHeld, {1}, Seconds(1), "mine"}});
   CommandContext context{working_set, scripts};
   const std::array<std::string_view, 6> arguments = {"EVAL", text, "2", "held", "free", "mine"};
   Value reply = Execute(*FindCommand("EVAL"), context, arguments);

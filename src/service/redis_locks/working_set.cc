@@ -6,7 +6,7 @@
 
 namespace holdfast::redis_locks {
 
-using core::KeyUse;
+using core::KeyStatus;
 
 WorkingSet::Key WorkingSet::Find(std::string_view key) {
   // This is a fast path: most commands use one key, and most keys need no escaping.
@@ -43,8 +43,8 @@ bool WorkingSet::Exists(Key key) {
   }
   entries_[key].was_checked = true;
   const Change* change = LastChange(key);
-  const bool exists =
-      change != nullptr ? change->value.has_value() : entries_[key].state.use != KeyUse::kFree;
+  const bool exists = change != nullptr ? change->value.has_value()
+                                        : entries_[key].state.status != KeyStatus::kFree;
   needs_fresh_read_ = needs_fresh_read_ || !exists;
   return exists;
 }
@@ -54,8 +54,8 @@ std::string WorkingSet::Peek(Key key) const {
     return *change->value;
   }
   const core::KeyState& state = entries_[key].state;
-  return state.use >= KeyUse::kNative ? "holdfast:" + std::to_string(state.stamp.token)
-                                      : state.value;
+  return state.status >= KeyStatus::kNative ? "holdfast:" + std::to_string(state.version.token)
+                                            : state.value;
 }
 
 std::string WorkingSet::ValueOf(Key key) {
@@ -83,12 +83,12 @@ Duration WorkingSet::TimeToLive(Key key) {
 core::Token WorkingSet::TokenOf(Key key) {
   const core::KeyState& state = entries_[key].state;
   const bool replaced = LastChange(key) != nullptr && Peek(key) != state.value;
-  return replaced || state.use == KeyUse::kDelayed ? 0 : VersionOf(key).token;
+  return replaced || state.status == KeyStatus::kDelayed ? 0 : VersionOf(key).token;
 }
 
-core::KeyStamp WorkingSet::VersionOf(Key key) {
+core::KeyVersion WorkingSet::VersionOf(Key key) {
   RequireFreshRead();
-  return key == kNoLock ? core::KeyStamp() : entries_[key].state.stamp;
+  return key == kNoLock ? core::KeyVersion() : entries_[key].state.version;
 }
 
 // A library that deletes a key without reading it assumes that the key is its own. That is allowed
@@ -98,8 +98,8 @@ bool WorkingSet::MayChange(Key key) const {
   // An agent removes the owner from the keys of an identity that has `any_address`.
   const bool address_matches =
       state.owner == client_.owner || client_.any_address || state.owner.empty();
-  return state.use == KeyUse::kFree ||
-         (state.use < KeyUse::kNative &&
+  return state.status == KeyStatus::kFree ||
+         (state.status < KeyStatus::kNative &&
           (entries_[key].value_was_read ||
            (state.principal == client_.principal && address_matches)));
 }
@@ -109,9 +109,10 @@ bool WorkingSet::Put(Key key, std::string_view value, Duration ttl) {
   if (!MayChange(key)) {
     return false;
   }
-  if (entries_[key].state.use == KeyUse::kEnding) {
+  if (entries_[key].state.status == KeyStatus::kEnding) {
     for (Entry& entry : entries_) {
-      entry.state.use = entry.state.use == KeyUse::kEnding ? KeyUse::kNative : entry.state.use;
+      entry.state.status =
+          entry.state.status == KeyStatus::kEnding ? KeyStatus::kNative : entry.state.status;
     }
     needs_rerun_ = true;
     return false;
@@ -168,19 +169,19 @@ std::vector<core::KeyStep> WorkingSet::BuildSteps() const {
   std::vector<core::KeyStep> steps;
   for (Key key = 0; key < entries_.size() && !changes_.empty(); ++key) {
     const core::KeyState& state = entries_[key].state;
-    core::KeyStep& step = steps.emplace_back(core::KeyStep{entries_[key].resource, state.stamp});
+    core::KeyStep& step = steps.emplace_back(core::KeyStep{entries_[key].resource, state.version});
     const Change* change = LastChange(key);
-    const bool held = state.use != KeyUse::kFree;
+    const bool held = state.status != KeyStatus::kFree;
     if (change == nullptr || !change->value.has_value()) {
-      step.verb = change != nullptr && held ? core::KeyVerb::kEnd : core::KeyVerb::kKeep;
+      step.action = change != nullptr && held ? core::KeyAction::kEnd : core::KeyAction::kKeep;
       continue;
     }
     step.ttl = change->ttl;
     // A different value may belong to a different holder, which must get a new token.
     if (held && change->value == state.value) {
-      step.verb = core::KeyVerb::kRetime;
+      step.action = core::KeyAction::kSetTtl;
     } else {
-      step.verb = core::KeyVerb::kGrant;
+      step.action = core::KeyAction::kGrant;
       step.value = *change->value;
     }
   }

@@ -41,7 +41,7 @@ class WorkingSet {
   // Returns the fencing token of an existing key. It is 0 if the key is in its lock-delay, or if
   // this run has set a new value, which has no token yet.
   core::Token TokenOf(Key key);
-  core::KeyStamp VersionOf(Key key);
+  core::KeyVersion VersionOf(Key key);
   // Returns whether this run has found the key absent or knows its value.
   bool IsKnown(Key key);
   // Returns whether the key has this value. Only a match gives the right to change the key.

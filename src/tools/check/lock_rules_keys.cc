@@ -1,4 +1,4 @@
-// The rules of locks for leases that are keys, and for tokens without a lease.
+// Checks the lock invariants for Redis keys, and for tokens that are issued without a lease.
 #include "tools/check/lock_rules.h"
 
 namespace holdfast::check {
@@ -14,16 +14,16 @@ void LockRules::NoteKeys(const core::Command& command, const core::Outcome& outc
   }
   for (std::size_t i = 0; changed->done && i < change.steps.size(); ++i) {
     const core::KeyStep& step = change.steps[i];
-    if (step.verb == core::KeyVerb::kGrant) {
+    if (step.action == core::KeyAction::kGrant) {
       claims_.emplace(change.LeaseOf(i), Id128{});
     }
-    if (step.verb == core::KeyVerb::kGrant || step.verb == core::KeyVerb::kEnd) {
+    if (step.action == core::KeyAction::kGrant || step.action == core::KeyAction::kEnd) {
       asked_.released_keys.insert(step.seen.token);
     }
   }
 }
 
-// After the events of its batch.
+// Checks a successful change. It runs after the events of the change's batch were processed.
 void LockRules::OnKeysChanged(const core::Command& command) {
   const auto& change = std::get<core::ChangeKeys>(command.body);
   for (std::size_t i = 0; i < change.steps.size(); ++i) {
@@ -31,15 +31,15 @@ void LockRules::OnKeysChanged(const core::Command& command) {
     const auto found = current_.find(Key(command.name_space, step.resource));
     Lease* lease = found == current_.end() ? nullptr : &found->second;
     const bool as_seen = lease != nullptr && lease->token == step.seen.token;
-    if (step.seen.token != 0 && step.verb != core::KeyVerb::kKeep && !as_seen &&
+    if (step.seen.token != 0 && step.action != core::KeyAction::kKeep && !as_seen &&
         !asked_.ended.contains(step.seen.token)) {
       Fail("I4: " + step.resource + " is changed under a lease that is over");
     }
-    if ((step.verb == core::KeyVerb::kGrant && !new_leases_.contains(change.LeaseOf(i))) ||
-        (step.verb == core::KeyVerb::kEnd && as_seen)) {
+    if ((step.action == core::KeyAction::kGrant && !new_leases_.contains(change.LeaseOf(i))) ||
+        (step.action == core::KeyAction::kEnd && as_seen)) {
       Fail("a change of keys is made by half at " + step.resource);
     }
-    const bool retimed = step.verb == core::KeyVerb::kRetime && as_seen;
+    const bool retimed = step.action == core::KeyAction::kSetTtl && as_seen;
     if (retimed && Latest(*lease) < now_) {
       Fail("I4: the key " + step.resource + " is revived after its deadline");
     }
@@ -52,7 +52,8 @@ void LockRules::OnKeysChanged(const core::Command& command) {
   }
 }
 
-// Where it stands among the grants of its batch does not show, but none of them may have it.
+// The order of this token among the grants of its batch is not visible. It must be higher than all
+// tokens before the batch, and differ from those in it.
 void LockRules::OnAllotted(core::Token token) {
   if (token <= asked_.highest_before || !asked_.tokens.insert(token).second) {
     Fail("I2: token " + std::to_string(token) + " is allotted, and is not new");

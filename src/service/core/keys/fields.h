@@ -1,6 +1,6 @@
-// The fields of the messages of keys: how they are stored and sent (Archive: append only), and how
-// they are shown (Show: see service/core/fields.h). A value releases its lock, so it is never
-// shown.
+// Lists the fields of the messages for Redis keys. Archive defines the stored and wire format, so
+// fields may only be appended. Show defines how a message is displayed (service/core/fields.h). It
+// never shows a key's value, because the value is enough to release the lock.
 #pragma once
 
 #include "service/core/keys/messages.h"
@@ -9,12 +9,12 @@ namespace holdfast::core {
 
 template <typename A>
 void Archive(A& a, KeyStep& step) {
-  a(step.resource, step.seen.token, step.seen.deadline, step.verb, step.value, step.ttl);
+  a(step.resource, step.seen.token, step.seen.deadline, step.action, step.value, step.ttl);
 }
 template <typename S>
 void Show(S& s, const KeyStep& step) {
   s("resource", step.resource);
-  s.Word("step", KeyVerbName(step.verb));
+  s.Word("step", KeyActionName(step.action));
   s.Token("seen_token", step.seen.token);
   s.IfAny("ttl", step.ttl);
 }
@@ -67,7 +67,7 @@ void Show(S& s, const TokenAllotted& o) {
 
 template <typename A>
 void Archive(A& a, ReadKeys& q) {
-  a(q.name_space, q.resources, q.glance);
+  a(q.name_space, q.resources, q.allow_stale);
 }
 template <typename A>
 void Archive(A& a, FindScript& q) {
@@ -76,11 +76,11 @@ void Archive(A& a, FindScript& q) {
 
 template <typename A>
 void Archive(A& a, KeyState& k) {
-  a(k.use, k.stamp.token, k.stamp.deadline, k.left, k.value, k.principal, k.owner);
+  a(k.status, k.version.token, k.version.deadline, k.left, k.value, k.principal, k.owner);
 }
 template <typename S>
 void Show(S& s, const KeyState& k) {
-  s.Token("fencing_token", k.stamp.token);
+  s.Token("fencing_token", k.version.token);
   s.IfAny("left", k.left);
 }
 template <typename A>

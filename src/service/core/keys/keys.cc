@@ -1,3 +1,4 @@
+// Applies conditional changes of Redis keys, and stores scripts.
 #include "service/core/keys/keys.h"
 
 #include "common/base/planted.h"
@@ -9,41 +10,42 @@
 namespace holdfast::core {
 namespace {
 
-bool Fits(const KeyStep& step, const KeyState& key) {
-  if (step.seen != key.stamp && !Planted(Bug::kKeyGuardIgnored)) {
+bool CanApplyKeyStep(const KeyStep& step, const KeyState& key) {
+  if (step.seen != key.version && !Planted(Bug::kKeyGuardIgnored)) {
     return false;
   }
-  return step.verb == KeyVerb::kKeep || key.use == KeyUse::kHeld ||
-         (key.use == KeyUse::kFree && step.verb == KeyVerb::kGrant) ||
-         (key.use == KeyUse::kEnding && step.verb == KeyVerb::kEnd);
+  return step.action == KeyAction::kKeep || key.status == KeyStatus::kHeld ||
+         (key.status == KeyStatus::kFree && step.action == KeyAction::kGrant) ||
+         (key.status == KeyStatus::kEnding && step.action == KeyAction::kEnd);
 }
 
-Refused AtLimit(RefusalCode code, const char* limit, std::uint64_t value) {
+Refused KeyLimitRefusal(RefusalCode code, const char* limit, std::uint64_t value) {
   Refused refused;
   refused.code = code;
   refused.limit = limit + ("=" + std::to_string(value));
   return refused;
 }
 
-// The next owner of a domain waits for ttl_max, so no key may last longer where that matters.
-bool OutlastsPromise(const Namespace& entry, const ChangeKeys& command) {
+// The next region that owns a domain waits only for ttl_max. So in an advisory namespace of a
+// domain, no key may last longer than that.
+bool ExceedsDomainTtl(const Namespace& entry, const ChangeKeys& command) {
   return entry.tenure.epoch != 0 && entry.policy.protection == Guarantee::kAdvisory &&
          std::any_of(command.steps.begin(), command.steps.end(), [&](const KeyStep& step) {
-           return step.Promises() && step.Lifetime() > entry.policy.ttl_max;
+           return step.SetsExpiry() && step.Lifetime() > entry.policy.ttl_max;
          });
 }
 
 }  // namespace
 
 Status Keys::Admit(NamespaceId id, const ChangeKeys& command) const {
-  if (const Namespace& entry = namespaces_.At(id); OutlastsPromise(entry, command)) {
+  if (const Namespace& entry = namespaces_.At(id); ExceedsDomainTtl(entry, command)) {
     return InvalidArgument(
         "ttl", "at most " + std::to_string(ToMillis(entry.policy.ttl_max)) + "ms",
         "the namespace is advisory and of a domain: a lock needs an expiry within its ttl_max");
   }
   const Duration hold_max = namespaces_.At(id).policy.hold_max;
   for (const KeyStep& step : command.steps) {
-    if (step.Promises() && hold_max > Duration{} && step.Lifetime() > hold_max) {
+    if (step.SetsExpiry() && hold_max > Duration{} && step.Lifetime() > hold_max) {
       return InvalidArgument("ttl", "at most " + std::to_string(ToMillis(hold_max)) + "ms",
                              "the namespace has a hold_max: a lock needs an expiry within it");
     }
@@ -54,49 +56,51 @@ Status Keys::Admit(NamespaceId id, const ChangeKeys& command) const {
 Outcome Keys::Run(Context& context, const Origin& from, const ChangeKeys& command) {
   const Slot tenant = namespaces_.TenantOf(from.name_space, from.principal);
   if (tenant == kNoSlot) {
-    return AtLimit(RefusalCode::kStateFull, "tenants", kTenantsMax);
+    return KeyLimitRefusal(RefusalCode::kStateFull, "tenants", kTenantsMax);
   }
   requests_.NoteClient(context, tenant, command.client);
-  // With a blank, so that no native request has this id.
+  // The id contains a space, so it cannot collide with the id of a native request.
   const std::string request =
       command.client.client_id + ' ' + std::to_string(command.client.sequence);
   const Slot known = requests_.Find(tenant, request);
   if (known != kNoSlot && Planted(Bug::kKeyChangeDecidedTwice)) {
-    return Decide(context, from.name_space, tenant, command);
+    return ApplyChange(context, from.name_space, tenant, command);
   }
   if (known != kNoSlot || requests_.IsBelowWatermark(tenant, command.client)) {
     return KeysChanged{.done = known != kNoSlot && requests_.At(known).kind == RecordKind::kGranted,
                        .repeated = true};
   }
-  // A tenant whose memory is full must still be able to keep and to release what it has; the
-  // front's watermark bounds those records.
+  // A tenant whose request memory is full must still be able to extend and release its keys. The
+  // front's watermark bounds the number of those records.
   if (!requests_.HasRoom(tenant, request) && command.TakesSpace()) {
     namespaces_.ForgetIfIdle(tenant);
-    return AtLimit(RefusalCode::kTenantLimit, "request_bytes_per_tenant",
-                   namespaces_.At(from.name_space).policy.request_bytes_per_tenant);
+    return KeyLimitRefusal(RefusalCode::kTenantLimit, "request_bytes_per_tenant",
+                           namespaces_.At(from.name_space).policy.request_bytes_per_tenant);
   }
   const Slot record = requests_.Add(context, tenant, request, command.client);
-  Outcome outcome = Decide(context, from.name_space, tenant, command);
+  Outcome outcome = ApplyChange(context, from.name_space, tenant, command);
   requests_.At(record).kind = Succeeded(outcome) ? RecordKind::kGranted : RecordKind::kRefused;
   return outcome;
 }
 
-Outcome Keys::Decide(Context& context, NamespaceId id, Slot tenant, const ChangeKeys& command) {
-  if (const Namespace& entry = namespaces_.At(id); OutlastsPromise(entry, command)) {
-    return AtLimit(RefusalCode::kTenantLimit, "ttl_max_ms",
-                   static_cast<std::uint64_t>(ToMillis(entry.policy.ttl_max)));
+Outcome Keys::ApplyChange(Context& context, NamespaceId id, Slot tenant,
+                          const ChangeKeys& command) {
+  if (const Namespace& entry = namespaces_.At(id); ExceedsDomainTtl(entry, command)) {
+    return KeyLimitRefusal(RefusalCode::kTenantLimit, "ttl_max_ms",
+                           static_cast<std::uint64_t>(ToMillis(entry.policy.ttl_max)));
   }
   Locks::Needs needs;
   for (const KeyStep& step : command.steps) {
     const KeyState key = locks_.SettleKey(context, id, step.resource);
-    if (!Fits(step, key)) {
+    if (!CanApplyKeyStep(step, key)) {
       return KeysChanged{};
     }
-    if (step.verb == KeyVerb::kGrant) {
+    if (step.action == KeyAction::kGrant) {
       ++needs.tokens;
       needs.holds +=
-          key.use == KeyUse::kFree || key.principal != namespaces_.TenantAt(tenant).principal ? 1
-                                                                                              : 0;
+          key.status == KeyStatus::kFree || key.principal != namespaces_.TenantAt(tenant).principal
+              ? 1
+              : 0;
     }
   }
   if (std::optional<Refused> refused = locks_.WhyNotGrant(context, id, tenant, needs)) {
@@ -104,16 +108,17 @@ Outcome Keys::Decide(Context& context, NamespaceId id, Slot tenant, const Change
   }
   for (std::size_t i = 0; i < command.steps.size(); ++i) {
     const KeyStep& step = command.steps[i];
-    if (step.verb == KeyVerb::kGrant) {
+    if (step.action == KeyAction::kGrant) {
       locks_.GrantKey(context, tenant, step, command.owner, command.LeaseOf(i));
-    } else if (step.verb == KeyVerb::kRetime) {
+    } else if (step.action == KeyAction::kSetTtl) {
       locks_.RetimeKey(context, id, step);
     }
-    NoteTtl(context.now, step.Promises() ? step.Lifetime() : Duration{});
+    RecordTtl(context.now, step.SetsExpiry() ? step.Lifetime() : Duration{});
   }
-  // Last, since a hand-over could use up what the grants were counted against.
+  // Releases come last, because a handover to a waiter could use up the capacity that the grants
+  // were checked against.
   for (const KeyStep& step : command.steps) {
-    if (step.verb == KeyVerb::kEnd) {
+    if (step.action == KeyAction::kEnd) {
       locks_.EndKey(context, id, step.resource);
     }
   }
@@ -121,15 +126,15 @@ Outcome Keys::Decide(Context& context, NamespaceId id, Slot tenant, const Change
 }
 
 void Keys::AddPromises(Promises& promises) const {
-  promises.AddRedisExpiry(std::max(longest_[0], longest_[1]));
+  promises.AddRedisExpiry(std::max(longest_ttls_[0], longest_ttls_[1]));
 }
 
-void Keys::NoteTtl(Timestamp now, Duration ttl) {
+void Keys::RecordTtl(Timestamp now, Duration ttl) {
   if (now - day_began_ > kKeyTtlMax) {
     day_began_ = now;
-    longest_ = {Duration{}, longest_[0]};
+    longest_ttls_ = {Duration{}, longest_ttls_[0]};
   }
-  longest_[0] = std::max(longest_[0], ttl);
+  longest_ttls_[0] = std::max(longest_ttls_[0], ttl);
 }
 
 Outcome Keys::Run(Context& context, const Origin& from, const AllotToken& command) {
@@ -164,12 +169,12 @@ ScriptView Keys::Answer(const Look& /*look*/, const FindScript& query) const {
 }
 
 void Keys::Save(Saver& saver) const {
-  saver(scripts_, longest_[0], longest_[1], day_began_);
+  saver(scripts_, longest_ttls_[0], longest_ttls_[1], day_began_);
   locks_.SaveKeyValues(saver);
 }
 
 void Keys::Load(ArchiveReader& reader, Timers& /*timers*/) {
-  reader(scripts_, longest_[0], longest_[1], day_began_);
+  reader(scripts_, longest_ttls_[0], longest_ttls_[1], day_began_);
   locks_.LoadKeyValues(reader);
 }
 

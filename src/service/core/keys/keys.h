@@ -1,5 +1,6 @@
-// Keys are leases of Locks on other terms: their holder is whoever knows the value, it may shorten
-// them, and no lock-delay follows. This part decides whether a change is made, and makes it once.
+// The part of the core state machine that implements Redis locks. A key is a lease of Locks with
+// different rules: whoever knows its value counts as the holder, the holder may shorten it, and no
+// lock-delay follows it. This part checks the conditions of a change, and applies it at most once.
 #pragma once
 
 #include <array>
@@ -19,15 +20,17 @@ class Keys final : public Part {
   Outcome Run(Context& context, const Origin& from, const ChangeKeys& command);
   Done Run(Context& context, const Origin& from, const KeepScript& command);
   Outcome Run(Context& context, const Origin& from, const AllotToken& command);
+  // Rejects a change before it is journaled if an expiry exceeds what the namespace allows.
   Status Admit(NamespaceId id, const ChangeKeys& command) const;
 
   KeysView Answer(const Look& look, const ReadKeys& query) const;
   ScriptView Answer(const Look& look, const FindScript& query) const;
 
-  // No policy bounds the ttl of a key, so a recovery goes by what was asked for lately.
+  // No policy limits the TTL of a key, so a recovery waits for the longest TTL that was requested
+  // recently.
   void AddPromises(Promises& promises) const override;
-  // Restored keys cannot be extended during the block (Locks::ViewKey), and expire within it. A
-  // client whose script is missing gets NOSCRIPT and loads it again.
+  // Restored keys cannot be extended while grants are blocked (Locks::ViewKey), and expire within
+  // that time. A client whose script is missing gets NOSCRIPT and loads it again.
   void OnRecovery(Context& /*context*/) override {}
 
   void Save(Saver& saver) const override;
@@ -35,14 +38,15 @@ class Keys final : public Part {
   std::string FindInconsistency(const Timers& timers, const EpochFloors& floors) const override;
 
  private:
-  Outcome Decide(Context& context, NamespaceId id, Slot tenant, const ChangeKeys& command);
-  void NoteTtl(Timestamp now, Duration ttl);
+  Outcome ApplyChange(Context& context, NamespaceId id, Slot tenant, const ChangeKeys& command);
+  void RecordTtl(Timestamp now, Duration ttl);
 
   Namespaces& namespaces_;
   Requests& requests_;
   Locks& locks_;
-  std::vector<KeepScript> scripts_;    // oldest first
-  std::array<Duration, 2> longest_{};  // of the day that began then, and of the one before
+  std::vector<KeepScript> scripts_;  // The oldest script comes first.
+  // These are the longest TTLs of the day since `day_began_`, and of the day before.
+  std::array<Duration, 2> longest_ttls_{};
   Timestamp day_began_{};
 };
 

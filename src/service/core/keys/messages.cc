@@ -1,3 +1,4 @@
+// Validates the commands and queries for Redis keys.
 #include "service/core/keys/messages.h"
 
 #include "service/core/checks.h"
@@ -10,13 +11,13 @@ constexpr std::size_t kSha1Digits = 40;
 
 }  // namespace
 
-const char* KeyVerbName(KeyVerb verb) {
+const char* KeyActionName(KeyAction action) {
   constexpr std::array kNames = {"KEEP", "GRANT", "RETIME", "END"};
-  return kNames.at(static_cast<std::size_t>(verb) - 1);
+  return kNames.at(static_cast<std::size_t>(action) - 1);
 }
 
 Status Check(const ChangeKeys& command) {
-  std::string_view before;
+  std::string_view previous;
   for (const KeyStep& step : command.steps) {
     if (Status valid = First({ValidateLockName(step.resource),
                               CheckLength(step.value, kKeyValueBytesMax, "value"),
@@ -24,7 +25,7 @@ Status Check(const ChangeKeys& command) {
         !valid.ok()) {
       return valid;
     }
-    if (std::exchange(before, step.resource) >= step.resource) {
+    if (std::exchange(previous, step.resource) >= step.resource) {
       return InvalidArgument("keys", "each once, by name", "the keys are out of order");
     }
   }

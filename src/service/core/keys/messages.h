@@ -1,5 +1,6 @@
-// Locks as Redis clients see them: keys with a value of their holder's choice, of which several
-// change at once (docs/REDIS.md). And tokens for locks that are kept elsewhere.
+// The commands, queries and results for Redis locks (docs/REDIS.md). A "key" is a lock with a value
+// that its holder chooses, and several keys can change atomically. This file also has AllotToken,
+// which issues fencing tokens for locks that are held outside of Holdfast.
 #pragma once
 
 #include <algorithm>
@@ -23,43 +24,48 @@ inline constexpr Duration kKeyTtlMax = Seconds(86'400);
 inline constexpr std::size_t kScriptBytesMax = 16'384;
 inline constexpr std::size_t kScriptsKept = 256;
 
-// Differs after each change of a key. Zero: it is free.
-struct KeyStamp {
+// The version of a key, which every change alters. It is zero for a free key.
+struct KeyVersion {
   Token token = 0;
   Timestamp deadline{};
-  bool operator==(const KeyStamp&) const = default;
+  bool operator==(const KeyVersion&) const = default;
 };
 
-enum class KeyVerb : std::uint8_t {
-  kKeep = 1,    // only the guard
-  kGrant = 2,   // with a new token, also in the place of the lease that was seen
-  kRetime = 3,  // it ends after `ttl`, be that earlier than promised
+enum class KeyAction : std::uint8_t {
+  kKeep = 1,  // Only checks the version.
+  // Grants a lease with a new token. It replaces the lease that was seen, if any.
+  kGrant = 2,
+  kSetTtl = 3,  // Makes the lease end after `ttl`, even if that is earlier than before.
+  // Releases the lease.
   kEnd = 4,
 };
-constexpr bool EnumInRange(KeyVerb verb) {
-  return verb >= KeyVerb::kKeep && verb <= KeyVerb::kEnd;
+constexpr bool EnumInRange(KeyAction action) {
+  return action >= KeyAction::kKeep && action <= KeyAction::kEnd;
 }
-const char* KeyVerbName(KeyVerb verb);
+const char* KeyActionName(KeyAction action);
 
+// A conditional change of one key.
 struct KeyStep {
   std::string resource = {};
-  KeyStamp seen = {};  // the guard
-  KeyVerb verb = KeyVerb::kKeep;
-  std::string value = {};  // of kGrant: any bytes
-  Duration ttl{};          // of kGrant and kRetime; 0: the client named none
+  KeyVersion seen = {};  // The key must still have this version.
+  KeyAction action = KeyAction::kKeep;
+  std::string value = {};  // kGrant stores these arbitrary bytes.
+  Duration ttl{};          // kGrant and kSetTtl use this. It is 0 if the client set no expiry.
 
-  bool Promises() const { return verb == KeyVerb::kGrant || verb == KeyVerb::kRetime; }
+  bool SetsExpiry() const { return action == KeyAction::kGrant || action == KeyAction::kSetTtl; }
   Duration Lifetime() const { return ttl == Duration{} ? kKeyTtlMax : ttl; }
 };
 
-// All steps if every key is as it was seen, else none.
+// Applies all steps if every key still has the version that was seen, and otherwise none.
 struct ChangeKeys {
   static constexpr CommandFacts kFacts{.name = "change_keys"};
-  std::vector<KeyStep> steps;  // by resource
+  std::vector<KeyStep> steps;  // The steps are sorted by resource.
   std::string owner;
-  ClientContext client;  // of the front, which sends it again when a leader is lost
-  Id128 lease_id{};      // drawn by the engine
+  // This identifies the front's request, so that a retry after a leader change applies only once.
+  ClientContext client;
+  Id128 lease_id{};  // The engine generates this.
 
+  // Derives a distinct lease id for each step.
   Id128 LeaseOf(std::size_t step) const {
     Id128 id = lease_id;
     id.back() ^= static_cast<std::uint8_t>(step);
@@ -67,14 +73,15 @@ struct ChangeKeys {
   }
   bool TakesSpace() const {
     return std::any_of(steps.begin(), steps.end(), [](const KeyStep& step) {
-      return step.verb == KeyVerb::kGrant && step.seen.token == 0;
+      return step.action == KeyAction::kGrant && step.seen.token == 0;
     });
   }
   const std::string* Subject() const { return steps.empty() ? nullptr : &steps.front().resource; }
   Id128& DrawnId() { return lease_id; }
 };
 
-// So that every node knows what one was given. The oldest of kScriptsKept goes.
+// Stores a script in the log, so that every node can run it. Beyond kScriptsKept scripts, the
+// oldest is evicted.
 struct KeepScript {
   static constexpr CommandFacts kFacts{.name = "keep_script", .in_namespace = false};
   std::string sha1;
@@ -84,7 +91,8 @@ struct KeepScript {
   static const std::string* Scope() { return nullptr; }
 };
 
-// The next token, without a lease. Refused while the resource is locked here.
+// Issues the next fencing token without a lease. It is refused while the resource is locked in
+// Holdfast.
 struct AllotToken {
   static constexpr CommandFacts kFacts{.name = "allot_token", .takes_space = true};
   std::string resource;
@@ -93,8 +101,8 @@ struct AllotToken {
 };
 
 struct KeysChanged {
-  bool done = false;      // else a key is not as it was seen
-  bool repeated = false;  // that was decided by an earlier copy
+  bool done = false;      // This is false if a key no longer had the version that was seen.
+  bool repeated = false;  // An earlier delivery of the request decided the result.
 
   bool Succeeded() const { return done; }
 };
@@ -109,8 +117,8 @@ struct ReadKeys {
   static constexpr QueryFacts kFacts{.name = "read_keys"};
   std::string name_space;
   std::vector<std::string> resources;
-  // The state that the leader has applied will do, though it may have been deposed.
-  bool glance = false;
+  // The leader may reply from its applied state, without confirming that it is still the leader.
+  bool allow_stale = false;
 
   const std::string* Subject() const { return resources.empty() ? nullptr : resources.data(); }
 };
@@ -123,29 +131,32 @@ struct FindScript {
   static const std::string* Scope() { return nullptr; }
 };
 
-enum class KeyUse : std::uint8_t {
+enum class KeyStatus : std::uint8_t {
   kFree = 1,
   kHeld = 2,
-  kEnding = 3,   // held, and not to be extended: being broken, at the hold limit, or restored
-  kNative = 4,   // held by a lease that is no key
-  kDelayed = 5,  // after such a lease
+  // The key is held but cannot be extended: it is being broken, has reached the hold limit, or was
+  // restored from a backup.
+  kEnding = 3,
+  kNative = 4,   // A native client holds the lock.
+  kDelayed = 5,  // The lock is in the lock-delay after a native lease.
 };
-constexpr bool EnumInRange(KeyUse use) {
-  return use >= KeyUse::kFree && use <= KeyUse::kDelayed;
+constexpr bool EnumInRange(KeyStatus status) {
+  return status >= KeyStatus::kFree && status <= KeyStatus::kDelayed;
 }
 
 struct KeyState {
-  KeyUse use = KeyUse::kFree;
-  KeyStamp stamp = {};
+  KeyStatus status = KeyStatus::kFree;
+  KeyVersion version = {};
+  // This is the time until the lease or the lock-delay ends.
   Duration left{};
-  // Of kHeld and kEnding.
+  // These fields are set for kHeld and kEnding.
   std::string value = {};
   std::string principal = {};
   std::string owner = {};
 };
 
 struct KeysView {
-  std::vector<KeyState> keys;  // as they were asked for
+  std::vector<KeyState> keys;  // The keys are in the order of the query.
 };
 
 struct ScriptView {
@@ -158,6 +169,7 @@ Status Check(const AllotToken& command);
 Status Check(const ReadKeys& query);
 Status Check(const FindScript& query);
 
+// Registers these messages with the core. The order of the types is part of the stored format.
 struct KeyMessages {
   static constexpr std::uint32_t kPart = 2;
   static constexpr std::uint32_t kFirstLevel = 3;

@@ -1,4 +1,5 @@
-// What the part Keys does with leases and tokens.
+// The methods of Locks through which the Keys part reads, grants, extends and releases Redis locks,
+// and issues tokens without a lease.
 #include "common/base/lock_name.h"
 #include "common/base/planted.h"
 #include "service/core/checks.h"
@@ -17,21 +18,21 @@ KeyState Locks::ViewKey(const Look& look, const std::string& name) const {
     const ResourceView view = ViewShort(look.floors, resource, look.as_of);
     return view.state == ResourceState::kFree
                ? KeyState{}
-               : KeyState{KeyUse::kDelayed, {resource.last_token}, view.delay_left};
+               : KeyState{KeyStatus::kDelayed, {resource.last_token}, view.delay_left};
   }
   const Lease& lease = resource.lease;
   const Duration left = EndOf(look.floors, resource).at - look.as_of;
   if (resource.key_value == nullptr) {
-    return {KeyUse::kNative, {lease.token}, left};
+    return {KeyStatus::kNative, {lease.token}, left};
   }
   const Duration hold_max = PolicyOf(resource).hold_max;
-  // After a recovery the key may be one that was released, and some libraries take a lock again by
-  // extending it.
+  // After a recovery, a restored key may already have been released. It must not be extended,
+  // because some libraries reacquire a lock by extending it.
   const bool ending = GrantsBlocked(look.as_of) ||
                       RecoveryBlock(look.name_space, look.as_of) > Duration{} || lease.revoking ||
                       (hold_max > Duration{} && lease.granted_at + hold_max < look.as_of);
-  return {.use = ending ? KeyUse::kEnding : KeyUse::kHeld,
-          .stamp = {lease.token, lease.deadline},
+  return {.status = ending ? KeyStatus::kEnding : KeyStatus::kHeld,
+          .version = {lease.token, lease.deadline},
           .left = left,
           .value = *resource.key_value,
           .principal = namespaces_.TenantAt(lease.tenant).principal,
@@ -76,7 +77,7 @@ void Locks::GrantKey(Context& context, Slot tenant, const KeyStep& step, const s
                      const Id128& lease_id) {
   const Slot slot = FindOrAdd(namespaces_.TenantAt(tenant).name_space, step.resource);
   Resource& resource = resources_[slot];
-  // A holder that changes its value does not get around the hold limit.
+  // The grant time is kept, so that a holder cannot evade the hold limit by changing its value.
   const Timestamp since = resource.held ? resource.lease.granted_at : context.now;
   if (resource.held) {
     End(context, slot, {context.now, Cause::kReleased});
@@ -114,9 +115,10 @@ void Locks::EndKey(Context& context, NamespaceId id, const std::string& name) {
 }
 
 Outcome Locks::Allot(Context& context, NamespaceId id, const std::string& name) {
-  // The token would fence off a holder whose lease is good.
-  if (const KeyUse use = SettleKey(context, id, name).use; use != KeyUse::kFree) {
-    return Refuse(context, use == KeyUse::kDelayed ? RefusalCode::kDelayed : RefusalCode::kHeld,
+  // A new token would fence off a holder whose lease is still valid.
+  if (const KeyStatus status = SettleKey(context, id, name).status; status != KeyStatus::kFree) {
+    return Refuse(context,
+                  status == KeyStatus::kDelayed ? RefusalCode::kDelayed : RefusalCode::kHeld,
                   Find(id, name), kNoSlot);
   }
   if (std::optional<Refused> refused = WhyNotGrant(context, id, kNoSlot, {.tokens = 1})) {
