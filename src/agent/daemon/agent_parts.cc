@@ -139,7 +139,7 @@ AgentParts::~AgentParts() {
                  left.error().message);
   }
   std::unique_lock lock(gossiper_mutex_);
-  std::unique_ptr<gossiper::Gossiper> gossiper = std::move(gossiper_);
+  std::unique_ptr<gossip::Gossiper> gossiper = std::move(gossiper_);
   lock.unlock();
   gossiper.reset();
   resp_.reset();
@@ -157,7 +157,7 @@ std::string AgentParts::FileFor(const char* name) const {
   return (directory.empty() ? socket_path_ + "." : directory + "/") + name;
 }
 
-agent::RespFront::Options AgentParts::RespOptions() const {
+agent::RespFrontOptions AgentParts::RespOptions() const {
   return {.listen = settings_.resp,
           .name_space = service_.namespace_name,
           .pools = {.regions = settings_.pool_regions, .region = settings_.region}};
@@ -219,12 +219,13 @@ Status AgentParts::StartSessions(agent_host::AgentSocket socket) {
                                        request.pool, request.cost, request.body}))
                : std::nullopt;
   };
-  options.resp_extras = {DefaultOwner(),
-                         quota_ != nullptr ? agent::GuestsOf(*quota_, RespOptions()) : nullptr};
+  options.resp_extras = {DefaultOwner(), quota_ != nullptr
+                                             ? agent::MakeQuotaExtension(*quota_, RespOptions())
+                                             : nullptr};
   options.members = [this](v1::ListMembersResponse& response) {
-    WithGossiper([&](gossiper::Gossiper& gossiper) { gossiper.List(response); });
+    WithGossiper([&](gossip::Gossiper& gossiper) { gossiper.List(response); });
   };
-  options.hooks = {[this] { WithGossiper(&gossiper::Gossiper::MeasureWays); }, on_fatal_};
+  options.hooks = {[this] { WithGossiper(&gossip::Gossiper::ProbeTrackedNodes); }, on_fatal_};
   auto host = agent_host::Host::Open(std::move(socket), std::move(options));
   if (!host.ok()) {
     return host.error();
@@ -234,17 +235,17 @@ Status AgentParts::StartSessions(agent_host::AgentSocket socket) {
 }
 
 Status AgentParts::StartGossip() {
-  gossiper::Options options = settings_.gossip;
+  gossip::GossiperOptions options = settings_.gossip;
   options.incarnation_file = FileFor("incarnation");
-  options.card.name = settings_.name;
-  options.card.region = settings_.region;
+  options.info.name = settings_.name;
+  options.info.region = settings_.region;
   if (host_ != nullptr) {
     options.cluster = [this] { return host_->runner().cluster(); };
-    options.on_ways = [this](const gossip::Ways& ways) {
-      host_->runner().SetRoutes({ways.good, ways.bad});
+    options.on_node_addresses = [this](const gossip::NodeAddresses& nodes) {
+      host_->runner().SetRoutes({nodes.reachable, nodes.unreachable});
     };
   }
-  auto started = gossiper::Gossiper::Start(std::move(options));
+  auto started = gossip::Gossiper::Start(std::move(options));
   if (!started.ok()) {
     Error error = started.error();
     std::replace(error.field.begin(), error.field.end(), '_', '-');
@@ -257,7 +258,7 @@ Status AgentParts::StartGossip() {
   return {};
 }
 
-void AgentParts::WithGossiper(const std::function<void(gossiper::Gossiper&)>& use) const {
+void AgentParts::WithGossiper(const std::function<void(gossip::Gossiper&)>& use) const {
   const std::lock_guard lock(gossiper_mutex_);
   if (gossiper_ != nullptr) {
     use(*gossiper_);
@@ -285,7 +286,7 @@ Status AgentParts::StartQuotaListeners() {
     status = keep(agent::GrpcFront::Start(grpc, quota_methods_), grpc_);
   }
   if (status.ok() && is_own(settings_.resp)) {
-    status = keep(agent::RespFront::Start(*quota_, RespOptions()), resp_);
+    status = keep(agent::StartRespFront(*quota_, RespOptions()), resp_);
   }
   return status;
 }
@@ -306,7 +307,7 @@ http::HttpResponse AgentParts::Answer(const agent::Question& question) const {
   return agent::AnswerQuestion(question, no_quota, [this] {
     std::string text = quota_ != nullptr ? quota_->Metrics() : "";
     text += host_ != nullptr ? host_->runner().Metrics() : "";
-    WithGossiper([&](gossiper::Gossiper& gossiper) { text += gossiper.Metrics(); });
+    WithGossiper([&](gossip::Gossiper& gossiper) { text += gossiper.Metrics(); });
     rpc::MetricFamilies certificates;
     rpc::AddCertificateMetrics(certificates, {{"cert", service_.tls_cert_file}});
     return text + certificates.Text() + net::ConnectionLimiter::Metrics("holdfast_agent_");

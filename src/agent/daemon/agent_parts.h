@@ -36,7 +36,7 @@ struct AgentSettings {
   std::optional<Duration> grace;
   bool cache_leaders = false;
 
-  gossiper::Options gossip;
+  gossip::GossiperOptions gossip;
 
   bool HasQuota() const { return !region.empty(); }
 };
@@ -66,11 +66,11 @@ class AgentParts {
   Status StartGossip();
   Status StartQuotaListeners();
   // Does nothing while there is none.
-  void WithGossiper(const std::function<void(gossiper::Gossiper&)>& use) const;
+  void WithGossiper(const std::function<void(gossip::Gossiper&)>& use) const;
   // Whether that listener is the sessions', with quota as their guest.
   bool IsShared(const std::string& address) const;
   std::string FileFor(const char* name) const;
-  agent::RespFront::Options RespOptions() const;
+  agent::RespFrontOptions RespOptions() const;
   http::HttpResponse Answer(const agent::Question& question) const;
   void SayReady() const;
 
@@ -89,10 +89,10 @@ class AgentParts {
   // Each of these two calls the other, so the gossiper is reached under a mutex, and goes first.
   std::unique_ptr<agent_host::Host> host_;
   mutable std::mutex gossiper_mutex_;
-  std::unique_ptr<gossiper::Gossiper> gossiper_;
+  std::unique_ptr<gossip::Gossiper> gossiper_;
   std::unique_ptr<agent::HttpFront> http_;
   std::unique_ptr<agent::GrpcFront> grpc_;
-  std::unique_ptr<agent::RespFront> resp_;
+  std::unique_ptr<resp::ExtensionServer> resp_;
 };
 
 }  // namespace holdfast::cli

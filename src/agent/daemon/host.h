@@ -15,7 +15,7 @@
 #include "service/front/front_handle.h"
 #include "service/front/grpc/grpc_front.h"
 #include "service/front/http/http_front.h"
-#include "service/front/resp/guest.h"
+#include "service/front/resp/command_extension.h"
 #include "service/observe/telemetry.h"
 #include "service/quota/desk.h"
 

@@ -67,7 +67,7 @@ void AddSessionOptions(Verb& verb, AgentSettings& settings) {
             "Tell who leads from memory, as the events of the service have it");
 }
 
-void AddGossipOptions(Verb& verb, gossiper::Options& gossip) {
+void AddGossipOptions(Verb& verb, gossip::GossiperOptions& gossip) {
   verb.Text("--gossip", gossip.listen, "HOST:PORT on which it gossips, over UDP (off)")
       .Text("--gossip-address", gossip.address, "HOST:PORT at which others reach that (--gossip)")
       .Text("--gossip-join", gossip.join, "HOST:PORT,... of the gossip of some nodes")

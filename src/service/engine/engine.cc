@@ -266,7 +266,7 @@ void Engine::AnswerReads(BootTime present, EngineOutput& output) {
 bool Engine::AnswerGlance(const EngineInput& input, Clock& clock, EngineOutput& output) {
   const auto* query = std::get_if<core::Query>(&input.proposal.request);
   const auto* read = std::get_if<core::ReadKeys>(query);
-  if (read == nullptr || !read->glance || epoch_pending_ ||
+  if (read == nullptr || !read->allow_stale || epoch_pending_ ||
       (!options_.regional && core::NeedsRegions(*query))) {
     return false;
   }

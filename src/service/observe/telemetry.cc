@@ -140,8 +140,8 @@ void Telemetry::CountHot(const core::Batch& batch, const core::Applied& applied)
 void Telemetry::CountKeys(const core::Command& command, const core::Outcome& outcome) {
   const auto* changed = std::get_if<core::KeysChanged>(&outcome);
   for (const core::KeyStep& step : std::get<core::ChangeKeys>(command.body).steps) {
-    hot_.Add(command.name_space, step.resource, step.verb == core::KeyVerb::kGrant, false);
-    if (changed != nullptr && changed->done && !changed->repeated && step.Promises() &&
+    hot_.Add(command.name_space, step.resource, step.action == core::KeyAction::kGrant, false);
+    if (changed != nullptr && changed->done && !changed->repeated && step.SetsExpiry() &&
         step.ttl == Duration{}) {
       Histogram::Bump(keys_without_expiry_, std::uint64_t{1});
     }

@@ -76,7 +76,7 @@ class ServiceEndTest : public ::testing::Test {
 
   void LockInMissingNamespace(const std::string& name) {
     const core::ChangeKeys change{
-        {{.resource = "r", .verb = core::KeyVerb::kGrant}}, "owner", {"front", 1, 1}};
+        {{.resource = "r", .action = core::KeyAction::kGrant}}, "owner", {"front", 1, 1}};
     ASSERT_TRUE(Send(core::Command{"", name, change}).ok());
     ASSERT_EQ(end_.TakeProposals().size(), 1U);
     end_.OnReply(id_, {.answer = Error{ErrorCode::kNotFound, {}, "namespace", {}}});

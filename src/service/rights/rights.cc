@@ -44,7 +44,8 @@ Status CheckRights(const Caller& caller, const core::Command& command) {
   }
   if (const auto* change = std::get_if<core::ChangeKeys>(&command.body)) {
     for (const core::KeyStep& step : change->steps) {
-      if (Status allowed = CheckResource(caller, step.resource, step.verb != core::KeyVerb::kKeep);
+      if (Status allowed =
+              CheckResource(caller, step.resource, step.action != core::KeyAction::kKeep);
           !allowed.ok()) {
         return allowed;
       }

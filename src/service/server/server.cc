@@ -121,15 +121,15 @@ Status Server::StartGossip() {
   const std::string name = config_.node_name.empty() || region.empty()
                                ? config_.node_name
                                : region + "/" + config_.node_name;
-  auto started = gossiper::Gossiper::Start(
+  auto started = gossip::Gossiper::Start(
       {.listen = config_.gossip_listen,
        .address = config_.gossip_address,
        .join = config_.gossip_join,
        .key_file = config_.gossip_key_file,
        .incarnation_file = config_.data_dir + "/incarnation",
-       .card = {name, true, region, {}, can_be_dialled ? for_clients : "", {}},
+       .info = {name, true, region, {}, can_be_dialled ? for_clients : "", {}},
        .cluster = [this] { return ClusterOf(runner_->Stats()); },
-       .on_ways = {}});
+       .on_node_addresses = {}});
   if (!started.ok()) {
     Error error = started.error();
     error.field = "gossip." + (error.field.empty() ? "listen" : error.field);
@@ -191,7 +191,7 @@ Status Server::OpenFronts() {
   options.loop.telemetry = telemetry_.get();
   options.loop.quota = &quota_;
   if (gossiper_ != nullptr) {
-    options.loop.members = std::bind_front(&gossiper::Gossiper::List, gossiper_.get());
+    options.loop.members = std::bind_front(&gossip::Gossiper::List, gossiper_.get());
   }
   auto front = grpc_front::GrpcFront::Start(*runner_, queue_, clock_, *authenticator_, audit_.get(),
                                             options);
@@ -214,7 +214,7 @@ Status Server::OpenHttp(const grpc_front::GrpcFrontOptions& grpc) {
   options.loop = grpc.loop;
   options.calls.other_loads = [this] { return loads(); };
   if (gossiper_ != nullptr) {
-    options.calls.more_metrics = std::bind_front(&gossiper::Gossiper::Metrics, gossiper_.get());
+    options.calls.more_metrics = std::bind_front(&gossip::Gossiper::Metrics, gossiper_.get());
   }
   options.calls.max_watches = config_.http_max_watches;
   options.calls.check_host = http_authenticator_->IsOpen() && net::IsLoopback(config_.http_listen);

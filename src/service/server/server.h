@@ -78,8 +78,8 @@ class Server {
   quota::Desk quota_;
   rpc::Queue queue_;  // of the runner, its peers and the gRPC front, so it goes after them
   std::unique_ptr<engine::Runner> runner_;
-  std::unique_ptr<peers::PeerServer> peers_;      // null when embedded
-  std::unique_ptr<gossiper::Gossiper> gossiper_;  // null without gossip
+  std::unique_ptr<peers::PeerServer> peers_;    // null when embedded
+  std::unique_ptr<gossip::Gossiper> gossiper_;  // null without gossip
   std::unique_ptr<grpc_front::GrpcFront> front_;
   std::unique_ptr<front::FrontHandle> resp_;  // null without one
   std::unique_ptr<http::HttpFront> http_;     // null without one

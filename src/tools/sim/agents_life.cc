@@ -10,7 +10,7 @@
 
 #include "tools/sim/agent_site.h"
 #include "tools/sim/faults.h"
-#include "tools/sim/gossip_life.h"
+#include "tools/sim/gossip_run.h"
 #include "tools/sim/lock_probe.h"
 #include "tools/sim/worker.h"
 
@@ -365,7 +365,7 @@ class AgentsLife {
 RunResult RunAgents(const RunOptions& options) {
   RunResult result = AgentsLife(options).Run();
   if (result.violation.empty()) {
-    AddGossipLife(options, result);
+    AddGossipRun(options, result);
   }
   return result;
 }

@@ -1,6 +1,6 @@
 // One simulated life of agents from a seed. Processes with the client library lock through three
 // agents in front of a cluster while faults strike all of them; then a company gossips
-// (gossip_life.h).
+// (gossip_run.h).
 #pragma once
 
 #include <string>

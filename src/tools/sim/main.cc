@@ -18,7 +18,7 @@
 #include "common/base/planted.h"
 #include "tools/sim/agents_life.h"
 #include "tools/sim/globe_life.h"
-#include "tools/sim/gossip_life.h"
+#include "tools/sim/gossip_run.h"
 #include "tools/sim/mixed_run.h"
 #include "tools/sim/planted_bugs.h"
 #include "tools/sim/run.h"
@@ -246,16 +246,16 @@ int PrintGossip(const Options& options, std::uint64_t seeds) {
   };
   bool reached = true;
   for (std::uint64_t seed = options.first; seed < options.first + seeds; ++seed) {
-    const GossipFigures figures =
+    const GossipMeasurements figures =
         MeasureGossip(seed, options.members, Seconds(options.faults_seconds));
     fmt::print(
         "seed {}, {} members: new one known {}, dead one {}, mass restart {}; each sends {} B/s "
         "(at most {}); in trouble {} B/s, {} suspicions refuted, {} false deaths\n",
         seed, options.members, shown(figures.new_member), shown(figures.dead_member),
         shown(figures.mass_restart), figures.quiet_bytes, figures.quiet_bytes_max,
-        figures.troubled_bytes, figures.false_suspicions, figures.false_deaths);
+        figures.stressed_bytes, figures.false_suspicions, figures.false_deaths);
     std::fflush(stdout);
-    reached = reached && figures.AreReached();
+    reached = reached && figures.MeetsTargets();
   }
   return reached ? 0 : 1;
 }

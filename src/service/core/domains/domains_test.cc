@@ -156,7 +156,7 @@ TEST_F(DomainsTest, OlderAnswerOfTheTierChangesNothing) {
 TEST_F(DomainsTest, NothingIsAdmittedThatAPromotionWouldNotWaitFor) {
   ChangeKeys keys;
   keys.client = {"c", 1, 0};
-  keys.steps = {{.resource = "r", .verb = KeyVerb::kGrant, .ttl = Policy{}.ttl_max}};
+  keys.steps = {{.resource = "r", .action = KeyAction::kGrant, .ttl = Policy{}.ttl_max}};
   EXPECT_TRUE(machine_->Admit({"p", "eu.x", keys, 1}).ok());
   keys.steps[0].ttl = {};
   EXPECT_EQ(machine_->Admit({"p", "eu.x", keys, 1}).error().field, "ttl");
