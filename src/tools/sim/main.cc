@@ -14,7 +14,7 @@
 #include "common/base/log.h"
 #include "tools/scheduler/seed_runner.h"
 #include "tools/sim/agents_life.h"
-#include "tools/sim/gossip_life.h"
+#include "tools/sim/gossip_run.h"
 #include "tools/sim/mixed_run.h"
 #include "tools/sim/planted_bugs.h"
 #include "tools/sim/regions_run.h"
@@ -161,15 +161,15 @@ int PrintGossip(const Options& options, std::size_t members) {
   };
   bool reached = true;
   for (std::uint64_t seed = options.first; seed < options.first + seeds; ++seed) {
-    const GossipFigures figures = MeasureGossip(seed, members, options.faults_for);
+    const GossipMeasurements figures = MeasureGossip(seed, members, options.faults_for);
     fmt::print(
         "seed {}, {} members: new one known {}, dead one {}, mass restart {}; each sends {} B/s "
         "(at most {}); in trouble {} B/s, {} suspicions refuted, {} false deaths\n",
         seed, members, shown(figures.new_member), shown(figures.dead_member),
         shown(figures.mass_restart), figures.quiet_bytes, figures.quiet_bytes_max,
-        figures.troubled_bytes, figures.false_suspicions, figures.false_deaths);
+        figures.stressed_bytes, figures.false_suspicions, figures.false_deaths);
     std::fflush(stdout);
-    reached = reached && figures.AreReached();
+    reached = reached && figures.MeetsTargets();
   }
   return reached ? 0 : 1;
 }

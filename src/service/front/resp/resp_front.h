@@ -8,7 +8,7 @@
 
 #include "holdfast/result.h"
 #include "service/front/front_handle.h"
-#include "service/front/resp/guest.h"
+#include "service/front/resp/command_extension.h"
 #include "service/front/resp/resp_timeouts.h"
 
 namespace holdfast::resp {
@@ -22,8 +22,5 @@ Result<std::unique_ptr<front::FrontHandle>> StartRespFront(const front::FrontCon
 // Of an agent: it does not listen, and is given its connections.
 std::unique_ptr<front::FrontHandle> StartRespFront(const front::FrontContext& context,
                                                    AgentExtras extras);
-
-// The complete error reply for a connection that is refused.
-std::string ConnectionRefusal(const std::string& reason, ErrorCode code = ErrorCode::kOverloaded);
 
 }  // namespace holdfast::resp

@@ -1,0 +1,193 @@
+// Tracks the reads and changes of one Redis command, and decides which keys the client may change.
+#include "service/redis_locks/working_set.h"
+
+#include "common/base/lock_name.h"
+#include "service/core/limits.h"
+
+namespace holdfast::redis_locks {
+
+using core::KeyStatus;
+
+WorkingSet::Key WorkingSet::Find(std::string_view key) {
+  // This is a fast path: most commands use one key, and most keys need no escaping.
+  if (!entries_.empty() && entries_.front().resource == key &&
+      key.find('%') == std::string_view::npos) {
+    return 0;
+  }
+  std::string resource = LockNameOfKey(key.substr(0, core::kResourceBytesMax + 1));
+  if (resource.empty() || resource.size() > core::kResourceBytesMax) {
+    return kNoLock;
+  }
+  for (Key known = 0; known < entries_.size(); ++known) {
+    if (entries_[known].resource == resource) {
+      return known;
+    }
+  }
+  if (entries_.size() == core::kKeysAtOnceMax) {
+    has_too_many_keys_ = true;
+    return kNoLock;
+  }
+  entries_.push_back({std::move(resource)});
+  return entries_.size() - 1;
+}
+
+const WorkingSet::Change* WorkingSet::LastChange(Key key) const {
+  const auto found = std::find_if(changes_.rbegin(), changes_.rend(),
+                                  [&](const Change& change) { return change.key == key; });
+  return found == changes_.rend() ? nullptr : &*found;
+}
+
+bool WorkingSet::Exists(Key key) {
+  if (key == kNoLock) {
+    return false;
+  }
+  entries_[key].was_checked = true;
+  const Change* change = LastChange(key);
+  const bool exists = change != nullptr ? change->value.has_value()
+                                        : entries_[key].state.status != KeyStatus::kFree;
+  needs_fresh_read_ = needs_fresh_read_ || !exists;
+  return exists;
+}
+
+std::string WorkingSet::Peek(Key key) const {
+  if (const Change* change = LastChange(key)) {
+    return *change->value;
+  }
+  const core::KeyState& state = entries_[key].state;
+  return state.status >= KeyStatus::kNative ? "holdfast:" + std::to_string(state.version.token)
+                                            : state.value;
+}
+
+std::string WorkingSet::ValueOf(Key key) {
+  RequireFreshRead();
+  entries_[key].value_was_read = true;
+  return Peek(key);
+}
+
+bool WorkingSet::Equals(Key key, std::string_view value) {
+  RequireFreshRead();
+  if (!Exists(key) || Peek(key) != value) {
+    return false;
+  }
+  entries_[key].value_was_read = true;
+  return true;
+}
+
+Duration WorkingSet::TimeToLive(Key key) {
+  RequireFreshRead();
+  const Change* change = LastChange(key);
+  return change == nullptr ? entries_[key].state.left
+                           : core::KeyStep{.ttl = change->ttl}.Lifetime();
+}
+
+core::Token WorkingSet::TokenOf(Key key) {
+  const core::KeyState& state = entries_[key].state;
+  const bool replaced = LastChange(key) != nullptr && Peek(key) != state.value;
+  return replaced || state.status == KeyStatus::kDelayed ? 0 : VersionOf(key).token;
+}
+
+core::KeyVersion WorkingSet::VersionOf(Key key) {
+  RequireFreshRead();
+  return key == kNoLock ? core::KeyVersion() : entries_[key].state.version;
+}
+
+// A library that deletes a key without reading it assumes that the key is its own. That is allowed
+// only for the identity and address that acquired it.
+bool WorkingSet::MayChange(Key key) const {
+  const core::KeyState& state = entries_[key].state;
+  // An agent removes the owner from the keys of an identity that has `any_address`.
+  const bool address_matches =
+      state.owner == client_.owner || client_.any_address || state.owner.empty();
+  return state.status == KeyStatus::kFree ||
+         (state.status < KeyStatus::kNative &&
+          (entries_[key].value_was_read ||
+           (state.principal == client_.principal && address_matches)));
+}
+
+bool WorkingSet::Put(Key key, std::string_view value, Duration ttl) {
+  RequireFreshRead();
+  if (!MayChange(key)) {
+    return false;
+  }
+  if (entries_[key].state.status == KeyStatus::kEnding) {
+    for (Entry& entry : entries_) {
+      entry.state.status =
+          entry.state.status == KeyStatus::kEnding ? KeyStatus::kNative : entry.state.status;
+    }
+    needs_rerun_ = true;
+    return false;
+  }
+  changes_.push_back({key, std::string(value), ttl});
+  return true;
+}
+
+bool WorkingSet::IsKnown(Key key) {
+  return key != kNoLock && entries_[key].was_checked &&
+         (entries_[key].value_was_read || LastChange(key) != nullptr || !Exists(key));
+}
+
+bool WorkingSet::SetTtl(Key key, Duration ttl) {
+  return Exists(key) && Put(key, Peek(key), ttl);
+}
+
+bool WorkingSet::Erase(Key key) {
+  RequireFreshRead();
+  if (!Exists(key) || !MayChange(key)) {
+    return false;
+  }
+  changes_.push_back({key, std::nullopt, {}});
+  return true;
+}
+
+void WorkingSet::BeginRun() {
+  changes_.clear();
+  needs_rerun_ = false;
+  needs_fresh_read_ = false;
+  for (Entry& entry : entries_) {
+    entry.was_checked = false;
+    entry.value_was_read = false;
+  }
+}
+
+std::vector<std::string> WorkingSet::Resources() const {
+  std::vector<std::string> resources;
+  resources.reserve(entries_.size());
+  for (const Entry& entry : entries_) {
+    resources.push_back(entry.resource);
+  }
+  return resources;
+}
+
+void WorkingSet::SetKeyStates(std::vector<core::KeyState>&& states) {
+  states.resize(entries_.size());
+  for (read_count_ = 0; read_count_ < entries_.size(); ++read_count_) {
+    entries_[read_count_].state = std::move(states[read_count_]);
+  }
+}
+
+std::vector<core::KeyStep> WorkingSet::BuildSteps() const {
+  std::vector<core::KeyStep> steps;
+  for (Key key = 0; key < entries_.size() && !changes_.empty(); ++key) {
+    const core::KeyState& state = entries_[key].state;
+    core::KeyStep& step = steps.emplace_back(core::KeyStep{entries_[key].resource, state.version});
+    const Change* change = LastChange(key);
+    const bool held = state.status != KeyStatus::kFree;
+    if (change == nullptr || !change->value.has_value()) {
+      step.action = change != nullptr && held ? core::KeyAction::kEnd : core::KeyAction::kKeep;
+      continue;
+    }
+    step.ttl = change->ttl;
+    // A different value may belong to a different holder, which must get a new token.
+    if (held && change->value == state.value) {
+      step.action = core::KeyAction::kSetTtl;
+    } else {
+      step.action = core::KeyAction::kGrant;
+      step.value = *change->value;
+    }
+  }
+  std::sort(steps.begin(), steps.end(),
+            [](const auto& a, const auto& b) { return a.resource < b.resource; });
+  return steps;
+}
+
+}  // namespace holdfast::redis_locks

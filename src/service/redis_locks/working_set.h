@@ -1,0 +1,105 @@
+// The keys that a command, script or transaction has read, and the changes that it wants to make.
+//
+// A key that has not been read from the engine yet appears to be free, and has_unread_keys() is
+// then true. The caller must read the keys and run the commands again.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "service/core/keys/messages.h"
+
+namespace holdfast::redis_locks {
+
+// Identifies the client, to decide whether it may change a lock without knowing its value.
+struct ClientIdentity {
+  std::string principal = {};
+  std::string owner = {};    // This names the client's machine.
+  bool any_address = false;  // All machines of the principal count as one.
+};
+
+class WorkingSet {
+ public:
+  using Key = std::size_t;
+  // Stands for a key that is not a valid lock name. It never exists and cannot be set.
+  static constexpr Key kNoLock = SIZE_MAX;
+
+  explicit WorkingSet(ClientIdentity client) : client_(std::move(client)) {}
+  const ClientIdentity& client() const { return client_; }
+
+  // The following methods are for the commands.
+
+  // Returns the handle of a key, and adds the key to the set if it is new.
+  Key Find(std::string_view key);
+  bool Exists(Key key);
+  // Returns the value of an existing key. Reading the value gives the right to change the key.
+  std::string ValueOf(Key key);
+  // Returns the remaining time of an existing key.
+  Duration TimeToLive(Key key);
+  // Returns the fencing token of an existing key. It is 0 if the key is in its lock-delay, or if
+  // this run has set a new value, which has no token yet.
+  core::Token TokenOf(Key key);
+  core::KeyVersion VersionOf(Key key);
+  // Returns whether this run has found the key absent or knows its value.
+  bool IsKnown(Key key);
+  // Returns whether the key has this value. Only a match gives the right to change the key.
+  bool Equals(Key key, std::string_view value);
+
+  // These return false if the key belongs to another client. A `ttl` of 0 means no expiry.
+  bool Put(Key key, std::string_view value, Duration ttl);
+  bool SetTtl(Key key, Duration ttl);
+  bool Erase(Key key);
+
+  std::size_t change_count() const { return changes_.size(); }
+  // Discards all changes but the first `count`.
+  void RollBackTo(std::size_t count) { changes_.resize(count); }
+  // Notes that the reply reports the state of a key and is not just a refusal, so it must not be
+  // based on a stale read.
+  void RequireFreshRead() { needs_fresh_read_ = true; }
+
+  // The following methods are for the executor that runs the commands.
+
+  // Discards the changes and marks of the previous run. The keys and their states are kept.
+  void BeginRun();
+  bool has_unread_keys() const { return read_count_ < entries_.size(); }
+  bool has_too_many_keys() const { return has_too_many_keys_; }
+  // Returns whether the run tried to extend a lock that cannot be extended. In the next run that
+  // lock appears to belong to another client, so that the library's script fails in its usual way.
+  bool needs_rerun() const { return needs_rerun_; }
+  bool needs_fresh_read() const { return needs_fresh_read_; }
+  // Returns the lock names of all keys in the set.
+  std::vector<std::string> Resources() const;
+  // Stores the states that were read, in the order of Resources(). Missing ones are free.
+  void SetKeyStates(std::vector<core::KeyState>&& states);
+  // Returns the conditional steps to propose, or none if the run changed nothing.
+  std::vector<core::KeyStep> BuildSteps() const;
+
+ private:
+  struct Entry {
+    std::string resource;
+    core::KeyState state = {};
+    bool was_checked = false;
+    bool value_was_read = false;
+  };
+  struct Change {
+    Key key = 0;
+    std::optional<std::string> value;  // The key is erased if this is nullopt.
+    Duration ttl{};
+  };
+
+  const Change* LastChange(Key key) const;
+  bool MayChange(Key key) const;
+  std::string Peek(Key key) const;
+
+  ClientIdentity client_;
+  std::vector<Entry> entries_;
+  std::size_t read_count_ = 0;
+  std::vector<Change> changes_;
+  bool has_too_many_keys_ = false;
+  bool needs_rerun_ = false;
+  bool needs_fresh_read_ = false;
+};
+
+}  // namespace holdfast::redis_locks
