@@ -7,7 +7,7 @@
 #include <string>
 
 #include "common/base/time.h"
-#include "common/tls/listener_keys.h"
+#include "common/tls/server_credentials.h"
 #include "common/tls/tls_files.h"
 #include "holdfast/result.h"
 

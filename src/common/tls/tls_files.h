@@ -1,5 +1,5 @@
 // gRPC's credentials of a client, from files that are read again when they change: certificates are
-// renewed while nodes run. Those of a listener are in listener_keys.h.
+// renewed while nodes run. Those of a listener are in server_credentials.h.
 #pragma once
 
 #include <memory>

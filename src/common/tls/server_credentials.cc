@@ -1,4 +1,4 @@
-#include "common/tls/listener_keys.h"
+#include "common/tls/server_credentials.h"
 
 #include <utility>
 
