@@ -1,3 +1,4 @@
+// Runs an io_context with an acceptor on a thread, and counts the open connections.
 #include "agent/quota/listener.h"
 
 #include <thread>
@@ -13,9 +14,9 @@ namespace holdfast::agent {
 
 class Listener::Impl {
  public:
-  Impl(const char* name, net::Priority priority, Refusal refusal, Serve serve)
+  Impl(const char* name, net::Priority priority, RefusalWriter refusal, ConnectionHandler handler)
       : name_(name),
-        serve_(std::move(serve)),
+        handler_(std::move(handler)),
         limiter_({.listener = name,
                   .priority = priority,
                   .max_connections = kConnectionsMax,
@@ -54,13 +55,14 @@ class Listener::Impl {
     boost::system::error_code ignored;
     socket.set_option(boost::asio::ip::tcp::no_delay(true), ignored);
     ++connections_;
-    serve_(std::move(socket), Place(this, [](Impl* impl) { --impl->connections_; }));
+    handler_(std::move(socket), Slot(this, [](Impl* impl) { --impl->connections_; }));
   }
 
   const char* const name_;
-  const Serve serve_;
+  const ConnectionHandler handler_;
   const net::ConnectionLimiter limiter_;
-  std::size_t connections_ = 0;  // before the context, whose handlers hold connections
+  // This must outlive the context, whose pending handlers hold slots.
+  std::size_t connections_ = 0;
   boost::asio::io_context io_{1};
   net::Acceptor acceptor_{io_, limiter_,
                           [this](TcpSocket&& socket) { OnConnection(std::move(socket)); }};
@@ -68,8 +70,9 @@ class Listener::Impl {
   std::thread thread_;
 };
 
-Listener::Listener(const char* name, net::Priority priority, Refusal refusal, Serve serve)
-    : impl_(std::make_unique<Impl>(name, priority, refusal, std::move(serve))) {}
+Listener::Listener(const char* name, net::Priority priority, RefusalWriter refusal,
+                   ConnectionHandler handler)
+    : impl_(std::make_unique<Impl>(name, priority, refusal, std::move(handler))) {}
 Listener::~Listener() = default;
 
 Status Listener::Listen(const std::string& listen) {

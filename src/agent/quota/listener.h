@@ -1,4 +1,4 @@
-// The thread of a front of the agent: it takes connections on an address and runs what they do.
+// A TCP listener with a thread of its own, on which the agent's RESP front runs its connections.
 #pragma once
 
 #include <cstddef>
@@ -15,25 +15,27 @@ using net::TcpSocket;
 
 class Listener {
  public:
-  static constexpr std::size_t kConnectionsMax = 4096;  // further ones are refused
+  // Connections beyond this number are refused.
+  static constexpr std::size_t kConnectionsMax = 4096;
 
-  // Keeps the place of a connection until it is gone.
-  using Place = std::shared_ptr<void>;
-  using Serve = std::function<void(TcpSocket&&, Place)>;
+  // A connection counts against the limit until its slot is destroyed.
+  using Slot = std::shared_ptr<void>;
+  using ConnectionHandler = std::function<void(TcpSocket&&, Slot)>;
 
   // Returns the bytes that give a refused client the reason.
-  using Refusal = std::string (*)(const std::string& reason);
+  using RefusalWriter = std::string (*)(const std::string& reason);
 
-  // `name`: of the front and of its thread. `serve` runs on that thread.
-  Listener(const char* name, net::Priority priority, Refusal refusal, Serve serve);
-  // Cuts the connections: the handlers that hold them are destroyed.
+  // `name` appears in logs, metrics and the thread's name. `handler` runs on that thread.
+  Listener(const char* name, net::Priority priority, RefusalWriter refusal,
+           ConnectionHandler handler);
+  // Closes all connections, by destroying the pending operations that own them.
   ~Listener();
   Listener(const Listener&) = delete;
   Listener& operator=(const Listener&) = delete;
 
-  // HOST:PORT; port 0 takes a free one. Starts the thread. To be called once.
+  // Listens on HOST:PORT, where port 0 picks a free one, and starts the thread. Call it once.
   Status Listen(const std::string& listen);
-  // HOST:PORT with the port that it has.
+  // HOST:PORT, with the port that was bound.
   const std::string& address() const;
   const net::ConnectionLimiter& limiter() const;
 

@@ -1,3 +1,4 @@
+// Implements the HTTP client with libcurl's easy and multi interfaces.
 #include "common/fetch/fetch.h"
 
 #include <array>
@@ -15,20 +16,21 @@
 namespace holdfast::fetch {
 namespace {
 
-constexpr long kConnectionsToAHost = 256;
+constexpr long kMaxConnectionsPerHost = 256;
 constexpr long kCaCacheSeconds = 1;
 
-void StartCurl() {
+void InitializeCurl() {
   static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
-  HF_CHECK(started == CURLE_OK, "libcurl starts");
+  HF_CHECK(started == CURLE_OK, "libcurl can be initialized");
 }
 
-bool HasBundle(CURL* handle) {
+bool HasCaBundle(CURL* handle) {
   const char* path = nullptr;
   return curl_easy_getinfo(handle, CURLINFO_CAINFO, &path) == CURLE_OK && path != nullptr &&
          access(path, R_OK) == 0;
 }
 
+// One request with its libcurl handle and the response received so far.
 class Transfer {
  public:
   explicit Transfer(Request&& request);
@@ -43,7 +45,7 @@ class Transfer {
   Response Finish(CURLcode code);
 
  private:
-  static std::size_t OnBody(char* bytes, std::size_t /*one*/, std::size_t size, void* self);
+  static std::size_t OnBody(char* bytes, std::size_t /*item_size*/, std::size_t size, void* self);
   void SetUnlessEmpty(CURLoption option, const std::string& text) {
     if (!text.empty()) {
       curl_easy_setopt(handle_, option, text.c_str());
@@ -58,7 +60,7 @@ class Transfer {
 };
 
 Transfer::Transfer(Request&& request) : request_(std::move(request)) {
-  HF_CHECK(handle_ != nullptr, "memory for a transfer");
+  HF_CHECK(handle_ != nullptr, "libcurl can allocate a handle");
   for (const std::string& field : request_.fields) {
     fields_ = curl_slist_append(fields_, field.substr(0, field.find_first_of("\r\n")).c_str());
   }
@@ -67,7 +69,8 @@ Transfer::Transfer(Request&& request) : request_(std::move(request)) {
   curl_easy_setopt(handle_, CURLOPT_HTTPHEADER, fields_);
   curl_easy_setopt(handle_, CURLOPT_USERAGENT, "holdfast/" HOLDFAST_VERSION);
   curl_easy_setopt(handle_, CURLOPT_NOSIGNAL, 1L);
-  curl_easy_setopt(handle_, CURLOPT_QUICK_EXIT, 1L);  // or a slow name server stops all transfers
+  // Without this, a transfer that times out waits for its DNS lookup, and blocks all others.
+  curl_easy_setopt(handle_, CURLOPT_QUICK_EXIT, 1L);
   curl_easy_setopt(handle_, CURLOPT_TIMEOUT_MS, ToMillis(request_.timeout));
   curl_easy_setopt(handle_, CURLOPT_ERRORBUFFER, error_.data());
   curl_easy_setopt(handle_, CURLOPT_WRITEFUNCTION, OnBody);
@@ -77,12 +80,13 @@ Transfer::Transfer(Request&& request) : request_(std::move(request)) {
     curl_easy_setopt(handle_, CURLOPT_POSTFIELDSIZE, static_cast<long>(request_.body.size()));
     curl_easy_setopt(handle_, CURLOPT_POSTFIELDS, request_.body.c_str());
   }
-  const Result<std::string> host = HostOf(request_.url, "url");
+  const Result<std::string> host = ParseHost(request_.url, "url");
   if (request_.direct || (host.ok() && net::IsLoopback(*host + ":0"))) {
     curl_easy_setopt(handle_, CURLOPT_NOPROXY, "*");
   }
-  // Beside a folder of roots, libcurl parses the whole bundle anew for each connection.
-  static const bool has_bundle = HasBundle(handle_);
+  // If a directory of CAs is configured as well, libcurl parses the whole CA bundle again for each
+  // connection.
+  static const bool has_bundle = HasCaBundle(handle_);
   if (has_bundle || !request_.trust.ca.empty()) {
     curl_easy_setopt(handle_, CURLOPT_CAPATH, nullptr);
   }
@@ -100,15 +104,16 @@ Transfer::Transfer(Request&& request) : request_(std::move(request)) {
   }
 }
 
-std::size_t Transfer::OnBody(char* bytes, std::size_t /*one*/, std::size_t size, void* self) {
+std::size_t Transfer::OnBody(char* bytes, std::size_t /*item_size*/, std::size_t size, void* self) {
   auto& transfer = *static_cast<Transfer*>(self);
   transfer.body_.append(bytes, size);
-  return transfer.body_.size() <= transfer.request_.answer_bytes_max ? size : 0;
+  return transfer.body_.size() <= transfer.request_.max_response_bytes ? size : 0;
 }
 
 Response Transfer::Finish(CURLcode code) {
-  if (code == CURLE_WRITE_ERROR && !request_.may_cut) {
-    return {0, "the answer is longer than " + std::to_string(request_.answer_bytes_max) + " bytes"};
+  if (code == CURLE_WRITE_ERROR && !request_.allow_truncation) {
+    return {0,
+            "the answer is longer than " + std::to_string(request_.max_response_bytes) + " bytes"};
   }
   if (code != CURLE_OK && code != CURLE_WRITE_ERROR) {
     long sent = 0;
@@ -127,18 +132,19 @@ Response Transfer::Finish(CURLcode code) {
 
 }  // namespace
 
+// Runs all transfers of a Fetcher on one worker thread.
 class Fetcher::Transfers {
  public:
   struct Job {
     std::unique_ptr<Transfer> transfer;
-    std::function<void(Response)> then;
+    std::function<void(Response)> on_response;
   };
 
   Transfers() {
-    StartCurl();
+    InitializeCurl();
     multi_ = curl_multi_init();
-    curl_multi_setopt(multi_, CURLMOPT_MAX_HOST_CONNECTIONS, kConnectionsToAHost);
-    curl_multi_setopt(multi_, CURLMOPT_MAXCONNECTS, 2 * kConnectionsToAHost);
+    curl_multi_setopt(multi_, CURLMOPT_MAX_HOST_CONNECTIONS, kMaxConnectionsPerHost);
+    curl_multi_setopt(multi_, CURLMOPT_MAXCONNECTS, 2 * kMaxConnectionsPerHost);
     thread_ = std::jthread([this](const std::stop_token& stop) { Run(stop); });
   }
   ~Transfers() {
@@ -156,21 +162,21 @@ class Fetcher::Transfers {
 
   void Add(Job&& job) {
     const std::lock_guard lock(mutex_);
-    arrived_.push_back(std::move(job));
-    if (arrived_.size() == 1) {
+    queued_.push_back(std::move(job));
+    if (queued_.size() == 1) {
       curl_multi_wakeup(multi_);
     }
   }
 
  private:
-  std::vector<Job> TakeArrived() {
+  std::vector<Job> TakeQueued() {
     const std::lock_guard lock(mutex_);
-    return std::exchange(arrived_, {});
+    return std::exchange(queued_, {});
   }
 
   void Run(const std::stop_token& stop) {
     while (!stop.stop_requested()) {
-      for (Job& job : TakeArrived()) {
+      for (Job& job : TakeQueued()) {
         CURL* handle = job.transfer->handle();
         curl_multi_add_handle(multi_, handle);
         running_.emplace(handle, std::move(job));
@@ -178,31 +184,31 @@ class Fetcher::Transfers {
       int count = 0;
       curl_multi_perform(multi_, &count);
       while (const CURLMsg* message = curl_multi_info_read(multi_, &count)) {
-        const auto ended = running_.extract(message->easy_handle);
-        Response response = ended.mapped().transfer->Finish(message->data.result);
-        curl_multi_remove_handle(multi_, ended.key());
-        ended.mapped().then(std::move(response));
+        const auto finished = running_.extract(message->easy_handle);
+        Response response = finished.mapped().transfer->Finish(message->data.result);
+        curl_multi_remove_handle(multi_, finished.key());
+        finished.mapped().on_response(std::move(response));
       }
       curl_multi_poll(multi_, nullptr, 0, 1000, nullptr);
     }
   }
 
   CURLM* multi_ = nullptr;
-  std::map<CURL*, Job> running_;  // of the thread
+  std::map<CURL*, Job> running_;  // Only the worker thread uses this.
   std::mutex mutex_;
-  std::vector<Job> arrived_;
+  std::vector<Job> queued_;
   std::jthread thread_;
 };
 
 Fetcher::Fetcher() : transfers_(std::make_unique<Transfers>()) {}
 Fetcher::~Fetcher() = default;
 
-void Fetcher::Fetch(Request request, std::function<void(Response)> then) {
-  transfers_->Add({std::make_unique<Transfer>(std::move(request)), std::move(then)});
+void Fetcher::Fetch(Request request, std::function<void(Response)> on_response) {
+  transfers_->Add({std::make_unique<Transfer>(std::move(request)), std::move(on_response)});
 }
 
 Response FetchNow(Request request) {
-  StartCurl();
+  InitializeCurl();
   Transfer transfer(std::move(request));
   return transfer.Finish(curl_easy_perform(transfer.handle()));
 }
@@ -211,7 +217,7 @@ bool LooksLikeUrl(const std::string& text) {
   return text.find("://") != std::string::npos;
 }
 
-Result<std::string> HostOf(const std::string& url, const std::string& field) {
+Result<std::string> ParseHost(const std::string& url, const std::string& field) {
   const std::unique_ptr<CURLU, void (*)(CURLU*)> parts(curl_url(), curl_url_cleanup);
   const std::string scheme = Lower(url.substr(0, url.find("://")));
   char* host = nullptr;
@@ -225,7 +231,7 @@ Result<std::string> HostOf(const std::string& url, const std::string& field) {
   return Lower(host);
 }
 
-std::string Escaped(const std::string& text) {
+std::string PercentEncode(const std::string& text) {
   const std::unique_ptr<char, void (*)(void*)> escaped(
       curl_easy_escape(nullptr, text.c_str(), static_cast<int>(text.size())), curl_free);
   return escaped.get();

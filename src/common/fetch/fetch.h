@@ -1,5 +1,5 @@
-// Requests to HTTP servers, by libcurl. Redirects are not followed. When a connection that was kept
-// turns out to be closed, libcurl sends again on a new one: a request may arrive twice.
+// An HTTP client on libcurl. It does not follow redirects. If a kept-alive connection turns out to
+// be closed, libcurl sends the request again on a new one, so a request may arrive twice.
 #pragma once
 
 #include <cstddef>
@@ -14,16 +14,17 @@
 
 namespace holdfast::fetch {
 
-// Paths of PEM files; each may be empty.
-struct Trust {
+// The paths of PEM files: the CA to trust, and the client's own certificate. Each may be empty.
+struct TlsFiles {
   std::string ca = {};
   std::string certificate = {};
   std::string key = {};
 };
 
-// Version 4 of AWS.
-struct Signature {
-  std::string scope = {};  // REGION:SERVICE; empty: none
+// The credentials with which a request is signed by AWS Signature Version 4.
+struct AwsSigning {
+  // REGION:SERVICE. If this is empty, the request is not signed.
+  std::string scope = {};
   std::string key_id = {};
   std::string secret = {};
 };
@@ -31,47 +32,58 @@ struct Signature {
 struct Request {
   std::string method = "GET";
   std::string url = {};
-  std::vector<std::string> fields = {};  // "Name: value"
+  // The header fields, each as "Name: value".
+  std::vector<std::string> fields = {};
   std::string body = {};
-  Duration timeout = Seconds(10);  // of all of it; zero: none
-  std::size_t answer_bytes_max = std::size_t{16} << 20U;
-  bool may_cut = false;  // a longer answer, which else counts as none
-  bool direct = false;   // past the proxy of the environment, as loopback always is
-  Trust trust = {};
-  Signature signature = {};
+  // The limit for the whole transfer. Zero means no limit.
+  Duration timeout = Seconds(10);
+  std::size_t max_response_bytes = std::size_t{16} << 20U;
+  // If true, a longer response is cut off. Otherwise it counts as no response.
+  bool allow_truncation = false;
+  // If true, the proxy that the environment names is bypassed. For loopback it always is.
+  bool direct = false;
+  TlsFiles trust = {};
+  AwsSigning signature = {};
 };
 
 struct Response {
-  int status = 0;  // 0: no whole answer came, and the body says why
+  // The status is 0 if no complete response arrived. The body then says why.
+  int status = 0;
   std::string body = {};
-  std::map<std::string, std::string> fields = {};  // names in lower case
-  bool sent = true;                                // false: the request has surely not left
+  // The header fields, with their names in lower case.
+  std::map<std::string, std::string> fields = {};
+  // False only if the request has certainly not been sent.
+  bool sent = true;
 };
 
-// Blocks.
+// Sends one request on a new connection, and blocks until it has ended.
 Response FetchNow(Request request);
 
-// Many at once over connections that are kept, on a thread of its own.
+// Runs many requests at once over kept-alive connections, on a thread of its own. Thread-safe.
 class Fetcher {
  public:
   Fetcher();
-  // What is under way ends without a word.
+  // Abandons the requests in flight without calling their callbacks.
   ~Fetcher();
   Fetcher(const Fetcher&) = delete;
   Fetcher& operator=(const Fetcher&) = delete;
 
-  // `then` is called on that thread.
-  void Fetch(Request request, std::function<void(Response)> then);
+  // Starts a request. `on_response` is called on the fetcher's thread.
+  void Fetch(Request request, std::function<void(Response)> on_response);
 
  private:
   class Transfers;
   const std::unique_ptr<Transfers> transfers_;
 };
 
+// Returns whether the text contains "://".
 bool LooksLikeUrl(const std::string& text);
-// In brackets for IPv6. kInvalidArgument names `field` unless it is a URL of http or https.
-Result<std::string> HostOf(const std::string& url, const std::string& field);
-// For a piece of a path or a query.
-std::string Escaped(const std::string& text);
+
+// Returns the host of a URL in lower case, in brackets for IPv6. Fails with kInvalidArgument for
+// `field` unless it is an http or https URL.
+Result<std::string> ParseHost(const std::string& url, const std::string& field);
+
+// Escapes a segment of a path, or a value of a query.
+std::string PercentEncode(const std::string& text);
 
 }  // namespace holdfast::fetch

@@ -1,5 +1,5 @@
-// The calling end of a stream whose messages are only bytes: a standby's link to its leader, an
-// agent's to the service.
+// The client side of a bidirectional gRPC stream whose messages are opaque bytes. A standby uses
+// one to reach its leader, and an agent to reach the service.
 #pragma once
 
 #include <deque>
@@ -21,24 +21,27 @@ class ClientAsyncReaderWriter;
 
 namespace holdfast::rpc {
 
-// `Frame` has the field `body`. Thread-safe. Lives until gRPC is done with it.
-// The other two are parameters only so that gRPC's headers are not needed before it is used.
-template <typename Frame, typename Context = grpc::ClientContext, typename Outcome = grpc::Status>
+// `Frame` is a protobuf message with a field `body`. The other two types are parameters only so
+// that this header does not need gRPC's. A link is thread-safe, and keeps itself alive from Start
+// until gRPC has finished the call.
+template <typename Frame, typename Context = grpc::ClientContext,
+          typename FinalStatus = grpc::Status>
 class FrameLink : public std::enable_shared_from_this<FrameLink<Frame>> {
  public:
   using Stream = grpc::ClientAsyncReaderWriter<Frame, Frame>;
-  // Adds metadata and prepares the call. It is kept as long as the link, with the stub in it.
+  // Adds metadata and prepares the call. The link keeps the function, so it may own the stub.
   using Prepare = std::function<std::unique_ptr<Stream>(Context&)>;
 
-  // On the thread of the queue, in this order, and never inside a method of the link.
+  // The hooks run in this order, on the completion queue's thread, and never inside a public
+  // method.
   struct Hooks {
     std::function<void(std::string frame)> on_frame;
-    // Nothing more comes. Its status may have to wait for a write. May be empty.
+    // Optional. No more frames will arrive; on_finished may still have to wait for a pending write.
     std::function<void()> on_broken;
-    std::function<void(const Outcome&)> on_finished;
+    std::function<void(const FinalStatus&)> on_finished;
   };
 
-  // Until `open` has no calls, the hooks may run.
+  // The hooks may run until `open` has no calls, so their owner must wait for that.
   FrameLink(OpenCalls& open, Prepare prepare, Hooks hooks)
       : open_calls_(open), prepare_(std::move(prepare)), hooks_(std::move(hooks)) {}
 
@@ -49,7 +52,7 @@ class FrameLink : public std::enable_shared_from_this<FrameLink<Frame>> {
     stream_->StartCall(started_.tag());
   }
 
-  // The caller bounds what waits here.
+  // Queues a frame, or drops it if the link is closed. The caller must bound the queue.
   void Send(std::string frame) {
     const std::lock_guard lock(mutex_);
     if (!closed_) {
@@ -58,7 +61,7 @@ class FrameLink : public std::enable_shared_from_this<FrameLink<Frame>> {
     }
   }
 
-  // What it waits for ends at once, without success.
+  // Cancels the call, so that its pending operations fail at once.
   void Close() {
     const std::lock_guard lock(mutex_);
     closed_ = true;
@@ -88,7 +91,7 @@ class FrameLink : public std::enable_shared_from_this<FrameLink<Frame>> {
     const std::lock_guard lock(mutex_);
     writing_ = false;
     frames_.pop_front();
-    writable_ = ok;  // else the read ends, too
+    writable_ = ok;  // After a failed write the read fails too, and ends the link.
     if (ended_) {
       stream_->Finish(&status_, finished_.tag());
     }
@@ -110,11 +113,11 @@ class FrameLink : public std::enable_shared_from_this<FrameLink<Frame>> {
   void OnFinished(bool /*ok*/) {
     hooks_.on_finished(status_);
     OpenCalls& open_calls = open_calls_;
-    self_.reset();  // perhaps the last one
+    self_.reset();  // This may destroy the link.
     open_calls.Remove();
   }
 
-  // Under mutex_.
+  // The caller holds mutex_.
   void WriteNext() {
     if (writable_ && !closed_ && !writing_ && !frames_.empty()) {
       writing_ = true;
@@ -133,14 +136,14 @@ class FrameLink : public std::enable_shared_from_this<FrameLink<Frame>> {
   Event<FrameLink> written_{*this, &FrameLink::OnWritten};
   Event<FrameLink> finished_{*this, &FrameLink::OnFinished};
   Frame in_;
-  Outcome status_;
+  FinalStatus status_;
 
   std::mutex mutex_;
-  std::deque<Frame> frames_;  // the first one may be on its way
+  std::deque<Frame> frames_;  // The first one may be being written.
   bool writable_ = false;
   bool writing_ = false;
-  bool closed_ = false;  // nothing more is written
-  bool ended_ = false;   // nothing more is read
+  bool closed_ = false;  // Nothing more is written.
+  bool ended_ = false;   // Nothing more is read.
 };
 
 }  // namespace holdfast::rpc

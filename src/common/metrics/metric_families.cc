@@ -1,3 +1,4 @@
+// Collects metrics in prometheus-cpp's structures, and serializes them with that library.
 #include "common/metrics/metric_families.h"
 
 #include <cstddef>
@@ -7,13 +8,17 @@
 
 #include <prometheus/text_serializer.h>
 
-namespace holdfast::rpc {
+#include "common/base/check.h"
+
+namespace holdfast::metrics {
 
 void MetricFamilies::Open(const char* name, Type type, const char* help) {
   families_.push_back({name, help, type, {}});
 }
 
 void MetricFamilies::Add(Labels&& labels, double value) {
+  HF_CHECK(!families_.empty() && families_.back().type != Type::Histogram,
+           "a family of counters or gauges is open");
   prometheus::ClientMetric metric;
   metric.label = std::move(labels);
   (families_.back().type == Type::Counter ? metric.counter.value : metric.gauge.value) = value;
@@ -21,6 +26,8 @@ void MetricFamilies::Add(Labels&& labels, double value) {
 }
 
 void MetricFamilies::Add(Labels&& labels, const HistogramData& data) {
+  HF_CHECK(!families_.empty() && families_.back().type == Type::Histogram,
+           "a family of histograms is open");
   prometheus::ClientMetric metric;
   metric.label = std::move(labels);
   std::uint64_t count = 0;
@@ -35,7 +42,7 @@ void MetricFamilies::Add(Labels&& labels, const HistogramData& data) {
   families_.back().metric.push_back(std::move(metric));
 }
 
-void MetricFamilies::OneHistogram(const char* name, const char* help, const HistogramData& data) {
+void MetricFamilies::Histogram(const char* name, const char* help, const HistogramData& data) {
   Open(name, Type::Histogram, help);
   Add({}, data);
 }
@@ -46,4 +53,4 @@ std::string MetricFamilies::Text() const {
   return text.str();
 }
 
-}  // namespace holdfast::rpc
+}  // namespace holdfast::metrics

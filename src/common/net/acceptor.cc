@@ -1,3 +1,4 @@
+// Waits for a listening socket to become readable, and lets the limiter accept from it.
 #include "common/net/acceptor.h"
 
 #include <utility>

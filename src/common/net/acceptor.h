@@ -24,7 +24,8 @@ namespace holdfast::net {
 using TcpSocket =
     boost::asio::basic_stream_socket<boost::asio::ip::tcp, boost::asio::any_io_executor>;
 
-// For the thread of the io_context, which must not run after the acceptor is destroyed.
+// All methods belong to the thread of the io_context, which must not run after the acceptor is
+// destroyed.
 class Acceptor {
  public:
   using Handler = std::function<void(TcpSocket&&)>;

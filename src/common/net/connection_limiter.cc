@@ -1,3 +1,4 @@
+// Admits or refuses connections, and keeps the counters of all listeners of the process.
 #include "common/net/connection_limiter.h"
 
 #include <algorithm>
@@ -22,7 +23,8 @@
 namespace holdfast::net {
 namespace {
 
-// What a program has open before its first client: standard streams, event loops, listeners.
+// A program has about this many descriptors open before its first client: standard streams, event
+// loops and listeners.
 constexpr std::size_t kStartupDescriptors = 16;
 
 // Gives the connection a number below `ceiling` if one is free.

@@ -34,7 +34,7 @@ enum class Priority : std::uint8_t {
   kHighest = 4,  // the other nodes of a cluster
 };
 
-// As thread-safe as the callbacks in its options.
+// The methods are thread-safe if the callbacks in the options are.
 class ConnectionLimiter {
  public:
   struct Options {
@@ -92,7 +92,7 @@ class ConnectionLimiter {
   void SendRefusal(int descriptor, const std::string& reason) const;
 
   const Options options_;
-  // Shared by the listeners with this name, and lives as long as the process.
+  // All listeners with this name share the counters, which live as long as the process.
   Counters& counters_;
 };
 

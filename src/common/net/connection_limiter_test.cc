@@ -1,3 +1,4 @@
+// Tests how connections are admitted and refused under a low limit on file descriptors.
 #include "common/net/connection_limiter.h"
 
 #include <array>

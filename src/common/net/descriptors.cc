@@ -1,3 +1,4 @@
+// Reads and raises RLIMIT_NOFILE, and remembers the size of the reserve.
 #include "common/net/descriptors.h"
 
 #include <algorithm>

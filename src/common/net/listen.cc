@@ -1,3 +1,4 @@
+// Resolves listen addresses and opens listening sockets.
 #include "common/net/listen.h"
 
 #include <algorithm>
@@ -22,7 +23,7 @@ Error CannotListen(const std::string& address, const std::string& why) {
 
 // The result is never empty.
 Result<std::vector<tcp::endpoint>> ResolveListenAddress(const std::string& address) {
-  if (!HasPort(address)) {  // a larger one would be taken modulo 65536
+  if (!HasPort(address)) {  // The resolver would take a larger port modulo 65536.
     return CannotListen(address, "it takes HOST:PORT, with a port up to 65535");
   }
   const std::size_t colon = address.rfind(':');
@@ -72,16 +73,16 @@ bool IsLoopback(std::string_view listen) {
   if (host == "localhost" || host == "[::1]") {
     return true;
   }
-  // 127.0.0.0/8, written as four numbers: "127.example.com" is a name like any other.
+  // An address in 127.0.0.0/8 must consist of four numbers. "127.example.com" is an ordinary name.
   return host.substr(0, 4) == "127." && std::count(host.begin(), host.end(), '.') == 3 &&
          std::all_of(host.begin(), host.end(),
                      [](char c) { return c == '.' || (c >= '0' && c <= '9'); });
 }
 
-bool NamesThisMachine(const std::string& host) {
+bool IsLoopbackHost(std::string_view host) {
   const std::size_t bracket = host.find(']');
   const bool has_port = host.find(':', bracket == std::string::npos ? 0 : bracket) != host.npos;
-  return host.empty() || IsLoopback(has_port ? host : host + ":80");
+  return host.empty() || IsLoopback(std::string(host) + (has_port ? "" : ":80"));
 }
 
 bool HasPort(const std::string& address) {

@@ -1,4 +1,4 @@
-// A socket that listens, for the event loops of the fronts.
+// Opens listening sockets, and classifies the addresses that they are given.
 #pragma once
 
 #include <string>
@@ -10,29 +10,32 @@
 namespace holdfast::net {
 
 struct ListeningSocket {
-  int descriptor = -1;   // the caller's
-  bool is_ipv6 = false;  // else IPv4
+  // The caller must close the descriptor.
+  int descriptor = -1;
+  bool is_ipv6 = false;
   int port = 0;
 };
 
-// Whether only processes of this machine reach the listener. `listen` is HOST:PORT.
+// Returns whether only processes of this machine can reach a listener on this HOST:PORT.
 bool IsLoopback(std::string_view listen);
 
-// The same of the header Host. A page in a browser can make its own name point to loopback, so a
-// listener that asks for no credentials answers to no other name.
-bool NamesThisMachine(const std::string& host);
+// Returns whether the value of a Host header is empty or names loopback. A web page can make its
+// own domain resolve to loopback (DNS rebinding), so a listener that requires no credentials must
+// refuse every other name.
+bool IsLoopbackHost(std::string_view host);
 
-// Whether it ends in a colon and a port, a number up to 65535.
+// Returns whether the address ends in a colon and a number up to 65535.
 bool HasPort(const std::string& address);
 
-// `address`: HOST:PORT, an IPv6 host in brackets; port 0 is a free one. kUnavailable says why not.
+// Listens on the first address that HOST:PORT resolves to, or fails with kUnavailable. An IPv6 host
+// is written in brackets, and port 0 picks a free port.
 Result<ListeningSocket> Listen(const std::string& address);
 
 // Listens on every address that the host resolves to, all with one port, and succeeds if any of
 // them can be used. A wildcard address covers both IPv4 and IPv6.
 Result<std::vector<ListeningSocket>> ListenOnAll(const std::string& address);
 
-// The address with the port that it has, for one that asked for any.
+// Replaces the port of HOST:PORT, usually port 0 by the one that was bound.
 inline std::string WithPort(const std::string& address, int port) {
   return address.substr(0, address.rfind(':') + 1) + std::to_string(port);
 }

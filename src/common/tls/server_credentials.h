@@ -1,4 +1,4 @@
-// The certificate of a gRPC listener, which can be replaced while it serves.
+// The TLS credentials of a gRPC server, whose certificate can be replaced while it serves.
 #pragma once
 
 #include <cstdint>
@@ -14,39 +14,42 @@ namespace grpc {
 class ServerCredentials;
 }
 
-namespace holdfast::rpc {
+namespace holdfast::tls {
 
-// Content of PEM files. With a CA, clients must have a certificate that it signed.
-struct Pems {
+// The contents of PEM files. If there is a CA, clients must present a certificate that it signed.
+struct PemData {
   std::string certificate;
   std::string key;
   std::string ca;
-  bool operator==(const Pems&) const = default;
+  bool operator==(const PemData&) const = default;
 };
 
-// Thread-safe. Each handshake asks for what is new.
-class ListenerKeys {
+// The current certificate of a server. gRPC checks it for a change at each handshake. Thread-safe.
+class ReloadableCertificate {
  public:
-  explicit ListenerKeys(Pems pems);
-  // Whoever calls has made sure that they fit each other: a listener with others is deaf.
-  void Replace(Pems pems);
+  explicit ReloadableCertificate(PemData pems);
+  // The caller must have validated the data with ReadTlsFiles. With a key that does not match its
+  // certificate, the server could complete no handshake.
+  void Replace(PemData pems);
 
-  // For gRPC: null if nothing has changed since it asked.
-  grpc_ssl_server_certificate_config* TakeNews();
-  bool asks_clients() const { return asks_clients_; }
+  // Returns a configuration that gRPC takes over, or null if nothing changed since the last call.
+  grpc_ssl_server_certificate_config* TakeChangedConfig();
+  bool requires_client_certificate() const { return requires_client_certificate_; }
 
  private:
-  const bool asks_clients_;
+  const bool requires_client_certificate_;
   std::mutex mutex_;
-  Pems pems_;
-  bool news_ = true;
+  PemData pems_;
+  bool changed_ = true;
 };
 
-// Why a client with these names in its certificate may not call; empty: it may.
-using CertificateGate = std::function<std::string(const std::vector<std::string>& names)>;
+// Gets the common name and the alternative names of a client's certificate. Returns why the client
+// is denied, or an empty string if it may call.
+using ClientAuthorizer = std::function<std::string(const std::vector<std::string>& names)>;
 
-// Plain text if `keys` is null. `keys` must outlive the server.
-std::shared_ptr<grpc::ServerCredentials> ServerCredentialsOf(ListenerKeys* keys,
-                                                             const CertificateGate& gate = {});
+// Returns credentials for plain text if `certificate` is null. Otherwise it must outlive the
+// server.
+std::shared_ptr<grpc::ServerCredentials> MakeServerCredentials(
+    ReloadableCertificate* certificate, const ClientAuthorizer& authorizer = {});
 
-}  // namespace holdfast::rpc
+}  // namespace holdfast::tls

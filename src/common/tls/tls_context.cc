@@ -1,3 +1,4 @@
+// Loads PEM files into an OpenSSL context, which also validates them.
 #include "common/tls/tls_context.h"
 
 #include <utility>
@@ -9,7 +10,7 @@
 
 #include "common/base/text_file.h"
 
-namespace holdfast::rpc {
+namespace holdfast::tls {
 namespace {
 
 namespace ssl = boost::asio::ssl;
@@ -20,7 +21,7 @@ Error BadPem(const std::string& option, const std::string& path, const error_cod
                          option + ": " + path + ": " + error.message());
 }
 
-void Restrict(ssl::context& context) {
+void RequireTls12(ssl::context& context) {
   error_code error;
   context.set_options(ssl::context::default_workarounds | ssl::context::no_sslv2 |
                           ssl::context::no_sslv3 | ssl::context::no_tlsv1 |
@@ -28,22 +29,14 @@ void Restrict(ssl::context& context) {
                       error);
 }
 
-// Whoever connects must have a certificate of this CA.
-void RequireClients(ssl::context& context) {
+// Makes each client present a certificate that the context's CA signed.
+void RequireClientCertificates(ssl::context& context) {
   error_code error;
   context.set_verify_mode(ssl::verify_peer | ssl::verify_fail_if_no_peer_cert, error);
-  // Sessions of TLS are not resumed, so that each handshake verifies.
+  // Sessions are never resumed, so that each handshake verifies the certificate.
   SSL_CTX_set_session_cache_mode(context.native_handle(), SSL_SESS_CACHE_OFF);
   SSL_CTX_set_options(context.native_handle(), SSL_OP_NO_TICKET);
 }
-
-}  // namespace
-
-void TlsContextDeleter::operator()(ssl::context* context) const {
-  delete context;
-}
-
-namespace {
 
 Status ReadPem(const std::string& option, const std::string& path, std::string& text) {
   if (path.empty()) {
@@ -59,11 +52,11 @@ Status ReadPem(const std::string& option, const std::string& path, std::string& 
   return {};
 }
 
-// Whether they fit each other is seen when they are used.
-Result<TlsContext> UsePems(const rpc::Pems& pems, const rpc::TlsFiles& files,
-                           const std::string& section, const std::string& ca_name) {
+// OpenSSL checks here that the key matches the certificate. `files` only serves the messages.
+Result<TlsContext> BuildContext(const PemData& pems, const TlsFiles& files,
+                                const std::string& section, const std::string& ca_name) {
   TlsContext context(new ssl::context(ssl::context::tls));
-  Restrict(*context);
+  RequireTls12(*context);
   error_code error;
   if (!pems.certificate.empty()) {
     context->use_certificate_chain(boost::asio::buffer(pems.certificate), error);
@@ -71,7 +64,7 @@ Result<TlsContext> UsePems(const rpc::Pems& pems, const rpc::TlsFiles& files,
       return BadPem(section + ".cert", files.certificate, error);
     }
     context->use_private_key(boost::asio::buffer(pems.key), ssl::context::pem, error);
-    if (error) {  // also if it is that of another certificate
+    if (error) {  // This includes the key of another certificate.
       return BadPem(section + ".key", files.key, error);
     }
   }
@@ -80,14 +73,14 @@ Result<TlsContext> UsePems(const rpc::Pems& pems, const rpc::TlsFiles& files,
     if (error) {
       return BadPem(section + "." + ca_name, files.ca, error);
     }
-    RequireClients(*context);
+    RequireClientCertificates(*context);
   }
   return context;
 }
 
-Result<rpc::Pems> ReadPems(const rpc::TlsFiles& files, const std::string& section,
-                           const std::string& ca_name) {
-  rpc::Pems pems;
+Result<PemData> ReadPems(const TlsFiles& files, const std::string& section,
+                         const std::string& ca_name) {
+  PemData pems;
   for (const Status& read : {ReadPem(section + ".cert", files.certificate, pems.certificate),
                              ReadPem(section + ".key", files.key, pems.key),
                              ReadPem(section + "." + ca_name, files.ca, pems.ca)}) {
@@ -100,17 +93,22 @@ Result<rpc::Pems> ReadPems(const rpc::TlsFiles& files, const std::string& sectio
 
 }  // namespace
 
-Result<TlsContext> MakeTlsContext(const rpc::TlsFiles& files, const std::string& section,
-                                  const std::string& ca_name) {
-  const Result<rpc::Pems> pems = ReadPems(files, section, ca_name);
-  return pems.ok() ? UsePems(*pems, files, section, ca_name) : Result<TlsContext>(pems.error());
+void TlsContextDeleter::operator()(ssl::context* context) const {
+  delete context;
 }
 
-Result<rpc::Pems> ReadTlsFiles(const rpc::TlsFiles& files, const std::string& section,
-                               const std::string& ca_name) {
-  Result<rpc::Pems> pems = ReadPems(files, section, ca_name);
+Result<TlsContext> MakeTlsContext(const TlsFiles& files, const std::string& section,
+                                  const std::string& ca_name) {
+  const Result<PemData> pems = ReadPems(files, section, ca_name);
+  return pems.ok() ? BuildContext(*pems, files, section, ca_name)
+                   : Result<TlsContext>(pems.error());
+}
+
+Result<PemData> ReadTlsFiles(const TlsFiles& files, const std::string& section,
+                             const std::string& ca_name) {
+  Result<PemData> pems = ReadPems(files, section, ca_name);
   if (pems.ok()) {
-    const Result<TlsContext> used = UsePems(*pems, files, section, ca_name);
+    const Result<TlsContext> used = BuildContext(*pems, files, section, ca_name);
     if (!used.ok()) {
       return used.error();
     }
@@ -118,13 +116,13 @@ Result<rpc::Pems> ReadTlsFiles(const rpc::TlsFiles& files, const std::string& se
   return pems;
 }
 
-Status CheckTlsFiles(const rpc::TlsFiles& files, const std::string& section,
+Status CheckTlsFiles(const TlsFiles& files, const std::string& section,
                      const std::string& ca_name) {
-  const Result<rpc::Pems> read = ReadTlsFiles(files, section, ca_name);
+  const Result<PemData> read = ReadTlsFiles(files, section, ca_name);
   return read.ok() ? Status() : Status(read.error());
 }
 
-std::optional<Duration> LifeLeft(const std::string& certificate_path) {
+std::optional<Duration> RemainingValidity(const std::string& certificate_path) {
   std::string pem;
   if (!ReadPem("", certificate_path, pem).ok() || pem.empty()) {
     return std::nullopt;
@@ -143,4 +141,4 @@ std::optional<Duration> LifeLeft(const std::string& certificate_path) {
   return known ? std::optional<Duration>(Seconds(days * kDay + seconds)) : std::nullopt;
 }
 
-}  // namespace holdfast::rpc
+}  // namespace holdfast::tls

@@ -1,22 +1,24 @@
+// Builds gRPC client credentials that watch their files.
 #include "common/tls/tls_files.h"
 
 #include <grpcpp/security/credentials.h>
 #include <grpcpp/security/tls_certificate_provider.h>
 #include <grpcpp/security/tls_credentials_options.h>
 
-namespace holdfast::rpc {
+namespace holdfast::tls {
 namespace {
 
 using grpc::experimental::FileWatcherCertificateProvider;
 
-constexpr unsigned kLookEvery = 10;  // seconds
+constexpr unsigned kRefreshSeconds = 10;
 
-std::shared_ptr<FileWatcherCertificateProvider> Watch(const TlsFiles& files) {
+std::shared_ptr<FileWatcherCertificateProvider> MakeFileWatcher(const TlsFiles& files) {
   return std::make_shared<FileWatcherCertificateProvider>(files.key, files.certificate, files.ca,
-                                                          kLookEvery);
+                                                          kRefreshSeconds);
 }
 
-void WatchWhatIsThere(const TlsFiles& files, grpc::experimental::TlsCredentialsOptions& options) {
+void WatchConfiguredFiles(const TlsFiles& files,
+                          grpc::experimental::TlsCredentialsOptions& options) {
   if (!files.certificate.empty()) {
     options.watch_identity_key_cert_pairs();
   }
@@ -27,14 +29,14 @@ void WatchWhatIsThere(const TlsFiles& files, grpc::experimental::TlsCredentialsO
 
 }  // namespace
 
-std::shared_ptr<grpc::ChannelCredentials> ChannelCredentialsOf(const TlsFiles& files) {
+std::shared_ptr<grpc::ChannelCredentials> MakeChannelCredentials(const TlsFiles& files) {
   if (files.certificate.empty() && files.ca.empty()) {
     return grpc::SslCredentials({});
   }
   grpc::experimental::TlsChannelCredentialsOptions options;
-  options.set_certificate_provider(Watch(files));
-  WatchWhatIsThere(files, options);
+  options.set_certificate_provider(MakeFileWatcher(files));
+  WatchConfiguredFiles(files, options);
   return grpc::experimental::TlsCredentials(options);
 }
 
-}  // namespace holdfast::rpc
+}  // namespace holdfast::tls

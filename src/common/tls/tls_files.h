@@ -1,5 +1,6 @@
-// gRPC's credentials of a client, from files that are read again when they change: certificates are
-// renewed while nodes run. Those of a listener are in server_credentials.h.
+// The paths of TLS files, and the credentials of a gRPC client that uses them. The credentials read
+// the files again when they change, because certificates are renewed while a process runs. Those of
+// a server are in server_credentials.h.
 #pragma once
 
 #include <memory>
@@ -9,16 +10,16 @@ namespace grpc {
 class ChannelCredentials;
 }  // namespace grpc
 
-namespace holdfast::rpc {
+namespace holdfast::tls {
 
-// Paths of PEM files; each may be empty.
+// The paths of PEM files. Each may be empty.
 struct TlsFiles {
   std::string certificate;
   std::string key;
   std::string ca;
 };
 
-// TLS always; with the system's roots if there is no CA.
-std::shared_ptr<grpc::ChannelCredentials> ChannelCredentialsOf(const TlsFiles& files);
+// Returns TLS credentials. Without a CA, they trust the system's root certificates.
+std::shared_ptr<grpc::ChannelCredentials> MakeChannelCredentials(const TlsFiles& files);
 
-}  // namespace holdfast::rpc
+}  // namespace holdfast::tls
