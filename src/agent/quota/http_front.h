@@ -1,38 +1,46 @@
-// HTTP/1.1 in plain text for the processes around an agent, on a thread of its own. Answers come
-// from memory, so nothing waits.
+// The agent's HTTP listener for quota decisions, health checks and metrics. It runs the shared HTTP
+// server in plain text on a thread of its own. Every response comes from memory, so nothing waits.
 #pragma once
 
 #include <functional>
 #include <memory>
 #include <string>
+#include <thread>
 
 #include "agent/quota/agent.h"
 #include "agent/quota/questions.h"
+#include "common/http/http_server.h"
 #include "holdfast/result.h"
 
 namespace holdfast::agent {
 
-class HttpFront {
+class HttpFront final : private http::RequestHandler {
  public:
-  using Answer = std::function<http::HttpResponse(const Question&)>;
+  using Handler = std::function<http::HttpResponse(const Question&)>;
 
-  // HOST:PORT; port 0 takes a free one. `answer` runs on the thread of the front.
-  static Result<std::unique_ptr<HttpFront>> Start(const std::string& listen, Answer answer);
-  // Cuts the connections.
-  ~HttpFront();
+  // Listens on HOST:PORT, where port 0 picks a free one. `handler` runs on the front's thread.
+  static Result<std::unique_ptr<HttpFront>> Start(const std::string& listen, Handler handler);
+  // Closes the connections without waiting for them.
+  ~HttpFront() override;
   HttpFront(const HttpFront&) = delete;
   HttpFront& operator=(const HttpFront&) = delete;
 
-  // HOST:PORT with the port that it has.
-  const std::string& address() const;
+  // HOST:PORT, with the port that was bound.
+  const std::string& address() const { return server_.address(); }
 
  private:
-  class Impl;
-  explicit HttpFront(std::unique_ptr<Impl> impl);
-  std::unique_ptr<Impl> impl_;
+  explicit HttpFront(Handler handler);
+  void OnRequest(std::shared_ptr<http::Exchange> exchange) override;
+
+  const Handler handler_;
+  http::HttpServer server_;
+  std::thread thread_;
 };
 
-// What AnswerQuestion says of the leases of this agent, which has to outlive it.
-HttpFront::Answer AnswersOf(Agent& agent);
+// Copies the parts of a request that the quota API reads.
+Question ToQuotaRequest(const http::HttpRequest& request);
+
+// Returns a handler that decides from the leases of `agent`, which must outlive it.
+HttpFront::Handler MakeQuotaHandler(Agent& agent);
 
 }  // namespace holdfast::agent

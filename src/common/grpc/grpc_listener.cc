@@ -1,3 +1,4 @@
+// Accepts connections, hands them to gRPC, and shuts down those that do not authenticate in time.
 #include "common/grpc/grpc_listener.h"
 
 #include <array>
@@ -18,7 +19,7 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
-#include "common/base/lock_name.h"
+#include "common/base/percent_decode.h"
 #include "common/net/listen.h"
 
 namespace holdfast::net {
@@ -49,9 +50,9 @@ std::string PeerOfSocket(int descriptor) {
   return std::string(host.data()) + ":" + std::to_string(ntohs(v6->sin6_port));
 }
 
-// Returns the same from a URI such as "ipv4:10.0.0.1:5000" or "ipv6:%5Bfe80::1%252%5D:5000".
+// Returns "ADDRESS:PORT" from a URI such as "ipv4:10.0.0.1:5000" or "ipv6:%5Bfe80::1%252%5D:5000".
 std::string PeerOfUri(std::string_view uri) {
-  const std::string address = KeyOfLockName(uri.substr(uri.find(':') + 1));  // Decodes %XX.
+  const std::string address = PercentDecode(uri.substr(uri.find(':') + 1)).text;
   if (!address.starts_with('[')) {
     return address;
   }
@@ -82,7 +83,7 @@ GrpcListener::GrpcListener(Options options)
     : options_(std::move(options)),
       limiter_({.listener = options_.name, .priority = options_.priority}),
       stop_event_(eventfd(0, EFD_CLOEXEC)) {
-  HF_CHECK(stop_event_ >= 0, "an eventfd");
+  HF_CHECK(stop_event_ >= 0, "an eventfd can be created");
 }
 
 GrpcListener::~GrpcListener() {

@@ -1,5 +1,7 @@
 holdfast_module(http
-  SOURCES http_connection.cc http_request.cc http_server.cc
+  SOURCES http_connection.cc http_request.cc http_response.cc http_server.cc problem.cc
   DEPS base net
-  LIBS fmt::fmt Boost::headers OpenSSL::SSL
-  TESTS http_request_test.cc)
+  LIBS absl::strings fmt::fmt Boost::headers nlohmann_json::nlohmann_json OpenSSL::SSL
+  TESTS http_request_test.cc http_response_test.cc http_server_test.cc problem_test.cc
+  TEST_LIBS GTest::gmock
+  TEST_LABELS unit threaded)

@@ -1,11 +1,10 @@
+// The state machine of one HTTP connection. SocketConnection::Phase lists its states.
 #include "common/http/http_connection.h"
 
 #include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstring>
-#include <iterator>
-#include <limits>
 #include <utility>
 
 #include <boost/asio/buffer.hpp>
@@ -13,285 +12,426 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/ssl/stream.hpp>
 #include <boost/asio/write.hpp>
-#include <boost/beast/http/status.hpp>
-#include <fmt/format.h>
 
-namespace holdfast::httpd {
+#include "common/base/check.h"
+#include "common/base/clock.h"
+
+namespace holdfast::http {
 namespace {
 
 namespace asio = boost::asio;
 using asio::ip::tcp;
 using boost::system::error_code;
 
-// In ticks. SDKs keep connections in a pool and notice when one has ended.
-constexpr std::uint64_t kIdleTicks = 300;
-constexpr std::uint64_t kTransferTicks = 60;  // for a whole request or answer
-constexpr std::uint64_t kLingerTicks = 5;
-constexpr std::uint64_t kAuthenticationTicks = net::kAuthenticationTimeout / Seconds(1);
-constexpr std::uint64_t kNever = std::numeric_limits<std::uint64_t>::max();
+// The input buffer has this much more room than the largest head needs.
+constexpr std::size_t kSpareInputBytes = std::size_t{16} << 10U;
 
-class TcpConnection final : public Connection, public std::enable_shared_from_this<TcpConnection> {
+// Each pending operation holds a shared_ptr to its connection, and so may the handler.
+class SocketConnection final : public Connection,
+                               public std::enable_shared_from_this<SocketConnection> {
  public:
-  TcpConnection(ConnectionHost& host, TcpSocket&& socket, bool from_this_machine,
-                asio::ssl::context* tls)
-      : host_(host),
-        socket_(std::move(socket)),
-        tls_(tls == nullptr ? nullptr : std::make_unique<TlsStream>(socket_, *tls)),
-        from_this_machine_(from_this_machine),
-        authenticate_by_(
-            host.handler().requires_authentication() ? host.tick() + kAuthenticationTicks : kNever),
-        reader_(host.handler().body_max()) {
-    error_code ignored;
-    socket_.set_option(tcp::no_delay(true), ignored);
-    socket_.non_blocking(true, ignored);
-  }
+  SocketConnection(ServerState& server, tcp::socket&& socket, bool is_local,
+                   asio::ssl::context* tls_context);
 
   void Start() override;
   void Close() override;
-  bool is_idle() const override { return phase_ == Phase::kIdle; }
-  std::uint64_t deadline() const override;
-  const char* waiting_for() const override;
+  void CheckTimeouts(BootTime now) override;
+  std::optional<BootTime> idle_since() const override;
 
   HttpRequest& request() override { return request_; }
-  bool from_this_machine() const override { return from_this_machine_; }
+  bool from_this_machine() const override { return is_local_; }
   const ssl_st* tls() override { return tls_ == nullptr ? nullptr : tls_->native_handle(); }
-  void MarkAuthenticated() override { authenticate_by_ = kNever; }
-  void Answer(HttpAnswer&& answer) override;
+  void MarkAuthenticated() override { authenticate_by_ = BootTime::max(); }
+  void DisableTimeouts() override { timeouts_disabled_ = true; }
+  void SetObserver(ConnectionObserver& new_observer) override;
+  ConnectionObserver* observer() const override { return observer_; }
+  void Respond(HttpResponse&& response) override;
+  void BeginStream(HttpResponse&& response) override;
+  void SendPiece(std::string&& piece, bool last) override;
   void Drop() override { Close(); }
 
  private:
-  using TlsStream = asio::ssl::stream<TcpSocket&>;
-  enum class Phase { kIdle, kReceiving, kServing, kSending, kLingering, kClosed };
-  // Holds any head.
-  static constexpr std::size_t kInputBytes = 2 * RequestReader::kHeadMax;
+  using TlsStream = asio::ssl::stream<tcp::socket&>;
+
+  enum class Phase {
+    kHandshake,
+    kIdle,       // No byte of the next request has arrived.
+    kReceiving,  // A part of a request has arrived.
+    kServing,    // The handler has the request.
+    kSending,    // A response or a piece of a stream is being written.
+    kStreaming,  // A stream waits for its next piece.
+    kLingering,  // The last response is sent, and input is discarded.
+    kClosed,
+  };
 
   void Enter(Phase phase);
+  // The end of the time that the current phase may take.
+  BootTime Deadline() const;
+
+  void OnEstablished();
+  // Starts a read, unless one is pending.
   void Read();
+  void OnRead(const error_code& error, std::size_t bytes);
+  // Parses the buffered input, and then dispatches a request, rejects it, or reads on.
   void Parse();
-  void Refuse(int status);
-  void Send(void (TcpConnection::*then)());
+  void Reject(int status, const Error& error);
+
+  // Writes `output_` and then calls `on_written`, possibly before it returns.
+  void Write(void (SocketConnection::*on_written)());
   void OnSent();
-  void Linger();
-  void Drain();
+  // Goes on to the next request, or to the next piece of the stream.
+  void Continue();
+  // Ends the connection after its last response.
+  void Finish();
 
-  ConnectionHost& host_;
-  TcpSocket socket_;
-  const std::unique_ptr<TlsStream> tls_;  // around the socket; null: plain text
-  const bool from_this_machine_;
-  Phase phase_ = Phase::kIdle;
-  std::uint64_t deadline_ = 0;
-  std::uint64_t authenticate_by_;
+  ServerState& server_;
+  tcp::socket socket_;
+  // Wraps the socket; null for plain text.
+  const std::unique_ptr<TlsStream> tls_;
+  const bool is_local_;
+  ConnectionObserver* observer_ = nullptr;
 
-  std::unique_ptr<char[]> input_{new char[kInputBytes]};  // not touched before it is used
-  std::size_t begin_ = 0;                                 // of what is not parsed yet
-  std::size_t end_ = 0;
+  Phase phase_ = Phase::kHandshake;
+  BootTime phase_began_ = BootNow();
+  BootTime authenticate_by_ = BootTime::max();
+  bool timeouts_disabled_ = false;
+
+  // The buffer is not initialized, so that only the pages that are used take memory. Its first
+  // `input_size_` bytes are not parsed yet. They are never moved while a read is pending.
+  const std::size_t input_capacity_;
+  const std::unique_ptr<char[]> input_;
+  std::size_t input_size_ = 0;
+  std::size_t lingered_bytes_ = 0;
+  bool is_reading_ = false;
+  // The client has shut down its sending side.
+  bool input_ended_ = false;
   RequestReader reader_;
   HttpRequest request_;
 
-  std::array<std::string, 2> output_;  // head and body
-  bool close_ = false;                 // behind the output
-  bool refused_ = false;               // the client may still be sending
+  // The head and the body, which are written together without being joined.
+  std::array<std::string, 2> output_;
+  bool close_after_output_ = false;
+  bool is_stream_ = false;
+  // The request was rejected before its end, so the client may still be sending it.
+  bool rejected_ = false;
 };
 
-void TcpConnection::Start() {
-  if (tls_ == nullptr) {
-    return Read();
+SocketConnection::SocketConnection(ServerState& server, tcp::socket&& socket, bool is_local,
+                                   asio::ssl::context* tls_context)
+    : server_(server),
+      socket_(std::move(socket)),
+      tls_(tls_context == nullptr ? nullptr : std::make_unique<TlsStream>(socket_, *tls_context)),
+      is_local_(is_local),
+      input_capacity_(server.options.max_head_bytes + kSpareInputBytes),
+      input_(new char[input_capacity_]),
+      reader_(server.options.max_head_bytes, server.options.max_body_bytes) {
+  error_code ignored;
+  socket_.non_blocking(true, ignored);
+  if (server.handler->requires_authentication()) {
+    authenticate_by_ = phase_began_ + server.options.auth_timeout;
   }
-  Enter(Phase::kIdle);
+}
+
+void SocketConnection::Start() {
+  server_.connections.insert(shared_from_this());
+  if (tls_ == nullptr) {
+    return OnEstablished();
+  }
   tls_->async_handshake(asio::ssl::stream_base::server,
                         [self = shared_from_this()](const error_code& error) {
-                          error ? self->Close() : self->Read();
+                          error ? self->Close() : self->OnEstablished();
                         });
 }
 
-std::uint64_t TcpConnection::deadline() const {
-  // A signature covers the body, so a request that began in time may take its full time.
-  const bool began_in_time =
-      phase_ == Phase::kReceiving && deadline_ - kTransferTicks <= authenticate_by_;
-  return began_in_time ? deadline_ : std::min(deadline_, authenticate_by_);
-}
-
-const char* TcpConnection::waiting_for() const {
-  if (deadline() < deadline_) {
-    return "authentication";
-  }
-  if (phase_ == Phase::kReceiving) {
-    return "a request";
-  }
-  return phase_ == Phase::kSending ? "the client to read" : nullptr;
-}
-
-void TcpConnection::Close() {
+void SocketConnection::OnEstablished() {
   if (phase_ != Phase::kClosed) {
-    Enter(Phase::kClosed);
-    error_code ignored;
-    socket_.close(ignored);
-    host_.OnClosed(shared_from_this());
+    server_.handler->OnConnection(shared_from_this());
+    Continue();
   }
 }
 
-void TcpConnection::Enter(Phase phase) {
-  if (phase == phase_ && phase == Phase::kReceiving) {
-    return;  // the time is for the whole request
-  }
-  phase_ = phase;
-  switch (phase) {
-    case Phase::kIdle:
-      deadline_ = host_.tick() + kIdleTicks;
-      break;
-    case Phase::kReceiving:
-    case Phase::kSending:
-      deadline_ = host_.tick() + kTransferTicks;
-      break;
-    case Phase::kLingering:
-      deadline_ = host_.tick() + kLingerTicks;
-      break;
-    case Phase::kServing:
-    case Phase::kClosed:
-      deadline_ = kNever;
-      break;
-  }
-}
-
-void TcpConnection::Read() {
+void SocketConnection::Close() {
   if (phase_ == Phase::kClosed) {
     return;
   }
-  if (end_ == kInputBytes) {
-    return Refuse(400);  // something that has to end within that, and does not
+  Enter(Phase::kClosed);
+  error_code ignored;
+  socket_.close(ignored);
+  const std::shared_ptr<Connection> self = shared_from_this();
+  server_.connections.erase(self);
+  if (observer_ != nullptr) {
+    std::exchange(observer_, nullptr)->OnClosed();
   }
-  Enter(reader_.state() == RequestReader::State::kEmpty && end_ == 0 ? Phase::kIdle
-                                                                     : Phase::kReceiving);
-  const asio::mutable_buffer room(input_.get() + end_, kInputBytes - end_);
-  auto then = [self = shared_from_this()](const error_code& error, std::size_t bytes) {
-    if (error) {
-      return self->Close();
+}
+
+void SocketConnection::SetObserver(ConnectionObserver& new_observer) {
+  HF_CHECK(observer_ == nullptr && phase_ != Phase::kClosed, "an open, unobserved connection");
+  observer_ = &new_observer;
+  // This reports a reset or a failed keepalive probe even while no read is pending.
+  socket_.async_wait(tcp::socket::wait_error,
+                     [self = shared_from_this()](const error_code& /*error*/) { self->Close(); });
+}
+
+void SocketConnection::Enter(Phase phase) {
+  phase_ = phase;
+  phase_began_ = BootNow();
+}
+
+std::optional<BootTime> SocketConnection::idle_since() const {
+  const bool is_idle = phase_ == Phase::kHandshake || phase_ == Phase::kIdle;
+  return is_idle ? std::optional(phase_began_) : std::nullopt;
+}
+
+BootTime SocketConnection::Deadline() const {
+  const ServerOptions& options = server_.options;
+  if (timeouts_disabled_ && phase_ != Phase::kLingering && !server_.stopping_since.has_value()) {
+    return BootTime::max();
+  }
+  switch (phase_) {
+    case Phase::kIdle:
+      return phase_began_ + options.idle_timeout;
+    case Phase::kHandshake:
+    case Phase::kReceiving:
+      return std::min(phase_began_ + options.receive_timeout,
+                      server_.stopping_since.has_value()
+                          ? *server_.stopping_since + options.receive_timeout_when_stopping
+                          : BootTime::max());
+    case Phase::kSending:
+      return phase_began_ + options.send_timeout;
+    case Phase::kLingering:
+      return phase_began_ + options.linger_timeout;
+    case Phase::kServing:
+    case Phase::kStreaming:
+    case Phase::kClosed:
+      break;
+  }
+  return BootTime::max();
+}
+
+void SocketConnection::CheckTimeouts(BootTime now) {
+  if (phase_ == Phase::kClosed) {
+    return;
+  }
+  const bool may_finish_request = server_.options.auth_waits_for_body &&
+                                  phase_ == Phase::kReceiving && phase_began_ <= authenticate_by_;
+  if (now > authenticate_by_ && !may_finish_request) {
+    server_.limiter.RecordTimeout("authentication");
+    Close();
+  } else if (now > Deadline()) {
+    if (phase_ != Phase::kIdle && phase_ != Phase::kLingering) {
+      server_.limiter.RecordTimeout(phase_ == Phase::kSending ? "the client to read" : "a request");
     }
-    self->end_ += bytes;
-    self->Parse();
+    Close();
+  } else if (phase_ == Phase::kStreaming && now - phase_began_ > server_.options.stream_idle_time) {
+    observer_->OnStreamIdle();
+  }
+}
+
+void SocketConnection::Read() {
+  if (phase_ == Phase::kClosed || std::exchange(is_reading_, true)) {
+    return;
+  }
+  const asio::mutable_buffer space(input_.get() + input_size_, input_capacity_ - input_size_);
+  auto on_read = [self = shared_from_this()](const error_code& error, std::size_t bytes) {
+    self->OnRead(error, bytes);
   };
   if (tls_ != nullptr) {
-    return tls_->async_read_some(room, std::move(then));
+    return tls_->async_read_some(space, std::move(on_read));
   }
-  socket_.async_read_some(room, std::move(then));
+  socket_.async_read_some(space, std::move(on_read));
 }
 
-void TcpConnection::Parse() {
-  using State = RequestReader::State;
+void SocketConnection::OnRead(const error_code& error, std::size_t bytes) {
+  is_reading_ = false;
   if (phase_ == Phase::kClosed) {
     return;
   }
-  std::size_t used = 1;
-  while (used > 0 && begin_ < end_ && reader_.state() < State::kDone) {
-    used = reader_.Read({input_.get() + begin_, end_ - begin_});
-    begin_ += used;
+  if (error) {
+    // A client may shut down its sending side after its last request, and still read the response.
+    // Only an observed connection reads while it serves.
+    const bool responds_soon =
+        phase_ == Phase::kServing ? !observer_->IsLongPoll() : phase_ == Phase::kSending;
+    input_ended_ = error == asio::error::eof;
+    if (!input_ended_ || !responds_soon || is_stream_) {
+      Close();
+    }
+    return;
   }
-  std::memmove(input_.get(), input_.get() + begin_, end_ - begin_);
-  end_ -= std::exchange(begin_, 0);
+  if (phase_ == Phase::kLingering) {
+    lingered_bytes_ += bytes;
+    return lingered_bytes_ > server_.options.max_linger_bytes ? Close() : Read();
+  }
+  if (is_stream_) {
+    return Read();  // No request can follow a stream, so the input is discarded.
+  }
+  input_size_ += bytes;
+  if (phase_ == Phase::kIdle || phase_ == Phase::kReceiving) {
+    Parse();
+  }
+}
+
+void SocketConnection::Parse() {
+  using State = RequestReader::State;
+  HF_CHECK(!is_reading_, "no read is pending while the input is moved");
+  std::size_t parsed = 0;
+  for (std::size_t used = 1; used > 0 && parsed < input_size_ && reader_.state() < State::kDone;) {
+    used = reader_.Read({input_.get() + parsed, input_size_ - parsed});
+    parsed += used;
+  }
+  input_size_ -= parsed;
+  std::memmove(input_.get(), input_.get() + parsed, input_size_);
   switch (reader_.state()) {
     case State::kDone:
       request_ = reader_.Take();
       Enter(Phase::kServing);
-      return host_.handler().OnRequest(shared_from_this());
-    case State::kBad:
-      return Refuse(400);
-    case State::kBodyTooBig:
-      return Refuse(413);
+      server_.handler->OnRequest(shared_from_this());
+      // This read notices a client that leaves. If the next request is already here, reading waits
+      // for the response, so that the client cannot fill the buffer.
+      if (observer_ != nullptr && phase_ == Phase::kServing && input_size_ == 0) {
+        Read();
+      }
+      return;
+    case State::kMalformed:
+      return Reject(400, reader_.ParseError());
+    case State::kHeadTooLarge:
+      return Reject(431, reader_.ParseError());
+    case State::kBodyTooLarge:
+      return Reject(413, reader_.ParseError());
     case State::kEmpty:
     case State::kInHead:
     case State::kInBody:
       break;
   }
-  if (reader_.TakeExpectation()) {
+  if (input_size_ == input_capacity_) {
+    return Reject(400, InvalidArgument("request", "HTTP/1.1", "a chunk's header is too long"));
+  }
+  if (phase_ != Phase::kReceiving) {  // The receive timeout covers the whole request.
+    Enter(Phase::kReceiving);
+  }
+  if (reader_.TakeExpectContinue()) {
     output_ = {"HTTP/1.1 100 Continue\r\n\r\n", ""};
-    return Send(&TcpConnection::Read);
+    return Write(&SocketConnection::Read);
   }
   Read();
 }
 
-void TcpConnection::Refuse(int status) {
+void SocketConnection::Reject(int status, const Error& error) {
   request_ = {};
-  refused_ = true;
-  HttpAnswer answer = host_.handler().Refusal(status);
-  answer.close = true;
-  Answer(std::move(answer));
+  rejected_ = true;
+  Enter(Phase::kServing);
+  HttpResponse response = server_.handler->UnreadableRequest(status, error);
+  response.close = true;
+  Respond(std::move(response));
 }
 
-void TcpConnection::Answer(HttpAnswer&& answer) {
+void SocketConnection::Respond(HttpResponse&& response) {
   if (phase_ == Phase::kClosed) {
     return;
   }
-  close_ = answer.close || !request_.keep_alive || host_.stopping();
-  output_[0] = HeadOf(answer, host_.date(), close_);
-  output_[1] = request_.method == "HEAD" ? std::string() : std::move(answer.body);
+  HF_CHECK(phase_ == Phase::kServing, "a request gets one response");
+  response.close =
+      response.close || !request_.keep_alive || input_ended_ || server_.stopping_since.has_value();
+  close_after_output_ = response.close;
+  output_[0] = SerializeHead(response, server_.date);
+  output_[1] = request_.method == "HEAD" ? std::string() : std::move(response.body);
   Enter(Phase::kSending);
-  Send(&TcpConnection::OnSent);
+  Write(&SocketConnection::OnSent);
 }
 
-void TcpConnection::Send(void (TcpConnection::*then)()) {
+void SocketConnection::BeginStream(HttpResponse&& response) {
+  if (phase_ == Phase::kClosed) {
+    return;
+  }
+  HF_CHECK(phase_ == Phase::kServing, "a request gets one response");
+  HF_CHECK(observer_ != nullptr, "a stream has an observer");
+  is_stream_ = true;
+  input_size_ = 0;
+  output_[0] = SerializeHead(response, server_.date, Framing::kUntilClose);
+  output_[1] = std::move(response.body);
+  Enter(Phase::kSending);
+  Write(&SocketConnection::OnSent);
+}
+
+void SocketConnection::SendPiece(std::string&& piece, bool last) {
+  if (phase_ == Phase::kClosed) {
+    return;
+  }
+  HF_CHECK(phase_ == Phase::kStreaming, "the previous piece of the stream has been sent");
+  close_after_output_ = last;
+  output_ = {"", std::move(piece)};
+  Enter(Phase::kSending);
+  Write(&SocketConnection::OnSent);
+}
+
+void SocketConnection::Write(void (SocketConnection::*on_written)()) {
   const std::array<asio::const_buffer, 2> parts = {asio::buffer(output_[0]),
                                                    asio::buffer(output_[1])};
-  auto later = [self = shared_from_this(), then](const error_code& failed, std::size_t /*bytes*/) {
-    failed ? self->Close() : (self.get()->*then)();
+  auto on_completion = [self = shared_from_this(), on_written](const error_code& failure,
+                                                               std::size_t /*bytes*/) {
+    failure || self->phase_ == Phase::kClosed ? self->Close() : (self.get()->*on_written)();
   };
   if (tls_ != nullptr) {
-    return asio::async_write(*tls_, parts, std::move(later));
+    return asio::async_write(*tls_, parts, std::move(on_completion));
   }
+  // Most responses fit into the socket's buffer, and need no asynchronous operation.
   error_code error;
   const std::size_t sent = socket_.write_some(parts, error);
   if (error && error != asio::error::would_block) {
     return Close();
   }
   if (sent == asio::buffer_size(parts)) {
-    return (this->*then)();
+    return (this->*on_written)();
   }
   const std::size_t of_head = std::min(sent, parts[0].size());
   const std::array<asio::const_buffer, 2> rest = {parts[0] + of_head, parts[1] + (sent - of_head)};
-  asio::async_write(socket_, rest, std::move(later));
+  asio::async_write(socket_, rest, std::move(on_completion));
 }
 
-void TcpConnection::OnSent() {
-  if (close_) {
-    return refused_ || end_ > 0 ? Linger() : Close();
+void SocketConnection::OnSent() {
+  if (close_after_output_) {
+    return Finish();
   }
-  // In the next turn: another request may have come behind the first, and a client that sends the
-  // next one as soon as it has this answer has done so by then, so that the read is not in vain.
-  asio::post(socket_.get_executor(),
-             [self = shared_from_this()] { self->end_ == 0 ? self->Read() : self->Parse(); });
+  // Posting keeps the handler from being re-entered. It also saves a read that would find nothing:
+  // a client that sends its next request at once has usually done so by then.
+  asio::post(socket_.get_executor(), [self = shared_from_this()] { self->Continue(); });
 }
 
-// A socket that is closed with bytes of the client unread takes the answer back.
-void TcpConnection::Linger() {
+void SocketConnection::Continue() {
+  if (phase_ == Phase::kClosed || input_ended_) {
+    return Close();
+  }
+  if (is_stream_) {
+    Enter(Phase::kStreaming);
+    Read();
+    return observer_->OnPieceSent();
+  }
+  if (server_.stopping_since.has_value()) {
+    return input_size_ > 0 ? Finish() : Close();
+  }
+  if (input_size_ > 0) {
+    return Parse();
+  }
+  Enter(Phase::kIdle);
+  Read();
+}
+
+void SocketConnection::Finish() {
+  const bool may_get_input = server_.options.always_linger || rejected_ || input_size_ > 0;
+  if (input_ended_ || !may_get_input) {
+    return Close();
+  }
   error_code ignored;
   socket_.shutdown(tcp::socket::shutdown_send, ignored);
   Enter(Phase::kLingering);
-  Drain();
-}
-
-void TcpConnection::Drain() {
-  socket_.async_read_some(asio::buffer(input_.get(), kInputBytes),
-                          [self = shared_from_this()](const error_code& error, std::size_t) {
-                            error ? self->Close() : self->Drain();
-                          });
+  input_size_ = 0;
+  Read();
 }
 
 }  // namespace
 
-std::string HeadOf(const HttpAnswer& answer, const std::string& date, bool close) {
-  std::string head;
-  head.reserve(320);
-  const auto reason =
-      boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(answer.status));
-  fmt::format_to(std::back_inserter(head),
-                 "HTTP/1.1 {} {}\r\n{}Content-Length: {}\r\nDate: {}\r\nConnection: {}\r\n\r\n",
-                 answer.status, std::string_view(reason.data(), reason.size()), answer.fields,
-                 answer.body.size(), date, close ? "close" : "keep-alive");
-  return head;
+std::shared_ptr<Connection> MakeConnection(ServerState& server, tcp::socket&& socket, bool is_local,
+                                           asio::ssl::context* tls_context) {
+  return std::make_shared<SocketConnection>(server, std::move(socket), is_local, tls_context);
 }
 
-std::shared_ptr<Connection> MakeConnection(ConnectionHost& host, TcpSocket&& socket,
-                                           bool from_this_machine, asio::ssl::context* tls) {
-  return std::make_shared<TcpConnection>(host, std::move(socket), from_this_machine, tls);
-}
-
-}  // namespace holdfast::httpd
+}  // namespace holdfast::http

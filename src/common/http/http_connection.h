@@ -1,45 +1,47 @@
-// One connection: reads a request, hands it over, sends the answer, and so on until an end.
+// One connection of an HttpServer. It reads a request, passes it to the handler, sends the response
+// and starts over. This header is internal to the server.
 #pragma once
 
-#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
+#include <unordered_set>
 
+#include "common/base/time.h"
 #include "common/http/http_server.h"
 #include "common/net/acceptor.h"
+#include "common/net/connection_limiter.h"
 
-namespace holdfast::httpd {
+namespace holdfast::http {
 
-using net::TcpSocket;
+class Connection;
+
+// The part of a server that its connections use.
+struct ServerState {
+  const ServerOptions options;
+  const net::ConnectionLimiter limiter;
+  RequestHandler* handler = nullptr;
+  // The open connections. Each inserts and removes itself.
+  std::unordered_set<std::shared_ptr<Connection>> connections = {};
+  // The value of the Date field, which is refreshed at each check of the timeouts.
+  std::string date = {};
+  // Empty until the server begins to stop.
+  std::optional<BootTime> stopping_since = {};
+};
 
 class Connection : public Exchange {
  public:
   virtual void Start() = 0;
+  // Idempotent. The caller must hold a shared_ptr to the connection.
   virtual void Close() = 0;
-  // Nothing of a request has come since the last answer.
-  virtual bool is_idle() const = 0;
-  // The tick after which it takes longer than it may.
-  virtual std::uint64_t deadline() const = 0;
-  // What a connection past its deadline was waiting for; null if it was merely idle.
-  virtual const char* waiting_for() const = 0;
+  // Closes the connection if it has exceeded a timeout, and reports a quiet stream.
+  virtual void CheckTimeouts(BootTime now) = 0;
+  // Since when the connection has been without a request; empty if it has one, or a part of one.
+  virtual std::optional<BootTime> idle_since() const = 0;
 };
 
-// What a connection sees of the server, which outlives it.
-class ConnectionHost {
- public:
-  virtual ~ConnectionHost() = default;
-  virtual RequestHandler& handler() = 0;
-  virtual void OnClosed(const std::shared_ptr<Connection>& connection) = 0;
-  virtual bool stopping() const = 0;
-  virtual std::uint64_t tick() const = 0;  // in seconds
-  virtual const std::string& date() const = 0;
-};
+// `is_local` is what from_this_machine returns. `tls_context` is null for plain text.
+std::shared_ptr<Connection> MakeConnection(ServerState& server, net::TcpSocket&& socket,
+                                           bool is_local, boost::asio::ssl::context* tls_context);
 
-// The status line and the header fields of a response, with the empty line.
-std::string HeadOf(const HttpAnswer& answer, const std::string& date, bool close);
-
-// In plain text if `tls` is null.
-std::shared_ptr<Connection> MakeConnection(ConnectionHost& host, TcpSocket&& socket,
-                                           bool from_this_machine, boost::asio::ssl::context* tls);
-
-}  // namespace holdfast::httpd
+}  // namespace holdfast::http

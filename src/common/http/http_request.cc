@@ -1,24 +1,59 @@
+// Parses requests with Beast's basic_parser, and queries into JSON.
 #include "common/http/http_request.h"
 
 #include <algorithm>
 #include <cstdint>
 
+#include <absl/strings/ascii.h>
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
+#include <nlohmann/json.hpp>
 
-namespace holdfast::httpd {
+#include "common/base/check.h"
+#include "common/base/percent_decode.h"
+#include "common/base/text.h"
+
+namespace holdfast::http {
 namespace {
 
-namespace http = boost::beast::http;
-using boost::beast::string_view;
+namespace beast = boost::beast;
 using boost::system::error_code;
 
-char Lower(char c) {
-  return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
+// Decodes a name or a value of a query, in which + stands for a space.
+PercentDecoded DecodeQueryPart(std::string_view part) {
+  std::string encoded(part);
+  std::replace(encoded.begin(), encoded.end(), '+', ' ');
+  return PercentDecode(encoded);
 }
 
 }  // namespace
+
+bool IsJson(std::string_view content_type) {
+  return Lower(Trim(CutAt(content_type, ';'))) == "application/json";
+}
+
+Result<std::string> QueryToJson(std::string_view target) {
+  nlohmann::json object = nlohmann::json::object();
+  for (CutAt(target, '?'); !target.empty();) {
+    std::string_view parameter = CutAt(target, '&');
+    const PercentDecoded name = DecodeQueryPart(CutAt(parameter, '='));
+    const PercentDecoded value = DecodeQueryPart(parameter);
+    if (!name.well_formed || !value.well_formed) {
+      return InvalidArgument("query", "% and two hexadecimal digits", "the query has a bad escape");
+    }
+    if (object.contains(name.text)) {
+      return InvalidArgument(name.text, "once", "the parameter " + name.text + " comes twice");
+    }
+    object[name.text] = value.text;
+  }
+  std::string json = object.dump(-1, ' ', false, nlohmann::json::error_handler_t::ignore);
+  // The dump drops bytes that are not UTF-8, so the round trip reveals them.
+  if (nlohmann::json::parse(json) != object) {
+    return InvalidArgument("query", "UTF-8", "the query is not UTF-8");
+  }
+  return json;
+}
 
 std::string_view HttpRequest::Field(std::string_view name) const {
   const auto found = std::find_if(fields.begin(), fields.end(),
@@ -26,51 +61,54 @@ std::string_view HttpRequest::Field(std::string_view name) const {
   return found == fields.end() ? std::string_view() : found->second;
 }
 
-// Beast's own request_parser keeps the fields in a structure that costs more than the parsing.
-class RequestReader::Parser final : public http::basic_parser<true> {
+// Fills an HttpRequest directly. Beast's own request_parser stores the fields in a structure that
+// costs more than the parsing does.
+class RequestReader::Parser final : public beast::http::basic_parser<true> {
  public:
-  explicit Parser(std::size_t body_max) {
+  Parser(std::size_t max_head_bytes, std::size_t max_body_bytes) {
     eager(true);
-    header_limit(kHeadMax);
-    body_limit(body_max);
+    header_limit(static_cast<std::uint32_t>(max_head_bytes));
+    body_limit(max_body_bytes);
   }
 
   HttpRequest request;
   State state = State::kEmpty;
-  bool expects = false;
+  error_code last_error;
+  bool expects_continue = false;
 
  private:
-  void on_request_impl(http::verb /*method*/, string_view method, string_view target,
-                       int /*version*/, error_code& /*error*/) override {
+  void on_request_impl(beast::http::verb /*method*/, beast::string_view method,
+                       beast::string_view target, int /*version*/, error_code& /*error*/) override {
     request.method.assign(method.data(), method.size());
     request.target.assign(target.data(), target.size());
     request.fields.reserve(16);
   }
-  void on_response_impl(int /*status*/, string_view /*reason*/, int /*version*/,
+  void on_response_impl(int /*status*/, beast::string_view /*reason*/, int /*version*/,
                         error_code& /*error*/) override {}
-  void on_field_impl(http::field field, string_view name, string_view value,
+  void on_field_impl(beast::http::field field, beast::string_view name, beast::string_view value,
                      error_code& /*error*/) override {
     auto& [own_name, own_value] = request.fields.emplace_back();
     own_name.resize(name.size());
-    std::transform(name.begin(), name.end(), own_name.begin(), Lower);
+    std::transform(name.begin(), name.end(), own_name.begin(), absl::ascii_tolower);
     own_value.assign(value.data(), value.size());
-    expects = expects || (field == http::field::expect &&
-                          boost::beast::iequals(value, string_view("100-continue")));
+    if (field == beast::http::field::expect && beast::iequals(value, "100-continue")) {
+      expects_continue = true;
+    }
   }
   void on_header_impl(error_code& /*error*/) override {}
   void on_body_init_impl(const boost::optional<std::uint64_t>& bytes,
                          error_code& /*error*/) override {
-    // Not more than has to come soon: the length is only a claim.
+    // The length is only the client's claim, so it must not decide how much is allocated.
     constexpr std::uint64_t kReserveMax = std::uint64_t{1} << 20U;
     request.body.reserve(static_cast<std::size_t>(std::min(bytes.value_or(0), kReserveMax)));
   }
-  std::size_t on_body_impl(string_view part, error_code& /*error*/) override {
+  std::size_t on_body_impl(beast::string_view part, error_code& /*error*/) override {
     request.body.append(part.data(), part.size());
     return part.size();
   }
-  void on_chunk_header_impl(std::uint64_t /*size*/, string_view /*extensions*/,
+  void on_chunk_header_impl(std::uint64_t /*size*/, beast::string_view /*extensions*/,
                             error_code& /*error*/) override {}
-  std::size_t on_chunk_body_impl(std::uint64_t /*rest*/, string_view part,
+  std::size_t on_chunk_body_impl(std::uint64_t /*rest*/, beast::string_view part,
                                  error_code& /*error*/) override {
     request.body.append(part.data(), part.size());
     return part.size();
@@ -78,17 +116,20 @@ class RequestReader::Parser final : public http::basic_parser<true> {
   void on_finish_impl(error_code& /*error*/) override {}
 };
 
-RequestReader::RequestReader(std::size_t body_max)
-    : body_max_(body_max), parser_(std::make_unique<Parser>(body_max)) {}
+RequestReader::RequestReader(std::size_t max_head_bytes, std::size_t max_body_bytes)
+    : max_head_bytes_(max_head_bytes),
+      max_body_bytes_(max_body_bytes),
+      parser_(std::make_unique<Parser>(max_head_bytes, max_body_bytes)) {}
 RequestReader::~RequestReader() = default;
 
 std::size_t RequestReader::Read(std::string_view bytes) {
-  error_code error;
+  HF_CHECK(parser_->state < State::kDone, "the reader is not in a final state");
+  error_code& error = parser_->last_error;
   const std::size_t used = parser_->put(boost::asio::buffer(bytes.data(), bytes.size()), error);
-  if (error == http::error::body_limit) {
-    parser_->state = State::kBodyTooBig;
-  } else if (error && error != http::error::need_more) {
-    parser_->state = State::kBad;
+  if (error && error != beast::http::error::need_more) {
+    parser_->state = error == beast::http::error::body_limit     ? State::kBodyTooLarge
+                     : error == beast::http::error::header_limit ? State::kHeadTooLarge
+                                                                 : State::kMalformed;
   } else if (parser_->is_done()) {
     parser_->state = State::kDone;
   } else if (parser_->is_header_done()) {
@@ -103,15 +144,29 @@ RequestReader::State RequestReader::state() const {
   return parser_->state;
 }
 
-bool RequestReader::TakeExpectation() {
-  return parser_->state == State::kInBody && std::exchange(parser_->expects, false);
+bool RequestReader::TakeExpectContinue() {
+  return parser_->state == State::kInBody && std::exchange(parser_->expects_continue, false);
 }
 
 HttpRequest RequestReader::Take() {
+  HF_CHECK(parser_->state == State::kDone, "the request is complete");
   parser_->request.keep_alive = parser_->keep_alive();
   HttpRequest request = std::move(parser_->request);
-  parser_ = std::make_unique<Parser>(body_max_);
+  parser_ = std::make_unique<Parser>(max_head_bytes_, max_body_bytes_);
   return request;
 }
 
-}  // namespace holdfast::httpd
+Error RequestReader::ParseError() const {
+  HF_CHECK(parser_->state > State::kDone, "the request could not be read");
+  if (parser_->state == State::kHeadTooLarge) {
+    return InvalidArgument("header", std::to_string(max_head_bytes_) + " bytes",
+                           "the header is too long");
+  }
+  if (parser_->state == State::kBodyTooLarge) {
+    return InvalidArgument("body", std::to_string(max_body_bytes_) + " bytes",
+                           "the body is too long");
+  }
+  return InvalidArgument("request", "HTTP/1.1", "not HTTP/1.1: " + parser_->last_error.message());
+}
+
+}  // namespace holdfast::http

@@ -1,4 +1,4 @@
-// An HTTP request as plain data, and what makes it from bytes that come in pieces. No sockets here.
+// An HTTP request as plain data, and the incremental parser that produces it. Neither does I/O.
 #pragma once
 
 #include <cstddef>
@@ -8,51 +8,78 @@
 #include <utility>
 #include <vector>
 
-namespace holdfast::httpd {
+#include "holdfast/result.h"
+
+namespace holdfast::http {
+
+// Returns the part of a request target that precedes the query.
+inline std::string_view PathOf(std::string_view target) {
+  return target.substr(0, target.find('?'));
+}
+
+// Returns whether a Content-Type is application/json, ignoring case and parameters.
+bool IsJson(std::string_view content_type);
+
+// Returns the query of a request target as a JSON object of strings. Fails with kInvalidArgument
+// for a bad escape, a repeated parameter, or bytes that are not UTF-8.
+Result<std::string> QueryToJson(std::string_view target);
 
 struct HttpRequest {
   std::string method;
-  std::string target;                                       // path and query as they came
-  std::vector<std::pair<std::string, std::string>> fields;  // names in lower case
-  std::string body;                                         // without chunks, else as it came
+  // The path and the query, still percent-encoded.
+  std::string target;
+  // The header fields in the order of arrival, with their names in lower case.
+  std::vector<std::pair<std::string, std::string>> fields;
+  // The chunked transfer coding is removed. A content coding such as gzip is not.
+  std::string body;
   bool keep_alive = true;
 
-  // The first one with that name, which is in lower case; empty if there is none.
+  // Returns the value of the first field with this lower-case name, or an empty string.
   std::string_view Field(std::string_view name) const;
-  std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }
+  std::string_view path() const { return PathOf(target); }
 };
 
+// Parses the requests of one connection from bytes that arrive in pieces of any size.
 class RequestReader {
  public:
+  // The default limits in bytes. The head is the request line with the header fields.
   static constexpr std::size_t kHeadMax = std::size_t{16} << 10U;
   static constexpr std::size_t kBodyMax = std::size_t{16} << 20U;
 
+  // The states from kDone on are final: Read must not be called in them.
   enum class State {
-    kEmpty,  // nothing of a request has come
+    kEmpty,  // No byte of a request has arrived.
     kInHead,
     kInBody,
     kDone,
-    kBad,        // not HTTP/1, or a head that is too long
-    kBodyTooBig  // the rest cannot be read
+    kMalformed,
+    kHeadTooLarge,
+    kBodyTooLarge,
   };
 
-  explicit RequestReader(std::size_t body_max = kBodyMax);
+  explicit RequestReader(std::size_t max_head_bytes = kHeadMax,
+                         std::size_t max_body_bytes = kBodyMax);
   ~RequestReader();
 
-  // Returns how many of the bytes it has used. The others have to come again, with more behind
-  // them, or belong to the next request.
+  // Returns how many bytes were consumed. The caller must pass the others again, followed by new
+  // ones. In the state kDone they belong to the next request.
   std::size_t Read(std::string_view bytes);
   State state() const;
-  // True once, when the client waits for a word before it sends the body.
-  bool TakeExpectation();
 
-  // When it is done. Begins the next one.
+  // Returns true, once per request, if the client waits for "100 Continue" to send the body.
+  bool TakeExpectContinue();
+
+  // Returns the request and starts on the next one. The state must be kDone.
   HttpRequest Take();
+
+  // Tells the client why its request cannot be read. The state must be one after kDone.
+  Error ParseError() const;
 
  private:
   class Parser;
-  const std::size_t body_max_;
+  const std::size_t max_head_bytes_;
+  const std::size_t max_body_bytes_;
   std::unique_ptr<Parser> parser_;
 };
 
-}  // namespace holdfast::httpd
+}  // namespace holdfast::http

@@ -1,11 +1,13 @@
+// Tests the request parser, and the helpers for queries and content types.
 #include "common/http/http_request.h"
 
 #include <string>
 #include <vector>
 
 #include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
 
-namespace holdfast::httpd {
+namespace holdfast::http {
 namespace {
 
 using State = RequestReader::State;
@@ -15,7 +17,7 @@ const std::string kPut =
 const std::string kChunks =
     "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2;x=y\r\nde\r\n0\r\n\r\n";
 
-// Feeds the text in pieces of that size, as a socket could.
+// Feeds the text to the reader in pieces of the given size, as a socket might deliver it.
 State Read(RequestReader& reader, const std::string& text, std::size_t piece) {
   std::string waiting;
   for (std::size_t at = 0; at < text.size() && reader.state() < State::kDone; at += piece) {
@@ -48,13 +50,13 @@ TEST(RequestReader, PiecesOfAnySizeMakeTheSameRequest) {
   }
 }
 
-TEST(RequestReader, WhatComesBehindARequestIsLeft) {
+TEST(RequestReader, LeavesTheBytesOfTheNextRequest) {
   RequestReader reader;
   EXPECT_EQ(reader.Read(kPut + "GET"), kPut.size());
   EXPECT_EQ(reader.state(), State::kDone);
 }
 
-TEST(RequestReader, ConnectionsEndAsTheClientWants) {
+TEST(RequestReader, ReportsThatTheClientWantsNoKeepAlive) {
   for (const char* head :
        {"GET / HTTP/1.1\r\nConnection: close\r\n\r\n", "GET / HTTP/1.0\r\n\r\n"}) {
     RequestReader reader;
@@ -64,27 +66,27 @@ TEST(RequestReader, ConnectionsEndAsTheClientWants) {
   }
 }
 
-TEST(RequestReader, AClientMayWaitForAWordBeforeItsBody) {
+TEST(RequestReader, ReportsExpectContinueOnce) {
   RequestReader reader;
   reader.Read("PUT / HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
   EXPECT_EQ(reader.state(), State::kInBody);
-  EXPECT_TRUE(reader.TakeExpectation());
-  EXPECT_FALSE(reader.TakeExpectation());
+  EXPECT_TRUE(reader.TakeExpectContinue());
+  EXPECT_FALSE(reader.TakeExpectContinue());
   reader.Read("ab");
   EXPECT_EQ(reader.state(), State::kDone);
 }
 
-TEST(RequestReader, RefusesWhatIsNotHttpOrTooLong) {
+TEST(RequestReader, RejectsMalformedAndOversizedRequests) {
   const std::string length = std::to_string(RequestReader::kBodyMax + 1);
   const std::vector<std::pair<std::string, State>> cases = {
-      {"hello\r\n\r\n", State::kBad},
-      {"GET / HTTP/1.1\r\nno colon\r\n\r\n", State::kBad},
-      {"GET / HTTP/1.1\r\nContent-Length: x\r\n\r\n", State::kBad},
-      {"GET / HTTP/1.1\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n", State::kBad},
-      {"GET / HTTP/1.1\r\nX: " + std::string(RequestReader::kHeadMax, 'x'), State::kBad},
-      {"GET /" + std::string(RequestReader::kHeadMax, 'x'), State::kBad},
-      {"POST / HTTP/1.1\r\nContent-Length: " + length + "\r\n\r\n", State::kBodyTooBig},
-      {"POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1000001\r\n", State::kBodyTooBig},
+      {"hello\r\n\r\n", State::kMalformed},
+      {"GET / HTTP/1.1\r\nno colon\r\n\r\n", State::kMalformed},
+      {"GET / HTTP/1.1\r\nContent-Length: x\r\n\r\n", State::kMalformed},
+      {"GET / HTTP/1.1\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n", State::kMalformed},
+      {"GET / HTTP/1.1\r\nX: " + std::string(RequestReader::kHeadMax, 'x'), State::kHeadTooLarge},
+      {"GET /" + std::string(RequestReader::kHeadMax, 'x'), State::kHeadTooLarge},
+      {"POST / HTTP/1.1\r\nContent-Length: " + length + "\r\n\r\n", State::kBodyTooLarge},
+      {"POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1000001\r\n", State::kBodyTooLarge},
   };
   for (const auto& [text, state] : cases) {
     RequestReader reader;
@@ -92,5 +94,36 @@ TEST(RequestReader, RefusesWhatIsNotHttpOrTooLong) {
   }
 }
 
+TEST(QueryToJson, ReturnsAnObjectOfStrings) {
+  using nlohmann::json;
+  EXPECT_EQ(*QueryToJson("/p"), "{}");
+  EXPECT_EQ(*QueryToJson("/p?"), "{}");
+  EXPECT_EQ(
+      json::parse(*QueryToJson("/p?resource=a%2Fb&prefix=x+y%2B&sum=1=1&empty=&none")),
+      json({{"resource", "a/b"}, {"prefix", "x y+"}, {"sum", "1=1"}, {"empty", ""}, {"none", ""}}));
+  EXPECT_EQ(json::parse(*QueryToJson("/p?a=%22%5c%00%0A")),
+            json({{"a", std::string("\"\\\0\n", 4)}}));
+}
+
+TEST(QueryToJson, RejectsBadQueries) {
+  for (const char* target : {"/p?a=%", "/p?a=%2", "/p?a=%zz", "/p?a=%-1", "/p?%g0=a"}) {
+    EXPECT_EQ(QueryToJson(target).error().field, "query") << target;
+  }
+  EXPECT_EQ(QueryToJson("/p?a=1&a=2").error().field, "a");
+  EXPECT_EQ(QueryToJson("/p?a=1&%61=2").error().field, "a");
+  EXPECT_EQ(QueryToJson("/p?a=%ff").error().limit, "UTF-8");
+}
+
+TEST(IsJson, IgnoresCaseAndParameters) {
+  for (const char* type : {"application/json", "Application/JSON",
+                           "application/json; charset=utf-8", "application/json ;x"}) {
+    EXPECT_TRUE(IsJson(type)) << type;
+  }
+  for (const char* type : {"", "text/plain", "application/jsonp", "application/jso", "json",
+                           "application/x-www-form-urlencoded"}) {
+    EXPECT_FALSE(IsJson(type)) << type;
+  }
+}
+
 }  // namespace
-}  // namespace holdfast::httpd
+}  // namespace holdfast::http

@@ -1,248 +1,272 @@
+// Accepts and limits the connections of an HttpServer, checks their timeouts, and stops them.
 #include "common/http/http_server.h"
 
 #include <algorithm>
-#include <chrono>
 #include <csignal>
-#include <ctime>
-#include <iterator>
-#include <unordered_set>
+#include <cstdint>
 #include <utility>
 #include <vector>
 
-#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/post.hpp>
-#include <boost/asio/signal_set.hpp>
-#include <boost/asio/steady_timer.hpp>
-#include <fmt/chrono.h>
-#include <fmt/format.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
 
+#include "common/base/check.h"
+#include "common/base/clock.h"
+#include "common/base/errors.h"
 #include "common/http/http_connection.h"
+#include "common/http/problem.h"
 #include "common/net/acceptor.h"
+#include "common/net/event_loop.h"
 #include "common/net/listen.h"
 
-namespace holdfast::httpd {
+namespace holdfast::http {
 namespace {
 
 namespace asio = boost::asio;
 using asio::ip::tcp;
 using boost::system::error_code;
 
-constexpr std::size_t kConnectionsMax = 4096;
-constexpr std::chrono::seconds kTick{1};
-constexpr std::uint64_t kStopTicks = 10;
-// However many clients there are, an answer does not wait for more than these.
-constexpr int kEventsPerTurn = 4096;
-
-bool IsLoopback(const asio::ip::address& address) {
+bool IsLoopbackAddress(const asio::ip::address& address) {
   return address.is_v6() && address.to_v6().is_v4_mapped()
              ? asio::ip::make_address_v4(asio::ip::v4_mapped, address.to_v6()).is_loopback()
              : address.is_loopback();
 }
 
+void SetSocketOptions(int descriptor, const ServerOptions& options) {
+  const auto set = [descriptor](int level, int option, std::int64_t value) {
+    const int number = static_cast<int>(std::max<std::int64_t>(value, 1));
+    setsockopt(descriptor, level, option, &number, sizeof(number));
+  };
+  set(IPPROTO_TCP, TCP_NODELAY, 1);
+  if (options.keepalive_time > Duration::zero()) {
+    set(SOL_SOCKET, SO_KEEPALIVE, 1);
+    set(IPPROTO_TCP, TCP_KEEPIDLE, ToMillis(options.keepalive_time) / 1000);
+    set(IPPROTO_TCP, TCP_KEEPINTVL, ToMillis(options.keepalive_timeout) / 1000);
+    set(IPPROTO_TCP, TCP_KEEPCNT, 1);
+    set(IPPROTO_TCP, TCP_USER_TIMEOUT,
+        ToMillis(options.keepalive_time + options.keepalive_timeout));
+  }
+}
+
 }  // namespace
 
-class HttpServer::Impl final : public ConnectionHost {
+HttpResponse RequestHandler::UnreadableRequest(int status, const Error& error) const {
+  return ProblemResponse(error, status);
+}
+
+HttpResponse RequestHandler::TooManyConnections(const std::string& reason) const {
+  return ProblemResponse(UnavailableError(reason));
+}
+
+class HttpServer::Impl {
  public:
-  Status Listen(const std::string& address) {
-    const Result<int> port = acceptor_.Listen(address);
-    if (!port.ok()) {
-      return port.error();
+  explicit Impl(const ServerOptions& options)
+      : state_{options, net::ConnectionLimiter(LimiterOptions(options))} {}
+
+  Status Listen(const std::string& requested) {
+    const Result<int> bound = acceptor_.Listen(requested);
+    if (!bound.ok()) {
+      return bound.error();
     }
-    address_ = net::WithPort(address, *port);
+    port_ = *bound;
+    address_ = net::WithPort(requested, port_);
     return {};
   }
-  const std::string& address() const { return address_; }
-  std::size_t connections() const { return connections_.size(); }
+
+  std::shared_ptr<Exchange> Adopt(FileDescriptor accepted) {
+    const int descriptor = is_stopping() ? -1 : state_.limiter.Admit(accepted.Release());
+    if (descriptor < 0) {
+      return nullptr;
+    }
+    // Asio needs the protocol only to report addresses, so this also works for a Unix socket.
+    tcp::socket socket(loop_.io());
+    error_code error;
+    socket.assign(tcp::v4(), descriptor, error);
+    if (error) {
+      state_.limiter.Refuse(descriptor, error.message());
+      return nullptr;
+    }
+    return StartConnection(std::move(socket), /*is_local=*/true, /*tls=*/nullptr);
+  }
 
   void Run(RequestHandler& handler) {
-    handler_ = &handler;
-    Tick();
-    while (!has_stopped()) {
+    HF_CHECK(state_.handler == nullptr, "a server runs once");
+    state_.handler = &handler;
+    CheckTimeouts();
+    while (!is_stopping() || (!state_.connections.empty() && !grace_is_over_)) {
       Turn();
       handler.OnTurnEnd();
     }
   }
 
-  void Turn() {
-    io_.run_one();
-    for (int i = 0; i < kEventsPerTurn && io_.poll_one() > 0; ++i) {
+  void Turn() { loop_.RunTurn(state_.options.max_events_per_turn); }
+
+  void BeginStop(Duration grace) {
+    if (is_stopping()) {
+      return;
+    }
+    state_.stopping_since = BootNow();
+    loop_.After(grace, [this] { grace_is_over_ = true; });
+    acceptor_.Close();
+    state_.handler->OnStop();
+    for (const auto& connection : CopyConnections()) {
+      if (connection->idle_since().has_value()) {
+        connection->Close();
+      }
     }
   }
 
-  void StopOnSignals() {
-    signals_.add(SIGTERM);
-    signals_.add(SIGINT);
-    signals_.async_wait([this](const error_code& error, int /*signal*/) {
-      if (!error) {
-        BeginStop();
-      }
-    });
-  }
-
-  void OnHangUp(std::function<void()> task) {
-    hang_ups_.add(SIGHUP);
-    hang_ups_.async_wait([this, task = std::move(task)](const error_code& error, int /*signal*/) {
-      if (!error) {
-        task();
-        OnHangUp(task);
-      }
-    });
+  // Loops that may close connections use a copy, because a connection removes itself from the set.
+  std::vector<std::shared_ptr<Connection>> CopyConnections() const {
+    return {state_.connections.begin(), state_.connections.end()};
   }
 
   void UseTls(std::shared_ptr<asio::ssl::context> tls) { tls_ = std::move(tls); }
-
-  void BeginStop() {
-    if (stopping_) {
-      return;
-    }
-    stopping_ = true;
-    stop_by_ = tick_ + kStopTicks;
-    acceptor_.Close();
-    handler_->OnStop();
-    CloseAll([](const Connection& connection) { return connection.is_idle(); });
-  }
-
-  asio::io_context& io() { return io_; }
-
-  RequestHandler& handler() override { return *handler_; }
-  void OnClosed(const std::shared_ptr<Connection>& connection) override {
-    connections_.erase(connection);
-  }
-  bool stopping() const override { return stopping_; }
-  std::uint64_t tick() const override { return tick_; }
-  const std::string& date() const override { return date_; }
+  net::EventLoop& loop() { return loop_; }
+  const std::string& address() const { return address_; }
+  int port() const { return port_; }
+  std::size_t connections() const { return state_.connections.size(); }
+  bool is_stopping() const { return state_.stopping_since.has_value(); }
 
  private:
-  bool has_stopped() const { return stopping_ && (connections_.empty() || tick_ > stop_by_); }
-
-  void Tick() {
-    ++tick_;
-    date_ = fmt::format("{:%a, %d %b %Y %H:%M:%S GMT}", fmt::gmtime(std::time(nullptr)));
-    CloseAll([this](const Connection& connection) {
-      const bool is_late = connection.deadline() < tick_;
-      if (is_late && connection.waiting_for() != nullptr) {
-        limiter_.RecordTimeout(connection.waiting_for());
-      }
-      return is_late;
-    });
-    ticker_.expires_after(kTick);
-    ticker_.async_wait([this](const error_code& error) {
-      if (!error) {
-        Tick();
-      }
-    });
+  net::ConnectionLimiter::Options LimiterOptions(const ServerOptions& options) {
+    return {.listener = "http",
+            .priority = options.priority,
+            .max_connections = options.max_connections,
+            .count_open = [this] { return connections(); },
+            .close_idle = [this] { return state_.options.evict_idle && CloseOldestIdle(); },
+            .refusal = [this](const std::string& reason) { return SerializeRefusal(reason); }};
   }
 
-  template <typename Condition>
-  void CloseAll(const Condition& condition) {
-    std::vector<std::shared_ptr<Connection>> chosen;
-    std::copy_if(connections_.begin(), connections_.end(), std::back_inserter(chosen),
-                 [&](const auto& connection) { return condition(*connection); });
-    for (const auto& connection : chosen) {
-      connection->Close();
+  void OnAccepted(tcp::socket&& socket) {
+    error_code disconnected;
+    const tcp::endpoint peer = socket.remote_endpoint(disconnected);
+    if (!disconnected) {
+      SetSocketOptions(socket.native_handle(), state_.options);
+      StartConnection(std::move(socket), IsLoopbackAddress(peer.address()), tls_.get());
     }
   }
 
-  void OnConnection(tcp::socket&& socket) {
-    error_code gone;
-    const tcp::endpoint peer = socket.remote_endpoint(gone);
-    if (gone) {
-      return;
-    }
-    const auto connection =
-        MakeConnection(*this, std::move(socket), IsLoopback(peer.address()), tls_.get());
-    connections_.insert(connection);
+  std::shared_ptr<Connection> StartConnection(tcp::socket&& socket, bool is_local,
+                                              asio::ssl::context* tls) {
+    HF_CHECK(state_.handler != nullptr, "connections arrive only after Run has begun");
+    auto connection = MakeConnection(state_, std::move(socket), is_local, tls);
     connection->Start();
+    return connection;
   }
 
-  // A TLS client gets no reason, because that would take a handshake.
-  std::string Refusal(const std::string& reason) const {
+  // Runs periodically. One timer for all connections is cheaper than a timer for each request.
+  void CheckTimeouts() {
+    state_.date = HttpDate(WallNow());
+    const BootTime now = BootNow();
+    for (const auto& connection : CopyConnections()) {
+      connection->CheckTimeouts(now);
+    }
+    loop_.After(state_.options.timeout_check_interval, [this] { CheckTimeouts(); });
+  }
+
+  // A TLS client is not told the reason, because that would take a handshake.
+  std::string SerializeRefusal(const std::string& reason) const {
     if (tls_ != nullptr) {
       return {};
     }
-    const HttpAnswer answer = handler_->TooManyConnections(reason);
-    return HeadOf(answer, date_, /*close=*/true) + answer.body;
+    HttpResponse response = state_.handler->TooManyConnections(reason);
+    response.close = true;
+    return SerializeHead(response, state_.date) + response.body;
   }
 
-  // Ends the connection that has been idle for the longest time. False: all are busy.
-  bool MakeRoom() {
-    const auto oldest = std::min_element(
-        connections_.begin(), connections_.end(), [](const auto& a, const auto& b) {
-          return std::pair(!a->is_idle(), a->deadline()) < std::pair(!b->is_idle(), b->deadline());
-        });
-    if (oldest == connections_.end() || !(*oldest)->is_idle()) {
+  // Returns false if no connection is idle.
+  bool CloseOldestIdle() {
+    const auto oldest = std::min_element(state_.connections.begin(), state_.connections.end(),
+                                         [](const auto& a, const auto& b) {
+                                           return a->idle_since().value_or(BootTime::max()) <
+                                                  b->idle_since().value_or(BootTime::max());
+                                         });
+    if (oldest == state_.connections.end() || !(*oldest)->idle_since().has_value()) {
       return false;
     }
     std::shared_ptr<Connection>(*oldest)->Close();
     return true;
   }
 
-  asio::io_context io_{1};  // before all that belongs to it
-  // Another thread may post a task when there is nothing else to wait for.
-  asio::executor_work_guard<asio::io_context::executor_type> busy_{io_.get_executor()};
-  const net::ConnectionLimiter limiter_{
-      {.listener = "http",
-       .max_connections = kConnectionsMax,
-       .count_open = [this] { return connections(); },
-       .close_idle = [this] { return MakeRoom(); },
-       .refusal = [this](const std::string& reason) { return Refusal(reason); }}};
-  net::Acceptor acceptor_{io_, limiter_,
-                          [this](tcp::socket&& socket) { OnConnection(std::move(socket)); }};
-  asio::steady_timer ticker_{io_};
-  asio::signal_set signals_{io_};
-  asio::signal_set hang_ups_{io_};
+  // This is declared first, because it must outlive the sockets.
+  net::EventLoop loop_;
+  ServerState state_;
+  net::Acceptor acceptor_{loop_.io(), state_.limiter,
+                          [this](tcp::socket&& socket) { OnAccepted(std::move(socket)); }};
   std::shared_ptr<asio::ssl::context> tls_;
   std::string address_;
-  RequestHandler* handler_ = nullptr;
-  std::unordered_set<std::shared_ptr<Connection>> connections_;
-  std::uint64_t tick_ = 0;
-  std::string date_;
-  bool stopping_ = false;
-  std::uint64_t stop_by_ = 0;
+  int port_ = 0;
+  bool grace_is_over_ = false;
 };
 
-HttpServer::HttpServer() : impl_(std::make_unique<Impl>()) {}
+HttpServer::HttpServer(const ServerOptions& options) : impl_(std::make_unique<Impl>(options)) {}
 HttpServer::~HttpServer() = default;
 
 Status HttpServer::Listen(const std::string& address) {
   return impl_->Listen(address);
 }
+
 const std::string& HttpServer::address() const {
   return impl_->address();
 }
-void HttpServer::Run(RequestHandler& handler) {
-  impl_->Run(handler);
+
+int HttpServer::port() const {
+  return impl_->port();
 }
-void HttpServer::Turn() {
-  impl_->Turn();
-}
-void HttpServer::StopOnSignals() {
-  impl_->StopOnSignals();
-}
-void HttpServer::OnHangUp(std::function<void()> task) {
-  impl_->OnHangUp(std::move(task));
-}
+
 void HttpServer::UseTls(std::shared_ptr<asio::ssl::context> tls) {
   impl_->UseTls(std::move(tls));
 }
-void HttpServer::Stop() {
-  Post([impl = impl_.get()] { impl->BeginStop(); });
+
+std::shared_ptr<Exchange> HttpServer::Adopt(FileDescriptor descriptor) {
+  return impl_->Adopt(std::move(descriptor));
 }
+
+void HttpServer::Run(RequestHandler& handler) {
+  impl_->Run(handler);
+}
+
+void HttpServer::Turn() {
+  impl_->Turn();
+}
+
+void HttpServer::Stop(Duration grace) {
+  Post([this, grace] { impl_->BeginStop(grace); });
+}
+
+void HttpServer::StopOnSignals() {
+  for (const int signal_number : {SIGTERM, SIGINT}) {
+    impl_->loop().OnSignal(signal_number, [this] { impl_->BeginStop(kDefaultStopGrace); });
+  }
+}
+
+void HttpServer::CloseConnections() {
+  for (const auto& connection : impl_->CopyConnections()) {
+    connection->Close();
+  }
+}
+
+Status HttpServer::CheckReady() const {
+  return impl_->is_stopping() ? Status(UnavailableError("the server is stopping")) : Status();
+}
+
 void HttpServer::Post(std::function<void()> task) {
-  asio::post(impl_->io(), std::move(task));
+  impl_->loop().Post(std::move(task));
 }
+
 void HttpServer::After(Duration delay, std::function<void()> task) {
-  auto timer = std::make_shared<asio::steady_timer>(impl_->io(), delay);
-  timer->async_wait([timer, task = std::move(task)](const error_code& error) {
-    if (!error) {
-      task();
-    }
-  });
+  impl_->loop().After(delay, std::move(task));
 }
+
+void HttpServer::OnHangUp(std::function<void()> task) {
+  impl_->loop().OnSignal(SIGHUP, std::move(task));
+}
+
 std::size_t HttpServer::connections() const {
   return impl_->connections();
 }
 
-}  // namespace holdfast::httpd
+}  // namespace holdfast::http

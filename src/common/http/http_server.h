@@ -1,5 +1,11 @@
-// The event loop: connections, and the requests on them, in turns. A turn takes every request that
-// is ready and ends when there is none left, so that whoever handles them can finish them together.
+// The HTTP/1.1 server of all programs: the lock server, the agent, the order service and the
+// DynamoDB store. A program implements RequestHandler and calls HttpServer::Run.
+//
+// The server has no thread of its own, and runs in turns. A turn passes every request that is ready
+// to the handler and then calls OnTurnEnd, so that the handler can finish them as one batch. A
+// connection has one request in flight, which keeps the responses to pipelined requests in order.
+//
+// Everything here belongs to the thread that calls Run, unless its comment says otherwise.
 #pragma once
 
 #include <cstddef>
@@ -7,8 +13,11 @@
 #include <memory>
 #include <string>
 
+#include "common/base/file_descriptor.h"
 #include "common/base/time.h"
 #include "common/http/http_request.h"
+#include "common/http/http_response.h"
+#include "common/http/server_options.h"
 #include "holdfast/result.h"
 
 struct ssl_st;
@@ -16,81 +25,133 @@ namespace boost::asio::ssl {
 class context;
 }
 
-namespace holdfast::httpd {
+namespace holdfast::http {
 
-struct HttpAnswer {
-  int status = 200;
-  std::string fields;  // whole lines; those about the length and the connection come by themselves
-  std::string body;
-  bool close = false;  // the connection ends behind it
+// Follows one connection, for a handler that streams or must know when a client disconnects. An
+// observed connection keeps watching its socket while a request is served, which costs a read.
+class ConnectionObserver {
+ public:
+  virtual ~ConnectionObserver() = default;
+
+  // The connection is closed. This is the last call, and may come from inside a method of Exchange.
+  virtual void OnClosed() = 0;
+  // Asked when the client shuts down its sending side while its request is served. True means that
+  // the client is taken to be gone. Otherwise it still gets its response.
+  virtual bool IsLongPoll() const = 0;
+  // The stream can take its next piece. This never comes from inside a method of Exchange.
+  virtual void OnPieceSent() = 0;
+  // The stream has sent nothing for ServerOptions::stream_idle_time.
+  virtual void OnStreamIdle() = 0;
 };
 
-// One request that waits for its answer. The next one on its connection comes only after that, so
-// answers are in order. Only for the thread of the loop.
+// The handler's side of a connection and of its current request. The handler must call one of
+// Respond, BeginStream and Drop for each request, at once or in a later turn. On a connection that
+// is closed, the sending methods do nothing.
 class Exchange {
  public:
   virtual ~Exchange() = default;
+
+  // The request does not change until the handler has responded, even if the connection closes.
   virtual HttpRequest& request() = 0;
+  // Whether the client has a loopback address, or the connection was adopted.
   virtual bool from_this_machine() const = 0;
-  virtual const ssl_st* tls() = 0;  // null: in plain text
-  // Records that the client has proved an identity, so that its connection may stay open.
+  // The TLS session, which has the client's certificate; null for plain text.
+  virtual const ssl_st* tls() = 0;
+
+  // Records that the client has proved an identity, which lifts the authentication timeout.
   virtual void MarkAuthenticated() = 0;
-  // One of them, once.
-  virtual void Answer(HttpAnswer&& answer) = 0;
-  virtual void Drop() = 0;  // closes the connection without a word
+  // Lifts the idle, receive and send timeouts until the server stops.
+  virtual void DisableTimeouts() = 0;
+  // May be called once. The observer must live until its OnClosed.
+  virtual void SetObserver(ConnectionObserver& observer) = 0;
+  // Null if there is no observer, or the connection is closed.
+  virtual ConnectionObserver* observer() const = 0;
+
+  virtual void Respond(HttpResponse&& response) = 0;
+  // Begins a response that lasts until the connection ends, with `response.body` as its first
+  // piece. The connection must have an observer.
+  virtual void BeginStream(HttpResponse&& response) = 0;
+  // Sends the next piece, which is allowed once after each OnPieceSent. `last` ends the stream.
+  virtual void SendPiece(std::string&& piece, bool last) = 0;
+  // Closes the connection without a response.
+  virtual void Drop() = 0;
 };
 
+// The application behind a server.
 class RequestHandler {
  public:
   virtual ~RequestHandler() = default;
-  virtual void OnRequest(std::shared_ptr<Exchange> exchange) = 0;
-  // After all that were ready, and at least once a second.
-  virtual void OnTurnEnd() = 0;
-  // No new requests come. Those that wait for something must not wait any longer.
-  virtual void OnStop() = 0;
 
-  virtual std::size_t body_max() const { return RequestReader::kBodyMax; }
-  // For what cannot be read: 400 if it is not HTTP, 413 if its body is longer than that.
-  virtual HttpAnswer Refusal(int status) const { return {status, {}, {}}; }
-  // The response for a connection that is refused because there are too many.
-  virtual HttpAnswer TooManyConnections(const std::string& reason) const = 0;
+  // Called for each new connection, after its TLS handshake and before its first request.
+  virtual void OnConnection(const std::shared_ptr<Exchange>& /*exchange*/) {}
+  virtual void OnRequest(std::shared_ptr<Exchange> exchange) = 0;
+  // Called after each turn. There is a turn at least every ServerOptions::timeout_check_interval.
+  virtual void OnTurnEnd() {}
+  // Called when the server begins to stop. Requests that wait for something must be ended now.
+  virtual void OnStop() {}
+
   // If true, a connection is closed unless MarkAuthenticated is called for it in time.
-  virtual bool requires_authentication() const = 0;
+  virtual bool requires_authentication() const { return false; }
+  // Returns the response to a request that cannot be read, by default a problem. `status` is 400 if
+  // it is malformed, 413 if its body is too large, and 431 if its head is.
+  virtual HttpResponse UnreadableRequest(int status, const Error& error) const;
+  // Returns the response to a connection that is refused, by default a problem with the status 503.
+  virtual HttpResponse TooManyConnections(const std::string& reason) const;
 };
 
 class HttpServer {
  public:
-  HttpServer();
+  // How long a stopping server waits for open requests, unless the caller says otherwise.
+  static constexpr Duration kDefaultStopGrace = Seconds(10);
+
+  explicit HttpServer(const ServerOptions& options = {});
+  // Closes the remaining connections without telling their observers. Each Exchange must have been
+  // released by the handler before, unless only a pending task or timer holds it.
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
 
-  // HOST:PORT; port 0 takes a free one. Run must follow before any Turn.
+  // Listens on HOST:PORT, where port 0 picks a free one. The next turn must be one of Run.
   Status Listen(const std::string& address);
-  // With the port that it has.
+  // The address and the port that Listen has bound.
   const std::string& address() const;
+  int port() const;
 
-  // For connections from now on.
+  // Serves new connections over TLS with this context. Open ones keep the context that they have.
   void UseTls(std::shared_ptr<boost::asio::ssl::context> tls);
 
-  // Until Stop, or SIGTERM or SIGINT if they are to be heard; then every open request is answered.
+  // Serves a local connection, TCP or Unix, that was accepted elsewhere, in plain text. Returns
+  // null if it is refused. Run must have begun.
+  std::shared_ptr<Exchange> Adopt(FileDescriptor descriptor);
+
+  // Serves until the server has been stopped, and its connections have closed or the grace is over.
   void Run(RequestHandler& handler);
-  // Before or after that, for tasks and timers: waits until any is ready, and runs all that are.
+  // Runs one turn without OnTurnEnd, for tasks and timers that are needed before or after Run.
   void Turn();
+
+  // Closes the listener and the idle connections. The others close after their current response.
+  // Thread-safe. Only the first call has an effect.
+  void Stop(Duration grace = kDefaultStopGrace);
+  // Makes SIGTERM and SIGINT stop the server.
   void StopOnSignals();
-  void OnHangUp(std::function<void()> task);  // at each SIGHUP
+  // Closes every connection at once, and tells the observers.
+  void CloseConnections();
+  // Returns kUnavailable once the server is stopping.
+  Status CheckReady() const;
 
-  // From any thread.
-  void Stop();
-  void Post(std::function<void()> task);  // to the thread of the loop
-
-  // From the thread of the loop.
+  // Runs `task` on the server's thread. Thread-safe.
+  void Post(std::function<void()> task);
+  // Runs `task` once, when `delay` has passed.
   void After(Duration delay, std::function<void()> task);
+  // Runs `task` for each SIGHUP.
+  void OnHangUp(std::function<void()> task);
+
+  // The number of open connections.
   std::size_t connections() const;
 
  private:
   class Impl;
-  std::unique_ptr<Impl> impl_;
+  const std::unique_ptr<Impl> impl_;
 };
 
-}  // namespace holdfast::httpd
+}  // namespace holdfast::http

@@ -2,6 +2,9 @@
 
 #include <utility>
 
+#include "common/auth/client_certificate.h"
+#include "common/base/errors.h"
+#include "common/http/monitoring.h"
 #include "common/net/connection_limiter.h"
 #include "common/net/listen.h"
 #include "holdfast/v1/admin.pb.h"
@@ -49,27 +52,29 @@ class MetricsVerb final : public HttpVerb {
   v1::GetStatusRequest request_;
 };
 
-HttpResponse TextResponse(std::string&& text) {
-  HttpResponse response;
-  response.content_type = "text/plain; charset=utf-8";
-  response.body = std::move(text);
-  return response;
-}
-
 HttpResponse WrongMethod(const HttpRoute& route) {
   std::string allowed = route.get ? "GET" : "";
   allowed += route.get && route.post ? ", POST" : (route.post ? "POST" : "");
   HttpResponse response =
       ProblemResponse(InvalidArgument("method", allowed, route.path + " takes " + allowed), 405);
-  response.headers.emplace_back("Allow", allowed);
+  response.AddField("Allow", allowed);
   return response;
 }
 
 }  // namespace
 
-HttpCall::HttpCall(front::Loop& loop, const HttpCallOptions& options)
-    : front::Call(loop), options_(options) {
+HttpCall::HttpCall(front::Loop& loop, const HttpCallOptions& options,
+                   std::shared_ptr<Exchange> exchange)
+    : front::Call(loop), options_(options), exchange_(std::move(exchange)) {
   loop.AddWaiting(*this);
+  Expect(closed_step_);
+  exchange_->SetObserver(*this);
+  if (exchange_->tls() != nullptr) {
+    certificate_ = auth::CertificateOf(exchange_->tls());
+  }
+  if (!certificate_.certificate_name.empty() || !certificate_.certificate_uris.empty()) {
+    exchange_->MarkAuthenticated();
+  }
 }
 
 HttpCall::~HttpCall() {
@@ -83,12 +88,12 @@ void HttpCall::Answer(const HttpRequest& request) {
   if (auto other = options_.other_routes ? options_.other_routes(request) : std::nullopt) {
     return Reply(std::move(*other));
   }
-  if (options_.check_host && !arrival_.on_socket && !net::NamesThisMachine(request.host)) {
+  if (options_.check_host && !arrival_.on_socket && !net::IsLoopbackHost(request.Field("host"))) {
     return Fail(InvalidArgument("host", "localhost or an address of loopback",
                                 "this listener is only for processes of its own machine"),
                 421);
   }
-  route_ = FindHttpRoute(PathOf(request.target));
+  route_ = FindHttpRoute(request.path());
   if (route_ == nullptr) {
     return Fail({ErrorCode::kNotFound, "there is nothing at this path", "path", "docs/HTTP.md"});
   }
@@ -96,11 +101,11 @@ void HttpCall::Answer(const HttpRequest& request) {
     return Reply(WrongMethod(*route_));
   }
   if (route_->kind == HttpRoute::Kind::kHealth) {
-    is_accepted_ = true;
-    return Reply(TextResponse("ok\n"));
+    exchange_->MarkAuthenticated();  // A health check needs no identity.
+    return Reply(HealthResponse());
   }
   if (route_->kind == HttpRoute::Kind::kReady) {
-    is_accepted_ = true;
+    exchange_->MarkAuthenticated();
     if (loop().stopping()) {
       return Fail(kStopping);
     }
@@ -108,8 +113,8 @@ void HttpCall::Answer(const HttpRequest& request) {
     const char* why = loop().runner().Replicated()
                           ? "this node cannot serve; `holdfast status` says why"
                           : "the log cannot be written";
-    return loop().runner().Stats().accepting_writes ? Reply(TextResponse("ready\n"))
-                                                    : Fail({ErrorCode::kUnavailable, why, "", ""});
+    const bool ready = loop().runner().Stats().accepting_writes;
+    return Reply(ReadinessResponse(ready ? Status() : Status(UnavailableError(why))));
   }
   const Status welcome = Welcome(request);
   if (!welcome.ok()) {
@@ -123,8 +128,8 @@ Status HttpCall::Welcome(const HttpRequest& request) {
   if (!admitted.ok()) {
     return admitted;
   }
-  api::Credentials credentials = Certificate();
-  credentials.authorization = request.authorization;
+  api::Credentials credentials = certificate_;
+  credentials.authorization = request.Field("authorization");
   auto caller = loop().authenticator().Authenticate(credentials);
   if (!caller.ok()) {
     loop().Leave();
@@ -132,18 +137,23 @@ Status HttpCall::Welcome(const HttpRequest& request) {
     return caller.error();
   }
   caller_ = std::move(*caller);
-  is_accepted_ = true;
+  exchange_->MarkAuthenticated();
   return loop().agency() != nullptr ? NameSender(request) : Status();
 }
 
 // Clients of HTTP open and close connections as they please: only one that says so is bound to its
 // own.
 Status HttpCall::NameSender(const HttpRequest& request) {
-  const auto linger = front::ReadLinger(request.linger.empty() ? "forever" : request.linger);
+  const std::string_view field = request.Field("holdfast-linger");
+  const auto linger = front::ReadLinger(field.empty() ? "forever" : field);
   if (!linger.ok()) {
     return linger.error();
   }
-  is_bound_ = is_bound_ || linger->has_value();
+  if (linger->has_value()) {
+    // Closing a bound connection releases its locks, and its process may only be paused in the
+    // middle of a request or a response.
+    exchange_->DisableTimeouts();
+  }
   ActFor(std::make_shared<const engine::Sender>(
       engine::Sender{caller_->authorization, arrival_.connection, arrival_.on_socket, *linger}));
   return {};
@@ -153,7 +163,7 @@ void HttpCall::Begin(const HttpRequest& request) {
   std::string json = request.body;
   if (request.method == "POST") {
     // Also what keeps web pages of others out: a browser asks before it sends this type elsewhere.
-    if (!IsJson(request.content_type)) {
+    if (!IsJson(request.Field("content-type"))) {
       return Fail(
           InvalidArgument("content-type", "application/json", "the body must be application/json"),
           415);
@@ -188,7 +198,7 @@ void HttpCall::BeginFeed(const HttpRequest& request, const std::string& json) {
   }
   ++loop().watches();
   feed_ = route_->make_feed(*this, loop().AddWakeable(*this));
-  Ask(feed_->Read(json, request.last_event_id, caller_->principal));
+  Ask(feed_->Read(json, std::string(request.Field("last-event-id")), caller_->principal));
 }
 
 void HttpCall::Ask(Result<api::EngineRequest>&& request) {
@@ -213,12 +223,8 @@ void HttpCall::OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) {
   if (!body.ok()) {
     return Fail(body.error());
   }
-  HttpResponse response;
-  response.body = std::move(*body);
-  if (route_->kind == HttpRoute::Kind::kMetrics) {
-    response.content_type = "text/plain; version=0.0.4; charset=utf-8";
-  }
-  Reply(std::move(response));
+  Reply(route_->kind == HttpRoute::Kind::kMetrics ? MetricsResponse(std::move(*body))
+                                                  : JsonResponse(std::move(*body)));
 }
 
 void HttpCall::OnWake() {
@@ -234,8 +240,6 @@ void HttpCall::OnStop() {
   } else if (may_wait_) {
     loop().Abandon(std::exchange(tag_, 0));
     Fail(kStopping);
-  } else {
-    OnStopping();
   }
 }
 
@@ -252,8 +256,13 @@ void HttpCall::Pump() {
   std::string text = feed_->Take();
   if (!text.empty()) {
     sending_ = true;
-    const bool first = !std::exchange(stream_begun_, true);
-    SendPiece(first ? EventStreamHead(loop().clock().Wall()) + text : std::move(text), false);
+    if (std::exchange(stream_begun_, true)) {
+      exchange_->SendPiece(std::move(text), false);
+    } else {
+      exchange_->BeginStream({.fields = "X-Accel-Buffering: no\r\n",
+                              .body = std::move(text),
+                              .content_type = "text/event-stream"});
+    }
   }
   if (const Status goes_on = feed_ != nullptr ? feed_->GoesOn() : Status(); !goes_on.ok()) {
     EndFeed(goes_on.error());
@@ -265,14 +274,15 @@ void HttpCall::OnPieceSent() {
   if (last_words_.empty()) {
     Pump();
   } else {
-    SendPiece(std::exchange(last_words_, ""), true);
+    exchange_->SendPiece(std::exchange(last_words_, ""), true);
   }
 }
 
-void HttpCall::SendComment() {
+// A quiet stream sends a comment, so that proxies keep it open.
+void HttpCall::OnStreamIdle() {
   if (feed_ != nullptr && stream_begun_ && !sending_) {
     sending_ = true;
-    SendPiece(":\n\n", false);
+    exchange_->SendPiece(":\n\n", false);
   }
 }
 
@@ -280,7 +290,7 @@ void HttpCall::Reply(HttpResponse&& response) {
   // A call can be woken for one feed in its life.
   response.close = response.close || feed_ != nullptr || loop().stopping();
   Leave();
-  Send(std::move(response));
+  exchange_->Respond(std::move(response));
 }
 
 void HttpCall::Fail(const Error& error, int status) {
@@ -295,10 +305,16 @@ void HttpCall::EndFeed(const Error& error) {
     return Fail(error);
   }
   Gone();
-  last_words_ = "event: problem\ndata: " + ProblemJson(error) + "\n\n";
+  last_words_ = "event: problem\ndata: " + ProblemJson(ProblemFromError(error)) + "\n\n";
   if (!sending_) {
     OnPieceSent();
   }
+}
+
+void HttpCall::OnDisconnected(bool /*ok*/) {
+  Gone();
+  // This may run inside another method of the call, so its deletion waits for the end of the turn.
+  loop().FlushLater(*this);
 }
 
 void HttpCall::Gone() {

@@ -1,6 +1,5 @@
 // HttpCall: one connection of the HTTP front as the loop sees it. It routes one request at a time,
-// asks the engine, and gives the answer to the connection, which is its derived class. Knows no
-// sockets.
+// asks the engine, and gives the response to the connection of the shared HTTP server.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +8,9 @@
 #include <optional>
 #include <string>
 
+#include "common/http/http_server.h"
+#include "common/http/problem.h"
 #include "service/front/call.h"
-#include "service/front/http/http_message.h"
 #include "service/front/http/http_routes.h"
 #include "service/front/loop.h"
 
@@ -27,46 +27,31 @@ struct HttpCallOptions {
   std::function<std::optional<HttpResponse>(const HttpRequest&)> other_routes;
 };
 
-class HttpCall : public front::Call {
+// It owns itself, and is deleted at the end of the turn in which its connection closes.
+class HttpCall final : public front::Call, public ConnectionObserver {
  public:
+  // Becomes the observer of the connection. `options` must outlive the call.
+  HttpCall(front::Loop& loop, const HttpCallOptions& options, std::shared_ptr<Exchange> exchange);
   ~HttpCall() override;
 
-  void OnReply(std::uint32_t cookie, engine::Reply& reply) final;
-  void OnStop() final;
-  void OnWake() final;
   // At an agent, before the first request.
   void ComesFrom(const front::Arrival& arrival) { arrival_ = arrival; }
-
- protected:
-  HttpCall(front::Loop& loop, const HttpCallOptions& options);
-  // One whole request is there. Its answer goes to Send or SendPiece, perhaps before this returns.
-  // Only when the answer to the one before was sent, and no more after a SendPiece.
+  // Handles the connection's current request. The response may be sent before this returns.
   void Answer(const HttpRequest& request);
-  // Nobody reads an answer any more: what waits in the engine is detached.
-  void Gone();
-  // The piece was sent.
-  void OnPieceSent();
-  // Says nothing on a stream that has been quiet for long.
-  void SendComment();
-  // The answer may take long, so a client that leaves is looked after.
-  bool MayTakeLong() const { return may_wait_ || feed_ != nullptr; }
 
-  // At an agent: to close it may release what its client has.
-  bool is_bound() const { return is_bound_; }
-  // Whether any request on this connection has proved an identity or was a health check, which
-  // needs none. The authentication timeout does not apply after that.
-  bool is_accepted() const { return is_accepted_; }
+  void OnReply(std::uint32_t cookie, engine::Reply& reply) override;
+  void OnStop() override;
+  void OnWake() override;
 
-  // What the connection's handshake proved; valid as long as the connection.
-  virtual const api::Credentials& Certificate() const = 0;
-  // Sends a whole response.
-  virtual void Send(HttpResponse&& response) = 0;
-  // Sends a piece of a stream of events; one at a time. `last`: the connection ends behind it.
-  virtual void SendPiece(std::string&& text, bool last) = 0;
-  // Stops an idle connection.
-  virtual void OnStopping() = 0;
+  void OnClosed() override { closed_step_.OnCompletion(false); }
+  bool IsLongPoll() const override { return may_wait_ || feed_ != nullptr; }
+  void OnPieceSent() override;
+  void OnStreamIdle() override;
 
  private:
+  void OnDisconnected(bool ok);
+  // Nobody reads an answer any more: what waits in the engine is detached.
+  void Gone();
   Status Welcome(const HttpRequest& request);
   Status NameSender(const HttpRequest& request);
   void Begin(const HttpRequest& request);
@@ -79,9 +64,11 @@ class HttpCall : public front::Call {
   void Leave();
 
   const HttpCallOptions& options_;
+  const std::shared_ptr<Exchange> exchange_;
+  // The loop keeps the call until this step has completed.
+  Step<HttpCall> closed_step_{*this, &HttpCall::OnDisconnected};
+  api::Credentials certificate_;  // what the TLS handshake proved
   front::Arrival arrival_;
-  bool is_bound_ = false;
-  bool is_accepted_ = false;
   const HttpRoute* route_ = nullptr;           // of the request that is being answered
   std::shared_ptr<const api::Caller> caller_;  // null: no request is admitted
   std::unique_ptr<HttpVerb> verb_;

@@ -1,57 +1,69 @@
 #include "service/front/http/http_front.h"
 
-#include <condition_variable>
-#include <mutex>
-#include <optional>
 #include <thread>
 #include <utility>
 
-#include <boost/asio/executor_work_guard.hpp>
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/post.hpp>
-#include <boost/asio/ssl/context.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <pthread.h>
 
+#include "common/base/check.h"
+#include "common/http/http_server.h"
 #include "common/tls/tls_context.h"
 
 namespace holdfast::http {
 namespace {
 
-namespace asio = boost::asio;
+ServerOptions MakeServerOptions(const HttpLimits& limits) {
+  return {.priority = net::Priority::kHigh,
+          .max_connections = limits.max_connections,
+          .evict_idle = false,  // At an agent, an idle connection may hold locks.
+          .max_head_bytes = limits.header_bytes,
+          .max_body_bytes = limits.body_bytes,
+          .idle_timeout = limits.idle_timeout,
+          .receive_timeout = limits.request_timeout,
+          .receive_timeout_when_stopping = Seconds(1),
+          .send_timeout = limits.request_timeout,
+          .auth_timeout = limits.auth_timeout,
+          .auth_waits_for_body = false,
+          .timeout_check_interval = Millis(100),
+          .always_linger = true,
+          .linger_timeout = Seconds(1),
+          .max_linger_bytes = std::size_t{1} << 20U,
+          .keepalive_time = limits.keepalive_time,
+          .keepalive_timeout = limits.keepalive_timeout,
+          .max_events_per_turn = 1024};
+}
 
-// Events handled before the turn is handed to the engine: the sockets never starve it.
-constexpr int kTurnEventsMax = 1024;
-
-// How exact the deadlines of connections are.
-constexpr Duration kPulse = Millis(100);
+// Every open connection of this front is observed by its HttpCall.
+HttpCall& CallOf(const Exchange& exchange) {
+  HF_CHECK(exchange.observer() != nullptr, "an open connection has a call");
+  return static_cast<HttpCall&>(*exchange.observer());
+}
 
 }  // namespace
 
-class HttpFront::Impl {
+// The server and the loop share one thread: each turn of the server ends with one of the loop.
+class HttpFront::Impl final : public RequestHandler {
  public:
   Impl(engine::Runner& runner, Clock& clock, const api::Authenticator& authenticator,
        observe::AuditLog* audit, const HttpFrontOptions& options)
       : options_(options),
         mailbox_(std::make_shared<front::Mailbox>([this] { Ring(); })),
+        server_(MakeServerOptions(options.limits)),
         loop_(runner, clock, authenticator, audit, mailbox_, options.loop) {}
 
   Status Listen() {
     if (!options_.tls.certificate.empty()) {
-      auto tls = rpc::MakeTlsContext(options_.tls);
-      if (!tls.ok()) {
-        return tls.error();
+      Result<tls::TlsContext> context = tls::MakeTlsContext(options_.tls);
+      if (!context.ok()) {
+        return context.error();
       }
-      tls_ = std::move(*tls);
+      server_.UseTls(std::move(*context));
     }
-    listener_.emplace(io_, loop_, options_.calls, options_.limits, tls_.get());
     const Status listening =
-        options_.loop.agency != nullptr ? Status() : listener_->Listen(options_.listen);
+        options_.loop.agency != nullptr ? Status() : server_.Listen(options_.listen);
     if (!listening.ok()) {
       return listening;
     }
-    port_ = listener_->port();
-    Pulse();
     thread_ = std::thread([this] {
       pthread_setname_np(pthread_self(), "http front");
       Run();
@@ -63,97 +75,66 @@ class HttpFront::Impl {
     if (options_.tls.certificate.empty()) {
       return {};
     }
-    Result<rpc::TlsContext> tls = rpc::MakeTlsContext(options_.tls);
-    if (!tls.ok()) {
-      return tls.error();
+    Result<tls::TlsContext> context = tls::MakeTlsContext(options_.tls);
+    if (!context.ok()) {
+      return context.error();
     }
-    asio::post(io_, [this, fresh = std::shared_ptr<rpc::TlsContext>(
-                               std::make_shared<rpc::TlsContext>(std::move(*tls)))] {
-      listener_->UseTls(fresh->get());
-      tls_ = std::move(*fresh);  // connections that are open hold what they need of the old one
-    });
+    const std::shared_ptr<boost::asio::ssl::context> fresh = std::move(*context);
+    server_.Post([this, fresh] { server_.UseTls(fresh); });
     return {};
   }
 
   void Stop(Duration grace) {
-    if (!thread_.joinable()) {
-      return;
+    if (thread_.joinable()) {
+      server_.Stop(grace);
+      thread_.join();
     }
-    mailbox_->PostStop();
-    {
-      std::unique_lock lock(mutex_);
-      idle_changed_.wait_for(lock, grace, [this] { return idle_; });
-    }
-    mailbox_->PostClose();
-    thread_.join();
   }
 
   void Adopt(const front::Arrival& arrival) {
-    asio::post(io_, [this, arrival] { listener_->Adopt(arrival); });
-  }
-
-  int port() const { return port_; }
-  observe::FrontCounters counters() const { return loop_.counters(); }
-  const observe::RequestMeter& meter() const { return loop_.meter(); }
-
- private:
-  // Any thread, under the mailbox's mutex.
-  void Ring() {
-    asio::post(io_, [mailbox = mailbox_] { mailbox->OnRung(); });
-  }
-
-  void Run() {
-    loop_.Begin();
-    while (io_.run_one() > 0) {
-      for (int events = 1; events < kTurnEventsMax && io_.poll_one() > 0; ++events) {
-      }
-      loop_.EndTurn();
-      if (loop_.stopping()) {
-        OnStopping();
-      }
-    }
-  }
-
-  void OnStopping() {
-    listener_->StopListening();
-    if (listener_->connections() == 0) {
-      const std::lock_guard lock(mutex_);
-      idle_ = true;
-      idle_changed_.notify_one();
-    }
-    if (loop_.close_wanted() && !loop_.closed()) {
-      loop_.Close();
-      listener_->CutAll();
-      loop_.EndTurn();
-      timer_.cancel();
-      work_.reset();
-    }
-  }
-
-  void Pulse() {
-    timer_.expires_after(kPulse);
-    timer_.async_wait([this](const boost::system::error_code& error) {
-      if (!error && !loop_.closed()) {
-        listener_->Pulse(loop_.clock().Now());
-        Pulse();
+    server_.Post([this, arrival] {
+      if (const auto exchange = server_.Adopt(FileDescriptor(arrival.descriptor))) {
+        CallOf(*exchange).ComesFrom(arrival);
+      } else {
+        loop_.NoteClosed(arrival.connection);
       }
     });
   }
 
+  int port() const { return server_.port(); }
+  observe::FrontCounters counters() const { return loop_.counters(); }
+  const observe::RequestMeter& meter() const { return loop_.meter(); }
+
+  void OnConnection(const std::shared_ptr<Exchange>& exchange) override {
+    new HttpCall(loop_, options_.calls, exchange);  // It owns itself.
+  }
+  void OnRequest(std::shared_ptr<Exchange> exchange) override {
+    CallOf(*exchange).Answer(exchange->request());
+  }
+  void OnTurnEnd() override { loop_.EndTurn(); }
+  void OnStop() override { mailbox_->PostStop(); }
+  bool requires_authentication() const override {
+    return !loop_.authenticator().IsOpen() && loop_.agency() == nullptr;
+  }
+
+ private:
+  // Any thread, under the mailbox's mutex.
+  void Ring() {
+    server_.Post([mailbox = mailbox_] { mailbox->OnRung(); });
+  }
+
+  void Run() {
+    loop_.Begin();
+    server_.Run(*this);
+    loop_.Close();
+    server_.CloseConnections();
+    loop_.EndTurn();  // This deletes the calls.
+  }
+
   const HttpFrontOptions options_;
   std::shared_ptr<front::Mailbox> mailbox_;
-  asio::io_context io_{1};
-  asio::executor_work_guard<asio::io_context::executor_type> work_{io_.get_executor()};
-  asio::steady_timer timer_{io_};
+  HttpServer server_;
   front::Loop loop_;
-  rpc::TlsContext tls_;
-  std::optional<HttpListener> listener_;
-  int port_ = 0;
-
-  std::mutex mutex_;
-  std::condition_variable idle_changed_;
-  bool idle_ = false;  // under mutex_: stopping, and no connection is open
-
   std::thread thread_;
 };
 

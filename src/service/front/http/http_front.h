@@ -3,17 +3,18 @@
 // connection does in http_call.h.
 #pragma once
 
+#include <cstddef>
 #include <memory>
 #include <string>
 
 #include "common/base/clock.h"
 #include "common/base/time.h"
+#include "common/net/connection_limiter.h"
 #include "common/tls/tls_files.h"
 #include "holdfast/result.h"
 #include "service/api/auth.h"
 #include "service/engine/runner.h"
 #include "service/front/http/http_call.h"
-#include "service/front/http/http_listener.h"
 #include "service/front/loop.h"
 
 namespace holdfast::observe {
@@ -22,10 +23,23 @@ class AuditLog;
 
 namespace holdfast::http {
 
+struct HttpLimits {
+  std::size_t max_connections = 1000;
+  std::size_t header_bytes = std::size_t{16} * 1024;
+  std::size_t body_bytes = std::size_t{64} * 1024;
+  Duration idle_timeout = Seconds(60);     // of a connection without a request
+  Duration request_timeout = Seconds(10);  // to send a whole request, and to take a piece of answer
+  // Where identities are required, the time until the first authenticated request.
+  Duration auth_timeout = net::kAuthenticationTimeout;
+  // A peer that is gone without a word is noticed by TCP probes.
+  Duration keepalive_time = Seconds(10);
+  Duration keepalive_timeout = Seconds(5);
+};
+
 struct HttpFrontOptions {
   std::string listen;  // HOST:PORT; port 0 takes a free one. Empty at an agent: see Adopt
   // An empty certificate means no TLS, an empty CA no client certificates.
-  rpc::TlsFiles tls;
+  tls::TlsFiles tls;
   front::LoopOptions loop;
   HttpCallOptions calls;
   HttpLimits limits;

@@ -1,13 +1,15 @@
-// The parts of the HTTP front that need no socket: paths, queries, problems, JSON, metrics.
+// The parts of the HTTP front that need no socket: paths, problems, JSON.
 #include <set>
 #include <string>
 
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "common/base/errors.h"
+#include "common/http/problem.h"
 #include "holdfast/v1/admin.pb.h"
 #include "holdfast/v1/locks.pb.h"
-#include "service/front/http/http_message.h"
+#include "service/api/convert.h"
 #include "service/front/http/http_routes.h"
 
 namespace holdfast::http {
@@ -50,96 +52,16 @@ TEST(HttpRoutesTest, WhatChangesSomethingIsNotAGet) {
   }
 }
 
-TEST(HttpMessageTest, AQueryIsAnObjectOfStrings) {
-  EXPECT_EQ(*QueryToJson("/p"), "{}");
-  EXPECT_EQ(*QueryToJson("/p?"), "{}");
-  EXPECT_EQ(json::parse(*QueryToJson("/p?resource=a%2Fb&prefix=x+y&exact=true&empty=&none")),
-            json({{"resource", "a/b"},
-                  {"prefix", "x y"},
-                  {"exact", "true"},
-                  {"empty", ""},
-                  {"none", ""}}));
-  EXPECT_EQ(json::parse(*QueryToJson("/p?a=%22%5c%00%0A")),
-            json({{"a", std::string("\"\\\0\n", 4)}}));
-}
-
-TEST(HttpMessageTest, BadQueriesAreRefused) {
-  for (const char* target : {"/p?a=%", "/p?a=%2", "/p?a=%zz", "/p?a=%-1", "/p?%g0=a"}) {
-    EXPECT_EQ(QueryToJson(target).error().field, "query") << target;
+TEST(HttpProblemTest, HasTheReasonAndRetryDelayOfTheProtobufProblem) {
+  for (int code = 0; code <= static_cast<int>(ErrorCode::kInternal); ++code) {
+    const Error error = MakeError(static_cast<ErrorCode>(code), "m");
+    v1::Problem problem;
+    api::WriteProblem(error, problem);
+    const json expected = json::parse(MessageToJson(problem));
+    const json actual = json::parse(ProblemResponse(error).body);
+    EXPECT_EQ(actual["reason"], expected["code"]) << code;
+    EXPECT_EQ(actual.value("retry_after", ""), expected.value("retry_after", "")) << code;
   }
-  EXPECT_EQ(QueryToJson("/p?a=1&a=2").error().field, "a");
-  EXPECT_EQ(QueryToJson("/p?a=1&%61=2").error().field, "a");
-  EXPECT_EQ(QueryToJson("/p?a=%ff").error().limit, "UTF-8");
-}
-
-TEST(HttpMessageTest, ContentTypes) {
-  for (const char* type : {"application/json", "Application/JSON",
-                           "application/json; charset=utf-8", "application/json ;x"}) {
-    EXPECT_TRUE(IsJson(type)) << type;
-  }
-  for (const char* type : {"", "text/plain", "application/jsonp", "application/jso", "json",
-                           "application/x-www-form-urlencoded"}) {
-    EXPECT_FALSE(IsJson(type)) << type;
-  }
-}
-
-TEST(HttpMessageTest, AProblemNamesFieldAndLimit) {
-  const HttpResponse response = ProblemResponse(InvalidArgument("ttl", "1s .. 600s", "too long"));
-  EXPECT_EQ(response.status, 400);
-  EXPECT_EQ(response.content_type, "application/problem+json");
-  EXPECT_EQ(json::parse(response.body),
-            json({{"type", "urn:problem-type:holdfast:invalid-argument"},
-                  {"title", "Invalid argument"},
-                  {"status", 400},
-                  {"detail", "too long"},
-                  {"reason", "INVALID_ARGUMENT"},
-                  {"field", "ttl"},
-                  {"limit", "1s .. 600s"}}));
-}
-
-TEST(HttpMessageTest, EachErrorHasAStatus) {
-  const auto status = [](ErrorCode code) { return ProblemResponse({code, "m", "", ""}).status; };
-  EXPECT_EQ(status(ErrorCode::kUnauthenticated), 401);
-  EXPECT_EQ(status(ErrorCode::kPermissionDenied), 403);
-  EXPECT_EQ(status(ErrorCode::kNotFound), 404);
-  EXPECT_EQ(status(ErrorCode::kAlreadyExists), 409);
-  EXPECT_EQ(status(ErrorCode::kUnsupported), 409);
-  EXPECT_EQ(status(ErrorCode::kOverloaded), 429);
-  EXPECT_EQ(status(ErrorCode::kUnavailable), 503);
-  EXPECT_EQ(status(ErrorCode::kDiskFull), 503);
-  EXPECT_EQ(status(ErrorCode::kUnknownOutcome), 500);
-  EXPECT_EQ(status(ErrorCode::kInternal), 500);
-}
-
-TEST(HttpMessageTest, WhatMayBeAskedAgainSaysWhen) {
-  const HttpResponse response = ProblemResponse({ErrorCode::kOverloaded, "m", "", ""});
-  EXPECT_EQ(json::parse(response.body)["retry_after"], "0.100s");
-  ASSERT_EQ(response.headers.size(), 1U);
-  EXPECT_EQ(response.headers.front(), std::pair(std::string("Retry-After"), std::string("1")));
-  EXPECT_EQ(ProblemResponse({ErrorCode::kUnauthenticated, "m", "", ""}).headers.front().first,
-            "WWW-Authenticate");
-}
-
-TEST(HttpMessageTest, AProblemIsJsonWhateverItRepeats) {
-  const HttpResponse response = ProblemResponse(InvalidArgument("f", "l", "\xff\"\n"));
-  EXPECT_TRUE(json::accept(response.body));
-}
-
-TEST(HttpMessageTest, AResponseHasItsLengthAndSaysWhetherItIsTheLast) {
-  HttpResponse response;
-  response.body = "{}";
-  response.headers.emplace_back("Allow", "GET");
-  EXPECT_EQ(Serialize(response),
-            "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 2\r\n"
-            "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nAllow: GET\r\n"
-            "Connection: keep-alive\r\n\r\n{}");
-  response.close = true;
-  EXPECT_NE(Serialize(response).find("\r\nConnection: close\r\n\r\n{}"), std::string::npos);
-}
-
-TEST(HttpMessageTest, Dates) {
-  EXPECT_EQ(HttpDate(WallTime(Seconds(784'111'777) + Millis(999))),
-            "Sun, 06 Nov 1994 08:49:37 GMT");
 }
 
 TEST(HttpJsonTest, ErrorsNameTheField) {
