@@ -9,7 +9,7 @@ void AddCertificateMetrics(metrics::MetricFamilies& families,
                            const std::vector<std::pair<std::string, std::string>>& certificates) {
   bool opened = false;
   for (const auto& [option, path] : certificates) {
-    const auto remaining = path.empty() ? std::nullopt : RemainingValidity(path);
+    const auto remaining = path.empty() ? std::nullopt : LifeLeft(path);
     if (!remaining.has_value()) {
       continue;
     }

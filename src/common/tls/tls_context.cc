@@ -1,4 +1,3 @@
-// Loads PEM files into an OpenSSL context, which also validates them.
 #include "common/tls/tls_context.h"
 
 #include <utility>
@@ -21,7 +20,7 @@ Error BadPem(const std::string& option, const std::string& path, const error_cod
                          option + ": " + path + ": " + error.message());
 }
 
-void RequireTls12(ssl::context& context) {
+void Restrict(ssl::context& context) {
   error_code error;
   context.set_options(ssl::context::default_workarounds | ssl::context::no_sslv2 |
                           ssl::context::no_sslv3 | ssl::context::no_tlsv1 |
@@ -29,14 +28,22 @@ void RequireTls12(ssl::context& context) {
                       error);
 }
 
-// Makes each client present a certificate that the context's CA signed.
-void RequireClientCertificates(ssl::context& context) {
+// Whoever connects must have a certificate of this CA.
+void RequireClients(ssl::context& context) {
   error_code error;
   context.set_verify_mode(ssl::verify_peer | ssl::verify_fail_if_no_peer_cert, error);
-  // Sessions are never resumed, so that each handshake verifies the certificate.
+  // Sessions of TLS are not resumed, so that each handshake verifies.
   SSL_CTX_set_session_cache_mode(context.native_handle(), SSL_SESS_CACHE_OFF);
   SSL_CTX_set_options(context.native_handle(), SSL_OP_NO_TICKET);
 }
+
+}  // namespace
+
+void TlsContextDeleter::operator()(ssl::context* context) const {
+  delete context;
+}
+
+namespace {
 
 Status ReadPem(const std::string& option, const std::string& path, std::string& text) {
   if (path.empty()) {
@@ -52,11 +59,11 @@ Status ReadPem(const std::string& option, const std::string& path, std::string& 
   return {};
 }
 
-// OpenSSL checks here that the key matches the certificate. `files` only serves the messages.
-Result<TlsContext> BuildContext(const PemData& pems, const TlsFiles& files,
-                                const std::string& section, const std::string& ca_name) {
+// Whether they fit each other is seen when they are used.
+Result<TlsContext> UsePems(const PemData& pems, const TlsFiles& files, const std::string& section,
+                           const std::string& ca_name) {
   TlsContext context(new ssl::context(ssl::context::tls));
-  RequireTls12(*context);
+  Restrict(*context);
   error_code error;
   if (!pems.certificate.empty()) {
     context->use_certificate_chain(boost::asio::buffer(pems.certificate), error);
@@ -64,7 +71,7 @@ Result<TlsContext> BuildContext(const PemData& pems, const TlsFiles& files,
       return BadPem(section + ".cert", files.certificate, error);
     }
     context->use_private_key(boost::asio::buffer(pems.key), ssl::context::pem, error);
-    if (error) {  // This includes the key of another certificate.
+    if (error) {  // also if it is that of another certificate
       return BadPem(section + ".key", files.key, error);
     }
   }
@@ -73,7 +80,7 @@ Result<TlsContext> BuildContext(const PemData& pems, const TlsFiles& files,
     if (error) {
       return BadPem(section + "." + ca_name, files.ca, error);
     }
-    RequireClientCertificates(*context);
+    RequireClients(*context);
   }
   return context;
 }
@@ -93,22 +100,17 @@ Result<PemData> ReadPems(const TlsFiles& files, const std::string& section,
 
 }  // namespace
 
-void TlsContextDeleter::operator()(ssl::context* context) const {
-  delete context;
-}
-
 Result<TlsContext> MakeTlsContext(const TlsFiles& files, const std::string& section,
                                   const std::string& ca_name) {
   const Result<PemData> pems = ReadPems(files, section, ca_name);
-  return pems.ok() ? BuildContext(*pems, files, section, ca_name)
-                   : Result<TlsContext>(pems.error());
+  return pems.ok() ? UsePems(*pems, files, section, ca_name) : Result<TlsContext>(pems.error());
 }
 
 Result<PemData> ReadTlsFiles(const TlsFiles& files, const std::string& section,
                              const std::string& ca_name) {
   Result<PemData> pems = ReadPems(files, section, ca_name);
   if (pems.ok()) {
-    const Result<TlsContext> used = BuildContext(*pems, files, section, ca_name);
+    const Result<TlsContext> used = UsePems(*pems, files, section, ca_name);
     if (!used.ok()) {
       return used.error();
     }
@@ -122,7 +124,7 @@ Status CheckTlsFiles(const TlsFiles& files, const std::string& section,
   return read.ok() ? Status() : Status(read.error());
 }
 
-std::optional<Duration> RemainingValidity(const std::string& certificate_path) {
+std::optional<Duration> LifeLeft(const std::string& certificate_path) {
   std::string pem;
   if (!ReadPem("", certificate_path, pem).ok() || pem.empty()) {
     return std::nullopt;
