@@ -65,7 +65,8 @@ std::string_view HttpRequest::Field(std::string_view name) const {
 // costs more than the parsing does.
 class RequestReader::Parser final : public beast::http::basic_parser<true> {
  public:
-  Parser(std::size_t max_head_bytes, std::size_t max_body_bytes) {
+  Parser(std::size_t max_head_bytes, std::size_t max_body_bytes)
+      : max_field_bytes_(max_head_bytes) {
     eager(true);
     header_limit(static_cast<std::uint32_t>(max_head_bytes));
     body_limit(max_body_bytes);
@@ -86,7 +87,13 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
   void on_response_impl(int /*status*/, beast::string_view /*reason*/, int /*version*/,
                         error_code& /*error*/) override {}
   void on_field_impl(beast::http::field field, beast::string_view name, beast::string_view value,
-                     error_code& /*error*/) override {
+                     error_code& error) override {
+    // Beast applies its limit to each call, so it misses a head that arrives field by field.
+    field_bytes_ += name.size() + value.size() + std::string_view(":\r\n").size();
+    if (field_bytes_ > max_field_bytes_) {
+      error = beast::http::error::header_limit;
+      return;
+    }
     auto& [own_name, own_value] = request.fields.emplace_back();
     own_name.resize(name.size());
     std::transform(name.begin(), name.end(), own_name.begin(), absl::ascii_tolower);
@@ -114,6 +121,9 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
     return part.size();
   }
   void on_finish_impl(error_code& /*error*/) override {}
+
+  const std::size_t max_field_bytes_;
+  std::size_t field_bytes_ = 0;
 };
 
 RequestReader::RequestReader(std::size_t max_head_bytes, std::size_t max_body_bytes)

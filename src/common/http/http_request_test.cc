@@ -94,6 +94,17 @@ TEST(RequestReader, RejectsMalformedAndOversizedRequests) {
   }
 }
 
+TEST(RequestReader, LimitsAHeadThatArrivesFieldByField) {
+  RequestReader reader(/*max_head_bytes=*/100);
+  reader.Read("GET / HTTP/1.1\r\n");
+  // A field is complete when the first byte of the next line has arrived.
+  const std::string field = "X: " + std::string(36, 'x') + "\r\n";
+  for (const State expected : {State::kInHead, State::kInHead, State::kHeadTooLarge}) {
+    reader.Read(field + "X");
+    ASSERT_EQ(reader.state(), expected);
+  }
+}
+
 TEST(QueryToJson, ReturnsAnObjectOfStrings) {
   using nlohmann::json;
   EXPECT_EQ(*QueryToJson("/p"), "{}");
