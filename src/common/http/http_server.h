@@ -113,7 +113,7 @@ class HttpServer {
 
   // Listens on HOST:PORT, where port 0 picks a free one. The next turn must be one of Run.
   Status Listen(const std::string& address);
-  // The address and the port that Listen has bound.
+  // The address and the port that Listen has bound. Any thread may read them afterwards.
   const std::string& address() const;
   int port() const;
 

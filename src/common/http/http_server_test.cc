@@ -351,7 +351,7 @@ TEST_F(HttpServerTest, ClosesAConnectionThatDoesNotRead) {
 
 TEST_F(HttpServerTest, ClosesOnlyConnectionsThatDoNotAuthenticate) {
   handler.needs_login = true;
-  Start({.auth_timeout = Millis(500)});
+  Start({.auth_timeout = Seconds(1)});
   Client known = ConnectAndGet("/login");
   Client signing = Connect();
   signing.Send("PUT /login HTTP/1.1\r\nContent-Length: 1\r\n\r\n");
