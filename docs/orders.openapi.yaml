@@ -223,6 +223,12 @@ paths:
       summary: Whether the process answers
       security: []
       responses: {"200": {description: It does, content: {text/plain: {}}}, default: *problem}
+  /readyz:
+    get:
+      operationId: getReadiness
+      summary: Whether the process takes requests
+      security: []
+      responses: {"200": {description: It does, content: {text/plain: {}}}, default: *problem}
   /:
     get:
       operationId: getPage

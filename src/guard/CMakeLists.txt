@@ -1,6 +1,6 @@
 holdfast_module(guard
   SOURCES fence_log.cc gate.cc guard.cc message.cc passage.cc required_lock.cc routes.cc wire.cc
-  DEPS base metrics net storage
-  LIBS Boost::headers fmt::fmt nlohmann_json::nlohmann_json
+  DEPS base http metrics net storage
+  LIBS Boost::headers fmt::fmt
   TESTS fence_test.cc required_lock_test.cc
   TEST_DEPS storage_testing)

@@ -2,6 +2,7 @@
 
 #include <list>
 
+#include "common/base/errors.h"
 #include "common/base/lock_name.h"
 #include "common/base/log.h"
 #include "common/base/log_throttle.h"
@@ -97,6 +98,10 @@ class Guard final : public Keeper {
   void Leave(const std::string& lock, std::optional<BootTime> unanswered_since) override;
   BootTime WantedSince(const std::string& lock) const override { return gate_.WantedSince(lock); }
   std::string Metrics() const override;
+  Status CheckReady() const override {
+    const std::string why = WhyUnavailable("");
+    return why.empty() ? Status() : Status(UnavailableError(why));
+  }
 
  private:
   enum class Fate { kPassed, kOvertaken, kSentAway };
@@ -355,8 +360,8 @@ void Guard::Leave(const std::string& lock, std::optional<BootTime> unanswered_si
 }
 
 std::string Guard::Metrics() const {
-  rpc::MetricFamilies families;
-  families.Open("holdfast_guard_writes_total", rpc::MetricFamilies::Type::Counter,
+  metrics::MetricFamilies families;
+  families.Open("holdfast_guard_writes_total", metrics::MetricFamilies::Type::Counter,
                 "Writes that passed, or why not.");
   for (const auto& [verdict, count] : writes_) {
     families.Add({{"verdict", verdict}}, static_cast<double>(count));

@@ -13,7 +13,7 @@ namespace holdfast::fence {
 struct GuardOptions {
   std::string listen = "127.0.0.1:7460";
   std::string upstream;  // http://HOST[:PORT]; empty: it only answers checks
-  std::string control;   // HOST:PORT for /check, /metrics and /healthz; empty: none
+  std::string control;   // HOST:PORT for /check, /metrics, /healthz and /readyz; empty: none
   std::string data_directory = "holdfast-guard";
   std::string header = "Holdfast-Fence";
   std::vector<std::string> routes;

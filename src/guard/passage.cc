@@ -1,11 +1,10 @@
 #include "guard/passage.h"
 
-#include <map>
-
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "common/base/text.h"
+#include "common/http/monitoring.h"
+#include "common/http/problem.h"
 
 namespace holdfast::fence {
 namespace {
@@ -47,19 +46,6 @@ void MoveBody(Message& message, bool chunked, std::string& out) {
   out += chunked && message.done() ? "0\r\n\r\n" : "";
 }
 
-const char* TitleOf(int status) {
-  static const std::map<int, const char*> titles = {{200, "OK"},
-                                                    {400, "Bad Request"},
-                                                    {403, "Forbidden"},
-                                                    {404, "Not Found"},
-                                                    {409, "Conflict"},
-                                                    {428, "Precondition Required"},
-                                                    {502, "Bad Gateway"},
-                                                    {503, "Service Unavailable"},
-                                                    {504, "Gateway Timeout"}};
-  return titles.at(status);
-}
-
 const char* EndOfHead(bool goes_on) {
   return goes_on ? "\r\n" : "Connection: close\r\n\r\n";
 }
@@ -69,19 +55,15 @@ std::string ProblemFields(const Problem& problem) {
 }
 
 std::string ProblemBody(const Problem& problem) {
-  nlohmann::ordered_json json = {{"type", "about:blank"},
-                                 {"title", TitleOf(problem.status)},
-                                 {"status", problem.status},
-                                 {"code", problem.code},
-                                 {"detail", problem.detail}};
-  if (!problem.check.highest.lock.empty()) {
-    json["lock"] = problem.check.highest.lock;
-  }
+  // Released clients read this type and title, and `code`, which repeats `reason`.
+  http::Problem body{problem.status, problem.code, problem.detail, "about:blank",
+                     std::string(http::ReasonPhrase(problem.status))};
+  body.Add("code", problem.code).Add("lock", problem.check.highest.lock);
   if (problem.check.verdict == FenceVerdict::kStale) {
-    json["fencing_token"] = std::to_string(problem.check.offered.token);
-    json["highest_token"] = std::to_string(problem.check.highest.token);
+    body.Add("fencing_token", std::to_string(problem.check.offered.token));
+    body.Add("highest_token", std::to_string(problem.check.highest.token));
   }
-  return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + '\n';
+  return http::ProblemJson(body) + '\n';
 }
 
 }  // namespace
@@ -89,7 +71,7 @@ std::string ProblemBody(const Problem& problem) {
 std::string ConnectionRefusal(const std::string& reason) {
   const Problem problem{503, "UNAVAILABLE", reason};
   const std::string body = ProblemBody(problem);
-  return fmt::format("HTTP/1.1 503 {}\r\n{}Content-Length: {}\r\n{}{}", TitleOf(503),
+  return fmt::format("HTTP/1.1 503 {}\r\n{}Content-Length: {}\r\n{}{}", http::ReasonPhrase(503),
                      ProblemFields(problem), body.size(), EndOfHead(false), body);
 }
 
@@ -165,16 +147,20 @@ Task<> Passage::Serve() {
 Task<bool> Passage::Control() {
   const Head& head = request_->head;
   const std::string path = head.target.substr(0, head.target.find('?'));
-  if (path == "/metrics" || path == "/healthz") {
-    const std::string text = path == "/metrics" ? keeper_.Metrics() : "ok\n";
-    co_return co_await Answer(200, "Content-Type: text/plain; version=0.0.4\r\n", text);
+  if (path == http::kMetricsPath || path == http::kHealthPath || path == http::kReadinessPath) {
+    const http::HttpResponse response =
+        path == http::kMetricsPath  ? http::MetricsResponse(keeper_.Metrics())
+        : path == http::kHealthPath ? http::HealthResponse()
+                                    : http::ReadinessResponse(keeper_.CheckReady());
+    const std::string fields = "Content-Type: " + response.content_type + "\r\n" + response.fields;
+    co_return co_await Answer(response.status, fields, response.body);
   }
   const std::string method = head.Field("X-Original-Method");
   const std::string target = head.Field("X-Original-URI");
   if (path != "/check" || target.empty()) {
-    const Problem problem{
-        404, "NOT_FOUND",
-        "here are /metrics, /healthz, and /check with X-Original-URI and X-Original-Method"};
+    const Problem problem{404, "NOT_FOUND",
+                          "here are /metrics, /healthz, /readyz, and /check with X-Original-URI "
+                          "and X-Original-Method"};
     co_return co_await Refuse(problem);
   }
   Admission admission = co_await keeper_.Admit(method, target, head, *client_);
@@ -319,7 +305,7 @@ Task<bool> Passage::Refuse(const Problem& problem) {
 Task<bool> Passage::Answer(int status, std::string fields, std::string body) {
   const bool goes_on = request_->head.keep_alive && request_->done();
   fields += fmt::format("Content-Length: {}\r\n{}", body.size(), EndOfHead(goes_on));
-  body = fmt::format("HTTP/1.1 {} {}\r\n{}{}", status, TitleOf(status), fields,
+  body = fmt::format("HTTP/1.1 {} {}\r\n{}{}", status, http::ReasonPhrase(status), fields,
                      request_->head.method == "HEAD" ? "" : body);
   deadline_ = EventLoop::Now() + kIdleMax;
   const bool sent = co_await client_->Send(body);

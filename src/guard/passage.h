@@ -34,6 +34,8 @@ class Keeper {
   virtual void Leave(const std::string& lock, std::optional<BootTime> unanswered_since) = 0;
   virtual BootTime WantedSince(const std::string& lock) const = 0;
   virtual std::string Metrics() const = 0;
+  // Fails while a write with a new token would be refused with 503.
+  virtual Status CheckReady() const = 0;
 };
 
 struct Upstream {

@@ -12,6 +12,7 @@
 
 #include "common/base/errors.h"
 #include "common/net/acceptor.h"
+#include "common/net/event_loop.h"
 
 namespace holdfast::fence {
 namespace {
@@ -124,18 +125,20 @@ class TcpWire final : public Wire {
 
 class AsioLoop final : public EventLoop {
  public:
-  std::unique_ptr<Wire> NewWire() override { return std::make_unique<TcpWire>(tcp::socket(io_)); }
+  std::unique_ptr<Wire> NewWire() override {
+    return std::make_unique<TcpWire>(tcp::socket(loop_.io()));
+  }
 
   Result<int> Listen(const std::string& address, const net::ConnectionLimiter& limiter,
                      std::function<void(std::unique_ptr<Wire>)> take) override {
     const auto wrap = [take = std::move(take)](tcp::socket&& socket) {
       take(std::make_unique<TcpWire>(std::move(socket)));
     };
-    return acceptors_.emplace_back(io_, limiter, wrap).Listen(address);
+    return acceptors_.emplace_back(loop_.io(), limiter, wrap).Listen(address);
   }
 
   Task<> Pause(Duration time) override {
-    asio::steady_timer timer(io_, time);
+    asio::steady_timer timer(loop_.io(), time);
     const Task<Trouble> waiting =
         Outcome([&](auto handler) { timer.async_wait(std::move(handler)); });
     co_await waiting;
@@ -145,19 +148,20 @@ class AsioLoop final : public EventLoop {
   Task<Status> Aside(std::function<Status()> work) override {
     const Promise<Status> promise;
     asio::post(second_, [this, promise, work = std::move(work)] {
-      asio::post(io_, [promise, status = work()] { promise.Keep(status); });
+      loop_.Post([promise, status = work()] { promise.Keep(status); });
     });
     return promise.Wait();
   }
 
   void Run(const Task<>& until_done) override {
-    while (!until_done.done() && io_.run_one() > 0) {
+    while (!until_done.done()) {
+      loop_.RunTurn(/*max_events=*/1);
     }
     second_.join();
   }
 
  private:
-  asio::io_context io_{1};
+  net::EventLoop loop_;
   std::list<net::Acceptor> acceptors_;
   asio::thread_pool second_{1};
 };

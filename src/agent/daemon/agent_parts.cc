@@ -5,6 +5,7 @@
 
 #include "client/connect/service.h"
 #include "common/base/log.h"
+#include "common/http/monitoring.h"
 #include "common/net/connection_limiter.h"
 #include "common/net/descriptors.h"
 #include "common/net/listen.h"
@@ -174,7 +175,7 @@ Status AgentParts::StartQuota(std::optional<envoy::Rules> rules) {
     return quota.error();
   }
   quota_ = std::move(*quota);
-  quota_answers_ = agent::AnswersOf(*quota_);
+  quota_answers_ = agent::MakeQuotaHandler(*quota_);
   pools_of_rules_ = PoolsOf(rules);
   auto methods = MethodsOf(std::move(rules), *quota_);
   if (!methods.ok()) {
@@ -215,8 +216,7 @@ Status AgentParts::StartSessions(agent_host::AgentSocket socket) {
   options.other_routes = [this](const http::HttpRequest& request) {
     const std::string_view path = http::PathOf(request.target);
     return path == "/metrics" || path == "/v1/allow" || path == "/v1/check"
-               ? std::optional(Answer({request.method, request.target, request.content_type,
-                                       request.pool, request.cost, request.body}))
+               ? std::optional(Answer(agent::ToQuotaRequest(request)))
                : std::nullopt;
   };
   options.resp_extras = {DefaultOwner(),
@@ -296,6 +296,10 @@ http::HttpResponse AgentParts::Answer(const agent::Question& question) const {
       return http::ProblemResponse(socket.error());
     }
   }
+  if (host_ != nullptr && http::PathOf(question.target) == http::kReadinessPath &&
+      !host_->runner().Stats().accepting_writes) {
+    return http::ReadinessResponse(UnavailableError("the agent cannot reach the service"));
+  }
   if (quota_ != nullptr && http::PathOf(question.target) != "/metrics") {
     return quota_answers_(question);
   }
@@ -307,8 +311,8 @@ http::HttpResponse AgentParts::Answer(const agent::Question& question) const {
     std::string text = quota_ != nullptr ? quota_->Metrics() : "";
     text += host_ != nullptr ? host_->runner().Metrics() : "";
     WithGossiper([&](gossiper::Gossiper& gossiper) { text += gossiper.Metrics(); });
-    rpc::MetricFamilies certificates;
-    rpc::AddCertificateMetrics(certificates, {{"cert", service_.tls_cert_file}});
+    metrics::MetricFamilies certificates;
+    tls::AddCertificateMetrics(certificates, {{"cert", service_.tls_cert_file}});
     return text + certificates.Text() + net::ConnectionLimiter::Metrics("holdfast_agent_");
   });
 }

@@ -83,7 +83,7 @@ class AgentParts {
   storage::PosixFileSystem files_;
   // Each may be null.
   std::unique_ptr<agent::Agent> quota_;
-  agent::HttpFront::Answer quota_answers_;
+  agent::HttpFront::Handler quota_answers_;
   agent::GrpcFront::Methods quota_methods_;
   std::size_t pools_of_rules_ = 0;
   // Each of these two calls the other, so the gossiper is reached under a mutex, and goes first.

@@ -56,7 +56,7 @@ RelayPort::RelayPort(rpc::Queue& queue, Credential credential, Hooks hooks)
     : queue_(queue),
       credential_(std::move(credential)),
       hooks_(std::move(hooks)),
-      channel_credentials_(credential_.tls ? rpc::ChannelCredentialsOf(credential_.files)
+      channel_credentials_(credential_.tls ? tls::MakeChannelCredentials(credential_.files)
                                            : grpc::InsecureChannelCredentials()) {}
 
 RelayPort::~RelayPort() {

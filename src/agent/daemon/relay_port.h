@@ -22,7 +22,7 @@ namespace holdfast::agent_host {
 // How the agent proves who it is.
 struct Credential {
   bool tls = false;
-  rpc::TlsFiles files;
+  tls::TlsFiles files;
   std::function<std::string()> token;  // asked for each link; may be empty
 };
 

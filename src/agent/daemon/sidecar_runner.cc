@@ -230,7 +230,7 @@ std::string SidecarRunner::Metrics() const {
   const sidecar::Counts counts = sidecar_.Count();
   const bool is_saved = saved_.is_saved();
   lock.unlock();
-  rpc::MetricFamilies families;
+  metrics::MetricFamilies families;
   families.Gauge("holdfast_agent_processes", "Connections of processes.", counts.processes);
   families.Gauge("holdfast_agent_process_sessions", "Sessions that processes have at the agent.",
                  counts.local_sessions);
@@ -240,7 +240,7 @@ std::string SidecarRunner::Metrics() const {
                  "1 if a restart would find the sessions; 0 while their file cannot be written.",
                  is_saved);
   families.Gauge("holdfast_agent_links", "Links to the service that are up.", counts.links);
-  families.Open("holdfast_agent_sessions", rpc::MetricFamilies::Type::Gauge,
+  families.Open("holdfast_agent_sessions", metrics::MetricFamilies::Type::Gauge,
                 "Sessions of the agent to the service.");
   families.Add({{"state", "safe"}}, static_cast<double>(counts.safe));
   families.Add({{"state", "jeopardy"}}, static_cast<double>(counts.in_jeopardy));

@@ -4,7 +4,8 @@
 #include <string>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
+
+#include "common/http/problem.h"
 
 namespace holdfast::agent {
 namespace {
@@ -83,16 +84,12 @@ Problem ProblemOf(bucket::Verdict verdict) {
 }
 
 std::string BodyOf(const Problem& problem, std::int64_t retry_after) {
-  nlohmann::ordered_json json{{"type", std::string(kTypes) + problem.type},
-                              {"title", problem.title},
-                              {"status", problem.status},
-                              {"detail", problem.detail},
-                              {"reason", problem.reason}};
+  http::Problem body{problem.status, problem.reason, problem.detail,
+                     std::string(kTypes) + problem.type, problem.title};
   if (problem.policy != nullptr) {
-    json["violated-policies"] = {problem.policy};
+    body.extensions.emplace_back("violated-policies", std::vector<std::string>{problem.policy});
   }
-  json["retry_after"] = fmt::format("{}s", retry_after);
-  return json.dump();
+  return http::ProblemJson(body.Add("retry_after", fmt::format("{}s", retry_after)));
 }
 
 }  // namespace
@@ -136,17 +133,17 @@ http::HttpResponse LimitAnswer(const bucket::Decision& decision, const QuotaSize
   http::HttpResponse response;
   const std::int64_t retry_after = RetryAfterSeconds(decision.retry_after, chance);
   if (decision.admitted) {
-    response.body = R"({"allowed":true})";
+    response = http::JsonResponse(R"({"allowed":true})");
   } else {
     const Problem problem = ProblemOf(decision.verdict);
     response.status = problem.status;
-    response.content_type = "application/problem+json";
+    response.content_type = http::kProblemContentType;
     response.body = BodyOf(problem, retry_after);
-    response.headers.emplace_back("Retry-After", std::to_string(retry_after));
+    response.AddField("Retry-After", std::to_string(retry_after));
   }
   if (lease != QuotaSize{}) {
-    response.headers.emplace_back("RateLimit-Policy", PolicyOf(lease));
-    response.headers.emplace_back("RateLimit", LimitOf(decision, lease, retry_after));
+    response.AddField("RateLimit-Policy", PolicyOf(lease));
+    response.AddField("RateLimit", LimitOf(decision, lease, retry_after));
   }
   return response;
 }

@@ -8,8 +8,8 @@
 
 #include "client/bucket/bucket.h"
 #include "common/base/quota_size.h"
+#include "common/http/http_response.h"
 #include "holdfast/result.h"
-#include "service/front/http/http_message.h"
 
 namespace holdfast::agent {
 

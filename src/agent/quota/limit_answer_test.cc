@@ -15,9 +15,7 @@ using bucket::Verdict;
 constexpr QuotaSize kLease{500'000, 6'000'000};
 
 std::string Header(const http::HttpResponse& response, const std::string& name) {
-  const auto found = std::find_if(response.headers.begin(), response.headers.end(),
-                                  [&](const auto& header) { return header.first == name; });
-  return found == response.headers.end() ? "" : found->second;
+  return std::string(response.Field(name));
 }
 
 TEST(LimitAnswer, ReadsCostsExactly) {

@@ -8,7 +8,7 @@
 namespace holdfast::agent {
 namespace {
 
-using rpc::MetricFamilies;
+using metrics::MetricFamilies;
 using Type = MetricFamilies::Type;
 
 // By bucket::Verdict.

@@ -5,6 +5,9 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/quota/limit_answer.h"
+#include "common/http/http_request.h"
+#include "common/http/monitoring.h"
+#include "common/http/problem.h"
 #include "service/core/checks.h"
 
 namespace holdfast::agent {
@@ -58,7 +61,7 @@ Result<ProxyWish> WishOfProxy(const Question& question) {
 HttpResponse WrongMethod(const char* path, const char* allowed) {
   HttpResponse response = ProblemResponse(
       InvalidArgument("method", allowed, std::string(path) + " takes " + allowed), 405);
-  response.headers.emplace_back("Allow", allowed);
+  response.AddField("Allow", allowed);
   return response;
 }
 
@@ -95,13 +98,6 @@ HttpResponse Check(const Question& question, const Decide& decide) {
   return response;
 }
 
-HttpResponse Text(std::string&& text) {
-  HttpResponse response;
-  response.content_type = "text/plain; charset=utf-8";
-  response.body = std::move(text);
-  return response;
-}
-
 }  // namespace
 
 Result<Wish> WishOf(const std::string& pool, const std::string& cost) {
@@ -121,14 +117,20 @@ HttpResponse AnswerQuestion(const Question& question, const Decide& decide,
   if (path == "/v1/check") {
     return Check(question, decide);
   }
-  if (path == "/metrics") {
-    return question.method == "GET" ? Text(metrics()) : WrongMethod("/metrics", "GET");
+  if (path == http::kMetricsPath) {
+    return question.method == "GET" ? http::MetricsResponse(metrics())
+                                    : WrongMethod("/metrics", "GET");
   }
-  if (path == "/healthz") {
-    return question.method == "GET" ? Text("ok\n") : WrongMethod("/healthz", "GET");
+  if (path == http::kHealthPath) {
+    return question.method == "GET" ? http::HealthResponse() : WrongMethod("/healthz", "GET");
   }
-  return ProblemResponse(
-      {ErrorCode::kNotFound, "an agent has /v1/allow, /v1/check, /healthz and /metrics", {}, {}});
+  if (path == http::kReadinessPath) {
+    return question.method == "GET" ? http::ReadinessResponse({}) : WrongMethod("/readyz", "GET");
+  }
+  return ProblemResponse({ErrorCode::kNotFound,
+                          "an agent has /v1/allow, /v1/check, /healthz, /readyz and /metrics",
+                          {},
+                          {}});
 }
 
 }  // namespace holdfast::agent

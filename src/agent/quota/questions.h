@@ -14,8 +14,8 @@
 #include <string_view>
 
 #include "common/base/quota_size.h"
+#include "common/http/http_response.h"
 #include "holdfast/result.h"
-#include "service/front/http/http_message.h"
 
 namespace holdfast::agent {
 

@@ -16,7 +16,7 @@ class Questions : public testing::Test {
       asked.emplace_back(pool, cost);
       http::HttpResponse response;
       response.status = status;
-      response.headers.emplace_back("Retry-After", "1");
+      response.AddField("Retry-After", "1");
       response.body = "{}";
       return response;
     };
@@ -77,7 +77,7 @@ TEST_F(Questions, AProxyGetsYesOrNoWithoutABody) {
     const auto response = Check("/v1/check", "api", "2");
     EXPECT_EQ(response.status, 429);
     EXPECT_EQ(response.body, "");
-    EXPECT_EQ(response.headers.size(), 1U);
+    EXPECT_EQ(response.fields, "Retry-After: 1\r\n");
   }
   EXPECT_EQ(asked.size(), 3U);
   EXPECT_EQ(asked.front(), asked.back());

@@ -131,7 +131,7 @@ class Clerk {
 class RespConnection : public std::enable_shared_from_this<RespConnection> {
  public:
   RespConnection(Clerk& clerk, const net::ConnectionLimiter& limiter, std::uint64_t id,
-                 tcp::socket&& socket, Listener::Place place)
+                 tcp::socket&& socket, Listener::Slot place)
       : place_(std::move(place)),
         clerk_(clerk),
         limiter_(limiter),
@@ -253,7 +253,7 @@ class RespConnection : public std::enable_shared_from_this<RespConnection> {
                             });
   }
 
-  const Listener::Place place_;
+  const Listener::Slot place_;
   Clerk& clerk_;
   const net::ConnectionLimiter& limiter_;
   RespTalk talk_;
@@ -312,7 +312,7 @@ class RespFront::Impl {
   std::uint64_t connections_ = 0;
   Listener listener_{"resp", net::Priority::kLow,
                      [](const std::string& reason) { return resp::ConnectionRefusal(reason); },
-                     [this](TcpSocket&& socket, Listener::Place place) {
+                     [this](TcpSocket&& socket, Listener::Slot place) {
                        std::make_shared<RespConnection>(clerk_, listener_.limiter(), ++connections_,
                                                         std::move(socket), std::move(place))
                            ->Start();

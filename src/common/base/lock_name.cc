@@ -1,6 +1,6 @@
 #include "common/base/lock_name.h"
 
-#include <charconv>
+#include "common/base/percent_decode.h"
 
 namespace holdfast {
 namespace {
@@ -42,16 +42,7 @@ std::string LockNameOfKey(std::string_view key) {
 }
 
 std::string KeyOfLockName(std::string_view name) {
-  std::string key;
-  while (!name.empty()) {
-    unsigned char byte = 0;
-    const bool escaped =
-        name.front() == '%' && name.size() >= 3 &&
-        std::from_chars(name.data() + 1, name.data() + 3, byte, 16).ptr == name.data() + 3;
-    key += escaped ? static_cast<char>(byte) : name.front();
-    name.remove_prefix(escaped ? 3 : 1);
-  }
-  return key;
+  return PercentDecode(name).text;
 }
 
 }  // namespace holdfast

@@ -2,7 +2,7 @@
 holdfast_module(dynamodb_server
   SOURCES admin.cc content_coding.cc fault_reply.cc faults.cc front.cc meter.cc options.cc protocol.cc
           signature.cc
-  DEPS base dynamodb http json net
+  DEPS base dynamodb http json metrics net
   LIBS fmt::fmt Boost::headers CLI11::CLI11 OpenSSL::Crypto PkgConfig::zlib
   TESTS content_coding_test.cc fault_reply_test.cc faults_test.cc front_test.cc options_test.cc protocol_test.cc
         signature_test.cc

@@ -15,6 +15,8 @@
 #include "common/base/text.h"
 #include "common/base/time_text.h"
 #include "common/base/value_text.h"
+#include "common/http/monitoring.h"
+#include "common/http/problem.h"
 #include "common/json/json.h"
 #include "dynamodb/server/front.h"
 
@@ -27,25 +29,30 @@ constexpr std::string_view kRoot = "/admin/";
 
 struct Task {
   Front& front;
-  std::shared_ptr<httpd::Exchange> exchange;
+  std::shared_ptr<http::Exchange> exchange;
   dynamodb::JsonObject body;
   std::string_view rest;  // of the path, behind that of the route
 
   void Answer(int status, std::string_view type, std::string text) const {
-    httpd::HttpAnswer answer;
+    http::HttpResponse answer;
     answer.status = status;
     answer.fields = fmt::format("Content-Type: {}\r\nCache-Control: no-store\r\n", type);
     answer.body = std::move(text);
-    exchange->Answer(std::move(answer));
+    exchange->Respond(std::move(answer));
   }
   void Answer(JsonWriter&& json) const { Answer(200, "application/json", json.Take() + "\n"); }
   void Refuse(int status, std::string_view why) const {
-    JsonWriter json;
-    json.BeginObject();
-    json.Name("error");
-    json.Text(why);
-    json.EndObject();
-    Answer(status, "application/json", json.Take() + "\n");
+    const char* reason = status == 401   ? "UNAUTHENTICATED"
+                         : status == 403 ? "PERMISSION_DENIED"
+                         : status == 404 ? "NOT_FOUND"
+                         : status == 409 ? "FAILED_PRECONDITION"
+                         : status == 500 ? "INTERNAL"
+                                         : "INVALID_ARGUMENT";
+    // Released clients of /admin/ read `error`, and expect the type application/json.
+    http::Problem problem{status, reason, std::string(why)};
+    const bool is_released = exchange->request().path().starts_with(kRoot);
+    Answer(status, is_released ? "application/json" : http::kProblemContentType,
+           http::ProblemJson(problem.Add("error", problem.detail)) + "\n");
   }
   // Null: the body has no such text.
   const std::string* Text(std::string_view name) const {
@@ -79,7 +86,7 @@ void GetStatus(const Task& task) {
 }
 
 void GetMetrics(const Task& task) {
-  task.Answer(200, "text/plain; version=0.0.4", task.front.Metrics());
+  task.exchange->Respond(http::MetricsResponse(task.front.Metrics()));
 }
 
 void Reset(const Task& task) {
@@ -232,7 +239,7 @@ constexpr std::array<Route, 10> kRoutes = {{
 
 // Whether the client may ask at all; it is told if not.
 bool IsAllowed(const Task& task) {
-  const httpd::HttpRequest& request = task.exchange->request();
+  const http::HttpRequest& request = task.exchange->request();
   if (!request.Field("origin").empty()) {
     task.Refuse(403, "pages in a browser may not use the admin API");
     return false;
@@ -252,7 +259,7 @@ bool IsAllowed(const Task& task) {
 }
 
 bool ReadBody(Task& task) {
-  const httpd::HttpRequest& request = task.exchange->request();
+  const http::HttpRequest& request = task.exchange->request();
   if (request.body.empty()) {
     return true;
   }
@@ -273,16 +280,20 @@ bool ReadBody(Task& task) {
 
 }  // namespace
 
-bool IsForAdmin(const httpd::HttpRequest& request) {
-  return request.path().starts_with(kRoot);
+bool IsForAdmin(const http::HttpRequest& request) {
+  return request.path().starts_with(kRoot) ||
+         (request.method == "GET" && request.path() == http::kMetricsPath);
 }
 
-void ServeAdmin(Front& front, std::shared_ptr<httpd::Exchange> exchange) {
+void ServeAdmin(Front& front, std::shared_ptr<http::Exchange> exchange) {
   Task task{.front = front, .exchange = std::move(exchange), .body = {}, .rest = {}};
   if (!IsAllowed(task) || !ReadBody(task)) {
     return;
   }
-  const httpd::HttpRequest& request = task.exchange->request();
+  const http::HttpRequest& request = task.exchange->request();
+  if (request.path() == http::kMetricsPath) {
+    return GetMetrics(task);
+  }
   const std::string_view path = request.path().substr(kRoot.size());
   bool known = false;
   for (const Route& route : kRoutes) {

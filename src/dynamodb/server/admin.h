@@ -10,8 +10,8 @@ namespace holdfast::dynamodb_server {
 
 class Front;
 
-bool IsForAdmin(const httpd::HttpRequest& request);
+bool IsForAdmin(const http::HttpRequest& request);
 // On the thread of the loop.
-void ServeAdmin(Front& front, std::shared_ptr<httpd::Exchange> exchange);
+void ServeAdmin(Front& front, std::shared_ptr<http::Exchange> exchange);
 
 }  // namespace holdfast::dynamodb_server

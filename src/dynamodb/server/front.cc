@@ -16,6 +16,7 @@
 #include "common/base/escape.h"
 #include "common/base/log.h"
 #include "common/base/time_text.h"
+#include "common/http/monitoring.h"
 #include "common/net/connection_limiter.h"
 #include "dynamodb/server/admin.h"
 #include "dynamodb/server/fault_reply.h"
@@ -45,7 +46,7 @@ WallTime RealTime() {
 
 }  // namespace
 
-Front::Front(httpd::HttpServer& server, Backend backend, Signatures signatures, Faults faults,
+Front::Front(http::HttpServer& server, Backend backend, Signatures signatures, Faults faults,
              const Options& options)
     : server_(server),
       backend_(std::move(backend)),
@@ -58,8 +59,14 @@ Front::~Front() {
   readers_->join();
 }
 
-void Front::OnRequest(std::shared_ptr<httpd::Exchange> exchange) {
-  httpd::HttpRequest& request = exchange->request();
+void Front::OnRequest(std::shared_ptr<http::Exchange> exchange) {
+  http::HttpRequest& request = exchange->request();
+  if (request.method == "GET" && request.path() == http::kHealthPath) {
+    return exchange->Respond(http::HealthResponse());
+  }
+  if (request.method == "GET" && request.path() == http::kReadinessPath) {
+    return exchange->Respond(http::ReadinessResponse(server_.CheckReady()));
+  }
   if (IsForAdmin(request)) {
     return ServeAdmin(*this, std::move(exchange));
   }
@@ -67,8 +74,8 @@ void Front::OnRequest(std::shared_ptr<httpd::Exchange> exchange) {
   visit.exchange = std::move(exchange);
   visit.begin = Clock::now();
   Received received = Receive(request, signatures_, RealTime());
-  if (auto* answer = std::get_if<httpd::HttpAnswer>(&received)) {
-    return visit.exchange->Answer(std::move(*answer));
+  if (auto* answer = std::get_if<http::HttpResponse>(&received)) {
+    return visit.exchange->Respond(std::move(*answer));
   }
   if (auto* refusal = std::get_if<dynamodb::Reply>(&received)) {
     visit.reply = std::move(*refusal);
@@ -208,9 +215,9 @@ void Front::Finish(Visit&& visit) {
   if (visit.drop) {
     return visit.exchange->Drop();
   }
-  visit.exchange->Answer(visit.answer.has_value()
-                             ? std::move(*visit.answer)
-                             : AnswerOf(visit.exchange->request(), visit.reply));
+  visit.exchange->Respond(visit.answer.has_value()
+                              ? std::move(*visit.answer)
+                              : AnswerOf(visit.exchange->request(), visit.reply));
 }
 
 void Front::Log(const Visit& visit, Duration took) {
@@ -231,9 +238,14 @@ void Front::OnStop() {
   DropHeld();
 }
 
-httpd::HttpAnswer Front::TooManyConnections(const std::string& reason) const {
+// The client is probably an SDK, which cannot read a problem, so there is no body.
+http::HttpResponse Front::UnreadableRequest(int status, const Error& /*error*/) const {
+  return {.status = status == 431 ? 400 : status};
+}
+
+http::HttpResponse Front::TooManyConnections(const std::string& reason) const {
   dynamodb::Reply reply = dynamodb::ErrorReply(503, "ServiceUnavailable", reason);
-  return AnswerOf(httpd::HttpRequest(), reply);
+  return AnswerOf(http::HttpRequest(), reply);
 }
 
 void Front::DropHeld() {

@@ -27,23 +27,24 @@ class thread_pool;
 
 namespace holdfast::dynamodb_server {
 
-class Front final : public httpd::RequestHandler {
+class Front final : public http::RequestHandler {
  public:
   struct Options {
     bool log_requests = false;  // a line for each, to standard error
     bool may_reset = false;
   };
   // The server must outlive it.
-  Front(httpd::HttpServer& server, Backend backend, Signatures signatures, Faults faults,
+  Front(http::HttpServer& server, Backend backend, Signatures signatures, Faults faults,
         const Options& options);
   ~Front() override;
   Front(const Front&) = delete;
   Front& operator=(const Front&) = delete;
 
-  void OnRequest(std::shared_ptr<httpd::Exchange> exchange) override;
+  void OnRequest(std::shared_ptr<http::Exchange> exchange) override;
   void OnTurnEnd() override;
   void OnStop() override;
-  httpd::HttpAnswer TooManyConnections(const std::string& reason) const override;
+  http::HttpResponse UnreadableRequest(int status, const Error& error) const override;
+  http::HttpResponse TooManyConnections(const std::string& reason) const override;
   bool requires_authentication() const override { return signatures_.has_keys(); }
 
   // ---- For administrators. On the thread of the loop.
@@ -76,13 +77,13 @@ class Front final : public httpd::RequestHandler {
 
   // A request for an operation, and what becomes of it.
   struct Visit {
-    std::shared_ptr<httpd::Exchange> exchange;
+    std::shared_ptr<http::Exchange> exchange;
     std::string operation;
     Clock::time_point begin;
     dynamodb::Reply reply;
-    std::optional<httpd::HttpAnswer> answer;  // made of the reply already
-    bool drop = false;                        // instead of an answer
-    bool fail = false;                        // an error instead of an answer
+    std::optional<http::HttpResponse> answer;  // made of the reply already
+    bool drop = false;                         // instead of an answer
+    bool fail = false;                         // an error instead of an answer
   };
 
   void Meet(const Fault& fault, const Subject& subject, Visit&& visit, dynamodb::Call&& call);
@@ -94,7 +95,7 @@ class Front final : public httpd::RequestHandler {
   void Log(const Visit& visit, Duration took);
   void DropHeld();
 
-  httpd::HttpServer& server_;
+  http::HttpServer& server_;
   const Backend backend_;
   Signatures signatures_;
   Faults faults_;

@@ -120,7 +120,7 @@ class Running {
   FakeStore store;
 
  private:
-  httpd::HttpServer server_;
+  http::HttpServer server_;
   std::optional<Front> front_;
   std::thread thread_;
 };
@@ -263,7 +263,7 @@ TEST(Front, LongReadsDelayNobodyElse) {
 
 TEST(Front, ServesOnAfterBadRequests) {
   Running running;
-  const std::string too_long = std::to_string(httpd::RequestReader::kBodyMax + 1);
+  const std::string too_long = std::to_string(http::RequestReader::kBodyMax + 1);
   const std::vector<std::pair<std::string, int>> cases = {
       {"nonsense\r\n\r\n", 400},
       {"GET /" + std::string(20'000, 'x') + " HTTP/1.1\r\n\r\n", 400},

@@ -1,28 +1,8 @@
 #include "dynamodb/server/meter.h"
 
-#include <iterator>
-
-#include <fmt/format.h>
+#include "common/metrics/metric_families.h"
 
 namespace holdfast::dynamodb_server {
-
-namespace {
-
-void Append(const Histogram& times, const std::string& name, const std::string& label,
-            std::string& text) {
-  const HistogramData data = times.Read();
-  auto out = std::back_inserter(text);
-  std::uint64_t count = 0;
-  for (std::size_t i = 0; i < data.counts.size(); ++i) {
-    count += data.counts[i];
-    fmt::format_to(out, "{}_bucket{{{}{}le=\"{}\"}} {}\n", name, label, label.empty() ? "" : ",",
-                   i < data.bounds.size() ? fmt::to_string(data.bounds[i]) : "+Inf", count);
-  }
-  const std::string braces = label.empty() ? "" : "{" + label + "}";
-  fmt::format_to(out, "{0}_sum{1} {2}\n{0}_count{1} {3}\n", name, braces, data.sum, count);
-}
-
-}  // namespace
 
 void Meter::CountRequest(const std::string& operation, const std::string& error, Duration took) {
   // Clients can make up as many of these as they like.
@@ -39,35 +19,29 @@ void Meter::CountCommit(bool succeeded, Duration took) {
 }
 
 std::string Meter::Text(const Levels& levels) const {
-  std::string text;
-  auto out = std::back_inserter(text);
-  const auto head = [&out](const char* name, const char* type, const char* help) {
-    fmt::format_to(out, "# HELP holdfast_dynamodb_{0} {2}\n# TYPE holdfast_dynamodb_{0} {1}\n",
-                   name, type, help);
-  };
-  head("requests_total", "counter", "Answered requests; error is empty for those that succeeded.");
+  using Type = metrics::MetricFamilies::Type;
+  metrics::MetricFamilies families;
+  families.Open("holdfast_dynamodb_requests_total", Type::Counter,
+                "Answered requests; error is empty for those that succeeded.");
   for (const auto& [outcome, count] : outcomes_) {
-    fmt::format_to(out, "holdfast_dynamodb_requests_total{{operation=\"{}\",error=\"{}\"}} {}\n",
-                   outcome.first, outcome.second, count);
+    families.Add({{"operation", outcome.first}, {"error", outcome.second}},
+                 static_cast<double>(count));
   }
-  head("request_seconds", "histogram", "From a complete request to its answer.");
+  families.Open("holdfast_dynamodb_request_seconds", Type::Histogram,
+                "From a complete request to its answer.");
   for (const auto& [operation, times] : times_) {
-    Append(times, "holdfast_dynamodb_request_seconds", fmt::format("operation=\"{}\"", operation),
-           text);
+    families.Add({{"operation", operation}}, times.Read());
   }
-  head("commit_seconds", "histogram", "Making the writes of one turn durable.");
-  Append(commits_, "holdfast_dynamodb_commit_seconds", "", text);
-  const auto plain = [&](const char* name, const char* type, const char* help,
-                         std::uint64_t value) {
-    head(name, type, help);
-    fmt::format_to(out, "holdfast_dynamodb_{} {}\n", name, value);
-  };
-  plain("failed_commits_total", "counter", "Commits after which the outcome was unknown.",
-        failed_commits_);
-  plain("connections", "gauge", "Open connections.", levels.connections);
-  plain("held_transactions", "gauge", "Transactions that wait to be released.", levels.held);
-  plain("disk_bytes", "gauge", "Size of the data directory, roughly.", levels.disk_bytes);
-  return text;
+  families.Histogram("holdfast_dynamodb_commit_seconds", "Making the writes of one turn durable.",
+                     commits_.Read());
+  families.Counter("holdfast_dynamodb_failed_commits_total",
+                   "Commits after which the outcome was unknown.", failed_commits_);
+  families.Gauge("holdfast_dynamodb_connections", "Open connections.", levels.connections);
+  families.Gauge("holdfast_dynamodb_held_transactions", "Transactions that wait to be released.",
+                 levels.held);
+  families.Gauge("holdfast_dynamodb_disk_bytes", "Size of the data directory, roughly.",
+                 levels.disk_bytes);
+  return families.Text();
 }
 
 }  // namespace holdfast::dynamodb_server

@@ -37,12 +37,12 @@ std::string NewRequestId() {
   return id;
 }
 
-std::string TypeOf(const httpd::HttpRequest& request) {
+std::string TypeOf(const http::HttpRequest& request) {
   std::string_view value = request.Field("content-type");
   return Lower(Trim(CutAt(value, ';')));
 }
 
-std::string CommonFields(const httpd::HttpRequest& request, std::string_view body) {
+std::string CommonFields(const http::HttpRequest& request, std::string_view body) {
   std::string fields =
       fmt::format("x-amzn-RequestId: {}\r\nx-amz-crc32: {}\r\n", NewRequestId(), Crc32(body));
   if (!request.Field("origin").empty()) {
@@ -54,8 +54,8 @@ std::string CommonFields(const httpd::HttpRequest& request, std::string_view bod
   return fields;
 }
 
-httpd::HttpAnswer PlainAnswer(const httpd::HttpRequest& request, int status, std::string body) {
-  httpd::HttpAnswer answer;
+http::HttpResponse PlainAnswer(const http::HttpRequest& request, int status, std::string body) {
+  http::HttpResponse answer;
   answer.status = status;
   answer.fields = CommonFields(request, body);
   answer.body = std::move(body);
@@ -63,8 +63,8 @@ httpd::HttpAnswer PlainAnswer(const httpd::HttpRequest& request, int status, std
 }
 
 // What a browser asks before it lets a page of another origin send a request.
-httpd::HttpAnswer Preflight(const httpd::HttpRequest& request) {
-  httpd::HttpAnswer answer = PlainAnswer(request, 200, "");
+http::HttpResponse Preflight(const http::HttpRequest& request) {
+  http::HttpResponse answer = PlainAnswer(request, 200, "");
   answer.fields += "Access-Control-Max-Age: 172800\r\n";
   for (const auto& [asked, allowed] :
        {std::pair("access-control-request-headers", "Access-Control-Allow-Headers"),
@@ -77,7 +77,7 @@ httpd::HttpAnswer Preflight(const httpd::HttpRequest& request) {
 }
 
 // Nothing if it is a request for an operation.
-std::optional<httpd::HttpAnswer> AnswerOthers(const httpd::HttpRequest& request) {
+std::optional<http::HttpResponse> AnswerOthers(const http::HttpRequest& request) {
   if (request.method == "OPTIONS" && !request.Field("origin").empty()) {
     return Preflight(request);
   }
@@ -93,8 +93,8 @@ std::optional<httpd::HttpAnswer> AnswerOthers(const httpd::HttpRequest& request)
 
 }  // namespace
 
-Received Receive(httpd::HttpRequest& request, Signatures& signatures, WallTime now) {
-  if (std::optional<httpd::HttpAnswer> answer = AnswerOthers(request)) {
+Received Receive(http::HttpRequest& request, Signatures& signatures, WallTime now) {
+  if (std::optional<http::HttpResponse> answer = AnswerOthers(request)) {
     return std::move(*answer);
   }
   const std::optional<Coding> coding = CodingOf(request.Field("content-encoding"));
@@ -112,7 +112,7 @@ Received Receive(httpd::HttpRequest& request, Signatures& signatures, WallTime n
   }
   if (coding != Coding::kNone) {
     auto plain = coding.has_value()
-                     ? Decompress(request.body, *coding, httpd::RequestReader::kBodyMax)
+                     ? Decompress(request.body, *coding, http::RequestReader::kBodyMax)
                      : std::nullopt;
     if (!plain.has_value()) {
       return ErrorReply(500, "InternalServerError", "The request body cannot be unpacked");
@@ -126,12 +126,12 @@ Received Receive(httpd::HttpRequest& request, Signatures& signatures, WallTime n
                         .host = std::string(request.Field("host"))};
 }
 
-httpd::HttpAnswer AnswerOf(const httpd::HttpRequest& request, dynamodb::Reply& reply) {
+http::HttpResponse AnswerOf(const http::HttpRequest& request, dynamodb::Reply& reply) {
   const Coding coding = ChooseCoding(request.Field("accept-encoding"), reply.body.size());
   if (coding != Coding::kNone) {
     reply.body = Compress(reply.body, coding);
   }
-  httpd::HttpAnswer answer = PlainAnswer(request, reply.status, std::move(reply.body));
+  http::HttpResponse answer = PlainAnswer(request, reply.status, std::move(reply.body));
   answer.fields +=
       fmt::format("Content-Type: {}\r\n", TypeOf(request) == kAmzJson ? kAmzJson : kJson);
   if (coding != Coding::kNone) {

@@ -14,10 +14,10 @@ namespace holdfast::dynamodb_server {
 
 // A call for the service, which takes the body away; or what is wrong with the request; or an
 // answer that has nothing to do with an operation.
-using Received = std::variant<dynamodb::Call, dynamodb::Reply, httpd::HttpAnswer>;
-Received Receive(httpd::HttpRequest& request, Signatures& signatures, WallTime now);
+using Received = std::variant<dynamodb::Call, dynamodb::Reply, http::HttpResponse>;
+Received Receive(http::HttpRequest& request, Signatures& signatures, WallTime now);
 
 // Takes the body away. From any thread.
-httpd::HttpAnswer AnswerOf(const httpd::HttpRequest& request, dynamodb::Reply& reply);
+http::HttpResponse AnswerOf(const http::HttpRequest& request, dynamodb::Reply& reply);
 
 }  // namespace holdfast::dynamodb_server

@@ -17,7 +17,7 @@ using testing::HasSubstr;
 using testing::MatchesRegex;
 using testing::Not;
 
-httpd::HttpRequest HttpRequestOf(std::string body = "{}") {
+http::HttpRequest HttpRequestOf(std::string body = "{}") {
   return {.method = "POST",
           .target = "/",
           .fields = {{"host", "localhost:8000"},
@@ -30,8 +30,8 @@ httpd::HttpRequest HttpRequestOf(std::string body = "{}") {
           .body = std::move(body)};
 }
 
-httpd::HttpRequest With(httpd::HttpRequest request, const std::string& name,
-                        const std::string& value) {
+http::HttpRequest With(http::HttpRequest request, const std::string& name,
+                       const std::string& value) {
   std::erase_if(request.fields, [&](const auto& field) { return field.first == name; });
   if (!value.empty()) {
     request.fields.emplace_back(name, value);
@@ -39,15 +39,15 @@ httpd::HttpRequest With(httpd::HttpRequest request, const std::string& name,
   return request;
 }
 
-Received ReceiveIt(httpd::HttpRequest request) {
+Received ReceiveIt(http::HttpRequest request) {
   Signatures anybody({});
   return Receive(request, anybody, WallTime{});
 }
 
 // "STATUS TYPE" of an error, "STATUS BODY" of a plain answer.
-std::string Refusal(httpd::HttpRequest request) {
+std::string Refusal(http::HttpRequest request) {
   const Received received = ReceiveIt(std::move(request));
-  if (const auto* answer = std::get_if<httpd::HttpAnswer>(&received)) {
+  if (const auto* answer = std::get_if<http::HttpResponse>(&received)) {
     return std::to_string(answer->status) + " " + answer->body;
   }
   const auto* reply = std::get_if<dynamodb::Reply>(&received);
@@ -66,13 +66,13 @@ TEST(Protocol, ARequestBecomesACall) {
 
 TEST(Protocol, WhatIsWrongIsToldInTheOrderOfDynamoDb) {
   const std::string no_page = "404 <UnknownOperationException/>\n";
-  const httpd::HttpRequest good = HttpRequestOf();
-  httpd::HttpRequest put = good;
+  const http::HttpRequest good = HttpRequestOf();
+  http::HttpRequest put = good;
   put.method = "PUT";
-  httpd::HttpRequest get = good;
+  http::HttpRequest get = good;
   get.method = "GET";
   get.target = "/abc";
-  const std::vector<std::pair<httpd::HttpRequest, std::string>> cases = {
+  const std::vector<std::pair<http::HttpRequest, std::string>> cases = {
       {put, no_page},
       {get, no_page},
       {With(good, "content-type", ""), no_page},
@@ -104,19 +104,19 @@ TEST(Protocol, BodiesMayBePacked) {
     EXPECT_EQ(call->body, body);
   }
   const std::string bomb =
-      Compress(std::string(httpd::RequestReader::kBodyMax + 1, ' '), Coding::kGzip);
+      Compress(std::string(http::RequestReader::kBodyMax + 1, ' '), Coding::kGzip);
   EXPECT_EQ(Refusal(With(HttpRequestOf(bomb), "content-encoding", "gzip")),
             "500 InternalServerError");
 }
 
 TEST(Protocol, TellsThatItIsHealthy) {
-  httpd::HttpRequest request = HttpRequestOf("");
+  http::HttpRequest request = HttpRequestOf("");
   request.method = "GET";
   EXPECT_EQ(Refusal(request), "200 healthy: localhost:8000 ");
 }
 
 TEST(Protocol, PagesOfAllOriginsMayAsk) {
-  httpd::HttpRequest request = With(HttpRequestOf(), "origin", "http://example.com");
+  http::HttpRequest request = With(HttpRequestOf(), "origin", "http://example.com");
   dynamodb::Reply reply;
   EXPECT_THAT(AnswerOf(request, reply).fields, HasSubstr("Access-Control-Allow-Origin: *\r\n"));
   EXPECT_THAT(AnswerOf(HttpRequestOf(), reply).fields, Not(HasSubstr("Access-Control")));
@@ -124,7 +124,7 @@ TEST(Protocol, PagesOfAllOriginsMayAsk) {
   request = With(With(request, "access-control-request-method", "POST"),
                  "access-control-request-headers", "a, b");
   const Received received = ReceiveIt(request);
-  const auto* answer = std::get_if<httpd::HttpAnswer>(&received);
+  const auto* answer = std::get_if<http::HttpResponse>(&received);
   ASSERT_NE(answer, nullptr);
   EXPECT_EQ(answer->status, 200);
   EXPECT_THAT(answer->fields, HasSubstr("Access-Control-Allow-Methods: POST\r\n"));
@@ -135,13 +135,14 @@ TEST(Protocol, PagesOfAllOriginsMayAsk) {
 TEST(Protocol, AnswersHaveTheChecksumOfWhatIsSent) {
   dynamodb::Reply reply;
   reply.body = "{}";
-  const httpd::HttpAnswer small = AnswerOf(With(HttpRequestOf(), "accept-encoding", "gzip"), reply);
+  const http::HttpResponse small =
+      AnswerOf(With(HttpRequestOf(), "accept-encoding", "gzip"), reply);
   EXPECT_EQ(small.body, "{}");
   EXPECT_THAT(small.fields, MatchesRegex("x-amzn-RequestId: [0-9A-Z]{52}\r\n"
                                          "x-amz-crc32: 2745614147\r\n"
                                          "Content-Type: application/x-amz-json-1.0\r\n"));
   reply.body = std::string(5000, 'x');
-  const httpd::HttpAnswer big = AnswerOf(With(HttpRequestOf(), "accept-encoding", "gzip"), reply);
+  const http::HttpResponse big = AnswerOf(With(HttpRequestOf(), "accept-encoding", "gzip"), reply);
   EXPECT_EQ(Decompress(big.body, Coding::kGzip, 5000), std::string(5000, 'x'));
   EXPECT_THAT(big.fields, HasSubstr("Content-Encoding: gzip\r\n"));
   EXPECT_THAT(big.fields, HasSubstr("x-amz-crc32: " + std::to_string(Crc32(big.body)) + "\r\n"));

@@ -17,21 +17,21 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   Signatures anybody({});
   Signatures somebody({{"AKIDEXAMPLE", "secret"}});
-  holdfast::httpd::RequestReader reader;
+  holdfast::http::RequestReader reader;
   while (!input.empty()) {
     const std::size_t used = reader.Read(input);
     if (used > input.size()) {
       std::abort();
     }
     input.remove_prefix(used);
-    if (reader.state() == holdfast::httpd::RequestReader::State::kDone) {
-      holdfast::httpd::HttpRequest request = reader.Take();
+    if (reader.state() == holdfast::http::RequestReader::State::kDone) {
+      holdfast::http::HttpRequest request = reader.Take();
       somebody.Check(request, {});
       if (auto received = Receive(request, anybody, {});
           auto* refusal = std::get_if<holdfast::dynamodb::Reply>(&received)) {
         AnswerOf(request, *refusal);
       }
-    } else if (used == 0 || reader.state() > holdfast::httpd::RequestReader::State::kDone) {
+    } else if (used == 0 || reader.state() > holdfast::http::RequestReader::State::kDone) {
       break;
     }
   }

@@ -111,7 +111,7 @@ struct Authorization {
   Parameters parameters;
 };
 
-std::variant<Authorization, BadSignature> FindAuthorization(const httpd::HttpRequest& request) {
+std::variant<Authorization, BadSignature> FindAuthorization(const http::HttpRequest& request) {
   const std::string_view header = Trim(request.Field("authorization"));
   const Parameters query = ParseQuery(request.target);
   const bool in_query = query.contains("X-Amz-Algorithm");
@@ -238,7 +238,7 @@ void AppendNormal(std::string_view value, std::string& out) {
   }
 }
 
-std::string CanonicalRequest(const httpd::HttpRequest& request, std::string_view signed_headers) {
+std::string CanonicalRequest(const http::HttpRequest& request, std::string_view signed_headers) {
   std::string query;
   for (const auto& [name, value] : ParseQuery(request.target)) {  // in order of the names
     query += fmt::format("{}{}={}", query.empty() ? "" : "&", name, value);
@@ -304,7 +304,7 @@ const std::string& Signatures::SigningKey(Key& key, std::string_view date,
   return key.signing_key;
 }
 
-std::variant<Signer, BadSignature> Signatures::Check(const httpd::HttpRequest& request,
+std::variant<Signer, BadSignature> Signatures::Check(const http::HttpRequest& request,
                                                      WallTime now) {
   auto found = FindAuthorization(request);
   if (auto* bad = std::get_if<BadSignature>(&found)) {

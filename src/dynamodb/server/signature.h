@@ -35,7 +35,7 @@ class Signatures {
  public:
   explicit Signatures(std::vector<AccessKey> keys, std::string service = "dynamodb");
 
-  std::variant<Signer, BadSignature> Check(const httpd::HttpRequest& request, WallTime now);
+  std::variant<Signer, BadSignature> Check(const http::HttpRequest& request, WallTime now);
 
   bool has_keys() const { return !keys_.empty(); }
   // Whether it is the secret of one of the keys.

@@ -23,7 +23,7 @@ WallTime At(std::chrono::sys_days day, std::chrono::seconds time) {
 // As botocore signs it, two blanks in a value included.
 const WallTime kNow =
     At(std::chrono::year(2026) / std::chrono::December / 22, std::chrono::hours(11));
-httpd::HttpRequest SignedPut() {
+http::HttpRequest SignedPut() {
   return {.method = "POST",
           .target = "/",
           .fields = {{"host", "127.0.0.1:8000"},
@@ -40,7 +40,7 @@ httpd::HttpRequest SignedPut() {
           .body = R"({"TableName":"orders","Item":{"p":{"S":"a"}}})"};
 }
 
-std::string& FieldOf(httpd::HttpRequest& request, std::string_view name) {
+std::string& FieldOf(http::HttpRequest& request, std::string_view name) {
   for (auto& [field, value] : request.fields) {
     if (field == name) {
       return value;
@@ -56,7 +56,7 @@ void Replace(std::string& text, std::string_view from, std::string_view to) {
 }
 
 // "REGION" of a good one, or "TYPE: MESSAGE".
-std::string Check(const httpd::HttpRequest& request, Signatures signatures, WallTime now = kNow) {
+std::string Check(const http::HttpRequest& request, Signatures signatures, WallTime now = kNow) {
   const auto checked = signatures.Check(request, now);
   if (const auto* bad = std::get_if<BadSignature>(&checked)) {
     return bad->type + ": " + bad->message;
@@ -65,7 +65,7 @@ std::string Check(const httpd::HttpRequest& request, Signatures signatures, Wall
 }
 
 TEST(Signature, PublishedExampleIsGood) {
-  httpd::HttpRequest request{
+  http::HttpRequest request{
       .method = "GET",
       .target = "/",
       .fields = {{"host", "example.amazonaws.com"},
@@ -82,15 +82,15 @@ TEST(Signature, PublishedExampleIsGood) {
 
 TEST(Signature, HeadersAndBodyCount) {
   EXPECT_EQ(Check(SignedPut(), Signatures({{"other", "x"}, kKey})), "eu-west-1");
-  httpd::HttpRequest other_body = SignedPut();
+  http::HttpRequest other_body = SignedPut();
   other_body.body += " ";
   EXPECT_THAT(
       Check(other_body, Signatures({kKey})),
       StartsWith("InvalidSignatureException: The request signature we calculated does not"));
-  httpd::HttpRequest other_header = SignedPut();
+  http::HttpRequest other_header = SignedPut();
   FieldOf(other_header, "x-amz-target") = "DynamoDB_20120810.DeleteItem";
   EXPECT_THAT(Check(other_header, Signatures({kKey})), StartsWith("InvalidSignatureException"));
-  httpd::HttpRequest not_signed = SignedPut();
+  http::HttpRequest not_signed = SignedPut();
   FieldOf(not_signed, "user-agent") = "another";
   EXPECT_EQ(Check(not_signed, Signatures({kKey})), "eu-west-1");
   EXPECT_THAT(Check(SignedPut(), Signatures({{kKey.id, "wrong"}})),
@@ -98,7 +98,7 @@ TEST(Signature, HeadersAndBodyCount) {
 }
 
 TEST(Signature, CommasWithoutBlanksPartTheParameters) {
-  httpd::HttpRequest request = SignedPut();
+  http::HttpRequest request = SignedPut();
   std::string& authorization = FieldOf(request, "authorization");
   Replace(authorization, ", Signed", ",Signed");
   Replace(authorization, ", Signature", ",Signature");
@@ -140,17 +140,17 @@ TEST(Signature, FaultsAreNamedAsDynamoDbNamesThem) {
        "Authorization=AWS4-HMAC-SHA256"},
   };
   for (const Case& each : cases) {
-    httpd::HttpRequest request = SignedPut();
+    http::HttpRequest request = SignedPut();
     Replace(FieldOf(request, "authorization"), each.from, each.to);
     EXPECT_THAT(Check(request, Signatures({kKey})), StartsWith(each.expected));
   }
-  httpd::HttpRequest bad_date = SignedPut();
+  http::HttpRequest bad_date = SignedPut();
   FieldOf(bad_date, "x-amz-date") = "today";
   EXPECT_THAT(Check(bad_date, Signatures({kKey})), HasSubstr("Got 'today'"));
 }
 
 TEST(Signature, WithoutKeysAnyCredentialsCountButTheyMustBeThere) {
-  httpd::HttpRequest request = SignedPut();
+  http::HttpRequest request = SignedPut();
   request.body = "other";
   EXPECT_EQ(Check(request, Signatures({})), "eu-west-1");
   Replace(FieldOf(request, "authorization"), "eu-west-1", "Ha\"Ha");
@@ -169,7 +169,7 @@ TEST(Signature, WithoutKeysAnyCredentialsCountButTheyMustBeThere) {
 }
 
 TEST(Signature, TheQueryMayHoldIt) {
-  httpd::HttpRequest request = SignedPut();
+  http::HttpRequest request = SignedPut();
   request.target =
       "/?X-Amz-Algorithm=a&X-Amz-Credential=b%2F2%2Fus-west-2%2Fdynamodb%2Faws4_request"
       "&X-Amz-Signature=c&X-Amz-Date=d&X-Amz-SignedHeaders=e";

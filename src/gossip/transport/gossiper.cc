@@ -146,10 +146,10 @@ class Gossiper::Impl {
   }
 
   std::string Metrics() const {
-    using Type = rpc::MetricFamilies::Type;
+    using Type = metrics::MetricFamilies::Type;
     const std::lock_guard lock(mutex_);
     const gossip::Tally tally = membership_.Count();
-    rpc::MetricFamilies families;
+    metrics::MetricFamilies families;
     families.Open("holdfast_gossip_members", Type::Gauge, "Members, with this one.");
     for (std::size_t i = 0; i < tally.by_state.size(); ++i) {
       families.Add({{"state", Name(static_cast<gossip::State>(i + 1))}},

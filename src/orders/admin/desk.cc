@@ -72,8 +72,8 @@ Result<Desk> Desk::Open(const Config& config, OpenShop::To purpose) {
 Result<std::string> Desk::Ask(const std::string& method, const std::string& target,
                               const std::string& json) const {
   if (own_ != nullptr) {
-    const httpd::HttpRequest request{method, target, {{"content-type", "application/json"}}, json};
-    httpd::HttpAnswer answer = own_->loop().Run(Respond(own_->shop(), request, LocalUser()));
+    const http::HttpRequest request{method, target, {{"content-type", "application/json"}}, json};
+    http::HttpResponse answer = own_->loop().Run(Respond(own_->shop(), request, LocalUser()));
     own_->Settle();
     return BodyOrError(answer.status, std::move(answer.body));
   }
@@ -84,7 +84,7 @@ Result<std::string> Desk::Ask(const std::string& method, const std::string& targ
     return request.error();
   }
   request->timeout = target == "/v1/books" ? Duration(0) : Seconds(120);  // that reads all tables
-  request->answer_bytes_max = std::size_t{1} << 30U;
+  request->max_response_bytes = std::size_t{1} << 30U;
   fetch::Response response = fetch::FetchNow(std::move(*request));
   if (response.status == 0) {
     const bool perhaps = method == "POST" && response.sent;

@@ -72,7 +72,7 @@ Match MatchOf(const Route& route, std::string_view path) {
   return match;
 }
 
-Match FindRoute(const httpd::HttpRequest& request) {
+Match FindRoute(const http::HttpRequest& request) {
   const std::string_view method =
       request.method == "HEAD" ? "GET" : std::string_view(request.method);
   for (const Route& route : kRoutes) {
@@ -84,7 +84,7 @@ Match FindRoute(const httpd::HttpRequest& request) {
   return {};
 }
 
-httpd::HttpAnswer NoRoute(std::string_view path) {
+http::HttpResponse NoRoute(std::string_view path) {
   std::string allowed;
   for (const Route& route : kRoutes) {
     if (MatchOf(route, path).route != nullptr) {
@@ -96,7 +96,7 @@ httpd::HttpAnswer NoRoute(std::string_view path) {
                       "there is nothing at this path; a / within a name is %2F", "path",
                       "docs/ORDERS.md"});
   }
-  httpd::HttpAnswer answer =
+  http::HttpResponse answer =
       ProblemOf(InvalidArgument("method", allowed, "this path takes " + allowed), 405);
   answer.fields += "Allow: " + allowed + "\r\n";
   return answer;
@@ -119,7 +119,7 @@ Status CheckRights(const Route& route, const auth::Caller& caller, Role role) {
 }
 
 // No form of a page in a browser can send JSON's type, or a key.
-bool HasFittingType(const Route& route, const httpd::HttpRequest& request) {
+bool HasFittingType(const Route& route, const http::HttpRequest& request) {
   std::string_view type = request.Field("content-type");
   return route.method != "POST" || (route.serve == PostOperation && request.body.empty()) ||
          Lower(Trim(CutAt(type, ';'))) == "application/json";
@@ -158,8 +158,8 @@ int StatusOf(ErrorCode code) {
 
 }  // namespace
 
-Task<httpd::HttpAnswer> Respond(Shop& shop, const httpd::HttpRequest& request,
-                                const auth::Caller& caller) {
+Task<http::HttpResponse> Respond(Shop& shop, const http::HttpRequest& request,
+                                 const auth::Caller& caller) {
   const Match match = FindRoute(request);
   if (match.route == nullptr) {
     co_return NoRoute(request.path());
@@ -180,7 +180,7 @@ Task<httpd::HttpAnswer> Respond(Shop& shop, const httpd::HttpRequest& request,
     co_return ProblemOf(subject.ok() ? query.error() : subject.error());
   }
   Call call{shop, request, caller, route.kind, std::move(*subject), std::move(*query)};
-  Result<httpd::HttpAnswer> answer = co_await route.serve(call);
+  Result<http::HttpResponse> answer = co_await route.serve(call);
   if (answer.ok()) {
     co_return std::move(*answer);
   }
@@ -191,8 +191,8 @@ Task<httpd::HttpAnswer> Respond(Shop& shop, const httpd::HttpRequest& request,
   co_return ProblemOf(error);
 }
 
-httpd::HttpAnswer Document(int status, const char* type, std::string body) {
-  httpd::HttpAnswer answer{
+http::HttpResponse Document(int status, const char* type, std::string body) {
+  http::HttpResponse answer{
       status,
       fmt::format(
           "Content-Type: {}\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n",
@@ -204,25 +204,14 @@ httpd::HttpAnswer Document(int status, const char* type, std::string body) {
   return answer;
 }
 
-JsonOut BeginProblem(int status, const std::string& reason, const std::string& detail) {
-  std::string type = Lower(reason);
-  std::string title = reason.substr(0, 1) + type.substr(reason.empty() ? 0 : 1);
-  std::replace(type.begin(), type.end(), '_', '-');
-  std::replace(title.begin(), title.end(), '_', ' ');
-  JsonOut out;
-  out("type", "urn:problem-type:holdfast:" + type)("title", title)("status", status);
-  out("detail", Verbatim{Quoted(detail)})("reason", reason);
-  return out;
+http::HttpResponse ProblemDocument(const http::Problem& problem) {
+  return Document(problem.status, http::kProblemContentType, http::ProblemJson(problem));
 }
 
-httpd::HttpAnswer EndProblem(int status, JsonOut& problem) {
-  return Document(status, "application/problem+json", problem.Take());
-}
-
-httpd::HttpAnswer ProblemOf(const Error& error, int status) {
+http::HttpResponse ProblemOf(const Error& error, int status) {
   status = status == 0 ? StatusOf(error.code) : status;
-  JsonOut problem = BeginProblem(status, ErrorCodeName(error.code), error.message);
-  return EndProblem(status, problem.Maybe("field", error.field).Maybe("limit", error.limit));
+  http::Problem problem{status, ErrorCodeName(error.code), error.message};
+  return ProblemDocument(problem.Add("field", error.field).Add("limit", error.limit));
 }
 
 }  // namespace holdfast::orders

@@ -10,11 +10,11 @@ namespace holdfast::orders {
 // Enough for the event of the largest order.
 constexpr std::size_t kBodyBytesMax = std::size_t{256} << 10U;
 
-Task<httpd::HttpAnswer> Respond(Shop& shop, const httpd::HttpRequest& request,
-                                const auth::Caller& caller);
+Task<http::HttpResponse> Respond(Shop& shop, const http::HttpRequest& request,
+                                 const auth::Caller& caller);
 
 // RFC 9457, as `holdfast server` writes it. `status` 0: the one that belongs to the error.
-httpd::HttpAnswer ProblemOf(const Error& error, int status = 0);
-httpd::HttpAnswer Document(int status, const char* type, std::string body);
+http::HttpResponse ProblemOf(const Error& error, int status = 0);
+http::HttpResponse Document(int status, const char* type, std::string body);
 
 }  // namespace holdfast::orders

@@ -30,18 +30,18 @@ Result<Wish> WishOf(const Call& call) {
 }
 
 // Made of the record alone, so that a replay has the same bytes.
-httpd::HttpAnswer EndOf(const Operation& operation) {
+http::HttpResponse EndOf(const Operation& operation) {
   if (operation.state == State::kFailed) {
     const Result<Failure> read = FromJson<Failure>(operation.failure);
     const Failure failure = read.ok() ? *read : Failure{"FAILED", "its record does not say why"};
-    JsonOut problem = BeginProblem(422, failure.reason, failure.detail);
-    return EndProblem(422, problem.Maybe("item", failure.item)("operation", operation.id)(
-                               "state", operation.state));
+    http::Problem problem{422, failure.reason, failure.detail};
+    problem.Add("item", failure.item).Add("operation", operation.id);
+    return ProblemDocument(problem.Add("state", NameOf(operation.state)));
   }
   const bool makes_order = operation.kind == Kind::kBuy || operation.kind == Kind::kReserve;
   const bool makes =
       makes_order || operation.kind == Kind::kReceive || operation.kind == Kind::kAdjust;
-  httpd::HttpAnswer answer = JsonAnswer(
+  http::HttpResponse answer = JsonAnswer(
       std::string(R"({"state":"COMMITTED",)").append(operation.entry, 1), makes ? 201 : 200);
   if (makes) {
     answer.fields +=
@@ -50,9 +50,9 @@ httpd::HttpAnswer EndOf(const Operation& operation) {
   return answer;
 }
 
-httpd::HttpAnswer Tell(Shop& shop, const Outcome& outcome) {
+http::HttpResponse Tell(Shop& shop, const Outcome& outcome) {
   const Operation& operation = outcome.operation;
-  httpd::HttpAnswer answer;
+  http::HttpResponse answer;
   switch (outcome.is) {
     case Outcome::Is::kEnded:
       answer = EndOf(operation);
@@ -61,9 +61,10 @@ httpd::HttpAnswer Tell(Shop& shop, const Outcome& outcome) {
     case Outcome::Is::kInvalid:
       return ProblemOf(outcome.error);
     case Outcome::Is::kMismatch:
-      return EndProblem(422,
-                        BeginProblem(422, "KEY_REUSED", "this key was used for another request")(
-                            "field", kKeyField)("operation", operation.id));
+      return ProblemDocument(
+          http::Problem{422, "KEY_REUSED", "this key was used for another request"}
+              .Add("field", kKeyField)
+              .Add("operation", operation.id));
     case Outcome::Is::kUnsure:
       ++shop.meter.left_open;
       return ProblemOf({ErrorCode::kUnknownOutcome,
@@ -72,9 +73,10 @@ httpd::HttpAnswer Tell(Shop& shop, const Outcome& outcome) {
                         {},
                         {}});
     case Outcome::Is::kRunning:
-      answer = EndProblem(409, BeginProblem(409, "STILL_RUNNING",
-                                            "the first request with this key has not ended yet")(
-                                   "operation", operation.id)("state", operation.state));
+      answer = ProblemDocument(
+          http::Problem{409, "STILL_RUNNING", "the first request with this key has not ended yet"}
+              .Add("operation", operation.id)
+              .Add("state", NameOf(operation.state)));
       break;
     case Outcome::Is::kOpen:
       ++shop.meter.left_open;
@@ -179,8 +181,7 @@ Reply PostEvent(Call& call) {
     co_return applied.error();
   }
   if (*applied == Applied::kTooEarly) {
-    JsonOut problem = BeginProblem(409, "TOO_EARLY", "an earlier event has to come first");
-    co_return EndProblem(409, problem);
+    co_return ProblemDocument({409, "TOO_EARLY", "an earlier event has to come first"});
   }
   co_return JsonAnswer(JsonOut()("event", event->id)("result", *applied).Take());
 }

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/percent_decode.h"
 #include "common/base/text.h"
 #include "common/base/utf8.h"
 
@@ -286,19 +287,12 @@ std::string ParseTraceparent(std::string_view text) {
 }
 
 Result<std::string> Unescaped(const std::string& field, std::string_view text) {
-  std::string plain(text.substr(0, text.find('%')));
-  for (text.remove_prefix(plain.size()); !text.empty();) {
-    const std::string_view piece = text.substr(0, text.find('%', 1));
-    unsigned char byte = 0;
-    if (piece.size() < 3 ||
-        std::from_chars(piece.data() + 1, piece.data() + 3, byte, 16).ptr != piece.data() + 3) {
-      return InvalidArgument(field, "% and two hexadecimal digits",
-                             field + " has a bad escape; % itself is %25");
-    }
-    plain.append(1, static_cast<char>(byte)).append(piece.substr(3));
-    text.remove_prefix(piece.size());
+  PercentDecoded decoded = PercentDecode(text);
+  if (!decoded.well_formed) {
+    return InvalidArgument(field, "% and two hexadecimal digits",
+                           field + " has a bad escape; % itself is %25");
   }
-  return plain;
+  return std::move(decoded.text);
 }
 
 Result<std::map<std::string, std::string>> ParseQuery(std::string_view target,

@@ -7,7 +7,7 @@
 namespace holdfast::orders {
 namespace {
 
-using Families = rpc::MetricFamilies;
+using Families = metrics::MetricFamilies;
 
 double Real(std::int64_t count) {
   return static_cast<double>(count);
@@ -43,19 +43,19 @@ void AddOperations(const Meter& meter, Families& out) {
   out.Open("holdfast_orders_mismatches_total", Families::Type::Counter,
            "A key or a token that came with other content.");
   AddCounts(out, "of", {{"key", meter.key_mismatches}, {"token", meter.token_mismatches}});
-  out.OneHistogram("holdfast_orders_request_seconds",
-                   "From a request for an operation to its answer.", meter.latency.Read());
-  out.OneHistogram("holdfast_orders_recovery_seconds",
-                   "From begin to end of operations that met silence or were taken over.",
-                   meter.recovery.Read());
+  out.Histogram("holdfast_orders_request_seconds", "From a request for an operation to its answer.",
+                meter.latency.Read());
+  out.Histogram("holdfast_orders_recovery_seconds",
+                "From begin to end of operations that met silence or were taken over.",
+                meter.recovery.Read());
   out.Open("holdfast_orders_decisions_total", Families::Type::Counter,
            "Of the reconciler and of operators.");
   AddCounts(out, "action", meter.decisions);
   out.Open("holdfast_orders_events_total", Families::Type::Counter,
            "Deliveries of events, sent or received.");
   AddCounts(out, "result", meter.events);
-  out.OneHistogram("holdfast_orders_delivery_seconds",
-                   "From an operation to the acknowledgement of its event.", meter.delivery.Read());
+  out.Histogram("holdfast_orders_delivery_seconds",
+                "From an operation to the acknowledgement of its event.", meter.delivery.Read());
 }
 
 void AddStore(const Meter& meter, Families& out) {

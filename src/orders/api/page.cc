@@ -135,7 +135,8 @@ std::string PageText(const Shop& shop, const Result<Survey>& survey) {
 
 Reply GetPage(Call& call) {
   const Result<Survey> survey = co_await TakeSurvey(call.shop);
-  httpd::HttpAnswer answer = Document(200, "text/html; charset=utf-8", PageText(call.shop, survey));
+  http::HttpResponse answer =
+      Document(200, "text/html; charset=utf-8", PageText(call.shop, survey));
   answer.fields += "Content-Security-Policy: default-src 'none'; style-src 'unsafe-inline'\r\n";
   co_return answer;
 }

@@ -121,7 +121,7 @@ Verbatim ViewOf(const Stock& stock) {
   return out("shards", shards).Nested();
 }
 
-Result<httpd::HttpAnswer> ListEntries(const Answer& page, const std::string& item) {
+Result<http::HttpResponse> ListEntries(const Answer& page, const std::string& item) {
   std::vector<Verbatim> entries;
   std::vector<std::string> damaged;
   for (const Record& record : page.records) {

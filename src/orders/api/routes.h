@@ -4,6 +4,7 @@
 #include <map>
 #include <string>
 
+#include "common/http/problem.h"
 #include "orders/api/api.h"
 #include "orders/core/json.h"
 #include "orders/core/operations.h"
@@ -12,13 +13,13 @@ namespace holdfast::orders {
 
 struct Call {
   Shop& shop;
-  const httpd::HttpRequest& request;
+  const http::HttpRequest& request;
   const auth::Caller& caller;
   Kind kind;            // of a route that begins an operation
   std::string subject;  // what stands in the path, checked
   std::map<std::string, std::string> query;
 };
-using Reply = Task<Result<httpd::HttpAnswer>>;
+using Reply = Task<Result<http::HttpResponse>>;
 
 // changes.cc
 Reply PostOperation(Call& call);
@@ -45,11 +46,10 @@ Reply GetStatus(Call& call);
 Reply GetMetrics(Call& call);
 Reply GetPage(Call& call);
 
-inline httpd::HttpAnswer JsonAnswer(std::string body, int status = 200) {
+inline http::HttpResponse JsonAnswer(std::string body, int status = 200) {
   return Document(status, "application/json", std::move(body));
 }
-// To which more members can be added.
-JsonOut BeginProblem(int status, const std::string& reason, const std::string& detail);
-httpd::HttpAnswer EndProblem(int status, JsonOut& problem);
+// Returns the response that carries a problem.
+http::HttpResponse ProblemDocument(const http::Problem& problem);
 
 }  // namespace holdfast::orders

@@ -101,7 +101,7 @@ Result<std::string> AskMetadata(const char* method, const std::string& url,
                        .url = url,
                        .fields = std::vector<std::string>(field.empty() ? 0 : 1, field),
                        .timeout = Seconds(2),
-                       .answer_bytes_max = kDocumentBytesMax,
+                       .max_response_bytes = kDocumentBytesMax,
                        .direct = true});
   if (response.status != 200) {
     return UnavailableError(response.status == 0 ? response.body
@@ -111,7 +111,7 @@ Result<std::string> AskMetadata(const char* method, const std::string& url,
 }
 
 Result<Credentials> OfContainer(const std::string& url) {
-  const Result<std::string> host = fetch::HostOf(url, "AWS_CONTAINER_CREDENTIALS_FULL_URI");
+  const Result<std::string> host = fetch::ParseHost(url, "AWS_CONTAINER_CREDENTIALS_FULL_URI");
   if (!host.ok()) {
     return host.error();
   }

@@ -173,7 +173,7 @@ Result<Place> FindDynamoDb(const Profile& profile, const std::string& region,
   place.endpoint =
       FirstOf({place.endpoint, profile.Setting("endpoint_url"),
                fmt::format("https://dynamodb.{}.{}", place.region, DomainOf(place.region))});
-  if (const Result<std::string> host = fetch::HostOf(place.endpoint, "endpoint"); !host.ok()) {
+  if (const Result<std::string> host = fetch::ParseHost(place.endpoint, "endpoint"); !host.ok()) {
     return host.error();
   }
   place.ca_bundle = FirstOf({Variable({"AWS_CA_BUNDLE"}), profile.Setting("ca_bundle")});

@@ -110,11 +110,11 @@ constexpr auto kSettings = std::to_array<Setting>({
     {"--listen", Of::kListener, "HOST:PORT (serve: 127.0.0.1:7450, follow: 127.0.0.1:7451)",
      TakeText<&Config::listen>},
     {"--tls-cert", Of::kListener, "Certificate of the listener (PEM)",
-     TakeText<&Config::tls, &rpc::TlsFiles::certificate>},
+     TakeText<&Config::tls, &tls::TlsFiles::certificate>},
     {"--tls-key", Of::kListener, "Its private key (PEM)",
-     TakeText<&Config::tls, &rpc::TlsFiles::key>},
+     TakeText<&Config::tls, &tls::TlsFiles::key>},
     {"--tls-client-ca", Of::kListener, "Callers need a certificate that this one signed (PEM)",
-     TakeText<&Config::tls, &rpc::TlsFiles::ca>},
+     TakeText<&Config::tls, &tls::TlsFiles::ca>},
     {"--insecure", Of::kListener, "Listen to other machines without TLS or identities",
      TakeInsecure},
     {"--log-level", Of::kListener, "debug, info, warning or error (info)", TakeLog},
@@ -140,11 +140,11 @@ constexpr auto kSettings = std::to_array<Setting>({
     {"--events-token-file", Of::kHome, "Bearer token for the webhook",
      TakeText<&Config::events, &Remote::token_file>},
     {"--events-ca", Of::kHome, "Trust these certificates for it (PEM)",
-     TakeText<&Config::events, &Remote::trust, &fetch::Trust::ca>},
+     TakeText<&Config::events, &Remote::trust, &fetch::TlsFiles::ca>},
     {"--events-cert", Of::kHome, "Client certificate for it (PEM)",
-     TakeText<&Config::events, &Remote::trust, &fetch::Trust::certificate>},
+     TakeText<&Config::events, &Remote::trust, &fetch::TlsFiles::certificate>},
     {"--events-key", Of::kHome, "Private key of that (PEM)",
-     TakeText<&Config::events, &Remote::trust, &fetch::Trust::key>},
+     TakeText<&Config::events, &Remote::trust, &fetch::TlsFiles::key>},
     {"--holdfast", Of::kHome,
      "HOST:PORT,... of Holdfast: services elect one reconciler, and share their queues",
      TakeText<&Config::holdfast, &Remote::address>},
@@ -153,11 +153,11 @@ constexpr auto kSettings = std::to_array<Setting>({
     {"--holdfast-token-file", Of::kHome, "Bearer token for Holdfast",
      TakeText<&Config::holdfast, &Remote::token_file>},
     {"--holdfast-ca", Of::kHome, "Use TLS, and trust these certificates (PEM)",
-     TakeText<&Config::holdfast, &Remote::trust, &fetch::Trust::ca>},
+     TakeText<&Config::holdfast, &Remote::trust, &fetch::TlsFiles::ca>},
     {"--holdfast-cert", Of::kHome, "Client certificate for it (PEM)",
-     TakeText<&Config::holdfast, &Remote::trust, &fetch::Trust::certificate>},
+     TakeText<&Config::holdfast, &Remote::trust, &fetch::TlsFiles::certificate>},
     {"--holdfast-key", Of::kHome, "Private key of that (PEM)",
-     TakeText<&Config::holdfast, &Remote::trust, &fetch::Trust::key>},
+     TakeText<&Config::holdfast, &Remote::trust, &fetch::TlsFiles::key>},
 });
 
 Status Assign(Config& config, const std::string& key, const std::string& text) {
@@ -243,7 +243,7 @@ Status Remote::Check(const std::string& field) const {
                              pem.ok() ? path + " is not a PEM file" : pem.error().message);
     }
   }
-  const Result<std::string> host = fetch::HostOf(address, field);
+  const Result<std::string> host = fetch::ParseHost(address, field);
   const Result<std::string> token = host.ok() ? Token() : host;
   return token.ok() ? Status() : token.error();
 }

@@ -20,7 +20,7 @@ namespace holdfast::orders {
 struct Remote {
   std::string address = {};
   std::string token_file = {};
-  fetch::Trust trust = {};
+  fetch::TlsFiles trust = {};
 
   // That the address is a URL, and the files can be read. `field` names the option.
   Status Check(const std::string& field) const;
@@ -43,7 +43,7 @@ struct Config {
 
   std::string listen;
   bool insecure = false;
-  rpc::TlsFiles tls;
+  tls::TlsFiles tls;
   std::vector<auth::Identity> identities;
   std::string log = "info";
   Duration check_every = Seconds(3600);

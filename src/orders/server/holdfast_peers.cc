@@ -67,7 +67,7 @@ class HoldfastPeers final : public Peers {
 
   std::unique_ptr<client::Hold> Ask(const std::string& item, const Promise<bool>& decided) {
     client::LockGoal goal;
-    goal.acquire = AcquireOf("items/" + fetch::Escaped(item), kLockWait);
+    goal.acquire = AcquireOf("items/" + fetch::PercentEncode(item), kLockWait);
     loop_.After(kLockWait, [decided] { decided.Keep(false); });
     return client_->Lock(goal, [this, decided](const client::LockUpdate& update) {
       if (update.state == client::LockState::kNotAcquired && update.error.has_value() &&

@@ -7,6 +7,7 @@
 
 #include "common/fetch/fetch.h"
 #include "common/http/http_server.h"
+#include "orders/api/api.h"
 #include "orders/core/world.h"
 #include "orders/store/embedded_store.h"
 
@@ -38,10 +39,10 @@ class Loop final : public World {
   // Null: none any more.
   void CommitEachTurn(EmbeddedStore* store) { embedded_ = store; }
   void EndTurn();
-  httpd::HttpServer& server() { return server_; }
+  http::HttpServer& server() { return server_; }
 
  private:
-  httpd::HttpServer server_;
+  http::HttpServer server_{http::ServerOptions{.max_body_bytes = kBodyBytesMax}};
   fetch::Fetcher fetcher_;
   EmbeddedStore* embedded_ = nullptr;
 };

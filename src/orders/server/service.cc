@@ -9,6 +9,7 @@
 #include "common/auth/settings_file.h"
 #include "common/base/errors.h"
 #include "common/base/log.h"
+#include "common/http/monitoring.h"
 #include "common/net/listen.h"
 #include "common/tls/tls_context.h"
 #include "orders/api/api.h"
@@ -30,7 +31,7 @@ std::string NameOfProcess() {
 }
 
 // Who gets in. Open requests are bounded by the connections.
-class Door final : public httpd::RequestHandler {
+class Door final : public http::RequestHandler {
  public:
   Door(OpenShop& open, const Config& config, auth::Authenticator authenticator)
       : open_(open),
@@ -38,41 +39,40 @@ class Door final : public httpd::RequestHandler {
         authenticator_(std::move(authenticator)),
         only_this_machine_(authenticator_.IsOpen() && net::IsLoopback(config.listen)) {}
 
-  void OnRequest(std::shared_ptr<httpd::Exchange> exchange) override {
-    const httpd::HttpRequest& request = exchange->request();
-    if (only_this_machine_ && !net::NamesThisMachine(std::string(request.Field("host")))) {
-      return exchange->Answer(
+  void OnRequest(std::shared_ptr<http::Exchange> exchange) override {
+    const http::HttpRequest& request = exchange->request();
+    if (only_this_machine_ && !net::IsLoopbackHost(request.Field("host"))) {
+      return exchange->Respond(
           ProblemOf(InvalidArgument("host", "localhost or an address of loopback",
                                     "this listener is only for processes of its own machine"),
                     421));
     }
-    if (request.path() == "/healthz") {
-      return exchange->Answer(Document(200, "text/plain; charset=utf-8", "ok"));
+    if (request.path() == http::kHealthPath) {
+      return exchange->Respond(http::HealthResponse());
+    }
+    if (request.path() == http::kReadinessPath) {
+      const Status ready = open_.loop().server().CheckReady();
+      return exchange->Respond(ready.ok() ? http::ReadinessResponse(ready)
+                                          : ProblemOf(ready.error()));
     }
     auth::Credentials credentials =
         exchange->tls() == nullptr ? auth::Credentials() : auth::CertificateOf(exchange->tls());
     credentials.authorization = request.Field("authorization");
     const auto caller = authenticator_.Authenticate(credentials);
     if (!caller.ok()) {
-      return exchange->Answer(ProblemOf(caller.error()));
+      return exchange->Respond(ProblemOf(caller.error()));
     }
     exchange->MarkAuthenticated();
     open_.shop().tasks.Add(Attend(open_.shop(), std::move(exchange), *caller));
   }
   void OnTurnEnd() override { open_.loop().EndTurn(); }
-  void OnStop() override {}
 
-  std::size_t body_max() const override { return kBodyBytesMax; }
-  httpd::HttpAnswer Refusal(int status) const override {
-    return ProblemOf(status == 413
-                         ? InvalidArgument("body", fmt::format("{} bytes", kBodyBytesMax),
-                                           "the body is too long")
-                         : InvalidArgument("request", "HTTP/1.1 with a head of 16 KiB",
-                                           "this is not HTTP/1.1, or its head is too long"),
-                     status);
+  // This API reports a head that is too long as 400 with the field `request`.
+  http::HttpResponse UnreadableRequest(int status, const Error& error) const override {
+    return status == 431 ? ProblemOf(InvalidArgument("request", error.limit, error.message), 400)
+                         : ProblemOf(error, status);
   }
-
-  httpd::HttpAnswer TooManyConnections(const std::string& reason) const override {
+  http::HttpResponse TooManyConnections(const std::string& reason) const override {
     return ProblemOf(UnavailableError(reason));
   }
   bool requires_authentication() const override { return !authenticator_.IsOpen(); }
@@ -81,7 +81,7 @@ class Door final : public httpd::RequestHandler {
     if (tls_.certificate.empty()) {
       return {};
     }
-    Result<rpc::TlsContext> context = rpc::MakeTlsContext(tls_);
+    Result<tls::TlsContext> context = tls::MakeTlsContext(tls_);
     if (!context.ok()) {
       return context.error();
     }
@@ -106,15 +106,15 @@ class Door final : public httpd::RequestHandler {
   }
 
  private:
-  static Task<> Attend(Shop& shop, std::shared_ptr<httpd::Exchange> exchange,
+  static Task<> Attend(Shop& shop, std::shared_ptr<http::Exchange> exchange,
                        std::shared_ptr<const auth::Caller> caller) {
-    httpd::HttpAnswer answer = co_await Respond(shop, exchange->request(), *caller);
-    exchange->Answer(std::move(answer));
+    http::HttpResponse answer = co_await Respond(shop, exchange->request(), *caller);
+    exchange->Respond(std::move(answer));
     co_return Done();
   }
 
   OpenShop& open_;
-  const rpc::TlsFiles tls_;
+  const tls::TlsFiles tls_;
   auth::Authenticator authenticator_;
   const bool only_this_machine_;
 };
@@ -126,7 +126,7 @@ Result<auth::Authenticator> CheckAccess(const Config& config) {
        {auth::CheckListener("listen", config.listen,
                             {!config.tls.certificate.empty(),
                              certificates || !config.identities.empty(), config.insecure}),
-        rpc::CheckTlsFiles(config.tls, "tls", "client_ca")}) {
+        tls::CheckTlsFiles(config.tls, "tls", "client_ca")}) {
     if (!checked.ok()) {
       return checked.error();
     }
@@ -209,7 +209,7 @@ Status Serve(const Config& config, const std::function<void(const std::string&)>
   if (!sink.ok()) {
     return sink.error();
   }
-  httpd::HttpServer& server = open.loop().server();
+  http::HttpServer& server = open.loop().server();
   Door door(open, config, std::move(*authenticator));
   for (const Status& done : {door.UseCertificate(), server.Listen(config.listen)}) {
     if (!done.ok()) {

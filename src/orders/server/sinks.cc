@@ -27,8 +27,8 @@ class Webhook final : public Sink {
       co_return Delivery{Delivery::Is::kFailed, request.error().message};
     }
     request->fields.push_back("Idempotency-Key: " + Quoted(event.id));
-    request->answer_bytes_max = kBodyBytesMax;
-    request->may_cut = true;
+    request->max_response_bytes = kBodyBytesMax;
+    request->allow_truncation = true;
     const fetch::Response response = co_await loop_.Fetch(std::move(*request));
     if (response.status / 100 == 2) {
       co_return Delivery();

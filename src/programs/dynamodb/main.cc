@@ -94,7 +94,7 @@ int Serve(ProgramOptions&& options) {
     return Fail(store.error());
   }
   dynamodb::Service service(**store, {.ignore_streams = options.ignore_streams});
-  httpd::HttpServer server;
+  http::HttpServer server;
   if (const Status listening = server.Listen(options.listen); !listening.ok()) {
     return Fail(listening.error());
   }

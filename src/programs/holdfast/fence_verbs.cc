@@ -122,7 +122,7 @@ void AddFenceVerbs(CommandLine& line) {
              "/PATH=LOCK, any number of times (a path is the name of its lock)")
       .Text("--listen", guard->guard.listen, "HOST:PORT (127.0.0.1:7460)")
       .Text("--control", guard->guard.control,
-            "HOST:PORT for /metrics, /healthz, and /check for nginx (none)")
+            "HOST:PORT for /metrics, /healthz, /readyz, and /check for nginx (none)")
       .Path("--data-dir", guard->guard.data_directory, "Keeps the highest tokens (holdfast-guard)")
       .Text("--header", guard->guard.header, "Has the fence (Holdfast-Fence)")
       .Number("--max-connections", guard->connections, "Of each listener; more get 503 (1024)")

@@ -92,7 +92,8 @@ Result<Desk> DeskAt(const Remote& place) {
 }
 
 int RunList(const cli::Invocation& invocation, const ToolOptions& options, const Desk& desk) {
-  const std::string list = options.subject.empty() ? "attention" : fetch::Escaped(options.subject);
+  const std::string list =
+      options.subject.empty() ? "attention" : fetch::PercentEncode(options.subject);
   return Show(invocation,
               desk.Get(fmt::format("/v1/lists/{}?limit={}", list, options.limit.value_or(100))));
 }
@@ -100,7 +101,7 @@ int RunList(const cli::Invocation& invocation, const ToolOptions& options, const
 int RunShow(const cli::Invocation& invocation, const ToolOptions& options, const Desk& desk) {
   const Result<std::string> json =
       options.subject.empty() ? InvalidArgument("id", "48 hexadecimal digits", "the id is empty")
-                              : desk.Get("/v1/operations/" + fetch::Escaped(options.subject));
+                              : desk.Get("/v1/operations/" + fetch::PercentEncode(options.subject));
   const int code = Show(invocation, json);
   const Result<Json> parsed = json.ok() ? dynamodb::ParseJson(*json) : json.error();
   if (parsed.ok() &&
@@ -134,7 +135,7 @@ int RunResolve(const cli::Invocation& invocation, const ToolOptions& options, co
                 InvalidArgument("action", "one of them",
                                 "say --go-on or --fail for an operation, or --resend for events"));
   }
-  const std::string id = fetch::Escaped(SplitKey(options.subject).first);
+  const std::string id = fetch::PercentEncode(SplitKey(options.subject).first);
   JsonOut body;
   body("reason", options.reason);
   if (options.resend) {

@@ -14,7 +14,7 @@ namespace {
 
 using prometheus::MetricType;
 
-using Families = rpc::MetricFamilies;
+using Families = metrics::MetricFamilies;
 
 // One sample for each of the causes that are expected, and for others that did occur.
 void ByCause(Families& families, const char* name, const char* help, const CauseCounts& counts,
@@ -50,15 +50,15 @@ void AddLog(Families& families, const v1::GetStatusResponse& status,
                    stats.journal.syncs);
   families.Counter("holdfast_journal_bytes_total", "Bytes appended to the journal.",
                    stats.journal.bytes_appended);
-  families.OneHistogram("holdfast_journal_sync_duration_seconds", "How long a sync took.",
-                        stats.journal.sync_seconds);
-  families.OneHistogram("holdfast_commit_duration_seconds",
-                        "From the seal of a batch with commands until it was applied.",
-                        stats.commit_seconds);
-  families.OneHistogram("holdfast_batch_commands", "Commands of a batch that has any.",
-                        stats.batch_commands);
-  families.OneHistogram("holdfast_batch_bytes", "Encoded size of a batch with commands.",
-                        stats.batch_bytes);
+  families.Histogram("holdfast_journal_sync_duration_seconds", "How long a sync took.",
+                     stats.journal.sync_seconds);
+  families.Histogram("holdfast_commit_duration_seconds",
+                     "From the seal of a batch with commands until it was applied.",
+                     stats.commit_seconds);
+  families.Histogram("holdfast_batch_commands", "Commands of a batch that has any.",
+                     stats.batch_commands);
+  families.Histogram("holdfast_batch_bytes", "Encoded size of a batch with commands.",
+                     stats.batch_bytes);
   families.Gauge("holdfast_queue_depth", "Operations that wait for the engine or the journal.",
                  stats.engine.queue_depth + stats.inbox);
   families.Gauge("holdfast_accepting_writes", "1, or 0 while the log cannot be written.",
@@ -200,9 +200,9 @@ void AddRequests(Families& families, const std::vector<FrontLoad>& fronts) {
   for (const RequestCounts::Latency& latency : counts.latencies) {
     families.Add({{"verb", latency.verb}}, latency.seconds);
   }
-  families.OneHistogram("holdfast_wait_duration_seconds",
-                        "The same, of requests that stood in the queue of a lock.",
-                        counts.wait_seconds);
+  families.Histogram("holdfast_wait_duration_seconds",
+                     "The same, of requests that stood in the queue of a lock.",
+                     counts.wait_seconds);
   families.Open("holdfast_token_checks_total", MetricType::Counter,
                 "Fencing tokens that were asked about, by the verdict.");
   for (std::size_t verdict = 1; verdict < counts.token_checks.size(); ++verdict) {
@@ -229,9 +229,9 @@ void AddLeases(Families& families, const Telemetry& telemetry) {
   ByCause(families, "holdfast_leases_ended_total", "Leases that ended.", counts.leases_ended,
           {Cause::kReleased, Cause::kExpired, Cause::kSessionClosed, Cause::kSessionExpired,
            Cause::kBroken, Cause::kUnconfirmed, Cause::kCancelled});
-  families.OneHistogram("holdfast_lease_overrun_seconds",
-                        "How long after its promise a lease ended that nobody ended.",
-                        counts.lease_overrun_seconds);
+  families.Histogram("holdfast_lease_overrun_seconds",
+                     "How long after its promise a lease ended that nobody ended.",
+                     counts.lease_overrun_seconds);
   families.Counter("holdfast_revocations_total", "Leases that an administrator broke.",
                    counts.revocations);
   families.Counter("holdfast_waits_total", "Requests that entered the queue of a lock.",
@@ -259,7 +259,7 @@ void AddLeases(Families& families, const Telemetry& telemetry) {
   families.Gauge("holdfast_recommended_ttl_min_seconds",
                  "The recommended minimum of a ttl, from the ttl options.",
                  static_cast<double>(telemetry.recommended_ttl_min().count()) * 1e-9);
-  rpc::AddCertificateMetrics(families, telemetry.options().certificates);
+  tls::AddCertificateMetrics(families, telemetry.options().certificates);
 }
 
 }  // namespace

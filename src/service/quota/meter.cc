@@ -82,14 +82,14 @@ void Meter::ForgetPools() {
 }
 
 std::string Meter::Text(std::size_t fast_clocks) const {
-  rpc::MetricFamilies families;
+  metrics::MetricFamilies families;
   const std::lock_guard lock(mutex_);
   families.Gauge("holdfast_quota_pools", "Pools that agents use; 0 on a node that does not lead.",
                  pools_.size());
   families.Gauge("holdfast_quota_leases", "Leases of these pools.", leases_);
   const auto shares = [&](const char* name, const char* help, MilliTokens leased,
                           MilliTokens free) {
-    families.Open(name, rpc::MetricFamilies::Type::Gauge, help);
+    families.Open(name, metrics::MetricFamilies::Type::Gauge, help);
     families.Add({{"share", "leased"}}, Tokens(leased));
     families.Add({{"share", "free"}}, Tokens(free));
   };
@@ -98,8 +98,8 @@ std::string Meter::Text(std::size_t fast_clocks) const {
   shares("holdfast_quota_burst_tokens", "Bursts and reserves of these pools.", leased_.burst,
          free_.burst);
   families.Counter("holdfast_quota_offers_total", "Other sizes that agents were offered.", offers_);
-  families.OneHistogram("holdfast_quota_offer_taken_seconds", "From an offer until its receipt.",
-                        taken_after_.Read());
+  families.Histogram("holdfast_quota_offer_taken_seconds", "From an offer until its receipt.",
+                     taken_after_.Read());
   families.Gauge("holdfast_quota_slack_tokens",
                  "0, or less if more was leased of a pool than is in force: that must not be.",
                  static_cast<double>(slack_) / kOneToken);

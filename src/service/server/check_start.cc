@@ -65,7 +65,7 @@ Status CheckIdentities(const Config& config) {
 }
 
 void NoteExpiry(const char* option, const std::string& path, std::vector<std::string>& notes) {
-  const std::optional<Duration> left = path.empty() ? std::nullopt : rpc::LifeLeft(path);
+  const std::optional<Duration> left = path.empty() ? std::nullopt : tls::LifeLeft(path);
   if (left.has_value() && *left < kSoon) {
     notes.push_back(*left <= Duration::zero()
                         ? fmt::format("{}: the certificate {} is over", option, path)
@@ -82,7 +82,7 @@ Result<std::vector<std::string>> CheckStart(const Config& config) {
   }
   for (const Status& checked :
        {CheckConfig(config), CheckIdentities(config),
-        rpc::CheckTlsFiles({config.tls_cert, config.tls_key, config.tls_client_ca}, "tls",
+        tls::CheckTlsFiles({config.tls_cert, config.tls_key, config.tls_client_ca}, "tls",
                            "client_ca"),
         config.etcd_endpoints.empty() ? Status() : CheckNodeFiles(config),
         CheckFolder("data_dir", config.data_dir), CheckAuditLog(config.audit_log)}) {

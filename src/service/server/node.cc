@@ -56,7 +56,7 @@ struct EtcdSettings {
   const std::string& prefix;
   const std::string& user;
   const std::string& password_file;
-  rpc::TlsFiles files;
+  tls::TlsFiles files;
 };
 
 Result<std::string> ReadPassword(const std::string& table, const std::string& path) {
@@ -85,7 +85,7 @@ Result<etcd::ClientOptions> ClientOptionsOf(const EtcdSettings& settings) {
   options.user = settings.user;
   options.tls = !settings.files.ca.empty() || endpoints->https;
   options.files = settings.files;
-  if (const Status sound = rpc::CheckTlsFiles(settings.files, settings.table); !sound.ok()) {
+  if (const Status sound = tls::CheckTlsFiles(settings.files, settings.table); !sound.ok()) {
     return sound.error();
   }
   if (!settings.password_file.empty()) {
@@ -159,7 +159,7 @@ std::vector<std::string> PeerNamesOf(const Config& config) {
 
 Result<peers::PeerTls> PeerTlsOf(const Config& config) {
   if (const Status sound =
-          rpc::CheckTlsFiles({config.node_cert, config.node_key, config.node_ca}, "node");
+          tls::CheckTlsFiles({config.node_cert, config.node_key, config.node_ca}, "node");
       !sound.ok()) {
     return sound.error();
   }
@@ -232,7 +232,7 @@ Status CheckNodeFiles(const Config& config) {
       return region.error();
     }
   }
-  return rpc::CheckTlsFiles({config.node_cert, config.node_key, config.node_ca}, "node");
+  return tls::CheckTlsFiles({config.node_cert, config.node_key, config.node_ca}, "node");
 }
 
 ConfigSource CreateConfigSource(const std::string& path,

@@ -156,7 +156,8 @@ class Verdicts(GuardTest):
         self.assertEqual(late.fields["Content-Type"], "application/problem+json")
         self.assertEqual(json.loads(late.body()), {
             "type": "about:blank", "title": "Conflict", "status": 409, "code": "FENCE_STALE", "lock": "a",
-            "detail": "token 41 of a is below 42", "fencing_token": "41", "highest_token": "42"})
+            "reason": "FENCE_STALE", "detail": "token 41 of a is below 42", "fencing_token": "41",
+            "highest_token": "42"})
         for method in ("POST", "DELETE", "PATCH", "MOVE"):
             self.assertEqual(self.ask(f"{method} /a HTTP/1.1").verdict(), (428, "FENCE_MISSING"))
         for fence in ("43", "0@a", "043@a", "-1@a", f"{2**53}@a", "43@" + "a" * 256, "43@a\r\nHoldfast-Fence: 44@a"):

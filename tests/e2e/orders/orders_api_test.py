@@ -30,7 +30,7 @@ class Documents(openapi.TestCase):
     def test_the_routes_are_those_of_the_file(self):
         routes = re.findall(r'{"([A-Z]+)",\s+"(/[^"]*)",\s+For::\w+,\s+\w+(?:,\s+"([^"]*)")?',
                             openapi.source("src/orders/api/api.cc"))
-        routes.append(("GET", "/healthz", ""))  # answered before anybody is asked who they are
+        routes += [("GET", "/healthz", ""), ("GET", "/readyz", "")]  # These precede authentication.
         self.assertEqual({(method, path): set(query.split()) for method, path, query in routes},
                          {route: {one["name"] for one in operation["parameters"] if one["in"] == "query"}
                           for route, operation in openapi.OPERATIONS.items()})
@@ -51,7 +51,7 @@ class Documents(openapi.TestCase):
                      "operations?idempotency_key=cart", f"operations/{sold}", "ledger", "books", "status",
                      "lists/attention", "lists/operations", "lists/events", "lists/reservations"):
             self.assert_read("/v1/" + path)
-        for path in ("/", "/metrics", "/healthz"):
+        for path in ("/", "/metrics", "/healthz", "/readyz"):
             self.assert_read(path)
         for path, body in ((f"orders/{sold}/cancel", None), (f"reservations/{kept}/confirm", {}),
                            (f"reservations/{dropped}/release", {"note": "n"}), ("reconcile", {"limit": 5}),

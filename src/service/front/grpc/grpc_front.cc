@@ -70,12 +70,12 @@ class GrpcFront::Impl {
     grpc::reflection::InitProtoReflectionServerBuilderPlugin();
     grpc::ServerBuilder& builder = queue_.server_builder();
     if (!options.tls.certificate.empty()) {
-      Result<rpc::Pems> pems = rpc::ReadTlsFiles(options.tls);
+      Result<tls::PemData> pems = tls::ReadTlsFiles(options.tls);
       if (!pems.ok()) {
         return pems.error();
       }
       tls_ = options.tls;
-      keys_ = std::make_unique<rpc::ListenerKeys>(std::move(*pems));
+      keys_ = std::make_unique<tls::ReloadableCertificate>(std::move(*pems));
     }
     if (options.loop.agency == nullptr) {
       if (Status listening = OpenListener(options, builder); !listening.ok()) {
@@ -121,7 +121,7 @@ class GrpcFront::Impl {
     if (keys_ == nullptr) {
       return {};
     }
-    Result<rpc::Pems> pems = rpc::ReadTlsFiles(tls_);
+    Result<tls::PemData> pems = tls::ReadTlsFiles(tls_);
     if (!pems.ok()) {
       return pems.error();
     }
@@ -145,7 +145,7 @@ class GrpcFront::Impl {
                                    .handshake_timeout = options.auth_timeout,
                                    .requires_authentication = needs_token});
     const Result<int> port =
-        listener.Listen(options.listen, builder, rpc::ServerCredentialsOf(keys_.get()));
+        listener.Listen(options.listen, builder, tls::MakeServerCredentials(keys_.get()));
     if (!port.ok()) {
       return port.error();
     }
@@ -171,8 +171,8 @@ class GrpcFront::Impl {
   std::shared_ptr<front::Mailbox> mailbox_;
   rpc::Event<Impl> rung_{*this, &Impl::OnRung};
   Services services_;  // the loop's calls use them, so they go later
-  rpc::TlsFiles tls_;
-  std::unique_ptr<rpc::ListenerKeys> keys_;  // null: in plain text
+  tls::TlsFiles tls_;
+  std::unique_ptr<tls::ReloadableCertificate> keys_;  // null: in plain text
   std::unique_ptr<grpc::Server> server_;
   grpc::Alarm alarm_;
   GrpcLoop loop_;

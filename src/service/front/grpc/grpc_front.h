@@ -27,7 +27,7 @@ namespace holdfast::grpc_front {
 struct GrpcFrontOptions {
   std::string listen;  // HOST:PORT; port 0 takes a free one. Empty at an agent: see Adopt
   // An empty certificate means no TLS, an empty CA no client certificates.
-  rpc::TlsFiles tls;
+  tls::TlsFiles tls;
   Duration keepalive_time = Seconds(10);
   Duration keepalive_timeout = Seconds(5);
   // The time for the handshake and, where tokens are required, for the first authenticated call.

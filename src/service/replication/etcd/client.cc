@@ -109,7 +109,7 @@ class GrpcClient : public Client {
       : options_(options), queue_(queue.get()), handlers_(std::move(handlers)) {
     std::shared_ptr<grpc::ChannelCredentials> how = grpc::InsecureChannelCredentials();
     if (options_.tls) {
-      how = rpc::ChannelCredentialsOf(options_.files);
+      how = tls::MakeChannelCredentials(options_.files);
     }
     for (const std::string& endpoint : options_.endpoints) {
       // The watch has a connection of its own: much that it brings must not hold up appends.

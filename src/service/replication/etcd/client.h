@@ -27,7 +27,7 @@ struct ClientOptions {
   // Called before each login, so that the password can be replaced. Must not block. May be empty.
   std::function<Result<std::string>()> read_password = {};
   bool tls = false;
-  rpc::TlsFiles files;  // without a CA: the system's
+  tls::TlsFiles files;  // without a CA: the system's
   // Its members stand in several sites. The nearest that is sound is asked then, and not the
   // leader; and after a failure every other attempt still goes to it, since a whole site may be
   // silent.

@@ -56,7 +56,7 @@ class GrpcPeerPort : public engine::PeerPort {
         from_region_(std::move(from_region)),
         on_end_(std::move(on_end)) {
     credentials_ = tls.files.certificate.empty() ? grpc::InsecureChannelCredentials()
-                                                 : rpc::ChannelCredentialsOf(tls.files);
+                                                 : tls::MakeChannelCredentials(tls.files);
   }
   ~GrpcPeerPort() override {
     Close();

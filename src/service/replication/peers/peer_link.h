@@ -15,7 +15,7 @@ namespace holdfast::peers {
 
 // PEM texts; empty: no TLS. Peers prove themselves to each other.
 struct PeerTls {
-  rpc::TlsFiles files;             // none: in plain text
+  tls::TlsFiles files;             // none: in plain text
   std::vector<std::string> names;  // in the nodes' certificates; empty: any that the CA has signed
 };
 

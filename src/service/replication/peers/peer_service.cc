@@ -207,11 +207,12 @@ constexpr std::chrono::milliseconds kLookForLinks{20};
 class GrpcPeerServer : public PeerServer {
  public:
   GrpcPeerServer(engine::ReplicatedRunner& runner, rpc::Queue& queue, const std::string& listen,
-                 const PeerTls& tls, rpc::Pems pems)
+                 const PeerTls& tls, tls::PemData pems)
       : tls_(tls.files),
         gate_(tls.names),
-        keys_(pems.certificate.empty() ? nullptr
-                                       : std::make_unique<rpc::ListenerKeys>(std::move(pems))),
+        keys_(pems.certificate.empty()
+                  ? nullptr
+                  : std::make_unique<tls::ReloadableCertificate>(std::move(pems))),
         links_{runner, Service(runner), queue.get(), nullptr, {}} {
     grpc::ServerBuilder builder;
     builder.SetMaxReceiveMessageSize(kFrameBytesMax);
@@ -221,7 +222,7 @@ class GrpcPeerServer : public PeerServer {
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
     const Result<int> port = listener_.Listen(
         listen, builder,
-        rpc::ServerCredentialsOf(keys_.get(), std::bind_front(&PeerGate::Check, &gate_)));
+        tls::MakeServerCredentials(keys_.get(), std::bind_front(&PeerGate::Check, &gate_)));
     if (!port.ok()) {
       listen_error_ = port.error().message;
     }
@@ -252,7 +253,7 @@ class GrpcPeerServer : public PeerServer {
     if (keys_ == nullptr) {
       return {};
     }
-    Result<rpc::Pems> pems = rpc::ReadTlsFiles(tls_, "node", "ca");
+    Result<tls::PemData> pems = tls::ReadTlsFiles(tls_, "node", "ca");
     if (!pems.ok()) {
       return pems.error();
     }
@@ -296,9 +297,9 @@ class GrpcPeerServer : public PeerServer {
     }
   }
 
-  const rpc::TlsFiles tls_;
+  const tls::TlsFiles tls_;
   PeerGate gate_;
-  const std::unique_ptr<rpc::ListenerKeys> keys_;  // null: in plain text
+  const std::unique_ptr<tls::ReloadableCertificate> keys_;  // null: in plain text
   Links links_;
   std::string listen_error_;
   std::unique_ptr<grpc::Server> server_;
@@ -315,7 +316,7 @@ class GrpcPeerServer : public PeerServer {
 Result<std::unique_ptr<PeerServer>> PeerServer::Start(engine::ReplicatedRunner& runner,
                                                       rpc::Queue& queue, const std::string& listen,
                                                       const PeerTls& tls) {
-  Result<rpc::Pems> pems = rpc::ReadTlsFiles(tls.files, "node", "ca");
+  Result<tls::PemData> pems = tls::ReadTlsFiles(tls.files, "node", "ca");
   if (!pems.ok()) {
     return pems.error();
   }
