@@ -5,6 +5,7 @@
 #include <list>
 
 #include "common/base/check.h"
+#include "common/base/errors.h"
 #include "common/base/lock_name.h"
 #include "common/base/log.h"
 #include "common/base/log_throttle.h"
@@ -102,6 +103,10 @@ class Guard final : public AdmissionController {
     return sequencer_.ContendedSince(lock);
   }
   std::string Metrics() const override;
+  Status CheckReady() const override {
+    const std::string why = WhyUnavailable("");
+    return why.empty() ? Status() : Status(UnavailableError(why));
+  }
 
  private:
   enum class WaitResult { kAdmitted, kSuperseded, kCancelled };
@@ -374,8 +379,8 @@ void Guard::FinishWrite(const std::string& lock, std::optional<BootTime> unackno
 }
 
 std::string Guard::Metrics() const {
-  rpc::MetricFamilies families;
-  families.Open("holdfast_guard_writes_total", rpc::MetricFamilies::Type::Counter,
+  metrics::MetricFamilies families;
+  families.Open("holdfast_guard_writes_total", metrics::MetricFamilies::Type::Counter,
                 "Writes that passed, or why not.");
   for (const auto& [verdict, count] : writes_) {
     families.Add({{"verdict", verdict}}, static_cast<double>(count));

@@ -42,6 +42,8 @@ class AdmissionController {
   // Returns since when a newer token has been waiting for the lock, or BootTime::max().
   virtual BootTime ContendedSince(const std::string& lock) const = 0;
   virtual std::string Metrics() const = 0;
+  // Fails while a write with a new token would be refused with 503.
+  virtual Status CheckReady() const = 0;
 };
 
 // The protected service. `limit` is the longest that it can work on one request.

@@ -13,6 +13,7 @@
 
 #include "common/base/errors.h"
 #include "common/net/acceptor.h"
+#include "common/net/event_loop.h"
 
 namespace holdfast::guard {
 namespace {
@@ -127,7 +128,7 @@ class AsioSocket final : public AsyncSocket {
 class AsioLoop final : public EventLoop {
  public:
   std::unique_ptr<AsyncSocket> NewSocket() override {
-    return std::make_unique<AsioSocket>(tcp::socket(io_));
+    return std::make_unique<AsioSocket>(tcp::socket(loop_.io()));
   }
 
   Result<int> Listen(const std::string& address, const net::ConnectionLimiter& limiter,
@@ -135,11 +136,11 @@ class AsioLoop final : public EventLoop {
     const auto wrap = [on_accept = std::move(on_accept)](tcp::socket&& socket) {
       on_accept(std::make_unique<AsioSocket>(std::move(socket)));
     };
-    return acceptors_.emplace_back(io_, limiter, wrap).Listen(address);
+    return acceptors_.emplace_back(loop_.io(), limiter, wrap).Listen(address);
   }
 
   Task<> Sleep(Duration time) override {
-    asio::steady_timer timer(io_, time);
+    asio::steady_timer timer(loop_.io(), time);
     const Task<AsioError> waiting =
         Await([&](auto handler) { timer.async_wait(std::move(handler)); });
     co_await waiting;
@@ -149,19 +150,20 @@ class AsioLoop final : public EventLoop {
   Task<Status> RunInBackground(std::function<Status()> work) override {
     const Promise<Status> promise;
     asio::post(background_, [this, promise, work = std::move(work)] {
-      asio::post(io_, [promise, status = work()] { promise.Keep(status); });
+      loop_.Post([promise, status = work()] { promise.Keep(status); });
     });
     return promise.Wait();
   }
 
   void Run(const Task<>& until_done) override {
-    while (!until_done.done() && io_.run_one() > 0) {
+    while (!until_done.done()) {
+      loop_.RunTurn(/*max_events=*/1);
     }
     background_.join();
   }
 
  private:
-  asio::io_context io_{1};
+  net::EventLoop loop_;
   std::list<net::Acceptor> acceptors_;
   asio::thread_pool background_{1};
 };

@@ -6,6 +6,9 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/quota/limit_response.h"
+#include "common/http/http_request.h"
+#include "common/http/monitoring.h"
+#include "common/http/problem.h"
 #include "service/core/checks.h"
 
 namespace holdfast::agent {
@@ -61,7 +64,7 @@ Result<CheckRequest> ParseCheckRequest(const HttpApiRequest& request) {
 HttpResponse WrongMethod(const char* path, const char* allowed) {
   HttpResponse response = ProblemResponse(
       InvalidArgument("method", allowed, std::string(path) + " takes " + allowed), 405);
-  response.headers.emplace_back("Allow", allowed);
+  response.AddField("Allow", allowed);
   return response;
 }
 
@@ -98,13 +101,6 @@ HttpResponse HandleHttpCheck(const HttpApiRequest& request, const DecideFunction
   return response;
 }
 
-HttpResponse Text(std::string&& text) {
-  HttpResponse response;
-  response.content_type = "text/plain; charset=utf-8";
-  response.body = std::move(text);
-  return response;
-}
-
 }  // namespace
 
 Result<TokenRequest> ParseTokenRequest(const std::string& pool, const std::string& cost) {
@@ -124,14 +120,20 @@ HttpResponse HandleHttpApiRequest(const HttpApiRequest& request, const DecideFun
   if (path == "/v1/check") {
     return HandleHttpCheck(request, decide);
   }
-  if (path == "/metrics") {
-    return request.method == "GET" ? Text(metrics()) : WrongMethod("/metrics", "GET");
+  if (path == http::kMetricsPath) {
+    return request.method == "GET" ? http::MetricsResponse(metrics())
+                                   : WrongMethod("/metrics", "GET");
   }
-  if (path == "/healthz") {
-    return request.method == "GET" ? Text("ok\n") : WrongMethod("/healthz", "GET");
+  if (path == http::kHealthPath) {
+    return request.method == "GET" ? http::HealthResponse() : WrongMethod("/healthz", "GET");
   }
-  return ProblemResponse(
-      {ErrorCode::kNotFound, "an agent has /v1/allow, /v1/check, /healthz and /metrics", {}, {}});
+  if (path == http::kReadinessPath) {
+    return question.method == "GET" ? http::ReadinessResponse({}) : WrongMethod("/readyz", "GET");
+  }
+  return ProblemResponse({ErrorCode::kNotFound,
+                          "an agent has /v1/allow, /v1/check, /healthz, /readyz and /metrics",
+                          {},
+                          {}});
 }
 
 }  // namespace holdfast::agent

@@ -9,7 +9,7 @@
 
 #include "common/base/text_file.h"
 
-namespace holdfast::rpc {
+namespace holdfast::tls {
 namespace {
 
 namespace ssl = boost::asio::ssl;
@@ -60,8 +60,8 @@ Status ReadPem(const std::string& option, const std::string& path, std::string& 
 }
 
 // Whether they fit each other is seen when they are used.
-Result<TlsContext> UsePems(const rpc::Pems& pems, const rpc::TlsFiles& files,
-                           const std::string& section, const std::string& ca_name) {
+Result<TlsContext> UsePems(const PemData& pems, const TlsFiles& files, const std::string& section,
+                           const std::string& ca_name) {
   TlsContext context(new ssl::context(ssl::context::tls));
   Restrict(*context);
   error_code error;
@@ -85,9 +85,9 @@ Result<TlsContext> UsePems(const rpc::Pems& pems, const rpc::TlsFiles& files,
   return context;
 }
 
-Result<rpc::Pems> ReadPems(const rpc::TlsFiles& files, const std::string& section,
-                           const std::string& ca_name) {
-  rpc::Pems pems;
+Result<PemData> ReadPems(const TlsFiles& files, const std::string& section,
+                         const std::string& ca_name) {
+  PemData pems;
   for (const Status& read : {ReadPem(section + ".cert", files.certificate, pems.certificate),
                              ReadPem(section + ".key", files.key, pems.key),
                              ReadPem(section + "." + ca_name, files.ca, pems.ca)}) {
@@ -100,15 +100,15 @@ Result<rpc::Pems> ReadPems(const rpc::TlsFiles& files, const std::string& sectio
 
 }  // namespace
 
-Result<TlsContext> MakeTlsContext(const rpc::TlsFiles& files, const std::string& section,
+Result<TlsContext> MakeTlsContext(const TlsFiles& files, const std::string& section,
                                   const std::string& ca_name) {
-  const Result<rpc::Pems> pems = ReadPems(files, section, ca_name);
+  const Result<PemData> pems = ReadPems(files, section, ca_name);
   return pems.ok() ? UsePems(*pems, files, section, ca_name) : Result<TlsContext>(pems.error());
 }
 
-Result<rpc::Pems> ReadTlsFiles(const rpc::TlsFiles& files, const std::string& section,
-                               const std::string& ca_name) {
-  Result<rpc::Pems> pems = ReadPems(files, section, ca_name);
+Result<PemData> ReadTlsFiles(const TlsFiles& files, const std::string& section,
+                             const std::string& ca_name) {
+  Result<PemData> pems = ReadPems(files, section, ca_name);
   if (pems.ok()) {
     const Result<TlsContext> used = UsePems(*pems, files, section, ca_name);
     if (!used.ok()) {
@@ -118,9 +118,9 @@ Result<rpc::Pems> ReadTlsFiles(const rpc::TlsFiles& files, const std::string& se
   return pems;
 }
 
-Status CheckTlsFiles(const rpc::TlsFiles& files, const std::string& section,
+Status CheckTlsFiles(const TlsFiles& files, const std::string& section,
                      const std::string& ca_name) {
-  const Result<rpc::Pems> read = ReadTlsFiles(files, section, ca_name);
+  const Result<PemData> read = ReadTlsFiles(files, section, ca_name);
   return read.ok() ? Status() : Status(read.error());
 }
 
@@ -143,4 +143,4 @@ std::optional<Duration> LifeLeft(const std::string& certificate_path) {
   return known ? std::optional<Duration>(Seconds(days * kDay + seconds)) : std::nullopt;
 }
 
-}  // namespace holdfast::rpc
+}  // namespace holdfast::tls

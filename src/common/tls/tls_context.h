@@ -7,14 +7,14 @@
 #include <string>
 
 #include "common/base/time.h"
-#include "common/tls/listener_keys.h"
+#include "common/tls/server_credentials.h"
 #include "common/tls/tls_files.h"
 #include "holdfast/result.h"
 
 namespace boost::asio::ssl {
 class context;
 }
-namespace holdfast::rpc {
+namespace holdfast::tls {
 
 struct TlsContextDeleter {
   void operator()(boost::asio::ssl::context* context) const;
@@ -23,14 +23,14 @@ using TlsContext = std::unique_ptr<boost::asio::ssl::context, TlsContextDeleter>
 
 // With a CA, clients must have a certificate that it signed. kInvalidArgument names the option
 // whose file cannot be used: `section` and "cert", "key" or `ca_name`.
-Result<TlsContext> MakeTlsContext(const rpc::TlsFiles& files, const std::string& section = "tls",
+Result<TlsContext> MakeTlsContext(const TlsFiles& files, const std::string& section = "tls",
                                   const std::string& ca_name = "client_ca");
 // The same check, for the listeners of gRPC. All empty without a certificate.
-Result<rpc::Pems> ReadTlsFiles(const rpc::TlsFiles& files, const std::string& section = "tls",
-                               const std::string& ca_name = "client_ca");
-Status CheckTlsFiles(const rpc::TlsFiles& files, const std::string& section,
+Result<PemData> ReadTlsFiles(const TlsFiles& files, const std::string& section = "tls",
+                             const std::string& ca_name = "client_ca");
+Status CheckTlsFiles(const TlsFiles& files, const std::string& section,
                      const std::string& ca_name = "ca");
 // From now on, of the first certificate in the file; nothing: it cannot be read.
 std::optional<Duration> LifeLeft(const std::string& certificate_path);
 
-}  // namespace holdfast::rpc
+}  // namespace holdfast::tls

@@ -16,6 +16,8 @@
 #include "common/base/text.h"
 #include "common/base/time_text.h"
 #include "common/base/value_text.h"
+#include "common/http/monitoring.h"
+#include "common/http/problem.h"
 #include "common/json/reader/reader.h"
 #include "dynamodb/server/front.h"
 
@@ -28,25 +30,30 @@ constexpr std::string_view kRoot = "/admin/";
 
 struct AdminRequest {
   Front& front;
-  std::shared_ptr<httpd::Exchange> exchange;
+  std::shared_ptr<http::Exchange> exchange;
   json::JsonObject body;
   std::string_view rest;  // the part of the path after the route
 
   void Respond(int status, std::string_view type, std::string text) const {
-    httpd::HttpAnswer response;
+    http::HttpResponse response;
     response.status = status;
     response.fields = fmt::format("Content-Type: {}\r\nCache-Control: no-store\r\n", type);
     response.body = std::move(text);
-    exchange->Answer(std::move(response));
+    exchange->Respond(std::move(response));
   }
   void Respond(JsonWriter&& json) const { Respond(200, "application/json", json.Take() + "\n"); }
   void RespondWithError(int status, std::string_view message) const {
-    JsonWriter json;
-    json.BeginObject();
-    json.Name("error");
-    json.String(message);
-    json.EndObject();
-    Respond(status, "application/json", json.Take() + "\n");
+    const char* reason = status == 401   ? "UNAUTHENTICATED"
+                         : status == 403 ? "PERMISSION_DENIED"
+                         : status == 404 ? "NOT_FOUND"
+                         : status == 409 ? "FAILED_PRECONDITION"
+                         : status == 500 ? "INTERNAL"
+                                         : "INVALID_ARGUMENT";
+    // Released clients of /admin/ read `error`, and expect the type application/json.
+    http::Problem problem{status, reason, std::string(message)};
+    const bool is_released = exchange->request().path().starts_with(kRoot);
+    Respond(status, is_released ? "application/json" : http::kProblemContentType,
+            http::ProblemJson(problem.Add("error", problem.detail)) + "\n");
   }
   // Returns null if the body has no string member with this name.
   const std::string* FindString(std::string_view name) const {
@@ -80,7 +87,7 @@ void GetStatus(const AdminRequest& admin) {
 }
 
 void GetMetrics(const AdminRequest& admin) {
-  admin.Respond(200, "text/plain; version=0.0.4", admin.front.Metrics());
+  admin.exchange->Respond(http::MetricsResponse(admin.front.Metrics()));
 }
 
 void Reset(const AdminRequest& admin) {
@@ -235,7 +242,7 @@ constexpr std::array<Route, 10> kRoutes = {{
 
 // Returns whether the client may use the admin API, and sends an error response if not.
 bool IsAllowed(const AdminRequest& admin) {
-  const httpd::HttpRequest& request = admin.exchange->request();
+  const http::HttpRequest& request = admin.exchange->request();
   if (!request.Field("origin").empty()) {
     admin.RespondWithError(403, "pages in a browser may not use the admin API");
     return false;
@@ -256,7 +263,7 @@ bool IsAllowed(const AdminRequest& admin) {
 }
 
 bool ReadBody(AdminRequest& admin) {
-  const httpd::HttpRequest& request = admin.exchange->request();
+  const http::HttpRequest& request = admin.exchange->request();
   if (request.body.empty()) {
     return true;
   }
@@ -277,16 +284,20 @@ bool ReadBody(AdminRequest& admin) {
 
 }  // namespace
 
-bool IsAdminRequest(const httpd::HttpRequest& request) {
-  return request.path().starts_with(kRoot);
+bool IsAdminRequest(const http::HttpRequest& request) {
+  return request.path().starts_with(kRoot) ||
+         (request.method == "GET" && request.path() == http::kMetricsPath);
 }
 
-void ServeAdmin(Front& front, std::shared_ptr<httpd::Exchange> exchange) {
+void ServeAdmin(Front& front, std::shared_ptr<http::Exchange> exchange) {
   AdminRequest admin{.front = front, .exchange = std::move(exchange), .body = {}, .rest = {}};
   if (!IsAllowed(admin) || !ReadBody(admin)) {
     return;
   }
-  const httpd::HttpRequest& request = admin.exchange->request();
+  const http::HttpRequest& request = admin.exchange->request();
+  if (request.path() == http::kMetricsPath) {
+    return GetMetrics(task);
+  }
   const std::string_view path = request.path().substr(kRoot.size());
   bool known = false;
   for (const Route& route : kRoutes) {

@@ -10,8 +10,8 @@ namespace holdfast::dynamodb_server {
 
 class Front;
 
-bool IsAdminRequest(const httpd::HttpRequest& request);
+bool IsAdminRequest(const http::HttpRequest& request);
 // Must be called on the event loop's thread.
-void ServeAdmin(Front& front, std::shared_ptr<httpd::Exchange> exchange);
+void ServeAdmin(Front& front, std::shared_ptr<http::Exchange> exchange);
 
 }  // namespace holdfast::dynamodb_server

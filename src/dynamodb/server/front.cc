@@ -17,6 +17,7 @@
 #include "common/base/escape.h"
 #include "common/base/log.h"
 #include "common/base/time_text.h"
+#include "common/http/monitoring.h"
 #include "common/net/connection_limiter.h"
 #include "dynamodb/server/admin.h"
 #include "dynamodb/server/fault_response.h"
@@ -46,7 +47,7 @@ WallTime RealTime() {
 
 }  // namespace
 
-Front::Front(httpd::HttpServer& server, Backend backend, SignatureVerifier signatures,
+Front::Front(http::HttpServer& server, Backend backend, SignatureVerifier signatures,
              FaultInjector faults, const Options& options)
     : server_(server),
       backend_(std::move(backend)),
@@ -59,8 +60,14 @@ Front::~Front() {
   readers_->join();
 }
 
-void Front::OnRequest(std::shared_ptr<httpd::Exchange> exchange) {
-  httpd::HttpRequest& request = exchange->request();
+void Front::OnRequest(std::shared_ptr<http::Exchange> exchange) {
+  http::HttpRequest& request = exchange->request();
+  if (request.method == "GET" && request.path() == http::kHealthPath) {
+    return exchange->Respond(http::HealthResponse());
+  }
+  if (request.method == "GET" && request.path() == http::kReadinessPath) {
+    return exchange->Respond(http::ReadinessResponse(server_.CheckReady()));
+  }
   if (IsAdminRequest(request)) {
     return ServeAdmin(*this, std::move(exchange));
   }
@@ -68,8 +75,8 @@ void Front::OnRequest(std::shared_ptr<httpd::Exchange> exchange) {
   pending.exchange = std::move(exchange);
   pending.begin = Clock::now();
   DecodedRequest decoded = DecodeRequest(request, signatures_, RealTime());
-  if (auto* http_response = std::get_if<httpd::HttpAnswer>(&decoded)) {
-    return pending.exchange->Answer(std::move(*http_response));
+  if (auto* http_response = std::get_if<http::HttpResponse>(&decoded)) {
+    return pending.exchange->Respond(std::move(*http_response));
   }
   if (auto* rejection = std::get_if<dynamodb::ApiResponse>(&decoded)) {
     pending.response = std::move(*rejection);
@@ -214,9 +221,9 @@ void Front::SendResponse(PendingRequest&& pending) {
   if (pending.drop) {
     return pending.exchange->Drop();
   }
-  pending.exchange->Answer(pending.http_response.has_value()
-                               ? std::move(*pending.http_response)
-                               : ToHttpResponse(pending.exchange->request(), pending.response));
+  pending.exchange->Respond(pending.http_response.has_value()
+                                ? std::move(*pending.http_response)
+                                : ToHttpResponse(pending.exchange->request(), pending.response));
 }
 
 void Front::LogRequest(const PendingRequest& pending, Duration latency) {
@@ -237,9 +244,14 @@ void Front::OnStop() {
   DropHeld();
 }
 
-httpd::HttpAnswer Front::TooManyConnections(const std::string& reason) const {
+// The client is probably an SDK, which cannot read a problem, so there is no body.
+http::HttpResponse Front::UnreadableRequest(int status, const Error& /*error*/) const {
+  return {.status = status == 431 ? 400 : status};
+}
+
+http::HttpResponse Front::TooManyConnections(const std::string& reason) const {
   dynamodb::ApiResponse response = dynamodb::ErrorResponse(503, "ServiceUnavailable", reason);
-  return ToHttpResponse(httpd::HttpRequest(), response);
+  return ToHttpResponse(http::HttpRequest(), response);
 }
 
 void Front::DropHeld() {

@@ -27,7 +27,7 @@ class thread_pool;
 
 namespace holdfast::dynamodb_server {
 
-class Front final : public httpd::RequestHandler {
+class Front final : public http::RequestHandler {
  public:
   struct Options {
     bool log_requests = false;  // Writes a line per request to standard error.
@@ -35,16 +35,17 @@ class Front final : public httpd::RequestHandler {
     bool may_reset = false;
   };
   // `server` must outlive the front.
-  Front(httpd::HttpServer& server, Backend backend, SignatureVerifier signatures,
+  Front(http::HttpServer& server, Backend backend, SignatureVerifier signatures,
         FaultInjector faults, const Options& options);
   ~Front() override;
   Front(const Front&) = delete;
   Front& operator=(const Front&) = delete;
 
-  void OnRequest(std::shared_ptr<httpd::Exchange> exchange) override;
+  void OnRequest(std::shared_ptr<http::Exchange> exchange) override;
   void OnTurnEnd() override;
   void OnStop() override;
-  httpd::HttpAnswer TooManyConnections(const std::string& reason) const override;
+  http::HttpResponse UnreadableRequest(int status, const Error& error) const override;
+  http::HttpResponse TooManyConnections(const std::string& reason) const override;
   bool requires_authentication() const override { return signatures_.has_keys(); }
 
   // ---- For the admin API. Call these on the event loop's thread.
@@ -79,12 +80,12 @@ class Front final : public httpd::RequestHandler {
 
   // An API request whose response has not been sent yet.
   struct PendingRequest {
-    std::shared_ptr<httpd::Exchange> exchange;
+    std::shared_ptr<http::Exchange> exchange;
     std::string operation;
     Clock::time_point begin;
     dynamodb::ApiResponse response;
     // Set if a reader thread has already encoded `response`.
-    std::optional<httpd::HttpAnswer> http_response;
+    std::optional<http::HttpResponse> http_response;
     bool drop = false;  // Close the connection instead of responding.
     bool fail = false;  // Send status 500 instead of `response`.
   };
@@ -100,7 +101,7 @@ class Front final : public httpd::RequestHandler {
   void LogRequest(const PendingRequest& pending, Duration latency);
   void DropHeld();
 
-  httpd::HttpServer& server_;
+  http::HttpServer& server_;
   const Backend backend_;
   SignatureVerifier signatures_;
   FaultInjector faults_;

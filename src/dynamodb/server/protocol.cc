@@ -38,12 +38,12 @@ std::string NewRequestId() {
   return id;
 }
 
-std::string ContentType(const httpd::HttpRequest& request) {
+std::string ContentType(const http::HttpRequest& request) {
   std::string_view value = request.Field("content-type");
   return Lower(Trim(CutAt(value, ';')));
 }
 
-std::string CommonFields(const httpd::HttpRequest& request, std::string_view body) {
+std::string CommonFields(const http::HttpRequest& request, std::string_view body) {
   std::string fields =
       fmt::format("x-amzn-RequestId: {}\r\nx-amz-crc32: {}\r\n", NewRequestId(), Crc32(body));
   if (!request.Field("origin").empty()) {
@@ -55,8 +55,8 @@ std::string CommonFields(const httpd::HttpRequest& request, std::string_view bod
   return fields;
 }
 
-httpd::HttpAnswer PlainResponse(const httpd::HttpRequest& request, int status, std::string body) {
-  httpd::HttpAnswer http_response;
+http::HttpResponse PlainResponse(const http::HttpRequest& request, int status, std::string body) {
+  http::HttpResponse http_response;
   http_response.status = status;
   http_response.fields = CommonFields(request, body);
   http_response.body = std::move(body);
@@ -64,8 +64,8 @@ httpd::HttpAnswer PlainResponse(const httpd::HttpRequest& request, int status, s
 }
 
 // Responds to a CORS preflight request.
-httpd::HttpAnswer Preflight(const httpd::HttpRequest& request) {
-  httpd::HttpAnswer http_response = PlainResponse(request, 200, "");
+http::HttpResponse Preflight(const http::HttpRequest& request) {
+  http::HttpResponse http_response = PlainResponse(request, 200, "");
   http_response.fields += "Access-Control-Max-Age: 172800\r\n";
   for (const auto& [requested, allowed] :
        {std::pair("access-control-request-headers", "Access-Control-Allow-Headers"),
@@ -78,7 +78,7 @@ httpd::HttpAnswer Preflight(const httpd::HttpRequest& request) {
 }
 
 // Handles preflights, health checks and malformed requests. Returns nullopt for an API request.
-std::optional<httpd::HttpAnswer> HandleNonApiRequest(const httpd::HttpRequest& request) {
+std::optional<http::HttpResponse> HandleNonApiRequest(const http::HttpRequest& request) {
   if (request.method == "OPTIONS" && !request.Field("origin").empty()) {
     return Preflight(request);
   }
@@ -94,9 +94,9 @@ std::optional<httpd::HttpAnswer> HandleNonApiRequest(const httpd::HttpRequest& r
 
 }  // namespace
 
-DecodedRequest DecodeRequest(httpd::HttpRequest& request, SignatureVerifier& signatures,
+DecodedRequest DecodeRequest(http::HttpRequest& request, SignatureVerifier& signatures,
                              WallTime now) {
-  if (std::optional<httpd::HttpAnswer> http_response = HandleNonApiRequest(request)) {
+  if (std::optional<http::HttpResponse> http_response = HandleNonApiRequest(request)) {
     return std::move(*http_response);
   }
   const std::optional<Coding> coding = ParseCoding(request.Field("content-encoding"));
@@ -113,7 +113,7 @@ DecodedRequest DecodeRequest(httpd::HttpRequest& request, SignatureVerifier& sig
   }
   if (coding != Coding::kNone) {
     auto plain = coding.has_value()
-                     ? Decompress(request.body, *coding, httpd::RequestReader::kBodyMax)
+                     ? Decompress(request.body, *coding, http::RequestReader::kBodyMax)
                      : std::nullopt;
     if (!plain.has_value()) {
       return ErrorResponse(500, "InternalServerError", "The request body cannot be unpacked");
@@ -127,13 +127,13 @@ DecodedRequest DecodeRequest(httpd::HttpRequest& request, SignatureVerifier& sig
                               .host = std::string(request.Field("host"))};
 }
 
-httpd::HttpAnswer ToHttpResponse(const httpd::HttpRequest& request,
-                                 dynamodb::ApiResponse& response) {
+http::HttpResponse ToHttpResponse(const http::HttpRequest& request,
+                                  dynamodb::ApiResponse& response) {
   const Coding coding = ChooseCoding(request.Field("accept-encoding"), response.body.size());
   if (coding != Coding::kNone) {
     response.body = Compress(response.body, coding);
   }
-  httpd::HttpAnswer http_response =
+  http::HttpResponse http_response =
       PlainResponse(request, response.status, std::move(response.body));
   http_response.fields +=
       fmt::format("Content-Type: {}\r\n", ContentType(request) == kAmzJson ? kAmzJson : kJson);

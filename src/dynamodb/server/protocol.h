@@ -14,12 +14,13 @@ namespace holdfast::dynamodb_server {
 
 // DecodeRequest returns an API request, into which it moves the body; or an API error; or a plain
 // HTTP response for a request that is not an API call.
-using DecodedRequest = std::variant<dynamodb::ApiRequest, dynamodb::ApiResponse, httpd::HttpAnswer>;
-DecodedRequest DecodeRequest(httpd::HttpRequest& request, SignatureVerifier& signatures,
+using DecodedRequest =
+    std::variant<dynamodb::ApiRequest, dynamodb::ApiResponse, http::HttpResponse>;
+DecodedRequest DecodeRequest(http::HttpRequest& request, SignatureVerifier& signatures,
                              WallTime now);
 
 // Moves the body out of `response`. Any thread may call it.
-httpd::HttpAnswer ToHttpResponse(const httpd::HttpRequest& request,
-                                 dynamodb::ApiResponse& response);
+http::HttpResponse ToHttpResponse(const http::HttpRequest& request,
+                                  dynamodb::ApiResponse& response);
 
 }  // namespace holdfast::dynamodb_server

@@ -18,7 +18,7 @@ using testing::HasSubstr;
 using testing::MatchesRegex;
 using testing::Not;
 
-httpd::HttpRequest HttpRequestOf(std::string body = "{}") {
+http::HttpRequest HttpRequestOf(std::string body = "{}") {
   return {.method = "POST",
           .target = "/",
           .fields = {{"host", "localhost:8000"},
@@ -31,8 +31,8 @@ httpd::HttpRequest HttpRequestOf(std::string body = "{}") {
           .body = std::move(body)};
 }
 
-httpd::HttpRequest With(httpd::HttpRequest request, const std::string& name,
-                        const std::string& value) {
+http::HttpRequest With(http::HttpRequest request, const std::string& name,
+                       const std::string& value) {
   std::erase_if(request.fields, [&](const auto& field) { return field.first == name; });
   if (!value.empty()) {
     request.fields.emplace_back(name, value);
@@ -40,15 +40,15 @@ httpd::HttpRequest With(httpd::HttpRequest request, const std::string& name,
   return request;
 }
 
-DecodedRequest Decode(httpd::HttpRequest request) {
+DecodedRequest Decode(http::HttpRequest request) {
   SignatureVerifier anybody({});
   return DecodeRequest(request, anybody, WallTime{});
 }
 
 // Returns "STATUS TYPE" for an API error, and "STATUS BODY" for a plain HTTP response.
-std::string DescribeRejection(httpd::HttpRequest request) {
+std::string DescribeRejection(http::HttpRequest request) {
   const DecodedRequest decoded = Decode(std::move(request));
-  if (const auto* http_response = std::get_if<httpd::HttpAnswer>(&decoded)) {
+  if (const auto* http_response = std::get_if<http::HttpResponse>(&decoded)) {
     return std::to_string(http_response->status) + " " + http_response->body;
   }
   const auto* response = std::get_if<dynamodb::ApiResponse>(&decoded);
@@ -67,13 +67,13 @@ TEST(Protocol, DecodesAnApiRequest) {
 
 TEST(Protocol, ReportsErrorsInTheOrderOfDynamoDb) {
   const std::string no_page = "404 <UnknownOperationException/>\n";
-  const httpd::HttpRequest good = HttpRequestOf();
-  httpd::HttpRequest put = good;
+  const http::HttpRequest good = HttpRequestOf();
+  http::HttpRequest put = good;
   put.method = "PUT";
-  httpd::HttpRequest get = good;
+  http::HttpRequest get = good;
   get.method = "GET";
   get.target = "/abc";
-  const std::vector<std::pair<httpd::HttpRequest, std::string>> cases = {
+  const std::vector<std::pair<http::HttpRequest, std::string>> cases = {
       {put, no_page},
       {get, no_page},
       {With(good, "content-type", ""), no_page},
@@ -105,19 +105,19 @@ TEST(Protocol, DecompressesBodies) {
     EXPECT_EQ(api_request->body, body);
   }
   const std::string bomb =
-      Compress(std::string(httpd::RequestReader::kBodyMax + 1, ' '), Coding::kGzip);
+      Compress(std::string(http::RequestReader::kBodyMax + 1, ' '), Coding::kGzip);
   EXPECT_EQ(DescribeRejection(With(HttpRequestOf(bomb), "content-encoding", "gzip")),
             "500 InternalServerError");
 }
 
 TEST(Protocol, RespondsToHealthChecks) {
-  httpd::HttpRequest request = HttpRequestOf("");
+  http::HttpRequest request = HttpRequestOf("");
   request.method = "GET";
   EXPECT_EQ(DescribeRejection(request), "200 healthy: localhost:8000 ");
 }
 
 TEST(Protocol, AllowsCrossOriginRequests) {
-  httpd::HttpRequest request = With(HttpRequestOf(), "origin", "http://example.com");
+  http::HttpRequest request = With(HttpRequestOf(), "origin", "http://example.com");
   dynamodb::ApiResponse response;
   EXPECT_THAT(ToHttpResponse(request, response).fields,
               HasSubstr("Access-Control-Allow-Origin: *\r\n"));
@@ -126,7 +126,7 @@ TEST(Protocol, AllowsCrossOriginRequests) {
   request = With(With(request, "access-control-request-method", "POST"),
                  "access-control-request-headers", "a, b");
   const DecodedRequest decoded = Decode(request);
-  const auto* http_response = std::get_if<httpd::HttpAnswer>(&decoded);
+  const auto* http_response = std::get_if<http::HttpResponse>(&decoded);
   ASSERT_NE(http_response, nullptr);
   EXPECT_EQ(http_response->status, 200);
   EXPECT_THAT(http_response->fields, HasSubstr("Access-Control-Allow-Methods: POST\r\n"));
@@ -137,14 +137,14 @@ TEST(Protocol, AllowsCrossOriginRequests) {
 TEST(Protocol, ChecksumCoversTheSentBody) {
   dynamodb::ApiResponse response;
   response.body = "{}";
-  const httpd::HttpAnswer small =
+  const http::HttpResponse small =
       ToHttpResponse(With(HttpRequestOf(), "accept-encoding", "gzip"), response);
   EXPECT_EQ(small.body, "{}");
   EXPECT_THAT(small.fields, MatchesRegex("x-amzn-RequestId: [0-9A-Z]{52}\r\n"
                                          "x-amz-crc32: 2745614147\r\n"
                                          "Content-Type: application/x-amz-json-1.0\r\n"));
   response.body = std::string(5000, 'x');
-  const httpd::HttpAnswer big =
+  const http::HttpResponse big =
       ToHttpResponse(With(HttpRequestOf(), "accept-encoding", "gzip"), response);
   EXPECT_EQ(Decompress(big.body, Coding::kGzip, 5000), std::string(5000, 'x'));
   EXPECT_THAT(big.fields, HasSubstr("Content-Encoding: gzip\r\n"));

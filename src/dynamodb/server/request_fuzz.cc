@@ -17,21 +17,21 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   SignatureVerifier anybody({});
   SignatureVerifier somebody({{"AKIDEXAMPLE", "secret"}});
-  holdfast::httpd::RequestReader reader;
+  holdfast::http::RequestReader reader;
   while (!input.empty()) {
     const std::size_t used = reader.Read(input);
     if (used > input.size()) {
       std::abort();
     }
     input.remove_prefix(used);
-    if (reader.state() == holdfast::httpd::RequestReader::State::kDone) {
-      holdfast::httpd::HttpRequest request = reader.Take();
+    if (reader.state() == holdfast::http::RequestReader::State::kDone) {
+      holdfast::http::HttpRequest request = reader.Take();
       somebody.Check(request, {});
       if (auto decoded = DecodeRequest(request, anybody, {});
           auto* rejection = std::get_if<holdfast::dynamodb::ApiResponse>(&decoded)) {
         ToHttpResponse(request, *rejection);
       }
-    } else if (used == 0 || reader.state() > holdfast::httpd::RequestReader::State::kDone) {
+    } else if (used == 0 || reader.state() > holdfast::http::RequestReader::State::kDone) {
       break;
     }
   }

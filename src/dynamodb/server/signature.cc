@@ -102,7 +102,7 @@ struct Authorization {
   Parameters parameters;
 };
 
-std::variant<Authorization, SignatureError> FindAuthorization(const httpd::HttpRequest& request) {
+std::variant<Authorization, SignatureError> FindAuthorization(const http::HttpRequest& request) {
   const std::string_view header = Trim(request.Field("authorization"));
   const Parameters query = ParseQuery(request.target);
   const bool in_query = query.contains("X-Amz-Algorithm");
@@ -230,7 +230,7 @@ void AppendNormalized(std::string_view value, std::string& out) {
   }
 }
 
-std::string CanonicalRequest(const httpd::HttpRequest& request, std::string_view signed_headers) {
+std::string CanonicalRequest(const http::HttpRequest& request, std::string_view signed_headers) {
   std::string query;
   for (const auto& [name, value] : ParseQuery(request.target)) {  // sorted by name
     query += fmt::format("{}{}={}", query.empty() ? "" : "&", name, value);
@@ -296,7 +296,7 @@ const std::string& SignatureVerifier::SigningKey(Key& key, std::string_view date
   return key.signing_key;
 }
 
-std::variant<Signer, SignatureError> SignatureVerifier::Check(const httpd::HttpRequest& request,
+std::variant<Signer, SignatureError> SignatureVerifier::Check(const http::HttpRequest& request,
                                                               WallTime now) {
   auto found = FindAuthorization(request);
   if (auto* error = std::get_if<SignatureError>(&found)) {

@@ -37,7 +37,7 @@ class SignatureVerifier {
   explicit SignatureVerifier(std::vector<AccessKey> keys, std::string service = "dynamodb");
 
   // Verifies the request. With access keys, its date must be within five minutes of `now`.
-  std::variant<Signer, SignatureError> Check(const httpd::HttpRequest& request, WallTime now);
+  std::variant<Signer, SignatureError> Check(const http::HttpRequest& request, WallTime now);
 
   bool has_keys() const { return !keys_.empty(); }
   // Returns whether `text` is the secret of one of the keys.

@@ -24,7 +24,7 @@ WallTime At(std::chrono::sys_days day, std::chrono::seconds time) {
 // The request below was signed by botocore at this time. One header value contains two spaces.
 const WallTime kNow =
     At(std::chrono::year(2026) / std::chrono::December / 22, std::chrono::hours(11));
-httpd::HttpRequest SignedPut() {
+http::HttpRequest SignedPut() {
   return {.method = "POST",
           .target = "/",
           .fields = {{"host", "127.0.0.1:8000"},
@@ -41,7 +41,7 @@ httpd::HttpRequest SignedPut() {
           .body = R"({"TableName":"orders","Item":{"p":{"S":"a"}}})"};
 }
 
-std::string& FieldOf(httpd::HttpRequest& request, std::string_view name) {
+std::string& FieldOf(http::HttpRequest& request, std::string_view name) {
   for (auto& [field, value] : request.fields) {
     if (field == name) {
       return value;
@@ -57,7 +57,7 @@ void Replace(std::string& text, std::string_view from, std::string_view to) {
 }
 
 // Returns "REGION" for a valid signature, and otherwise "TYPE: MESSAGE".
-std::string Check(const httpd::HttpRequest& request, SignatureVerifier signatures,
+std::string Check(const http::HttpRequest& request, SignatureVerifier signatures,
                   WallTime now = kNow) {
   const auto checked = signatures.Check(request, now);
   if (const auto* bad = std::get_if<SignatureError>(&checked)) {
@@ -67,7 +67,7 @@ std::string Check(const httpd::HttpRequest& request, SignatureVerifier signature
 }
 
 TEST(Signature, AcceptsThePublishedExample) {
-  httpd::HttpRequest request{
+  http::HttpRequest request{
       .method = "GET",
       .target = "/",
       .fields = {{"host", "example.amazonaws.com"},
@@ -84,16 +84,16 @@ TEST(Signature, AcceptsThePublishedExample) {
 
 TEST(Signature, CoversHeadersAndBody) {
   EXPECT_EQ(Check(SignedPut(), SignatureVerifier({{"other", "x"}, kKey})), "eu-west-1");
-  httpd::HttpRequest other_body = SignedPut();
+  http::HttpRequest other_body = SignedPut();
   other_body.body += " ";
   EXPECT_THAT(
       Check(other_body, SignatureVerifier({kKey})),
       StartsWith("InvalidSignatureException: The request signature we calculated does not"));
-  httpd::HttpRequest other_header = SignedPut();
+  http::HttpRequest other_header = SignedPut();
   FieldOf(other_header, "x-amz-target") = "DynamoDB_20120810.DeleteItem";
   EXPECT_THAT(Check(other_header, SignatureVerifier({kKey})),
               StartsWith("InvalidSignatureException"));
-  httpd::HttpRequest not_signed = SignedPut();
+  http::HttpRequest not_signed = SignedPut();
   FieldOf(not_signed, "user-agent") = "another";
   EXPECT_EQ(Check(not_signed, SignatureVerifier({kKey})), "eu-west-1");
   EXPECT_THAT(Check(SignedPut(), SignatureVerifier({{kKey.id, "wrong"}})),
@@ -101,7 +101,7 @@ TEST(Signature, CoversHeadersAndBody) {
 }
 
 TEST(Signature, AcceptsCommasWithoutSpaces) {
-  httpd::HttpRequest request = SignedPut();
+  http::HttpRequest request = SignedPut();
   std::string& authorization = FieldOf(request, "authorization");
   Replace(authorization, ", Signed", ",Signed");
   Replace(authorization, ", Signature", ",Signature");
@@ -143,17 +143,17 @@ TEST(Signature, ErrorsMatchDynamoDb) {
        "Authorization=AWS4-HMAC-SHA256"},
   };
   for (const Case& each : cases) {
-    httpd::HttpRequest request = SignedPut();
+    http::HttpRequest request = SignedPut();
     Replace(FieldOf(request, "authorization"), each.from, each.to);
     EXPECT_THAT(Check(request, SignatureVerifier({kKey})), StartsWith(each.expected));
   }
-  httpd::HttpRequest bad_date = SignedPut();
+  http::HttpRequest bad_date = SignedPut();
   FieldOf(bad_date, "x-amz-date") = "today";
   EXPECT_THAT(Check(bad_date, SignatureVerifier({kKey})), HasSubstr("Got 'today'"));
 }
 
 TEST(Signature, WithoutKeysRequiresButDoesNotVerifyCredentials) {
-  httpd::HttpRequest request = SignedPut();
+  http::HttpRequest request = SignedPut();
   request.body = "other";
   EXPECT_EQ(Check(request, SignatureVerifier({})), "eu-west-1");
   Replace(FieldOf(request, "authorization"), "eu-west-1", "Ha\"Ha");
@@ -172,7 +172,7 @@ TEST(Signature, WithoutKeysRequiresButDoesNotVerifyCredentials) {
 }
 
 TEST(Signature, MayBeInTheQueryString) {
-  httpd::HttpRequest request = SignedPut();
+  http::HttpRequest request = SignedPut();
   request.target =
       "/?X-Amz-Algorithm=a&X-Amz-Credential=b%2F2%2Fus-west-2%2Fdynamodb%2Faws4_request"
       "&X-Amz-Signature=c&X-Amz-Date=d&X-Amz-SignedHeaders=e";

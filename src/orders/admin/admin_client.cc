@@ -74,8 +74,8 @@ Result<AdminClient> AdminClient::Open(const Config& config, ServiceHost::Purpose
 Result<std::string> AdminClient::Send(const std::string& method, const std::string& target,
                                       const std::string& json) const {
   if (local_ != nullptr) {
-    const httpd::HttpRequest request{method, target, {{"content-type", "application/json"}}, json};
-    httpd::HttpAnswer response =
+    const http::HttpRequest request{method, target, {{"content-type", "application/json"}}, json};
+    http::HttpResponse response =
         local_->loop().Run(Respond(local_->service(), request, LocalUser()));
     local_->Drain();
     return BodyOrError(response.status, std::move(response.body));
@@ -88,7 +88,7 @@ Result<std::string> AdminClient::Send(const std::string& method, const std::stri
   }
   // The consistency check reads all tables, so it has no timeout.
   request->timeout = target == "/v1/books" ? Duration(0) : Seconds(120);
-  request->answer_bytes_max = std::size_t{1} << 30U;
+  request->max_response_bytes = std::size_t{1} << 30U;
   fetch::Response response = fetch::FetchNow(std::move(*request));
   if (response.status == 0) {
     const bool maybe_applied = method == "POST" && response.sent;

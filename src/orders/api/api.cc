@@ -138,7 +138,7 @@ Match MatchRoute(const Route& route, std::string_view path) {
   return match;
 }
 
-Match FindRoute(const httpd::HttpRequest& request) {
+Match FindRoute(const http::HttpRequest& request) {
   const std::string_view method =
       request.method == "HEAD" ? "GET" : std::string_view(request.method);
   for (const Route& route : kRoutes) {
@@ -150,7 +150,7 @@ Match FindRoute(const httpd::HttpRequest& request) {
   return {};
 }
 
-httpd::HttpAnswer RespondWithoutRoute(std::string_view path) {
+http::HttpResponse RespondWithoutRoute(std::string_view path) {
   std::string allowed;
   for (const Route& route : kRoutes) {
     if (MatchRoute(route, path).route != nullptr) {
@@ -162,7 +162,7 @@ httpd::HttpAnswer RespondWithoutRoute(std::string_view path) {
                       "there is nothing at this path; a / within a name is %2F", "path",
                       "docs/ORDERS.md"});
   }
-  httpd::HttpAnswer response =
+  http::HttpResponse response =
       ProblemOf(InvalidArgument("method", allowed, "this path takes " + allowed), 405);
   response.fields += "Allow: " + allowed + "\r\n";
   return response;
@@ -187,7 +187,7 @@ Status CheckRights(const Route& route, const auth::Caller& caller, Role role) {
 
 // Requires a JSON content type, or an idempotency key with an empty body. An HTML form can send
 // neither, which prevents cross-site request forgery.
-bool HasValidContentType(const Route& route, const httpd::HttpRequest& request) {
+bool HasValidContentType(const Route& route, const http::HttpRequest& request) {
   std::string_view type = request.Field("content-type");
   return route.method != "POST" || (route.handler == kPostOperation && request.body.empty()) ||
          Lower(Trim(CutAt(type, ';'))) == "application/json";
@@ -227,8 +227,8 @@ int ToHttpStatus(ErrorCode code) {
 
 }  // namespace
 
-Task<httpd::HttpAnswer> Respond(OrderService& service, const httpd::HttpRequest& request,
-                                const auth::Caller& caller) {
+Task<http::HttpResponse> Respond(OrderService& service, const http::HttpRequest& request,
+                                 const auth::Caller& caller) {
   const Match match = FindRoute(request);
   if (match.route == nullptr) {
     co_return RespondWithoutRoute(request.path());
@@ -249,7 +249,7 @@ Task<httpd::HttpAnswer> Respond(OrderService& service, const httpd::HttpRequest&
     co_return ProblemOf(subject.ok() ? query.error() : subject.error());
   }
   ApiCall call{request, caller, route.kind, std::move(*subject), std::move(*query)};
-  Result<httpd::HttpAnswer> response = co_await Dispatch(route.handler, call, service);
+  Result<http::HttpResponse> response = co_await Dispatch(route.handler, call, service);
   if (response.ok()) {
     co_return std::move(*response);
   }
@@ -260,8 +260,8 @@ Task<httpd::HttpAnswer> Respond(OrderService& service, const httpd::HttpRequest&
   co_return ProblemOf(error);
 }
 
-httpd::HttpAnswer Document(int status, const char* type, std::string body) {
-  httpd::HttpAnswer response{
+http::HttpResponse Document(int status, const char* type, std::string body) {
+  http::HttpResponse response{
       status,
       fmt::format(
           "Content-Type: {}\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n",
@@ -273,25 +273,14 @@ httpd::HttpAnswer Document(int status, const char* type, std::string body) {
   return response;
 }
 
-JsonOut BeginProblem(int status, const std::string& reason, const std::string& detail) {
-  std::string type = Lower(reason);
-  std::string title = reason.substr(0, 1) + type.substr(reason.empty() ? 0 : 1);
-  std::replace(type.begin(), type.end(), '_', '-');
-  std::replace(title.begin(), title.end(), '_', ' ');
-  JsonOut out;
-  out("type", "urn:problem-type:holdfast:" + type)("title", title)("status", status);
-  out("detail", Verbatim{Quoted(detail)})("reason", reason);
-  return out;
+http::HttpResponse ProblemDocument(const http::Problem& problem) {
+  return Document(problem.status, http::kProblemContentType, http::ProblemJson(problem));
 }
 
-httpd::HttpAnswer EndProblem(int status, JsonOut& problem) {
-  return Document(status, "application/problem+json", problem.Take());
-}
-
-httpd::HttpAnswer ProblemOf(const Error& error, int status) {
+http::HttpResponse ProblemOf(const Error& error, int status) {
   status = status == 0 ? ToHttpStatus(error.code) : status;
-  JsonOut problem = BeginProblem(status, ErrorCodeName(error.code), error.message);
-  return EndProblem(status, problem.Maybe("field", error.field).Maybe("limit", error.limit));
+  http::Problem problem{status, ErrorCodeName(error.code), error.message};
+  return ProblemDocument(problem.Add("field", error.field).Add("limit", error.limit));
 }
 
 }  // namespace holdfast::orders

@@ -12,13 +12,13 @@ namespace holdfast::orders {
 constexpr std::size_t kBodyBytesMax = std::size_t{256} << 10U;
 
 // Routes the request, checks that the authenticated `caller` may make it, and returns the response.
-Task<httpd::HttpAnswer> Respond(OrderService& service, const httpd::HttpRequest& request,
-                                const auth::Caller& caller);
+Task<http::HttpResponse> Respond(OrderService& service, const http::HttpRequest& request,
+                                 const auth::Caller& caller);
 
 // Returns an RFC 9457 problem document, like those of `holdfast server`. If `status` is 0, it is
 // derived from the error.
-httpd::HttpAnswer ProblemOf(const Error& error, int status = 0);
+http::HttpResponse ProblemOf(const Error& error, int status = 0);
 // Returns a response with the content type `type` and the headers that all responses share.
-httpd::HttpAnswer Document(int status, const char* type, std::string body);
+http::HttpResponse Document(int status, const char* type, std::string body);
 
 }  // namespace holdfast::orders

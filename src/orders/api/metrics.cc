@@ -8,7 +8,7 @@
 namespace holdfast::orders {
 namespace {
 
-using Families = rpc::MetricFamilies;
+using Families = metrics::MetricFamilies;
 
 double ToDouble(std::int64_t count) {
   return static_cast<double>(count);
@@ -44,20 +44,20 @@ void AddOperations(const Metrics& metrics, Families& out) {
   out.Open("holdfast_orders_mismatches_total", Families::Type::Counter,
            "Idempotency keys or tokens that were reused with different content.");
   AddCounts(out, "of", {{"key", metrics.key_mismatches}, {"token", metrics.token_mismatches}});
-  out.OneHistogram("holdfast_orders_request_seconds",
-                   "Time from a request for an operation to its response.", metrics.latency.Read());
-  out.OneHistogram("holdfast_orders_recovery_seconds",
-                   "Duration of operations that had an unknown outcome or were taken over.",
-                   metrics.recovery.Read());
+  out.Histogram("holdfast_orders_request_seconds",
+                "Time from a request for an operation to its response.", metrics.latency.Read());
+  out.Histogram("holdfast_orders_recovery_seconds",
+                "Duration of operations that had an unknown outcome or were taken over.",
+                metrics.recovery.Read());
   out.Open("holdfast_orders_decisions_total", Families::Type::Counter,
            "Decisions of the reconciler and of operators.");
   AddCounts(out, "action", metrics.decisions);
   out.Open("holdfast_orders_events_total", Families::Type::Counter,
            "Deliveries of events, sent or received.");
   AddCounts(out, "result", metrics.events);
-  out.OneHistogram("holdfast_orders_delivery_seconds",
-                   "Time from an operation to the acknowledgement of its event.",
-                   metrics.delivery.Read());
+  out.Histogram("holdfast_orders_delivery_seconds",
+                "Time from an operation to the acknowledgement of its event.",
+                metrics.delivery.Read());
 }
 
 void AddStore(const Metrics& metrics, Families& out) {

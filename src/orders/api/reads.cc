@@ -130,7 +130,7 @@ Verbatim FormatStock(const Stock& stock) {
   return out("shards", shards).Nested();
 }
 
-Result<httpd::HttpAnswer> ListEntries(const StoreResponse& page, const std::string& item) {
+Result<http::HttpResponse> ListEntries(const StoreResponse& page, const std::string& item) {
   std::vector<Verbatim> entries;
   std::vector<std::string> damaged;
   for (const Record& record : page.records) {

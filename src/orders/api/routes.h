@@ -4,6 +4,7 @@
 #include <map>
 #include <string>
 
+#include "common/http/problem.h"
 #include "orders/api/api.h"
 #include "orders/core/json.h"
 
@@ -11,14 +12,14 @@ namespace holdfast::orders {
 
 // A request that has been routed and authorized.
 struct ApiCall {
-  const httpd::HttpRequest& request;
+  const http::HttpRequest& request;
   const auth::Caller& caller;
   Kind kind;            // The kind of operation, for a route that starts one.
   std::string subject;  // The validated path parameter: an id, an item or the name of a list.
   std::map<std::string, std::string> query;
 };
 // An error is sent as a problem document.
-using HandlerTask = Task<Result<httpd::HttpAnswer>>;
+using HandlerTask = Task<Result<http::HttpResponse>>;
 
 // These are defined in writes.cc.
 HandlerTask PostOperation(ApiCall& call, OperationRunner& operations,
@@ -52,11 +53,10 @@ HandlerTask GetMetrics(const Metrics& metrics, BacklogReader& reader, PollSchedu
 HandlerTask GetPage(const Settings& settings, const Metrics& metrics, BacklogReader& reader,
                     Environment& env);
 
-inline httpd::HttpAnswer JsonAnswer(std::string body, int status = 200) {
+inline http::HttpResponse JsonAnswer(std::string body, int status = 200) {
   return Document(status, "application/json", std::move(body));
 }
-// Starts a problem document. The caller may add members before it calls EndProblem().
-JsonOut BeginProblem(int status, const std::string& reason, const std::string& detail);
-httpd::HttpAnswer EndProblem(int status, JsonOut& problem);
+// Returns the response that carries a problem.
+http::HttpResponse ProblemDocument(const http::Problem& problem);
 
 }  // namespace holdfast::orders

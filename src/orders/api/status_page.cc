@@ -137,8 +137,8 @@ std::string RenderPage(const Settings& settings, const Metrics& metrics,
 HandlerTask GetPage(const Settings& settings, const Metrics& metrics, BacklogReader& reader,
                     Environment& env) {
   const Result<Backlog> backlog = co_await reader.Read();
-  httpd::HttpAnswer response = Document(200, "text/html; charset=utf-8",
-                                        RenderPage(settings, metrics, backlog, env.NowMillis()));
+  http::HttpResponse response = Document(200, "text/html; charset=utf-8",
+                                         RenderPage(settings, metrics, backlog, env.NowMillis()));
   response.fields += "Content-Security-Policy: default-src 'none'; style-src 'unsafe-inline'\r\n";
   co_return response;
 }

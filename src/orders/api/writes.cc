@@ -33,19 +33,19 @@ Result<KeyedRequest> ParseKeyedRequest(const ApiCall& call) {
 
 // Builds the response for an operation that has ended. It depends only on the record, so a replay
 // has the same bytes.
-httpd::HttpAnswer MakeFinalResponse(const Operation& operation) {
+http::HttpResponse MakeFinalResponse(const Operation& operation) {
   HF_CHECK(operation.has_ended(), "only a final state is reported as one");
   if (operation.state == State::kFailed) {
     const Result<Failure> read = FromJson<Failure>(operation.failure);
     const Failure failure = read.ok() ? *read : Failure{"FAILED", "its record does not say why"};
-    JsonOut problem = BeginProblem(422, failure.reason, failure.detail);
-    return EndProblem(422, problem.Maybe("item", failure.item)("operation", operation.id)(
-                               "state", operation.state));
+    http::Problem problem{422, failure.reason, failure.detail};
+    problem.Add("item", failure.item).Add("operation", operation.id);
+    return ProblemDocument(problem.Add("state", NameOf(operation.state)));
   }
   const bool creates_order = operation.kind == Kind::kBuy || operation.kind == Kind::kReserve;
   const bool creates =
       creates_order || operation.kind == Kind::kReceive || operation.kind == Kind::kAdjust;
-  httpd::HttpAnswer response = JsonAnswer(
+  http::HttpResponse response = JsonAnswer(
       std::string(R"({"state":"COMMITTED",)").append(operation.entry, 1), creates ? 201 : 200);
   if (creates) {
     response.fields +=
@@ -54,10 +54,10 @@ httpd::HttpAnswer MakeFinalResponse(const Operation& operation) {
   return response;
 }
 
-httpd::HttpAnswer MakeSubmitResponse(const SubmitResult& result, const RecoveryPolicy& recovery,
-                                     Metrics& metrics) {
+http::HttpResponse MakeSubmitResponse(const SubmitResult& result, const RecoveryPolicy& recovery,
+                                      Metrics& metrics) {
   const Operation& operation = result.operation;
-  httpd::HttpAnswer response;
+  http::HttpResponse response;
   switch (result.code) {
     case SubmitResult::Code::kEnded:
       response = MakeFinalResponse(operation);
@@ -66,18 +66,20 @@ httpd::HttpAnswer MakeSubmitResponse(const SubmitResult& result, const RecoveryP
     case SubmitResult::Code::kInvalid:
       return ProblemOf(result.error);
     case SubmitResult::Code::kKeyReused:
-      return EndProblem(422,
-                        BeginProblem(422, "KEY_REUSED", "this key was used for another request")(
-                            "field", kKeyField)("operation", operation.id));
+      return ProblemDocument(
+          http::Problem{422, "KEY_REUSED", "this key was used for another request"}
+              .Add("field", kKeyField)
+              .Add("operation", operation.id));
     case SubmitResult::Code::kUnknown:
       ++metrics.unresolved_responses;
       return ProblemOf(
           UnknownOutcomeError("it may or may not take effect; send it again with the same key: " +
                               result.error.message));
     case SubmitResult::Code::kStillRunning:
-      response = EndProblem(409, BeginProblem(409, "STILL_RUNNING",
-                                              "the first request with this key has not ended yet")(
-                                     "operation", operation.id)("state", operation.state));
+      response = ProblemDocument(
+          http::Problem{409, "STILL_RUNNING", "the first request with this key has not ended yet"}
+              .Add("operation", operation.id)
+              .Add("state", NameOf(operation.state)));
       break;
     case SubmitResult::Code::kAccepted:
       ++metrics.unresolved_responses;
@@ -187,8 +189,7 @@ HandlerTask PostEvent(ApiCall& call, Mirror& mirror) {
     co_return applied.error();
   }
   if (*applied == ApplyResult::kTooEarly) {
-    JsonOut problem = BeginProblem(409, "TOO_EARLY", "an earlier event has to come first");
-    co_return EndProblem(409, problem);
+    co_return ProblemDocument({409, "TOO_EARLY", "an earlier event has to come first"});
   }
   co_return JsonAnswer(JsonOut()("event", event->id)("result", *applied).Take());
 }

@@ -177,7 +177,8 @@ Result<Location> FindDynamoDb(const Profile& profile, const std::string& region,
   location.endpoint = FirstNonEmpty(
       {location.endpoint, profile.GetSetting("endpoint_url"),
        fmt::format("https://dynamodb.{}.{}", location.region, GetDnsSuffix(location.region))});
-  if (const Result<std::string> host = fetch::HostOf(location.endpoint, "endpoint"); !host.ok()) {
+  if (const Result<std::string> host = fetch::ParseHost(location.endpoint, "endpoint");
+      !host.ok()) {
     return host.error();
   }
   location.ca_bundle = FirstNonEmpty({GetEnv({"AWS_CA_BUNDLE"}), profile.GetSetting("ca_bundle")});

@@ -203,7 +203,7 @@ Status Remote::Check(const std::string& field) const {
                              pem.ok() ? path + " is not a PEM file" : pem.error().message);
     }
   }
-  const Result<std::string> host = fetch::HostOf(address, field);
+  const Result<std::string> host = fetch::ParseHost(address, field);
   const Result<std::string> token = host.ok() ? Token() : host;
   return token.ok() ? Status() : token.error();
 }

@@ -7,6 +7,7 @@
 
 #include "common/fetch/fetch.h"
 #include "common/http/http_server.h"
+#include "orders/api/api.h"
 #include "orders/core/environment.h"
 #include "orders/store/embedded_store.h"
 
@@ -43,10 +44,10 @@ class EventLoop final : public Environment {
   }
   // Commits the embedded store, if there is one. It must be called after each turn.
   void EndTurn();
-  httpd::HttpServer& server() { return server_; }
+  http::HttpServer& server() { return server_; }
 
  private:
-  httpd::HttpServer server_;
+  http::HttpServer server_{http::ServerOptions{.max_body_bytes = kBodyBytesMax}};
   fetch::Fetcher fetcher_;
   EmbeddedStore* embedded_ = nullptr;
 };

@@ -11,6 +11,7 @@
 #include "common/auth/settings_file.h"
 #include "common/base/errors.h"
 #include "common/base/log.h"
+#include "common/http/monitoring.h"
 #include "common/net/listen.h"
 #include "common/tls/tls_context.h"
 #include "orders/api/api.h"
@@ -31,7 +32,7 @@ std::string GetProcessName() {
 
 // Authenticates each request and passes it to the API. The connection limit bounds the number of
 // open requests.
-class RequestAcceptor final : public httpd::RequestHandler {
+class RequestAcceptor final : public http::RequestHandler {
  public:
   RequestAcceptor(ServiceHost& host, const Config& config, auth::Authenticator authenticator)
       : host_(host),
@@ -39,41 +40,40 @@ class RequestAcceptor final : public httpd::RequestHandler {
         authenticator_(std::move(authenticator)),
         loopback_only_(authenticator_.IsOpen() && net::IsLoopback(config.listen)) {}
 
-  void OnRequest(std::shared_ptr<httpd::Exchange> exchange) override {
-    const httpd::HttpRequest& request = exchange->request();
-    if (loopback_only_ && !net::NamesThisMachine(std::string(request.Field("host")))) {
-      return exchange->Answer(
+  void OnRequest(std::shared_ptr<http::Exchange> exchange) override {
+    const http::HttpRequest& request = exchange->request();
+    if (loopback_only_ && !net::IsLoopbackHost(request.Field("host"))) {
+      return exchange->Respond(
           ProblemOf(InvalidArgument("host", "localhost or an address of loopback",
                                     "this listener is only for processes of its own machine"),
                     421));
     }
-    if (request.path() == "/healthz") {
-      return exchange->Answer(Document(200, "text/plain; charset=utf-8", "ok"));
+    if (request.path() == http::kHealthPath) {
+      return exchange->Respond(http::HealthResponse());
+    }
+    if (request.path() == http::kReadinessPath) {
+      const Status ready = open_.loop().server().CheckReady();
+      return exchange->Respond(ready.ok() ? http::ReadinessResponse(ready)
+                                          : ProblemOf(ready.error()));
     }
     auth::Credentials credentials =
         exchange->tls() == nullptr ? auth::Credentials() : auth::CertificateOf(exchange->tls());
     credentials.authorization = request.Field("authorization");
     const auto caller = authenticator_.Authenticate(credentials);
     if (!caller.ok()) {
-      return exchange->Answer(ProblemOf(caller.error()));
+      return exchange->Respond(ProblemOf(caller.error()));
     }
     exchange->MarkAuthenticated();
     host_.service().Spawn(HandleRequest(host_.service(), std::move(exchange), *caller));
   }
   void OnTurnEnd() override { host_.loop().EndTurn(); }
-  void OnStop() override {}
 
-  std::size_t body_max() const override { return kBodyBytesMax; }
-  httpd::HttpAnswer Refusal(int status) const override {
-    return ProblemOf(status == 413
-                         ? InvalidArgument("body", fmt::format("{} bytes", kBodyBytesMax),
-                                           "the body is too long")
-                         : InvalidArgument("request", "HTTP/1.1 with a head of 16 KiB",
-                                           "this is not HTTP/1.1, or its head is too long"),
-                     status);
+  // This API reports a head that is too long as 400 with the field `request`.
+  http::HttpResponse UnreadableRequest(int status, const Error& error) const override {
+    return status == 431 ? ProblemOf(InvalidArgument("request", error.limit, error.message), 400)
+                         : ProblemOf(error, status);
   }
-
-  httpd::HttpAnswer TooManyConnections(const std::string& reason) const override {
+  http::HttpResponse TooManyConnections(const std::string& reason) const override {
     return ProblemOf(UnavailableError(reason));
   }
   bool requires_authentication() const override { return !authenticator_.IsOpen(); }
@@ -82,7 +82,7 @@ class RequestAcceptor final : public httpd::RequestHandler {
     if (tls_.certificate.empty()) {
       return {};
     }
-    Result<rpc::TlsContext> context = rpc::MakeTlsContext(tls_);
+    Result<tls::TlsContext> context = tls::MakeTlsContext(tls_);
     if (!context.ok()) {
       return context.error();
     }
@@ -108,15 +108,15 @@ class RequestAcceptor final : public httpd::RequestHandler {
   }
 
  private:
-  static Task<> HandleRequest(OrderService& service, std::shared_ptr<httpd::Exchange> exchange,
+  static Task<> HandleRequest(OrderService& service, std::shared_ptr<http::Exchange> exchange,
                               std::shared_ptr<const auth::Caller> caller) {
-    httpd::HttpAnswer response = co_await Respond(service, exchange->request(), *caller);
-    exchange->Answer(std::move(response));
+    http::HttpResponse response = co_await Respond(service, exchange->request(), *caller);
+    exchange->Respond(std::move(response));
     co_return Done();
   }
 
   ServiceHost& host_;
-  const rpc::TlsFiles tls_;
+  const tls::TlsFiles tls_;
   auth::Authenticator authenticator_;
   const bool loopback_only_;
 };
@@ -128,7 +128,7 @@ Result<auth::Authenticator> CheckAccess(const Config& config) {
        {auth::CheckListener("listen", config.listen,
                             {!config.tls.certificate.empty(),
                              certificates || !config.identities.empty(), config.insecure}),
-        rpc::CheckTlsFiles(config.tls, "tls", "client_ca")}) {
+        tls::CheckTlsFiles(config.tls, "tls", "client_ca")}) {
     if (!checked.ok()) {
       return checked.error();
     }
@@ -205,7 +205,7 @@ Status Serve(const Config& config, const std::function<void(const std::string&)>
   if (!sink.ok()) {
     return sink.error();
   }
-  httpd::HttpServer& server = host.loop().server();
+  http::HttpServer& server = host.loop().server();
   RequestAcceptor acceptor(host, config, std::move(*authenticator));
   for (const Status& done : {acceptor.UseCertificate(), server.Listen(config.listen)}) {
     if (!done.ok()) {

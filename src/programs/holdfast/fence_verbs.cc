@@ -121,7 +121,7 @@ void AddFenceVerbs(CommandLine& line) {
              "/PATH=LOCK, any number of times (a path is the name of its lock)")
       .Text("--listen", flags->options.listen, "HOST:PORT (127.0.0.1:7460)")
       .Text("--control", flags->options.control,
-            "HOST:PORT for /metrics, /healthz, and /check for nginx (none)")
+            "HOST:PORT for /metrics, /healthz, /readyz, and /check for nginx (none)")
       .Path("--data-dir", flags->options.data_directory,
             "Where the highest tokens are stored (holdfast-guard)")
       .Text("--header", flags->options.header, "The header that carries the fence (Holdfast-Fence)")

@@ -95,7 +95,8 @@ Result<AdminClient> MakeClientFor(const Remote& target) {
 
 int RunList(const cli::Invocation& invocation, const AdminOptions& options,
             const AdminClient& client) {
-  const std::string list = options.subject.empty() ? "attention" : fetch::Escaped(options.subject);
+  const std::string list =
+      options.subject.empty() ? "attention" : fetch::PercentEncode(options.subject);
   return Show(invocation,
               client.Get(fmt::format("/v1/lists/{}?limit={}", list, options.limit.value_or(100))));
 }
@@ -103,8 +104,9 @@ int RunList(const cli::Invocation& invocation, const AdminOptions& options,
 int RunShow(const cli::Invocation& invocation, const AdminOptions& options,
             const AdminClient& client) {
   const Result<std::string> json =
-      options.subject.empty() ? InvalidArgument("id", "48 hexadecimal digits", "the id is empty")
-                              : client.Get("/v1/operations/" + fetch::Escaped(options.subject));
+      options.subject.empty()
+          ? InvalidArgument("id", "48 hexadecimal digits", "the id is empty")
+          : client.Get("/v1/operations/" + fetch::PercentEncode(options.subject));
   const int code = Show(invocation, json);
   const Result<Json> parsed = json.ok() ? json::ParseJson(*json) : json.error();
   // A table cannot show a list inside a row, so the attempts get a table of their own.
@@ -140,7 +142,7 @@ int RunResolve(const cli::Invocation& invocation, const AdminOptions& options,
                 InvalidArgument("action", "one of them",
                                 "say --resume or --fail for an operation, or --resend for events"));
   }
-  const std::string id = fetch::Escaped(SplitKey(options.subject).first);
+  const std::string id = fetch::PercentEncode(SplitKey(options.subject).first);
   JsonOut body;
   body("reason", options.reason);
   if (options.resend) {

@@ -84,14 +84,14 @@ void CoordinatorMetrics::ForgetPools() {
 }
 
 std::string CoordinatorMetrics::Text(std::size_t fast_clocks) const {
-  rpc::MetricFamilies families;
+  metrics::MetricFamilies families;
   const std::lock_guard lock(mutex_);
   families.Gauge("holdfast_quota_pools", "Pools that agents use; 0 on a node that does not lead.",
                  pools_.size());
   families.Gauge("holdfast_quota_leases", "Leases of these pools.", leases_);
   const auto shares = [&](const char* name, const char* help, MilliTokens leased,
                           MilliTokens free) {
-    families.Open(name, rpc::MetricFamilies::Type::Gauge, help);
+    families.Open(name, metrics::MetricFamilies::Type::Gauge, help);
     families.Add({{"share", "leased"}}, Tokens(leased));
     families.Add({{"share", "free"}}, Tokens(free));
   };
@@ -101,9 +101,8 @@ std::string CoordinatorMetrics::Text(std::size_t fast_clocks) const {
          free_.burst);
   families.Counter("holdfast_quota_offers_total", "Lease sizes that were offered to agents.",
                    offers_);
-  families.OneHistogram("holdfast_quota_offer_taken_seconds",
-                        "Time from an offer to its acknowledgement.",
-                        acknowledgement_latency_.Read());
+  families.Histogram("holdfast_quota_offer_taken_seconds",
+                     "Time from an offer to its acknowledgement.", acknowledgement_latency_.Read());
   families.Gauge("holdfast_quota_slack_tokens",
                  "Always 0. A negative value means that a pool was leased beyond its limit.",
                  static_cast<double>(slack_) / kOneToken);
