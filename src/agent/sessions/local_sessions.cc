@@ -1,7 +1,7 @@
 // The sessions of processes, which exist only here.
 #include <algorithm>
 
-#include "agent/sessions/sidecar.h"
+#include "agent/sessions/session_proxy.h"
 
 namespace holdfast::sidecar {
 

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "agent/sessions/standing.h"
+#include "agent/sessions/session_lease.h"
 #include "common/base/id.h"
 #include "service/engine/engine.h"
 #include "service/relay/messages.h"

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "agent/sessions/links.h"
-#include "agent/sessions/standing.h"
+#include "agent/sessions/session_lease.h"
 #include "common/base/id.h"
 #include "service/core/locks/messages.h"
 

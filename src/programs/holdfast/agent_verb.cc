@@ -4,7 +4,7 @@
 #include <mutex>
 #include <utility>
 
-#include "agent/daemon/agent_parts.h"
+#include "agent/daemon/daemon.h"
 #include "client/connect/service.h"
 #include "client/exec/signals.h"
 #include "common/base/log.h"

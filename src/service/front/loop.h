@@ -26,7 +26,7 @@
 #include "service/api/convert.h"
 #include "service/engine/front.h"
 #include "service/engine/runner.h"
-#include "service/front/agency.h"
+#include "service/front/agent_hooks.h"
 #include "service/front/call.h"
 #include "service/front/mailbox.h"
 #include "service/front/request_table.h"

@@ -1,5 +1,5 @@
 holdfast_module(relay
-  SOURCES messages.cc service_end.cc
+  SOURCES messages.cc link_server.cc
   DEPS auth base codec core engine rights
   LIBS fmt::fmt
-  TESTS service_end_test.cc)
+  TESTS link_server_test.cc)

@@ -5,7 +5,7 @@
 #include <deque>
 #include <utility>
 
-#include "service/relay/service_end.h"
+#include "service/relay/link_server.h"
 
 namespace holdfast::sim {
 namespace {

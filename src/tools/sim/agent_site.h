@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/sessions/sidecar.h"
+#include "agent/sessions/session_proxy.h"
 #include "common/base/clock.h"
 #include "service/engine/watch_hub.h"
 #include "tools/sim/clocks.h"

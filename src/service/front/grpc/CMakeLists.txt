@@ -1,5 +1,5 @@
 holdfast_module(grpc_front
-  SOURCES grpc_front.cc health_call.cc lasting_call.cc plain_call.cc relay_call.cc rpc.cc services.cc
+  SOURCES grpc_front.cc health_call.cc long_lived_call.cc raw_call.cc relay_call.cc rpc.cc services.cc
           stream_call.cc watch_call.cc
   DEPS api base engine front grpc net proto quota relay server_stubs tls
   LIBS gRPC::grpc++ gRPC::grpc++_reflection

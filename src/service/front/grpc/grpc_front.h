@@ -15,7 +15,7 @@
 #include "holdfast/result.h"
 #include "service/api/auth.h"
 #include "service/engine/runner.h"
-#include "service/front/grpc/plain_call.h"
+#include "service/front/grpc/raw_call.h"
 #include "service/front/loop.h"
 
 namespace holdfast::observe {

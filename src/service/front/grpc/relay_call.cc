@@ -11,9 +11,9 @@
 #include <grpcpp/support/async_stream.h>
 
 #include "holdfast/internal/v1/relay.pb.h"
-#include "service/front/grpc/lasting_call.h"
+#include "service/front/grpc/long_lived_call.h"
 #include "service/front/grpc/rpc.h"
-#include "service/relay/service_end.h"
+#include "service/relay/link_server.h"
 
 namespace holdfast::grpc_front {
 namespace {

@@ -1,5 +1,5 @@
 // Relay.Link: the stream of one identity of an agent. What is said on it,
-// service/relay/service_end.h decides; this gives it the loop, the rights of its caller and an
+// service/relay/link_server.h decides; this gives it the loop, the rights of its caller and an
 // alarm.
 #pragma once
 

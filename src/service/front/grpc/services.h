@@ -5,7 +5,7 @@
 #include <memory>
 #include <optional>
 
-#include "service/front/grpc/plain_call.h"
+#include "service/front/grpc/raw_call.h"
 #include "service/front/loop.h"
 
 namespace grpc {

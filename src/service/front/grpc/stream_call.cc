@@ -11,7 +11,7 @@
 #include <grpcpp/support/async_stream.h>
 
 #include "holdfast/v1/stream.pb.h"
-#include "service/front/grpc/lasting_call.h"
+#include "service/front/grpc/long_lived_call.h"
 #include "service/front/grpc/read_pace.h"
 #include "service/front/grpc/rpc.h"
 

@@ -14,7 +14,7 @@
 #include "holdfast/v1/quota.pb.h"
 #include "service/api/fields.h"
 #include "service/api/quota.h"
-#include "service/front/grpc/lasting_call.h"
+#include "service/front/grpc/long_lived_call.h"
 #include "service/front/grpc/rpc.h"
 #include "service/front/leader_feed.h"
 #include "service/quota/desk.h"

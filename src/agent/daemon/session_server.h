@@ -8,9 +8,9 @@
 #include <optional>
 #include <string>
 
-#include "agent/daemon/door.h"
-#include "agent/daemon/sidecar_runner.h"
-#include "agent/daemon/socket_path.h"
+#include "agent/daemon/acceptor.h"
+#include "agent/daemon/agent_socket.h"
+#include "agent/daemon/proxy_runner.h"
 #include "service/api/convert.h"
 #include "service/front/front_handle.h"
 #include "service/front/grpc/grpc_front.h"

@@ -1,4 +1,4 @@
-#include "service/front/agency.h"
+#include "service/front/agent_hooks.h"
 
 #include "common/base/value_text.h"
 #include "service/api/arguments.h"

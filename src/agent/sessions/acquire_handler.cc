@@ -2,7 +2,7 @@
 // process; a hold is written down before it is asked for, so that none is on the session unknown.
 #include <algorithm>
 
-#include "agent/sessions/sidecar.h"
+#include "agent/sessions/session_proxy.h"
 #include "common/base/errors.h"
 
 namespace holdfast::sidecar {

@@ -1,4 +1,4 @@
-#include "agent/sessions/standing.h"
+#include "agent/sessions/session_lease.h"
 
 #include <algorithm>
 #include <array>

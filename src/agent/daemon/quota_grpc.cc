@@ -1,4 +1,4 @@
-#include "agent/daemon/agent_grpc.h"
+#include "agent/daemon/quota_grpc.h"
 
 #include <algorithm>
 #include <cstdint>

@@ -1,5 +1,5 @@
 // The way of a request through the sidecar, and the way of time.
-#include "agent/sessions/sidecar.h"
+#include "agent/sessions/session_proxy.h"
 
 #include <algorithm>
 

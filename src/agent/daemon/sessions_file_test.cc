@@ -1,4 +1,4 @@
-#include "agent/daemon/saved_file.h"
+#include "agent/daemon/sessions_file.h"
 
 #include <filesystem>
 #include <fstream>
@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "agent/daemon/door.h"
+#include "agent/daemon/acceptor.h"
 #include "common/base/text_file.h"
 
 namespace holdfast::agent_host {

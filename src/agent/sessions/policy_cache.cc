@@ -4,7 +4,7 @@
 // its copy is old, so an idle agent adds no load and a busy one adds two reads a second.
 #include <algorithm>
 
-#include "agent/sessions/sidecar.h"
+#include "agent/sessions/session_proxy.h"
 #include "common/base/planted.h"
 
 namespace holdfast::sidecar {

@@ -1,4 +1,4 @@
-#include "agent/daemon/sidecar_runner.h"
+#include "agent/daemon/proxy_runner.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "agent/daemon/relay_port.h"
+#include "agent/daemon/relay_client.h"
 
 #include <algorithm>
 #include <utility>

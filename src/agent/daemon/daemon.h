@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/daemon/agent_grpc.h"
-#include "agent/daemon/host.h"
+#include "agent/daemon/quota_grpc.h"
+#include "agent/daemon/session_server.h"
 #include "agent/quota/agent.h"
 #include "agent/quota/http_front.h"
 #include "agent/quota/resp_front.h"

@@ -1,4 +1,4 @@
-#include "service/front/grpc/plain_call.h"
+#include "service/front/grpc/raw_call.h"
 
 #include <grpcpp/generic/async_generic_service.h>
 #include <grpcpp/grpcpp.h>

@@ -1,4 +1,4 @@
-#include "tools/sim/agents_life.h"
+#include "tools/sim/agents_run.h"
 
 #include <algorithm>
 #include <map>

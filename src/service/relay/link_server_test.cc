@@ -1,4 +1,4 @@
-#include "service/relay/service_end.h"
+#include "service/relay/link_server.h"
 
 #include <random>
 #include <string>

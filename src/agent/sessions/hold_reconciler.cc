@@ -1,7 +1,7 @@
 // A lock of a process from its grant on: renewed here, confirmed and released at the service.
 #include <algorithm>
 
-#include "agent/sessions/sidecar.h"
+#include "agent/sessions/session_proxy.h"
 #include "common/base/planted.h"
 
 namespace holdfast::sidecar {

@@ -1,4 +1,4 @@
-#include "agent/sessions/processes.h"
+#include "agent/sessions/connection_table.h"
 
 #include <utility>
 

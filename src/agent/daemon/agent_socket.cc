@@ -1,4 +1,4 @@
-#include "agent/daemon/socket_path.h"
+#include "agent/daemon/agent_socket.h"
 
 #include <cstdlib>
 #include <cstring>

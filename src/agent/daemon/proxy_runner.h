@@ -12,12 +12,12 @@
 #include <thread>
 #include <utility>
 
-#include "agent/daemon/relay_port.h"
-#include "agent/daemon/saved_file.h"
-#include "agent/sessions/sidecar.h"
+#include "agent/daemon/relay_client.h"
+#include "agent/daemon/sessions_file.h"
+#include "agent/sessions/session_proxy.h"
 #include "service/engine/front_table.h"
 #include "service/engine/runner.h"
-#include "service/front/agency.h"
+#include "service/front/agent_hooks.h"
 
 namespace holdfast::agent_host {
 

@@ -12,11 +12,11 @@
 #include <thread>
 #include <unordered_map>
 
-#include "agent/daemon/socket_path.h"
+#include "agent/daemon/agent_socket.h"
 #include "common/base/file_descriptor.h"
 #include "common/base/log_throttle.h"
 #include "common/net/connection_limiter.h"
-#include "service/front/agency.h"
+#include "service/front/agent_hooks.h"
 
 namespace holdfast::agent_host {
 

@@ -1,7 +1,7 @@
 // What the sidecar does not keep itself goes to the service as it is: reads, the keys of Redis
 // clients, ids that it does not know, and leases and sessions with a longer ttl than its own
 // session could stand for. Of those it only remembers how to end them when their process does.
-#include "agent/sessions/sidecar.h"
+#include "agent/sessions/session_proxy.h"
 #include "common/auth/authenticator.h"
 
 namespace holdfast::sidecar {

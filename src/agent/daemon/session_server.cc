@@ -1,4 +1,4 @@
-#include "agent/daemon/host.h"
+#include "agent/daemon/session_server.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "agent/daemon/door.h"
+#include "agent/daemon/acceptor.h"
 
 #include <algorithm>
 #include <array>

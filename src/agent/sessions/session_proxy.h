@@ -24,11 +24,11 @@
 #include <utility>
 #include <vector>
 
-#include "agent/sessions/feeds.h"
+#include "agent/sessions/connection_table.h"
 #include "agent/sessions/links.h"
 #include "agent/sessions/output.h"
-#include "agent/sessions/processes.h"
 #include "agent/sessions/state.h"
+#include "agent/sessions/subscriptions.h"
 #include "common/base/clock.h"
 #include "service/core/limits.h"
 

@@ -1,4 +1,4 @@
-#include "agent/daemon/saved_file.h"
+#include "agent/daemon/sessions_file.h"
 
 #include <array>
 #include <cstdint>
@@ -7,7 +7,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "agent/daemon/socket_path.h"
+#include "agent/daemon/agent_socket.h"
 #include "common/base/bytes.h"
 #include "common/base/crc32c.h"
 #include "common/base/errors.h"

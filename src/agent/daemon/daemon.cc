@@ -1,4 +1,4 @@
-#include "agent/daemon/agent_parts.h"
+#include "agent/daemon/daemon.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "service/front/grpc/lasting_call.h"
+#include "service/front/grpc/long_lived_call.h"
 
 #include <utility>
 

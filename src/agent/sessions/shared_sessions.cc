@@ -2,7 +2,7 @@
 // keepalive that is always on its way, closed when nothing has hung on them for a while.
 #include <algorithm>
 
-#include "agent/sessions/sidecar.h"
+#include "agent/sessions/session_proxy.h"
 
 namespace holdfast::sidecar {
 namespace {

@@ -1,4 +1,4 @@
-#include "agent/sessions/feeds.h"
+#include "agent/sessions/subscriptions.h"
 
 #include <algorithm>
 
