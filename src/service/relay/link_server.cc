@@ -1,3 +1,4 @@
+// Serves one link of an agent at a node: the handshake, requests, held keepalives and events.
 #include "service/relay/link_server.h"
 
 #include <algorithm>
@@ -5,6 +6,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/sha1.h"
 #include "service/core/validate.h"
@@ -13,12 +15,13 @@
 namespace holdfast::relay {
 namespace {
 
-constexpr AskId kOfHello = 0;
+// The tag of the query with which the node completes the handshake.
+constexpr MessageId kHandshakeTag = 0;
 constexpr std::size_t kTakeAll = engine::WatchHub::kBufferMax + 1;
 
 template <typename... Body>
 bool IsOneOf(const engine::Request& request) {
-  return ((Asked<Body>(request) != nullptr) || ...);
+  return ((RequestAs<Body>(request) != nullptr) || ...);
 }
 
 template <typename... Body>
@@ -27,7 +30,7 @@ bool IsOneOf(const engine::Request& request, core::Types<Body...> /*bodies*/) {
 }
 
 // Quota and regions need the node that the client talks to, so agents do not pass them on.
-bool GoesThroughAgents(const engine::Request& request) {
+bool IsAllowedThroughAgents(const engine::Request& request) {
   using NeedsNode = core::Joined<core::QuotaMessages::Commands, core::QuotaMessages::Queries,
                                  core::DomainMessages::Commands, core::DomainMessages::Queries>;
   const auto* command = std::get_if<core::Command>(&request);
@@ -46,24 +49,24 @@ bool IsRedisDatabase(std::string_view name) {
                             : number.size() == 2 && number >= "10" && number <= "15";
 }
 
-void Veil(const std::unique_ptr<core::HolderView>& holder) {
+void MaskIds(const std::unique_ptr<core::HolderView>& holder) {
   if (holder != nullptr) {
     holder->lease_id = Veiled(holder->lease_id);
     holder->session = Veiled(holder->session);
   }
 }
 
-// Wherever a core::HolderView can be.
-void VeilHolders(engine::Reply& reply) {
-  if (const auto* refused = Outcome<core::Refused>(reply)) {
-    Veil(refused->holder);
-  } else if (const auto* broken = Outcome<core::Broken>(reply)) {
-    Veil(broken->holder);
-  } else if (const auto* resource = View<core::ResourceView>(reply)) {
-    Veil(resource->holder);
-  } else if (const auto* list = View<core::ListView>(reply)) {
+// Hides the lease and session ids of holders, in every kind of reply that can contain them.
+void MaskHolderIds(engine::Reply& reply) {
+  if (const auto* refused = OutcomeAs<core::Refused>(reply)) {
+    MaskIds(refused->holder);
+  } else if (const auto* broken = OutcomeAs<core::Broken>(reply)) {
+    MaskIds(broken->holder);
+  } else if (const auto* resource = ViewAs<core::ResourceView>(reply)) {
+    MaskIds(resource->holder);
+  } else if (const auto* list = ViewAs<core::ListView>(reply)) {
     for (const core::ResourceView& item : list->items) {
-      Veil(item.holder);
+      MaskIds(item.holder);
     }
   }
 }
@@ -80,46 +83,51 @@ void HideOtherNamespaces(const auth::Caller& caller, AnyView& view) {
 
 }  // namespace
 
-ServiceEnd::~ServiceEnd() {
+LinkServer::LinkServer(Options options) : options_(std::move(options)) {
+  HF_CHECK(options_.hub != nullptr && options_.cluster && options_.permit && options_.wake,
+           "every option of a link server is set");
+}
+
+LinkServer::~LinkServer() {
   for (const auto& [name_space, revocations] : revocations_) {
-    setting_.hub->Unsubscribe(revocations.watch);
+    options_.hub->Unsubscribe(revocations.watch);
   }
-  for (const auto& [name_space, watch] : feeds_) {
-    setting_.hub->Unsubscribe(watch);
+  for (const auto& [name_space, watch] : subscriptions_) {
+    options_.hub->Unsubscribe(watch);
   }
 }
 
-Status ServiceEnd::OnFrame(std::string_view frame, BootTime now) {
-  const Result<Up> up = DecodeUp(frame);
-  if (!up.ok()) {
-    return up.error();
+Status LinkServer::OnFrame(std::string_view bytes, BootTime now) {
+  const Result<AgentFrame> frame = DecodeAgentFrame(bytes);
+  if (!frame.ok()) {
+    return frame.error();
   }
-  if (up->hello.has_value() && agents_level_ == 0) {
-    OnHello(*up->hello);
+  if (frame->hello.has_value() && agent_level_ == 0) {
+    OnHello(*frame->hello);
     return {};
   }
-  const auto is_sound = [](const Follow& one) {
+  const auto is_valid = [](const Subscribe& one) {
     return core::ValidateNamespace(one.name_space).ok();
   };
-  if (up->follows.size() > kNamespacesMax ||
-      !std::all_of(up->follows.begin(), up->follows.end(), is_sound)) {
-    return CorruptError("an agent follows too much, or what is no namespace");
+  if (frame->subscribes.size() > kNamespacesMax ||
+      !std::all_of(frame->subscribes.begin(), frame->subscribes.end(), is_valid)) {
+    return CorruptError("an agent subscribes to too many namespaces, or to an invalid name");
   }
-  if (!welcome_ || up->hello.has_value()) {
-    return CorruptError("an agent says hello once, and waits for the answer");
+  if (!welcomed_ || frame->hello.has_value()) {
+    return CorruptError("an agent must send one hello and then wait for the welcome");
   }
-  for (const std::string& name_space : up->unfollows) {
-    EndFeed(name_space);
+  for (const std::string& name_space : frame->unsubscribes) {
+    EndSubscription(name_space);
   }
-  for (const Follow& follow : up->follows) {
-    BeginFeed(follow);
+  for (const Subscribe& subscribe : frame->subscribes) {
+    StartSubscription(subscribe);
   }
-  for (const Ask& ask : up->asks) {
-    if (const Status taken = Take(ask, now); !taken.ok()) {
-      return taken;
+  for (const RequestMessage& message : frame->requests) {
+    if (const Status status = OnRequest(message, now); !status.ok()) {
+      return status;
     }
   }
-  for (const AskId id : up->abandoned) {
+  for (const MessageId id : frame->abandoned) {
     if (open_.erase(id) > 0 && held_.erase(id) == 0) {
       abandoned_.push_back(id);
     }
@@ -127,90 +135,89 @@ Status ServiceEnd::OnFrame(std::string_view frame, BootTime now) {
   return {};
 }
 
-void ServiceEnd::OnHello(const Hello& hello) {
-  agents_level_ = std::max<std::uint32_t>(hello.level, 1);
+void LinkServer::OnHello(const Hello& hello) {
+  HF_CHECK(agent_level_ == 0, "only the first hello of a link is handled");
+  agent_level_ = std::max<std::uint32_t>(hello.level, 1);
   if (hello.version == kVersion) {
-    // Its answer also shows that this node reaches the log.
-    proposals_.push_back({kOfHello, core::Query(core::GetCounts{})});
+    // The reply has the feature level, and also shows that this node can reach the log.
+    proposals_.push_back({kHandshakeTag, core::Query(core::GetCounts{})});
     return;
   }
   const bool older = hello.version < kVersion;
-  down_.turned_away = {ErrorCode::kUnsupported,
-                       fmt::format("the agent is {} than the service, and they do not understand "
+  unsent_.rejection =
+      UnsupportedError(fmt::format("the agent is {} than the service, and they do not understand "
                                    "each other: upgrade the {}",
-                                   older ? "older" : "newer", older ? "agent" : "service"),
-                       {},
-                       {}};
+                                   older ? "older" : "newer", older ? "agent" : "service"));
 }
 
-void ServiceEnd::Greet(const engine::Reply& counts) {
-  const auto* view = View<core::CountsView>(counts);
+void LinkServer::FinishHandshake(const engine::Reply& counts) {
+  HF_CHECK(agent_level_ != 0 && !welcomed_, "the handshake finishes once, after the hello");
+  const auto* view = ViewAs<core::CountsView>(counts);
   if (view == nullptr) {
     const Error* error = std::get_if<Error>(&counts.answer);
-    down_.turned_away = {
-        ErrorCode::kUnavailable, error != nullptr ? error->message : "it has no state", {}, {}};
-  } else if (view->feature_level > agents_level_) {
-    down_.turned_away = {ErrorCode::kUnsupported,
-                         fmt::format("the agent is older than the service, which is at feature "
+    unsent_.rejection = UnavailableError(error != nullptr ? error->message : "it has no state");
+  } else if (view->feature_level > agent_level_) {
+    unsent_.rejection =
+        UnsupportedError(fmt::format("the agent is older than the service, which is at feature "
                                      "level {}; the agent knows {}: upgrade the agent",
-                                     view->feature_level, agents_level_),
-                         {},
-                         {}};
+                                     view->feature_level, agent_level_));
   } else {
-    welcome_ = true;
-    down_.welcome = {setting_.caller.principal, setting_.cluster(), setting_.caller};
+    welcomed_ = true;
+    unsent_.welcome = {options_.caller.principal, options_.cluster(), options_.caller};
   }
 }
 
-Status ServiceEnd::Take(const Ask& ask, BootTime now) {
-  if (ask.id == kOfHello || !open_.try_emplace(ask.id).second) {
-    return CorruptError("an agent uses the id of an ask that is open");
+Status LinkServer::OnRequest(const RequestMessage& message, BootTime now) {
+  HF_CHECK(welcomed_, "requests are taken only after the handshake");
+  if (message.id == kHandshakeTag || !open_.try_emplace(message.id).second) {
+    return CorruptError("an agent reuses the id of an open request");
   }
-  Result<engine::Request> request = Admit(ask);
+  Result<engine::Request> request = Admit(message);
   if (!request.ok()) {
-    Tell(ask.id, {.answer = request.error()});
-  } else if (Asked<core::KeepAlive>(*request) != nullptr && ask.hold > Duration{} &&
+    Respond(message.id, {.answer = request.error()});
+  } else if (RequestAs<core::KeepAlive>(*request) != nullptr && message.hold > Duration{} &&
              held_.size() < kNamespacesMax) {
-    Hold(ask.id, std::get<core::Command>(std::move(*request)), ask.hold, now);
+    HoldKeepAlive(message.id, std::get<core::Command>(std::move(*request)), message.hold, now);
   } else {
     if (IsOneOf<core::List>(*request)) {
-      lists_.insert(ask.id);
+      lists_.insert(message.id);
     } else if (IsOneOf<core::ChangeKeys>(*request)) {
-      open_[ask.id].database = std::get<core::Command>(*request).name_space;
+      open_[message.id].database = std::get<core::Command>(*request).name_space;
     }
-    proposals_.push_back({ask.id, std::move(*request)});
+    proposals_.push_back({message.id, std::move(*request)});
   }
   return {};
 }
 
-Result<engine::Request> ServiceEnd::Admit(const Ask& ask) {
-  if (open_.size() > kOpenMax) {
+// Decodes, validates and authorizes a request. An error is the response to that request.
+Result<engine::Request> LinkServer::Admit(const RequestMessage& message) {
+  if (open_.size() > kOpenRequestsMax) {
     return OverloadedError("too many requests of one agent are open");
   }
-  Result<engine::Request> request = RequestOf(ask);
+  Result<engine::Request> request = UnpackRequest(message);
   if (!request.ok()) {
     return request;
   }
-  if (!GoesThroughAgents(*request)) {
+  if (!IsAllowedThroughAgents(*request)) {
     return Error{ErrorCode::kUnsupported,
                  "an agent does not pass this on: ask a node of the service",
                  "endpoints",
                  {}};
   }
   if (auto* command = std::get_if<core::Command>(&*request)) {
-    command->principal = setting_.caller.principal;
+    command->principal = options_.caller.principal;
     command->domain_epoch = 0;
   }
-  if (const auto* keep = Asked<core::KeepScript>(*request);
+  if (const auto* keep = RequestAs<core::KeepScript>(*request);
       keep != nullptr && keep->sha1 != Sha1Hex(keep->text)) {
     return InvalidArgument("sha1", "that of the script", "the script has another digest");
   }
   if (IsOneOf<core::List>(*request) && lists_.size() >= kListsMax) {
-    return OverloadedError("too many lists of one agent are on their way");
+    return OverloadedError("too many list requests of one agent are open");
   }
   Status status = std::visit([](const auto& any) { return core::Validate(any); }, *request);
   if (status.ok() && !CreatesMissingDatabase(*request)) {
-    status = setting_.permit(*request);
+    status = options_.permit(*request);
   }
   return status.ok() ? std::move(request) : status.error();
 }
@@ -218,8 +225,8 @@ Result<engine::Request> ServiceEnd::Admit(const Ask& ask) {
 // The first lock in a Redis database creates its namespace, without an administrator. At a server
 // the front does that when a permitted change of keys finds the namespace missing. An agent may do
 // it once for each such change, and only with the default policy.
-bool ServiceEnd::CreatesMissingDatabase(const engine::Request& request) {
-  const auto* change = Asked<core::ChangeNamespace>(request);
+bool LinkServer::CreatesMissingDatabase(const engine::Request& request) {
+  const auto* change = RequestAs<core::ChangeNamespace>(request);
   if (change == nullptr || change->verb != core::NamespaceVerb::kCreate ||
       core::Patched({}, change->patch) != core::Policy{}) {
     return false;
@@ -228,35 +235,41 @@ bool ServiceEnd::CreatesMissingDatabase(const engine::Request& request) {
   if (missing == missing_databases_.end()) {
     return false;
   }
+  HF_CHECK(missing->second > 0, "a database whose count reaches 0 is erased");
   if (--missing->second == 0) {
     missing_databases_.erase(missing);
   }
   return true;
 }
 
-void ServiceEnd::Hold(AskId id, core::Command&& keep_alive, Duration hold, BootTime now) {
+void LinkServer::HoldKeepAlive(MessageId id, core::Command&& keep_alive, Duration hold,
+                               BootTime now) {
+  HF_CHECK(std::holds_alternative<core::KeepAlive>(keep_alive.body), "only keepalives are held");
+  HF_CHECK(keep_alive.principal == options_.caller.principal,
+           "a held keepalive runs under the principal of its link");
   const std::string& name_space = keep_alive.name_space;
   if (!revocations_.contains(name_space) && revocations_.size() < kNamespacesMax) {
-    // Refused for a domain of another region: then it is answered at its time only.
-    const auto watch = setting_.hub->Subscribe(
-        {.name_space = name_space, .prefix = {}, .revocations = true}, 0, setting_.wake);
+    // The hub refuses a namespace whose domain is in another region. The keepalive is then held for
+    // its full time.
+    const auto watch = options_.hub->Subscribe(
+        {.name_space = name_space, .prefix = {}, .revocations = true}, 0, options_.wake);
     if (watch.id != 0) {
       revocations_[name_space].watch = watch.id;
     }
   }
-  held_[id] = {std::move(keep_alive), now, now + std::min(hold, kHoldMax)};
+  held_[id] = {std::move(keep_alive), now, now + std::min(hold, kKeepAliveHoldMax)};
 }
 
-void ServiceEnd::ListenForRevocations() {
+void LinkServer::CollectRevocations() {
   for (auto at = revocations_.begin(); at != revocations_.end();) {
     Revocations& revocations = at->second;
-    const auto items = setting_.hub->Take(revocations.watch, kTakeAll);
+    const auto items = options_.hub->Take(revocations.watch, kTakeAll);
     for (const engine::WatchItem& item : items) {
       const auto* seen = std::get_if<engine::WatchedEvent>(&item);
       if (seen == nullptr) {
-        revocations.news = true;
-      } else if (seen->event->principal == setting_.caller.principal) {
-        revocations.news = true;
+        revocations.pending = true;  // A gap may hide a revocation.
+      } else if (seen->event->principal == options_.caller.principal) {
+        revocations.pending = true;
         if (revocations.tokens.size() < kTakeAll) {
           revocations.tokens.push_back(seen->event->token);
         }
@@ -266,7 +279,8 @@ void ServiceEnd::ListenForRevocations() {
       ++at;
       continue;
     }
-    setting_.hub->Unsubscribe(revocations.watch);
+    // The watch has ended, so the keepalives of this namespace are due at once.
+    options_.hub->Unsubscribe(revocations.watch);
     for (auto& [id, held] : held_) {
       held.until = held.keep_alive.name_space == at->first ? held.since : held.until;
     }
@@ -274,25 +288,25 @@ void ServiceEnd::ListenForRevocations() {
   }
 }
 
-void ServiceEnd::Advance(BootTime now) {
-  ListenForRevocations();
+void LinkServer::Advance(BootTime now) {
+  CollectRevocations();
   for (auto at = held_.begin(); at != held_.end();) {
     auto& [id, held] = *at;
     const auto revocations = revocations_.find(held.keep_alive.name_space);
-    const bool news =
-        revocations != revocations_.end() && std::exchange(revocations->second.news, false);
-    if (!news && now < held.until) {
+    const bool has_revocations =
+        revocations != revocations_.end() && std::exchange(revocations->second.pending, false);
+    if (!has_revocations && now < held.until) {
       ++at;
       continue;
     }
-    open_[id] = {now - held.since,
-                 news ? std::exchange(revocations->second.tokens, {}) : std::vector<core::Token>()};
+    open_[id] = {now - held.since, has_revocations ? std::exchange(revocations->second.tokens, {})
+                                                   : std::vector<core::Token>()};
     proposals_.push_back({id, std::move(held.keep_alive)});
     at = held_.erase(at);
   }
 }
 
-BootTime ServiceEnd::NextWake() const {
+BootTime LinkServer::NextWake() const {
   BootTime wake = BootTime::max();
   for (const auto& [id, held] : held_) {
     wake = std::min(wake, held.until);
@@ -300,9 +314,9 @@ BootTime ServiceEnd::NextWake() const {
   return wake;
 }
 
-void ServiceEnd::OnReply(AskId id, engine::Reply&& reply) {
-  if (id == kOfHello) {
-    return Greet(reply);
+void LinkServer::OnReply(MessageId id, engine::Reply&& reply) {
+  if (id == kHandshakeTag) {
+    return FinishHandshake(reply);
   }
   if (const auto* error = std::get_if<Error>(&reply.answer);
       error != nullptr && error->code == ErrorCode::kNotFound) {
@@ -311,96 +325,103 @@ void ServiceEnd::OnReply(AskId id, engine::Reply&& reply) {
       ++missing_databases_[open->second.database];
     }
   }
-  VeilHolders(reply);
+  MaskHolderIds(reply);
   if (auto* view = std::get_if<core::View>(&reply.answer)) {
-    std::visit([this](auto& any) { HideOtherNamespaces(setting_.caller, any); }, *view);
+    std::visit([this](auto& any) { HideOtherNamespaces(options_.caller, any); }, *view);
   }
-  Tell(id, reply);
+  Respond(id, reply);
 }
 
-void ServiceEnd::Tell(AskId id, const engine::Reply& reply) {
+void LinkServer::Respond(MessageId id, const engine::Reply& reply) {
   const auto open = open_.find(id);
   if (open == open_.end()) {
-    return;  // abandoned meanwhile
+    return;  // The agent has abandoned the request in the meantime.
   }
-  Answer& answer = down_.answers.emplace_back(AnswerOf(id, reply));
-  answer.held = open->second.held;
-  answer.revoked = std::move(open->second.revoked);
-  unsent_bytes_ += sizeof answer + answer.answer.size();
+  ResponseMessage& response = unsent_.responses.emplace_back(PackReply(id, reply));
+  response.held = open->second.held;
+  response.revoked = std::move(open->second.revoked);
+  unsent_bytes_ += sizeof response + response.answer.size();
   open_.erase(open);
 }
 
-void ServiceEnd::BeginFeed(const Follow& follow) {
-  EndFeed(follow.name_space);
+void LinkServer::StartSubscription(const Subscribe& subscribe) {
+  EndSubscription(subscribe.name_space);
   engine::WatchHub::Subscription watch;
-  if (!auth::MayUse(setting_.caller, follow.name_space)) {
-    watch.refusal = {ErrorCode::kPermissionDenied,
-                     setting_.caller.principal + " may not use the namespace " + follow.name_space,
-                     "namespace",
-                     {}};
-  } else if (feeds_.size() >= kNamespacesMax) {
-    watch.refusal = {ErrorCode::kOverloaded, "one agent follows too many namespaces", {}, {}};
+  if (!auth::MayUse(options_.caller, subscribe.name_space)) {
+    watch.refusal = {
+        ErrorCode::kPermissionDenied,
+        options_.caller.principal + " may not use the namespace " + subscribe.name_space,
+        "namespace",
+        {}};
+  } else if (subscriptions_.size() >= kNamespacesMax) {
+    watch.refusal = OverloadedError("one agent subscribes to too many namespaces");
   } else {
-    watch = setting_.hub->Subscribe({follow.name_space, {}}, follow.after, setting_.wake);
+    watch = options_.hub->Subscribe({subscribe.name_space, {}}, subscribe.after, options_.wake);
   }
-  Fed fed{.name_space = follow.name_space, .index = watch.started_at, .events = {}, .end = {}};
+  EventBatch batch{
+      .name_space = subscribe.name_space, .index = watch.started_at, .events = {}, .end = {}};
   if (watch.id == 0) {
-    fed.end = watch.refusal;
+    batch.end = watch.refusal;
   } else {
-    feeds_[follow.name_space] = watch.id;
+    const bool is_new = subscriptions_.emplace(subscribe.name_space, watch.id).second;
+    HF_CHECK(is_new, "a link has at most one subscription for each namespace");
   }
-  if (watch.id == 0 || follow.after == 0) {
-    unsent_bytes_ += sizeof fed + 2 * follow.name_space.size();
-    down_.fed.push_back(std::move(fed));
-  }
-}
-
-void ServiceEnd::EndFeed(const std::string& name_space) {
-  if (const auto feed = feeds_.find(name_space); feed != feeds_.end()) {
-    setting_.hub->Unsubscribe(feed->second);
-    feeds_.erase(feed);
+  if (watch.id == 0 || subscribe.after == 0) {
+    unsent_bytes_ += sizeof batch + 2 * subscribe.name_space.size();
+    unsent_.event_batches.push_back(std::move(batch));
   }
 }
 
-void ServiceEnd::Feed(const std::string& name_space, const engine::WatchItem& item) {
+void LinkServer::EndSubscription(const std::string& name_space) {
+  if (const auto feed = subscriptions_.find(name_space); feed != subscriptions_.end()) {
+    options_.hub->Unsubscribe(feed->second);
+    subscriptions_.erase(feed);
+  }
+}
+
+void LinkServer::QueueEvent(const std::string& name_space, const engine::WatchItem& item) {
   if (const auto* gap = std::get_if<engine::WatchGap>(&item)) {
-    down_.fed.push_back({name_space,
-                         gap->index,
-                         {},
-                         {},
-                         gap->end != nullptr ? std::optional(*gap->end) : std::nullopt});
+    unsent_.event_batches.push_back(
+        {name_space,
+         gap->index,
+         {},
+         {},
+         gap->end != nullptr ? std::optional(*gap->end) : std::nullopt});
     return;
   }
   const auto& seen = std::get<engine::WatchedEvent>(item);
-  if (!auth::CheckResource(setting_.caller, seen.event->resource, /*changes=*/false).ok()) {
+  if (!auth::CheckResource(options_.caller, seen.event->resource, /*changes=*/false).ok()) {
     return;
   }
-  const Fed* last = down_.fed.empty() ? nullptr : &down_.fed.back();
+  const EventBatch* last = unsent_.event_batches.empty() ? nullptr : &unsent_.event_batches.back();
   if (last == nullptr || last->events.empty() || last->index != seen.index ||
       last->name_space != name_space) {
-    down_.fed.push_back({name_space, seen.index, seen.at, {}, {}});
+    unsent_.event_batches.push_back({name_space, seen.index, seen.at, {}, {}});
   }
-  down_.fed.back().events.push_back(*seen.event);
+  unsent_.event_batches.back().events.push_back(*seen.event);
 }
 
-std::string ServiceEnd::TakeFrame() {
+std::string LinkServer::TakeFrame() {
   std::vector<std::string> ended;
-  for (const auto& [name_space, watch] : feeds_) {
-    // All at once, so that no batch is cut in two by a link that breaks.
-    const auto items = setting_.hub->Take(watch, kTakeAll);
+  for (const auto& [name_space, watch] : subscriptions_) {
+    // This takes everything at once, so that a broken link cannot split the events of a log
+    // position.
+    const auto items = options_.hub->Take(watch, kTakeAll);
     for (const engine::WatchItem& item : items) {
-      Feed(name_space, item);
+      QueueEvent(name_space, item);
     }
     if (engine::EndOf(items) != nullptr) {
       ended.push_back(name_space);
     }
   }
   for (const std::string& name_space : ended) {
-    EndFeed(name_space);
+    EndSubscription(name_space);
   }
   unsent_bytes_ = 0;
-  std::erase_if(lists_, [this](AskId id) { return !open_.contains(id); });
-  return Encode(std::exchange(down_, {}));
+  std::erase_if(lists_, [this](MessageId id) { return !open_.contains(id); });
+  HF_CHECK(welcomed_ || (unsent_.responses.empty() && unsent_.event_batches.empty()),
+           "an agent gets no data before its welcome");
+  return Encode(std::exchange(unsent_, {}));
 }
 
 }  // namespace holdfast::relay

@@ -1,8 +1,11 @@
+// Encodes and decodes the frames between an agent and a node. The order of the fields is a wire
+// format (docs/formats/agent.md).
 #include "service/relay/messages.h"
 
 #include <utility>
 
 #include "common/base/archive.h"
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "service/codec/error_archive.h"
 #include "service/codec/forward_codec.h"
@@ -11,12 +14,12 @@
 namespace holdfast {
 namespace core {
 
-// Only those that watches see.
+// A link carries only the kinds of events that watches see.
 constexpr bool EnumInRange(EventKind kind) {
   return kind >= EventKind::kGranted && kind <= EventKind::kConfirmed;
 }
 
-// Without the capability, and without the namespace, which is that of the feed.
+// The capability is left out, and so is the namespace, which the batch has.
 template <typename A>
 void Archive(A& a, Event& event) {
   a(event.kind, event.cause, event.token, event.resource, event.owner, event.value, event.reason,
@@ -60,11 +63,11 @@ void Archive(A& a, Hello& x) {
   a(x.version, x.level);
 }
 template <typename A>
-void Archive(A& a, Ask& x) {
+void Archive(A& a, RequestMessage& x) {
   a(x.id, x.request, x.watches, x.hold);
 }
 template <typename A>
-void Archive(A& a, Follow& x) {
+void Archive(A& a, Subscribe& x) {
   a(x.name_space, x.after);
 }
 template <typename A>
@@ -72,89 +75,95 @@ void Archive(A& a, Welcome& x) {
   a(x.principal, x.cluster);
 }
 template <typename A>
-void Archive(A& a, Fed& x) {
+void Archive(A& a, EventBatch& x) {
   a(x.name_space, x.index, x.at, x.events, x.end);
 }
 template <typename A>
-void Archive(A& a, Answer& x) {
+void Archive(A& a, ResponseMessage& x) {
   a(x.id, x.answer, x.index, x.waited, x.home, x.held, x.revoked);
 }
 
 namespace {
 
-Error Garbled() {
+Error UndecodableFrameError() {
   return CorruptError("a frame between agent and node does not decode");
 }
 
 }  // namespace
 
-// A hello and a refusal stand first, and are read alone: every version understands them.
-std::string Encode(const Up& up) {
-  if (!up.hello && up.unfollows.empty() && up.follows.empty() && up.asks.empty() &&
-      up.abandoned.empty()) {
+// A hello or a rejection comes first in its frame, and the decoder reads nothing after it. That way
+// every version understands them.
+std::string Encode(const AgentFrame& frame) {
+  if (!frame.hello && frame.unsubscribes.empty() && frame.subscribes.empty() &&
+      frame.requests.empty() && frame.abandoned.empty()) {
     return {};
   }
+  HF_CHECK(!frame.hello || (frame.subscribes.empty() && frame.requests.empty()),
+           "a hello has its own frame, since the node would ignore the rest");
   ByteWriter out;
   ArchiveWriter writer(out);
-  writer(up.hello, up.unfollows, up.follows, up.asks, up.abandoned);
+  writer(frame.hello, frame.unsubscribes, frame.subscribes, frame.requests, frame.abandoned);
   return out.Take();
 }
 
-std::string Encode(const Down& down) {
-  if (!down.turned_away && !down.welcome && down.fed.empty() && down.answers.empty()) {
+std::string Encode(const NodeFrame& frame) {
+  if (!frame.rejection && !frame.welcome && frame.event_batches.empty() &&
+      frame.responses.empty()) {
     return {};
   }
+  HF_CHECK(!frame.rejection || !frame.welcome, "a hello is either rejected or welcomed");
   ByteWriter out;
   ArchiveWriter writer(out);
-  writer(down.turned_away, down.welcome, down.fed, down.answers);
-  if (down.welcome.has_value()) {
-    writer.Later(down.welcome->rights);  // older agents ignore the rest of a frame
+  writer(frame.rejection, frame.welcome, frame.event_batches, frame.responses);
+  if (frame.welcome.has_value()) {
+    writer.Later(frame.welcome->rights);  // Older agents ignore the rest of a frame.
   }
   return out.Take();
 }
 
-Result<Up> DecodeUp(std::string_view frame) {
-  ByteReader in(frame);
+Result<AgentFrame> DecodeAgentFrame(std::string_view bytes) {
+  ByteReader in(bytes);
   ArchiveReader reader(in);
-  Up up;
-  reader(up.hello);
-  if (!up.hello.has_value()) {
-    reader(up.unfollows, up.follows, up.asks, up.abandoned);
+  AgentFrame frame;
+  reader(frame.hello);
+  if (!frame.hello.has_value()) {
+    reader(frame.unsubscribes, frame.subscribes, frame.requests, frame.abandoned);
   }
-  return in.ok() ? Result<Up>(std::move(up)) : Garbled();
+  return in.ok() ? Result<AgentFrame>(std::move(frame)) : UndecodableFrameError();
 }
 
-Result<Down> DecodeDown(std::string_view frame) {
-  ByteReader in(frame);
+Result<NodeFrame> DecodeNodeFrame(std::string_view bytes) {
+  ByteReader in(bytes);
   ArchiveReader reader(in);
-  Down down;
-  reader(down.turned_away);
-  if (!down.turned_away.has_value()) {
-    reader(down.welcome, down.fed, down.answers);
+  NodeFrame frame;
+  reader(frame.rejection);
+  if (!frame.rejection.has_value()) {
+    reader(frame.welcome, frame.event_batches, frame.responses);
   }
-  if (down.welcome.has_value()) {
-    reader.Later(down.welcome->rights);
+  if (frame.welcome.has_value()) {
+    reader.Later(frame.welcome->rights);
   }
-  return in.ok() ? Result<Down>(std::move(down)) : Garbled();
+  return in.ok() ? Result<NodeFrame>(std::move(frame)) : UndecodableFrameError();
 }
 
-Ask AskOf(AskId id, const engine::Request& request, Duration hold) {
+RequestMessage PackRequest(MessageId id, const engine::Request& request, Duration hold) {
+  HF_CHECK(id != 0, "the id 0 is reserved for the handshake");
   ByteWriter out;
   codec::EncodeRequest(request, out);
-  const auto* get = Asked<core::GetNamespace>(request);
+  const auto* get = RequestAs<core::GetNamespace>(request);
   return {id, out.Take(), get != nullptr ? get->watches : std::nullopt, hold};
 }
 
-Result<engine::Request> RequestOf(const Ask& ask) {
-  ByteReader in(ask.request);
+Result<engine::Request> UnpackRequest(const RequestMessage& message) {
+  ByteReader in(message.request);
   Result<engine::Request> request = codec::DecodeRequest(in);
-  if (auto* get = request.ok() ? Asked<core::GetNamespace>(*request) : nullptr) {
-    get->watches = ask.watches;
+  if (auto* get = request.ok() ? RequestAs<core::GetNamespace>(*request) : nullptr) {
+    get->watches = message.watches;
   }
   return request;
 }
 
-Answer AnswerOf(AskId id, const engine::Reply& reply) {
+ResponseMessage PackReply(MessageId id, const engine::Reply& reply) {
   ByteWriter out;
   codec::EncodeAnswer(reply.answer, out);
   return {.id = id,
@@ -165,15 +174,15 @@ Answer AnswerOf(AskId id, const engine::Reply& reply) {
           .revoked = {}};
 }
 
-Result<engine::Reply> ReplyOf(const Answer& answer) {
-  ByteReader in(answer.answer);
+Result<engine::Reply> UnpackReply(const ResponseMessage& message) {
+  ByteReader in(message.answer);
   Result<codec::ForwardAnswer> body = codec::DecodeAnswer(in);
   if (!body.ok()) {
     return body.error();
   }
   return engine::Reply{
-      0, std::move(*body), answer.index, answer.waited,
-      answer.home.has_value() ? std::make_shared<const engine::Home>(*answer.home) : nullptr};
+      0, std::move(*body), message.index, message.waited,
+      message.home.has_value() ? std::make_shared<const engine::Home>(*message.home) : nullptr};
 }
 
 }  // namespace relay

@@ -1,6 +1,9 @@
-// What an agent and a node say to each other (docs/AGENT.md): requests and answers as a standby
-// hands them on, keepalives that are answered late, and events. A link carries frames in order, or
-// breaks. Pure; any thread. Decoding is bounded by the input.
+// The messages between an agent and a node of the service (docs/formats/agent.md). They carry
+// requests and responses in the encoding that a standby uses to forward them, keepalives that the
+// node answers late, and the events of watched namespaces.
+//
+// A link delivers its frames in order or breaks. The functions here are pure and thread-safe, and
+// decoding uses memory in proportion to its input.
 #pragma once
 
 #include <cstdint>
@@ -17,91 +20,99 @@
 
 namespace holdfast::relay {
 
-// Rises when a frame changes in a way that the other end would misread.
+// Increase this when a frame changes in a way that the other end would misread.
 inline constexpr std::uint32_t kVersion = 1;
-// What an agent puts into one frame; a node takes 4 MiB.
+// An agent starts a new frame at this size. A node accepts frames of up to 4 MiB.
 inline constexpr std::size_t kFrameBytes = std::size_t{1} << 20U;
 
-using AskId = std::uint32_t;  // unique among the open ones of a link; never 0
+// Matches a response to its request. It is unique among the open requests of a link, and never 0.
+using MessageId = std::uint32_t;
 
+// The first message of an agent on a link.
 struct Hello {
   std::uint32_t version = kVersion;
-  std::uint32_t level = 0;  // the highest feature level that the agent knows
+  std::uint32_t level = 0;  // The highest feature level that the agent knows.
 };
 
-struct Ask {
-  AskId id = 0;
-  std::string request;                 // service/codec/forward_codec.h
-  std::optional<std::string> watches;  // as in core::GetNamespace, which does not store it
-  Duration hold{};  // of a keepalive: it waits so long at the node, or until there are events
+struct RequestMessage {
+  MessageId id = 0;
+  std::string request;  // Encoded by service/codec/forward_codec.h.
+  // The field of core::GetNamespace with the same name, which that encoding leaves out.
+  std::optional<std::string> watches;
+  // For a keepalive, how long the node should hold it. A broken lease ends the wait early.
+  Duration hold{};
 };
 
-// The events of a namespace are wanted, after this position (0: from now on).
-struct Follow {
+// Asks for the events of a namespace.
+struct Subscribe {
   std::string name_space;
-  std::uint64_t after = 0;
+  std::uint64_t after = 0;  // The log position after which they start. 0 means from now on.
 };
 
-// From the agent. The node takes the parts in this order.
-struct Up {
-  std::optional<Hello> hello;  // first, and nothing else before the welcome
-  std::vector<std::string> unfollows;
-  std::vector<Follow> follows;
-  std::vector<Ask> asks;
-  std::vector<AskId> abandoned;
+// A frame from the agent. The node handles the fields in this order.
+struct AgentFrame {
+  // Only the first frame has this, and nothing else. The agent then waits for the welcome.
+  std::optional<Hello> hello;
+  std::vector<std::string> unsubscribes;
+  std::vector<Subscribe> subscribes;
+  std::vector<RequestMessage> requests;
+  std::vector<MessageId> abandoned;  // Requests whose responses are no longer wanted.
 };
 
+// The node's response to a hello that it accepts.
 struct Welcome {
   std::string principal;
-  std::string cluster;  // engine::ClusterOf
+  std::string cluster;  // As engine::ClusterOf returns it.
   // The rights of the principal. Nodes of release 98848d7 do not send them.
   std::optional<auth::Caller> rights = std::nullopt;
 };
 
-// Of one namespace, in the order of the log.
-struct Fed {
+// The events of one namespace at one log position. Batches arrive in the order of the log.
+struct EventBatch {
   std::string name_space;
   std::uint64_t index = 0;
   WallTime at{};
-  std::vector<core::Event> events;  // none: what came up to `index` may be missing
-  std::optional<Error> end;         // nothing follows
+  std::vector<core::Event> events;  // If this is empty, events up to `index` may have been missed.
+  std::optional<Error> end;         // If this is set, the subscription has ended.
 };
 
-struct Answer {
-  AskId id = 0;
-  std::string answer;  // service/codec/forward_codec.h
+struct ResponseMessage {
+  MessageId id = 0;
+  std::string answer;  // Encoded by service/codec/forward_codec.h.
+  // These three are the fields of engine::Reply with the same names.
   std::uint64_t index = 0;
   bool waited = false;
   std::optional<engine::Home> home;
-  // Of a keepalive: for how long it was held before it went into the log, and on its back the
-  // tokens of the caller's leases that were broken meanwhile.
+  // For a keepalive: how long the node held it before it went into the log, and the fencing tokens
+  // of the caller's leases that were broken meanwhile.
   Duration held{};
   std::vector<core::Token> revoked;
 };
 
-// From the node. The agent takes the parts in this order.
-struct Down {
-  std::optional<Error> turned_away;
+// A frame from the node. The agent handles the fields in this order.
+struct NodeFrame {
+  std::optional<Error> rejection;  // Why the node does not accept the hello.
   std::optional<Welcome> welcome;
-  std::vector<Fed> fed;
-  std::vector<Answer> answers;
+  std::vector<EventBatch> event_batches;
+  std::vector<ResponseMessage> responses;
 };
 
-// Empty if there is nothing in it.
-std::string Encode(const Up& up);
-std::string Encode(const Down& down);
-// kCorrupt: the link has to be broken off.
-Result<Up> DecodeUp(std::string_view frame);
-Result<Down> DecodeDown(std::string_view frame);
+// These return an empty string for a frame that has nothing to send.
+std::string Encode(const AgentFrame& frame);
+std::string Encode(const NodeFrame& frame);
+// These fail with kCorrupt, after which the link must be closed.
+Result<AgentFrame> DecodeAgentFrame(std::string_view bytes);
+Result<NodeFrame> DecodeNodeFrame(std::string_view bytes);
 
-Ask AskOf(AskId id, const engine::Request& request, Duration hold);
-Result<engine::Request> RequestOf(const Ask& ask);
-Answer AnswerOf(AskId id, const engine::Reply& reply);
-Result<engine::Reply> ReplyOf(const Answer& answer);
+// These convert between the engine's requests and replies and their messages.
+RequestMessage PackRequest(MessageId id, const engine::Request& request, Duration hold);
+Result<engine::Request> UnpackRequest(const RequestMessage& message);
+ResponseMessage PackReply(MessageId id, const engine::Reply& reply);
+Result<engine::Reply> UnpackReply(const ResponseMessage& message);
 
-// The body of a request or of an answer, if it is of that kind; else null.
+// These return the body of a request or reply if it has the type `Body`, and null otherwise.
 template <typename Body, typename Request>
-auto* Asked(Request& request) {
+auto* RequestAs(Request& request) {
   if constexpr (std::is_same_v<std::remove_const_t<decltype(Body::kFacts)>, core::QueryFacts>) {
     return std::get_if<Body>(std::get_if<core::Query>(&request));
   } else {
@@ -110,11 +121,11 @@ auto* Asked(Request& request) {
   }
 }
 template <typename Body, typename Reply>
-auto* Outcome(Reply& reply) {
+auto* OutcomeAs(Reply& reply) {
   return std::get_if<Body>(std::get_if<core::Outcome>(&reply.answer));
 }
 template <typename Body, typename Reply>
-auto* View(Reply& reply) {
+auto* ViewAs(Reply& reply) {
   return std::get_if<Body>(std::get_if<core::View>(&reply.answer));
 }
 
