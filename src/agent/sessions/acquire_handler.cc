@@ -1,289 +1,258 @@
-// From the request for a lock to its grant. The service decides, under the request id of the
-// process; a hold is written down before it is asked for, so that none is on the session unknown.
-#include <algorithm>
+// Takes an acquire of a local process to the service, and answers its retries and cancels.
+#include "agent/sessions/acquire_handler.h"
 
-#include "agent/sessions/session_proxy.h"
+#include <algorithm>
+#include <utility>
+
+#include "common/base/check.h"
 #include "common/base/errors.h"
 
-namespace holdfast::sidecar {
-namespace {
+namespace holdfast::sessions {
 
-core::Refused RefusedAs(core::RefusalCode code, core::Cause cause = core::Cause::kNone) {
-  core::Refused refused;
-  refused.code = code;
-  refused.cause = cause;
-  return refused;
-}
+AcquireHandler::AcquireHandler(const Dependencies& dependencies)
+    : clock_(dependencies.clock),
+      timers_(dependencies.timers),
+      links_(dependencies.links),
+      connections_(dependencies.connections),
+      requests_(dependencies.requests),
+      request_index_(dependencies.request_index),
+      shared_sessions_(dependencies.shared_sessions),
+      local_sessions_(dependencies.local_sessions),
+      holds_(dependencies.holds),
+      reconciler_(dependencies.reconciler),
+      pass_through_(dependencies.pass_through) {}
 
-}  // namespace
-
-Hold* Sidecar::FindRequest(const Asker& asker, const std::string& request_id) {
-  const auto known = requests_.find({asker.identity.principal, asker.name_space, request_id});
-  const auto hold = known == requests_.end() ? holds_.end() : holds_.find(known->second);
-  return hold == holds_.end() ? nullptr : &hold->second;
-}
-
-bool Sidecar::Decide(const Asker& asker, const core::Acquire& command) {
-  const RequestKey key(asker.identity.principal, asker.name_space, command.request_id);
-  if (requests_.contains(key)) {
-    Hold* hold = FindRequest(asker, command.request_id);
+Disposition AcquireHandler::Handle(const RequestContext& context, const core::Acquire& command) {
+  const RequestKey key = context.KeyOf(command.request_id);
+  if (const std::optional<Id128> known = request_index_.Find(key)) {
+    Hold* hold = holds_.Find(*known);
     return hold != nullptr && hold->fingerprint == core::FingerprintOf(command)
-               ? Repeat(asker, *hold)
-               : Answer(asker, RefusedAs(core::RefusalCode::kRequestIdReused));
+               ? HandleRetry(context, *hold)
+               : requests_.Respond(context, MakeRefusal(core::RefusalCode::kRequestIdReused));
   }
-  LocalSession* session = FindSession(asker, command.session);
-  if (passed_requests_.contains(key) || (session == nullptr && !IsZero(command.session))) {
-    return PassAcquire(asker, command);
+  const LocalSession* session = local_sessions_.Find(command.session);
+  if (session != nullptr && !context.BelongsTo(*session->shared)) {
+    session = nullptr;
   }
-  if (session != nullptr && session->ended != core::Cause::kNone) {
-    return Answer(asker, RefusedAs(core::RefusalCode::kSessionEnded));
+  // A session that the agent does not know may be one that the process has from the service.
+  if (pass_through_.WasForwarded(key) || (session == nullptr && !IsZero(command.session))) {
+    return pass_through_.ForwardAcquire(context, command);
+  }
+  if (session != nullptr && session->HasEnded()) {
+    return requests_.Respond(context, MakeRefusal(core::RefusalCode::kSessionEnded));
   }
   if (session == nullptr || !session->holds.contains(command.resource)) {
-    return Begin(asker, command, session);
+    return HandleFirstAttempt(context, command, session);
   }
-  const bool is_held = holds_.at(session->holds.at(command.resource)).IsGranted();
-  Hold& refused = NewHold(session->tenant, command);
-  refused.ended = core::Cause::kCancelled;
-  refused.refusal = is_held ? core::RefusalCode::kAlreadyHeld : core::RefusalCode::kAlreadyWaiting;
-  refused.gone = true;
-  Remember(refused.handle);
-  return Repeat(asker, refused);
+  // A session can claim a resource only once.
+  const core::RefusalCode code = holds_.Get(session->holds.at(command.resource)).IsGranted()
+                                     ? core::RefusalCode::kAlreadyHeld
+                                     : core::RefusalCode::kAlreadyWaiting;
+  return HandleRetry(context, holds_.CreateRefused(session->shared, command, code));
 }
 
-Hold& Sidecar::NewHold(const std::shared_ptr<Tenant>& tenant, const core::Acquire& command) {
-  const Id128 handle = clock_.NewId();
-  Hold& hold = holds_[handle];
-  hold.handle = handle;
-  hold.tenant = tenant;
-  hold.asked = command;
-  hold.fingerprint = core::FingerprintOf(command);
-  requests_[KeyOf(*tenant, command.request_id)] = handle;
-  return hold;
-}
-
-bool Sidecar::Begin(const Asker& asker, const core::Acquire& command, LocalSession* session) {
-  const std::shared_ptr<Tenant> tenant = session != nullptr ? session->tenant : TenantOf(asker);
-  if (tenant == nullptr) {
-    return PassAcquire(asker, command);
+// `session` is the local session that the acquire names, or null.
+Disposition AcquireHandler::HandleFirstAttempt(const RequestContext& context,
+                                               const core::Acquire& command,
+                                               const LocalSession* session) {
+  const std::shared_ptr<SharedSession> shared =
+      session != nullptr
+          ? session->shared
+          : shared_sessions_.GetOrOpen(context.identity.principal, context.name_space);
+  if (shared == nullptr) {
+    return pass_through_.ForwardAcquire(context, command);
   }
-  if (!tenant->IsSafe() || !asker.identity.up || WaitsForPolicy(tenant)) {
-    return false;
+  if (!shared->IsSafe() || !context.identity.up || shared_sessions_.MustWaitForPolicy(shared)) {
+    return Disposition::kDeferred;
   }
-  const core::Policy& policy = *tenant->policy;
   const Duration ttl = session != nullptr          ? session->ttl
-                       : command.ttl == Duration{} ? policy.ttl_default
+                       : command.ttl == Duration{} ? shared->policy().ttl_default
                                                    : command.ttl;
-  if (session == nullptr && !tenant->KeepsLocally(ttl)) {
-    return PassAcquire(asker, command);
+  if (session == nullptr && !shared->CanManageTtl(ttl)) {
+    return pass_through_.ForwardAcquire(context, command);
   }
-  Hold& hold = NewHold(tenant, command);
-  const Id128& handle = hold.handle;
-  hold.local_session = command.session;
-  hold.ttl = ttl;
-  hold.revocations = tenant->revocations;
-  // A grant whose answer was lost is found again by its request id. Where the service could forget
-  // that first, it has to be one that expires by itself.
-  const bool on_session =
-      policy.request_memory > 2 * tenant->ttl + options_.grace + policy.detach_grace &&
-      tenant->claimed.insert(command.resource).second;
-  hold.asked.session = on_session ? tenant->session : Id128{};
-  hold.asked.ttl =
-      on_session ? Duration{} : std::clamp(tenant->ttl, policy.ttl_min, policy.ttl_max);
-  // The watermark of the process may pass an acquire whose end the agent has yet to learn.
-  if (!command.client.client_id.empty()) {
-    undecided_.insert(++last_sequence_);
-    hold.asked.client = {client_id_, last_sequence_, *undecided_.begin()};
-  }
-  tenant->holds.insert(handle);
-  if (session != nullptr) {
-    session->holds[command.resource] = handle;
-  }
-  out_.saves.emplace_back(handle, RecordOf(hold));
-  return AskFor(asker, hold);
+  return SendAcquire(context, holds_.Create(shared, command, ttl));
 }
 
-// The same request id again: the first answer, or what has become of it.
-bool Sidecar::Repeat(const Asker& asker, Hold& hold) {
+// Answers a request id that the agent knows with the current state of its hold.
+Disposition AcquireHandler::HandleRetry(const RequestContext& context, Hold& hold) {
   if (hold.HasEnded()) {
+    if (!holds_.CanReportEnd(hold)) {
+      return Disposition::kDeferred;
+    }
     const bool was_granted = hold.refusal == core::RefusalCode::kEnded;
-    return IsSeenEnded(hold) &&
-           Answer(asker, RefusedAs(hold.refusal, was_granted ? hold.ended : core::Cause::kNone));
+    return requests_.Respond(
+        context, MakeRefusal(hold.refusal, was_granted ? hold.end_cause : core::Cause::kNone));
   }
   if (!hold.IsGranted()) {
-    if (asker.identity.up) {
-      return AskFor(asker, hold);
+    if (context.identity.up) {
+      return SendAcquire(context, hold);
     }
-    Detach(hold);  // its process is still there
-    return false;
+    holds_.Detach(hold);  // The retry shows that the process is alive, so its grace starts over.
+    return Disposition::kDeferred;
   }
-  if (!hold.provisional && !IsPromised(hold)) {
-    return false;
+  if (!hold.provisional && !holds_.EnsurePromise(hold)) {
+    return Disposition::kDeferred;
   }
-  if (IsZero(hold.local_session) && !hold.let_go) {
-    processes_.Tie(hold.handle, *asker.call.sender);
+  if (!hold.HasLocalSession() && !hold.disconnected) {
+    connections_.SetOwner(hold.handle, *context.pending.sender);
   }
-  const Duration left = hold.let_go ? Duration{} : std::min(hold.ttl, UntilOf(hold) - now_);
-  return AnswerSaving(asker, GrantOf(hold, LeftOf(hold, left)));
+  const Duration left =
+      hold.disconnected ? Duration{} : std::min(hold.ttl, holds_.ExpiryOf(hold) - timers_.now());
+  return requests_.RespondLocally(context, MakeGrant(hold, holds_.LimitPromise(hold, left)));
 }
 
-// Anew for each request of the process: what the answer promises counts from when that was sent.
-bool Sidecar::AskFor(const Asker& asker, Hold& hold) {
-  if (IsZero(hold.local_session) && !processes_.Tie(hold.handle, *asker.call.sender)) {
-    if (hold.call == 0) {
-      Detach(hold);
-    }
-    return Answer(asker.call.id, {.answer = UnavailableError("the connection has closed")});
+// The acquire is sent again for each attempt of the process. The process counts the granted time
+// from when it sent its attempt, so the response to an earlier message would promise too much.
+Disposition AcquireHandler::SendAcquire(const RequestContext& context, Hold& hold) {
+  HF_CHECK(!hold.IsGranted() && !hold.HasEnded(), "only an undecided acquire is sent");
+  if (!hold.HasLocalSession() && !connections_.SetOwner(hold.handle, *context.pending.sender)) {
+    holds_.Detach(hold);
+    return requests_.Respond(context.pending.id,
+                             {.answer = UnavailableError("the connection has closed")});
   }
-  if (hold.asking != 0) {
-    links_.Abandon(hold.asking);
-    hold.may_be_done = true;
+  if (hold.in_flight != 0) {
+    links_.Abandon(std::exchange(hold.in_flight, 0));
+    hold.outcome_unknown = true;
   }
-  Answer(std::exchange(hold.call, asker.call.id),
-         {.answer = core::Outcome(RefusedAs(core::RefusalCode::kSuperseded))});
-  asker.call.hold = hold.handle;
-  hold.until = kNever;
-  Ask(hold, asker.identity, hold.asked, hold.asked.wait, &Sidecar::OnAcquired);
-  return true;
+  requests_.Respond(std::exchange(hold.waiting_request, context.pending.id),
+                    {.answer = core::Outcome(MakeRefusal(core::RefusalCode::kSuperseded))});
+  context.pending.hold = hold.handle;
+  hold.expires_at = kNever;
+  reconciler_.Send(hold, context.identity, hold.acquire, hold.acquire.wait,
+                   [this](Hold& sent, Response& response) { OnAcquireResponse(sent, response); });
+  return Disposition::kHandled;
 }
 
-void Sidecar::OnAcquired(Hold& hold, Heard& heard) {
-  const CallId call = std::exchange(hold.call, 0);
-  auto* refused = relay::Outcome<core::Refused>(heard.reply);
+void AcquireHandler::OnAcquireResponse(Hold& hold, Response& response) {
+  HF_CHECK(!hold.HasEnded(), "the end of a hold abandons its acquire");
+  const PendingId waiting = std::exchange(hold.waiting_request, 0);
+  auto* refused = relay::OutcomeAs<core::Refused>(response.reply);
   if (refused != nullptr) {
-    TellOfDelay(*refused);
+    ReportLockDelay(*refused);
   }
-  const auto* error = std::get_if<Error>(&heard.reply.answer);
-  if (auto* granted = relay::Outcome<core::Granted>(heard.reply)) {
-    NoteGrant(hold, *granted, heard.timing);
-    // The request of the process came before ours, and its end is not that of the agent's session.
-    Duration remaining = std::min(hold.ttl, Surely(granted->remaining));
-    if (hold.provisional || IsZero(hold.local_session)) {
-      hold.until = now_ + (hold.provisional ? remaining : hold.ttl);
-    }
-    remaining = std::min(remaining, UntilOf(hold) - now_);
-    if (!hold.IsOnSession()) {  // A lease of its own also ends here with the agent's session (A1).
-      remaining = std::min(remaining, std::max(hold.tenant->lease.deadline() - now_, Duration{}));
-    }
-    *granted = GrantOf(hold, remaining);
-  } else if (error != nullptr && (error->code == ErrorCode::kUnknownOutcome || hold.may_be_done)) {
-    hold.may_be_done = true;
-    Detach(hold);
+  const auto* error = std::get_if<Error>(&response.reply.answer);
+  if (auto* granted = relay::OutcomeAs<core::Granted>(response.reply)) {
+    *granted = OnGranted(hold, *granted, response.timing);
+  } else if (error != nullptr &&
+             (error->code == ErrorCode::kUnknownOutcome || hold.outcome_unknown)) {
+    // The service may have granted the lock. If the process does not retry, the agent cancels it.
+    hold.outcome_unknown = true;
+    holds_.Detach(hold);
   } else {
-    if (refused == nullptr || refused->code == core::RefusalCode::kRequestIdReused) {
-      requests_.erase(KeyOf(*hold.tenant, hold.asked.request_id));  // nothing was done
-    }
-    const core::RefusalCode code = refused != nullptr ? refused->code : hold.refusal;
-    const core::Cause cause = refused != nullptr ? refused->cause : core::Cause::kNone;
-    Finish(hold, cause != core::Cause::kNone ? cause : core::Cause::kCancelled);
-    hold.refusal = code;
-    if (code == core::RefusalCode::kSessionEnded && hold.IsOnSession()) {
-      hold.tenant->lease.OnGone();
-      WakeAt(hold.tenant->key, now_);
-    }
+    OnNotGranted(hold, refused);
   }
-  Answer(call, std::move(heard.reply));
+  requests_.Respond(waiting, std::move(response.reply));
 }
 
-// The service takes for held what has ended here and waits for its lock-delay.
-void Sidecar::TellOfDelay(core::Refused& refused) const {
-  const auto delayed = refused.code == core::RefusalCode::kHeld && refused.holder != nullptr
-                           ? delayed_.find(refused.holder->token)
-                           : delayed_.end();
-  if (delayed != delayed_.end()) {
-    refused.code = core::RefusalCode::kDelayed;
-    refused.holder.reset();
-    refused.retry_after = std::max(delayed->second - now_, Duration{});
+// Records the service's grant, and returns the grant that the process gets.
+core::Granted AcquireHandler::OnGranted(Hold& hold, const core::Granted& granted,
+                                        const Timing& timing) {
+  const BootTime now = timers_.now();
+  holds_.RecordGrant(hold, granted, timing);
+  // The process counts from its own send, which came before ours, so the service's figure is safe.
+  // It is capped at the ttl of the process, which is shorter than that of the shared session.
+  Duration remaining = std::min(hold.ttl, DiscountDrift(granted.remaining));
+  if (hold.provisional || !hold.HasLocalSession()) {
+    hold.expires_at = now + (hold.provisional ? remaining : hold.ttl);
+  }
+  remaining = std::min(remaining, holds_.ExpiryOf(hold) - now);
+  if (!hold.IsOnSharedSession()) {
+    // The agent also ends a separate lease with the shared session, so it must not promise more.
+    remaining = std::min(remaining, std::max(hold.shared->lease.deadline() - now, Duration{}));
+  }
+  return MakeGrant(hold, remaining);
+}
+
+// `refused` is null if the service returned an error that shows that it did nothing.
+void AcquireHandler::OnNotGranted(Hold& hold, const core::Refused* refused) {
+  if (refused == nullptr || refused->code == core::RefusalCode::kRequestIdReused) {
+    // The request had no effect, so a retry starts from the beginning.
+    request_index_.Remove(MakeRequestKey(*hold.shared, hold.acquire.request_id), hold.handle);
+  }
+  const core::RefusalCode code = refused != nullptr ? refused->code : hold.refusal;
+  const core::Cause cause = refused != nullptr ? refused->cause : core::Cause::kNone;
+  holds_.Finish(hold, cause != core::Cause::kNone ? cause : core::Cause::kCancelled);
+  hold.refusal = code;
+  if (code == core::RefusalCode::kSessionEnded && hold.IsOnSharedSession()) {
+    shared_sessions_.Expire(*hold.shared);
   }
 }
 
-void Sidecar::NoteGrant(Hold& hold, const core::Granted& granted, const Timing& timing) {
-  hold.lease = granted.lease_id;
-  hold.token = granted.token;
-  hold.guarantee = granted.guarantee;
-  hold.provisional = granted.provisional;
-  hold.promised = PromisedUntil(timing, granted.remaining);
-  hold.granted_at = now_;
-  hold.needs_grant_time = hold.may_be_done;
-  hold.hold_max = hold.tenant->HoldMax();
-  if (hold.asked.client.client_id == client_id_) {
-    undecided_.erase(hold.asked.client.sequence);
-  }
-  // One that was granted to an earlier attempt may have been broken since.
-  hold.checks = hold.may_be_done && !hold.provisional;
-  out_.saves.emplace_back(hold.handle, RecordOf(hold));
-}
-
-core::Granted Sidecar::GrantOf(const Hold& hold, Duration remaining) {
-  return {hold.handle,
-          hold.token,
-          hold.ttl,
-          remaining,
-          hold.provisional,
-          hold.guarantee,
-          clock_.Wall() + remaining};
-}
-
-// Nobody waits for its answer. As at the service, it keeps its place for a while.
-void Sidecar::Detach(Hold& hold) {
-  if (hold.IsGranted() || hold.HasEnded() || hold.call != 0) {
+// The service reports a lock as held while the agent waits out its lock-delay before the release.
+// This turns that refusal into the one that a server would give during a lock-delay.
+void AcquireHandler::ReportLockDelay(core::Refused& refused) const {
+  if (refused.code != core::RefusalCode::kHeld || refused.holder == nullptr) {
     return;
   }
-  if (hold.asking != 0) {
-    links_.Abandon(std::exchange(hold.asking, 0));
-    hold.may_be_done = true;
+  if (const std::optional<BootTime> until = holds_.FindLockDelay(refused.holder->token)) {
+    refused.code = core::RefusalCode::kDelayed;
+    refused.holder.reset();
+    refused.retry_after = std::max(*until - timers_.now(), Duration{});
   }
-  hold.until = now_ + std::max<Duration>(hold.tenant->policy->detach_grace, Seconds(1));
-  WakeAt(hold.handle, hold.until);
 }
 
-bool Sidecar::Decide(const Asker& asker, const core::Cancel& command) {
-  using Result = core::CancelResult;
-  Hold* hold = FindRequest(asker, command.request_id);
+core::Granted AcquireHandler::MakeGrant(const Hold& hold, Duration remaining) {
+  return {.lease_id = hold.handle,
+          .token = hold.token,
+          .ttl = hold.ttl,
+          .remaining = remaining,
+          .provisional = hold.provisional,
+          .guarantee = hold.guarantee,
+          .expires_at = clock_.Wall() + remaining};
+}
+
+Disposition AcquireHandler::Handle(const RequestContext& context, const core::Cancel& command) {
+  using core::CancelResult;
+  const std::optional<Id128> known = request_index_.Find(context.KeyOf(command.request_id));
+  Hold* hold = known.has_value() ? holds_.Find(*known) : nullptr;
   if (hold == nullptr) {
-    return PassOn(asker, asker.call.request);
+    return pass_through_.Forward(context);
   }
-  if (hold->asked.resource != command.resource || hold->asked.owner != command.owner) {
-    return Answer(asker, core::Cancelled{Result::kNotYours});
+  if (hold->acquire.resource != command.resource || hold->acquire.owner != command.owner) {
+    return requests_.Respond(context, core::Cancelled{CancelResult::kNotYours});
   }
-  if (!hold->IsGranted() && !hold->HasEnded()) {
-    return AskToCancel(asker, *hold);
+  if (!hold->HasEnded()) {
+    if (!hold->IsGranted()) {
+      return SendCancel(context, *hold);
+    }
+    if (!hold->provisional) {
+      return requests_.Respond(context, core::Cancelled{CancelResult::kStillGranted});
+    }
+    // The service may have forgotten the request id by now, so the provisional grant is released.
+    hold->cancelled_by = context.pending.id;
+    holds_.End(*hold, core::Cause::kCancelled);
   }
-  if (!hold->HasEnded() && !hold->provisional) {
-    return Answer(asker, core::Cancelled{Result::kStillGranted});
+  context.pending.has_effect = hold->end_cause == core::Cause::kCancelled;
+  if (!holds_.CanReportEnd(*hold)) {
+    return Disposition::kDeferred;
   }
-  // The service may have forgotten its request id by now, so it is released.
-  hold->cancelled_by = hold->HasEnded() ? hold->cancelled_by : asker.call.id;
-  End(*hold, core::Cause::kCancelled);
-  asker.call.has_effect = hold->ended == core::Cause::kCancelled;
-  return IsSeenEnded(*hold) && Answer(asker, core::Cancelled{hold->cancelled_by == asker.call.id
-                                                                 ? Result::kProvisionalReleased
-                                                                 : Result::kAlreadyOver});
+  return requests_.Respond(context, core::Cancelled{hold->cancelled_by == context.pending.id
+                                                        ? CancelResult::kProvisionalReleased
+                                                        : CancelResult::kAlreadyOver});
 }
 
-// Only the service knows whether it was granted meanwhile.
-bool Sidecar::AskToCancel(const Asker& asker, const Hold& hold) {
-  if (!asker.identity.up) {
-    return false;
+// Only the service knows whether a waiting acquire has been granted in the meantime.
+Disposition AcquireHandler::SendCancel(const RequestContext& context, const Hold& hold) {
+  if (!context.identity.up) {
+    return Disposition::kDeferred;
   }
-  const core::Acquire& asked = hold.asked;
-  asker.call.asking = links_.Ask(
-      asker.identity,
-      core::Command{{},
-                    asker.name_space,
-                    core::Cancel{asked.resource, asked.request_id, asked.owner, asked.client}},
-      {},
-      [this, id = asker.call.id, handle = hold.handle](Heard& heard) {
-        const auto* cancelled = relay::Outcome<core::Cancelled>(heard.reply);
-        const auto still = holds_.find(handle);
+  const core::Acquire& acquire = hold.acquire;
+  const core::Cancel cancel{acquire.resource, acquire.request_id, acquire.owner, acquire.client};
+  context.pending.forwarded_as = links_.Send(
+      context.identity, core::Command{{}, context.name_space, cancel}, {},
+      [this, id = context.pending.id, handle = hold.handle](Response& response) {
+        const auto* cancelled = relay::OutcomeAs<core::Cancelled>(response.reply);
+        Hold* target = holds_.Find(handle);
         if (cancelled != nullptr && cancelled->Succeeded() &&
-            cancelled->result != core::CancelResult::kStillGranted && still != holds_.end() &&
-            !still->second.gone) {
-          Finish(still->second, core::Cause::kCancelled);
+            cancelled->result != core::CancelResult::kStillGranted && target != nullptr &&
+            !target->finished) {
+          holds_.Finish(*target, core::Cause::kCancelled);
         }
-        Answer(id, std::move(heard.reply));
+        requests_.Respond(id, std::move(response.reply));
       },
-      now_);
-  return true;
+      timers_.now());
+  return Disposition::kHandled;
 }
 
-}  // namespace holdfast::sidecar
+}  // namespace holdfast::sessions

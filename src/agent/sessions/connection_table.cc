@@ -1,76 +1,90 @@
+// Tracks which connection owns each lease, and how long each connection was kept waiting.
 #include "agent/sessions/connection_table.h"
 
+#include <algorithm>
 #include <utility>
 
-namespace holdfast::sidecar {
+#include "common/base/check.h"
 
-Duration Processes::Slowness::Lately(BootTime now) const {
-  return now - at_ < Seconds(5) ? longest_ : Duration{};
+namespace holdfast::sessions {
+
+Duration ConnectionTable::RecentMax::Get(BootTime now) const {
+  return now - recorded_at_ < Seconds(5) ? longest_ : Duration{};
 }
 
-void Processes::Slowness::Note(Duration time, BootTime now) {
-  // Half as long keeps the longest in force: each of them may be the one that was given up on.
-  const Duration lately = Lately(now);
-  if (time >= std::min<Duration>(lately / 2, Seconds(1))) {
-    longest_ = std::max(lately, time);
-    at_ = now;
+void ConnectionTable::RecentMax::Record(Duration delay, BootTime now) {
+  // A delay of half the maximum, or of a second, restarts the five seconds, because the client may
+  // have timed out on any of these requests.
+  const Duration longest = Get(now);
+  if (delay >= std::min<Duration>(longest / 2, Seconds(1))) {
+    longest_ = std::max(longest, delay);
+    recorded_at_ = now;
   }
 }
 
-Estate Processes::Close(ConnectionId id, BootTime now) {
-  const auto found = open_.find(id);
-  if (found == open_.end()) {
+void ConnectionTable::Open(ConnectionId id) {
+  const bool is_new = connections_.try_emplace(id).second;
+  HF_CHECK(is_new, "connection ids are not reused");
+}
+
+ClosedConnection ConnectionTable::Close(ConnectionId id, BootTime now) {
+  const auto found = connections_.find(id);
+  if (found == connections_.end()) {
     return {};
   }
   Connection& connection = found->second;
-  Estate estate{std::move(connection.tied),
-                std::max(connection.slowness.Lately(now), pause_.Lately(now))};
+  ClosedConnection closed{std::move(connection.owned_leases),
+                          std::max(connection.latency.Get(now), pauses_.Get(now))};
   if (!connection.unanswered.empty()) {
-    estate.kept_waiting = std::max(estate.kept_waiting, now - *connection.unanswered.begin());
+    closed.longest_wait = std::max(closed.longest_wait, now - *connection.unanswered.begin());
   }
-  for (const auto& [what, linger] : estate.tied) {
-    owners_.erase(what);
+  for (const auto& [lease, linger] : closed.owned_leases) {
+    const std::size_t erased = owners_.erase(lease);
+    HF_CHECK(erased == 1, "every owned lease is in the index of owners");
   }
-  open_.erase(found);
-  return estate;
+  connections_.erase(found);
+  return closed;
 }
 
-bool Processes::Tie(const Id128& what, const engine::Sender& sender) {
-  const auto connection = open_.find(sender.connection);
-  if (sender.linger.has_value() && connection == open_.end()) {
+bool ConnectionTable::SetOwner(const Id128& lease, const engine::Sender& sender) {
+  const auto connection = connections_.find(sender.connection);
+  if (sender.linger.has_value() && connection == connections_.end()) {
     return false;
   }
-  Untie(what);
+  ClearOwner(lease);
   if (sender.linger.has_value()) {
-    connection->second.tied[what] = *sender.linger;
-    owners_[what] = sender.connection;
+    connection->second.owned_leases[lease] = *sender.linger;
+    owners_[lease] = sender.connection;
   }
   return true;
 }
 
-void Processes::Untie(const Id128& what) {
-  if (const auto owner = owners_.find(what); owner != owners_.end()) {
-    open_.at(owner->second).tied.erase(what);
+void ConnectionTable::ClearOwner(const Id128& lease) {
+  if (const auto owner = owners_.find(lease); owner != owners_.end()) {
+    const auto connection = connections_.find(owner->second);
+    HF_CHECK(connection != connections_.end(), "the owner of a lease is an open connection");
+    connection->second.owned_leases.erase(lease);
     owners_.erase(owner);
   }
 }
 
-void Processes::Begin(ConnectionId id, BootTime now) {
-  if (const auto found = open_.find(id); found != open_.end()) {
+void ConnectionTable::OnRequestArrived(ConnectionId id, BootTime now) {
+  if (const auto found = connections_.find(id); found != connections_.end()) {
     found->second.unanswered.insert(now);
   }
 }
 
-void Processes::End(ConnectionId id, BootTime arrived, BootTime now) {
-  const auto found = open_.find(id);
-  if (found == open_.end()) {
+void ConnectionTable::OnRequestDone(ConnectionId id, BootTime arrived, BootTime now) {
+  HF_CHECK(arrived <= now, "a request ends after it has arrived");
+  const auto found = connections_.find(id);
+  if (found == connections_.end()) {
     return;
   }
   Connection& connection = found->second;
   if (const auto one = connection.unanswered.find(arrived); one != connection.unanswered.end()) {
     connection.unanswered.erase(one);
   }
-  connection.slowness.Note(now - arrived, now);
+  connection.latency.Record(now - arrived, now);
 }
 
-}  // namespace holdfast::sidecar
+}  // namespace holdfast::sessions

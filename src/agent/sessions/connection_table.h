@@ -1,72 +1,75 @@
-// The processes behind an agent, as their connections: what each has, and whether its close may be
-// taken for a release. A lease or session belongs to the connection that has last asked for it or
-// renewed it. No I/O, no clock; not thread-safe.
+// The open connections of local processes. For each one the table knows which leases and sessions
+// it owns, and how long the agent has recently kept it waiting. The agent needs both to release the
+// locks of a process that has died (dead_process_releaser.cc).
+//
+// A lease or session is owned by the connection that last requested or renewed it. Its linger is
+// how long the process wants it kept after that connection closes. This class does no I/O, reads no
+// clock and is not thread-safe.
 #pragma once
 
-#include <algorithm>
+#include <cstddef>
 #include <map>
 #include <set>
 #include <unordered_map>
-#include <vector>
 
 #include "common/base/id.h"
 #include "common/base/time.h"
 #include "service/engine/front.h"
 
-namespace holdfast::sidecar {
+namespace holdfast::sessions {
 
 using engine::ConnectionId;
 
-// What a closed connection had.
-struct Estate {
-  std::map<Id128, Duration> tied;  // each with its linger
-  // The longest that the agent has lately kept it waiting. A client that gives up on an answer may
-  // close its connection and go on believing in its lease.
-  Duration kept_waiting{};
-
-  bool HasLetGo(Duration ttl) const {
-    return kept_waiting < std::min<Duration>(ttl / 8, Seconds(1));
-  }
+// What is known about a connection at the moment that it closes.
+struct ClosedConnection {
+  // The ids of the leases and sessions that it owned, each with its linger.
+  std::map<Id128, Duration> owned_leases;
+  // The longest time that the agent kept it waiting in the last few seconds.
+  Duration longest_wait{};
 };
 
-class Processes {
+class ConnectionTable {
  public:
-  void Connected(ConnectionId id) { open_.try_emplace(id); }
-  Estate Close(ConnectionId id, BootTime now);
+  // Adds a connection. Ids must not be reused.
+  void Open(ConnectionId id);
+  // Removes a connection. An unknown id gives an empty result.
+  ClosedConnection Close(ConnectionId id, BootTime now);
 
-  // It is that sender's from now on, or nobody's if that lingers for ever. False, and nothing is
-  // changed, if it would be tied to a connection that has closed.
-  bool Tie(const Id128& what, const engine::Sender& sender);
-  void Untie(const Id128& what);
+  // Makes the sender's connection the owner of a lease or session. If the sender lingers forever,
+  // it gets no owner, because no close should end it. Returns false, and changes nothing, if the
+  // owner would be a connection that has already closed.
+  bool SetOwner(const Id128& lease, const engine::Sender& sender);
+  void ClearOwner(const Id128& lease);
 
-  // A request that does not wait for a lock, from its arrival to its end.
-  void Begin(ConnectionId id, BootTime now);
-  void End(ConnectionId id, BootTime arrived, BootTime now);
-  // The agent has kept everybody waiting.
-  void OnPause(Duration pause, BootTime now) { pause_.Note(pause, now); }
+  // Measure the latency of a request. Requests that wait in the queue of a lock are not measured.
+  void OnRequestArrived(ConnectionId id, BootTime now);
+  void OnRequestDone(ConnectionId id, BootTime arrived, BootTime now);
+  // Records that the whole agent was paused, which kept every connection waiting.
+  void OnAgentPaused(Duration pause, BootTime now) { pauses_.Record(pause, now); }
 
-  std::size_t size() const { return open_.size(); }
+  std::size_t size() const { return connections_.size(); }
 
  private:
-  // The longest of the last seconds.
-  class Slowness {
+  // The longest of the delays that were recorded in the last five seconds.
+  class RecentMax {
    public:
-    void Note(Duration time, BootTime now);
-    Duration Lately(BootTime now) const;
+    void Record(Duration delay, BootTime now);
+    Duration Get(BootTime now) const;
 
    private:
     Duration longest_{};
-    BootTime at_{};
-  };
-  struct Connection {
-    std::map<Id128, Duration> tied;
-    std::multiset<BootTime> unanswered;
-    Slowness slowness;
+    BootTime recorded_at_{};
   };
 
-  std::unordered_map<ConnectionId, Connection> open_;
+  struct Connection {
+    std::map<Id128, Duration> owned_leases;
+    std::multiset<BootTime> unanswered;  // The arrival times of its open requests.
+    RecentMax latency;
+  };
+
+  std::unordered_map<ConnectionId, Connection> connections_;
   std::map<Id128, ConnectionId> owners_;
-  Slowness pause_;
+  RecentMax pauses_;
 };
 
-}  // namespace holdfast::sidecar
+}  // namespace holdfast::sessions

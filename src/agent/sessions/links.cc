@@ -1,3 +1,4 @@
+// Dials the nodes of the service, matches responses to requests, and fails over between nodes.
 #include "agent/sessions/links.h"
 
 #include <algorithm>
@@ -5,35 +6,37 @@
 
 #include <fmt/core.h>
 
+#include "common/base/check.h"
 #include "common/base/errors.h"
 
-namespace holdfast::sidecar {
+namespace holdfast::sessions {
 namespace {
 
-constexpr Duration kUnusedFor = Seconds(120);
-// A node that has had nothing but errors for longer than a failover takes is left for another one.
-constexpr Duration kFailingFor = Seconds(2);
-// When every node was tried.
-constexpr Duration kPauseToDial = Millis(200);
-constexpr Duration kPauseAfterRefusal = Seconds(1);
+constexpr Duration kIdentityIdleTimeout = Seconds(120);
+// The agent leaves a node that has returned only errors for longer than a failover takes.
+constexpr Duration kFailingNodeTimeout = Seconds(2);
+// The pause before the next round of dials, once every node has been tried.
+constexpr Duration kRedialDelay = Millis(200);
+constexpr Duration kRedialDelayAfterRejection = Seconds(1);
 
-Error OutOfReach(std::string why) {
-  return UnavailableError(std::move(why));
-}
-
-bool Has(const std::vector<std::string>& addresses, const std::string& address) {
+bool Contains(const std::vector<std::string>& addresses, const std::string& address) {
   return std::find(addresses.begin(), addresses.end(), address) != addresses.end();
 }
 
 }  // namespace
 
+Links::Links(Options options, Hooks hooks, Output& out)
+    : options_(std::move(options)), hooks_(std::move(hooks)), out_(out) {
+  HF_CHECK(!options_.endpoints.empty(), "the agent has at least one endpoint");
+}
+
 Identity* Links::Use(const std::string& authorization, BootTime now) {
   auto found = identities_.find(authorization);
   if (found == identities_.end()) {
     if (identities_.size() >= kIdentitiesMax) {
-      // Wrong tokens must not take the places of right ones.
+      // Invalid tokens must not crowd out valid ones.
       std::erase_if(identities_, [](const auto& one) {
-        return one.second.principal.empty() && one.second.link == 0 && one.second.IsRefused();
+        return one.second.principal.empty() && one.second.link == 0 && one.second.IsRejected();
       });
     }
     if (identities_.size() >= kIdentitiesMax) {
@@ -47,7 +50,7 @@ Identity* Links::Use(const std::string& authorization, BootTime now) {
   return &found->second;
 }
 
-Identity* Links::UpAs(const std::string& principal, BootTime now) {
+Identity* Links::FindUp(const std::string& principal, BootTime now) {
   for (auto& [authorization, identity] : identities_) {
     if (identity.principal == principal) {
       identity.used_at = now;
@@ -59,168 +62,185 @@ Identity* Links::UpAs(const std::string& principal, BootTime now) {
   return nullptr;
 }
 
-Identity* Links::ByLink(LinkId link) {
+Identity* Links::FindByLink(LinkId link) {
+  HF_CHECK(link != 0, "no link has the id 0");
   const auto found = std::find_if(identities_.begin(), identities_.end(),
                                   [&](const auto& one) { return one.second.link == link; });
   return found == identities_.end() ? nullptr : &found->second;
 }
 
-AskId Links::Ask(Identity& identity, const engine::Request& request, Duration waits,
-                 OnHeard on_heard, BootTime now) {
+MessageId Links::Send(Identity& identity, const engine::Request& request, Duration wait,
+                      ResponseCallback on_response, BootTime now) {
+  HF_CHECK(identity.up && identity.link != 0, "requests are sent only on a link that is up");
   do {
-    ++last_ask_;
-  } while (last_ask_ == 0 || open_.contains(last_ask_));
-  const bool is_held = relay::Asked<core::KeepAlive>(request) != nullptr;
-  relay::Ask ask = relay::AskOf(last_ask_, request, is_held ? waits : Duration{});
-  if (identity.unsent_bytes + ask.request.size() > relay::kFrameBytes) {
+    ++last_message_;
+  } while (last_message_ == 0 || in_flight_.contains(last_message_));
+  const bool is_keepalive = relay::RequestAs<core::KeepAlive>(request) != nullptr;
+  relay::RequestMessage message =
+      relay::PackRequest(last_message_, request, is_keepalive ? wait : Duration{});
+  if (identity.unsent_bytes + message.request.size() > relay::kFrameBytes) {
     Flush(identity);
   }
-  identity.unsent_bytes += sizeof ask + ask.request.size();
-  identity.unsent.asks.push_back(std::move(ask));
-  const BootTime due = now + waits + kPatience;
-  identity.open.emplace(due, last_ask_);
-  open_[last_ask_] = {&identity, std::move(on_heard), now, due,
-                      std::holds_alternative<core::Query>(request)};
-  return last_ask_;
+  identity.unsent_bytes += sizeof message + message.request.size();
+  identity.unsent.requests.push_back(std::move(message));
+  const BootTime deadline = now + wait + kResponseTimeout;
+  identity.deadlines.emplace(deadline, last_message_);
+  in_flight_[last_message_] = {&identity, std::move(on_response), now, deadline,
+                               std::holds_alternative<core::Query>(request)};
+  return last_message_;
 }
 
-void Links::Abandon(AskId id) {
-  if (const auto found = open_.find(id); found != open_.end()) {
+void Links::Abandon(MessageId id) {
+  if (const auto found = in_flight_.find(id); found != in_flight_.end()) {
     Identity& identity = *found->second.identity;
-    identity.open.erase({found->second.due, id});
+    identity.deadlines.erase({found->second.deadline, id});
     if (identity.up) {
       identity.unsent.abandoned.push_back(id);
     }
-    open_.erase(found);
+    in_flight_.erase(found);
   }
 }
 
 void Links::OnFrame(LinkId link, std::string_view frame, BootTime now) {
-  Identity* identity = ByLink(link);
+  Identity* identity = FindByLink(link);
   if (identity == nullptr) {
     return;
   }
-  identity->heard_at = now;
-  Result<relay::Down> down = relay::DecodeDown(frame);
-  if (!down.ok() || down->turned_away.has_value()) {
-    return Break(*identity, down.ok() ? *down->turned_away : OutOfReach(down.error().message), now);
+  identity->last_frame_at = now;
+  Result<relay::NodeFrame> decoded = relay::DecodeNodeFrame(frame);
+  if (!decoded.ok()) {
+    return Disconnect(*identity, UnavailableError(decoded.error().message), now);
   }
-  if (down->welcome.has_value()) {
-    return OnWelcome(*identity, *down->welcome, now);
+  if (decoded->rejection.has_value()) {
+    return Disconnect(*identity, *decoded->rejection, now);
   }
-  for (relay::Fed& fed : down->fed) {
-    hooks_.on_fed(*identity, std::move(fed));
+  if (decoded->welcome.has_value()) {
+    return OnWelcome(*identity, *decoded->welcome, now);
   }
-  for (relay::Answer& answer : down->answers) {
-    if (const Status taken = OnAnswer(*identity, answer, now); !taken.ok()) {
-      // The next hello shows whether this agent is too old.
-      return Break(*identity, OutOfReach(taken.error().message), now);
+  for (relay::EventBatch& batch : decoded->event_batches) {
+    hooks_.on_events(*identity, std::move(batch));
+  }
+  for (relay::ResponseMessage& message : decoded->responses) {
+    if (const Status status = OnResponse(*identity, message, now); !status.ok()) {
+      // If the response did not decode, the next handshake shows whether this agent is too old.
+      return Disconnect(*identity, UnavailableError(status.error().message), now);
     }
   }
 }
 
 void Links::OnWelcome(Identity& identity, const relay::Welcome& welcome, BootTime now) {
-  // Gossip may be wrong, or lie: only what was configured says which service is meant.
-  if (identity.is_learned && (welcome.cluster != cluster_ || cluster_.empty())) {
-    return Break(identity, OutOfReach("it is a node of another cluster"), now);
+  // Gossip can be wrong or forged, so only the configured endpoints define which cluster is ours.
+  if (identity.address_is_from_gossip && (welcome.cluster != cluster_ || cluster_.empty())) {
+    return Disconnect(identity, UnavailableError("it is a node of another cluster"), now);
   }
   cluster_ = welcome.cluster;
   identity.principal = welcome.principal;
   identity.rights = welcome.rights;
   identity.up = true;
-  identity.trouble.reset();
+  identity.error.reset();
   hooks_.on_change(identity);
 }
 
-Status Links::OnAnswer(Identity& identity, relay::Answer& answer, BootTime now) {
-  const auto found = open_.find(answer.id);
-  if (found == open_.end() || found->second.identity != &identity) {
-    return {};  // abandoned meanwhile
+// Returns an error if the link should be dropped.
+Status Links::OnResponse(Identity& identity, relay::ResponseMessage& message, BootTime now) {
+  const auto found = in_flight_.find(message.id);
+  if (found == in_flight_.end() || found->second.identity != &identity) {
+    return {};  // The request was abandoned in the meantime.
   }
-  Result<engine::Reply> reply = relay::ReplyOf(answer);
+  Result<engine::Reply> reply = relay::UnpackReply(message);
   if (!reply.ok()) {
     return reply.error();
   }
-  const Open open = std::move(found->second);
-  open_.erase(found);
-  identity.open.erase({open.due, answer.id});
+  const InFlight request = std::move(found->second);
+  in_flight_.erase(found);
+  identity.deadlines.erase({request.deadline, message.id});
   const Error* error = std::get_if<Error>(&reply->answer);
-  const bool fails = error != nullptr && (error->code == ErrorCode::kUnavailable ||
-                                          error->code == ErrorCode::kUnknownOutcome);
-  const bool for_long = fails && identity.failing_since != kNever &&
-                        now - identity.failing_since > kFailingFor &&
-                        Candidates(identity).size() > 1;
-  identity.failing_since = fails ? std::min(identity.failing_since, now) : kNever;
-  const Status goes_on = for_long ? Status(*error) : Status();
-  const Duration held = std::clamp(answer.held, Duration{}, now - open.sent);
-  Heard heard{std::move(*reply), {open.sent, held, now}, std::move(answer.revoked)};
-  open.on_heard(heard);
-  return goes_on;
+  const bool failed = error != nullptr && (error->code == ErrorCode::kUnavailable ||
+                                           error->code == ErrorCode::kUnknownOutcome);
+  const bool leaves_node = failed && identity.failing_since != kNever &&
+                           now - identity.failing_since > kFailingNodeTimeout &&
+                           ListCandidates(identity).size() > 1;
+  identity.failing_since = failed ? std::min(identity.failing_since, now) : kNever;
+  const Status link_status = leaves_node ? Status(*error) : Status();
+  const Duration held = std::clamp(message.held, Duration{}, now - request.sent);
+  Response response{std::move(*reply), {request.sent, held, now}, std::move(message.revoked)};
+  request.on_response(response);
+  return link_status;
 }
 
 void Links::OnBroken(LinkId link, const Error& why, BootTime now) {
-  if (Identity* identity = ByLink(link)) {
-    Break(*identity, why, now);
+  if (Identity* identity = FindByLink(link)) {
+    Disconnect(*identity, why, now);
   }
 }
 
-void Links::Break(Identity& identity, Error why, BootTime now) {
+void Links::Disconnect(Identity& identity, Error why, BootTime now) {
+  HF_CHECK(identity.link != 0, "only an identity that has a link is disconnected");
   why.message = fmt::format("the service at {}: {}", identity.address, why.message);
-  if (!identity.trouble.has_value() || identity.trouble->code != why.code) {
+  if (!identity.error.has_value() || identity.error->code != why.code) {
     out_.warnings.push_back(why.message);
   }
-  if (identity.up && now - identity.since > 2 * kFailingFor) {
+  if (identity.up && now - identity.dial_time > 2 * kFailingNodeTimeout) {
     identity.tried = {identity.address};
   }
   out_.hangups.push_back(std::exchange(identity.link, 0));
-  out_.wants_routes = out_.wants_routes || identity.up;
+  out_.refresh_routes = out_.refresh_routes || identity.up;
   identity.down_since = std::exchange(identity.up, false) ? now : identity.down_since;
-  identity.trouble = std::move(why);
+  identity.error = std::move(why);
   identity.failing_since = kNever;
   identity.unsent = {};
   identity.unsent_bytes = 0;
-  const std::vector<std::string> candidates = Candidates(identity);
+  const std::vector<std::string> candidates = ListCandidates(identity);
   const bool all_tried = std::all_of(candidates.begin(), candidates.end(),
                                      [&](const auto& one) { return identity.tried.contains(one); });
-  identity.since = now + (identity.IsRefused() ? kPauseAfterRefusal
-                          : all_tried          ? kPauseToDial
-                                               : Duration{});
-  while (!identity.open.empty()) {
-    const auto found = open_.find(identity.open.begin()->second);
-    const Open open = std::move(found->second);
-    open_.erase(found);
-    identity.open.erase(identity.open.begin());
-    Error lost = OutOfReach(identity.trouble->message);
-    if (!open.is_query) {
-      lost.code = ErrorCode::kUnknownOutcome;
-      lost.message += "; this may have been done or not: ask again with the same request id";
-    }
-    Heard heard{{.answer = std::move(lost)}, {open.sent, {}, now}, {}};
-    open.on_heard(heard);
-  }
+  identity.dial_time = now + (identity.IsRejected() ? kRedialDelayAfterRejection
+                              : all_tried           ? kRedialDelay
+                                                    : Duration{});
+  FailRequests(identity, now);
   hooks_.on_change(identity);
+}
+
+// A callback may abandon other requests of the same link, so this takes them out one at a time.
+void Links::FailRequests(Identity& identity, BootTime now) {
+  while (!identity.deadlines.empty()) {
+    const auto found = in_flight_.find(identity.deadlines.begin()->second);
+    HF_CHECK(found != in_flight_.end(), "every deadline belongs to a request in flight");
+    const InFlight request = std::move(found->second);
+    in_flight_.erase(found);
+    identity.deadlines.erase(identity.deadlines.begin());
+    Error lost = UnavailableError(identity.error->message);
+    if (!request.is_query) {
+      lost.code = ErrorCode::kUnknownOutcome;
+      lost.message += "; the outcome is unknown: retry with the same request id";
+    }
+    Response response{{.answer = std::move(lost)}, {request.sent, {}, now}, {}};
+    request.on_response(response);
+  }
 }
 
 void Links::SetRoutes(Routes routes, BootTime now) {
   const Routes before = std::exchange(routes_, std::move(routes));
   for (auto& [authorization, identity] : identities_) {
-    // Only at the news, and never a link that is in lively use: that is measured best.
-    if (identity.link != 0 && !routes_.good.empty() && Has(routes_.bad, identity.address) &&
-        !Has(before.bad, identity.address) && now - identity.heard_at > Seconds(1)) {
-      Break(identity, OutOfReach("gossip has no way to it"), now);
+    // Gossip counts only when its verdict changes, and never against a link with recent traffic,
+    // which is the better measurement.
+    if (identity.link != 0 && !routes_.good.empty() && Contains(routes_.bad, identity.address) &&
+        !Contains(before.bad, identity.address) && now - identity.last_frame_at > Seconds(1)) {
+      Disconnect(identity, UnavailableError("gossip reports it as unreachable"), now);
     }
   }
 }
 
-std::vector<std::string> Links::Candidates(const Identity& identity) const {
+// Returns the addresses to dial, the best first.
+std::vector<std::string> Links::ListCandidates(const Identity& identity) const {
   std::vector<std::string> all = routes_.good;
-  // Whoever has the key of gossip can name any address, and only TLS shows that a node is there.
-  if (!setting_.has_tls && (setting_.has_credential || !identity.authorization.empty())) {
-    std::erase_if(all, [&](const std::string& one) { return !Has(setting_.endpoints, one); });
+  // Anyone with the gossip key can advertise any address, and only TLS proves that a node is there.
+  // Without TLS, a credential therefore goes only to configured endpoints.
+  if (!options_.has_tls && (options_.has_credential || !identity.authorization.empty())) {
+    std::erase_if(all, [&](const std::string& one) { return !Contains(options_.endpoints, one); });
   }
   for (const bool bad : {false, true}) {
-    for (const std::string& endpoint : setting_.endpoints) {
-      if (Has(routes_.bad, endpoint) == bad && !Has(all, endpoint)) {
+    for (const std::string& endpoint : options_.endpoints) {
+      if (Contains(routes_.bad, endpoint) == bad && !Contains(all, endpoint)) {
         all.push_back(endpoint);
       }
     }
@@ -229,7 +249,9 @@ std::vector<std::string> Links::Candidates(const Identity& identity) const {
 }
 
 void Links::DialNext(Identity& identity, BootTime now) {
-  const std::vector<std::string> candidates = Candidates(identity);
+  HF_CHECK(!identity.up && identity.deadlines.empty(),
+           "the requests of the previous link have failed before the next one is dialed");
+  const std::vector<std::string> candidates = ListCandidates(identity);
   auto next = std::find_if(candidates.begin(), candidates.end(),
                            [&](const auto& one) { return !identity.tried.contains(one); });
   if (next == candidates.end()) {
@@ -237,41 +259,44 @@ void Links::DialNext(Identity& identity, BootTime now) {
     next = candidates.begin();
   }
   identity.address = *next;
-  identity.is_learned = !Has(setting_.endpoints, *next);
+  identity.address_is_from_gossip = !Contains(options_.endpoints, *next);
   identity.tried.insert(*next);
   identity.link = ++last_link_;
-  identity.since = now;
-  identity.unsent.hello = {.level = setting_.level};
+  identity.dial_time = now;
+  identity.unsent.hello = {.level = options_.level};
   out_.dials.push_back({identity.link, identity.address, identity.authorization});
 }
 
-BootTime Links::GivesUpAt(const Identity& identity) const {
+// Returns when the link is dropped unless the node sends something first.
+BootTime Links::TimeoutOf(const Identity& identity) const {
   if (!identity.up) {
-    return std::max(identity.since, awake_since_) + kPatience;
+    return std::max(identity.dial_time, awake_since_) + kResponseTimeout;
   }
-  return identity.open.empty()
-             ? kNever
-             : std::max({identity.open.begin()->first, identity.heard_at + kPatience,
-                         awake_since_ + kPatience});
+  return identity.deadlines.empty() ? kNever
+                                    : std::max({identity.deadlines.begin()->first,
+                                                identity.last_frame_at + kResponseTimeout,
+                                                awake_since_ + kResponseTimeout});
 }
 
 void Links::Advance(BootTime now) {
   for (auto at = identities_.begin(); at != identities_.end();) {
     Identity& identity = at->second;
-    if (identity.link != 0 && now >= GivesUpAt(identity)) {
-      Break(identity, OutOfReach("it does not answer"), now);
+    if (identity.link != 0 && now >= TimeoutOf(identity)) {
+      Disconnect(identity, UnavailableError("it does not answer"), now);
     }
-    // One that the service has had is tried for as long as a session could be waiting for it.
-    const Duration kept = identity.principal.empty() ? kPatience : kUnusedFor;
-    if (identity.open.empty() && now - identity.used_at > kept && !identity.authorization.empty()) {
+    // An identity that the service has accepted is kept for as long as a session could need it.
+    const Duration idle_timeout =
+        identity.principal.empty() ? kResponseTimeout : kIdentityIdleTimeout;
+    if (identity.deadlines.empty() && now - identity.used_at > idle_timeout &&
+        !identity.authorization.empty()) {
       out_.hangups.push_back(identity.link);
       at = identities_.erase(at);
       continue;
     }
-    // The token of the agent itself may be one that is being replaced.
-    const bool is_wanted = !identity.IsRefused() || now - identity.used_at < kPatience ||
-                           (identity.authorization.empty() && setting_.has_credential);
-    if (identity.link == 0 && now >= identity.since && is_wanted) {
+    // The agent's own token is retried even after a rejection, because it may be in rotation.
+    const bool is_wanted = !identity.IsRejected() || now - identity.used_at < kResponseTimeout ||
+                           (identity.authorization.empty() && options_.has_credential);
+    if (identity.link == 0 && now >= identity.dial_time && is_wanted) {
       DialNext(identity, now);
     }
     ++at;
@@ -280,6 +305,7 @@ void Links::Advance(BootTime now) {
 
 void Links::Flush(Identity& identity) {
   if (std::string frame = relay::Encode(identity.unsent); !frame.empty()) {
+    HF_CHECK(identity.link != 0, "nothing is queued for an identity without a link");
     out_.frames.emplace_back(identity.link, std::move(frame));
     identity.unsent = {};
     identity.unsent_bytes = 0;
@@ -295,22 +321,22 @@ void Links::Flush() {
 BootTime Links::NextWake() const {
   BootTime wake = kNever;
   for (const auto& [authorization, identity] : identities_) {
-    if (identity.link != 0 || !identity.IsRefused()) {
-      wake = std::min(wake, identity.link != 0 ? GivesUpAt(identity) : identity.since);
+    if (identity.link != 0 || !identity.IsRejected()) {
+      wake = std::min(wake, identity.link != 0 ? TimeoutOf(identity) : identity.dial_time);
     }
   }
   return wake;
 }
 
-bool Links::WantsToken() const {
+bool Links::RequiresToken() const {
   const auto own = identities_.find("");
-  return own != identities_.end() && own->second.trouble.has_value() &&
-         own->second.trouble->code == ErrorCode::kUnauthenticated;
+  return own != identities_.end() && own->second.error.has_value() &&
+         own->second.error->code == ErrorCode::kUnauthenticated;
 }
 
-std::size_t Links::up() const {
+std::size_t Links::CountUp() const {
   return static_cast<std::size_t>(std::count_if(identities_.begin(), identities_.end(),
                                                 [](const auto& one) { return one.second.up; }));
 }
 
-}  // namespace holdfast::sidecar
+}  // namespace holdfast::sessions

@@ -1,6 +1,10 @@
-// The links of an agent to the service: one for each credential that its processes present. Chooses
-// the node, notices one that is silent or does not reach the log, and gives every ask exactly one
-// end. It never sends anything again: that is up to who asked. No I/O, no clock; not thread-safe.
+// The agent's links to the service. A link is a stream to one node, and there is one for each
+// credential that local processes present.
+//
+// This class chooses the node, and moves to another one if the node is silent or cannot reach the
+// log. Every request that is not abandoned gets exactly one response, which is an error if its link
+// breaks. The class never resends a request: the caller decides whether to retry. It does no I/O,
+// reads no clock and is not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -16,130 +20,142 @@
 #include "agent/sessions/output.h"
 #include "service/relay/messages.h"
 
-namespace holdfast::sidecar {
+namespace holdfast::sessions {
 
-using relay::AskId;
+using relay::MessageId;
 
-// How an ask has ended. kUnknownOutcome if its link broke, for a query kUnavailable.
-struct Heard {
+// The result of a request to the service. If the link broke, the reply is kUnknownOutcome for a
+// command and kUnavailable for a query.
+struct Response {
   engine::Reply reply;
   Timing timing;
-  std::vector<core::Token> revoked;  // on the back of a keepalive
+  // For a keepalive, the fencing tokens of the leases that were broken while the node held it.
+  std::vector<core::Token> revoked;
 };
-using OnHeard = std::function<void(Heard&)>;
+using ResponseCallback = std::function<void(Response&)>;
 
-// What gossip says of the nodes of the cluster, by the addresses for their clients.
+// The client addresses of the cluster's nodes, as gossip rates them.
 struct Routes {
-  std::vector<std::string> good;  // the best first
+  std::vector<std::string> good;  // The nearest comes first.
   std::vector<std::string> bad;
   bool operator==(const Routes&) const = default;
 };
 
+// One credential, and the state of its link.
 struct Identity {
-  std::string authorization;
-  std::string principal;  // as the service has last said; empty: it never has
-  // As the service has last said; absent if it is too old to say. The agent never denies a request
-  // itself. It uses them to avoid answering one that the service would deny.
+  std::string authorization;  // Empty for the agent's own credential.
+  std::string principal;      // From the latest handshake. Empty until the first one succeeds.
+  // From the latest handshake; absent if the node is too old to send them. The agent never denies a
+  // request itself. It uses the rights to avoid answering one that the service would deny.
   std::optional<auth::Caller> rights;
   bool up = false;
-  std::optional<Error> trouble;  // why it is not
-  // The service will not have it: to ask again at once is of no use.
-  bool IsRefused() const { return trouble.has_value() && trouble->code != ErrorCode::kUnavailable; }
+  std::optional<Error> error;  // Why the link is not up.
 
-  LinkId link = 0;  // 0: none
+  // Whether the service rejects this identity, so that an immediate retry would be useless.
+  bool IsRejected() const { return error.has_value() && error->code != ErrorCode::kUnavailable; }
+
+  LinkId link = 0;  // 0 while there is no link.
   std::string address;
-  bool is_learned = false;      // that address, and not configured
-  std::set<std::string> tried;  // since it was last up for a while
-  BootTime since{};             // of the link; without one: when to dial
+  bool address_is_from_gossip = false;
+  std::set<std::string> tried;  // The addresses dialed since a link last stayed up for a while.
+  BootTime dial_time{};         // When the link was dialed. Without a link, when to dial next.
   BootTime down_since{};
   BootTime used_at{};
-  BootTime heard_at{};
-  BootTime failing_since = kNever;            // nothing but errors
-  std::set<std::pair<BootTime, AskId>> open;  // by when each should be answered
-  relay::Up unsent;
+  BootTime last_frame_at{};
+  BootTime failing_since = kNever;  // Since when the node has returned nothing but errors.
+  std::set<std::pair<BootTime, MessageId>> deadlines;  // One for each request in flight.
+  relay::AgentFrame unsent;
   std::size_t unsent_bytes = 0;
 };
 
 class Links {
  public:
   static constexpr std::size_t kIdentitiesMax = 256;
-  // Of a node that owes an answer.
-  static constexpr Duration kPatience = Seconds(3);
+  // A link is dropped if its node owes a response and stays silent for this long.
+  static constexpr Duration kResponseTimeout = Seconds(3);
 
   struct Hooks {
-    std::function<void(Identity&)> on_change;  // it is up, or has trouble
-    std::function<void(Identity&, relay::Fed&&)> on_fed;
+    // Runs when the link of an identity comes up or fails.
+    std::function<void(Identity&)> on_change;
+    std::function<void(Identity&, relay::EventBatch&&)> on_events;
   };
 
-  struct Setting {
-    std::vector<std::string> endpoints;  // at least one
-    std::uint32_t level = 0;             // as in relay::Hello
+  struct Options {
+    std::vector<std::string> endpoints;  // There must be at least one.
+    std::uint32_t level = 0;             // The highest feature level that the agent knows.
     bool has_tls = false;
-    bool has_credential = false;  // the agent itself
+    bool has_credential = false;  // Whether the agent has a credential of its own.
   };
 
-  // `out` outlives it.
-  Links(Setting setting, Hooks hooks, Output& out)
-      : setting_(std::move(setting)), hooks_(std::move(hooks)), out_(out) {}
+  // `out` must outlive this object.
+  Links(Options options, Hooks hooks, Output& out);
 
-  // It has a link from now on, until it is not used for a while. Null: there are too many.
+  // Returns the identity of a credential, which then keeps a link until it has been unused for a
+  // while. Returns null if there are too many identities.
   Identity* Use(const std::string& authorization, BootTime now);
-  // Any that is up as this principal; null: none.
-  Identity* UpAs(const std::string& principal, BootTime now);
+  // Returns any identity whose link is up as this principal, or null.
+  Identity* FindUp(const std::string& principal, BootTime now);
 
-  // Only while it is up. `waits`: for how long the service may rightly keep it; with a keepalive,
-  // for how long it is to. `on_heard` never runs inside.
-  AskId Ask(Identity& identity, const engine::Request& request, Duration waits, OnHeard on_heard,
-            BootTime now);
-  // Nothing is heard of it; a waiter is detached. 0 and those that have ended are ignored.
-  void Abandon(AskId id);
+  // Queues a request on a link, which must be up. `wait` is how long the service may legitimately
+  // delay its response; for a keepalive, it is how long the node is asked to hold it. The callback
+  // never runs inside this call.
+  MessageId Send(Identity& identity, const engine::Request& request, Duration wait,
+                 ResponseCallback on_response, BootTime now);
+  // Drops the callback of a request. If it is a waiting acquire, the service detaches the waiter.
+  // The id 0 and the ids of finished requests are ignored.
+  void Abandon(MessageId id);
 
+  // Handle a frame from a node, and the failure of a stream. Links that are closed are ignored.
   void OnFrame(LinkId link, std::string_view frame, BootTime now);
   void OnBroken(LinkId link, const Error& why, BootTime now);
-  // The agent has stood still: the silence of that time was its own.
-  void OnPause(BootTime now) { awake_since_ = now; }
+  // Records that the agent itself was paused, so that the silence is not blamed on the nodes.
+  void OnAgentPaused(BootTime now) { awake_since_ = now; }
+  // Replaces the routes, and leaves a quiet node that gossip has just lost.
   void SetRoutes(Routes routes, BootTime now);
 
-  // Breaks what is overdue, and dials.
+  // Drops links that have timed out, forgets unused identities, and dials new links.
   void Advance(BootTime now);
-  // Puts out what was asked.
+  // Encodes everything that is queued into the frames of the output.
   void Flush();
+  // Returns when Advance next has work to do.
   BootTime NextWake() const;
 
-  // Of the nodes that were reached at a configured endpoint; empty: none was yet.
+  // The id of the cluster at the configured endpoints. It is empty until one of them was reached.
   const std::string& cluster() const { return cluster_; }
-  std::size_t up() const;
-  // The agent has none of its own, and the service has said that processes have to bring theirs.
-  bool WantsToken() const;
+  std::size_t CountUp() const;
+  // Whether the service has refused the agent's own link as unauthenticated. Processes then have to
+  // present their own tokens.
+  bool RequiresToken() const;
 
  private:
-  struct Open {
+  struct InFlight {
     Identity* identity = nullptr;
-    OnHeard on_heard;
+    ResponseCallback on_response;
     BootTime sent{};
-    BootTime due{};
+    BootTime deadline{};
     bool is_query = false;
   };
 
-  Identity* ByLink(LinkId link);
+  Identity* FindByLink(LinkId link);
   void OnWelcome(Identity& identity, const relay::Welcome& welcome, BootTime now);
-  Status OnAnswer(Identity& identity, relay::Answer& answer, BootTime now);
-  void Break(Identity& identity, Error why, BootTime now);
+  Status OnResponse(Identity& identity, relay::ResponseMessage& message, BootTime now);
+  void Disconnect(Identity& identity, Error why, BootTime now);
+  void FailRequests(Identity& identity, BootTime now);
   void DialNext(Identity& identity, BootTime now);
-  std::vector<std::string> Candidates(const Identity& identity) const;
-  BootTime GivesUpAt(const Identity& identity) const;
+  std::vector<std::string> ListCandidates(const Identity& identity) const;
+  BootTime TimeoutOf(const Identity& identity) const;
   void Flush(Identity& identity);
 
-  const Setting setting_;
+  const Options options_;
   const Hooks hooks_;
   Output& out_;
   Routes routes_;
   std::string cluster_;
-  std::map<std::string, Identity> identities_;  // by authorization
-  std::unordered_map<AskId, Open> open_;
-  AskId last_ask_ = 0;
+  std::map<std::string, Identity> identities_;  // The key is the authorization.
+  std::unordered_map<MessageId, InFlight> in_flight_;
+  MessageId last_message_ = 0;
   LinkId last_link_ = 0;
   BootTime awake_since_{};
 };
 
-}  // namespace holdfast::sidecar
+}  // namespace holdfast::sessions

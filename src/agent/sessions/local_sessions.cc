@@ -1,156 +1,117 @@
-// The sessions of processes, which exist only here.
-#include <algorithm>
+// Creates, extends and ends the sessions of local processes.
+#include "agent/sessions/local_sessions.h"
 
-#include "agent/sessions/session_proxy.h"
+#include <utility>
 
-namespace holdfast::sidecar {
+#include "common/base/check.h"
 
-LocalSession* Sidecar::FindSession(const Asker& asker, const Id128& id) {
+namespace holdfast::sessions {
+
+LocalSessions::LocalSessions(const Dependencies& dependencies, EndHold end_hold)
+    : clock_(dependencies.clock),
+      timers_(dependencies.timers),
+      connections_(dependencies.connections),
+      request_index_(dependencies.request_index),
+      shared_sessions_(dependencies.shared_sessions),
+      out_(dependencies.out),
+      end_hold_(std::move(end_hold)) {}
+
+// The file has no times. Every promise from before the restart ends within one ttl from now, so a
+// full ttl ensures that nothing is released early.
+void LocalSessions::Restore(std::map<Id128, LocalSession> saved) {
+  HF_CHECK(sessions_.empty(), "local sessions are restored before the first request");
+  sessions_ = std::move(saved);
+  for (auto& [id, session] : sessions_) {
+    session.expires_at = timers_.now() + session.ttl;
+    session.shared->local_sessions.insert(id);
+    request_index_.Add(MakeRequestKey(*session.shared, session.request_id), id);
+    timers_.WakeNow(id);
+  }
+}
+
+LocalSession& LocalSessions::Create(const std::shared_ptr<SharedSession>& shared,
+                                    const core::OpenSession& command, Duration ttl) {
+  HF_CHECK(!IsFull(), "the caller refuses a session for which there is no room");
+  HF_CHECK(shared->IsSafe(), "a local session starts on a safe shared session");
+  const Id128 id = clock_.NewId();
+  LocalSession& session = sessions_[id];
+  session.id = id;
+  session.shared = shared;
+  session.request_id = command.request_id;
+  session.fingerprint = core::FingerprintOf(command);
+  session.owner = command.owner;
+  session.ttl = ttl;
+  shared->local_sessions.insert(id);
+  request_index_.Add(MakeRequestKey(*shared, command.request_id), id);
+  out_.saves.emplace_back(id, EncodeRecord(session));
+  Extend(session);
+  return session;
+}
+
+LocalSession* LocalSessions::Find(const Id128& id) {
   const auto found = sessions_.find(id);
-  const bool fits = found != sessions_.end() &&
-                    found->second.tenant->principal == asker.identity.principal &&
-                    found->second.tenant->name_space == asker.name_space;
-  return fits ? &found->second : nullptr;
+  return found != sessions_.end() ? &found->second : nullptr;
 }
 
-bool Sidecar::Decide(const Asker& asker, const core::OpenSession& command) {
-  const std::uint64_t fingerprint = core::FingerprintOf(command);
-  const auto known =
-      requests_.find({asker.identity.principal, asker.name_space, command.request_id});
-  LocalSession* session = known != requests_.end() ? FindSession(asker, known->second) : nullptr;
-  if (known != requests_.end() && (session == nullptr || session->fingerprint != fingerprint)) {
-    return Answer(asker, core::SessionRefused{core::SessionRefusal::kRequestIdReused, {}});
-  }
-  if (session == nullptr) {
-    const std::shared_ptr<Tenant> tenant = TenantOf(asker);
-    if (tenant != nullptr && (!tenant->IsSafe() || WaitsForPolicy(tenant))) {
-      return false;
-    }
-    const Duration ttl =
-        command.ttl == Duration{} && tenant != nullptr ? tenant->policy->ttl_default : command.ttl;
-    if (tenant == nullptr || !tenant->KeepsLocally(ttl)) {
-      return PassOn(asker, asker.call.request);
-    }
-    const std::uint32_t limit = tenant->policy->sessions_per_tenant;
-    if (tenant->sessions.size() >= limit) {
-      return Answer(asker, core::SessionRefused{core::SessionRefusal::kLimit,
-                                                "sessions_per_tenant=" + std::to_string(limit)});
-    }
-    if (sessions_.size() >= kSessionsMax + kRememberedMax) {
-      return Answer(asker, core::SessionRefused{core::SessionRefusal::kLimit,
-                                                "sessions=" + std::to_string(kSessionsMax)});
-    }
-    const Id128 id = clock_.NewId();
-    session = &sessions_[id];
-    *session = {id,  tenant, command.request_id, fingerprint, command.owner,
-                ttl, 0,      now_ + ttl,         false,       core::Cause::kNone,
-                {},  0};
-    tenant->sessions.insert(id);
-    requests_[KeyOf(*tenant, command.request_id)] = id;
-    out_.saves.emplace_back(id, RecordOf(*session));
-    Tend(*session);
-  }
-  if (session->ended != core::Cause::kNone) {
-    return Answer(asker, core::SessionRefused{core::SessionRefusal::kEnded, {}});
-  }
-  const std::optional<Duration> remaining = Prolong(asker, *session);
-  return remaining.has_value() &&
-         AnswerSaving(asker, core::SessionOpened{session->id, session->ttl, *remaining});
+LocalSession& LocalSessions::Get(const Id128& id) {
+  LocalSession* session = Find(id);
+  HF_CHECK(session != nullptr, "a local session is kept for as long as something depends on it");
+  return *session;
 }
 
-// What may be promised of it, and so of each of its holds that a keepalive stands for (A1).
-// Nothing: not now.
-std::optional<Duration> Sidecar::Prolong(const Asker& asker, LocalSession& session) {
-  if (!session.tenant->IsSafe()) {
-    return std::nullopt;
-  }
-  Duration remaining = std::min(session.ttl, session.tenant->lease.deadline() - now_);
-  bool all_promised = true;
-  for (const auto& [resource, handle] : session.holds) {
-    Hold& hold = holds_.at(handle);
-    if (hold.IsGranted() && !hold.provisional && hold.frozen == core::Cause::kNone) {
-      all_promised = IsPromised(hold) && all_promised;
-      remaining = LeftOf(hold, remaining);
-    }
-  }
-  if (!all_promised) {
-    return std::nullopt;
-  }
-  if (!processes_.Tie(session.id, *asker.call.sender)) {
-    return session.let_go ? Duration{} : std::min(remaining, session.until - now_);
-  }
-  session.until = now_ + session.ttl;
-  session.let_go = false;
-  Tend(session);
-  return remaining;
+void LocalSessions::Extend(LocalSession& session) {
+  HF_CHECK(!session.HasEnded(), "a local session that has ended stays ended");
+  session.expires_at = timers_.now() + session.ttl;
+  session.disconnected = false;
+  ExpireOrSetTimer(session);
 }
 
-bool Sidecar::Decide(const Asker& asker, const core::KeepAlive& command) {
-  LocalSession* session = FindSession(asker, command.session_id);
-  if (session == nullptr) {
-    return PassRenewal(asker, command.session_id,
-                       core::SessionKept{false, {}, core::Cause::kSessionClosed, 0});
-  }
-  if (session->ended != core::Cause::kNone) {
-    return AnswerSaving(asker, core::SessionKept{false, {}, session->ended, session->revocations});
-  }
-  const std::optional<Duration> remaining = Prolong(asker, *session);
-  return remaining.has_value() &&
-         AnswerSaving(asker, core::SessionKept{true, *remaining, {}, session->revocations});
+void LocalSessions::RecordRevocation(LocalSession& session) {
+  ++session.revocations;
+  out_.saves.emplace_back(session.id, EncodeRecord(session));
 }
 
-// Answered when the service has let go of its holds, so that they are free for whoever is told.
-bool Sidecar::Decide(const Asker& asker, const core::CloseSession& command) {
-  LocalSession* session = FindSession(asker, command.session_id);
-  if (session == nullptr) {
-    return PassOn(asker, asker.call.request);
+bool LocalSessions::OnTimer(const Id128& id) {
+  LocalSession* session = Find(id);
+  if (session != nullptr) {
+    ExpireOrSetTimer(*session);
   }
-  End(*session, core::Cause::kSessionClosed);
-  const bool closed = session->ended == core::Cause::kSessionClosed;
-  asker.call.has_effect = closed;
-  return (!closed || session->leaving == 0) &&
-         AnswerSaving(asker, core::SessionClosed{closed, session->ended});
+  return session != nullptr;
 }
 
-bool Sidecar::Decide(const Asker& asker, const core::DescribeSession& query) {
-  const LocalSession* session = FindSession(asker, query.session_id);
-  if (session == nullptr) {
-    return PassOn(asker, asker.call.request);
+void LocalSessions::ExpireOrSetTimer(LocalSession& session) {
+  if (timers_.now() >= session.expires_at) {
+    return End(session,
+               session.disconnected ? core::Cause::kSessionClosed : core::Cause::kSessionExpired);
   }
-  core::SessionView view{.alive = session->ended == core::Cause::kNone,
-                         .owner = session->owner,
-                         .ttl = session->ttl,
-                         .cause = session->ended};
-  if (view.alive && !session->tenant->IsSafe()) {
-    return false;
-  }
-  if (view.alive) {
-    view.remaining = std::min(session->until, session->tenant->lease.deadline()) - now_;
-  }
-  for (const auto& [resource, handle] : session->holds) {
-    ++(holds_.at(handle).IsGranted() ? view.holds : view.waits);
-  }
-  return Answer(asker.call.id, {.answer = core::View(std::move(view))});
+  // If it expires, the lock-delay of its holds comes from the policy, which must be fresh by then.
+  timers_.WakeAt(session.id,
+                 shared_sessions_.RefreshPolicyBefore(session.shared, session.expires_at));
 }
 
-void Sidecar::Tend(LocalSession& session) {
-  if (now_ < session.until) {
-    // If it expires, the lock-delay of its holds comes from the policy.
-    return WakeAt(session.id, RefreshPolicyBefore(session.tenant, session.until));
-  }
-  End(session, session.let_go ? core::Cause::kSessionClosed : core::Cause::kSessionExpired);
-}
-
-void Sidecar::End(LocalSession& session, core::Cause cause) {
-  if (session.ended != core::Cause::kNone) {
+void LocalSessions::End(LocalSession& session, core::Cause cause) {
+  HF_CHECK(cause != core::Cause::kNone, "a local session ends with a cause");
+  if (session.HasEnded()) {
     return;
   }
-  session.ended = cause;
+  session.end_cause = cause;
+  // This iterates over a copy, because each hold removes itself.
   for (const auto& [resource, handle] : std::map(session.holds)) {
-    End(holds_.at(handle), cause);
+    end_hold_(handle, cause);
   }
-  session.tenant->sessions.erase(session.id);
-  Remember(session.id);
+  HF_CHECK(session.holds.empty(), "the holds of a local session end with it");
+  session.shared->local_sessions.erase(session.id);
+  connections_.ClearOwner(session.id);
+  timers_.Cancel(session.id);
+  out_.saves.emplace_back(session.id, "");
+  request_index_.MarkFinished(session.id, [this](const Id128& id) { Evict(id); });
 }
 
-}  // namespace holdfast::sidecar
+void LocalSessions::Evict(const Id128& id) {
+  const LocalSession& session = Get(id);
+  HF_CHECK(session.HasEnded(), "only an ended local session is evicted");
+  request_index_.Remove(MakeRequestKey(*session.shared, session.request_id), id);
+  sessions_.erase(id);
+}
+
+}  // namespace holdfast::sessions

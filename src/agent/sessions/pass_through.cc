@@ -1,16 +1,19 @@
-// What the sidecar does not keep itself goes to the service as it is: reads, the keys of Redis
-// clients, ids that it does not know, and leases and sessions with a longer ttl than its own
-// session could stand for. Of those it only remembers how to end them when their process does.
-#include "agent/sessions/session_proxy.h"
-#include "common/auth/authenticator.h"
+// Forwards requests to the service unchanged, and tracks the leases and sessions that they create.
+#include "agent/sessions/pass_through.h"
 
-namespace holdfast::sidecar {
+#include <utility>
+
+#include "common/auth/authenticator.h"
+#include "common/base/check.h"
+
+namespace holdfast::sessions {
 namespace {
 
-// The front compares the holder of a key with its caller, of whom it knows neither the name nor the
-// rights. It takes a key without an owner for one that may be changed from any address.
+// The RESP front compares the holder of a Redis key with its caller, but at an agent it knows
+// neither the caller's name nor its rights. So the caller's own keys get the placeholder name that
+// the front uses. The front takes a key without an owner for one that any address may change.
 void MarkOwnKeys(engine::Reply& reply, const Identity& identity) {
-  if (auto* view = relay::View<core::KeysView>(reply)) {
+  if (auto* view = relay::ViewAs<core::KeysView>(reply)) {
     for (core::KeyState& key : view->keys) {
       if (key.principal != identity.principal) {
         continue;
@@ -25,117 +28,152 @@ void MarkOwnKeys(engine::Reply& reply, const Identity& identity) {
 
 }  // namespace
 
-bool Sidecar::PassOn(const Asker& asker, const engine::Request& request) {
-  if (!asker.identity.up) {
+void PassThrough::Restore(std::map<Id128, PassThroughLease> saved) {
+  HF_CHECK(leases_.empty(), "pass-through leases are restored before the first request");
+  leases_ = std::move(saved);
+  for (auto& [id, lease] : leases_) {
+    lease.expires_at = timers_.now() + lease.ttl;
+    timers_.WakeAt(id, lease.expires_at);
+  }
+}
+
+Disposition PassThrough::ForwardAs(const RequestContext& context, const engine::Request& request) {
+  if (!context.identity.up) {
+    return Disposition::kDeferred;
+  }
+  HF_CHECK(context.pending.forwarded_as == 0, "a request is forwarded only once");
+  context.pending.forwarded_as = links_.Send(
+      context.identity, request, context.pending.wait,
+      [this, id = context.pending.id, &identity = context.identity](Response& response) {
+        MarkOwnKeys(response.reply, identity);
+        if (const PendingRequest* pending = requests_.Find(id)) {
+          TrackResponse(*pending, response.reply);
+        }
+        requests_.Respond(id, std::move(response.reply));
+      },
+      timers_.now());
+  return Disposition::kHandled;
+}
+
+Disposition PassThrough::ForwardAcquire(const RequestContext& context,
+                                        const core::Acquire& command) {
+  if (!context.identity.up) {
+    return Disposition::kDeferred;
+  }
+  if (const auto [at, is_new] = forwarded_acquires_.insert(context.KeyOf(command.request_id));
+      is_new) {
+    forwarded_order_.push_back(at);
+  }
+  if (forwarded_order_.size() > RequestIndex::kFinishedMax) {
+    forwarded_acquires_.erase(forwarded_order_.front());
+    forwarded_order_.pop_front();
+  }
+  return Forward(context);
+}
+
+Disposition PassThrough::ForwardRenewal(const RequestContext& context, const Id128& id,
+                                        core::Outcome if_released) {
+  PassThroughLease* lease = Find(id);
+  if (lease != nullptr && lease->released) {
+    return requests_.Respond(context, std::move(if_released));
+  }
+  // The lease moves to this connection before the renewal is sent. Otherwise the close of its
+  // previous connection could overtake the response and release it.
+  if (lease != nullptr && context.identity.up &&
+      connections_.SetOwner(id, *context.pending.sender)) {
+    lease->authorization = context.identity.authorization;
+    lease->expires_at = timers_.now() + lease->ttl;
+    lease->disconnected = false;
+  }
+  return Forward(context);
+}
+
+PassThroughLease* PassThrough::Find(const Id128& id) {
+  const auto found = leases_.find(id);
+  return found != leases_.end() ? &found->second : nullptr;
+}
+
+// Starts or stops tracking a lease or session, as the response to a forwarded command requires.
+void PassThrough::TrackResponse(const PendingRequest& pending, engine::Reply& reply) {
+  const auto* acquire = relay::RequestAs<core::Acquire>(pending.request);
+  const auto* granted = relay::OutcomeAs<core::Granted>(reply);
+  const auto* keep_alive = relay::RequestAs<core::KeepAlive>(pending.request);
+  auto* kept = relay::OutcomeAs<core::SessionKept>(reply);
+  if (acquire != nullptr && granted != nullptr && IsZero(acquire->session)) {
+    Track(pending, granted->lease_id, acquire->resource, granted->ttl);
+  } else if (const auto* opened = relay::OutcomeAs<core::SessionOpened>(reply)) {
+    Track(pending, opened->session_id, {}, opened->ttl);
+  } else if (kept != nullptr && kept->alive && keep_alive != nullptr) {
+    // During an outage of the service a session outlives its ttl, so the agent may have forgotten
+    // it.
+    const PassThroughLease* session = Find(keep_alive->session_id);
+    if (session == nullptr) {
+      Track(pending, keep_alive->session_id, {}, kept->remaining);
+    } else if (session->released) {
+      *kept = {false, {}, core::Cause::kSessionClosed, kept->revocations};
+    }
+  } else if (const auto* release = relay::RequestAs<core::Release>(pending.request)) {
+    Forget(release->lease_id);
+  } else if (const auto* close = relay::RequestAs<core::CloseSession>(pending.request)) {
+    Forget(close->session_id);
+  }
+}
+
+void PassThrough::Track(const PendingRequest& pending, const Id128& id, const std::string& resource,
+                        Duration ttl) {
+  const engine::Sender& sender = *pending.sender;
+  if (!sender.linger.has_value() && !leases_.contains(id)) {
+    return;  // It lingers forever, so the agent will never have to end it.
+  }
+  PassThroughLease& lease = leases_[id];
+  lease = {std::get<core::Command>(pending.request).name_space, resource, ttl, sender.authorization,
+           timers_.now() + ttl};
+  connections_.SetOwner(id, sender);
+  out_.saves.emplace_back(id, EncodeRecord(lease));
+  timers_.WakeAt(id, lease.expires_at);
+}
+
+void PassThrough::Forget(const Id128& id) {
+  if (leases_.contains(id)) {
+    connections_.ClearOwner(id);
+    timers_.Cancel(id);
+    out_.saves.emplace_back(id, "");
+    leases_.erase(id);
+  }
+}
+
+bool PassThrough::OnTimer(const Id128& id) {
+  PassThroughLease* lease = Find(id);
+  if (lease == nullptr) {
     return false;
   }
-  asker.call.asking = links_.Ask(
-      asker.identity, request, asker.call.waits,
-      [this, id = asker.call.id, &identity = asker.identity](Heard& heard) {
-        MarkOwnKeys(heard.reply, identity);
-        if (const auto call = calls_.find(id); call != calls_.end()) {
-          NotePassed(call->second, heard.reply);
-        }
-        Answer(id, std::move(heard.reply));
-      },
-      now_);
+  if (timers_.now() < lease->expires_at) {
+    timers_.WakeAt(id, lease->expires_at);
+  } else {
+    ReleaseOrForget(id, *lease);
+  }
   return true;
 }
 
-// Once it was passed on, a request id stays the service's, whatever could be done with it here now.
-bool Sidecar::PassAcquire(const Asker& asker, const core::Acquire& command) {
-  if (!asker.identity.up) {
-    return false;
-  }
-  RequestKey key(asker.identity.principal, asker.name_space, command.request_id);
-  if (const auto [at, is_new] = passed_requests_.insert(std::move(key)); is_new) {
-    passed_in_order_.push_back(at);
-  }
-  if (passed_in_order_.size() > kRememberedMax) {
-    passed_requests_.erase(passed_in_order_.front());
-    passed_in_order_.pop_front();
-  }
-  return PassOn(asker, asker.call.request);
-}
-
-// A renewal or a keepalive. It changes hands before the service is asked: else the close of the
-// connection that had it could overtake the answer.
-bool Sidecar::PassRenewal(const Asker& asker, const Id128& id, core::Outcome if_ended) {
-  const auto found = passed_.find(id);
-  if (found != passed_.end() && found->second.ended) {
-    return Answer(asker, std::move(if_ended));
-  }
-  if (found != passed_.end() && asker.identity.up && processes_.Tie(id, *asker.call.sender)) {
-    Passed& passed = found->second;
-    passed.authorization = asker.identity.authorization;
-    passed.until = now_ + passed.ttl;
-    passed.let_go = false;
-  }
-  return PassOn(asker, asker.call.request);
-}
-
-void Sidecar::NotePassed(const Call& call, engine::Reply& reply) {
-  const auto* acquire = relay::Asked<core::Acquire>(call.request);
-  const auto* granted = relay::Outcome<core::Granted>(reply);
-  const auto* keep_alive = relay::Asked<core::KeepAlive>(call.request);
-  auto* kept = relay::Outcome<core::SessionKept>(reply);
-  const auto keep = [&](const Id128& id, const std::string& resource, Duration ttl) {
-    if (call.sender->linger.has_value() || passed_.contains(id)) {
-      Passed& passed = passed_[id] = {std::get<core::Command>(call.request).name_space, resource,
-                                      ttl, call.sender->authorization, now_ + ttl};
-      processes_.Tie(id, *call.sender);
-      out_.saves.emplace_back(id, RecordOf(passed));
-      WakeAt(id, passed.until);
-    }
-  };
-  if (acquire != nullptr && granted != nullptr && IsZero(acquire->session)) {
-    keep(granted->lease_id, acquire->resource, granted->ttl);
-  } else if (const auto* opened = relay::Outcome<core::SessionOpened>(reply)) {
-    keep(opened->session_id, {}, opened->ttl);
-  } else if (kept != nullptr && kept->alive && keep_alive != nullptr) {
-    // A session outlives its ttl while the service is away, and is forgotten here meanwhile.
-    const auto known = passed_.find(keep_alive->session_id);
-    if (known == passed_.end()) {
-      keep(keep_alive->session_id, {}, kept->remaining);
-    } else if (known->second.ended) {
-      *kept = {false, {}, core::Cause::kSessionClosed, kept->revocations};
-    }
-  } else if (const auto* release = relay::Asked<core::Release>(call.request)) {
-    ForgetPassed(release->lease_id);
-  } else if (const auto* close = relay::Asked<core::CloseSession>(call.request)) {
-    ForgetPassed(close->session_id);
-  }
-}
-
-void Sidecar::ForgetPassed(const Id128& id) {
-  if (passed_.contains(id)) {
-    processes_.Untie(id);
-    WakeAt(id, kNever);
-    out_.saves.emplace_back(id, "");
-    passed_.erase(id);
-  }
-}
-
-// One attempt: it ends by itself otherwise, as it would without an agent.
-void Sidecar::Tend(const Id128& id, Passed& passed) {
-  if (now_ < passed.until) {
-    return WakeAt(id, passed.until);
-  }
+// The agent makes one attempt. If that fails, the lease expires as it would without an agent.
+void PassThrough::ReleaseOrForget(const Id128& id, PassThroughLease& lease) {
+  const BootTime now = timers_.now();
   Identity* identity =
-      std::exchange(passed.let_go, false) ? links_.Use(passed.authorization, now_) : nullptr;
+      std::exchange(lease.disconnected, false) ? links_.Use(lease.authorization, now) : nullptr;
   if (identity == nullptr || !identity->up) {
-    return ForgetPassed(id);
+    return Forget(id);
   }
-  core::Command farewell{{}, passed.name_space, core::CloseSession{id}};
-  if (!passed.resource.empty()) {
-    farewell.body = core::Release{passed.resource, id};
+  core::Command release{{}, lease.name_space, core::CloseSession{id}};
+  if (!lease.resource.empty()) {
+    release.body = core::Release{lease.resource, id};
   }
-  links_.Ask(
-      *identity, farewell, {}, [](Heard& /*unheard*/) {}, now_);
-  // A batch applies renewals first, so none may follow until that is surely done.
-  passed.ended = true;
-  passed.until = now_ + passed.ttl;
-  WakeAt(id, passed.until);
+  links_.Send(
+      *identity, release, {}, [](Response& /*response*/) {}, now);
+  // The service applies the renewals of a batch first, so a later renewal could overtake this
+  // release. The agent therefore refuses renewals itself for one more ttl.
+  lease.released = true;
+  lease.expires_at = now + lease.ttl;
+  timers_.WakeAt(id, lease.expires_at);
 }
 
-}  // namespace holdfast::sidecar
+}  // namespace holdfast::sessions

@@ -1,9 +1,10 @@
-// How the session of an agent stands, after Chubby:
+// Tracks how long the agent may trust one of its sessions to the service. The states are Chubby's:
 //
-//   kOpening --> kSafe <--keepalive-- kJeopardy --told so, or the grace is over--> kExpired (final)
+//   kOpening --> kSafe <--keepalive-- kJeopardy --ended, or grace period over--> kExpired (final)
 //                  +----local deadline----^
 //
-// The grace only delays kExpired: nothing is promised beyond the deadline. No I/O, no clock.
+// The grace period only delays kExpired. The agent promises nothing beyond the local deadline.
+// This file does no I/O and reads no clock.
 #pragma once
 
 #include <cstdint>
@@ -12,53 +13,61 @@
 
 #include "common/base/time.h"
 
-namespace holdfast::sidecar {
+namespace holdfast::sessions {
 
 inline constexpr BootTime kNever = BootTime::max();
 
-enum class Standing : std::uint8_t { kOpening, kSafe, kJeopardy, kExpired };
-const char* Name(Standing standing);  // "jeopardy"
+enum class SessionState : std::uint8_t { kOpening, kSafe, kJeopardy, kExpired };
 
-// Of one answered request.
+// Returns the name of a state for logs, such as "jeopardy".
+const char* Name(SessionState state);
+
+// The times of one request to the service, on the agent's clock.
 struct Timing {
   BootTime sent{};
-  Duration held{};  // by the node, before it went into the log
+  Duration held{};  // How long the node delayed the request before it went into the log.
   BootTime received{};
 };
 
-// What a time of the service's clock surely is on ours, which may be 5 % slower.
-constexpr Duration Surely(Duration time) {
+// Shortens a duration of the service's clock so that it is safe on ours, which may be 5 % slower.
+constexpr Duration DiscountDrift(Duration time) {
   return time - time / 20;
 }
-// Until when the service grants to nobody else, if it answered with `remaining`.
+
+// Returns the local time until which the service grants a lease to nobody else, given that its
+// response reported `remaining`. It counts from the send, so a slow response cannot extend it.
 BootTime PromisedUntil(const Timing& timing, Duration remaining);
 
 class SessionLease {
  public:
-  explicit SessionLease(Duration grace) : grace_(grace) {}
+  explicit SessionLease(Duration grace);
 
-  // Of a session that an earlier start has left: nothing is known of it but its ttl.
+  // Continues a session that was saved before a restart. Only its ttl is known, so it is in
+  // jeopardy until the next keepalive succeeds.
   void Resume(Duration ttl, BootTime now);
-  // It was opened, or kept alive.
-  void OnKept(const Timing& timing, Duration remaining);
-  // The service says that it is over.
-  void OnGone();
+  // Records that the service opened the session or accepted a keepalive.
+  void Extend(const Timing& timing, Duration remaining);
+  // Ends the session, for example because the service says that it no longer exists.
+  void Expire();
+  // Applies the deadlines that have passed.
   void Advance(BootTime now);
+  // Returns when Advance will next change the state.
   BootTime NextWake() const;
 
-  Standing standing() const { return standing_; }
+  SessionState state() const { return state_; }
+  // The time until which the service is certain to keep the session.
   BootTime deadline() const { return deadline_; }
-  // What it has become since the last call, in order.
-  std::vector<Standing> TakeChanges() { return std::exchange(changes_, {}); }
+  // Returns the states that the session has entered since the last call, in order.
+  std::vector<SessionState> TakeTransitions() { return std::exchange(transitions_, {}); }
 
  private:
-  void Become(Standing standing);
+  void SetState(SessionState state);
 
   const Duration grace_;
-  Standing standing_ = Standing::kOpening;
+  SessionState state_ = SessionState::kOpening;
   BootTime deadline_{};
   BootTime expires_at_{};
-  std::vector<Standing> changes_;
+  std::vector<SessionState> transitions_;
 };
 
-}  // namespace holdfast::sidecar
+}  // namespace holdfast::sessions

@@ -1,414 +1,265 @@
-// The way of a request through the sidecar, and the way of time.
+// Connects the components of the session proxy, and routes requests, frames and timers to them.
 #include "agent/sessions/session_proxy.h"
 
 #include <algorithm>
+#include <set>
+#include <type_traits>
+#include <utility>
 
 #include <fmt/core.h>
 
 #include "common/base/errors.h"
-#include "common/base/planted.h"
 #include "service/rights/rights.h"
 
-namespace holdfast::sidecar {
+namespace holdfast::sessions {
 namespace {
 
-// It is woken at least so often, and has stood still if it was not.
-constexpr Duration kPulse = Millis(250);
-constexpr Duration kWorthAWarning = Seconds(2);
+// The proxy asks to be woken at least this often. A much longer gap means that it was paused.
+constexpr Duration kHeartbeatInterval = Millis(250);
+constexpr Duration kPauseWarningThreshold = Seconds(2);
+
+template <typename Body, typename... Candidates>
+constexpr bool kIsOneOf = (std::is_same_v<Body, Candidates> || ...);
 
 }  // namespace
 
-Sidecar::Sidecar(Options options, Clock& clock, Restored restored)
+SessionProxy::SessionProxy(Options options, Clock& clock, SavedState saved)
     : options_(std::move(options)),
       clock_(clock),
-      client_id_(ToHex(clock.NewId())),
-      now_(clock.Now()),
+      timers_(clock.Now()),
       links_({options_.endpoints, options_.level, options_.has_tls, options_.has_credential},
-             {.on_change =
-                  [this](Identity& identity) {
-                    stirred_ = true;
-                    feeds_.OnChange(identity);
-                    for (const Id128& id :
-                         identity.up ? std::exchange(unlinked_, {}) : std::set<Id128>()) {
-                      WakeAt(id, now_);
-                    }
-                  },
-              .on_fed = [this](Identity& identity,
-                               relay::Fed&& fed) { feeds_.OnFed(identity, std::move(fed)); }},
+             {.on_change = std::bind_front(&SessionProxy::OnLinkChange, this),
+              .on_events = std::bind_front(&Subscriptions::OnEvents, &subscriptions_)},
              out_),
-      feeds_(links_, out_) {
-  links_.Use("", now_);
-  TakeUp(std::move(restored));
+      subscriptions_(links_, out_),
+      requests_(
+          timers_, connections_, out_,
+          {.handle = std::bind_front(&SessionProxy::HandleRequest, this),
+           .on_command_done = std::bind_front(&Subscriptions::InvalidateLeaders, &subscriptions_)}),
+      pass_through_(timers_, links_, connections_, requests_, out_),
+      shared_sessions_({options_.owner, options_.session_ttl, options_.grace},
+                       {.on_keepalive = std::bind_front(&HoldReconciler::OnKeepAlive, &reconciler_),
+                        .on_end = std::bind_front(&SessionProxy::OnSharedSessionEnd, this)},
+                       clock_, timers_, links_, out_),
+      local_sessions_({clock_, timers_, connections_, request_index_, shared_sessions_, out_},
+                      [this](const Id128& handle, core::Cause cause) {
+                        holds_.End(holds_.Get(handle), cause);
+                      }),
+      holds_(
+          {clock_, timers_, links_, connections_, requests_, request_index_, local_sessions_, out_},
+          options_.grace),
+      reconciler_(timers_, links_, requests_, shared_sessions_, holds_),
+      releaser_(timers_, connections_, holds_, local_sessions_, pass_through_),
+      acquire_handler_({clock_, timers_, links_, connections_, requests_, request_index_,
+                        shared_sessions_, local_sessions_, holds_, reconciler_, pass_through_}),
+      lease_handler_(
+          {timers_, connections_, requests_, shared_sessions_, holds_, reconciler_, pass_through_}),
+      session_handler_({timers_, connections_, requests_, request_index_, shared_sessions_,
+                        local_sessions_, holds_, pass_through_}),
+      query_handler_({timers_, links_, subscriptions_, requests_, shared_sessions_, pass_through_},
+                     options_.caches_leaders) {
+  links_.Use("", timers_.now());
+  pass_through_.Restore(std::move(saved.pass_through_leases));
+  shared_sessions_.Restore(std::move(saved.shared_sessions));
+  local_sessions_.Restore(std::move(saved.local_sessions));
+  holds_.Restore(std::move(saved.holds));
 }
 
-// Time goes before every input.
-void Sidecar::Enter() {
-  const BootTime before = std::exchange(now_, std::max(now_, clock_.Now()));
-  if (const Duration gap = now_ - before; gap > 2 * kPulse) {
-    links_.OnPause(now_);
-    processes_.OnPause(gap, now_);
-    if (gap > kWorthAWarning) {
-      out_.warnings.push_back(fmt::format(
-          "the agent has stood still, or its clock has jumped, for {} ms", ToMillis(gap)));
+// Runs before every input, so that no input sees a lease whose time is already over.
+void SessionProxy::UpdateTime() {
+  if (const Duration gap = timers_.AdvanceTo(clock_.Now()); gap > 2 * kHeartbeatInterval) {
+    links_.OnAgentPaused(timers_.now());
+    connections_.OnAgentPaused(gap, timers_.now());
+    if (gap > kPauseWarningThreshold) {
+      out_.warnings.push_back(
+          fmt::format("the agent was paused, or its clock jumped, for {} ms", ToMillis(gap)));
     }
   }
-  TendDue();
+  FireTimers();
 }
 
-void Sidecar::TendDue() {
-  while (!timers_.empty() && timers_.begin()->first <= now_) {
-    const Id128 id = timers_.begin()->second;
-    WakeAt(id, kNever);
-    Tend(id);
-  }
-}
-
-void Sidecar::Tend(const Id128& id) {
-  if (const auto hold = holds_.find(id); hold != holds_.end()) {
-    Tend(hold->second);
-  } else if (const auto session = sessions_.find(id); session != sessions_.end()) {
-    Tend(session->second);
-  } else if (const auto tenant = tenants_.find(id); tenant != tenants_.end()) {
-    Tend(std::shared_ptr(tenant->second));
-  } else if (const auto passed = passed_.find(id); passed != passed_.end()) {
-    Tend(id, passed->second);
-  }
-}
-
-void Sidecar::WakeAt(const Id128& id, BootTime at) {
-  if (const auto set = timer_of_.find(id); set != timer_of_.end()) {
-    timers_.erase({set->second, id});
-    timer_of_.erase(set);
-  }
-  if (at != kNever) {
-    timers_.emplace(at, id);
-    timer_of_.emplace(id, at);
-  }
-}
-
-// Null: `who` is tended again when there is one.
-Identity* Sidecar::LinkFor(const Tenant& tenant, const Id128& who) {
-  Identity* identity = links_.UpAs(tenant.principal, now_);
-  if (identity == nullptr) {
-    stirred_ = unlinked_.insert(who).second || stirred_;
-  }
-  return identity;
-}
-
-void Sidecar::Closed(ConnectionId connection) {
-  Enter();
-  const Estate estate = processes_.Close(connection, now_);
-  for (const auto& [id, linger] : estate.tied) {
-    const auto let_go = [&, &id = id, &linger = linger](auto& what) {
-      if (estate.HasLetGo(what.ttl) && now_ + linger < what.until &&
-          !Planted(Bug::kDeadProcessKeepsLock)) {
-        what.until = now_ + linger;
-        what.let_go = true;
-        ++counts_.let_go;
-        WakeAt(id, now_);
-      }
-    };
-    if (const auto hold = holds_.find(id); hold != holds_.end()) {
-      if (!hold->second.IsGranted()) {
-        // Nothing was promised, so nothing lingers.
-        hold->second.until = estate.HasLetGo(hold->second.ttl) ? now_ : hold->second.until;
-        WakeAt(id, now_);
-      } else {
-        let_go(hold->second);
-      }
-    } else if (const auto session = sessions_.find(id); session != sessions_.end()) {
-      let_go(session->second);
-    } else if (const auto passed = passed_.find(id); passed != passed_.end()) {
-      let_go(passed->second);
+void SessionProxy::FireTimers() {
+  while (const std::optional<Id128> id = timers_.PopDue()) {
+    if (Hold* hold = holds_.Find(*id)) {
+      reconciler_.Reconcile(*hold);
+    } else if (!local_sessions_.OnTimer(*id) && !shared_sessions_.OnTimer(*id)) {
+      pass_through_.OnTimer(*id);
     }
   }
 }
 
-void Sidecar::Take(engine::FrontId front, engine::Proposal&& proposal) {
-  Enter();
-  if (calls_.size() >= kCallsMax) {
-    out_.answers.replies.emplace_back(
-        front,
-        engine::Reply{proposal.tag, OverloadedError("too many requests are open at the agent")});
-    return;
-  }
-  const CallId id = ++last_call_;
-  Call& call = calls_[id];
-  call = {id, {front, proposal.tag}, std::move(proposal.request), std::move(proposal.sender), now_};
-  calls_by_tag_[{front, proposal.tag}] = id;
-  if (const auto* acquire = relay::Asked<core::Acquire>(call.request)) {
-    call.waits = acquire->wait;
-  }
-  const ConnectionId connection = call.sender->connection;
-  if (call.waits == Duration{}) {
-    processes_.Begin(connection, now_);
-  }
-  if (parked_of_.contains(connection) || !Decide(call)) {
-    call.parked = true;
-    parked_.insert(id);
-    ++parked_of_[connection];
+void SessionProxy::OnLinkChange(Identity& identity) {
+  timers_.RetryDeferred();
+  subscriptions_.OnLinkChange(identity);
+  if (identity.up) {
+    timers_.OnLinkUp();
   }
 }
 
-bool Sidecar::Decide(Call& call) {
-  const engine::Sender& sender = *call.sender;
-  const auto fail = [&](Error error) { return Answer(call.id, {.answer = std::move(error)}); };
+// Holds with a separate lease are not released. They expire at the service.
+void SessionProxy::OnSharedSessionEnd(const SharedSession& shared) {
+  // Both loops iterate over a copy, because each element removes itself.
+  for (const Id128& id : std::set(shared.local_sessions)) {
+    local_sessions_.End(local_sessions_.Get(id), core::Cause::kSessionExpired);
+  }
+  for (const Id128& handle : std::set(shared.holds)) {
+    holds_.Finish(holds_.Get(handle), core::Cause::kSessionExpired);
+  }
+}
+
+void SessionProxy::OnConnectionClosed(ConnectionId connection) {
+  UpdateTime();
+  releaser_.OnConnectionClosed(connection);
+}
+
+void SessionProxy::Submit(engine::FrontId front, engine::Proposal&& proposal) {
+  UpdateTime();
+  requests_.Submit(front, std::move(proposal));
+}
+
+// Finds the identity that the request runs under, and dispatches the request once that is known.
+Disposition SessionProxy::HandleRequest(PendingRequest& pending) {
+  const BootTime now = timers_.now();
+  const engine::Sender& sender = *pending.sender;
+  const auto fail = [&](Error error) {
+    return requests_.Respond(pending.id, {.answer = std::move(error)});
+  };
   if (sender.authorization.empty() && options_.has_credential && !sender.on_socket) {
-    return fail({ErrorCode::kUnauthenticated,
-                 "the identity of the agent is only for its socket: bring a token",
-                 {},
-                 {}});
-  }
-  Identity* identity = links_.Use(sender.authorization, now_);
-  if (identity == nullptr) {
     return fail(
-        {ErrorCode::kOverloaded,
-         fmt::format("the agent has too many identities, the limit is {}", Links::kIdentitiesMax),
-         {},
-         {}});
+        UnauthenticatedError("the identity of the agent is only for its socket: bring a token"));
   }
-  if (identity->IsRefused() && now_ < identity->since) {
-    return fail(*identity->trouble);
+  Identity* identity = links_.Use(sender.authorization, now);
+  if (identity == nullptr) {
+    return fail(OverloadedError(
+        fmt::format("the agent has too many identities, the limit is {}", Links::kIdentitiesMax)));
+  }
+  if (identity->IsRejected()) {
+    // Once a new attempt to connect is due, the request waits for its result.
+    return now < identity->dial_time ? fail(*identity->error) : Disposition::kDeferred;
   }
   const std::string* scope =
-      std::visit([](const auto& any) { return core::ScopeOf(any); }, call.request);
+      std::visit([](const auto& any) { return core::ScopeOf(any); }, pending.request);
   const std::string name_space = scope != nullptr ? *scope : std::string();
-  if (!identity->principal.empty() && !identity->IsRefused() &&
-      Dispatch({call, *identity, name_space})) {
-    return true;
+  if (!identity->principal.empty() &&
+      Dispatch({pending, *identity, name_space}) == Disposition::kHandled) {
+    return Disposition::kHandled;
   }
-  // After so long it is no failover, and whoever asks had better hear why before its time is over.
-  const bool is_hopeless = identity->trouble.has_value() && !identity->IsRefused() &&
-                           now_ >= identity->down_since + kPatience;
-  return is_hopeless && fail(*identity->trouble);
+  // An outage of this length is not a failover, so the caller should learn the reason at once.
+  const bool is_long_outage =
+      identity->error.has_value() && now >= identity->down_since + PendingRequests::kDeferTimeout;
+  return is_long_outage ? fail(*identity->error) : Disposition::kDeferred;
 }
 
-// A request that the identity has no right to goes to the service unchanged, so that it is denied
-// and audited there like the request of any other client.
-bool Sidecar::Dispatch(const Asker& asker) {
-  const engine::Request& request = asker.call.request;
-  if (const std::optional<auth::Caller>& rights = asker.identity.rights;
+template <typename Body>
+Disposition SessionProxy::CallHandler(const RequestContext& context,
+                                      [[maybe_unused]] const Body& body) {
+  if constexpr (kIsOneOf<Body, core::Acquire, core::Cancel>) {
+    return acquire_handler_.Handle(context, body);
+  } else if constexpr (kIsOneOf<Body, core::Renew, core::Release, core::Proclaim>) {
+    return lease_handler_.Handle(context, body);
+  } else if constexpr (kIsOneOf<Body, core::OpenSession, core::KeepAlive, core::CloseSession,
+                                core::DescribeSession>) {
+    return session_handler_.Handle(context, body);
+  } else if constexpr (kIsOneOf<Body, core::GetNamespace, core::Leader, core::FindScript>) {
+    return query_handler_.Handle(context, body);
+  } else {
+    return pass_through_.Forward(context);
+  }
+}
+
+Disposition SessionProxy::Dispatch(const RequestContext& context) {
+  const engine::Request& request = context.pending.request;
+  // A request that the identity has no right to goes to the service unchanged, so that it is denied
+  // and audited there like the request of any other client.
+  if (const std::optional<auth::Caller>& rights = context.identity.rights;
       rights.has_value() && !auth::Authorize(*rights, auth::Access::kUser, request).ok()) {
-    return PassOn(asker, request);
+    return pass_through_.Forward(context);
   }
-  const auto decide = [&](const auto& body) { return Decide(asker, body); };
+  const auto call_handler = [&](const auto& body) { return CallHandler(context, body); };
   const auto* command = std::get_if<core::Command>(&request);
-  return command != nullptr ? std::visit(decide, command->body)
-                            : std::visit(decide, std::get<core::Query>(request));
+  return command != nullptr ? std::visit(call_handler, command->body)
+                            : std::visit(call_handler, std::get<core::Query>(request));
 }
 
-// Before it runs a script, the RESP front sends this query without a digest to check the right to
-// use scripts. Dispatch has made that check if the rights are known.
-bool Sidecar::Decide(const Asker& asker, const core::FindScript& query) {
-  return query.sha1.empty() && asker.identity.rights.has_value()
-             ? Answer(asker.call.id, {.answer = core::View(core::ScriptView{})})
-             : PassOn(asker, asker.call.request);
-}
-
-bool Sidecar::Decide(const Asker& asker, const core::GetNamespace& query) {
-  if (query.watches.has_value()) {
-    feeds_.Follow(asker.identity, query.name, now_);
-  }
-  return PassOn(asker, asker.call.request);
-}
-
-bool Sidecar::Decide(const Asker& asker, const core::Leader& query) {
-  const std::shared_ptr<Tenant> tenant = options_.caches_leaders ? TenantOf(asker) : nullptr;
-  if (tenant == nullptr || !tenant->IsSafe() || !asker.identity.up) {
-    return PassOn(asker, asker.call.request);
-  }
-  if (std::optional<engine::Reply> known = feeds_.Leader(asker.identity, query, now_)) {
-    ++counts_.cached_reads;
-    return Answer(asker.call.id, std::move(*known));
-  }
-  const auto learn = feeds_.Learner(asker.identity, query);
-  asker.call.asking = links_.Ask(
-      asker.identity, asker.call.request, {},
-      [this, learn, id = asker.call.id](Heard& heard) {
-        learn(heard);
-        Answer(id, std::move(heard.reply));
-      },
-      now_);
-  return true;
-}
-
-void Sidecar::DecideParked() {
-  std::set<ConnectionId> blocked;
-  for (const CallId id : std::vector<CallId>(parked_.begin(), parked_.end())) {
-    const auto call = calls_.find(id);
-    if (call == calls_.end()) {
-      continue;
-    }
-    const ConnectionId connection = call->second.sender->connection;
-    if (blocked.contains(connection) || !Decide(call->second)) {
-      blocked.insert(connection);
-    } else if (const auto asked = calls_.find(id); asked != calls_.end()) {
-      Unpark(asked->second);
-    }
-  }
-}
-
-void Sidecar::Unpark(Call& call) {
-  if (std::exchange(call.parked, false)) {
-    parked_.erase(call.id);
-    if (const auto count = parked_of_.find(call.sender->connection); --count->second == 0) {
-      parked_of_.erase(count);
-    } else {
-      stirred_ = true;
-    }
-  }
-}
-
-bool Sidecar::Answer(CallId id, engine::Reply&& reply) {
-  if (const auto found = calls_.find(id); found != calls_.end()) {
-    Call& call = found->second;
-    if (const auto* command = std::get_if<core::Command>(&call.request)) {
-      feeds_.Invalidate(*command);
-    }
-    if (auto* error = std::get_if<Error>(&reply.answer);
-        error != nullptr && call.has_effect &&
-        (error->code == ErrorCode::kUnavailable || error->code == ErrorCode::kOverloaded)) {
-      *error =
-          UnknownOutcomeError("the agent has accepted this and will pass it on: " + error->message);
-    }
-    reply.tag = call.to.tag;
-    out_.answers.replies.emplace_back(call.to.front, std::move(reply));
-    Drop(call);
-  }
-  return true;
-}
-
-bool Sidecar::Answer(const Asker& asker, core::Outcome outcome) {
-  return Answer(asker.call.id, {.answer = std::move(outcome)});
-}
-
-// What would have been a command in the log.
-bool Sidecar::AnswerSaving(const Asker& asker, core::Outcome outcome) {
-  ++counts_.saved;
-  return Answer(asker, std::move(outcome));
-}
-
-void Sidecar::Drop(Call& call) {
-  Unpark(call);
-  if (call.waits == Duration{}) {
-    processes_.End(call.sender->connection, call.arrived, now_);
-  }
-  calls_by_tag_.erase({call.to.front, call.to.tag});
-  calls_.erase(CallId(call.id));
-}
-
-void Sidecar::Abandon(engine::FrontId front, std::uint64_t tag) {
-  Enter();
-  const auto found = calls_by_tag_.find({front, tag});
-  if (found == calls_by_tag_.end()) {
+void SessionProxy::Abandon(engine::FrontId front, std::uint64_t tag) {
+  UpdateTime();
+  PendingRequest* pending = requests_.FindByTag(front, tag);
+  if (pending == nullptr) {
     return;
   }
-  Call& call = calls_.at(found->second);
-  links_.Abandon(call.asking);
-  if (const auto hold = holds_.find(call.hold);
-      hold != holds_.end() && hold->second.call == call.id) {
-    hold->second.call = 0;
-    Detach(hold->second);
+  links_.Abandon(pending->forwarded_as);
+  if (Hold* hold = holds_.Find(pending->hold);
+      hold != nullptr && hold->waiting_request == pending->id) {
+    hold->waiting_request = 0;
+    holds_.Detach(*hold);
   }
-  Drop(call);
+  requests_.Remove(*pending);
 }
 
-void Sidecar::Follow(const std::string& authorization, const std::string& name_space) {
-  Enter();
-  if (Identity* identity = links_.Use(authorization, now_)) {
-    feeds_.Follow(*identity, name_space, now_);
+void SessionProxy::Subscribe(const std::string& authorization, const std::string& name_space) {
+  UpdateTime();
+  if (Identity* identity = links_.Use(authorization, timers_.now())) {
+    subscriptions_.Subscribe(*identity, name_space, timers_.now());
   }
 }
 
-void Sidecar::OnFrame(LinkId link, std::string_view frame) {
-  Enter();
-  links_.OnFrame(link, frame, now_);
+void SessionProxy::OnFrame(LinkId link, std::string_view frame) {
+  UpdateTime();
+  links_.OnFrame(link, frame, timers_.now());
 }
 
-void Sidecar::OnBroken(LinkId link, const Error& why) {
-  Enter();
-  links_.OnBroken(link, why, now_);
+void SessionProxy::OnLinkBroken(LinkId link, const Error& why) {
+  UpdateTime();
+  links_.OnBroken(link, why, timers_.now());
 }
 
-void Sidecar::SetRoutes(Routes routes) {
-  Enter();
-  links_.SetRoutes(std::move(routes), now_);
+void SessionProxy::SetRoutes(Routes routes) {
+  UpdateTime();
+  links_.SetRoutes(std::move(routes), timers_.now());
 }
 
-Output Sidecar::Advance() {
-  Enter();
-  links_.Advance(now_);
-  TendDue();
-  while (!parked_.empty() && now_ >= calls_.at(*parked_.begin()).arrived + kPatience) {
-    const Call& call = calls_.at(*parked_.begin());
-    const Identity* identity = links_.Use(call.sender->authorization, now_);
-    Error late{ErrorCode::kUnavailable, "the session of the agent is not safe", {}, {}};
-    Answer(call.id, {.answer = identity != nullptr ? identity->trouble.value_or(late) : late});
+Output SessionProxy::Advance() {
+  UpdateTime();
+  links_.Advance(timers_.now());
+  FireTimers();
+  requests_.FailOverdue([this](const PendingRequest& pending) {
+    const Identity* identity = links_.Use(pending.sender->authorization, timers_.now());
+    return identity != nullptr && identity->error.has_value()
+               ? *identity->error
+               : UnavailableError("the session of the agent is not safe");
+  });
+  while (timers_.TakeRetry()) {
+    requests_.RetryDeferred();
+    FireTimers();
   }
-  if (now_ >= policy_timeout_) {
-    policy_timeout_ = kNever;
-    stirred_ = true;
-  }
-  while (std::exchange(stirred_, false)) {
-    DecideParked();
-    TendDue();
-  }
-  feeds_.Advance(now_);
+  subscriptions_.Advance(timers_.now());
   links_.Flush();
   return std::exchange(out_, {});
 }
 
-BootTime Sidecar::NextWake() const {
-  BootTime wake = std::min({now_ + kPulse, links_.NextWake(), policy_timeout_});
-  if (!timers_.empty()) {
-    wake = std::min(wake, timers_.begin()->first);
-  }
-  return parked_.empty() ? wake : std::min(wake, calls_.at(*parked_.begin()).arrived + kPatience);
+BootTime SessionProxy::NextWake() const {
+  return std::min({timers_.now() + kHeartbeatInterval, timers_.NextWake(), links_.NextWake(),
+                   requests_.NextWake()});
 }
 
-Sidecar::RequestKey Sidecar::KeyOf(const Tenant& tenant, const std::string& request_id) {
-  return {tenant.principal, tenant.name_space, request_id};
+Stats SessionProxy::GetStats() const {
+  Stats stats;
+  stats.processes = connections_.size();
+  stats.links = links_.CountUp();
+  stats.reaches_service = stats.links > 0 || (!options_.has_credential && links_.RequiresToken());
+  for (const auto& [key, shared] : shared_sessions_.all()) {
+    stats.safe += shared->IsSafe() ? 1 : 0;
+    stats.in_jeopardy += shared->lease.state() == SessionState::kJeopardy ? 1 : 0;
+    stats.local_sessions += shared->local_sessions.size();
+    stats.holds += shared->holds.size();
+  }
+  stats.jeopardies = shared_sessions_.counters().jeopardies;
+  stats.expiries = shared_sessions_.counters().expiries;
+  stats.log_entries_saved = requests_.local_responses();
+  stats.log_entries_spent = shared_sessions_.counters().commands_sent + reconciler_.renewals_sent();
+  stats.released_on_close = releaser_.released();
+  stats.cached_reads = query_handler_.cache_hits();
+  return stats;
 }
 
-// Of a hold or session that is over. The oldest one is forgotten for it.
-void Sidecar::Remember(const Id128& id) {
-  processes_.Untie(id);
-  WakeAt(id, kNever);
-  unlinked_.erase(id);
-  out_.saves.emplace_back(id, "");
-  remembered_.push_back(id);
-  if (remembered_.size() <= kRememberedMax) {
-    return;
-  }
-  const Id128 oldest = remembered_.front();
-  remembered_.pop_front();
-  const auto forget = [&](const Tenant& tenant, const std::string& request_id) {
-    const auto request = requests_.find(KeyOf(tenant, request_id));
-    if (request != requests_.end() && request->second == oldest) {
-      requests_.erase(request);
-    }
-  };
-  if (const auto hold = holds_.find(oldest); hold != holds_.end()) {
-    forget(*hold->second.tenant, hold->second.asked.request_id);
-    holds_.erase(hold);
-  } else if (const auto session = sessions_.find(oldest); session != sessions_.end()) {
-    forget(*session->second.tenant, session->second.request_id);
-    sessions_.erase(session);
-  }
-}
-
-Counts Sidecar::Count() const {
-  Counts counts = counts_;
-  counts.processes = processes_.size();
-  counts.links = links_.up();
-  counts.reaches_service = counts.links > 0 || (!options_.has_credential && links_.WantsToken());
-  for (const auto& [key, tenant] : tenants_) {
-    counts.safe += tenant->IsSafe() ? 1 : 0;
-    counts.in_jeopardy += tenant->lease.standing() == Standing::kJeopardy ? 1 : 0;
-    counts.local_sessions += tenant->sessions.size();
-    counts.holds += tenant->holds.size();
-  }
-  return counts;
-}
-
-}  // namespace holdfast::sidecar
+}  // namespace holdfast::sessions

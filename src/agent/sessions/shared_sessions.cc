@@ -1,17 +1,20 @@
-// The sessions of the sidecar to the service: opened when they are first needed, kept alive by a
-// keepalive that is always on its way, closed when nothing has hung on them for a while.
+// Opens the agent's sessions to the service, keeps them alive, and closes them when they are idle.
+#include "agent/sessions/shared_sessions.h"
+
 #include <algorithm>
+#include <tuple>
 
-#include "agent/sessions/session_proxy.h"
+#include "common/base/check.h"
 
-namespace holdfast::sidecar {
+namespace holdfast::sessions {
 namespace {
 
-constexpr Duration kIdleFor = Seconds(60);
-constexpr Duration kPauseAfterError = Millis(200);
-constexpr Duration kRefusedFor = Seconds(1);
+constexpr Duration kSessionIdleTimeout = Seconds(60);
+constexpr Duration kSessionRetryDelay = Millis(200);
+// After the service has refused to open a session, the agent does not try again for this long.
+constexpr Duration kRefusalBackoff = Seconds(1);
 
-bool IsPassing(const engine::Reply& reply) {
+bool IsTransientError(const engine::Reply& reply) {
   const Error* error = std::get_if<Error>(&reply.answer);
   return error != nullptr &&
          (error->code == ErrorCode::kUnavailable || error->code == ErrorCode::kUnknownOutcome ||
@@ -20,213 +23,250 @@ bool IsPassing(const engine::Reply& reply) {
 
 }  // namespace
 
-// No time was saved: whatever was promised before ends within a ttl from now (A2).
-void Sidecar::TakeUp(Restored&& restored) {
-  tenants_ = std::move(restored.tenants);
-  sessions_ = std::move(restored.sessions);
-  holds_ = std::move(restored.holds);
-  passed_ = std::move(restored.passed);
-  for (auto& [id, passed] : passed_) {
-    passed.until = now_ + passed.ttl;
-    WakeAt(id, passed.until);
-  }
-  for (const auto& [key, tenant] : tenants_) {
-    tenants_by_name_[{tenant->principal, tenant->name_space}] = tenant;
-    tenant->lease.Resume(tenant->ttl, now_);
-    tenant->used_at = now_;
-    WakeAt(key, now_);
-  }
-  for (auto& [id, session] : sessions_) {
-    session.until = now_ + session.ttl;
-    session.tenant->sessions.insert(id);
-    requests_[KeyOf(*session.tenant, session.request_id)] = id;
-    WakeAt(id, now_);
-  }
-  for (auto& [handle, hold] : holds_) {
-    Tenant& tenant = *hold.tenant;
-    const bool by_session = !IsZero(hold.local_session) && hold.IsGranted() && !hold.provisional;
-    const Duration left =
-        hold.IsGranted() ? hold.ttl : std::max(hold.ttl, tenant.policy->detach_grace);
-    hold.until = by_session ? kNever : now_ + left;
-    AskAfterDelay(hold);
-    hold.may_be_done = true;
-    hold.granted_at = now_;
-    hold.needs_grant_time = true;
-    hold.hold_max = tenant.HoldMax();
-    hold.checks = hold.IsGranted() && !hold.provisional;
-    tenant.holds.insert(handle);
-    if (hold.IsOnSession()) {
-      tenant.claimed.insert(hold.asked.resource);
-    }
-    if (hold.HasEnded()) {
-      hold.local_session = {};
-    } else if (!IsZero(hold.local_session)) {
-      sessions_.at(hold.local_session).holds[hold.asked.resource] = handle;
-    }
-    requests_[KeyOf(tenant, hold.asked.request_id)] = handle;
-    WakeAt(handle, now_);
+SharedSessions::SharedSessions(Options options, Hooks hooks, Clock& clock, Timers& timers,
+                               Links& links, Output& out)
+    : options_(std::move(options)),
+      hooks_(std::move(hooks)),
+      clock_(clock),
+      timers_(timers),
+      links_(links),
+      out_(out) {}
+
+void SharedSessions::Restore(Map saved) {
+  HF_CHECK(by_key_.empty(), "shared sessions are restored before the first request");
+  by_key_ = std::move(saved);
+  for (const auto& [key, shared] : by_key_) {
+    by_name_[{shared->principal, shared->name_space}] = shared;
+    shared->lease.Resume(shared->ttl, timers_.now());
+    shared->used_at = timers_.now();
+    timers_.WakeNow(key);
   }
 }
 
-// Null: there is none to be had, and the request is the service's.
-std::shared_ptr<Tenant> Sidecar::TenantOf(const Asker& asker) {
-  const std::pair name(asker.identity.principal, asker.name_space);
-  auto found = tenants_by_name_.find(name);
-  if (found == tenants_by_name_.end()) {
-    if (tenants_.size() >= kTenantsMax) {
+std::shared_ptr<SharedSession> SharedSessions::GetOrOpen(const std::string& principal,
+                                                         const std::string& name_space) {
+  const std::pair name(principal, name_space);
+  auto found = by_name_.find(name);
+  if (found == by_name_.end()) {
+    if (by_key_.size() >= kSessionsMax) {
       return nullptr;
     }
-    const auto tenant = std::make_shared<Tenant>(options_.grace);
-    tenant->key = clock_.NewId();
-    std::tie(tenant->principal, tenant->name_space) = name;
-    tenants_[tenant->key] = tenant;
-    found = tenants_by_name_.emplace(name, tenant).first;
-    WakeAt(tenant->key, now_);
+    const auto shared = std::make_shared<SharedSession>(options_.grace);
+    shared->key = clock_.NewId();
+    std::tie(shared->principal, shared->name_space) = name;
+    by_key_[shared->key] = shared;
+    found = by_name_.emplace(name, shared).first;
+    timers_.WakeNow(shared->key);
   }
-  found->second->used_at = now_;
+  found->second->used_at = timers_.now();
   return found->second->refused ? nullptr : found->second;
 }
 
-void Sidecar::Tend(const std::shared_ptr<Tenant>& tenant) {
-  SessionLease& lease = tenant->lease;
-  lease.Advance(now_);
-  for (const Standing standing : lease.TakeChanges()) {
-    out_.reports.push_back({tenant->principal, tenant->name_space, tenant->session, standing});
-    counts_.jeopardies += standing == Standing::kJeopardy ? 1 : 0;
-    counts_.expiries += standing == Standing::kExpired ? 1 : 0;
-    stirred_ = true;
+bool SharedSessions::OnTimer(const Id128& key) {
+  const auto found = by_key_.find(key);
+  if (found == by_key_.end()) {
+    return false;
   }
-  if (!tenants_.contains(tenant->key)) {
-    return;
-  }
-  if (!tenant->holds.empty() || !tenant->sessions.empty()) {
-    tenant->used_at = now_;
-  }
-  const bool is_idle = now_ >= tenant->used_at + kIdleFor;
-  if (lease.standing() == Standing::kExpired || is_idle ||
-      (tenant->refused && now_ >= tenant->ask_at)) {
-    Identity* identity = is_idle ? links_.UpAs(tenant->principal, now_) : nullptr;
-    if (identity != nullptr && !IsZero(tenant->session)) {
-      ++counts_.spent;
-      links_.Abandon(tenant->asking);
-      links_.Ask(
-          *identity, core::Command{{}, tenant->name_space, core::CloseSession{tenant->session}}, {},
-          [](Heard& /*it expires otherwise*/) {}, now_);
-    }
-    return Forget(*tenant);
-  }
-  const bool pauses = tenant->asking == 0 && now_ < tenant->ask_at;
-  if (tenant->asking == 0 && !pauses) {
-    if (Identity* identity = LinkFor(*tenant, tenant->key)) {
-      lease.standing() == Standing::kOpening ? Open(tenant, *identity)
-                                             : KeepAlive(tenant, *identity);
-    }
-  }
-  WakeAt(tenant->key, std::min({lease.NextWake(), tenant->used_at + kIdleFor,
-                                pauses ? tenant->ask_at : kNever}));
+  Reconcile(std::shared_ptr(found->second));  // The copy keeps it alive if it is removed.
+  return true;
 }
 
-// First the policy, which says what ttl it may have.
-void Sidecar::Open(const std::shared_ptr<Tenant>& tenant, Identity& identity) {
-  engine::Request request = core::Query(core::GetNamespace{tenant->name_space});
-  if (const std::optional<core::Policy>& policy = tenant->policy) {
-    ++counts_.spent;
+void SharedSessions::Expire(SharedSession& shared) {
+  shared.lease.Expire();
+  timers_.WakeNow(shared.key);
+}
+
+Identity* SharedSessions::FindLink(const SharedSession& shared, const Id128& waiter) {
+  Identity* identity = links_.FindUp(shared.principal, timers_.now());
+  if (identity == nullptr) {
+    timers_.WakeWhenLinked(waiter);
+  }
+  return identity;
+}
+
+// Derives the next step from the session's state alone: remove it, open it, or send a keepalive.
+void SharedSessions::Reconcile(const std::shared_ptr<SharedSession>& shared) {
+  const BootTime now = timers_.now();
+  SessionLease& lease = shared->lease;
+  lease.Advance(now);
+  ReportTransitions(*shared);
+  if (!by_key_.contains(shared->key)) {
+    return;  // This is a late response for a session that has been removed.
+  }
+  if (!shared->holds.empty() || !shared->local_sessions.empty()) {
+    shared->used_at = now;
+  }
+  if (now >= shared->used_at + kSessionIdleTimeout) {
+    SendClose(*shared);
+    return Remove(*shared);
+  }
+  if (lease.state() == SessionState::kExpired || (shared->refused && now >= shared->send_after)) {
+    return Remove(*shared);
+  }
+  const bool backs_off = shared->in_flight == 0 && now < shared->send_after;
+  if (shared->in_flight == 0 && !backs_off) {
+    if (Identity* identity = FindLink(*shared, shared->key)) {
+      lease.state() == SessionState::kOpening ? SendOpen(shared, *identity)
+                                              : SendKeepAlive(shared, *identity);
+    }
+  }
+  timers_.WakeAt(shared->key, std::min({lease.NextWake(), shared->used_at + kSessionIdleTimeout,
+                                        backs_off ? shared->send_after : kNever}));
+}
+
+void SharedSessions::ReportTransitions(SharedSession& shared) {
+  for (const SessionState state : shared.lease.TakeTransitions()) {
+    out_.state_changes.push_back({shared.principal, shared.name_space, shared.session_id, state});
+    counters_.jeopardies += state == SessionState::kJeopardy ? 1 : 0;
+    counters_.expiries += state == SessionState::kExpired ? 1 : 0;
+    timers_.RetryDeferred();
+  }
+}
+
+// Opening takes two requests. The first reads the policy, which limits the ttl of the second.
+void SharedSessions::SendOpen(const std::shared_ptr<SharedSession>& shared, Identity& identity) {
+  HF_CHECK(shared->holds.empty() && shared->local_sessions.empty(),
+           "nothing depends on a session before it is open");
+  engine::Request request = core::Query(core::GetNamespace{shared->name_space});
+  if (const std::optional<core::Policy>& policy = shared->policy_cache.policy()) {
+    ++counters_.commands_sent;
     request = core::Command{
         {},
-        tenant->name_space,
-        core::OpenSession{.request_id = ToHex(tenant->key),
+        shared->name_space,
+        core::OpenSession{.request_id = ToHex(shared->key),
                           .owner = options_.owner,
-                          .ttl = std::clamp(options_.session_ttl, policy->ttl_min, policy->ttl_max),
+                          .ttl = std::clamp(options_.ttl, policy->ttl_min, policy->ttl_max),
                           .client = {}}};
   }
-  tenant->asking = links_.Ask(
-      identity, request, {}, [this, tenant](Heard& heard) { OnOpening(tenant, heard); }, now_);
+  shared->in_flight = links_.Send(
+      identity, request, {},
+      [this, shared](Response& response) { OnOpenResponse(shared, response); }, timers_.now());
 }
 
-void Sidecar::OnOpening(const std::shared_ptr<Tenant>& tenant, const Heard& heard) {
-  tenant->asking = 0;
-  if (!tenants_.contains(tenant->key)) {
+void SharedSessions::OnOpenResponse(const std::shared_ptr<SharedSession>& shared,
+                                    const Response& response) {
+  shared->in_flight = 0;
+  if (!by_key_.contains(shared->key)) {
     return;
   }
-  if (const auto* opened = relay::Outcome<core::SessionOpened>(heard.reply)) {
-    tenant->session = opened->session_id;
-    tenant->ttl = opened->ttl;
-    tenant->lease.OnKept(heard.timing, opened->remaining);
-    out_.saves.emplace_back(tenant->key, RecordOf(*tenant));
-  } else if (!tenant->RecordPolicy(heard)) {
-    tenant->refused = !IsPassing(heard.reply);
-    tenant->ask_at = now_ + (tenant->refused ? kRefusedFor : kPauseAfterError);
-    stirred_ = stirred_ || tenant->refused;
+  const auto* opened = relay::OutcomeAs<core::SessionOpened>(response.reply);
+  if (opened != nullptr && shared->policy_cache.policy().has_value()) {
+    shared->session_id = opened->session_id;
+    shared->ttl = opened->ttl;
+    shared->lease.Extend(response.timing, opened->remaining);
+    out_.saves.emplace_back(shared->key, EncodeRecord(*shared));
+  } else if (!shared->policy_cache.Update(response)) {
+    shared->refused = !IsTransientError(response.reply);
+    shared->send_after = timers_.now() + (shared->refused ? kRefusalBackoff : kSessionRetryDelay);
+    if (shared->refused) {
+      timers_.RetryDeferred();
+    }
   }
-  Tend(tenant);
+  Reconcile(shared);
 }
 
-void Sidecar::KeepAlive(const std::shared_ptr<Tenant>& tenant, Identity& identity) {
-  // Answered when a third of the ttl has passed: the rest is for a service that is away.
-  const Duration spare = tenant->lease.deadline() - now_ - tenant->ttl * 3 / 5;
-  const Duration hold = std::exchange(tenant->hurries, false)
-                            ? Duration{}
-                            : std::clamp(spare, Duration{}, tenant->ttl / 3);
-  ++counts_.spent;
-  tenant->asking = links_.Ask(
-      identity, core::Command{{}, tenant->name_space, core::KeepAlive{tenant->session}}, hold,
-      [this, tenant](Heard& heard) {
-        tenant->asking = 0;
-        if (const auto* kept = relay::Outcome<core::SessionKept>(heard.reply)) {
-          OnKept(*tenant, *kept, heard);
-        } else if (relay::Outcome<core::NoSuchNamespace>(heard.reply) != nullptr) {
-          tenant->lease.OnGone();
-        } else {
-          tenant->hurries = true;
-          tenant->ask_at = now_ + kPauseAfterError;
-        }
-        Tend(tenant);
+void SharedSessions::SendKeepAlive(const std::shared_ptr<SharedSession>& shared,
+                                   Identity& identity) {
+  // The node holds the keepalive for a third of the ttl, or less if the session would otherwise
+  // fall below three fifths of its ttl. That reserve is what bridges an outage of the service.
+  const Duration spare = shared->lease.deadline() - timers_.now() - shared->ttl * 3 / 5;
+  const Duration hold_for = std::exchange(shared->keepalive_is_urgent, false)
+                                ? Duration{}
+                                : std::clamp(spare, Duration{}, shared->ttl / 3);
+  ++counters_.commands_sent;
+  shared->in_flight = links_.Send(
+      identity, core::Command{{}, shared->name_space, core::KeepAlive{shared->session_id}},
+      hold_for,
+      [this, shared](Response& response) {
+        OnKeepAliveResponse(*shared, response);
+        Reconcile(shared);
       },
-      now_);
-  RefreshPolicy(tenant);
+      timers_.now());
+  RefreshPolicy(shared);
 }
 
-void Sidecar::OnKept(Tenant& tenant, const core::SessionKept& kept, const Heard& heard) {
-  if (!kept.alive) {
-    return tenant.lease.OnGone();
-  }
-  tenant.lease.OnKept(heard.timing, kept.remaining);
-  tenant.revocations = std::max(tenant.revocations, kept.revocations);
-  tenant.ask_at = now_ + tenant.ttl / 100;  // however fast the answers come
-  stirred_ = true;
-  for (const Id128& handle : tenant.holds) {
-    Hold& hold = holds_.at(handle);
-    if (!hold.IsGranted() || hold.provisional || hold.HasEnded() ||
-        hold.frozen != core::Cause::kNone) {
-      continue;
-    }
-    // The number does not tell which hold it was: each asks for itself.
-    const bool may_be_revoked =
-        hold.IsOnSession() ? hold.revocations != kept.revocations
-                           : std::count(heard.revoked.begin(), heard.revoked.end(), hold.token) > 0;
-    if (may_be_revoked) {
-      hold.checks = true;
-      WakeAt(handle, now_);
-    } else if (hold.IsOnSession() && !hold.checks) {
-      hold.promised = std::max(hold.promised, tenant.lease.deadline());
-    }
+void SharedSessions::OnKeepAliveResponse(SharedSession& shared, const Response& response) {
+  shared.in_flight = 0;
+  const auto* kept = relay::OutcomeAs<core::SessionKept>(response.reply);
+  if (kept != nullptr && kept->alive) {
+    shared.lease.Extend(response.timing, kept->remaining);
+    shared.revocations = std::max(shared.revocations, kept->revocations);
+    // This bounds the rate of keepalives, however fast the responses come.
+    shared.send_after = timers_.now() + shared.ttl / 100;
+    timers_.RetryDeferred();
+    hooks_.on_keepalive(shared, kept->revocations, response.revoked);
+  } else if (kept != nullptr ||
+             relay::OutcomeAs<core::NoSuchNamespace>(response.reply) != nullptr) {
+    shared.lease.Expire();
+  } else {
+    shared.keepalive_is_urgent = true;
+    shared.send_after = timers_.now() + kSessionRetryDelay;
   }
 }
 
-// With all that hangs on it. What is a lease of its own at the service expires there.
-void Sidecar::Forget(Tenant& tenant) {
-  for (const Id128& id : std::set(tenant.sessions)) {
-    End(sessions_.at(id), core::Cause::kSessionExpired);
+// The agent makes one attempt. If that fails, the session expires at the service.
+void SharedSessions::SendClose(const SharedSession& shared) {
+  HF_CHECK(shared.holds.empty() && shared.local_sessions.empty(),
+           "a session is closed only when nothing depends on it");
+  Identity* identity = links_.FindUp(shared.principal, timers_.now());
+  if (identity == nullptr || IsZero(shared.session_id)) {
+    return;
   }
-  for (const Id128& handle : std::set(tenant.holds)) {
-    Finish(holds_.at(handle), core::Cause::kSessionExpired);
-  }
-  out_.saves.emplace_back(tenant.key, "");
-  WakeAt(tenant.key, kNever);
-  unlinked_.erase(tenant.key);
-  tenants_by_name_.erase({tenant.principal, tenant.name_space});
-  tenants_.erase(tenant.key);
-  stirred_ = true;
+  ++counters_.commands_sent;
+  links_.Abandon(shared.in_flight);
+  links_.Send(
+      *identity, core::Command{{}, shared.name_space, core::CloseSession{shared.session_id}}, {},
+      [](Response& /*response*/) {}, timers_.now());
 }
 
-}  // namespace holdfast::sidecar
+void SharedSessions::Remove(SharedSession& shared) {
+  hooks_.on_end(shared);
+  HF_CHECK(shared.holds.empty() && shared.local_sessions.empty(),
+           "everything that depends on a shared session ends with it");
+  out_.saves.emplace_back(shared.key, "");
+  timers_.Cancel(shared.key);
+  by_name_.erase({shared.principal, shared.name_space});
+  by_key_.erase(shared.key);
+  timers_.RetryDeferred();
+}
+
+// Reads the policy again, unless that was done a moment ago or there is no link.
+void SharedSessions::RefreshPolicy(const std::shared_ptr<SharedSession>& shared) {
+  const BootTime now = timers_.now();
+  Identity* identity =
+      shared->policy_cache.NeedsRefresh(now) ? links_.FindUp(shared->principal, now) : nullptr;
+  if (identity == nullptr) {
+    return;
+  }
+  shared->policy_cache.OnRefreshSent(now);
+  links_.Send(
+      *identity, core::Query(core::GetNamespace{shared->name_space}), {},
+      [this, shared](Response& response) {
+        shared->policy_cache.OnRefreshDone(response);
+        timers_.RetryDeferred();
+      },
+      now);
+}
+
+bool SharedSessions::MustWaitForPolicy(const std::shared_ptr<SharedSession>& shared) {
+  RefreshPolicy(shared);
+  const std::optional<BootTime> until = shared->policy_cache.MustWaitUntil(timers_.now());
+  if (until.has_value()) {
+    timers_.RetryDeferredAt(*until);
+  }
+  return until.has_value();
+}
+
+BootTime SharedSessions::RefreshPolicyBefore(const std::shared_ptr<SharedSession>& shared,
+                                             BootTime deadline) {
+  if (deadline == kNever) {
+    return kNever;
+  }
+  if (timers_.now() < deadline - PolicyCache::kRefreshAge) {
+    return deadline - PolicyCache::kRefreshAge;
+  }
+  RefreshPolicy(shared);
+  return deadline;
+}
+
+}  // namespace holdfast::sessions

@@ -1,139 +1,142 @@
+// Encodes and decodes the records of the sessions file. The kinds and the order of the fields are a
+// stored format (docs/formats/agent.md).
 #include "agent/sessions/state.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "common/base/archive.h"
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/planted.h"
 #include "service/core/locks/fields.h"
 
-namespace holdfast::sidecar {
+namespace holdfast::sessions {
 namespace {
 
-constexpr std::uint32_t kTenant = 1;
-constexpr std::uint32_t kSession = 2;
-constexpr std::uint32_t kHold = 3;
-constexpr std::uint32_t kPassed = 4;  // has no tenant
+constexpr std::uint32_t kSharedSessionRecord = 1;
+constexpr std::uint32_t kLocalSessionRecord = 2;
+constexpr std::uint32_t kHoldRecord = 3;
+constexpr std::uint32_t kPassThroughRecord = 4;  // This kind has no key of a shared session.
 
-template <typename A, typename T>
-void TenantFields(A& a, T& x) {
-  a(x.principal, x.name_space, x.session, x.ttl, x.policy);
+template <typename A, typename T, typename Policy>
+void SharedSessionFields(A& a, T& x, Policy& policy) {
+  a(x.principal, x.name_space, x.session_id, x.ttl, policy);
 }
 template <typename A, typename T>
-void SessionFields(A& a, T& x) {
+void LocalSessionFields(A& a, T& x) {
   a(x.request_id, x.fingerprint, x.owner, x.ttl, x.revocations);
 }
 template <typename A, typename T>
 void HoldFields(A& a, T& x) {
-  a(x.asked, x.fingerprint, x.local_session, x.ttl, x.lease, x.token, x.guarantee, x.provisional,
-    x.ended, x.delay);
+  a(x.acquire, x.fingerprint, x.local_session, x.ttl, x.lease_id, x.token, x.guarantee,
+    x.provisional, x.end_cause, x.lock_delay);
 }
 
-// Its kind, the key of its tenant, its fields.
+// A record consists of its kind, the key of its shared session, and its fields.
 template <typename Fields>
-std::string Record(std::uint32_t kind, const Tenant& tenant, const Fields& fields) {
+std::string WriteRecord(std::uint32_t kind, const SharedSession& shared, const Fields& fields) {
   ByteWriter out;
   ArchiveWriter writer(out);
-  writer(kind, tenant.key);
+  writer(kind, shared.key);
   fields(writer);
   return out.Take();
 }
 
 }  // namespace
 
-bool Tenant::KeepsLocally(Duration wanted) const {
-  return wanted >= policy->ttl_min && wanted <= std::min(policy->ttl_max, LongestTtl());
+const core::Policy& SharedSession::policy() const {
+  HF_CHECK(policy_cache.policy().has_value(), "the policy is read before the session is opened");
+  return *policy_cache.policy();
 }
 
-Duration Tenant::HoldMax() const {
-  return Planted(Bug::kAgentIgnoresHoldMax) ? Duration{} : policy->hold_max;
+bool SharedSession::CanManageTtl(Duration wanted) const {
+  // Between two keepalives, the session has at least about two thirds of its ttl left.
+  return wanted >= policy().ttl_min && wanted <= std::min(policy().ttl_max, ttl * 2 / 3);
 }
 
-bool Tenant::RecordPolicy(const Heard& heard) {
-  const auto* view = relay::View<core::NamespaceView>(heard.reply);
-  if (view == nullptr || view->result != core::NamespaceResult::kOk) {
-    return false;
-  }
-  policy = view->policy;
-  policy_read_at = heard.timing.sent;
-  policy_queried_at = std::max(policy_queried_at, heard.timing.sent);
-  return true;
+Duration SharedSession::HoldMax() const {
+  return Planted(Bug::kAgentIgnoresHoldMax) ? Duration{} : policy().hold_max;
 }
 
 core::Cause Hold::WhyNotRenewed(BootTime now) const {
-  const Duration limit = tenant->HoldMax();
+  const Duration limit = shared->HoldMax();
   const bool is_past_limit = limit > Duration{} && now >= granted_at + limit;
-  return frozen == core::Cause::kNone && is_past_limit ? core::Cause::kHoldLimit : frozen;
+  return !IsFrozen() && is_past_limit ? core::Cause::kHoldLimit : freeze_cause;
 }
 
-std::string RecordOf(const Tenant& tenant) {
-  return Record(kTenant, tenant, [&](ArchiveWriter& writer) { TenantFields(writer, tenant); });
+std::string EncodeRecord(const SharedSession& shared) {
+  return WriteRecord(kSharedSessionRecord, shared, [&](ArchiveWriter& writer) {
+    SharedSessionFields(writer, shared, shared.policy_cache.policy());
+  });
 }
 
-std::string RecordOf(const LocalSession& session) {
-  return Record(kSession, *session.tenant,
-                [&](ArchiveWriter& writer) { SessionFields(writer, session); });
+std::string EncodeRecord(const LocalSession& session) {
+  return WriteRecord(kLocalSessionRecord, *session.shared,
+                     [&](ArchiveWriter& writer) { LocalSessionFields(writer, session); });
 }
 
-std::string RecordOf(const Hold& hold) {
-  return Record(kHold, *hold.tenant, [&](ArchiveWriter& writer) { HoldFields(writer, hold); });
+std::string EncodeRecord(const Hold& hold) {
+  return WriteRecord(kHoldRecord, *hold.shared,
+                     [&](ArchiveWriter& writer) { HoldFields(writer, hold); });
 }
 
-std::string RecordOf(const Passed& passed) {
+std::string EncodeRecord(const PassThroughLease& lease) {
   ByteWriter out;
   ArchiveWriter writer(out);
-  writer(kPassed, passed.name_space, passed.resource, passed.ttl);
+  writer(kPassThroughRecord, lease.name_space, lease.resource, lease.ttl);
   return out.Take();
 }
 
-Result<Restored> Restore(const std::map<Id128, std::string>& records, Duration grace) {
-  Restored all;
-  bool whole = true;
+Result<SavedState> DecodeRecords(const std::map<Id128, std::string>& records, Duration grace) {
+  SavedState state;
+  bool valid = true;
   for (const auto& [key, record] : records) {
     ByteReader in(record);
     ArchiveReader reader(in);
     std::uint32_t kind = 0;
     reader(kind);
-    if (kind == kPassed) {
-      Passed& passed = all.passed[key];
-      reader(passed.name_space, passed.resource, passed.ttl);
-      whole = whole && in.ok();
+    if (kind == kPassThroughRecord) {
+      PassThroughLease& lease = state.pass_through_leases[key];
+      reader(lease.name_space, lease.resource, lease.ttl);
+      valid = valid && in.ok();
       continue;
     }
-    Id128 tenant_key{};
-    reader(tenant_key);
-    std::shared_ptr<Tenant>& tenant = all.tenants[tenant_key];
-    if (tenant == nullptr) {
-      tenant = std::make_shared<Tenant>(grace);
-      tenant->key = tenant_key;
+    Id128 shared_key{};
+    reader(shared_key);
+    std::shared_ptr<SharedSession>& shared = state.shared_sessions[shared_key];
+    if (shared == nullptr) {
+      shared = std::make_shared<SharedSession>(grace);
+      shared->key = shared_key;
     }
-    if (kind == kTenant) {
-      TenantFields(reader, *tenant);
-    } else if (kind == kSession) {
-      LocalSession& session = all.sessions[key];
+    if (kind == kSharedSessionRecord) {
+      std::optional<core::Policy> policy;
+      SharedSessionFields(reader, *shared, policy);
+      shared->policy_cache.Restore(policy);
+    } else if (kind == kLocalSessionRecord) {
+      LocalSession& session = state.local_sessions[key];
       session.id = key;
-      session.tenant = tenant;
-      SessionFields(reader, session);
-    } else if (kind == kHold) {
-      Hold& hold = all.holds[key];
+      session.shared = shared;
+      LocalSessionFields(reader, session);
+    } else if (kind == kHoldRecord) {
+      Hold& hold = state.holds[key];
       hold.handle = key;
-      hold.tenant = tenant;
+      hold.shared = shared;
       HoldFields(reader, hold);
     }
-    whole = whole && in.ok() && in.AtEnd() && kind >= kTenant && kind <= kHold;
+    valid = valid && in.ok() && in.AtEnd() && kind >= kSharedSessionRecord && kind <= kHoldRecord;
   }
-  for (const auto& [key, tenant] : all.tenants) {
-    whole = whole && tenant->policy.has_value();
+  for (const auto& [key, shared] : state.shared_sessions) {
+    valid = valid && shared->policy_cache.policy().has_value();
   }
-  for (const auto& [handle, hold] : all.holds) {
-    whole = whole && (IsZero(hold.local_session) || hold.HasEnded() ||
-                      all.sessions.contains(hold.local_session));
+  for (const auto& [handle, hold] : state.holds) {
+    valid = valid && (!hold.HasLocalSession() || hold.HasEnded() ||
+                      state.local_sessions.contains(hold.local_session));
   }
-  if (!whole) {
-    return CorruptError("the saved sessions do not decode, or do not fit");
+  if (!valid) {
+    return CorruptError("the saved sessions do not decode, or are inconsistent");
   }
-  return all;
+  return state;
 }
 
-}  // namespace holdfast::sidecar
+}  // namespace holdfast::sessions

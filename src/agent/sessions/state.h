@@ -1,5 +1,12 @@
-// What the sidecar knows of each session and lock, and the part of it that a restart finds again
-// (docs/formats/agent.md).
+// The four kinds of objects that the session proxy keeps, and their records in the sessions file
+// (docs/formats/agent.md):
+//
+//   SharedSession     The agent's session to the service, for one principal in one namespace.
+//   LocalSession      A session of a local process. It exists only in the agent.
+//   Hold              A lock that a local process holds or waits for.
+//   PassThroughLease  A lease or session that a local process has directly from the service.
+//
+// In each struct the first group of fields survives a restart of the agent, and the rest does not.
 #pragma once
 
 #include <cstdint>
@@ -10,147 +17,163 @@
 #include <string>
 
 #include "agent/sessions/links.h"
+#include "agent/sessions/policy_cache.h"
 #include "agent/sessions/session_lease.h"
 #include "common/base/id.h"
 #include "service/core/locks/messages.h"
 
-namespace holdfast::sidecar {
+namespace holdfast::sessions {
 
-using CallId = std::uint64_t;  // a request of a process; rises, 0: none
+// Identifies an unanswered request of a process. Ids increase with arrival, and 0 means none.
+using PendingId = std::uint64_t;
 
-// One identity in one namespace: its session to the service.
-struct Tenant {
-  explicit Tenant(Duration grace) : lease(grace) {}
+// The session to the service that all local processes of one principal share in one namespace.
+struct SharedSession {
+  explicit SharedSession(Duration grace) : lease(grace) {}
 
-  // Saved, once it is open.
-  Id128 key{};
+  // These are saved once the session is open.
+  Id128 key{};  // The agent's own id for it, which is also the request id that opens it.
   std::string principal;
   std::string name_space;
-  Id128 session{};
+  Id128 session_id{};  // The id that the service gave it. It is zero until then.
   Duration ttl{};
-  std::optional<core::Policy> policy;
-
-  BootTime policy_read_at{};     // when the query was sent that returned `policy`
-  BootTime policy_queried_at{};  // when the latest query was sent
-  bool policy_query_open = false;
+  PolicyCache policy_cache;
 
   SessionLease lease;
-  std::uint64_t revocations = 0;
-  AskId asking = 0;  // for its policy, its opening or a keepalive
-  BootTime ask_at{};
-  bool hurries = false;  // its next keepalive is not to be held
-  bool refused = false;  // the service opens none: until `ask_at` requests go there as they are
+  std::uint64_t revocations = 0;     // How many of its locks the service has revoked.
+  MessageId in_flight = 0;           // The first policy query, the open, or a keepalive.
+  BootTime send_after{};             // The next of those requests is not sent before this time.
+  bool keepalive_is_urgent = false;  // The node should not hold the next keepalive.
+  // The service refused to open it. Until `send_after`, requests are forwarded unchanged.
+  bool refused = false;
   BootTime used_at{};
-  std::set<Id128> holds;  // that the service may still have
-  std::set<Id128> sessions;
-  std::set<std::string> claimed;  // resources that the session holds or waits for
+  std::set<Id128> holds;  // The holds that the service may still have.
+  std::set<Id128> local_sessions;
+  std::set<std::string> claimed;  // The resources that this session holds or waits for.
 
-  bool IsSafe() const { return lease.standing() == Standing::kSafe; }
-  // Between two keepalives the session has about so much left.
-  Duration LongestTtl() const { return ttl * 2 / 3; }
-  // Whether the agent keeps a lease or session with this ttl itself. Any other ttl is left to the
+  bool IsSafe() const { return lease.state() == SessionState::kSafe; }
+  // The policy of the namespace. The session must have been open at some time.
+  const core::Policy& policy() const;
+  // Whether the agent manages a lease or session with this ttl itself. Any other ttl is left to the
   // service, which also refuses those that the policy forbids.
-  bool KeepsLocally(Duration wanted) const;
-  // The hold_max of the policy; zero means no limit.
+  bool CanManageTtl(Duration wanted) const;
+  // The hold_max of the policy. Zero means no limit.
   Duration HoldMax() const;
-  // Takes the policy from the response to a GetNamespace. Returns false if it has none.
-  bool RecordPolicy(const Heard& heard);
 };
 
-// A session of a process. The service never hears of it.
+// A session of a local process. The service never learns of it.
 struct LocalSession {
-  // Saved, while it lives.
+  // These are saved until the session ends.
   Id128 id{};
-  std::shared_ptr<Tenant> tenant;
+  std::shared_ptr<SharedSession> shared;
   std::string request_id;
-  std::uint64_t fingerprint = 0;
+  std::uint64_t fingerprint = 0;  // Of the request that opened it, to recognize a retry.
   std::string owner;
   Duration ttl{};
   std::uint64_t revocations = 0;
 
-  BootTime until{};
-  bool let_go = false;  // `until` is the end of a linger
-  core::Cause ended = core::Cause::kNone;
-  std::map<std::string, Id128> holds;  // by resource, held or waited for
-  std::size_t leaving = 0;             // have ended with it, and the service still has them
+  BootTime expires_at{};
+  bool disconnected = false;  // Its connection has closed, and `expires_at` ends its linger.
+  core::Cause end_cause = core::Cause::kNone;
+  std::map<std::string, Id128> holds;  // The locks that it holds or waits for, by resource.
+  std::size_t releasing = 0;           // How many holds have ended but are still at the service.
+
+  bool HasEnded() const { return end_cause != core::Cause::kNone; }
 };
 
-// One acquire of a process, from its arrival until it is forgotten:
+// One acquire of a local process, from its arrival until the agent forgets it:
 //
-//   asking --granted--> held --+--> ended for its process --let go at the service--> gone
-//      +-----------------------+
+//   requested --> granted --+--> ended (for the process) --> finished (at the service too)
+//       +-------------------+
 //
-// It hangs on the tenant's session. Only a second claim to one resource, which a session cannot
-// have, is a lease of its own that the agent renews: so both stand in the queue of the service.
+// At the service the lock normally belongs to the shared session. A session can claim a resource
+// only once, so a second local claim to the same resource gets a separate lease, which the agent
+// renews. Both claims then have their own place in the service's queue.
 struct Hold {
-  // Saved, until it is gone.
-  // What the process has for a lease id. With the true one it could get promises from a node that
-  // the agent knows nothing of.
+  // These are saved until the hold is finished.
+  //
+  // The process gets the handle in place of the lease id. With the real id it could renew the lease
+  // at a node, and obtain promises that the agent knows nothing of.
   Id128 handle{};
-  std::shared_ptr<Tenant> tenant;
-  core::Acquire asked;            // of the service
-  std::uint64_t fingerprint = 0;  // of what the process asked
-  Id128 local_session{};          // zero: none
-  Duration ttl{};
-  Id128 lease{};  // zero: not granted, as far as is known
+  std::shared_ptr<SharedSession> shared;
+  core::Acquire acquire;          // The request as the agent sends it to the service.
+  std::uint64_t fingerprint = 0;  // Of the request as the process sent it, to recognize a retry.
+  Id128 local_session{};          // Zero if the process acquired it without a session.
+  Duration ttl{};                 // The ttl that the process sees.
+  Id128 lease_id{};               // Zero until the agent has seen the grant.
   core::Token token = 0;
   core::Guarantee guarantee = core::Guarantee::kAdvisory;
-  bool provisional = false;
-  core::Cause ended = core::Cause::kNone;
-  Duration delay{};  // between that end and the release, in the place of the lock-delay
+  bool provisional = false;  // It was granted after a wait, and no renewal has confirmed it yet.
+  core::Cause end_cause = core::Cause::kNone;
+  Duration lock_delay{};  // The time between its end and its release at the service.
 
-  BootTime until = kNever;        // for its process, whatever its local session says
-  bool let_go = false;            // `until` is the end of a linger
-  BootTime promised{};            // by the service
-  std::uint64_t revocations = 0;  // as long as the tenant has this number, keepalives renew it
-  std::uint64_t asked_at_revocations = 0;  // what it will be if the renewal on its way succeeds
-  bool checks = false;                     // a renewal is wanted
-  BootTime granted_at{};                   // never earlier than the real grant
-  bool needs_grant_time = false;           // `granted_at` may be much too late
-  Duration hold_max{};                     // the limit in force at its grant or confirmation
-  core::Cause frozen = core::Cause::kNone;
-  std::string reason;
-  bool may_be_done = false;  // the service may have acted on `asked`
-  bool cancelled = false;    // and says that it is granted all the same
-  CallId cancelled_by = 0;
-  bool gone = false;
-  core::RefusalCode refusal = core::RefusalCode::kEnded;  // what a repetition is told then
-  CallId call = 0;                                        // waits for the answer to `asking`
-  AskId asking = 0;
-  BootTime ask_at{};
+  // When it ends for the process. Its local session, if it has one, may end earlier.
+  BootTime expires_at = kNever;
+  bool disconnected = false;  // Its connection has closed, and `expires_at` ends its linger.
+  BootTime promised_until{};  // The service grants the lock to nobody else before this time.
+  // Keepalives of the shared session renew the hold as long as that session has the same count.
+  std::uint64_t revocations = 0;
+  std::uint64_t revocations_at_send = 0;  // The new count if the renewal in flight succeeds.
+  bool needs_renewal = false;             // The service has to confirm that it is still held.
+  BootTime granted_at{};                  // This is never earlier than the real grant.
+  bool needs_grant_time = false;          // `granted_at` may be much too late.
+  Duration hold_max{};                    // The limit in force at its grant or confirmation.
+  // A frozen hold lasts until its current expiry but cannot be renewed, because an operator is
+  // breaking the lock or because it has reached hold_max.
+  core::Cause freeze_cause = core::Cause::kNone;
+  std::string freeze_reason;
+  bool outcome_unknown = false;  // The service may have acted on an earlier attempt of `acquire`.
+  bool granted_despite_cancel = false;  // The service answered the cancel with "still granted".
+  PendingId cancelled_by = 0;           // The Cancel request that ended it.
+  bool finished = false;
+  // The refusal that a retry of the acquire gets once the hold has ended.
+  core::RefusalCode refusal = core::RefusalCode::kEnded;
+  MessageId in_flight = 0;        // The acquire, renewal, cancel or release at the service.
+  PendingId waiting_request = 0;  // The request of the process that waits for that response.
+  BootTime send_after{};          // The next renewal or release is not sent before this time.
 
-  bool IsGranted() const { return !IsZero(lease); }
-  bool IsOnSession() const { return !IsZero(asked.session); }
-  bool HasEnded() const { return ended != core::Cause::kNone; }
+  bool IsGranted() const { return !IsZero(lease_id); }
+  bool HasEnded() const { return end_cause != core::Cause::kNone; }
+  bool IsFrozen() const { return freeze_cause != core::Cause::kNone; }
+  // Whether it is granted, confirmed and not frozen.
+  bool IsRenewable() const { return IsGranted() && !provisional && !IsFrozen(); }
+  // False if it has a separate lease at the service.
+  bool IsOnSharedSession() const { return !IsZero(acquire.session); }
+  bool HasLocalSession() const { return !IsZero(local_session); }
   // Returns why a renewal at `now` is refused, or kNone.
   core::Cause WhyNotRenewed(BootTime now) const;
 };
 
-// A lease or session that a process has from the service itself, since its ttl is too long.
-struct Passed {
-  // Saved.
+// A lease or session that a process has directly from the service, usually because its ttl is too
+// long for the shared session. The agent tracks it only to end it when the process dies.
+struct PassThroughLease {
+  // These are saved.
   std::string name_space;
-  std::string resource;  // empty: a session
+  std::string resource;  // Empty if it is a session.
   Duration ttl{};
 
-  std::string authorization;  // of its process
-  BootTime until{};
-  bool let_go = false;  // `until` is the end of a linger
-  bool ended = false;   // by the agent
+  std::string authorization;  // The credential of its process.
+  BootTime expires_at{};
+  bool disconnected = false;  // Its connection has closed, and `expires_at` ends its linger.
+  bool released = false;      // The agent has sent the release or the close.
 };
 
-std::string RecordOf(const Passed& passed);
-std::string RecordOf(const Tenant& tenant);
-std::string RecordOf(const LocalSession& session);
-std::string RecordOf(const Hold& hold);
+// Encode the saved fields of an object as a record of the sessions file.
+std::string EncodeRecord(const SharedSession& shared);
+std::string EncodeRecord(const LocalSession& session);
+std::string EncodeRecord(const Hold& hold);
+std::string EncodeRecord(const PassThroughLease& lease);
 
-struct Restored {
-  std::map<Id128, std::shared_ptr<Tenant>> tenants;
-  std::map<Id128, LocalSession> sessions;
+// The contents of the sessions file.
+struct SavedState {
+  std::map<Id128, std::shared_ptr<SharedSession>> shared_sessions;
+  std::map<Id128, LocalSession> local_sessions;
   std::map<Id128, Hold> holds;
-  std::map<Id128, Passed> passed;
+  std::map<Id128, PassThroughLease> pass_through_leases;
 };
-// All or nothing: a session that is taken up without one of its holds would keep that for ever.
-Result<Restored> Restore(const std::map<Id128, std::string>& records, Duration grace);
 
-}  // namespace holdfast::sidecar
+// Decodes all records, or fails with kCorrupt. A partial result would be unsafe: a session that is
+// resumed without one of its holds would keep that lock forever.
+Result<SavedState> DecodeRecords(const std::map<Id128, std::string>& records, Duration grace);
+
+}  // namespace holdfast::sessions

@@ -1,126 +1,136 @@
+// Keeps event subscriptions alive across links, and caches the leaders of elections.
 #include "agent/sessions/subscriptions.h"
 
 #include <algorithm>
 
+#include "common/base/check.h"
 #include "service/rights/rights.h"
 
-namespace holdfast::sidecar {
+namespace holdfast::sessions {
 
-void Feeds::Ask(Identity& identity, const std::string& name_space, Feed& feed) {
-  // The query that begins a watch is denied and audited. A feed that the service had ended would
-  // refuse later watches at the agent, before they send that query.
-  if (feed.index == 0 && identity.rights.has_value() &&
+void Subscriptions::SendIfNeeded(Identity& identity, const std::string& name_space,
+                                 Subscription& subscription) {
+  // Without the right to the namespace, the query that starts a watch has to reach the service, to
+  // be denied and audited there. If the service had ended this subscription, the agent would refuse
+  // later watches itself, before they send that query.
+  if (subscription.index == 0 && identity.rights.has_value() &&
       !auth::MayUse(*identity.rights, name_space)) {
     return;
   }
-  // One for which there is no room is asked for with its next Follow.
-  if (identity.up && identity.unsent.follows.size() < kFollowsInAFrame &&
-      !std::exchange(feed.asked, true)) {
-    identity.unsent.follows.push_back({name_space, feed.index});
+  // A subscription that does not fit into this frame is sent with its next Subscribe.
+  if (identity.up && identity.unsent.subscribes.size() < kPerFrameMax &&
+      !std::exchange(subscription.requested, true)) {
+    identity.unsent.subscribes.push_back({name_space, subscription.index});
   }
 }
 
-void Feeds::Follow(Identity& identity, const std::string& name_space, BootTime now) {
-  Feed& feed = feeds_[{identity.authorization, name_space}];
-  feed.wanted_until = now + kFollowedFor;
-  Ask(identity, name_space, feed);
+void Subscriptions::Subscribe(Identity& identity, const std::string& name_space, BootTime now) {
+  Subscription& subscription = subscriptions_[{identity.authorization, name_space}];
+  subscription.expires_at = now + kLifetime;
+  SendIfNeeded(identity, name_space, subscription);
 }
 
-void Feeds::OnChange(Identity& identity) {
-  for (auto at = feeds_.lower_bound({identity.authorization, ""});
-       at != feeds_.end() && at->first.first == identity.authorization; ++at) {
-    at->second.asked = false;
+void Subscriptions::OnLinkChange(Identity& identity) {
+  for (auto at = subscriptions_.lower_bound({identity.authorization, ""});
+       at != subscriptions_.end() && at->first.first == identity.authorization; ++at) {
+    const std::string& name_space = at->first.second;
+    at->second.requested = false;
     at->second.leaders.clear();
-    Ask(identity, at->first.second, at->second);
-    if (identity.IsRefused()) {
-      out_.fed.emplace_back(identity.authorization,
-                            relay::Fed{at->first.second, 0, {}, {}, identity.trouble});
+    SendIfNeeded(identity, name_space, at->second);
+    if (identity.IsRejected()) {
+      out_.events.emplace_back(identity.authorization,
+                               relay::EventBatch{name_space, 0, {}, {}, identity.error});
     }
   }
 }
 
-void Feeds::OnFed(const Identity& identity, relay::Fed&& fed) {
-  const auto found = feeds_.find({identity.authorization, fed.name_space});
-  if (found == feeds_.end()) {
+void Subscriptions::OnEvents(const Identity& identity, relay::EventBatch&& batch) {
+  const auto found = subscriptions_.find({identity.authorization, batch.name_space});
+  if (found == subscriptions_.end()) {
     return;
   }
-  Feed& feed = found->second;
-  // Its first word only says where it begins, before any answer that the cache waits for.
-  if (fed.events.empty() && (feed.index != 0 || fed.end.has_value())) {
-    feed.leaders.clear();
+  Subscription& subscription = found->second;
+  // An empty batch is a gap. The first one is an exception: it only tells where the subscription
+  // starts, and it arrives before any response that the cache is waiting for.
+  if (batch.events.empty() && (subscription.index != 0 || batch.end.has_value())) {
+    subscription.leaders.clear();
   }
-  for (core::Event& event : fed.events) {
-    event.name_space = fed.name_space;
-    feed.leaders.erase(event.resource);
+  for (core::Event& event : batch.events) {
+    event.name_space = batch.name_space;
+    subscription.leaders.erase(event.resource);
   }
-  feed.index = fed.end.has_value() ? 0 : fed.index;
-  feed.asked = !fed.end.has_value();
-  out_.fed.emplace_back(identity.authorization, std::move(fed));
+  subscription.index = batch.end.has_value() ? 0 : batch.index;
+  subscription.requested = !batch.end.has_value();
+  out_.events.emplace_back(identity.authorization, std::move(batch));
 }
 
-void Feeds::Advance(BootTime now) {
-  std::erase_if(feeds_, [&](const auto& one) {
-    const auto& [key, feed] = one;
-    Identity* identity =
-        feed.asked && now >= feed.wanted_until ? links_.Use(key.first, now) : nullptr;
+void Subscriptions::Advance(BootTime now) {
+  std::erase_if(subscriptions_, [&](const auto& one) {
+    const auto& [key, subscription] = one;
+    const bool expired = now >= subscription.expires_at;
+    Identity* identity = expired && subscription.requested ? links_.Use(key.first, now) : nullptr;
     if (identity != nullptr && identity->up) {
-      identity->unsent.unfollows.push_back(key.second);
+      identity->unsent.unsubscribes.push_back(key.second);
     }
-    return now >= feed.wanted_until;
+    return expired;
   });
 }
 
-std::optional<engine::Reply> Feeds::Leader(Identity& identity, const core::Leader& query,
-                                           BootTime now) {
-  Follow(identity, query.name_space, now);
-  const auto& leaders = feeds_.at({identity.authorization, query.name_space}).leaders;
+std::optional<engine::Reply> Subscriptions::LookUpLeader(Identity& identity,
+                                                         const core::Leader& query, BootTime now) {
+  HF_CHECK(identity.up, "the cache is read only while events can invalidate it");
+  Subscribe(identity, query.name_space, now);
+  const auto& leaders = subscriptions_.at({identity.authorization, query.name_space}).leaders;
   const auto cached = leaders.find(query.resource);
-  if (cached == leaders.end() || !cached->second.view.has_value() || now >= cached->second.until) {
+  if (cached == leaders.end() || !cached->second.view.has_value() ||
+      now >= cached->second.valid_until) {
     return std::nullopt;
   }
   core::LeaderView view = *cached->second.view;
-  view.left = view.vacant ? Duration{} : cached->second.until - now;
+  view.left = view.vacant ? Duration{} : cached->second.valid_until - now;
   return engine::Reply{0, core::View(std::move(view)), cached->second.index};
 }
 
-std::function<void(const Heard&)> Feeds::Learner(const Identity& identity,
-                                                 const core::Leader& query) {
+std::function<void(const Response&)> Subscriptions::PrepareCacheFill(const Identity& identity,
+                                                                     const core::Leader& query) {
   const Key key(identity.authorization, query.name_space);
-  auto& leaders = feeds_.at(key).leaders;
-  if (leaders.size() >= kLeadersMax) {
+  const auto found = subscriptions_.find(key);
+  HF_CHECK(found != subscriptions_.end(), "a leader is cached only under a subscription");
+  auto& leaders = found->second.leaders;
+  if (leaders.size() >= kCachedLeadersMax) {
     leaders.clear();
   }
   leaders[query.resource] = {.ticket = ++last_ticket_, .view = {}};
-  // An event that comes between the question and its answer takes the place away.
-  return [this, key, resource = query.resource, ticket = last_ticket_](const Heard& heard) {
-    const auto* view = relay::View<core::LeaderView>(heard.reply);
-    const auto feed = feeds_.find(key);
-    if (view == nullptr || feed == feeds_.end()) {
+  // An event that arrives before the response erases the entry, so a stale response is not cached.
+  return [this, key, resource = query.resource, ticket = last_ticket_](const Response& response) {
+    const auto* view = relay::ViewAs<core::LeaderView>(response.reply);
+    const auto subscription = subscriptions_.find(key);
+    if (view == nullptr || subscription == subscriptions_.end()) {
       return;
     }
-    const auto place = feed->second.leaders.find(resource);
-    if (place != feed->second.leaders.end() && place->second.ticket == ticket) {
-      place->second = {ticket, *view, heard.reply.index,
-                       PromisedUntil(heard.timing, view->vacant ? kFollowedFor : view->left)};
+    const auto entry = subscription->second.leaders.find(resource);
+    if (entry != subscription->second.leaders.end() && entry->second.ticket == ticket) {
+      entry->second = {ticket, *view, response.reply.index,
+                       PromisedUntil(response.timing, view->vacant ? kLifetime : view->left)};
     }
   };
 }
 
-void Feeds::Invalidate(const core::Command& command) {
-  if (feeds_.empty() || core::FactsOf(command).lane != core::Lane::kOther) {
+void Subscriptions::InvalidateLeaders(const core::Command& command) {
+  if (subscriptions_.empty() || core::FactsOf(command).lane != core::Lane::kOther) {
     return;
   }
   const std::string* resource = core::SubjectOf(command);
-  for (auto& [key, feed] : feeds_) {
+  for (auto& [key, subscription] : subscriptions_) {
     if (key.second != command.name_space) {
       continue;
     }
     if (resource != nullptr) {
-      feed.leaders.erase(*resource);
+      subscription.leaders.erase(*resource);
     } else if (std::holds_alternative<core::CloseSession>(command.body)) {
-      feed.leaders.clear();
+      subscription.leaders.clear();
     }
   }
 }
 
-}  // namespace holdfast::sidecar
+}  // namespace holdfast::sessions

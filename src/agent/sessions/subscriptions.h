@@ -1,8 +1,13 @@
-// The events that an agent follows: those of each namespace in which one of its processes watches.
-// They also keep its cache of leaders right. No I/O, no clock; not thread-safe.
+// The agent's subscriptions to the events of namespaces, and the cache of leaders that those events
+// keep up to date.
+//
+// There is one subscription for each credential and namespace in which a local process watches. It
+// survives a broken link and resumes from the last event that it saw. This class does no I/O, reads
+// no clock and is not thread-safe.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -10,54 +15,64 @@
 
 #include "agent/sessions/links.h"
 
-namespace holdfast::sidecar {
+namespace holdfast::sessions {
 
-class Feeds {
+class Subscriptions {
  public:
-  static constexpr Duration kFollowedFor = Seconds(10);
-  static constexpr std::size_t kFollowsInAFrame = 1024;
-  static constexpr std::size_t kLeadersMax = 4096;  // of one feed
+  // A subscription ends this long after the last call of Subscribe.
+  static constexpr Duration kLifetime = Seconds(10);
+  static constexpr std::size_t kPerFrameMax = 1024;
+  static constexpr std::size_t kCachedLeadersMax = 4096;  // For each subscription.
 
-  // Both outlive it.
-  Feeds(Links& links, Output& out) : links_(links), out_(out) {}
+  // Both arguments must outlive this object.
+  Subscriptions(Links& links, Output& out) : links_(links), out_(out) {}
 
-  // For a while from now. On the link it goes before what is asked next.
-  void Follow(Identity& identity, const std::string& name_space, BootTime now);
-  void OnChange(Identity& identity);
-  void OnFed(const Identity& identity, relay::Fed&& fed);
+  // Starts or prolongs a subscription. The node starts it before any request that is sent later.
+  void Subscribe(Identity& identity, const std::string& name_space, BootTime now);
+  // Resubscribes when the link of an identity has come up or failed, and drops its cached leaders.
+  void OnLinkChange(Identity& identity);
+  // Invalidates the leaders that the events affect, and passes the events to the output.
+  void OnEvents(const Identity& identity, relay::EventBatch&& batch);
+  // Ends the subscriptions whose lifetime is over.
   void Advance(BootTime now);
-  bool Has(const std::string& authorization, const std::string& name_space) const {
-    return feeds_.contains({authorization, name_space});
+  bool Contains(const std::string& authorization, const std::string& name_space) const {
+    return subscriptions_.contains({authorization, name_space});
   }
 
-  // From the cache; whoever asks has made sure that the link is up and the session safe.
-  std::optional<engine::Reply> Leader(Identity& identity, const core::Leader& query, BootTime now);
-  // After a miss: takes the answer to that query, which is asked now.
-  std::function<void(const Heard&)> Learner(const Identity& identity, const core::Leader& query);
-  // A process must see what it has changed itself, whenever the event comes.
-  void Invalidate(const core::Command& command);
+  // Subscribes to the namespace, and answers the query from the cache if it can. The caller must
+  // have checked that the link is up and the session is safe.
+  std::optional<engine::Reply> LookUpLeader(Identity& identity, const core::Leader& query,
+                                            BootTime now);
+  // To be called after LookUpLeader has missed, when the query is sent to the service. Returns a
+  // callback that stores the response in the cache.
+  std::function<void(const Response&)> PrepareCacheFill(const Identity& identity,
+                                                        const core::Leader& query);
+  // Drops the leaders that a command may have changed. A process must read its own writes, even if
+  // their events arrive later than the response.
+  void InvalidateLeaders(const core::Command& command);
 
  private:
-  struct Cached {
-    std::uint64_t ticket = 0;  // of the query that may fill it
+  struct CachedLeader {
+    std::uint64_t ticket = 0;  // Identifies the query whose response may fill this entry.
     std::optional<core::LeaderView> view;
     std::uint64_t index = 0;
-    BootTime until{};
+    BootTime valid_until{};
   };
-  struct Feed {
-    BootTime wanted_until{};
-    bool asked = false;       // on the present link
-    std::uint64_t index = 0;  // what was seen; 0: nothing
-    std::map<std::string, Cached> leaders;
+  struct Subscription {
+    BootTime expires_at{};
+    bool requested = false;   // Whether it was sent on the current link.
+    std::uint64_t index = 0;  // The last log position that was seen, or 0.
+    std::map<std::string, CachedLeader> leaders;
   };
-  using Key = std::pair<std::string, std::string>;  // authorization, namespace
+  using Key = std::pair<std::string, std::string>;  // The authorization and the namespace.
 
-  static void Ask(Identity& identity, const std::string& name_space, Feed& feed);
+  static void SendIfNeeded(Identity& identity, const std::string& name_space,
+                           Subscription& subscription);
 
   Links& links_;
   Output& out_;
-  std::map<Key, Feed> feeds_;
+  std::map<Key, Subscription> subscriptions_;
   std::uint64_t last_ticket_ = 0;
 };
 
-}  // namespace holdfast::sidecar
+}  // namespace holdfast::sessions

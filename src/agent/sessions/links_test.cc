@@ -1,0 +1,94 @@
+// Tests the links to the service, and the event subscriptions that run over them.
+#include "agent/sessions/links.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "agent/sessions/subscriptions.h"
+#include "agent/sessions/testing/fixture.h"
+
+namespace holdfast::sessions {
+namespace {
+
+class LinksTest : public LinkFixture {
+ protected:
+  MessageId SendAndRecordError(const engine::Request& request) {
+    return links_.Send(
+        identity_, request, {},
+        [this](Response& response) {
+          errors_.push_back(std::get<Error>(response.reply.answer).code);
+        },
+        now());
+  }
+
+  const engine::Request query_ = core::Query(core::GetCounts{});
+  std::vector<ErrorCode> errors_;
+};
+
+TEST_F(LinksTest, ABrokenLinkFailsEachRequestThatWasNotAbandoned) {
+  SendAndRecordError(core::Command{{}, "default", core::Release{"r", Id128{1}}});
+  SendAndRecordError(query_);
+  links_.Abandon(SendAndRecordError(query_));
+  Disconnect();
+  EXPECT_THAT(errors_, ::testing::ElementsAre(ErrorCode::kUnknownOutcome, ErrorCode::kUnavailable));
+}
+
+TEST_F(LinksTest, LeavesASilentNodeUnlessTheAgentItselfWasPaused) {
+  SendAndRecordError(query_);
+  Pass(Links::kResponseTimeout);
+  links_.OnAgentPaused(now());
+  links_.Advance(now());
+  EXPECT_TRUE(identity_.up);
+  Pass(Links::kResponseTimeout);
+  links_.Advance(now());
+  EXPECT_FALSE(identity_.up);
+  EXPECT_EQ(out_.dials.back().address, "b");
+}
+
+TEST_F(LinksTest, AFrameThatDoesNotDecodeOnlyDropsTheLink) {
+  links_.OnFrame(identity_.link, "\xff\xff\xff", now());
+  EXPECT_FALSE(identity_.up);
+  EXPECT_FALSE(identity_.IsRejected());
+}
+
+class SubscriptionsTest : public LinkFixture {
+ protected:
+  bool IsCached() { return subscriptions_.LookUpLeader(identity_, query_, now()).has_value(); }
+  void PublishEvent() {
+    std::vector<core::Event> events(1);
+    events[0].resource = "r";
+    subscriptions_.OnEvents(identity_, {"default", 5, {}, events, {}});
+  }
+
+  Subscriptions subscriptions_{links_, out_};
+  const core::Leader query_{"default", "r"};
+  const Response vacant_{{.answer = core::View(core::LeaderView{})}, {kTestStart}, {}};
+};
+
+TEST_F(SubscriptionsTest, AnEventInvalidatesTheCachedLeader) {
+  ASSERT_FALSE(IsCached());
+  subscriptions_.PrepareCacheFill(identity_, query_)(vacant_);
+  EXPECT_TRUE(IsCached());
+  PublishEvent();
+  EXPECT_FALSE(IsCached());
+}
+
+TEST_F(SubscriptionsTest, AResponseThatAnEventHasOvertakenIsNotCached) {
+  ASSERT_FALSE(IsCached());
+  const auto fill = subscriptions_.PrepareCacheFill(identity_, query_);
+  PublishEvent();
+  fill(vacant_);
+  EXPECT_FALSE(IsCached());
+}
+
+TEST_F(SubscriptionsTest, ResumesAfterTheLastEventOnANewLink) {
+  subscriptions_.Subscribe(identity_, "default", now());
+  PublishEvent();
+  Disconnect();
+  Connect();
+  subscriptions_.OnLinkChange(identity_);
+  EXPECT_EQ(identity_.unsent.subscribes.at(0).after, 5U);
+}
+
+}  // namespace
+}  // namespace holdfast::sessions
