@@ -1,3 +1,4 @@
+// Parses the linger that a client of an agent asks for.
 #include "service/front/agent_hooks.h"
 
 #include "common/base/value_text.h"
@@ -5,15 +6,15 @@
 
 namespace holdfast::front {
 
-Result<std::optional<Duration>> ReadLinger(std::string_view text) {
-  constexpr Duration kLongest = Seconds(86'400);
+Result<std::optional<Duration>> ParseLinger(std::string_view text) {
+  constexpr Duration kLingerMax = Seconds(86'400);
   if (api::EqualsIgnoringCase(text, "FOREVER")) {
     return std::optional<Duration>();
   }
   const std::optional<Duration> linger = ParseDuration(text);
-  if (!linger.has_value() || *linger > kLongest) {
+  if (!linger.has_value() || *linger > kLingerMax) {
     return InvalidArgument("linger", "0, a time up to 24h such as 5s, or forever",
-                           "that does not say how long to linger");
+                           "the linger is not valid");
   }
   return linger;
 }

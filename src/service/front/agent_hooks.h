@@ -1,5 +1,6 @@
-// What the fronts of an agent have beside those of a server. There it matters over which connection
-// a request came, and when that closes (docs/AGENT.md).
+// What the fronts need in addition when they run inside an agent. An agent releases the locks of a
+// process when its connection closes (docs/AGENT.md), so it must know over which connection each
+// request came, and when that connection closes. At a server the fronts have no such hooks.
 #pragma once
 
 #include <optional>
@@ -13,27 +14,31 @@
 
 namespace holdfast::front {
 
-// A connection that somebody else has accepted.
-struct Arrival {
-  int descriptor = -1;  // does not block; the front's from now on
+// A connection that the agent has accepted and hands to a front.
+struct AcceptedConnection {
+  int descriptor = -1;  // It is non-blocking, and the front has to close it.
   engine::ConnectionId connection = 0;
-  bool on_socket = false;  // else over TCP
+  bool on_socket = false;  // True for the agent's Unix socket, false for TCP.
 };
 
-// Thread-safe.
-class Agency {
+// Implementations must be thread-safe.
+class AgentHooks {
  public:
-  virtual ~Agency() = default;
-  // Of a descriptor that gRPC was given, which tells nobody when it closes one.
-  virtual Arrival ArrivalOf(int descriptor) = 0;
-  // Replies may be delivered inside.
-  virtual void Closed(engine::ConnectionId connection) = 0;
-  // Lives as long as the agency.
+  virtual ~AgentHooks() = default;
+  // Returns the connection behind a descriptor that was handed to gRPC. gRPC identifies the peer of
+  // a call only by that descriptor.
+  virtual AcceptedConnection FindConnection(int descriptor) = 0;
+  // Reports that a connection has closed. Replies may be delivered inside this call. The gRPC front
+  // does not call it, because gRPC does not report closes.
+  virtual void OnConnectionClosed(engine::ConnectionId connection) = 0;
+  // Returns the hub with the events of a namespace that this sender may see. The caller must
+  // subscribe at once, because a hub that stays without watchers is dropped.
   virtual engine::WatchHub& WatchesOf(const engine::Sender& sender,
                                       const std::string& name_space) = 0;
 };
 
-// The header Holdfast-Linger: a time such as 5s, or `forever`, which gives nothing.
-Result<std::optional<Duration>> ReadLinger(std::string_view text);
+// Parses the linger of a client, which is how long the agent keeps its locks after its connection
+// has closed. The text is a duration such as "5s", or "forever", which gives an empty optional.
+Result<std::optional<Duration>> ParseLinger(std::string_view text);
 
 }  // namespace holdfast::front

@@ -30,7 +30,7 @@ struct FrontContext {
   observe::Telemetry* telemetry;
   quota::Desk* quota;
   std::size_t max_calls = 0;
-  Agency* agency = nullptr;  // of an agent
+  AgentHooks* agent_hooks = nullptr;  // Null at a server.
 };
 
 class FrontHandle {
@@ -38,8 +38,8 @@ class FrontHandle {
   virtual ~FrontHandle() = default;
   // Takes nothing new, answers those that wait with UNAVAILABLE, closes within `grace`. Idempotent.
   virtual void Stop(Duration grace) = 0;
-  // Of an agent. Any thread, before Stop.
-  virtual void Adopt(const Arrival& arrival) = 0;
+  // Takes over a connection that an agent has accepted. Any thread may call it, before Stop.
+  virtual void Adopt(const AcceptedConnection& arrival) = 0;
   virtual const std::string& address() const = 0;  // HOST:PORT with the real port
   virtual const char* name() const = 0;            // for logs and metrics: "resp"
   virtual observe::FrontCounters counters() const = 0;

@@ -1,3 +1,4 @@
+// Tracks the leader that one observer of an election has seen.
 #include "service/front/leader_feed.h"
 
 #include <utility>
@@ -7,17 +8,17 @@
 
 namespace holdfast::front {
 
-std::optional<engine::Request> LeaderFeed::Ask() {
-  if (!changed_ || asking_) {
+std::optional<engine::Request> LeaderFeed::NextQuery() {
+  if (!changed_ || query_in_flight_) {
     return std::nullopt;
   }
   changed_ = false;
-  asking_ = true;
-  return question_;
+  query_in_flight_ = true;
+  return query_;
 }
 
 void LeaderFeed::OnReply(const engine::Reply& reply) {
-  asking_ = false;
+  query_in_flight_ = false;
   const auto* view = std::get_if<core::View>(&reply.answer);
   const auto* leader = view == nullptr ? nullptr : std::get_if<core::LeaderView>(view);
   if (leader != nullptr) {
@@ -25,7 +26,7 @@ void LeaderFeed::OnReply(const engine::Reply& reply) {
   }
 }
 
-bool LeaderFeed::TakeNews() {
+bool LeaderFeed::TakeChange() {
   if (latest_ == sent_) {
     return false;
   }

@@ -1,11 +1,11 @@
-// What one observer of an election gets to see: who leads, again whenever it is another leader or
-// another value. The same for every protocol, without I/O.
+// Decides what one observer of an election is sent: the current leader, and then every change of
+// the leader or of its value. All protocols share this class, which does no I/O.
 //
-// The hub only says that something has happened to the election, perhaps with a gap; who leads is
-// read anew from the engine, one question at a time. So a slow observer misses leaders that came
-// and went, and never the one that stays.
+// An event or a gap from the watch hub only signals that something has happened. The leader is then
+// read from the engine again, with one query in flight at a time. A slow observer may therefore
+// miss leaders that came and went, but never the one that stays.
 //
-// An observer subscribes first and asks then, or a change between the two would be missed.
+// The caller must subscribe before it sends the first query, or it could miss a change in between.
 #pragma once
 
 #include <optional>
@@ -21,24 +21,26 @@ namespace holdfast::front {
 
 class LeaderFeed {
  public:
-  // `question` reads the leader: a core::Leader.
-  explicit LeaderFeed(engine::Request question) : question_(std::move(question)) {}
+  // `query` must be the core::Leader query for the election.
+  explicit LeaderFeed(engine::Request query) : query_(std::move(query)) {}
 
-  // Of the observer's subscription. No items, no change.
+  // Takes the items of the observer's subscription. Any item means that the leader may have
+  // changed.
   void OnItems(const std::vector<engine::WatchItem>& items) {
     changed_ = changed_ || !items.empty();
   }
 
-  // What the engine is to be asked now; OnReply follows. Also gives the first question.
-  std::optional<engine::Request> Ask();
+  // Returns the query if it has to be sent now, as it does on the first call. The caller must pass
+  // the engine's reply to OnReply.
+  std::optional<engine::Request> NextQuery();
 
-  // To be called before the reply is moved from. What an error means to the observer is up to the
-  // protocol.
+  // Call this before the reply is moved from. The protocol decides what an error means to the
+  // observer.
   void OnReply(const engine::Reply& reply);
 
-  // Whether the leader of the last reply is to be sent now: true once for each that is another one
-  // than the last that was sent.
-  bool TakeNews();
+  // Returns true if the leader in the last reply differs from the last one that was sent. The
+  // caller must then send it.
+  bool TakeChange();
 
  private:
   struct Leader {
@@ -48,9 +50,9 @@ class LeaderFeed {
     friend bool operator==(const Leader&, const Leader&) = default;
   };
 
-  const engine::Request question_;
-  bool changed_ = true;  // since the engine was asked
-  bool asking_ = false;
+  const engine::Request query_;
+  bool changed_ = true;  // Something has happened since the last query was sent.
+  bool query_in_flight_ = false;
   std::optional<Leader> latest_;
   std::optional<Leader> sent_;
 };

@@ -1,3 +1,4 @@
+// Tests what an observer of an election is sent.
 #include "service/front/leader_feed.h"
 
 #include <string>
@@ -23,29 +24,29 @@ class LeaderFeedTest : public testing::Test {
   }
   static engine::Reply Vacant() { return {.answer = core::View(core::LeaderView{})}; }
 
-  // Something happens to the election, and the engine is asked and answers.
+  // Simulates an event and the reply to the query that follows. Returns whether the leader is sent.
   bool SeesAfterChange(const engine::Reply& reply) {
     feed_.OnItems({engine::WatchedEvent{}});
-    EXPECT_TRUE(feed_.Ask().has_value());
+    EXPECT_TRUE(feed_.NextQuery().has_value());
     feed_.OnReply(reply);
-    return feed_.TakeNews();
+    return feed_.TakeChange();
   }
 
   LeaderFeed feed_{core::Query(core::Leader{"default", "e"})};
 };
 
-TEST_F(LeaderFeedTest, AsksForTheElectionAtOnceAndSendsEvenThatNobodyLeads) {
-  EXPECT_FALSE(feed_.TakeNews()) << "nothing is known yet";
-  const auto question = feed_.Ask();
-  ASSERT_TRUE(question.has_value());
-  EXPECT_EQ(std::get<core::Leader>(std::get<core::Query>(*question)).resource, "e");
+TEST_F(LeaderFeedTest, QueriesAtOnceAndSendsAVacancyToo) {
+  EXPECT_FALSE(feed_.TakeChange()) << "nothing is known yet";
+  const auto query = feed_.NextQuery();
+  ASSERT_TRUE(query.has_value());
+  EXPECT_EQ(std::get<core::Leader>(std::get<core::Query>(*query)).resource, "e");
   feed_.OnReply(Vacant());
-  EXPECT_TRUE(feed_.TakeNews());
-  EXPECT_FALSE(feed_.TakeNews()) << "once";
-  EXPECT_FALSE(feed_.Ask().has_value()) << "nothing has happened since";
+  EXPECT_TRUE(feed_.TakeChange());
+  EXPECT_FALSE(feed_.TakeChange()) << "once";
+  EXPECT_FALSE(feed_.NextQuery().has_value()) << "nothing has happened since";
 }
 
-TEST_F(LeaderFeedTest, AnotherLeaderValueOrVacancyIsNewsAndARenewalIsNot) {
+TEST_F(LeaderFeedTest, SendsANewLeaderValueOrVacancyButNotARenewal) {
   EXPECT_TRUE(SeesAfterChange(Leads(1, "one")));
   EXPECT_FALSE(SeesAfterChange(Leads(1, "one")));
   EXPECT_TRUE(SeesAfterChange(Leads(1, "moved")));
@@ -54,37 +55,37 @@ TEST_F(LeaderFeedTest, AnotherLeaderValueOrVacancyIsNewsAndARenewalIsNot) {
   EXPECT_FALSE(SeesAfterChange(Vacant()));
 }
 
-TEST_F(LeaderFeedTest, AsksOneQuestionAtATimeAndAgainIfSomethingHappenedMeanwhile) {
-  ASSERT_TRUE(feed_.Ask().has_value());
+TEST_F(LeaderFeedTest, HasOneQueryInFlightAndRepeatsItAfterAnEvent) {
+  ASSERT_TRUE(feed_.NextQuery().has_value());
   feed_.OnItems({engine::WatchedEvent{}});
   feed_.OnItems({engine::WatchedEvent{}});
-  EXPECT_FALSE(feed_.Ask().has_value()) << "an answer is owed";
+  EXPECT_FALSE(feed_.NextQuery().has_value()) << "a query is in flight";
   feed_.OnReply(Leads(1, "one"));
-  EXPECT_TRUE(feed_.Ask().has_value()) << "it may be older than the last change";
+  EXPECT_TRUE(feed_.NextQuery().has_value()) << "it may be older than the last change";
   feed_.OnReply(Leads(1, "one"));
-  EXPECT_FALSE(feed_.Ask().has_value());
+  EXPECT_FALSE(feed_.NextQuery().has_value());
 }
 
-TEST_F(LeaderFeedTest, AGapIsAChangeAndAnEmptyLookIsNone) {
+TEST_F(LeaderFeedTest, AGapCausesAQueryButAnEmptyListDoesNot) {
   EXPECT_TRUE(SeesAfterChange(Vacant()));
   feed_.OnItems({});
-  EXPECT_FALSE(feed_.Ask().has_value());
+  EXPECT_FALSE(feed_.NextQuery().has_value());
   feed_.OnItems({engine::WatchGap{7}});
-  EXPECT_TRUE(feed_.Ask().has_value());
+  EXPECT_TRUE(feed_.NextQuery().has_value());
 }
 
 TEST_F(LeaderFeedTest, ASlowObserverGetsTheLeaderThatStays) {
   ASSERT_TRUE(SeesAfterChange(Leads(1, "one")));
   for (const engine::Reply& reply : {Leads(2, "two"), Leads(3, "three")}) {
     feed_.OnItems({engine::WatchedEvent{}});
-    ASSERT_TRUE(feed_.Ask().has_value());
-    feed_.OnReply(reply);  // while the last message is still being sent
+    ASSERT_TRUE(feed_.NextQuery().has_value());
+    feed_.OnReply(reply);  // The last message is still being sent.
   }
-  EXPECT_TRUE(feed_.TakeNews());
-  EXPECT_FALSE(feed_.TakeNews());
+  EXPECT_TRUE(feed_.TakeChange());
+  EXPECT_FALSE(feed_.TakeChange());
 }
 
-TEST_F(LeaderFeedTest, AnErrorIsNoLeader) {
+TEST_F(LeaderFeedTest, AnErrorIsNotSentAsALeader) {
   ASSERT_TRUE(SeesAfterChange(Leads(1, "one")));
   EXPECT_FALSE(SeesAfterChange({.answer = UnavailableError("")}));
 }

@@ -18,7 +18,7 @@ Call::~Call() {
 }
 
 engine::WatchHub& Call::WatchesOf(const std::string& name_space) const {
-  return sender_ != nullptr ? loop_.agency()->WatchesOf(*sender_, name_space)
+  return sender_ != nullptr ? loop_.agent_hooks()->WatchesOf(*sender_, name_space)
                             : loop_.runner().watches();
 }
 
@@ -85,7 +85,7 @@ void Loop::EndTurn() {
       runner_.Abandon(front_, std::exchange(abandoned_, {}));
     }
     for (const engine::ConnectionId connection : std::exchange(closed_connections_, {})) {
-      options_.agency->Closed(connection);
+      options_.agent_hooks->OnConnectionClosed(connection);
     }
   }
   open_requests_ = requests_.size();
@@ -249,7 +249,7 @@ api::Surroundings Loop::surroundings() {
           .telemetry = *options_.telemetry,
           .quota = *options_.quota,
           .members = options_.members,
-          .is_agent = options_.agency != nullptr,
+          .is_agent = options_.agent_hooks != nullptr,
           .audit_denial = [this](const api::Caller& caller, const char* verb,
                                  std::string_view name_space, const Error& error) {
             AuditDenial(caller.principal, verb, name_space, error);
@@ -258,7 +258,7 @@ api::Surroundings Loop::surroundings() {
 
 Status Loop::Permit(const api::Caller& caller, api::Access access, const char* verb,
                     const engine::Request& request) {
-  if (options_.agency != nullptr && api::IsAboutNode(verb)) {
+  if (options_.agent_hooks != nullptr && api::IsAboutNode(verb)) {
     return Error{
         ErrorCode::kUnsupported, "this is an agent: ask a node of the service", "endpoints", {}};
   }

@@ -49,7 +49,7 @@ struct LoopOptions {
   observe::Telemetry* telemetry = nullptr;
   quota::Desk* quota = nullptr;
   api::MemberList members = {};
-  Agency* agency = nullptr;  // of an agent; outlives the loop
+  AgentHooks* agent_hooks = nullptr;  // of an agent; outlives the loop
 };
 
 class Loop : public engine::Front {
@@ -92,7 +92,7 @@ class Loop : public engine::Front {
   std::uint64_t Propose(Call& call, std::uint32_t cookie, engine::Request&& request);
   // No reply is wanted any more; if it waits, it is detached.
   void Abandon(std::uint64_t tag);
-  // Tells the agency at the end of the turn.
+  // Tells the agent hooks at the end of the turn.
   void NoteClosed(engine::ConnectionId connection) { closed_connections_.push_back(connection); }
 
   void FlushLater(Call& call);
@@ -105,7 +105,7 @@ class Loop : public engine::Front {
   const api::Authenticator& authenticator() const { return authenticator_; }
   const observe::Telemetry* telemetry() const { return options_.telemetry; }
   api::Surroundings surroundings();
-  Agency* agency() const { return options_.agency; }
+  AgentHooks* agent_hooks() const { return options_.agent_hooks; }
   // Decides whether the caller may make the request, and writes a denial to the audit log. Every
   // request of a client passes through here, whichever front or agent it came from.
   Status Permit(const api::Caller& caller, const engine::Request& request) {

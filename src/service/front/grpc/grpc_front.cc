@@ -42,7 +42,7 @@ void SetArguments(const GrpcFrontOptions& options, grpc::ServerBuilder& builder)
   // Pings find connections whose other end is gone without a word, also while no call is open. At
   // an agent the kernel tells, and a process that stands still must not seem to have hung up.
   builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS,
-                             options.loop.agency != nullptr
+                             options.loop.agent_hooks != nullptr
                                  ? std::numeric_limits<int>::max()
                                  : static_cast<int>(ToMillis(options.keepalive_time)));
   builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIMEOUT_MS,
@@ -62,7 +62,8 @@ class GrpcFront::Impl {
        const GrpcFrontOptions& options)
       : queue_(queue),
         mailbox_(std::make_shared<front::Mailbox>([this] { Ring(); })),
-        services_(options.loop.agency != nullptr ? std::optional(options.others) : std::nullopt),
+        services_(options.loop.agent_hooks != nullptr ? std::optional(options.others)
+                                                      : std::nullopt),
         loop_(runner, clock, authenticator, audit, mailbox_, options.loop) {}
 
   Status Listen(const GrpcFrontOptions& options) {
@@ -77,7 +78,7 @@ class GrpcFront::Impl {
       tls_ = options.tls;
       keys_ = std::make_unique<rpc::ListenerKeys>(std::move(*pems));
     }
-    if (options.loop.agency == nullptr) {
+    if (options.loop.agent_hooks == nullptr) {
       if (Status listening = OpenListener(options, builder); !listening.ok()) {
         return listening;
       }
@@ -205,7 +206,7 @@ Status GrpcFront::ReloadTls() {
   return impl_->ReloadTls();
 }
 
-void GrpcFront::Adopt(const front::Arrival& arrival) {
+void GrpcFront::Adopt(const front::AcceptedConnection& arrival) {
   impl_->Adopt(arrival.descriptor);
 }
 

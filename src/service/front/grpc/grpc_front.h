@@ -34,7 +34,7 @@ struct GrpcFrontOptions {
   Duration auth_timeout = net::kAuthenticationTimeout;
   std::size_t max_streams = 10'000;  // open calls of one connection
   front::LoopOptions loop;
-  PlainMethods others;  // at an agent
+  RawMethods others;  // at an agent
 };
 
 inline constexpr int kRequestBytesMax = 4 << 20;
@@ -56,7 +56,7 @@ class GrpcFront {
   Status ReloadTls();
 
   // Of an agent, before Stop.
-  void Adopt(const front::Arrival& arrival);
+  void Adopt(const front::AcceptedConnection& arrival);
 
   int port() const;
   observe::FrontCounters counters() const;

@@ -1,4 +1,4 @@
-// The loop of the gRPC front. Every call of this module runs on one.
+// The event loop on which every call of the gRPC front runs. It adds the listener to front::Loop.
 #pragma once
 
 #include <optional>

@@ -1,3 +1,4 @@
+// Implements Check and Watch of the gRPC health service.
 #include "service/front/grpc/health_call.h"
 
 #include <algorithm>
@@ -19,7 +20,7 @@ namespace {
 using HealthRequest = grpc::health::v1::HealthCheckRequest;
 using HealthResponse = grpc::health::v1::HealthCheckResponse;
 
-constexpr std::chrono::milliseconds kLookEvery{500};
+constexpr std::chrono::milliseconds kHealthPollInterval{500};
 constexpr std::array kServices = {"",
                                   "holdfast.v1.Admin",
                                   "holdfast.v1.Elections",
@@ -29,14 +30,14 @@ constexpr std::array kServices = {"",
                                   "grpc.health.v1.Health"};
 
 struct Service : grpc::health::v1::Health::AsyncService {
-  bool Knows(const std::string& name) const {
+  bool HasService(const std::string& name) const {
     return std::find(kServices.begin(), kServices.end(), name) != kServices.end() ||
-           std::find(others.begin(), others.end(), name) != others.end();
+           std::find(extra_services.begin(), extra_services.end(), name) != extra_services.end();
   }
-  std::vector<std::string> others;
+  std::vector<std::string> extra_services;
 };
 
-HealthResponse::ServingStatus StatusNow(front::Loop& loop) {
+HealthResponse::ServingStatus CurrentStatus(front::Loop& loop) {
   return !loop.stopping() && loop.runner().Stats().accepting_writes ? HealthResponse::SERVING
                                                                     : HealthResponse::NOT_SERVING;
 }
@@ -55,7 +56,7 @@ class CheckCall final : public front::Call {
       return;
     }
     new CheckCall(loop(), service_, queue_);
-    if (!service_.Knows(request_.service())) {
+    if (!service_.HasService(request_.service())) {
       writer_.FinishWithError(
           RpcStatusOf(
               {ErrorCode::kNotFound, "there is no service " + request_.service(), "service", ""}),
@@ -64,7 +65,7 @@ class CheckCall final : public front::Call {
     }
     KeepConnection(loop(), context_);
     HealthResponse response;
-    response.set_status(StatusNow(loop()));
+    response.set_status(CurrentStatus(loop()));
     writer_.Finish(response, grpc::Status::OK, Expect(finish_step_));
   }
   void OnFinish(bool /*ok*/) {}
@@ -78,7 +79,7 @@ class CheckCall final : public front::Call {
   Step<CheckCall> finish_step_{*this, &CheckCall::OnFinish};
 };
 
-// Looks now and then, and writes what has changed.
+// Polls the health of the server, and writes each change to the stream.
 class WatchHealthCall final : public front::Call {
  public:
   WatchHealthCall(front::Loop& loop, Service& service, grpc::ServerCompletionQueue& queue)
@@ -97,7 +98,7 @@ class WatchHealthCall final : public front::Call {
     if (!ok) {
       return;
     }
-    Expect(done_step_);  // comes exactly for calls that have started
+    Expect(done_step_);  // gRPC delivers this event only for calls that have started.
     if (loop().closed()) {
       return;
     }
@@ -110,10 +111,10 @@ class WatchHealthCall final : public front::Call {
     admitted_ = true;
     KeepConnection(loop(), context_);
     loop().AddWaiting(*this);
-    Look();
+    Poll();
   }
 
-  void Look() {
+  void Poll() {
     if (done_ || loop().closed()) {
       return;
     }
@@ -122,20 +123,20 @@ class WatchHealthCall final : public front::Call {
                      Expect(finish_step_));
       return;
     }
-    const auto now =
-        service_.Knows(request_.service()) ? StatusNow(loop()) : HealthResponse::SERVICE_UNKNOWN;
-    if (now != told_) {
-      told_ = now;
+    const auto now = service_.HasService(request_.service()) ? CurrentStatus(loop())
+                                                             : HealthResponse::SERVICE_UNKNOWN;
+    if (now != last_sent_) {
+      last_sent_ = now;
       HealthResponse response;
       response.set_status(now);
       writer_.Write(response, Expect(written_step_));
       return;
     }
-    alarm_.Set(&queue_, std::chrono::system_clock::now() + kLookEvery, Expect(look_step_));
+    alarm_.Set(&queue_, std::chrono::system_clock::now() + kHealthPollInterval, Expect(poll_step_));
   }
 
-  void OnWritten(bool /*ok*/) { Look(); }
-  void OnLook(bool /*ok*/) { Look(); }
+  void OnWritten(bool /*ok*/) { Poll(); }
+  void OnPoll(bool /*ok*/) { Poll(); }
   void OnFinish(bool /*ok*/) {}
   void OnDone(bool /*ok*/) {
     done_ = true;
@@ -151,13 +152,13 @@ class WatchHealthCall final : public front::Call {
   HealthRequest request_;
   grpc::ServerAsyncWriter<HealthResponse> writer_;
   grpc::Alarm alarm_;
-  HealthResponse::ServingStatus told_ = HealthResponse::UNKNOWN;
+  HealthResponse::ServingStatus last_sent_ = HealthResponse::UNKNOWN;
   bool admitted_ = false;
   bool stopping_ = false;
   bool done_ = false;
   Step<WatchHealthCall> start_step_{*this, &WatchHealthCall::OnStart};
   Step<WatchHealthCall> written_step_{*this, &WatchHealthCall::OnWritten};
-  Step<WatchHealthCall> look_step_{*this, &WatchHealthCall::OnLook};
+  Step<WatchHealthCall> poll_step_{*this, &WatchHealthCall::OnPoll};
   Step<WatchHealthCall> finish_step_{*this, &WatchHealthCall::OnFinish};
   Step<WatchHealthCall> done_step_{*this, &WatchHealthCall::OnDone};
 };
@@ -176,8 +177,8 @@ grpc::Service& HealthService::service() {
 }
 
 void HealthService::Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue,
-                           std::vector<std::string> others) {
-  impl_->service.others = std::move(others);
+                           std::vector<std::string> extra_services) {
+  impl_->service.extra_services = std::move(extra_services);
   new CheckCall(loop, impl_->service, queue);
   new WatchHealthCall(loop, impl_->service, queue);
 }

@@ -1,5 +1,5 @@
-// The health protocol of gRPC, answered without the engine: a server serves when a change that is
-// asked for there would be done, as /readyz has it.
+// The standard health service of gRPC, which is answered without the engine. Like /readyz, it
+// reports SERVING when this server would accept a write.
 #pragma once
 
 #include <memory>
@@ -22,11 +22,12 @@ class HealthService {
   HealthService(const HealthService&) = delete;
   HealthService& operator=(const HealthService&) = delete;
 
-  grpc::Service& service();  // to be registered
-  // Waits for calls of Check and Watch, for as long as the loop is open. `others`: services
-  // beside those of a server.
+  // Returns the service to register with the server builder.
+  grpc::Service& service();
+  // Accepts calls of Check and Watch for as long as the loop is open. `extra_services` names the
+  // services that exist in addition to those of a server.
   void Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue,
-              std::vector<std::string> others);
+              std::vector<std::string> extra_services);
 
  private:
   struct Impl;

@@ -1,3 +1,4 @@
+// Admits and authenticates a streaming gRPC call.
 #include "service/front/grpc/long_lived_call.h"
 
 #include <utility>
@@ -8,23 +9,23 @@
 
 namespace holdfast::grpc_front {
 
-LastingCall::LastingCall(front::Loop& loop, std::atomic<std::size_t>& gauge)
+LongLivedCall::LongLivedCall(front::Loop& loop, std::atomic<std::size_t>& gauge)
     : front::Call(loop), gauge_(gauge), context_(std::make_unique<grpc::ServerContext>()) {
   context_->AsyncNotifyWhenDone(done_step_.tag());
 }
 
-LastingCall::~LastingCall() {
+LongLivedCall::~LongLivedCall() {
   if (admitted()) {
     --gauge_;
     loop().Leave();
   }
 }
 
-void LastingCall::OnStart(bool ok) {
+void LongLivedCall::OnStart(bool ok) {
   if (!ok) {
-    return;  // the server shuts down
+    return;  // The server is shutting down.
   }
-  Expect(done_step_);  // comes exactly for calls that have started
+  Expect(done_step_);  // gRPC delivers this event only for calls that have started.
   if (loop().closed()) {
     return;
   }
@@ -39,13 +40,13 @@ void LastingCall::OnStart(bool ok) {
   OnAdmitted();
 }
 
-Status LastingCall::AuthenticateAgain() {
+Status LongLivedCall::Reauthenticate() {
   auto caller = CallerOf(loop(), *context_);
   if (!caller.ok()) {
     return caller.error();
   }
   if ((*caller)->principal != caller_->principal) {
-    return UnavailableError("the token is another identity's now");
+    return UnavailableError("the token now belongs to another identity");
   }
   caller_ = std::move(*caller);
   return {};

@@ -1,4 +1,5 @@
-// What streams, watches and the links of agents do alike: arrive, be admitted, be counted, leave.
+// The base class of streams, watches and the links of agents. It accepts the call, authenticates
+// it, and counts it against the loop's limit until it ends.
 #pragma once
 
 #include <atomic>
@@ -9,33 +10,35 @@
 
 namespace holdfast::grpc_front {
 
-class LastingCall : public front::Call {
+class LongLivedCall : public front::Call {
  protected:
-  // `gauge` counts it from its admission on. The derived constructor asks gRPC for the call, with
-  // context() and Arrival().
-  LastingCall(front::Loop& loop, std::atomic<std::size_t>& gauge);
-  ~LastingCall() override;
+  // `gauge` counts the call once it is admitted. The derived constructor must request the call from
+  // gRPC, with context() and StartTag().
+  LongLivedCall(front::Loop& loop, std::atomic<std::size_t>& gauge);
+  ~LongLivedCall() override;
 
-  // For the audit log.
+  // Returns the name of the method, for the audit log.
   virtual const char* Name() const = 0;
-  // Makes a new call that waits to arrive.
+  // Creates the object that waits for the next call of this method.
   virtual void AcceptNext() = 0;
+  // Runs once the call has been admitted and authenticated.
   virtual void OnAdmitted() = 0;
-  // Ends the call with this error, as soon as it can. Also of one that was not admitted.
+  // Ends the call with this error as soon as possible. It also runs for a call that was not
+  // admitted.
   virtual void End(const Error& error) = 0;
-  // The call is over: finished, cancelled, or its connection is gone.
+  // Runs when the call has finished, was cancelled, or has lost its connection.
   virtual void OnDone() = 0;
 
-  // Tags, of the request for the call and of its Finish.
-  void* Arrival() { return Expect(start_step_); }
-  void* Finishing() { return Expect(finish_step_); }
+  // These return the completion tags for requesting the call and for finishing it.
+  void* StartTag() { return Expect(start_step_); }
+  void* FinishTag() { return Expect(finish_step_); }
 
   grpc::ServerContext& context() { return *context_; }
   bool admitted() const { return caller_ != nullptr; }
   const api::Caller& caller() const { return *caller_; }
 
-  // Asks again who the caller is, by the identities of now. An error unless it is the same.
-  Status AuthenticateAgain();
+  // Checks the credential against the current identities. Fails unless the principal is the same.
+  Status Reauthenticate();
 
  private:
   void OnStart(bool ok);
@@ -45,9 +48,9 @@ class LastingCall : public front::Call {
   std::atomic<std::size_t>& gauge_;
   const std::unique_ptr<grpc::ServerContext> context_;
   std::shared_ptr<const api::Caller> caller_;
-  Step<LastingCall> start_step_{*this, &LastingCall::OnStart};
-  Step<LastingCall> finish_step_{*this, &LastingCall::OnFinished};
-  Step<LastingCall> done_step_{*this, &LastingCall::OnOver};
+  Step<LongLivedCall> start_step_{*this, &LongLivedCall::OnStart};
+  Step<LongLivedCall> finish_step_{*this, &LongLivedCall::OnFinished};
+  Step<LongLivedCall> done_step_{*this, &LongLivedCall::OnOver};
 };
 
 }  // namespace holdfast::grpc_front

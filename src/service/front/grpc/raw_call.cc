@@ -1,3 +1,4 @@
+// One call of a unary gRPC method whose handler takes and returns serialized messages.
 #include "service/front/grpc/raw_call.h"
 
 #include <grpcpp/generic/async_generic_service.h>
@@ -8,10 +9,10 @@
 namespace holdfast::grpc_front {
 namespace {
 
-class PlainCall final : public front::Call {
+class RawCall final : public front::Call {
  public:
-  PlainCall(front::Loop& loop, grpc::AsyncGenericService& service,
-            grpc::ServerCompletionQueue& queue, const PlainMethods& methods)
+  RawCall(front::Loop& loop, grpc::AsyncGenericService& service, grpc::ServerCompletionQueue& queue,
+          const RawMethods& methods)
       : front::Call(loop), service_(service), queue_(queue), methods_(methods), stream_(&context_) {
     service.RequestCall(&context_, &stream_, &queue, &queue, Expect(start_step_));
   }
@@ -20,7 +21,7 @@ class PlainCall final : public front::Call {
  private:
   void OnStart(bool ok) {
     if (ok && !loop().closed()) {
-      new PlainCall(loop(), service_, queue_, methods_);
+      new RawCall(loop(), service_, queue_, methods_);
       stream_.Read(&request_, Expect(read_step_));
     }
   }
@@ -52,18 +53,18 @@ class PlainCall final : public front::Call {
 
   grpc::AsyncGenericService& service_;
   grpc::ServerCompletionQueue& queue_;
-  const PlainMethods& methods_;
+  const RawMethods& methods_;
   grpc::GenericServerContext context_;
   grpc::GenericServerAsyncReaderWriter stream_;
   grpc::ByteBuffer request_;
-  Step<PlainCall> start_step_{*this, &PlainCall::OnStart};
-  Step<PlainCall> read_step_{*this, &PlainCall::OnRead};
-  Step<PlainCall> finish_step_{*this, &PlainCall::OnFinish};
+  Step<RawCall> start_step_{*this, &RawCall::OnStart};
+  Step<RawCall> read_step_{*this, &RawCall::OnRead};
+  Step<RawCall> finish_step_{*this, &RawCall::OnFinish};
 };
 
 }  // namespace
 
-std::vector<std::string> ServicesOf(const PlainMethods& methods) {
+std::vector<std::string> ServicesOf(const RawMethods& methods) {
   std::vector<std::string> services;
   for (const auto& [path, method] : methods) {
     services.push_back(path.substr(1, path.rfind('/') - 1));
@@ -71,9 +72,9 @@ std::vector<std::string> ServicesOf(const PlainMethods& methods) {
   return services;
 }
 
-void ListenForPlainCalls(front::Loop& loop, grpc::AsyncGenericService& service,
-                         grpc::ServerCompletionQueue& queue, const PlainMethods& methods) {
-  new PlainCall(loop, service, queue, methods);
+void ListenForRawCalls(front::Loop& loop, grpc::AsyncGenericService& service,
+                       grpc::ServerCompletionQueue& queue, const RawMethods& methods) {
+  new RawCall(loop, service, queue, methods);
 }
 
 }  // namespace holdfast::grpc_front

@@ -1,5 +1,5 @@
-// Unary methods of another part of an agent, which answer from its memory. The front carries their
-// bytes, and asks for no credential.
+// Serves unary gRPC methods as raw bytes, without the engine and without authentication. An agent
+// uses this for its quota methods, which answer from memory on the same listener as its locks.
 #pragma once
 
 #include <functional>
@@ -18,15 +18,16 @@ class ServerCompletionQueue;
 
 namespace holdfast::grpc_front {
 
-// By their paths, such as "/holdfast.v1.Agent/Allow".
-using PlainMethods =
+// The handlers by the paths of their methods, such as "/holdfast.v1.Agent/Allow".
+using RawMethods =
     std::map<std::string, std::function<Status(std::string_view request, std::string& response)>,
              std::less<>>;
 
-std::vector<std::string> ServicesOf(const PlainMethods& methods);
+// Returns the name of the service of each method, such as "holdfast.v1.Agent".
+std::vector<std::string> ServicesOf(const RawMethods& methods);
 
-// Accepts calls until the server shuts down. All of it outlives them.
-void ListenForPlainCalls(front::Loop& loop, grpc::AsyncGenericService& service,
-                         grpc::ServerCompletionQueue& queue, const PlainMethods& methods);
+// Accepts calls until the server shuts down. The arguments must outlive those calls.
+void ListenForRawCalls(front::Loop& loop, grpc::AsyncGenericService& service,
+                       grpc::ServerCompletionQueue& queue, const RawMethods& methods);
 
 }  // namespace holdfast::grpc_front

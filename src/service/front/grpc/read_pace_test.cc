@@ -1,3 +1,4 @@
+// Tests when a stream reads its next frame.
 #include "service/front/grpc/read_pace.h"
 
 #include <gtest/gtest.h>
@@ -5,7 +6,8 @@
 namespace holdfast::grpc_front {
 namespace {
 
-// Of a client that waits for each answer, how many frames are read after the answer.
+// Simulates a client that waits for each response. Returns how many of its frames are read only
+// after the response.
 int ReadAfterAnswer(ReadPace& pace, int frames) {
   int after = 0;
   for (int i = 0; i < frames; ++i) {
@@ -23,12 +25,12 @@ TEST(ReadPaceTest, AClientThatWaitsIsMostlyReadAfterTheAnswer) {
 TEST(ReadPaceTest, AClientThatSendsAheadIsReadAtOnce) {
   ReadPace pace;
   ReadAfterAnswer(pace, 10'000);
-  int before_it_shows = 0;
+  int frames_until_detected = 0;
   while (pace.AfterAnswer()) {
     pace.OnFrame(1, 0);
-    ++before_it_shows;
+    ++frames_until_detected;
   }
-  EXPECT_LE(before_it_shows, 128);
+  EXPECT_LE(frames_until_detected, 128);
   pace.OnFrame(1, 3);
   EXPECT_FALSE(pace.AfterAnswer());
   EXPECT_EQ(ReadAfterAnswer(pace, 7), 0) << "it has to wait several times first";

@@ -1,3 +1,4 @@
+// Moves the frames of one agent's link between its gRPC stream and relay::LinkServer.
 #include "service/front/grpc/relay_call.h"
 
 #include <memory>
@@ -10,6 +11,7 @@
 #include <grpcpp/impl/codegen/proto_utils.h>
 #include <grpcpp/support/async_stream.h>
 
+#include "common/base/errors.h"
 #include "holdfast/internal/v1/relay.pb.h"
 #include "service/front/grpc/long_lived_call.h"
 #include "service/front/grpc/rpc.h"
@@ -18,20 +20,20 @@
 namespace holdfast::grpc_front {
 namespace {
 
-class RelayCall final : public LastingCall {
+class RelayCall final : public LongLivedCall {
  public:
   RelayCall(front::Loop& loop, grpc::ServerCompletionQueue& queue,
             std::shared_ptr<const AcceptRelay> accept)
-      : LastingCall(loop, loop.streams()),
+      : LongLivedCall(loop, loop.streams()),
         queue_(queue),
         accept_(std::move(accept)),
         stream_(&context()) {
-    (*accept_)(&context(), &stream_, Arrival());
+    (*accept_)(&context(), &stream_, StartTag());
   }
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override {
     tags_.erase(cookie);
-    end_->OnReply(cookie, std::move(reply));
+    server_->OnReply(cookie, std::move(reply));
     loop().FlushLater(*this);
   }
   void OnTurnEnd() override {
@@ -41,19 +43,19 @@ class RelayCall final : public LastingCall {
     Advance();
   }
   void OnWake() override { loop().FlushLater(*this); }
-  // The agent asks another node, with the same request ids.
-  void OnStop() override { End({ErrorCode::kUnavailable, "the server is stopping", "", ""}); }
+  // The agent then retries at another node, with the same request ids.
+  void OnStop() override { End(UnavailableError("the server is stopping")); }
 
  private:
   const char* Name() const override { return "Relay"; }
   void AcceptNext() override { new RelayCall(loop(), queue_, accept_); }
 
   void OnAdmitted() override {
-    end_.emplace(Setting());
+    server_.emplace(MakeServerOptions());
     Advance();
   }
 
-  relay::ServiceEnd::Setting Setting() {
+  relay::LinkServer::Options MakeServerOptions() {
     return {.caller = caller(),
             .cluster = [this] { return ClusterOf(loop().runner().Stats()); },
             .permit =
@@ -65,27 +67,27 @@ class RelayCall final : public LastingCall {
   void OnRead(bool ok) {
     reading_ = false;
     if (!ok) {
-      return End({ErrorCode::kUnavailable, "the agent has ended the link", "", ""});
+      return End(UnavailableError("the agent has ended the link"));
     }
     const BootTime now = loop().clock().Now();
-    Status taken = over_ ? Status() : AuthenticateIfDue(now);
-    taken = taken.ok() && !over_ ? end_->OnFrame(in_.body(), now) : taken;
-    if (!taken.ok()) {
-      return End(taken.error());
+    Status status = ended_ ? Status() : AuthenticateIfDue(now);
+    status = status.ok() && !ended_ ? server_->OnFrame(in_.body(), now) : status;
+    if (!status.ok()) {
+      return End(status.error());
     }
-    // With each read gRPC sends a window update, which would go before the commit (read_pace.h).
-    // The loop flushes once before it submits, and once after.
+    // gRPC sends a window update with each read, which would delay the commit (read_pace.h). So the
+    // next read waits for two flushes: the loop flushes once before it submits, and once after.
     turns_until_read_ = 2;
     loop().FlushLater(*this);
   }
 
-  // A link lasts for ever, and new processes come over it: a token that is withdrawn has to end it.
+  // A link stays open indefinitely and serves new processes, so a revoked token has to end it.
   Status AuthenticateIfDue(BootTime now) {
     if (now < authenticate_at_) {
       return {};
     }
     authenticate_at_ = now + Seconds(1);
-    return AuthenticateAgain();
+    return Reauthenticate();
   }
 
   void OnWritten(bool ok) {
@@ -101,14 +103,14 @@ class RelayCall final : public LastingCall {
 
   void OnDone() override {
     broken_ = true;
-    End({ErrorCode::kUnavailable, "the link is broken", "", ""});
+    End(UnavailableError("the link is broken"));
   }
 
   void End(const Error& why) override {
-    if (std::exchange(over_, true)) {
+    if (std::exchange(ended_, true)) {
       return;
     }
-    why_ = why;
+    end_error_ = why;
     for (const auto& [id, tag] : std::exchange(tags_, {})) {
       loop().Abandon(tag);
     }
@@ -116,40 +118,40 @@ class RelayCall final : public LastingCall {
     Advance();
   }
 
-  // Starts whatever can be started now.
+  // Starts every write, read, proposal and alarm that can start now.
   void Advance() {
     if (broken_ || loop().closed()) {
       return;
     }
-    if (over_) {
-      if (!writing_ && why_.has_value()) {
-        stream_.Finish(RpcStatusOf(*std::exchange(why_, std::nullopt)), Finishing());
+    if (ended_) {
+      if (!writing_ && end_error_.has_value()) {
+        stream_.Finish(RpcStatusOf(*std::exchange(end_error_, std::nullopt)), FinishTag());
       }
       return;
     }
     const BootTime now = loop().clock().Now();
-    end_->Advance(now);
-    AskTheEngine();
+    server_->Advance(now);
+    SubmitToEngine();
     if (!writing_) {
-      out_.set_body(end_->TakeFrame());
+      out_.set_body(server_->TakeFrame());
       if (!out_.body().empty()) {
         writing_ = true;
         stream_.Write(out_, Expect(written_step_));
       }
     }
-    if (!reading_ && turns_until_read_ == 0 && end_->TakesMore()) {
+    if (!reading_ && turns_until_read_ == 0 && server_->CanReadMore()) {
       reading_ = true;
       stream_.Read(&in_, Expect(read_step_));
     }
     SetAlarm(now);
   }
 
-  void AskTheEngine() {
-    for (engine::Proposal& proposal : end_->TakeProposals()) {
-      const auto id = static_cast<relay::AskId>(proposal.tag);
+  void SubmitToEngine() {
+    for (engine::Proposal& proposal : server_->TakeProposals()) {
+      const auto id = static_cast<relay::MessageId>(proposal.tag);
       tags_[id] = loop().Propose(*this, id, std::move(proposal.request));
     }
-    for (const relay::AskId id : end_->TakeAbandoned()) {
+    for (const relay::MessageId id : server_->TakeAbandoned()) {
       if (const auto found = tags_.find(id); found != tags_.end()) {
         loop().Abandon(found->second);
         tags_.erase(found);
@@ -158,9 +160,9 @@ class RelayCall final : public LastingCall {
   }
 
   void SetAlarm(BootTime now) {
-    const BootTime wake = end_->NextWake();
+    const BootTime wake = server_->NextWake();
     if (alarm_at_.has_value() && wake < *alarm_at_) {
-      alarm_.Cancel();  // and it is set anew when that comes back
+      alarm_.Cancel();  // OnAlarm sets it again.
     } else if (!alarm_at_.has_value() && wake != BootTime::max()) {
       alarm_at_ = wake;
       alarm_.Set(&queue_,
@@ -173,19 +175,19 @@ class RelayCall final : public LastingCall {
   grpc::ServerCompletionQueue& queue_;
   const std::shared_ptr<const AcceptRelay> accept_;
   grpc::ServerAsyncReaderWriter<internal::v1::RelayFrame, internal::v1::RelayFrame> stream_;
-  std::optional<relay::ServiceEnd> end_;                  // since its admission
-  std::unordered_map<relay::AskId, std::uint64_t> tags_;  // in the engine
+  std::optional<relay::LinkServer> server_;  // It exists once the call is admitted.
+  std::unordered_map<relay::MessageId, std::uint64_t> tags_;  // The requests in the engine.
   internal::v1::RelayFrame in_;
   internal::v1::RelayFrame out_;
   grpc::Alarm alarm_;
   BootTime authenticate_at_{};
   std::optional<BootTime> alarm_at_;
-  std::optional<Error> why_;  // to be sent
+  std::optional<Error> end_error_;  // The error that still has to be sent.
   int turns_until_read_ = 0;
   bool reading_ = false;
   bool writing_ = false;
-  bool over_ = false;
-  bool broken_ = false;  // nobody reads any more
+  bool ended_ = false;
+  bool broken_ = false;  // The agent can no longer receive anything.
   Step<RelayCall> read_step_{*this, &RelayCall::OnRead};
   Step<RelayCall> written_step_{*this, &RelayCall::OnWritten};
   Step<RelayCall> alarm_step_{*this, &RelayCall::OnAlarm};

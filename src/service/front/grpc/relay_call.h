@@ -1,6 +1,6 @@
-// Relay.Link: the stream of one identity of an agent. What is said on it,
-// service/relay/link_server.h decides; this gives it the loop, the rights of its caller and an
-// alarm.
+// Serves Relay.Link, the stream that an agent opens to a node for each identity. relay::LinkServer
+// implements the protocol. This call connects it to gRPC, the engine, the caller's rights and a
+// timer.
 #pragma once
 
 #include <functional>
@@ -24,8 +24,10 @@ class RelayFrame;
 
 namespace holdfast::grpc_front {
 
+// Returns the descriptor of Relay.Link.
 const google::protobuf::MethodDescriptor& RelayMethod();
 
+// Requests the next call of that method from gRPC.
 using AcceptRelay = std::function<void(
     grpc::ServerContext*,
     grpc::ServerAsyncReaderWriter<internal::v1::RelayFrame, internal::v1::RelayFrame>*, void* tag)>;

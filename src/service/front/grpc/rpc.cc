@@ -37,12 +37,12 @@ api::Credentials CredentialsOf(const grpc::ServerContext& context) {
   return credentials;
 }
 
-Status NameSender(front::Agency& agency, front::Call& call, const grpc::ServerContext& context,
-                  const api::Caller& caller) {
+Status NameSender(front::AgentHooks& agent_hooks, front::Call& call,
+                  const grpc::ServerContext& context, const api::Caller& caller) {
   engine::Sender sender{.authorization = caller.authorization, .linger = Duration::zero()};
   const auto header = context.client_metadata().find("holdfast-linger");
   if (header != context.client_metadata().end()) {
-    const auto linger = front::ReadLinger(ViewOf(header->second));
+    const auto linger = front::ParseLinger(ViewOf(header->second));
     if (!linger.ok()) {
       return linger.error();
     }
@@ -51,7 +51,7 @@ Status NameSender(front::Agency& agency, front::Call& call, const grpc::ServerCo
   const std::string peer = context.peer();  // "fd:17"
   int descriptor = -1;
   std::from_chars(peer.data() + (peer.find(':') + 1), peer.data() + peer.size(), descriptor);
-  const front::Arrival arrival = agency.ArrivalOf(descriptor);
+  const front::AcceptedConnection arrival = agent_hooks.FindConnection(descriptor);
   sender.connection = arrival.connection;
   sender.on_socket = arrival.on_socket;
   call.ActFor(std::make_shared<const engine::Sender>(std::move(sender)));
@@ -87,8 +87,9 @@ Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop, front::Cal
     return admitted.error();
   }
   auto caller = CallerOf(loop, context);
-  if (caller.ok() && loop.agency() != nullptr) {
-    if (const Status named = NameSender(*loop.agency(), call, context, **caller); !named.ok()) {
+  if (caller.ok() && loop.agent_hooks() != nullptr) {
+    if (const Status named = NameSender(*loop.agent_hooks(), call, context, **caller);
+        !named.ok()) {
       caller = named.error();
     }
   }
@@ -102,7 +103,7 @@ Result<std::shared_ptr<const api::Caller>> Welcome(front::Loop& loop, front::Cal
 }
 
 void NameTheWay(front::Loop& loop, const engine::Reply& reply, grpc::ServerContext& context) {
-  if (loop.agency() != nullptr) {
+  if (loop.agent_hooks() != nullptr) {
     return context.AddTrailingMetadata("holdfast-agent", "1");
   }
   if (reply.home != nullptr) {

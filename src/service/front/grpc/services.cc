@@ -206,7 +206,7 @@ struct Services::Async {
   // By full name, and the method of a full name.
   std::map<std::string, TableService, std::less<>> services;
   HealthService health;
-  std::optional<PlainMethods> others;
+  std::optional<RawMethods> others;
   grpc::AsyncGenericService generic;  // for them
 
   static const google::protobuf::MethodDescriptor& Find(const std::string& method) {
@@ -221,7 +221,7 @@ struct Services::Async {
   }
 };
 
-Services::Services(std::optional<PlainMethods> others) : async_(std::make_unique<Async>()) {
+Services::Services(std::optional<RawMethods> others) : async_(std::make_unique<Async>()) {
   async_->others = std::move(others);
 }
 Services::~Services() = default;
@@ -249,7 +249,7 @@ void Services::Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue) {
       new UnaryCall(loop, {row.verb, async_->ServiceOf(method), method.index(), queue});
     }
   }
-  async_->health.Listen(loop, queue, ServicesOf(async_->others.value_or(PlainMethods())));
+  async_->health.Listen(loop, queue, ServicesOf(async_->others.value_or(RawMethods())));
 
   const auto target = [&](const char* name) {
     const google::protobuf::MethodDescriptor& method = Async::Find(name);
@@ -260,7 +260,7 @@ void Services::Listen(front::Loop& loop, grpc::ServerCompletionQueue& queue) {
                      to.first->AcceptStream(to.second, context, stream, &queue, tag);
                    });
   if (async_->others.has_value()) {
-    ListenForPlainCalls(loop, async_->generic, queue, *async_->others);
+    ListenForRawCalls(loop, async_->generic, queue, *async_->others);
   } else {
     ListenForRelays(
         loop, queue,

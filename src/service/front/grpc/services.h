@@ -18,7 +18,7 @@ namespace holdfast::grpc_front {
 class Services {
  public:
   // `others`: of an agent, which is no end of a relay.
-  explicit Services(std::optional<PlainMethods> others);
+  explicit Services(std::optional<RawMethods> others);
   ~Services();
   Services(const Services&) = delete;
   Services& operator=(const Services&) = delete;

@@ -49,11 +49,11 @@ struct Flight {
   const v1::Operation* operation = nullptr;
 };
 
-class StreamCall final : public LastingCall {
+class StreamCall final : public LongLivedCall {
  public:
   StreamCall(front::Loop& loop, std::shared_ptr<const AcceptStream> accept)
-      : LastingCall(loop, loop.streams()), accept_(std::move(accept)), stream_(&context()) {
-    (*accept_)(&context(), &stream_, Arrival());
+      : LongLivedCall(loop, loop.streams()), accept_(std::move(accept)), stream_(&context()) {
+    (*accept_)(&context(), &stream_, StartTag());
   }
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override {
@@ -213,7 +213,7 @@ class StreamCall final : public LastingCall {
     const bool answered = prompt_ == 0 && out_.empty() && !writing_;
     if (answered && (end_.has_value() || (input_over_ && waits_ == 0))) {
       finishing_ = true;
-      stream_.Finish(end_.has_value() ? RpcStatusOf(*end_) : grpc::Status::OK, Finishing());
+      stream_.Finish(end_.has_value() ? RpcStatusOf(*end_) : grpc::Status::OK, FinishTag());
     }
   }
 

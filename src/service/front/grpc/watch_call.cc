@@ -26,14 +26,14 @@ constexpr std::size_t kTakenAtOnce = 64;
 
 // What each kind of server stream does: subscribe, write one message at a time, end.
 template <typename Request, typename Response>
-class FeedCall : public LastingCall {
+class FeedCall : public LongLivedCall {
  public:
   using Accept = std::function<void(grpc::ServerContext*, Request*,
                                     grpc::ServerAsyncWriter<Response>*, void*)>;
 
   FeedCall(front::Loop& loop, std::shared_ptr<const Accept> accept)
-      : LastingCall(loop, loop.watches()), accept_(std::move(accept)), writer_(&context()) {
-    (*accept_)(&context(), &request_, &writer_, Arrival());
+      : LongLivedCall(loop, loop.watches()), accept_(std::move(accept)), writer_(&context()) {
+    (*accept_)(&context(), &request_, &writer_, StartTag());
   }
 
   void OnStop() final { End({ErrorCode::kUnavailable, "the server is stopping", "", ""}); }
@@ -117,7 +117,7 @@ class FeedCall : public LastingCall {
 
   void FinishIfIdle() {
     if (end_.has_value() && !writing_ && !loop().closed()) {
-      writer_.Finish(RpcStatusOf(*end_), Finishing());
+      writer_.Finish(RpcStatusOf(*end_), FinishTag());
       end_.reset();
       Unsubscribe();
     }
@@ -242,20 +242,20 @@ class ObserveCall final : public FeedCall<v1::LeaderRequest, v1::LeaderResponse>
       return refusal();
     }
     feed_.emplace(*query);
-    return *feed_->Ask();
+    return *feed_->NextQuery();
   }
 
   void Ask() {
     if (Over()) {
       return;
     }
-    if (auto question = feed_->Ask()) {
+    if (auto question = feed_->NextQuery()) {
       loop().Propose(*this, 0, std::move(*question));
     }
   }
 
   void Pump() override {
-    if (CanWrite() && feed_->TakeNews()) {
+    if (CanWrite() && feed_->TakeChange()) {
       Write(latest_);
     }
   }
