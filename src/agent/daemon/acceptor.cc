@@ -1,3 +1,4 @@
+// The accept loop of the agent: detects each connection's protocol and hands it to its front.
 #include "agent/daemon/acceptor.h"
 
 #include <algorithm>
@@ -18,20 +19,21 @@
 #include "common/base/errors.h"
 #include "common/base/log.h"
 
-namespace holdfast::agent_host {
+namespace holdfast::agent_daemon {
 namespace {
 
-// A first line without an end after so many bytes is too long for an inline command of RESP, and
-// after so many for HTTP. The front then tells the client.
+// An unfinished first line of these sizes is too long for an inline RESP command and for HTTP,
+// respectively. It is handed over anyway, so that the front sends the client an error.
 constexpr std::size_t kInlineCommandBytes = 4096;
-constexpr std::size_t kSniffBytes = std::size_t{32} << 10U;
-constexpr Duration kDoorCheckInterval = Millis(500);
+constexpr std::size_t kPeekBytes = std::size_t{32} << 10U;
+constexpr Duration kAcceptorCheckInterval = Millis(500);
 // While descriptors are short, a new connection has this long to show its protocol.
 constexpr Duration kShortageTimeout = Seconds(1);
-// gRPC names a connection by its descriptor, and the system would give that number to the very next
-// one, while calls of the old one are still on their way. So these go round.
-constexpr int kRoundFrom = 1024;
-constexpr int kRoundOf = 4096;
+// gRPC identifies a connection by its descriptor. The kernel would reuse that number for the very
+// next connection, while calls of the old one are still in flight. So the descriptors that gRPC
+// gets rotate through this range.
+constexpr int kGrpcDescriptorsFrom = 1024;
+constexpr int kGrpcDescriptorCount = 4096;
 
 // Whether the text begins with a method and a path, as "GET /" does.
 bool BeginsLikeHttp(std::string_view text) {
@@ -42,8 +44,9 @@ bool BeginsLikeHttp(std::string_view text) {
 // Returns a second descriptor below `ceiling` for the connection, or an invalid one.
 FileDescriptor DuplicateForGrpc(const FileDescriptor& descriptor, engine::ConnectionId connection,
                                 int ceiling) {
-  const int first = std::min(kRoundFrom, ceiling / 2);
-  const auto count = static_cast<engine::ConnectionId>(std::clamp(ceiling - first, 1, kRoundOf));
+  const int first = std::min(kGrpcDescriptorsFrom, ceiling / 2);
+  const auto count =
+      static_cast<engine::ConnectionId>(std::clamp(ceiling - first, 1, kGrpcDescriptorCount));
   for (const int from : {first + static_cast<int>(connection % count), 0}) {
     FileDescriptor duplicate(fcntl(descriptor.get(), F_DUPFD_CLOEXEC, from));
     if (duplicate.ok() && duplicate.get() < ceiling) {
@@ -55,7 +58,7 @@ FileDescriptor DuplicateForGrpc(const FileDescriptor& descriptor, engine::Connec
 
 }  // namespace
 
-std::optional<Protocol> ProtocolOf(std::string_view first) {
+std::optional<Protocol> DetectProtocol(std::string_view first) {
   if (first.starts_with('*')) {
     return Protocol::kResp;
   }
@@ -64,7 +67,7 @@ std::optional<Protocol> ProtocolOf(std::string_view first) {
     if (first.size() >= kInlineCommandBytes && !BeginsLikeHttp(first)) {
       return Protocol::kResp;
     }
-    return first.size() < kSniffBytes ? std::nullopt : std::optional(Protocol::kHttp);
+    return first.size() < kPeekBytes ? std::nullopt : std::optional(Protocol::kHttp);
   }
   const std::string_view line = first.substr(0, end);
   return line.starts_with("PRI * HTTP/2.0")                ? Protocol::kGrpc
@@ -72,25 +75,26 @@ std::optional<Protocol> ProtocolOf(std::string_view first) {
                                                            : Protocol::kResp;
 }
 
-Door::Door(Hooks hooks)
+Acceptor::Acceptor(Hooks hooks)
     : hooks_(std::move(hooks)),
       epoll_(epoll_create1(EPOLL_CLOEXEC)),
       stop_(eventfd(0, EFD_CLOEXEC)) {
   epoll_event event{EPOLLIN, {.fd = stop_.get()}};
-  HF_CHECK(epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, stop_.get(), &event) == 0, "an epoll");
+  HF_CHECK(epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, stop_.get(), &event) == 0,
+           "the acceptor can create an epoll instance");
 }
 
-void Door::Listen(AgentSocket socket) {
+void Acceptor::Listen(AgentSocket socket) {
   socket_ = std::move(socket);
   WatchSocket(std::move(socket_.listener));
 }
 
-void Door::WatchSocket(FileDescriptor listener) {
+void Acceptor::WatchSocket(FileDescriptor listener) {
   socket_listener_ = listener.get();
-  Watch({Watched::Is::kListener, std::move(listener)}, EPOLLIN);
+  Watch({Watched::Kind::kListener, std::move(listener)}, EPOLLIN);
 }
 
-void Door::RestoreSocket() {
+void Acceptor::RestoreSocket() {
   if (IsReachable(socket_)) {
     socket_is_lost_ = false;
     return;
@@ -109,26 +113,26 @@ void Door::RestoreSocket() {
   WatchSocket(std::move(*listener));
 }
 
-Status Door::CheckSocket() const {
+Status Acceptor::CheckSocket() const {
   if (socket_is_lost_) {
     return UnavailableError("the agent's socket is gone; its log says why");
   }
   return {};
 }
 
-void Door::Listen(FileDescriptor listener, Protocol protocol) {
+void Acceptor::Listen(FileDescriptor listener, Protocol protocol) {
   fcntl(listener.get(), F_SETFL, O_NONBLOCK);
-  Watch({Watched::Is::kListener, std::move(listener), protocol}, EPOLLIN);
+  Watch({Watched::Kind::kListener, std::move(listener), protocol}, EPOLLIN);
 }
 
-void Door::Start() {
+void Acceptor::Start() {
   thread_ = std::thread([this] {
-    pthread_setname_np(pthread_self(), "door");
+    pthread_setname_np(pthread_self(), "acceptor");
     Run();
   });
 }
 
-void Door::Stop() {
+void Acceptor::Stop() {
   if (thread_.joinable()) {
     eventfd_write(stop_.get(), 1);
     thread_.join();
@@ -136,35 +140,36 @@ void Door::Stop() {
   }
 }
 
-front::Arrival Door::ArrivalOf(int descriptor) const {
+front::AcceptedConnection Acceptor::FindConnection(int descriptor) const {
   const std::lock_guard lock(mutex_);
-  const auto found = of_grpc_.find(descriptor);
-  return found != of_grpc_.end() ? found->second : front::Arrival();
+  const auto found = grpc_connections_.find(descriptor);
+  return found != grpc_connections_.end() ? found->second : front::AcceptedConnection();
 }
 
-void Door::Watch(Watched watched, std::uint32_t events) {
+void Acceptor::Watch(Watched watched, std::uint32_t events) {
   const int descriptor = watched.descriptor.get();
   epoll_event event{events, {.fd = descriptor}};
   epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event);
   watched_.emplace(descriptor, std::move(watched));
 }
 
-FileDescriptor Door::Unwatch(int descriptor) {
+FileDescriptor Acceptor::Unwatch(int descriptor) {
   epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, descriptor, nullptr);
   deadlines_.erase(descriptor);
   return std::move(watched_.extract(descriptor).mapped().descriptor);
 }
 
-// One event at a time: what is done for one may close the descriptor of the next.
-void Door::Run() {
+// This takes one event at a time, because handling one may close the descriptor of the next.
+void Acceptor::Run() {
   for (Clock::time_point next_check = Clock::now();;) {
     if (Clock::now() >= next_check) {
-      next_check = Clock::now() + kDoorCheckInterval;
+      next_check = Clock::now() + kAcceptorCheckInterval;
       CloseLateConnections();
       RestoreSocket();
     }
     epoll_event event{};
-    if (epoll_wait(epoll_.get(), &event, 1, static_cast<int>(ToMillis(kDoorCheckInterval))) != 1) {
+    if (epoll_wait(epoll_.get(), &event, 1, static_cast<int>(ToMillis(kAcceptorCheckInterval))) !=
+        1) {
       continue;
     }
     const int descriptor = event.data.fd;
@@ -172,40 +177,40 @@ void Door::Run() {
       return;
     }
     const Watched& watched = watched_.at(descriptor);
-    if (watched.is == Watched::Is::kListener) {
+    if (watched.kind == Watched::Kind::kListener) {
       Accept(watched);
-    } else if (watched.is == Watched::Is::kSilent) {
-      Sniff(descriptor);
+    } else if (watched.kind == Watched::Kind::kUndetected) {
+      PeekAtProtocol(descriptor);
     } else {
-      hooks_.closed(watched.connection);
+      hooks_.on_closed(watched.connection);
       Unwatch(descriptor);
     }
   }
 }
 
-void Door::Accept(const Watched& listener) {
+void Acceptor::Accept(const Watched& listener) {
   const net::ConnectionLimiter::Accepted accepted = limiter_.Accept(listener.descriptor.get());
   if (accepted.retry_later) {
     pollfd stop{stop_.get(), POLLIN, 0};
     poll(&stop, 1, static_cast<int>(ToMillis(net::kAcceptRetryDelay)));
   }
-  FileDescriptor taken(accepted.descriptor);
-  if (!taken.ok()) {
+  FileDescriptor connection(accepted.descriptor);
+  if (!connection.ok()) {
     return;
   }
   if (listener.protocol.has_value()) {
     const int on = 1;
-    setsockopt(taken.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    return HandOver(std::move(taken), *listener.protocol, /*on_socket=*/false);
+    setsockopt(connection.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    return HandOver(std::move(connection), *listener.protocol, /*on_socket=*/false);
   }
-  if (taken.get() >= net::ConnectionLimiter::DescriptorCeiling(net::Priority::kLow)) {
-    deadlines_.emplace(taken.get(), Clock::now() + kShortageTimeout);
+  if (connection.get() >= net::ConnectionLimiter::DescriptorCeiling(net::Priority::kLow)) {
+    deadlines_.emplace(connection.get(), Clock::now() + kShortageTimeout);
   }
-  // By the edge, since what has come stays where it is.
-  Watch({Watched::Is::kSilent, std::move(taken)}, EPOLLIN | EPOLLRDHUP | EPOLLET);
+  // This is edge-triggered, because the acceptor only peeks and leaves the bytes in the socket.
+  Watch({Watched::Kind::kUndetected, std::move(connection)}, EPOLLIN | EPOLLRDHUP | EPOLLET);
 }
 
-void Door::CloseLateConnections() {
+void Acceptor::CloseLateConnections() {
   const Clock::time_point now = Clock::now();
   std::vector<int> late;
   for (const auto& [descriptor, deadline] : deadlines_) {
@@ -219,42 +224,43 @@ void Door::CloseLateConnections() {
   }
 }
 
-void Door::Sniff(int descriptor) {
-  std::array<char, kSniffBytes> first{};
-  const ssize_t got = recv(descriptor, first.data(), first.size(), MSG_PEEK);
+void Acceptor::PeekAtProtocol(int descriptor) {
+  std::array<char, kPeekBytes> first{};
+  const ssize_t size = recv(descriptor, first.data(), first.size(), MSG_PEEK);
   const std::optional<Protocol> protocol =
-      got > 0 ? ProtocolOf({first.data(), static_cast<std::size_t>(got)}) : std::nullopt;
-  pollfd gone{descriptor, POLLRDHUP, 0};
+      size > 0 ? DetectProtocol({first.data(), static_cast<std::size_t>(size)}) : std::nullopt;
+  pollfd hangup{descriptor, POLLRDHUP, 0};
   if (protocol.has_value()) {
     HandOver(Unwatch(descriptor), *protocol, /*on_socket=*/true);
-  } else if (poll(&gone, 1, 0) != 0) {
+  } else if (poll(&hangup, 1, 0) != 0) {
     Unwatch(descriptor);
-  } else if (got > 0) {
+  } else if (size > 0) {
     deadlines_.emplace(descriptor, Clock::now() + net::kSlowClientTimeout);
   }
 }
 
-void Door::HandOver(FileDescriptor descriptor, Protocol protocol, bool on_socket) {
-  front::Arrival arrival{-1, ++connections_, on_socket};
+void Acceptor::HandOver(FileDescriptor descriptor, Protocol protocol, bool on_socket) {
+  front::AcceptedConnection accepted{-1, ++last_connection_, on_socket};
   if (protocol != Protocol::kGrpc) {
-    arrival.descriptor = descriptor.Release();
-    return hooks_.arrived(protocol, arrival);
+    accepted.descriptor = descriptor.Release();
+    return hooks_.on_accepted(protocol, accepted);
   }
   descriptor = FileDescriptor(grpc_limiter_.Admit(descriptor.Release()));
   if (!descriptor.ok()) {
     return;
   }
   const int ceiling = net::ConnectionLimiter::DescriptorCeiling(net::Priority::kNormal);
-  arrival.descriptor = DuplicateForGrpc(descriptor, arrival.connection, ceiling).Release();
-  if (arrival.descriptor < 0) {
+  accepted.descriptor = DuplicateForGrpc(descriptor, accepted.connection, ceiling).Release();
+  if (accepted.descriptor < 0) {
     return grpc_limiter_.Refuse(descriptor.Release(), "a gRPC connection needs two descriptors");
   }
   {
     const std::lock_guard lock(mutex_);
-    of_grpc_[arrival.descriptor] = arrival;
+    grpc_connections_[accepted.descriptor] = accepted;
   }
-  hooks_.arrived(protocol, arrival);
-  Watch({Watched::Is::kTwin, std::move(descriptor), protocol, arrival.connection}, EPOLLRDHUP);
+  hooks_.on_accepted(protocol, accepted);
+  Watch({Watched::Kind::kGrpcCopy, std::move(descriptor), protocol, accepted.connection},
+        EPOLLRDHUP);
 }
 
-}  // namespace holdfast::agent_host
+}  // namespace holdfast::agent_daemon

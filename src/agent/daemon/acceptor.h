@@ -1,5 +1,8 @@
-// Takes the connections of processes and hands each to its front, on a thread of its own. On the
-// socket the first bytes tell which protocol it speaks.
+// Accepts the connections of local processes on its own thread, and hands each one to the front for
+// its protocol. A TCP listener has a fixed protocol. On the Unix socket the first bytes decide.
+//
+// gRPC does not report when a connection closes, but the agent needs that to release locks. So the
+// acceptor keeps a second descriptor of each gRPC connection and watches it for the close.
 #pragma once
 
 #include <atomic>
@@ -18,46 +21,51 @@
 #include "common/net/connection_limiter.h"
 #include "service/front/agent_hooks.h"
 
-namespace holdfast::agent_host {
+namespace holdfast::agent_daemon {
 
 enum class Protocol : std::uint8_t { kGrpc, kHttp, kResp };
 
-// Nothing: these first bytes do not tell yet.
-std::optional<Protocol> ProtocolOf(std::string_view first);
+// Returns the protocol of a connection that starts with these bytes, or nothing if more are needed.
+std::optional<Protocol> DetectProtocol(std::string_view first);
 
-class Door {
+class Acceptor {
  public:
-  // On the thread of the door.
+  // The hooks run on the acceptor's thread.
   struct Hooks {
-    std::function<void(Protocol, const front::Arrival&)> arrived;
-    // Only of gRPC, which tells nobody; the other fronts do.
-    std::function<void(engine::ConnectionId)> closed;
+    std::function<void(Protocol, const front::AcceptedConnection&)> on_accepted;
+    // Runs only for gRPC connections. The other fronts report their own closes.
+    std::function<void(engine::ConnectionId)> on_closed;
   };
 
-  explicit Door(Hooks hooks);
-  ~Door() { Stop(); }
-  Door(const Door&) = delete;
-  Door& operator=(const Door&) = delete;
+  explicit Acceptor(Hooks hooks);
+  ~Acceptor() { Stop(); }
+  Acceptor(const Acceptor&) = delete;
+  Acceptor& operator=(const Acceptor&) = delete;
 
-  // Both before Start. The file of the socket is created again whenever it is deleted.
+  // Call these before Start. The socket file is created again whenever it is deleted.
   void Listen(AgentSocket socket);
   void Listen(FileDescriptor listener, Protocol protocol);
+  // Starts the thread that accepts connections.
   void Start();
-  // No hook runs afterwards. Idempotent.
+  // Stops that thread. No hook runs afterwards. It may be called more than once.
   void Stop();
 
   // Fails while the socket file is gone and cannot be created again. Thread-safe.
   Status CheckSocket() const;
 
-  // As front::Agency has it. Any thread.
-  front::Arrival ArrivalOf(int descriptor) const;
+  // Returns the connection behind a descriptor that was handed to gRPC. Thread-safe.
+  front::AcceptedConnection FindConnection(int descriptor) const;
 
  private:
   using Clock = std::chrono::steady_clock;
 
   struct Watched {
-    enum class Is : std::uint8_t { kListener, kSilent, kTwin };
-    Is is = Is::kListener;
+    enum class Kind : std::uint8_t {
+      kListener,
+      kUndetected,  // A connection that has not shown its protocol yet.
+      kGrpcCopy,    // The second descriptor of a gRPC connection.
+    };
+    Kind kind = Kind::kListener;
     FileDescriptor descriptor;
     std::optional<Protocol> protocol = {};
     engine::ConnectionId connection = 0;
@@ -67,7 +75,7 @@ class Door {
   void Watch(Watched watched, std::uint32_t events);
   FileDescriptor Unwatch(int descriptor);
   void Accept(const Watched& listener);
-  void Sniff(int descriptor);
+  void PeekAtProtocol(int descriptor);
   void CloseLateConnections();
   void WatchSocket(FileDescriptor listener);
   void RestoreSocket();
@@ -82,16 +90,16 @@ class Door {
   const net::ConnectionLimiter grpc_limiter_{
       {.listener = "grpc", .priority = net::Priority::kNormal}};
   AgentSocket socket_;
-  int socket_listener_ = -1;  // owned by watched_
+  int socket_listener_ = -1;  // It is owned by watched_.
   log::Throttle socket_log_;
   std::atomic<bool> socket_is_lost_{false};
   std::unordered_map<int, Watched> watched_;
   // When connections are closed unless they have shown their protocol. They hold nothing yet.
   std::unordered_map<int, Clock::time_point> deadlines_;
-  engine::ConnectionId connections_ = 0;
+  engine::ConnectionId last_connection_ = 0;
   mutable std::mutex mutex_;
-  std::unordered_map<int, front::Arrival> of_grpc_;  // under it, by descriptor
+  std::unordered_map<int, front::AcceptedConnection> grpc_connections_;  // Guarded by mutex_.
   std::thread thread_;
 };
 
-}  // namespace holdfast::agent_host
+}  // namespace holdfast::agent_daemon

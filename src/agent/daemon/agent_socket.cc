@@ -1,3 +1,4 @@
+// Creates the agent's Unix socket or takes it from systemd, and creates it again if it is deleted.
 #include "agent/daemon/agent_socket.h"
 
 #include <cstdlib>
@@ -14,14 +15,14 @@
 
 #include "common/base/errors.h"
 
-namespace holdfast::agent_host {
+namespace holdfast::agent_daemon {
 namespace {
 
-constexpr int kFirstActivated = 3;
+constexpr int kSystemdDescriptor = 3;
 constexpr std::size_t kPathBytesMax = sizeof(sockaddr_un::sun_path) - 1;
 
-std::string_view Variable(const char* name) {
-  const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): there is one thread yet
+std::string_view GetEnv(const char* name) {
+  const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): no other thread runs yet
   return value != nullptr ? value : "";
 }
 
@@ -31,36 +32,37 @@ ino_t InodeAt(const std::string& path) {
   return stat(path.c_str(), &info) == 0 ? info.st_ino : 0;
 }
 
-Result<AgentSocket> TakeActivated(const std::string& wanted) {
+Result<AgentSocket> TakeSystemdSocket(const std::string& wanted) {
   sockaddr_un address{};
   socklen_t size = sizeof address - 1;
   int listens = 0;
   socklen_t listens_size = sizeof listens;
-  if (Variable("LISTEN_FDS") != "1" ||
-      getsockname(kFirstActivated, reinterpret_cast<sockaddr*>(&address), &size) != 0 ||
-      getsockopt(kFirstActivated, SOL_SOCKET, SO_ACCEPTCONN, &listens, &listens_size) != 0 ||
+  if (GetEnv("LISTEN_FDS") != "1" ||
+      getsockname(kSystemdDescriptor, reinterpret_cast<sockaddr*>(&address), &size) != 0 ||
+      getsockopt(kSystemdDescriptor, SOL_SOCKET, SO_ACCEPTCONN, &listens, &listens_size) != 0 ||
       address.sun_family != AF_UNIX || address.sun_path[0] == 0 || listens == 0) {
     return InvalidArgument("socket", "one ListenStream= with a path, and Accept=no",
-                           "systemd has handed over something else than one socket");
+                           "systemd has passed something other than one socket");
   }
-  AgentSocket socket{&address.sun_path[0], FileDescriptor(kFirstActivated), {}};
+  AgentSocket socket{&address.sun_path[0], FileDescriptor(kSystemdDescriptor), {}};
   std::error_code ignored;
   if (!wanted.empty() && !std::filesystem::equivalent(wanted, socket.path, ignored)) {
-    return InvalidArgument("socket", socket.path, "systemd has handed over another socket");
+    return InvalidArgument("socket", socket.path, "systemd has passed a different socket");
   }
   socket.inode = InodeAt(socket.path);
-  fcntl(kFirstActivated, F_SETFD, FD_CLOEXEC);
-  fcntl(kFirstActivated, F_SETFL, O_NONBLOCK);
+  fcntl(kSystemdDescriptor, F_SETFD, FD_CLOEXEC);
+  fcntl(kSystemdDescriptor, F_SETFL, O_NONBLOCK);
   return socket;
 }
 
-Status Clear(const std::string& path, const sockaddr_un& address) {
-  struct stat there {};
-  if (lstat(path.c_str(), &there) != 0) {
+// Removes the socket file at `path` if nothing listens on it.
+Status RemoveStaleSocket(const std::string& path, const sockaddr_un& address) {
+  struct stat existing {};
+  if (lstat(path.c_str(), &existing) != 0) {
     return {};
   }
-  if (!S_ISSOCK(there.st_mode)) {
-    return InvalidArgument("socket", "a path that is free", path + " is there, and is no socket");
+  if (!S_ISSOCK(existing.st_mode)) {
+    return InvalidArgument("socket", "a path that is free", path + " exists and is no socket");
   }
   const FileDescriptor probe(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ||
@@ -102,11 +104,12 @@ Result<FileDescriptor> BindSocket(AgentSocket& agent, mode_t mode) {
   address.sun_family = AF_UNIX;
   std::memcpy(&address.sun_path[0], path.data(), path.size());
   const Status locked = RefreshLock(agent.lock, path + ".lock", "another agent serves " + path);
-  if (const Status cleared = locked.ok() ? Clear(path, address) : locked; !cleared.ok()) {
-    return cleared.error();
+  if (const Status removed = locked.ok() ? RemoveStaleSocket(path, address) : locked;
+      !removed.ok()) {
+    return removed.error();
   }
   FileDescriptor listener(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  // Nobody can connect before it listens, so the mode is in time.
+  // Nobody can connect before listen(), so setting the mode after bind() leaves no gap.
   if (!listener.ok() ||
       bind(listener.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
       chmod(path.c_str(), mode) != 0 || listen(listener.get(), SOMAXCONN) != 0) {
@@ -155,12 +158,12 @@ Result<FileDescriptor> LockFile(const std::string& path, const std::string& if_t
   if (file.ok() && flock(file.get(), LOCK_EX | LOCK_NB) == 0) {
     return file;
   }
-  return errno == EWOULDBLOCK ? BusyError(if_taken) : ErrnoError("make " + path);
+  return errno == EWOULDBLOCK ? BusyError(if_taken) : ErrnoError("create " + path);
 }
 
 Result<AgentSocket> OpenSocket(const std::string& path, mode_t mode) {
-  if (Variable("LISTEN_PID") == std::to_string(getpid())) {
-    return TakeActivated(path);
+  if (GetEnv("LISTEN_PID") == std::to_string(getpid())) {
+    return TakeSystemdSocket(path);
   }
   if (path.empty() || path.size() > kPathBytesMax) {
     return InvalidArgument("socket",
@@ -182,4 +185,4 @@ Result<AgentSocket> OpenSocket(const std::string& path, mode_t mode) {
   return socket;
 }
 
-}  // namespace holdfast::agent_host
+}  // namespace holdfast::agent_daemon

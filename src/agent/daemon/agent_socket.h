@@ -1,4 +1,5 @@
-// The socket of an agent: made at a path, or handed over by systemd.
+// The agent's Unix socket, which the agent creates at a path or inherits from systemd. This file
+// also has the lock files that keep a second agent away from the same path.
 #pragma once
 
 #include <optional>
@@ -9,12 +10,12 @@
 #include "common/base/file_descriptor.h"
 #include "holdfast/result.h"
 
-namespace holdfast::agent_host {
+namespace holdfast::agent_daemon {
 
 struct AgentSocket {
   std::string path;
   FileDescriptor listener;
-  FileDescriptor lock;  // keeps a second agent away
+  FileDescriptor lock;  // The lock file that keeps a second agent away.
   // The mode that the file was given; nothing if systemd created it.
   std::optional<mode_t> mode = {};
   // The inode of the file at `path` when the socket was opened.
@@ -24,9 +25,10 @@ struct AgentSocket {
   gid_t folder_group = 0;
 };
 
-// That of socket activation (sd_listen_fds(3)) if there is one; then `path` may be empty. What a
-// dead agent has left at the path is replaced, and nothing else. kBusy: somebody listens there.
-// Before the first thread.
+// Returns the socket from systemd's socket activation (sd_listen_fds(3)) if there is one, in which
+// case `path` may be empty. Otherwise creates one at `path`. It replaces a socket that a dead agent
+// has left there, but no other file, and fails with kBusy if something listens there. Call it
+// before starting threads, because it reads the environment.
 Result<AgentSocket> OpenSocket(const std::string& path, mode_t mode);
 
 // Whether clients still reach the socket at its path.
@@ -43,7 +45,8 @@ bool IsFileAt(const FileDescriptor& file, const std::string& path);
 // Takes the lock again if its file was deleted. Fails like LockFile.
 Status RefreshLock(FileDescriptor& lock, const std::string& path, const std::string& if_taken);
 
-// Exclusive until it is closed. kBusy with `if_taken`.
+// Takes an exclusive lock on a file, which lasts until the descriptor is closed. If another process
+// has the lock, fails with kBusy and the message `if_taken`.
 Result<FileDescriptor> LockFile(const std::string& path, const std::string& if_taken);
 
-}  // namespace holdfast::agent_host
+}  // namespace holdfast::agent_daemon

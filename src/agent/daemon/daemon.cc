@@ -1,3 +1,4 @@
+// Checks the agent's flags, and starts its quota, sessions and gossip in that order.
 #include "agent/daemon/daemon.h"
 
 #include <algorithm>
@@ -11,27 +12,27 @@
 #include "common/tls/certificate_metrics.h"
 #include "service/core/checks.h"
 
-namespace holdfast::cli {
+namespace holdfast::agent_daemon {
 namespace {
 
-using agent_host::Protocol;
-
 constexpr const char* kQuotaHttp = "127.0.0.1:7440";
-// For the agent's files and its links to the service, of which there is one for each token.
+// These descriptors are reserved for the agent's files and its links, one for each token.
 constexpr std::size_t kAgentDescriptorReserve = 512;
 
-Status Needs(bool is_given, const char* option, bool is_there, const std::string& other) {
-  return !is_given || is_there ? Status()
-                               : InvalidArgument(option, "together with " + other,
-                                                 "--" + std::string(option) + " needs " + other);
+// Fails if `option` is given without the flag `other`.
+Status Requires(bool is_given, const char* option, bool other_is_given, const std::string& other) {
+  return !is_given || other_is_given
+             ? Status()
+             : InvalidArgument(option, "together with " + other,
+                               "--" + std::string(option) + " needs " + other);
 }
 
-Result<mode_t> ModeOf(const std::optional<std::string>& text) {
+Result<mode_t> ParseSocketMode(const std::optional<std::string>& text) {
   const std::string digits = text.value_or("660");
   if (digits.size() < 3 || digits.size() > 4 ||
       digits.find_first_not_of("01234567") != digits.npos ||
       (digits.size() == 4 && digits.front() != '0')) {
-    return InvalidArgument("socket-mode", "octal, such as 660", digits + " is no mode of a socket");
+    return InvalidArgument("socket-mode", "octal, such as 660", digits + " is not a valid mode");
   }
   return static_cast<mode_t>(std::stoi(digits, nullptr, 8));
 }
@@ -49,8 +50,8 @@ Status CheckQuota(const AgentSettings& settings) {
   return {};
 }
 
-// Tokens would cross the network in plain text, and a connection that breaks there is no process
-// that has ended.
+// Sessions are served on loopback only. Over a network, tokens would travel in plain text, and a
+// broken connection would not mean that its process has died.
 Status CheckListener(const AgentSettings& settings, const char* option,
                      const std::string& address) {
   return address.empty() || settings.HasQuota() || (settings.sessions && net::IsLoopback(address))
@@ -68,45 +69,43 @@ Status CheckSettings(const AgentSettings& s) {
                            "--region is required, unless the agent has another part");
   }
   return core::First(
-      {Needs(!s.grpc.rules.empty(), "rules", s.HasQuota(), "--region"),
-       Needs(!s.pool_regions.empty(), "make-pools", s.HasQuota(), "--region"),
-       Needs(!s.socket.empty(), "socket", s.sessions, "--sessions"),
-       Needs(s.socket_mode.has_value(), "socket-mode", s.sessions, "--sessions"),
-       Needs(s.session_ttl.has_value(), "session-ttl", s.sessions, "--sessions"),
-       Needs(s.grace.has_value(), "grace", s.sessions, "--sessions"),
-       Needs(s.cache_leaders, "cache-leaders", s.sessions, "--sessions"),
-       Needs(!s.gossip.join.empty(), "gossip-join", gossips, "--gossip"),
-       Needs(!s.gossip.address.empty(), "gossip-address", gossips, "--gossip"),
-       Needs(!s.gossip.key_file.empty(), "gossip-key-file", gossips, "--gossip"),
-       Needs(gossips, "gossip", s.sessions || !s.state_directory.empty(), "--state-dir"),
+      {Requires(!s.grpc.rules.empty(), "rules", s.HasQuota(), "--region"),
+       Requires(!s.pool_regions.empty(), "make-pools", s.HasQuota(), "--region"),
+       Requires(!s.socket.empty(), "socket", s.sessions, "--sessions"),
+       Requires(s.socket_mode.has_value(), "socket-mode", s.sessions, "--sessions"),
+       Requires(s.session_ttl.has_value(), "session-ttl", s.sessions, "--sessions"),
+       Requires(s.grace.has_value(), "grace", s.sessions, "--sessions"),
+       Requires(s.cache_leaders, "cache-leaders", s.sessions, "--sessions"),
+       Requires(!s.gossip.join.empty(), "gossip-join", gossips, "--gossip"),
+       Requires(!s.gossip.address.empty(), "gossip-address", gossips, "--gossip"),
+       Requires(!s.gossip.key_file.empty(), "gossip-key-file", gossips, "--gossip"),
+       Requires(gossips, "gossip", s.sessions || !s.state_directory.empty(), "--state-dir"),
        core::CheckRange(s.session_ttl.value_or(Seconds(1)), Seconds(1), Seconds(180),
                         "session-ttl"),
        core::CheckRange(s.grace.value_or(Duration{}), Duration{}, Seconds(3600), "grace"),
        CheckListener(s, "grpc", s.grpc.listen), CheckListener(s, "resp", s.resp), CheckQuota(s)});
 }
 
-AgentParts::AgentParts(const Connection& connection, const AgentSettings& settings,
-                       OnFatal on_fatal)
+Daemon::Daemon(const cli::Connection& connection, const AgentSettings& settings, OnFatal on_fatal)
     : connection_(connection),
       settings_(settings),
       on_fatal_(std::move(on_fatal)),
       http_listen_(settings.http.value_or(settings.HasQuota() ? kQuotaHttp : "")) {}
 
-Result<std::unique_ptr<AgentParts>> AgentParts::Start(const Connection& connection,
-                                                      const AgentSettings& settings,
-                                                      std::optional<envoy::Rules> rules,
-                                                      OnFatal on_fatal) {
-  std::unique_ptr<AgentParts> parts(new AgentParts(connection, settings, std::move(on_fatal)));
-  if (const Status opened = parts->Open(std::move(rules)); !opened.ok()) {
+Result<std::unique_ptr<Daemon>> Daemon::Start(const cli::Connection& connection,
+                                              const AgentSettings& settings,
+                                              std::optional<envoy::Rules> rules, OnFatal on_fatal) {
+  std::unique_ptr<Daemon> daemon(new Daemon(connection, settings, std::move(on_fatal)));
+  if (const Status opened = daemon->Open(std::move(rules)); !opened.ok()) {
     return opened.error();
   }
-  parts->SayReady();
-  return parts;
+  daemon->LogReady();
+  return daemon;
 }
 
-Status AgentParts::Open(std::optional<envoy::Rules> rules) {
-  const Result<mode_t> mode = ModeOf(settings_.socket_mode);
-  Result<client::ClientOptions> service = mode.ok() ? OptionsOf(connection_) : mode.error();
+Status Daemon::Open(std::optional<envoy::Rules> rules) {
+  const Result<mode_t> mode = ParseSocketMode(settings_.socket_mode);
+  Result<client::ClientOptions> service = mode.ok() ? cli::OptionsOf(connection_) : mode.error();
   if (!service.ok()) {
     return service.error();
   }
@@ -114,8 +113,7 @@ Status AgentParts::Open(std::optional<envoy::Rules> rules) {
   if (Status reserved = net::ReserveDescriptors(kAgentDescriptorReserve); !reserved.ok()) {
     return reserved;
   }
-  auto socket = settings_.sessions ? agent_host::OpenSocket(settings_.socket, *mode)
-                                   : agent_host::AgentSocket();
+  auto socket = settings_.sessions ? OpenSocket(settings_.socket, *mode) : AgentSocket();
   if (!socket.ok()) {
     return socket.error();
   }
@@ -127,15 +125,15 @@ Status AgentParts::Open(std::optional<envoy::Rules> rules) {
   status = status.ok() && settings_.sessions ? StartSessions(std::move(*socket)) : status;
   status = status.ok() && !settings_.gossip.listen.empty() ? StartGossip() : status;
   status = status.ok() ? StartQuotaListeners() : status;
-  if (status.ok() && host_ != nullptr) {
-    host_->Serve();
+  if (status.ok() && session_server_ != nullptr) {
+    session_server_->Serve();
   }
   return status;
 }
 
-AgentParts::~AgentParts() {
+Daemon::~Daemon() {
   if (const Status left = quota_ != nullptr ? quota_->End() : Status(); !left.ok()) {
-    log::Warning("the leases are not given back, and end by themselves error=\"{}\"",
+    log::Warning("the quota leases were not released and will expire error=\"{}\"",
                  left.error().message);
   }
   std::unique_lock lock(gossiper_mutex_);
@@ -145,38 +143,38 @@ AgentParts::~AgentParts() {
   resp_.reset();
   grpc_.reset();
   http_.reset();
-  host_.reset();
+  session_server_.reset();
 }
 
-bool AgentParts::IsShared(const std::string& address) const {
+bool Daemon::IsShared(const std::string& address) const {
   return settings_.sessions && !address.empty() && net::IsLoopback(address);
 }
 
-std::string AgentParts::FileFor(const char* name) const {
+std::string Daemon::StateFilePath(const char* name) const {
   const std::string& directory = settings_.state_directory;
   return (directory.empty() ? socket_path_ + "." : directory + "/") + name;
 }
 
-agent::RespFront::Options AgentParts::RespOptions() const {
+agent::RespFront::Options Daemon::RespOptions() const {
   return {.listen = settings_.resp,
           .name_space = service_.namespace_name,
           .pools = {.regions = settings_.pool_regions, .region = settings_.region}};
 }
 
-Status AgentParts::StartQuota(std::optional<envoy::Rules> rules) {
+Status Daemon::StartQuota(std::optional<envoy::Rules> rules) {
   auto quota = agent::Agent::Start(files_, {.service = service_,
                                             .region = settings_.region,
                                             .state_directory = settings_.state_directory,
                                             .name = settings_.name,
-                                            .token_source = TokenSourceOf(connection_),
+                                            .token_source = cli::TokenSourceOf(connection_),
                                             .on_fatal = on_fatal_});
   if (!quota.ok()) {
     return quota.error();
   }
   quota_ = std::move(*quota);
-  quota_answers_ = agent::AnswersOf(*quota_);
-  pools_of_rules_ = PoolsOf(rules);
-  auto methods = MethodsOf(std::move(rules), *quota_);
+  quota_http_handler_ = agent::AnswersOf(*quota_);
+  pools_of_rules_ = CountPools(rules);
+  auto methods = MakeQuotaMethods(std::move(rules), *quota_);
   if (!methods.ok()) {
     return methods.error();
   }
@@ -184,8 +182,9 @@ Status AgentParts::StartQuota(std::optional<envoy::Rules> rules) {
   return {};
 }
 
-Status AgentParts::StartSessions(agent_host::AgentSocket socket) {
-  // It checks the endpoints and reads the certificates, in the words that every verb has.
+Status Daemon::StartSessions(AgentSocket socket) {
+  // This checks the endpoints and reads the certificates, with the same errors as other
+  // subcommands.
   const Result<client::Connection> checked = client::Connect(service_);
   if (!checked.ok()) {
     return checked.error();
@@ -196,52 +195,52 @@ Status AgentParts::StartSessions(agent_host::AgentSocket socket) {
                            "the agent would ask itself: is HOLDFAST_ENDPOINTS set for it, too?");
   }
   const auto shared = [&](const std::string& address) { return IsShared(address) ? address : ""; };
-  agent_host::HostOptions options;
-  options.sidecar.endpoints = service.endpoints;
-  options.sidecar.owner = "agent@" + DefaultOwner();
-  options.sidecar.session_ttl = settings_.session_ttl.value_or(options.sidecar.session_ttl);
-  options.sidecar.grace = settings_.grace.value_or(options.sidecar.grace);
-  options.sidecar.caches_leaders = settings_.cache_leaders;
-  options.sidecar.has_tls = service.tls;
-  options.sidecar.has_credential = !service.token.empty() || !service.tls_cert_file.empty();
+  SessionServerOptions options;
+  options.proxy.endpoints = service.endpoints;
+  options.proxy.owner = "agent@" + cli::DefaultOwner();
+  options.proxy.session_ttl = settings_.session_ttl.value_or(options.proxy.session_ttl);
+  options.proxy.grace = settings_.grace.value_or(options.proxy.grace);
+  options.proxy.caches_leaders = settings_.cache_leaders;
+  options.proxy.has_tls = service.tls;
+  options.proxy.has_credential = !service.token.empty() || !service.tls_cert_file.empty();
   options.credential = {service.tls,
                         {service.tls_cert_file, service.tls_key_file, service.tls_ca_file},
-                        TokenSourceOf(connection_)};
-  options.saved_file = FileFor("sessions");
-  options.grpc = shared(ListenOf(settings_.grpc));
+                        cli::TokenSourceOf(connection_)};
+  options.sessions_file = StateFilePath("sessions");
+  options.grpc = shared(GrpcAddressOf(settings_.grpc));
   options.http = shared(http_listen_);
   options.resp = shared(settings_.resp);
-  options.other_methods = quota_methods_;
-  options.other_routes = [this](const http::HttpRequest& request) {
+  options.extra_methods = quota_methods_;
+  options.extra_routes = [this](const http::HttpRequest& request) {
     const std::string_view path = http::PathOf(request.target);
     return path == "/metrics" || path == "/v1/allow" || path == "/v1/check"
-               ? std::optional(Answer({request.method, request.target, request.content_type,
-                                       request.pool, request.cost, request.body}))
+               ? std::optional(HandleHttp({request.method, request.target, request.content_type,
+                                           request.pool, request.cost, request.body}))
                : std::nullopt;
   };
-  options.resp_extras = {DefaultOwner(),
+  options.resp_extras = {cli::DefaultOwner(),
                          quota_ != nullptr ? agent::GuestsOf(*quota_, RespOptions()) : nullptr};
   options.members = [this](v1::ListMembersResponse& response) {
     WithGossiper([&](gossiper::Gossiper& gossiper) { gossiper.List(response); });
   };
   options.hooks = {[this] { WithGossiper(&gossiper::Gossiper::MeasureWays); }, on_fatal_};
-  auto host = agent_host::Host::Open(std::move(socket), std::move(options));
-  if (!host.ok()) {
-    return host.error();
+  auto server = SessionServer::Open(std::move(socket), std::move(options));
+  if (!server.ok()) {
+    return server.error();
   }
-  host_ = std::move(*host);
+  session_server_ = std::move(*server);
   return {};
 }
 
-Status AgentParts::StartGossip() {
+Status Daemon::StartGossip() {
   gossiper::Options options = settings_.gossip;
-  options.incarnation_file = FileFor("incarnation");
+  options.incarnation_file = StateFilePath("incarnation");
   options.card.name = settings_.name;
   options.card.region = settings_.region;
-  if (host_ != nullptr) {
-    options.cluster = [this] { return host_->runner().cluster(); };
+  if (session_server_ != nullptr) {
+    options.cluster = [this] { return session_server_->runner().cluster(); };
     options.on_ways = [this](const gossip::Ways& ways) {
-      host_->runner().SetRoutes({ways.good, ways.bad});
+      session_server_->runner().SetRoutes({ways.good, ways.bad});
     };
   }
   auto started = gossiper::Gossiper::Start(std::move(options));
@@ -257,15 +256,16 @@ Status AgentParts::StartGossip() {
   return {};
 }
 
-void AgentParts::WithGossiper(const std::function<void(gossiper::Gossiper&)>& use) const {
+void Daemon::WithGossiper(const std::function<void(gossiper::Gossiper&)>& use) const {
   const std::lock_guard lock(gossiper_mutex_);
   if (gossiper_ != nullptr) {
     use(*gossiper_);
   }
 }
 
-// Those that are not shared: all of an agent without sessions, and what other machines reach.
-Status AgentParts::StartQuotaListeners() {
+// Starts the listeners that serve only quota and metrics. These are all listeners of an agent
+// without sessions, and otherwise those that other machines can reach.
+Status Daemon::StartQuotaListeners() {
   const auto keep = [](auto started, auto& place) {
     if (started.ok()) {
       place = std::move(*started);
@@ -275,10 +275,10 @@ Status AgentParts::StartQuotaListeners() {
   const auto is_own = [&](const std::string& address) {
     return !address.empty() && !IsShared(address);
   };
-  const std::string grpc = ListenOf(settings_.grpc);
+  const std::string grpc = GrpcAddressOf(settings_.grpc);
   Status status;
   if (is_own(http_listen_) || (quota_ != nullptr && !settings_.sessions)) {
-    status = keep(agent::HttpFront::Start(http_listen_, std::bind_front(&AgentParts::Answer, this)),
+    status = keep(agent::HttpFront::Start(http_listen_, std::bind_front(&Daemon::HandleHttp, this)),
                   http_);
   }
   if (status.ok() && is_own(grpc)) {
@@ -290,14 +290,14 @@ Status AgentParts::StartQuotaListeners() {
   return status;
 }
 
-http::HttpResponse AgentParts::Answer(const agent::Question& question) const {
-  if (host_ != nullptr && http::PathOf(question.target) == "/healthz") {
-    if (const Status socket = host_->CheckSocket(); !socket.ok()) {
+http::HttpResponse Daemon::HandleHttp(const agent::Question& question) const {
+  if (session_server_ != nullptr && http::PathOf(question.target) == "/healthz") {
+    if (const Status socket = session_server_->CheckSocket(); !socket.ok()) {
       return http::ProblemResponse(socket.error());
     }
   }
   if (quota_ != nullptr && http::PathOf(question.target) != "/metrics") {
-    return quota_answers_(question);
+    return quota_http_handler_(question);
   }
   const auto no_quota = [](const std::string& /*pool*/, MilliTokens /*cost*/) {
     return http::ProblemResponse(
@@ -305,7 +305,7 @@ http::HttpResponse AgentParts::Answer(const agent::Question& question) const {
   };
   return agent::AnswerQuestion(question, no_quota, [this] {
     std::string text = quota_ != nullptr ? quota_->Metrics() : "";
-    text += host_ != nullptr ? host_->runner().Metrics() : "";
+    text += session_server_ != nullptr ? session_server_->runner().Metrics() : "";
     WithGossiper([&](gossiper::Gossiper& gossiper) { text += gossiper.Metrics(); });
     rpc::MetricFamilies certificates;
     rpc::AddCertificateMetrics(certificates, {{"cert", service_.tls_cert_file}});
@@ -313,9 +313,9 @@ http::HttpResponse AgentParts::Answer(const agent::Question& question) const {
   });
 }
 
-void AgentParts::SayReady() const {
+void Daemon::LogReady() const {
   const auto address = [&](const auto& own, Protocol protocol) {
-    const std::string shared = host_ != nullptr ? host_->address(protocol) : "";
+    const std::string shared = session_server_ != nullptr ? session_server_->address(protocol) : "";
     return own != nullptr ? own->address() : shared.empty() ? "off" : shared;
   };
   if (const std::string grpc = address(grpc_, Protocol::kGrpc); grpc != "off") {
@@ -324,7 +324,7 @@ void AgentParts::SayReady() const {
   log::Info("agent is ready http={} resp={}{}{}", address(http_, Protocol::kHttp),
             address(resp_, Protocol::kResp),
             quota_ != nullptr ? " region=" + settings_.region + " agent=" + quota_->id() : "",
-            host_ != nullptr ? " socket=" + socket_path_ : "");
+            session_server_ != nullptr ? " socket=" + socket_path_ : "");
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::agent_daemon

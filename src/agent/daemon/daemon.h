@@ -1,5 +1,6 @@
-// The parts of `holdfast agent`: quota, sessions and gossip, each switched on by itself, and the
-// listeners that they share.
+// The process behind `holdfast agent`. It starts and stops three components, each of which is
+// optional: quota (--region), sessions (--sessions) and gossip (--gossip). It also decides which
+// listeners they share.
 #pragma once
 
 #include <functional>
@@ -18,8 +19,9 @@
 #include "common/storage/posix_file_system.h"
 #include "gossip/transport/gossiper.h"
 
-namespace holdfast::cli {
+namespace holdfast::agent_daemon {
 
+// The flags of `holdfast agent`. Its --help describes each of them.
 struct AgentSettings {
   std::string region;
   std::optional<std::string> http;
@@ -41,53 +43,54 @@ struct AgentSettings {
   bool HasQuota() const { return !region.empty(); }
 };
 
-// Options that do not go together, or lack another one.
+// Fails if flags conflict, or if one of them requires another that is missing.
 Status CheckSettings(const AgentSettings& settings);
 
-class AgentParts {
+class Daemon {
  public:
+  // Any thread may call this to report an error after which the agent must stop.
   using OnFatal = std::function<void(const Error&)>;
 
-  // Before the first thread but that of the signals.
-  static Result<std::unique_ptr<AgentParts>> Start(const Connection& connection,
-                                                   const AgentSettings& settings,
-                                                   std::optional<envoy::Rules> rules,
-                                                   OnFatal on_fatal);
-  // Gives the leases of quota back.
-  ~AgentParts();
-  AgentParts(const AgentParts&) = delete;
-  AgentParts& operator=(const AgentParts&) = delete;
+  // Starts the components. No thread may be running yet, except for the one that waits for signals.
+  static Result<std::unique_ptr<Daemon>> Start(const cli::Connection& connection,
+                                               const AgentSettings& settings,
+                                               std::optional<envoy::Rules> rules, OnFatal on_fatal);
+  // Releases the quota leases. Locks and sessions stay in place for the next start.
+  ~Daemon();
+  Daemon(const Daemon&) = delete;
+  Daemon& operator=(const Daemon&) = delete;
 
  private:
-  AgentParts(const Connection& connection, const AgentSettings& settings, OnFatal on_fatal);
+  Daemon(const cli::Connection& connection, const AgentSettings& settings, OnFatal on_fatal);
   Status Open(std::optional<envoy::Rules> rules);
   Status StartQuota(std::optional<envoy::Rules> rules);
-  Status StartSessions(agent_host::AgentSocket socket);
+  Status StartSessions(AgentSocket socket);
   Status StartGossip();
   Status StartQuotaListeners();
-  // Does nothing while there is none.
+  // Calls `use` if gossip is running.
   void WithGossiper(const std::function<void(gossiper::Gossiper&)>& use) const;
-  // Whether that listener is the sessions', with quota as their guest.
+  // Whether the session server owns the listener at this address, and serves quota on it too.
   bool IsShared(const std::string& address) const;
-  std::string FileFor(const char* name) const;
+  std::string StateFilePath(const char* name) const;
   agent::RespFront::Options RespOptions() const;
-  http::HttpResponse Answer(const agent::Question& question) const;
-  void SayReady() const;
+  http::HttpResponse HandleHttp(const agent::Question& question) const;
+  void LogReady() const;
 
-  const Connection connection_;
+  const cli::Connection connection_;
   const AgentSettings settings_;
   const OnFatal on_fatal_;
   const std::string http_listen_;
   client::ClientOptions service_;
   std::string socket_path_;
   storage::PosixFileSystem files_;
-  // Each may be null.
+  // The members below are empty if their component is off.
   std::unique_ptr<agent::Agent> quota_;
-  agent::HttpFront::Answer quota_answers_;
+  agent::HttpFront::Answer quota_http_handler_;
   agent::GrpcFront::Methods quota_methods_;
   std::size_t pools_of_rules_ = 0;
-  // Each of these two calls the other, so the gossiper is reached under a mutex, and goes first.
-  std::unique_ptr<agent_host::Host> host_;
+  // The session server and the gossiper call each other. So the gossiper is accessed under a mutex,
+  // and is destroyed first.
+  std::unique_ptr<SessionServer> session_server_;
   mutable std::mutex gossiper_mutex_;
   std::unique_ptr<gossiper::Gossiper> gossiper_;
   std::unique_ptr<agent::HttpFront> http_;
@@ -95,4 +98,4 @@ class AgentParts {
   std::unique_ptr<agent::RespFront> resp_;
 };
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::agent_daemon

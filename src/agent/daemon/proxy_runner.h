@@ -1,5 +1,8 @@
-// The sidecar where the fronts of a server have an engine. As there, whoever brings an input drives
-// it; a thread of its own brings the time.
+// Runs the session proxy (agent/sessions) with real time, files and sockets. To the fronts it looks
+// like the engine of a server.
+//
+// As with that engine, the thread that brings an input also runs the proxy and carries out its
+// output, under one mutex. A separate thread runs it when a timer is due.
 #pragma once
 
 #include <condition_variable>
@@ -19,52 +22,59 @@
 #include "service/engine/runner.h"
 #include "service/front/agent_hooks.h"
 
-namespace holdfast::agent_host {
+namespace holdfast::agent_daemon {
 
-// Thread-safe.
-class SidecarRunner final : public engine::Runner {
+// This class is thread-safe.
+class ProxyRunner final : public engine::Runner {
  public:
-  // Under its mutex: neither may call it.
+  // The hooks run under the runner's mutex, so they must not call the runner.
   struct Hooks {
-    std::function<void()> wants_routes;
-    std::function<void(const Error&)> on_fatal;  // once; it answers nothing afterwards
+    // Runs when a link has failed. It may be null.
+    std::function<void()> refresh_routes;
+    // Runs at most once, if the sessions file is left outdated. The runner then answers nothing.
+    std::function<void(const Error&)> on_fatal;
   };
 
-  struct Memory {
-    SavedFile file;
-    sidecar::Restored restored;  // from it
+  // The sessions file, and the state that was decoded from it.
+  struct Storage {
+    SessionsFile file;
+    sessions::SavedState restored;
   };
 
-  // `clock` and `queue` outlive it.
-  SidecarRunner(sidecar::Options options, Credential credential, Memory memory, Clock& clock,
-                rpc::Queue& queue, Hooks hooks);
-  ~SidecarRunner() override;
-  SidecarRunner(const SidecarRunner&) = delete;
-  SidecarRunner& operator=(const SidecarRunner&) = delete;
+  // `clock` and `queue` must outlive the runner.
+  ProxyRunner(sessions::Options options, Credential credential, Storage storage, Clock& clock,
+              rpc::Queue& queue, Hooks hooks);
+  ~ProxyRunner() override;
+  ProxyRunner(const ProxyRunner&) = delete;
+  ProxyRunner& operator=(const ProxyRunner&) = delete;
 
   engine::FrontId Attach(engine::Front& front) override;
   void Detach(engine::FrontId front) override;
   void Submit(engine::FrontId front, std::vector<engine::Proposal>&& proposals) override;
   void Abandon(engine::FrontId front, std::vector<std::uint64_t>&& tags) override;
-  // It applies no batches.
+  // An agent applies no batches, so there is nothing to observe.
   void AddObserver(engine::Observer& /*observer*/) override {}
-  // Others use the same log.
+  // Other clients write to the same log, as they do in a cluster.
   bool Replicated() const override { return true; }
-  // Nobody subscribes here: see WatchesOf.
+  // This hub stays empty. At an agent the fronts subscribe through WatchesOf.
   engine::WatchHub& watches() override { return no_watches_; }
   engine::RunnerStats Stats() const override;
   // Leaves sessions and locks as they are, for the next start.
   void Stop() override;
 
-  void Connected(engine::ConnectionId connection);
-  void Closed(engine::ConnectionId connection);
-  // From now on a connection closes because the agent stops, and that releases nothing.
-  void KeepAll();
+  // A connection must be reported before its first request. Its close releases the locks it owns.
+  void OnConnectionOpened(engine::ConnectionId connection);
+  void OnConnectionClosed(engine::ConnectionId connection);
+  // Call this when the agent shuts down. Connections that close afterwards release nothing.
+  void IgnoreCloses();
+  // Subscribes to a namespace at the service, and returns the hub that publishes its events.
   engine::WatchHub& WatchesOf(const engine::Sender& sender, const std::string& name_space);
-  void SetRoutes(sidecar::Routes routes);
+  // Passes on what gossip knows about the nodes.
+  void SetRoutes(sessions::Routes routes);
 
+  // Returns the id of the cluster, or an empty string if no node has been reached yet.
   std::string cluster() const;
-  // In the text format of Prometheus.
+  // Returns the metrics in the text format of Prometheus.
   std::string Metrics() const;
 
  private:
@@ -75,30 +85,32 @@ class SidecarRunner final : public engine::Runner {
 
   template <typename Input>
   void Drive(const Input& input);
-  void CarryOut(sidecar::Output& output);
-  void Publish(const std::string& authorization, relay::Fed& fed);
-  void KeepTime();
-  void TendHubs();
+  void CarryOut(sessions::Output& output);
+  void Publish(const std::string& authorization, relay::EventBatch& batch);
+  void RunTimers();
+  void RefreshHubs();
 
   Clock& clock_;
   const Hooks hooks_;
   const BootTime started_at_;
   engine::WatchHub no_watches_;
 
-  // Replies are delivered under this one alone: a front that takes one may ask for stats or hubs.
+  // Replies are delivered under this mutex only, because a front may call Stats or WatchesOf while
+  // it handles one.
   std::mutex fronts_mutex_;
   engine::FrontTable fronts_;
 
-  mutable std::mutex mutex_;  // of all that follows
-  sidecar::Sidecar sidecar_;
-  SavedFile saved_;
-  std::map<std::pair<std::string, std::string>, Hub> hubs_;  // by authorization and namespace
-  bool keeps_all_ = false;
+  mutable std::mutex mutex_;  // It guards all members below.
+  sessions::SessionProxy proxy_;
+  SessionsFile file_;
+  // The key is the authorization and the namespace.
+  std::map<std::pair<std::string, std::string>, Hub> hubs_;
+  bool ignores_closes_ = false;
   bool stopped_ = false;
   BootTime wakes_at_{};
   std::condition_variable wake_;
-  std::optional<RelayPort> port_;
+  std::optional<RelayClient> client_;
   std::thread thread_;
 };
 
-}  // namespace holdfast::agent_host
+}  // namespace holdfast::agent_daemon

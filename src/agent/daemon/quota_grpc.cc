@@ -1,3 +1,4 @@
+// Builds the agent's gRPC quota methods from Envoy rules, and prints the pools that they need.
 #include "agent/daemon/quota_grpc.h"
 
 #include <algorithm>
@@ -15,7 +16,7 @@
 #include "common/cmdline/output.h"
 #include "common/cmdline/quota_text.h"
 
-namespace holdfast::cli {
+namespace holdfast::agent_daemon {
 namespace {
 
 constexpr const char* kDefaultListen = "127.0.0.1:8081";
@@ -41,8 +42,8 @@ std::uint64_t SecondsOf(envoy::Unit unit) {
   return 1;
 }
 
-// The rate of the limit, and all requests of one unit at once, as a window that has just begun lets
-// them through. Rounded down; a rate of 0 is too low for any pool.
+// Converts the limit of a rule to the size of a pool. The burst is all requests of one unit, which
+// a fixed window also admits at once. The rate is rounded down, and 0 means too low for any pool.
 QuotaSize SizeFor(const envoy::Rule& rule) {
   const std::uint64_t tokens = std::min(rule.limit->requests * rule.cost, kMilliTokensMax);
   return {.rate = tokens / SecondsOf(rule.limit->unit), .burst = std::max(tokens, kOneToken)};
@@ -62,11 +63,11 @@ std::string CommandFor(const envoy::Rule& rule, const std::string& region,
                        rule.where);
   }
   return fmt::format("{}{} --rate {} --burst {} --regions {}{}",
-                     rule.pool.IsFixed() ? "" : "# for each value: ", create, ShowRate(size.rate),
-                     ShowTokens(size.burst), region, service);
+                     rule.pool.IsFixed() ? "" : "# for each value: ", create,
+                     cli::ShowRate(size.rate), cli::ShowTokens(size.burst), region, service);
 }
 
-// Once for each pool, whatever number of rules it has.
+// Returns the first rule of each pool.
 std::vector<const envoy::Rule*> RulesWithPools(const envoy::Rules& rules) {
   std::set<std::string> seen;
   std::vector<const envoy::Rule*> found;
@@ -80,7 +81,7 @@ std::vector<const envoy::Rule*> RulesWithPools(const envoy::Rules& rules) {
 
 }  // namespace
 
-void AddGrpcOptions(Verb& verb, GrpcOptions& options) {
+void AddGrpcOptions(cli::Verb& verb, GrpcOptions& options) {
   verb.Text("--grpc", options.listen,
             "HOST:PORT of the gRPC listener, for the same processes and for Envoy (off; with "
             "--rules 127.0.0.1:8081)")
@@ -88,10 +89,10 @@ void AddGrpcOptions(Verb& verb, GrpcOptions& options) {
             "Which pools Envoy's descriptors spend: a configuration file of envoyproxy/ratelimit, "
             "or a folder of them")
       .Flag("--check-rules", options.check_rules,
-            "Read the rules, print the commands that make their pools, and end");
+            "Read the rules, print the commands that create their pools, and exit");
 }
 
-Result<std::optional<envoy::Rules>> RulesOf(const GrpcOptions& options) {
+Result<std::optional<envoy::Rules>> LoadRules(const GrpcOptions& options) {
   if (options.rules.empty()) {
     if (options.check_rules) {
       return InvalidArgument("check-rules", "together with --rules", "there are no rules to check");
@@ -105,43 +106,43 @@ Result<std::optional<envoy::Rules>> RulesOf(const GrpcOptions& options) {
   return std::optional(std::move(*rules));
 }
 
-int PrintPoolsOf(const Invocation& invocation, const std::optional<envoy::Rules>& rules,
-                 const std::string& region) {
-  const std::string service = SameService(invocation.connection);
-  std::vector<Object> pools;
+int PrintPools(const cli::Invocation& invocation, const std::optional<envoy::Rules>& rules,
+               const std::string& region) {
+  const std::string service = cli::SameService(invocation.connection);
+  std::vector<cli::Object> pools;
   std::string lines;
   for (const envoy::Rule* rule : RulesWithPools(*rules)) {
     const std::string command = CommandFor(*rule, region, service);
     lines += command + "\n";
-    Object pool{{"pool", rule->pool.Shown()}, {"rule", rule->where}, {"command", command}};
+    cli::Object pool{{"pool", rule->pool.Shown()}, {"rule", rule->where}, {"command", command}};
     if (rule->limit) {
       pool.push_back({"rate_milli", SizeFor(*rule).rate});
       pool.push_back({"burst_milli", SizeFor(*rule).burst});
     }
     pools.push_back(std::move(pool));
   }
-  if (invocation.format == Format::kJson) {
-    Print(invocation.format, {{"pools", std::move(pools)}});
+  if (invocation.format == cli::Format::kJson) {
+    cli::Print(invocation.format, {{"pools", std::move(pools)}});
   } else {
-    PrintRaw(lines);
+    cli::PrintRaw(lines);
   }
-  return kDone;
+  return cli::kDone;
 }
 
-std::string ListenOf(const GrpcOptions& options) {
+std::string GrpcAddressOf(const GrpcOptions& options) {
   return options.listen.empty() && !options.rules.empty() ? kDefaultListen : options.listen;
 }
 
-std::size_t PoolsOf(const std::optional<envoy::Rules>& rules) {
+std::size_t CountPools(const std::optional<envoy::Rules>& rules) {
   return rules.has_value() ? RulesWithPools(*rules).size() : 0;
 }
 
-Result<agent::GrpcFront::Methods> MethodsOf(std::optional<envoy::Rules> rules,
-                                            agent::Agent& agent) {
+Result<agent::GrpcFront::Methods> MakeQuotaMethods(std::optional<envoy::Rules> rules,
+                                                   agent::Agent& agent) {
   const agent::Take take = [&agent](const auto& prices) { return agent.Take(prices); };
   if (rules) {
-    // Nobody has a token yet, but the agent asks for a lease of what somebody wanted to spend: it
-    // is there when the first request comes.
+    // These takes get no tokens yet, but they make the agent request a lease for each pool. The
+    // lease is then there when the first real request comes.
     for (const envoy::Rule* rule : RulesWithPools(*rules)) {
       if (rule->pool.IsFixed()) {
         if (const auto taken = take({{rule->pool.For({}), rule->cost}}); !taken.ok()) {
@@ -155,4 +156,4 @@ Result<agent::GrpcFront::Methods> MethodsOf(std::optional<envoy::Rules> rules,
       {envoy::kShouldRateLimit, envoy::ShouldRateLimit(std::move(rules), take)}};
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::agent_daemon

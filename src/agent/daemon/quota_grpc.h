@@ -1,4 +1,5 @@
-// The gRPC listener of `holdfast agent`, and the rules that Envoy's descriptors are decided by.
+// The gRPC side of the agent's quota: its flags, its methods, and the rules that map the
+// descriptors of Envoy to pools.
 #pragma once
 
 #include <memory>
@@ -10,29 +11,32 @@
 #include "agent/quota/grpc_front.h"
 #include "common/cmdline/command_line.h"
 
-namespace holdfast::cli {
+namespace holdfast::agent_daemon {
 
 struct GrpcOptions {
-  std::string listen;  // empty: only if there are rules
-  std::string rules;   // a file or folder; empty: none
+  std::string listen;  // If this is empty, there is a listener only if there are rules.
+  std::string rules;   // A file or a folder. It is empty if there are no rules.
   bool check_rules = false;
 };
 
-void AddGrpcOptions(Verb& verb, GrpcOptions& options);
+// Adds --grpc, --rules and --check-rules to a subcommand.
+void AddGrpcOptions(cli::Verb& verb, GrpcOptions& options);
 
-// Nothing without --rules.
-Result<std::optional<envoy::Rules>> RulesOf(const GrpcOptions& options);
+// Reads the rules. The result is empty without --rules.
+Result<std::optional<envoy::Rules>> LoadRules(const GrpcOptions& options);
 
-// Prints what makes the pools that the rules need.
-int PrintPoolsOf(const Invocation& invocation, const std::optional<envoy::Rules>& rules,
-                 const std::string& region);
+// Prints the commands that create the pools which the rules need. Returns the exit code.
+int PrintPools(const cli::Invocation& invocation, const std::optional<envoy::Rules>& rules,
+               const std::string& region);
 
-// HOST:PORT; empty: there is no such listener.
-std::string ListenOf(const GrpcOptions& options);
+// Returns HOST:PORT of the gRPC listener, or an empty string if there is none.
+std::string GrpcAddressOf(const GrpcOptions& options);
 
-// Those of quota. The agent has to outlive them.
-Result<agent::GrpcFront::Methods> MethodsOf(std::optional<envoy::Rules> rules, agent::Agent& agent);
+// Returns the gRPC methods that spend quota. `agent` must outlive them.
+Result<agent::GrpcFront::Methods> MakeQuotaMethods(std::optional<envoy::Rules> rules,
+                                                   agent::Agent& agent);
 
-std::size_t PoolsOf(const std::optional<envoy::Rules>& rules);
+// Returns how many different pools the rules name.
+std::size_t CountPools(const std::optional<envoy::Rules>& rules);
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::agent_daemon

@@ -1,3 +1,4 @@
+// Opens, writes and closes the gRPC streams from the agent to the nodes.
 #include "agent/daemon/relay_client.h"
 
 #include <algorithm>
@@ -5,9 +6,10 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include "common/base/errors.h"
 #include "holdfast/internal/v1/relay.grpc.pb.h"
 
-namespace holdfast::agent_host {
+namespace holdfast::agent_daemon {
 namespace {
 
 namespace pb = internal::v1;
@@ -15,34 +17,33 @@ namespace pb = internal::v1;
 Error ErrorOf(const grpc::Status& status) {
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
     return {ErrorCode::kUnsupported,
-            "it takes no links of agents: it is older than this one, or no node of Holdfast",
+            "it does not accept agents: it is older than this agent, or not a Holdfast node",
             "endpoints",
             {}};
   }
-  return {status.error_code() == grpc::StatusCode::UNAUTHENTICATED ? ErrorCode::kUnauthenticated
-                                                                   : ErrorCode::kUnavailable,
-          status.error_message(),
-          {},
-          {}};
+  return status.error_code() == grpc::StatusCode::UNAUTHENTICATED
+             ? UnauthenticatedError(status.error_message())
+             : UnavailableError(status.error_message());
 }
 
-grpc::ChannelArguments Arguments() {
+grpc::ChannelArguments MakeChannelArguments() {
   grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(-1);
-  // A new link is a new connection: the old one may be half open.
+  // A new link gets a new connection, because the old one may be half open.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
-  arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);  // its pings would wake both ends
+  arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);  // Its pings would wake both ends.
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  // Notices a node that is gone while nothing is due but a keepalive that it holds.
+  // These pings detect a dead node while the only open request is a keepalive that the node holds.
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 5'000);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 3'000);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   return arguments;
 }
 
-// gRPC ends the process over other bytes, and RESP lets any of them into a token.
-void Authorize(grpc::ClientContext& context, const std::string& authorization) {
+// gRPC aborts the process if metadata is not printable ASCII, but a RESP client can put any byte
+// into its token. Such a token is replaced by one that the node will reject.
+void AddAuthorization(grpc::ClientContext& context, const std::string& authorization) {
   const bool sendable = std::all_of(authorization.begin(), authorization.end(),
                                     [](char c) { return c >= ' ' && c <= '~'; });
   if (!authorization.empty()) {
@@ -52,21 +53,21 @@ void Authorize(grpc::ClientContext& context, const std::string& authorization) {
 
 }  // namespace
 
-RelayPort::RelayPort(rpc::Queue& queue, Credential credential, Hooks hooks)
+RelayClient::RelayClient(rpc::Queue& queue, Credential credential, Hooks hooks)
     : queue_(queue),
       credential_(std::move(credential)),
       hooks_(std::move(hooks)),
       channel_credentials_(credential_.tls ? rpc::ChannelCredentialsOf(credential_.files)
                                            : grpc::InsecureChannelCredentials()) {}
 
-RelayPort::~RelayPort() {
+RelayClient::~RelayClient() {
   for (const auto& [id, link] : std::exchange(links_, {})) {
     link->Close();
   }
   open_.WaitForNone();
 }
 
-void RelayPort::Dial(const sidecar::Dial& dial) {
+void RelayClient::Dial(const sessions::Dial& dial) {
   std::string authorization = dial.authorization;
   if (const std::string token =
           authorization.empty() && credential_.token ? credential_.token() : std::string();
@@ -74,12 +75,12 @@ void RelayPort::Dial(const sidecar::Dial& dial) {
     authorization = "Bearer " + token;
   }
   const std::shared_ptr<pb::Relay::Stub> stub = pb::Relay::NewStub(
-      grpc::CreateCustomChannel(dial.address, channel_credentials_, Arguments()));
-  const sidecar::LinkId id = dial.link;
+      grpc::CreateCustomChannel(dial.address, channel_credentials_, MakeChannelArguments()));
+  const sessions::LinkId id = dial.link;
   links_[id] = std::make_shared<Link>(
       open_,
       [this, stub, authorization](grpc::ClientContext& context) {
-        Authorize(context, authorization);
+        AddAuthorization(context, authorization);
         return stub->PrepareAsyncLink(&context, queue_.get());
       },
       Link::Hooks{
@@ -90,17 +91,17 @@ void RelayPort::Dial(const sidecar::Dial& dial) {
   links_[id]->Start();
 }
 
-void RelayPort::Send(sidecar::LinkId link, std::string frame) {
+void RelayClient::Send(sessions::LinkId link, std::string frame) {
   if (const auto found = links_.find(link); found != links_.end()) {
     found->second->Send(std::move(frame));
   }
 }
 
-void RelayPort::HangUp(sidecar::LinkId link) {
+void RelayClient::HangUp(sessions::LinkId link) {
   if (const auto found = links_.find(link); found != links_.end()) {
     found->second->Close();
     links_.erase(found);
   }
 }
 
-}  // namespace holdfast::agent_host
+}  // namespace holdfast::agent_daemon

@@ -1,4 +1,5 @@
-// The links of the sidecar as streams of gRPC, on the queue of the process.
+// Carries the links of the session proxy to the nodes of the service, as gRPC streams on the
+// process's completion queue.
 #pragma once
 
 #include <functional>
@@ -17,46 +18,47 @@ namespace holdfast::internal::v1 {
 class RelayFrame;
 }
 
-namespace holdfast::agent_host {
+namespace holdfast::agent_daemon {
 
-// How the agent proves who it is.
+// The agent's own credential, and its TLS settings.
 struct Credential {
   bool tls = false;
   rpc::TlsFiles files;
-  std::function<std::string()> token;  // asked for each link; may be empty
+  std::function<std::string()> token;  // It is called for each new link, and may be null.
 };
 
-// Not thread-safe: its owner has a mutex.
-class RelayPort {
+// This class is not thread-safe, so its owner must serialize the calls.
+class RelayClient {
  public:
-  // On the thread of the queue, and never inside a method of the port.
+  // The hooks run on the thread of the queue, and never inside a method of this class.
   struct Hooks {
-    std::function<void(sidecar::LinkId, const std::string& frame)> on_frame;
-    std::function<void(sidecar::LinkId, const Error& why)> on_broken;
+    std::function<void(sessions::LinkId, const std::string& frame)> on_frame;
+    std::function<void(sessions::LinkId, const Error& why)> on_broken;
   };
 
-  // `queue` outlives it.
-  RelayPort(rpc::Queue& queue, Credential credential, Hooks hooks);
+  // `queue` must outlive this object.
+  RelayClient(rpc::Queue& queue, Credential credential, Hooks hooks);
   // Waits until gRPC is done with every link, whose hooks may run until then.
-  ~RelayPort();
-  RelayPort(const RelayPort&) = delete;
-  RelayPort& operator=(const RelayPort&) = delete;
+  ~RelayClient();
+  RelayClient(const RelayClient&) = delete;
+  RelayClient& operator=(const RelayClient&) = delete;
 
-  void Dial(const sidecar::Dial& dial);
-  // Links that are unknown are ignored.
-  void Send(sidecar::LinkId link, std::string frame);
-  void HangUp(sidecar::LinkId link);
+  // Opens a link. A failure is reported through on_broken.
+  void Dial(const sessions::Dial& dial);
+  // These two ignore links that they do not know.
+  void Send(sessions::LinkId link, std::string frame);
+  void HangUp(sessions::LinkId link);
 
  private:
-  // What waits in it is bounded: the sidecar breaks a link that does not answer.
+  // Its send queue stays bounded, because the session proxy drops a link that does not respond.
   using Link = rpc::FrameLink<internal::v1::RelayFrame>;
 
   rpc::Queue& queue_;
   const Credential credential_;
   const Hooks hooks_;
   const std::shared_ptr<grpc::ChannelCredentials> channel_credentials_;
-  std::map<sidecar::LinkId, std::shared_ptr<Link>> links_;
+  std::map<sessions::LinkId, std::shared_ptr<Link>> links_;
   rpc::OpenCalls open_;
 };
 
-}  // namespace holdfast::agent_host
+}  // namespace holdfast::agent_daemon

@@ -1,3 +1,4 @@
+// Starts and stops the acceptor, the fronts and the session proxy of an agent.
 #include "agent/daemon/session_server.h"
 
 #include <utility>
@@ -6,46 +7,47 @@
 #include "common/net/listen.h"
 #include "service/front/resp/resp_front.h"
 
-namespace holdfast::agent_host {
+namespace holdfast::agent_daemon {
 namespace {
 
 constexpr std::size_t kConnectionsMax = 65'536;
-// For answers that are on their way.
-constexpr Duration kStopTime = Millis(500);
+// How long each front may take to send its remaining responses when the agent stops.
+constexpr Duration kShutdownGrace = Millis(500);
 
 }  // namespace
 
-Host::Host()
-    : door_({.arrived = std::bind_front(&Host::OnArrival, this),
-             .closed = std::bind_front(&Host::Closed, this)}) {}
+SessionServer::SessionServer()
+    : acceptor_({.on_accepted = std::bind_front(&SessionServer::OnAccepted, this),
+                 .on_closed = std::bind_front(&SessionServer::OnConnectionClosed, this)}) {}
 
-Result<std::unique_ptr<Host>> Host::Open(AgentSocket socket, HostOptions options) {
-  std::unique_ptr<Host> host(new Host());
-  host->door_.Listen(std::move(socket));
-  Status status = host->Listen(Protocol::kGrpc, options.grpc);
-  status = status.ok() ? host->Listen(Protocol::kHttp, options.http) : status;
-  status = status.ok() ? host->Listen(Protocol::kResp, options.resp) : status;
-  status = status.ok() ? host->StartRunner(options) : status;
-  status = status.ok() ? host->StartFronts(options) : status;
-  return status.ok() ? Result<std::unique_ptr<Host>>(std::move(host)) : status.error();
+Result<std::unique_ptr<SessionServer>> SessionServer::Open(AgentSocket socket,
+                                                           SessionServerOptions options) {
+  std::unique_ptr<SessionServer> server(new SessionServer());
+  server->acceptor_.Listen(std::move(socket));
+  Status status = server->Listen(Protocol::kGrpc, options.grpc);
+  status = status.ok() ? server->Listen(Protocol::kHttp, options.http) : status;
+  status = status.ok() ? server->Listen(Protocol::kResp, options.resp) : status;
+  status = status.ok() ? server->StartRunner(options) : status;
+  status = status.ok() ? server->StartFronts(options) : status;
+  return status.ok() ? Result<std::unique_ptr<SessionServer>>(std::move(server)) : status.error();
 }
 
-Host::~Host() {
+SessionServer::~SessionServer() {
   if (runner_ != nullptr) {
-    runner_->KeepAll();
+    runner_->IgnoreCloses();
   }
-  door_.Stop();
+  acceptor_.Stop();
   if (resp_ != nullptr) {
-    resp_->Stop(kStopTime);
-    http_->Stop(kStopTime);
-    grpc_->Stop(kStopTime);
+    resp_->Stop(kShutdownGrace);
+    http_->Stop(kShutdownGrace);
+    grpc_->Stop(kShutdownGrace);
   }
   if (runner_ != nullptr) {
     runner_->Stop();
   }
 }
 
-Status Host::Listen(Protocol protocol, const std::string& address) {
+Status SessionServer::Listen(Protocol protocol, const std::string& address) {
   if (address.empty()) {
     return {};
   }
@@ -53,47 +55,49 @@ Status Host::Listen(Protocol protocol, const std::string& address) {
   if (!socket.ok()) {
     return socket.error();
   }
-  door_.Listen(FileDescriptor(socket->descriptor), protocol);
+  acceptor_.Listen(FileDescriptor(socket->descriptor), protocol);
   addresses_[static_cast<std::size_t>(protocol)] = net::WithPort(address, socket->port);
   return {};
 }
 
-Status Host::StartRunner(HostOptions& options) {
+Status SessionServer::StartRunner(SessionServerOptions& options) {
   std::string note;
-  Result<SavedFile> saved = SavedFile::Open(options.saved_file, BootId(), note);
+  Result<SessionsFile> saved = SessionsFile::Open(options.sessions_file, BootId(), note);
   if (!saved.ok()) {
     return saved.error();
   }
-  Result<sidecar::Restored> restored = sidecar::Restore(saved->records(), options.sidecar.grace);
+  Result<sessions::SavedState> restored =
+      sessions::DecodeRecords(saved->records(), options.proxy.grace);
   if (!restored.ok()) {
     note = restored.error().message;
-    restored = sidecar::Restored();
+    restored = sessions::SavedState();
     if (const Status cleared = saved->Clear(); !cleared.ok()) {
       return cleared;
     }
   }
   if (!note.empty()) {
-    log::Warning("the sessions of the last start are left to expire file={} error=\"{}\"",
-                 options.saved_file, note);
-  } else if (!restored->tenants.empty()) {
-    log::Info("agent takes up sessions={} holds={}", restored->tenants.size(),
+    log::Warning(
+        "the saved sessions are unusable and will expire at the service file={} error=\"{}\"",
+        options.sessions_file, note);
+  } else if (!restored->shared_sessions.empty()) {
+    log::Info("agent restores sessions={} holds={}", restored->shared_sessions.size(),
               restored->holds.size());
   }
-  runner_ = std::make_unique<SidecarRunner>(
-      std::move(options.sidecar), std::move(options.credential),
-      SidecarRunner::Memory{std::move(*saved), std::move(*restored)}, clock_, queue_,
-      std::move(options.hooks));
+  runner_ =
+      std::make_unique<ProxyRunner>(std::move(options.proxy), std::move(options.credential),
+                                    ProxyRunner::Storage{std::move(*saved), std::move(*restored)},
+                                    clock_, queue_, std::move(options.hooks));
   return {};
 }
 
-Status Host::StartFronts(HostOptions& options) {
+Status SessionServer::StartFronts(SessionServerOptions& options) {
   authenticator_ = std::make_unique<api::Authenticator>(
       api::Authenticator::Create({.identities = {}, .passes_on = true}).value());
   const front::LoopOptions loop{
-      .telemetry = &telemetry_, .quota = &desk_, .members = options.members, .agency = this};
+      .telemetry = &telemetry_, .quota = &desk_, .members = options.members, .agent_hooks = this};
   grpc_front::GrpcFrontOptions grpc;
   grpc.loop = loop;
-  grpc.others = std::move(options.other_methods);
+  grpc.others = std::move(options.extra_methods);
   auto grpc_front =
       grpc_front::GrpcFront::Start(*runner_, queue_, clock_, *authenticator_, nullptr, grpc);
   if (!grpc_front.ok()) {
@@ -104,13 +108,13 @@ Status Host::StartFronts(HostOptions& options) {
   http.loop = loop;
   http.calls.other_loads = [] { return std::vector<observe::FrontLoad>(); };
   http.calls.other_routes =
-      [this, others = std::move(options.other_routes)](
+      [this, extra_routes = std::move(options.extra_routes)](
           const http::HttpRequest& request) -> std::optional<http::HttpResponse> {
     if (const Status socket = CheckSocket();
         !socket.ok() && http::PathOf(request.target) == "/healthz") {
       return http::ProblemResponse(socket.error());
     }
-    return others ? others(request) : std::nullopt;
+    return extra_routes ? extra_routes(request) : std::nullopt;
   };
   http.calls.check_host = true;
   http.limits.max_connections = kConnectionsMax;
@@ -125,16 +129,16 @@ Status Host::StartFronts(HostOptions& options) {
   return {};
 }
 
-void Host::OnArrival(Protocol protocol, const front::Arrival& arrival) {
-  runner_->Connected(arrival.connection);
+void SessionServer::OnAccepted(Protocol protocol, const front::AcceptedConnection& accepted) {
+  runner_->OnConnectionOpened(accepted.connection);
   switch (protocol) {
     case Protocol::kGrpc:
-      return grpc_->Adopt(arrival);
+      return grpc_->Adopt(accepted);
     case Protocol::kHttp:
-      return http_->Adopt(arrival);
+      return http_->Adopt(accepted);
     case Protocol::kResp:
-      return resp_->Adopt(arrival);
+      return resp_->Adopt(accepted);
   }
 }
 
-}  // namespace holdfast::agent_host
+}  // namespace holdfast::agent_daemon

@@ -1,5 +1,6 @@
-// The sessions of `holdfast agent`, wired: the fronts of a server over the sidecar, behind one
-// door. The quota of the same agent answers on the same listeners.
+// The part of `holdfast agent` that serves locks and sessions. It connects the acceptor, the three
+// fronts of a server (gRPC, HTTP and RESP) and the session proxy, which takes the engine's place.
+// The agent's quota requests are answered on the same listeners.
 #pragma once
 
 #include <array>
@@ -19,51 +20,56 @@
 #include "service/observe/telemetry.h"
 #include "service/quota/desk.h"
 
-namespace holdfast::agent_host {
+namespace holdfast::agent_daemon {
 
-struct HostOptions {
-  sidecar::Options sidecar;
+struct SessionServerOptions {
+  sessions::Options proxy;
   Credential credential;
-  std::string saved_file;
-  // HOST:PORT on loopback, beside the socket; empty: none.
+  std::string sessions_file;
+  // Loopback listeners in addition to the Unix socket, as HOST:PORT. An empty one is off.
   std::string grpc;
   std::string http;
   std::string resp;
-  // Of the other parts of the agent; each may be empty.
-  grpc_front::PlainMethods other_methods;
-  std::function<std::optional<http::HttpResponse>(const http::HttpRequest&)> other_routes;
+  // These handle the requests for the agent's quota and gossip. Each may be empty.
+  grpc_front::RawMethods extra_methods;
+  std::function<std::optional<http::HttpResponse>(const http::HttpRequest&)> extra_routes;
   resp::AgentExtras resp_extras;
   api::MemberList members;
-  SidecarRunner::Hooks hooks;
+  ProxyRunner::Hooks hooks;
 };
 
-class Host final : private front::Agency {
+class SessionServer final : private front::AgentHooks {
  public:
-  // Takes no connection before Serve.
-  static Result<std::unique_ptr<Host>> Open(AgentSocket socket, HostOptions options);
-  // Sessions and locks stay as they are, for the next start.
-  ~Host() override;
-  Host(const Host&) = delete;
-  Host& operator=(const Host&) = delete;
+  // Restores the saved sessions and opens the listeners. No connection is accepted before Serve.
+  static Result<std::unique_ptr<SessionServer>> Open(AgentSocket socket,
+                                                     SessionServerOptions options);
+  // Leaves all sessions and locks in place for the next start.
+  ~SessionServer() override;
+  SessionServer(const SessionServer&) = delete;
+  SessionServer& operator=(const SessionServer&) = delete;
 
-  void Serve() { door_.Start(); }
+  void Serve() { acceptor_.Start(); }
   // Fails while clients cannot reach the socket. Thread-safe.
-  Status CheckSocket() const { return door_.CheckSocket(); }
-  SidecarRunner& runner() { return *runner_; }
-  // HOST:PORT with the port that it has; empty: none.
+  Status CheckSocket() const { return acceptor_.CheckSocket(); }
+  ProxyRunner& runner() { return *runner_; }
+  // Returns HOST:PORT of a loopback listener with its real port, or an empty string if it is off.
   const std::string& address(Protocol protocol) const {
     return addresses_[static_cast<std::size_t>(protocol)];
   }
 
  private:
-  Host();
-  Status StartRunner(HostOptions& options);
-  Status StartFronts(HostOptions& options);
+  SessionServer();
+  Status StartRunner(SessionServerOptions& options);
+  Status StartFronts(SessionServerOptions& options);
   Status Listen(Protocol protocol, const std::string& address);
-  void OnArrival(Protocol protocol, const front::Arrival& arrival);
+  void OnAccepted(Protocol protocol, const front::AcceptedConnection& accepted);
 
-  front::Arrival ArrivalOf(int descriptor) override { return door_.ArrivalOf(descriptor); }
-  void Closed(engine::ConnectionId connection) override { runner_->Closed(connection); }
+  front::AcceptedConnection FindConnection(int descriptor) override {
+    return acceptor_.FindConnection(descriptor);
+  }
+  void OnConnectionClosed(engine::ConnectionId connection) override {
+    runner_->OnConnectionClosed(connection);
+  }
   engine::WatchHub& WatchesOf(const engine::Sender& sender,
                               const std::string& name_space) override {
     return runner_->WatchesOf(sender, name_space);
@@ -71,18 +77,19 @@ class Host final : private front::Agency {
 
   SystemClock clock_;
   std::unique_ptr<api::Authenticator> authenticator_;
-  // Fronts want them. They stay empty: what they would answer, the service does not let through.
+  // The fronts require these two. They stay empty, because the service refuses the requests that
+  // would use them when those come through an agent.
   observe::Telemetry telemetry_{{}};
   quota::Desk desk_;
-  // Of the runner and the gRPC front, so it goes after them. It commits nothing, so it does not
-  // look for company.
+  // The runner and the gRPC front use this queue, so it is destroyed after them. An agent commits
+  // no batches, so the queue does not poll for more requests to fill one.
   rpc::Queue queue_{/*empty_polls=*/0};
-  std::unique_ptr<SidecarRunner> runner_;
-  Door door_;
+  std::unique_ptr<ProxyRunner> runner_;
+  Acceptor acceptor_;
   std::unique_ptr<grpc_front::GrpcFront> grpc_;
   std::unique_ptr<http::HttpFront> http_;
   std::unique_ptr<front::FrontHandle> resp_;
   std::array<std::string, 3> addresses_;
 };
 
-}  // namespace holdfast::agent_host
+}  // namespace holdfast::agent_daemon

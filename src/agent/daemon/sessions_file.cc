@@ -1,3 +1,4 @@
+// Reads, appends to and compacts the agent's sessions file.
 #include "agent/daemon/sessions_file.h"
 
 #include <array>
@@ -14,29 +15,28 @@
 #include "common/base/log.h"
 #include "common/base/text_file.h"
 
-namespace holdfast::agent_host {
+namespace holdfast::agent_daemon {
 namespace {
 
 constexpr std::string_view kFormat = "holdfast agent sessions 1\n";
 constexpr std::size_t kSlackBytes = std::size_t{1} << 20U;
-constexpr std::size_t kFrameBytes = 32;  // about, beside the record
+constexpr std::size_t kRecordOverheadBytes = 32;  // The approximate overhead of a record.
 constexpr std::chrono::seconds kFileCheckInterval{1};
 
 std::string InUseMessage(const std::string& path) {
   return "another agent keeps its sessions in " + path;
 }
 
-// The length has a checksum of its own, so that damage is told from the end of a write that was
-// cut short.
-void Frame(const Id128& key, const std::string& record, std::string& out) {
-  ByteWriter head;
-  head.PutRaw(key.data(), key.size());
+// The header has its own checksum, so that a damaged length is not mistaken for a truncated write.
+void AppendRecord(const Id128& key, const std::string& record, std::string& out) {
+  ByteWriter header;
+  header.PutRaw(key.data(), key.size());
   const std::array<std::uint32_t, 2> numbers{static_cast<std::uint32_t>(record.size()),
                                              Crc32c(record)};
-  head.PutRaw(numbers.data(), sizeof numbers);
-  const std::uint32_t of_head = Crc32c(head.bytes());
-  head.PutRaw(&of_head, sizeof of_head);
-  out.append(head.bytes()).append(record);
+  header.PutRaw(numbers.data(), sizeof numbers);
+  const std::uint32_t header_crc = Crc32c(header.bytes());
+  header.PutRaw(&header_crc, sizeof header_crc);
+  out.append(header.bytes()).append(record);
 }
 
 bool WriteAll(const FileDescriptor& file, std::string_view bytes) {
@@ -57,17 +57,19 @@ std::string BootId() {
   return id.ok() ? id->substr(0, id->find('\n')) : ToHex(RandomId());
 }
 
-Result<SavedFile> SavedFile::Open(const std::string& path, std::string boot, std::string& note) {
+Result<SessionsFile> SessionsFile::Open(const std::string& path, std::string boot,
+                                        std::string& note) {
   Result<FileDescriptor> lock = LockFile(path + ".lock", InUseMessage(path));
   if (!lock.ok()) {
     return lock.error();
   }
-  SavedFile file(path, std::move(boot), std::move(*lock));
-  if (struct stat there{}; lstat(path.c_str(), &there) == 0) {
+  SessionsFile file(path, std::move(boot), std::move(*lock));
+  if (struct stat existing{}; lstat(path.c_str(), &existing) == 0) {
     const Result<std::string> bytes = ReadTextFile(path);
-    note = there.st_uid != geteuid() || !S_ISREG(there.st_mode) ? "it is not this user's own file"
-           : bytes.ok()                                         ? file.Read(*bytes)
-                                                                : bytes.error().message;
+    note = existing.st_uid != geteuid() || !S_ISREG(existing.st_mode)
+               ? "it is not this user's own file"
+           : bytes.ok() ? file.Read(*bytes)
+                        : bytes.error().message;
   }
   if (const Status written = note.empty() ? file.RewriteAtStart() : file.Clear(); !written.ok()) {
     return written.error();
@@ -75,60 +77,60 @@ Result<SavedFile> SavedFile::Open(const std::string& path, std::string boot, std
   return file;
 }
 
-std::string SavedFile::Read(std::string_view bytes) {
-  constexpr std::size_t kHeadBytes = sizeof(Id128) + 3 * sizeof(std::uint32_t);
+std::string SessionsFile::Read(std::string_view bytes) {
+  constexpr std::size_t kHeaderBytes = sizeof(Id128) + 3 * sizeof(std::uint32_t);
   if (!bytes.starts_with(kFormat)) {
-    return "it is of another format";
+    return "it has another format";
   }
   bytes.remove_prefix(kFormat.size());
   if (!bytes.starts_with(boot_ + "\n")) {
-    return "the machine has started anew since it was written";
+    return "the machine has rebooted since it was written";
   }
   bytes.remove_prefix(boot_.size() + 1);
-  while (bytes.size() >= kHeadBytes) {
+  while (bytes.size() >= kHeaderBytes) {
     ByteReader in(bytes);
     Id128 key{};
     std::array<std::uint32_t, 3> numbers{};
     in.Raw(key.data(), key.size());
     in.Raw(numbers.data(), sizeof numbers);
-    const auto [size, of_record, of_head] = numbers;
-    const std::string_view record = bytes.substr(kHeadBytes, size);
-    if (of_head != Crc32c(bytes.substr(0, kHeadBytes - sizeof of_head)) ||
-        (record.size() == size && of_record != Crc32c(record))) {
+    const auto [size, record_crc, header_crc] = numbers;
+    const std::string_view record = bytes.substr(kHeaderBytes, size);
+    if (header_crc != Crc32c(bytes.substr(0, kHeaderBytes - sizeof header_crc)) ||
+        (record.size() == size && record_crc != Crc32c(record))) {
       return "it is damaged";
     }
     if (record.size() < size) {
-      break;  // nothing that rests on it was done
+      break;  // The write was cut short, so the agent never acted on this record.
     }
     Apply(key, std::string(record));
-    bytes.remove_prefix(kHeadBytes + size);
+    bytes.remove_prefix(kHeaderBytes + size);
   }
   return {};
 }
 
-void SavedFile::Apply(const Id128& key, std::string&& record) {
+void SessionsFile::Apply(const Id128& key, std::string&& record) {
   if (const auto old = records_.find(key); old != records_.end()) {
-    live_bytes_ -= kFrameBytes + old->second.size();
+    live_bytes_ -= kRecordOverheadBytes + old->second.size();
     records_.erase(old);
   }
   if (!record.empty()) {
-    live_bytes_ += kFrameBytes + record.size();
+    live_bytes_ += kRecordOverheadBytes + record.size();
     records_.emplace(key, std::move(record));
   }
 }
 
-Status SavedFile::Write(std::vector<std::pair<Id128, std::string>>&& changes) {
+Status SessionsFile::Write(std::vector<std::pair<Id128, std::string>>&& changes) {
   std::string bytes;
   for (auto& [key, record] : changes) {
-    Frame(key, record, bytes);
+    AppendRecord(key, record, bytes);
     Apply(key, std::move(record));
   }
   file_bytes_ += bytes.size();
   const auto now = std::chrono::steady_clock::now();
-  const bool checks = now >= next_check_;
-  next_check_ = checks ? now + kFileCheckInterval : next_check_;
+  const bool check_is_due = now >= next_check_;
+  next_check_ = check_is_due ? now + kFileCheckInterval : next_check_;
   Status written;
-  if ((checks && !IsFileAt(file_, path_)) ||
+  if ((check_is_due && !IsFileAt(file_, path_)) ||
       (is_saved() && file_bytes_ > 4 * live_bytes_ + kSlackBytes)) {
     written = Rewrite();
   } else if (is_saved() && !WriteAll(file_, bytes)) {
@@ -141,7 +143,7 @@ Status SavedFile::Write(std::vector<std::pair<Id128, std::string>>&& changes) {
   return {};
 }
 
-Status SavedFile::Discard(const Error& failure) {
+Status SessionsFile::Discard(const Error& failure) {
   // A path that no longer names this file may belong to another agent.
   const bool owns_path = !file_.ok() || IsFileAt(file_, path_);
   const bool emptied = file_.ok() && ftruncate(file_.get(), 0) == 0;
@@ -154,7 +156,7 @@ Status SavedFile::Discard(const Error& failure) {
   return {};
 }
 
-void SavedFile::LogFailure(const Error& failure) {
+void SessionsFile::LogFailure(const Error& failure) {
   if (failure_log_->Allow()) {
     failure_was_logged_ = true;
     log::Error(
@@ -164,25 +166,25 @@ void SavedFile::LogFailure(const Error& failure) {
   }
 }
 
-Status SavedFile::RewriteAtStart() {
+Status SessionsFile::RewriteAtStart() {
   Status written = Rewrite();
   return !written.ok() && written.error().code == ErrorCode::kDiskFull ? Discard(written.error())
                                                                        : written;
 }
 
-Status SavedFile::Clear() {
+Status SessionsFile::Clear() {
   records_.clear();
   live_bytes_ = 0;
   return RewriteAtStart();
 }
 
-Status SavedFile::Rewrite() {
+Status SessionsFile::Rewrite() {
   if (Status locked = RefreshLock(lock_, path_ + ".lock", InUseMessage(path_)); !locked.ok()) {
     return locked;
   }
   std::string bytes = std::string(kFormat) + boot_ + "\n";
   for (const auto& [key, record] : records_) {
-    Frame(key, record, bytes);
+    AppendRecord(key, record, bytes);
   }
   const std::string fresh = path_ + ".new";
   unlink(fresh.c_str());
@@ -202,4 +204,4 @@ Status SavedFile::Rewrite() {
   return {};
 }
 
-}  // namespace holdfast::agent_host
+}  // namespace holdfast::agent_daemon

@@ -1,8 +1,9 @@
-// The file in which a restarted agent finds its sessions (docs/formats/agent.md): records that are
-// appended, and written anew when most of them are old.
+// The file in which a restarted agent finds its sessions and locks (docs/formats/agent.md). Changes
+// are appended, and the file is rewritten when most of its records are obsolete.
 //
-// It is never synced. What the kernel has outlives the agent, and when the machine goes, so do the
-// processes: a file of another boot is not used. Not thread-safe.
+// The file is never synced. The page cache survives a crash of the agent, and a crash of the
+// machine also ends the processes that held the locks. A file from an earlier boot is therefore
+// ignored. Not thread-safe.
 //
 // A missing file is safe: after a restart the sessions expire at the service. An outdated file is
 // not. So when a write fails, as on a full disk, the file is removed and the records are kept in
@@ -22,32 +23,34 @@
 #include "common/base/log_throttle.h"
 #include "holdfast/result.h"
 
-namespace holdfast::agent_host {
+namespace holdfast::agent_daemon {
 
-// Differs after each start of the machine.
+// Returns an id that changes with every boot of the machine.
 std::string BootId();
 
-class SavedFile {
+class SessionsFile {
  public:
   using Records = std::map<Id128, std::string>;
 
-  // One that cannot be trusted is begun anew, and `note` says why: its sessions expire at the
-  // service, and no promise is broken. kBusy: another agent has it.
-  static Result<SavedFile> Open(const std::string& path, std::string boot, std::string& note);
+  // Opens or creates the file. A file that cannot be trusted is emptied, and `note` says why. That
+  // breaks no promise, because its sessions expire at the service. Fails with kBusy if another
+  // agent uses the file.
+  static Result<SessionsFile> Open(const std::string& path, std::string boot, std::string& note);
 
   const Records& records() const { return records_; }
   // Whether a restarted agent would find the records.
   bool is_saved() const { return file_.ok(); }
-  // An empty record erases. Once a second, a call also restores a file that is missing, even if
-  // there are no changes. An error means that an outdated file could not be removed; nothing that
-  // rests on the changes may be done then.
+  // Appends changes. An empty record erases its key. Once a second, a call also restores a file
+  // that is missing, even if there are no changes. An error means that an outdated file could not
+  // be removed. The caller must then not act on the changes.
   Status Write(std::vector<std::pair<Id128, std::string>>&& changes);
+  // Erases all records.
   Status Clear();
 
  private:
-  SavedFile(std::string path, std::string boot, FileDescriptor lock)
+  SessionsFile(std::string path, std::string boot, FileDescriptor lock)
       : path_(std::move(path)), boot_(std::move(boot)), lock_(std::move(lock)) {}
-  // Why it is not used; empty: it is.
+  // Loads the records. Returns why the file is unusable, or an empty string.
   std::string Read(std::string_view bytes);
   void Apply(const Id128& key, std::string&& record);
   Status Rewrite();
@@ -65,9 +68,9 @@ class SavedFile {
   std::size_t live_bytes_ = 0;
   std::size_t file_bytes_ = 0;
   std::chrono::steady_clock::time_point next_check_;
-  // Behind a pointer, so that the file can be moved.
+  // This is a pointer so that the class stays movable.
   std::unique_ptr<log::Throttle> failure_log_ = std::make_unique<log::Throttle>();
   bool failure_was_logged_ = false;
 };
 
-}  // namespace holdfast::agent_host
+}  // namespace holdfast::agent_daemon

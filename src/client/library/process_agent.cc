@@ -1,3 +1,4 @@
+// The quota identity of a process that uses the client library without a per-host agent.
 #include "client/library/process_agent.h"
 
 #include <algorithm>
@@ -12,31 +13,31 @@ namespace {
 
 constexpr std::size_t kNameBytesMax = 255;
 
-// The service would not say that this name is none: to it, a pool without a lease is one that it
-// does not have.
+// The library checks the name itself, because the service would report an invalid name only as a
+// pool that does not exist.
 bool IsPoolName(std::string_view name) {
   const auto is_letter_or_digit = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
   };
-  const auto fits = [&](char c) {
+  const auto is_allowed = [&](char c) {
     return is_letter_or_digit(c) || std::string_view("._:-/").find(c) != std::string_view::npos;
   };
   return !name.empty() && name.size() <= kNameBytesMax && is_letter_or_digit(name.front()) &&
-         std::all_of(name.begin(), name.end(), fits);
+         std::all_of(name.begin(), name.end(), is_allowed);
 }
 
 }  // namespace
 
 ProcessAgent::ProcessAgent()
     : id_("process-" + ToHex(RandomId()).substr(0, 16)),
-      trouble_(MakeError(ErrorCode::kUnavailable, "the service has not answered yet")) {}
+      error_(MakeError(ErrorCode::kUnavailable, "the service has not answered yet")) {}
 
 Result<bucket::Share> ProcessAgent::Add(Leases& leases, const std::string& pool,
                                         std::shared_ptr<bucket::ForeignBucket> bucket) {
   if (!IsPoolName(pool)) {
     return InvalidArgument("pool",
                            "1 to 255 small letters, digits and . _ : - / (a letter or digit first)",
-                           "a pool cannot be named that");
+                           "the name of the pool is not valid");
   }
   const Result<LeasedPool*> leased =
       bucket == nullptr ? leases.Find(pool) : leases.Adopt(pool, std::move(bucket), clock_.Now());
@@ -48,7 +49,7 @@ Result<bucket::Share> ProcessAgent::Add(Leases& leases, const std::string& pool,
 
 Status ProcessAgent::Renewed() const {
   const std::lock_guard lock(mutex_);
-  return trouble_.has_value() ? Status(*trouble_) : Status();
+  return error_.has_value() ? Status(*error_) : Status();
 }
 
 Status ProcessAgent::BeginStart() {
@@ -56,9 +57,9 @@ Status ProcessAgent::BeginStart() {
   return {};
 }
 
-void ProcessAgent::Tell(std::optional<Error> trouble) {
+void ProcessAgent::SetError(std::optional<Error> error) {
   const std::lock_guard lock(mutex_);
-  trouble_ = std::move(trouble);
+  error_ = std::move(error);
 }
 
 }  // namespace holdfast::client

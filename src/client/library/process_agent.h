@@ -1,5 +1,6 @@
-// An agent of quotas that lives as long as its process: an id by chance, starts that are counted in
-// memory, and what has become of its leases for whoever asks.
+// The identity under which a process leases quota directly, without `holdfast agent`. To the
+// service it is an agent that lives as long as the process. It has a random id, counts its starts
+// in memory, and remembers whether its leases are being renewed.
 #pragma once
 
 #include <cstdint>
@@ -21,29 +22,30 @@ class ProcessAgent final : public Starts, public LeaseListener {
 
   const std::string& id() const { return id_; }
 
-  // Any thread. What this agent has of a pool, in a bucket of ours or in `bucket`.
+  // Returns this agent's share of a pool. Its tokens go into `bucket`, or into a bucket of the
+  // library if that is null. Thread-safe.
   Result<bucket::Share> Add(Leases& leases, const std::string& pool,
                             std::shared_ptr<bucket::ForeignBucket> bucket);
-  // Any thread. Why the leases are not renewed, if they are not.
+  // Returns OK if the latest renewal succeeded, and otherwise the reason. Thread-safe.
   Status Renewed() const;
 
-  // For the leases.
+  // Only `Leases` calls the methods below.
   std::uint64_t start() const override { return start_; }
   Status BeginStart() override;
-  void OnRenewed() override { Tell(std::nullopt); }
-  void OnTrouble(const Error& error) override { Tell(error); }
+  void OnRenewed() override { SetError(std::nullopt); }
+  void OnTrouble(const Error& error) override { SetError(error); }
   void OnBegunAnew(std::uint64_t /*start*/) override {}
-  void OnFatal(const Error& error) override { Tell(error); }
+  void OnFatal(const Error& error) override { SetError(error); }
 
  private:
-  void Tell(std::optional<Error> trouble);
+  void SetError(std::optional<Error> error);
 
   const std::string id_;
   SystemClock clock_;
   std::uint64_t start_ = 1;
 
   mutable std::mutex mutex_;
-  std::optional<Error> trouble_;  // guarded by mutex_
+  std::optional<Error> error_;  // Guarded by mutex_.
 };
 
 }  // namespace holdfast::client

@@ -1,3 +1,4 @@
+// The subcommand `holdfast agent`: its flags, and the main thread, which waits for a signal.
 #include <cstdlib>
 #include <future>
 #include <memory>
@@ -13,10 +14,11 @@
 namespace holdfast::cli {
 namespace {
 
-// Why the agent ends: success is a signal. Only the first reason counts.
-class Ending {
+// Passes the reason to stop to the main thread. A signal is reported as success, and only the first
+// reason counts.
+class StopSignal {
  public:
-  void Come(const Status& why) {
+  void Request(const Status& why) {
     std::call_once(once_, [&] { promise_.set_value(why); });
   }
   Status Wait() { return promise_.get_future().get(); }
@@ -26,65 +28,67 @@ class Ending {
   std::promise<Status> promise_;
 };
 
-int RunAgent(const Invocation& invocation, const AgentSettings& settings) {
-  const Status fits = CheckSettings(settings);
-  auto rules = fits.ok() ? RulesOf(settings.grpc) : fits.error();
+int RunAgent(const Invocation& invocation, const agent_daemon::AgentSettings& settings) {
+  const Status valid = agent_daemon::CheckSettings(settings);
+  auto rules = valid.ok() ? agent_daemon::LoadRules(settings.grpc) : valid.error();
   if (!rules.ok()) {
     return Fail(invocation, rules.error());
   }
   if (settings.grpc.check_rules) {
-    return PrintPoolsOf(invocation, *rules, settings.region);
+    return agent_daemon::PrintPools(invocation, *rules, settings.region);
   }
-  // What went wrong is in our own words. There is one thread yet.
+  // The agent reports errors itself, so gRPC's log is turned off. No other thread runs yet.
   setenv("GRPC_VERBOSITY", "NONE", 0);  // NOLINT(concurrency-mt-unsafe)
   SignalWatch signals;
-  Ending ending;
-  auto parts = AgentParts::Start(invocation.connection, settings, std::move(*rules),
-                                 [&](const Error& error) { ending.Come(error); });
-  if (!parts.ok()) {
-    return Fail(invocation, parts.error());
+  StopSignal stop;
+  auto agent = agent_daemon::Daemon::Start(invocation.connection, settings, std::move(*rules),
+                                           [&](const Error& error) { stop.Request(error); });
+  if (!agent.ok()) {
+    return Fail(invocation, agent.error());
   }
-  const SignalWatch::Scope scope(signals, [&](int /*signal*/) { ending.Come({}); });
-  const Status why = ending.Wait();
-  parts->reset();
+  const SignalWatch::Scope scope(signals, [&](int /*signal*/) { stop.Request({}); });
+  const Status why = stop.Wait();
+  agent->reset();
   log::Info("agent has stopped");
   return why.ok() ? static_cast<int>(kDone) : Fail(invocation, why.error());
 }
 
-void AddSessionOptions(Verb& verb, AgentSettings& settings) {
+void AddSessionOptions(Verb& verb, agent_daemon::AgentSettings& settings) {
   verb.Flag("--sessions", settings.sessions,
-            "Serve locks, elections and sessions, on one session to the service")
+            "Serve locks, elections and sessions to local processes, over a shared session")
       .Path("--socket", settings.socket,
-            "PATH of the socket for them, which speaks gRPC, HTTP and RESP; clients use unix:PATH. "
-            "Not needed if systemd hands one over")
+            "PATH of the Unix socket, which speaks gRPC, HTTP and RESP; clients use unix:PATH. "
+            "Not needed with systemd socket activation")
       .Text("--socket-mode", settings.socket_mode,
-            "Who may use it, and with it the token of the agent (660)")
+            "Permissions of the socket; its users can act with the agent's token (660)")
       .Time("--session-ttl", settings.session_ttl,
-            "For how long the service keeps the locks of an agent that is silent (45s)")
+            "How long the service keeps the locks of an agent that has gone silent (45s)")
       .Time("--grace", settings.grace,
-            "For how long a session in jeopardy is tried before it counts as expired (45s)")
+            "How long a session in jeopardy is retried before it counts as expired (45s)")
       .Flag("--cache-leaders", settings.cache_leaders,
-            "Tell who leads from memory, as the events of the service have it");
+            "Answer leader queries from a cache that the service's events keep up to date");
 }
 
 void AddGossipOptions(Verb& verb, gossiper::Options& gossip) {
-  verb.Text("--gossip", gossip.listen, "HOST:PORT on which it gossips, over UDP (off)")
-      .Text("--gossip-address", gossip.address, "HOST:PORT at which others reach that (--gossip)")
-      .Text("--gossip-join", gossip.join, "HOST:PORT,... of the gossip of some nodes")
+  verb.Text("--gossip", gossip.listen, "HOST:PORT of the UDP listener for gossip (off)")
+      .Text("--gossip-address", gossip.address,
+            "HOST:PORT to advertise to other members (--gossip)")
+      .Text("--gossip-join", gossip.join, "HOST:PORT,... of the gossip listeners of some nodes")
       .Path("--gossip-key-file", gossip.key_file,
-            "The shared keys, one in each line; the first one signs. Read again every second");
+            "File with the shared keys, one per line; the first signs. Reloaded every second");
 }
 
 }  // namespace
 
 void AddAgentVerb(CommandLine& line) {
-  auto settings = std::make_shared<AgentSettings>();
+  auto settings = std::make_shared<agent_daemon::AgentSettings>();
   Verb verb = line.OnService(
       "agent", "Service",
-      "Stand between the processes of a machine and the service. With --region it keeps leases "
-      "of quota and spends them without asking the service, which may be away for as long as a "
-      "lease lasts. With --sessions it keeps their sessions and locks alive, and releases those "
-      "of a process that ends. SIGTERM and SIGINT give the quota back, and leave locks for the "
+      "Run the per-host agent (shared sessions, quota). With --region it keeps leases "
+      "of quota and spends them without asking the service, which may be down for as long as a "
+      "lease lasts. With --sessions it keeps the sessions and locks of local processes alive, and "
+      "releases those "
+      "of a process that ends. SIGTERM and SIGINT release the quota, and leave locks for the "
       "next start. Logs go to standard error.");
   verb.Text("--region", settings->region, "The region of the pools that it spends (no quota)")
       .Text("--http", settings->http,
@@ -93,19 +97,20 @@ void AddAgentVerb(CommandLine& line) {
       .Text("--resp", settings->resp,
             "HOST:PORT of a listener for Redis clients: HOLDFAST.ALLOW and CL.THROTTLE (off)")
       .Names("--make-pools", settings->pool_regions,
-             "Make the pools of new keys of CL.THROTTLE, for these regions; needs an "
+             "Create the pools of new keys of CL.THROTTLE, for these regions; needs an "
              "administrator's token")
       .Path("--state-dir", settings->state_directory,
-            "Where it remembers who it is. Without it each start is another agent, and the quota "
-            "of the one before is free only when its lease has ended; sessions are then kept "
+            "Directory for the agent's id and state. Without it each start is a new agent, and the "
+            "quota "
+            "of the previous one is free only when its lease has expired; sessions are then kept "
             "beside the socket")
       .Text("--name", settings->name,
-            "Id of a new agent, which needs a state directory (by chance); its name in the gossip "
+            "Id of a new agent, which needs a state directory (random); its name in gossip "
             "(host and port)");
-  AddGrpcOptions(verb, settings->grpc);
+  agent_daemon::AddGrpcOptions(verb, settings->grpc);
   AddSessionOptions(verb, *settings);
   AddGossipOptions(verb, settings->gossip);
-  verb.Note("With --sessions, listeners on loopback serve those, too.")
+  verb.Note("With --sessions, the listeners on loopback also serve locks and sessions.")
       .Example("holdfast agent --region eu --state-dir agent")
       .Example("holdfast agent --sessions --socket agent.sock")
       .Exits({kDamaged})
