@@ -1,4 +1,5 @@
-// Processes behind agents, in virtual time: each row of the table in docs/AGENT.md.
+// Tests processes behind an agent and a cluster, in virtual time. There is a test for each row of
+// the table of failures in docs/AGENT.md. The process named "direct" bypasses the agent.
 #include <memory>
 #include <string>
 #include <vector>
@@ -14,12 +15,12 @@ namespace {
 
 using core::Cause;
 using core::RefusalCode;
-using relay::Outcome;
-using sidecar::Standing;
+using relay::OutcomeAs;
+using sessions::SessionState;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
-using Answer = std::shared_ptr<std::optional<engine::Reply>>;
+using FutureReply = std::shared_ptr<std::optional<engine::Reply>>;
 
 class BehindAgent : public ::testing::Test {
  protected:
@@ -38,14 +39,16 @@ class BehindAgent : public ::testing::Test {
   }
   void TearDown() override { EXPECT_EQ(cluster_.violation(), ""); }
 
-  // The old one stays, since events refer to it.
-  void Start(const sidecar::Options& options) {
+  // Starts a new agent. The previous one is kept, because scheduled events refer to it.
+  void Start(const sessions::Options& options) {
     agent_ = agents_
                  .emplace_back(
                      std::make_unique<AgentSite>(cluster_, hub_, "host", agents_.size(), options))
                  .get();
     agent_->sender_of = [this](const std::string& /*process*/) { return sender_; };
-    agent_->on_report = [this](const sidecar::Report& report) { told_.push_back(report.standing); };
+    agent_->on_state_change = [this](const sessions::StateChange& change) {
+      states_.push_back(change.state);
+    };
     agent_->Start(0);
   }
 
@@ -55,7 +58,7 @@ class BehindAgent : public ::testing::Test {
   static engine::Request RequestOf(core::Query query) { return query; }
 
   template <typename Body>
-  Answer Send(const std::string& process, Body body) {
+  FutureReply Send(const std::string& process, Body body) {
     auto answer = std::make_shared<std::optional<engine::Reply>>();
     const auto keep = [answer](engine::Reply&& reply) { *answer = std::move(reply); };
     if (process == "direct") {
@@ -66,7 +69,7 @@ class BehindAgent : public ::testing::Test {
     cluster_.RunFor(Millis(100));
     return answer;
   }
-  engine::Reply Await(const Answer& answer) {
+  engine::Reply Await(const FutureReply& answer) {
     EXPECT_TRUE(cluster_.RunUntil([&] { return answer->has_value(); }, Seconds(5)));
     return answer->has_value() ? std::move(**answer) : engine::Reply();
   }
@@ -77,16 +80,17 @@ class BehindAgent : public ::testing::Test {
     if constexpr (std::is_same_v<Result, Error>) {
       result = std::get_if<Error>(&reply.answer);
     } else if constexpr (std::is_constructible_v<core::Outcome, Result>) {
-      result = Outcome<Result>(reply);
+      result = OutcomeAs<Result>(reply);
     } else {
-      result = relay::View<Result>(reply);
+      result = relay::ViewAs<Result>(reply);
     }
     EXPECT_NE(result, nullptr) << process
                                << " has another kind of answer: " << reply.answer.index();
     return result != nullptr ? std::move(*result) : Result();
   }
 
-  core::Acquire Wish(const std::string& owner, Duration ttl = Seconds(10), Duration wait = {}) {
+  core::Acquire MakeAcquire(const std::string& owner, Duration ttl = Seconds(10),
+                            Duration wait = {}) {
     core::Acquire acquire;
     acquire.resource = "r";
     acquire.request_id = "id" + std::to_string(++requests_);
@@ -96,21 +100,22 @@ class BehindAgent : public ::testing::Test {
     return acquire;
   }
   core::Granted Lock(const std::string& process, Duration ttl = Seconds(10)) {
-    return Get<core::Granted>(process, Wish(process, ttl));
+    return Get<core::Granted>(process, MakeAcquire(process, ttl));
   }
-  Id128 Open(const std::string& process) {
+  Id128 OpenLocalSession(const std::string& process) {
     return Get<core::SessionOpened>(
                process,
                core::OpenSession{"open" + std::to_string(++requests_), process, Seconds(10), {}})
         .session_id;
   }
   core::Granted LockOn(const std::string& process, const Id128& session) {
-    core::Acquire acquire = Wish(process, {});
+    core::Acquire acquire = MakeAcquire(process, {});
     acquire.session = session;
     return Get<core::Granted>(process, acquire);
   }
   static core::Renew Renew(const core::Granted& granted) { return {"r", granted.lease_id}; }
-  void KeepFor(const std::string& process, const core::Granted& granted, int seconds) {
+  // Renews the lock once a second.
+  void RenewFor(const std::string& process, const core::Granted& granted, int seconds) {
     for (int i = 0; i < seconds; ++i) {
       cluster_.RunFor(Millis(900));
       Get<core::Renewed>(process, Renew(granted));
@@ -129,7 +134,7 @@ class BehindAgent : public ::testing::Test {
   std::vector<std::unique_ptr<AgentSite>> agents_;
   AgentSite* agent_ = nullptr;
   engine::Sender sender_{{}, 0, true, Duration{}};
-  std::vector<Standing> told_;
+  std::vector<SessionState> states_;
   std::size_t commands_ = 0;
   int requests_ = 0;
 };
@@ -137,121 +142,121 @@ class BehindAgent : public ::testing::Test {
 TEST_F(BehindAgent, RenewalsAndSessionsCostTheLogNothing) {
   const core::Granted granted = Lock("a");
   const std::size_t before = commands_;
-  KeepFor("a", granted, 10);
-  const Id128 session = Open("b");
+  RenewFor("a", granted, 10);
+  const Id128 session = OpenLocalSession("b");
   EXPECT_TRUE(Get<core::SessionKept>("b", core::KeepAlive{session}).alive);
   EXPECT_TRUE(Get<core::SessionClosed>("b", core::CloseSession{session}).closed);
   EXPECT_EQ(commands_, before);
-  EXPECT_EQ(agent_->Counts().saved, 13U);
-  KeepFor("a", granted, 60);
+  EXPECT_EQ(agent_->GetStats().log_entries_saved, 13U);
+  RenewFor("a", granted, 60);
   EXPECT_EQ(commands_, before + 4) << "a keepalive for each third of the session's ttl";
-  EXPECT_THAT(told_, ElementsAre(Standing::kSafe));
+  EXPECT_THAT(states_, ElementsAre(SessionState::kSafe));
 }
 
 TEST_F(BehindAgent, ProcessesQueueWithEverybodyElse) {
   core::Granted granted = Lock("a");
-  EXPECT_EQ(Get<core::Refused>("b", Wish("b")).code, RefusalCode::kHeld);
-  std::vector<std::pair<std::string, Answer>> queue;
+  EXPECT_EQ(Get<core::Refused>("b", MakeAcquire("b")).code, RefusalCode::kHeld);
+  std::vector<std::pair<std::string, FutureReply>> queue;
   for (const std::string process : {"b", "direct", "c"}) {
-    queue.emplace_back(process, Send(process, Wish(process, Seconds(10), Seconds(300))));
+    queue.emplace_back(process, Send(process, MakeAcquire(process, Seconds(10), Seconds(300))));
   }
   EXPECT_EQ(Describe().queue_length, 3U);
   std::string holder = "a";
   for (const auto& [process, answer] : queue) {
     EXPECT_TRUE(Get<core::Released>(holder, core::Release{"r", granted.lease_id}).released);
     engine::Reply reply = Await(answer);
-    ASSERT_NE(Outcome<core::Granted>(reply), nullptr);
-    granted = *Outcome<core::Granted>(reply);
+    ASSERT_NE(OutcomeAs<core::Granted>(reply), nullptr);
+    granted = *OutcomeAs<core::Granted>(reply);
     EXPECT_TRUE(granted.provisional);
-    KeepFor(holder = process, granted, 60);
+    RenewFor(holder = process, granted, 60);
     EXPECT_EQ(Holder(), process);
   }
 }
 
-TEST_F(BehindAgent, TheEndOfAProcessReleasesAndWithdraws) {
+TEST_F(BehindAgent, ADeadProcessLosesItsLocksAndItsPlaceInTheQueue) {
   Lock("a");
-  Send("b", Wish("b", Seconds(10), Seconds(60)));
-  agent_->HangUp("b");
+  Send("b", MakeAcquire("b", Seconds(10), Seconds(60)));
+  agent_->CloseConnection("b");
   cluster_.RunFor(Millis(100));
   EXPECT_EQ(Describe().queue_length, 0U);
-  agent_->HangUp("a");
+  agent_->CloseConnection("a");
   cluster_.RunFor(Millis(100));
   EXPECT_EQ(Describe().state, core::ResourceState::kFree);
-  LockOn("c", Open("c"));
-  agent_->HangUp("c");
+  LockOn("c", OpenLocalSession("c"));
+  agent_->CloseConnection("c");
   cluster_.RunFor(Millis(100));
   EXPECT_EQ(Describe().state, core::ResourceState::kFree);
 }
 
-TEST_F(BehindAgent, ALongLeaseIsTheServicesOwnAndEndsWithItsProcess) {
+TEST_F(BehindAgent, ALongLeaseIsForwardedAndEndsWithItsProcess) {
   EXPECT_GT(Lock("a", Seconds(300)).remaining, Seconds(299));
   EXPECT_TRUE(IsZero(Describe().holder->session));
-  agent_->HangUp("a");
+  agent_->CloseConnection("a");
   cluster_.RunFor(Millis(100));
   EXPECT_EQ(Holder(), "nobody");
 }
 
-TEST_F(BehindAgent, ALongLeaseChangesHandsBeforeItsRenewalIsAnswered) {
+TEST_F(BehindAgent, ALongLeaseChangesOwnerBeforeItsRenewalIsAnswered) {
   const core::Granted granted = Lock("a", Seconds(300));
   agent_->Kill(0);
   agent_->Start(0);
   Get<core::Renewed>("a", Renew(granted));
   agent_->CutOff(Millis(300));
-  const Answer renewal = Send("b", Renew(granted));
-  agent_->HangUp("a");
+  const FutureReply renewal = Send("b", Renew(granted));
+  agent_->CloseConnection("a");
   engine::Reply reply = Await(renewal);
-  EXPECT_NE(Outcome<core::Renewed>(reply), nullptr);
+  EXPECT_NE(OutcomeAs<core::Renewed>(reply), nullptr);
   EXPECT_EQ(Holder(), "a");
-  agent_->HangUp("b");
+  agent_->CloseConnection("b");
   EXPECT_EQ(Get<core::NotRenewed>("c", Renew(granted)).cause, Cause::kReleased);
   EXPECT_EQ(Holder(), "nobody");
 }
 
-TEST_F(BehindAgent, AHoldOnALongSessionEndsOnlyWithThat) {
+TEST_F(BehindAgent, AHoldOnALongSessionEndsOnlyWithThatSession) {
   const Id128 session =
       Get<core::SessionOpened>("a", core::OpenSession{"open", "a", Seconds(300), {}}).session_id;
   Get<core::Renewed>("b", Renew(LockOn("a", session)));
-  agent_->HangUp("b");
+  agent_->CloseConnection("b");
   cluster_.RunFor(Millis(100));
   EXPECT_EQ(Holder(), "a");
-  agent_->HangUp("a");
+  agent_->CloseConnection("a");
   cluster_.RunFor(Millis(100));
   EXPECT_EQ(Holder(), "nobody");
 }
 
-TEST_F(BehindAgent, ARefusalOfItsOwnIsRemembered) {
-  core::Acquire again = Wish("a", {});
-  again.session = Open("a");
+TEST_F(BehindAgent, ALocalRefusalIsRememberedForRetries) {
+  core::Acquire again = MakeAcquire("a", {});
+  again.session = OpenLocalSession("a");
   const core::Granted granted = LockOn("a", again.session);
   EXPECT_EQ(Get<core::Refused>("a", again).code, RefusalCode::kAlreadyHeld);
   Get<core::Released>("a", core::Release{"r", granted.lease_id});
   EXPECT_EQ(Get<core::Refused>("a", again).code, RefusalCode::kAlreadyHeld);
 }
 
-TEST_F(BehindAgent, NothingHangsOnTheSessionWhereRequestsAreSoonForgotten) {
+TEST_F(BehindAgent, LocksGetSeparateLeasesIfRequestIdsAreSoonForgotten) {
   core::ChangeNamespace change{core::NamespaceVerb::kSet, "default", {}};
   change.patch.detach_grace = Seconds(600);
   Get<core::NamespaceChanged>("direct", change);
-  KeepFor("a", Lock("a"), 60);
+  RenewFor("a", Lock("a"), 60);
   EXPECT_TRUE(IsZero(Describe().holder->session));
 }
 
 TEST_F(BehindAgent, ATokenGoesToAnAddressOfGossipOnlyOverTls) {
   for (const bool has_tls : {false, true}) {
-    sidecar::Options options;
+    sessions::Options options;
     options.endpoints = {"configured"};
     options.has_credential = true;
     options.has_tls = has_tls;
-    sidecar::Sidecar sidecar(options, cluster_.clock(0), {});
-    sidecar.SetRoutes({.good = {"rumoured"}, .bad = {}});
-    EXPECT_EQ(sidecar.Advance().dials.at(0).address, has_tls ? "rumoured" : "configured");
+    sessions::SessionProxy proxy(options, cluster_.clock(0), {});
+    proxy.SetRoutes({.good = {"gossiped"}, .bad = {}});
+    EXPECT_EQ(proxy.Advance().dials.at(0).address, has_tls ? "gossiped" : "configured");
   }
 }
 
 TEST_F(BehindAgent, ALingerPostponesTheRelease) {
   sender_.linger = Seconds(3);
   Lock("a");
-  agent_->HangUp("a");
+  agent_->CloseConnection("a");
   cluster_.RunFor(Millis(2800));
   EXPECT_EQ(Holder(), "a");
   cluster_.RunFor(Millis(300));
@@ -259,19 +264,19 @@ TEST_F(BehindAgent, ALingerPostponesTheRelease) {
 
   sender_.linger.reset();
   const core::Granted granted = Lock("b");
-  agent_->HangUp("b");
-  KeepFor("another", granted, 15);
+  agent_->CloseConnection("b");
+  RenewFor("another", granted, 15);
   EXPECT_EQ(Holder(), "b");
 }
 
-TEST_F(BehindAgent, AProcessThatWasKeptWaitingHasNotLetGo) {
+TEST_F(BehindAgent, ACloseAfterAPauseOfTheAgentReleasesNothing) {
   const core::Granted granted = Lock("a");
   agent_->Pause(0, Seconds(2));
-  agent_->HangUp("a");
+  agent_->CloseConnection("a");
   cluster_.RunFor(Seconds(3));
   EXPECT_EQ(Holder(), "a");
-  KeepFor("a", granted, 7);
-  agent_->HangUp("a");
+  RenewFor("a", granted, 7);
+  agent_->CloseConnection("a");
   cluster_.RunFor(Millis(100));
   EXPECT_EQ(Holder(), "nobody");
 }
@@ -281,7 +286,7 @@ TEST_F(BehindAgent, AStoppedProcessLosesItsLockAfterTtlAndLockDelay) {
   cluster_.RunFor(Millis(19'500));
   EXPECT_EQ(Get<core::NotRenewed>("a", Renew(granted)).cause, Cause::kExpired);
   EXPECT_EQ(Holder(), "a");
-  const auto refused = Get<core::Refused>("b", Wish("b"));
+  const auto refused = Get<core::Refused>("b", MakeAcquire("b"));
   EXPECT_EQ(refused.code, core::RefusalCode::kDelayed);
   EXPECT_LT(refused.retry_after.value_or(Seconds(1)), Millis(500));
   cluster_.RunFor(Millis(500));
@@ -289,28 +294,28 @@ TEST_F(BehindAgent, AStoppedProcessLosesItsLockAfterTtlAndLockDelay) {
 }
 
 TEST_F(BehindAgent, ARequestIdHasOneEffect) {
-  const core::Acquire wish = Wish("a");
-  const auto granted = Get<core::Granted>("a", wish);
+  const core::Acquire acquire = MakeAcquire("a");
+  const auto granted = Get<core::Granted>("a", acquire);
   agent_->Kill(0);
   agent_->Start(0);
-  EXPECT_EQ(Get<core::Granted>("a", wish).lease_id, granted.lease_id);
-  core::Acquire other = wish;
+  EXPECT_EQ(Get<core::Granted>("a", acquire).lease_id, granted.lease_id);
+  core::Acquire other = acquire;
   other.ttl = Seconds(5);
   EXPECT_EQ(Get<core::Refused>("a", other).code, RefusalCode::kRequestIdReused);
   Get<core::Released>("a", core::Release{"r", granted.lease_id});
   EXPECT_TRUE(Get<core::Released>("a", core::Release{"r", granted.lease_id}).released);
-  EXPECT_EQ(Get<core::Refused>("a", wish).code, RefusalCode::kEnded);
+  EXPECT_EQ(Get<core::Refused>("a", acquire).code, RefusalCode::kEnded);
   agent_->Kill(0);
   agent_->Start(0);
-  EXPECT_EQ(Get<core::Refused>("a", wish).code, RefusalCode::kEnded);
+  EXPECT_EQ(Get<core::Refused>("a", acquire).code, RefusalCode::kEnded);
 }
 
-TEST_F(BehindAgent, ItsLeaseIdIsOfNoUseAtANode) {
+TEST_F(BehindAgent, TheAgentsLeaseIdIsUnknownAtANode) {
   EXPECT_EQ(Get<core::NotRenewed>("direct", Renew(Lock("a"))).cause, Cause::kNeverHeld);
 }
 
-TEST_F(BehindAgent, ABreakComesOnTheBackOfTheKeepalive) {
-  const Id128 session = Open("a");
+TEST_F(BehindAgent, ABreakIsReportedWithTheKeepalive) {
+  const Id128 session = OpenLocalSession("a");
   const core::Granted granted = LockOn("a", session);
   cluster_.RunFor(Seconds(1));
   Get<core::Broken>("direct", core::Break{"r", "stuck"});
@@ -322,9 +327,9 @@ TEST_F(BehindAgent, ABreakComesOnTheBackOfTheKeepalive) {
 }
 
 TEST_F(BehindAgent, ARestartIsOnlyAPause) {
-  const Id128 session = Open("a");
+  const Id128 session = OpenLocalSession("a");
   const core::Granted granted = LockOn("a", session);
-  Send("b", Wish("b", Seconds(10), Seconds(60)));
+  Send("b", MakeAcquire("b", Seconds(10), Seconds(60)));
   agent_->Kill(0);
   cluster_.RunFor(Seconds(5));
   agent_->Start(0);
@@ -338,7 +343,7 @@ TEST_F(BehindAgent, ARestartIsOnlyAPause) {
   EXPECT_EQ(Get<core::CountsView>("direct", core::GetCounts{}).sessions, 1U);
 }
 
-TEST_F(BehindAgent, WithoutItsFileItBreaksNoPromise) {
+TEST_F(BehindAgent, AnAgentThatLostItsFileBreaksNoPromise) {
   const core::Granted granted = Lock("a");
   agent_->CutPower(0);
   agent_->Start(0);
@@ -352,40 +357,42 @@ TEST_F(BehindAgent, WithoutItsFileItBreaksNoPromise) {
 TEST_F(BehindAgent, AShortOutageIsNotNoticedByHolders) {
   const core::Granted granted = Lock("a", Seconds(2));
   cluster_.StopEtcd(Seconds(20));
-  KeepFor("a", granted, 60);
-  EXPECT_THAT(told_, ElementsAre(Standing::kSafe));
+  RenewFor("a", granted, 60);
+  EXPECT_THAT(states_, ElementsAre(SessionState::kSafe));
 }
 
-TEST_F(BehindAgent, JeopardyEndsInSafetyIfTheServiceWasAway) {
+TEST_F(BehindAgent, ASessionInJeopardyRecoversAfterAnOutage) {
   const core::Granted granted = Lock("a", Seconds(30));
   cluster_.StopEtcd(Seconds(55));
-  KeepFor("a", granted, 40);
+  RenewFor("a", granted, 40);
   EXPECT_LT(Get<core::Renewed>("a", Renew(granted)).remaining, Seconds(3));
   cluster_.RunFor(Seconds(4));
   EXPECT_EQ(Get<Error>("a", Renew(granted)).code, ErrorCode::kUnavailable);
   cluster_.RunFor(Seconds(20));
-  EXPECT_THAT(told_, ElementsAre(Standing::kSafe, Standing::kJeopardy, Standing::kSafe));
+  EXPECT_THAT(states_,
+              ElementsAre(SessionState::kSafe, SessionState::kJeopardy, SessionState::kSafe));
   EXPECT_EQ(Get<core::Renewed>("a", Renew(granted)).remaining, Seconds(30));
 }
 
 TEST_F(BehindAgent, TheGraceOnlyDelaysTheEnd) {
   const core::Granted granted = Lock("a", Seconds(30));
   agent_->CutOff(Seconds(120));
-  KeepFor("a", granted, 40);
+  RenewFor("a", granted, 40);
   cluster_.RunFor(Seconds(45));
-  EXPECT_THAT(told_, ElementsAre(Standing::kSafe, Standing::kJeopardy));
+  EXPECT_THAT(states_, ElementsAre(SessionState::kSafe, SessionState::kJeopardy));
   EXPECT_EQ(Holder(), "nobody");
   cluster_.RunFor(Seconds(3));
-  EXPECT_THAT(told_, ElementsAre(Standing::kSafe, Standing::kJeopardy, Standing::kExpired));
+  EXPECT_THAT(states_,
+              ElementsAre(SessionState::kSafe, SessionState::kJeopardy, SessionState::kExpired));
   cluster_.RunFor(Seconds(40));
   EXPECT_EQ(Get<core::NotRenewed>("a", Renew(granted)).cause, Cause::kExpired);
   EXPECT_GT(Lock("a").token, granted.token) << "on a new session";
 }
 
-TEST_F(BehindAgent, WhatItWillPassOnLaterHasAnUnknownOutcome) {
+TEST_F(BehindAgent, AReleaseDuringAnOutageHasAnUnknownOutcome) {
   const core::Granted granted = Lock("a", Seconds(30));
-  const Id128 session = Open("b");
-  core::Acquire on_session = Wish("b", {});
+  const Id128 session = OpenLocalSession("b");
+  core::Acquire on_session = MakeAcquire("b", {});
   on_session.resource = "other";
   on_session.session = session;
   Get<core::Granted>("b", on_session);
@@ -409,15 +416,15 @@ TEST_F(BehindAgent, AReleaseThatCameAfterTheSessionEndedIsNeverReportedAsDone) {
 
 TEST_F(BehindAgent, AGrantThatIsBrokenBeforeItsConfirmationKeepsItsPromise) {
   const core::Granted first = Lock("direct");
-  const Answer waiting = Send("a", Wish("a", Seconds(10), Seconds(10)));
+  const FutureReply waiting = Send("a", MakeAcquire("a", Seconds(10), Seconds(10)));
   Get<core::Released>("direct", core::Release{"r", first.lease_id});
   engine::Reply reply = Await(waiting);
-  ASSERT_NE(Outcome<core::Granted>(reply), nullptr);
+  ASSERT_NE(OutcomeAs<core::Granted>(reply), nullptr);
   core::Break request;
   request.resource = "r";
   request.reason = "test";
   Get<core::Broken>("direct", request);
-  const auto refused = Get<core::NotRenewed>("a", Renew(*Outcome<core::Granted>(reply)));
+  const auto refused = Get<core::NotRenewed>("a", Renew(*OutcomeAs<core::Granted>(reply)));
   EXPECT_EQ(refused.cause, Cause::kRevoking);
   EXPECT_GT(refused.remaining, Seconds(3));
   cluster_.RunFor(Seconds(3));
@@ -433,13 +440,13 @@ TEST_F(BehindAgent, AnIdleSessionIsClosed) {
 TEST_F(BehindAgent, EachIdentityHasItsOwnSessionAndItsOwnLocks) {
   const core::Granted granted = Lock("a");
   sender_.authorization = "other";
-  Open("b");
+  OpenLocalSession("b");
   EXPECT_EQ(Get<core::CountsView>("direct", core::GetCounts{}).sessions, 2U);
   EXPECT_FALSE(Get<core::Released>("b", core::Release{"r", granted.lease_id}).released);
 }
 
 TEST_F(BehindAgent, CachedLeadersFollowEventsAndStopInJeopardy) {
-  sidecar::Options options;
+  sessions::Options options;
   options.caches_leaders = true;
   options.session_ttl = Seconds(2);
   Start(options);
@@ -447,20 +454,21 @@ TEST_F(BehindAgent, CachedLeadersFollowEventsAndStopInJeopardy) {
   for (int i = 0; i < 4; ++i) {
     EXPECT_TRUE(Get<core::LeaderView>("a", query).vacant);
   }
-  EXPECT_EQ(agent_->Counts().cached_reads, 2U) << "the first opened the session, the second asked";
+  EXPECT_EQ(agent_->GetStats().cached_reads, 2U)
+      << "the first opened the session, and the second filled the cache";
   Lock("direct");
   EXPECT_EQ(Get<core::LeaderView>("a", query).owner, "direct");
   agent_->CutOff(Seconds(30));
   EXPECT_EQ(Get<core::LeaderView>("a", query).owner, "direct");
   cluster_.RunFor(Seconds(2));
-  EXPECT_EQ(told_.back(), Standing::kJeopardy);
+  EXPECT_EQ(states_.back(), SessionState::kJeopardy);
   EXPECT_EQ(Get<Error>("a", query).code, ErrorCode::kUnavailable);
 }
 
 TEST_F(BehindAgent, AWatchMissesNothingOverABrokenLink) {
   std::vector<core::EventKind> seen;
-  agent_->on_fed = [&](const relay::Fed& fed) {
-    for (const core::Event& event : fed.events) {
+  agent_->on_events = [&](const relay::EventBatch& batch) {
+    for (const core::Event& event : batch.events) {
       seen.push_back(event.kind);
       EXPECT_TRUE(IsZero(event.capability));
     }
@@ -476,10 +484,10 @@ TEST_F(BehindAgent, AWatchMissesNothingOverABrokenLink) {
 
 TEST_F(BehindAgent, AnAgentThatIsOlderThanTheServiceServesNothing) {
   EXPECT_TRUE(Get<core::FeatureLevelSet>("direct", core::SetFeatureLevel{3}).accepted);
-  sidecar::Options options;
+  sessions::Options options;
   options.level = 2;
   Start(options);
-  const auto error = Get<Error>("a", Wish("a"));
+  const auto error = Get<Error>("a", MakeAcquire("a"));
   EXPECT_EQ(error.code, ErrorCode::kUnsupported);
   EXPECT_THAT(error.message, HasSubstr("the agent is older than the service"));
   EXPECT_EQ(Holder(), "nobody");
@@ -493,7 +501,7 @@ class PolicyBehindAgent : public BehindAgent {
     core::ChangeNamespace change{core::NamespaceVerb::kSet, "default", {}};
     change.patch.*field = value;
     EXPECT_TRUE(Get<core::NamespaceChanged>("direct", change).Succeeded());
-    cluster_.RunFor(Millis(900));  // an agent's copy of the policy is up to a second old
+    cluster_.RunFor(Millis(900));  // An agent's copy of the policy is up to a second old.
   }
   void SetHoldMax(Duration limit) { SetPolicy(&core::PolicyPatch::hold_max, limit); }
   // Makes the agent open its session and read the policy before the test changes it.
@@ -505,7 +513,7 @@ class PolicyBehindAgent : public BehindAgent {
     for (; renewals < 30; ++renewals) {
       cluster_.RunFor(Millis(900));
       engine::Reply reply = Await(Send(process, Renew(granted)));
-      if (const auto* refused = Outcome<core::NotRenewed>(reply)) {
+      if (const auto* refused = OutcomeAs<core::NotRenewed>(reply)) {
         EXPECT_EQ(refused->cause, Cause::kHoldLimit);
         break;
       }
@@ -524,7 +532,7 @@ class PolicyBehindAgent : public BehindAgent {
     return keepalives;
   }
   void AwaitFree() {
-    cluster_.RunFor(Seconds(21));  // the ttl and the lock-delay
+    cluster_.RunFor(Seconds(21));  // This covers the ttl and the lock-delay.
     EXPECT_EQ(Describe().state, core::ResourceState::kFree);
   }
 };
@@ -549,7 +557,7 @@ TEST_F(PolicyBehindAgent, HoldMaxAppliesToALockThatIsAlreadyHeld) {
   for (const std::string process : {"direct", "a"}) {
     SetHoldMax({});
     const core::Granted granted = Lock(process);
-    KeepFor(process, granted, 6);
+    RenewFor(process, granted, 6);
     SetHoldMax(Millis(4500));
     EXPECT_EQ(RenewUntilHoldLimit(process, granted), 0) << process;
     AwaitFree();
@@ -569,7 +577,7 @@ TEST_F(PolicyBehindAgent, ARaisedHoldMaxAppliesToo) {
 TEST_F(PolicyBehindAgent, HoldMaxFreezesAHoldOnASession) {
   SetHoldMax(Millis(4500));
   for (const std::string process : {"direct", "a"}) {
-    const Id128 session = Open(process);
+    const Id128 session = OpenLocalSession(process);
     const core::Granted granted = LockOn(process, session);
     EXPECT_EQ(KeepUntilRevocation(process, session), 4) << process;
     EXPECT_EQ(Get<core::NotRenewed>(process, Renew(granted)).cause, Cause::kHoldLimit);
@@ -584,7 +592,7 @@ TEST_F(PolicyBehindAgent, HoldMaxFreezesAHoldOnASession) {
 TEST_F(PolicyBehindAgent, AHoldOnASessionThatBeganWithoutALimitGetsNone) {
   for (const std::string process : {"direct", "a"}) {
     SetHoldMax({});
-    const Id128 session = Open(process);
+    const Id128 session = OpenLocalSession(process);
     LockOn(process, session);
     SetHoldMax(Millis(4500));
     EXPECT_EQ(KeepUntilRevocation(process, session), 30) << process;
@@ -595,13 +603,13 @@ TEST_F(PolicyBehindAgent, AHoldOnASessionThatBeganWithoutALimitGetsNone) {
 TEST_F(PolicyBehindAgent, HoldMaxCountsFromTheGrantAfterARestart) {
   SetHoldMax(Millis(9500));
   const core::Granted granted = Lock("a");
-  KeepFor("a", granted, 6);
+  RenewFor("a", granted, 6);
   agent_->Kill(0);
   agent_->Start(0);
   EXPECT_EQ(RenewUntilHoldLimit("a", granted), 3);
 }
 
-TEST_F(PolicyBehindAgent, HoldMaxHoldsWhileTheServiceIsAway) {
+TEST_F(PolicyBehindAgent, HoldMaxAppliesDuringAnOutage) {
   SetHoldMax(Millis(4500));
   const core::Granted granted = Lock("a");
   agent_->CutOff(Seconds(20));
@@ -614,18 +622,18 @@ TEST_F(PolicyBehindAgent, ChangedTtlsApply) {
   SetPolicy(&core::PolicyPatch::ttl_max, Seconds(5));
   SetPolicy(&core::PolicyPatch::ttl_min, Seconds(3));
   for (const Duration ttl : {Duration(Seconds(2)), Duration(Seconds(6))}) {
-    EXPECT_EQ(Get<Error>("a", Wish("a", ttl)).field, "ttl");
+    EXPECT_EQ(Get<Error>("a", MakeAcquire("a", ttl)).field, "ttl");
     EXPECT_EQ(Get<Error>("a", core::OpenSession{"open", "a", ttl, {}}).field, "ttl");
   }
   const core::Granted granted = Lock("a", {});
   EXPECT_EQ(granted.ttl, Seconds(4));
   // A second claim is a lease of its own, whose ttl has to fit the policy as well.
-  const Answer waiting = Send("b", Wish("b", Seconds(5), Seconds(60)));
+  const FutureReply waiting = Send("b", MakeAcquire("b", Seconds(5), Seconds(60)));
   Get<core::Released>("a", core::Release{"r", granted.lease_id});
   engine::Reply reply = Await(waiting);
-  ASSERT_NE(Outcome<core::Granted>(reply), nullptr);
+  ASSERT_NE(OutcomeAs<core::Granted>(reply), nullptr);
   const std::size_t before = commands_;
-  KeepFor("b", *Outcome<core::Granted>(reply), 20);
+  RenewFor("b", *OutcomeAs<core::Granted>(reply), 20);
   EXPECT_LT(commands_ - before, 20U);
 }
 
@@ -633,16 +641,16 @@ TEST_F(PolicyBehindAgent, AChangedLockDelayApplies) {
   Lock("a", Seconds(3));
   SetPolicy(&core::PolicyPatch::lock_delay, Seconds(20));
   cluster_.RunFor(Seconds(21));
-  EXPECT_EQ(Get<core::Refused>("b", Wish("b")).code, RefusalCode::kDelayed);
+  EXPECT_EQ(Get<core::Refused>("b", MakeAcquire("b")).code, RefusalCode::kDelayed);
   cluster_.RunFor(Seconds(1));
   EXPECT_EQ(Holder(), "nobody");
 }
 
 TEST_F(PolicyBehindAgent, ChangedLimitsApply) {
   Lock("a", Seconds(30));
-  const auto wait = [&] { return Wish("b", Seconds(10), Seconds(60)); };
+  const auto wait = [&] { return MakeAcquire("b", Seconds(10), Seconds(60)); };
   SetPolicy(&core::PolicyPatch::holds_per_tenant, 1U);
-  core::Acquire second = Wish("b");
+  core::Acquire second = MakeAcquire("b");
   second.resource = "other";
   EXPECT_EQ(Get<core::Refused>("b", second).limit, "holds_per_tenant=1");
   SetPolicy(&core::PolicyPatch::waiters_per_tenant, 0U);
@@ -652,7 +660,7 @@ TEST_F(PolicyBehindAgent, ChangedLimitsApply) {
   SetPolicy(&core::PolicyPatch::wait_max, Seconds(1));
   EXPECT_EQ(Get<Error>("b", wait()).field, "wait");
   SetPolicy(&core::PolicyPatch::sessions_per_tenant, 1U);
-  Open("b");
+  OpenLocalSession("b");
   EXPECT_EQ(Get<core::SessionRefused>("b", core::OpenSession{"open", "b", Seconds(10), {}}).limit,
             "sessions_per_tenant=1");
 }
@@ -660,7 +668,7 @@ TEST_F(PolicyBehindAgent, ChangedLimitsApply) {
 TEST_F(PolicyBehindAgent, AChangedProtectionApplies) {
   UseAgent();
   SetPolicy(&core::PolicyPatch::strict, true);
-  EXPECT_EQ(Get<core::Refused>("a", Wish("a")).code, RefusalCode::kFencingRequired);
+  EXPECT_EQ(Get<core::Refused>("a", MakeAcquire("a")).code, RefusalCode::kFencingRequired);
   SetPolicy(&core::PolicyPatch::protection, core::Guarantee::kFenced);
   EXPECT_EQ(Lock("a").guarantee, core::Guarantee::kFenced);
 }
@@ -669,7 +677,7 @@ TEST_F(PolicyBehindAgent, AChangedDetachGraceApplies) {
   Lock("a", Seconds(30));
   SetPolicy(&core::PolicyPatch::detach_grace, Seconds(2));
   const std::uint64_t waiting = agent_->ServeFor(
-      "b", RequestOf(Wish("b", Seconds(10), Seconds(60))), [](engine::Reply&& /*reply*/) {});
+      "b", RequestOf(MakeAcquire("b", Seconds(10), Seconds(60))), [](engine::Reply&& /*reply*/) {});
   cluster_.RunFor(Millis(200));
   agent_->Abandon(0, waiting);
   EXPECT_EQ(Describe().queue_length, 1U);

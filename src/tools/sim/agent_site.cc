@@ -1,3 +1,4 @@
+// Runs the session proxy and the nodes' ends of its links in virtual time.
 #include "tools/sim/agent_site.h"
 
 #include <algorithm>
@@ -5,31 +6,32 @@
 #include <deque>
 #include <utility>
 
+#include "common/base/errors.h"
 #include "service/relay/link_server.h"
 
 namespace holdfast::sim {
 namespace {
 
-constexpr Duration kLookAgain = Millis(100);
-// Longer than any request of a process is on its way.
-constexpr Duration kUntilNextConnection = Millis(80);
+constexpr Duration kNodePollInterval = Millis(100);
+// A process reconnects after this long, which is longer than any of its requests is in flight.
+constexpr Duration kReconnectDelay = Millis(80);
 
 }  // namespace
 
 struct AgentSite::Link {
-  sidecar::LinkId id = 0;
+  sessions::LinkId id = 0;
   int node = 0;
   int node_life = 0;
-  int life = 0;                            // of the agent
-  std::unique_ptr<relay::ServiceEnd> end;  // null: the node has it no more
-  std::map<relay::AskId, std::uint64_t> served;
-  std::array<std::deque<std::function<void()>>, 2> on_the_way;  // down, up
-  std::vector<std::function<void()>> at_node;                   // while that is paused
+  int life = 0;                               // The start of the agent that dialed it.
+  std::unique_ptr<relay::LinkServer> server;  // Null once the node has closed it.
+  std::map<relay::MessageId, std::uint64_t> served;
+  std::array<std::deque<std::function<void()>>, 2> in_transit;  // To the agent, and to the node.
+  std::vector<std::function<void()>> node_inputs;  // Inputs that wait while the node is paused.
   BootTime alarm_at{};
 };
 
 AgentSite::AgentSite(Cluster& cluster, engine::WatchHub& hub, const std::string& name,
-                     std::uint64_t seed, sidecar::Options options)
+                     std::uint64_t seed, sessions::Options options)
     : Site(seed, {&cluster, name + ": "}),
       cluster_(cluster),
       hub_(hub),
@@ -45,40 +47,40 @@ AgentSite::AgentSite(Cluster& cluster, engine::WatchHub& hub, const std::string&
   };
 }
 
-// Events that never ran may have the last of a link, and go after the hub.
+// Events that never ran may own a link and outlive the hub, so the links unsubscribe here.
 AgentSite::~AgentSite() {
   for (const std::weak_ptr<Link>& any : all_links_) {
     if (const std::shared_ptr<Link> link = any.lock()) {
-      link->end.reset();
-      link->on_the_way = {};
-      link->at_node.clear();
+      link->server.reset();
+      link->in_transit = {};
+      link->node_inputs.clear();
     }
   }
 }
 
 void AgentSite::Start(int /*node*/) {
-  Result<sidecar::Restored> restored = sidecar::Restore(file_, options_.grace);
+  Result<sessions::SavedState> restored = sessions::DecodeRecords(file_, options_.grace);
   if (!restored.ok()) {
     return Violated("an agent cannot read what it has saved");
   }
   if (!restored->holds.empty()) {
     Count("holds taken up after a restart");
   }
-  sidecar_.emplace(options_, static_cast<Clock&>(*this), std::move(*restored));
-  Turn();
+  proxy_.emplace(options_, static_cast<Clock&>(*this), std::move(*restored));
+  Step();
 }
 
 void AgentSite::Kill(int /*node*/) {
   ++life_;
   for (const auto& [id, link] : std::exchange(links_, {})) {
-    Carry(link, true, [this, link = link] { End(link); });
+    Transmit(link, true, [this, link = link] { CloseAtNode(link); });
   }
-  sidecar_.reset();
+  proxy_.reset();
   processes_.clear();
   open_.clear();
   inputs_.clear();
   paused_until_ = {};
-  turn_at_ = {};
+  step_at_ = {};
 }
 
 void AgentSite::CutPower(int node) {
@@ -96,32 +98,32 @@ std::uint64_t AgentSite::ServeFor(const std::string& process, EngineRequest requ
                                   OnReply reply) {
   const auto [known, is_new] = processes_.try_emplace(process);
   if (is_new) {
-    known->second = ++connections_;
-    sidecar_->Connected(connections_);
+    known->second = ++last_connection_;
+    proxy_->OnConnectionOpened(last_connection_);
   }
   engine::Sender sender = sender_of(process);
   sender.connection = known->second;
-  const std::uint64_t tag = ++served_;
+  const std::uint64_t tag = ++last_tag_;
   open_[tag] = std::move(reply);
-  Deliver([this, tag, request = std::move(request), sender] {
-    sidecar_->Take(1, {tag, request, std::make_shared<const engine::Sender>(sender)});
+  DeliverToAgent([this, tag, request = std::move(request), sender] {
+    proxy_->Submit(1, {tag, request, std::make_shared<const engine::Sender>(sender)});
   });
   return tag;
 }
 
 void AgentSite::Abandon(int /*node*/, std::uint64_t number) {
   if (open_.erase(number) > 0) {
-    Deliver([this, number] { sidecar_->Abandon(1, number); });
+    DeliverToAgent([this, number] { proxy_->Abandon(1, number); });
   }
 }
 
-void AgentSite::HangUp(const std::string& process) {
+void AgentSite::CloseConnection(const std::string& process) {
   const auto known = processes_.find(process);
   if (known == processes_.end()) {
     return;
   }
-  Deliver([this, connection = known->second] { sidecar_->Closed(connection); });
-  scheduler_.In(kUntilNextConnection, [this, process, connection = known->second] {
+  DeliverToAgent([this, connection = known->second] { proxy_->OnConnectionClosed(connection); });
+  scheduler_.In(kReconnectDelay, [this, process, connection = known->second] {
     if (const auto still = processes_.find(process);
         still != processes_.end() && still->second == connection) {
       processes_.erase(still);
@@ -129,23 +131,24 @@ void AgentSite::HangUp(const std::string& process) {
   });
 }
 
-void AgentSite::Deliver(std::function<void()> input) {
+void AgentSite::DeliverToAgent(std::function<void()> input) {
   inputs_.push_back(std::move(input));
   scheduler_.At(paused_until_, [this, life = life_] {
     if (life == life_) {
-      Turn();
+      Step();
     }
   });
 }
 
-void AgentSite::Turn() {
+// Gives the proxy its queued inputs, carries out its output, and schedules the next step.
+void AgentSite::Step() {
   if (IsPaused(0)) {
-    return Deliver([] {});
+    return DeliverToAgent([] {});
   }
   for (const std::function<void()>& input : std::exchange(inputs_, {})) {
     input();
   }
-  sidecar::Output out = sidecar_->Advance();
+  sessions::Output out = proxy_->Advance();
   for (auto& [key, record] : out.saves) {
     file_.erase(key);
     if (!record.empty()) {
@@ -154,161 +157,164 @@ void AgentSite::Turn() {
   }
   std::for_each(out.dials.begin(), out.dials.end(), std::bind_front(&AgentSite::Dial, this));
   for (auto& [id, frame] : out.frames) {
-    Carry(links_.at(id), true, [this, link = links_.at(id), frame = std::move(frame)] {
-      AtNode(link, [this, link, frame] {
-        if (const Status taken = link->end->OnFrame(frame, cluster_.clock(link->node).Now());
-            !taken.ok()) {
-          Violated("a node does not understand an agent: " + taken.error().message);
+    Transmit(links_.at(id), true, [this, link = links_.at(id), frame = std::move(frame)] {
+      DeliverToNode(link, [this, link, frame] {
+        if (const Status status = link->server->OnFrame(frame, cluster_.clock(link->node).Now());
+            !status.ok()) {
+          Violated("a node does not understand an agent: " + status.error().message);
         }
       });
     });
   }
-  for (const sidecar::LinkId id : out.hangups) {
-    if (const auto hung = links_.extract(id)) {
-      Carry(hung.mapped(), true, [this, link = hung.mapped()] { End(link); });
+  for (const sessions::LinkId id : out.hangups) {
+    if (const auto closed = links_.extract(id)) {
+      Transmit(closed.mapped(), true, [this, link = closed.mapped()] { CloseAtNode(link); });
     }
   }
-  for (const auto& [authorization, fed] : out.fed) {
-    if (on_fed) {
-      on_fed(fed);
+  for (const auto& [authorization, batch] : out.events) {
+    if (on_events) {
+      on_events(batch);
     }
   }
-  for (auto& [front, reply] : out.answers.replies) {
+  for (auto& [front, reply] : out.responses.replies) {
     if (const auto waiting = open_.extract(reply.tag)) {
       waiting.mapped()(std::move(reply));
     }
   }
-  for (const sidecar::Report& report : out.reports) {
-    Tell(std::string("session is ") + Name(report.standing));
-    if (on_report) {
-      on_report(report);
+  for (const sessions::StateChange& change : out.state_changes) {
+    Tell(std::string("session is ") + Name(change.state));
+    if (on_state_change) {
+      on_state_change(change);
     }
   }
   const BootTime wake =
-      std::max(clocks_.TrueTime(std::max(sidecar_->NextWake(), Now())), now() + Millis(1));
-  if (turn_at_ <= now() || wake < turn_at_) {
-    turn_at_ = wake;
+      std::max(clocks_.TrueTime(std::max(proxy_->NextWake(), Now())), now() + Millis(1));
+  if (step_at_ <= now() || wake < step_at_) {
+    step_at_ = wake;
     scheduler_.At(wake, [this, wake, life = life_] {
-      if (life == life_ && turn_at_ == wake) {
-        Turn();
+      if (life == life_ && step_at_ == wake) {
+        Step();
       }
     });
   }
 }
 
-void AgentSite::Dial(const sidecar::Dial& dial) {
+void AgentSite::Dial(const sessions::Dial& dial) {
   const auto link = std::make_shared<Link>();
   link->id = dial.link;
   link->node = std::stoi(dial.address);
   link->node_life = cluster_.LifeOf(link->node);
   link->life = life_;
-  link->end = std::make_unique<relay::ServiceEnd>(relay::ServiceEnd::Setting{
+  link->server = std::make_unique<relay::LinkServer>(relay::LinkServer::Options{
       .caller =
           {dial.authorization.empty() ? "agent" : dial.authorization, auth::Role::kAdmin, {}, {}},
       .cluster = [] { return "cluster"; },
       .permit = [](const engine::Request& /*request*/) { return Status(); },
       .hub = &hub_,
-      .wake = [this, weak = std::weak_ptr(link)] { AtNode(weak.lock(), [] {}); }});
+      .wake = [this, weak = std::weak_ptr(link)] { DeliverToNode(weak.lock(), [] {}); }});
   links_[dial.link] = link;
   std::erase_if(all_links_, [](const auto& any) { return any.expired(); });
   all_links_.push_back(link);
-  Watch(link);
+  PollNode(link);
 }
 
-// The kernel of a node that has died, or was never there, resets the connection.
-void AgentSite::Watch(const std::shared_ptr<Link>& link) {
-  if (link->end == nullptr) {
+// The kernel of a node that has died, or was never up, resets the connection.
+void AgentSite::PollNode(const std::shared_ptr<Link>& link) {
+  if (link->server == nullptr) {
     return;
   }
   if (!cluster_.IsUp(link->node) || cluster_.LifeOf(link->node) != link->node_life) {
-    return End(link);
+    return CloseAtNode(link);
   }
-  scheduler_.In(kLookAgain, [this, link] { Watch(link); });
+  scheduler_.In(kNodePollInterval, [this, link] { PollNode(link); });
 }
 
 void AgentSite::BreakLinks() {
   for (const auto& [id, link] : links_) {
-    End(link);
+    CloseAtNode(link);
   }
 }
 
-// In order, whatever the delays are.
-void AgentSite::Carry(const std::shared_ptr<Link>& link, bool up, std::function<void()> arrive) {
-  auto& way = link->on_the_way[up ? 1 : 0];
-  way.push_back(std::move(arrive));
-  scheduler_.At(std::max(now(), cut_until_) + dice_.UpTo(delay_max), [link, &way] {
-    const std::function<void()> first = std::move(way.front());
-    way.pop_front();
+// Delivers after a random delay, but in order for each direction.
+void AgentSite::Transmit(const std::shared_ptr<Link>& link, bool to_node,
+                         std::function<void()> arrive) {
+  auto& queue = link->in_transit[to_node ? 1 : 0];
+  queue.push_back(std::move(arrive));
+  scheduler_.At(std::max(now(), cut_until_) + dice_.UpTo(delay_max), [link, &queue] {
+    const std::function<void()> first = std::move(queue.front());
+    queue.pop_front();
     first();
   });
 }
 
-void AgentSite::AtNode(const std::shared_ptr<Link>& link, std::function<void()> input) {
-  link->at_node.push_back(std::move(input));
-  scheduler_.In({}, [this, link] { Pump(link); });
+void AgentSite::DeliverToNode(const std::shared_ptr<Link>& link, std::function<void()> input) {
+  link->node_inputs.push_back(std::move(input));
+  scheduler_.In({}, [this, link] { StepNode(link); });
 }
 
-void AgentSite::Pump(const std::shared_ptr<Link>& link) {
-  if (link->end == nullptr || !cluster_.IsUp(link->node) ||
+// Runs the node's end of a link: its inputs, its proposals, its next frame and its timer.
+void AgentSite::StepNode(const std::shared_ptr<Link>& link) {
+  if (link->server == nullptr || !cluster_.IsUp(link->node) ||
       cluster_.LifeOf(link->node) != link->node_life) {
-    return link->at_node.clear();
+    return link->node_inputs.clear();
   }
   if (cluster_.IsPaused(link->node)) {
-    return scheduler_.In(kLookAgain, [this, link] { Pump(link); });
+    return scheduler_.In(kNodePollInterval, [this, link] { StepNode(link); });
   }
-  for (const std::function<void()>& input : std::exchange(link->at_node, {})) {
+  for (const std::function<void()>& input : std::exchange(link->node_inputs, {})) {
     input();
   }
   const BootTime boot = cluster_.clock(link->node).Now();
-  link->end->Advance(boot);
-  for (engine::Proposal& proposal : link->end->TakeProposals()) {
-    const auto id = static_cast<relay::AskId>(proposal.tag);
+  link->server->Advance(boot);
+  for (engine::Proposal& proposal : link->server->TakeProposals()) {
+    const auto id = static_cast<relay::MessageId>(proposal.tag);
     link->served[id] = cluster_.Serve(
         link->node, std::move(proposal.request), [this, link, id](engine::Reply&& reply) {
-          AtNode(link, [link, id, reply = std::make_shared<engine::Reply>(std::move(reply))] {
-            link->served.erase(id);
-            link->end->OnReply(id, std::move(*reply));
-          });
+          DeliverToNode(link,
+                        [link, id, reply = std::make_shared<engine::Reply>(std::move(reply))] {
+                          link->served.erase(id);
+                          link->server->OnReply(id, std::move(*reply));
+                        });
         });
   }
-  for (const relay::AskId id : link->end->TakeAbandoned()) {
+  for (const relay::MessageId id : link->server->TakeAbandoned()) {
     if (const auto served = link->served.extract(id)) {
       cluster_.Abandon(link->node, served.mapped());
     }
   }
-  if (std::string frame = link->end->TakeFrame(); !frame.empty()) {
-    TellAgent(link,
-              [this, id = link->id, frame = std::move(frame)] { sidecar_->OnFrame(id, frame); });
+  if (std::string frame = link->server->TakeFrame(); !frame.empty()) {
+    SendToAgent(link,
+                [this, id = link->id, frame = std::move(frame)] { proxy_->OnFrame(id, frame); });
   }
-  const BootTime wake = link->end->NextWake();
+  const BootTime wake = link->server->NextWake();
   if (wake != BootTime::max() &&
       (link->alarm_at <= now() || now() + (wake - boot) < link->alarm_at)) {
     link->alarm_at = now() + std::max<Duration>(wake - boot, Millis(1));
-    scheduler_.At(link->alarm_at, [this, link] { Pump(link); });
+    scheduler_.At(link->alarm_at, [this, link] { StepNode(link); });
   }
 }
 
-void AgentSite::TellAgent(const std::shared_ptr<Link>& link, std::function<void()> input) {
-  Carry(link, false, [this, life = link->life, input = std::move(input)] {
+void AgentSite::SendToAgent(const std::shared_ptr<Link>& link, std::function<void()> input) {
+  Transmit(link, false, [this, life = link->life, input = std::move(input)] {
     if (life == life_) {
-      Deliver(input);
+      DeliverToAgent(input);
     }
   });
 }
 
-void AgentSite::End(const std::shared_ptr<Link>& link) {
-  if (link->end == nullptr) {
+void AgentSite::CloseAtNode(const std::shared_ptr<Link>& link) {
+  if (link->server == nullptr) {
     return;
   }
-  link->end.reset();
-  link->at_node.clear();
+  link->server.reset();
+  link->node_inputs.clear();
   for (const auto& [id, served] : std::exchange(link->served, {})) {
     if (cluster_.LifeOf(link->node) == link->node_life) {
       cluster_.Abandon(link->node, served);
     }
   }
-  TellAgent(link, [this, id = link->id] {
-    sidecar_->OnBroken(id, {ErrorCode::kUnavailable, "the connection is reset", {}, {}});
+  SendToAgent(link, [this, id = link->id] {
+    proxy_->OnLinkBroken(id, UnavailableError("the connection is reset"));
   });
 }
 

@@ -1,5 +1,7 @@
-// A machine with an agent, as its processes see it: a site of one node. The sidecar and the node's
-// end of each link are the production code; the links, the file and the clock are this one's.
+// A simulated machine with an agent. To simulated clients it looks like a site with one node.
+//
+// The session proxy and the node's end of each link are the production code. This class simulates
+// the network between them, the sessions file and the clock.
 #pragma once
 
 #include <cstdint>
@@ -21,42 +23,50 @@ namespace holdfast::sim {
 
 class AgentSite : public Site, private Clock {
  public:
-  // `hub` has the events of the cluster's log. Both outlive it. The endpoints are filled in.
+  // `hub` must publish the events of the cluster's log, and both must outlive the site. The site
+  // adds the cluster's nodes to the endpoints in `options`.
   AgentSite(Cluster& cluster, engine::WatchHub& hub, const std::string& name, std::uint64_t seed,
-            sidecar::Options options);
+            sessions::Options options);
   ~AgentSite() override;
 
   int size() const override { return 1; }
-  bool IsUp(int /*node*/) const override { return sidecar_.has_value(); }
+  bool IsUp(int /*node*/) const override { return proxy_.has_value(); }
   bool IsPaused(int /*node*/) const override { return now() < paused_until_; }
   int LifeOf(int /*node*/) const override { return life_; }
-  bool Serves() const override { return sidecar_.has_value() && Counts().reaches_service; }
+  bool Serves() const override { return proxy_.has_value() && GetStats().reaches_service; }
   std::string WhyBehind(int /*node*/) override { return {}; }
-  // Over the connection of the process that the principal of a command names.
+  // Serves a request over the connection of the process that the command names as its principal.
   std::uint64_t Serve(int node, EngineRequest request, OnReply reply) override;
+  // Serves a request over the connection of `process`, and opens that connection if necessary.
   std::uint64_t ServeFor(const std::string& process, EngineRequest request, OnReply reply);
   void Abandon(int node, std::uint64_t number) override;
   void Start(int node) override;
   void Kill(int node) override;
-  // Its file goes, too.
+  // Kills the agent and deletes its sessions file.
   void CutPower(int node) override;
   void Pause(int /*node*/, Duration duration) override { paused_until_ = now() + duration; }
   void SetClock(int /*node*/, const ClockFault& fault) override { clocks_.Set(now(), fault); }
 
-  // Its connection closes. What is still on its way came over that one.
-  void HangUp(const std::string& process);
-  // Nothing passes between the agent and the nodes; it arrives afterwards, if the link still is.
+  // Closes the connection of a process. Requests that are still in flight count as sent over it.
+  void CloseConnection(const std::string& process);
+  // Delays all traffic between the agent and the nodes. It arrives afterwards if its link still
+  // exists.
   void CutOff(Duration duration) { cut_until_ = now() + duration; }
+  // Resets every link to the nodes.
   void BreakLinks();
-  // The highest feature level that the agent knows from its next start on.
+  // Sets the highest feature level that the agent knows, from its next start on.
   void SetFeatureLevel(std::uint32_t level) { options_.level = level; }
-  sidecar::Counts Counts() const { return sidecar_->Count(); }
-  sidecar::Sidecar& sidecar() { return *sidecar_; }
+  // The agent must be up.
+  sessions::Stats GetStats() const { return proxy_->GetStats(); }
 
-  // What each process presents; the service takes that for its principal.
+  // Returns the credential and linger of a process. The service takes the credential as the
+  // principal.
   std::function<engine::Sender(const std::string& process)> sender_of;
-  std::function<void(const sidecar::Report&)> on_report;
-  std::function<void(const relay::Fed&)> on_fed;
+  // If they are set, these two observe the states of the agent's sessions and the events it
+  // receives.
+  std::function<void(const sessions::StateChange&)> on_state_change;
+  std::function<void(const relay::EventBatch&)> on_events;
+  // The longest delay of a frame between the agent and a node.
   Duration delay_max = Millis(3);
 
  private:
@@ -66,34 +76,34 @@ class AgentSite : public Site, private Clock {
   WallTime Wall() override { return clocks_.Wall(now()); }
   Id128 NewId() override { return dice_.Draw(); }
 
-  // In order, as soon as the agent is not paused; never if it dies before.
-  void Deliver(std::function<void()> input);
-  void Turn();
-  void Dial(const sidecar::Dial& dial);
-  void Carry(const std::shared_ptr<Link>& link, bool up, std::function<void()> arrive);
-  void AtNode(const std::shared_ptr<Link>& link, std::function<void()> input);
-  void TellAgent(const std::shared_ptr<Link>& link, std::function<void()> input);
-  void Pump(const std::shared_ptr<Link>& link);
-  void Watch(const std::shared_ptr<Link>& link);
-  void End(const std::shared_ptr<Link>& link);
+  // Queues an input for the agent. Inputs run in order once it is not paused, and never if it dies.
+  void DeliverToAgent(std::function<void()> input);
+  void Step();
+  void Dial(const sessions::Dial& dial);
+  void Transmit(const std::shared_ptr<Link>& link, bool to_node, std::function<void()> arrive);
+  void DeliverToNode(const std::shared_ptr<Link>& link, std::function<void()> input);
+  void SendToAgent(const std::shared_ptr<Link>& link, std::function<void()> input);
+  void StepNode(const std::shared_ptr<Link>& link);
+  void PollNode(const std::shared_ptr<Link>& link);
+  void CloseAtNode(const std::shared_ptr<Link>& link);
 
   Cluster& cluster_;
   engine::WatchHub& hub_;
-  sidecar::Options options_;
+  sessions::Options options_;
   Clocks clocks_{BootTime{Seconds(700)}};
-  std::optional<sidecar::Sidecar> sidecar_;
+  std::optional<sessions::SessionProxy> proxy_;
   std::map<Id128, std::string> file_;
-  std::map<sidecar::LinkId, std::shared_ptr<Link>> links_;
+  std::map<sessions::LinkId, std::shared_ptr<Link>> links_;
   std::vector<std::weak_ptr<Link>> all_links_;
   std::map<std::string, engine::ConnectionId> processes_;
   std::map<std::uint64_t, OnReply> open_;
   std::vector<std::function<void()>> inputs_;
-  std::uint64_t served_ = 0;
-  engine::ConnectionId connections_ = 0;
-  int life_ = 0;
+  std::uint64_t last_tag_ = 0;
+  engine::ConnectionId last_connection_ = 0;
+  int life_ = 0;  // Counts the kills, so that events of an earlier start are ignored.
   BootTime paused_until_{};
   BootTime cut_until_{};
-  BootTime turn_at_{};
+  BootTime step_at_{};
 };
 
 }  // namespace holdfast::sim

@@ -1,3 +1,5 @@
+// Injects faults into agents, their processes and their cluster, and checks that no lock ends while
+// its process still relies on it, and that the locks of a dead process are released.
 #include "tools/sim/agents_run.h"
 
 #include <algorithm>
@@ -17,17 +19,17 @@
 namespace holdfast::sim {
 namespace {
 
-using sidecar::Standing;
+using sessions::SessionState;
 
 constexpr int kAgents = 3;
 constexpr Duration kAgentsStep = Millis(250);
 constexpr Duration kGrace = Seconds(4);
-constexpr Duration kFaultAtMost = Seconds(25);
-constexpr Duration kAtOnce = Millis(500);
+constexpr Duration kFaultDurationMax = Seconds(25);
+constexpr Duration kReleaseTimeout = Millis(500);
 
-// Those of a cluster's lives that an agent can tell from a failover. A process dies here in a way
-// of its own, with its connection.
-std::set<std::string> Without(const RunOptions& options) {
+// Returns the fault classes to turn off. Of the cluster simulation's faults, this keeps those that
+// an agent can tell from a failover. The death of a process is injected here, with its connection.
+std::set<std::string> DisabledFaults(const RunOptions& options) {
   const std::set<std::string> kept{
       "client request lost", "client reply lost",  "client reply late", "client request repeated",
       "client paused",       "client clock rate",  "slow network",      "node killed",
@@ -42,16 +44,16 @@ std::set<std::string> Without(const RunOptions& options) {
   return without;
 }
 
-class AgentsLife {
+class AgentsRun {
  public:
-  explicit AgentsLife(const RunOptions& options)
+  explicit AgentsRun(const RunOptions& options)
       : options_(options), dice_(Dice(options.seed).Split(1)), cluster_(options.seed, 3) {
     if (options.timeline) {
       cluster_.KeepTimeline();
     }
-    cluster_.on_applied = std::bind_front(&AgentsLife::OnApplied, this);
+    cluster_.on_applied = std::bind_front(&AgentsRun::OnApplied, this);
     for (int i = 0; i < kAgents; ++i) {
-      MakeAgent(i);
+      AddAgent(i);
     }
     std::vector<Client*> clients;
     for (int i = 0; i < options.clients; ++i) {
@@ -65,23 +67,23 @@ class AgentsLife {
       clients.push_back(worker.get());
       processes_.push_back({&agent, "worker" + std::to_string(i), std::move(worker)});
     }
-    faults_.emplace(cluster_, &cluster_, nullptr, clients, dice_.Split(2), Without(options));
+    faults_.emplace(cluster_, &cluster_, nullptr, clients, dice_.Split(2), DisabledFaults(options));
     enabled_ = faults_->enabled();
-    AddBlows();
+    AddFaults();
   }
 
   RunResult Run() {
     const BootTime begun = cluster_.now();
-    Begin();
+    Start();
     while (cluster_.now() - begun < options_.faults_for && cluster_.violation().empty()) {
       faults_->StrikeWhatIsDue();
-      Strike();
+      InjectDueFaults();
       cluster_.RunFor(kAgentsStep);
       CheckGrace();
     }
     const BootTime healed = cluster_.now();
-    for (void (AgentsLife::*phase)() :
-         {&AgentsLife::Heal, &AgentsLife::KillAProcess, &AgentsLife::Finish}) {
+    for (void (AgentsRun::*phase)() :
+         {&AgentsRun::Heal, &AgentsRun::KillEachProcess, &AgentsRun::Finish}) {
       if (cluster_.violation().empty()) {
         (this->*phase)();
       }
@@ -108,23 +110,23 @@ class AgentsLife {
     std::string name;
     std::unique_ptr<Worker> worker;
   };
-  struct Blow {
+  struct InjectedFault {
     std::string name;
-    std::uint64_t every;  // steps, on average
-    std::function<void(AgentSite&, Dice&)> strike;
+    std::uint64_t every;  // The average number of steps between two injections.
+    std::function<void(AgentSite&, Dice&)> inject;
     Dice dice;
   };
-  // Of one session of an agent.
+  // What the checks know about one session of an agent.
   struct Session {
     AgentSite* agent = nullptr;
-    int life = 0;  // in which it was last reported safe
-    Standing standing = Standing::kOpening;
-    std::optional<BootTime> ended_at;  // in the log
+    int life = 0;  // The start of the agent in which it was last safe.
+    SessionState state = SessionState::kOpening;
+    std::optional<BootTime> ended_at;  // When the log ended it.
   };
 
-  void MakeAgent(int number) {
-    sidecar::Options options;
-    // With the shorter one, some leases are too long to hang on it.
+  void AddAgent(int number) {
+    sessions::Options options;
+    // With the shorter ttl, some leases are too long for the shared session and are forwarded.
     options.session_ttl = dice_.OneIn(4) ? Seconds(9) : Seconds(12);
     options.grace = kGrace;
     agents_.push_back(std::make_unique<AgentSite>(cluster_, hub_, "agent" + std::to_string(number),
@@ -133,66 +135,71 @@ class AgentsLife {
     agent.sender_of = [](const std::string& process) {
       return engine::Sender{process.back() > '5' ? "other" : "", 0, true, Duration{}};
     };
-    agent.on_report = [this, &agent](const sidecar::Report& report) { OnReport(agent, report); };
+    agent.on_state_change = [this, &agent](const sessions::StateChange& change) {
+      OnStateChange(agent, change);
+    };
   }
 
-  void AddBlow(const char* name, Duration every, std::function<void(AgentSite&, Dice&)> strike) {
+  void AddFault(const char* name, Duration every, std::function<void(AgentSite&, Dice&)> inject) {
     const Dice dice = dice_.Split(dice_.Next());
     if (dice_.OneIn(2) && !options_.without.contains(name)) {
       enabled_.insert(name);
-      blows_.push_back(
-          {name, static_cast<std::uint64_t>(every / kAgentsStep), std::move(strike), dice});
+      agent_faults_.push_back(
+          {name, static_cast<std::uint64_t>(every / kAgentsStep), std::move(inject), dice});
     }
   }
 
-  void AddBlows() {
-    const auto down = [this](void (Site::*how)(int)) {
+  void AddFaults() {
+    const auto restart_after = [this](void (Site::*how)(int)) {
       return [this, how](AgentSite& agent, Dice& dice) {
         (agent.*how)(0);
-        cluster_.scheduler().In(dice.UpTo(dice.OneIn(4) ? kFaultAtMost : Seconds(1)),
+        cluster_.scheduler().In(dice.UpTo(dice.OneIn(4) ? kFaultDurationMax : Seconds(1)),
                                 [&agent] { agent.Start(0); });
       };
     };
-    const auto how_long = [](Dice& dice) {
-      return dice.UpTo(dice.OneIn(2) ? kFaultAtMost : Seconds(3));
+    const auto draw_duration = [](Dice& dice) {
+      return dice.UpTo(dice.OneIn(2) ? kFaultDurationMax : Seconds(3));
     };
-    AddBlow("agent killed", Seconds(5), down(&Site::Kill));
-    AddBlow("agent's file lost", Seconds(20),
-            [this, lose = down(&Site::CutPower)](AgentSite& agent, Dice& dice) {
-              known_from_[&agent] = last_token_ + 1;
-              lose(agent, dice);
-            });
-    AddBlow("agent paused", Seconds(10),
-            [how_long](AgentSite& agent, Dice& dice) { agent.Pause(0, how_long(dice)); });
-    AddBlow("agent cut off", Seconds(10),
-            [how_long](AgentSite& agent, Dice& dice) { agent.CutOff(how_long(dice)); });
-    AddBlow("agent's link broken", Seconds(2), [](AgentSite& agent, Dice&) { agent.BreakLinks(); });
-    AddBlow("agent's clocks wrong", Seconds(10), [](AgentSite& agent, Dice& dice) {
+    AddFault("agent killed", Seconds(5), restart_after(&Site::Kill));
+    AddFault("agent's file lost", Seconds(20),
+             [this, lose = restart_after(&Site::CutPower)](AgentSite& agent, Dice& dice) {
+               known_from_[&agent] = last_token_ + 1;
+               lose(agent, dice);
+             });
+    AddFault("agent paused", Seconds(10), [draw_duration](AgentSite& agent, Dice& dice) {
+      agent.Pause(0, draw_duration(dice));
+    });
+    AddFault("agent cut off", Seconds(10),
+             [draw_duration](AgentSite& agent, Dice& dice) { agent.CutOff(draw_duration(dice)); });
+    AddFault("agent's link broken", Seconds(2),
+             [](AgentSite& agent, Dice&) { agent.BreakLinks(); });
+    AddFault("agent's clocks wrong", Seconds(10), [](AgentSite& agent, Dice& dice) {
       constexpr std::int64_t kPpmMax = 10'000;
       agent.SetClock(0, {static_cast<std::int64_t>(dice.Below(2 * kPpmMax)) - kPpmMax,
                          dice.UpTo(Seconds(7200)) - Seconds(3600)});
     });
-    AddBlow("process killed", Seconds(3),
-            [this](AgentSite&, Dice& dice) { Kill(processes_[dice.Below(processes_.size())]); });
+    AddFault("process killed", Seconds(3),
+             [this](AgentSite&, Dice& dice) { Kill(processes_[dice.Below(processes_.size())]); });
   }
 
-  void Strike() {
-    for (Blow& blow : blows_) {
-      AgentSite& agent = *agents_[blow.dice.Below(agents_.size())];
-      if (blow.dice.OneIn(blow.every) && agent.IsUp(0) && !agent.IsPaused(0)) {
-        agent.Count(blow.name);
-        blow.strike(agent, blow.dice);
+  void InjectDueFaults() {
+    for (InjectedFault& fault : agent_faults_) {
+      AgentSite& agent = *agents_[fault.dice.Below(agents_.size())];
+      if (fault.dice.OneIn(fault.every) && agent.IsUp(0) && !agent.IsPaused(0)) {
+        agent.Count(fault.name);
+        fault.inject(agent, fault.dice);
       }
     }
   }
 
   static void Kill(Process& process) {
-    process.agent->HangUp(process.name);
+    process.agent->CloseConnection(process.name);
     process.worker->Crash();
   }
 
-  // No lock delay: it would hide a process that acts for too long.
-  void Begin() {
+  // The namespace is fenced and so has no lock-delay, which would hide a process that acts too
+  // long.
+  void Start() {
     for (int node = 0; node < cluster_.size(); ++node) {
       cluster_.Start(node);
     }
@@ -246,14 +253,14 @@ class AgentsLife {
     }
   }
 
-  void OnReport(AgentSite& agent, const sidecar::Report& report) {
-    Session& session = sessions_[report.session];
-    const Standing before = std::exchange(session.standing, report.standing);
-    const bool is_safe = report.standing == Standing::kSafe;
-    if (before == Standing::kExpired ||
-        (report.standing == Standing::kExpired && before == Standing::kSafe &&
+  void OnStateChange(AgentSite& agent, const sessions::StateChange& change) {
+    Session& session = sessions_[change.session];
+    const SessionState before = std::exchange(session.state, change.state);
+    const bool is_safe = change.state == SessionState::kSafe;
+    if (before == SessionState::kExpired ||
+        (change.state == SessionState::kExpired && before == SessionState::kSafe &&
          session.life == agent.LifeOf(0))) {
-      agent.Violated(fmt::format("order of states: a session is {} after {}", Name(report.standing),
+      agent.Violated(fmt::format("order of states: a session is {} after {}", Name(change.state),
                                  Name(before)));
     }
     if (is_safe && session.ended_at.has_value()) {
@@ -263,18 +270,18 @@ class AgentsLife {
       session.agent = &agent;
       session.life = agent.LifeOf(0);
     }
-    if (!is_safe || before == Standing::kJeopardy) {
-      agent.Count(std::string("agent's session ") +
-                  (is_safe ? "safe again" : Name(report.standing)));
+    if (!is_safe || before == SessionState::kJeopardy) {
+      agent.Count(std::string("agent's session ") + (is_safe ? "safe again" : Name(change.state)));
     }
   }
 
-  // The grace counts from the agent's deadline, which lies before the end of the session.
+  // A session must be expired at its agent one grace period after the log ended it. The grace
+  // period counts from the agent's deadline, which is earlier still.
   void CheckGrace() {
     for (auto& [id, session] : sessions_) {
       AgentSite* agent = session.agent;
       if (agent == nullptr || !session.ended_at.has_value() ||
-          session.standing == Standing::kExpired || agent->LifeOf(0) != session.life) {
+          session.state == SessionState::kExpired || agent->LifeOf(0) != session.life) {
         continue;
       }
       if (agent->IsPaused(0)) {
@@ -293,7 +300,7 @@ class AgentsLife {
     for (const auto& agent : agents_) {
       agent->delay_max = Millis(3);
     }
-    cluster_.RunFor(kFaultAtMost);
+    cluster_.RunFor(kFaultDurationMax);
     faults_->Heal();
     const auto all_serve = [this] {
       return std::all_of(agents_.begin(), agents_.end(), [](const auto& a) { return a->Serves(); });
@@ -301,19 +308,19 @@ class AgentsLife {
     if (!cluster_.RunUntil(all_serve, Seconds(30))) {
       cluster_.Violated("liveness: an agent does not reach the service again");
     }
-    served_at_ = cluster_.now() - kFaultAtMost;
+    served_at_ = cluster_.now() - kFaultDurationMax;
     cluster_.RunFor(Seconds(15));
   }
 
-  // Now that all is well, what it held is free at once.
-  void KillAProcess() {
+  // Kills each process in turn. Without faults, its locks must be free at once.
+  void KillEachProcess() {
     for (Process& process : processes_) {
       std::vector<core::Token> tokens;
       for (std::uint64_t i = 0; i < Worker::Options{}.resources; ++i) {
         tokens.push_back(process.worker->BelievesToHold("r" + std::to_string(i)));
       }
       Kill(process);
-      cluster_.RunFor(kAtOnce);
+      cluster_.RunFor(kReleaseTimeout);
       for (const core::Token token : tokens) {
         cluster_.counts()["lock of a dead process released"] += token != 0 ? 1 : 0;
         if (held_.contains(token) && token >= known_from_[process.agent]) {
@@ -332,7 +339,7 @@ class AgentsLife {
              std::all_of(processes_.begin(), processes_.end(),
                          [](const Process& process) { return process.worker->Idle(); }) &&
              std::all_of(agents_.begin(), agents_.end(), [](const auto& agent) {
-               return agent->Counts().holds + agent->Counts().local_sessions == 0;
+               return agent->GetStats().holds + agent->GetStats().local_sessions == 0;
              });
     };
     if (!cluster_.RunUntil(nothing_left, kLockWithin)) {
@@ -350,12 +357,13 @@ class AgentsLife {
   ClientLog log_;
   std::vector<Process> processes_;
   std::optional<Faults> faults_;
-  std::vector<Blow> blows_;
+  std::vector<InjectedFault> agent_faults_;
   std::set<std::string> enabled_;
   std::map<Id128, Session> sessions_;
   std::set<core::Token> held_;
   core::Token last_token_ = 0;
-  // A long lease can be renewed through an agent that has lost its file, and only ends by its ttl.
+  // For each agent, the first token granted since it last lost its file. An older long lease can
+  // still be renewed through that agent, but ends only by its ttl.
   std::map<const AgentSite*, core::Token> known_from_;
   BootTime served_at_{};
 };
@@ -363,7 +371,7 @@ class AgentsLife {
 }  // namespace
 
 RunResult RunAgents(const RunOptions& options) {
-  RunResult result = AgentsLife(options).Run();
+  RunResult result = AgentsRun(options).Run();
   if (result.violation.empty()) {
     AddGossipLife(options, result);
   }

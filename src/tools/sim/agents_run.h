@@ -1,6 +1,6 @@
-// One simulated life of agents from a seed. Processes with the client library lock through three
-// agents in front of a cluster while faults strike all of them; then a company gossips
-// (gossip_life.h).
+// One run of the agent simulation, determined by a seed. Processes use the client library to lock
+// through three agents in front of a cluster, while faults are injected into all of them. If that
+// finds no violation, a simulation of gossip follows.
 #pragma once
 
 #include <string>
@@ -10,8 +10,9 @@
 
 namespace holdfast::sim {
 
-// May throw what a broken check does; Run catches that.
+// A failed check may throw out of this function. Run catches that.
 RunResult RunAgents(const RunOptions& options);
+// Returns the names of the events that a set of seeds is expected to reach.
 const std::vector<std::string>& RareEventsOfAgents();
 
 }  // namespace holdfast::sim
