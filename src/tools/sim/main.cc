@@ -16,7 +16,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted.h"
-#include "tools/sim/agents_life.h"
+#include "tools/sim/agents_run.h"
 #include "tools/sim/globe_life.h"
 #include "tools/sim/gossip_life.h"
 #include "tools/sim/mixed_run.h"

@@ -104,7 +104,7 @@ MixedLocks::MixedLocks(Deployment& deployment, engine::WatchHub& hub, const Mixe
   AddWorker(home, 0, kLocalNamespace, plan.sessions);
   AddWorker(home, 0, kLocalNamespace, plan.sessions);
   for (int i = 0; plan.agents && i < kMixedAgents; ++i) {
-    sidecar::Options options;
+    sessions::Options options;
     options.session_ttl = kMixedTtlMax;
     options.grace = Seconds(20);
     AgentSite& agent = *agents_.emplace_back(

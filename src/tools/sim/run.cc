@@ -9,7 +9,7 @@
 #include <fmt/core.h>
 
 #include "common/base/check_handler.h"
-#include "tools/sim/agents_life.h"
+#include "tools/sim/agents_run.h"
 #include "tools/sim/cluster.h"
 #include "tools/sim/disaster.h"
 #include "tools/sim/faults.h"

@@ -74,7 +74,7 @@ HttpCall::HttpCall(front::Loop& loop, const HttpCallOptions& options)
 
 HttpCall::~HttpCall() {
   Leave();
-  if (loop().agency() != nullptr) {
+  if (loop().agent_hooks() != nullptr) {
     loop().NoteClosed(arrival_.connection);
   }
 }
@@ -133,13 +133,13 @@ Status HttpCall::Welcome(const HttpRequest& request) {
   }
   caller_ = std::move(*caller);
   is_accepted_ = true;
-  return loop().agency() != nullptr ? NameSender(request) : Status();
+  return loop().agent_hooks() != nullptr ? NameSender(request) : Status();
 }
 
 // Clients of HTTP open and close connections as they please: only one that says so is bound to its
 // own.
 Status HttpCall::NameSender(const HttpRequest& request) {
-  const auto linger = front::ReadLinger(request.linger.empty() ? "forever" : request.linger);
+  const auto linger = front::ParseLinger(request.linger.empty() ? "forever" : request.linger);
   if (!linger.ok()) {
     return linger.error();
   }

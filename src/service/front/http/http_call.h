@@ -35,7 +35,7 @@ class HttpCall : public front::Call {
   void OnStop() final;
   void OnWake() final;
   // At an agent, before the first request.
-  void ComesFrom(const front::Arrival& arrival) { arrival_ = arrival; }
+  void ComesFrom(const front::AcceptedConnection& arrival) { arrival_ = arrival; }
 
  protected:
   HttpCall(front::Loop& loop, const HttpCallOptions& options);
@@ -79,7 +79,7 @@ class HttpCall : public front::Call {
   void Leave();
 
   const HttpCallOptions& options_;
-  front::Arrival arrival_;
+  front::AcceptedConnection arrival_;
   bool is_bound_ = false;
   bool is_accepted_ = false;
   const HttpRoute* route_ = nullptr;           // of the request that is being answered

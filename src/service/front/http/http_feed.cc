@@ -167,7 +167,7 @@ class ObserveFeed final : public HttpFeed {
       return begun.error();
     }
     feed_.emplace(*query);
-    return *feed_->Ask();
+    return *feed_->NextQuery();
   }
 
   Status OnReply(engine::Reply& reply) override {
@@ -177,12 +177,12 @@ class ObserveFeed final : public HttpFeed {
   }
 
   void OnWake() override { feed_->OnItems(subscription_.TakeAll()); }
-  std::optional<api::EngineRequest> Ask() override { return feed_->Ask(); }
+  std::optional<api::EngineRequest> Ask() override { return feed_->NextQuery(); }
   Status GoesOn() const override { return subscription_.ended(); }
 
   std::string Take() override {
     std::string text;
-    if (feed_->TakeNews()) {
+    if (feed_->TakeChange()) {
       AppendEvent(text, "leader", latest_, latest_.index());
     }
     return text;

@@ -46,7 +46,7 @@ class HttpFront::Impl {
     }
     listener_.emplace(io_, loop_, options_.calls, options_.limits, tls_.get());
     const Status listening =
-        options_.loop.agency != nullptr ? Status() : listener_->Listen(options_.listen);
+        options_.loop.agent_hooks != nullptr ? Status() : listener_->Listen(options_.listen);
     if (!listening.ok()) {
       return listening;
     }
@@ -88,7 +88,7 @@ class HttpFront::Impl {
     thread_.join();
   }
 
-  void Adopt(const front::Arrival& arrival) {
+  void Adopt(const front::AcceptedConnection& arrival) {
     asio::post(io_, [this, arrival] { listener_->Adopt(arrival); });
   }
 
@@ -179,7 +179,7 @@ Status HttpFront::ReloadTls() {
   return impl_->ReloadTls();
 }
 
-void HttpFront::Adopt(const front::Arrival& arrival) {
+void HttpFront::Adopt(const front::AcceptedConnection& arrival) {
   impl_->Adopt(arrival);
 }
 

@@ -48,7 +48,7 @@ class HttpFront {
   Status ReloadTls();
 
   // Of an agent, before Stop.
-  void Adopt(const front::Arrival& arrival);
+  void Adopt(const front::AcceptedConnection& arrival);
 
   int port() const;
   observe::FrontCounters counters() const;

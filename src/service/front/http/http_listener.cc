@@ -110,7 +110,7 @@ class Connection final : public Peer {
   ~Connection() override { room_.peers.erase(this); }
 
   void Start() {
-    if (!loop().authenticator().IsOpen() && loop().agency() == nullptr) {
+    if (!loop().authenticator().IsOpen() && loop().agent_hooks() == nullptr) {
       authenticate_by_ = loop().clock().Now() + room_.limits.auth_timeout;
     }
     if constexpr (kTls) {
@@ -347,7 +347,7 @@ class Connection final : public Peer {
     request.content_type = text(message[http::field::content_type]);
     request.authorization = text(message[http::field::authorization]);
     request.last_event_id = text(message["Last-Event-ID"]);
-    if (loop().agency() != nullptr) {
+    if (loop().agent_hooks() != nullptr) {
       request.linger = text(message["Holdfast-Linger"]);
       request.pool = text(message["X-Holdfast-Pool"]);
       request.cost = text(message["X-Holdfast-Cost"]);
@@ -463,7 +463,7 @@ class HttpListener::Impl {
 
   int port() const { return port_; }
 
-  void Adopt(front::Arrival arrival) {
+  void Adopt(front::AcceptedConnection arrival) {
     if (room_.loop.stopping()) {
       close(std::exchange(arrival.descriptor, -1));
     } else {
@@ -531,7 +531,7 @@ Status HttpListener::Listen(const std::string& address) {
   return impl_->Listen(address);
 }
 
-void HttpListener::Adopt(const front::Arrival& arrival) {
+void HttpListener::Adopt(const front::AcceptedConnection& arrival) {
   impl_->Adopt(arrival);
 }
 

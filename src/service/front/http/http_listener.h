@@ -45,7 +45,7 @@ class HttpListener {
   // HOST:PORT; port 0 takes a free one. kUnavailable when it cannot listen.
   Status Listen(const std::string& address);
   int port() const;
-  void Adopt(const front::Arrival& arrival);
+  void Adopt(const front::AcceptedConnection& arrival);
 
   // For connections from now on; only where there was TLS before.
   void UseTls(boost::asio::ssl::context* tls);

@@ -43,7 +43,7 @@ class RedisClient::Running final : public front::Call {
       engine::Request question = exchange_.Question();
       const Status may = exchange_.prepares() ? Status() : loop().Permit(*caller_, question);
       // An agent permits everything here, so its check has to go on to the sidecar.
-      if (may.ok() && exchange_.checks_script_right() && loop().agency() == nullptr) {
+      if (may.ok() && exchange_.checks_script_right() && loop().agent_hooks() == nullptr) {
         return Proceed(exchange_.OnScriptsAllowed());
       }
       if (may.ok()) {

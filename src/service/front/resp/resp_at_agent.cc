@@ -5,7 +5,7 @@
 namespace holdfast::resp {
 
 void RespConnection::NameSender() {
-  if (loop().agency() != nullptr && session_.caller != nullptr) {
+  if (loop().agent_hooks() != nullptr && session_.caller != nullptr) {
     ActFor(std::make_shared<const engine::Sender>(
         engine::Sender{session_.caller->authorization, session_.id, on_socket_, linger_}));
     redis_->ActFor(sender());
@@ -21,7 +21,7 @@ bool RespConnection::ExecuteAtAgent(const std::vector<std::string_view>& argumen
   if (!api::EqualsIgnoringCase(arguments.front(), "HOLDFAST.LINGER")) {
     return false;
   }
-  const auto linger = front::ReadLinger(arguments.size() == 2 ? arguments[1] : "");
+  const auto linger = front::ParseLinger(arguments.size() == 2 ? arguments[1] : "");
   if (!linger.ok()) {
     AnswerError(linger.error());
     return true;

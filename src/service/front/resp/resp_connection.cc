@@ -7,7 +7,7 @@
 namespace holdfast::resp {
 
 RespConnection::RespConnection(front::Loop& loop, redis_locks::Desk& desk, Poller& poller,
-                               TimeoutMonitor& timeouts, const front::Arrival& arrival,
+                               TimeoutMonitor& timeouts, const front::AcceptedConnection& arrival,
                                const AgentExtras& extras)
     : front::Call(loop),
       poller_(poller),
@@ -20,7 +20,7 @@ RespConnection::RespConnection(front::Loop& loop, redis_locks::Desk& desk, Polle
                                          std::bind_front(&RespConnection::OnRedisAnswer, this));
   session_.id = arrival.connection;
   input_.resize(kFirstInputBytes);
-  if (loop.authenticator().IsOpen() || loop.agency() != nullptr) {
+  if (loop.authenticator().IsOpen() || loop.agent_hooks() != nullptr) {
     session_.caller = *loop.authenticator().Authenticate({});
   }
   SetWaiting(waits_.authentication, session_.caller == nullptr);
@@ -35,7 +35,7 @@ RespConnection::~RespConnection() {
   for (const auto& [id, watch] : watches_) {
     Unsubscribe(watch);
   }
-  if (loop().agency() != nullptr) {
+  if (loop().agent_hooks() != nullptr) {
     loop().NoteClosed(session_.id);
   }
   loop().Leave();
@@ -86,7 +86,7 @@ void RespConnection::TakeCommands() {
         return;
       case RespParser::Result::kCommand:
         waits_.command.reset();
-        may_hold_locks_ = loop().agency() != nullptr;
+        may_hold_locks_ = loop().agent_hooks() != nullptr;
         stalled_ = MustWait(parser_.arguments());
         if (stalled_) {
           return;
@@ -124,7 +124,7 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
     closing_ = true;
     return;
   }
-  if (loop().agency() != nullptr && ExecuteAtAgent(arguments)) {
+  if (loop().agent_hooks() != nullptr && ExecuteAtAgent(arguments)) {
     return;
   }
   if (session_.caller != nullptr && redis_->dialogue().Takes(arguments.front())) {

@@ -26,7 +26,7 @@ class RespConnection final : public front::Call {
 
   // Owns itself (service/front/call.h). The loop has admitted it.
   RespConnection(front::Loop& loop, redis_locks::Desk& desk, Poller& poller,
-                 TimeoutMonitor& timeouts, const front::Arrival& arrival,
+                 TimeoutMonitor& timeouts, const front::AcceptedConnection& arrival,
                  const AgentExtras& extras);
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override;

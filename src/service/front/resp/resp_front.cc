@@ -52,7 +52,7 @@ class RespFront final : public front::FrontHandle {
               {.max_calls = context.max_calls,
                .telemetry = context.telemetry,
                .quota = context.quota,
-               .agency = context.agency}) {}
+               .agent_hooks = context.agent_hooks}) {}
   ~RespFront() override { Stop(Duration{}); }
   RespFront(const RespFront&) = delete;
   RespFront& operator=(const RespFront&) = delete;
@@ -79,7 +79,7 @@ class RespFront final : public front::FrontHandle {
     });
   }
 
-  void Adopt(const front::Arrival& arrival) override {
+  void Adopt(const front::AcceptedConnection& arrival) override {
     const std::lock_guard lock(arrivals_mutex_);
     arrivals_.push_back(arrival);
     poller_.Wake();
@@ -103,7 +103,7 @@ class RespFront final : public front::FrontHandle {
   void OnWoken(bool /*ok*/) {
     mailbox_->OnRung();
     const std::lock_guard lock(arrivals_mutex_);
-    for (front::Arrival& arrival : std::exchange(arrivals_, {})) {
+    for (front::AcceptedConnection& arrival : std::exchange(arrivals_, {})) {
       arrival.descriptor = limiter_.Admit(arrival.descriptor);
       if (arrival.descriptor < 0 || !Serve(arrival)) {
         loop_.NoteClosed(arrival.connection);
@@ -128,7 +128,7 @@ class RespFront final : public front::FrontHandle {
   }
 
   // A connection counts as one open call. Returns false if it is refused for that.
-  bool Serve(const front::Arrival& arrival) {
+  bool Serve(const front::AcceptedConnection& arrival) {
     if (const Status admitted = loop_.Admit(); !admitted.ok()) {
       limiter_.Refuse(arrival.descriptor, admitted.error().message);
       return false;
@@ -159,7 +159,7 @@ class RespFront final : public front::FrontHandle {
   const front::FrontContext context_;
   const AgentExtras extras_;
   std::mutex arrivals_mutex_;
-  std::vector<front::Arrival> arrivals_;
+  std::vector<front::AcceptedConnection> arrivals_;
   rpc::Event<RespFront> woken_{*this, &RespFront::OnWoken};
   rpc::Event<RespFront> acceptable_{*this, &RespFront::Accept};
   rpc::Event<RespFront> grace_over_{*this, &RespFront::OnGraceOver};

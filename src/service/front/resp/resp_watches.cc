@@ -136,7 +136,7 @@ void RespConnection::AskLeader(std::uint32_t id, Watching& watch) {
   if (dropped_) {
     return;
   }
-  if (auto question = watch.leader->Ask()) {
+  if (auto question = watch.leader->NextQuery()) {
     loop().Propose(*this, id | kLeaderCookie, std::move(*question));
   }
 }
@@ -151,7 +151,7 @@ void RespConnection::PushLeader(std::uint32_t id, engine::Reply& reply) {
   if (std::holds_alternative<Error>(reply.answer)) {
     return Drop();  // it would take the last leader for the present one: it observes anew
   }
-  if (watch.leader->TakeNews()) {
+  if (watch.leader->TakeChange()) {
     RespWriter writer(out_, 3);
     writer.Push(3);
     writer.Bulk("holdfast.leader");
