@@ -13,7 +13,7 @@
 
 #include "common/base/log.h"
 #include "tools/scheduler/seed_runner.h"
-#include "tools/sim/agents_life.h"
+#include "tools/sim/agents_run.h"
 #include "tools/sim/gossip_run.h"
 #include "tools/sim/mixed_run.h"
 #include "tools/sim/planted_bugs.h"

@@ -79,7 +79,7 @@ HttpCall::HttpCall(front::Loop& loop, const HttpCallOptions& options,
 
 HttpCall::~HttpCall() {
   Leave();
-  if (loop().agency() != nullptr) {
+  if (loop().agent_hooks() != nullptr) {
     loop().NoteClosed(arrival_.connection);
   }
 }
@@ -138,14 +138,14 @@ Status HttpCall::Welcome(const HttpRequest& request) {
   }
   caller_ = std::move(*caller);
   exchange_->MarkAuthenticated();
-  return loop().agency() != nullptr ? NameSender(request) : Status();
+  return loop().agent_hooks() != nullptr ? NameSender(request) : Status();
 }
 
 // Clients of HTTP open and close connections as they please: only one that says so is bound to its
 // own.
 Status HttpCall::NameSender(const HttpRequest& request) {
   const std::string_view field = request.Field("holdfast-linger");
-  const auto linger = front::ReadLinger(field.empty() ? "forever" : field);
+  const auto linger = front::ParseLinger(field.empty() ? "forever" : field);
   if (!linger.ok()) {
     return linger.error();
   }

@@ -35,7 +35,7 @@ class HttpCall final : public front::Call, public ConnectionObserver {
   ~HttpCall() override;
 
   // At an agent, before the first request.
-  void ComesFrom(const front::Arrival& arrival) { arrival_ = arrival; }
+  void ComesFrom(const front::AcceptedConnection& arrival) { arrival_ = arrival; }
   // Handles the connection's current request. The response may be sent before this returns.
   void Answer(const HttpRequest& request);
 
@@ -68,7 +68,7 @@ class HttpCall final : public front::Call, public ConnectionObserver {
   // The loop keeps the call until this step has completed.
   Step<HttpCall> closed_step_{*this, &HttpCall::OnDisconnected};
   api::Credentials certificate_;  // what the TLS handshake proved
-  front::Arrival arrival_;
+  front::AcceptedConnection arrival_;
   const HttpRoute* route_ = nullptr;           // of the request that is being answered
   std::shared_ptr<const api::Caller> caller_;  // null: no request is admitted
   std::unique_ptr<HttpVerb> verb_;

@@ -60,7 +60,7 @@ class HttpFront::Impl final : public RequestHandler {
       server_.UseTls(std::move(*context));
     }
     const Status listening =
-        options_.loop.agency != nullptr ? Status() : server_.Listen(options_.listen);
+        options_.loop.agent_hooks != nullptr ? Status() : server_.Listen(options_.listen);
     if (!listening.ok()) {
       return listening;
     }
@@ -91,7 +91,7 @@ class HttpFront::Impl final : public RequestHandler {
     }
   }
 
-  void Adopt(const front::Arrival& arrival) {
+  void Adopt(const front::AcceptedConnection& arrival) {
     server_.Post([this, arrival] {
       if (const auto exchange = server_.Adopt(FileDescriptor(arrival.descriptor))) {
         CallOf(*exchange).ComesFrom(arrival);
@@ -114,7 +114,7 @@ class HttpFront::Impl final : public RequestHandler {
   void OnTurnEnd() override { loop_.EndTurn(); }
   void OnStop() override { mailbox_->PostStop(); }
   bool requires_authentication() const override {
-    return !loop_.authenticator().IsOpen() && loop_.agency() == nullptr;
+    return !loop_.authenticator().IsOpen() && loop_.agent_hooks() == nullptr;
   }
 
  private:
@@ -160,7 +160,7 @@ Status HttpFront::ReloadTls() {
   return impl_->ReloadTls();
 }
 
-void HttpFront::Adopt(const front::Arrival& arrival) {
+void HttpFront::Adopt(const front::AcceptedConnection& arrival) {
   impl_->Adopt(arrival);
 }
 

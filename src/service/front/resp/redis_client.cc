@@ -46,7 +46,7 @@ class RedisClient::RunningJob final : public front::Call {
       const Status permitted =
           executor_.is_setup_request() ? Status() : loop().Permit(*caller_, request);
       // An agent permits everything here, so its check has to go on to the sidecar.
-      if (permitted.ok() && executor_.checks_script_right() && loop().agency() == nullptr) {
+      if (permitted.ok() && executor_.checks_script_right() && loop().agent_hooks() == nullptr) {
         return Continue(executor_.OnScriptsAllowed());
       }
       if (permitted.ok()) {

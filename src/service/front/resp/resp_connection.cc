@@ -6,18 +6,18 @@ namespace holdfast::resp {
 
 RespConnection::RespConnection(front::Loop& loop, redis_locks::SharedState& redis_state,
                                Poller& poller, TimeoutMonitor& timeouts,
-                               const front::Arrival& arrival, const AgentExtras& extras)
+                               const front::AcceptedConnection& arrival, const AgentExtras& extras)
     : front::Call(loop),
       poller_(poller),
       extension_(extras.extension),
       on_socket_(arrival.on_socket),
-      stream_(*this, {.keep_after_first_command = loop.agency() != nullptr}, poller, timeouts,
+      stream_(*this, {.keep_after_first_command = loop.agent_hooks() != nullptr}, poller, timeouts,
               arrival.descriptor, Owed(released_step_)) {
   redis_ = std::make_shared<RedisClient>(loop, redis_state, poller,
                                          extras.host.empty() ? stream_.PeerAddress() : extras.host,
                                          std::bind_front(&RespConnection::OnRedisAnswer, this));
   session_.id = arrival.connection;
-  if (loop.authenticator().IsOpen() || loop.agency() != nullptr) {
+  if (loop.authenticator().IsOpen() || loop.agent_hooks() != nullptr) {
     session_.caller = *loop.authenticator().Authenticate({});
   }
   stream_.SetAwaitsAuthentication(session_.caller == nullptr);
@@ -31,7 +31,7 @@ RespConnection::~RespConnection() {
   for (const auto& [id, watch] : watches_) {
     Unsubscribe(watch);
   }
-  if (loop().agency() != nullptr) {
+  if (loop().agent_hooks() != nullptr) {
     loop().NoteClosed(session_.id);
   }
   loop().Leave();
@@ -45,7 +45,7 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
   if (IsHttp(arguments.front())) {
     return stream_.CloseAfterReplies();
   }
-  if (loop().agency() != nullptr && ExecuteAtAgent(arguments)) {
+  if (loop().agent_hooks() != nullptr && ExecuteAtAgent(arguments)) {
     return;
   }
   if (session_.caller != nullptr && redis_->state().Handles(arguments.front())) {

@@ -141,7 +141,7 @@ void RespConnection::QueryLeader(std::uint32_t id, Watching& watch) {
   if (stream_.is_closed()) {
     return;
   }
-  if (auto query = watch.leader->Ask()) {
+  if (auto query = watch.leader->NextQuery()) {
     loop().Propose(*this, id | kLeaderCookie, std::move(*query));
   }
 }
@@ -157,7 +157,7 @@ void RespConnection::PushLeader(std::uint32_t id, engine::Reply& reply) {
     // Otherwise the client would keep a stale leader. It observes again after reconnecting.
     return stream_.Close();
   }
-  if (watch.leader->TakeNews()) {
+  if (watch.leader->TakeChange()) {
     RespWriter writer(stream_.output(), 3);
     writer.Push(3);
     writer.Bulk("holdfast.leader");

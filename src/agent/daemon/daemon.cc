@@ -1,0 +1,335 @@
+// Checks the agent's flags, and starts its quota, sessions and gossip in that order.
+#include "agent/daemon/daemon.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "client/connect/service.h"
+#include "common/base/log.h"
+#include "common/http/monitoring.h"
+#include "common/net/connection_limiter.h"
+#include "common/net/descriptors.h"
+#include "common/net/listen.h"
+#include "common/tls/certificate_metrics.h"
+#include "service/core/checks.h"
+
+namespace holdfast::agent_daemon {
+namespace {
+
+constexpr const char* kQuotaHttp = "127.0.0.1:7440";
+// These descriptors are reserved for the agent's files and its links, one for each token.
+constexpr std::size_t kAgentDescriptorReserve = 512;
+
+// Fails if `option` is given without the flag `other`.
+Status Requires(bool is_given, const char* option, bool other_is_given, const std::string& other) {
+  return !is_given || other_is_given
+             ? Status()
+             : InvalidArgument(option, "together with " + other,
+                               "--" + std::string(option) + " needs " + other);
+}
+
+Result<mode_t> ParseSocketMode(const std::optional<std::string>& text) {
+  const std::string digits = text.value_or("660");
+  if (digits.size() < 3 || digits.size() > 4 ||
+      digits.find_first_not_of("01234567") != digits.npos ||
+      (digits.size() == 4 && digits.front() != '0')) {
+    return InvalidArgument("socket-mode", "octal, such as 660", digits + " is not a valid mode");
+  }
+  return static_cast<mode_t>(std::stoi(digits, nullptr, 8));
+}
+
+Status CheckQuota(const AgentSettings& settings) {
+  const auto& regions = settings.pool_regions;
+  if (!regions.empty() && std::count(regions.begin(), regions.end(), settings.region) == 0) {
+    return InvalidArgument("make-pools", "regions, with " + settings.region + " among them",
+                           "the pools that this agent makes would not have its own region");
+  }
+  if (!regions.empty() && settings.resp.empty() && !settings.sessions) {
+    return InvalidArgument("make-pools", "together with --resp",
+                           "pools are made for CL.THROTTLE, which needs --resp");
+  }
+  return {};
+}
+
+// Sessions are served on loopback only. Over a network, tokens would travel in plain text, and a
+// broken connection would not mean that its process has died.
+Status CheckListener(const AgentSettings& settings, const char* option,
+                     const std::string& address) {
+  return address.empty() || settings.HasQuota() || (settings.sessions && net::IsLoopback(address))
+             ? Status()
+             : InvalidArgument(option, "an address of loopback, with --sessions",
+                               "sessions are only for the processes of this machine");
+}
+
+}  // namespace
+
+Status CheckSettings(const AgentSettings& s) {
+  const bool gossips = !s.gossip.listen.empty();
+  if (!s.HasQuota() && !s.sessions && !gossips) {
+    return InvalidArgument("region", "--region for quota, --sessions, or --gossip",
+                           "--region is required, unless the agent has another part");
+  }
+  return core::First(
+      {Requires(!s.grpc.rules.empty(), "rules", s.HasQuota(), "--region"),
+       Requires(!s.pool_regions.empty(), "make-pools", s.HasQuota(), "--region"),
+       Requires(!s.socket.empty(), "socket", s.sessions, "--sessions"),
+       Requires(s.socket_mode.has_value(), "socket-mode", s.sessions, "--sessions"),
+       Requires(s.session_ttl.has_value(), "session-ttl", s.sessions, "--sessions"),
+       Requires(s.grace.has_value(), "grace", s.sessions, "--sessions"),
+       Requires(s.cache_leaders, "cache-leaders", s.sessions, "--sessions"),
+       Requires(!s.gossip.join.empty(), "gossip-join", gossips, "--gossip"),
+       Requires(!s.gossip.address.empty(), "gossip-address", gossips, "--gossip"),
+       Requires(!s.gossip.key_file.empty(), "gossip-key-file", gossips, "--gossip"),
+       Requires(gossips, "gossip", s.sessions || !s.state_directory.empty(), "--state-dir"),
+       core::CheckRange(s.session_ttl.value_or(Seconds(1)), Seconds(1), Seconds(180),
+                        "session-ttl"),
+       core::CheckRange(s.grace.value_or(Duration{}), Duration{}, Seconds(3600), "grace"),
+       CheckListener(s, "grpc", s.grpc.listen), CheckListener(s, "resp", s.resp), CheckQuota(s)});
+}
+
+Daemon::Daemon(const cli::Connection& connection, const AgentSettings& settings, OnFatal on_fatal)
+    : connection_(connection),
+      settings_(settings),
+      on_fatal_(std::move(on_fatal)),
+      http_listen_(settings.http.value_or(settings.HasQuota() ? kQuotaHttp : "")) {}
+
+Result<std::unique_ptr<Daemon>> Daemon::Start(const cli::Connection& connection,
+                                              const AgentSettings& settings,
+                                              std::optional<envoy::Rules> rules, OnFatal on_fatal) {
+  std::unique_ptr<Daemon> daemon(new Daemon(connection, settings, std::move(on_fatal)));
+  if (const Status opened = daemon->Open(std::move(rules)); !opened.ok()) {
+    return opened.error();
+  }
+  daemon->LogReady();
+  return daemon;
+}
+
+Status Daemon::Open(std::optional<envoy::Rules> rules) {
+  const Result<mode_t> mode = ParseSocketMode(settings_.socket_mode);
+  Result<client::ClientOptions> service = mode.ok() ? cli::OptionsOf(connection_) : mode.error();
+  if (!service.ok()) {
+    return service.error();
+  }
+  service_ = std::move(*service);
+  if (Status reserved = net::ReserveDescriptors(kAgentDescriptorReserve); !reserved.ok()) {
+    return reserved;
+  }
+  auto socket = settings_.sessions ? OpenSocket(settings_.socket, *mode) : AgentSocket();
+  if (!socket.ok()) {
+    return socket.error();
+  }
+  socket_path_ = socket->path;
+  Status status = settings_.HasQuota() ? StartQuota(std::move(rules))
+                  : settings_.state_directory.empty()
+                      ? Status()
+                      : files_.CreateDirectory(settings_.state_directory);
+  status = status.ok() && settings_.sessions ? StartSessions(std::move(*socket)) : status;
+  status = status.ok() && !settings_.gossip.listen.empty() ? StartGossip() : status;
+  status = status.ok() ? StartQuotaListeners() : status;
+  if (status.ok() && session_server_ != nullptr) {
+    session_server_->Serve();
+  }
+  return status;
+}
+
+Daemon::~Daemon() {
+  if (const Status left = quota_ != nullptr ? quota_->Leave() : Status(); !left.ok()) {
+    log::Warning("the quota leases were not released and will expire error=\"{}\"",
+                 left.error().message);
+  }
+  std::unique_lock lock(gossiper_mutex_);
+  std::unique_ptr<gossip::Gossiper> gossiper = std::move(gossiper_);
+  lock.unlock();
+  gossiper.reset();
+  resp_.reset();
+  grpc_.reset();
+  http_.reset();
+  session_server_.reset();
+}
+
+bool Daemon::IsShared(const std::string& address) const {
+  return settings_.sessions && !address.empty() && net::IsLoopback(address);
+}
+
+std::string Daemon::StateFilePath(const char* name) const {
+  const std::string& directory = settings_.state_directory;
+  return (directory.empty() ? socket_path_ + "." : directory + "/") + name;
+}
+
+agent::RespFrontOptions Daemon::RespOptions() const {
+  return {.listen = settings_.resp,
+          .name_space = service_.namespace_name,
+          .pools = {.regions = settings_.pool_regions, .region = settings_.region}};
+}
+
+Status Daemon::StartQuota(std::optional<envoy::Rules> rules) {
+  auto quota = agent::Agent::Start(files_, {.service = service_,
+                                            .region = settings_.region,
+                                            .state_directory = settings_.state_directory,
+                                            .name = settings_.name,
+                                            .token_source = cli::TokenSourceOf(connection_),
+                                            .on_fatal = on_fatal_});
+  if (!quota.ok()) {
+    return quota.error();
+  }
+  quota_ = std::move(*quota);
+  quota_http_handler_ = agent::MakeQuotaHandler(*quota_);
+  pools_of_rules_ = CountPools(rules);
+  auto methods = MakeQuotaMethods(std::move(rules), *quota_);
+  if (!methods.ok()) {
+    return methods.error();
+  }
+  quota_methods_ = std::move(*methods);
+  return {};
+}
+
+Status Daemon::StartSessions(AgentSocket socket) {
+  // This checks the endpoints and reads the certificates, with the same errors as other
+  // subcommands.
+  const Result<client::Connection> checked = client::Connect(service_);
+  if (!checked.ok()) {
+    return checked.error();
+  }
+  const client::ClientOptions& service = checked->options;
+  if (std::count(service.endpoints.begin(), service.endpoints.end(), "unix:" + socket.path) > 0) {
+    return InvalidArgument("endpoints", "nodes of the service",
+                           "the agent would ask itself: is HOLDFAST_ENDPOINTS set for it, too?");
+  }
+  const auto shared = [&](const std::string& address) { return IsShared(address) ? address : ""; };
+  SessionServerOptions options;
+  options.proxy.endpoints = service.endpoints;
+  options.proxy.owner = "agent@" + cli::DefaultOwner();
+  options.proxy.session_ttl = settings_.session_ttl.value_or(options.proxy.session_ttl);
+  options.proxy.grace = settings_.grace.value_or(options.proxy.grace);
+  options.proxy.caches_leaders = settings_.cache_leaders;
+  options.proxy.has_tls = service.tls;
+  options.proxy.has_credential = !service.token.empty() || !service.tls_cert_file.empty();
+  options.credential = {service.tls,
+                        {service.tls_cert_file, service.tls_key_file, service.tls_ca_file},
+                        cli::TokenSourceOf(connection_)};
+  options.sessions_file = StateFilePath("sessions");
+  options.grpc = shared(GrpcAddressOf(settings_.grpc));
+  options.http = shared(http_listen_);
+  options.resp = shared(settings_.resp);
+  options.extra_methods = quota_methods_;
+  options.extra_routes = [this](const http::HttpRequest& request) {
+    const std::string_view path = http::PathOf(request.target);
+    return path == "/metrics" || path == "/v1/allow" || path == "/v1/check"
+               ? std::optional(HandleHttp(agent::ToQuotaRequest(request)))
+               : std::nullopt;
+  };
+  options.resp_extras = {
+      cli::DefaultOwner(),
+      quota_ != nullptr ? agent::MakeQuotaExtension(*quota_, RespOptions()) : nullptr};
+  options.members = [this](v1::ListMembersResponse& response) {
+    WithGossiper([&](gossip::Gossiper& gossiper) { gossiper.List(response); });
+  };
+  options.hooks = {[this] { WithGossiper(&gossip::Gossiper::ProbeTrackedNodes); }, on_fatal_};
+  auto server = SessionServer::Open(std::move(socket), std::move(options));
+  if (!server.ok()) {
+    return server.error();
+  }
+  session_server_ = std::move(*server);
+  return {};
+}
+
+Status Daemon::StartGossip() {
+  gossip::GossiperOptions options = settings_.gossip;
+  options.incarnation_file = StateFilePath("incarnation");
+  options.info.name = settings_.name;
+  options.info.region = settings_.region;
+  if (session_server_ != nullptr) {
+    options.cluster = [this] { return session_server_->runner().cluster(); };
+    options.on_node_addresses = [this](const gossip::NodeAddresses& nodes) {
+      session_server_->runner().SetRoutes({nodes.reachable, nodes.unreachable});
+    };
+  }
+  auto started = gossip::Gossiper::Start(std::move(options));
+  if (!started.ok()) {
+    Error error = started.error();
+    std::replace(error.field.begin(), error.field.end(), '_', '-');
+    error.field =
+        error.field.empty() || error.field == "name" ? error.field : "gossip-" + error.field;
+    return error;
+  }
+  const std::lock_guard lock(gossiper_mutex_);
+  gossiper_ = std::move(*started);
+  return {};
+}
+
+void Daemon::WithGossiper(const std::function<void(gossip::Gossiper&)>& use) const {
+  const std::lock_guard lock(gossiper_mutex_);
+  if (gossiper_ != nullptr) {
+    use(*gossiper_);
+  }
+}
+
+// Starts the listeners that serve only quota and metrics. These are all listeners of an agent
+// without sessions, and otherwise those that other machines can reach.
+Status Daemon::StartQuotaListeners() {
+  const auto keep = [](auto started, auto& place) {
+    if (started.ok()) {
+      place = std::move(*started);
+    }
+    return started.ok() ? Status() : started.error();
+  };
+  const auto is_own = [&](const std::string& address) {
+    return !address.empty() && !IsShared(address);
+  };
+  const std::string grpc = GrpcAddressOf(settings_.grpc);
+  Status status;
+  if (is_own(http_listen_) || (quota_ != nullptr && !settings_.sessions)) {
+    status = keep(agent::HttpFront::Start(http_listen_, std::bind_front(&Daemon::HandleHttp, this)),
+                  http_);
+  }
+  if (status.ok() && is_own(grpc)) {
+    status = keep(agent::GrpcFront::Start(grpc, quota_methods_), grpc_);
+  }
+  if (status.ok() && is_own(settings_.resp)) {
+    status = keep(agent::StartRespFront(*quota_, RespOptions()), resp_);
+  }
+  return status;
+}
+
+http::HttpResponse Daemon::HandleHttp(const agent::HttpApiRequest& question) const {
+  if (session_server_ != nullptr && http::PathOf(question.target) == "/healthz") {
+    if (const Status socket = session_server_->CheckSocket(); !socket.ok()) {
+      return http::ProblemResponse(socket.error());
+    }
+  }
+  if (host_ != nullptr && http::PathOf(question.target) == http::kReadinessPath &&
+      !host_->runner().Stats().accepting_writes) {
+    return http::ReadinessResponse(UnavailableError("the agent cannot reach the service"));
+  }
+  if (quota_ != nullptr && http::PathOf(question.target) != "/metrics") {
+    return quota_http_handler_(question);
+  }
+  const auto no_quota = [](const std::string& /*pool*/, MilliTokens /*cost*/) {
+    return http::ProblemResponse(
+        InvalidArgument("region", "--region", "this agent was started without quota"));
+  };
+  return agent::HandleHttpApiRequest(question, no_quota, [this] {
+    std::string text = quota_ != nullptr ? quota_->Metrics() : "";
+    text += session_server_ != nullptr ? session_server_->runner().Metrics() : "";
+    WithGossiper([&](gossip::Gossiper& gossiper) { text += gossiper.Metrics(); });
+    metrics::MetricFamilies certificates;
+    tls::AddCertificateMetrics(certificates, {{"cert", service_.tls_cert_file}});
+    return text + certificates.Text() + net::ConnectionLimiter::Metrics("holdfast_agent_");
+  });
+}
+
+void Daemon::LogReady() const {
+  const auto address = [&](const auto& own, Protocol protocol) {
+    const std::string shared = session_server_ != nullptr ? session_server_->address(protocol) : "";
+    return own != nullptr ? own->address() : shared.empty() ? "off" : shared;
+  };
+  if (const std::string grpc = address(grpc_, Protocol::kGrpc); grpc != "off") {
+    log::Info("agent answers over gRPC address={} pools_of_rules={}", grpc, pools_of_rules_);
+  }
+  log::Info("agent is ready http={} resp={}{}{}", address(http_, Protocol::kHttp),
+            address(resp_, Protocol::kResp),
+            quota_ != nullptr ? " region=" + settings_.region + " agent=" + quota_->id() : "",
+            session_server_ != nullptr ? " socket=" + socket_path_ : "");
+}
+
+}  // namespace holdfast::agent_daemon

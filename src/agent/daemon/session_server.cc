@@ -1,0 +1,144 @@
+// Starts and stops the acceptor, the fronts and the session proxy of an agent.
+#include "agent/daemon/session_server.h"
+
+#include <utility>
+
+#include "common/base/log.h"
+#include "common/net/listen.h"
+#include "service/front/resp/resp_front.h"
+
+namespace holdfast::agent_daemon {
+namespace {
+
+constexpr std::size_t kConnectionsMax = 65'536;
+// How long each front may take to send its remaining responses when the agent stops.
+constexpr Duration kShutdownGrace = Millis(500);
+
+}  // namespace
+
+SessionServer::SessionServer()
+    : acceptor_({.on_accepted = std::bind_front(&SessionServer::OnAccepted, this),
+                 .on_closed = std::bind_front(&SessionServer::OnConnectionClosed, this)}) {}
+
+Result<std::unique_ptr<SessionServer>> SessionServer::Open(AgentSocket socket,
+                                                           SessionServerOptions options) {
+  std::unique_ptr<SessionServer> server(new SessionServer());
+  server->acceptor_.Listen(std::move(socket));
+  Status status = server->Listen(Protocol::kGrpc, options.grpc);
+  status = status.ok() ? server->Listen(Protocol::kHttp, options.http) : status;
+  status = status.ok() ? server->Listen(Protocol::kResp, options.resp) : status;
+  status = status.ok() ? server->StartRunner(options) : status;
+  status = status.ok() ? server->StartFronts(options) : status;
+  return status.ok() ? Result<std::unique_ptr<SessionServer>>(std::move(server)) : status.error();
+}
+
+SessionServer::~SessionServer() {
+  if (runner_ != nullptr) {
+    runner_->IgnoreCloses();
+  }
+  acceptor_.Stop();
+  if (resp_ != nullptr) {
+    resp_->Stop(kShutdownGrace);
+    http_->Stop(kShutdownGrace);
+    grpc_->Stop(kShutdownGrace);
+  }
+  if (runner_ != nullptr) {
+    runner_->Stop();
+  }
+}
+
+Status SessionServer::Listen(Protocol protocol, const std::string& address) {
+  if (address.empty()) {
+    return {};
+  }
+  const Result<net::ListeningSocket> socket = net::Listen(address);
+  if (!socket.ok()) {
+    return socket.error();
+  }
+  acceptor_.Listen(FileDescriptor(socket->descriptor), protocol);
+  addresses_[static_cast<std::size_t>(protocol)] = net::WithPort(address, socket->port);
+  return {};
+}
+
+Status SessionServer::StartRunner(SessionServerOptions& options) {
+  std::string note;
+  Result<SessionsFile> saved = SessionsFile::Open(options.sessions_file, BootId(), note);
+  if (!saved.ok()) {
+    return saved.error();
+  }
+  Result<sessions::SavedState> restored =
+      sessions::DecodeRecords(saved->records(), options.proxy.grace);
+  if (!restored.ok()) {
+    note = restored.error().message;
+    restored = sessions::SavedState();
+    if (const Status cleared = saved->Clear(); !cleared.ok()) {
+      return cleared;
+    }
+  }
+  if (!note.empty()) {
+    log::Warning(
+        "the saved sessions are unusable and will expire at the service file={} error=\"{}\"",
+        options.sessions_file, note);
+  } else if (!restored->shared_sessions.empty()) {
+    log::Info("agent restores sessions={} holds={}", restored->shared_sessions.size(),
+              restored->holds.size());
+  }
+  runner_ =
+      std::make_unique<ProxyRunner>(std::move(options.proxy), std::move(options.credential),
+                                    ProxyRunner::Storage{std::move(*saved), std::move(*restored)},
+                                    clock_, queue_, std::move(options.hooks));
+  return {};
+}
+
+Status SessionServer::StartFronts(SessionServerOptions& options) {
+  authenticator_ = std::make_unique<api::Authenticator>(
+      api::Authenticator::Create({.identities = {}, .passes_on = true}).value());
+  const front::LoopOptions loop{
+      .telemetry = &telemetry_, .quota = &desk_, .members = options.members, .agent_hooks = this};
+  grpc_front::GrpcFrontOptions grpc;
+  grpc.loop = loop;
+  grpc.others = std::move(options.extra_methods);
+  auto grpc_front =
+      grpc_front::GrpcFront::Start(*runner_, queue_, clock_, *authenticator_, nullptr, grpc);
+  if (!grpc_front.ok()) {
+    return grpc_front.error();
+  }
+  grpc_ = std::move(*grpc_front);
+  http::HttpFrontOptions http;
+  http.loop = loop;
+  http.calls.other_loads = [] { return std::vector<observe::FrontLoad>(); };
+  http.calls.other_routes =
+      [this, extra_routes = std::move(options.extra_routes)](
+          const http::HttpRequest& request) -> std::optional<http::HttpResponse> {
+    if (const Status socket = CheckSocket();
+        !socket.ok() && http::PathOf(request.target) == "/healthz") {
+      return http::ProblemResponse(socket.error());
+    }
+    return extra_routes ? extra_routes(request) : std::nullopt;
+  };
+  http.calls.check_host = true;
+  http.limits.max_connections = kConnectionsMax;
+  auto http_front = http::HttpFront::Start(*runner_, clock_, *authenticator_, nullptr, http);
+  if (!http_front.ok()) {
+    return http_front.error();
+  }
+  http_ = std::move(*http_front);
+  resp_ = resp::StartRespFront(
+      {*runner_, clock_, *authenticator_, nullptr, &telemetry_, &desk_, kConnectionsMax, this},
+      std::move(options.resp_extras));
+  return {};
+}
+
+void SessionServer::OnAccepted(Protocol protocol, const front::AcceptedConnection& accepted) {
+  runner_->OnConnectionOpened(accepted.connection);
+  switch (protocol) {
+    case Protocol::kGrpc:
+      return grpc_->Adopt(accepted);
+    case Protocol::kHttp:
+      return http_->Adopt(accepted);
+    case Protocol::kResp:
+      return resp_->Adopt(accepted);
+  }
+}
+
+}  // namespace holdfast::agent_daemon
