@@ -104,7 +104,7 @@ class Guard final : public AdmissionController {
   }
   std::string Metrics() const override;
   Status CheckReady() const override {
-    const std::string why = WhyUnavailable("");
+    const std::string why = UnavailableReason("");
     return why.empty() ? Status() : Status(UnavailableError(why));
   }
 
