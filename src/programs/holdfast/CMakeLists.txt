@@ -1,10 +1,10 @@
 holdfast_module(cli
-  SOURCES agent_verb.cc answers.cc audit_verb.cc bench_program.cc block_verbs.cc cluster_tools.cc
-          completion_verb.cc demo_verb.cc doctor_verb.cc election_verbs.cc feature_level.cc fence_verbs.cc
-          holding_command.cc journal_rows.cc journal_verbs.cc lock_verbs.cc look_verbs.cc members_verb.cc
-          namespace_transfer.cc namespace_verbs.cc pool_options.cc quota_output.cc quota_demo_verb.cc
-          quota_explain.cc quota_inspect_commands.cc quota_simulate.cc quota_commands.cc redlock_verb.cc refresh.cc
-          region_answers.cc region_demo_verb.cc region_verbs.cc server_verb.cc session_verbs.cc top_verb.cc
+  SOURCES agent_command.cc answers.cc audit_command.cc bench_program.cc block_commands.cc cluster_tools.cc
+          completion_command.cc demo_verb.cc doctor_command.cc election_verbs.cc feature_level.cc guard_commands.cc
+          holding_command.cc journal_rows.cc journal_verbs.cc lock_verbs.cc look_verbs.cc members_command.cc
+          namespace_transfer.cc namespace_verbs.cc pool_options.cc quota_output.cc quota_demo_command.cc
+          quota_explain.cc quota_inspect_commands.cc quota_simulate.cc quota_commands.cc redlock_command.cc refresh.cc
+          region_output.cc region_demo_command.cc region_commands.cc server_verb.cc session_verbs.cc top_verb.cc
           ttl_warning.cc verify_verb.cc
   DEPS agent_daemon base client cmdline codec connect core demo demo_locks demo_quota demo_regions engine exec
        guard journal process quota_sim replication server storage verify

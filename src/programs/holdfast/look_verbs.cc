@@ -8,7 +8,7 @@
 #include "client/connect/service.h"
 #include "client/exec/signals.h"
 #include "programs/holdfast/answers.h"
-#include "programs/holdfast/region_answers.h"
+#include "programs/holdfast/region_output.h"
 #include "programs/holdfast/verbs.h"
 
 namespace holdfast::cli {

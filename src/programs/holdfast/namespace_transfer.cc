@@ -14,7 +14,7 @@
 #include "client/connect/service.h"
 #include "common/base/text_file.h"
 #include "programs/holdfast/answers.h"
-#include "programs/holdfast/region_answers.h"
+#include "programs/holdfast/region_output.h"
 #include "programs/holdfast/verbs.h"
 #include "service/core/namespaces/policy.h"
 

@@ -11,7 +11,7 @@
 #include "client/connect/reach.h"
 #include "client/connect/service.h"
 #include "programs/holdfast/answers.h"
-#include "programs/holdfast/region_answers.h"
+#include "programs/holdfast/region_output.h"
 #include "programs/holdfast/verbs.h"
 
 namespace holdfast::cli {

@@ -13,7 +13,7 @@
 
 #include "client/connect/service.h"
 #include "common/base/time_text.h"
-#include "programs/holdfast/region_answers.h"
+#include "programs/holdfast/region_output.h"
 #include "programs/holdfast/verbs.h"
 
 namespace holdfast::cli {

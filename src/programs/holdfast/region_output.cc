@@ -1,5 +1,5 @@
 // Builds the output about the region that several subcommands share.
-#include "programs/holdfast/region_answers.h"
+#include "programs/holdfast/region_output.h"
 
 #include <algorithm>
 #include <set>
