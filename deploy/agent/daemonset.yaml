@@ -40,7 +40,7 @@ spec:
             - --sessions
             - --socket=/run/holdfast/agent.sock
             - --socket-mode=666
-            - --state-dir=/var/lib/holdfast
+            - --data-dir=/var/lib/holdfast
             - --endpoints=holdfast-client:7420
             - --ca=/etc/holdfast/tls/ca.crt
             # Only metrics and /healthz: other machines reach this address.

@@ -1,6 +1,6 @@
 # Envoy in front of a service at port 8000, with a `holdfast agent` on the same machine. Try it:
 #
-#   holdfast agent --region eu --state-dir agent --rules rules.yaml &
+#   holdfast agent --region eu --data-dir agent --rules rules.yaml &
 #   envoy -c envoy.yaml &
 #   curl -i -H 'x-tenant: acme' http://127.0.0.1:10000/
 #

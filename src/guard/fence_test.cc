@@ -121,8 +121,8 @@ unsigned FirstSeedThatFails() {
 TEST(WriteSequencer, NoWriteIsAppliedAfterOneWithAHigherToken) {
   EXPECT_EQ(FirstSeedThatFails(), 0U);
 #ifdef HOLDFAST_PLANTED_BUGS
-  for (const Bug bug :
-       {Bug::kGateLetsNewerOvertake, Bug::kGateForgetsSilence, Bug::kGatePassesBeforeStored}) {
+  for (const Bug bug : {Bug::kGuardLetsNewerOvertake, Bug::kGuardForgetsUnanswered,
+                        Bug::kGuardPassesBeforeStored}) {
     const PlantBug planted(bug);
     EXPECT_NE(FirstSeedThatFails(), 0U) << static_cast<int>(bug);
   }

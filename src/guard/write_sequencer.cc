@@ -46,7 +46,7 @@ void WriteSequencer::FinishWrite(const std::string& lock, BootTime drained_at, B
   HF_CHECK(found != active_.end() && found->second.running > 0, "only a running write finishes");
   --found->second.running;
   --running_;
-  if (!Planted(Bug::kGateForgetsSilence)) {
+  if (!Planted(Bug::kGuardForgetsUnanswered)) {
     found->second.drained_at = std::max(found->second.drained_at, drained_at);
     drained_at_ = std::max(drained_at_, drained_at);
   }
@@ -61,7 +61,7 @@ void WriteSequencer::Cancel(WriteId id, const std::string& lock) {
 
 void WriteSequencer::OnStored(const Fence& fence, BootTime now) {
   const auto lock = active_.try_emplace(fence.lock).first;
-  if (!Planted(Bug::kGatePassesBeforeStored) && !Planted(Bug::kGateLetsNewerOvertake)) {
+  if (!Planted(Bug::kGuardPassesBeforeStored) && !Planted(Bug::kGuardLetsNewerOvertake)) {
     HF_CHECK(lock->second.storing, "only a requested token is stored");
     HF_CHECK(lock->second.running == 0, "no write with an older token is running");
     HF_CHECK(fence.token > stored_[fence.lock], "stored tokens rise");
@@ -96,10 +96,10 @@ void WriteSequencer::Reevaluate(Locks::iterator lock, BootTime now) {
   // A token is stored only after the older writes have drained. So after a restart, a write with
   // the stored token does not have to wait.
   if (stored != state.pending_token && !state.storing && state.drained_at <= now &&
-      (state.running == 0 || Planted(Bug::kGateLetsNewerOvertake))) {
+      (state.running == 0 || Planted(Bug::kGuardLetsNewerOvertake))) {
     state.storing = true;
     decisions_.to_store.push_back({state.pending_token, lock->first});
-    stored = Planted(Bug::kGatePassesBeforeStored) ? state.pending_token : stored;
+    stored = Planted(Bug::kGuardPassesBeforeStored) ? state.pending_token : stored;
   }
   if (stored == state.pending_token) {
     state.running += state.waiting.size();

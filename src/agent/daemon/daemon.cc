@@ -80,7 +80,7 @@ Status CheckSettings(const AgentSettings& s) {
        Requires(!s.gossip.join.empty(), "gossip-join", gossips, "--gossip"),
        Requires(!s.gossip.address.empty(), "gossip-address", gossips, "--gossip"),
        Requires(!s.gossip.key_file.empty(), "gossip-key-file", gossips, "--gossip"),
-       Requires(gossips, "gossip", s.sessions || !s.state_directory.empty(), "--state-dir"),
+       Requires(gossips, "gossip", s.sessions || !s.state_directory.empty(), "--data-dir"),
        core::CheckRange(s.session_ttl.value_or(Seconds(1)), Seconds(1), Seconds(180),
                         "session-ttl"),
        core::CheckRange(s.grace.value_or(Duration{}), Duration{}, Seconds(3600), "grace"),
@@ -291,24 +291,24 @@ Status Daemon::StartQuotaListeners() {
   return status;
 }
 
-http::HttpResponse Daemon::HandleHttp(const agent::HttpApiRequest& question) const {
-  if (session_server_ != nullptr && http::PathOf(question.target) == "/healthz") {
+http::HttpResponse Daemon::HandleHttp(const agent::HttpApiRequest& request) const {
+  if (session_server_ != nullptr && http::PathOf(request.target) == "/healthz") {
     if (const Status socket = session_server_->CheckSocket(); !socket.ok()) {
       return http::ProblemResponse(socket.error());
     }
   }
-  if (host_ != nullptr && http::PathOf(question.target) == http::kReadinessPath &&
-      !host_->runner().Stats().accepting_writes) {
+  if (session_server_ != nullptr && http::PathOf(request.target) == http::kReadinessPath &&
+      !session_server_->runner().Stats().accepting_writes) {
     return http::ReadinessResponse(UnavailableError("the agent cannot reach the service"));
   }
-  if (quota_ != nullptr && http::PathOf(question.target) != "/metrics") {
-    return quota_http_handler_(question);
+  if (quota_ != nullptr && http::PathOf(request.target) != "/metrics") {
+    return quota_http_handler_(request);
   }
   const auto no_quota = [](const std::string& /*pool*/, MilliTokens /*cost*/) {
     return http::ProblemResponse(
         InvalidArgument("region", "--region", "this agent was started without quota"));
   };
-  return agent::HandleHttpApiRequest(question, no_quota, [this] {
+  return agent::HandleHttpApiRequest(request, no_quota, [this] {
     std::string text = quota_ != nullptr ? quota_->Metrics() : "";
     text += session_server_ != nullptr ? session_server_->runner().Metrics() : "";
     WithGossiper([&](gossip::Gossiper& gossiper) { text += gossiper.Metrics(); });

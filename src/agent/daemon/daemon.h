@@ -75,7 +75,7 @@ class Daemon {
   bool IsShared(const std::string& address) const;
   std::string StateFilePath(const char* name) const;
   agent::RespFrontOptions RespOptions() const;
-  http::HttpResponse HandleHttp(const agent::HttpApiRequest& question) const;
+  http::HttpResponse HandleHttp(const agent::HttpApiRequest& request) const;
   void LogReady() const;
 
   const cli::Connection connection_;

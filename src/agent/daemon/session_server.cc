@@ -93,8 +93,10 @@ Status SessionServer::StartRunner(SessionServerOptions& options) {
 Status SessionServer::StartFronts(SessionServerOptions& options) {
   authenticator_ = std::make_unique<api::Authenticator>(
       api::Authenticator::Create({.identities = {}, .passes_on = true}).value());
-  const front::LoopOptions loop{
-      .telemetry = &telemetry_, .quota = &desk_, .members = options.members, .agent_hooks = this};
+  const front::LoopOptions loop{.telemetry = &telemetry_,
+                                .quota = &coordinator_,
+                                .members = options.members,
+                                .agent_hooks = this};
   grpc_front::GrpcFrontOptions grpc;
   grpc.loop = loop;
   grpc.others = std::move(options.extra_methods);
@@ -123,9 +125,9 @@ Status SessionServer::StartFronts(SessionServerOptions& options) {
     return http_front.error();
   }
   http_ = std::move(*http_front);
-  resp_ = resp::StartRespFront(
-      {*runner_, clock_, *authenticator_, nullptr, &telemetry_, &desk_, kConnectionsMax, this},
-      std::move(options.resp_extras));
+  resp_ = resp::StartRespFront({*runner_, clock_, *authenticator_, nullptr, &telemetry_,
+                                &coordinator_, kConnectionsMax, this},
+                               std::move(options.resp_extras));
   return {};
 }
 

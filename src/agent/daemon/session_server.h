@@ -80,7 +80,7 @@ class SessionServer final : private front::AgentHooks {
   // The fronts require these two. They stay empty, because the service refuses the requests that
   // would use them when those come through an agent.
   observe::Telemetry telemetry_{{}};
-  quota::CoordinatorThread desk_;
+  quota::CoordinatorThread coordinator_;
   // The runner and the gRPC front use this queue, so it is destroyed after them. An agent commits
   // no batches, so the queue does not poll for more requests to fill one.
 

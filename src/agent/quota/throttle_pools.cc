@@ -160,7 +160,7 @@ void ThrottlePools::OnCallFailed(Entry& entry, const Error& error, BootTime now)
 Error ThrottlePools::MissingPoolError(const std::string& pool, const QuotaSize& limit) const {
   return NotFoundError(
       fmt::format("there is no pool {0}: type `holdfast quota create {0} --rate {1}/s --burst "
-                  "{2} --regions {3}`, or start the agent with `--make-pools {3}`",
+                  "{2} --regions {3}`, or start the agent with `--create-pools {3}`",
                   pool, Decimal(limit.rate), Decimal(limit.burst), options_.region));
 }
 

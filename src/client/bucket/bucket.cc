@@ -49,7 +49,7 @@ Decision Bucket::TryTake(MilliTokens cost, Clock& clock) {
     for (;;) {
       const BootTime until = validity_.LeasesUntil();
       now = clock.Now();
-      if ((Planted(Bug::kLooksAtClockFirst) ? payment.at : now) >= until) {
+      if ((Planted(Bug::kTakesAfterClockRead) ? payment.at : now) >= until) {
         return TakeFromReserve(lane, view.params, cost, clock);
       }
       if (params_.IsCurrent(view)) {

@@ -36,7 +36,7 @@ Decision ForeignBucketAdapter::TryTake(MilliTokens cost, Clock& clock) {
     // As in Bucket, the lease is checked after the tokens are taken.
     const BootTime until = validity_.LeasesUntil();
     const BootTime last = clock.Now();
-    now = Planted(Bug::kLooksAtClockFirst) ? begun : last;
+    now = Planted(Bug::kTakesAfterClockRead) ? begun : last;
     if (now >= until) {
       return TakeFromReserve(params, cost, clock);
     }

@@ -507,7 +507,7 @@ std::string FirstViolation(Bug bug, Kind kind) {
 TEST_P(RandomTest, PlantedBugsAreFound) {
   EXPECT_EQ(FirstViolation(Bug::kRenewalRefills, GetParam()), "admitted more than R t + B");
   EXPECT_EQ(FirstViolation(Bug::kGrowthBringsTokens, GetParam()), "admitted more than R t + B");
-  EXPECT_EQ(FirstViolation(Bug::kLooksAtClockFirst, GetParam()), "admitted after the end");
+  EXPECT_EQ(FirstViolation(Bug::kTakesAfterClockRead, GetParam()), "admitted after the end");
   EXPECT_NE(FirstViolation(Bug::kLeasesFromReceipt, GetParam()), "");
 }
 #endif

@@ -17,7 +17,7 @@
 namespace holdfast::cli {
 namespace {
 
-constexpr Duration kGlance = Millis(300);
+constexpr Duration kProbeTimeout = Millis(300);
 
 // Returns 0 if a connection is accepted in time, and otherwise the error number.
 int TryToConnect(const addrinfo& address, Duration timeout) {
@@ -74,7 +74,7 @@ Reach ReachOf(const std::string& endpoint, Duration timeout) {
 
 void TellIfNobodyListens(const std::vector<std::string>& endpoints, Duration tries_for) {
   const auto refused = [](const std::string& endpoint) {
-    return ReachOf(endpoint, kGlance).error == ECONNREFUSED;
+    return ReachOf(endpoint, kProbeTimeout).error == ECONNREFUSED;
   };
   if (isatty(STDERR_FILENO) == 0 || !std::all_of(endpoints.begin(), endpoints.end(), refused)) {
     return;

@@ -35,7 +35,7 @@ enum class Bug {
   kAppliesIncomplete,          // the beginning of an unfinished batch counts for the next one
   kForgetsTheLog,              // a log that went back is taken for the log
   kRenewalRefills,             // a renewal fills the buckets
-  kLooksAtClockFirst,          // a bucket takes tokens after its last look at the clock
+  kTakesAfterClockRead,        // a bucket takes tokens after its last look at the clock
   kGrowthBringsTokens,         // a balance grows with its burst
   kLeasesFromReceipt,          // an agent's leases count from the answer to their renewal
   kShrinksUnacknowledged,      // a smaller lease is offered to others before its agent took it
@@ -49,25 +49,25 @@ enum class Bug {
   kKeepsOldEntry,            // an item that moves within an index stays at its old place, too
   kDecidesOnCommitted,       // a request does not see those before it in its turn
   kHalfTransaction,          // the actions of a transaction whose conditions hold take effect alone
-  kTokenApart,               // the token of a transaction is stored with the next commit
+  kTokenStoredSeparately,    // the token of a transaction is stored with the next commit
   kStockBackAfterTimeout,    // the units of an order are put back when its transaction is silent
   kNewKeyAtRetry,            // after silence an operation is begun again under another key
   kTokenIsOnlyGuard,         // a transaction does not ask whether its operation is still pending
   kBlindExpiry,              // an operation that was seen pending is failed without a condition
   kRefusedCopyFails,         // one copy that was refused is told as the failure of its operation
   kMarksBeforeDelivery,      // an event is marked as sent before it is acknowledged
-  kSoldOutAtFirstLook,       // one round of reads is taken for the stock of one moment
+  kSoldOutAfterOneRead,      // one round of reads is taken for the stock of one moment
   kMirrorAppliesTwice,       // another region applies an event without a look at the last one
   kEventsOvertake,           // an event goes out although the one before it is not marked
   kKeyGuardIgnored,          // a key is changed although it is not as it was seen
   kKeyChangeDecidedTwice,    // a change of keys that is sent again is decided again
-  kGlanceTestifies,          // a leader that may be deposed says who holds a key
+  kStaleReadConfirmsHolder,  // a leader that may be deposed says who holds a key
   kAllottedTokenReused,      // a token without a lease is not counted
   kRedlockTrustsItsMajority,   // validity is not checked again when the token is there
   kRedlockCountsYoungMasters,  // a master that has just started has a vote
-  kGateLetsNewerOvertake,      // a newer token is passed on while an older write is in flight
-  kGateForgetsSilence,         // a write without an answer counts as over
-  kGatePassesBeforeStored,     // a newer token is passed on before it is durable
+  kGuardLetsNewerOvertake,     // a newer token is passed on while an older write is in flight
+  kGuardForgetsUnanswered,     // a write without an answer counts as over
+  kGuardPassesBeforeStored,    // a newer token is passed on before it is durable
   kPromotedEarly,              // a domain is taken before its owner's validity has ended
   kServedPastValidity,         // a region answers for a domain until it hears that it is gone
   kValidityFromRetry,          // a renewal that is found done counts from its latest attempt

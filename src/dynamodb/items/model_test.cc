@@ -234,7 +234,7 @@ TEST_P(PlantedInItems, IsFound) {
 
 INSTANTIATE_TEST_SUITE_P(Items, PlantedInItems,
                          testing::Values(Bug::kKeepsOldEntry, Bug::kDecidesOnCommitted,
-                                         Bug::kHalfTransaction, Bug::kTokenApart));
+                                         Bug::kHalfTransaction, Bug::kTokenStoredSeparately));
 #endif
 
 }  // namespace

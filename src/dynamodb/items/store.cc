@@ -109,7 +109,7 @@ class Store::State {
   Tables tables;
   WriteBuffer buffer;
   Maintenance maintenance;
-  WriteSet late_token_writes;     // used only by the planted Bug::kTokenApart
+  WriteSet late_token_writes;     // used only by the planted Bug::kTokenStoredSeparately
   bool needs_recovery = false;    // The last commit failed, so `tables` may differ from the disk.
   bool commit_in_flight = false;  // between BeginCommit and EndCommit
   bool tables_changed = false;    // The published catalog may be out of date.
@@ -184,7 +184,7 @@ Outcome<TransactionResult> Store::Transact(const Transaction& transaction, WallT
   auto& plan = std::get<PreparedTransaction>(prepared);
   if (!token.empty()) {
     StoreToken(token, {transaction.fingerprint, now, std::move(plan.replay_units)},
-               Planted(Bug::kTokenApart) ? state.late_token_writes : plan.write_set);
+               Planted(Bug::kTokenStoredSeparately) ? state.late_token_writes : plan.write_set);
   }
   state.buffer.Add(std::move(plan.write_set));
   return TransactionResult{.consumed = std::move(plan.consumed)};
@@ -310,7 +310,7 @@ Status Store::Commit() {
     state.PublishCatalog();
   }
   state.tables_changed = false;
-  if (Planted(Bug::kTokenApart)) {
+  if (Planted(Bug::kTokenStoredSeparately)) {
     state.buffer.Add(std::exchange(state.late_token_writes, {}));
   }
   return {};

@@ -126,7 +126,7 @@ Task<std::optional<Plan>> FindUnits(RetryContext& retry, StockReader& reader, co
       }
       co_return std::nullopt;
     }
-    if (NoUnitsAdded(earlier, *stock) || Planted(Bug::kSoldOutAtFirstLook)) {
+    if (NoUnitsAdded(earlier, *stock) || Planted(Bug::kSoldOutAfterOneRead)) {
       co_return OutOfStock(*stock, demand.quantity);
     }
     earlier = std::move(*stock);

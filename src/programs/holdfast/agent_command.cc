@@ -80,7 +80,7 @@ void AddGossipOptions(Verb& verb, gossip::GossiperOptions& gossip) {
 
 }  // namespace
 
-void AddAgentVerb(CommandLine& line) {
+void AddAgentCommand(CommandLine& line) {
   auto settings = std::make_shared<agent_daemon::AgentSettings>();
   Verb verb = line.OnService(
       "agent", "Service",
@@ -96,14 +96,16 @@ void AddAgentVerb(CommandLine& line) {
             "(with --region 127.0.0.1:7440)")
       .Text("--resp", settings->resp,
             "HOST:PORT of a listener for Redis clients: HOLDFAST.ALLOW and CL.THROTTLE (off)")
-      .Names("--make-pools", settings->pool_regions,
+      .Names("--create-pools", settings->pool_regions,
              "Create the pools of new keys of CL.THROTTLE, for these regions; needs an "
              "administrator's token")
-      .Path("--state-dir", settings->state_directory,
+      .Names("--make-pools", settings->pool_regions, "Older name of --create-pools")
+      .Path("--data-dir", settings->state_directory,
             "Directory for the agent's id and state. Without it each start is a new agent, and the "
-            "quota "
-            "of the previous one is free only when its lease has expired; sessions are then kept "
-            "beside the socket")
+            "quota of the previous one is free only when its lease has expired; sessions are then "
+            "kept beside the socket")
+      .Path("--state-dir", settings->state_directory, "Older name of --data-dir")
+      .LogLevel()
       .Text("--name", settings->name,
             "Id of a new agent, which needs a state directory (random); its name in gossip "
             "(host and port)");
@@ -111,7 +113,7 @@ void AddAgentVerb(CommandLine& line) {
   AddSessionOptions(verb, *settings);
   AddGossipOptions(verb, settings->gossip);
   verb.Note("With --sessions, the listeners on loopback also serve locks and sessions.")
-      .Example("holdfast agent --region eu --state-dir agent")
+      .Example("holdfast agent --region eu --data-dir agent")
       .Example("holdfast agent --sessions --socket agent.sock")
       .Exits({kDamaged})
       .Run([settings](const Invocation& invocation) { return RunAgent(invocation, *settings); });

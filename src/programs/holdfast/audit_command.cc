@@ -78,7 +78,7 @@ int Merge(const Invocation& invocation, const std::vector<std::string>& files) {
 
 }  // namespace
 
-void AddAuditVerb(CommandLine& line) {
+void AddAuditCommand(CommandLine& line) {
   line.DescribeGroup("audit", "Data directory", "The audit logs of servers.");
   auto files = std::make_shared<std::vector<std::string>>();
   line.Local(

@@ -56,7 +56,7 @@ int Unblock(const Invocation& invocation, const UnblockOptions& options) {
 
 }  // namespace
 
-void AddBlockVerbs(CommandLine& line) {
+void AddBlockCommands(CommandLine& line) {
   line.OnService("namespace blocks", "",
                  "Show for how much longer a restore or recovery blocks locks and quota in each "
                  "namespace.")

@@ -143,7 +143,7 @@ int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
   return Begin(invocation, options, begin);
 }
 
-void AddClusterVerbs(CommandLine& line) {
+void AddClusterCommands(CommandLine& line) {
   auto migrate = std::make_shared<MigrateOptions>();
   line.Local("migrate", "Data directory",
              "Move a server with a log of its own to a cluster over etcd: namespaces, locks, "

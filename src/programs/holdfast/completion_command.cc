@@ -6,7 +6,7 @@
 
 namespace holdfast::cli {
 
-void AddCompletionVerb(CommandLine& line) {
+void AddCompletionCommand(CommandLine& line) {
   auto shell = std::make_shared<std::optional<std::string>>();
   line.Local("completion", "Service",
              "Print what makes a shell complete verbs and options of holdfast.")

@@ -200,7 +200,7 @@ int Doctor(const Invocation& invocation) {
 
 }  // namespace
 
-void AddDoctorVerb(CommandLine& line) {
+void AddDoctorCommand(CommandLine& line) {
   line.OnService("doctor", "Look",
                  "Find out why it does not work: looks at address, TLS, token, rights, clock, "
                  "etcd and the region's alarms from this machine, for each endpoint, and names the "

@@ -51,7 +51,7 @@ Status RaiseLevel(const Invocation& invocation, client::Client& client, std::uin
   return raised.ok() ? Status() : Status(raised.error());
 }
 
-void AddFeatureLevelVerb(CommandLine& line) {
+void AddFeatureLevelCommand(CommandLine& line) {
   auto level = std::make_shared<std::optional<std::uint64_t>>();
   line.OnService("feature-level", "Administration",
                  "Let the service begin what came with a later release. Do it when all nodes run "

@@ -107,7 +107,7 @@ int CheckFence(const Invocation& invocation, const FenceFlags& flags) {
 
 }  // namespace
 
-void AddFenceVerbs(CommandLine& line) {
+void AddGuardCommands(CommandLine& line) {
   const auto flags = std::make_shared<GuardFlags>();
   line.Local(
           "guard", kGuardsChapter,
@@ -128,6 +128,7 @@ void AddFenceVerbs(CommandLine& line) {
       .Number("--max-connections", flags->connections,
               "Per listener; further connections get 503 (1024)")
       .Number("--max-locks", flags->locks, "Writes under further locks are refused (10000000)")
+      .LogLevel()
       .Example(
           "holdfast guard --upstream http://127.0.0.1:8080 --route '/v1/orders/{id}=orders/{id}'")
       .Exits({kDamaged})

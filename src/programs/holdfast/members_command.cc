@@ -52,7 +52,7 @@ int ShowMembers(const Invocation& invocation, client::Client& client) {
 
 }  // namespace
 
-void AddMembersVerb(CommandLine& line) {
+void AddMembersCommand(CommandLine& line) {
   line.OnService("members", "Service",
                  "List the nodes and agents that the endpoint knows by gossip, with the state of "
                  "its direct link (way) to each. Gossip never decides who owns a lock.")

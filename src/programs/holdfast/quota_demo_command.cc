@@ -6,7 +6,7 @@
 
 namespace holdfast::cli {
 
-void AddQuotaDemoVerb(CommandLine& line) {
+void AddQuotaDemoCommand(CommandLine& line) {
   auto options = std::make_shared<demo::OutputFiles>(demo::OutputFiles{.check_first = true});
   line.Local("quota demo", "",
              "Show in about a minute how three regions share a limit: it follows the demand, "

@@ -34,7 +34,7 @@ int RunWithRedlock(const Invocation& invocation, RedlockFlags flags) {
 
 }  // namespace
 
-void AddRedlockVerb(CommandLine& line) {
+void AddRedlockCommand(CommandLine& line) {
   const auto flags = std::make_shared<RedlockFlags>();
   HoldingCommand& holding = flags->holding;
   line.OnService(

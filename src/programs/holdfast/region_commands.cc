@@ -226,7 +226,7 @@ void AddRepairCommands(CommandLine& line) {
 
 }  // namespace
 
-void AddRegionVerbs(CommandLine& line) {
+void AddRegionCommands(CommandLine& line) {
   line.DescribeGroup("region", "Administration",
                      "Several regions: which one owns which domain, such as eu of eu.equities.");
   line.OnService("region status", "",

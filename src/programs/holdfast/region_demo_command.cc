@@ -6,7 +6,7 @@
 
 namespace holdfast::cli {
 
-void AddRegionDemoVerb(CommandLine& line) {
+void AddRegionDemoCommand(CommandLine& line) {
   auto files = std::make_shared<demo::OutputFiles>(demo::OutputFiles{.check_first = true});
   line.Local(
           "region demo", "",

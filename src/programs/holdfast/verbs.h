@@ -6,16 +6,16 @@
 
 namespace holdfast::cli {
 
-void AddAgentVerb(CommandLine& line);
-void AddAuditVerb(CommandLine& line);
-void AddClusterVerbs(CommandLine& line);
-void AddCompletionVerb(CommandLine& line);
-void AddDoctorVerb(CommandLine& line);
-void AddBlockVerbs(CommandLine& line);
-void AddFeatureLevelVerb(CommandLine& line);
-void AddFenceVerbs(CommandLine& line);
-void AddMembersVerb(CommandLine& line);
-void AddRedlockVerb(CommandLine& line);
+void AddAgentCommand(CommandLine& line);
+void AddAuditCommand(CommandLine& line);
+void AddClusterCommands(CommandLine& line);
+void AddCompletionCommand(CommandLine& line);
+void AddDoctorCommand(CommandLine& line);
+void AddBlockCommands(CommandLine& line);
+void AddFeatureLevelCommand(CommandLine& line);
+void AddGuardCommands(CommandLine& line);
+void AddMembersCommand(CommandLine& line);
+void AddRedlockCommand(CommandLine& line);
 void AddNamespaceTransfer(CommandLine& line);
 void AddLockVerbs(CommandLine& line);             // acquire, renew, release, cancel, break, lock
 void AddLookVerbs(CommandLine& line);             // describe, list, watch, check-token, status
@@ -25,10 +25,10 @@ void AddSessionVerbs(CommandLine& line);          // session ...
 void AddNamespaceVerbs(CommandLine& line);        // namespace ...
 void AddQuotaCommands(CommandLine& line);         // quota ...
 void AddQuotaInspectCommands(CommandLine& line);  // quota top, quota explain
-void AddQuotaDemoVerb(CommandLine& line);         // quota demo
+void AddQuotaDemoCommand(CommandLine& line);      // quota demo
 void AddQuotaSimulate(CommandLine& line);         // quota simulate
-void AddRegionVerbs(CommandLine& line);           // region ...
-void AddRegionDemoVerb(CommandLine& line);        // region demo
+void AddRegionCommands(CommandLine& line);        // region ...
+void AddRegionDemoCommand(CommandLine& line);     // region demo
 void AddServerVerb(CommandLine& line);            // server
 void AddJournalVerbs(CommandLine& line);          // journal ..., backup, restore, recover
 void AddDemoVerb(CommandLine& line);              // demo

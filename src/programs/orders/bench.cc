@@ -69,20 +69,20 @@ std::vector<Trial> AllTrials() {
   return trials;
 }
 
-Result<std::vector<Process*>> StartServices(OrdersFixture& stage, const Trial& trial) {
-  Result<Arguments> store = Arguments{"--data-dir", stage.PathOf("orders")};
+Result<std::vector<Process*>> StartServices(OrdersFixture& fixture, const Trial& trial) {
+  Result<Arguments> store = Arguments{"--data-dir", fixture.PathOf("orders")};
   if (trial.group == "dynamodb" || trial.group == "conflicts") {
-    store = stage.StartDynamoDb(trial.group == "conflicts" ? Arguments{"hold=5ms"} : Arguments());
+    store = fixture.StartDynamoDb(trial.group == "conflicts" ? Arguments{"hold=5ms"} : Arguments());
   }
   if (!store.ok()) {
     return store.error();
   }
   Arguments words = Arguments{"serve", "--log-level", "error"} + *store + trial.options;
   if (words.back() == "--events") {
-    words.push_back(stage.PathOf("events"));
+    words.push_back(fixture.PathOf("events"));
   } else if (words.back() == "--holdfast") {
     const Result<Process*> holdfast =
-        stage.Start("holdfast", {"server", "--data-dir", stage.PathOf("holdfast")});
+        fixture.Start("holdfast", {"server", "--data-dir", fixture.PathOf("holdfast")});
     if (!holdfast.ok()) {
       return holdfast.error();
     }
@@ -90,7 +90,7 @@ Result<std::vector<Process*>> StartServices(OrdersFixture& stage, const Trial& t
   }
   std::vector<Process*> services;
   while (std::ssize(services) < trial.services) {
-    const Result<Process*> service = stage.Start("", words);
+    const Result<Process*> service = fixture.Start("", words);
     if (!service.ok()) {
       return service.error();
     }
@@ -136,8 +136,8 @@ Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
   if (!scratch.ok()) {
     return scratch.error();
   }
-  OrdersFixture stage(std::move(*scratch));
-  const auto services = StartServices(stage, trial);
+  OrdersFixture fixture(std::move(*scratch));
+  const auto services = StartServices(fixture, trial);
   const auto result = services.ok() ? RunServiceLoad(*services, load) : services.error();
   if (!result.ok()) {
     return result.error();

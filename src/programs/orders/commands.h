@@ -13,7 +13,7 @@ namespace holdfast::orders {
 // Each of these registers a group of subcommands.
 void AddServiceCommands(cli::CommandLine& line);
 void AddAdminCommands(cli::CommandLine& line);
-void AddDemoVerb(cli::CommandLine& line);
+void AddDemoCommand(cli::CommandLine& line);
 void AddBenchCommand(cli::CommandLine& line);
 
 // The --config flag, and the flags that override the keys of that file.

@@ -52,7 +52,7 @@ int RunOrdersDemo(const cli::Invocation& invocation, const DemoFlags& flags) {
 
 }  // namespace
 
-void AddDemoVerb(cli::CommandLine& line) {
+void AddDemoCommand(cli::CommandLine& line) {
   const auto options = std::make_shared<DemoFlags>();
   line.Local("demo", "See it work",
              "Run orders while replies are lost and the service is killed, then check stock and "

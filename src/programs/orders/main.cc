@@ -18,7 +18,7 @@ int main(int argc, char** argv) {
       "`holdfast-orders COMMAND --help` explains each command; docs/ORDERS.md has the API.");
   holdfast::orders::AddServiceCommands(line);
   holdfast::orders::AddAdminCommands(line);
-  holdfast::orders::AddDemoVerb(line);
+  holdfast::orders::AddDemoCommand(line);
   holdfast::orders::AddBenchCommand(line);
   return line.Run(argc, argv);
 }

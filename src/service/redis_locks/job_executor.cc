@@ -133,7 +133,7 @@ JobExecutor::Next JobExecutor::Evaluate() {
   // A deposed leader may refuse a lock that is free by now, which is harmless. But it must not tell
   // a client that it still holds a lock, so such a reply needs a fresh read.
   if (allow_stale_read_ && working_set_.needs_fresh_read() && !working_set_.Resources().empty() &&
-      !Planted(Bug::kGlanceTestifies)) {
+      !Planted(Bug::kStaleReadConfirmsHolder)) {
     allow_stale_read_ = false;
     return StartRequest(RequestType::kReadKeys);
   }

@@ -326,7 +326,7 @@ TEST_F(Scenario, MovingUnit) {
 
 #ifdef HOLDFAST_PLANTED_BUGS
 TEST_F(Scenario, OneRoundOfReadsWouldStrandIt) {
-  const PlantBug bug(Bug::kSoldOutAtFirstLook);
+  const PlantBug bug(Bug::kSoldOutAfterOneRead);
   EXPECT_EQ(BuyMovingUnit().operation.state, State::kFailed);
   expected_violation = "no unit is stranded";
 }

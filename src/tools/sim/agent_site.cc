@@ -22,7 +22,7 @@ struct AgentSite::Link {
   sessions::LinkId id = 0;
   int node = 0;
   int node_life = 0;
-  int life = 0;                               // The start of the agent that dialed it.
+  int incarnation = 0;                        // The start of the agent that dialed it.
   std::unique_ptr<relay::LinkServer> server;  // Null once the node has closed it.
   std::map<relay::MessageId, std::uint64_t> served;
   std::array<std::deque<std::function<void()>>, 2> in_transit;  // To the agent, and to the node.
@@ -71,7 +71,7 @@ void AgentSite::Start(int /*node*/) {
 }
 
 void AgentSite::Kill(int /*node*/) {
-  ++life_;
+  ++incarnation_;
   for (const auto& [id, link] : std::exchange(links_, {})) {
     Transmit(link, true, [this, link = link] { CloseAtNode(link); });
   }
@@ -133,8 +133,8 @@ void AgentSite::CloseConnection(const std::string& process) {
 
 void AgentSite::DeliverToAgent(std::function<void()> input) {
   inputs_.push_back(std::move(input));
-  scheduler_.At(paused_until_, [this, life = life_] {
-    if (life == life_) {
+  scheduler_.At(paused_until_, [this, incarnation = incarnation_] {
+    if (incarnation == incarnation_) {
       Step();
     }
   });
@@ -191,8 +191,8 @@ void AgentSite::Step() {
       std::max(clocks_.TrueTime(std::max(proxy_->NextWake(), Now())), now() + Millis(1));
   if (step_at_ <= now() || wake < step_at_) {
     step_at_ = wake;
-    scheduler_.At(wake, [this, wake, life = life_] {
-      if (life == life_ && step_at_ == wake) {
+    scheduler_.At(wake, [this, wake, incarnation = incarnation_] {
+      if (incarnation == incarnation_ && step_at_ == wake) {
         Step();
       }
     });
@@ -204,7 +204,7 @@ void AgentSite::Dial(const sessions::Dial& dial) {
   link->id = dial.link;
   link->node = std::stoi(dial.address);
   link->node_life = cluster_.LifeOf(link->node);
-  link->life = life_;
+  link->incarnation = incarnation_;
   link->server = std::make_unique<relay::LinkServer>(relay::LinkServer::Options{
       .caller =
           {dial.authorization.empty() ? "agent" : dial.authorization, auth::Role::kAdmin, {}, {}},
@@ -295,8 +295,8 @@ void AgentSite::StepNode(const std::shared_ptr<Link>& link) {
 }
 
 void AgentSite::SendToAgent(const std::shared_ptr<Link>& link, std::function<void()> input) {
-  Transmit(link, false, [this, life = link->life, input = std::move(input)] {
-    if (life == life_) {
+  Transmit(link, false, [this, incarnation = link->incarnation, input = std::move(input)] {
+    if (incarnation == incarnation_) {
       DeliverToAgent(input);
     }
   });

@@ -32,7 +32,7 @@ class AgentSite : public Site, private Clock {
   int size() const override { return 1; }
   bool IsUp(int /*node*/) const override { return proxy_.has_value(); }
   bool IsPaused(int /*node*/) const override { return now() < paused_until_; }
-  int LifeOf(int /*node*/) const override { return life_; }
+  int LifeOf(int /*node*/) const override { return incarnation_; }
   bool Serves() const override { return proxy_.has_value() && GetStats().reaches_service; }
   std::string WhyBehind(int /*node*/) override { return {}; }
   // Serves a request over the connection of the process that the command names as its principal.
@@ -100,7 +100,7 @@ class AgentSite : public Site, private Clock {
   std::vector<std::function<void()>> inputs_;
   std::uint64_t last_tag_ = 0;
   engine::ConnectionId last_connection_ = 0;
-  int life_ = 0;  // Counts the kills, so that events of an earlier start are ignored.
+  int incarnation_ = 0;  // Counts the kills, so that events of an earlier start are ignored.
   BootTime paused_until_{};
   BootTime cut_until_{};
   BootTime step_at_{};

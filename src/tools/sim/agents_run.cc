@@ -119,7 +119,7 @@ class AgentsRun {
   // What the checks know about one session of an agent.
   struct Session {
     AgentSite* agent = nullptr;
-    int life = 0;  // The start of the agent in which it was last safe.
+    int incarnation = 0;  // The start of the agent in which it was last safe.
     SessionState state = SessionState::kOpening;
     std::optional<BootTime> ended_at;  // When the log ended it.
   };
@@ -259,7 +259,7 @@ class AgentsRun {
     const bool is_safe = change.state == SessionState::kSafe;
     if (before == SessionState::kExpired ||
         (change.state == SessionState::kExpired && before == SessionState::kSafe &&
-         session.life == agent.LifeOf(0))) {
+         session.incarnation == agent.LifeOf(0))) {
       agent.Violated(fmt::format("order of states: a session is {} after {}", Name(change.state),
                                  Name(before)));
     }
@@ -268,7 +268,7 @@ class AgentsRun {
     }
     if (is_safe) {
       session.agent = &agent;
-      session.life = agent.LifeOf(0);
+      session.incarnation = agent.LifeOf(0);
     }
     if (!is_safe || before == SessionState::kJeopardy) {
       agent.Count(std::string("agent's session ") + (is_safe ? "safe again" : Name(change.state)));
@@ -281,7 +281,7 @@ class AgentsRun {
     for (auto& [id, session] : sessions_) {
       AgentSite* agent = session.agent;
       if (agent == nullptr || !session.ended_at.has_value() ||
-          session.state == SessionState::kExpired || agent->LifeOf(0) != session.life) {
+          session.state == SessionState::kExpired || agent->LifeOf(0) != session.incarnation) {
         continue;
       }
       if (agent->IsPaused(0)) {

@@ -50,7 +50,7 @@ inline const std::vector<PlantedBug>& PlantedBugs() {
       {"quota-stale-leave", Bug::kStaleLeaveAccepted},
       {"key-guard-ignored", Bug::kKeyGuardIgnored},
       {"key-change-decided-twice", Bug::kKeyChangeDecidedTwice},
-      {"glance-testifies", Bug::kGlanceTestifies},
+      {"stale-read-confirms-holder", Bug::kStaleReadConfirmsHolder},
       {"allotted-token-reused", Bug::kAllottedTokenReused},
       {"promoted-early", Bug::kPromotedEarly, RunKind::kRegions},
       {"served-past-validity", Bug::kServedPastValidity, RunKind::kRegions},

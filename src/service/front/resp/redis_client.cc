@@ -45,7 +45,7 @@ class RedisClient::RunningJob final : public front::Call {
       engine::Request request = executor_.BuildRequest();
       const Status permitted =
           executor_.is_setup_request() ? Status() : loop().Permit(*caller_, request);
-      // An agent permits everything here, so its check has to go on to the sidecar.
+      // An agent permits everything here, so its check has to be passed on to the session proxy.
       if (permitted.ok() && executor_.checks_script_right() && loop().agent_hooks() == nullptr) {
         return Continue(executor_.OnScriptsAllowed());
       }

@@ -172,11 +172,11 @@ Status OrdersDemo::RunWithFaults() {
 
 Status OrdersDemo::Drain() {
   Status status = service_->Restart({"--faults", "", "--retry-timeout", "8s"});
-  const AdminClient desk({service_->url()});
+  const AdminClient admin({service_->url()});
   // The order matters: work that is finished in one list can add entries to the next one.
   for (const char* list : {"operations", "reservations", "operations", "events"}) {
     for (bool empty = false; status.ok() && !empty;) {
-      const Result<std::string> oldest = desk.Get(fmt::format("/v1/lists/{}?limit=10", list));
+      const Result<std::string> oldest = admin.Get(fmt::format("/v1/lists/{}?limit=10", list));
       empty = oldest.ok() && oldest->starts_with(R"({"count":0,)");
       status = oldest.ok() ? Step(static_cast<std::int64_t>(std::hash<std::string>()(*oldest)))
                            : oldest.error();
