@@ -49,7 +49,7 @@ std::string Request(std::string_view operation, std::string_view body) {
 Exchange MakeExchange(std::string_view operation, std::string_view body,
                       std::size_t answer_bytes_min = 0) {
   return {.messages = {Message(Request(operation, body))},
-          .take = TakeResponse,
+          .take = TakeHttpResponse,
           .answer_bytes_min = answer_bytes_min};
 }
 
@@ -128,7 +128,7 @@ Result<std::string> SendRequest(const FileDescriptor& store, std::string_view op
       return received.error();
     }
     std::string_view rest = in;
-    if (const std::optional<Answer> answer = TakeResponse(rest); answer.has_value()) {
+    if (const std::optional<Answer> answer = TakeHttpResponse(rest); answer.has_value()) {
       std::string text(answer->text);
       return answer->good ? Result<std::string>(std::move(text))
                           : UnavailableError(fmt::format("{}: {}", operation, text));

@@ -110,7 +110,7 @@ Result<LoadResult> RunRowLoad(const RowServer& server, int clients, RowForm form
     sockets.emplace_back(dup(PQsocket(session->get())));
     sessions.push_back(std::move(*session));
   }
-  Exchange exchange{.messages = MessagesOf(form, rows), .take = TakeAnswers};
+  Exchange exchange{.messages = MessagesOf(form, rows), .take = TakePostgresResponse};
   Result<LoadResult> result = RunExchanges(std::move(sockets), exchange, keys, times, server.pid);
   sessions.clear();
   AwaitEndOfSessions(server.pid, children);

@@ -35,8 +35,9 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr int kCreatorThreads = 16;
-constexpr std::chrono::milliseconds kRenewEach{3333};
-constexpr int kMovesEach = 100;  // Each renewal changes the demand of one pool in this many.
+constexpr std::chrono::milliseconds kRenewInterval{3333};
+constexpr int kPoolsPerDemandChange =
+    100;  // Each renewal changes the demand of one pool in this many.
 constexpr std::uint64_t kRate = 500'000;
 
 std::string NameOf(int pool) {
@@ -118,8 +119,8 @@ class Agent {
 
   bool RunUntil(Clock::time_point end) {
     for (int round = 0; Clock::now() < end; ++round) {
-      const auto next = Clock::now() + kRenewEach;
-      for (int pool = round % kMovesEach; pool < pools_; pool += kMovesEach) {
+      const auto next = Clock::now() + kRenewInterval;
+      for (int pool = round % kPoolsPerDemandChange; pool < pools_; pool += kPoolsPerDemandChange) {
         ReportDemand(pool, kRate / 10 * (1 + static_cast<std::uint64_t>(pool + round) % 8));
       }
       if (!Renew()) {

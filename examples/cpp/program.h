@@ -20,7 +20,7 @@
 
 enum class Stored { kYes, kOldToken, kFailed };
 
-// The check of the file, not the lock, is what keeps a paused writer out for good.
+// It is the file's token check, not the lock, that rejects a writer who was paused.
 inline Stored AppendLine(const std::string& path, const holdfast::client::Work& work,
                          const std::string& line) {
   const holdfast::Fence fence{work.fencing_token(), work.resource()};
@@ -33,7 +33,8 @@ inline Stored AppendLine(const std::string& path, const holdfast::client::Work& 
   return Stored::kFailed;
 }
 
-// Ctrl-C and SIGTERM as a stop token. Made before the client, so that its threads leave them alone.
+// Turns Ctrl-C and SIGTERM into a stop token. Create it before the client, so that the client's
+// threads inherit the blocked signals.
 class StopSignals {
  public:
   StopSignals() {
@@ -48,7 +49,7 @@ class StopSignals {
     });
   }
   ~StopSignals() {
-    pthread_kill(thread_.native_handle(), SIGTERM);  // if none came
+    pthread_kill(thread_.native_handle(), SIGTERM);  // Wakes the thread if no signal has arrived.
     thread_.join();
   }
   StopSignals(const StopSignals&) = delete;
@@ -62,7 +63,7 @@ class StopSignals {
   std::thread thread_;
 };
 
-// Until stop is requested, or for so long.
+// Sleeps for `time`, or until a stop is requested.
 inline void Pause(const std::stop_token& stop, std::chrono::nanoseconds time) {
   std::mutex mutex;
   std::condition_variable_any changed;
@@ -70,7 +71,7 @@ inline void Pause(const std::stop_token& stop, std::chrono::nanoseconds time) {
   changed.wait_for(lock, stop, time, [] { return false; });
 }
 
-// Says what went wrong and what to do. The exit code for it.
+// Prints the error and what to do about it, and returns the exit code.
 inline int Explain(const holdfast::Error& error) {
   using holdfast::ErrorCode;
   const bool wrong =
@@ -80,7 +81,7 @@ inline int Explain(const holdfast::Error& error) {
   return wrong ? 64 : 69;
 }
 
-// The same for the end of a lock; 0 if it was held until it was released.
+// Prints why a lock has ended, and returns the exit code: 0 if it was held until its release.
 inline int Explain(const holdfast::client::LockUpdate& end) {
   using holdfast::client::LockState;
   if (end.state == LockState::kReleased) {
@@ -101,8 +102,8 @@ inline int Explain(const holdfast::client::LockUpdate& end) {
   return 75;
 }
 
-// Says it at once when nobody answers. The client goes on trying for as long as a call may take.
-class Complainer : public holdfast::client::Metrics {
+// Prints a warning as soon as no server responds. The client keeps trying until the call times out.
+class UnreachableWarner : public holdfast::client::Metrics {
  public:
   void OnAttempt(const holdfast::client::Attempt& attempt) override {
     using holdfast::client::AttemptEnd;
@@ -122,11 +123,11 @@ class Complainer : public holdfast::client::Metrics {
   bool silent_ = false;
 };
 
-// Null if the address is none.
+// Returns null if the endpoint is not valid.
 inline std::unique_ptr<holdfast::client::Client> Connect(const std::string& endpoint) {
   holdfast::client::ClientOptions options;
   options.endpoints = {endpoint};
-  options.metrics = std::make_shared<Complainer>();
+  options.metrics = std::make_shared<UnreachableWarner>();
   auto client = holdfast::client::Client::Create(options);
   if (!client.ok()) {
     std::cerr << client.error().message << std::endl;
@@ -135,7 +136,7 @@ inline std::unique_ptr<holdfast::client::Client> Connect(const std::string& endp
   return std::move(*client);
 }
 
-// As Client::RunWhileHeld. A signal withdraws the request, or requests stop of the work.
+// Like Client::RunWhileHeld, but a signal cancels the acquire or asks the work to stop.
 inline holdfast::client::LockUpdate RunWhileHeld(
     holdfast::client::Client& client, const holdfast::client::LockGoal& goal,
     const StopSignals& signals, const std::function<void(holdfast::client::Work&)>& work) {

@@ -26,7 +26,7 @@ if(HOLDFAST_PLANTED_BUGS)
   simulation_test(orders_planted holdfast-orders-sim --planted all)
 endif()
 
-# The same seed gives the same run in every build, so a refactoring must leave these files unchanged.
+# The same seed gives the same run in every g++ build, so a refactoring must leave these files unchanged.
 # After a change of behaviour, write a file again with the command of its test:
 #   holdfast-sim --trace --seeds 12 > tests/sim/traces.txt
 function(trace_test name file program options)

@@ -7,12 +7,12 @@
 //   - An acquire that is still waiting leaves the queue of its lock at once.
 //   - A held lock, or a session with all of its locks, is released after its "linger". The client
 //     chooses the linger, which is 0 by default for gRPC and RESP. A renewal over another
-//     connection within that time keeps the lock. What lingers forever has no owner, so it does not
-//     appear here and ends only by its ttl.
+//     connection within that time keeps the lock. A lease with an infinite linger is not tied to a
+//     connection, so it does not appear here and ends only by its ttl.
 //   - If the agent has recently been slow, the close is ignored and the ttl decides. A live client
 //     that timed out may have closed the connection and still believe that it holds the lock.
 //
-// To release something, this file moves its expiry forward and marks it as disconnected. When that
+// To release something, this file moves its expiry earlier and marks it as disconnected. When that
 // timer fires, the mark makes it end as a voluntary release, without the lock-delay that follows an
 // ordinary expiry. The agent then sends the release to the service: HoldReconciler does so for
 // locks on the agent's own session and retries until it succeeds, and PassThrough makes one attempt
@@ -27,14 +27,17 @@ namespace holdfast::sessions {
 namespace {
 
 // Whether the close shows that the process has given up a lease with this ttl. It does not if the
-// agent kept the connection waiting for long enough that a client could have timed out.
+// agent kept the connection waiting for long enough that a client could have timed out. The
+// limit is a small part of the ttl, because clients derive the timeout of a renewal from it.
 bool ProvesProcessIsDone(const ClosedConnection& closed, Duration ttl) {
   return closed.longest_wait < std::min<Duration>(ttl / 8, Seconds(1));
 }
 
 }  // namespace
 
-// `Lease` is a granted Hold, a LocalSession or a PassThroughLease.
+// `Lease` is a lock on the agent's own session (Hold), a session of the process (LocalSession), or
+// a lease that the process has directly from the service (PassThroughLease). Planted() is true only
+// in tests, which enable a deliberate bug to prove that a checker finds it.
 template <typename Lease>
 void DeadProcessReleaser::ReleaseAfterLinger(const Id128& id, Lease& lease, Duration linger,
                                              const ClosedConnection& closed) {
@@ -50,7 +53,7 @@ void DeadProcessReleaser::ReleaseAfterLinger(const Id128& id, Lease& lease, Dura
   timers_.WakeNow(id);
 }
 
-// The process was promised nothing yet, so the linger does not apply.
+// The lock was not granted yet, so the linger does not apply.
 void DeadProcessReleaser::WithdrawFromQueue(Hold& hold, const ClosedConnection& closed) {
   if (ProvesProcessIsDone(closed, hold.ttl)) {
     hold.expires_at = timers_.now();

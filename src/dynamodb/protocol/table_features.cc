@@ -126,7 +126,7 @@ ApiResponse DescribeContinuousBackups(const Context& context, const JsonObject& 
   if (std::optional<ApiResponse> rejection = errors.Rejection()) {
     return *std::move(rejection);
   }
-  const items::Outcome<items::Table> table = FindTable(context, name);
+  const items::Outcome<items::Table> table = FindCommittedTable(context, name);
   const auto* found = std::get_if<items::Table>(&table);
   return found == nullptr ? TableNotFoundResponse(name) : BackupsResponse(*found);
 }

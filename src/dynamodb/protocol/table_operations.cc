@@ -184,7 +184,7 @@ items::Outcome<items::Table> FindUncommittedTable(const Context& context, const 
   return context.store.ChangeTable(no_change);
 }
 
-items::Outcome<items::Table> FindTable(const Context& context, const std::string& name) {
+items::Outcome<items::Table> FindCommittedTable(const Context& context, const std::string& name) {
   const items::Reader reader = context.store.Read();
   if (const items::Table* table = reader.FindTable(name)) {
     return *table;
@@ -200,7 +200,7 @@ ApiResponse RespondForTable(const Context& context, const JsonObject& json,
   if (std::optional<ApiResponse> rejection = errors.Rejection()) {
     return *std::move(rejection);
   }
-  const items::Outcome<items::Table> table = FindTable(context, name);
+  const items::Outcome<items::Table> table = FindCommittedTable(context, name);
   if (const auto* failure = std::get_if<items::Failure>(&table)) {
     return FailureResponse(*failure);
   }

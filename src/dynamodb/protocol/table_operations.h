@@ -27,7 +27,7 @@ ApiResponse ListTagsOfResource(const Context& context, const JsonObject& request
 // Returns the table including uncommitted changes, as the basis for a further change.
 items::Outcome<items::Table> FindUncommittedTable(const Context& context, const std::string& name);
 // Returns the committed table.
-items::Outcome<items::Table> FindTable(const Context& context, const std::string& name);
+items::Outcome<items::Table> FindCommittedTable(const Context& context, const std::string& name);
 
 // Implements an operation that only describes the table in TableName. `write` adds the members of
 // the response object.

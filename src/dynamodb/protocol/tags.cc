@@ -47,7 +47,7 @@ TagRequest ReadResource(const MemberReader& request) {
 }
 
 items::Outcome<items::Table> FindTagged(const Context& context, const TagRequest& request,
-                                        decltype(&FindTable) find) {
+                                        decltype(&FindCommittedTable) find) {
   if (!request.arn.starts_with("arn:")) {
     return MakeFailure(
         "One or more parameter values were invalid: ARNs must start with "
@@ -178,7 +178,7 @@ ApiResponse ListTagsOfResource(const Context& context, const JsonObject& json) {
   if (std::optional<ApiResponse> rejection = errors.Rejection()) {
     return *std::move(rejection);
   }
-  const items::Outcome<items::Table> found = FindTagged(context, request, FindTable);
+  const items::Outcome<items::Table> found = FindTagged(context, request, FindCommittedTable);
   if (const auto* failure = std::get_if<items::Failure>(&found)) {
     return FailureResponse(*failure);
   }

@@ -62,7 +62,7 @@ enum class MessageType : std::uint8_t {
   kNack,
   // Asks whether the receiver has newer information than the first update.
   kSuspectQuery,
-  kSyncRequest,  // Asks for the members in those buckets whose digests differ.
+  kSyncRequest,  // Asks for the members in those hash buckets whose digests differ.
   // Carries such members. `timestamp` is 1 in the last message if more are left.
   kSyncResponse,
 };
@@ -76,7 +76,8 @@ struct Message {
   // source address of the datagram.
   Update from = {};
   std::string target = {};
-  // A ping carries the time on its sender's clock, and the ack echoes it.
+  // A ping carries the time on its sender's clock, and the ack echoes it. In a sync response,
+  // 1 means that more members remain.
   std::uint64_t timestamp = 0;
   // This is the digest of all live members that the sender knows.
   std::uint32_t digest = 0;

@@ -15,7 +15,7 @@
 //     was planned, the service makes a new plan and repeats this step.
 //  2. RecordResponse() interprets the last response. If the write succeeded, the operation has
 //     ended. If the guard failed, it had already ended, through an earlier attempt or another
-//     service, and the stored record says how.
+//     instance of the service, and the stored record says how.
 //  3. After any other response the outcome is still unknown. The record is left as it is, and the
 //     caller gets "202 Accepted" instead of a result.
 //  4. When the record has been PENDING for 10 s, RecoveryPolicy lets anyone start again at step 1:
@@ -38,6 +38,10 @@ namespace {
 
 // Builds the transaction that commits an operation. Its first write carries the guard; the others
 // change the stock and write the order, the ledger entry and the event.
+//
+// Role::kHome selects the writes of the region that takes orders, as opposed to its mirror.
+// `shards_as_read` is how many shards the stock had at planning time. `is_new` tells the store that
+// a record cannot exist yet, which saves it a lookup.
 Transaction MakeCommitTransaction(const Operation& committed, const Effect& effect) {
   const LedgerEntry& entry = effect.entry;
   Transaction writes;
@@ -56,7 +60,7 @@ Transaction MakeCommitTransaction(const Operation& committed, const Effect& effe
 // mistake that test builds can enable, to prove that the simulator detects it.
 Transaction MakeStockUndo(LedgerEntry entry) {
   for (StockChange& change : entry.changes) {
-    change.by.Add(Counts(change.by), -2);
+    change.by.Add(Counts(change.by), -2);  // x - 2x negates each count.
   }
   Transaction writes;
   AddStockWrites(entry, kShardsMax, Role::kHome, writes);
@@ -65,13 +69,15 @@ Transaction MakeStockUndo(LedgerEntry entry) {
 
 }  // namespace
 
+// `actor` identifies this instance of the service in the records that it writes.
 OutcomeResolver::OutcomeResolver(Operation operation, const std::string& actor, RetryContext& retry,
                                  Environment& env, Metrics& metrics)
     : operation_(std::move(operation)), actor_(actor), retry_(retry), env_(env), metrics_(metrics) {
   HF_CHECK(operation_.state != State::kReconciling, "RECONCILING is only shown, never stored");
 }
 
-// Step 1, for an operation that can succeed.
+// Step 1, for an operation that can succeed. Returns true if the caller must make a new plan. The
+// Cause of a store request says what it is for, in metrics and in the operation's history.
 Task<bool> OutcomeResolver::Commit(const Effect& effect) {
   HF_CHECK(effect.entry.operation == operation_.id, "an operation commits its own plan");
   for (const StockChange& change : effect.entry.changes) {
@@ -107,7 +113,8 @@ Task<> OutcomeResolver::Fail(const Failure& failure) {
   co_return co_await RecordResponse(result, std::move(failed));
 }
 
-// Step 2. `intended` is what the operation becomes if the write has succeeded.
+// Step 2. `intended` is what the operation becomes if the write has succeeded. Done() is the empty
+// result of a coroutine.
 Task<> OutcomeResolver::RecordResponse(const StoreResult& result, Operation&& intended) {
   HF_CHECK(intended.has_ended() && intended.id == operation_.id, "the write ends this operation");
   if (result.done()) {
@@ -137,6 +144,7 @@ Task<> OutcomeResolver::RecordResponse(const StoreResult& result, Operation&& in
 
 // Step 3. An outage passes by itself, but a rejected request or a damaged record needs an operator.
 // Such an operation is moved to the review list, where it stays PENDING and is retried less often.
+// `attention` holds the reason for the review, and LaneWrite() moves a record to a list.
 Task<> OutcomeResolver::HandleStoreError(const Error& error) {
   last_error_ = error.message;
   const bool permanent = error.code == ErrorCode::kInternal || error.code == ErrorCode::kCorrupt;
@@ -175,12 +183,13 @@ RecoveryPolicy::Step RecoveryPolicy::ChooseStep(const Operation& operation) cons
   if (!IsAbandoned(operation)) {
     return Step::kNone;
   }
-  // The service never gives up its own operations. The expiry of a reservation has a fixed
-  // idempotency key, so after a failure it could never be started again.
+  // The service never gives up operations that it has started itself. The expiry of a reservation
+  // has a fixed idempotency key, so after a failure it could never be started again.
   const bool too_old = env_.NowMillis() - operation.begun >= give_up_after_;
   return too_old && operation.is_from_caller() ? Step::kGiveUp : Step::kResume;
 }
 
+// Callers see an abandoned PENDING operation as RECONCILING.
 State RecoveryPolicy::GetVisibleState(const Operation& operation) const {
   return IsAbandoned(operation) ? State::kReconciling : operation.state;
 }

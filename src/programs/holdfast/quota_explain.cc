@@ -116,7 +116,7 @@ std::string ExplainRefusal(const client::Pool& pool, const RegionSummary& now) {
       }
       return now.offered.has_value()
                  ? "the agent has no lease yet, but one is on its way"
-                 : "the agent has no lease yet: others have to give something first";
+                 : "the agent has no lease yet: other agents must shrink their leases first";
     case RefusalOfPool::kAboveBurst:
       return "the request costs more than the agent can save up; it has asked for a larger burst";
     case RefusalOfPool::kAbovePool:

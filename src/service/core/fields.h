@@ -7,14 +7,14 @@
 //   Show(s, x)     the same value for people and programs: the audit log, RESP replies, the journal
 //                  inspector, scenarios and checkers all read it from here, under these names. `s`
 //                  decides how a value looks, and has
-//     s.Word(key, word)    what came of it: "GRANTED"
+//     s.Word(key, word)    the outcome, such as "GRANTED"
 //     s(key, value)        text, a number, a duration, a time, a bool
 //     s.IfAny(key, value)  the same, left out when it is empty, zero, false or no cause
 //     s.Token(key, token)  a fencing token
-//     s.Id(key, id)        a capability, whole only for whom it was made: the id of a "lease", a
+//     s.Id(key, id)        a secret id, shown in full only to its owner: that of a "lease", a
 //                          "session" or a "request"
 //     s.Drawn(key, id)     in a command: what the id will be if it succeeds
-//     s.Mark(key, id)      somebody else's, never whole
+//     s.Mark(key, id)      another caller's id, shown only as a fingerprint
 //     s.Texts(key, entries), s.Inner(key, x), s.List(key, xs)
 #pragma once
 

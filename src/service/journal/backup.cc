@@ -313,13 +313,6 @@ Result<BackupSummary> VisitBackup(storage::FileSystem& files, const std::string&
                     BackupParts{[](const BackupHeader&) { return Status(); }, payload, entry});
 }
 
-Result<BackupSummary> VerifyBackup(storage::FileSystem& files, const std::string& backup) {
-  return ReadBackup(files, backup,
-                    BackupParts{[](const BackupHeader&) { return Status(); },
-                                [](std::string_view) { return Status(); },
-                                [](const Entry&) { return Status(); }});
-}
-
 Result<BackupSummary> Restore(storage::FileSystem& files, const std::string& backup,
                               const std::string& directory,
                               std::optional<std::uint64_t> token_floor, Duration block) {

@@ -40,12 +40,10 @@ Result<BackupSummary> BackupLog(storage::FileSystem& files, const std::string& o
                                 const std::function<Status(const EntrySink&)>& entries);
 
 // Reads all of a backup and hands over the pieces of its snapshot, then the entries behind it.
+// kCorrupt names file and offset.
 Result<BackupSummary> VisitBackup(storage::FileSystem& files, const std::string& backup,
                                   const std::function<Status(std::string_view)>& payload,
                                   const EntrySink& entry);
-
-// Reads all of a backup. kCorrupt names file and offset.
-Result<BackupSummary> VerifyBackup(storage::FileSystem& files, const std::string& backup);
 
 // Makes the new or empty `directory` from a backup, after verifying all of it. Tokens granted since
 // the backup are unknown here: with `token_floor` (at least the highest token ever seen) the

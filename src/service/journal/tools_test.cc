@@ -15,6 +15,11 @@
 namespace holdfast::journal {
 namespace {
 
+Result<BackupSummary> VerifyBackup(storage::FileSystem& files, const std::string& backup) {
+  const auto ignore = [](const auto& /*part*/) { return Status(); };
+  return VisitBackup(files, backup, ignore, ignore);
+}
+
 using storage::FateOdds;
 using storage::SimulatedFileSystem;
 

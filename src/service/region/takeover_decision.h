@@ -16,10 +16,12 @@
 //    - This region has itself renewed without a gap for half a validity. Otherwise the silence may
 //      be an outage of the tier, and the owner gets time to renew after it.
 //    - No operator has frozen the domain, and the clocks of the two regions run at the same rate.
-//    - If the domain has an advisory namespace, the owner has been silent for the takeover delay
-//      (one minute). A promotion blocks such a namespace until its old leases have expired, which
-//      usually costs more than waiting for the owner to return.
+//    - If the domain has an advisory namespace (one whose resources do not check fencing tokens),
+//      the owner has been silent for the takeover delay (one minute). A promotion blocks such a
+//      namespace until its old leases have expired, which usually costs more than waiting for the
+//      owner to return.
 //    - The domain was not promoted within the last takeover delay, so it cannot bounce around.
+//      To know that, this region must have recorded the current owner in its replicated log.
 //
 // In both cases all other regions must already know that this region exists. A region that cannot
 // reach the tier keeps serving if every region that it knows promises not to serve in its place
@@ -54,7 +56,7 @@ struct TakeoverFacts {
   Duration validity{};
   Duration takeover_delay{};
 
-  // Whether the logs of all other regions know that this region has joined.
+  // Whether the replicated logs of all other regions know that this region has joined.
   bool known_to_all_regions = false;
   // For how long this region has renewed without a gap. Empty if it is not renewing now.
   std::optional<Duration> renewing_for = {};
@@ -94,6 +96,7 @@ enum class TakeoverDecision : std::uint8_t {
 
 // Returns whether the owner's right to serve has run out while the tier was working. This is the
 // safety condition of a promotion, so `holdfast region promote` waits for it too, unless forced.
+// Planted() is true only in tests, which enable a deliberate bug to prove that a checker finds it.
 inline bool HasOwnerExpired(const TakeoverFacts& facts) {
   const Duration expiry =
       Planted(Bug::kPromotedEarly) ? facts.validity * 3 / 4 : OwnerExpiryTime(facts.validity);

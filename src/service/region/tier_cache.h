@@ -2,7 +2,8 @@
 //
 // There are two snapshots. last_read() is the last response to a transaction. It shows a single
 // moment, so it may be written to the log. latest() adds the events of the watch, which can have
-// gaps. It is good for guards and for waits, and is never logged. No I/O; not thread-safe.
+// gaps. It is used for transaction conditions and for timing takeovers, and is never logged. No
+// I/O; not thread-safe.
 #pragma once
 
 #include <map>
@@ -56,7 +57,7 @@ class TierCache {
   const LocalRegion& local_;
   TierSnapshot last_read_;
   TierSnapshot latest_;
-  std::vector<etcd::KeyValue> recent_events_;  // Since the last response.
+  std::vector<etcd::KeyValue> recent_events_;  // The watch events since the last response.
   Observation meta_;
   Observations regions_;
   Observations domains_;

@@ -67,7 +67,7 @@ MembershipState TierMembership::ClassifyOwnRecord(const TierSnapshot& tier) cons
                                                    : MembershipState::kMember;
 }
 
-// The tier has lost state if it shows less than some region has seen (rule G12). A restored etcd
+// The tier has lost state if it is older than what some region has seen (rule G12). A restored etcd
 // may have its old cluster id, and new writes may have raised its revision again, so the records
 // themselves are compared with the log too.
 bool TierMembership::HasLostState(const TierSnapshot& tier, TierPosition expected) const {

@@ -1,4 +1,4 @@
-// The node's end of one link of an agent.
+// The node's end of a connection from an agent.
 //
 // The node trusts an agent no more than any other client. Each request is validated, runs under the
 // principal that opened the link, and is checked against that principal's rights. Responses never
@@ -66,7 +66,8 @@ class LinkServer {
   // Returns the next frame for the agent, or an empty string. Call it only when the link can take a
   // write. Until then events stay in the hub, whose buffer is bounded.
   std::string TakeFrame();
-  // Is false while too many responses are unsent. The owner must then stop reading from the link.
+  // Returns false while too many responses are unsent. The owner must then stop reading from the
+  // link.
   bool CanReadMore() const { return unsent_bytes_ < 4 * kFrameBytes; }
 
  private:
@@ -79,7 +80,7 @@ class LinkServer {
   struct OpenRequest {
     Duration held{};
     std::vector<core::Token> revoked;
-    std::string database = {};  // For a change of Redis keys, its namespace.
+    std::string database = {};  // The namespace, if the request changes Redis keys.
   };
   // The watch for broken leases in one namespace, and what it has seen since the last keepalive.
   struct Revocations {

@@ -29,9 +29,9 @@ std::string Framed(char type, const std::string& content) {
 
 }  // namespace
 
-std::optional<Answer> TakeResponse(std::string_view& in) {
+std::optional<Answer> TakeHttpResponse(std::string_view& in) {
   constexpr std::string_view kHeadEnd = "\r\n\r\n";
-  // This matches "Content-Length" in upper and lower case.
+  // This matches "Content-Length" and "content-length".
   constexpr std::string_view kLength = "ength: ";
   const std::size_t head_end = in.find(kHeadEnd);
   if (head_end == std::string_view::npos) {
@@ -52,7 +52,7 @@ std::optional<Answer> TakeResponse(std::string_view& in) {
   return answer;
 }
 
-std::optional<Answer> TakeAnswers(std::string_view& in) {
+std::optional<Answer> TakePostgresResponse(std::string_view& in) {
   Answer answer{.good = true, .text = {}};
   for (std::size_t at = 0; in.size() - at >= kHeadBytes;) {
     std::uint32_t length = 0;

@@ -17,9 +17,9 @@ struct Answer {
 
 // These functions remove one complete response from the front of `in`. They return nothing if it is
 // not complete yet.
-std::optional<Answer> TakeResponse(std::string_view& in);
+std::optional<Answer> TakeHttpResponse(std::string_view& in);
 // Takes PostgreSQL's messages up to the ReadyForQuery that answers a Sync.
-std::optional<Answer> TakeAnswers(std::string_view& in);
+std::optional<Answer> TakePostgresResponse(std::string_view& in);
 
 // Returns the messages that run a prepared statement with parameters in text form.
 std::string BindAndExecute(std::string_view statement,

@@ -168,7 +168,7 @@ Result<bench::LoadResult> RunServiceLoad(const std::vector<Process*>& services, 
     }
     sockets.push_back(std::move(*socket));
   }
-  return RunBuyers(std::move(sockets), {1, HttpMessage, bench::TakeResponse}, load,
+  return RunBuyers(std::move(sockets), {1, HttpMessage, bench::TakeHttpResponse}, load,
                    services[0]->pid());
 }
 
@@ -205,8 +205,8 @@ Result<bench::LoadResult> RunPostgresLoad(const std::string& programs, const std
     sockets.emplace_back(dup(PQsocket(session->get())));
     sessions.push_back(std::move(*session));
   }
-  return RunBuyers(std::move(sockets), {statements.size(), SqlMessage, bench::TakeAnswers}, load,
-                   server->pid());
+  return RunBuyers(std::move(sockets), {statements.size(), SqlMessage, bench::TakePostgresResponse},
+                   load, server->pid());
 }
 
 Result<Duration> MeasureSyncTime(const std::string& path) {

@@ -15,7 +15,7 @@ namespace holdfast::quota_sim {
 // The totals of one region, or of all regions together.
 struct ReplayTotals {
   MilliTokens asked = 0;
-  // What the buckets paid for. Shadow mode would also let the rest through.
+  // The admitted tokens. Shadow mode would admit the refused ones too.
   MilliTokens admitted = 0;
   MilliTokens worst_refused = 0;  // The most refused within one second.
   std::uint32_t worst_second = 0;

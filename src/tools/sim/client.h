@@ -26,7 +26,7 @@ struct ClientFaultRates {
   int lost_replies = 0;
   int repeated_requests = 0;  // They arrive a second time, up to ten seconds later.
   int late_replies = 0;       // They take up to a second, which is less than the client's timeout.
-  Duration delay_max = Millis(5);  // Every other message takes up to this long.
+  Duration delay_max = Millis(5);  // All remaining messages take up to this long.
 };
 
 class Client {
@@ -73,7 +73,8 @@ class Client {
   // Returns the time on the client's own clock, which may run too fast or too slow.
   BootTime Now() const { return clocks_.Boot(site_.now()); }
   bool IsPaused() const { return site_.now() < paused_until_; }
-  // Schedules a call of Turn, unless an earlier one is scheduled. It takes the scheduler's time.
+  // Schedules a call of Turn, unless an earlier one is scheduled. The time is on the scheduler's
+  // clock.
   void WakeAt(BootTime true_time);
   // Runs `input` and then Turn as soon as the process is not paused, unless it crashes first.
   void Deliver(std::function<void()> input);

@@ -32,6 +32,8 @@ namespace holdfast::core {
 // Called for each receipt in a committed renewal (agents.cc). Renewals can be late or duplicated,
 // so a receipt that does not match the pending offer is ignored.
 //
+// A Slot is an index into a table, amounts are in thousandths of a token, and a QuotaLease is the
+// size of a lease: its rate, its burst, and a reserve that may still be spent after it expires.
 // Planted() is false except in tests, which switch on deliberate bugs to prove that the checkers
 // find them.
 void Quota::AcknowledgeOffer(Slot agent_slot, const QuotaReceipt& receipt) {
@@ -57,7 +59,7 @@ void Quota::AcknowledgeOffer(Slot agent_slot, const QuotaReceipt& receipt) {
   // Resize first: the pot has room for the tokens only once their burst is free.
   UpdateLease(pool, *lease, accepted, /*offered=*/std::nullopt);
   AddToPot(pool, cut);
-  agent.pending_offers.erase(pool.number);
+  agent.pending_offers.erase(pool.number);  // Unlike a slot, this id of a pool is never reused.
 
   if (accepted.size == QuotaSize{} && accepted.reserve == 0) {
     RemoveLease(pool_slot, agent_slot);

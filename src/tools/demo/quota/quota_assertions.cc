@@ -128,11 +128,12 @@ Assertion CheckKeepsAdmitting(const QuotaRecord& record, const std::vector<Milli
 Assertion CheckBoundHolds(const QuotaRecord& record) {
   const WorstInterval worst = record.CheckBound();
   if (worst.holds()) {
-    return {true, fmt::format("every interval so far is at least {} tokens below R t + B",
-                              cli::ShowTokens(RoundToTokens(worst.burst - worst.above_refill)))};
+    return {true,
+            fmt::format("every interval so far is at least {} tokens below rate * time + burst",
+                        cli::ShowTokens(RoundToTokens(worst.burst - worst.above_refill)))};
   }
   return {false,
-          fmt::format("{} tokens above R t + B within {}, from {} on",
+          fmt::format("{} tokens above rate * time + burst within {}, from {} on",
                       cli::ShowTokens(worst.above_refill - worst.burst),
                       cli::ShowDuration(worst.end - worst.begin), cli::ShowDuration(worst.begin))};
 }

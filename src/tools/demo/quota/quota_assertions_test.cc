@@ -90,11 +90,12 @@ TEST_F(QuotaAssertions, TheBoundCoversAllRegionsTogether) {
   AddTraffic(0, Seconds(0), Seconds(3), true, 100'000);
   AddTraffic(1, Seconds(0), Seconds(3), true, 100'000);
   EXPECT_TRUE(CheckBoundHolds(record_).holds);
-  EXPECT_THAT(CheckBoundHolds(record_).text, HasSubstr("at least 80 tokens below R t + B"));
+  EXPECT_THAT(CheckBoundHolds(record_).text,
+              HasSubstr("at least 80 tokens below rate * time + burst"));
   const std::vector<QuotaResponse> at_once(11, {1, Seconds(3), Seconds(3), 10'000, true, 100'000});
   record_.AddResponses(at_once);
   EXPECT_FALSE(CheckBoundHolds(record_).holds);
-  EXPECT_THAT(CheckBoundHolds(record_).text, HasSubstr("10 tokens above R t + B"));
+  EXPECT_THAT(CheckBoundHolds(record_).text, HasSubstr("10 tokens above rate * time + burst"));
 }
 
 TEST(ParseLeasedRate, ReadsThePolicyHeaderOfAnAgent) {
