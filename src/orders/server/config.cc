@@ -131,6 +131,9 @@ Status CheckCombination(const Config& config) {
                            "--data-dir is for --store embedded; --endpoint, --profile and "
                            "--credentials are for --store dynamodb");
   }
+  if (config.check_every > Duration() && config.check_every < kShortest) {
+    return InvalidArgument("check-every", "0, or 1ms .. 30d", "check-every is below 1ms");
+  }
   if (config.service.give_up_after <= config.service.reconcile_after) {
     return InvalidArgument("give-up-after", "more than reconcile-after",
                            "operations would be given up before the reconciler resumes them");

@@ -228,6 +228,7 @@ class Process(Case):
         identity = "[[identity]]\nname = 'till'\n"
         self.write("short", "abc")
         for text, named in (("patiense = '1s'", "did you mean patience"), ("patience = 8", "unit"),
+                            ("check_every = '1us'", "1ms"), ("retry_timeout = '31d'", "1ms .. 720h"),
                             ("shards = 65", "1 .. 64"), ("store = 'postgres'", "embedded or dynamodb"),
                             ("\nhold = 15m", "c.toml:2"), ("give_up_after = '1s'", "give-up-after"),
                             ("faults = 'drop=5'", "drop=5"), ("[tls]\ncert = 'a.pem'", "tls.key"),
