@@ -128,7 +128,7 @@ HttpResponse HandleHttpApiRequest(const HttpApiRequest& request, const DecideFun
     return request.method == "GET" ? http::HealthResponse() : WrongMethod("/healthz", "GET");
   }
   if (path == http::kReadinessPath) {
-    return question.method == "GET" ? http::ReadinessResponse({}) : WrongMethod("/readyz", "GET");
+    return request.method == "GET" ? http::ReadinessResponse({}) : WrongMethod("/readyz", "GET");
   }
   return ProblemResponse({ErrorCode::kNotFound,
                           "an agent has /v1/allow, /v1/check, /healthz, /readyz and /metrics",

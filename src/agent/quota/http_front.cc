@@ -23,7 +23,7 @@ constexpr http::ServerOptions kServerOptions{.priority = net::Priority::kHigh,
                                              .linger_timeout = Seconds(1)};
 
 // Explains why the service will grant this agent no lease of the pool.
-ErrorPoolNotFoundError(const std::string& pool, client::PoolAvailability why) {
+Error PoolNotFoundError(const std::string& pool, client::PoolAvailability why) {
   return why == client::PoolAvailability::kUnknownPool
              ? Error{ErrorCode::kNotFound,
                      "there is no pool " + pool + ": create it with `holdfast quota create`",

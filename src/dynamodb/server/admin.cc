@@ -296,7 +296,7 @@ void ServeAdmin(Front& front, std::shared_ptr<http::Exchange> exchange) {
   }
   const http::HttpRequest& request = admin.exchange->request();
   if (request.path() == http::kMetricsPath) {
-    return GetMetrics(task);
+    return GetMetrics(admin);
   }
   const std::string_view path = request.path().substr(kRoot.size());
   bool known = false;

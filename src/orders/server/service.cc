@@ -52,7 +52,7 @@ class RequestAcceptor final : public http::RequestHandler {
       return exchange->Respond(http::HealthResponse());
     }
     if (request.path() == http::kReadinessPath) {
-      const Status ready = open_.loop().server().CheckReady();
+      const Status ready = host_.loop().server().CheckReady();
       return exchange->Respond(ready.ok() ? http::ReadinessResponse(ready)
                                           : ProblemOf(ready.error()));
     }
