@@ -30,8 +30,7 @@ from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
 
-from lib import agents  # type: ignore[import]  # noqa: E402
-from lib import harness  # type: ignore[import]  # noqa: E402
+from lib import agents, harness  # type: ignore[import]  # noqa: E402
 from lib.resp import Resp  # type: ignore[import]  # noqa: E402
 
 Figures = dict[str, Any]

@@ -27,8 +27,7 @@ from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
 
-from lib import harness  # type: ignore[import]  # noqa: E402
-from lib import regions  # type: ignore[import]  # noqa: E402
+from lib import harness, regions  # type: ignore[import]  # noqa: E402
 from lib.cluster import Etcd  # type: ignore[import]  # noqa: E402
 from lib.prober import Prober  # type: ignore[import]  # noqa: E402
 

@@ -80,7 +80,8 @@ def is_within(folder: str, parent: str) -> bool:
 
 def row_of(folder: str, table: dict[str, str]) -> str | None:
     """The key of the most specific row that covers the folder."""
-    return max((key for key in table if is_within(folder, key)), key=len, default=None)
+    keys = [key for key in table if is_within(folder, key)]
+    return max(keys, key=len) if keys else None
 
 
 def may_use(folder: str, used: str, in_test: bool) -> bool:
