@@ -350,7 +350,7 @@ class Socket(Case):
         with socket.socket(socket.AF_UNIX) as listener:
             listener.bind(self.path("activated.sock"))
             listener.listen()
-            early = Resp(self.address("activated.sock"))
+            early = Resp("unix:" + self.path("activated.sock"))
             self.addCleanup(early.close)
             early.send("HOLDFAST.ACQUIRE", "a")
             agent = subprocess.Popen(

@@ -281,7 +281,7 @@ class Tools(Case):
         self.assert_has(decision, action="expire", id=held, state=None)
         self.assert_has(tool("OpenList", "list", "reservations")["rows"][0], id=held, state="HELD")
         self.assert_has(tool("Pass", "reconcile")["decisions"][0], id=held, state="COMMITTED")
-        self.assert_has(tool("Operation", "resolve", first, "--go-on", "--reason", "now"), state="COMMITTED")
+        self.assert_has(tool("Operation", "resolve", first, "--resume", "--reason", "now"), state="COMMITTED")
         self.assert_has(tool("Operation", "resolve", first, "--fail", "--reason", "no", code=75), state="COMMITTED")
         failed = tool("Operation", "resolve", second, "--fail", "--reason", "called")
         self.assert_has(failed, state="FAILED", failure={"reason": "GIVEN_UP", "detail": "called"})
@@ -295,7 +295,7 @@ class Tools(Case):
                                    (("check", "--data-dir", "home", *server), 64, "either"),
                                    (("list", "orders", *server), 64, "reservations"),
                                    (("show", openapi.NO_ID, *server), 64, "no such operation"),
-                                   (("resolve", openapi.NO_ID, "--reason", "r", *server), 64, "--go-on")):
+                                   (("resolve", openapi.NO_ID, "--reason", "r", *server), 64, "--resume")):
             with self.subTest(words):
                 self.assertIn(named, self.tool(*words, code=code)["error"]["message"])
         self.assertFalse(os.path.exists(self.path("typo")))
