@@ -10,6 +10,7 @@
 #include "common/base/errors.h"
 #include "tools/load/cpu_usage.h"
 #include "tools/load/postgres_server.h"
+#include "tools/load/recorder.h"
 
 namespace holdfast::bench {
 namespace {
