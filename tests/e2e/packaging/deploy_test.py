@@ -154,6 +154,14 @@ class Kubernetes(Case):
 
 
 class Agents(agents.TestCase):
+    def path_in_volume(self, path: str, mounts: dict[str, str], pod: str) -> str:
+        """Checks that a path of a container is in one of its volumes, and moves it into the test's folder."""
+        mount = path if path in mounts else os.path.dirname(path)
+        self.assertIn(mount, mounts, path)
+        volume = self.path(f"{pod}-{mounts[mount]}")
+        os.makedirs(volume, mode=0o700, exist_ok=True)
+        return volume + path.removeprefix(mount)
+
     def test_the_commands_of_the_pods_start_an_agent(self) -> None:
         """With their volumes in the folder of the test, and a service and a port of its own."""
         service = self.server()
@@ -163,11 +171,13 @@ class Agents(agents.TestCase):
             mounts = {mount["mountPath"]: mount["name"] for mount in containers["agent"]["volumeMounts"]}
             self.assertEqual(set(mounts.values()), {volume["name"] for volume in pod["volumes"]})
             options = dict(word.partition("=")[::2] for word in containers["agent"]["args"])
-            for path in (value for value in options.values() if value.startswith("/")):
-                self.assertTrue(path in mounts or os.path.dirname(path) in mounts, path)
-            own = {"--state-dir": self.path(name), "--token-file": self.write("token", "a-token-of-a-worker"),
-                   "--http": f"127.0.0.1:{harness.free_port()}"}
             self.assertLessEqual(set(options), flags_of("agent"))
+            # Paths are recognized by their value, not by their flag, so that no renamed or new flag can
+            # make the agent write to a system directory of this machine.
+            own = {option: self.path_in_volume(value, mounts, name)
+                   for option, value in options.items() if value.startswith("/")}
+            own["--token-file"] = self.write("token", "a-token-of-a-worker")
+            own["--http"] = f"127.0.0.1:{harness.free_port()}"
             words = [f"{option}={own.get(option, value)}" for option, value in options.items()
                      if option not in ("--sessions", "--socket", "--endpoints", "--ca")]
             self.agent(service.address, *words, name=name).json("acquire", name)
@@ -178,6 +188,7 @@ class Agents(agents.TestCase):
                 self.assertEqual(f"0.0.0.0:{ports[probe['port']]}", options["--http"])
                 with urllib.request.urlopen(f"http://{own['--http']}{probe['path']}", timeout=30) as reply:
                     self.assertEqual(200, reply.status)
+        self.assertIn("sessions", os.listdir(self.path("daemonset-state")))
 
     def test_the_units_are_verified(self) -> None:
         for name in ("holdfast-agent.service", "holdfast-agent.socket"):
