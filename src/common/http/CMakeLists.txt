@@ -1,6 +1,6 @@
 holdfast_module(http
   SOURCES http_connection.cc http_request.cc http_response.cc http_server.cc problem.cc
-  DEPS base net
+  DEPS base json net
   LIBS absl::strings fmt::fmt Boost::headers nlohmann_json::nlohmann_json OpenSSL::SSL
   TESTS http_request_test.cc http_response_test.cc http_server_test.cc problem_test.cc
   TEST_LIBS GTest::gmock

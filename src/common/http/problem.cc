@@ -4,9 +4,10 @@
 #include <algorithm>
 
 #include <absl/strings/ascii.h>
-#include <nlohmann/json.hpp>
 
+#include "common/base/overloaded.h"
 #include "common/base/text.h"
+#include "common/json/writer.h"
 
 namespace holdfast::http {
 namespace {
@@ -76,18 +77,33 @@ Problem& Problem::Add(std::string name, std::string text) {
 }
 
 std::string ProblemJson(const Problem& problem) {
-  nlohmann::ordered_json json;
-  json["type"] = problem.type.empty()
-                     ? "urn:problem-type:holdfast:" + JoinWords(problem.reason, '-')
-                     : problem.type;
-  json["title"] = problem.title.empty() ? DefaultTitle(problem.reason) : problem.title;
-  json["status"] = problem.status;
-  json["detail"] = problem.detail;
-  json["reason"] = problem.reason;
-  for (const auto& extension : problem.extensions) {
-    std::visit([&](const auto& value) { json[extension.first] = value; }, extension.second);
+  json::JsonWriter out(json::ShortEscapes::kAll);
+  const auto write_text = [&out](const std::string& text) {
+    out.String(json::ReplaceInvalidUtf8(text, json::Replacement::kPerSequence));
+  };
+  const auto write_list = [&](const std::vector<std::string>& texts) {
+    out.BeginArray();
+    std::ranges::for_each(texts, write_text);
+    out.EndArray();
+  };
+  out.BeginObject();
+  out.Name("type");
+  write_text(problem.type.empty() ? "urn:problem-type:holdfast:" + JoinWords(problem.reason, '-')
+                                  : problem.type);
+  out.Name("title");
+  write_text(problem.title.empty() ? DefaultTitle(problem.reason) : problem.title);
+  out.Name("status");
+  out.Integer(problem.status);
+  out.Name("detail");
+  write_text(problem.detail);
+  out.Name("reason");
+  write_text(problem.reason);
+  for (const auto& [name, value] : problem.extensions) {
+    out.Name(name);
+    std::visit(Overloaded{write_text, write_list}, value);
   }
-  return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  out.EndObject();
+  return out.Take();
 }
 
 Problem ProblemFromError(const Error& error, int status) {

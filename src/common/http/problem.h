@@ -26,7 +26,7 @@ struct Problem {
   // "urn:problem-type:holdfast:invalid-argument" and "Invalid argument".
   std::string type = {};
   std::string title = {};
-  // Further members, which follow the standard ones in this order.
+  // Further members, which follow the standard ones in this order. Each name must be new.
   std::vector<std::pair<std::string, Value>> extensions = {};
 
   // Adds a member, unless `text` is empty.
