@@ -14,11 +14,11 @@
 namespace holdfast::settings {
 namespace {
 
-std::string NormalizeKey(std::string_view key) {
-  std::string normal = absl::AsciiStrToLower(std::string(key));
-  std::replace_if(
-      normal.begin(), normal.end(), [](char c) { return c == '-' || c == '.'; }, '_');
-  return normal;
+bool IsSameKey(std::string_view a, std::string_view b) {
+  const auto normalize = [](char c) {
+    return c == '-' || c == '.' ? '_' : absl::ascii_tolower(static_cast<unsigned char>(c));
+  };
+  return std::ranges::equal(a, b, {}, normalize, normalize);
 }
 
 // Returns a parser that accepts what `read` accepts, within the range.
@@ -138,10 +138,9 @@ SettingsTable& SettingsTable::OlderKey(const char* key) {
 }
 
 const Setting* SettingsTable::Find(std::string_view key) const {
-  const std::string wanted = NormalizeKey(key);
   const auto found = std::find_if(settings_.begin(), settings_.end(), [&](const Setting& setting) {
-    return NormalizeKey(setting.key) == wanted ||
-           (!setting.older_key.empty() && NormalizeKey(setting.older_key) == wanted);
+    return IsSameKey(setting.key, key) ||
+           (!setting.older_key.empty() && IsSameKey(setting.older_key, key));
   });
   return found == settings_.end() ? nullptr : &*found;
 }
