@@ -6,33 +6,33 @@
 #include <mutex>
 #include <random>
 #include <string>
+#include <utility>
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <unistd.h>
 
 #include "common/base/errors.h"
+#include "common/base/file_descriptor.h"
 
 namespace holdfast::bench {
 namespace {
 
 constexpr std::size_t kMaxReservations = 256;
 
-// Returns a socket that is bound to the address, or -1 if the address is taken.
+// Returns a socket that is bound to the address, or an empty descriptor if the address is taken.
 template <typename Address>
-int BindSocket(int family, const Address& address, std::size_t size) {
-  const int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (fd >= 0 &&
-      bind(fd, reinterpret_cast<const sockaddr*>(&address), static_cast<socklen_t>(size)) != 0) {
-    close(fd);
-    return -1;
+FileDescriptor BindSocket(int family, const Address& address, std::size_t size) {
+  FileDescriptor bound(socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  if (bound.ok() && bind(bound.get(), reinterpret_cast<const sockaddr*>(&address),
+                         static_cast<socklen_t>(size)) != 0) {
+    bound.Close();
   }
-  return fd;
+  return bound;
 }
 
-int Reserve(int port) {
+FileDescriptor Reserve(int port) {
   const std::string name = "holdfast-port-" + std::to_string(port);
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
@@ -51,17 +51,15 @@ sockaddr_in OnLoopback(int port) {
 
 bool CanBind(int port) {
   const sockaddr_in address = OnLoopback(port);
-  const int fd = BindSocket(AF_INET, address, sizeof address);
-  return fd >= 0 && close(fd) == 0;
+  return BindSocket(AF_INET, address, sizeof address).ok();
 }
 
-void KeepReservation(int reservation) {
+void KeepReservation(FileDescriptor reservation) {
   static std::mutex mutex;
-  static std::deque<int> reservations;
+  static std::deque<FileDescriptor> reservations;
   const std::lock_guard lock(mutex);
-  reservations.push_back(reservation);
+  reservations.push_back(std::move(reservation));
   if (reservations.size() > kMaxReservations) {
-    close(reservations.front());
     reservations.pop_front();
   }
 }
@@ -73,12 +71,9 @@ Result<int> FreePort() {
   std::uniform_int_distribution<int> any(20'000, 32'000);
   for (int attempt = 0; attempt < 200; ++attempt) {
     const int port = any(seed);
-    if (const int reservation = Reserve(port); reservation >= 0) {
-      if (CanBind(port)) {
-        KeepReservation(reservation);
-        return port;
-      }
-      close(reservation);
+    if (FileDescriptor reservation = Reserve(port); reservation.ok() && CanBind(port)) {
+      KeepReservation(std::move(reservation));
+      return port;
     }
   }
   return UnavailableError("no free port between 20000 and 32000");
@@ -98,11 +93,8 @@ Result<std::vector<int>> FreePorts(int count) {
 
 bool Listens(int port) {
   const sockaddr_in address = OnLoopback(port);
-  const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  const bool accepted =
-      connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
-  close(fd);
-  return accepted;
+  const FileDescriptor probe(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  return connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
 }
 
 }  // namespace holdfast::bench

@@ -97,7 +97,7 @@ void Coordinator::SetUnavailable(const std::string& name_space, const std::strin
                                  const std::string& pool, std::optional<UnavailableReason> reason) {
   if (reason.has_value()) {
     // An agent without a lease disappears without notice, so the map is cleared when it gets too
-    // large. Live agents ask again.
+    // large. Live agents repeat their requests.
     if (unavailable_.size() >= kAgentsWithUnavailablePoolsMax) {
       unavailable_.clear();
     }
