@@ -42,7 +42,7 @@ endif()
 
 enable_testing()
 
-# Each folder is one library. docs/REPOSITORY.md is the map, and scripts/structure_rules.py says which
+# Each folder is one library. docs/internals/repository.md is the map, and scripts/structure_rules.py says which
 # folder may use which.
 function(add_folders parent)
   foreach(folder IN LISTS ARGN)

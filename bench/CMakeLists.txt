@@ -1,4 +1,4 @@
-# Google Benchmark programs of single modules; figures count only in the release preset. How to run: docs/PERFORMANCE.md.
+# Google Benchmark programs of single modules; figures count only in the release preset. How to run: docs/reference/performance.md.
 
 holdfast_program(core_bench
   SOURCES core_bench.cc core_load.cc
@@ -35,13 +35,13 @@ holdfast_program(agent_load
   DEPS bench envoy_stubs
   LIBS fmt::fmt)
 
-# Beside Redis: docs/PERFORMANCE.md.
+# Beside Redis: docs/reference/performance.md.
 holdfast_program(quota_beside_redis
   SOURCES quota_beside_redis.cc
   DEPS bench bucket
   LIBS fmt::fmt)
 
-# Items beside dynalite and PostgreSQL: docs/PERFORMANCE.md.
+# Items beside dynalite and PostgreSQL: docs/reference/performance.md.
 holdfast_program(items_beside_peers
   SOURCES items_beside_peers.cc exchange_load.cc item_store.cc postgres_rows.cc
   DEPS bench
@@ -52,6 +52,6 @@ holdfast_program(items_at_scale
   DEPS bench
   LIBS CLI11::CLI11 fmt::fmt)
 
-# Redis locks, Redlock and guards: docs/PERFORMANCE.md.
+# Redis locks, Redlock and guards: docs/reference/performance.md.
 holdfast_program(fencing SOURCES fencing.cc DEPS bench client LIBS fmt::fmt absl::synchronization)
 target_compile_definitions(fencing PRIVATE HOLDFAST_GUARDS="${PROJECT_SOURCE_DIR}/guards")

@@ -1,4 +1,4 @@
-# Every external package, all from Debian 12. docs/DEPENDENCIES.md says what each is for.
+# Every external package, all from Debian 12. docs/internals/dependencies.md says what each is for.
 
 set(THREADS_PREFER_PTHREAD_FLAG ON)
 find_package(Threads REQUIRED)

@@ -54,10 +54,12 @@ install(FILES "${PROJECT_BINARY_DIR}/debian/holdfast-dynamodb.1.gz"
         DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT dynamodb EXCLUDE_FROM_ALL)
 install(FILES "${PROJECT_BINARY_DIR}/debian/holdfast-orders.1.gz"
         DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT orders EXCLUDE_FROM_ALL)
-install(FILES docs/ORDERS.md docs/ORDERS_OPERATIONS.md docs/orders.openapi.yaml "${deploy}/debian/copyright"
+install(FILES docs/reference/orders.openapi.yaml "${deploy}/debian/copyright"
         DESTINATION "${documents}-orders" COMPONENT orders EXCLUDE_FROM_ALL)
-install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs" DESTINATION "${documents}"
-        COMPONENT debian EXCLUDE_FROM_ALL FILES_MATCHING PATTERN "*.md")
+# Each package can be installed alone and its pages link to the others, so each has the whole manual.
+install(DIRECTORY docs DESTINATION "${documents}" COMPONENT debian EXCLUDE_FROM_ALL)
+install(DIRECTORY docs DESTINATION "${documents}-orders" COMPONENT orders EXCLUDE_FROM_ALL)
+install(DIRECTORY docs DESTINATION "${documents}-dynamodb" COMPONENT dynamodb EXCLUDE_FROM_ALL)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME holdfast)

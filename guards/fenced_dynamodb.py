@@ -1,4 +1,4 @@
-"""Holdfast's guard for DynamoDB (docs/FENCING.md): two expressions, and their use with boto3.
+"""Holdfast's guard for DynamoDB (docs/guides/guards.md): two expressions, and their use with boto3.
 
 The item keeps its highest fence, and the first one decides which lock guards it.
 """

@@ -1,4 +1,4 @@
--- Holdfast's guard for MySQL and MariaDB, for tables of InnoDB (docs/FENCING.md). Install it in the
+-- Holdfast's guard for MySQL and MariaDB, for tables of InnoDB (docs/guides/guards.md). Install it in the
 -- database of those tables. It may be installed again, and keeps its tokens.
 --
 --   CALL holdfast_guard('orders', 'orders/{id}');   -- once: prints the triggers, which you run

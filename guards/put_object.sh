@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: put_object.sh TOKEN@LOCK FILE URL [OPTIONS OF CURL]
 #
-# Holdfast's guard for object stores with conditional writes (docs/FENCING.md): reads the fence of
+# Holdfast's guard for object stores with conditional writes (docs/guides/guards.md): reads the fence of
 # the object, and replaces the object only if it is still that one.
 #
 # The fence is the first line of the object. In its metadata it would not do: an ETag may depend on

@@ -2,8 +2,8 @@
  * What one name means in a region whose log can be lost at any moment: a local namespace, or an
  * alias of a namespace in a domain.
  *
- * Modelled: rule G13 of docs/REGIONS.md, which region/alias_recorder and region/alias_restorer
- * implement. docs/MODELS.md says what this proves and what it leaves out.
+ * Modelled: rule G13 of docs/internals/protocols/regions.md, which region/alias_recorder and region/alias_restorer
+ * implement. docs/internals/models.md says what this proves and what it leaves out.
  *
  * Locks are granted under the name, locally or in the domain, and each lasts P ticks. An operator
  * creates and removes the alias. The log may be replaced by any older one, so the new log has the

@@ -2,7 +2,7 @@
  * The replicated log over etcd: takeover and append, when outcomes are unknown.
  *
  * Modelled: journal/etcd_append (Takeover, Appender, Follower) and the order that engine/member
- * gives them. docs/MODELS.md says what this proves, within which bounds, and what it leaves out.
+ * gives them. docs/internals/models.md says what this proves, within which bounds, and what it leaves out.
  *
  * The network is a set of transactions that were ever sent. Each of them may be done at any time,
  * any number of times, also long after its sender has given up on it; that covers loss, delay,

@@ -3,7 +3,7 @@
  *
  * Modelled: engine/state_timer (the stamp of a batch), core/grace (the floor that an epoch puts
  * under a lease), what core/locks does with a renewal and with a lease that is over, and
- * client/lease_deadline. docs/MODELS.md says what this proves, within which bounds, and what it
+ * client/lease_deadline. docs/internals/models.md says what this proves, within which bounds, and what it
  * leaves out.
  *
  * One lock. Client A asks for it, renews it and acts under it until its own deadline; B waits for

@@ -3,7 +3,7 @@
  * its earlier epoch is still on its way.
  *
  * Modelled: engine/member_lead (seal, append, give up, resign, hand over) and engine/engine
- * (queue, batch in flight, waiters, reads) over the append of append.pml. docs/MODELS.md says
+ * (queue, batch in flight, waiters, reads) over the append of append.pml. docs/internals/models.md says
  * what this proves, within which bounds, and what it leaves out.
  *
  * As in append.pml, what was once sent to etcd may be done at any time, any number of times. Here

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the formal models of models/ with spin; docs/MODELS.md says what they prove.
+"""Checks the formal models of models/ with spin; docs/internals/models.md says what they prove.
 
 Usage: check_models.py [--deep] [--planted NAME] [--trail] [--jobs N] [--seconds N]
                        [--megabytes N] [--json FILE] [MODEL.pml ...]
@@ -227,7 +227,7 @@ def main():
     parser, options = parse_arguments()
     for tool in ("spin", "gcc"):
         if shutil.which(tool) is None:
-            print(f"check_models: {tool} is missing, see docs/DEPENDENCIES.md", file=sys.stderr)
+            print(f"check_models: {tool} is missing, see docs/internals/dependencies.md", file=sys.stderr)
             return 69
     try:
         models = load(parser, options)

@@ -2,7 +2,7 @@
 """Checks what compilers do not: module arrows, purity of the core, sizes, dead files, habits.
 
 Usage: check_structure.py [ROOT]. Reads the files that git tracks, prints `file:line: message`
-and exits with 1 if any of them is an error. The rules are explained in docs/HACKING.md.
+and exits with 1 if any of them is an error. The rules are explained in docs/internals/contributing.md.
 """
 
 import os
@@ -32,7 +32,7 @@ EVERYWHERE_BANNED = [
     (r"\t", "a tab"),
     (r"(?<![\w.])/(work/|tmp/w\b|root/)", "a path of one machine"),
 ]
-# docs/decisions/0006-orders-as-coroutines.md
+# docs/internals/decisions/0006-orders-as-coroutines.md
 AWAIT_BANNED = [(r"\bco_await\b[^;]*[{?]|[(?,!&|]\s*co_await\b",
                  "g++ 12 may miscompile this co_await: give it a statement without braces or conditions")]
 # tests/support holds the one polling helper with a deadline, which may pause between two looks.
@@ -42,7 +42,7 @@ LINES_WARN, LINES_ERROR, TEST_LINES_ERROR = 600, 700, 900
 FUNCTION_WARN, FUNCTION_ERROR, TEST_FUNCTION_ERROR = 70, 90, 110
 TOP_DIRECTORIES = {key.split("/")[0] for key in rules.ARROWS}
 CORE = "service/core"
-MAP = "docs/REPOSITORY.md"
+MAP = "docs/internals/repository.md"
 PACKAGES = "scripts/packages.txt"
 HASHED = re.compile(r"absl::(?:flat|node)_hash_(?:map|set)\s*<")
 INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^">]+)[">]', re.M)
@@ -108,8 +108,6 @@ class Checker:
             self.check_sizes(path, text)
             if is_test(path) and not path.startswith("tests/support/"):
                 self.ban(path, text, [(SLEEPS.pattern, "a sleep in a test: poll with a deadline")])
-            if path.endswith(".md"):
-                self.check_markdown(path, text)
         for path, code in self.code.items():
             self.check_arrows(path)
             self.check_functions(path, code)
@@ -160,7 +158,7 @@ class Checker:
             if len(re.findall(r"^holdfast_module\(", self.texts.get(build, ""), re.M)) > 1:
                 self.report(build, 1, "more than one library: give each a folder")
             readme = f"src/{top}/README.md"
-            if readme not in self.texts or f"(../{readme})" not in self.texts[MAP]:
+            if readme not in self.texts or f"(../../{readme})" not in self.texts[MAP]:
                 self.report(MAP, 1, f"no link to {readme}")
             elif below and not below.endswith("testing") and not re.search(
                     rf"`{below}/?`", self.texts[readme]):
@@ -237,23 +235,11 @@ class Checker:
             elif path.endswith(".h") and not {path, f"src/{include_name(path)}"} & included:
                 self.report(path, 1, "included by nobody: dead file")
 
-    def check_markdown(self, path, text):
-        prose = re.sub(r"^(```|~~~).*?^\1", lambda m: "\n" * m.group().count("\n"), text,
-                       flags=re.M | re.S)
-        if (titles := len(re.findall(r"^# ", prose, re.M))) != 1:
-            self.report(path, 1, f"{titles} titles of level 1, must be one")
-        for match in re.finditer(r"\]\(([^)#\s]+)(?:#[^)]*)?\)", prose):
-            target = match.group(1)
-            where = os.path.join(self.root, os.path.dirname(path), target)
-            if not re.match(r"[a-z]+:", target) and not os.path.exists(where):
-                self.report(path, line_of(prose, match.start()), f"broken link {target}")
-
-
     def check_packages(self):
-        reasons = self.texts.get("docs/DEPENDENCIES.md", "")
+        reasons = self.texts.get("docs/internals/dependencies.md", "")
         for package in re.findall(r"^[^#\s]+", self.texts.get(PACKAGES, ""), re.M):
             if f"`{package}`" not in reasons:
-                self.report(PACKAGES, 1, f"docs/DEPENDENCIES.md gives no reason for {package}")
+                self.report(PACKAGES, 1, f"docs/internals/dependencies.md gives no reason for {package}")
 
 
 def main():

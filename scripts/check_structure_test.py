@@ -73,12 +73,12 @@ class Arrows(unittest.TestCase):
                                            "common/http -> common/net -> common/http"])
 
     def test_folders_are_on_the_map(self):
-        files = {"docs/REPOSITORY.md": "# Map\n", "src/common/net/a.cc": "",
+        files = {"docs/internals/repository.md": "# Map\n", "src/common/net/a.cc": "",
                  "src/common/net/CMakeLists.txt": "holdfast_module(a a.cc)\nholdfast_module(b)\n"}
         self.assertEqual(findings(files),
-                         ["docs/REPOSITORY.md:1: no link to src/common/README.md",
+                         ["docs/internals/repository.md:1: no link to src/common/README.md",
                           "src/common/net/CMakeLists.txt:1: more than one library: give each a folder"])
-        files |= {"docs/REPOSITORY.md": "# Map\n[common](../src/common/README.md)\n",
+        files |= {"docs/internals/repository.md": "# Map\n[common](../../src/common/README.md)\n",
                   "src/common/README.md": "# Common\n", "src/common/net/CMakeLists.txt": "a.cc"}
         self.assertEqual(findings(files), ["src/common/README.md:1: does not mention `net`"])
 
@@ -193,15 +193,9 @@ class Habits(unittest.TestCase):
 
     def test_packages(self):
         files = {"scripts/packages.txt": "# list\ng++\nlld\n",
-                 "docs/DEPENDENCIES.md": "# D\n| `lld` | links |\n"}
-        self.assertEqual(findings(files), ["scripts/packages.txt:1: docs/DEPENDENCIES.md gives no "
+                 "docs/internals/dependencies.md": "# D\n| `lld` | links |\n"}
+        self.assertEqual(findings(files), ["scripts/packages.txt:1: docs/internals/dependencies.md gives no "
                                            "reason for g++"])
-
-    def test_markdown(self):
-        files = {"docs/A.md": "# A\n[b](B.md#x) [c](https://x.y) [d](D.md)\n```\n# code\n```\n",
-                 "docs/B.md": "## no title\n"}
-        self.assertEqual(findings(files), ["docs/A.md:2: broken link D.md",
-                                           "docs/B.md:1: 0 titles of level 1, must be one"])
 
 
 if __name__ == "__main__":

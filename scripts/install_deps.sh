@@ -54,7 +54,7 @@ restore_guard() {
 }
 
 if ! command -v apt-get >/dev/null; then
-  echo "install_deps: needs apt-get (Debian 12); docs/DEPENDENCIES.md lists what to install" >&2
+  echo "install_deps: needs apt-get (Debian 12); docs/internals/dependencies.md lists what to install" >&2
   exit 69
 fi
 mapfile -t missing < <(missing_packages)

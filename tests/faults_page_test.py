@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Every test that docs/FAULTS.md names exists, and the page names every test of the faults files."""
+"""Every test that docs/reference/faults.md names exists, and the page names every test of the faults files."""
 
 import ast
 import glob
@@ -8,7 +8,7 @@ import re
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-PAGE = os.path.join(ROOT, "docs", "FAULTS.md")
+PAGE = os.path.join(ROOT, "docs/reference/faults.md")
 E2E = os.path.join(ROOT, "tests", "e2e")
 NAME = re.compile(r"`(?:(\w+) )?(\w+)\.(\w+)`|`scenario ([\w-]+)`")
 NAMES_MIN = 50
@@ -71,7 +71,7 @@ def main():
     if len(named) < NAMES_MIN:
         errors.append(f"only {len(named)} tests are named")
     for error in errors:
-        print(f"docs/FAULTS.md: {error}")
+        print(f"docs/reference/faults.md: {error}")
     return 1 if errors else 0
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the SQL of docs/WHEN_NOT_TO.md in a PostgreSQL of its own, and compares the answers.
+"""Runs the SQL of docs/concepts/when-not-to-lock.md in a PostgreSQL of its own, and compares the answers.
 
 In the blocks tagged `sql` each line is a statement, `-- => TEXT` behind it is the first line of the
 answer, and the lines `-- A` and `-- B` say on which of two connections the next ones run. Each block begins on A.
@@ -15,7 +15,7 @@ import subprocess
 import sys
 import tempfile
 
-PAGE = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "docs/WHEN_NOT_TO.md")
+PAGE = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "docs/concepts/when-not-to-lock.md")
 DEADLINE_SECONDS = 60
 
 

@@ -1,4 +1,4 @@
-# Alert rules for Holdfast. What each means and what to do: docs/OPERATIONS.md, "Alerts".
+# Alert rules for Holdfast. What each means and what to do: docs/operating/alerts.md, "Alerts".
 # The job is expected to be called holdfast; `severity: page` wants somebody now, `ticket` today.
 #
 # The targets of one cluster share the labels `cluster` and `namespace`, those of another one differ in

@@ -1,4 +1,4 @@
-# Alert rules for holdfast-orders; its metrics are in docs/ORDERS_OPERATIONS.md.
+# Alert rules for holdfast-orders; its metrics are in docs/operating/orders.md.
 # `severity: page` wants somebody now, `ticket` today.
 groups:
   - name: holdfast-orders

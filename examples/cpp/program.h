@@ -76,7 +76,7 @@ inline int Explain(const holdfast::Error& error) {
   using holdfast::ErrorCode;
   const bool wrong =
       error.code == ErrorCode::kInvalidArgument || error.code == ErrorCode::kNotFound;
-  std::cerr << error.message << (wrong ? ": docs/SEMANTICS.md has what is allowed" : "")
+  std::cerr << error.message << (wrong ? ": docs/reference/semantics.md has what is allowed" : "")
             << std::endl;
   return wrong ? 64 : 69;
 }

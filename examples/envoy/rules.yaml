@@ -1,4 +1,4 @@
-# Which pools pay for the descriptors that envoy.yaml makes. For `holdfast agent --rules`; docs/ENVOY.md
+# Which pools pay for the descriptors that envoy.yaml makes. For `holdfast agent --rules`; docs/guides/envoy.md
 # explains each key. This makes the pools:
 #
 #   holdfast quota create everybody --rate 60000/min --burst 2000 --regions eu

@@ -118,7 +118,7 @@ async function main() {
     }
     if ('details' in error) {
       return end(64, `REFUSED ${error.details}:`, error.code === NOT_FOUND
-        ? 'make it with `holdfast namespace create`' : 'docs/SEMANTICS.md has what is allowed');
+        ? 'make it with `holdfast namespace create`' : 'docs/reference/semantics.md has what is allowed');
     }
     if ('syscall' in error) return end(69, `STORE FAILED ${error.message}: it needs a folder that can be written`);
     throw error;

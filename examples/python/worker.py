@@ -130,7 +130,7 @@ def main() -> int:
             return 69
         absent = error.code() is grpc.StatusCode.NOT_FOUND
         say(f"REFUSED {error.details()}:", "make it with `holdfast namespace create`" if absent else
-            "docs/SEMANTICS.md has what is allowed")
+            "docs/reference/semantics.md has what is allowed")
         return 64
     except OSError as error:
         say(f"STORE FAILED {error}: it needs a folder that can be written")

@@ -1,5 +1,5 @@
 // Stores the highest token of each lock in an append-only file, which is compacted from time to
-// time (docs/formats/fences.md). This class is not thread-safe.
+// time (docs/internals/formats/fences.md). This class is not thread-safe.
 #pragma once
 
 #include "common/storage/file_system.h"

@@ -1,5 +1,5 @@
 // The entry point of `holdfast guard`, a reverse proxy that checks the fencing tokens of writes to
-// an HTTP service (docs/FENCING.md).
+// an HTTP service (docs/guides/guards.md).
 #pragma once
 
 #include <stop_token>

@@ -1,5 +1,5 @@
 // Tests processes behind an agent and a cluster, in virtual time. There is a test for each row of
-// the table of failures in docs/AGENT.md. The process named "direct" bypasses the agent.
+// the table of failures in docs/guides/agent.md. The process named "direct" bypasses the agent.
 #include <memory>
 #include <string>
 #include <vector>

@@ -1,6 +1,6 @@
 // Tests that aliases keep their meaning when a region's log, the global tier, or both lose state
-// (rule G13 in docs/REGIONS.md). Region a has the aliases, and their targets are in the domain us
-// of region b.
+// (rule G13 in docs/internals/protocols/regions.md). Region a has the aliases, and their targets
+// are in the domain us of region b.
 #include <map>
 
 #include "common/base/planted.h"

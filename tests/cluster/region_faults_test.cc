@@ -1,5 +1,5 @@
 // Injects one fault at a time into simulated regions, and checks the outcome that the table "What
-// works when something is lost" in docs/REGIONS.md promises.
+// works when something is lost" in docs/operating/regions.md promises.
 #include "service/core/domains/domains.h"
 #include "tests/cluster/region_fixture.h"
 

@@ -1,5 +1,5 @@
 // Tests each way in which the log under the nodes can be rolled back, and which nodes notice. See
-// "When the log goes back" in docs/FAULTS.md.
+// "When the log goes back" in docs/reference/faults.md.
 #include <string>
 
 #include <gtest/gtest.h>

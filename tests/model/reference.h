@@ -1,7 +1,7 @@
-// A naive model of the core: lists and linear scans, written from docs/SEMANTICS.md and not from
-// the core. It answers the same batches with the same outcomes, late answers and events, in the
-// same order. Slow on purpose; it knows no limits of tables and no backlog, so keep what is due in
-// one batch below kDuePerBatchMax.
+// A naive model of the core: lists and linear scans, written from docs/reference/semantics.md and
+// not from the core. It answers the same batches with the same outcomes, late answers and events,
+// in the same order. Slow on purpose; it knows no limits of tables and no backlog, so keep what is
+// due in one batch below kDuePerBatchMax.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-# Simulation runs (docs/SIMULATOR.md). The fast tier has the first seeds of each kind and every planted
+# Simulation runs (docs/internals/simulator.md). The fast tier has the first seeds of each kind and every planted
 # bug. A test whose name ends in a number continues with that seed, and is in the slow tier.
 
 function(simulation_test name program)

@@ -1,5 +1,5 @@
 # Builds the core with one extra part, to show what a new part requires. The lines that the part
-# needs outside this folder are inserted here. "Add a part" in docs/HACKING.md lists the same files.
+# needs outside this folder are inserted here. "Add a part" in docs/internals/contributing.md lists the same files.
 if(NOT HOLDFAST_TESTS)
   return()
 endif()

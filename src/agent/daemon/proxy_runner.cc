@@ -228,7 +228,7 @@ engine::RunnerStats ProxyRunner::Stats() const {
   return stats;
 }
 
-// docs/METRICS.md lists every name.
+// docs/reference/metrics.md lists every name.
 std::string ProxyRunner::Metrics() const {
   std::unique_lock lock(mutex_);
   const sessions::Stats stats = proxy_.GetStats();

@@ -1,5 +1,6 @@
-// The file in which a restarted agent finds its sessions and locks (docs/formats/agent.md). Changes
-// are appended, and the file is rewritten when most of its records are obsolete.
+// The file in which a restarted agent finds its sessions and locks
+// (docs/internals/formats/agent.md). Changes are appended, and the file is rewritten when most of
+// its records are obsolete.
 //
 // The file is never synced. The page cache survives a crash of the agent, and a crash of the
 // machine also ends the processes that held the locks. A file from an earlier boot is therefore

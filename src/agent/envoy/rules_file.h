@@ -1,5 +1,5 @@
 // Reads the configuration files of envoyproxy/ratelimit, extended by the keys `pool` and `cost`
-// (docs/ENVOY.md).
+// (docs/guides/envoy.md).
 #pragma once
 
 #include <string>

@@ -1,6 +1,6 @@
 // A quota agent's identity: an id, and an incarnation number that rises with each start (Q7 in
-// docs/QUOTA.md). Both are stored in a directory that one agent locks at a time, so that the
-// service recognizes a restarted agent and gives it its previous lease sizes.
+// docs/internals/protocols/quota.md). Both are stored in a directory that one agent locks at a
+// time, so that the service recognizes a restarted agent and gives it its previous lease sizes.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The metrics of a quota agent. docs/METRICS.md lists them.
+// The metrics of a quota agent. docs/reference/metrics.md lists them.
 #include <algorithm>
 #include <array>
 

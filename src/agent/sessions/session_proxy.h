@@ -1,7 +1,7 @@
-// The state machine behind `holdfast agent --sessions` (docs/AGENT.md). Many local processes share
-// one session to the service for each principal and namespace. The service still decides every
-// grant and release, but the agent answers the sessions, keepalives and renewals of the processes.
-// Two rules make that safe:
+// The state machine behind `holdfast agent --sessions` (docs/internals/protocols/agent.md). Many
+// local processes share one session to the service for each principal and namespace. The service
+// still decides every grant and release, but the agent answers the sessions, keepalives and
+// renewals of the processes. Two rules make that safe:
 //
 //   A1  No process is promised more time than the service has promised to the agent.
 //   A2  No lock is released before the promise to its process has ended, unless the process has

@@ -1,5 +1,5 @@
 // Encodes and decodes the records of the sessions file. The kinds and the order of the fields are a
-// stored format (docs/formats/agent.md).
+// stored format (docs/internals/formats/agent.md).
 #include "agent/sessions/state.h"
 
 #include <algorithm>

@@ -1,5 +1,5 @@
 // The four kinds of objects that the session proxy keeps, and their records in the sessions file
-// (docs/formats/agent.md):
+// (docs/internals/formats/agent.md):
 //
 //   SharedSession     The agent's session to the service, for one principal in one namespace.
 //   LocalSession      A session of a local process. It exists only in the agent.

@@ -1,5 +1,6 @@
-// The tokens that an agent may still spend after its leases have expired (Q8 in docs/QUOTA.md).
-// Until the reserve is full, it gets a tenth of the refill and the balance gets the rest.
+// The tokens that an agent may still spend after its leases have expired (Q8 in
+// docs/internals/protocols/quota.md). Until the reserve is full, it gets a tenth of the refill and
+// the balance gets the rest.
 #pragma once
 
 #include <atomic>

@@ -11,9 +11,9 @@
 // What is lost stays lost.
 //
 // A hold on a session is renewed by the session's keepalives, as long as these say that no hold of
-// the session was revoked since the hold was asked for (`revocations`, see docs/SEMANTICS.md). When
-// one was, each hold asks for itself: it may be the one. The session's deadline bounds it always.
-// No I/O, no clock; not thread-safe.
+// the session was revoked since the hold was asked for (`revocations`, see
+// docs/reference/semantics.md). When one was, each hold asks for itself: it may be the one. The
+// session's deadline bounds it always. No I/O, no clock; not thread-safe.
 #pragma once
 
 #include <cstdint>

@@ -8,7 +8,7 @@
 namespace holdfast::client {
 
 // Numbers the incarnations of an agent. The service ignores an incarnation once it has seen a
-// higher one (Q7 in docs/QUOTA.md).
+// higher one (Q7 in docs/internals/protocols/quota.md).
 class IncarnationCounter {
  public:
   virtual ~IncarnationCounter() = default;

@@ -1,6 +1,6 @@
 // ByteWriter and ByteReader: the primitive encoding of everything that Holdfast stores
-// (docs/formats/encoding.md). Integers are LEB128 varints (signed ones zigzag), strings are
-// length-prefixed. A reader never reads past its end and never allocates more than the bytes it
+// (docs/internals/formats/encoding.md). Integers are LEB128 varints (signed ones zigzag), strings
+// are length-prefixed. A reader never reads past its end and never allocates more than the bytes it
 // holds; after the first malformed field it stays failed.
 #pragma once
 

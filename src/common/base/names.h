@@ -1,5 +1,6 @@
 // The rules for the names of resources, namespaces and identities. The state machine and the
-// settings of every program apply the same ones. docs/SEMANTICS.md describes them for users.
+// settings of every program apply the same ones. docs/reference/semantics.md describes them for
+// users.
 #pragma once
 
 #include <cstddef>

@@ -3,7 +3,7 @@
 //
 // g++ 12 miscompiles braces, lambdas and conditions around co_await, so each one must be a
 // statement by itself: `auto response = co_await Send(request);`
-// (docs/decisions/0006-orders-as-coroutines.md).
+// (docs/internals/decisions/0006-orders-as-coroutines.md).
 #pragma once
 
 #include <coroutine>

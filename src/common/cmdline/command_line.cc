@@ -29,7 +29,8 @@ constexpr const char* kRootFooter =
     "  holdfast server --data-dir data &                 a server on 127.0.0.1:7420\n"
     "  holdfast acquire orders/7 --ttl 30s -o json       take a lock\n"
     "  holdfast lock backup -- ./backup.sh               run a command under a lock\n"
-    "`holdfast COMMAND --help` explains each command; docs/CLI.md has the schema of `-o json`.";
+    "`holdfast COMMAND --help` explains each command; docs/reference/cli.md has the schema of `-o "
+    "json`.";
 
 constexpr int kPort = 7420;
 constexpr std::size_t kHelpWidth = 88;

@@ -1,4 +1,4 @@
-// What the exit code of `holdfast` says; docs/ERRORS.md is the same table for users.
+// What the exit code of `holdfast` says; docs/reference/errors.md is the same table for users.
 #pragma once
 
 #include "holdfast/result.h"

@@ -1,5 +1,6 @@
 // What the program prints. A verb builds its answer once, as an Object; `-o json` prints it as one
-// line of JSON, `-o text` the same fields for people. The schema of each verb: docs/CLI.md.
+// line of JSON, `-o text` the same fields for people. The schema of each verb:
+// docs/reference/cli.md.
 //
 // All functions escape what could mislead a terminal or a reader of lines (common/base/escape.h),
 // so print through them. Only one thread may print at a time.

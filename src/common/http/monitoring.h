@@ -1,5 +1,5 @@
-// The paths for health, readiness and metrics, which are the same in every program. docs/HTTP.md
-// describes them.
+// The paths for health, readiness and metrics, which are the same in every program.
+// docs/reference/http.md describes them.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
 // The body of an HTTP error, which is the same in every program: a problem of RFC 9457.
-// docs/HTTP.md describes the members.
+// docs/reference/http.md describes the members.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// Builds the keys that docs/formats/items.md specifies.
+// Builds the keys that docs/internals/formats/items.md specifies.
 #include "dynamodb/items/layout.h"
 
 #include "common/base/bytes.h"

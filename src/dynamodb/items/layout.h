@@ -1,5 +1,5 @@
-// The layout of the keyspace (docs/formats/items.md): the keys of table definitions, items, index
-// entries, expiry records and transaction tokens.
+// The layout of the keyspace (docs/internals/formats/items.md): the keys of table definitions,
+// items, index entries, expiry records and transaction tokens.
 #pragma once
 
 #include <cstdint>

@@ -79,7 +79,8 @@ struct Table {
   const Index* FindIndex(std::string_view index) const;
 };
 
-// Converts to and from the stored form (docs/formats/items.md), which omits counts and sizes.
+// Converts to and from the stored form (docs/internals/formats/items.md), which omits counts and
+// sizes.
 std::string EncodeTable(const Table& table);
 Result<Table> DecodeTable(std::string_view bytes);
 

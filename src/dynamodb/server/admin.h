@@ -1,5 +1,5 @@
-// The JSON admin API under /admin/, for test suites and operators (docs/DYNAMODB.md). It rejects
-// requests from browser pages of any origin.
+// The JSON admin API under /admin/, for test suites and operators (docs/reference/dynamodb.md). It
+// rejects requests from browser pages of any origin.
 #pragma once
 
 #include <memory>

@@ -23,7 +23,7 @@ constexpr const char* kFooter =
     "  holdfast-dynamodb --data-dir data                 on 127.0.0.1:8000\n"
     "  holdfast-dynamodb --memory --fault 'conflict op=PutItem nth=3'\n"
     "Exit codes: 0 after a signal, 64 wrong options, 65 damaged data, 69 cannot serve now.\n"
-    "docs/DYNAMODB.md explains faults and the admin API.";
+    "docs/reference/dynamodb.md explains faults and the admin API.";
 
 constexpr const char* kDefaultListen = "127.0.0.1:8000";
 constexpr const char* kAnyPort = "127.0.0.1:0";

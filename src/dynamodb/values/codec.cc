@@ -42,8 +42,8 @@ void Put(std::string_view text, std::string& out) {
   out.append(text);
 }
 
-// Exponent and coefficient are zigzag varints (docs/formats/encoding.md). A coefficient of 38
-// digits leaves a spare bit for the sign.
+// Exponent and coefficient are zigzag varints (docs/internals/formats/encoding.md). A coefficient
+// of 38 digits leaves a spare bit for the sign.
 void Put(const Decimal& number, std::string& out) {
   const int exponent = number.exponent();
   PutVarint(static_cast<unsigned>(exponent < 0 ? -2 * exponent - 1 : 2 * exponent), out);

@@ -1,5 +1,5 @@
 // Encodes items for storage, and key attributes as bytes that sort in DynamoDB's order. Both
-// formats are specified in docs/formats/values.md.
+// formats are specified in docs/internals/formats/values.md.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// Tests the encodings of items and keys against the bytes in docs/formats/values.md.
+// Tests the encodings of items and keys against the bytes in docs/internals/formats/values.md.
 #include "dynamodb/values/codec.h"
 
 #include <gtest/gtest.h>

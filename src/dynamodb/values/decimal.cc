@@ -279,9 +279,9 @@ std::strong_ordering operator<=>(const Decimal& a, const Decimal& b) {
          high.coefficient_ * Power(std::max(-shift, 0));
 }
 
-// ---- The key encoding (docs/formats/values.md) consists of the sign, the magnitude, and two
-// digits per byte with a bit that says whether more follow. For negative numbers, all bytes after
-// the sign are inverted.
+// ---- The key encoding (docs/internals/formats/values.md) consists of the sign, the magnitude, and
+// two digits per byte with a bit that says whether more follow. For negative numbers, all bytes
+// after the sign are inverted.
 
 namespace {
 enum Sign : unsigned char { kBelowZero = 1, kZero = 2, kAboveZero = 3 };

@@ -1,5 +1,5 @@
 // The messages of the gossip protocol and their encoding. Each message is one UDP datagram
-// (docs/formats/agent.md). All functions are pure.
+// (docs/internals/formats/agent.md). All functions are pure.
 #pragma once
 
 #include <cstddef>

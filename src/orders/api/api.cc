@@ -160,7 +160,7 @@ http::HttpResponse RespondWithoutRoute(std::string_view path) {
   if (allowed.empty()) {
     return ProblemOf({ErrorCode::kNotFound,
                       "there is nothing at this path; a / within a name is %2F", "path",
-                      "docs/ORDERS.md"});
+                      "docs/reference/orders-api.md"});
   }
   http::HttpResponse response =
       ProblemOf(InvalidArgument("method", allowed, "this path takes " + allowed), 405);

@@ -1,5 +1,5 @@
-// The HTTP API of the order service (docs/orders.openapi.yaml). It translates between HTTP and the
-// core, and does no I/O.
+// The HTTP API of the order service (docs/reference/orders.openapi.yaml). It translates between
+// HTTP and the core, and does no I/O.
 #pragma once
 
 #include "common/auth/authenticator.h"

@@ -1,4 +1,4 @@
-// The Prometheus metrics and the JSON status of a service. docs/ORDERS_OPERATIONS.md describes each
+// The Prometheus metrics and the JSON status of a service. docs/operating/orders.md describes each
 // metric.
 #include "common/metrics/metric_families.h"
 #include "common/net/connection_limiter.h"

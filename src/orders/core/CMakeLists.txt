@@ -1,4 +1,4 @@
-# The protocol of docs/ORDERS.md, without I/O. Its scenario tests are in tools/orders_sim.
+# The protocol of docs/internals/protocols/orders.md, without I/O. Its scenario tests are in tools/orders_sim.
 holdfast_module(orders
   SOURCES audit_log.cc backlog.cc consistency.cc consistency_entries.cc consistency_stock.cc item_queues.cc
           json.cc mirror.cc open_index.cc operation_lookup.cc operation_runner.cc order_service.cc outbox.cc

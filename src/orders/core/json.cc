@@ -58,7 +58,7 @@ Status JsonIn::status() const {
   }
   return invalid_member_.empty()
              ? Status()
-             : InvalidArgument(invalid_member_, "as in docs/formats/orders.md",
+             : InvalidArgument(invalid_member_, "as in docs/internals/formats/orders.md",
                                invalid_member_ + " is missing or not of its form");
 }
 

@@ -1,5 +1,5 @@
 // Applies the events of the home region to the store of another region. Each event takes effect
-// once, however often and however late it arrives (rule O11 in docs/ORDERS.md).
+// once, however often and however late it arrives (rule O11 in docs/internals/protocols/orders.md).
 #pragma once
 
 #include <array>

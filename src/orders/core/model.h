@@ -1,6 +1,7 @@
 // The data model of the order service: requests, orders, stock, ledger entries and operations. The
-// API shows the same JSON that is stored (docs/formats/orders.md), and fingerprints hash it, so the
-// names and the order in each Fields() must not change. Amounts are in minor units, such as cents.
+// API shows the same JSON that is stored (docs/internals/formats/orders.md), and fingerprints hash
+// it, so the names and the order in each Fields() must not change. Amounts are in minor units, such
+// as cents.
 #pragma once
 
 #include <array>

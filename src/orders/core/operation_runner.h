@@ -1,5 +1,6 @@
 // Runs operations. A request is first stored as PENDING under its idempotency key; from then on any
-// service may plan it and end it, exactly once (rules O1 to O7 in docs/ORDERS.md).
+// service may plan it and end it, exactly once (rules O1 to O7 in
+// docs/internals/protocols/orders.md).
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
 // The transactional outbox. Each commit stores an event; the relay delivers it at least once, and
-// delivers the events of one order in sequence (rule O10 in docs/ORDERS.md).
+// delivers the events of one order in sequence (rule O10 in docs/internals/protocols/orders.md).
 #pragma once
 
 #include <array>

@@ -21,7 +21,7 @@ using values::String;
 constexpr std::size_t kHashDigits = 32;
 constexpr std::size_t kIdDigits = 48;
 // A failed operation is deleted after this time, so no copy of a request may be delayed that long
-// (rule O12 in docs/ORDERS.md).
+// (rule O12 in docs/internals/protocols/orders.md).
 constexpr Duration kFailedRetention = std::chrono::days(30);
 
 void SetUnlessEmpty(Record& record, const char* name, const std::string& text) {

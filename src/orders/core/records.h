@@ -1,5 +1,5 @@
 // Maps the data model to store records: keys, parsing, and the conditional writes.
-// docs/formats/orders.md describes the stored format.
+// docs/internals/formats/orders.md describes the stored format.
 #pragma once
 
 #include <cstdint>

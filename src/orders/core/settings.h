@@ -1,4 +1,4 @@
-// The settings that affect the order protocol. docs/ORDERS_OPERATIONS.md lists their flags.
+// The settings that affect the order protocol. docs/operating/orders.md lists their flags.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Reads the stock of an item, which is divided into shards, and chooses the shards that an
-// operation takes units from (rule O9 in docs/ORDERS.md).
+// operation takes units from (rule O9 in docs/internals/protocols/orders.md).
 #pragma once
 
 #include <cstdint>

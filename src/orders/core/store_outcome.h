@@ -1,5 +1,6 @@
 // Classifies a store response by what the sender may conclude from it, and chooses the backoff
-// before a retry. A response describes one delivery attempt only (rule O5 in docs/ORDERS.md).
+// before a retry. A response describes one delivery attempt only (rule O5 in
+// docs/internals/protocols/orders.md).
 #pragma once
 
 #include <array>

@@ -22,7 +22,7 @@
 //     a caller that repeats the request, or the background reconciler. After an hour the reconciler
 //     uses Fail() instead of Commit().
 //
-// These are rules O3 and O5 to O7 in docs/ORDERS.md.
+// These are rules O3 and O5 to O7 in docs/internals/protocols/orders.md.
 #include "orders/core/unknown_outcome.h"
 
 #include <algorithm>

@@ -1,4 +1,5 @@
-// Answers of the service as what is printed, and the exit codes of refusals. Schema: docs/CLI.md.
+// Answers of the service as what is printed, and the exit codes of refusals. Schema:
+// docs/reference/cli.md.
 #pragma once
 
 #include <map>

@@ -48,7 +48,7 @@ Check CheckAddress(const std::string& endpoint) {
 }
 
 Check CheckService(const std::string& endpoint, const Error& error) {
-  Check check{endpoint, "service", false, error.message, "see docs/ERRORS.md"};
+  Check check{endpoint, "service", false, error.message, "see docs/reference/errors.md"};
   if (error.code == ErrorCode::kUnauthenticated) {
     check.what = "token";
     check.next = "give --token-file or --cert of an identity that this server knows";
@@ -120,7 +120,7 @@ void CheckRegion(client::Client& client, const Connection& connection, const std
        status.renewed ? "" : "look at the etcd of global.etcd, and at the alarms"});
   for (const client::RegionAlarm& alarm : regions->alarms) {
     checks.push_back({endpoint, alarm.code.empty() ? "alarm" : "alarm " + alarm.code, false,
-                      alarm.message, "see the table of alarms in docs/REGIONS.md"});
+                      alarm.message, "see the table of alarms in docs/operating/regions.md"});
   }
 }
 

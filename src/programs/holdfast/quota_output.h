@@ -1,4 +1,4 @@
-// Formats quota pools for the output of the command line. docs/CLI.md has the schema.
+// Formats quota pools for the output of the command line. docs/reference/cli.md has the schema.
 #pragma once
 
 #include <string>

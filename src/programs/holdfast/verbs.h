@@ -1,5 +1,5 @@
 // Every verb, one file per group. Each function adds its verbs to the command line;
-// what a verb takes and prints: docs/CLI.md.
+// what a verb takes and prints: docs/reference/cli.md.
 #pragma once
 
 #include "common/cmdline/command_line.h"

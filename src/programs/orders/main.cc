@@ -15,7 +15,8 @@ int main(int argc, char** argv) {
       "First steps:\n"
       "  holdfast-orders demo                      orders stay consistent under faults\n"
       "  holdfast-orders serve --data-dir orders   a service on 127.0.0.1:7450\n"
-      "`holdfast-orders COMMAND --help` explains each command; docs/ORDERS.md has the API.");
+      "`holdfast-orders COMMAND --help` explains each command; docs/reference/orders-api.md has "
+      "the API.");
   holdfast::orders::AddServiceCommands(line);
   holdfast::orders::AddAdminCommands(line);
   holdfast::orders::AddDemoCommand(line);

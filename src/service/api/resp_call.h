@@ -1,5 +1,6 @@
-// The RESP form of an API method: its name, and how its arguments become a request. docs/RESP.md is
-// the reference. This code does not use protobuf, so that it can be fuzzed alone.
+// The RESP form of an API method: its name, and how its arguments become a request.
+// docs/reference/resp.md is the reference. This code does not use protobuf, so that it can be
+// fuzzed alone.
 #pragma once
 
 #include <cstddef>

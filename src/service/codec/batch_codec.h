@@ -1,4 +1,4 @@
-// Batches to bytes and back: the payload of log entries. Format: docs/formats/batch.md.
+// Batches to bytes and back: the payload of log entries. Format: docs/internals/formats/batch.md.
 //
 // Pure; any thread. Decoding is bounded by the input: it never reads beyond it, never allocates
 // much more than it, and refuses what does not decode completely.

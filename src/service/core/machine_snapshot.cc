@@ -1,6 +1,6 @@
 // Snapshot and digest of the whole state: a header, then the section of each part, in the order in
 // which they refer to each other. A part has one from its first feature level on, so a snapshot of
-// a lower level ends before it. Format: docs/formats/state.md.
+// a lower level ends before it. Format: docs/internals/formats/state.md.
 #include "service/core/limits.h"
 #include "service/core/machine.h"
 #include "service/core/parts.h"

@@ -1,5 +1,5 @@
-// Outcomes: the answers to commands, as data. None of them is an error; see docs/SEMANTICS.md for
-// when each is given.
+// Outcomes: the answers to commands, as data. None of them is an error; see
+// docs/reference/semantics.md for when each is given.
 #pragma once
 
 #include "service/core/messages.h"

@@ -42,7 +42,7 @@ class Part {
 
   // After a restore or recovery the log continues from a state that may be old. Clients may believe
   // in things that were created after it, and things in it may have ended since. Every part has to
-  // decide what it does about both, and to add a row to the table in docs/OPERATIONS.md.
+  // decide what it does about both, and to add a row to the table in docs/operating/backup.md.
   //
   // Adds how long clients may rely on what this part has told them. Slow.
   virtual void AddPromises(Promises& promises) const = 0;

@@ -1,5 +1,5 @@
-// The one list of names that released programs spell differently from docs/SEMANTICS.md. Those
-// outputs keep their spelling. Everything new uses one name everywhere.
+// The one list of names that released programs spell differently from docs/reference/semantics.md.
+// Those outputs keep their spelling. Everything new uses one name everywhere.
 #pragma once
 
 #include <string_view>

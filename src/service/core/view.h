@@ -1,5 +1,6 @@
 // Queries and their answers. A query never changes the state and is never journaled; the engine
-// answers it at a state that is no older than the query's arrival (docs/ARCHITECTURE.md, "Reads").
+// answers it at a state that is no older than the query's arrival (docs/internals/architecture.md,
+// "Reads").
 #pragma once
 
 #include <string>

@@ -4,8 +4,8 @@
 // whichever front finds it idle when it submits becomes the driver, and seals, appends, applies and
 // answers until nothing is queued. Everybody else only adds to the queue and goes on. So a single
 // front commits inline on its own loop, with no wake-up at all, and several fronts still share
-// group commits (docs/decisions/0001-driver-instead-of-engine-thread.md). A ticker thread drives
-// when nobody else does: a batch every 200 ms moves time. The shadow thread (shadow.h) makes
+// group commits (docs/internals/decisions/0001-driver-instead-of-engine-thread.md). A ticker thread
+// drives when nobody else does: a batch every 200 ms moves time. The shadow thread (shadow.h) makes
 // snapshots.
 #pragma once
 

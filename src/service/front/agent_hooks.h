@@ -1,6 +1,6 @@
 // What the fronts need in addition when they run inside an agent. An agent releases the locks of a
-// process when its connection closes (docs/AGENT.md), so it must know over which connection each
-// request came, and when that connection closes. At a server the fronts have no such hooks.
+// process when its connection closes (docs/guides/agent.md), so it must know over which connection
+// each request came, and when that connection closes. At a server the fronts have no such hooks.
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
 // One file that holds a whole log: the newest snapshot, the entries behind it, and which log it is.
-// Format: docs/formats/snapshot.md, "Backup".
+// Format: docs/internals/formats/snapshot.md, "Backup".
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // A checksummed file of chunks, written once from front to back: the container of snapshots and
 // backups. It ends with a footer that counts and hashes all chunks, so an incomplete file is never
-// taken for a complete one. Layout: docs/formats/snapshot.md.
+// taken for a complete one. Layout: docs/internals/formats/snapshot.md.
 #pragma once
 
 #include <cstdint>

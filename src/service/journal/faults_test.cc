@@ -1,4 +1,5 @@
-// What the journal does about each fault of the list in docs/formats/journal.md, "Faults".
+// What the journal does about each fault of the list in docs/internals/formats/journal.md,
+// "Faults".
 
 #include <filesystem>
 #include <string>

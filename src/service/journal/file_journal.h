@@ -1,5 +1,5 @@
 // The embedded journal: append-only segments in one directory, fdatasync before Append returns.
-// Format and recovery rules: docs/formats/journal.md.
+// Format and recovery rules: docs/internals/formats/journal.md.
 #pragma once
 
 #include <cstdint>

@@ -2,8 +2,8 @@
 //
 //   LOCK                                 held by the process that uses the directory
 //   identity                             which log this is, and which directory (identity.h)
-//   segment-<first index>.hfj            entries (docs/formats/journal.md)
-//   snapshot-<index>.hfs                 state up to an entry (docs/formats/snapshot.md)
+//   segment-<first index>.hfj            entries (docs/internals/formats/journal.md)
+//   snapshot-<index>.hfs                 state up to an entry (docs/internals/formats/snapshot.md)
 //   *.tmp                                unfinished; removed by the next start
 //   *.damaged, *.damaged-2, ...          put aside by `holdfast recover`, ignored
 #pragma once

@@ -1,5 +1,5 @@
 // The bytes of a segment file: sectors, and in them the header and the records of entries.
-// The layout and the reasons for it: docs/formats/journal.md.
+// The layout and the reasons for it: docs/internals/formats/journal.md.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,6 @@
 // Reads the groups of one segment file in order, and tells at the end of them whether the file ends
-// there, was torn there by a crash, or is damaged. The rules: docs/formats/journal.md, "Recovery".
+// there, was torn there by a crash, or is damaged. The rules: docs/internals/formats/journal.md,
+// "Recovery".
 #pragma once
 
 #include <cstdint>

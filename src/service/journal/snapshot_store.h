@@ -1,5 +1,6 @@
 // Snapshots beside the log: one checksummed file per snapshot, named by the index that it covers.
-// The payload is opaque here (core state, encoded by codec). Format: docs/formats/snapshot.md.
+// The payload is opaque here (core state, encoded by codec). Format:
+// docs/internals/formats/snapshot.md.
 #pragma once
 
 #include <cstdint>

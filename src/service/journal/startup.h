@@ -1,6 +1,6 @@
 // What a start of the journal does before anything may be answered: take the lock, find out whether
 // the directory may be used, verify the whole log, and put the part of it that may be only in the
-// page cache on the disk. docs/formats/journal.md, "Recovery".
+// page cache on the disk. docs/internals/formats/journal.md, "Recovery".
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,7 @@
 // The audit log: one JSON line for each command that changed something or was refused, for each
 // lease, wait or session that ended by itself, and for each denied call. Successful renewals and
-// keepalives only if asked for: they change nobody's ownership. Fields: docs/formats/audit.md.
+// keepalives only if asked for: they change nobody's ownership. Fields:
+// docs/internals/formats/audit.md.
 //
 // The driver of the engine and the fronts only copy records into a bounded queue; a thread formats
 // and writes. If the queue is full the records are dropped, and a line of kind "gap" says how many.

@@ -1,5 +1,5 @@
-// What the server measures about itself, in the text format of Prometheus. docs/METRICS.md lists
-// every name; a test compares.
+// What the server measures about itself, in the text format of Prometheus.
+// docs/reference/metrics.md lists every name; a test compares.
 #pragma once
 
 #include <cstddef>

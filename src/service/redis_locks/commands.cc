@@ -1,5 +1,5 @@
-// Implements the Redis commands that lock libraries use. docs/REDIS.md lists how they differ from
-// Redis.
+// Implements the Redis commands that lock libraries use. docs/guides/redis-clients.md lists how
+// they differ from Redis.
 #include "service/redis_locks/commands.h"
 
 #include <array>

@@ -1,5 +1,5 @@
 // The alarms of a region's leader. Each says what is wrong, under a stable code, and since when.
-// docs/REGIONS.md lists the codes. Not thread-safe.
+// docs/operating/regions.md lists the codes. Not thread-safe.
 #pragma once
 
 #include <string>

@@ -1,7 +1,8 @@
 // Creates and removes aliases: local namespace names that stand for a namespace of a domain.
 //
 // Fencing tokens under a name must keep rising when its meaning changes, and the change must
-// survive the loss of the log (rule G13 in docs/REGIONS.md). So a request takes these steps:
+// survive the loss of the log (rule G13 in docs/internals/protocols/regions.md). So a request takes
+// these steps:
 //
 //   1. To create an alias, raise the tokens of the target's domain above the local ones. To remove
 //      one, renew, so that local tokens can continue above the current ceilings of all regions.

@@ -1,5 +1,6 @@
 // Keeps a copy of a region's aliases in the global tier, so that a new log can restore them (rule
-// G13 in docs/REGIONS.md). The leader of a log whose aliases are settled has one.
+// G13 in docs/internals/protocols/regions.md). The leader of a log whose aliases are settled has
+// one.
 //
 // A change takes three steps: the tier learns that the name is changing, the log applies the
 // change, and the tier learns the result. Whenever the log is lost, the tier therefore either

@@ -1,5 +1,5 @@
 // Restores the aliases of a new or restored log from their record in the global tier, and says
-// meanwhile which local names must not be served (rule G13 in docs/REGIONS.md).
+// meanwhile which local names must not be served (rule G13 in docs/internals/protocols/regions.md).
 //
 // Stale aliases are removed before the log learns of any domain, so no node can forward them.
 // Missing aliases are added as soon as the log accepts them. A new leader starts again from the log

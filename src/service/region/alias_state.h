@@ -1,4 +1,5 @@
-// Tells whether the aliases in a region's log can be trusted (rule G13 in docs/REGIONS.md).
+// Tells whether the aliases in a region's log can be trusted (rule G13 in
+// docs/internals/protocols/regions.md).
 //
 // A log that is new, or was restored from a backup, may lack aliases and may have stale ones. Every
 // node must be able to tell this from the log alone, because a new leader has to serve local names

@@ -1,4 +1,4 @@
-// The old owner's side of a planned move (rule G7 in docs/REGIONS.md).
+// The old owner's side of a planned move (rule G7 in docs/internals/protocols/regions.md).
 //
 // `holdfast region move` makes the log drain the domain: it revokes the leases in advisory
 // namespaces and grants no new ones there. When none is left, this class releases the domain, first

@@ -3,8 +3,8 @@
 // A domain may be served if the log has activated it and its validity has not ended. Two things
 // extend the validity: a renewal in the global tier, and, while the tier is unreachable, a promise
 // from every other region not to serve the domain (the failsafe). These are the rules G1 and G9 of
-// docs/REGIONS.md. Validity is measured on this node's clock, so a new leader starts with none.
-// No I/O; not thread-safe.
+// docs/internals/protocols/regions.md. Validity is measured on this node's clock, so a new leader
+// starts with none. No I/O; not thread-safe.
 #pragma once
 
 #include <algorithm>

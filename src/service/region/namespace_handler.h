@@ -3,8 +3,9 @@
 // A region that takes over a domain must block each advisory namespace for as long as an old lease
 // can last there. It reads that time, the promotion block, from the global tier. So a new namespace
 // or policy is written to the tier first and reaches the log from there, and the block is shortened
-// only when no longer lease is left (rule G8 in docs/REGIONS.md). A deletion goes to the log first,
-// because only the log knows whether the namespace is empty. No I/O; not thread-safe.
+// only when no longer lease is left (rule G8 in docs/internals/protocols/regions.md). A deletion
+// goes to the log first, because only the log knows whether the namespace is empty. No I/O; not
+// thread-safe.
 #pragma once
 
 #include <optional>

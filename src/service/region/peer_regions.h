@@ -3,7 +3,8 @@
 // It probes each of them all the time. A response shows that the region is reachable, how fast its
 // clock runs, and how far it has seen the global tier advance, which reveals a tier that has lost
 // state. While the tier is unreachable, the leader also asks each region for a promise not to serve
-// this region's domains (the failsafe, rule G9 in docs/REGIONS.md). Not thread-safe.
+// this region's domains (the failsafe, rule G9 in docs/internals/protocols/regions.md). Not
+// thread-safe.
 #pragma once
 
 #include <map>

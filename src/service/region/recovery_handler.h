@@ -1,5 +1,5 @@
-// Handles `holdfast region recover` (rule G12 in docs/REGIONS.md). What it does depends on what was
-// lost:
+// Handles `holdfast region recover` (rule G12 in docs/internals/protocols/regions.md). What it does
+// depends on what was lost:
 //
 //   - If the global tier has lost state, it rebuilds the tier from the logs of all regions.
 //   - If this region has lost its log, the new log takes over the region's name and domains.

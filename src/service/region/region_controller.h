@@ -10,7 +10,7 @@
 //   4. Only then extend the validity of the domains that the response shows as this region's.
 //
 // Each plan is made from the tier and the log alone, so a new leader needs nothing from the
-// previous one. docs/REGIONS.md has the rules. No I/O; not thread-safe.
+// previous one. docs/internals/protocols/regions.md has the rules. No I/O; not thread-safe.
 #pragma once
 
 #include <cstdint>

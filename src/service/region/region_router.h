@@ -4,7 +4,8 @@
 // On the way in, the router resolves aliases. It stamps a request for a domain with the domain's
 // current epoch, so that the request can never run under another one, and forwards it to the region
 // that owns the domain. On the way out, the leader checks again that it may still serve the domain,
-// and withholds the reply if not. These are the rules G6 and G2 of docs/REGIONS.md.
+// and withholds the reply if not. These are the rules G6 and G2 of
+// docs/internals/protocols/regions.md.
 //
 // While the node is the leader, the router owns a RegionController. No I/O; not thread-safe.
 #pragma once

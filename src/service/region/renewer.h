@@ -1,5 +1,5 @@
 // Renewals of this region's record in the global tier: what they write, when the next one is due,
-// and from which moment a successful one counts (rule G1 in docs/REGIONS.md).
+// and from which moment a successful one counts (rule G1 in docs/internals/protocols/regions.md).
 //
 // A leader renews four times per validity, and has at most one request to the tier in flight. Every
 // request goes through this class, including those that only read. No I/O; not thread-safe.

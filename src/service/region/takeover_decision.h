@@ -27,9 +27,9 @@
 // reach the tier keeps serving if every region that it knows promises not to serve in its place
 // (the failsafe), so an unknown region could end up serving beside it.
 //
-// These are the rules G4, G7, G10 and G11 of docs/REGIONS.md. The functions here are pure.
-// DomainTakeover collects the facts and writes the new owner in a transaction that fails if the old
-// owner has renewed meanwhile.
+// These are the rules G4, G7, G10 and G11 of docs/internals/protocols/regions.md. The functions
+// here are pure. DomainTakeover collects the facts and writes the new owner in a transaction that
+// fails if the old owner has renewed meanwhile.
 #pragma once
 
 #include <cstdint>

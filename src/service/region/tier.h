@@ -1,5 +1,5 @@
 // The records of the global tier, the etcd that all regions share, and the transactions that read
-// and write them. docs/formats/global.md specifies the format. This code is pure.
+// and write them. docs/internals/formats/global.md specifies the format. This code is pure.
 //
 //   PREFIX/regions    MetaRecord: identifies the tier, and changes when a region joins or leaves.
 //   PREFIX/region/R   RegionRecord: each renewal by the leader of region R rewrites it.

@@ -1,5 +1,5 @@
 // Rebuilds a global tier that has lost state, from the topologies in the logs of the regions (rule
-// G12 in docs/REGIONS.md).
+// G12 in docs/internals/protocols/regions.md).
 //
 // It waits until the tier has been stopped for a whole validity, asks every region what its log
 // knows, and writes the newest version of each record under a new era. No I/O; not thread-safe.

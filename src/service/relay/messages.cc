@@ -1,5 +1,5 @@
 // Encodes and decodes the frames between an agent and a node. The order of the fields is a wire
-// format (docs/formats/agent.md).
+// format (docs/internals/formats/agent.md).
 #include "service/relay/messages.h"
 
 #include <utility>

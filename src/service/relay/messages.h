@@ -1,6 +1,6 @@
-// The messages between an agent and a node of the service (docs/formats/agent.md). They carry
-// requests and responses in the encoding that a standby uses to forward them, keepalives that the
-// node answers late, and the events of watched namespaces.
+// The messages between an agent and a node of the service (docs/internals/formats/agent.md). They
+// carry requests and responses in the encoding that a standby uses to forward them, keepalives that
+// the node answers late, and the events of watched namespaces.
 //
 // A link delivers its frames in order or breaks. The functions here are pure and thread-safe, and
 // decoding uses memory in proportion to its input.

@@ -1,7 +1,7 @@
 // What `holdfast recover --etcd` does: begins a new log in etcd when the old one cannot go on,
 // because every node has lost its disk, or etcd was restored or replaced. It leads for exactly one
 // batch, which says that state was lost: tokens go on above the floor, and nothing is granted until
-// old promises are over. Semantics: docs/REPLICATION.md.
+// old promises are over. Semantics: docs/internals/protocols/replication.md.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // The keys of one Holdfast cluster in etcd, and what their values hold. Format:
-// docs/formats/etcd.md.
+// docs/internals/formats/etcd.md.
 //
 //   PREFIX/cluster     what this log is; written once
 //   PREFIX/epoch       who leads; its mod revision guards every write of the leader

@@ -9,7 +9,7 @@
 //          \-> failed (this node must not go on: error() says why)
 //
 // What makes it safe is in service/replication/etcd_append.h; what this adds are order and time.
-// Protocol: docs/REPLICATION.md.
+// Protocol: docs/internals/protocols/replication.md.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 // How a Member notices that the log in etcd has gone back, because etcd was restored from a backup
 // or from older files. The node compares the log with what it has seen itself, also before a
 // restart. It also compares etcd with what etcd reported at the last takeover. A rollback that
-// neither comparison shows cannot be detected (docs/FAULTS.md, "When the log goes back").
+// neither comparison shows cannot be detected (docs/reference/faults.md, "When the log goes back").
 #include <algorithm>
 #include <limits>
 #include <utility>

@@ -6,7 +6,7 @@
 //
 //   ttl / 3 + pause + failover + recovery + 2 * network + clocks <= 0.95 * ttl
 //
-// docs/OPERATIONS.md works an example.
+// docs/operating/choosing-a-ttl.md works an example.
 #pragma once
 
 #include "common/base/time.h"

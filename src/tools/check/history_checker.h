@@ -1,5 +1,5 @@
 // Judges a history of batches, and what applying them answered, by the invariants of
-// docs/SEMANTICS.md. Each part of the core brings its own rules.
+// docs/reference/semantics.md. Each part of the core brings its own rules.
 #pragma once
 
 #include <memory>

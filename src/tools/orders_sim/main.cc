@@ -1,5 +1,5 @@
 // `holdfast-orders-sim` runs simulations of the order service from seeds, and checks that they
-// catch the planted bugs. docs/SIMULATOR.md describes it.
+// catch the planted bugs. docs/internals/simulator.md describes it.
 #include <array>
 #include <map>
 #include <string>

@@ -1,5 +1,5 @@
-// Tests each row of "What happens when" in docs/ORDERS.md, and other single situations. The
-// simulator's invariant checker watches every test.
+// Tests each row of "What happens when" in docs/internals/protocols/orders.md, and other single
+// situations. The simulator's invariant checker watches every test.
 #include <gtest/gtest.h>
 
 #include "common/base/log.h"

@@ -1,5 +1,5 @@
 // Checks the quota guarantee for all intervals at once: in any interval of length t, all regions
-// together admit at most B + R t (docs/QUOTA.md).
+// together admit at most B + R t (docs/internals/protocols/quota.md).
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Reads recorded demand for `holdfast quota simulate`: a CSV file whose rows each hold a second, a
-// region and a number of requests. docs/CLI.md lists the accepted variants.
+// region and a number of requests. docs/reference/cli.md lists the accepted variants.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// The test fixture from docs/QUOTA.md: three regions share 500 tokens per second and a burst of
-// 6,000.
+// The test fixture from docs/internals/protocols/quota.md: three regions share 500 tokens per
+// second and a burst of 6,000.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // The only guarantees that a mixed run does not check everywhere. The documentation gives up each
-// of them, and docs/SIMULATOR.md has the same list. A run counts how often it uses each.
+// of them, and docs/internals/simulator.md has the same list. A run counts how often it uses each.
 #pragma once
 
 #include <set>
@@ -10,23 +10,23 @@
 
 namespace holdfast::sim {
 
-// docs/OPERATIONS.md: a restore or recovery forgets what happened after its state.
-// docs/REGIONS.md: a domain begins empty in its next region. So a request id can get a second
-// response, a lease or session can be reported as ended before its promise, an ended lease can be
-// released again, and no single order explains the responses from before and after.
+// docs/operating/backup.md: a restore or recovery forgets what happened after its state.
+// docs/operating/regions.md: a domain begins empty in its next region. So a request id can get a
+// second response, a lease or session can be reported as ended before its promise, an ended lease
+// can be released again, and no single order explains the responses from before and after.
 inline constexpr const char* kForgottenState = "exempt: forgotten requests, leases and sessions";
 
-// docs/REGIONS.md: in a fenced namespace, the next region of a domain may grant a lock while the
-// previous holder's lease still runs.
+// docs/operating/regions.md: in a fenced namespace, the next region of a domain may grant a lock
+// while the previous holder's lease still runs.
 inline constexpr const char* kFencedOverlap = "exempt: overlap in a fenced namespace of a domain";
 
-// docs/AGENT.md: an agent tells its process that a lease has ended before it has released the lease
-// at the service. Until then other clients still find the lock held.
+// docs/internals/protocols/agent.md: an agent tells its process that a lease has ended before it
+// has released the lease at the service. Until then other clients still find the lock held.
 inline constexpr const char* kAgentEndsFirst = "exempt: an agent ends a lease before the service";
 
-// docs/OPERATIONS.md: a restore puts back the limits that pools had at the backup, while agents may
-// still spend lost leases of a larger limit. QuotaLoad allows the largest limit until the block
-// ends.
+// docs/operating/backup.md: a restore puts back the limits that pools had at the backup, while
+// agents may still spend lost leases of a larger limit. QuotaLoad allows the largest limit until
+// the block ends.
 inline constexpr const char* kRestoredLimit = "exempt: quota leases of a lost, larger limit";
 
 // A period in which a namespace lost its state, through a restore, a recovery or a change of

@@ -141,7 +141,7 @@ void Server::Kill(int /*node*/) {
 
 void Server::CutPower(int /*node*/) {
   End();
-  // Garbage in flight looks like damage: the start is refused (docs/formats/journal.md).
+  // Garbage in flight looks like damage: the start is refused (docs/internals/formats/journal.md).
   files_.CrashPower(dice_.Next(), storage::FateOdds{.garbled = 0});
   files_.SetBytesLeft(std::nullopt);
 }

@@ -1,5 +1,5 @@
 // Takes a backup of a simulated cluster, and later restores or recovers the cluster as
-// docs/OPERATIONS.md describes it, while its clients and agents keep running.
+// docs/operating/backup.md describes it, while its clients and agents keep running.
 #pragma once
 
 #include <memory>

@@ -121,7 +121,7 @@ class Fields {
         return static_cast<Enum>(i);
       }
     }
-    Fail(name, "one of the words that docs/VERIFY.md lists");
+    Fail(name, "one of the words that docs/reference/verify.md lists");
     return std::nullopt;
   }
   void Fail(const char* name, const char* limit) {
@@ -131,7 +131,8 @@ class Fields {
   }
   const std::optional<Error>& Finish() {
     if (!error_.has_value() && known_ != object_.size()) {
-      error_ = InvalidArgument("line", "fields that docs/VERIFY.md lists", "unknown fields");
+      error_ =
+          InvalidArgument("line", "fields that docs/reference/verify.md lists", "unknown fields");
     }
     return error_;
   }
@@ -176,7 +177,7 @@ void ReadWords(Fields& fields, ClientOp& op) {
           fields.Word<ClientOpKind>("kind", check::kClientOpKinds, check::ClientOpKindName)) {
     op.kind = *kind;
   } else {
-    fields.Fail("kind", "one of the words that docs/VERIFY.md lists");
+    fields.Fail("kind", "one of the words that docs/reference/verify.md lists");
   }
   op.answer = fields.Word<ClientAnswer>("answer", 4, AnswerName).value_or(ClientAnswer::kNone);
   op.refusal = fields.Word<core::RefusalCode>("refusal", 16, core::RefusalName)

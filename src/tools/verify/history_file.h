@@ -1,4 +1,5 @@
-// Histories of clients as JSON lines: a header, then one line for each operation (docs/VERIFY.md).
+// Histories of clients as JSON lines: a header, then one line for each operation
+// (docs/reference/verify.md).
 #pragma once
 
 #include <cstddef>

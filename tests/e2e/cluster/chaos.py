@@ -11,7 +11,7 @@ away. Beside them `holdfast verify` uses the nodes through the client library, w
 and elections too. The classes come from a shuffled deck, so each comes once before any comes twice.
 It fails if
 
-- what either kind of clients saw breaks a rule of docs/VERIFY.md, or could not be decided,
+- what either kind of clients saw breaks a rule of docs/reference/verify.md, or could not be decided,
 - something that was acknowledged is gone at the end,
 - a slot of the log was written twice, or is missing,
 - a node failed closed, or a process ended that nobody had killed,

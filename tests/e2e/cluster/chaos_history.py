@@ -41,7 +41,7 @@ class Store:
 
 
 class History:
-    """What clients asked and were told, in the form of docs/VERIFY.md, for `holdfast verify --check`."""
+    """What clients asked and were told, in the form of docs/reference/verify.md, for `holdfast verify --check`."""
 
     def __init__(self):
         self.lock = threading.Lock()

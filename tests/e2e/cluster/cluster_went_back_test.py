@@ -1,5 +1,5 @@
 """Tests a cluster whose log is rolled back, with etcd's default cluster token. No fencing token may be granted twice.
-See "When the log goes back" in docs/FAULTS.md."""
+See "When the log goes back" in docs/reference/faults.md."""
 
 import os
 import shutil

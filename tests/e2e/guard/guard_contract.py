@@ -1,4 +1,4 @@
-"""Defines the tests for the contract of docs/FENCING.md, which every guard must pass."""
+"""Defines the tests for the contract of docs/guides/guards.md, which every guard must pass."""
 
 import concurrent.futures
 import contextlib

@@ -40,7 +40,7 @@ def call(*words, stdin="", env=None, **options):
 
 def documented(heading, client=(), cwd=ROOT, env=None):
     """Runs the commands in a section of FENCING.md. `client` names a program that they call, and extra options."""
-    section = (ROOT / "docs/FENCING.md").read_text("utf-8").split(f"\n## {heading}\n")[1]
+    section = (ROOT / "docs/guides/guards.md").read_text("utf-8").split(f"\n## {heading}\n")[1]
     wrapper = f'{client[0]}() {{ command {shlex.join(client)} "$@"; }}\n' if client else ""
     return call("bash", "-euo", "pipefail", "-c", wrapper + re.search(r"```sh\n(.*?)```", section, re.S)[1],
                 cwd=cwd, env=env)

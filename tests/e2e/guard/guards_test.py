@@ -1,4 +1,4 @@
-"""Tests the guards of docs/FENCING.md for Redis, DynamoDB, files, object stores and HTTP services."""
+"""Tests the guards of docs/guides/guards.md for Redis, DynamoDB, files, object stores and HTTP services."""
 
 import contextlib
 import http.client
@@ -129,7 +129,7 @@ class DynamoDb(Contract, harness.TestCase):
 
     def test_documented_expressions(self):
         for name in "CONDITION", "UPDATE":
-            self.assertIn(self.guard[name], (ROOT / "docs/FENCING.md").read_text("utf-8"))
+            self.assertIn(self.guard[name], (ROOT / "docs/guides/guards.md").read_text("utf-8"))
 
 
 class Files(Contract, harness.TestCase):

@@ -1,5 +1,5 @@
 """Servers that are killed again and again, tokens over everything that can happen to a log, crashes of
-holders, leases that end all at once: scenarios of docs/FAULTS.md, on real processes."""
+holders, leases that end all at once: scenarios of docs/reference/faults.md, on real processes."""
 
 import contextlib
 import json

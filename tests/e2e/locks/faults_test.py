@@ -1,5 +1,5 @@
 """Holders that are paused, waiters that die, replies that are lost, endpoints that are silent: the
-scenarios of docs/FAULTS.md that need no restart, on real processes."""
+scenarios of docs/reference/faults.md that need no restart, on real processes."""
 
 import contextlib
 import json
@@ -19,7 +19,7 @@ from lib.links import Proxy
 from locks.resp_test import RespTest
 
 FOLDER = os.path.dirname(os.path.abspath(__file__))
-INTERVAL = 1.0  # longest interval between two batches, docs/SEMANTICS.md
+INTERVAL = 1.0  # longest interval between two batches, docs/reference/semantics.md
 SLACK = 1.0     # of a loaded machine, between a grant and our look at it
 
 

@@ -1,5 +1,5 @@
 """The HTTP front of the built binary: every verb, long polls, server-sent events, problems, limits,
-clients that are slow or vanish, a graceful stop, and the walk-through of docs/HTTP.md."""
+clients that are slow or vanish, a graceful stop, and the walk-through of docs/reference/http.md."""
 
 import http.client
 import json
@@ -20,7 +20,7 @@ JSON = {"Content-Type": "application/json"}
 
 
 def page():
-    with open(os.path.join(ROOT, "docs", "HTTP.md"), encoding="utf-8") as file:
+    with open(os.path.join(ROOT, "docs/reference/http.md"), encoding="utf-8") as file:
         return file.read()
 
 

@@ -5,7 +5,7 @@ import os
 
 from lib import harness
 
-SECTOR = 512  # docs/formats/journal.md
+SECTOR = 512  # docs/internals/formats/journal.md
 
 
 class Journal(harness.TestCase):

@@ -1,4 +1,4 @@
-"""Metrics of the built binary: docs/METRICS.md against a live scrape in both directions, values, alert
+"""Metrics of the built binary: docs/reference/metrics.md against a live scrape in both directions, values, alert
 rules, dashboard; `holdfast top`; warnings about a ttl that is too short."""
 
 import json
@@ -27,10 +27,10 @@ def read(*path):
 
 
 def documented(*headings):
-    """name -> (type, labels) of the tables of docs/METRICS.md: of all, or of those under these headings."""
+    """name -> (type, labels) of the tables of docs/reference/metrics.md: of all, or of those under these headings."""
     rows = {}
     heading = ""
-    for line in read("docs", "METRICS.md").splitlines():
+    for line in read("docs/reference/metrics.md").splitlines():
         cells = [cell.strip() for cell in line.strip("|").split("|")]
         heading = line if line.startswith("#") else heading
         if line.startswith("| `holdfast_") and (heading in headings or not headings):
@@ -115,7 +115,7 @@ class Page(MetricsCase):
 
     def test_every_alert_is_explained(self):
         alerts = re.findall(r"- alert: (\w+)", read("deploy", "prometheus", "alerts.yml"))
-        page = read("docs", "OPERATIONS.md")
+        page = read("docs/operating/alerts.md")
         self.assertEqual([name for name in re.findall(r"^\| `(Holdfast\w+)` \|", page, re.M)], alerts)
 
     def test_promtool_accepts_the_rules(self):

@@ -1,4 +1,4 @@
-"""docs/CLI.md against `--help` of every verb; docs/ERRORS.md and docs/RESP.md against code and .proto files."""
+"""docs/reference/cli.md against `--help` of every verb; docs/reference/errors.md and docs/reference/resp.md against code and .proto files."""
 
 import os
 import re
@@ -63,7 +63,7 @@ class CommandLine(harness.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.verbs = all_verbs()
-        cls.page = text_of("docs/CLI.md")
+        cls.page = text_of("docs/reference/cli.md")
         cls.service = {option for option in Help(("doctor",)).options if option not in COMMON}
 
     def row_of(self, verb):
@@ -78,7 +78,7 @@ class CommandLine(harness.TestCase):
         wanted = [self.row_of(verb) for verb in self.verbs]
         found = table(self.page, "## Every verb")
         lines = ["| " + " | ".join(row) + " |" for row in wanted]
-        self.assertEqual(sorted(found), sorted(wanted), "docs/CLI.md, Every verb, should be:\n" + "\n".join(lines))
+        self.assertEqual(sorted(found), sorted(wanted), "docs/reference/cli.md, Every verb, should be:\n" + "\n".join(lines))
 
     def test_the_codes_that_any_verb_may_give(self):
         for verb, found in self.verbs.items():
@@ -112,13 +112,13 @@ class CommandLine(harness.TestCase):
 
     def test_no_page_names_an_option_that_is_not_there(self):
         known = {name for found in self.verbs.values() for name in found.options} | {"--version"}
-        for page in ("docs/CLI.md", "docs/ERRORS.md", "docs/SEMANTICS.md"):
+        for page in ("docs/reference/cli.md", "docs/reference/errors.md", "docs/reference/semantics.md"):
             unknown = set(re.findall(r"(?<![\w-])--[a-z][a-z-]+", text_of(page))) - known
             self.assertEqual(unknown, set(), page)
 
 
 class Errors(unittest.TestCase):
-    page = text_of("docs/ERRORS.md")
+    page = text_of("docs/reference/errors.md")
     locks = text_of("proto/holdfast/v1/locks.proto")
     types = text_of("proto/holdfast/v1/types.proto")
 
@@ -140,7 +140,7 @@ class Errors(unittest.TestCase):
     def test_refusals(self):
         wanted = {name.removeprefix("ACQUIRE_") for name in self.enum(self.locks, "RefusalCode")}
         self.assertEqual(self.names_of("## Refusals of acquire and campaign"), wanted)
-        described = table(text_of("docs/CLI.md"), "### acquire")
+        described = table(text_of("docs/reference/cli.md"), "### acquire")
         self.assertEqual({name for row in described for name in quoted(row[0])}, wanted | {"GRANTED"})
 
     def test_causes(self):
@@ -158,9 +158,9 @@ class Errors(unittest.TestCase):
 
 
 class RespPage(resp_test.RespTest):
-    """docs/RESP.md against what the front says about itself."""
+    """docs/reference/resp.md against what the front says about itself."""
 
-    page = text_of("docs/RESP.md")
+    page = text_of("docs/reference/resp.md")
 
     def described(self):
         """The arguments of each verb. `.CLOSE` behind `HOLDFAST.SESSION.OPEN` has the same beginning."""
@@ -177,7 +177,7 @@ class RespPage(resp_test.RespTest):
         pushing = {"HOLDFAST.WATCH", "HOLDFAST.OBSERVE", "HOLDFAST.UNWATCH"}
         verbs = {entry[0].upper() for entry in one.call("COMMAND")}
         of_redis = {verb for verb in verbs if not verb.startswith("HOLDFAST.")}
-        self.assertLessEqual(of_redis, set(re.findall(r"`([A-Z]+)", text_of("docs/REDIS.md"))))
+        self.assertLessEqual(of_redis, set(re.findall(r"`([A-Z]+)", text_of("docs/guides/redis-clients.md"))))
         verbs -= of_redis
         described = self.described()
         self.assertEqual(set(described), verbs | pushing)

@@ -1,4 +1,4 @@
-"""Tests what docs/REDIS.md says about the Redis lock commands where they differ from those of Redis."""
+"""Tests what docs/guides/redis-clients.md says about the Redis lock commands where they differ from those of Redis."""
 
 import hashlib
 import json

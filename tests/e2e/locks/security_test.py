@@ -1,4 +1,4 @@
-"""Tests the promises of docs/SECURITY.md on real processes: several tokens for one identity, rights on prefixes in
+"""Tests the promises of docs/operating/security.md on real processes: several tokens for one identity, rights on prefixes in
 every front, secrets that are replaced while the server runs, `--check-config`, and `doctor`."""
 
 import hashlib

@@ -131,7 +131,7 @@ class Start(Case):
         config = harness.run("server", "--data-dir", self.path("data"), "--print-config").out
         connections = sum(map(int, re.findall(r"^(?:max_calls|max_connections) = (\d+)", config, re.M)))
         self.assertGreater(connections, 1000)
-        limits = {int(limit) for name in ("docs/OPERATIONS.md", "deploy/holdfast.service")
+        limits = {int(limit) for name in ("docs/operating/resource-limits.md", "deploy/holdfast.service")
                   for limit in re.findall(r"LimitNOFILE=(\d+)", (REPOSITORY / name).read_text())}
         self.assertEqual(len(limits), 1, limits)
         self.assertGreater(limits.pop(), connections + 1000)

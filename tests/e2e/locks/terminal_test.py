@@ -403,7 +403,7 @@ class Manual(unittest.TestCase):
 
     def test_exit_codes(self) -> None:
         found = set(self.entries("EXIT STATUS"))
-        page = pages_test.text_of("docs/CLI.md")
+        page = pages_test.text_of("docs/reference/cli.md")
         written = re.findall(r"^\| (\d+) \|", page.partition("**Exit codes**")[2].partition("\n## ")[0], re.M)
         self.assertLessEqual({"0", "64", "70", "126", "127", *written}, found)
         for command in pages_test.all_verbs().values():

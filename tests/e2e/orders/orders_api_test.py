@@ -64,7 +64,7 @@ class Documents(openapi.TestCase):
         self.assertEqual({one["operationId"] for one in openapi.OPERATIONS.values()}, api.succeeded | mirror.succeeded)
 
     def test_the_example_prints_what_its_comments_say(self):
-        block = re.search(r"```sh\n(.*?)```", openapi.source("docs/ORDERS.md"), re.DOTALL)[1]
+        block = re.search(r"```sh\n(.*?)```", openapi.source("docs/reference/orders-api.md"), re.DOTALL)[1]
         block = block.replace("http://127.0.0.1:7450", self.serve().url)
         self.assertEqual({self.api.url}, set(re.findall(r"https?://[\w.:-]+", block)))
         comment = re.compile(r" +# (.*)")

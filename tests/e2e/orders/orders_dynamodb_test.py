@@ -150,7 +150,7 @@ class Requests(OnDynamoDb):
                          {exchange.operation for exchange in self.proxy.exchanges})
 
     def test_capacity_is_as_documented(self):
-        page = (REPOSITORY / "docs/ORDERS_OPERATIONS.md").read_text("utf-8")
+        page = (REPOSITORY / "docs/operating/orders.md").read_text("utf-8")
         rows = re.findall(r"^\| `(\w+)` \| (\d+) \| (\d+) \|", page, re.M)
         self.assertEqual(["begin", "commit", "mark"], [row[0] for row in rows])
         settings = {"events": self.path("events"), "look_every": "200ms"}

@@ -38,7 +38,7 @@ CASES = {
 
 
 def table():
-    page = (REPOSITORY / "docs/ORDERS_OPERATIONS.md").read_text("utf-8")
+    page = (REPOSITORY / "docs/operating/orders.md").read_text("utf-8")
     return re.findall(rf"^\| `({PREFIX}\w+)` \| (\w+) \|(.*?)\|(.*)\|$", page, re.M)
 
 

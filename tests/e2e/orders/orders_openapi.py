@@ -1,5 +1,5 @@
 """Runs an order service on the embedded store, and checks every response and every accepted request against
-docs/orders.openapi.yaml. It needs jsonschema and yaml: those of Debian 12, or newer ones earlier on the path."""
+docs/reference/orders.openapi.yaml. It needs jsonschema and yaml: those of Debian 12, or newer ones earlier on the path."""
 
 import json
 import os
@@ -39,7 +39,7 @@ def strict_schema(node, root):
     return {"additionalProperties": False} | members if "properties" in node else members
 
 
-WRITTEN = yaml.safe_load(source("docs/orders.openapi.yaml"))
+WRITTEN = yaml.safe_load(source("docs/reference/orders.openapi.yaml"))
 FILE = strict_schema(WRITTEN, WRITTEN)
 SCHEMAS = FILE["components"]["schemas"]
 OPERATIONS = {(method.upper(), path): one | {"parameters": item.get("parameters", []) + one.get("parameters", [])}

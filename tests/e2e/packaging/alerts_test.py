@@ -22,7 +22,7 @@ def expressions() -> dict[str, str]:
 
 
 def kinds() -> dict[str, str]:
-    """Returns the metric type of every series that docs/METRICS.md promises."""
+    """Returns the metric type of every series that docs/reference/metrics.md promises."""
     series = {}
     for name, (kind, _) in metrics_test.documented().items():
         endings = metrics_test.ENDINGS if kind == "histogram" else ("",)

@@ -43,8 +43,8 @@ def flags_of(verb):
 
 class Case(harness.TestCase):
     def assert_is_recommended(self, command: list[str], *nodes: list[str]) -> None:
-        """A member of etcd has what docs/OPERATIONS.md recommends, and the quota that its nodes are told."""
-        with open(os.path.join(REPOSITORY, "docs/OPERATIONS.md"), encoding="utf-8") as file:
+        """A member of etcd has what docs/operating/cluster.md recommends, and the quota that its nodes are told."""
+        with open(os.path.join(REPOSITORY, "docs/operating/cluster.md"), encoding="utf-8") as file:
             section = file.read().partition("- **etcd.**")[2].partition("\n- **")[0]
         recommended = dict(re.findall(r"(--[a-z-]+)[ =](\w+)", section))
         self.assertIn("--auto-compaction-retention", recommended)

@@ -1,4 +1,4 @@
-"""Tests the client library as part of another project. It uses the CMake lines of docs/CLIENT.md and a git repository
+"""Tests the client library as part of another project. It uses the CMake lines of docs/guides/cpp-client.md and a git repository
 made from this checkout."""
 
 import os
@@ -99,7 +99,7 @@ class EmbedTest(harness.TestCase):
         run(*git, "commit", "--quiet", "--message=now")
 
     def lines_of_the_page(self) -> str:
-        with open(os.path.join(REPOSITORY, "docs", "CLIENT.md"), encoding="utf-8") as page:
+        with open(os.path.join(REPOSITORY, "docs/guides/cpp-client.md"), encoding="utf-8") as page:
             lines = re.findall(r"^```cmake\n(.*?)^```", page.read(), re.M | re.S)[0]
         return lines.replace("<this repository>", f"file://{self.repository}").replace("<release or commit>", "HEAD")
 

@@ -103,7 +103,7 @@ class LibraryTest(harness.TestCase):
             run("cmake", "-P", self.path("find.cmake"))
 
     def test_the_program_of_the_page_compiles(self):
-        with open(os.path.join(REPOSITORY, "docs", "CLIENT.md"), encoding="utf-8") as page:
+        with open(os.path.join(REPOSITORY, "docs/guides/cpp-client.md"), encoding="utf-8") as page:
             programs = re.findall(r"^```cpp\n(.*?)^```", page.read(), re.M | re.S)
         self.assertTrue(programs)
         for program in programs:

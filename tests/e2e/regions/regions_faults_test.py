@@ -1,4 +1,4 @@
-"""Tests the rows of the fault table in docs/REGIONS.md on real processes. tests/cluster checks their timing in virtual
+"""Tests the rows of the fault table in docs/operating/regions.md on real processes. tests/cluster checks their timing in virtual
 time, and chaos_regions_test.py cuts regions off under load."""
 
 from lib import harness

@@ -61,7 +61,7 @@ class Domains final : public Part {
   // Calls ForgetTopology, unless this log has never been that of a region.
   void OnRecovery(Context& context) override;
   // Ends all domains and forgets the tier, because the state may come from a backup (rule G12 in
-  // docs/REGIONS.md).
+  // docs/internals/protocols/regions.md).
   void ForgetTopology(Context& context);
   // Runs at the end of each batch. It raises the tokens to new floors, and continues to end or
   // revoke the locks of domains that have ended or are draining.

@@ -25,7 +25,7 @@ struct AboutRegions {
 
 // Records one complete response of the global tier. It activates each domain that the response
 // shows in this region under a new epoch, and ends each domain that it shows elsewhere (rules G5
-// and G6 in docs/REGIONS.md).
+// and G6 in docs/internals/protocols/regions.md).
 struct LearnTopology : AboutRegions {
   static constexpr CommandFacts kFacts{
       .name = "learn_world", .in_namespace = false, .engine_only = true};
@@ -204,7 +204,7 @@ struct ControllerView {
 };
 
 struct AlarmView {
-  // A stable code. docs/REGIONS.md lists them.
+  // A stable code. docs/operating/regions.md lists them.
   std::string code = {};
   // The region, voter or alias that the alarm is about. It may be empty.
   std::string subject = {};

@@ -2,7 +2,8 @@
 //
 // A region is a replicated cluster with a log of its own. A domain is a group of namespaces, such
 // as "eu" for "eu.equities", that one region serves at a time. The global tier is an etcd that all
-// regions share, and that records the owner of each domain. docs/REGIONS.md has the rules.
+// regions share, and that records the owner of each domain. docs/internals/protocols/regions.md has
+// the rules.
 #pragma once
 
 #include <algorithm>

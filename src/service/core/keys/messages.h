@@ -1,6 +1,6 @@
-// The commands, queries and results for Redis locks (docs/REDIS.md). A "key" is a lock with a value
-// that its holder chooses, and several keys can change atomically. This file also has AllotToken,
-// which issues fencing tokens for locks that are held outside of Holdfast.
+// The commands, queries and results for Redis locks (docs/guides/redis-clients.md). A "key" is a
+// lock with a value that its holder chooses, and several keys can change atomically. This file also
+// has AllotToken, which issues fencing tokens for locks that are held outside of Holdfast.
 #pragma once
 
 #include <algorithm>

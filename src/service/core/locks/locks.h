@@ -1,10 +1,10 @@
 // Locks and elections: leases on resources, fair queues of waiters, tokens. Not thread-safe; driven
 // by Machine.
 //
-// Each verb's precondition, effect and outcomes: docs/SEMANTICS.md. The files: locks.cc begins and
-// ends leases and hands over; acquire.cc takes requests in and out of the queue; changes.cc has the
-// verbs of holders and administrators; reads.cc answers queries; snapshot.cc saves, loads and
-// checks.
+// Each verb's precondition, effect and outcomes: docs/reference/semantics.md. The files: locks.cc
+// begins and ends leases and hands over; acquire.cc takes requests in and out of the queue;
+// changes.cc has the verbs of holders and administrators; reads.cc answers queries; snapshot.cc
+// saves, loads and checks.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,5 @@
 // The commands, outcomes, queries and views of locks and elections. These are plain data.
-// docs/SEMANTICS.md says what each command does.
+// docs/reference/semantics.md says what each command does.
 #pragma once
 
 #include <cstdint>

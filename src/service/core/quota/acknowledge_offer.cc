@@ -20,7 +20,7 @@
 // For example, a lease shrinks from a burst of 60 to 20 while its bucket holds 45 tokens. The pool
 // counts 60 until the receipt says "cut 25". Then a burst of 40 is free, and the pot gains 25.
 //
-// These are rules Q3 to Q5 in docs/QUOTA.md.
+// These are rules Q3 to Q5 in docs/internals/protocols/quota.md.
 #include <algorithm>
 #include <optional>
 

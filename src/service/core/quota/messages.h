@@ -2,7 +2,8 @@
 //
 // A pool is a rate and a burst that several regions share. An agent leases a part of each pool for
 // its region, and renews all its leases with one request. Sizes and tokens are in thousandths of a
-// token (common/base/quota_size.h). Q1 to Q12 refer to the rules in docs/QUOTA.md.
+// token (common/base/quota_size.h). Q1 to Q12 refer to the rules in
+// docs/internals/protocols/quota.md.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Tests the rules of docs/QUOTA.md that the replicated state enforces.
+// Tests the rules of docs/internals/protocols/quota.md that the replicated state enforces.
 #include "service/core/quota/quota.h"
 
 #include <memory>

@@ -1,4 +1,4 @@
-// The commands and queries about a restore or recovery. docs/OPERATIONS.md describes what a
+// The commands and queries about a restore or recovery. docs/operating/backup.md describes what a
 // recovery does to each kind of state.
 #pragma once
 

@@ -3,7 +3,7 @@
 // it.
 //
 // It is not a Part, because it exists at every feature level and released programs do not know it.
-// A snapshot contains it only while it matters (docs/formats/state.md).
+// A snapshot contains it only while it matters (docs/internals/formats/state.md).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What a recovery does to each kind of state, as the table in docs/OPERATIONS.md says it.
+// What a recovery does to each kind of state, as the table in docs/operating/backup.md says it.
 #include "service/core/recovery/recovery.h"
 
 #include <memory>

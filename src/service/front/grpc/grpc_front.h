@@ -1,6 +1,6 @@
 // The gRPC front: holdfast.v1, health and reflection on one listener, served by the thread of the
-// process's completion queue (measured: more threads are slower, docs/decisions/0005). What its
-// loop does is in loop.h.
+// process's completion queue (measured: more threads are slower, docs/internals/decisions/0005).
+// What its loop does is in loop.h.
 #pragma once
 
 #include <cstdint>

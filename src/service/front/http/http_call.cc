@@ -95,7 +95,8 @@ void HttpCall::Answer(const HttpRequest& request) {
   }
   route_ = FindHttpRoute(request.path());
   if (route_ == nullptr) {
-    return Fail({ErrorCode::kNotFound, "there is nothing at this path", "path", "docs/HTTP.md"});
+    return Fail(
+        {ErrorCode::kNotFound, "there is nothing at this path", "path", "docs/reference/http.md"});
   }
   if (!(request.method == "GET" && route_->get) && !(request.method == "POST" && route_->post)) {
     return Reply(WrongMethod(*route_));

@@ -1,6 +1,6 @@
 // The HTTP front: the verbs of holdfast.v1 as JSON, watches as server-sent events, health and
-// metrics, on one listener with one thread (docs/HTTP.md). What its loop does is in loop.h, what a
-// connection does in http_call.h.
+// metrics, on one listener with one thread (docs/reference/http.md). What its loop does is in
+// loop.h, what a connection does in http_call.h.
 #pragma once
 
 #include <cstddef>

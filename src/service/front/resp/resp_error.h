@@ -1,4 +1,4 @@
-// Encodes a Holdfast error as a RESP error reply. docs/RESP.md lists the error codes.
+// Encodes a Holdfast error as a RESP error reply. docs/reference/resp.md lists the error codes.
 #pragma once
 
 #include "holdfast/result.h"

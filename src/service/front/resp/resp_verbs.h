@@ -1,5 +1,5 @@
-// The native verbs, from the tables of the API, and how they answer. docs/RESP.md is the reference.
-// No I/O.
+// The native verbs, from the tables of the API, and how they answer. docs/reference/resp.md is the
+// reference. No I/O.
 #pragma once
 
 #include <cstddef>

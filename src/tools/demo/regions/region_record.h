@@ -66,7 +66,7 @@ struct RegionHistory {
 class RegionRecord {
  public:
   // Records the trade, and accepts it unless its fencing token is below the highest one that has
-  // been seen for the asset. This is the check that docs/FENCING.md asks of every resource.
+  // been seen for the asset. This is the check that docs/guides/guards.md asks of every resource.
   void SubmitTrade(Trade trade);
   void AddProbe(const Probe& probe);
   // Adds an event that the plot shows.

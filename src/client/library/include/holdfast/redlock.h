@@ -1,5 +1,5 @@
 // Locks on a majority of independent Redis masters, each with a fencing token from Holdfast
-// (docs/REDIS.md). Made by Client::UseRedlock. Thread-safe.
+// (docs/guides/redis-clients.md). Made by Client::UseRedlock. Thread-safe.
 #pragma once
 
 #include <memory>

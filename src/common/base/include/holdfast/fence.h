@@ -1,4 +1,5 @@
-// What a writer shows to a guard: TOKEN@LOCK, such as 42@orders/17 (docs/FENCING.md). Header only.
+// What a writer shows to a guard: TOKEN@LOCK, such as 42@orders/17 (docs/guides/guards.md).
+// Header only.
 #pragma once
 
 #include <algorithm>

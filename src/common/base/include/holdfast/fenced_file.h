@@ -1,6 +1,6 @@
-// A file that refuses whoever has lost its lock (docs/FENCING.md). PATH.token keeps the highest
-// fence, and a flock on it makes check and write one step for all threads and processes. The first
-// fence decides which lock guards the file. Header only.
+// A file that refuses whoever has lost its lock (docs/guides/guards.md). PATH.token keeps the
+// highest fence, and a flock on it makes check and write one step for all threads and processes.
+// The first fence decides which lock guards the file. Header only.
 #pragma once
 
 #include <cerrno>
