@@ -7,10 +7,9 @@ endforeach()
 foreach(script IN ITEMS check_structure check_proto check_models skipped_tests why_tests_failed)
   holdfast_command_test(lint.${script} COMMAND Python3::Interpreter scripts/${script}_test.py)
 endforeach()
+holdfast_command_test(lint.check_docs COMMAND scripts/check_docs_test.py)
 holdfast_command_test(lint.faults_page COMMAND Python3::Interpreter tests/faults_page_test.py)
 
 holdfast_command_test(model.formal COMMAND Python3::Interpreter scripts/check_models.py)
 set_tests_properties(model.formal PROPERTIES PROCESSORS 2)
 holdfast_command_test(e2e.when_not_to COMMAND Python3::Interpreter tests/when_not_to_test.py)
-holdfast_command_test(e2e.readme COMMAND Python3::Interpreter tests/readme_test.py $<TARGET_FILE:holdfast>
-                      NEEDS holdfast)

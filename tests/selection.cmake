@@ -10,7 +10,7 @@ endfunction()
 # fast tier, and so is one smoke test for each program.
 holdfast_pattern(HOLDFAST_SLOW_TESTS
   e2e integration_ bench_ model.formal lint.check_models "sim\\..*_[0-9]+$")
-holdfast_pattern(HOLDFAST_SMOKE_TESTS e2e.readme$ e2e.bench_program$ e2e.dynamodb$ e2e.orders_smoke$)
+holdfast_pattern(HOLDFAST_SMOKE_TESTS e2e.manual_readme$ e2e.bench_program$ e2e.dynamodb$ e2e.orders_smoke$)
 
 # `./dev test PRODUCT`. A test that matches none of these belongs to the product locks.
 set(HOLDFAST_PRODUCTS locks quota agent regions fencing orders dynamodb)

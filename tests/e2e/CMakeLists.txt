@@ -27,5 +27,17 @@ foreach(program IN LISTS programs)
   set_tests_properties(e2e.${name} PROPERTIES ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}")
 endforeach()
 
+# The commands of these pages of the manual are run as they are written.
+file(GLOB pages RELATIVE "${PROJECT_SOURCE_DIR}" CONFIGURE_DEPENDS
+     "${PROJECT_SOURCE_DIR}/docs/start/*.md" "${PROJECT_SOURCE_DIR}/docs/guides/*.md")
+foreach(page IN LISTS pages ITEMS README.md docs/operating/cluster.md docs/operating/secure-setup.md)
+  get_filename_component(name "${page}" NAME_WE)
+  string(REPLACE "-" "_" name "${name}")
+  string(TOLOWER "${name}" name)
+  holdfast_command_test(e2e.manual_${name}
+    COMMAND tests/e2e/run tests/e2e/manual/run_page.py $<TARGET_FILE:holdfast> ${page}
+    NEEDS holdfast holdfast-bench holdfast-dynamodb holdfast-orders)
+endforeach()
+
 # 20,000 sessions need the whole machine.
 set_tests_properties(e2e.cluster_sessions PROPERTIES RUN_SERIAL ON)
