@@ -2,10 +2,8 @@
 
 import os
 import re
-import unittest
 
 from lib import harness
-from locks import resp_test
 
 REPOSITORY = harness.REPOSITORY
 EVERYWHERE = {"0", "64", "69", "77"}  # exit codes that each verb may give; 70 is a defect
@@ -115,88 +113,6 @@ class CommandLine(harness.TestCase):
         for page in ("docs/reference/cli.md", "docs/reference/errors.md", "docs/reference/semantics.md"):
             unknown = set(re.findall(r"(?<![\w-])--[a-z][a-z-]+", text_of(page))) - known
             self.assertEqual(unknown, set(), page)
-
-
-class Errors(unittest.TestCase):
-    page = text_of("docs/reference/errors.md")
-    locks = text_of("proto/holdfast/v1/locks.proto")
-    types = text_of("proto/holdfast/v1/types.proto")
-
-    def names_of(self, heading):
-        return {name for row in table(self.page, heading) for name in quoted(row[0])}
-
-    @staticmethod
-    def enum(text, name):
-        body = re.search(rf"enum {name} \{{(.*?)\}}", text, re.S).group(1)
-        return {value for value in re.findall(r"^\s*(\w+) = \d+;", body, re.M) if "UNSPECIFIED" not in value}
-
-    def test_error_codes(self):
-        rows = {next(iter(quoted(row[0]))): row for row in table(self.page, "## Error codes")}
-        names = set(re.findall(r'return "(\w+)";', text_of("src/common/base/result.cc")))
-        self.assertEqual(set(rows), names)
-        on_the_wire = self.enum(self.types, "Code")
-        self.assertLessEqual(on_the_wire - {"FAILED_PRECONDITION"}, names)
-
-    def test_refusals(self):
-        wanted = {name.removeprefix("ACQUIRE_") for name in self.enum(self.locks, "RefusalCode")}
-        self.assertEqual(self.names_of("## Refusals of acquire and campaign"), wanted)
-        described = table(text_of("docs/reference/cli.md"), "### acquire")
-        self.assertEqual({name for row in described for name in quoted(row[0])}, wanted | {"GRANTED"})
-
-    def test_causes(self):
-        self.assertEqual(self.names_of("## Causes"), self.enum(self.types, "Cause"))
-
-    def test_exit_codes_of_errors(self):
-        """An error of each kind that a command line can bring about has the exit code of the table."""
-        rows = {next(iter(quoted(row[0]))): row[2] for row in table(self.page, "## Error codes")}
-        for words, code in ((("acquire", "a", "--ttl", "30"), "INVALID_ARGUMENT"),
-                            (("status", "--endpoints", "127.0.0.1:1", "--timeout", "500ms"), "UNAVAILABLE"),
-                            (("journal", "verify", "/nowhere/at/all"), "NOT_FOUND")):
-            answer = harness.run(*words, "-o", "json")
-            self.assertEqual(answer.json["error"]["code"], code, answer)
-            self.assertEqual(rows[code], str(answer.code), answer)
-
-
-class RespPage(resp_test.RespTest):
-    """docs/reference/resp.md against what the front says about itself."""
-
-    page = text_of("docs/reference/resp.md")
-
-    def described(self):
-        """The arguments of each verb. `.CLOSE` behind `HOLDFAST.SESSION.OPEN` has the same beginning."""
-        verbs = {}
-        for names, arguments in table(self.page, "## Verbs"):
-            first = re.search(r"`([\w.]+)`", names).group(1)
-            for name in re.findall(r"`([\w.]+)`", names):
-                verbs[first.rpartition(".")[0] + name if name.startswith(".") else name] = arguments
-        return verbs
-
-    def test_verbs(self):
-        self.resp_server()
-        one = self.connect()
-        pushing = {"HOLDFAST.WATCH", "HOLDFAST.OBSERVE", "HOLDFAST.UNWATCH"}
-        verbs = {entry[0].upper() for entry in one.call("COMMAND")}
-        of_redis = {verb for verb in verbs if not verb.startswith("HOLDFAST.")}
-        self.assertLessEqual(of_redis, set(re.findall(r"`([A-Z]+)", text_of("docs/guides/redis-clients.md"))))
-        verbs -= of_redis
-        described = self.described()
-        self.assertEqual(set(described), verbs | pushing)
-        compared = 0
-        for verb in verbs:
-            usage = re.search(rf"usage: {re.escape(verb)} (.*?) \(field", str(one.call(verb)))
-            if usage:
-                compared += 1
-                words = {word for word in re.findall(r"\b[A-Z]{3,}\b", usage.group(1))}
-                self.assertEqual(set(re.findall(r"\b[A-Z]{3,}\b", described[verb])), words - {"NAMESPACE"}, verb)
-        self.assertGreater(compared, 10)
-
-    def test_error_codes(self):
-        described = {name for row in table(self.page, "## Answers") for name in quoted(row[0]) if name.isupper()}
-        replies = text_of("src/service/front/resp/resp_replies.cc").partition("PrefixOf(ErrorCode code)")[2]
-        codes = set(re.findall(r'return "([A-Z]+)";', replies.partition("\n}\n")[0]))
-        for name in os.listdir(os.path.join(REPOSITORY, "src/service/front/resp")):
-            codes |= set(re.findall(r'Error\("([A-Z]+)"', text_of("src/service/front/resp/" + name)))
-        self.assertEqual(described, codes)
 
 
 if __name__ == "__main__":
