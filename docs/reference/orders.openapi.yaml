@@ -3,15 +3,16 @@ info:
   title: holdfast-orders
   version: "1"
   description: >
-    Orders, stock, ledger and events that change in one step, once. ORDERS.md explains the answers.
-    Amounts are in minor units, and limits of length count bytes of UTF-8. Answers may gain members.
+    Changes an order, its stock and the ledger, and records an event, in one atomic step and exactly once per
+    idempotency key. docs/reference/orders-api.md explains the responses and when to retry. Amounts are in minor
+    units, and length limits count bytes of UTF-8. Later releases may add members to responses.
 servers: [{url: "http://127.0.0.1:7450"}]
 security: [{token: []}, {certificate: []}, {}]
 paths:
   /v1/orders:
     post:
       operationId: buy
-      summary: Make an order that is SOLD
+      summary: Create an order in the state SOLD
       parameters: &keyed [$ref: "#/components/parameters/Key", $ref: "#/components/parameters/Traceparent"]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/NewOrder"}}}}
       responses: &made
@@ -23,19 +24,19 @@ paths:
         default: &problem {$ref: "#/components/responses/Problem"}
     get:
       operationId: listOrders
-      summary: The orders of a customer, newest first
+      summary: List the orders of a customer, newest first
       parameters:
         - {name: customer, in: query, required: true, schema: {$ref: "#/components/schemas/Name"}}
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/Page"
       responses:
-        "200": {description: A page, content: {application/json: {schema: {$ref: "#/components/schemas/Orders"}}}}
+        "200": {description: One page of results, content: {application/json: {schema: {$ref: "#/components/schemas/Orders"}}}}
         default: *problem
   /v1/orders/{id}:
     parameters: &id [$ref: "#/components/parameters/Id"]
     get:
       operationId: getOrder
-      summary: An order as it is now
+      summary: Get the current state of an order
       responses: &order
         "200": {description: The order, content: {application/json: {schema: {$ref: "#/components/schemas/Order"}}}}
         default: *problem
@@ -43,7 +44,7 @@ paths:
     parameters: *id
     post:
       operationId: cancel
-      summary: SOLD to BACK; restocks, and reverses the postings
+      summary: Cancel a SOLD order, restock its units and reverse its postings
       parameters: *keyed
       requestBody: &note {content: {application/json: {schema: {$ref: "#/components/schemas/OnlyNote"}}}}
       responses: &changed
@@ -56,40 +57,40 @@ paths:
   /v1/reservations:
     post:
       operationId: reserve
-      summary: Make an order that is HELD until it expires
+      summary: Reserve stock by creating an order that is HELD until it expires
       parameters: *keyed
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/NewReservation"}}}}
       responses: *made
   /v1/reservations/{id}:
     parameters: *id
-    get: {operationId: getReservation, summary: The same as its order, responses: *order}
+    get: {operationId: getReservation, summary: Get a reservation as an order, responses: *order}
   /v1/reservations/{id}/confirm:
     parameters: *id
-    post: {operationId: confirm, summary: HELD to SOLD, parameters: *keyed, requestBody: *note, responses: *changed}
+    post: {operationId: confirm, summary: Confirm a HELD order, parameters: *keyed, requestBody: *note, responses: *changed}
   /v1/reservations/{id}/release:
     parameters: *id
-    post: {operationId: release, summary: HELD to BACK, parameters: *keyed, requestBody: *note, responses: *changed}
+    post: {operationId: release, summary: Release a HELD order, parameters: *keyed, requestBody: *note, responses: *changed}
   /v1/items:
     get:
       operationId: listItems
-      summary: The stock of all items, in no order; limit counts shards
+      summary: List the stock of all items, unordered (`limit` counts shards)
       parameters: [$ref: "#/components/parameters/Limit", $ref: "#/components/parameters/Page"]
       responses:
-        "200": {description: A page, content: {application/json: {schema: {$ref: "#/components/schemas/Stocks"}}}}
+        "200": {description: One page of results, content: {application/json: {schema: {$ref: "#/components/schemas/Stocks"}}}}
         default: *problem
   /v1/items/{sku}:
     parameters: &sku [$ref: "#/components/parameters/Sku"]
     get:
       operationId: getItem
-      summary: The stock of an item
+      summary: Get the stock of an item
       responses:
-        "200": {description: Summed and by shard, content: {application/json: {schema: {$ref: "#/components/schemas/Stock"}}}}
+        "200": {description: The stock in total and by shard, content: {application/json: {schema: {$ref: "#/components/schemas/Stock"}}}}
         default: *problem
   /v1/items/{sku}/receipts:
     parameters: *sku
     post:
       operationId: receive
-      summary: Bring units in; the first receipt makes the item
+      summary: Add received units, and create the item if it is new
       parameters: *keyed
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Receipt"}}}}
       responses: *made
@@ -97,28 +98,28 @@ paths:
     parameters: *sku
     post:
       operationId: adjust
-      summary: Add units, or write available ones off
+      summary: Add units, or write off available units
       parameters: *keyed
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Adjustment"}}}}
       responses: *made
   /v1/operations:
     get:
       operationId: findOperation
-      summary: The operation of a key; 404 does not prove that there will be none
+      summary: Find an operation by idempotency key (after a 404, its request may still be in flight)
       parameters:
         - {name: idempotency_key, in: query, required: true, schema: {type: string}}
-        - {name: principal, in: query, description: For readers and administrators, schema: {type: string}}
+        - {name: principal, in: query, description: The owner of the key. Only readers and administrators may name another, schema: {type: string}}
       responses: &operation
         "200": {description: The operation, content: {application/json: {schema: {$ref: "#/components/schemas/Operation"}}}}
         default: *problem
   /v1/operations/{id}:
     parameters: *id
-    get: {operationId: getOperation, summary: An operation with history and evidence, responses: *operation}
+    get: {operationId: getOperation, summary: Get an operation with its history and audit rows, responses: *operation}
   /v1/operations/{id}/resolve:
     parameters: *id
     post:
       operationId: resolve
-      summary: An administrator's word; what has ended stays as it is
+      summary: Resume or fail an operation, unless it has already finished (administrators only)
       requestBody:
         required: true
         content:
@@ -131,31 +132,31 @@ paths:
   /v1/ledger:
     get:
       operationId: listEntries
-      summary: All entries of an order in their order, or a page of the ledger in none
+      summary: List the entries of an order in sequence, or one unordered page of the ledger
       parameters:
         - {name: order, in: query, schema: {$ref: "#/components/schemas/Id"}}
-        - {name: item, in: query, description: Leaves others out of the page, schema: {$ref: "#/components/schemas/Name"}}
+        - {name: item, in: query, description: Omits the entries of other items from the page, schema: {$ref: "#/components/schemas/Name"}}
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/Page"
       responses:
-        "200": {description: A page, content: {application/json: {schema: {$ref: "#/components/schemas/Entries"}}}}
+        "200": {description: One page of results, content: {application/json: {schema: {$ref: "#/components/schemas/Entries"}}}}
         default: *problem
   /v1/ledger/{id}:
     parameters: *id
     get:
       operationId: getEntry
-      summary: The entry of an operation
+      summary: Get the ledger entry of an operation
       responses:
         "200": {description: The entry, content: {application/json: {schema: {$ref: "#/components/schemas/Entry"}}}}
         default: *problem
   /v1/events:
     post:
       operationId: applyEvent
-      summary: The webhook of `follow`
+      summary: Apply an event to a mirror (the webhook that `holdfast-orders follow` serves)
       requestBody: &event {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Event"}}}}
       responses:
         "200":
-          description: It is applied, now or before. 409 TOO_EARLY says that an earlier one has to come first
+          description: The event was applied, now or earlier. If its predecessor is missing, the response is 409 TOO_EARLY
           content:
             application/json:
               schema:
@@ -167,13 +168,13 @@ paths:
     parameters: *id
     post:
       operationId: resend
-      summary: Send the refused events of this order again; for administrators
+      summary: Send the refused events of an order again (administrators only)
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, required: [reason], properties: {reason: {$ref: "#/components/schemas/Note"}}}}}
       responses:
         "200":
-          description: How many
+          description: The number of events that will be sent again
           content: {application/json: {schema: {type: object, required: [resent], properties: {resent: {type: integer}}}}}
         default: *problem
   /v1/lists/{list}:
@@ -181,90 +182,90 @@ paths:
       - {name: list, in: path, required: true, schema: {type: string, enum: [attention, operations, events, reservations]}}
     get:
       operationId: listOpen
-      summary: What needs manual review, or is open; for readers and administrators
+      summary: List unfinished work, or work that needs manual review (readers and administrators only)
       parameters: [$ref: "#/components/parameters/Limit"]
       responses:
-        "200": {description: Oldest first, content: {application/json: {schema: {$ref: "#/components/schemas/OpenList"}}}}
+        "200": {description: The rows from oldest to newest, content: {application/json: {schema: {$ref: "#/components/schemas/OpenList"}}}}
         default: *problem
   /v1/reconcile:
     post:
       operationId: reconcile
-      summary: One pass of the reconciler; for administrators
+      summary: Run one pass of the reconciler (administrators only)
       requestBody:
         required: true
         content:
           application/json:
             schema: {type: object, properties: {limit: {type: integer, minimum: 1, maximum: 1000}, dry_run: {type: boolean}}}
       responses:
-        "200": {description: Its decisions, content: {application/json: {schema: {$ref: "#/components/schemas/Pass"}}}}
+        "200": {description: The decisions of the pass, content: {application/json: {schema: {$ref: "#/components/schemas/Pass"}}}}
         default: *problem
   /v1/books:
     get:
       operationId: checkBooks
-      summary: Read all tables and add them up; for administrators
+      summary: Read all tables and check their consistency (administrators only)
       responses:
         "200": {description: The result of the consistency check, content: {application/json: {schema: {$ref: "#/components/schemas/Books"}}}}
         default: *problem
   /v1/status:
     get:
       operationId: getStatus
-      summary: What is open now
+      summary: Get the counts and ages of pending operations and unsent events
       responses:
-        "200": {description: Counts end at about 1000, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
+        "200": {description: The status. Counts stop at about 1000, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
         default: *problem
   /metrics:
     get:
       operationId: getMetrics
-      summary: For Prometheus
+      summary: Get the metrics in the Prometheus text format
       responses: {"200": {description: Metrics, content: {text/plain: {}}}, default: *problem}
   /healthz:
     get:
       operationId: getHealth
-      summary: Whether the process answers
+      summary: Check that the process responds
       security: []
-      responses: {"200": {description: It does, content: {text/plain: {}}}, default: *problem}
+      responses: {"200": {description: The process is healthy, content: {text/plain: {}}}, default: *problem}
   /readyz:
     get:
       operationId: getReadiness
-      summary: Whether the process takes requests
+      summary: Check that the process accepts requests
       security: []
-      responses: {"200": {description: It does, content: {text/plain: {}}}, default: *problem}
+      responses: {"200": {description: The process is ready, content: {text/plain: {}}}, default: *problem}
   /:
     get:
       operationId: getPage
-      summary: The metrics as one page
+      summary: Get the metrics as a web page
       responses: {"200": {description: The page, content: {text/html: {}}}, default: *problem}
 webhooks:
   event:
     post:
       operationId: event
-      summary: What --events gets, at least once, with the id of the event as its Idempotency-Key
+      summary: Receive an event at the URL of --events, at least once, with its ID as the Idempotency-Key
       requestBody: *event
       responses:
-        2XX: {description: Acknowledged}
-        "422": {description: "Refused for good, as with 400 and 413"}
-        default: {description: It comes again}
+        2XX: {description: The event is marked as sent}
+        "422": {description: "The event is listed for manual review and retried once a minute, as after 400 and 413"}
+        default: {description: The event is retried}
 components:
   securitySchemes:
     token: {type: http, scheme: bearer}
     certificate: {type: mutualTLS}
   parameters:
     Key: {name: Idempotency-Key, in: header, required: true, schema: {type: string, minLength: 1, maxLength: 255}}
-    Traceparent: {name: traceparent, in: header, description: Kept with the operation and logged, schema: {type: string}}
+    Traceparent: {name: traceparent, in: header, description: Stored with the operation and logged, schema: {type: string}}
     Id: {name: id, in: path, required: true, schema: {$ref: "#/components/schemas/Id"}}
     Sku: {name: sku, in: path, required: true, schema: {$ref: "#/components/schemas/Name"}}
     Limit: {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
-    Page: {name: page, in: query, description: next_page of the answer before, schema: {type: string}}
+    Page: {name: page, in: query, description: The next_page of the previous response, schema: {type: string}}
   responses:
     Problem:
-      description: A problem document
+      description: An error, as a problem document
       content: &document {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Committed:
-      description: COMMITTED, now or before
+      description: The operation was COMMITTED, by this request or an earlier one with the same key
       headers: {Location: {schema: {type: string}}, Idempotent-Replayed: {schema: {type: boolean}}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Entry"}}}
     Open:
-      description: Stored; it will end without the caller
+      description: The operation is stored, and the service will finish it by itself
       headers: &later {Location: {required: true, schema: {type: string}}, Retry-After: {required: true, schema: {type: integer}}}
       content:
         application/json:
@@ -275,13 +276,13 @@ components:
               state: {type: string, enum: [PENDING, RECONCILING]}
               operation: {$ref: "#/components/schemas/Id"}
               kind: {$ref: "#/components/schemas/Kind"}
-    Running: {description: The first request with this key has not ended, headers: *later, content: *document}
+    Running: {description: The first request with this key has not finished, headers: *later, content: *document}
     Refused:
-      description: The operation has FAILED, or KEY_REUSED
+      description: The operation has FAILED, or the key was used for a different request (KEY_REUSED)
       headers: {Idempotent-Replayed: {schema: {type: boolean}}}
       content: *document
     Unknown:
-      description: It may or may not take effect; send it again with the same key
+      description: The operation may or may not take effect. Retry with the same key
       headers: {Retry-After: {required: true, schema: {type: integer}}}
       content: *document
   schemas:
@@ -348,12 +349,12 @@ components:
       properties:
         id: {$ref: "#/components/schemas/Id"}
         state: {type: string, enum: [HELD, SOLD, BACK]}
-        seq: {type: integer, description: The number of its last event}
+        seq: {type: integer, description: The sequence number of the order's last event}
         customer: {type: string}
         currency: {type: string}
         total: {$ref: "#/components/schemas/Amount"}
         created: {type: string, format: date-time}
-        expires: {type: string, format: date-time, description: While it is HELD}
+        expires: {type: string, format: date-time, description: Present while the order is HELD}
         lines:
           type: array
           items:
@@ -374,7 +375,7 @@ components:
         damaged: {type: array, description: Keys of records that cannot be read, items: {type: string}}
         next_page: {type: string}
     Units:
-      description: Of an item or a shard, or how they change. What is absent is 0
+      description: The unit counts of an item or a shard, or a change of those counts. An absent count is 0
       type: object
       properties:
         item: {type: string}
@@ -401,25 +402,25 @@ components:
       required: [items]
       properties: {items: {type: array, items: {$ref: "#/components/schemas/Stock"}}, next_page: {type: string}}
     Entry:
-      description: All that an operation did
+      description: A ledger entry, which records all effects of one operation
       type: object
       required: [operation, kind, at, principal, fingerprint, postings, changes]
       properties:
-        state: {type: string, enum: [COMMITTED], description: Only in the answer to its request}
+        state: {type: string, enum: [COMMITTED], description: Present only in the response to the operation's own request}
         operation: {$ref: "#/components/schemas/Id"}
         kind: {$ref: "#/components/schemas/Kind"}
         at: {type: string, format: date-time}
-        principal: {type: string, description: Empty if the service began it}
+        principal: {type: string, description: Empty if the service started the operation itself}
         fingerprint: {type: string}
         note: {type: string}
         order: {$ref: "#/components/schemas/Order"}
         item:
-          description: If it is new, or has more shards
+          description: Present if the operation created the item or added shards
           type: object
           required: [name, shards]
           properties: {name: {type: string}, shards: {type: integer}, currency: {type: string}}
         postings:
-          description: In the currency of the order; they sum to zero
+          description: Amounts in the currency of the order, which sum to zero
           type: array
           items:
             type: object
@@ -437,7 +438,7 @@ components:
       type: object
       required: [id, aggregatetype, aggregateid, type, seq, region, schema_version, payload]
       properties:
-        id: {type: string, description: aggregateid/seq}
+        id: {type: string, description: Has the form aggregateid/seq}
         aggregatetype: {type: string, enum: [order, stock]}
         aggregateid: {$ref: "#/components/schemas/Id"}
         type: {$ref: "#/components/schemas/Kind"}
@@ -446,7 +447,7 @@ components:
         schema_version: {type: integer}
         payload: {$ref: "#/components/schemas/Entry"}
     Request:
-      description: Its body, with `kind`, and the `item` or `order` of its path
+      description: The request body, with `kind` and the `item` or `order` from the path added
       type: object
       additionalProperties: true
     Failure:
@@ -457,7 +458,7 @@ components:
         detail: {type: string}
         item: {type: string}
     AuditRow:
-      description: A decision, written before it is carried out; or a report, with `state` and `attempts`
+      description: Either a decision, written before it is carried out, or a report with `state` and `attempts`
       type: object
       required: [at, service, by]
       properties:
@@ -495,14 +496,14 @@ components:
         request: {$ref: "#/components/schemas/Request"}
         result: {$ref: "#/components/schemas/Entry"}
         failure: {$ref: "#/components/schemas/Failure"}
-        attention: {type: string, description: Why it needs manual review}
+        attention: {type: string, description: Why the operation needs manual review}
         history:
           type: array
           items:
             type: object
             required: [state, at]
             properties: {state: {$ref: "#/components/schemas/State"}, at: {type: string, format: date-time}, by: {type: string}}
-        evidence: {type: array, description: The first and last 50 rows; none if all went plainly, items: {$ref: "#/components/schemas/AuditRow"}}
+        evidence: {type: array, description: The first and last 50 audit rows. Empty if the operation met no problem, items: {$ref: "#/components/schemas/AuditRow"}}
         evidence_error: {type: string, description: Why the evidence could not be read}
     OpenList:
       type: object
@@ -519,7 +520,7 @@ components:
               is: {type: string, enum: [operation, event, reservation]}
               id: {type: string}
               state: {type: string}
-              due: {type: string, format: date-time, description: "When it began; of a reservation, when it expires"}
+              due: {type: string, format: date-time, description: "When the work began or, for a reservation, when it expires"}
               why: {type: string}
               evidence: {type: array, items: {$ref: "#/components/schemas/AuditRow"}}
     Pass:
@@ -528,7 +529,7 @@ components:
       properties:
         dry_run: {type: boolean}
         count: {type: integer}
-        trouble: {type: string, description: Why it could not look at all that it found}
+        trouble: {type: string, description: Why the pass could not examine everything that it found}
         decisions:
           type: array
           items:
@@ -552,7 +553,7 @@ components:
         unsent: {type: integer}
         orders: {type: integer}
         drift: {type: integer}
-        busy_shards: {type: integer, description: "Changed meanwhile, so that only bounds were checked"}
+        busy_shards: {type: integer, description: "Shards that changed during the check, so that only their bounds were checked"}
         items: {type: array, items: {$ref: "#/components/schemas/Units"}}
         accounts:
           type: array
