@@ -196,8 +196,9 @@ class Files(Contract, harness.TestCase):
         self.assertEqual((int(late.json["fencing_token"]), int(late.json["highest_token"])), (41, 42))
 
     def test_documented_command(self):
-        documented("Files", cwd=self.folder, env={"HOLDFAST_ENDPOINTS": self.server().address,
-                                                  "PATH": f"{os.path.dirname(harness.BINARY)}:{os.environ['PATH']}"})
+        env = {"HOLDFAST_ENDPOINTS": self.server().address,
+               "PATH": f"{os.path.dirname(harness.BINARY)}:{os.environ['PATH']}"}
+        documented("Files", cwd=self.folder, env=env, block=1)  # The first block starts a server.
         self.assertTrue(os.path.getsize(self.path("report.csv")))
         self.assertRegex(pathlib.Path(self.folder, "report.csv.token").read_text(), r"^\d+@reports\n$")
 
