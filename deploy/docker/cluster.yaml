@@ -1,7 +1,7 @@
 # docker compose -f deploy/docker/cluster.yaml up --build
 # Three nodes over three etcd members on one machine: to try it out, not to survive its loss. Clients:
 # HOLDFAST_ENDPOINTS=127.0.0.1:7420,127.0.0.1:7520,127.0.0.1:7620
-# Reasons for the options of etcd: docs/operating/cluster.md, "A cluster over etcd".
+# The flags of etcd are explained in docs/operating/cluster.md#configure-etcd.
 x-etcd: &etcd
   build:
     context: ../..

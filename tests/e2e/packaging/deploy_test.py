@@ -45,12 +45,13 @@ class Case(harness.TestCase):
     def assert_is_recommended(self, command: list[str], *nodes: list[str]) -> None:
         """A member of etcd has what docs/operating/cluster.md recommends, and the quota that its nodes are told."""
         with open(os.path.join(REPOSITORY, "docs/operating/cluster.md"), encoding="utf-8") as file:
-            section = file.read().partition("- **etcd.**")[2].partition("\n- **")[0]
-        recommended = dict(re.findall(r"(--[a-z-]+)[ =](\w+)", section))
+            section = file.read().partition("\n### Configure etcd\n")[2].partition("\n#")[0]
+        recommended = dict(re.findall(r"(--[a-z-]+)=(\w+)", section))
         self.assertIn("--auto-compaction-retention", recommended)
         options = dict(argument.split("=", 1) for argument in command)
         self.assertEqual(recommended, {name: options.get(name) for name in recommended})
-        known = subprocess.run(["etcd", "--help"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=True)
+        known = subprocess.run(["etcd", "--help"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                               check=True)
         self.assertEqual(set(), set(options) - set(re.findall(r"--[a-z-]+", known.stdout)))
         for node in nodes:
             answer = harness.run("server", *node, "--print-config")
