@@ -1,11 +1,13 @@
-# Alert rules for Holdfast. What each means and what to do: docs/operating/alerts.md, "Alerts".
-# The job is expected to be called holdfast; `severity: page` wants somebody now, `ticket` today.
+# Alert rules for Holdfast servers and agents. docs/operating/alerts.md explains each alert and what to do.
+# The scrape job must be named holdfast. `severity: page` needs attention now, `ticket` within the day,
+# and `info` is for the owners of the clients.
 #
-# The targets of one cluster share the labels `cluster` and `namespace`, those of another one differ in
-# one of them. holdfast_etcd_quota_bytes is above 0 on a replicated node, and 0 on an embedded server.
+# All targets of one cluster must have the same `cluster` and `namespace` labels, and different clusters must
+# differ in one of them. holdfast_etcd_quota_bytes is above 0 on a cluster node and 0 on a single server, so
+# the rules use it to tell the two apart.
 #
-# A sample stands until the next one, and those of two nodes are not of one moment: `for` is not shorter
-# than a minute, the default scrape interval, where one sample must not wake anybody.
+# A sample stays in effect until the next scrape, and two nodes are not scraped at the same moment. Where a
+# single sample must not fire an alert, `for` is therefore at least one minute, the default scrape interval.
 groups:
   - name: holdfast
     rules:
@@ -14,33 +16,46 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "Holdfast {{ $labels.instance }} does not answer."
+          summary: "Holdfast at {{ $labels.instance }} is not responding."
+          description: >-
+            Check whether the process is running, and read its log.
+            See docs/operating/alerts.md#holdfastdown
 
-      # One that comes back soon is never down for long enough.
+      # A process that restarts quickly is never down for long enough to trigger HoldfastDown.
       - alert: HoldfastRestarts
         expr: resets(holdfast_uptime_seconds[15m]) > 3
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has restarted {{ $value }} times in 15 minutes."
+          description: >-
+            Its log or the kernel log says why it exited.
+            See docs/operating/alerts.md#holdfastrestarts
 
-      # A node that joins refuses too, while the others serve.
+      # Only leaders count, because a node that is joining also rejects writes while the others serve.
       - alert: HoldfastNotAcceptingWrites
         expr: holdfast_accepting_writes == 0 unless holdfast_node_leads == 0
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "The log of {{ $labels.instance }} cannot be written; every change is refused."
+          summary: "{{ $labels.instance }} cannot write its log and rejects all changes."
+          description: >-
+            Check its disk, or in a cluster its connection to etcd.
+            See docs/operating/alerts.md#holdfastnotacceptingwrites
 
-      # A node that joins passes through the past.
+      # The delay is for a joining node, which can briefly report an old block while it replays the log.
       - alert: HoldfastGrantsBlocked
         expr: holdfast_grants_blocked_seconds > 0
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "After a recovery nothing is granted for {{ $value | humanizeDuration }}."
+          summary: "New grants are blocked for another {{ $value | humanizeDuration }} after a restore or recovery."
+          description: >-
+            Run holdfast namespace blocks for the details.
+            See docs/operating/alerts.md#holdfastgrantsblocked
 
-      # The series of an error begins with the first one, which is no increase, and ends with the process.
-      # A takeover or a stop leaves some outcomes unknown: only when that goes on is it a defect.
+      # The series of an error first appears with that error, which increase() does not count, and it ends with the
+      # process. The second clause covers these cases. A failover or shutdown leaves some outcomes unknown, so those
+      # count only if they continue.
       - alert: HoldfastDefect
         expr: |
           sum without (verb, outcome) (increase(holdfast_requests_total{outcome="INTERNAL"}[1h])) > 0
@@ -51,31 +66,43 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} answered INTERNAL or UNKNOWN_OUTCOME."
+          summary: "{{ $labels.instance }} has returned INTERNAL or UNKNOWN_OUTCOME."
+          description: >-
+            This may be a bug. Read the log from that time.
+            See docs/operating/alerts.md#holdfastdefect
 
-      # A single refusal is seen for as long as the window: `for` must not be shorter.
+      # A single rejection stays visible for the whole window, so `for` must not be shorter than the window.
       - alert: HoldfastOverloaded
         expr: rate(holdfast_overloaded_total[5m]) > 0
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "The queue of the engine is full: {{ $value | humanize }} requests a second are refused."
+          summary: "The request queue is full, and {{ $value | humanize }} requests per second are rejected."
+          description: >-
+            Check disk latency and CPU, and run holdfast top.
+            See docs/operating/alerts.md#holdfastoverloaded
 
       - alert: HoldfastTurnedAway
         expr: rate(holdfast_front_turned_away_total[5m]) > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "The {{ $labels.front }} front has max_calls open and refuses more."
+          summary: "The {{ $labels.front }} listener has reached max_calls and rejects new calls."
+          description: >-
+            Look for a client that leaks connections.
+            See docs/operating/alerts.md#holdfastturnedaway
 
       - alert: HoldfastSlowAcquires
         expr: histogram_quantile(0.99, sum without (verb) (rate(holdfast_request_duration_seconds_bucket{verb="acquire"}[5m]))) > 0.2
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "p99 of an acquire that does not wait is {{ $value | humanizeDuration }}."
+          summary: "The p99 latency of acquires that do not wait is {{ $value | humanizeDuration }}."
+          description: >-
+            Compare the commit and sync durations.
+            See docs/operating/alerts.md#holdfastslowacquires
 
-      # A replicated node has no disk to sync: it commits to etcd.
+      # A cluster node does not sync a journal. It commits to etcd.
       - alert: HoldfastSlowSyncs
         expr: |
           histogram_quantile(0.99, rate(holdfast_journal_sync_duration_seconds_bucket[5m])) > 0.1
@@ -84,14 +111,20 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "p99 of making a batch durable is {{ $value | humanizeDuration }}: the disk, or etcd, is slow."
+          summary: "The p99 latency of durable writes is {{ $value | humanizeDuration }}."
+          description: >-
+            The disk or etcd is slow.
+            See docs/operating/alerts.md#holdfastslowsyncs
 
       - alert: HoldfastQueueDeep
         expr: holdfast_queue_depth > 10000
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanize }} operations wait for the journal."
+          summary: "{{ $value | humanize }} operations are waiting to be written to the log."
+          description: >-
+            The server is close to overload.
+            See docs/operating/alerts.md#holdfastqueuedeep
 
       - alert: HoldfastHoldersLoseLeases
         expr: |
@@ -100,7 +133,10 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "Living holders come too late to renew."
+          summary: "Running holders are losing leases because they renew too late."
+          description: >-
+            Two clients may have worked under the same lock.
+            See docs/operating/alerts.md#holdfastholdersloseleases
 
       - alert: HoldfastLeasesExpire
         expr: |
@@ -109,10 +145,13 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "More than a tenth of all leases end by expiry, not by release."
+          summary: "More than 10% of leases expire instead of being released."
+          description: >-
+            Workers crash or do not release their locks.
+            See docs/operating/alerts.md#holdfastleasesexpire
 
-      # The lag begins at 0 with each process, and a replicated node has none: there it is what the clock of
-      # Prometheus has advanced more than the log.
+      # The lag starts at 0 in each process. A cluster node does not report it, so the second clause measures how
+      # much further Prometheus's clock has advanced than the time in the log.
       - alert: HoldfastStateTimeLost
         expr: |
           holdfast_state_time_lag_seconds - min_over_time(holdfast_state_time_lag_seconds[10m]) > 2
@@ -121,7 +160,10 @@ groups:
               and holdfast_node_leads == 1 and holdfast_etcd_quota_bytes > 0
         labels: {severity: ticket}
         annotations:
-          summary: "The server stalled: leases live {{ $value | humanizeDuration }} longer."
+          summary: "The server stalled, which extended leases by {{ $value | humanizeDuration }}."
+          description: >-
+            Locks are safe, but they are handed over late.
+            See docs/operating/alerts.md#holdfaststatetimelost
 
       - alert: HoldfastExpiryLags
         expr: holdfast_expiry_lag_seconds > 5
@@ -129,21 +171,30 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Expired leases are processed {{ $value | humanizeDuration }} late."
+          description: >-
+            Many leases have expired at once, or the disk is slow.
+            See docs/operating/alerts.md#holdfastexpirylags
 
       - alert: HoldfastLeaseOverrun
         expr: histogram_quantile(0.99, rate(holdfast_lease_overrun_seconds_bucket[10m])) > 20
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "Expired leases end {{ $value | humanizeDuration }} after their promise."
+          summary: "Expired leases end {{ $value | humanizeDuration }} after their deadline."
+          description: >-
+            Look for stalls and for a backlog of expiries.
+            See docs/operating/alerts.md#holdfastleaseoverrun
 
       - alert: HoldfastLimitsReached
         expr: sum without (verb) (increase(holdfast_requests_total{outcome=~"TENANT_LIMIT|QUEUE_FULL|STATE_FULL"}[10m])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "Requests are refused with {{ $labels.outcome }}."
+          summary: "Requests are rejected with {{ $labels.outcome }}."
+          description: >-
+            Look for leaked sessions or locks, or raise the limit.
+            See docs/operating/alerts.md#holdfastlimitsreached
 
-      # In a cluster the leader writes the log, and its standbys make the snapshots.
+      # In a cluster, the leader writes the log and the standbys write the snapshots.
       - alert: HoldfastNoSnapshots
         expr: |
           increase(holdfast_journal_bytes_total[6h]) > 2147483648 and increase(holdfast_snapshots_total[6h]) == 0
@@ -151,9 +202,13 @@ groups:
               (increase(holdfast_snapshots_total[6h]) > 0 and holdfast_etcd_quota_bytes > 0))
         labels: {severity: ticket}
         annotations:
-          summary: "The log grows and no snapshot was made in six hours."
+          summary: "The log is growing, but no snapshot was written in six hours."
+          description: >-
+            Search the server's log for snapshot errors.
+            See docs/operating/alerts.md#holdfastnosnapshots
 
-      # The copy of a cluster is a standby: its state time stands still, or runs slower than the leader's.
+      # In a cluster, the copy is a standby. It lags if its state time stops or advances more slowly than the
+      # leader's.
       - alert: HoldfastShadowBehind
         expr: |
           holdfast_shadow_lag_entries > 50000
@@ -162,29 +217,41 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "The copy of the state that {{ $labels.instance }} makes snapshots from does not follow the log."
+          summary: "The copy of the state on {{ $labels.instance }} is not keeping up with the log."
+          description: >-
+            Snapshots are late, and a standby in this state cannot take over.
+            See docs/operating/alerts.md#holdfastshadowbehind
 
       - alert: HoldfastOldTokens
         expr: sum without (verdict) (increase(holdfast_token_checks_total{verdict!="CURRENT"}[10m])) > 0
         labels: {severity: info}
         annotations:
-          summary: "Somebody works with a fencing token that is not the holder's."
+          summary: "A client is using a fencing token that is not the current holder's."
+          description: >-
+            The token check has rejected it.
+            See docs/operating/alerts.md#holdfastoldtokens
 
       - alert: HoldfastShortTtls
         expr: increase(holdfast_short_ttl_grants_total[1h]) > 0
         labels: {severity: info}
         annotations:
-          summary: "Leases have a ttl below the recommended minimum."
+          summary: "Leases are granted with a TTL below the recommended minimum."
+          description: >-
+            The server's log names the namespace and the resource.
+            See docs/operating/alerts.md#holdfastshortttls
 
       - alert: HoldfastDenied
         expr: rate(holdfast_front_denied_total[10m]) > 0.1
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "Calls to the {{ $labels.front }} front are refused as unauthenticated or not permitted."
+          summary: "The {{ $labels.front }} listener is rejecting requests as unauthenticated or not permitted."
+          description: >-
+            The audit log has the details.
+            See docs/operating/alerts.md#holdfastdenied
 
-      # An embedded server always leads. The series of a node end with it: of a cluster without any, there
-      # is only what was there within the last day.
+      # A single server is always the leader. A node's series end when it stops, so the second clause finds clusters
+      # that had nodes within the last day and have none now.
       - alert: HoldfastNoLeader
         expr: |
           sum by (cluster, namespace) (holdfast_node_leads unless holdfast_etcd_quota_bytes == 0) == 0
@@ -193,15 +260,21 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "No node of the cluster leads: nothing is granted."
+          summary: "The cluster has no leader and grants nothing."
+          description: >-
+            Check etcd, and run holdfast status on each node.
+            See docs/operating/alerts.md#holdfastnoleader
 
       - alert: HoldfastNodeFailed
         expr: holdfast_node_failed == 1
         labels: {severity: page}
         annotations:
-          summary: "A node has stopped because of what it saw in the log."
+          summary: "A node has found an inconsistency and rejects all requests."
+          description: >-
+            Its log and holdfast status give the reason.
+            See docs/operating/alerts.md#holdfastnodefailed
 
-      # Nodes of older releases do not say how many are expected: the most that there were stands for it.
+      # Older releases do not report how many nodes are expected. For them, the rule uses the highest number seen.
       - alert: HoldfastNodeMissing
         expr: |
           holdfast_nodes_alive < holdfast_nodes_expected
@@ -209,43 +282,61 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "Only {{ $value }} nodes of the cluster live."
+          summary: "Only {{ $value }} nodes of the cluster are alive."
+          description: >-
+            A node is down or cannot reach etcd.
+            See docs/operating/alerts.md#holdfastnodemissing
 
       - alert: HoldfastEtcdFilling
         expr: holdfast_etcd_db_bytes > 0.8 * holdfast_etcd_quota_bytes
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "A member of etcd has used {{ $value | humanize1024 }}B of its space quota."
+          summary: "An etcd member uses {{ $value | humanize1024 }}B, which is more than 80% of its space quota."
+          description: >-
+            Compact and defragment etcd, or raise its quota.
+            See docs/operating/alerts.md#holdfastetcdfilling
 
       - alert: HoldfastEtcdFull
         expr: holdfast_etcd_full == 1
         labels: {severity: page}
         annotations:
-          summary: "Etcd is nearly full: nothing new is granted."
+          summary: "etcd is nearly full, so no new locks are granted."
+          description: >-
+            Free space in etcd immediately.
+            See docs/operating/alerts.md#holdfastetcdfull
 
-      # Each node sees the epochs of all leaders, whose own counters end with them.
+      # Every node sees the epochs of all leaders, whereas a leader's own counter is lost when it exits.
       - alert: HoldfastTakeovers
         expr: max by (cluster, namespace) (changes(holdfast_epoch[15m]) and holdfast_etcd_quota_bytes > 0) > 3
         labels: {severity: ticket}
         annotations:
-          summary: "The leadership has moved {{ $value | humanize }} times in 15 minutes."
+          summary: "The leader has changed {{ $value | humanize }} times in 15 minutes."
+          description: >-
+            Check etcd's latency and the CPU of the nodes.
+            See docs/operating/alerts.md#holdfasttakeovers
 
       - alert: HoldfastRegionAlarm
         expr: holdfast_region_alarms > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "The region of {{ $labels.instance }} has an alarm: holdfast region status."
+          summary: "The region of {{ $labels.instance }} has an alarm."
+          description: >-
+            Run holdfast region status for the details.
+            See docs/operating/alerts.md#holdfastregionalarm
 
       - alert: HoldfastRegionInFailsafe
         expr: holdfast_region_domains_in_failsafe > 0
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $value }} domains are served without the global tier."
+          summary: "{{ $value }} domains are served in failsafe mode, without the global tier."
+          description: >-
+            Another failure will stop them.
+            See docs/operating/alerts.md#holdfastregioninfailsafe
 
-      # Every node knows what its region owns; only the leader serves.
+      # Every node knows which domains its region owns, but only the leader serves them.
       - alert: HoldfastDomainNotServed
         expr: >-
           max by (cluster, namespace) (holdfast_region_domains_owned)
@@ -253,39 +344,57 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $value }} domains of this region are not served."
+          summary: "{{ $value }} domains of this region are not being served."
+          description: >-
+            Run holdfast region status here and in another region.
+            See docs/operating/alerts.md#holdfastdomainnotserved
 
       - alert: HoldfastDomainPromoted
         expr: increase(holdfast_region_promotions_total[1h]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "The region of {{ $labels.instance }} has taken a domain from a silent one."
+          summary: "The region of {{ $labels.instance }} has taken over a domain from an unresponsive region."
+          description: >-
+            The domain's locks were lost.
+            See docs/operating/alerts.md#holdfastdomainpromoted
 
       - alert: HoldfastQuotaOverLeased
         expr: holdfast_quota_slack_tokens < 0
         labels: {severity: page}
         annotations:
-          summary: "More is leased of a pool than is in force: {{ $value | humanize }} tokens."
+          summary: "A quota pool has leased more than its limit allows (slack: {{ $value | humanize }} tokens)."
+          description: >-
+            This is a bug. Keep the log and report it.
+            See docs/operating/alerts.md#holdfastquotaoverleased
 
       - alert: HoldfastQuotaClockFast
         expr: holdfast_quota_fast_clocks > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} agents have a clock that runs fast, and admit more than their share."
+          summary: "{{ $value }} agents have a fast clock and admit more than their share."
+          description: >-
+            The leader's log names them.
+            See docs/operating/alerts.md#holdfastquotaclockfast
 
       - alert: HoldfastAgentCutOff
         expr: holdfast_agent_lease_left_seconds == 0 and holdfast_agent_pools > 0
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "The agent {{ $labels.instance }} has no leases, and refuses what no reserve pays for."
+          summary: "The agent {{ $labels.instance }} has no quota leases and admits requests only from reserves."
+          description: >-
+            Its log says why renewals fail.
+            See docs/operating/alerts.md#holdfastagentcutoff
 
-      # A single request is seen for as long as the window.
+      # A single request stays visible for the whole window.
       - alert: HoldfastAgentSpendsReserve
         expr: increase(holdfast_agent_reserve_spent_tokens_total[5m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "The agent {{ $labels.instance }} lives on the reserve of {{ $labels.pool }}."
+          summary: "The agent {{ $labels.instance }} is spending the reserve of the pool {{ $labels.pool }}."
+          description: >-
+            Reconnect it before the reserve is empty.
+            See docs/operating/alerts.md#holdfastagentspendsreserve
 
       # Jeopardy can begin and end between two scrapes, so this reads the counter and not the gauge.
       - alert: HoldfastAgentInJeopardy
@@ -293,19 +402,28 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The agent {{ $labels.instance }} could not renew a session in time."
+          description: >-
+            Its processes had to stop relying on their locks.
+            See docs/operating/alerts.md#holdfastagentinjeopardy
 
       - alert: HoldfastAgentSessionExpired
         expr: increase(holdfast_agent_expiries_total[10m]) > 0
         labels: {severity: page}
         annotations:
           summary: "A session of the agent {{ $labels.instance }} has expired, and its locks are lost."
+          description: >-
+            Check the work that ran under those locks.
+            See docs/operating/alerts.md#holdfastagentsessionexpired
 
       - alert: HoldfastAgentCannotSave
         expr: holdfast_agent_sessions_saved == 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "The agent {{ $labels.instance }} cannot write its file of sessions."
+          summary: "The agent {{ $labels.instance }} cannot write its session file."
+          description: >-
+            A restart would lose its locks. Free space in its data directory.
+            See docs/operating/alerts.md#holdfastagentcannotsave
 
       - alert: HoldfastConnectionsRefused
         expr: >-
@@ -314,15 +432,21 @@ groups:
             or increase(holdfast_agent_connections_refused_total[10m])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} refuses connections."
+          summary: "{{ $labels.instance }} is refusing connections."
+          description: >-
+            It has reached a connection limit or has run out of file descriptors.
+            See docs/operating/alerts.md#holdfastconnectionsrefused
 
-      # Every member reports the same dead ones, for an hour.
+      # Every member reports the same dead members, for an hour.
       - alert: HoldfastGossipMemberDead
         expr: max by (cluster, namespace) (holdfast_gossip_members{state="dead"}) > 0
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "Gossip has lost members that did not leave: holdfast members."
+          summary: "A gossip member has stopped responding without leaving."
+          description: >-
+            Run holdfast members to see which one.
+            See docs/operating/alerts.md#holdfastgossipmemberdead
 
       # A member counts itself as alive.
       - alert: HoldfastGossipIsolated
@@ -330,21 +454,30 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} reaches no other member by gossip."
+          summary: "{{ $labels.instance }} cannot reach any other gossip member."
+          description: >-
+            Check UDP connectivity, the join addresses and the key.
+            See docs/operating/alerts.md#holdfastgossipisolated
 
       - alert: HoldfastGossipRefused
         expr: rate(holdfast_gossip_refused_total[5m]) > 0
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} receives gossip that it cannot verify or read."
+          summary: "{{ $labels.instance }} is receiving gossip that it cannot verify or parse."
+          description: >-
+            Its log names the sender.
+            See docs/operating/alerts.md#holdfastgossiprefused
 
       - alert: HoldfastGossipUnhealthy
         expr: holdfast_gossip_health >= 4
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} misses the replies to its gossip probes."
+          summary: "{{ $labels.instance }} is missing responses to its gossip probes."
+          description: >-
+            Check CPU and packet loss on its machine.
+            See docs/operating/alerts.md#holdfastgossipunhealthy
 
       # Lower both thresholds if your certificates are issued for less than a month.
       - alert: HoldfastCertificateExpiresSoon
@@ -353,6 +486,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The certificate {{ $labels.option }} of {{ $labels.instance }} expires in less than 14 days."
+          description: >-
+            Replace the file. No restart is needed.
+            See docs/operating/alerts.md#holdfastcertificateexpiressoon
 
       - alert: HoldfastCertificateExpiring
         expr: holdfast_certificate_left_seconds < 86400
@@ -360,3 +496,6 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The certificate {{ $labels.option }} of {{ $labels.instance }} expires within a day or has expired."
+          description: >-
+            Replace the file now. No restart is needed.
+            See docs/operating/alerts.md#holdfastcertificateexpiring

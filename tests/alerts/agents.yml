@@ -11,11 +11,11 @@ tests:
       - {eval_time: 9m, alertname: HoldfastCertificateExpiresSoon, exp_alerts: []}
       - eval_time: 25m
         alertname: HoldfastCertificateExpiresSoon
-        exp_alerts: [{exp_labels: {severity: ticket, instance: n0, option: tls.cert}, exp_annotations: {summary: The certificate tls.cert of n0 expires in less than 14 days.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, instance: n0, option: tls.cert}, exp_annotations: {summary: "The certificate tls.cert of n0 expires in less than 14 days.", description: "Replace the file. No restart is needed. See docs/operating/alerts.md#holdfastcertificateexpiressoon"}}]
       - {eval_time: 25m, alertname: HoldfastCertificateExpiring, exp_alerts: []}
       - eval_time: 38m
         alertname: HoldfastCertificateExpiring
-        exp_alerts: [{exp_labels: {severity: page, instance: n0, option: tls.cert}, exp_annotations: {summary: The certificate tls.cert of n0 expires within a day or has expired.}}]
+        exp_alerts: [{exp_labels: {severity: page, instance: n0, option: tls.cert}, exp_annotations: {summary: "The certificate tls.cert of n0 expires within a day or has expired.", description: "Replace the file now. No restart is needed. See docs/operating/alerts.md#holdfastcertificateexpiring"}}]
       - {eval_time: 41m, alertname: HoldfastCertificateExpiring, exp_alerts: []}
       - {eval_time: 41m, alertname: HoldfastCertificateExpiresSoon, exp_alerts: []}
 
@@ -30,12 +30,12 @@ tests:
       - {eval_time: 9m, alertname: HoldfastAgentInJeopardy, exp_alerts: []}
       - eval_time: 11m
         alertname: HoldfastAgentInJeopardy
-        exp_alerts: [{exp_labels: {severity: ticket, instance: web-7}, exp_annotations: {summary: The agent web-7 could not renew a session in time.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, instance: web-7}, exp_annotations: {summary: "The agent web-7 could not renew a session in time.", description: "Its processes had to stop relying on their locks. See docs/operating/alerts.md#holdfastagentinjeopardy"}}]
       - {eval_time: 11m, alertname: HoldfastAgentSessionExpired, exp_alerts: []}
       - {eval_time: 25m, alertname: HoldfastAgentInJeopardy, exp_alerts: []}
       - eval_time: 32m
         alertname: HoldfastAgentSessionExpired
-        exp_alerts: [{exp_labels: {severity: page, instance: web-7}, exp_annotations: {summary: "A session of the agent web-7 has expired, and its locks are lost."}}]
+        exp_alerts: [{exp_labels: {severity: page, instance: web-7}, exp_annotations: {summary: "A session of the agent web-7 has expired, and its locks are lost.", description: "Check the work that ran under those locks. See docs/operating/alerts.md#holdfastagentsessionexpired"}}]
       - {eval_time: 45m, alertname: HoldfastAgentSessionExpired, exp_alerts: []}
 
   - interval: 1m
@@ -57,19 +57,19 @@ tests:
       - {eval_time: 13m, alertname: HoldfastGossipMemberDead, exp_alerts: []}
       - eval_time: 25m
         alertname: HoldfastGossipMemberDead
-        exp_alerts: [{exp_labels: {severity: ticket, cluster: a}, exp_annotations: {summary: "Gossip has lost members that did not leave: holdfast members."}}]
+        exp_alerts: [{exp_labels: {severity: ticket, cluster: a}, exp_annotations: {summary: "A gossip member has stopped responding without leaving.", description: "Run holdfast members to see which one. See docs/operating/alerts.md#holdfastgossipmemberdead"}}]
       - {eval_time: 13m, alertname: HoldfastGossipIsolated, exp_alerts: []}
       - eval_time: 25m
         alertname: HoldfastGossipIsolated
-        exp_alerts: [{exp_labels: {severity: ticket, cluster: a, instance: a2, state: alive}, exp_annotations: {summary: a2 reaches no other member by gossip.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, cluster: a, instance: a2, state: alive}, exp_annotations: {summary: "a2 cannot reach any other gossip member.", description: "Check UDP connectivity, the join addresses and the key. See docs/operating/alerts.md#holdfastgossipisolated"}}]
       - {eval_time: 13m, alertname: HoldfastGossipRefused, exp_alerts: []}
       - eval_time: 25m
         alertname: HoldfastGossipRefused
-        exp_alerts: [{exp_labels: {severity: ticket, cluster: a, instance: a0}, exp_annotations: {summary: a0 receives gossip that it cannot verify or read.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, cluster: a, instance: a0}, exp_annotations: {summary: "a0 is receiving gossip that it cannot verify or parse.", description: "Its log names the sender. See docs/operating/alerts.md#holdfastgossiprefused"}}]
       - {eval_time: 13m, alertname: HoldfastGossipUnhealthy, exp_alerts: []}
       - eval_time: 25m
         alertname: HoldfastGossipUnhealthy
-        exp_alerts: [{exp_labels: {severity: ticket, cluster: b, instance: b1}, exp_annotations: {summary: b1 misses the replies to its gossip probes.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, cluster: b, instance: b1}, exp_annotations: {summary: "b1 is missing responses to its gossip probes.", description: "Check CPU and packet loss on its machine. See docs/operating/alerts.md#holdfastgossipunhealthy"}}]
 
   - interval: 1m
     name: an agent's disk is full for a while, and a server and an agent each refuse connections once
@@ -81,11 +81,11 @@ tests:
       - {eval_time: 12m, alertname: HoldfastAgentCannotSave, exp_alerts: []}
       - eval_time: 18m
         alertname: HoldfastAgentCannotSave
-        exp_alerts: [{exp_labels: {severity: ticket, instance: web-7}, exp_annotations: {summary: The agent web-7 cannot write its file of sessions.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, instance: web-7}, exp_annotations: {summary: "The agent web-7 cannot write its session file.", description: "A restart would lose its locks. Free space in its data directory. See docs/operating/alerts.md#holdfastagentcannotsave"}}]
       - eval_time: 12m
         alertname: HoldfastConnectionsRefused
-        exp_alerts: [{exp_labels: {severity: ticket, instance: n0}, exp_annotations: {summary: n0 refuses connections.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, instance: n0}, exp_annotations: {summary: "n0 is refusing connections.", description: "It has reached a connection limit or has run out of file descriptors. See docs/operating/alerts.md#holdfastconnectionsrefused"}}]
       - {eval_time: 25m, alertname: HoldfastConnectionsRefused, exp_alerts: []}
       - eval_time: 32m
         alertname: HoldfastConnectionsRefused
-        exp_alerts: [{exp_labels: {severity: ticket, instance: web-7}, exp_annotations: {summary: web-7 refuses connections.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, instance: web-7}, exp_annotations: {summary: "web-7 is refusing connections.", description: "It has reached a connection limit or has run out of file descriptors. See docs/operating/alerts.md#holdfastconnectionsrefused"}}]

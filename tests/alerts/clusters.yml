@@ -22,8 +22,8 @@ tests:
       - eval_time: 50m
         alertname: HoldfastNoLeader
         exp_alerts:
-          - {exp_labels: {severity: page, cluster: a}, exp_annotations: {summary: 'No node of the cluster leads: nothing is granted.'}}
-          - {exp_labels: {severity: page}, exp_annotations: {summary: 'No node of the cluster leads: nothing is granted.'}}
+          - {exp_labels: {severity: page, cluster: a}, exp_annotations: {summary: "The cluster has no leader and grants nothing.", description: "Check etcd, and run holdfast status on each node. See docs/operating/alerts.md#holdfastnoleader"}}
+          - {exp_labels: {severity: page}, exp_annotations: {summary: "The cluster has no leader and grants nothing.", description: "Check etcd, and run holdfast status on each node. See docs/operating/alerts.md#holdfastnoleader"}}
 
   - interval: 1m
     name: an embedded server that has ended is down, and no cluster without a leader
@@ -47,7 +47,7 @@ tests:
     alert_rule_test:
       - eval_time: 22m
         alertname: HoldfastTakeovers
-        exp_alerts: [{exp_labels: {severity: ticket, cluster: a}, exp_annotations: {summary: The leadership has moved 5 times in 15 minutes.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, cluster: a}, exp_annotations: {summary: "The leader has changed 5 times in 15 minutes.", description: "Check etcd's latency and the CPU of the nodes. See docs/operating/alerts.md#holdfasttakeovers"}}]
       - {eval_time: 60m, alertname: HoldfastTakeovers, exp_alerts: []}
 
   - interval: 1m
@@ -62,15 +62,15 @@ tests:
     alert_rule_test:
       - eval_time: 28m
         alertname: HoldfastNodeMissing
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: b, instance: b0}, exp_annotations: {summary: Only 2 nodes of the cluster live.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: b, instance: b0}, exp_annotations: {summary: "Only 2 nodes of the cluster are alive.", description: "A node is down or cannot reach etcd. See docs/operating/alerts.md#holdfastnodemissing"}}]
       - eval_time: 38m
         alertname: HoldfastNodeMissing
         exp_alerts:
-          - {exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: Only 2 nodes of the cluster live.}}
-          - {exp_labels: {severity: ticket, job: holdfast, cluster: b, instance: b0}, exp_annotations: {summary: Only 2 nodes of the cluster live.}}
+          - {exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: "Only 2 nodes of the cluster are alive.", description: "A node is down or cannot reach etcd. See docs/operating/alerts.md#holdfastnodemissing"}}
+          - {exp_labels: {severity: ticket, job: holdfast, cluster: b, instance: b0}, exp_annotations: {summary: "Only 2 nodes of the cluster are alive.", description: "A node is down or cannot reach etcd. See docs/operating/alerts.md#holdfastnodemissing"}}
       - eval_time: 80m
         alertname: HoldfastNodeMissing
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: c, instance: c0}, exp_annotations: {summary: Only 2 nodes of the cluster live.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: c, instance: c0}, exp_annotations: {summary: "Only 2 nodes of the cluster are alive.", description: "A node is down or cannot reach etcd. See docs/operating/alerts.md#holdfastnodemissing"}}]
 
   - interval: 1m
     name: a node that failed
@@ -80,7 +80,7 @@ tests:
     alert_rule_test:
       - eval_time: 10m
         alertname: HoldfastNodeFailed
-        exp_alerts: [{exp_labels: {severity: page, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: A node has stopped because of what it saw in the log.}}]
+        exp_alerts: [{exp_labels: {severity: page, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: "A node has found an inconsistency and rejects all requests.", description: "Its log and holdfast status give the reason. See docs/operating/alerts.md#holdfastnodefailed"}}]
       - {eval_time: 20m, alertname: HoldfastNodeFailed, exp_alerts: []}
 
   - interval: 1m
@@ -95,12 +95,12 @@ tests:
     alert_rule_test:
       - eval_time: 10m
         alertname: HoldfastEtcdFilling
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: A member of etcd has used 1.75GiB of its space quota.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: "An etcd member uses 1.75GiB, which is more than 80% of its space quota.", description: "Compact and defragment etcd, or raise its quota. See docs/operating/alerts.md#holdfastetcdfilling"}}]
       - {eval_time: 25m, alertname: HoldfastEtcdFilling, exp_alerts: []}
       - {eval_time: 10m, alertname: HoldfastEtcdFull, exp_alerts: []}
       - eval_time: 13m
         alertname: HoldfastEtcdFull
-        exp_alerts: [{exp_labels: {severity: page, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: 'Etcd is nearly full: nothing new is granted.'}}]
+        exp_alerts: [{exp_labels: {severity: page, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: "etcd is nearly full, so no new locks are granted.", description: "Free space in etcd immediately. See docs/operating/alerts.md#holdfastetcdfull"}}]
       - {eval_time: 25m, alertname: HoldfastEtcdFull, exp_alerts: []}
 
   - interval: 1m
@@ -121,12 +121,12 @@ tests:
       - {eval_time: 20m, alertname: HoldfastStateTimeLost, exp_alerts: []}
       - eval_time: 25m
         alertname: HoldfastStateTimeLost
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: 'The server stalled: leases live 30s longer.'}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: "The server stalled, which extended leases by 30s.", description: "Locks are safe, but they are handed over late. See docs/operating/alerts.md#holdfaststatetimelost"}}]
       - {eval_time: 40m, alertname: HoldfastStateTimeLost, exp_alerts: []}
       - {eval_time: 20m, alertname: HoldfastShadowBehind, exp_alerts: []}
       - eval_time: 50m
         alertname: HoldfastShadowBehind
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a1}, exp_annotations: {summary: The copy of the state that a1 makes snapshots from does not follow the log.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a1}, exp_annotations: {summary: "The copy of the state on a1 is not keeping up with the log.", description: "Snapshots are late, and a standby in this state cannot take over. See docs/operating/alerts.md#holdfastshadowbehind"}}]
 
   - interval: 1m
     name: nobody leads and the log stands still, which is no fault of a standby; the shadow of an embedded server is behind
@@ -138,7 +138,7 @@ tests:
     alert_rule_test:
       - eval_time: 25m
         alertname: HoldfastShadowBehind
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: single}, exp_annotations: {summary: The copy of the state that single makes snapshots from does not follow the log.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: single}, exp_annotations: {summary: "The copy of the state on single is not keeping up with the log.", description: "Snapshots are late, and a standby in this state cannot take over. See docs/operating/alerts.md#holdfastshadowbehind"}}]
       - {eval_time: 50m, alertname: HoldfastShadowBehind, exp_alerts: []}
 
   - interval: 10m
@@ -164,5 +164,5 @@ tests:
       - eval_time: 400m
         alertname: HoldfastNoSnapshots
         exp_alerts:
-          - {exp_labels: {severity: ticket, job: holdfast, cluster: b, instance: b0}, exp_annotations: {summary: The log grows and no snapshot was made in six hours.}}
-          - {exp_labels: {severity: ticket, job: holdfast, instance: single}, exp_annotations: {summary: The log grows and no snapshot was made in six hours.}}
+          - {exp_labels: {severity: ticket, job: holdfast, cluster: b, instance: b0}, exp_annotations: {summary: "The log is growing, but no snapshot was written in six hours.", description: "Search the server's log for snapshot errors. See docs/operating/alerts.md#holdfastnosnapshots"}}
+          - {exp_labels: {severity: ticket, job: holdfast, instance: single}, exp_annotations: {summary: "The log is growing, but no snapshot was written in six hours.", description: "Search the server's log for snapshot errors. See docs/operating/alerts.md#holdfastnosnapshots"}}

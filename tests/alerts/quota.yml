@@ -11,11 +11,11 @@ tests:
       - {eval_time: 15m, alertname: HoldfastQuotaOverLeased, exp_alerts: []}
       - eval_time: 25m
         alertname: HoldfastQuotaOverLeased
-        exp_alerts: [{exp_labels: {severity: page, job: holdfast, instance: a0}, exp_annotations: {summary: 'More is leased of a pool than is in force: -7 tokens.'}}]
+        exp_alerts: [{exp_labels: {severity: page, job: holdfast, instance: a0}, exp_annotations: {summary: "A quota pool has leased more than its limit allows (slack: -7 tokens).", description: "This is a bug. Keep the log and report it. See docs/operating/alerts.md#holdfastquotaoverleased"}}]
       - {eval_time: 5m, alertname: HoldfastQuotaClockFast, exp_alerts: []}
       - eval_time: 15m
         alertname: HoldfastQuotaClockFast
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: '1 agents have a clock that runs fast, and admit more than their share.'}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "1 agents have a fast clock and admit more than their share.", description: "The leader's log names them. See docs/operating/alerts.md#holdfastquotaclockfast"}}]
       - {eval_time: 30m, alertname: HoldfastQuotaClockFast, exp_alerts: []}
 
   - interval: 1m
@@ -30,10 +30,10 @@ tests:
       - {eval_time: 9m, alertname: HoldfastAgentCutOff, exp_alerts: []}
       - eval_time: 15m
         alertname: HoldfastAgentCutOff
-        exp_alerts: [{exp_labels: {severity: page, job: agent, instance: eu}, exp_annotations: {summary: 'The agent eu has no leases, and refuses what no reserve pays for.'}}]
+        exp_alerts: [{exp_labels: {severity: page, job: agent, instance: eu}, exp_annotations: {summary: "The agent eu has no quota leases and admits requests only from reserves.", description: "Its log says why renewals fail. See docs/operating/alerts.md#holdfastagentcutoff"}}]
       - {eval_time: 30m, alertname: HoldfastAgentCutOff, exp_alerts: []}
       - {eval_time: 9m, alertname: HoldfastAgentSpendsReserve, exp_alerts: []}
       - eval_time: 13m
         alertname: HoldfastAgentSpendsReserve
-        exp_alerts: [{exp_labels: {severity: ticket, job: agent, instance: eu, pool: api}, exp_annotations: {summary: The agent eu lives on the reserve of api.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: agent, instance: eu, pool: api}, exp_annotations: {summary: "The agent eu is spending the reserve of the pool api.", description: "Reconnect it before the reserve is empty. See docs/operating/alerts.md#holdfastagentspendsreserve"}}]
       - {eval_time: 30m, alertname: HoldfastAgentSpendsReserve, exp_alerts: []}

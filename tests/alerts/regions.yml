@@ -19,16 +19,16 @@ tests:
       - {eval_time: 11m, alertname: HoldfastRegionAlarm, exp_alerts: []}
       - eval_time: 16m
         alertname: HoldfastRegionAlarm
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: "The region of a0 has an alarm: holdfast region status."}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: "The region of a0 has an alarm.", description: "Run holdfast region status for the details. See docs/operating/alerts.md#holdfastregionalarm"}}]
       - {eval_time: 19m, alertname: HoldfastRegionInFailsafe, exp_alerts: []}
       - eval_time: 22m
         alertname: HoldfastRegionInFailsafe
-        exp_alerts: [{exp_labels: {severity: page, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: 2 domains are served without the global tier.}}]
+        exp_alerts: [{exp_labels: {severity: page, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: "2 domains are served in failsafe mode, without the global tier.", description: "Another failure will stop them. See docs/operating/alerts.md#holdfastregioninfailsafe"}}]
       - {eval_time: 29m, alertname: HoldfastDomainNotServed, exp_alerts: []}
       - eval_time: 32m
         alertname: HoldfastDomainNotServed
-        exp_alerts: [{exp_labels: {severity: page, cluster: a}, exp_annotations: {summary: 2 domains of this region are not served.}}]
+        exp_alerts: [{exp_labels: {severity: page, cluster: a}, exp_annotations: {summary: "2 domains of this region are not being served.", description: "Run holdfast region status here and in another region. See docs/operating/alerts.md#holdfastdomainnotserved"}}]
       - {eval_time: 35m, alertname: HoldfastDomainPromoted, exp_alerts: []}
       - eval_time: 38m
         alertname: HoldfastDomainPromoted
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: b, instance: b0}, exp_annotations: {summary: The region of b0 has taken a domain from a silent one.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: b, instance: b0}, exp_annotations: {summary: "The region of b0 has taken over a domain from an unresponsive region.", description: "The domain's locks were lost. See docs/operating/alerts.md#holdfastdomainpromoted"}}]

@@ -9,14 +9,14 @@ tests:
       - {series: 'holdfast_node_leads{job="holdfast",cluster="a",instance="a1"}', values: '0x60'}
       - {series: 'holdfast_node_leads{job="holdfast",cluster="b",instance="b0"}', values: '1x60'}
     alert_rule_test:
-      - {eval_time: 30m, alertname: HoldfastNoLeader, exp_alerts: [{exp_labels: {severity: page, cluster: a}, exp_annotations: {summary: "No node of the cluster leads: nothing is granted."}}]}
+      - {eval_time: 30m, alertname: HoldfastNoLeader, exp_alerts: [{exp_labels: {severity: page, cluster: a}, exp_annotations: {summary: "The cluster has no leader and grants nothing.", description: "Check etcd, and run holdfast status on each node. See docs/operating/alerts.md#holdfastnoleader"}}]}
   - interval: 1m
     name: a node has been dead for two days
     input_series:
       - {series: 'holdfast_nodes_alive{job="holdfast",instance="a0"}', values: '3x60 2x2900'}
     alert_rule_test:
-      - {eval_time: 12h, alertname: HoldfastNodeMissing, exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "Only 2 nodes of the cluster live."}}]}
-      - {eval_time: 48h, alertname: HoldfastNodeMissing, exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "Only 2 nodes of the cluster live."}}]}
+      - {eval_time: 12h, alertname: HoldfastNodeMissing, exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "Only 2 nodes of the cluster are alive.", description: "A node is down or cannot reach etcd. See docs/operating/alerts.md#holdfastnodemissing"}}]}
+      - {eval_time: 48h, alertname: HoldfastNodeMissing, exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "Only 2 nodes of the cluster are alive.", description: "A node is down or cannot reach etcd. See docs/operating/alerts.md#holdfastnodemissing"}}]}
   - interval: 1m
     name: one UNKNOWN_OUTCOME at an ordinary failover, two days ago
     input_series:

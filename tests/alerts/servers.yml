@@ -15,10 +15,10 @@ tests:
       - {eval_time: 6m, alertname: HoldfastDown, exp_alerts: []}
       - eval_time: 10m
         alertname: HoldfastDown
-        exp_alerts: [{exp_labels: {severity: page, job: holdfast, instance: a0}, exp_annotations: {summary: Holdfast a0 does not answer.}}]
+        exp_alerts: [{exp_labels: {severity: page, job: holdfast, instance: a0}, exp_annotations: {summary: "Holdfast at a0 is not responding.", description: "Check whether the process is running, and read its log. See docs/operating/alerts.md#holdfastdown"}}]
       - eval_time: 10m
         alertname: HoldfastRestarts
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a2}, exp_annotations: {summary: a2 has restarted 5 times in 15 minutes.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a2}, exp_annotations: {summary: "a2 has restarted 5 times in 15 minutes.", description: "Its log or the kernel log says why it exited. See docs/operating/alerts.md#holdfastrestarts"}}]
       - {eval_time: 25m, alertname: HoldfastRestarts, exp_alerts: []}
 
   - interval: 1m
@@ -36,9 +36,9 @@ tests:
         alertname: HoldfastNotAcceptingWrites
         exp_alerts:
           - exp_labels: {severity: page, job: holdfast, instance: single}
-            exp_annotations: {summary: The log of single cannot be written; every change is refused.}
+            exp_annotations: {summary: "single cannot write its log and rejects all changes.", description: "Check its disk, or in a cluster its connection to etcd. See docs/operating/alerts.md#holdfastnotacceptingwrites"}
           - exp_labels: {severity: page, job: holdfast, cluster: a, instance: a0}
-            exp_annotations: {summary: The log of a0 cannot be written; every change is refused.}
+            exp_annotations: {summary: "a0 cannot write its log and rejects all changes.", description: "Check its disk, or in a cluster its connection to etcd. See docs/operating/alerts.md#holdfastnotacceptingwrites"}
       - {eval_time: 20m, alertname: HoldfastNotAcceptingWrites, exp_alerts: []}
 
   - interval: 1m
@@ -50,7 +50,7 @@ tests:
       - {eval_time: 6m, alertname: HoldfastGrantsBlocked, exp_alerts: []}
       - eval_time: 8m
         alertname: HoldfastGrantsBlocked
-        exp_alerts: [{exp_labels: {severity: page, job: holdfast, instance: a0}, exp_annotations: {summary: After a recovery nothing is granted for 8m 0s.}}]
+        exp_alerts: [{exp_labels: {severity: page, job: holdfast, instance: a0}, exp_annotations: {summary: "New grants are blocked for another 8m 0s after a restore or recovery.", description: "Run holdfast namespace blocks for the details. See docs/operating/alerts.md#holdfastgrantsblocked"}}]
       - {eval_time: 20m, alertname: HoldfastGrantsBlocked, exp_alerts: []}
 
   - interval: 1m
@@ -62,10 +62,10 @@ tests:
       - {eval_time: 75m, alertname: HoldfastDefect, exp_alerts: []}
       - eval_time: 90m
         alertname: HoldfastDefect
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: a0 answered INTERNAL or UNKNOWN_OUTCOME.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "a0 has returned INTERNAL or UNKNOWN_OUTCOME.", description: "This may be a bug. Read the log from that time. See docs/operating/alerts.md#holdfastdefect"}}]
       - eval_time: 150m
         alertname: HoldfastDefect
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a1}, exp_annotations: {summary: a1 answered INTERNAL or UNKNOWN_OUTCOME.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a1}, exp_annotations: {summary: "a1 has returned INTERNAL or UNKNOWN_OUTCOME.", description: "This may be a bug. Read the log from that time. See docs/operating/alerts.md#holdfastdefect"}}]
       - {eval_time: 200m, alertname: HoldfastDefect, exp_alerts: []}
 
   - interval: 1m
@@ -76,7 +76,7 @@ tests:
     alert_rule_test:
       - eval_time: 30m
         alertname: HoldfastDefect
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a1}, exp_annotations: {summary: a1 answered INTERNAL or UNKNOWN_OUTCOME.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a1}, exp_annotations: {summary: "a1 has returned INTERNAL or UNKNOWN_OUTCOME.", description: "This may be a bug. Read the log from that time. See docs/operating/alerts.md#holdfastdefect"}}]
       - {eval_time: 50m, alertname: HoldfastDefect, exp_alerts: []}
 
   - interval: 1m
@@ -92,15 +92,15 @@ tests:
       - {eval_time: 9m, alertname: HoldfastOverloaded, exp_alerts: []}
       - eval_time: 20m
         alertname: HoldfastOverloaded
-        exp_alerts: [{exp_labels: {severity: page, job: holdfast, instance: a0}, exp_annotations: {summary: 'The queue of the engine is full: 1 requests a second are refused.'}}]
+        exp_alerts: [{exp_labels: {severity: page, job: holdfast, instance: a0}, exp_annotations: {summary: "The request queue is full, and 1 requests per second are rejected.", description: "Check disk latency and CPU, and run holdfast top. See docs/operating/alerts.md#holdfastoverloaded"}}]
       - {eval_time: 40m, alertname: HoldfastOverloaded, exp_alerts: []}
       - eval_time: 20m
         alertname: HoldfastTurnedAway
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, front: http}, exp_annotations: {summary: The http front has max_calls open and refuses more.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, front: http}, exp_annotations: {summary: "The http listener has reached max_calls and rejects new calls.", description: "Look for a client that leaks connections. See docs/operating/alerts.md#holdfastturnedaway"}}]
       - {eval_time: 40m, alertname: HoldfastTurnedAway, exp_alerts: []}
       - eval_time: 20m
         alertname: HoldfastQueueDeep
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: 12k operations wait for the journal.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "12k operations are waiting to be written to the log.", description: "The server is close to overload. See docs/operating/alerts.md#holdfastqueuedeep"}}]
       - {eval_time: 40m, alertname: HoldfastQueueDeep, exp_alerts: []}
 
   - interval: 1m
@@ -114,7 +114,7 @@ tests:
     alert_rule_test:
       - eval_time: 20m
         alertname: HoldfastSlowAcquires
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: p99 of an acquire that does not wait is 497.5ms.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "The p99 latency of acquires that do not wait is 497.5ms.", description: "Compare the commit and sync durations. See docs/operating/alerts.md#holdfastslowacquires"}}]
       - {eval_time: 40m, alertname: HoldfastSlowAcquires, exp_alerts: []}
 
   - interval: 1m
@@ -135,9 +135,9 @@ tests:
         alertname: HoldfastSlowSyncs
         exp_alerts:
           - exp_labels: {severity: ticket, job: holdfast, instance: single}
-            exp_annotations: {summary: 'p99 of making a batch durable is 248.5ms: the disk, or etcd, is slow.'}
+            exp_annotations: {summary: "The p99 latency of durable writes is 248.5ms.", description: "The disk or etcd is slow. See docs/operating/alerts.md#holdfastslowsyncs"}
           - exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a0}
-            exp_annotations: {summary: 'p99 of making a batch durable is 248.5ms: the disk, or etcd, is slow.'}
+            exp_annotations: {summary: "The p99 latency of durable writes is 248.5ms.", description: "The disk or etcd is slow. See docs/operating/alerts.md#holdfastslowsyncs"}
       - {eval_time: 40m, alertname: HoldfastSlowSyncs, exp_alerts: []}
 
   - interval: 1m
@@ -155,11 +155,11 @@ tests:
     alert_rule_test:
       - eval_time: 35m
         alertname: HoldfastHoldersLoseLeases
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: Living holders come too late to renew.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "Running holders are losing leases because they renew too late.", description: "Two clients may have worked under the same lock. See docs/operating/alerts.md#holdfastholdersloseleases"}}]
       - {eval_time: 70m, alertname: HoldfastHoldersLoseLeases, exp_alerts: []}
       - eval_time: 35m
         alertname: HoldfastLeasesExpire
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: 'More than a tenth of all leases end by expiry, not by release.'}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "More than 10% of leases expire instead of being released.", description: "Workers crash or do not release their locks. See docs/operating/alerts.md#holdfastleasesexpire"}}]
       - {eval_time: 70m, alertname: HoldfastLeasesExpire, exp_alerts: []}
 
   - interval: 1m
@@ -171,7 +171,7 @@ tests:
       - {eval_time: 15m, alertname: HoldfastStateTimeLost, exp_alerts: []}
       - eval_time: 25m
         alertname: HoldfastStateTimeLost
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: 'The server stalled: leases live 7s longer.'}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "The server stalled, which extended leases by 7s.", description: "Locks are safe, but they are handed over late. See docs/operating/alerts.md#holdfaststatetimelost"}}]
       - {eval_time: 40m, alertname: HoldfastStateTimeLost, exp_alerts: []}
 
   - interval: 1m
@@ -187,11 +187,11 @@ tests:
     alert_rule_test:
       - eval_time: 10m
         alertname: HoldfastExpiryLags
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: Expired leases are processed 8s late.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "Expired leases are processed 8s late.", description: "Many leases have expired at once, or the disk is slow. See docs/operating/alerts.md#holdfastexpirylags"}}]
       - {eval_time: 20m, alertname: HoldfastExpiryLags, exp_alerts: []}
       - eval_time: 15m
         alertname: HoldfastLeaseOverrun
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: Expired leases end 29.9s after their promise.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "Expired leases end 29.9s after their deadline.", description: "Look for stalls and for a backlog of expiries. See docs/operating/alerts.md#holdfastleaseoverrun"}}]
       - {eval_time: 40m, alertname: HoldfastLeaseOverrun, exp_alerts: []}
 
   - interval: 1m
@@ -208,17 +208,17 @@ tests:
       - {eval_time: 15m, alertname: HoldfastLimitsReached, exp_alerts: []}
       - eval_time: 25m
         alertname: HoldfastLimitsReached
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, outcome: QUEUE_FULL}, exp_annotations: {summary: Requests are refused with QUEUE_FULL.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, outcome: QUEUE_FULL}, exp_annotations: {summary: "Requests are rejected with QUEUE_FULL.", description: "Look for leaked sessions or locks, or raise the limit. See docs/operating/alerts.md#holdfastlimitsreached"}}]
       - {eval_time: 15m, alertname: HoldfastOldTokens, exp_alerts: []}
       - eval_time: 25m
         alertname: HoldfastOldTokens
-        exp_alerts: [{exp_labels: {severity: info, job: holdfast, instance: a0}, exp_annotations: {summary: Somebody works with a fencing token that is not the holder's.}}]
+        exp_alerts: [{exp_labels: {severity: info, job: holdfast, instance: a0}, exp_annotations: {summary: "A client is using a fencing token that is not the current holder's.", description: "The token check has rejected it. See docs/operating/alerts.md#holdfastoldtokens"}}]
       - {eval_time: 15m, alertname: HoldfastShortTtls, exp_alerts: []}
       - eval_time: 25m
         alertname: HoldfastShortTtls
-        exp_alerts: [{exp_labels: {severity: info, job: holdfast, instance: a0}, exp_annotations: {summary: Leases have a ttl below the recommended minimum.}}]
+        exp_alerts: [{exp_labels: {severity: info, job: holdfast, instance: a0}, exp_annotations: {summary: "Leases are granted with a TTL below the recommended minimum.", description: "The server's log names the namespace and the resource. See docs/operating/alerts.md#holdfastshortttls"}}]
       - {eval_time: 95m, alertname: HoldfastShortTtls, exp_alerts: []}
       - eval_time: 25m
         alertname: HoldfastDenied
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, front: grpc}, exp_annotations: {summary: Calls to the grpc front are refused as unauthenticated or not permitted.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, front: grpc}, exp_annotations: {summary: "The grpc listener is rejecting requests as unauthenticated or not permitted.", description: "The audit log has the details. See docs/operating/alerts.md#holdfastdenied"}}]
       - {eval_time: 60m, alertname: HoldfastDenied, exp_alerts: []}

@@ -11,4 +11,4 @@ tests:
       - {eval_time: 48h, alertname: HoldfastNodeMissing, exp_alerts: []}
       - eval_time: 660h
         alertname: HoldfastNodeMissing
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: Only 2 nodes of the cluster live.}}]
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: "Only 2 nodes of the cluster are alive.", description: "A node is down or cannot reach etcd. See docs/operating/alerts.md#holdfastnodemissing"}}]

@@ -11,6 +11,8 @@ from lib import harness
 from locks import metrics_test
 
 RULES = os.path.join(deploy_test.REPOSITORY, "deploy", "prometheus", "alerts.yml")
+ORDER_RULES = os.path.join(deploy_test.REPOSITORY, "deploy", "prometheus", "orders.yml")
+PAGE = "docs/operating/alerts.md"
 CASES = os.path.join(deploy_test.REPOSITORY, "tests", "alerts", "*.yml")
 AGGREGATION = re.compile(r"\b(?:sum|min|max|avg|group|count|stddev|stdvar|topk|bottomk|quantile)\b(?!_)(.{0,30})", re.S)
 
@@ -46,6 +48,15 @@ class Alerts(harness.TestCase):
                 (fires if case["exp_alerts"] else silent).add(case["alertname"])
         self.assertEqual(set(expressions()), fires)
         self.assertEqual(set(expressions()), silent)
+
+    def test_every_alert_has_a_section_and_names_it(self) -> None:
+        rules = [rule for path in (RULES, ORDER_RULES) for group in deploy_test.documents(path)[0]["groups"]
+                 for rule in group["rules"]]
+        with open(os.path.join(deploy_test.REPOSITORY, PAGE), encoding="utf-8") as file:
+            sections = re.findall(r"^### (\w+)\n\n(?:Severity: `(\w+)`)?", file.read(), re.M)
+        self.assertCountEqual([(rule["alert"], rule["labels"]["severity"]) for rule in rules], sections)
+        for rule in rules:
+            self.assertEqual(f"{PAGE}#{rule['alert'].lower()}", rule["annotations"]["description"].split()[-1])
 
     def test_every_metric_is_documented(self) -> None:
         for alert, text in expressions().items():
