@@ -1,0 +1,117 @@
+"""Tests what deploy/secure_cluster.py rejects, and what it keeps when it runs again.
+
+run_page.py starts a cluster from the script's files, with docs/operating/secure-setup.md."""
+
+import pathlib
+import subprocess
+import sys
+
+from lib import harness
+
+SCRIPT = pathlib.Path(harness.REPOSITORY, "deploy", "secure_cluster.py")
+# The script only writes these addresses into files.
+MACHINES = ("--etcd", "e1=192.0.2.11", "--node", "n1=192.0.2.21")
+
+
+class SecureCluster(harness.TestCase):
+    def setUp(self):
+        super().setUp()
+        self.root = pathlib.Path(self.path("cluster"))
+
+    def script(self, command, *words, env=None):
+        return subprocess.run([sys.executable, SCRIPT, command, self.root, *words], capture_output=True, text=True,
+                              env=env, timeout=4 * harness.DEADLINE, check=False)
+
+    def create(self, *words):
+        done = self.script("create", *words)
+        self.assertEqual(0, done.returncode, done.stderr)
+        return done.stdout
+
+    def assert_rejects(self, code, cause, *words, **options):
+        done = self.script(*words, **options)
+        self.assertEqual(code, done.returncode, done.stderr)
+        self.assertIn(cause, done.stderr)
+
+    def files(self):
+        return {str(path.relative_to(self.root)): path.read_text() for path in self.root.rglob("*") if path.is_file()}
+
+    def test_wrong_options_create_nothing(self):
+        for words, cause in {
+            "--node n2": "'n2' has no address",
+            "--node ../n2=192.0.2.22": "'../n2' is not a lowercase host name",
+            f"--node {'n' * 56}=192.0.2.22": "up to 55 characters",
+            "--node n2=192.0.2.22:7420": "'192.0.2.22:7420' is not an IP address",
+            "--node n2=0.0.0.0": "'0.0.0.0' is not an address at which others can reach",
+            "--node n2=192.0.2.22,192.0.2.300": "'192.0.2.300' is neither",
+            "--node n1=192.0.2.22": "the name n1 is given twice",
+            "--node n2=192.0.2.21": "the address 192.0.2.21 is given twice",
+            "--node n2=127.0.0.1": "add --local",
+            "--local": "192.0.2.11 is not a loopback address",
+            "--etcd e2=192.0.2.12": "give an odd number",
+            "--zone n2=a": "there is no --node named n2",
+            "--app billing": "'billing' has no namespace",
+            "--app billing=Payments": "'Payments' is not a namespace name",
+            "--app admin=payments": "the identity admin is given twice",
+            "--admin anonymous": "reserved",
+            "--days 0": "from 1 to 3650",
+        }.items():
+            with self.subTest(words):
+                self.assert_rejects(64, cause, "create", *MACHINES, *words.split())
+                self.assertFalse(self.root.exists())
+
+    def test_an_unsuitable_directory_or_machine(self):
+        self.assert_rejects(69, "openssl is not on the PATH", "create", *MACHINES, env={"PATH": self.folder})
+        self.root.mkdir()
+        self.root.chmod(0o755)
+        self.assert_rejects(64, "other users have access", "create", *MACHINES)
+        self.assert_rejects(64, "has no cluster.json", "etcd-users")
+        (self.root / "notes").touch()
+        self.assert_rejects(64, "is not empty", "create", *MACHINES)
+        self.assertEqual({"notes": ""}, self.files())
+
+    def test_secrets_are_private_and_never_replaced(self):
+        output = self.create(*MACHINES)
+        before = self.files()
+        self.assertNotIn(before["clients/admin/token"].strip(), output)
+        self.assertEqual([], [path for path in [self.root, *self.root.rglob("*")] if path.stat().st_mode & 0o077])
+        self.assertIn("issued: 0", self.create(*MACHINES))
+        self.assertEqual(before, self.files())
+
+        for name in ("nodes/n1/api.pem", "clients/admin/token"):
+            (self.root / name).unlink()
+        self.create(*MACHINES)
+        after = self.files()
+        self.assertEqual({"nodes/n1/api.pem", "clients/admin/token", "nodes/n1/admin.token"},
+                         {name for name in before if before[name] != after[name]})
+        self.assertEqual(before["clients/admin/token"] + after["clients/admin/token"], after["nodes/n1/admin.token"])
+
+    def test_existing_files_that_do_not_fit(self):
+        self.create(*MACHINES)
+        self.assert_rejects(65, "api.pem is not valid for 192.0.2.99", "create", *MACHINES[:3], "n1=192.0.2.99")
+        (self.root / "ca/api-ca.key").unlink()
+        self.create(*MACHINES)  # A CA's key may be offline while there is nothing to issue.
+        self.assert_rejects(65, "api-ca.key is missing", "create", *MACHINES, "--node", "n2=192.0.2.22")
+        (self.root / "clients/admin/token").write_text("short\n")
+        self.assert_rejects(65, "must hold one token", "create", *MACHINES)
+        (self.root / "etcd/e1/peer.key").unlink()
+        self.assert_rejects(65, "has no key peer.key", "create", *MACHINES)
+        (self.root / "ca/api-ca.pem").unlink()
+        self.assert_rejects(65, "this CA is in use", "create", *MACHINES)
+
+    def test_the_production_configuration_fits_the_unit(self):
+        self.create("--etcd", "e1=2001:db8::11", "--node", "n1.example=192.0.2.21,locks.example", "--app", "a=b,eu.c")
+        folder = self.root / "nodes/n1.example"
+        text = (folder / "holdfast.toml").read_text()
+        unit = SCRIPT.with_name("holdfast.service").read_text().splitlines()
+        for setting, directory in (("StateDirectory", "/var/lib/holdfast/"), ("LogsDirectory", "/var/log/holdfast/")):
+            self.assertIn(f"{setting}=holdfast", unit)
+            self.assertIn(directory, text)
+            text = text.replace(directory, f"{self.folder}/")
+        config = self.root / "moved.toml"
+        config.write_text(text.replace("/etc/holdfast/", f"{folder}/"))
+        checked = harness.run("server", "--config", str(config), "--check-config")
+        self.assertEqual(0, checked.code, checked)
+
+
+if __name__ == "__main__":
+    harness.main()
