@@ -10,7 +10,8 @@ import sys
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 PAGE = os.path.join(ROOT, "docs/reference/faults.md")
 E2E = os.path.join(ROOT, "tests", "e2e")
-NAME = re.compile(r"`(?:(\w+) )?(\w+)\.(\w+)`|`scenario ([\w-]+)`")
+NAME = re.compile(r"(?:(\w+) )?(\w+)\.(\w+)|scenario ([\w-]+)")
+TEST_LIST = re.compile(r"<summary>Tests</summary>\n\n```text\n(.*?)```", re.S)
 NAMES_MIN = 50
 
 
@@ -38,21 +39,21 @@ def cpp_tests():
     return {f"{suite}.{test}" for suite, test in found}
 
 
-def shown_by(page):
-    """The last cell of each row."""
-    rows = [line.split("|") for line in page.splitlines() if line.startswith("|")]
-    return [row[-2] for row in rows if row[-2].strip() not in ("shown by", "---")]
+def faults_of(page):
+    """Yields the title of each fault, and the lines of its list of tests."""
+    for section in page.split("\n### ")[1:]:
+        yield section.partition("\n")[0], "".join(TEST_LIST.findall(section)).splitlines()
 
 
 def main():
     errors, named, known_cpp = [], set(), cpp_tests()
-    for cell in shown_by(read(PAGE)):
-        found = list(NAME.finditer(cell))
-        if not found or len(found) != cell.count("`") / 2:
-            errors.append(f"not a list of tests:{cell}")
-        for match in found:
+    for title, names in faults_of(read(PAGE)):
+        found = [NAME.fullmatch(name) for name in names]
+        if not found or not all(found):
+            errors.append(f"no valid list of tests in the section: {title}")
+        for match in filter(None, found):
             file, group, test, scenario = match.groups()
-            named.add(match.group(0).strip("`"))
+            named.add(match.group(0))
             if scenario:
                 exists = os.path.isfile(os.path.join(ROOT, "tests", "scenario", scenario + ".txt"))
             elif file:
