@@ -263,7 +263,7 @@ class Verbs(HttpCase):
         if shutil.which("curl") is None:
             self.skipTest("there is no curl")
         self.start()
-        text = page().replace("127.0.0.1:7421", f"127.0.0.1:{self.port}")
+        text = page().replace("127.0.0.1:7422", f"127.0.0.1:{self.port}")
         steps = [step for step in http_walk.steps_of(text) if not step[0].startswith("holdfast server")]
         self.assertGreater(len(steps), 10)
         os.chdir(self.folder)

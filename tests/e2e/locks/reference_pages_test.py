@@ -1,5 +1,6 @@
-"""Compares docs/reference/errors.md and docs/reference/resp.md with the code and the .proto files."""
+"""Compares the reference pages on errors, gRPC and RESP with the code and the .proto files."""
 
+import glob
 import os
 import re
 import unittest
@@ -7,6 +8,7 @@ import unittest
 from lib import harness
 from locks import resp_test
 from locks.pages_test import REPOSITORY, quoted, table, text_of
+from manual import run_page
 
 
 class Errors(unittest.TestCase):
@@ -47,19 +49,43 @@ class Errors(unittest.TestCase):
             self.assertEqual(rows[code], str(answer.code), answer)
 
 
+class GrpcPage(unittest.TestCase):
+    page = text_of("docs/reference/grpc.md")
+
+    @staticmethod
+    def services():
+        """Returns the (method, request, response) of each service in the .proto files."""
+        services = {}
+        for path in glob.glob("proto/holdfast/v1/*.proto", root_dir=REPOSITORY):
+            text = re.sub(r"//.*", "", text_of(path))
+            for name, body in re.findall(r"^service (\w+) \{(.*?)^\}", text, re.M | re.S):
+                services[name] = re.findall(r"rpc (\w+)\((.*?)\)\s+returns\s+\((.*?)\)", body)
+                assert len(services[name]) == body.count("rpc "), f"cannot parse a method of {name}"
+        return services
+
+    def test_every_method_is_listed_with_its_messages(self):
+        section = self.page.partition("\n## Services\n")[2].partition("\n## ")[0]
+        listed = {name: [tuple(cell.replace("`", "") for cell in row[:3]) for row in table(section, f"### {name}")]
+                  for name in re.findall(r"^### (.*)", section, re.M)}
+        self.assertIn("Locks", listed)
+        self.assertEqual(listed, self.services())
+
+    def test_every_problem_code_is_listed(self):
+        listed = {code for row in table(self.page, "## Errors and refusals") for code in quoted(row[1])}
+        self.assertEqual(listed, Errors.enum(Errors.types, "Code"))
+
+    def test_the_example_runs(self):
+        run_page.follow(self.page)
+
+
 class RespPage(resp_test.RespTest):
     """docs/reference/resp.md against what the front says about itself."""
 
     page = text_of("docs/reference/resp.md")
 
     def described(self):
-        """The arguments of each verb. `.CLOSE` behind `HOLDFAST.SESSION.OPEN` has the same beginning."""
-        verbs = {}
-        for names, arguments in table(self.page, "## Verbs"):
-            first = re.search(r"`([\w.]+)`", names).group(1)
-            for name in re.findall(r"`([\w.]+)`", names):
-                verbs[first.rpartition(".")[0] + name if name.startswith(".") else name] = arguments
-        return verbs
+        """Returns the arguments of each command."""
+        return {name.strip("`"): arguments for name, arguments in table(self.page, "## Commands")}
 
     def test_verbs(self):
         self.resp_server()
@@ -67,7 +93,7 @@ class RespPage(resp_test.RespTest):
         pushing = {"HOLDFAST.WATCH", "HOLDFAST.OBSERVE", "HOLDFAST.UNWATCH"}
         verbs = {entry[0].upper() for entry in one.call("COMMAND")}
         of_redis = {verb for verb in verbs if not verb.startswith("HOLDFAST.")}
-        self.assertLessEqual(of_redis, set(re.findall(r"`([A-Z]+)", text_of("docs/guides/redis-clients.md"))))
+        self.assertLessEqual(of_redis, set(re.findall(r"`([A-Z]+)", text_of("docs/reference/redis.md"))))
         verbs -= of_redis
         described = self.described()
         self.assertEqual(set(described), verbs | pushing)
@@ -81,7 +107,7 @@ class RespPage(resp_test.RespTest):
         self.assertGreater(compared, 10)
 
     def test_error_codes(self):
-        described = {name for row in table(self.page, "## Answers") for name in quoted(row[0]) if name.isupper()}
+        described = {name for row in table(self.page, "## Errors") for name in quoted(row[0]) if name.isupper()}
         replies = text_of("src/service/front/resp/resp_replies.cc").partition("PrefixOf(ErrorCode code)")[2]
         codes = set(re.findall(r'return "([A-Z]+)";', replies.partition("\n}\n")[0]))
         for name in os.listdir(os.path.join(REPOSITORY, "src/service/front/resp")):
