@@ -27,6 +27,7 @@ install(DIRECTORY "${PROJECT_SOURCE_DIR}/proto/holdfast" "${PROJECT_SOURCE_DIR}/
 
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/guards" DESTINATION ${CMAKE_INSTALL_DATADIR}/holdfast
         USE_SOURCE_PERMISSIONS COMPONENT server PATTERN __pycache__ EXCLUDE)
+install(PROGRAMS deploy/secure_cluster.py DESTINATION ${CMAKE_INSTALL_DATADIR}/holdfast COMPONENT server)
 
 set(deploy "${PROJECT_SOURCE_DIR}/deploy")
 set(documents ${CMAKE_INSTALL_DOCDIR})
@@ -78,22 +79,21 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_HOLDFAST_PACKAGE_NAME holdfast)
 set(CPACK_DEBIAN_HOLDFAST_PACKAGE_DEPENDS "adduser, init-system-helpers (>= 1.51)")
 set(CPACK_DEBIAN_HOLDFAST-DYNAMODB_PACKAGE_NAME holdfast-dynamodb)
-set(CPACK_DEBIAN_HOLDFAST_PACKAGE_SUGGESTS logrotate)
+set(CPACK_DEBIAN_HOLDFAST_PACKAGE_SUGGESTS "logrotate, etcd-client, openssl, python3")
 set(CPACK_DEBIAN_HOLDFAST_DESCRIPTION
-    "Holdfast is a coordination service: it hands out bounded, fenced ownership
-of locks and leaderships, and gives the protected resources the means to
-refuse whoever lost it. Every grant ends by itself and carries a number that
-only grows. This package has the server with gRPC, HTTP and RESP, the command
-line client, and the protocol files for clients in other languages.")
+    "Holdfast provides distributed locks and leader election with fencing tokens,
+and rate limits that several regions share. This package has the server with
+its gRPC, HTTP and Redis protocol listeners, the command-line client, the
+agent, the guards, and the protocol files for clients in other languages.")
 set(CPACK_DEBIAN_HOLDFAST-DYNAMODB_DESCRIPTION
-    "holdfast-dynamodb speaks the protocol of DynamoDB on one machine: durable,
-with exact transactions and errors, and with failures on demand for the
-tests of programs that are written against DynamoDB.")
+    "holdfast-dynamodb is a durable, DynamoDB-compatible store for one machine.
+It supports transactions, and can inject faults to test programs that use
+DynamoDB.")
 set(CPACK_DEBIAN_HOLDFAST-ORDERS_PACKAGE_NAME holdfast-orders)
 set(CPACK_DEBIAN_HOLDFAST-ORDERS_DESCRIPTION
     "holdfast-orders creates an order, reduces stock and writes a ledger entry
-in one atomic step, once, however often the request is sent: on DynamoDB, or
-on a store of its own.")
+in one atomic step, exactly once, however often the request is retried. It
+keeps its data in DynamoDB or in an embedded store.")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_HOLDFAST_PACKAGE_CONTROL_EXTRA
     "${deploy}/debian/conffiles;${deploy}/debian/postinst;${deploy}/debian/prerm;${deploy}/debian/postrm")

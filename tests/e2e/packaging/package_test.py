@@ -75,6 +75,7 @@ class Contents(harness.TestCase):
                            (CONFIGURATION[1:], 0o644), (UNIT, 0o644), ("lib/systemd/system/holdfast-agent.socket", 0o644),
                            ("etc/logrotate.d/holdfast", 0o644),
                            ("usr/share/man/man1/holdfast.1.gz", 0o644),
+                           ("usr/share/holdfast/secure_cluster.py", 0o755),
                            ("usr/share/doc/holdfast/copyright", 0o644)):
             self.assertIn(name, members)
             self.assertEqual((members[name].mode, members[name].uid, members[name].gid), (mode, 0, 0), name)
@@ -101,6 +102,15 @@ class Contents(harness.TestCase):
         for name in ("bin/holdfast-orders", "share/man/man1/holdfast-orders.1.gz",
                      "share/doc/holdfast-orders/orders.openapi.yaml"):
             self.assertIn(f" ./usr/{name}\n", listing)
+
+    def test_each_package_has_the_manual(self):
+        """The units, the man pages and `--help` name its pages."""
+        pages = glob.glob("docs/**/*.*", root_dir=REPOSITORY, recursive=True)
+        self.assertIn("docs/README.md", pages)
+        for name in ("holdfast", "holdfast-dynamodb", "holdfast-orders"):
+            package, = glob.glob(os.path.join(os.path.dirname(PACKAGE), f"{name}_*.deb"))
+            listing = output_of("dpkg-deb", "--contents", package)
+            self.assertEqual([page for page in pages if f" ./usr/share/doc/{name}/{page}\n" not in listing], [])
 
     def test_control_file(self):
         control = self.control("control")
