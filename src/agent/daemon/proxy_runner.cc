@@ -235,33 +235,41 @@ std::string ProxyRunner::Metrics() const {
   const bool is_saved = file_.is_saved();
   lock.unlock();
   metrics::MetricFamilies families;
-  families.Gauge("holdfast_agent_processes", "Connections of processes.", stats.processes);
-  families.Gauge("holdfast_agent_process_sessions", "Sessions that processes have at the agent.",
-                 stats.local_sessions);
-  families.Gauge("holdfast_agent_holds", "Locks that are held, waited for, or being released.",
+  families.Gauge("holdfast_agent_processes", "Open connections from local processes.",
+                 stats.processes);
+  families.Gauge("holdfast_agent_process_sessions",
+                 "Sessions that local processes have open at the agent.", stats.local_sessions);
+  families.Gauge("holdfast_agent_holds",
+                 "Locks that are held, waited for, or being released through the agent.",
                  stats.holds);
   families.Gauge("holdfast_agent_sessions_saved",
-                 "1 if a restart would find the sessions; 0 while their file cannot be written.",
+                 "1 if the sessions would survive a restart of the agent. It is 0 while their file "
+                 "cannot be written.",
                  is_saved);
-  families.Gauge("holdfast_agent_links", "Links to the service that are up.", stats.links);
+  families.Gauge("holdfast_agent_links",
+                 "Working connections to the service. The agent opens one for each bearer token.",
+                 stats.links);
   families.Open("holdfast_agent_sessions", metrics::MetricFamilies::Type::Gauge,
-                "Sessions of the agent to the service.");
+                "The agent's own sessions with the service, by state.");
   families.Add({{"state", "safe"}}, static_cast<double>(stats.safe));
   families.Add({{"state", "jeopardy"}}, static_cast<double>(stats.in_jeopardy));
-  families.Counter("holdfast_agent_jeopardies_total", "Times that a session came into jeopardy.",
-                   stats.jeopardies);
-  families.Counter("holdfast_agent_expiries_total", "Sessions that have expired.", stats.expiries);
+  families.Counter("holdfast_agent_jeopardies_total",
+                   "Times that one of the agent's sessions went into jeopardy.", stats.jeopardies);
+  families.Counter("holdfast_agent_expiries_total", "Sessions of the agent that expired.",
+                   stats.expiries);
   families.Counter("holdfast_agent_log_entries_saved_total",
-                   "Commands that were answered here, and never went into the log.",
+                   "Commands that the agent handled itself. Each of them could otherwise have been "
+                   "an entry in the service's log.",
                    stats.log_entries_saved);
-  families.Counter("holdfast_agent_log_entries_spent_total",
-                   "Opens, keepalives, renewals and closes that the agent has sent instead.",
-                   stats.log_entries_spent);
+  families.Counter(
+      "holdfast_agent_log_entries_spent_total",
+      "Session opens, keepalives, renewals and closes that the agent sent to the service instead.",
+      stats.log_entries_spent);
   families.Counter("holdfast_agent_let_go_total",
-                   "Leases and sessions that have ended with their connections.",
+                   "Leases and sessions that the agent ended because their connection closed.",
                    stats.released_on_close);
   families.Counter("holdfast_agent_cached_reads_total",
-                   "Leader queries that were answered from the cache.", stats.cached_reads);
+                   "Leader queries that were served from the agent's cache.", stats.cached_reads);
   return families.Text();
 }
 

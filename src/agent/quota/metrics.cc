@@ -31,7 +31,8 @@ double Tokens(MilliTokens tokens) {
 }
 
 void AddPools(MetricFamilies& families, const std::vector<Row>& rows) {
-  families.Open("holdfast_agent_requests_total", Type::Counter, "Requests, by verdict.");
+  families.Open("holdfast_agent_requests_total", Type::Counter,
+                "Rate limit decisions, by pool and result.");
   for (const Row& row : rows) {
     for (std::size_t i = 0; i < kResults.size(); ++i) {
       families.Add({{"pool", row.pool}, {"result", kResults[i]}},
@@ -45,15 +46,18 @@ void AddPools(MetricFamilies& families, const std::vector<Row>& rows) {
     }
   };
   each("holdfast_agent_let_through_total", Type::Counter,
-       "Unpaid requests that shadow mode admitted.",
+       "Requests that would have been rejected, but were admitted because the pool is in shadow "
+       "mode.",
        [](const Row& row) { return static_cast<double>(row.counts.let_through); });
-  each("holdfast_agent_reserve_spent_tokens_total", Type::Counter, "Tokens spent from reserves.",
+  each("holdfast_agent_reserve_spent_tokens_total", Type::Counter,
+       "Tokens that were spent from the agent's reserve.",
        [](const Row& row) { return Tokens(row.counts.reserve); });
-  each("holdfast_agent_balance_tokens", Type::Gauge, "Tokens in the bucket.",
+  each("holdfast_agent_balance_tokens", Type::Gauge, "Tokens that are in the agent's bucket now.",
        [](const Row& row) { return Tokens(row.balance); });
-  each("holdfast_agent_rate_tokens", Type::Gauge, "Leased rate per second.",
+  each("holdfast_agent_rate_tokens", Type::Gauge,
+       "The rate of the agent's lease, in tokens per second.",
        [](const Row& row) { return Tokens(row.rate); });
-  each("holdfast_agent_burst_tokens", Type::Gauge, "Leased burst.",
+  each("holdfast_agent_burst_tokens", Type::Gauge, "The burst of the agent's lease, in tokens.",
        [](const Row& row) { return Tokens(row.burst); });
 }
 
@@ -71,13 +75,16 @@ std::string Agent::Metrics() const {
   });
   MetricFamilies families;
   AddPools(families, rows);
-  families.Gauge("holdfast_agent_pools", "Pools that this agent was asked for.", leases_->pools());
+  families.Gauge("holdfast_agent_pools", "Pools for which this agent has received requests.",
+                 leases_->pools());
   const Duration left = leases_->validity().LeasesUntil() - clock.Now();
   families.Gauge("holdfast_agent_lease_left_seconds",
-                 "Time until the leases expire; 0 without leases.",
+                 "How long the agent can keep admitting requests without reaching the service. It "
+                 "is 0 if the agent has no leases.",
                  static_cast<double>(std::max(left, Duration{}).count()) * 1e-9);
   families.Open("holdfast_agent_renewals_total", Type::Counter,
-                "Renewals that were sent; the outcome of a lost one is unknown.");
+                "Lease renewals that were sent to the service. The outcome is \"answered\", or "
+                "\"unknown\" if no response arrived.");
   const client::QuotaLeases::Renewals renewals = leases_->renewals();
   families.Add({{"outcome", "answered"}}, static_cast<double>(renewals.answered));
   families.Add({{"outcome", "unknown"}}, static_cast<double>(renewals.failed));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
 #include "common/base/check.h"
@@ -32,6 +33,20 @@ auto RangeParser(T& out, T min, T max, std::optional<T> (*read)(std::string_view
     out = *value;
     return Status();
   };
+}
+
+// Returns the text as TOML comment lines, broken between words.
+std::string ToComment(const std::string& text) {
+  constexpr std::size_t kWidth = 100;
+  std::string comment;
+  std::string line = "#";
+  for (const absl::string_view word : absl::StrSplit(text, ' ')) {
+    if (line.size() + 1 + word.size() > kWidth) {
+      comment += std::exchange(line, "#") + '\n';
+    }
+    line.append(" ").append(word.data(), word.size());
+  }
+  return comment + line + '\n';
 }
 
 }  // namespace
@@ -164,8 +179,8 @@ Status SettingsTable::Set(std::string_view key, const std::string& text) const {
   }
   const bool lacks_unit = setting->kind == Setting::Kind::kTime && ParseCount(text).has_value();
   return InvalidArgument(std::string(key), setting->range,
-                         fmt::format("option {} is \"{}\", must be {}{}", key, text, setting->range,
-                                     lacks_unit ? ", with its unit" : ""));
+                         fmt::format("option {} is \"{}\", but must be {}{}", key, text,
+                                     setting->range, lacks_unit ? ", including the unit" : ""));
 }
 
 std::string SettingsTable::ToToml() const {
@@ -181,9 +196,11 @@ std::string SettingsTable::ToToml() const {
       text += fmt::format("\n[{}]\n", table);
       section = table;
     }
-    text += fmt::format("# {}{}\n{} = {}\n", setting.help,
-                        setting.range.empty() ? "" : " " + setting.range + ".",
-                        table.empty() ? key : key.substr(dot + 1), setting.print());
+    text += ToComment(setting.help);
+    if (!setting.range.empty()) {
+      text += fmt::format("# Allowed values: {}.\n", setting.range);
+    }
+    text += fmt::format("{} = {}\n", table.empty() ? key : key.substr(dot + 1), setting.print());
   }
   return text;
 }

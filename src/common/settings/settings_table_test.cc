@@ -42,7 +42,8 @@ TEST_F(SettingsTableTest, ABadValueNamesTheRangeAndChangesNothing) {
   const Error error = table_.Set("retry_timeout", "8").error();
   EXPECT_EQ(error.field, "retry_timeout");
   EXPECT_EQ(error.limit, "1ms .. 1m");
-  EXPECT_EQ(error.message, "option retry_timeout is \"8\", must be 1ms .. 1m, with its unit");
+  EXPECT_EQ(error.message,
+            "option retry_timeout is \"8\", but must be 1ms .. 1m, including the unit");
   EXPECT_EQ(table_.Set("http.max_connections", "11").error().limit, "1 .. 10");
   EXPECT_EQ(table_.Set("http.body_bytes", "5KiB").error().limit, "1KiB .. 4KiB");
   EXPECT_EQ(table_.Set("insecure", "yes").error().limit, "true or false");
@@ -67,23 +68,36 @@ TEST_F(SettingsTableTest, ACustomParserMayGiveItsOwnMessage) {
 
 TEST_F(SettingsTableTest, PrintsToml) {
   cert_ = "a \"b\"\n";
-  EXPECT_EQ(table_.ToToml(), R"(# Lets everybody in. true or false.
+  EXPECT_EQ(table_.ToToml(), R"(# Lets everybody in.
+# Allowed values: true or false.
 insecure = false
-# How long to retry. 1ms .. 1m.
+# How long to retry.
+# Allowed values: 1ms .. 1m.
 retry_timeout = "8s"
-# Where orders are. embedded or dynamodb.
+# Where orders are.
+# Allowed values: embedded or dynamodb.
 store = "embedded"
 
 [http]
-# Open at once. 1 .. 10.
+# Open at once.
+# Allowed values: 1 .. 10.
 max_connections = 5
-# The longest body. 1KiB .. 4KiB.
+# The longest body.
+# Allowed values: 1KiB .. 4KiB.
 body_bytes = "2KiB"
 
 [tls]
 # A PEM file.
 cert = "a \"b\"\u000a"
 )");
+}
+
+TEST(SettingsTable, WrapsALongHelpTextBetweenWords) {
+  const std::string word(48, 'a');
+  const std::string help = word + " " + word + "b c";
+  std::string value;
+  EXPECT_EQ(SettingsTable().Text("key", value, help.c_str()).ToToml(),
+            "# " + word + " " + word + "b\n# c\nkey = \"\"\n");
 }
 
 }  // namespace

@@ -15,7 +15,8 @@ void AddCertificateMetrics(metrics::MetricFamilies& families,
     }
     if (!std::exchange(opened, true)) {
       families.Open("holdfast_certificate_left_seconds", metrics::MetricFamilies::Type::Gauge,
-                    "How long a certificate of this process is still valid.");
+                    "The time until the first certificate in the file expires. It is negative if "
+                    "the certificate has expired.");
     }
     families.Add({{"option", option}}, static_cast<double>(remaining->count()) * 1e-9);
   }

@@ -23,24 +23,29 @@ std::string ServerMetrics::Text(const Levels& levels) const {
   using Type = metrics::MetricFamilies::Type;
   metrics::MetricFamilies families;
   families.Open("holdfast_dynamodb_requests_total", Type::Counter,
-                "Answered requests; error is empty for those that succeeded.");
+                "Requests that got a response, by operation and error. The error is empty for a "
+                "successful request.");
   for (const auto& [outcome, count] : outcomes_) {
     families.Add({{"operation", outcome.first}, {"error", outcome.second}},
                  static_cast<double>(count));
   }
   families.Open("holdfast_dynamodb_request_seconds", Type::Histogram,
-                "From a complete request to its answer.");
+                "The time from receiving a complete request until its response.");
   for (const auto& [operation, times] : times_) {
     families.Add({{"operation", operation}}, times.Read());
   }
-  families.Histogram("holdfast_dynamodb_commit_seconds", "Making the writes of one turn durable.",
+  families.Histogram("holdfast_dynamodb_commit_seconds",
+                     "The time that one group commit took to make its writes durable.",
                      commits_.Read());
   families.Counter("holdfast_dynamodb_failed_commits_total",
-                   "Commits after which the outcome was unknown.", failed_commits_);
-  families.Gauge("holdfast_dynamodb_connections", "Open connections.", levels.connections);
-  families.Gauge("holdfast_dynamodb_held_transactions", "Transactions that wait to be released.",
-                 levels.held);
-  families.Gauge("holdfast_dynamodb_disk_bytes", "Size of the data directory, roughly.",
+                   "Commits that failed, so that the outcome of their writes is unknown.",
+                   failed_commits_);
+  families.Gauge("holdfast_dynamodb_connections", "Connections that are open.", levels.connections);
+  families.Gauge(
+      "holdfast_dynamodb_held_transactions",
+      "Transactions that the fault `hold` has stopped and that are waiting to be released.",
+      levels.held);
+  families.Gauge("holdfast_dynamodb_disk_bytes", "The approximate size of the data directory.",
                  levels.disk_bytes);
   return families.Text();
 }

@@ -14,16 +14,22 @@ namespace holdfast::dynamodb_server {
 namespace {
 
 constexpr const char* kPurpose =
-    "A store that speaks DynamoDB's protocol: for tests and for programs that run where there is "
-    "no DynamoDB. SIGTERM and SIGINT end it when open requests are answered.";
+    "Run a DynamoDB-compatible store for tests, development and offline use. On SIGTERM or SIGINT "
+    "it finishes the open requests and exits.";
 
 constexpr const char* kFooter =
     "Examples:\n"
-    "  holdfast-dynamodb --memory                        for a test suite, on a free port\n"
-    "  holdfast-dynamodb --data-dir data                 on 127.0.0.1:8000\n"
+    "  holdfast-dynamodb --memory\n"
+    "  holdfast-dynamodb --data-dir data\n"
     "  holdfast-dynamodb --memory --fault 'conflict op=PutItem nth=3'\n"
-    "Exit codes: 0 after a signal, 64 wrong options, 65 damaged data, 69 cannot serve now.\n"
-    "docs/reference/dynamodb.md explains faults and the admin API.";
+    "\n"
+    "Exit codes:\n"
+    "  0   stopped by a signal, or --check found no problem\n"
+    "  64  invalid options\n"
+    "  65  the data directory is damaged\n"
+    "  69  cannot start, for example because the port or the data directory is in use\n"
+    "\n"
+    "See docs/reference/dynamodb.md for fault rules and the admin API.";
 
 constexpr const char* kDefaultListen = "127.0.0.1:8000";
 constexpr const char* kAnyPort = "127.0.0.1:0";
@@ -48,25 +54,35 @@ struct Flags {
 void AddFlags(cli::Verb& program, Flags& flags) {
   program
       .Path("--data-dir", flags.data_directory,
-            "Where the items are; it is created if it is missing")
-      .Flag("--memory", flags.memory,
-            "Keep nothing on disk, and listen on any free port by default")
-      .Text("--listen", flags.listen, "HOST:PORT of the HTTP listener (127.0.0.1:8000)")
-      .Text("--cache", flags.cache, "Memory for items of the data directory (256MiB)")
+            "Directory that stores the tables. It is created if it does not exist, and only one "
+            "process can use it at a time")
+      .Flag("--memory", flags.memory, "Keep the tables in memory and write nothing to disk")
+      .Text("--listen", flags.listen,
+            "HOST:PORT of the HTTP listener. Port 0 selects a free port (127.0.0.1:8000, or a free "
+            "port with --memory)")
+      .Text("--cache", flags.cache, "Memory for caching items of the data directory (256MiB)")
       .LogLevel()
-      .Text("--log", flags.log, "`requests` logs each request, which --log-level debug does too")
-      .Texts("--fault", flags.faults, "A fault to inject, such as 'throttle every=10'; repeatable")
+      .Text("--log", flags.log,
+            "With the value `requests`, log every request at any log level. --log-level debug also "
+            "logs them")
+      .Texts("--fault", flags.faults,
+             "Inject a fault, such as 'throttle every=10'. Can be repeated")
       .AnyBytes()
       .Flag("--ignore-streams", flags.ignore_streams,
-            "Accept tables with streams, although the streams cannot be read")
-      .Texts("--access-key", flags.keys, "ID:SECRET that requests may be signed with; repeatable")
+            "Accept tables that enable a stream, although the stream cannot be read")
+      .Texts("--access-key", flags.keys,
+             "Verify request signatures, and accept this key, given as ID:SECRET. Can be repeated")
       .AnyBytes()
-      .Path("--access-keys", flags.key_file, "File with one such key in each line")
+      .Path("--access-keys", flags.key_file,
+            "Like --access-key, but read the keys from a file with one ID:SECRET per line")
       .Flag("--insecure", flags.insecure,
-            "Let other machines in without access keys, as in a container")
+            "Accept requests from other machines without access keys, for example in a container")
       .Flag("--allow-anyone", flags.allow_anyone, "Older name of --insecure")
-      .Flag("--check", flags.check, "Check the consistency of the data directory, and exit")
-      .Flag("--allow-reset", flags.allow_reset, "Let POST /admin/reset empty the data directory");
+      .Flag("--check", flags.check,
+            "Check that the items, indexes, expiry times and sizes in the data directory are "
+            "consistent, and exit. The exit code is 65 if they are not")
+      .Flag("--allow-reset", flags.allow_reset,
+            "Allow POST /admin/reset to delete all tables in the data directory");
 }
 
 Status ReadKeys(const Flags& flags, std::vector<AccessKey>& keys) {
@@ -79,7 +95,7 @@ Status ReadKeys(const Flags& flags, std::vector<AccessKey>& keys) {
     const std::vector<std::string> lines = TokensOf(*file);
     if (lines.empty()) {
       return InvalidArgument("access-keys", "one key a line",
-                             "there is no key in " + flags.key_file);
+                             "there is no access key in " + flags.key_file);
     }
     texts.insert(texts.end(), lines.begin(), lines.end());
   }
@@ -95,31 +111,33 @@ Status ReadKeys(const Flags& flags, std::vector<AccessKey>& keys) {
 
 Status CheckCombination(const Flags& flags, bool has_keys) {
   if (flags.memory != flags.data_directory.empty()) {
-    return InvalidArgument("data-dir", "--data-dir DIR or --memory",
-                           flags.memory
-                               ? "--memory keeps nothing in a --data-dir: give one of them"
-                               : "say where the items are: --data-dir DIR, or --memory for a test");
+    return InvalidArgument(
+        "data-dir", "--data-dir DIR or --memory",
+        flags.memory ? "--memory and --data-dir cannot be combined: use one of them"
+                     : "no storage is selected: use --data-dir DIR, or --memory for a test");
   }
   if (flags.memory && flags.check) {
     return InvalidArgument("check", "--data-dir DIR",
-                           "--check is for a --data-dir: with --memory there is nothing yet");
+                           "--check requires --data-dir and cannot be used with --memory");
   }
   if (!flags.log.empty() && flags.log != "requests") {
-    return InvalidArgument("log", "requests",
-                           fmt::format("--log {}: there is only --log requests", flags.log));
+    return InvalidArgument(
+        "log", "requests",
+        fmt::format("--log {} is not valid: only --log requests is supported", flags.log));
   }
   if (!flags.listen.empty() &&
       (flags.listen.find("//") != std::string::npos || !net::HasPort(flags.listen))) {
     return InvalidArgument(
         "listen", "HOST:PORT",
-        fmt::format("--listen {}: it takes HOST:PORT, such as 127.0.0.1:8000", flags.listen));
+        fmt::format("--listen {} is not valid: it takes HOST:PORT, such as 127.0.0.1:8000",
+                    flags.listen));
   }
   if (!flags.listen.empty() && !net::IsLoopback(flags.listen) && !has_keys && !flags.insecure &&
       !flags.allow_anyone) {
     return InvalidArgument(
         "listen", "127.0.0.1:PORT",
-        fmt::format("everybody who reaches {} could read and write all items: give "
-                    "--access-key ID:SECRET, or --insecure if that is intended",
+        fmt::format("anyone who can reach {} could read and write all items: use --access-key "
+                    "ID:SECRET, or --insecure if that is intended",
                     flags.listen));
   }
   return {};

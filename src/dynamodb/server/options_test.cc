@@ -71,9 +71,9 @@ TEST(Options, HelpAndVersionAreText) {
 TEST(Options, MistakesAreExplained) {
   const std::vector<std::pair<Words, std::string>> mistakes = {
       {{}, "--data-dir DIR, or --memory"},
-      {{"--memory", "--data-dir", "d"}, "give one of them"},
+      {{"--memory", "--data-dir", "d"}, "use one of them"},
       {{"--memry"}, "did you mean --memory?"},
-      {{"--memory", "--port=80"}, "there is no option --port"},
+      {{"--memory", "--port=80"}, "unknown option --port"},
       {{"--memory", "--data"}, "did you mean --data-dir?"},
       {{"--memory", "--log", "all"}, "only --log requests"},
       {{"--memory", "--cache", "lots"}, "such as 256MiB"},

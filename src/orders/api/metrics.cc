@@ -1,5 +1,5 @@
-// The Prometheus metrics and the JSON status of a service. docs/operating/orders.md describes each
-// metric.
+// The Prometheus metrics and the JSON status of a service. docs/reference/metrics.md is generated
+// from the help texts.
 #include "common/metrics/metric_families.h"
 #include "common/net/connection_limiter.h"
 #include "orders/api/routes.h"
@@ -29,41 +29,45 @@ void AddKeys(Families& out, const HotKeys& hot) {
 
 void AddOperations(const Metrics& metrics, Families& out) {
   out.Open("holdfast_orders_operations_total", Families::Type::Counter,
-           "Operations that this service committed or failed.");
+           "Operations that this instance committed or failed. A commit that it only discovered in "
+           "the operation's record is not counted.");
   for (const auto& [labels, count] : metrics.ended) {
     out.Add({{"kind", NameOf(labels.first)}, {"state", NameOf(labels.second)}}, ToDouble(count));
   }
   out.Counter("holdfast_orders_unknown_outcomes_total",
-              "Responses without a final state: 202 or 504.", metrics.unresolved_responses);
+              "Responses that had no final state (HTTP status 202 or 504).",
+              metrics.unresolved_responses);
   out.Open("holdfast_orders_replays_total", Families::Type::Counter,
-           "Duplicates that had no effect, by the layer that stopped them.");
+           "Duplicate requests that had no effect, by the layer that stopped them.");
   AddCounts(out, "layer",
             {{"token", metrics.token_replays},
              {"guard", metrics.guard_replays},
              {"record", metrics.record_replays}});
   out.Open("holdfast_orders_mismatches_total", Families::Type::Counter,
-           "Idempotency keys or tokens that were reused with different content.");
+           "Idempotency keys or transaction tokens that were reused with different content.");
   AddCounts(out, "of", {{"key", metrics.key_mismatches}, {"token", metrics.token_mismatches}});
   out.Histogram("holdfast_orders_request_seconds",
-                "Time from a request for an operation to its response.", metrics.latency.Read());
-  out.Histogram("holdfast_orders_recovery_seconds",
-                "Duration of operations that had an unknown outcome or were taken over.",
-                metrics.recovery.Read());
+                "The time from a request for an operation until its response.",
+                metrics.latency.Read());
+  out.Histogram(
+      "holdfast_orders_recovery_seconds",
+      "The time from start to end of operations that had an unknown outcome or were taken over.",
+      metrics.recovery.Read());
   out.Open("holdfast_orders_decisions_total", Families::Type::Counter,
-           "Decisions of the reconciler and of operators.");
+           "Decisions that the reconciler or an operator made, by action.");
   AddCounts(out, "action", metrics.decisions);
   out.Open("holdfast_orders_events_total", Families::Type::Counter,
-           "Deliveries of events, sent or received.");
+           "Event deliveries that this instance sent or, as a mirror, received, by result.");
   AddCounts(out, "result", metrics.events);
   out.Histogram("holdfast_orders_delivery_seconds",
-                "Time from an operation to the acknowledgement of its event.",
+                "The time from an operation until its event was acknowledged.",
                 metrics.delivery.Read());
 }
 
 void AddStore(const Metrics& metrics, Families& out) {
   // Every series is exported from the start, because one that first appears at 1 shows no increase.
   out.Open("holdfast_orders_store_answers_total", Families::Type::Counter,
-           "Attempts at store requests, by purpose and outcome.");
+           "Attempts at store requests, including retries, by purpose and outcome.");
   for (const char* cause : NamesOf(Cause())) {
     for (const char* outcome : NamesOf(StoreOutcome())) {
       const auto found =
@@ -73,7 +77,7 @@ void AddStore(const Metrics& metrics, Families& out) {
     }
   }
   out.Open("holdfast_orders_capacity_units_total", Families::Type::Counter,
-           "Capacity units consumed, as the store reports them.");
+           "Capacity units that were consumed, as the store reports them.");
   for (const auto& [labels, units] : metrics.capacity) {
     const auto& [cause, table, index, writes] = labels;
     out.Add({{"cause", NameOf(cause)},
@@ -83,34 +87,44 @@ void AddStore(const Metrics& metrics, Families& out) {
             units);
   }
   out.Open("holdfast_orders_conflicts_total", Families::Type::Counter,
-           "Write conflicts, by stock shard or else by table.");
+           "Write conflicts, by stock shard or else by table. Only the 100 keys with the most "
+           "recent conflicts are reported.");
   AddKeys(out, metrics.conflicts);
   out.Open("holdfast_orders_throttles_total", Families::Type::Counter,
-           "Throttled writes within transactions, by stock shard or else by table.");
+           "Throttled writes in transactions whose cancellation reasons name the record. They are "
+           "reported by the same keys as conflicts.");
   AddKeys(out, metrics.throttles);
   if (metrics.drift.has_value()) {
     out.Gauge("holdfast_orders_drift_units",
-              "Units by which stock and ledger differed at the last check.", *metrics.drift);
+              "The number of units by which stock and ledger differed at the last check. For a "
+              "shard that changed during the check, only bounds are checked. The metric is absent "
+              "before the first check.",
+              *metrics.drift);
     out.Gauge("holdfast_orders_checked_timestamp_seconds",
-              "Time of the last check of stock against ledger.",
+              "The Unix time of the last check of stock against ledger. The metric is absent "
+              "before the first check.",
               ToEpochMillis(metrics.checked) / 1000);
   }
 }
 
 void AddBacklog(const Backlog& backlog, Families& out) {
   out.Open("holdfast_orders_open_operations", Families::Type::Gauge,
-           "Operations that have not ended, counted up to about 1000.");
+           "Operations that have not ended, by state. The count stops at about 1,000.");
   AddCounts(out, "state", {{"PENDING", backlog.pending}, {"RECONCILING", backlog.reconciling}});
   out.Gauge("holdfast_orders_oldest_open_seconds",
-            "Age of the oldest operation that has not ended.", ToDouble(backlog.oldest_ms) / 1000);
+            "The age of the oldest operation that has not ended.",
+            ToDouble(backlog.oldest_ms) / 1000);
   out.Gauge("holdfast_orders_attention", "Operations and reservations that need manual review.",
             backlog.attention);
   out.Gauge("holdfast_orders_unsent_events",
-            "Events that wait to be sent, counted up to about 1000.", backlog.unsent);
+            "Events that are waiting to be sent, not counting rejected ones. The count stops at "
+            "about 1,000.",
+            backlog.unsent);
   out.Gauge("holdfast_orders_refused_events",
-            "Events that the sink refused, or that wait behind a refused one.", backlog.refused);
+            "Events that the receiver rejected, or that are waiting behind a rejected event.",
+            backlog.refused);
   out.Gauge("holdfast_orders_outbox_lag_seconds",
-            "Age of the oldest event that is unsent and not refused.",
+            "The age of the oldest event that is neither sent nor rejected.",
             ToDouble(backlog.lag_ms) / 1000);
 }
 
@@ -120,11 +134,13 @@ HandlerTask GetMetrics(const Metrics& metrics, BacklogReader& reader, PollSchedu
                        const ItemQueues& queues) {
   const Result<Backlog> backlog = co_await reader.Read();
   Families out;
-  out.Gauge("holdfast_orders_store_up", "Whether the store answered for this scrape.",
+  out.Gauge("holdfast_orders_store_up",
+            "1 if the store responded during this scrape. If it is 0, the gauges of open "
+            "operations and events are absent.",
             backlog.ok());
-  out.Gauge("holdfast_orders_leader", "Whether this service reconciles and sends events.",
+  out.Gauge("holdfast_orders_leader", "1 if this instance runs the reconciler and sends events.",
             schedule.IsLeader());
-  out.Gauge("holdfast_orders_queued", "Transactions that wait in the queue of an item.",
+  out.Gauge("holdfast_orders_queued", "Transactions that are waiting in the queue of an item.",
             queues.waiting());
   if (backlog.ok()) {
     AddBacklog(*backlog, out);

@@ -54,38 +54,49 @@ Status ParseFaultRates(Config& config, const std::string& text) {
 }
 
 void AddStoreSettings(SettingsTable& table, Config& config) {
-  table.Choice("store", config.store, {"embedded", "dynamodb"}, "embedded or dynamodb (embedded)")
-      .Text("data_dir", config.data_dir, "Folder of the embedded store")
+  table
+      .Choice("store", config.store, {"embedded", "dynamodb"},
+              "Where orders are stored: embedded or dynamodb (embedded)")
+      .Text("data_dir", config.data_dir, "Directory of the embedded store")
       .Custom("tables", "1 to 100 letters, digits, _ . or -",
               std::bind_front(ParseTablePrefix, std::ref(config)),
-              "Prefix of the names of the tables (holdfast)")
-      .Text("endpoint", config.endpoint, "URL of DynamoDB (that of the region)")
-      .Text("region", config.region,
-            "AWS region, which events name too (AWS_REGION, or the profile's)")
-      .Text("profile", config.profile, "Profile of the AWS tools (AWS_PROFILE, or default)")
+              "Prefix of the table names (holdfast)")
+      .Text("endpoint", config.endpoint, "URL of DynamoDB (the endpoint of the AWS region)")
+      .Text(
+          "region", config.region,
+          "AWS region, which is also recorded in events (AWS_REGION, or the region of the profile)")
+      .Text("profile", config.profile,
+            "Profile in the AWS configuration files (AWS_PROFILE, or the profile named default)")
       .Choice("credentials", config.credentials, {"default", "instance"},
-              "default: environment, then profile; instance: those of the container or of EC2")
+              "Source of AWS credentials. `default` reads the environment and then the profile, "
+              "and `instance` uses the role of the container or EC2 instance (default: default)")
       .Time("store_timeout", config.store_timeout, kShortest, kLongest,
             "Timeout of one request to DynamoDB (2s)");
 }
 
 void AddListenerSettings(SettingsTable& table, Config& config) {
-  table.Text("listen", config.listen, "HOST:PORT (serve: 127.0.0.1:7450, follow: 127.0.0.1:7451)")
-      .Text("tls.cert", config.tls.certificate, "Certificate of the listener (PEM)")
-      .Text("tls.key", config.tls.key, "Its private key (PEM)")
-      .Text("tls.client_ca", config.tls.ca, "Callers need a certificate that this one signed (PEM)")
-      .Boolean("insecure", config.insecure, "Listen to other machines without TLS or identities")
+  table
+      .Text("listen", config.listen,
+            "HOST:PORT of the HTTP listener (127.0.0.1:7450 for serve, 127.0.0.1:7451 for follow)")
+      .Text("tls.cert", config.tls.certificate, "PEM file with the certificate of the listener")
+      .Text("tls.key", config.tls.key,
+            "PEM file with the private key of the listener's certificate")
+      .Text("tls.client_ca", config.tls.ca,
+            "PEM file with a CA. Every client then needs a certificate that this CA has signed")
+      .Boolean("insecure", config.insecure,
+               "Allow a listener that other machines can reach to run without TLS or identities")
       .Choice("log_level", config.log, {"debug", "info", "warning", "error"},
-              "debug, info, warning or error (info)")
+              "Lowest level that is logged: debug, info, warning or error (info)")
       .Time("retry_timeout", config.service.retry_timeout, kShortest, kLongest,
-            "How long requests to the store are retried while a caller waits (8s)")
+            "How long requests to the store are retried while a client waits (8s)")
       .OlderKey("patience")
       .Time("check_every", config.check_every, Duration(), kLongest,
-            "Compare stock and ledger, which reads both whole; 0: never (1h)")
+            "Interval between checks of stock against ledger. A check reads both tables "
+            "completely, and 0 turns the checks off (1h)")
       .Custom("faults", "KIND=PERCENT,...", std::bind_front(ParseFaultRates, std::ref(config)),
-              "Inject faults of the store, for tests: drop-after=5%,conflict=10%")
+              "Inject store faults for testing, for example drop-after=5%,conflict=10%")
       .Custom("queue", "ITEM,...", std::bind_front(ParseQueuedItems, std::ref(config)),
-              "ITEM,...: transactions on these items run one at a time");
+              "Comma-separated items whose transactions are queued and run one at a time");
 }
 
 void AddReconcilerSettings(SettingsTable& table, Config& config) {
@@ -94,33 +105,43 @@ void AddReconcilerSettings(SettingsTable& table, Config& config) {
       .Time("reconcile_after", service.reconcile_after, kShortest, kLongest,
             "Age at which the reconciler resumes a pending operation (10s)")
       .Time("give_up_after", service.give_up_after, kShortest, kLongest,
-            "Age at which the reconciler fails it as too late (1h)")
+            "Age at which the reconciler fails a pending operation instead of resuming it (1h)")
       .Time("hold", service.default_hold, kShortest, kLongest,
-            "Duration of a reservation that names none (15m)")
+            "Lifetime of a reservation whose request does not specify one (15m)")
       .Custom("shards", fmt::format("1 .. {}", kShardsMax),
               std::bind_front(ParseShards, std::ref(config)),
-              "Shards of a new item that names no number (1)");
+              "Number of stock shards of a new item whose first receipt does not specify one (1)");
 }
 
 void AddHomeSettings(SettingsTable& table, Config& config) {
   table
-      .Time("poll_interval", config.service.poll_interval, kShortest, kLongest,
-            "How often to look for open operations, reservations and events (1s)")
+      .Time(
+          "poll_interval", config.service.poll_interval, kShortest, kLongest,
+          "Interval between polls for open operations, expired reservations and unsent events (1s)")
       .OlderKey("look_every")
       .Text("events", config.events.address,
-            "URL of a webhook, or a file; without it events wait in the store")
-      .Text("events.token_file", config.events.token_file, "Bearer token for the webhook")
-      .Text("events.ca", config.events.trust.ca, "Trust these certificates for it (PEM)")
-      .Text("events.cert", config.events.trust.certificate, "Client certificate for it (PEM)")
-      .Text("events.key", config.events.trust.key, "Private key of that certificate (PEM)")
+            "Webhook URL or file that receives the events. Without it, events stay in the store")
+      .Text("events.token_file", config.events.token_file,
+            "File with the bearer token for the webhook")
+      .Text("events.ca", config.events.trust.ca,
+            "PEM file with the CA certificates to trust for the webhook")
+      .Text("events.cert", config.events.trust.certificate,
+            "PEM file with the client certificate for the webhook")
+      .Text("events.key", config.events.trust.key,
+            "PEM file with the private key of the client certificate for the webhook")
       .Text("holdfast", config.holdfast.address,
-            "HOST:PORT,... of Holdfast: services elect one reconciler, and share their queues")
+            "HOST:PORT,... of a Holdfast service, through which the instances elect one reconciler "
+            "and share their item queues")
       .Text("holdfast.namespace", config.holdfast_namespace,
-            "Namespace of the election and the locks (default)")
-      .Text("holdfast.token_file", config.holdfast.token_file, "Bearer token for Holdfast")
-      .Text("holdfast.ca", config.holdfast.trust.ca, "Use TLS, and trust these certificates (PEM)")
-      .Text("holdfast.cert", config.holdfast.trust.certificate, "Client certificate for it (PEM)")
-      .Text("holdfast.key", config.holdfast.trust.key, "Private key of that certificate (PEM)");
+            "Holdfast namespace for the election and the locks (default: default)")
+      .Text("holdfast.token_file", config.holdfast.token_file,
+            "File with the bearer token for Holdfast")
+      .Text("holdfast.ca", config.holdfast.trust.ca,
+            "PEM file with the CA certificates to trust for Holdfast. Setting it turns TLS on")
+      .Text("holdfast.cert", config.holdfast.trust.certificate,
+            "PEM file with the client certificate for Holdfast")
+      .Text("holdfast.key", config.holdfast.trust.key,
+            "PEM file with the private key of the client certificate for Holdfast");
 }
 
 Status CheckCombination(const Config& config) {
@@ -128,26 +149,28 @@ Status CheckCombination(const Config& config) {
       !config.endpoint.empty() || !config.profile.empty() || !config.credentials.empty();
   if (config.store == "embedded" ? for_aws : !config.data_dir.empty()) {
     return InvalidArgument("store", "one of them",
-                           "--data-dir is for --store embedded; --endpoint, --profile and "
-                           "--credentials are for --store dynamodb");
+                           "--data-dir requires --store embedded, and --endpoint, --profile and "
+                           "--credentials require --store dynamodb");
   }
   if (config.check_every > Duration() && config.check_every < kShortest) {
-    return InvalidArgument("check-every", "0, or 1ms .. 30d", "check-every is below 1ms");
+    return InvalidArgument("check-every", "0, or 1ms .. 30d",
+                           "check-every must be 0 or at least 1ms");
   }
   if (config.service.give_up_after <= config.service.reconcile_after) {
     return InvalidArgument("give-up-after", "more than reconcile-after",
-                           "operations would be given up before the reconciler resumes them");
+                           "give-up-after must be longer than reconcile-after, or the reconciler "
+                           "would fail operations without ever resuming them");
   }
   if (config.tls.certificate.empty() != config.tls.key.empty() ||
       (config.tls.key.empty() && !config.tls.ca.empty())) {
-    return InvalidArgument("tls", "both or none", "TLS needs tls.cert and tls.key");
+    return InvalidArgument("tls", "both or none", "TLS needs both tls.cert and tls.key");
   }
   for (const auth::Identity& identity : config.identities) {
     if (!identity.namespaces.empty() || !identity.allow.empty()) {
-      return InvalidArgument(
-          "identity", "name, role, token_file, token_sha256",
-          "identity " + Quoted(identity.name) +
-              ": namespaces and allow are about locks, and would restrict nothing here");
+      return InvalidArgument("identity", "name, role, token_file, token_sha256",
+                             "identity " + Quoted(identity.name) +
+                                 " has namespaces or allow, which apply only to locks and would "
+                                 "not restrict access to orders");
     }
   }
   return {};
@@ -222,7 +245,8 @@ Result<std::string> Remote::Token() const {
   const std::vector<std::string> tokens = TokensOf(*text);
   if (tokens.empty() || !std::all_of(tokens[0].begin(), tokens[0].end(),
                                      [](char c) { return c >= ' ' && c <= '~'; })) {
-    return InvalidArgument("token-file", "a line of ASCII", token_file + " has no token in ASCII");
+    return InvalidArgument("token-file", "a line of ASCII",
+                           token_file + " does not contain an ASCII token");
   }
   return tokens.front();
 }

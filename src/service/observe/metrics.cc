@@ -39,43 +39,61 @@ double SecondsOf(const google::protobuf::Duration& duration) {
 void AddLog(Families& families, const v1::GetStatusResponse& status,
             const engine::RunnerStats& stats) {
   families.Open("holdfast_operations_total", MetricType::Counter,
-                "Commands that were committed, and reads that were answered.");
+                "Commands that were committed (kind=\"command\") and reads that were served "
+                "(kind=\"read\").");
   families.Add({{"kind", "command"}}, static_cast<double>(stats.engine.commands));
   families.Add({{"kind", "read"}}, static_cast<double>(stats.engine.reads));
-  families.Counter("holdfast_overloaded_total", "Requests refused because the queue was full.",
+  families.Counter("holdfast_overloaded_total",
+                   "Requests that were rejected because the engine's queue was full.",
                    stats.engine.overloaded);
-  families.Counter("holdfast_batches_total", "Batches that were committed, ticks included.",
+  families.Counter("holdfast_batches_total", "Batches that were committed, including ticks.",
                    stats.engine.batches);
-  families.Counter("holdfast_journal_syncs_total", "Times that the journal was synced.",
+  families.Counter("holdfast_journal_syncs_total", "Times that the journal was synced to disk.",
                    stats.journal.syncs);
-  families.Counter("holdfast_journal_bytes_total", "Bytes appended to the journal.",
+  families.Counter("holdfast_journal_bytes_total",
+                   "Bytes that were appended to the journal, including padding.",
                    stats.journal.bytes_appended);
-  families.Histogram("holdfast_journal_sync_duration_seconds", "How long a sync took.",
+  families.Histogram("holdfast_journal_sync_duration_seconds",
+                     "The time that one fdatasync of the journal took.",
                      stats.journal.sync_seconds);
-  families.Histogram("holdfast_commit_duration_seconds",
-                     "From the seal of a batch with commands until it was applied.",
-                     stats.commit_seconds);
-  families.Histogram("holdfast_batch_commands", "Commands of a batch that has any.",
+  families.Histogram(
+      "holdfast_commit_duration_seconds",
+      "The time from sealing a batch that has commands until it was durable and applied.",
+      stats.commit_seconds);
+  families.Histogram("holdfast_batch_commands",
+                     "The number of commands in a batch. Empty batches are not counted.",
                      stats.batch_commands);
-  families.Histogram("holdfast_batch_bytes", "Encoded size of a batch with commands.",
+  families.Histogram("holdfast_batch_bytes",
+                     "The encoded size of a batch. Empty batches are not counted.",
                      stats.batch_bytes);
-  families.Gauge("holdfast_queue_depth", "Operations that wait for the engine or the journal.",
+  families.Gauge("holdfast_queue_depth",
+                 "Operations that are waiting for the engine or the journal.",
                  stats.engine.queue_depth + stats.inbox);
-  families.Gauge("holdfast_accepting_writes", "1, or 0 while the log cannot be written.",
+  families.Gauge("holdfast_accepting_writes",
+                 "1 if this node accepts writes. It is 0 while the log cannot be written, or while "
+                 "a standby cannot forward requests to the leader.",
                  stats.accepting_writes ? 1 : 0);
-  families.Gauge("holdfast_log_index", "Position of the newest batch.", status.index());
-  families.Gauge("holdfast_log_first_index", "Position of the oldest batch that is kept.",
+  families.Gauge("holdfast_log_index", "The log position of the newest batch.", status.index());
+  families.Gauge("holdfast_log_first_index",
+                 "The log position of the oldest batch that is still stored.",
                  stats.journal_first_index);
-  families.Gauge("holdfast_epoch", "Number of this start of the log's writer.", status.epoch());
-  families.Gauge("holdfast_shadow_lag_entries", "Entries that the shadow copy is behind.",
+  families.Gauge("holdfast_epoch",
+                 "The current epoch, which increases each time a server starts to write the log.",
+                 status.epoch());
+  families.Gauge("holdfast_shadow_lag_entries",
+                 "Log entries that are not yet applied to the copy of the state from which "
+                 "snapshots are written.",
                  status.shadow_lag());
-  families.Gauge("holdfast_snapshot_index", "Log position of the newest snapshot.",
+  families.Gauge("holdfast_snapshot_index", "The log position of the newest snapshot.",
                  status.snapshot_index());
-  families.Counter("holdfast_snapshots_total", "Snapshots made since the start.",
+  families.Counter("holdfast_snapshots_total",
+                   "Snapshots that were written since the process started.",
                    stats.shadow.snapshots);
   if (status.has_snapshot_age()) {
-    families.Gauge("holdfast_snapshot_age_seconds", "Age of the newest snapshot.",
-                   SecondsOf(status.snapshot_age()));
+    families.Gauge(
+        "holdfast_snapshot_age_seconds",
+        "The age of the newest snapshot. The metric is absent while there is no snapshot.",
+        SecondsOf(status.snapshot_age()));
   }
 }
 
@@ -86,82 +104,113 @@ void AddCluster(Families& families, const engine::RunnerStats& stats) {
   const engine::MemberStatus& member = stats.member.has_value() ? *stats.member : alone;
   const auto alive = std::count_if(member.peers.begin(), member.peers.end(),
                                    [](const engine::PeerState& peer) { return peer.alive; });
-  families.Gauge("holdfast_node_leads", "1 if this node leads.",
+  families.Gauge("holdfast_node_leads",
+                 "1 if this node is the leader. The sum over a cluster is 1, briefly 0 during a "
+                 "failover, and 2 until a replaced leader notices.",
                  member.role == engine::Role::kLeading ? 1 : 0);
-  families.Gauge("holdfast_node_failed", "1 if this node must not go on, and refuses everything.",
+  families.Gauge("holdfast_node_failed",
+                 "1 if this node has detected an inconsistency and rejects all requests.",
                  member.role == engine::Role::kFailed ? 1 : 0);
-  families.Gauge("holdfast_node_phi", "How sure a standby is that the leader is gone.", member.phi);
-  families.Gauge("holdfast_nodes_alive", "Nodes of the cluster that live, as this one sees it.",
-                 std::max<std::ptrdiff_t>(alive, 1));
-  families.Gauge("holdfast_nodes_expected",
-                 "Nodes that belong to the cluster: those that were not removed from it.",
-                 std::max<std::size_t>(member.peers.size(), 1));
-  families.Counter("holdfast_node_takeovers_total", "Leaderships that this node has begun.",
+  families.Gauge("holdfast_node_phi",
+                 "How strongly a standby suspects that the leader has failed (phi accrual). The "
+                 "standby acts at 8.",
+                 member.phi);
+  families.Gauge(
+      "holdfast_nodes_alive",
+      "Nodes of the cluster that keep their record in etcd up to date, as seen by this node.",
+      std::max<std::ptrdiff_t>(alive, 1));
+  families.Gauge(
+      "holdfast_nodes_expected",
+      "Nodes that belong to the cluster: they have a record in etcd and were not removed.",
+      std::max<std::size_t>(member.peers.size(), 1));
+  families.Counter("holdfast_node_takeovers_total", "Times that this node became the leader.",
                    member.takeovers);
   families.Counter("holdfast_log_unknown_appends_total",
-                   "Answers of etcd that left open whether an append was done.",
+                   "Appends to etcd whose outcome was unknown. Each was resolved by sending the "
+                   "same bytes again.",
                    member.unknown_appends);
   std::uint64_t db_bytes = 0;
   for (const journal::etcd::EndpointHealth& endpoint : member.store) {
     db_bytes = std::max(db_bytes, endpoint.db_bytes);
   }
-  families.Gauge("holdfast_etcd_db_bytes", "Size of the largest store of etcd's members.",
+  families.Gauge("holdfast_etcd_db_bytes",
+                 "The size of the largest database among the etcd members, polled every 5 seconds. "
+                 "The space quota applies to this size.",
                  db_bytes);
-  families.Gauge("holdfast_etcd_quota_bytes", "Their space quota, as this node was told.",
+  families.Gauge("holdfast_etcd_quota_bytes",
+                 "The space quota of the etcd members, as they report it (etcd 3.6 and later) or "
+                 "else from the setting etcd.quota_bytes.",
                  member.store_quota_bytes);
-  families.Gauge("holdfast_etcd_full", "1 if nothing new is granted because etcd is nearly full.",
+  families.Gauge("holdfast_etcd_full",
+                 "1 while new grants are stopped because an etcd member has used 90% of its quota "
+                 "or has a NOSPACE alarm.",
                  member.store_full ? 1 : 0);
-  families.Counter("holdfast_log_relists_total", "Watches of the log that had to begin anew.",
-                   member.relists);
+  families.Counter("holdfast_log_relists_total",
+                   "Times that the watch on the log in etcd had to be restarted.", member.relists);
 }
 
 // Only in a region.
 void AddRegion(Families& families, const engine::RegionStats& region) {
-  families.Gauge("holdfast_region_domains_owned", "Domains that this node's region has.",
+  families.Gauge("holdfast_region_domains_owned",
+                 "Domains that this node's region owns, according to its log.",
                  region.domains_owned);
-  families.Gauge("holdfast_region_domains_served", "Of them, those that this node answers for.",
+  families.Gauge("holdfast_region_domains_served", "Owned domains that this node is serving now.",
                  region.domains_served);
   families.Gauge("holdfast_region_domains_in_failsafe",
-                 "Of those, the ones that only promises of the other regions keep valid.",
+                 "Served domains that are in failsafe mode, in which only the promises of the "
+                 "other regions keep them valid.",
                  region.domains_in_failsafe);
   families.Gauge("holdfast_region_validity_seconds",
-                 "What is left of the validity that the last renewal has earned.",
+                 "The time until the validity from the last renewal in the global tier runs out.",
                  static_cast<double>(region.validity_left.count()) * 1e-9);
-  families.Gauge("holdfast_region_alarms", "Alarms that `holdfast region status` shows.",
-                 region.alarms);
-  families.Counter("holdfast_region_renewals_total", "Renewals in the global tier that counted.",
+  families.Gauge("holdfast_region_alarms",
+                 "Active alarms. The command `holdfast region status` lists them.", region.alarms);
+  families.Counter("holdfast_region_renewals_total", "Successful renewals in the global tier.",
                    region.renewals);
   families.Counter("holdfast_region_promotions_total",
-                   "Domains that this node has taken from a silent region.", region.promotions);
-  families.Counter("holdfast_region_sent_abroad_total", "Requests passed on to another region.",
-                   region.forwarded);
+                   "Domains that this node took over from an unresponsive region.",
+                   region.promotions);
+  families.Counter("holdfast_region_sent_abroad_total",
+                   "Requests that were forwarded to another region.", region.forwarded);
   families.Counter("holdfast_region_answers_withheld_total",
-                   "Answers that had committed when their domain was served no more.",
+                   "Responses that were withheld because their domain was no longer served here "
+                   "when the command committed.",
                    region.answers_withheld);
 }
 
 void AddState(Families& families, const v1::GetStatusResponse& status,
               const engine::RunnerStats& stats) {
-  families.Gauge("holdfast_resources", "Resources that the state knows.", status.resources());
+  families.Gauge("holdfast_resources",
+                 "Resources that are held, waited for, in lock-delay, or kept in the history.",
+                 status.resources());
   families.Gauge("holdfast_holds", "Locks that are held.", status.holds());
-  families.Gauge("holdfast_waiters", "Requests in the queues of locks.", status.waiters());
-  families.Gauge("holdfast_sessions", "Sessions that live.", status.sessions());
-  families.Gauge("holdfast_request_ids", "Request ids that are remembered.", status.request_ids());
-  families.Gauge("holdfast_fencing_token", "The newest fencing token.", status.fencing_token());
+  families.Gauge("holdfast_waiters", "Requests that are waiting in the queue of a lock.",
+                 status.waiters());
+  families.Gauge("holdfast_sessions", "Sessions that are open.", status.sessions());
+  families.Gauge("holdfast_request_ids",
+                 "Request IDs that the server remembers in order to recognize retries.",
+                 status.request_ids());
+  families.Gauge("holdfast_fencing_token", "The newest fencing token that was issued.",
+                 status.fencing_token());
   families.Gauge("holdfast_expiry_lag_seconds",
-                 "How far processing lags behind the oldest deadline that is due.",
+                 "How long the oldest deadline that is due has been waiting to be processed.",
                  SecondsOf(status.expiry_lag()));
-  families.Gauge("holdfast_grants_blocked_seconds",
-                 "How long nothing will be granted yet, after a recovery with lost state.",
-                 SecondsOf(status.grants_blocked_for()));
-  families.Gauge("holdfast_state_time_seconds", "State time of the log.",
+  families.Gauge(
+      "holdfast_grants_blocked_seconds",
+      "The remaining time of the longest block on new grants after a restore or recovery.",
+      SecondsOf(status.grants_blocked_for()));
+  families.Gauge("holdfast_state_time_seconds",
+                 "The state time of the log, which is the clock that leases are measured on.",
                  SecondsOf(status.state_time()));
   families.Gauge("holdfast_state_time_lag_seconds",
-                 "How much less state time has advanced than the clock since the start.",
+                 "How far state time has fallen behind this machine's clock since the process "
+                 "started. The lag is one tick plus the time lost in stalls of more than a second. "
+                 "Leases lasted longer by this amount.",
                  static_cast<double>(stats.state_time_lag.count()) * 1e-9);
-  families.Gauge("holdfast_uptime_seconds", "Time since this process began to serve.",
+  families.Gauge("holdfast_uptime_seconds", "The time since this process started to serve.",
                  SecondsOf(status.uptime()));
-  families.Open("holdfast_build_info", MetricType::Gauge, "Always 1; the version is a label.");
+  families.Open("holdfast_build_info", MetricType::Gauge,
+                "The value is always 1, and the label has the version of the program.");
   families.Add({{"version", status.version()}}, 1);
 }
 
@@ -173,13 +222,16 @@ void AddFronts(Families& families, std::size_t watchers, const std::vector<Front
       families.Add({{"front", load.front}}, static_cast<double>(load.counters.*counter));
     }
   };
-  families.Gauge("holdfast_watchers", "Subscriptions to changes, of all fronts.", watchers);
-  by_front("holdfast_front_open_calls", "Calls that are open, of any kind.", &FrontCounters::calls);
-  by_front("holdfast_front_open_streams", "Streams of operations that are open.",
-           &FrontCounters::streams);
-  by_front("holdfast_front_open_watches", "Watches and observers that are open.",
+  families.Gauge("holdfast_watchers", "Open subscriptions to changes, summed over all fronts.",
+                 watchers);
+  by_front("holdfast_front_open_calls", "Open calls of any kind. For RESP, it counts connections.",
+           &FrontCounters::calls);
+  by_front("holdfast_front_open_streams", "Open streams of operations.", &FrontCounters::streams);
+  by_front("holdfast_front_open_watches", "Open watches and election observers.",
            &FrontCounters::watches);
-  by_front("holdfast_front_engine_requests", "Requests that the engine owes an answer.",
+  by_front("holdfast_front_engine_requests",
+           "Requests that are waiting for a response from the engine, including those in the queue "
+           "of a lock.",
            &FrontCounters::requests);
 }
 
@@ -189,33 +241,36 @@ void AddRequests(Families& families, const std::vector<FrontLoad>& fronts) {
     meters.push_back(load.meter);
   }
   const RequestCounts counts = RequestMeter::Sum(meters);
-  families.Open("holdfast_requests_total", MetricType::Counter, "Requests by what was answered.");
+  families.Open("holdfast_requests_total", MetricType::Counter,
+                "Requests that got a response, by operation and outcome.");
   for (const RequestCounts::Outcome& outcome : counts.outcomes) {
     families.Add({{"verb", outcome.verb}, {"outcome", outcome.outcome}},
                  static_cast<double>(outcome.count));
   }
   families.Open("holdfast_request_duration_seconds", MetricType::Histogram,
-                "From the arrival of a request in its front until its reply, without those that "
-                "stood in the queue of a lock.");
+                "The time from the arrival of a request at its front until its response. Requests "
+                "that waited in the queue of a lock are not included.");
   for (const RequestCounts::Latency& latency : counts.latencies) {
     families.Add({{"verb", latency.verb}}, latency.seconds);
   }
   families.Histogram("holdfast_wait_duration_seconds",
-                     "The same, of requests that stood in the queue of a lock.",
+                     "The time from arrival until response for acquires and campaigns that waited "
+                     "in the queue of a lock, whatever their outcome.",
                      counts.wait_seconds);
   families.Open("holdfast_token_checks_total", MetricType::Counter,
-                "Fencing tokens that were asked about, by the verdict.");
+                "Fencing tokens that were checked, by verdict.");
   for (std::size_t verdict = 1; verdict < counts.token_checks.size(); ++verdict) {
     families.Add({{"verdict", core::TokenVerdictName(static_cast<core::TokenVerdict>(verdict))}},
                  static_cast<double>(counts.token_checks[verdict]));
   }
   families.Open("holdfast_front_denied_total", MetricType::Counter,
-                "Calls refused as unauthenticated or not permitted.");
+                "Calls that were rejected as unauthenticated or not permitted.");
   for (const FrontLoad& load : fronts) {
     families.Add({{"front", load.front}}, static_cast<double>(load.meter->denied()));
   }
-  families.Open("holdfast_front_turned_away_total", MetricType::Counter,
-                "Calls or connections refused because max_calls were open.");
+  families.Open(
+      "holdfast_front_turned_away_total", MetricType::Counter,
+      "Calls, or RESP connections, that were rejected because the limit max_calls was reached.");
   for (const FrontLoad& load : fronts) {
     families.Add({{"front", load.front}}, static_cast<double>(load.meter->turned_away()));
   }
@@ -224,40 +279,46 @@ void AddRequests(Families& families, const std::vector<FrontLoad>& fronts) {
 void AddLeases(Families& families, const Telemetry& telemetry) {
   using core::Cause;
   const TelemetryCounts counts = telemetry.Counts();
-  ByCause(families, "holdfast_grants_total", "Leases that began.", counts.grants,
-          {Cause::kAcquired, Cause::kHandedOver});
-  ByCause(families, "holdfast_leases_ended_total", "Leases that ended.", counts.leases_ended,
+  ByCause(families, "holdfast_grants_total",
+          "Leases that were granted, either immediately or from the queue of a lock.",
+          counts.grants, {Cause::kAcquired, Cause::kHandedOver});
+  ByCause(families, "holdfast_leases_ended_total", "Leases that ended, by cause.",
+          counts.leases_ended,
           {Cause::kReleased, Cause::kExpired, Cause::kSessionClosed, Cause::kSessionExpired,
            Cause::kBroken, Cause::kUnconfirmed, Cause::kCancelled});
   families.Histogram("holdfast_lease_overrun_seconds",
-                     "How long after its promise a lease ended that nobody ended.",
+                     "How long after its deadline an expired lease actually ended, in state time. "
+                     "This is at most one tick plus the grace period of a restart and any backlog. "
+                     "In real time, add the growth of holdfast_state_time_lag_seconds.",
                      counts.lease_overrun_seconds);
   families.Counter("holdfast_revocations_total", "Leases that an administrator broke.",
                    counts.revocations);
   families.Counter("holdfast_waits_total", "Requests that entered the queue of a lock.",
                    counts.waits);
-  ByCause(families, "holdfast_waiters_left_total", "Waiters that left without a grant.",
-          counts.waiters_left,
+  ByCause(families, "holdfast_waiters_left_total",
+          "Waiters that left the queue of a lock without a grant, by cause.", counts.waiters_left,
           {Cause::kCancelled, Cause::kWaitTimedOut, Cause::kDetachedTooLong, Cause::kSessionClosed,
            Cause::kSessionExpired});
   families.Counter("holdfast_sessions_opened_total", "Sessions that were opened.",
                    counts.sessions_opened);
-  ByCause(families, "holdfast_sessions_ended_total", "Sessions that ended.", counts.sessions_ended,
-          {Cause::kSessionClosed, Cause::kSessionExpired});
-  ByCause(families, "holdfast_renewals_failed_total", "Renewals of leases that were refused.",
-          counts.renewals_failed,
+  ByCause(families, "holdfast_sessions_ended_total", "Sessions that ended, by cause.",
+          counts.sessions_ended, {Cause::kSessionClosed, Cause::kSessionExpired});
+  ByCause(families, "holdfast_renewals_failed_total",
+          "Lease renewals that were rejected, by cause.", counts.renewals_failed,
           {Cause::kReleased, Cause::kExpired, Cause::kSessionExpired, Cause::kBroken,
            Cause::kUnconfirmed, Cause::kNeverHeld, Cause::kHoldLimit, Cause::kRevoking});
-  ByCause(families, "holdfast_keepalives_failed_total", "Keepalives of sessions that are over.",
+  ByCause(families, "holdfast_keepalives_failed_total",
+          "Keepalives that were rejected because the session had ended or was unknown, by cause.",
           counts.keepalives_failed,
           {Cause::kSessionClosed, Cause::kSessionExpired, Cause::kNeverHeld});
   families.Counter("holdfast_short_ttl_grants_total",
-                   "Grants whose ttl is below the recommended minimum.", counts.short_ttl_grants);
+                   "Grants whose TTL was below the recommended minimum.", counts.short_ttl_grants);
   families.Counter("holdfast_redis_locks_without_expiry_total",
-                   "Locks of Redis clients that named no expiry, and got the longest.",
+                   "Locks that Redis clients took without an expiry. They get the longest expiry, "
+                   "which is 24 hours.",
                    counts.keys_without_expiry);
   families.Gauge("holdfast_recommended_ttl_min_seconds",
-                 "The recommended minimum of a ttl, from the ttl options.",
+                 "The recommended minimum TTL, which is computed from the ttl settings.",
                  static_cast<double>(telemetry.recommended_ttl_min().count()) * 1e-9);
   tls::AddCertificateMetrics(families, telemetry.options().certificates);
 }

@@ -86,27 +86,34 @@ void CoordinatorMetrics::ForgetPools() {
 std::string CoordinatorMetrics::Text(std::size_t fast_clocks) const {
   metrics::MetricFamilies families;
   const std::lock_guard lock(mutex_);
-  families.Gauge("holdfast_quota_pools", "Pools that agents use; 0 on a node that does not lead.",
-                 pools_.size());
-  families.Gauge("holdfast_quota_leases", "Leases of these pools.", leases_);
+  families.Gauge("holdfast_quota_pools",
+                 "Pools that agents have used since this node became the leader.", pools_.size());
+  families.Gauge("holdfast_quota_leases", "Leases that agents hold on these pools.", leases_);
   const auto shares = [&](const char* name, const char* help, MilliTokens leased,
                           MilliTokens free) {
     families.Open(name, metrics::MetricFamilies::Type::Gauge, help);
     families.Add({{"share", "leased"}}, Tokens(leased));
     families.Add({{"share", "free"}}, Tokens(free));
   };
-  shares("holdfast_quota_rate_tokens", "Rates of these pools, per second.", leased_.rate,
-         free_.rate);
-  shares("holdfast_quota_burst_tokens", "Bursts and reserves of these pools.", leased_.burst,
-         free_.burst);
-  families.Counter("holdfast_quota_offers_total", "Lease sizes that were offered to agents.",
+  shares("holdfast_quota_rate_tokens",
+         "The sum of the rates of these pools in tokens per second, split into the leased and the "
+         "free share.",
+         leased_.rate, free_.rate);
+  shares("holdfast_quota_burst_tokens",
+         "The sum of the bursts and reserves of these pools, split into the leased and the free "
+         "share.",
+         leased_.burst, free_.burst);
+  families.Counter("holdfast_quota_offers_total", "New lease sizes that were offered to agents.",
                    offers_);
   families.Histogram("holdfast_quota_offer_taken_seconds",
-                     "Time from an offer to its acknowledgement.", acknowledgement_latency_.Read());
+                     "The time from an offer until the agent acknowledged it. It shows how fast "
+                     "quota moves between agents.",
+                     acknowledgement_latency_.Read());
   families.Gauge("holdfast_quota_slack_tokens",
-                 "Always 0. A negative value means that a pool was leased beyond its limit.",
+                 "The value is 0 unless there is a bug. A negative value means that a pool was "
+                 "leased beyond its limit.",
                  static_cast<double>(slack_) / kOneToken);
-  families.Gauge("holdfast_quota_fast_clocks", "Agents whose clock runs more than 0.1 % fast.",
+  families.Gauge("holdfast_quota_fast_clocks", "Agents whose clock runs more than 0.1% fast.",
                  fast_clocks);
   return families.Text();
 }

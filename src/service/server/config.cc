@@ -59,9 +59,10 @@ Status CheckListener(const char* key, const std::string& address, const Config& 
 
 Status CheckRespListener(const Config& config) {
   if (!net::IsLoopback(config.resp_listen) && !config.insecure) {
-    return InvalidArgument("resp_listen", "a loopback address, or insecure",
-                           "other machines reach " + config.resp_listen +
-                               ", and RESP has no TLS here: say insecure = true");
+    return InvalidArgument(
+        "resp_listen", "a loopback address, or insecure",
+        "other machines can reach " + config.resp_listen +
+            ", and the RESP listener does not support TLS: set insecure = true to allow this");
   }
   return CheckListener("resp_listen", config.resp_listen, config);
 }
@@ -77,7 +78,8 @@ Status CheckPrefix(const std::string& key, const std::string& prefix) {
   return prefix.size() >= 2 && prefix.front() == '/' && prefix.back() != '/'
              ? Status()
              : InvalidArgument(key, "/NAME without a slash at the end",
-                               key + " is \"" + prefix + "\"");
+                               key + " is \"" + prefix +
+                                   "\", but must be a slash and a name, with no slash at the end");
 }
 
 // `table`: etcd or global.
@@ -88,19 +90,22 @@ Status CheckClientCertificate(const std::string& table, const std::string& ca,
              : InvalidArgument(
                    table + ".cert",
                    fmt::format("{0}.cert and {0}.key together, and with {0}.ca", table),
-                   fmt::format("{0}.cert and {0}.key come together, and with {0}.ca", table));
+                   fmt::format("{0}.cert and {0}.key must be set together, and they require {0}.ca",
+                               table));
 }
 
 Status CheckRegion(const Config& config) {
   if (config.global_etcd.empty()) {
     return config.global_region.empty()
                ? Status()
-               : InvalidArgument("global.etcd", "HOST:PORT,...",
-                                 "global.region is set, and a region needs the global tier");
+               : InvalidArgument(
+                     "global.etcd", "HOST:PORT,...",
+                     "global.region requires global.etcd, the addresses of the global tier");
   }
   if (config.etcd_endpoints.empty()) {
     return InvalidArgument("etcd.endpoints", "HOST:PORT,...",
-                           "a region is a cluster over an etcd of its own, be it of one node");
+                           "global.etcd requires etcd.endpoints, because each region needs an etcd "
+                           "of its own, even with a single node");
   }
   return core::First(
       {core::ValidateLabel(config.global_region, "global.region"),
@@ -113,11 +118,13 @@ Status CheckNode(const Config& config) {
     return config.node_name.empty() && config.node_listen.empty()
                ? Status()
                : InvalidArgument("etcd.endpoints", "HOST:PORT,...",
-                                 "node.name and node.listen are for nodes over etcd");
+                                 "node.name and node.listen require etcd.endpoints");
   }
   if (!IsNodeName(config.node_name)) {
-    return InvalidArgument("node.name", "1 .. 63 characters [a-z0-9.-]",
-                           "node.name is \"" + config.node_name + "\"");
+    return InvalidArgument(
+        "node.name", "1 .. 63 characters [a-z0-9.-]",
+        "node.name is \"" + config.node_name +
+            "\", but must be 1 to 63 lower-case letters, digits, dots or hyphens");
   }
   if (Status prefix = CheckPrefix("etcd.prefix", config.etcd_prefix); !prefix.ok()) {
     return prefix;
@@ -127,7 +134,7 @@ Status CheckNode(const Config& config) {
       std::count_if(pem.begin(), pem.end(), [](const auto* path) { return !path->empty(); });
   if (given != 0 && given != 3) {
     return InvalidArgument("node.cert", "all or none of node.ca, node.cert, node.key",
-                           "node.ca, node.cert and node.key come together");
+                           "node.ca, node.cert and node.key must be set together");
   }
   if (Status files =
           CheckClientCertificate("etcd", config.etcd_ca, config.etcd_cert, config.etcd_key);
@@ -140,27 +147,34 @@ Status CheckNode(const Config& config) {
   if (colon == 0 || !port.has_value() || *port == 0 ||
       *port > std::numeric_limits<std::uint16_t>::max()) {
     return InvalidArgument("node.listen", "HOST:PORT",
-                           "node.listen is \"" + config.node_listen + "\", must be HOST:PORT");
+                           "node.listen is \"" + config.node_listen + "\", but must be HOST:PORT");
   }
   if (!net::IsLoopback(config.node_listen) && config.node_cert.empty() && !config.insecure) {
     return InvalidArgument("node.listen", "a loopback address, or node.cert, or insecure",
-                           "other machines reach " + config.node_listen +
-                               ": set up node.ca, node.cert and node.key, or say insecure = true");
+                           "other machines can reach " + config.node_listen +
+                               ": set node.ca, node.cert and node.key, or set insecure = true");
   }
   return {};
 }
 
 constexpr std::string_view kIdentityHelp = R"(
-# Who may call, one table each. Without any (and without tls.client_ca) everybody is `anonymous`, which is an
-# administrator where the listener is on loopback.
-#   name          1 .. 255 characters [!-~]; for a client certificate its SAN URI or common name
-#   role          "user", "reader" (changes nothing) or "admin" (namespaces, break, feature level)
-#   token_sha256  SHA-256 of a bearer token (printf %s TOKEN | sha256sum), or a list of them
-#   token_file    file with a token in each line, 16 .. 4096 bytes, or a list of files. Any token will do; without
-#                 one it is by client certificate only. SIGHUP reads the files again
-#   namespaces    the only ones that it may use; empty: all
-#   allow         the only resources, by how their names begin: [{ prefix = "orders/", verbs = "lock" }], or
-#                 verbs = "look"; absent: all
+# Each [[identity]] table describes one client that may connect. If there is none, and tls.client_ca
+# is not set, every client is `anonymous`, which is an administrator on a loopback listener.
+#   name          The name of the identity, 1 to 255 printable ASCII characters without spaces. For
+#                 a client certificate, it is the SAN URI or the common name.
+#   role          "user" (the default), "reader" (read-only) or "admin" (can also change namespaces,
+#                 break locks and raise the feature level).
+#   token_sha256  The SHA-256 of a bearer token (printf %s TOKEN | sha256sum), or a list of them.
+#   token_file    A file with one bearer token of 16 to 4096 bytes per line, or a list of files. Any
+#                 of the tokens is accepted, and SIGHUP reloads the files. An identity without a
+#                 token needs a client certificate.
+#   namespaces    The namespaces that the identity may use. If it is empty, all are allowed.
+#   allow         The resources that the identity may use, by prefix. If it is absent, all are
+#                 allowed. In [{ prefix = "orders/", verbs = "lock" }], verbs is "lock" for full
+#                 access or "look" for read-only access.
+#   scripts       Whether the identity may run Redis scripts. The default is true.
+#   any_address   Whether the identity may release its Redis locks from another address than the one
+#                 that took them. The default is false.
 )";
 
 }  // namespace
@@ -204,8 +218,10 @@ Status CheckPortsApart(const Config& config) {
   for (const auto& [option, address] : listeners) {
     const auto [at, fresh] = seen.emplace(address, option);
     if (!fresh && !address.empty() && !address.ends_with(":0")) {
-      return InvalidArgument(option, "a port of its own",
-                             fmt::format("{} and {} are both {}", at->second, option, address));
+      return InvalidArgument(
+          option, "a port of its own",
+          fmt::format("{} and {} are both {}, but each listener needs its own port", at->second,
+                      option, address));
     }
   }
   return {};
@@ -215,16 +231,16 @@ Status CheckConfig(const Config& config) {
   if (!log::ParseLevel(config.log_level).has_value()) {
     return InvalidArgument(
         "log_level", "debug, info, warning or error",
-        "log_level is \"" + config.log_level + "\", must be debug, info, warning or error");
+        "log_level is \"" + config.log_level + "\", but must be debug, info, warning or error");
   }
   if (config.tls_cert.empty() != config.tls_key.empty()) {
     return InvalidArgument(config.tls_cert.empty() ? "tls.cert" : "tls.key",
                            "both or none of tls.cert, tls.key",
-                           "tls.cert and tls.key come together");
+                           "tls.cert and tls.key must be set together");
   }
   if (!config.tls_client_ca.empty() && config.tls_cert.empty()) {
     return InvalidArgument("tls.client_ca", "only with tls.cert and tls.key",
-                           "tls.client_ca needs tls.cert");
+                           "tls.client_ca requires tls.cert and tls.key");
   }
   if (Status listener = CheckListener("listen", config.listen, config); !listener.ok()) {
     return listener;
@@ -247,13 +263,14 @@ Status CheckConfig(const Config& config) {
       (config.gossip_listen.empty() && !(config.gossip_address + config.gossip_join).empty())) {
     return InvalidArgument(config.gossip_listen.empty() ? "gossip.listen" : "gossip.key_file",
                            "both gossip.listen and gossip.key_file, or nothing of gossip",
-                           "gossip needs an address and a shared key");
+                           "gossip requires both gossip.listen and gossip.key_file");
   }
   return core::First({CheckNode(config), CheckRegion(config)});
 }
 
 std::string PrintConfig(const Config& config) {
-  std::string text = "# Holdfast server: every option, with its value, meaning and range.\n";
+  std::string text =
+      "# Every setting of the Holdfast server, with its meaning and its current value.\n\n";
   Config copy = config;  // A table refers to variables that it could change.
   text += SettingsOf(copy).ToToml();
   text += kIdentityHelp;

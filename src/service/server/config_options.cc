@@ -13,158 +13,189 @@ constexpr std::uint64_t kKiB = 1024;
 constexpr std::uint64_t kGiB = kKiB * kKiB * kKiB;
 
 void AddGeneralSettings(SettingsTable& table, Config& config) {
-  table.Text(
-      "data_dir", config.data_dir,
-      "Folder of the journal and its snapshots; made with mode 0700 if it is not there. Required.");
-  table.Text("listen", config.listen, "HOST:PORT of the gRPC listener; port 0 takes a free one.");
+  table.Text("data_dir", config.data_dir,
+             "The directory for the journal and its snapshots. It is required, and is created with "
+             "mode 0700 if it does not exist.");
+  table.Text("listen", config.listen,
+             "The HOST:PORT of the gRPC listener. Port 0 selects a free port.");
   table.Text("resp_listen", config.resp_listen,
-             "HOST:PORT of the RESP (Redis protocol) listener, which has no TLS; empty: none.");
+             "The HOST:PORT of the RESP (Redis protocol) listener, which does not support TLS. If "
+             "it is empty, the listener is off.");
   table.Text("http_listen", config.http_listen,
-             "HOST:PORT of the HTTP listener, with the TLS files and identities of this page; "
-             "empty: none.");
+             "The HOST:PORT of the HTTP listener, which uses the same TLS files and identities as "
+             "gRPC. If it is empty, the listener is off.");
   table.Boolean(
       "insecure", config.insecure,
-      "Allows a listener that other machines reach to be without TLS and without identities.");
-  table.Text("log_level", config.log_level, "debug, info, warning or error.");
+      "Allows listeners that other machines can reach to run without TLS and without identities.");
+  table.Text("log_level", config.log_level,
+             "The lowest level that is logged: debug, info, warning or error.");
   table.Text("audit_log", config.audit_log,
-             "File for one JSON line per change of ownership; empty: none. SIGHUP opens it anew.");
-  table.Boolean(
-      "audit_renewals", config.audit_renewals,
-      "Whether successful renewals and keepalives are audited too: most lines, least news.");
-  table.Time(
-      "tick", config.tick, Millis(10), Millis(500),
-      "Time passes in steps of at most this while nothing happens; leases end up to this late.");
-  table.Time(
-      "failover_grace", config.failover_grace, Duration(), Seconds(60),
-      "After a restart a lease lives at least this long (or its ttl), so clients can reconnect.");
+             "The file that gets one JSON line for each change of ownership. If it is empty, there "
+             "is no audit log. SIGHUP reopens the file.");
+  table.Boolean("audit_renewals", config.audit_renewals,
+                "Also writes successful renewals and keepalives to the audit log. They usually "
+                "outnumber all other lines.");
+  table.Time("tick", config.tick, Millis(10), Millis(500),
+             "The longest interval at which an idle server checks deadlines. A lease can expire "
+             "this much later than its TTL.");
+  table.Time("failover_grace", config.failover_grace, Duration(), Seconds(60),
+             "After a restart, each lease lasts at least this long, or for its TTL if that is "
+             "shorter, so that clients can reconnect.");
   table.Time("stop_timeout", config.stop_timeout, Duration(), Seconds(300),
-             "How long a graceful stop waits for calls before it cuts them off.");
-  table.Time(
-      "auth_timeout", config.auth_timeout, Millis(100), Seconds(3600),
-      "Where identities are required, a connection that has not authenticated within this time is "
-      "closed, unless it has made a health check. Also limits the handshake of gRPC.");
+             "How long a graceful shutdown waits for open calls before it cancels them.");
+  table.Time("auth_timeout", config.auth_timeout, Millis(100), Seconds(3600),
+             "If identities are required, a connection that has neither authenticated nor made a "
+             "health check within this time is closed. It also limits the gRPC handshake.");
   table.Time("resp_request_timeout", config.resp_request_timeout, Millis(100), Seconds(3600),
-             "A RESP client that takes longer to finish a command or to read its replies is "
-             "disconnected.");
-  table.Bytes("segment_bytes", config.segment_bytes, 64 * kKiB, kGiB, "Size of one journal file.");
+             "A RESP client that takes longer than this to send a command or to read its replies "
+             "is disconnected.");
+  table.Bytes("segment_bytes", config.segment_bytes, 64 * kKiB, kGiB,
+              "The size of one journal file.");
   table.Bytes("snapshot_bytes", config.snapshot_bytes, 1024 * kKiB, 1024 * kGiB,
-              "A snapshot is made after this much log; bounds disk use and the time of a restart.");
+              "The server writes a snapshot each time the log has grown by this much. It limits "
+              "disk use and restart time.");
   table.Bytes("batch_bytes", config.batch_bytes, 64 * kKiB, 1024 * kKiB,
-              "Budget of one journal append; operations beyond it go into the next one.");
+              "The size limit of one append to the journal. Operations that do not fit go into the "
+              "next append.");
   table.Count("queue_max", config.queue_max, 64, 10'000'000,
-              "Operations that may wait for the journal; more are answered OVERLOADED.");
-  table.Count("max_calls", config.max_calls, 1, 10'000'000,
-              "Calls that may be open at once, waiting acquires, watches and streams included. A "
-              "RESP connection counts as one; the limit on file descriptors may allow fewer.");
+              "The number of operations that can wait for the journal. Further requests are "
+              "rejected with OVERLOADED.");
+  table.Count(
+      "max_calls", config.max_calls, 1, 10'000'000,
+      "The number of calls that can be open at once, including waiting acquires, watches and "
+      "streams. A RESP connection counts as one call. The file descriptor limit may allow fewer.");
   table.Count("max_streams", config.max_streams, 1, 1'000'000,
-              "Calls that may be open at once on one connection.");
+              "The number of calls that can be open at once on one connection.");
   table.Count("hot_resources", config.hot_resources, 0, 1024,
-              "Busy resources that `holdfast top` can tell apart; 0: it shows none.");
+              "The number of busy resources that `holdfast top` tracks. 0 turns the tracking off.");
   table.Text("tls.cert", config.tls_cert,
-             "PEM file with the server's certificate chain; empty: no TLS.");
-  table.Text("tls.key", config.tls_key, "PEM file with its private key.");
+             "The PEM file with the server's certificate chain. If it is empty, TLS is off.");
+  table.Text("tls.key", config.tls_key, "The PEM file with the private key of tls.cert.");
   table.Text("tls.client_ca", config.tls_client_ca,
-             "PEM file with the CA of client certificates, which are then required (mutual TLS).");
+             "The PEM file with the CA of client certificates. If it is set, every client needs a "
+             "certificate (mutual TLS).");
 }
 
 void AddClusterSettings(SettingsTable& table, Config& config) {
-  table.Text(
-      "etcd.endpoints", config.etcd_endpoints,
-      "HOST:PORT,... of the etcd cluster that holds the log; empty: the log is in data_dir.");
-  table.Text("etcd.prefix", config.etcd_prefix, "Everything of this cluster in etcd is below it.");
+  table.Text("etcd.endpoints", config.etcd_endpoints,
+             "The addresses (HOST:PORT,...) of the etcd cluster that stores the log. If it is "
+             "empty, the log is stored in data_dir.");
+  table.Text("etcd.prefix", config.etcd_prefix,
+             "The prefix of all keys that this cluster stores in etcd.");
   table.Bytes("etcd.quota_bytes", config.etcd_quota_bytes, 16 * kKiB * kKiB, 1024 * kGiB,
-              "Space quota of the etcd members (their --quota-backend-bytes). At nine tenths of it "
-              "nothing new is granted.");
-  table.Text("etcd.user", config.etcd_user, "User of etcd; empty: none.");
-  table.Text("etcd.password_file", config.etcd_password_file, "File with the user's password.");
+              "The space quota of the etcd members (their --quota-backend-bytes). Holdfast stops "
+              "new grants when 90% of it is used.");
+  table.Text("etcd.user", config.etcd_user,
+             "The user name for etcd. If it is empty, the node does not log in.");
+  table.Text("etcd.password_file", config.etcd_password_file,
+             "The file with the password of etcd.user.");
   table.Text("etcd.ca", config.etcd_ca,
-             "PEM file with the CA of etcd's certificates; empty: no TLS.");
-  table.Text("etcd.cert", config.etcd_cert, "PEM file with this node's certificate for etcd.");
-  table.Text("etcd.key", config.etcd_key, "PEM file with its private key.");
+             "The PEM file with the CA of etcd's certificates. If it is empty, connections to etcd "
+             "do not use TLS.");
+  table.Text("etcd.cert", config.etcd_cert,
+             "The PEM file with the client certificate that this node presents to etcd.");
+  table.Text("etcd.key", config.etcd_key, "The PEM file with the private key of etcd.cert.");
   table.Text("node.name", config.node_name,
-             "Name of this node, unique in its cluster. Required with etcd.endpoints.");
-  table.Text(
-      "node.zone", config.node_zone,
-      "Nodes of one zone fail together: the log is trimmed when snapshots are in two of them.");
+             "The name of this node, which must be unique in its cluster. It is required with "
+             "etcd.endpoints.");
+  table.Text("node.zone", config.node_zone,
+             "The failure zone of this node. If the cluster spans several zones, the log is "
+             "trimmed only after two of them have a snapshot.");
   table.Text("node.listen", config.node_listen,
-             "HOST:PORT for the other nodes. Required with etcd.endpoints.");
-  table.Text("node.address", config.node_address,
-             "HOST:PORT at which they reach it; empty: node.listen.");
+             "The HOST:PORT of the listener for other nodes. It is required with etcd.endpoints.");
   table.Text(
-      "node.client_address", config.node_client_address,
-      "HOST:PORT where clients reach this node, as their endpoint lists have it; empty: listen.");
-  table.Text("node.ca", config.node_ca,
-             "PEM file with the CA of the nodes' certificates: they prove themselves.");
+      "node.address", config.node_address,
+      "The HOST:PORT at which other nodes reach this node. If it is empty, node.listen is used.");
+  table.Text("node.client_address", config.node_client_address,
+             "The HOST:PORT at which clients reach this node, written as in their endpoint lists. "
+             "If it is empty, the value of `listen` is used.");
+  table.Text(
+      "node.ca", config.node_ca,
+      "The PEM file with the CA of the certificates with which nodes authenticate each other.");
   table.Text("node.cert", config.node_cert,
-             "PEM file with this node's certificate for its peers; empty: no TLS.");
-  table.Text("node.key", config.node_key, "PEM file with its private key.");
+             "The PEM file with the certificate that this node presents to other nodes. If it is "
+             "empty, connections between nodes do not use TLS.");
+  table.Text("node.key", config.node_key, "The PEM file with the private key of node.cert.");
   table.Text("node.peers", config.node_peers,
-             "Names in the nodes' certificates (common or alternative names), with commas: only "
-             "these are nodes; empty: whoever node.ca has signed.");
+             "The common or alternative certificate names that are accepted as nodes, separated by "
+             "commas. If it is empty, any certificate signed by node.ca is accepted.");
 }
 
 void AddRegionAndGossipSettings(SettingsTable& table, Config& config) {
-  table.Text(
-      "global.etcd", config.global_etcd,
-      "HOST:PORT,... of all voters of the global tier, the nearest first; empty: no regions.");
+  table.Text("global.etcd", config.global_etcd,
+             "The addresses (HOST:PORT,...) of all voters of the global tier, nearest first. If it "
+             "is empty, the cluster is not part of a multi-region deployment.");
   table.Text("global.region", config.global_region,
-             "Name of the region that this node's cluster is. Required with global.etcd.");
+             "The name of the region of this node's cluster. It is required with global.etcd.");
   table.Text("global.prefix", config.global_prefix,
-             "Everything of these regions in the global tier is below it.");
+             "The prefix of all keys that the regions store in the global tier.");
   table.Time("global.validity", config.global_validity, Seconds(2), Seconds(600),
-             "A region serves its domains for so long after a renewal; at least four election "
-             "timeouts of the global tier, and the same in all regions.");
+             "How long a region may serve its domains after a renewal. It must be the same in all "
+             "regions, and at least four election timeouts of the global tier.");
   table.Text("global.addresses", config.global_addresses,
-             "HOST:PORT,... at which other regions reach node.listen of this region's nodes; "
-             "empty: their node.address.");
+             "The addresses (HOST:PORT,...) at which other regions reach the node.listen ports of "
+             "this region. If it is empty, each node's node.address is used.");
   table.Text("global.client_addresses", config.global_client_addresses,
-             "HOST:PORT,... at which clients in other regions reach this one; empty: "
-             "node.client_address of its nodes.");
-  table.Text("global.user", config.global_user, "User of the global tier; empty: none.");
-  table.Text("global.password_file", config.global_password_file, "File with the user's password.");
+             "The addresses (HOST:PORT,...) at which clients in other regions reach this region. "
+             "If it is empty, each node's node.client_address is used.");
+  table.Text("global.user", config.global_user,
+             "The user name for the global tier. If it is empty, the node does not log in.");
+  table.Text("global.password_file", config.global_password_file,
+             "The file with the password of global.user.");
   table.Text("global.ca", config.global_ca,
-             "PEM file with the CA of the global tier's certificates; empty: no TLS.");
-  table.Text("global.cert", config.global_cert,
-             "PEM file with this node's certificate for the global tier.");
-  table.Text("global.key", config.global_key, "PEM file with its private key.");
+             "The PEM file with the CA of the global tier's certificates. If it is empty, "
+             "connections to the global tier do not use TLS.");
+  table.Text(
+      "global.cert", config.global_cert,
+      "The PEM file with the client certificate that this node presents to the global tier.");
+  table.Text("global.key", config.global_key, "The PEM file with the private key of global.cert.");
   table.Text("gossip.listen", config.gossip_listen,
-             "HOST:PORT on which it gossips with agents and nodes, over UDP; empty: not at all.");
+             "The UDP HOST:PORT on which this node gossips with agents and other nodes. If it is "
+             "empty, gossip is off.");
   table.Text("gossip.address", config.gossip_address,
-             "HOST:PORT at which they reach that; empty: gossip.listen.");
+             "The HOST:PORT at which other members reach gossip.listen. If it is empty, "
+             "gossip.listen is used.");
   table.Text("gossip.join", config.gossip_join,
-             "HOST:PORT,... of the gossip of some nodes, of all regions.");
+             "The gossip addresses (HOST:PORT,...) of some nodes to contact first. Include nodes "
+             "of every region.");
   table.Text("gossip.key_file", config.gossip_key_file,
-             "The shared keys, one in each line; the first one signs. Read again every second.");
+             "The file with the shared gossip keys, one per line. The first key signs messages. "
+             "The file is reloaded every second.");
 }
 
 void AddTimeoutsAndLimits(SettingsTable& table, Config& config) {
   table.Time("keepalive.time", config.keepalive_time, Seconds(1), Seconds(3600),
-             "A connection that was quiet for this long is pinged.");
+             "The server pings a connection that has been idle for this long.");
   table.Time("keepalive.timeout", config.keepalive_timeout, Millis(100), Seconds(60),
-             "A ping without an answer for this long closes it; its waiters are detached.");
+             "The server closes a connection that does not reply to a ping within this time, and "
+             "marks its waiters as detached.");
   table.Count("http.max_connections", config.http_max_connections, 1, 1'000'000,
-              "Connections to HTTP that may be open at once.");
+              "The number of HTTP connections that can be open at once.");
   table.Count("http.max_watches", config.http_max_watches, 0, 10'000,
-              "Event streams of HTTP that may be open at once.");
+              "The number of HTTP event streams that can be open at once.");
   table.Bytes("http.header_bytes", config.http_header_bytes, kKiB, 1024 * kKiB,
-              "Longest request line with its headers.");
+              "The size limit of a request line together with its headers.");
   table.Bytes("http.body_bytes", config.http_body_bytes, kKiB, 4 * kKiB * kKiB,
-              "Longest body of a request.");
+              "The size limit of a request body.");
   table.Time("http.idle_timeout", config.http_idle_timeout, Seconds(1), Seconds(3600),
-             "A connection without a request for this long is closed.");
+             "An HTTP connection that sends no request for this long is closed.");
   table.Time("http.request_timeout", config.http_request_timeout, Millis(100), Seconds(300),
-             "A client that takes longer to send a request or to take an answer is cut off.");
-  table.Time("ttl.longest_pause", config.ttl_longest_pause, Duration(), Seconds(3600),
-             "Longest pause of a client (garbage collection, swapping, a busy machine). With the "
-             "other ttl options it gives the ttl below which the server warns.");
-  table.Time("ttl.network_p99", config.ttl_network_p99, Duration(), Seconds(60),
-             "99th percentile of a message's time between client and server.");
+             "An HTTP client that takes longer than this to send a request or to read a response "
+             "is disconnected.");
+  table.Time(
+      "ttl.longest_pause", config.ttl_longest_pause, Duration(), Seconds(3600),
+      "The longest pause that you expect in a client, for example from garbage collection or "
+      "swapping. The ttl settings together determine the TTL below which the server warns.");
+  table.Time(
+      "ttl.network_p99", config.ttl_network_p99, Duration(), Seconds(60),
+      "The 99th percentile of the time that a message takes between a client and the server.");
   table.Time("ttl.failover", config.ttl_failover, Duration(), Seconds(3600),
-             "Time until another server has taken over; 0 with a single server.");
+             "The time until another node has taken over from a failed leader. Use 0 for a single "
+             "server.");
   table.Time("ttl.recovery", config.ttl_recovery, Duration(), Seconds(3600),
-             "Time from the end of a server until its restart answers.");
+             "The time from the crash of a server until it responds again after its restart.");
   table.Time("ttl.clock_error", config.ttl_clock_error, Duration(), Seconds(60),
-             "By how much clocks of clients and server may differ over one ttl.");
+             "How far the clocks of a client and the server can drift apart during one TTL.");
 }
 
 }  // namespace
