@@ -94,7 +94,7 @@ class Members(Case):
         self.assertEqual(self.a.metric("holdfast_gossip_refused_total"), 0)
 
     def test_the_metrics_match_their_documentation(self) -> None:
-        documented = metrics_test.documented("## Sessions of an agent", "## Connections of an agent", "## Gossip")
+        documented = metrics_test.documented("### Agent sessions", "### Agent connections", "## Gossip")
         self.assertEqual({line.split()[2] for line in self.a.scrape().splitlines() if line.startswith("# TYPE")},
                          set(documented))
 
@@ -106,13 +106,13 @@ class BadInput(Case):
         for words, text in (([*agent, udp()], "gossip needs a shared key"),
                             ([*agent, udp(), "--gossip-key-file", self.write("short", "secret")], "only 6 characters"),
                             ([*agent, udp(), "--gossip-key-file", self.path("key"), "--gossip-address", "0.0.0.0"],
-                             "nobody can send to"),
-                            ([*agent, udp(), "--gossip-key-file", self.path("key"), "--name", "a b"], "without blanks"),
-                            ([*server, f"gossip.join={udp()}"], "gossip needs an address")):
+                             "other members cannot send to"),
+                            ([*agent, udp(), "--gossip-key-file", self.path("key"), "--name", "a b"], "without spaces"),
+                            ([*server, f"gossip.join={udp()}"], "gossip requires both gossip.listen")):
             answer = harness.run(*words)
             self.assertEqual(answer.code, 64, answer)
             self.assertIn(text, answer.err)
-        self.assertIn("does not gossip", self.server().json("members", code=64)["error"]["message"])
+        self.assertIn("gossip is not enabled", self.server().json("members", code=64)["error"]["message"])
 
 
 class Routes(Case):

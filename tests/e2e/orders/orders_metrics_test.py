@@ -37,9 +37,8 @@ CASES = {
 }
 
 
-def table():
-    page = (REPOSITORY / "docs/operating/orders.md").read_text("utf-8")
-    return re.findall(rf"^\| `({PREFIX}\w+)` \| (\w+) \|(.*?)\|(.*)\|$", page, re.M)
+def rows(pattern):
+    return re.findall(pattern, (REPOSITORY / "docs/reference/metrics.md").read_text("utf-8"), re.M)
 
 
 def quoted(cell):
@@ -48,7 +47,12 @@ def quoted(cell):
 
 def documented():
     """Returns the type and labels of each documented metric, by name."""
-    return {name: (kind, quoted(labels)) for name, kind, labels, _ in table()}
+    return {name: (kind, quoted(labels)) for name, kind, labels in rows(rf"^\| `({PREFIX}\w+)` \| (\w+) \|(.*?)\|")}
+
+
+def documented_values(name, label):
+    cell, = rows(rf"^\| `{name}` \| `{label}` \|(.*)\|$")
+    return quoted(cell)
 
 
 def scraped(text):
@@ -86,6 +90,7 @@ class Live(Case):
         self.assertIn(reply.status, (200, 201), reply)
 
     def test_a_scrape_is_what_the_table_says(self):
+        """It also covers the labels of rare events, which the generator of the page cannot see."""
         self.meet_a_conflict_and_a_throttle()
         self.assertEqual(201, self.api.post("/v1/reservations", orders.order(ITEM, hold_seconds=1)).status)
         harness.wait_until(lambda: '"expire"' in pathlib.Path(self.path("events")).read_text("utf-8"), "the expiry")
@@ -93,10 +98,10 @@ class Live(Case):
         text = self.api.get("/metrics").text
         self.assertEqual(documented(), scraped(text))
         self.assert_promtool("check", "metrics", text=text)
-        meanings = {name.removeprefix(PREFIX): meaning for name, _, _, meaning in table()}
-        for name, label in (("store_answers_total", "answer"), ("replays_total", "layer"), ("mismatches_total", "of"),
-                            ("capacity_units_total", "kind")):
-            self.assertEqual(quoted(meanings[name]), set(re.findall(rf'{PREFIX}{name}{{.*{label}="(\w+)"', text)))
+        for name, label in (("store_answers_total", "answer"), ("store_answers_total", "cause"),
+                            ("replays_total", "layer"), ("mismatches_total", "of"), ("capacity_units_total", "kind")):
+            self.assertEqual(documented_values(name, label),
+                             set(re.findall(rf'{PREFIX}{name}{{.*{label}="(\w+)"', text)))
         for name in ("conflicts_total", "throttles_total"):
             self.assertIn(f"{name}{{key={json.dumps(f'stock/{ITEM}/0', ensure_ascii=False)}}} 1\n", text)
 

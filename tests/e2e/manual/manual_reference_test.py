@@ -1,0 +1,89 @@
+"""Checks that the generated parts of docs/reference/ are current, and that scripts/generate_docs.py notices if not."""
+
+import contextlib
+import importlib
+import io
+import pathlib
+import re
+import sys
+import tempfile
+import unittest
+from unittest import mock
+
+from lib import harness
+
+CHECKOUT = pathlib.Path(harness.REPOSITORY)
+sys.path.insert(0, str(CHECKOUT / "scripts"))
+generate_docs = importlib.import_module("generate_docs")
+markup = importlib.import_module("reference.markup")
+programs = importlib.import_module("reference.programs")
+
+
+class Pages(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        """Runs the programs only once, because that takes seconds."""
+        cls.folder = pathlib.Path(harness.BINARY).parent
+        cls.parts = generate_docs.generate_parts(programs.Programs(cls.folder))
+
+    def generate(self, *words: str) -> tuple[int, str]:
+        """Returns the exit code and the output of the script."""
+        output = io.StringIO()
+        with mock.patch.object(generate_docs, "generate_parts", return_value=self.parts), \
+                contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
+            return generate_docs.main([str(self.folder), *words]), output.getvalue()
+
+    def current_copy(self) -> pathlib.Path:
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in self.parts:
+            (folder / name).write_bytes((CHECKOUT / "docs/reference" / name).read_bytes())
+        self.assertEqual(0, self.generate(f"--pages={folder}")[0])
+        return folder
+
+    def test_the_pages_are_current(self) -> None:
+        code, output = self.generate("--check")
+        self.assertEqual(0, code, f"\n{output}")
+
+    def test_a_stale_page_fails_the_check_until_it_is_generated_again(self) -> None:
+        for name, fact in (("cli-flags.md", "`--stop-time TIME`"), ("configuration.md", 'Default: `"200ms"`'),
+                           ("metrics.md", "`holdfast_holds` | gauge")):
+            with self.subTest(name):
+                page = self.current_copy() / name
+                current = page.read_text("utf-8") + "Written by hand.\n"
+                stale = current.replace(fact, "STALE")
+                page.write_text(stale, "utf-8")
+                code, output = self.generate("--check", f"--pages={page.parent}")
+                self.assertEqual(1, code, output)
+                self.assertRegex(output, rf"(?m)^\+.*{re.escape(fact)}")
+                self.assertIn("./dev docs", output)
+                self.assertEqual(stale, page.read_text("utf-8"))
+                self.assertEqual(0, self.generate(f"--pages={page.parent}")[0])
+                self.assertEqual(current, page.read_text("utf-8"))
+
+    def test_a_part_that_is_not_marked_is_an_error(self) -> None:
+        page = self.current_copy() / "metrics.md"
+        page.write_text(page.read_text("utf-8").replace("<!-- generated: guard -->", ""), "utf-8")
+        code, output = self.generate("--check", f"--pages={page.parent}")
+        self.assertEqual(2, code, output)
+        self.assertIn("metrics.md", output)
+
+
+class Markup(unittest.TestCase):
+    def test_a_long_cell_moves_below_the_table(self) -> None:
+        rest = "It has - many # words. " * 20 + "End."
+        text = markup.table(["Name", "Meaning"], [["`a`", f"Short. {rest}"], ["`b`", "x " * 100], ["`c`", "a|b"]])
+        grid, _, notes = text.partition("\n\n")
+        self.assertEqual(["| `a` | Short. See the note below. |", "| `b` | See the note below. |", r"| `c` | a\|b |"],
+                         grid.splitlines()[2:])
+        self.assertIn(f"- `a`: {rest}", " ".join(notes.split()))
+        for line in notes.splitlines():
+            self.assertLessEqual(len(line), markup.LINE_LIMIT)
+            self.assertRegex(line, r"^(- `|  \w)")
+
+    def test_plain_text_is_escaped_and_names_are_code(self) -> None:
+        self.assertEqual(r"Set `--ttl` or `tls.cert` to \<N> \* 2, as `a <b>` does.",
+                         markup.sentence("Set --ttl or tls.cert to <N> * 2, as `a <b>` does"))
+
+
+if __name__ == "__main__":
+    harness.main()
