@@ -1,5 +1,6 @@
-"""docs/reference/cli.md against `--help` of every verb; docs/reference/errors.md and docs/reference/resp.md against code and .proto files."""
+"""Compares the hand-written docs/reference/cli.md with `--help` of every command and with the .proto files."""
 
+import json
 import os
 import re
 
@@ -7,7 +8,6 @@ from lib import harness
 
 REPOSITORY = harness.REPOSITORY
 EVERYWHERE = {"0", "64", "69", "77"}  # exit codes that each verb may give; 70 is a defect
-COMMON = {"--help", "--output"}
 
 
 def text_of(path):
@@ -26,7 +26,6 @@ class Help:
         self.usage = re.search(r"^Usage: holdfast (.*)$", self.text, re.M).group(1)
         names = re.findall(r"^  ((?:-\w,)?--[a-z][a-z,-]*)", self.text, re.M)
         self.options = {name for group in names for name in group.split(",") if name.startswith("--")}
-        self.positionals = self.usage.partition("[OPTIONS]")[2].strip()
         self.codes = set(re.findall(r"^  (\d+) +\S", self.text.partition("Exit codes:")[2], re.M))
 
     def below(self):
@@ -62,51 +61,42 @@ class CommandLine(harness.TestCase):
     def setUpClass(cls):
         cls.verbs = all_verbs()
         cls.page = text_of("docs/reference/cli.md")
-        cls.service = {option for option in Help(("doctor",)).options if option not in COMMON}
-
-    def row_of(self, verb):
-        found = self.verbs[verb]
-        service = self.service <= found.options
-        own = sorted(found.options - COMMON - (self.service if service else set()))
-        call = f"{verb} {found.positionals}".strip()
-        return [f"`{call}`", " ".join(f"`{name}`" for name in own), "yes" if service else "",
-                ", ".join(sorted(found.codes - EVERYWHERE, key=int))]
-
-    def test_the_table_of_verbs(self):
-        wanted = [self.row_of(verb) for verb in self.verbs]
-        found = table(self.page, "## Every verb")
-        lines = ["| " + " | ".join(row) + " |" for row in wanted]
-        self.assertEqual(sorted(found), sorted(wanted), "docs/reference/cli.md, Every verb, should be:\n" + "\n".join(lines))
 
     def test_the_codes_that_any_verb_may_give(self):
         for verb, found in self.verbs.items():
             self.assertLessEqual(EVERYWHERE, found.codes, verb)
 
     def test_the_table_of_exit_codes(self):
-        rows = table(self.page, "## What all verbs have in common")
+        rows = table(self.page, "### Exit codes")
         described = {row[0] for row in rows if row[0].isdigit()}
         self.assertEqual(described, {code for found in self.verbs.values() for code in found.codes} | {"70"})
 
-    def test_the_table_of_service_options(self):
-        rows = table(self.page, "## What all verbs have in common")
-        described = {name for row in rows for name in re.findall(r"--[a-z][a-z-]*", row[0])}
-        self.assertEqual(described, self.service)
-        help_text = Help(("doctor",)).text
-        for row in rows:
-            for variable in quoted(row[1]) if len(row) > 1 else ():
-                if variable.startswith("HOLDFAST_"):
-                    self.assertIn(f"(Env:{variable})", help_text)
+    def test_the_outcomes_of_acquire(self):
+        codes = re.search(r"enum RefusalCode \{(.*?)\}", text_of("proto/holdfast/v1/locks.proto"), re.S).group(1)
+        refusals = set(re.findall(r"^\s*(?:ACQUIRE_)?(\w+) = [1-9]", codes, re.M))
+        described = {name for row in table(self.page, "### acquire") for name in quoted(row[0])}
+        self.assertEqual(described, refusals | {"GRANTED"})
 
-    def test_each_synopsis(self):
-        seen = 0
-        for heading, synopsis in re.findall(r"^### (.+)\n\n`holdfast ([^`]+)`", self.page, re.M):
-            if heading not in self.verbs:
-                continue
-            seen += 1
-            named = set(re.findall(r"--[a-z][a-z-]*", synopsis))
-            own = {name for name in self.row_of(heading)[1].replace("`", "").split()}
-            self.assertEqual(named - self.service, own, heading)
-        self.assertGreater(seen, 10)
+    def test_every_command_has_a_section(self):
+        """One heading may name several commands of a group, as in `namespace export and import`."""
+        headings = [set(re.findall(r"[a-z-]+", line)) for line in re.findall(r"^### (.+)$", self.page, re.M)]
+        for verb in self.verbs:
+            if not verb.startswith("bench "):  # docs/reference/benchmarks.md describes these
+                self.assertTrue(any(set(verb.split()) <= words for words in headings), verb)
+
+    def test_each_command_line_uses_options_of_its_command(self):
+        lines = re.findall(r"`holdfast ([^`]+)`", self.page)
+        self.assertGreater(len(lines), 50)
+        for line in lines:
+            verb = max((verb for verb in self.verbs if f"{line} ".startswith(f"{verb} ")), key=len, default=None)
+            if verb is not None:
+                self.assertLessEqual(set(re.findall(r"--[a-z][a-z-]*", line)), self.verbs[verb].options, line)
+
+    def test_the_json_examples_are_valid(self):
+        examples = re.findall(r"^```json\n(.*?)^```$", self.page, re.M | re.S)
+        self.assertGreater(len(examples), 20)
+        for example in examples:
+            self.assertIsInstance(json.loads(example), dict)
 
     def test_no_page_names_an_option_that_is_not_there(self):
         known = {name for found in self.verbs.values() for name in found.options} | {"--version"}

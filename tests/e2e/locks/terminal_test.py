@@ -390,7 +390,7 @@ class Manual(unittest.TestCase):
         self.assertEqual((done.returncode, done.stderr), (0, ""))
 
     def test_subcommands(self) -> None:
-        entries = self.entries("VERBS")
+        entries = self.entries("COMMANDS")
         self.assertEqual(set(entries), set(pages_test.Help(()).below()))
         for path in pages_test.all_verbs():
             for word in path.split():
@@ -404,7 +404,8 @@ class Manual(unittest.TestCase):
     def test_exit_codes(self) -> None:
         found = set(self.entries("EXIT STATUS"))
         page = pages_test.text_of("docs/reference/cli.md")
-        written = re.findall(r"^\| (\d+) \|", page.partition("**Exit codes**")[2].partition("\n## ")[0], re.M)
+        written = [row[0] for row in pages_test.table(page, "### Exit codes")]
+        self.assertIn("75", written)
         self.assertLessEqual({"0", "64", "70", "126", "127", *written}, found)
         for command in pages_test.all_verbs().values():
             self.assertLessEqual(command.codes, found, command.usage)
