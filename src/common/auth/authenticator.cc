@@ -65,17 +65,17 @@ Result<std::vector<std::string>> ReadTokens(const Identity& identity, const std:
   }
   std::vector<std::string> tokens = TokensOf(*text);
   if (tokens.empty()) {
-    return BadIdentity(identity, "a token in token_file", path + " has none");
+    return BadIdentity(identity, "a token in token_file", path + " contains no token");
   }
   for (const std::string& token : tokens) {
     if (token.size() < kTokenBytesMin || token.size() > kTokenBytesMax) {
       return BadIdentity(identity, "16 .. 4096 bytes in token_file",
-                         path + " has a line that is too short or too long for a token");
+                         path + " has a line that is too short or too long to be a token");
     }
     // An HTTP header cannot carry other characters.
     if (!std::all_of(token.begin(), token.end(), [](char c) { return c >= ' ' && c <= '~'; })) {
       return BadIdentity(identity, "ASCII in token_file",
-                         path + " has a token with other characters than ASCII's");
+                         path + " has a token with non-ASCII characters");
     }
   }
   return tokens;
@@ -83,17 +83,20 @@ Result<std::vector<std::string>> ReadTokens(const Identity& identity, const std:
 
 Status CheckIdentity(const Identity& identity) {
   if (!IsPrincipal(identity.name) || identity.name == kAnonymous) {
-    return BadIdentity(identity, "1 .. 255 characters [!-~], not \"anonymous\"", "not a name");
+    return BadIdentity(identity, "1 .. 255 characters [!-~], not \"anonymous\"",
+                       "the name is not valid");
   }
   for (const std::string& name : identity.namespaces) {
     const Status status = names::ValidateNamespace(name);
     if (!status.ok()) {
-      return BadIdentity(identity, status.error().limit, "namespaces has \"" + name + "\"");
+      return BadIdentity(identity, status.error().limit,
+                         "namespaces contains the invalid name \"" + name + "\"");
     }
   }
   if (identity.role == Role::kAdmin && !identity.allow.empty()) {
-    return BadIdentity(identity, "allow only for users and readers",
-                       "an administrator may do everything in its namespaces");
+    return BadIdentity(
+        identity, "allow only for users and readers",
+        "allow has no effect, because an administrator may do everything in its namespaces");
   }
   return {};
 }
@@ -112,7 +115,7 @@ Result<std::vector<Digest>> DigestsOf(const Identity& identity) {
   for (const std::string& text : identity.token_sha256) {
     const auto digest = ParseDigest(text);
     if (!digest.has_value()) {
-      return BadIdentity(identity, "64 hexadecimal digits", "token_sha256 is not a SHA-256");
+      return BadIdentity(identity, "64 hexadecimal digits", "token_sha256 is not a SHA-256 hash");
     }
     digests.push_back(*digest);
   }
@@ -157,8 +160,8 @@ Result<std::shared_ptr<const Authenticator::Table>> Authenticator::MakeTable(
         Caller{identity.name, identity.role, identity.namespaces, identity.allow, identity.scripts,
                identity.any_address});
     if (!made->by_name.emplace(identity.name, caller).second) {
-      return BadIdentity(identity, "each name once, with several tokens if need be",
-                         "is there twice");
+      return BadIdentity(identity, "unique names; one identity can have several tokens",
+                         "the name is used twice");
     }
     auto digests = DigestsOf(identity);
     if (!digests.ok() && old != nullptr) {
@@ -180,12 +183,14 @@ Result<std::shared_ptr<const Authenticator::Table>> Authenticator::MakeTable(
       if (taken == made->bearers.end()) {
         made->bearers.push_back({digest, caller});
       } else if (taken->caller != caller) {
-        return BadIdentity(identity, "a token of its own", "has the token of another identity");
+        return BadIdentity(identity, "a unique token",
+                           "its token is also used by another identity");
       }
     }
     if (digests->empty() && !options.client_certificates) {
       return BadIdentity(identity, "token_sha256 or token_file, or tls.client_ca",
-                         "nobody can be it: it has no token, and client certificates are not used");
+                         "no client can authenticate as it, because it has no token and client "
+                         "certificates are not enabled");
     }
   }
   if (options.identities.empty() && !options.client_certificates) {
@@ -212,7 +217,8 @@ Result<std::shared_ptr<const Caller>> Authenticator::Authenticate(
   if (!credentials.certificate_uris.empty() || !credentials.certificate_name.empty()) {
     return FromCertificate(*table, credentials);
   }
-  return UnauthenticatedError("this server wants a token: authorization: Bearer TOKEN");
+  return UnauthenticatedError(
+      "this server requires a token: send the header authorization: Bearer TOKEN");
 }
 
 Result<std::shared_ptr<const Caller>> Authenticator::FromBearer(const Table& table,
@@ -246,7 +252,7 @@ Result<std::shared_ptr<const Caller>> Authenticator::FromCertificate(
       one_uri ? credentials.certificate_uris.front() : credentials.certificate_name;
   if (!IsPrincipal(name) || name == kAnonymous) {
     return UnauthenticatedError(
-        "the client certificate names nobody: it needs one SAN URI or a common name");
+        "the client certificate has no usable name: it needs one SAN URI or a common name");
   }
   const auto found = table.by_name.find(name);
   if (found != table.by_name.end()) {

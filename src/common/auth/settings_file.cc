@@ -127,7 +127,7 @@ Status ReadIdentityField(std::string_view key, const toml::node& node, Identity&
     return InvalidArgument(
         fmt::format("identity.{}", key),
         "name, role, token_sha256, token_file, namespaces, allow, scripts or any_address",
-        fmt::format("an identity has no {}; it has name, role, token_sha256, token_file, "
+        fmt::format("unknown identity key {}; the keys are name, role, token_sha256, token_file, "
                     "namespaces, allow, scripts, any_address",
                     key));
   }
@@ -172,8 +172,8 @@ Status ReadNode(const std::string& key, const toml::node& node, const TakeSettin
   if (!text.has_value()) {
     return InvalidArgument(
         key, "a string, a number or a boolean",
-        "option " + key + " is neither of these" +
-            (node.is_array() ? "; several values are one string, such as \"a,b\"" : ""));
+        "option " + key + " must be a string, a number or a boolean" +
+            (node.is_array() ? "; write several values as one string, such as \"a,b\"" : ""));
   }
   return take(key, *text);
 }
@@ -244,13 +244,13 @@ Status CheckListener(const char* key, const std::string& address, const Protecti
   if (!protection.tls) {
     return InvalidArgument(
         key, "a loopback address, or tls.cert and tls.key, or insecure",
-        "other machines reach " + address + ": set up TLS, or say insecure = true");
+        "other machines can reach " + address + ": set up TLS, or set insecure = true");
   }
   if (!protection.names) {
     return InvalidArgument(
         key, "a loopback address, or identities, or tls.client_ca, or insecure",
-        "other machines reach " + address +
-            ": set up identities or client certificates, or say insecure = true");
+        "other machines can reach " + address +
+            ": set up identities or client certificates, or set insecure = true");
   }
   return {};
 }

@@ -15,11 +15,11 @@ std::string NameOfCharacter(char c) {
     return std::string("a capital letter, ") + c;
   }
   if (c == ' ') {
-    return "a blank";
+    return "a space";
   }
   const auto byte = static_cast<unsigned char>(c);
   return byte < 0x20 || byte == 0x7f ? "a control character"
-         : byte >= 0x80              ? "a character beyond ASCII"
+         : byte >= 0x80              ? "a non-ASCII character"
                                      : std::string("the character ") + c;
 }
 
@@ -43,7 +43,7 @@ std::string WhyNoResource(std::string_view resource) {
     const std::size_t end = std::min(resource.find('/', start), resource.size());
     const std::string_view segment = resource.substr(start, end - start);
     if (segment.empty()) {
-      return "has two slashes together";
+      return "has two consecutive slashes";
     }
     if (segment == "." || segment == "..") {
       return "has the segment " + std::string(segment);
@@ -53,7 +53,8 @@ std::string WhyNoResource(std::string_view resource) {
   return {};
 }
 
-constexpr const char* kLabelLimit = "1 to 63 small letters, digits and - (a letter or digit first)";
+constexpr const char* kLabelLimit =
+    "1 to 63 lower-case letters, digits and - (a letter or digit first)";
 
 // Does the same for a name without a dot.
 std::string WhyNoLabel(std::string_view name) {
@@ -81,9 +82,9 @@ Status ValidateResource(std::string_view resource) {
   if (why.empty()) {
     return {};
   }
-  return InvalidArgument("resource",
-                         "1 to 255 small letters, digits and . _ : - / (a letter or digit first)",
-                         "resource " + Quoted(resource) + " " + why);
+  return InvalidArgument(
+      "resource", "1 to 255 lower-case letters, digits and . _ : - / (a letter or digit first)",
+      "resource " + Quoted(resource) + " " + why);
 }
 
 Status ValidateLabel(std::string_view name, const char* field) {

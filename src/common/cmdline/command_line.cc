@@ -19,18 +19,21 @@ namespace holdfast::cli {
 namespace {
 
 constexpr const char* kPurpose =
-    "Holdfast hands out bounded, fenced ownership: exclusive locks and leaderships that end by "
-    "themselves (a lease), carry a number that only grows (a fencing token), and can be asked for "
-    "again without harm (a request id).";
+    "Holdfast is a coordination service for distributed locks, leader election and global rate "
+    "limits. Every lock is a lease that expires unless it is renewed, and it carries a fencing "
+    "token, so that a resource can reject writes from a former holder. This program is both the "
+    "server and its command-line client. Two separate programs provide exactly-once orders "
+    "(holdfast-orders) and a DynamoDB-compatible store (holdfast-dynamodb).";
 
 constexpr const char* kRootFooter =
     "First steps:\n"
-    "  holdfast demo                                     watch what it guarantees\n"
-    "  holdfast server --data-dir data &                 a server on 127.0.0.1:7420\n"
-    "  holdfast acquire orders/7 --ttl 30s -o json       take a lock\n"
-    "  holdfast lock backup -- ./backup.sh               run a command under a lock\n"
-    "`holdfast COMMAND --help` explains each command; docs/reference/cli.md has the schema of `-o "
-    "json`.";
+    "  holdfast demo                                     see the guarantees in action\n"
+    "  holdfast server --data-dir data &                 start a server on 127.0.0.1:7420\n"
+    "  holdfast acquire orders/7 --ttl 30s -o json       acquire a lock\n"
+    "  holdfast lock backup -- ./backup.sh               run a command under a lock\n\n"
+    "`holdfast COMMAND --help` describes a command, with defaults in parentheses.\n"
+    "The manual starts at docs/README.md, and docs/reference/cli.md describes `-o json`.\n"
+    "The Debian package installs both under /usr/share/doc/holdfast/.";
 
 constexpr int kPort = 7420;
 constexpr std::size_t kHelpWidth = 88;
@@ -159,7 +162,7 @@ T ReadNumber(const std::string& names, const std::string& text, const char* limi
 constexpr auto kLastCounts = CLI::MultiOptionPolicy::TakeLast;
 
 void AddConnection(CLI::App& app, Connection& connection) {
-  const auto add = [&](CLI::Option* option) { option->group("Service"); };
+  const auto add = [&](CLI::Option* option) { option->group("Connection"); };
   add(app.add_option("--endpoints", connection.endpoints,
                      "Servers to try, in this order (127.0.0.1:7420)")
           ->delimiter(',')
@@ -170,7 +173,7 @@ void AddConnection(CLI::App& app, Connection& connection) {
           ->envname("HOLDFAST_NAMESPACE")
           ->multi_option_policy(kLastCounts)
           ->type_name("NS"));
-  add(app.add_option("--token-file", connection.token_file, "File with the bearer token")
+  add(app.add_option("--token-file", connection.token_file, "File that contains the bearer token")
           ->envname("HOLDFAST_TOKEN_FILE")
           ->multi_option_policy(kLastCounts)
           ->type_name("FILE"));
@@ -185,7 +188,8 @@ void AddConnection(CLI::App& app, Connection& connection) {
              [&connection](const std::string& text) {
                connection.timeout = ReadTime("--timeout", text);
              },
-             "Give up after this long, retries included; an acquire's wait comes on top (10s)")
+             "Timeout for the whole command, including retries but not the time spent waiting for "
+             "a lock (10s)")
           ->type_name("TIME")
           ->multi_option_policy(kLastCounts));
 }
@@ -260,7 +264,7 @@ Verb& Verb::Number(const char* names, std::optional<std::uint64_t>& out, const c
   last_ = app_->add_option_function<std::string>(
       names,
       [&out, names](const std::string& text) {
-        out = ReadNumber<std::uint64_t>(names, text, "a whole number from 0");
+        out = ReadNumber<std::uint64_t>(names, text, "a non-negative integer");
       },
       help);
   last_->type_name("NUMBER")->multi_option_policy(kLastCounts);
@@ -272,7 +276,7 @@ Verb& Verb::Numbers(const char* names, std::vector<std::uint64_t>& out, const ch
       names,
       [&out, names](const std::vector<std::string>& texts) {
         for (const std::string& text : texts) {
-          out.push_back(ReadNumber<std::uint64_t>(names, text, "a whole number from 0"));
+          out.push_back(ReadNumber<std::uint64_t>(names, text, "a non-negative integer"));
         }
       },
       help);
@@ -351,7 +355,7 @@ Verb& Verb::LogLevel() {
         }
         log::SetLevel(*level);
       },
-      "debug, info, warning or error (info)");
+      "Lowest level to log: debug, info, warning or error (info)");
   last_->type_name("TEXT")->multi_option_policy(kLastCounts);
   return *this;
 }
@@ -424,7 +428,7 @@ CommandLine::CommandLine(const char* program, const char* purpose, const char* f
   NameProgram(program);
   root_->require_subcommand(1);
   root_->footer(footer);
-  root_->set_help_flag("-h,--help", "Explain and exit");
+  root_->set_help_flag("-h,--help", "Print this help and exit");
   root_->set_version_flag("--version", HOLDFAST_VERSION);
   root_->formatter(std::make_shared<HelpFormat>());
 }
@@ -441,7 +445,7 @@ CLI::App& CommandLine::Make(const std::string& path, const char* chapter, const 
       app->add_subcommand(path.substr(space == std::string::npos ? 0 : space + 1), purpose);
   made->group(space == std::string::npos ? chapter : "Commands");
   made->footer("");
-  made->set_help_flag("-h,--help", "Explain this and exit");
+  made->set_help_flag("-h,--help", "Print this help and exit");
   return *made;
 }
 
@@ -452,7 +456,7 @@ void CommandLine::DescribeGroup(const char* name, const char* chapter, const cha
 Verb CommandLine::Local(const char* path, const char* chapter, const char* purpose) {
   CLI::App& app = Make(path, chapter, purpose);
   Verb verb(*this, app);
-  verb.Choice("-o,--output", format_, {"text", "json"}, "Form of the answer (text)");
+  verb.Choice("-o,--output", format_, {"text", "json"}, "Output format (text)");
   return verb;
 }
 
@@ -532,7 +536,8 @@ int CommandLine::Run(int argc, const char* const* argv) {
     return code;
   }
   // Who does not read the answer does not know what was done.
-  PrintError(Format::kText, Error{ErrorCode::kIo, "the answer cannot be written", {}, {}});
+  PrintError(Format::kText,
+             Error{ErrorCode::kIo, "cannot write the result to standard output", {}, {}});
   return code == kDone ? static_cast<int>(kOutcomeUnknown) : code;
 }
 

@@ -146,7 +146,7 @@ TEST_F(CommandLineTest, RefusesTimesThatAreNone) {
 TEST_F(CommandLineTest, RefusesOtherValues) {
   ExpectRefused(
       {"paint", "wall", "n", "--count", "-1"},
-      "count \"-1\" is not a whole number from 0 (field=count, limit=a whole number from 0)");
+      "count \"-1\" is not a non-negative integer (field=count, limit=a non-negative integer)");
   ExpectRefused({"paint", "wall", "n", "--color", "green"},
                 "color \"green\" is not red or blue (field=color, limit=red or blue)");
   ExpectRefused({"paint", "wall", "n", "--metadata", "x"},
@@ -161,8 +161,7 @@ TEST_F(CommandLineTest, ErrorsAreJsonIfThatWasAskedFor) {
 }
 
 TEST_F(CommandLineTest, UnknownVerbNamesTheNearest) {
-  ExpectRefused({"piant"},
-                "there is no command piant; did you mean paint? (see `holdfast --help`)");
+  ExpectRefused({"piant"}, "unknown command piant; did you mean paint? (see `holdfast --help`)");
 }
 
 TEST_F(CommandLineTest, HelpOfAVerbHasExampleAndExitCodes) {

@@ -7,23 +7,23 @@ const char* Meaning(ExitCode code) {
     case kDone:
       return "done";
     case kFailed:
-      return "an assertion did not hold, or a proof is not passed";
+      return "a check or an assertion failed";
     case kUsage:
-      return "the request is wrong; the message names field and limit";
+      return "invalid request or usage; the message names the field and its limit";
     case kDamaged:
       return "stored data is damaged";
     case kUnavailable:
-      return "cannot be served now, and nothing was done";
+      return "temporarily unavailable; nothing was changed";
     case kDefect:
-      return "a defect of Holdfast";
+      return "internal error in Holdfast";
     case kOutcomeUnknown:
-      return "outcome unknown; prints the command that retries safely";
+      return "outcome unknown; the message shows how to retry safely";
     case kNotAcquired:
-      return "not acquired or not done; the answer says why";
+      return "not acquired or not done; the output gives the reason";
     case kOwnershipLost:
-      return "the lease, session or token is not current any more";
+      return "the lease, session or token is no longer current";
     case kNotPermitted:
-      return "not permitted";
+      return "not authenticated or not permitted";
   }
   return "";
 }

@@ -151,7 +151,7 @@ Result<MilliTokens> ParseTokens(const std::string& field, std::string_view text,
 }
 
 Result<MilliTokens> ParseRate(const std::string& field, std::string_view text, MilliTokens least) {
-  constexpr const char* kLimit = "a number for a time, such as 500/s, 30000/min or 1.5k/s";
+  constexpr const char* kLimit = "a number per unit of time, such as 500/s, 30000/min or 1.5k/s";
   std::string_view left = Trimmed(text);
   if (left.starts_with('-')) {
     return InRange(field, text, 0, std::max<MilliTokens>(least, 1), ShowRate);
@@ -166,15 +166,14 @@ Result<MilliTokens> ParseRate(const std::string& field, std::string_view text, M
       return InRange(field, text, 0, least, ShowRate);
     }
     return FieldError(field, text, kLimit,
-                      fmt::format("has no time: write {0}/s or {0}/min", number));
+                      fmt::format("has no unit of time: write {0}/s or {0}/min", number));
   }
   left = Trimmed(left);
   const bool has_slash = left.starts_with('/');
   const Period* period = has_slash ? PeriodNamed(Trimmed(left.substr(1))) : nullptr;
   if (period == nullptr) {
-    return FieldError(
-        field, text, kLimit,
-        has_slash ? "is for a time that is none of s, min, h and d" : "is not a rate");
+    return FieldError(field, text, kLimit,
+                      has_slash ? "has a unit of time other than s, min, h or d" : "is not a rate");
   }
   const Wide rate = amount->thousandths / period->seconds;
   if (rate > kMilliTokensMax || (amount->whole && amount->thousandths % period->seconds == 0)) {
@@ -186,7 +185,8 @@ Result<MilliTokens> ParseRate(const std::string& field, std::string_view text, M
   });
   const auto whole = static_cast<MilliTokens>(std::max<Wide>(nearest, 1) * period->seconds);
   return FieldError(field, text, "whole thousandths of a token a second",
-                    fmt::format("is no whole number of thousandths a second; the nearest is {}/{}",
+                    fmt::format("is not a whole number of thousandths of a token per second; the "
+                                "nearest valid rate is {}/{}",
                                 ShowTokens(whole), written->name));
 }
 

@@ -6,7 +6,7 @@
 namespace holdfast::cli {
 namespace {
 
-constexpr const char* kRates = "a number for a time, such as 500/s, 30000/min or 1.5k/s";
+constexpr const char* kRates = "a number per unit of time, such as 500/s, 30000/min or 1.5k/s";
 constexpr const char* kRateRange = "0.001/s to 1,000,000,000,000/s";
 
 MilliTokens Rate(std::string_view text) {
@@ -45,13 +45,13 @@ TEST(QuotaText, ReadsRatesAsPeopleTypeThem) {
 }
 
 TEST(QuotaText, RejectsMalformedRates) {
-  ExpectNoRate("500", "has no time: write 500/s or 500/min", kRates);
+  ExpectNoRate("500", "has no unit of time: write 500/s or 500/min", kRates);
   for (const char* text : {"", "fast", "/s", "1,5k/s", "30,00/min", "3,0000/s", ",500/s", "5./s",
                            "1.2.3/s", "500 s", "5m/s", "0x10/s", "1e3/s", "+5/s"}) {
     ExpectNoRate(text, "is not a rate", kRates);
   }
-  ExpectNoRate("500/", "is for a time that is none of s, min, h and d", kRates);
-  ExpectNoRate("500/week", "is for a time that is none of s, min, h and d", kRates);
+  ExpectNoRate("500/", "has a unit of time other than s, min, h or d", kRates);
+  ExpectNoRate("500/week", "has a unit of time other than s, min, h or d", kRates);
 }
 
 TEST(QuotaText, RefusesRatesOutOfRange) {
@@ -75,10 +75,11 @@ TEST(QuotaText, NamesTheNearestRateThatIsWhole) {
        {Case{"2/h", "3.6/h"}, Case{"100/min", "100.02/min"}, Case{"100/minute", "100.02/min"},
         Case{"0.0004/s", "0.001/s"}, Case{"1.00049/s", "1/s"}, Case{"1M/day", "999,993.6/d"},
         Case{"10/h", "10.8/h"}}) {
-    ExpectNoRate(
-        test.text,
-        std::string("is no whole number of thousandths a second; the nearest is ") + test.nearest,
-        "whole thousandths of a token a second");
+    ExpectNoRate(test.text,
+                 std::string("is not a whole number of thousandths of a token per second; the "
+                             "nearest valid rate is ") +
+                     test.nearest,
+                 "whole thousandths of a token a second");
     EXPECT_GT(Rate(test.nearest), 0U);
   }
 }

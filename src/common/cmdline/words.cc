@@ -138,15 +138,15 @@ std::string Explain(const CLI::App& root, const std::vector<std::string>& words,
       const std::string name = word.substr(0, word.find('='));
       const std::string known = name.starts_with("--") ? name : name.substr(0, 2);
       if (FindOption(*chosen.verb, known) == nullptr) {
-        return fmt::format("there is no option {}{}{}", name,
-                           DidYouMean(name, OptionsOf(*chosen.verb)), see);
+        return fmt::format("unknown option {}{}{}", name, DidYouMean(name, OptionsOf(*chosen.verb)),
+                           see);
       }
       at += TakesNext(*chosen.verb, word) ? 1 : 0;
     } else if (const auto verbs = NamesOf(VerbsOf(*chosen.verb)); !verbs.empty()) {
       if (!IsUtf8(word)) {
         return NotUtf8("the command");
       }
-      return fmt::format("there is no command {}{}{}", word, DidYouMean(word, verbs), see);
+      return fmt::format("unknown command {}{}{}", word, DidYouMean(word, verbs), see);
     }
   }
   return message + see;
@@ -179,7 +179,7 @@ void RequireUtf8(CLI::App& root, const std::vector<std::string>& words,
 
 std::string NotUtf8(const std::string& what) {
   return what +
-         " is not UTF-8: is the terminal, or the file that it comes from, in another encoding?";
+         " is not UTF-8: check the encoding of the terminal, or of the file that it comes from";
 }
 
 bool IsPathSetting(std::string_view name) {

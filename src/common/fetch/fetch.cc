@@ -112,8 +112,8 @@ std::size_t Transfer::OnBody(char* bytes, std::size_t /*item_size*/, std::size_t
 
 Response Transfer::Finish(CURLcode code) {
   if (code == CURLE_WRITE_ERROR && !request_.allow_truncation) {
-    return {0,
-            "the answer is longer than " + std::to_string(request_.max_response_bytes) + " bytes"};
+    return {
+        0, "the response is longer than " + std::to_string(request_.max_response_bytes) + " bytes"};
   }
   if (code != CURLE_OK && code != CURLE_WRITE_ERROR) {
     long sent = 0;
@@ -225,7 +225,7 @@ Result<std::string> ParseHost(const std::string& url, const std::string& field) 
       curl_url_set(parts.get(), CURLUPART_URL, url.c_str(), 0) != CURLUE_OK ||
       curl_url_get(parts.get(), CURLUPART_HOST, &host, 0) != CURLUE_OK) {
     return InvalidArgument(field, "http://HOST:PORT or https://HOST:PORT",
-                           field + " \"" + url + "\" is not a URL of http or https");
+                           field + " \"" + url + "\" is not an http or https URL");
   }
   const std::unique_ptr<char, void (*)(void*)> owned(host, curl_free);
   return Lower(host);

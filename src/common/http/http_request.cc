@@ -40,10 +40,11 @@ Result<std::string> QueryToJson(std::string_view target) {
     const PercentDecoded name = DecodeQueryPart(CutAt(parameter, '='));
     const PercentDecoded value = DecodeQueryPart(parameter);
     if (!name.well_formed || !value.well_formed) {
-      return InvalidArgument("query", "% and two hexadecimal digits", "the query has a bad escape");
+      return InvalidArgument("query", "% and two hexadecimal digits",
+                             "the query has an invalid percent-escape");
     }
     if (object.contains(name.text)) {
-      return InvalidArgument(name.text, "once", "the parameter " + name.text + " comes twice");
+      return InvalidArgument(name.text, "once", "the parameter " + name.text + " is given twice");
     }
     object[name.text] = value.text;
   }

@@ -24,7 +24,7 @@ Error CannotListen(const std::string& address, const std::string& why) {
 // The result is never empty.
 Result<std::vector<tcp::endpoint>> ResolveListenAddress(const std::string& address) {
   if (!HasPort(address)) {  // The resolver would take a larger port modulo 65536.
-    return CannotListen(address, "it takes HOST:PORT, with a port up to 65535");
+    return CannotListen(address, "the address must be HOST:PORT, with a port up to 65535");
   }
   const std::size_t colon = address.rfind(':');
   std::string host = address.substr(0, colon);

@@ -144,11 +144,14 @@ ScratchDirectory::~ScratchDirectory() {
 Status CheckOnDisk(const std::string& work_dir) {
   struct statfs file_system {};
   if (statfs(work_dir.c_str(), &file_system) != 0) {
-    return InvalidArgument("work_dir", "an existing directory", "no such directory");
+    return InvalidArgument("work_dir", "an existing directory",
+                           "the work directory does not exist");
   }
   if (file_system.f_type == TMPFS_MAGIC) {
-    return InvalidArgument("work_dir", "a directory on a disk",
-                           work_dir + " is in memory, where fsync costs nothing");
+    return InvalidArgument(
+        "work_dir", "a directory on a disk",
+        work_dir +
+            " is an in-memory file system, where fsync does nothing: choose a directory on a disk");
   }
   return {};
 }
@@ -163,7 +166,7 @@ Result<LocalServer> LocalServer::Start(Options options) {
   while (!options.ready()) {
     if (EndOf(*pid).has_value()) {
       server->pid_ = 0;
-      return FailureOf(options, "ended at once");
+      return FailureOf(options, "exited right after it was started");
     }
     if (std::chrono::steady_clock::now() > deadline) {
       return FailureOf(options, "did not become ready in time");
@@ -194,7 +197,7 @@ Status RunToEnd(LocalServer::Options options) {
   const std::optional<int> end = EndWithin(*pid, options.start_timeout);
   if (!end.has_value()) {
     Kill(*pid);
-    return FailureOf(options, "did not end in time");
+    return FailureOf(options, "did not exit in time");
   }
   if (!WIFEXITED(*end) || WEXITSTATUS(*end) != 0) {
     return FailureOf(options, "failed");

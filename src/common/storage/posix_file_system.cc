@@ -134,7 +134,7 @@ class PosixFile final : public File {
   Result<std::uint64_t> Size() const override {
     struct stat info {};
     if (fstat(descriptor_.get(), &info) != 0) {
-      return ErrnoError(errno, "looking at", path_);
+      return ErrnoError(errno, "reading the metadata of", path_);
     }
     return static_cast<std::uint64_t>(info.st_size);
   }
@@ -318,7 +318,7 @@ Status PosixFileSystem::SyncDirectory(const std::string& path) {
 Result<FileIdentity> PosixFileSystem::Identity(const std::string& path) {
   struct statx info {};
   if (statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME, &info) != 0) {
-    return ErrnoError(errno, "looking at", path);
+    return ErrnoError(errno, "reading the metadata of", path);
   }
   FileIdentity identity;
   identity.inode = info.stx_ino;
@@ -331,7 +331,7 @@ Result<FileIdentity> PosixFileSystem::Identity(const std::string& path) {
 Result<std::uint64_t> PosixFileSystem::FreeSpace(const std::string& path) {
   struct statvfs info {};
   if (statvfs(path.c_str(), &info) != 0) {
-    return ErrnoError(errno, "looking at the space of", path);
+    return ErrnoError(errno, "reading the free space of", path);
   }
   return static_cast<std::uint64_t>(info.f_bavail) * info.f_frsize;
 }

@@ -16,7 +16,7 @@ namespace ssl = boost::asio::ssl;
 using boost::system::error_code;
 
 Error BadPem(const std::string& option, const std::string& path, const error_code& error) {
-  return InvalidArgument(option, "a PEM file that OpenSSL takes",
+  return InvalidArgument(option, "a PEM file that OpenSSL accepts",
                          option + ": " + path + ": " + error.message());
 }
 

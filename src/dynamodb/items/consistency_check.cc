@@ -54,7 +54,7 @@ class Checker {
       }
       if (std::holds_alternative<ActionError>(StorageKeyForItem(table, *item)) ||
           StorageKeyForStoredItem(table, *item) != cursor->key()) {
-        Report("{}: an item lies under the key of another one", table.name);
+        Report("{}: an item is stored under another item's key", table.name);
         continue;
       }
       Add(found[0], *item);
@@ -74,7 +74,7 @@ class Checker {
     CheckSizes(table, found);
     if (table.expiry_backfilled && !table.expiry_attribute.empty() &&
         CountKeys(ExpiryPrefix(table.id, table.expiry_id)) != expiring_items) {
-      Report("{}: there are times to live without an item", table.name);
+      Report("{}: there are time-to-live entries without an item", table.name);
     }
   }
 
@@ -97,7 +97,7 @@ class Checker {
               const std::string& where) {
     const Result<std::optional<std::string>> stored = view_.Get(key);
     if (!stored.ok() || *stored != value) {
-      Report("{}: an item is not as it is in {}", table, where);
+      Report("{}: an item does not match its entry in {}", table, where);
     }
   }
 
@@ -106,8 +106,8 @@ class Checker {
     Sizes stored = bytes.ok() && bytes->has_value() ? DecodeSizes(**bytes) : Sizes();
     for (const auto& [id, size] : found) {
       if (stored[id].count != size.count || stored[id].bytes != size.bytes) {
-        Report("{}: {} items of {} bytes are counted as {} of {}", table.name, size.count,
-               size.bytes, stored[id].count, stored[id].bytes);
+        Report("{}: found {} items of {} bytes, but the stored counts are {} items of {} bytes",
+               table.name, size.count, size.bytes, stored[id].count, stored[id].bytes);
       }
     }
     for (const Index& index : table.indexes) {

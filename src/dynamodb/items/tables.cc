@@ -116,11 +116,11 @@ Status Tables::Load(keyspace::Keyspace& keyspace) {
   }
   ByteReader in(**format);
   if (in.Varint() != kFormatVersion) {
-    return UnsupportedError("the items were written by a newer build");
+    return UnsupportedError("the data was written by a newer release of holdfast-dynamodb");
   }
   next_id_ = static_cast<std::uint32_t>(in.Varint());
   if (!in.ok()) {
-    return CorruptError("the record of the format is damaged");
+    return CorruptError("the record with the format version is damaged");
   }
   const std::unique_ptr<keyspace::View> view = keyspace.NewView();
   const std::unique_ptr<keyspace::Cursor> cursor = view->NewCursor();

@@ -163,7 +163,8 @@ Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
   rocksdb::Status status = rocksdb::DB::Open(options, folder, &database);
   if (status.IsCorruption()) {
     if (!LogIsDamagedOnlyAtItsEnd(options, folder)) {
-      return CorruptError(folder + "/*.log: damaged before the end, acknowledged writes are lost");
+      return CorruptError(folder +
+                          "/*.log: damaged before its end, so acknowledged writes are lost");
     }
     options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
     status = rocksdb::DB::Open(options, folder, &database);

@@ -44,7 +44,7 @@ Result<std::optional<std::string>> Find(rocksdb::DB& database, const rocksdb::Sn
 using Database = std::shared_ptr<rocksdb::DB>;
 
 Error NotOpenError() {
-  return UnavailableError("the data cannot be read since the disk failed");
+  return UnavailableError("the data cannot be read after a disk failure");
 }
 
 class RocksCursor final : public Cursor {
@@ -182,12 +182,13 @@ class RocksKeyspace final : public Keyspace {
     }
     std::error_code ignored;
     if (std::filesystem::space(folder_, ignored).available < kFreeBytesToReopen) {
-      return DiskFullError(folder_ + ": no space");
+      return DiskFullError(folder_ + ": no space left on the disk");
     }
     {
       const std::lock_guard lock(mutex_);
       if (database_.use_count() > 1) {
-        return BusyError("reads from before the failure are under way");
+        return BusyError(
+            "cannot reopen the data yet: reads from before the disk failure are still running");
       }
       database_ = nullptr;
     }

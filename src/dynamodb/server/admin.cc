@@ -105,7 +105,8 @@ void Reset(const AdminRequest& admin) {
 void Backup(const AdminRequest& admin) {
   const std::string* folder = admin.FindString("folder");
   if (folder == nullptr || folder->empty()) {
-    return admin.RespondWithError(400, R"(say where to: {"folder": "/path/of/a/new/folder"})");
+    return admin.RespondWithError(
+        400, R"(the body must name a folder: {"folder": "/path/of/a/new/folder"})");
   }
   admin.front.Backup(*folder, [admin, name = *folder](const Status& copied) {
     if (!copied.ok()) {
@@ -142,7 +143,8 @@ void GetFaults(const AdminRequest& admin) {
 void AddFault(const AdminRequest& admin) {
   const std::string* rule = admin.FindString("rule");
   if (rule == nullptr) {
-    return admin.RespondWithError(400, R"(say which: {"rule": "conflict op=PutItem nth=3"})");
+    return admin.RespondWithError(
+        400, R"(the body must give a rule: {"rule": "conflict op=PutItem nth=3"})");
   }
   const Result<std::uint64_t> id = admin.front.faults().Add(*rule);
   if (!id.ok()) {
@@ -187,7 +189,8 @@ void ReleaseHeld(const AdminRequest& admin) {
   const json::Json* wanted = admin.body.Find("id");
   const auto* number = wanted == nullptr ? nullptr : wanted->As<json::JsonNumber>();
   if (wanted != nullptr && number == nullptr) {
-    return admin.RespondWithError(400, R"(say which: {"id": 1}, or nothing for all)");
+    return admin.RespondWithError(
+        400, R"(the body must give an id, such as {"id": 1}, or omit it for all)");
   }
   std::uint64_t released = 0;
   for (const Front::Held& held : admin.front.held()) {
@@ -210,8 +213,8 @@ void AdvanceClock(const AdminRequest& admin) {
   // As in DynamoDB, an item that expired more than five years ago is never deleted.
   constexpr Duration kAdvanceMax = std::chrono::hours(24 * 365 * 4);
   if (!by.has_value() || *by > kAdvanceMax) {
-    return admin.RespondWithError(400,
-                                  R"(say how far: {"advance": "11m"}, up to four years at a time)");
+    return admin.RespondWithError(
+        400, R"(the body must give a time of up to four years: {"advance": "11m"})");
   }
   admin.front.AdvanceClock(*by, [admin] {
     JsonWriter json;
@@ -244,7 +247,7 @@ constexpr std::array<Route, 10> kRoutes = {{
 bool IsAllowed(const AdminRequest& admin) {
   const http::HttpRequest& request = admin.exchange->request();
   if (!request.Field("origin").empty()) {
-    admin.RespondWithError(403, "pages in a browser may not use the admin API");
+    admin.RespondWithError(403, "web pages in a browser may not use the admin API");
     return false;
   }
   if (admin.front.signatures().has_keys()) {
@@ -255,7 +258,8 @@ bool IsAllowed(const AdminRequest& admin) {
     }
   } else if (!admin.exchange->from_this_machine()) {
     admin.RespondWithError(403,
-                           "from other machines it needs an access key: start with --access-key");
+                           "the admin API needs an access key for requests from other machines: "
+                           "start the server with --access-key");
     return false;
   }
   admin.exchange->MarkAuthenticated();
@@ -269,13 +273,13 @@ bool ReadBody(AdminRequest& admin) {
   }
   std::string_view type = request.Field("content-type");
   if (Lower(Trim(CutAt(type, ';'))) != "application/json") {
-    admin.RespondWithError(415, "the body has to be JSON: Content-Type: application/json");
+    admin.RespondWithError(415, "the body must be JSON, with Content-Type: application/json");
     return false;
   }
   Result<json::Json> json = json::ParseJson(request.body);
   auto* object = json.ok() ? std::get_if<json::JsonObject>(&json->data) : nullptr;
   if (object == nullptr) {
-    admin.RespondWithError(400, "the body is no JSON object");
+    admin.RespondWithError(400, "the body is not a JSON object");
     return false;
   }
   admin.body = std::move(*object);
@@ -312,8 +316,9 @@ void ServeAdmin(Front& front, std::shared_ptr<http::Exchange> exchange) {
       return route.run(admin);
     }
   }
-  admin.RespondWithError(known ? 405 : 404,
-                         known ? "not with this method" : "there is no such admin call");
+  admin.RespondWithError(known ? 405 : 404, known
+                                                ? "this admin endpoint does not support this method"
+                                                : "there is no such admin endpoint");
 }
 
 }  // namespace holdfast::dynamodb_server

@@ -46,7 +46,8 @@ template <typename Names>
 std::string Suggestion(std::string_view word, const Names& names) {
   const std::string suggestion =
       DidYouMean(word, std::vector<std::string>(names.begin(), names.end()));
-  return suggestion.empty() ? fmt::format(": there are {}", fmt::join(names, ", ")) : suggestion;
+  return suggestion.empty() ? fmt::format(": choose one of {}", fmt::join(names, ", "))
+                            : suggestion;
 }
 
 // Splits at the separator, but not within double quotes.
@@ -138,14 +139,14 @@ Status ReadKind(std::string_view word, FaultRule& rule) {
     std::vector<std::string_view> names;
     std::transform(kKinds.begin(), kKinds.end(), std::back_inserter(names),
                    [](const KindRow& known) { return known.name; });
-    return InvalidRuleError(
-        fmt::format("there is no fault \"{}\"{}", name, Suggestion(name, names)));
+    return InvalidRuleError(fmt::format("unknown fault \"{}\"{}", name, Suggestion(name, names)));
   }
   rule.fault.kind = row->kind;
   if (row->kind == FaultKind::kDelay || (row->kind == FaultKind::kHold && name != word)) {
     const std::optional<Duration> delay = ParseDuration(value);
     if (!delay.has_value() || value.empty()) {
-      return InvalidRuleError("say how long: " + std::string(row->name) + "=200ms");
+      return InvalidRuleError("the fault needs a duration, such as " + std::string(row->name) +
+                              "=200ms");
     }
     rule.fault.delay = *delay;
   } else if (name != word) {
@@ -178,7 +179,7 @@ Status ReadCondition(std::string_view word, FaultRule& rule) {
   const std::string_view name = CutAt(value, '=');
   if (std::find(kConditions.begin(), kConditions.end(), name) == kConditions.end()) {
     return InvalidRuleError(
-        fmt::format("there is no condition \"{}\"{}", name, Suggestion(name, kConditions)));
+        fmt::format("unknown condition \"{}\"{}", name, Suggestion(name, kConditions)));
   }
   if (value.empty()) {
     return InvalidRuleError(fmt::format("{0} needs a value: {0}=...", name));
@@ -188,7 +189,8 @@ Status ReadCondition(std::string_view word, FaultRule& rule) {
         std::pair("key", &rule.key), std::pair("token", &rule.token)}) {
     if (name == text_name) {
       if (!text->empty()) {
-        return InvalidRuleError(fmt::format("{} is there twice: add a rule for each", name));
+        return InvalidRuleError(
+            fmt::format("{} is given twice: add a separate rule for each value", name));
       }
       if (name == "op") {
         return ReadOperation(WithoutQuotes(value), rule);
@@ -199,7 +201,7 @@ Status ReadCondition(std::string_view word, FaultRule& rule) {
   }
   const std::optional<std::uint64_t> count = ParseCount(value);
   if (!count.has_value() || *count == 0) {
-    return InvalidRuleError(fmt::format("{} is a whole number from 1, not \"{}\"", name, value));
+    return InvalidRuleError(fmt::format("{} must be a positive integer, not \"{}\"", name, value));
   }
   (name == "nth" ? rule.nth : name == "times" ? rule.times : rule.every) = *count;
   return {};
@@ -210,7 +212,7 @@ Status ReadCondition(std::string_view word, FaultRule& rule) {
 Result<std::uint64_t> FaultInjector::Add(std::string_view text) {
   const std::vector<std::string_view> words = Split(text, ' ');
   if (words.empty()) {
-    return InvalidRuleError("a rule begins with what happens, such as conflict");
+    return InvalidRuleError("a rule must begin with the kind of fault, such as conflict");
   }
   FaultRule rule;
   Status read = ReadKind(words.front(), rule);
@@ -221,14 +223,16 @@ Result<std::uint64_t> FaultInjector::Add(std::string_view text) {
     return read.error();
   }
   if (rule.nth > 0 && rule.every > 0) {
-    return InvalidRuleError("nth means one request and every means many: give one of them");
+    return InvalidRuleError("give either nth (one request) or every (repeatedly), but not both");
   }
   if (!rule.key.empty() && (rule.operation == "Query" || rule.operation == "Scan")) {
     return InvalidRuleError(
-        fmt::format("{} has no key of one item: use table=NAME", rule.operation));
+        fmt::format("{} does not address a single item, so key does not apply: use table=NAME",
+                    rule.operation));
   }
   if (!rule.operation.empty() && !AppliesTo(rule.fault.kind, rule.operation)) {
-    return InvalidRuleError(fmt::format("{} cannot happen to {}", words.front(), rule.operation));
+    return InvalidRuleError(
+        fmt::format("the fault {} does not apply to {}", words.front(), rule.operation));
   }
   rule.id = ++last_id_;
   rule.text = text;

@@ -114,19 +114,19 @@ TEST(Faults, CanBeRemovedOrCleared) {
 
 TEST(Faults, MistakesAreExplained) {
   const std::vector<std::pair<std::string, std::string>> mistakes = {
-      {"", "begins with what happens"},
+      {"", "must begin with the kind of fault"},
       {"conflct", "did you mean conflict?"},
-      {"explode", "there are conflict, in-progress"},
+      {"explode", "choose one of conflict, in-progress"},
       {"conflict tabel=x", "did you mean table?"},
-      {"conflict PutItem", "there is no condition \"PutItem\""},
+      {"conflict PutItem", "unknown condition \"PutItem\""},
       {"conflict op=", "op needs a value"},
-      {"conflict nth=0", "whole number from 1"},
-      {"conflict nth=x", "whole number from 1"},
-      {"conflict nth=1 every=2", "give one of them"},
+      {"conflict nth=0", "positive integer"},
+      {"conflict nth=x", "positive integer"},
+      {"conflict nth=1 every=2", "but not both"},
       {"delay", "delay=200ms"},
       {"delay=soon", "delay=200ms"},
       {"drop=3", "takes no value"},
-      {"conflict op=Query", "conflict cannot happen to Query"},
+      {"conflict op=Query", "conflict does not apply to Query"},
   };
   for (const auto& [rule, message] : mistakes) {
     const auto added = FaultInjector().Add(rule);

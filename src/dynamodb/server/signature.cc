@@ -266,7 +266,7 @@ bool IsSigned(std::string_view signed_headers, std::string_view header) {
 Result<AccessKey> ParseAccessKey(std::string_view text) {
   const std::size_t colon = text.find(':');
   if (colon == 0 || colon == std::string_view::npos || colon + 1 == text.size()) {
-    return InvalidArgument("access-key", "ID:SECRET", "an access key is written ID:SECRET");
+    return InvalidArgument("access-key", "ID:SECRET", "an access key must have the form ID:SECRET");
   }
   return AccessKey{std::string(text.substr(0, colon)), std::string(text.substr(colon + 1))};
 }

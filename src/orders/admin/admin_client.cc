@@ -30,14 +30,14 @@ Result<std::string> BodyOrError(int status, std::string&& body) {
   Result<ProblemDocument> problem = FromJson<ProblemDocument>(body);
   if (!problem.ok()) {
     return UnavailableError(
-        fmt::format("the answer (HTTP {}) is not that of an order service", status));
+        fmt::format("the response (HTTP {}) is not from an order service: check the URL", status));
   }
   for (int code = 0; code < static_cast<int>(ErrorCode::kInternal); ++code) {
     if (problem->reason == ErrorCodeName(static_cast<ErrorCode>(code))) {
       problem->error.code = static_cast<ErrorCode>(code);
     }
   }
-  problem->error.message += status == 401 ? " (--token-file, or HOLDFAST_TOKEN_FILE)" : "";
+  problem->error.message += status == 401 ? " (pass --token-file, or set HOLDFAST_TOKEN_FILE)" : "";
   return problem->error;
 }
 
@@ -63,7 +63,7 @@ Result<AdminClient> AdminClient::Open(const Config& config, ServiceHost::Purpose
   if (!host.ok()) {
     Error error = host.error();
     error.message +=
-        error.code == ErrorCode::kBusy ? ": ask the running service by its URL instead" : "";
+        error.code == ErrorCode::kBusy ? ": pass the URL of the running service instead" : "";
     return error;
   }
   AdminClient client{Remote()};
@@ -93,8 +93,8 @@ Result<std::string> AdminClient::Send(const std::string& method, const std::stri
   if (response.status == 0) {
     const bool maybe_applied = method == "POST" && response.sent;
     return MakeError(maybe_applied ? ErrorCode::kUnknownOutcome : ErrorCode::kUnavailable,
-                     fmt::format("no answer from {}: {}{}", service_.address, response.body,
-                                 maybe_applied ? "; the same command may be repeated" : ""));
+                     fmt::format("no response from {}: {}{}", service_.address, response.body,
+                                 maybe_applied ? "; it is safe to retry the same command" : ""));
   }
   return BodyOrError(response.status, std::move(response.body));
 }

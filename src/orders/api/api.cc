@@ -159,11 +159,11 @@ http::HttpResponse RespondWithoutRoute(std::string_view path) {
   }
   if (allowed.empty()) {
     return ProblemOf({ErrorCode::kNotFound,
-                      "there is nothing at this path; a / within a name is %2F", "path",
+                      "there is nothing at this path; write a / within a name as %2F", "path",
                       "docs/reference/orders-api.md"});
   }
   http::HttpResponse response =
-      ProblemOf(InvalidArgument("method", allowed, "this path takes " + allowed), 405);
+      ProblemOf(InvalidArgument("method", allowed, "this path supports only " + allowed), 405);
   response.fields += "Allow: " + allowed + "\r\n";
   return response;
 }
@@ -178,9 +178,10 @@ Status CheckRights(const Route& route, const auth::Caller& caller, Role role) {
                                                          : " is not an administrator"));
   }
   if (route.method == "POST" && (route.handler == kPostEvent) != (role == Role::kMirror)) {
-    return PermissionDeniedError(role == Role::kMirror
-                                     ? "this service mirrors another region: changes are made there"
-                                     : "only `holdfast-orders follow` takes events");
+    return PermissionDeniedError(
+        role == Role::kMirror
+            ? "this service is a read-only mirror: send changes to the home region"
+            : "only `holdfast-orders follow` accepts events");
   }
   return {};
 }

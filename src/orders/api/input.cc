@@ -87,7 +87,7 @@ Result<Json> ParseBody(std::string_view body) {
     return json;
   }
   if (!IsUtf8(body) || body.find('\0') != body.npos) {
-    return InvalidArgument("body", "JSON in UTF-8", "the body has another encoding than UTF-8");
+    return InvalidArgument("body", "JSON in UTF-8", "the body is not encoded in UTF-8");
   }
   Result<Json> sanitized = json::ParseJson(WithoutHugeNumbers(body));
   return sanitized.ok() ? std::move(sanitized) : json.error().WithContext("the body is not JSON");
@@ -104,9 +104,9 @@ BodyReader::BodyReader(const Json& json, std::string path,
        ++member) {
     if (std::find(known.begin(), known.end(), member->name) == known.end()) {
       const std::string names = fmt::format("{}", fmt::join(known, ", "));
-      Refuse(member->name, names, "is not known here; there are " + names);
+      Refuse(member->name, names, "is not a known field; the fields are " + names);
     } else if (object_->Find(member->name) != &member->value) {
-      Refuse(member->name, "each member once", "is there twice");
+      Refuse(member->name, "each member once", "is given twice");
     }
   }
 }
@@ -163,7 +163,7 @@ std::string BodyReader::ReadCurrency(const char* name, Presence presence) {
   std::string code = text == nullptr ? "" : Lower(Trim(*text));
   if (text != nullptr &&
       (code.size() != 3 || code.find_first_not_of("abcdefghijklmnopqrstuvwxyz") != code.npos)) {
-    Refuse(name, "three letters", "must be a code of three letters, such as EUR");
+    Refuse(name, "three letters", "must be a three-letter currency code, such as EUR");
   }
   return absl::AsciiStrToUpper(code);
 }
@@ -183,7 +183,7 @@ std::int64_t BodyReader::ReadInteger(const char* name, Presence presence, std::i
   // 19.00 is refused too, because whoever writes it means 1900 minor units.
   const char* hint = text.find('.') == text.npos ? ""
                      : max == kAmountMax         ? ", in minor units: 1999 for 19.99"
-                                                 : ", without a point";
+                                                 : ", without a decimal point";
   Refuse(name, fmt::format("{} .. {}", min, max),
          fmt::format("must be a whole number from {} to {}{}", min, max, hint));
   return 0;
@@ -267,8 +267,8 @@ Result<std::string> ParseKey(const std::string& field, std::string_view text) {
   const char* problem = key.empty() ? " is missing: generate one per logical request, such as a "
                                       "UUID, and reuse it for retries"
                         : key.size() > kKeyBytesMax ? " is too long"
-                        : !plain ? " has other characters than the printable ones of ASCII"
-                                 : nullptr;
+                        : !plain                    ? " has characters that are not printable ASCII"
+                                                    : nullptr;
   if (problem != nullptr) {
     return InvalidArgument(field, fmt::format("1 .. {} characters of ASCII", kKeyBytesMax),
                            field + problem);
@@ -293,7 +293,7 @@ Result<std::string> Unescaped(const std::string& field, std::string_view text) {
   PercentDecoded decoded = PercentDecode(text);
   if (!decoded.well_formed) {
     return InvalidArgument(field, "% and two hexadecimal digits",
-                           field + " has a bad escape; % itself is %25");
+                           field + " has an invalid percent-escape; write % itself as %25");
   }
   return std::move(decoded.text);
 }
@@ -309,7 +309,7 @@ Result<std::map<std::string, std::string>> ParseQuery(std::string_view target,
     const std::string name(CutAt(pair, '='));
     if (name.empty() || fmt::format(" {} ", known).find(' ' + name + ' ') == std::string::npos) {
       return InvalidArgument("query", known.empty() ? "none" : std::string(known),
-                             "there is no parameter " + Quoted(name) + " here");
+                             "unknown query parameter " + Quoted(name) + " for this path");
     }
     std::string escaped(pair);
     std::replace(escaped.begin(), escaped.end(), '+', ' ');
@@ -318,7 +318,7 @@ Result<std::map<std::string, std::string>> ParseQuery(std::string_view target,
       return value.error();
     }
     if (!query.emplace(name, std::move(*value)).second) {
-      return InvalidArgument(name, "once", name + " is there twice");
+      return InvalidArgument(name, "once", name + " is given twice");
     }
   }
   return query;

@@ -68,7 +68,7 @@ Task<Result<StoreResponse>> ReadRequestedPage(ApiCall& call, StoreClient& store,
     const std::optional<std::uint64_t> created = ParseCount(CutAt(id, ' '));
     if (!created.has_value() || id.empty() || id.size() > 2 * kNameBytesMax || !IsUtf8(id)) {
       co_return InvalidArgument("page", "next_page of a response",
-                                "page is not the next_page of an earlier response");
+                                "page must be the next_page value of an earlier response");
     }
     page_query.after.Set(kId, values::String(std::string(id)));
     if (!customer.empty()) {
@@ -110,7 +110,7 @@ Result<std::string> HashQueryKey(ApiCall& call) {
       call.query.try_emplace("principal", call.caller.principal).first->second;
   if (principal != call.caller.principal && call.caller.role == auth::Role::kUser) {
     return Error{ErrorCode::kPermissionDenied,
-                 call.caller.principal + " may look at its own keys only",
+                 call.caller.principal + " may look up only its own idempotency keys",
                  "principal",
                  {}};
   }
@@ -264,7 +264,7 @@ HandlerTask GetOperation(ApiCall& call, StoreClient& store, AuditLog& audit,
   if (!operation.ok()) {
     const bool by_key = call.subject.empty() && operation.error().code == ErrorCode::kNotFound;
     co_return by_key
-        ? NoSuch("operation with this key; a request that is still on its way may yet begin one")
+        ? NoSuch("operation with this key; a request that is still in flight may yet create one")
         : operation.error();
   }
   if (call.caller.role == auth::Role::kUser && operation->is_from_caller() &&
@@ -398,7 +398,7 @@ HandlerTask GetList(ApiCall& call, StoreClient& store, AuditLog& audit,
   lanes.emplace_back(kReviewLane);
   std::vector<Verbatim> rows;
   const ListSources sources{store, audit, recovery};
-  Status status = NoSuch("such list; there are attention, operations, events and reservations");
+  Status status = NoSuch("such list; the lists are attention, operations, events and reservations");
   for (const OpenKind& kind : kOpenKinds) {
     if (attention || call.subject == kind.list) {
       status = co_await AddListRows(sources, kind, lanes, *limit + 1, rows);

@@ -109,16 +109,15 @@ std::string RenderPage(const Settings& settings, const Metrics& metrics,
     ended += Row(fmt::format("{} {}", NameOf(labels.first), NameOf(labels.second)), count);
   }
   return kPageHead +
-         fmt::format(
-             "<p>{} in {}, {}, at {}. Counts are those of this service since it started.<main>",
-             EscapeHtml(settings.name), EscapeHtml(settings.region), NameOf(settings.role),
-             TimeText(now)) +
-         Section("Open now (counted up to 1,000)", BacklogRows(backlog)) +
-         Section("Stock against ledger",
+         fmt::format("<p>{} in {}, {}, at {}. Counts cover this service since it started.<main>",
+                     EscapeHtml(settings.name), EscapeHtml(settings.region), NameOf(settings.role),
+                     TimeText(now)) +
+         Section("Unfinished work (counted up to 1,000)", BacklogRows(backlog)) +
+         Section("Stock compared with the ledger",
                  metrics.drift.has_value()
                      ? Alarm("drift at " + TimeText(metrics.checked), *metrics.drift)
                      : Row("not checked yet", "")) +
-         Section("Operations ended", ended) +
+         Section("Finished operations", ended) +
          Section("Unknown outcomes and duplicates",
                  Row("responses without a final state", metrics.unresolved_responses) +
                      Row("replays by token", metrics.token_replays) +

@@ -17,7 +17,7 @@ Result<KeyedRequest> ParseKeyedRequest(const ApiCall& call) {
   const auto& fields = call.request.fields;
   if (std::count_if(fields.begin(), fields.end(),
                     [](const auto& field) { return field.first == "idempotency-key"; }) > 1) {
-    return InvalidArgument(kKeyField, "once", "Idempotency-Key is there twice");
+    return InvalidArgument(kKeyField, "once", "Idempotency-Key is given twice");
   }
   Result<std::string> key = ParseKey(kKeyField, call.request.Field("idempotency-key"));
   if (!key.ok()) {
@@ -66,18 +66,19 @@ http::HttpResponse MakeSubmitResponse(const SubmitResult& result, const Recovery
     case SubmitResult::Code::kInvalid:
       return ProblemOf(result.error);
     case SubmitResult::Code::kKeyReused:
-      return ProblemDocument(
-          http::Problem{422, "KEY_REUSED", "this key was used for another request"}
-              .Add("field", kKeyField)
-              .Add("operation", operation.id));
+      return ProblemDocument(http::Problem{
+          422, "KEY_REUSED", "this idempotency key was already used for a different request"}
+                                 .Add("field", kKeyField)
+                                 .Add("operation", operation.id));
     case SubmitResult::Code::kUnknown:
       ++metrics.unresolved_responses;
-      return ProblemOf(
-          UnknownOutcomeError("it may or may not take effect; send it again with the same key: " +
-                              result.error.message));
+      return ProblemOf(UnknownOutcomeError(
+          "the request may or may not take effect; retry it with the same idempotency key: " +
+          result.error.message));
     case SubmitResult::Code::kStillRunning:
       response = ProblemDocument(
-          http::Problem{409, "STILL_RUNNING", "the first request with this key has not ended yet"}
+          http::Problem{409, "STILL_RUNNING",
+                        "the first request with this idempotency key is still running; retry later"}
               .Add("operation", operation.id)
               .Add("state", NameOf(operation.state)));
       break;
@@ -189,7 +190,8 @@ HandlerTask PostEvent(ApiCall& call, Mirror& mirror) {
     co_return applied.error();
   }
   if (*applied == ApplyResult::kTooEarly) {
-    co_return ProblemDocument({409, "TOO_EARLY", "an earlier event has to come first"});
+    co_return ProblemDocument(
+        {409, "TOO_EARLY", "an earlier event of this order must be delivered first"});
   }
   co_return JsonAnswer(JsonOut()("event", event->id)("result", *applied).Take());
 }

@@ -42,7 +42,7 @@ Result<std::string> RunCommand(const std::string& command, std::size_t bytes_max
                                const std::stop_token& stop) {
   std::array<int, 2> ends{};
   if (pipe2(ends.data(), O_CLOEXEC) != 0) {
-    return UnavailableError("there is no pipe for the command");
+    return UnavailableError("cannot create a pipe for the command");
   }
   const FileDescriptor read_end(ends[0]);
   const FileDescriptor write_end(ends[1]);
@@ -72,7 +72,7 @@ Result<std::string> RunCommand(const std::string& command, std::size_t bytes_max
     return UnavailableError("the command prints more than " + std::to_string(bytes_max) + " bytes");
   }
   if (status != 0) {
-    return UnavailableError(ended ? "the command has failed" : "the command did not end");
+    return UnavailableError(ended ? "the command failed" : "the command did not exit in time");
   }
   return text;
 }

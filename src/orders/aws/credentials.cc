@@ -42,7 +42,7 @@ Result<Credentials> ValidateCredentials(Credentials credentials, const std::stri
   }
   if (credentials.key_id.find_first_of("\"' ") != std::string::npos) {
     return NoCredentialsError("the access key id of " + source +
-                              " has quotes or spaces, which count as a part of it");
+                              " contains quotes or spaces: remove them");
   }
   if (!expiration.empty()) {
     absl::Time time;
@@ -52,7 +52,8 @@ Result<Credentials> ValidateCredentials(Credentials credentials, const std::stri
     }
     credentials.expires = absl::ToChronoTime(time);
     if (*credentials.expires <= Clock::now()) {
-      return NoCredentialsError(fmt::format("those of {} have expired at {}", source, expiration));
+      return NoCredentialsError(
+          fmt::format("the credentials from {} expired at {}", source, expiration));
     }
   }
   return credentials;
@@ -67,7 +68,7 @@ Result<Credentials> ParseDocument(const Result<std::string>& text, const char* t
   const Result<json::Json> json = json::ParseJson(*text);
   const auto* object = json.ok() ? json->As<json::JsonObject>() : nullptr;
   if (object == nullptr) {
-    return NoCredentialsError(source + " gave no JSON object");
+    return NoCredentialsError(source + " did not return a JSON object");
   }
   const auto member = [object](const char* name) {
     const json::Json* value = object->Find(name);
@@ -89,8 +90,8 @@ Result<Credentials> LoadFromProfile(Profile&& profile, const std::stop_token& st
   Profile::Section& keys = in_credentials ? profile.credentials_section : profile.config_section;
   if (!keys.contains("aws_access_key_id")) {
     return NoCredentialsError(
-        "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, give " + source +
-        " keys, or on EC2, on ECS and with EKS Pod Identity say --credentials instance");
+        "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, add keys to " + source +
+        ", or pass --credentials instance on EC2, on ECS or with EKS Pod Identity");
   }
   const char* token =
       keys.contains("aws_security_token") ? "aws_security_token" : "aws_session_token";
@@ -124,7 +125,7 @@ Result<Credentials> LoadFromContainer(const std::string& url) {
   if (!url.starts_with("https://") && !net::IsLoopback(*host + ":0") && *host != "169.254.170.2" &&
       *host != "169.254.170.23" && *host != "[fd00:ec2::23]") {
     return NoCredentialsError(
-        "those of a container come over https, from loopback, or from ECS or EKS; not from " +
+        "container credentials must come over https, from loopback, or from ECS or EKS, not from " +
         *host);
   }
   Result<std::string> token = GetEnv({"AWS_CONTAINER_AUTHORIZATION_TOKEN"});
@@ -141,7 +142,8 @@ Result<Credentials> LoadFromContainer(const std::string& url) {
 // then the role's keys.
 Result<Credentials> LoadFromInstance(const Profile& profile) {
   if (Lower(GetEnv({"AWS_EC2_METADATA_DISABLED"})) == "true") {
-    return NoCredentialsError("AWS_EC2_METADATA_DISABLED forbids to ask the instance");
+    return NoCredentialsError(
+        "AWS_EC2_METADATA_DISABLED is set, so the instance metadata service is not used");
   }
   std::string base = GetEnv({"AWS_EC2_METADATA_SERVICE_ENDPOINT"});
   base = base.empty() ? profile.GetSetting("ec2_metadata_service_endpoint") : base;
@@ -195,7 +197,7 @@ CredentialsProvider::CredentialsProvider(SearchOptions search, Credentials first
 Result<Credentials> CredentialsProvider::Get() const {
   const std::lock_guard lock(mutex_);
   if (current_.expires.has_value() && *current_.expires <= Clock::now()) {
-    return NoCredentialsError("they have expired, and no new ones were found");
+    return NoCredentialsError("the credentials have expired, and no new ones were found");
   }
   return current_;
 }

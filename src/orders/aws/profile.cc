@@ -67,7 +67,8 @@ Result<Sections> ParseSections(std::string_view text, const std::string& path) {
     } else {
       return InvalidArgument(
           "profile", "[NAME], then KEY = VALUE",
-          fmt::format("{}:{}: neither a [section] nor a setting within one", path, number));
+          fmt::format("{}:{}: the line is neither a [section] nor a setting within a section", path,
+                      number));
     }
   }
   return sections;
@@ -129,7 +130,7 @@ Result<Profile> ReadProfile(const std::string& name) {
   const std::string heading =
       chosen == "default" && !config->contains("profile default") ? chosen : "profile " + chosen;
   if (chosen != "default" && !credentials->contains(chosen) && !config->contains(heading)) {
-    return InvalidArgument("profile", "one that these files have",
+    return InvalidArgument("profile", "a profile that these files define",
                            fmt::format("there is no [{}] in {} and no [{}] in {}", chosen,
                                        credentials_path, heading, config_path));
   }
@@ -155,12 +156,12 @@ Result<Location> FindDynamoDb(const Profile& profile, const std::string& region,
   if (location.region.empty() || location.region.size() > 63 ||
       location.region.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") !=
           std::string::npos) {
-    return InvalidArgument(
-        "region", "a name such as eu-west-1",
-        location.region.empty()
-            ? "no region is named: say --region, set AWS_REGION, or give the profile " +
-                  profile.name + " one"
-            : '"' + location.region + "\" is not the name of a region");
+    return InvalidArgument("region", "a name such as eu-west-1",
+                           location.region.empty()
+                               ? "no AWS region is set: pass --region, set AWS_REGION, or add a "
+                                 "region to the profile " +
+                                     profile.name
+                               : '"' + location.region + "\" is not the name of a region");
   }
   location.endpoint =
       FirstNonEmpty({endpoint, GetEnv({"AWS_ENDPOINT_URL_DYNAMODB", "AWS_ENDPOINT_URL"})});
@@ -172,7 +173,7 @@ Result<Location> FindDynamoDb(const Profile& profile, const std::string& region,
   if (location.endpoint.empty() && unsupported) {
     return InvalidArgument(
         "endpoint", "a URL",
-        "the settings `services` and `use_fips_endpoint` are not followed: say --endpoint");
+        "the settings `services` and `use_fips_endpoint` are not supported: pass --endpoint");
   }
   location.endpoint = FirstNonEmpty(
       {location.endpoint, profile.GetSetting("endpoint_url"),

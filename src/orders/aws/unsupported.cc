@@ -13,7 +13,7 @@ std::string FindUnsupportedSource(const SearchOptions& search, const Profile& pr
                               "sso_account_id", "sso_role_name"}) {
     if (!profile.GetSetting(setting).empty()) {
       return fmt::format(
-          "the profile {0} has {1}, which only the AWS tools follow; use another one with "
+          "the profile {0} has {1}, which only the AWS tools support; use another profile with "
           "`credential_process = aws configure export-credentials --profile {0} --format process`",
           profile.name, setting);
     }

@@ -117,7 +117,8 @@ std::vector<Write> CompareCopies(const std::string& operation, const EntryCopies
         return entry.ok() && entry->operation == operation;
       });
   if (source == copies.records.end()) {
-    report.AddProblem("missing", LedgerKey(operation), "its entry lies only under other keys");
+    report.AddProblem("missing", LedgerKey(operation),
+                      "its ledger entry is stored only under other keys");
     return {};
   }
   const LedgerEntry entry = *ParseEntry(*source);
@@ -171,7 +172,8 @@ Task<Status> CheckEarlierEvent(StoreClient& store, const Key& event, Consistency
   RetryContext retry(store);
   const Result<Record> record = co_await retry.Read(Cause::kConsistency, event);
   if (record.ok() && record->empty()) {
-    report.AddProblem("missing", event, "its order has a later entry, and no record has this one");
+    report.AddProblem("missing", event,
+                      "this event is missing, although its order has a later entry");
   }
   co_return record.ok() ? Status() : record.error();
 }
@@ -201,7 +203,7 @@ Task<Status> CrossCheckEntries(StoreClient& store, Environment& env, CheckOption
       const EntryTrace& trace = next->second;
       if (trace.copies > 3) {
         report.AddProblem("doubled", LedgerKey(next->first),
-                          "its entry lies under another key, too");
+                          "its ledger entry is also stored under another key");
       } else if (trace.copies < 3 || trace.differs ||
                  (!trace.order.empty() && traces.seq_of_order[trace.order] < trace.seq)) {
         checks.push_back(RecheckEntry(store, env, next->first, trace, options, report));

@@ -79,12 +79,12 @@ bool CheckShard(const Key& key, const Readings& readings, Role role, Consistency
         : missing ? "missing"
                   : "different",
         key,
-        fmt::format("it has {} after {} entries, the ledger {} in {}", ToJson(after.counts),
-                    after.entries, ToJson(ledger.counts), ledger.entries));
+        fmt::format("the stock record has {} after {} entries, but the ledger has {} after {}",
+                    ToJson(after.counts), after.entries, ToJson(ledger.counts), ledger.entries));
     return false;
   }
   if (role == Role::kHome && std::min(after.counts.available, after.counts.reserved) < 0) {
-    report.AddProblem("oversold", key, "it has " + ToJson(after.counts));
+    report.AddProblem("oversold", key, "the stock record has " + ToJson(after.counts));
   }
   return true;
 }

@@ -59,7 +59,7 @@ Status JsonIn::status() const {
   return invalid_member_.empty()
              ? Status()
              : InvalidArgument(invalid_member_, "as in docs/internals/formats/orders.md",
-                               invalid_member_ + " is missing or not of its form");
+                               invalid_member_ + " is missing or malformed");
 }
 
 bool JsonIn::Get(const Json& json, std::string& value) {

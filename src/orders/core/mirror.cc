@@ -77,11 +77,11 @@ Result<ApplyResult> InterpretResult(const StoreResult& result, const std::string
   }
   const std::vector<Record>& existing = result.response.records;
   if (!existing.empty() && GetText(existing.front(), kEntry) != text) {
-    return Error{
-        ErrorCode::kAlreadyExists,
-        "another event was applied under this number; was the home restored from a backup?",
-        "id",
-        {}};
+    return Error{ErrorCode::kAlreadyExists,
+                 "a different event was already applied with this sequence number; check whether "
+                 "the home region was restored from a backup",
+                 "id",
+                 {}};
   }
   return ApplyResult::kDuplicate;
 }
@@ -98,14 +98,14 @@ Status ValidateEntry(const LedgerEntry& entry) {
   if (entry.order.has_value()
           ? !IsInRange(entry.seq(), 1, kSeqMax) || !IsName(entry.order->customer)
           : !entry.postings.empty()) {
-    return wrong("order", "there for postings, with a customer and a seq from 1 to 3");
+    return wrong("order", "present if there are postings, with a customer and a seq from 1 to 3");
   }
   if (entry.item.has_value() &&
       (!IsName(entry.item->name) || !IsInRange(entry.item->shards, 1, kShardsMax))) {
     return wrong("item", "a name with 1 to 64 shards");
   }
   if (!AreValid(entry.changes)) {
-    return wrong("changes", "1 to 96 of different shards, each of them balanced");
+    return wrong("changes", "1 to 96 balanced changes, each for a different shard");
   }
   return AreValid(entry.postings) ? Status() : wrong("postings", "amounts that sum to zero");
 }
@@ -113,7 +113,8 @@ Status ValidateEntry(const LedgerEntry& entry) {
 Task<Result<ApplyResult>> Mirror::Apply(const Event& event) {
   const LedgerEntry& entry = event.payload;
   if (event.schema_version != Event::kVersion) {
-    co_return InvalidArgument("schema_version", "1", "this event is of a newer release");
+    co_return InvalidArgument("schema_version", "1",
+                              "this event was written by a newer release: upgrade this mirror");
   }
   if (const Status valid = ValidateEntry(entry); !valid.ok()) {
     co_return valid.error();
@@ -121,7 +122,7 @@ Task<Result<ApplyResult>> Mirror::Apply(const Event& event) {
   if (event.aggregateid != entry.aggregate() || event.seq != entry.seq() ||
       event.type != entry.kind || event.id != EventKey(event.aggregateid, event.seq).id) {
     co_return InvalidArgument("id", "those of the payload",
-                              "id, aggregateid, seq or type do not fit the payload");
+                              "id, aggregateid, seq or type does not match the payload");
   }
   RetryContext retry(store_);
   retry.SetLogContext(entry.operation, "");

@@ -93,7 +93,7 @@ Task<> EventRelay::Worker::Run(Duration every) {
     // flooded.
     more_work = full && marked_ - marked > failed_ - failed;
     if (!last_failure_.empty()) {
-      log::Warning("events are not delivered, and will be tried again why={}",
+      log::Warning("cannot deliver events, will retry why={}",
                    Quoted(std::exchange(last_failure_, "")));
     }
   }
@@ -194,7 +194,7 @@ Task<Delivery> EventRelay::Worker::SendEvent(const Record& record) {
     relay_.metrics_.delivery.Record(
         std::max(relay_.env_.NowMillis() - event.payload.at, Duration(0)));
   } else if (delivery.code == Delivery::Code::kRefused && GetText(record, kLane) != kReviewLane) {
-    log::Error("an event is refused event={} operation={} why={}", event.id,
+    log::Error("an event was refused event={} operation={} why={}", event.id,
                event.payload.operation, Quoted(delivery.text));
   } else {
     last_failure_ = delivery.text;
@@ -234,7 +234,7 @@ Task<Result<std::int64_t>> ResendEvents(StoreClient& store, AuditLog& audit,
   Result<std::vector<Record>> records = co_await ReadEvents(retry, order);
   if (!records.ok() || records->empty()) {
     co_return records.ok()
-        ? Error{ErrorCode::kNotFound, "there are no events of " + order, "id", {}}
+        ? Error{ErrorCode::kNotFound, "there are no events for order " + order, "id", {}}
         : records.error();
   }
   std::erase_if(*records,

@@ -74,9 +74,10 @@ Task<Result<Operation>> Reconciler::Resolve(const Decision& decision,
     co_return operation;
   }
   if (decision.action == Action::kFail && !operation->is_from_caller()) {
-    co_return InvalidArgument("action", "go_on",
-                              "the service began this operation itself, and could not begin it "
-                              "again; to end an expiry, release its reservation");
+    co_return InvalidArgument(
+        "action", "go_on",
+        "this operation cannot be failed, because the service started it and could not start it "
+        "again; to end an expiry, release its reservation");
   }
   const std::string actor = "operator " + operator_name;
   co_return co_await CarryOut(*operation, decision, actor);

@@ -116,7 +116,7 @@ class DynamoDbBackend final : public Backend, public DynamoTransport {
 Result<std::unique_ptr<Backend>> OpenEmbedded(EventLoop& loop, const Config& config, bool create) {
   if (config.data_dir.empty()) {
     return InvalidArgument("data-dir", "a directory",
-                           "say where the orders are kept: --data-dir DIR, or --store dynamodb");
+                           "no store is configured: pass --data-dir DIR or --store dynamodb");
   }
   std::error_code ignored;
   if (!create && !std::filesystem::exists(config.data_dir + "/CURRENT", ignored)) {

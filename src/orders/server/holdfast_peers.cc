@@ -38,7 +38,7 @@ class HoldfastPeers final : public Peers {
     client::ElectionGoal goal;
     goal.campaign = {MakeAcquireRequest("reconciler", Seconds(10)), owner_};
     candidate_ = client_->Lead(goal, [](client::Leadership& term) {
-      log::Info("this service is the reconciler now");
+      log::Info("this service is now the reconciler");
       while (WaitUnlessStopped(term.stop_token(), Seconds(60))) {
       }
     });
@@ -74,8 +74,9 @@ class HoldfastPeers final : public Peers {
     return client_->Lock(goal, [this, decided](const client::LockUpdate& update) {
       if (update.state == client::LockState::kNotAcquired && update.error.has_value() &&
           !warned_.exchange(true)) {
-        log::Warning("a queue goes on without its lock resource={} why={}", update.resource,
-                     Quoted(update.error->message));
+        log::Warning(
+            "cannot acquire the lock of an item queue, continuing without it resource={} why={}",
+            update.resource, Quoted(update.error->message));
       }
       if (update.state >= client::LockState::kHeld) {
         loop_.PostResult(decided, update.state == client::LockState::kHeld);
@@ -95,10 +96,10 @@ class HoldfastPeers final : public Peers {
         const std::optional<Error> error =
             leader.ok() ? candidate_->Current().error : leader.error();
         log::Warning(
-            "Holdfast shows no reconciler, so this service works as if it were alone why={}",
-            Quoted(error.has_value() ? error->message : "nobody is elected"));
+            "Holdfast reports no elected reconciler, so this service reconciles on its own why={}",
+            Quoted(error.has_value() ? error->message : "no leader is elected"));
       } else {
-        log::Info("Holdfast shows a reconciler again");
+        log::Info("Holdfast reports an elected reconciler again");
       }
     }
   }

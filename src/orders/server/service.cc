@@ -43,10 +43,11 @@ class RequestAcceptor final : public http::RequestHandler {
   void OnRequest(std::shared_ptr<http::Exchange> exchange) override {
     const http::HttpRequest& request = exchange->request();
     if (loopback_only_ && !net::IsLoopbackHost(request.Field("host"))) {
-      return exchange->Respond(
-          ProblemOf(InvalidArgument("host", "localhost or an address of loopback",
-                                    "this listener is only for processes of its own machine"),
-                    421));
+      return exchange->Respond(ProblemOf(
+          InvalidArgument(
+              "host", "localhost or a loopback address",
+              "this listener accepts only requests addressed to localhost or a loopback address"),
+          421));
     }
     if (request.path() == http::kHealthPath) {
       return exchange->Respond(http::HealthResponse());
@@ -94,7 +95,7 @@ class RequestAcceptor final : public http::RequestHandler {
   void Reload() {
     for (const Status& read : {authenticator_.Reload(), UseCertificate()}) {
       if (!read.ok()) {
-        log::Warning("cannot reload a file, so its old content stays in force why={}",
+        log::Warning("cannot reload a file, keeping its previous content why={}",
                      Quoted(read.error().message));
       }
     }

@@ -154,7 +154,8 @@ Result<std::unique_ptr<Sink>> OpenSink(EventLoop& loop, const Remote& remote) {
   if (remote.address.find(':') < remote.address.find('/')) {
     return InvalidArgument(
         "events", "a URL or a file",
-        Quoted(remote.address) + " needs http:// in front if it is a webhook, ./ if it is a file");
+        Quoted(remote.address) +
+            " must start with http:// if it is a webhook, or with ./ if it is a file");
   }
   if (const Status writable = AppendDurably(remote.address, ""); !writable.ok()) {
     return writable.error();

@@ -185,8 +185,8 @@ Task<Result<std::string>> Tables::AwaitTable(Table table) {
     if (described->table.status != "CREATING") {
       if (!HasExpectedSchema(described->table, table)) {
         co_return UnsupportedError(name +
-                                   " lacks keys or indexes of holdfast-orders; if it is another "
-                                   "program's, choose another --tables");
+                                   " lacks the keys or indexes that holdfast-orders needs; if it "
+                                   "belongs to another program, choose a different --tables");
       }
       co_return described->table.id;
     }
@@ -266,7 +266,7 @@ Task<Result<Tables::Inspection>> Tables::Inspect() {
     co_return seal.error();
   }
   if (GetNumber(*seal, "format") > kFormat) {
-    co_return UnsupportedError("these tables are of a newer release");
+    co_return UnsupportedError("these tables were written by a newer release");
   }
   co_return Inspection{Named<Role>(GetText(*seal, "role")),
                        used && GetText(*seal, "tables") != ids_};
@@ -286,11 +286,11 @@ Task<Status> Tables::Claim(Role role) {
     co_return co_await Seal(role);
   }
   if (found->role != role) {
-    co_return MakeError(
-        ErrorCode::kInvalidArgument,
-        role == Role::kHome
-            ? "this store mirrors another region, and sells nothing: it is for `follow`"
-            : "this store has orders of its own: `follow` needs another one");
+    co_return MakeError(ErrorCode::kInvalidArgument,
+                        role == Role::kHome
+                            ? "this store is a mirror of another region and cannot accept orders: "
+                              "use it with `follow`"
+                            : "this store has its own orders: `follow` needs a separate store");
   }
   co_return Status();
 }

@@ -113,7 +113,7 @@ int RunLocks(const Invocation& invocation, const LocksOptions& options) {
   const Connection& connection = invocation.connection;
   if (connection.tls || !connection.ca.empty() || !connection.token_file.empty()) {
     const Error error = InvalidArgument("tls", "a server without TLS and identities",
-                                        "the bench speaks neither TLS nor bearer tokens");
+                                        "the benchmark supports neither TLS nor bearer tokens");
     PrintError(invocation.format, error);
     return ExitCodeOf(error);
   }
@@ -122,31 +122,38 @@ int RunLocks(const Invocation& invocation, const LocksOptions& options) {
 
 void AddLocksBench(CommandLine& line) {
   auto options = std::make_shared<LocksOptions>();
-  line.OnService("bench locks", "",
-                 "Load a running server with acquire + release pairs and report pairs per second "
-                 "and latencies (p50, p95, p99, p99.9). Closed loop unless --rate is given.")
+  line.OnService(
+          "bench locks", "",
+          "Measure the throughput and latency of locks on a running server. Each client sends "
+          "pairs of acquire and release. The report shows pairs per second and latency percentiles "
+          "(p50, p95, p99, p99.9). The load is a closed loop unless --rate is given.")
       .Choice("--mode", options->mode, {"stream", "unary", "shared"},
-              "N connections with one operation outstanding each, over streams or unary calls, or "
-              "one stream with N outstanding (stream)")
-      .Number("--concurrency", options->concurrency, "N (64)")
-      .Time("--warm-up", options->warm_up, "Not measured (2s)")
-      .Time("--duration", options->duration, "Measured (10s)")
-      .Decimal("--rate", options->rate, "Open loop at this many pairs per second")
-      .Number("--resources", options->resources, "How many (one for each of the N)")
+              "With stream or unary, each concurrent operation has its own connection. With "
+              "shared, all of them use one stream (stream)")
+      .Number("--concurrency", options->concurrency, "Number of operations in flight (64)")
+      .Time("--warm-up", options->warm_up, "Time under load before the measurement starts (2s)")
+      .Time("--duration", options->duration, "Duration of the measurement (10s)")
+      .Decimal("--rate", options->rate, "Run an open loop at this many pairs per second")
+      .Number("--resources", options->resources,
+              "Number of resources (one for each concurrent operation)")
       .Choice("--choice", options->choice, {"own", "round-robin", "random"},
-              "Which resource comes next (own: nothing is contended)")
+              "How a client picks its next resource; own has no contention (own)")
       .Text("--prefix", options->prefix, "Resources are named PREFIX/NUMBER (bench)")
-      .Time("--ttl", options->ttl, "Of each lease (30s)")
-      .Time("--wait", options->wait, "Of each acquire (0s)")
-      .Number("--renewals", options->renewals, "Of each lease before its release (0)")
+      .Time("--ttl", options->ttl, "TTL of each lease (30s)")
+      .Time("--wait", options->wait, "How long each acquire may wait in the queue (0s)")
+      .Number("--renewals", options->renewals,
+              "Number of renewals of each lease before its release (0)")
       .Choice("--request-ids", options->request_ids, {"watermark", "remembered", "none"},
-              "Acknowledged as the client library does, remembered for the namespace's memory, or "
-              "none (watermark)")
-      .Number("--holds", options->holds, "Further leases held and renewed over the run (0)")
-      .Number("--seed", options->seed, "Of --choice random (1)")
-      .Number("--server-pid", options->server_pid, "Report the CPU of this local server too")
+              "With watermark, request IDs are acknowledged as the client library does it. With "
+              "remembered, the server keeps them for the namespace's request memory. With none, no "
+              "IDs are sent (watermark)")
+      .Number("--holds", options->holds,
+              "Number of additional leases that are held and renewed during the run (0)")
+      .Number("--seed", options->seed, "Random seed for --choice random (1)")
+      .Number("--server-pid", options->server_pid,
+              "Process ID of a local server whose CPU usage is also reported")
       .Path("--json", options->json, "Write the report to this file as JSON")
-      .Flag("--quiet", options->quiet, "No progress on standard error")
+      .Flag("--quiet", options->quiet, "Do not print progress to standard error")
       .Example("holdfast bench locks --mode shared --duration 30s --json locks.json")
       .Exits({})
       .Run([options](const Invocation& invocation) { return RunLocks(invocation, *options); });
@@ -181,8 +188,9 @@ int RunPeers(const Invocation& invocation, const PeersOptions& options) {
   bench.running_holdfast = IntOr(options.running_holdfast, 0);
   bench.running_resp = IntOr(options.running_resp, 0);
   if ((bench.running_holdfast == 0) != (bench.running_resp == 0)) {
-    const Error error = InvalidArgument("running-resp", "together with --running-holdfast",
-                                        "a running Holdfast needs both of its ports");
+    const Error error =
+        InvalidArgument("running-resp", "together with --running-holdfast",
+                        "--running-holdfast and --running-resp must be given together");
     PrintError(invocation.format, error);
     return ExitCodeOf(error);
   }
@@ -201,42 +209,46 @@ int RunPeers(const Invocation& invocation, const PeersOptions& options) {
 void AddPeersBench(CommandLine& line) {
   auto options = std::make_shared<PeersOptions>();
   line.Local("bench peers", "",
-             "Measure Holdfast, Redis 7 with appendfsync always and single-node etcd (v3lock) in "
-             "one run on this machine, every reply after an fsync, and beside them PostgreSQL's "
-             "advisory locks, which have no durability; on request ZooKeeper and Redlock, each on "
-             "servers of its own. Each server is started afresh on loopback. "
-             "A peer that is not installed is left out, unless its option names it. Only the "
-             "ratios mean something elsewhere.")
+             "Compare Holdfast with Redis, etcd and PostgreSQL on this machine. Holdfast, Redis 7 "
+             "(appendfsync always) and single-node etcd (v3lock) respond only after an fsync. "
+             "PostgreSQL's advisory locks are not durable. ZooKeeper and Redlock are optional. "
+             "Each server is started fresh on loopback. A system that is not installed is skipped, "
+             "unless its option is given. Only the ratios carry over to other machines.")
       .Numbers("--concurrency", options->concurrency,
-               "Connections with one operation outstanding each (1,16,64,256)")
+               "Numbers of connections to measure, each with one operation in flight (1,16,64,256)")
       .Number("--shared", options->shared,
-              "One connection with this many outstanding; 0: leave out (64)")
-      .Flag("--no-unary", options->no_unary, "Leave out Holdfast's unary calls")
+              "Also measure one connection with this many operations in flight; 0 skips it (64)")
+      .Flag("--no-unary", options->no_unary, "Skip Holdfast's unary calls")
       .Flag("--no-lease-per-lock", options->no_lease_per_lock,
-            "Leave out etcd with a lease granted and revoked for each lock")
-      .Number("--repetitions", options->repetitions, "Of the whole set (3)")
-      .Time("--warm-up", options->warm_up, "Of each measurement (1s)")
-      .Time("--duration", options->duration, "Of each measurement (3s)")
-      .Path("--redis", options->bench.redis, "Program; '' leaves it out (redis-server)")
-      .Path("--etcd", options->bench.etcd, "Program; '' leaves it out (etcd)")
+            "Skip the etcd variant that grants and revokes a lease for each lock")
+      .Number("--repetitions", options->repetitions,
+              "How many times to repeat all measurements (3)")
+      .Time("--warm-up", options->warm_up, "Time under load before each measurement (1s)")
+      .Time("--duration", options->duration, "Duration of each measurement (3s)")
+      .Path("--redis", options->bench.redis, "Redis executable; '' skips Redis (redis-server)")
+      .Path("--etcd", options->bench.etcd, "etcd executable; '' skips etcd (etcd)")
       .Path("--postgres", options->bench.postgres,
-            "Directory of its programs; '' leaves it out (/usr/lib/postgresql/15/bin)")
+            "Directory of the PostgreSQL executables; '' skips PostgreSQL "
+            "(/usr/lib/postgresql/15/bin)")
       .Path("--zookeeper", options->bench.zookeeper,
-            "ZooKeeper's jar, such as Debian's /usr/share/java/zookeeper.jar: its lock recipe on "
-            "three servers ('')")
+            "ZooKeeper's jar, such as Debian's /usr/share/java/zookeeper.jar, to measure its lock "
+            "recipe on three servers ('')")
       .Time("--zookeeper-warm-up", options->zookeeper_warm_up,
-            "Load on ZooKeeper's servers before their first measurement (15s)")
-      .Path(
-          "--redlock", options->bench.redlock,
-          "Program, such as redis-server: Redlock over five of them, with appendfsync always ('')")
+            "Time under load before ZooKeeper's first measurement (15s)")
+      .Path("--redlock", options->bench.redlock,
+            "Redis executable, such as redis-server, to measure Redlock on five servers with "
+            "appendfsync always ('')")
       .Number("--running-etcd", options->running_etcd,
-              "Port of an etcd on loopback that runs already, such as a member of a cluster")
-      .Number("--running-holdfast", options->running_holdfast,
-              "gRPC port of a Holdfast that runs already, such as a cluster's leader")
-      .Number("--running-resp", options->running_resp, "Its RESP port")
-      .Path("--work-dir", options->bench.work_dir, "Where servers keep data: a disk (.)")
+              "Use the etcd that already runs on this loopback port, such as a member of a cluster")
+      .Number(
+          "--running-holdfast", options->running_holdfast,
+          "Use the Holdfast server that already runs on this gRPC port, such as a cluster's leader")
+      .Number("--running-resp", options->running_resp,
+              "RESP port of the server given by --running-holdfast")
+      .Path("--work-dir", options->bench.work_dir,
+            "Directory for the servers' data, which must be on a disk (.)")
       .Path("--json", options->json, "Write the report to this file as JSON")
-      .Flag("--quiet", options->quiet, "No progress on standard error")
+      .Flag("--quiet", options->quiet, "Do not print progress to standard error")
       .Example("holdfast bench peers --repetitions 5 --json peers.json")
       .Exits({})
       .Run([options](const Invocation& invocation) { return RunPeers(invocation, *options); });
@@ -279,29 +291,32 @@ int RunCapacity(const Invocation& invocation, const CapacityOptions& options) {
 void AddCapacityBench(CommandLine& line) {
   auto options = std::make_shared<CapacityOptions>();
   line.Local("bench capacity", "",
-             "Prove that a replicated cluster carries its load: starts three etcd members and "
-             "three servers on this machine, fills the memory of request ids, and loads them in "
-             "an open loop while etcd's leader is killed and started again. Not passed if p99 of "
-             "an uncontended acquire exceeds 200 ms, anything is lost, or everything stands "
-             "longer than 5 s.")
+             "Test that a replicated cluster sustains a given load. The test starts three etcd "
+             "members and three nodes on this machine, fills the memory of request IDs, and "
+             "applies an open-loop load while etcd's leader is killed and restarted. It fails if "
+             "the p99 latency of an uncontended acquire exceeds 200 ms, if anything is lost, or if "
+             "no operation completes for more than 5 s.")
       .Decimal("--rate", options->rate,
                "Acquires per second, and as many renewals and releases; a fifth of the acquires is "
                "contended (2000)")
-      .Time("--duration", options->duration, "Measured (5m)")
-      .Number("--resources", options->resources, "How many (100000)")
+      .Time("--duration", options->duration, "Duration of the measurement (5m)")
+      .Number("--resources", options->resources, "Number of resources (100000)")
       .Number("--holds", options->holds,
-              "Leases held over the run, renewed at the rate; one lasts 10s to 10m (20000)")
-      .Time("--warm-up", options->warm_up, "Not measured (25s)")
-      .Path("--etcd", options->bench.etcd, "Program (etcd)")
-      .Path("--work-dir", options->bench.work_dir, "Where servers keep data: a disk (.)")
+              "Number of leases that are held during the run and renewed at --rate; each lasts 10s "
+              "to 10m (20000)")
+      .Time("--warm-up", options->warm_up, "Time under load before the measurement starts (25s)")
+      .Path("--etcd", options->bench.etcd, "etcd executable (etcd)")
+      .Path("--work-dir", options->bench.work_dir,
+            "Directory for the servers' data, which must be on a disk (.)")
       .Flag("--until-it-breaks", options->bench.until_it_breaks,
-            "Then raise the rate by half each 20s until it is not carried, and say what bounds it")
+            "Afterwards, raise the rate by 50 % every 20s until the cluster cannot sustain it, and "
+            "report the bottleneck")
       .Flag("--shared", options->bench.shared,
-            "One connection for all clients, not one for each: their operations share frames")
-      .Flag("--no-fault", options->no_fault, "Leave etcd alone")
+            "Use one connection for all clients, so that their operations share frames")
+      .Flag("--no-fault", options->no_fault, "Do not kill etcd's leader")
       .Path("--json", options->json, "Write the report to this file as JSON")
       .Path("--plot", options->plot, "Write latency over time to this file as SVG")
-      .Flag("--quiet", options->quiet, "No progress on standard error")
+      .Flag("--quiet", options->quiet, "Do not print progress to standard error")
       .Example("holdfast bench capacity --json capacity.json --plot capacity.svg")
       .Exits({kFailed})
       .Run([options](const Invocation& invocation) { return RunCapacity(invocation, *options); });

@@ -52,9 +52,10 @@ int Check(const keyspace::Keyspace& keyspace) {
   for (const std::string& finding : checked->findings) {
     fmt::print("{}\n", EscapeLine(finding));
   }
-  fmt::print("{} tables, {} items, {} entries of indexes: {}\n", checked->tables, checked->items,
-             checked->entries,
-             checked->findings.empty() ? "everything fits together" : "damaged, see above");
+  fmt::print(
+      "{} tables, {} items, {} index entries: {}\n", checked->tables, checked->items,
+      checked->entries,
+      checked->findings.empty() ? "the data is consistent" : "the data is damaged, see above");
   return checked->findings.empty() ? kDone : kDamaged;
 }
 
@@ -81,8 +82,8 @@ int Serve(ProgramOptions options) {
     return Fail(reserved.error());
   }
   if (options.check && !std::filesystem::exists(options.data_directory)) {
-    return Fail(
-        InvalidArgument("data-dir", "a data directory", "there is no " + options.data_directory));
+    return Fail(InvalidArgument("data-dir", "a data directory",
+                                "there is no data directory " + options.data_directory));
   }
   const auto keyspace = OpenKeyspace(options);
   if (!keyspace.ok()) {

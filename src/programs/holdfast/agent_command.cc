@@ -55,18 +55,18 @@ int RunAgent(const Invocation& invocation, const agent_daemon::AgentSettings& se
 
 void AddSessionOptions(Verb& verb, agent_daemon::AgentSettings& settings) {
   verb.Flag("--sessions", settings.sessions,
-            "Serve locks, elections and sessions to local processes, over a shared session")
+            "Serve locks, elections and sessions to local processes over one shared session")
       .Path("--socket", settings.socket,
-            "PATH of the Unix socket, which speaks gRPC, HTTP and RESP; clients use unix:PATH. "
-            "Not needed with systemd socket activation")
+            "Path of the Unix socket for gRPC, HTTP and RESP; clients connect to unix:PATH. Not "
+            "needed with systemd socket activation")
       .Text("--socket-mode", settings.socket_mode,
-            "Permissions of the socket; its users can act with the agent's token (660)")
+            "Permissions of the socket; any user who can open it acts with the agent's token (660)")
       .Time("--session-ttl", settings.session_ttl,
-            "How long the service keeps the locks of an agent that has gone silent (45s)")
+            "How long the service keeps the locks of an agent that stops responding (45s)")
       .Time("--grace", settings.grace,
             "How long a session in jeopardy is retried before it counts as expired (45s)")
       .Flag("--cache-leaders", settings.cache_leaders,
-            "Answer leader queries from a cache that the service's events keep up to date");
+            "Serve leader queries from a cache that the service's events keep up to date");
 }
 
 void AddGossipOptions(Verb& verb, gossip::GossiperOptions& gossip) {
@@ -75,7 +75,8 @@ void AddGossipOptions(Verb& verb, gossip::GossiperOptions& gossip) {
             "HOST:PORT to advertise to other members (--gossip)")
       .Text("--gossip-join", gossip.join, "HOST:PORT,... of the gossip listeners of some nodes")
       .Path("--gossip-key-file", gossip.key_file,
-            "File with the shared keys, one per line; the first signs. Reloaded every second");
+            "File with the shared keys, one per line; the first one signs messages. It is reloaded "
+            "every second");
 }
 
 }  // namespace
@@ -83,32 +84,31 @@ void AddGossipOptions(Verb& verb, gossip::GossiperOptions& gossip) {
 void AddAgentCommand(CommandLine& line) {
   auto settings = std::make_shared<agent_daemon::AgentSettings>();
   Verb verb = line.OnService(
-      "agent", "Service",
-      "Run the per-host agent (shared sessions, quota). With --region it keeps leases "
-      "of quota and spends them without asking the service, which may be down for as long as a "
-      "lease lasts. With --sessions it keeps the sessions and locks of local processes alive, and "
-      "releases those "
-      "of a process that ends. SIGTERM and SIGINT release the quota, and leave locks for the "
-      "next start. Logs go to standard error.");
-  verb.Text("--region", settings->region, "The region of the pools that it spends (no quota)")
+      "agent", "Servers and agents",
+      "Run the per-host agent for rate limits and shared sessions. With --region, the agent leases "
+      "quota and admits requests without calling the service, so it keeps working through an "
+      "outage until its leases expire. With --sessions, it keeps the sessions and locks of local "
+      "processes alive, and releases those of a process that exits. On SIGTERM or SIGINT it "
+      "releases its quota and keeps the locks for its next start. Logs go to standard error.");
+  verb.Text("--region", settings->region, "Region whose quota this agent spends (no quota)")
       .Text("--http", settings->http,
             "HOST:PORT of the HTTP listener, for processes that may spend the quota "
             "(with --region 127.0.0.1:7440)")
       .Text("--resp", settings->resp,
             "HOST:PORT of a listener for Redis clients: HOLDFAST.ALLOW and CL.THROTTLE (off)")
       .Names("--create-pools", settings->pool_regions,
-             "Create the pools of new keys of CL.THROTTLE, for these regions; needs an "
+             "Create a pool for each new CL.THROTTLE key, shared by these regions; needs an "
              "administrator's token")
       .Names("--make-pools", settings->pool_regions, "Older name of --create-pools")
       .Path("--data-dir", settings->state_directory,
-            "Directory for the agent's id and state. Without it each start is a new agent, and the "
-            "quota of the previous one is free only when its lease has expired; sessions are then "
-            "kept beside the socket")
+            "Directory for the agent's ID and state. Without it, each start is a new agent, the "
+            "previous agent's quota is freed only when its lease expires, and sessions are stored "
+            "next to the socket")
       .Path("--state-dir", settings->state_directory, "Older name of --data-dir")
       .LogLevel()
       .Text("--name", settings->name,
-            "Id of a new agent, which needs a state directory (random); its name in gossip "
-            "(host and port)");
+            "ID of a new agent, which needs --data-dir (random), and its name in gossip (host and "
+            "port)");
   agent_daemon::AddGrpcOptions(verb, settings->grpc);
   AddSessionOptions(verb, *settings);
   AddGossipOptions(verb, settings->gossip);

@@ -95,7 +95,7 @@ std::string InWords(const std::string& resource, const client::Refusal& refusal)
       refusal.retry_after.has_value() ? ShowDuration(*refusal.retry_after) : std::string();
   const bool held = refusal.code == client::RefusalCode::kHeld;
   if (held || refusal.code == client::RefusalCode::kWaitTimeout) {
-    std::string who = "somebody";
+    std::string who = "another client";
     if (refusal.holder.has_value()) {
       const client::Holder& holder = *refusal.holder;
       who = !holder.owner.empty()       ? holder.owner
@@ -104,25 +104,25 @@ std::string InWords(const std::string& resource, const client::Refusal& refusal)
       who += fmt::format(" for {}, token {}", ShowDuration(holder.held_for), holder.fencing_token);
     }
     return fmt::format("{} is held by {}{}", resource, who,
-                       held ? "; --wait TIME waits for it" : ", and the wait is over");
+                       held ? "; use --wait TIME to wait for it" : ", and the wait timed out");
   }
   if (refusal.code == client::RefusalCode::kDelayed) {
     return fmt::format(
-        "{} is free, but its last holder did not give it back: it is in its "
-        "lock-delay for another {}; --wait TIME waits for it",
+        "{} is in its lock-delay for another {}, because its last holder did not release it; use "
+        "--wait TIME to wait for it",
         resource, later);
   }
   if (refusal.code == client::RefusalCode::kGrantsBlocked) {
     return fmt::format(
-        "nothing is granted for another {}, until old leases have surely ended: after a "
-        "recovery, or as a domain changes its region",
+        "no lock is granted for another {}, until all old leases have expired; this happens after "
+        "a recovery, or when a domain moves to another region",
         later);
   }
   if (refusal.code == client::RefusalCode::kCancelled) {
-    return "the request for " + resource + " was withdrawn";
+    return "the request for " + resource + " was cancelled";
   }
   if (!refusal.limit.empty()) {
-    return fmt::format("{} takes no more requests now: {}", resource, refusal.limit);
+    return fmt::format("{} cannot accept more requests now: {}", resource, refusal.limit);
   }
   return ToLine(AcquireAnswer({resource, {}, refusal, {}}));
 }
@@ -215,32 +215,33 @@ Object ListRow(const client::ListItem& item) {
 }
 
 Object WatchLine(const client::WatchItem& item) {
-  return std::visit(
-      Overloaded{
-          [](const client::WatchStarted& started) -> Object {
-            return {{"kind", "STARTED"}, {"resource", ""}, {"index", started.index}};
-          },
-          [](const client::WatchGap& gap) -> Object {
-            return {{"kind", "GAP"},
-                    {"resource", ""},
-                    {"index", gap.index},
-                    {"reason", "events were lost: read the state, then trust what follows"}};
-          },
-          [](const client::WatchEvent& event) -> Object {
-            Object line = {{"kind", Name(event.kind)}, {"resource", event.resource}};
-            if (event.fencing_token != 0) {
-              line.push_back({"fencing_token", Token(event.fencing_token)});
-            }
-            line.push_back({"owner", event.owner});
-            AppendCause(line, event.cause);
-            Append(line, {{"value", event.value},
-                          {"reason", event.reason},
-                          {"at", FormatRfc3339(event.at)},
-                          {"index", event.index}});
-            return line;
-          },
-      },
-      item);
+  return std::visit(Overloaded{
+                        [](const client::WatchStarted& started) -> Object {
+                          return {{"kind", "STARTED"}, {"resource", ""}, {"index", started.index}};
+                        },
+                        [](const client::WatchGap& gap) -> Object {
+                          return {{"kind", "GAP"},
+                                  {"resource", ""},
+                                  {"index", gap.index},
+                                  {"reason",
+                                   "events were lost: read the current state again; the following "
+                                   "events are complete"}};
+                        },
+                        [](const client::WatchEvent& event) -> Object {
+                          Object line = {{"kind", Name(event.kind)}, {"resource", event.resource}};
+                          if (event.fencing_token != 0) {
+                            line.push_back({"fencing_token", Token(event.fencing_token)});
+                          }
+                          line.push_back({"owner", event.owner});
+                          AppendCause(line, event.cause);
+                          Append(line, {{"value", event.value},
+                                        {"reason", event.reason},
+                                        {"at", FormatRfc3339(event.at)},
+                                        {"index", event.index}});
+                          return line;
+                        },
+                    },
+                    item);
 }
 
 Object OpenSessionAnswer(const client::OpenSessionResult& result) {

@@ -48,8 +48,9 @@ Status Take(const std::string& path, Merged& merged) {
     }
     const Json json = Json::parse(line, nullptr, /*allow_exceptions=*/false);
     if (!json.is_object() || !json.contains("time") || !json["time"].is_string()) {
-      return InvalidArgument("FILE", "an audit log",
-                             path + ":" + std::to_string(number) + " is no line of an audit log");
+      return InvalidArgument(
+          "FILE", "an audit log",
+          path + ":" + std::to_string(number) + " is not a valid audit log line");
     }
     if (json.contains("index") && json["index"].is_number_unsigned()) {
       index = json["index"].get<std::uint64_t>();
@@ -79,13 +80,13 @@ int Merge(const Invocation& invocation, const std::vector<std::string>& files) {
 }  // namespace
 
 void AddAuditCommand(CommandLine& line) {
-  line.DescribeGroup("audit", "Data directory", "The audit logs of servers.");
+  line.DescribeGroup("audit", "Data directory", "Work with the audit logs of servers.");
   auto files = std::make_shared<std::vector<std::string>>();
   line.Local(
           "audit merge", "Data directory",
-          "Make one audit log of those of all nodes, in the order in which things happened. What "
-          "a node was down for is in the logs of the others.")
-      .Paths("FILE", *files, "The audit logs")
+          "Merge the audit logs of all nodes into one. The lines are in the order of the events. "
+          "Events that a node missed while it was down are taken from the logs of the others.")
+      .Paths("FILE", *files, "Audit logs to merge")
       .Required()
       .Example("holdfast audit merge n0/audit.log n1/audit.log n2/audit.log")
       .Exits({})

@@ -66,8 +66,8 @@ Error Execute(std::vector<std::string> words) {
   }
   if (errno == ENOENT) {
     return UnavailableError(
-        fmt::format("{} is not installed: it is neither {} nor in PATH. The Debian package "
-                    "has it; in a checkout, `./dev build release {}` makes it",
+        fmt::format("{} is not installed: it was not found at {} or in PATH. Install the Debian "
+                    "package, or in a checkout run `./dev build release {}`",
                     kProgram, beside, kProgram));
   }
   return UnavailableError(

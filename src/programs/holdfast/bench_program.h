@@ -14,7 +14,7 @@ inline constexpr const char* kBenchCaller = "HOLDFAST_PROGRAM";
 
 // Adds `bench` to the list of subcommands, in both programs.
 inline void DescribeBench(CommandLine& line) {
-  line.DescribeGroup("bench", "Service", "Measure.");
+  line.DescribeGroup("bench", "Tools", "Run benchmarks of lock throughput and latency.");
 }
 
 // Replaces this process by holdfast-bench if the arguments are a call of `bench`, its help, or its

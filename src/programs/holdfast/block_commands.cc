@@ -58,8 +58,8 @@ int Unblock(const Invocation& invocation, const UnblockOptions& options) {
 
 void AddBlockCommands(CommandLine& line) {
   line.OnService("namespace blocks", "",
-                 "Show for how much longer a restore or recovery blocks locks and quota in each "
-                 "namespace.")
+                 "Show how long each namespace stays blocked after a restore or recovery. The "
+                 "block applies to locks and quota.")
       .Example("holdfast namespace blocks")
       .Exits({})
       .Run([](const Invocation& invocation) {
@@ -70,11 +70,11 @@ void AddBlockCommands(CommandLine& line) {
   auto options = std::make_shared<UnblockOptions>();
   line.OnService("namespace unblock", "",
                  "End the block after a restore or recovery early. Do this only if every client "
-                 "and agent from before has stopped or has run out of its lease: otherwise a lock "
-                 "can have two holders.")
-      .Text("NS", options->name, "The namespace")
-      .Flag("--all", options->all, "All namespaces, and those that are created later")
-      .Text("--reason", options->reason, "Why this is safe, for the audit log")
+                 "and agent from before the recovery has stopped, or its lease has expired. "
+                 "Otherwise a lock can have two holders.")
+      .Text("NS", options->name, "Name of the namespace")
+      .Flag("--all", options->all, "Unblock all namespaces, including those that are created later")
+      .Text("--reason", options->reason, "Why this is safe; recorded in the audit log")
       .Required()
       .Example("holdfast namespace unblock payments --reason 'all workers were restarted'")
       .Exits({kOutcomeUnknown})

@@ -51,9 +51,10 @@ int Begin(const Invocation& invocation, const ClusterOptions& cluster,
          {"state_index", report->state_index},
          {"entries_dropped", report->entries_dropped},
          {"blocked_ms", ToMillis(report->block)},
-         {"next", options.directory.empty() ? "start the nodes with empty data directories"
-                                            : "start the node of " + options.directory +
-                                                  ", and the others with empty data directories"}});
+         {"next", options.directory.empty()
+                      ? "start the nodes with empty data directories"
+                      : "start the node of " + options.directory +
+                            ", and the other nodes with empty data directories"}});
   return kDone;
 }
 
@@ -127,8 +128,9 @@ int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
   if (!token_floor.has_value()) {
     return RefuseWith(
         invocation,
-        InvalidArgument("--token-floor", "at least the highest token that anybody has seen",
-                        "tokens that were granted after the backup may be out"));
+        InvalidArgument("--token-floor", "at least the highest token that any client has seen",
+                        "--token-floor is required, because clients may hold tokens that were "
+                        "granted after the backup"));
   }
   storage::PosixFileSystem files;
   Result<engine::SavedState> state = engine::StateOfBackup(files, backup);
@@ -146,12 +148,12 @@ int RestoreCluster(const Invocation& invocation, const ClusterOptions& options,
 void AddClusterCommands(CommandLine& line) {
   auto migrate = std::make_shared<MigrateOptions>();
   line.Local("migrate", "Data directory",
-             "Move a server with a log of its own to a cluster over etcd: namespaces, locks, "
-             "request ids and tokens go on as after a restart. Stop the server first; its old "
-             "directory refuses to be served afterwards.")
-      .Path("FROM", migrate->from, "Its data directory")
+             "Move a single server's data to a cluster over etcd. Namespaces, locks, request IDs "
+             "and fencing tokens are kept, as after a restart. Stop the server first. Its old data "
+             "directory cannot be served afterwards.")
+      .Path("FROM", migrate->from, "Data directory of the single server")
       .Required()
-      .Path("DIR", migrate->to, "The new data directory of the first node")
+      .Path("DIR", migrate->to, "New data directory for the first node")
       .Required()
       .Text("--etcd", migrate->cluster.etcd, kEtcdHelp)
       .Path("--config", migrate->cluster.config, kConfigHelp)
@@ -159,13 +161,13 @@ void AddClusterCommands(CommandLine& line) {
       .Exits({kDamaged})
       .Run([migrate](const Invocation& invocation) { return Migrate(invocation, *migrate); });
 
-  line.DescribeGroup("node", "Service", "The nodes of a replicated cluster.");
+  line.DescribeGroup("node", "Servers and agents", "Manage the nodes of a replicated cluster.");
   auto name = std::make_shared<std::string>();
-  line.OnService("node remove", "Service",
-                 "Forget a node that is gone for good: the log is no longer kept for it, and no "
-                 "alert misses it. Refused while it lives. If it comes back it belongs to the "
-                 "cluster again.")
-      .Text("NAME", *name, "Its name, as `holdfast status` shows it")
+  line.OnService("node remove", "Servers and agents",
+                 "Remove a node that is permanently gone. The cluster no longer keeps log entries "
+                 "for it, and alerts no longer report it as missing. A running node cannot be "
+                 "removed. If the node starts again, it rejoins the cluster.")
+      .Text("NAME", *name, "Name of the node, as `holdfast status` shows it")
       .Required()
       .Example("holdfast node remove n2")
       .Exits({kNotAcquired})

@@ -12,7 +12,8 @@
 namespace holdfast::cli {
 
 inline constexpr const char* kEtcdHelp = "HOST:PORT,... of the etcd cluster that holds the log";
-inline constexpr const char* kConfigHelp = "A node's TOML file, for everything about etcd";
+inline constexpr const char* kConfigHelp =
+    "A node's TOML configuration file, from which the etcd settings are read";
 
 struct ClusterOptions {
   std::string etcd;

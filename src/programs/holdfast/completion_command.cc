@@ -8,9 +8,8 @@ namespace holdfast::cli {
 
 void AddCompletionCommand(CommandLine& line) {
   auto shell = std::make_shared<std::optional<std::string>>();
-  line.Local("completion", "Service",
-             "Print what makes a shell complete verbs and options of holdfast.")
-      .Choice("SHELL", *shell, {"bash", "zsh", "fish"}, "The shell")
+  line.Local("completion", "Tools", "Print a shell completion script.")
+      .Choice("SHELL", *shell, {"bash", "zsh", "fish"}, "Shell to print the script for")
       .Required()
       .Example("source <(holdfast completion bash)")
       .Exits({})

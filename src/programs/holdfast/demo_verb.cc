@@ -38,13 +38,12 @@ Status RunScenes(const Invocation& invocation, demo::DemoReport& report,
 
 void AddDemoVerb(CommandLine& line) {
   auto options = std::make_shared<demo::OutputFiles>();
-  line.OnService(
-          "demo", "Service",
-          "Show what Holdfast guarantees, in about ten seconds: a paused holder is fenced "
-          "off, a lost reply is asked for again, a killed server forgets nothing. Starts a "
-          "server of its own on loopback and removes it afterwards; with --endpoints it "
-          "runs there, in a namespace of its own, and kills nothing. HOLDFAST_ENDPOINTS does not "
-          "count here.")
+  line.OnService("demo", "Tools",
+                 "Demonstrate the lock guarantees in about ten seconds. A paused holder is fenced "
+                 "off, a request is retried after a lost response, and a killed server loses "
+                 "nothing. The demo starts its own server on loopback and removes it afterwards. "
+                 "With --endpoints, it uses that service instead, creates a temporary namespace, "
+                 "and kills nothing. It ignores HOLDFAST_ENDPOINTS.")
       .Path("--json", options->json, "Write the timeline to this file as JSON")
       .Example("holdfast demo")
       .Exits({kFailed})

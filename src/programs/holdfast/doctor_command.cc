@@ -34,15 +34,15 @@ Check CheckAddress(const std::string& endpoint) {
   Check check{endpoint, "address", reach.stands(), "connected", {}};
   if (!reach.resolver.empty()) {
     check.found = reach.resolver;
-    check.next = "correct the name in --endpoints or HOLDFAST_ENDPOINTS, or ask who runs the DNS";
+    check.next = "correct the host name in --endpoints or HOLDFAST_ENDPOINTS, or check DNS";
   } else if (reach.error != 0) {
     check.found = std::generic_category().message(reach.error);
     check.next =
         endpoint.starts_with("unix:")
-            ? "start `holdfast agent --sessions`, or correct the path and the rights of its socket"
+            ? "start `holdfast agent --sessions`, or correct the path and permissions of its socket"
         : reach.error == ECONNREFUSED
-            ? "nobody listens there: start `holdfast server`, or correct the port"
-            : "look at firewalls and routes between here and there";
+            ? "nothing listens on this port: start `holdfast server`, or correct the port"
+            : "check the firewalls and routes between this machine and the server";
   }
   return check;
 }
@@ -51,15 +51,17 @@ Check CheckService(const std::string& endpoint, const Error& error) {
   Check check{endpoint, "service", false, error.message, "see docs/reference/errors.md"};
   if (error.code == ErrorCode::kUnauthenticated) {
     check.what = "token";
-    check.next = "give --token-file or --cert of an identity that this server knows";
+    check.next = "pass --token-file or --cert for an identity that this server knows";
   } else if (error.code == ErrorCode::kPermissionDenied) {
     check.what = "rights";
-    check.next = "ask whoever administers the [[identity]] tables for the right";
+    check.next = "ask the administrator to grant this permission in the [[identity]] tables";
   } else if (error.code == ErrorCode::kInvalidArgument) {
-    check.next = "correct " + (error.field.empty() ? "the call" : error.field);
+    check.next = "correct " + (error.field.empty() ? "the command line" : error.field);
   } else if (error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kDeadlineExceeded) {
     check.what = "protocol";
-    check.next = "is this the gRPC port (listen)? Does the server want TLS (--tls, --ca)?";
+    check.next =
+        "check that this is the gRPC port (listen), and whether the server requires TLS (--tls, "
+        "--ca)";
   }
   return check;
 }
@@ -68,7 +70,9 @@ void CheckNode(const client::DetailedStatus& status, const std::string& endpoint
                std::vector<Check>& checks) {
   checks.push_back({endpoint, "serves", status.problem.empty(),
                     status.problem.empty() ? status.status.role : status.problem,
-                    status.problem.empty() ? "" : "its log says more; other endpoints may serve"});
+                    status.problem.empty()
+                        ? ""
+                        : "check the server's log; other endpoints may still be available"});
   if (!status.status.node.has_value()) {
     return;
   }
@@ -81,7 +85,7 @@ void CheckNode(const client::DetailedStatus& status, const std::string& endpoint
                       !sound           ? etcd.problem
                       : advice.empty() ? "version " + etcd.version
                                        : advice,
-                      sound ? "" : "start that member, or mend what the node says of it"});
+                      sound ? "" : "start that etcd member, or fix the reported problem"});
   }
 }
 
@@ -96,7 +100,7 @@ Check CheckFailedStatus(client::Client& client, const std::string& endpoint, con
   Check check = CheckService(endpoint, error);
   if (check.what == "protocol" && IsAgent(client)) {
     check.what = "service";
-    check.found = "the agent answers, but does not reach its service: " + error.message;
+    check.found = "the agent responds, but cannot reach its service: " + error.message;
     check.next = "run `holdfast doctor` with the endpoints that the agent was started with";
   }
   return check;
@@ -108,19 +112,22 @@ void CheckRegion(client::Client& client, const Connection& connection, const std
   const auto regions = ProbeRegion(client, connection, std::chrono::steady_clock::now());
   if (!regions.ok()) {
     if (regions.error().code != ErrorCode::kUnsupported) {
-      checks.push_back({endpoint, "region", false, regions.error().message,
-                        "only the leader knows the region's alarms: run this at the leader"});
+      checks.push_back(
+          {endpoint, "region", false, regions.error().message,
+           "only the leader knows the region's alarms: run this command against the leader"});
     }
     return;
   }
   const client::RegionsStatus& status = regions->status;
   checks.push_back(
       {endpoint, "region", status.renewed,
-       status.region + (status.renewed ? " renews" : " does not renew") + " in the global tier",
-       status.renewed ? "" : "look at the etcd of global.etcd, and at the alarms"});
+       status.region + (status.renewed ? " renews its validity" : " does not renew its validity") +
+           " in the global tier",
+       status.renewed ? ""
+                      : "check the etcd cluster named by global.etcd, and the region's alarms"});
   for (const client::RegionAlarm& alarm : regions->alarms) {
     checks.push_back({endpoint, alarm.code.empty() ? "alarm" : "alarm " + alarm.code, false,
-                      alarm.message, "see the table of alarms in docs/operating/regions.md"});
+                      alarm.message, "see the alarms in docs/operating/regions.md"});
   }
 }
 
@@ -130,15 +137,17 @@ Check CheckRights(client::Client& client, const std::string& endpoint) {
   const auto closed =
       client.CloseSession({.namespace_name = {}, .session_id = client::NewRequestId()});
   if (closed.ok()) {
-    return {endpoint, "rights", true, "may lock in this namespace", {}};
+    return {endpoint, "rights", true, "may acquire locks in this namespace", {}};
   }
   Check check = CheckService(endpoint, closed.error());
   check.what = "rights";
   if (closed.error().field == "namespace" && closed.error().code == ErrorCode::kUnavailable) {
     check.what = "namespace";
-    check.next = "the region does not serve this namespace now: look at its alarms";
+    check.next =
+        "the region does not serve this namespace now: check its alarms with `holdfast region "
+        "status`";
   } else if (closed.error().field == "namespace") {
-    check.next = "give --namespace of one that you may use";
+    check.next = "pass --namespace with a namespace that you may use";
   }
   return check;
 }
@@ -168,8 +177,9 @@ void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
     const Duration apart = std::chrono::abs(std::chrono::system_clock::now().time_since_epoch() -
                                             status->wall.time_since_epoch());
     const bool close = apart <= kClocksApart;
-    checks.push_back({endpoint, "clock", close, "apart by " + ShowDuration(apart),
-                      close ? "" : "leases do not mind, logs and certificates do: look at NTP"});
+    checks.push_back(
+        {endpoint, "clock", close, "differs by " + ShowDuration(apart),
+         close ? "" : "check NTP; leases are not affected, but log times and certificates are"});
   }
   if (status->problem.empty()) {
     checks.push_back(CheckRights(**client, endpoint));
@@ -201,11 +211,10 @@ int Doctor(const Invocation& invocation) {
 }  // namespace
 
 void AddDoctorCommand(CommandLine& line) {
-  line.OnService("doctor", "Look",
-                 "Find out why it does not work: looks at address, TLS, token, rights, clock, "
-                 "etcd and the region's alarms from this machine, for each endpoint, and names the "
-                 "next step. Changes "
-                 "nothing.")
+  line.OnService("doctor", "Inspection",
+                 "Diagnose connection and configuration problems. For each endpoint, it checks the "
+                 "address, TLS, token, permissions, clock, etcd and the region's alarms from this "
+                 "machine, and suggests the next step. It changes nothing.")
       .Example("holdfast doctor")
       .Exits({})
       .Run(Doctor);

@@ -210,8 +210,8 @@ int Elect(const Invocation& invocation, const ElectOptions& options) {
     if (!IsFinal(end.state)) {
       return Fail(invocation,
                   Error{ErrorCode::kUnknownOutcome,
-                        "the service did not confirm that the leadership was given back: it ends "
-                        "by itself",
+                        "the service did not confirm the resignation; the leadership ends when its "
+                        "lease expires",
                         {},
                         {}},
                   {.request_id = {},
@@ -231,24 +231,26 @@ int Elect(const Invocation& invocation, const ElectOptions& options) {
 void AddElect(CommandLine& line) {
   auto options = std::make_shared<ElectOptions>();
   line.OnService("elect", kChapter,
-                 "Campaign for a leadership and hold it, printing one line per change: "
-                 "CAMPAIGNING, LEADING, REVOKING, LOST, RESIGNED. Ctrl-C or SIGTERM resigns. Stop "
-                 "leading at once on any line but LEADING and REVOKING; after REVOKING it ends "
-                 "soon. With a command behind `--`, run that while leading instead, as `holdfast "
-                 "lock` does.")
-      .Text("NAME", options->resource, "The election")
+                 "Campaign in an election and hold the leadership. One line is printed for each "
+                 "change of state, such as CAMPAIGNING, LEADING, REVOKING, LOST or RESIGNED. Act "
+                 "as the leader only while the last line is LEADING or REVOKING; REVOKING means "
+                 "that the leadership ends soon. Ctrl-C or SIGTERM resigns. If a command follows "
+                 "`--`, it is run while this process leads, as with `holdfast lock`.")
+      .Text("NAME", options->resource, "Name of the election")
       .Required()
       .Command(options->command, " [-- COMMAND [ARGUMENT]...]")
-      .Text("--value", options->value, "What the leader proclaims, such as its address")
+      .Text("--value", options->value, "Value that the leader publishes, such as its address")
       .Required()
-      .Time("--ttl", options->ttl, "Lifetime of the lease, renewed in time (30s)")
-      .Time("--wait", options->wait, "Give up after waiting this long (never)")
+      .Time("--ttl", options->ttl, "TTL of the lease, which is renewed automatically (30s)")
+      .Time("--wait", options->wait, "Give up if not elected within this time (never)")
       .Time("--stop-time", options->stop_time,
-            "How long stopping to lead takes (0s; of a command: from SIGTERM to SIGKILL, 5s or a "
-            "quarter of the ttl)")
-      .Text("--owner", options->owner, "Who asks, for people who look (this host's name)")
+            "Time that the leader needs to stop its work; for a command, the time from SIGTERM to "
+            "SIGKILL (0s; for a command, a quarter of the TTL, at most 5s)")
+      .Text("--owner", options->owner,
+            "Label that identifies the candidate to other users (this host's name)")
       .Flag("--leave-daemons", options->leave_daemons,
-            "What the command leaves running when it ends goes on, without the leadership")
+            "When the command exits, let the processes that it started keep running without the "
+            "leadership")
       .Example("holdfast elect schedulers/main --value $(hostname):9000 -- ./scheduler")
       .Exits({kOutcomeUnknown, kNotAcquired, kOwnershipLost})
       .Run([options](const Invocation& invocation) { return Elect(invocation, *options); });
@@ -295,12 +297,12 @@ int Leader(const Invocation& invocation, const LeaderOptions& options) {
 void AddLeader(CommandLine& line) {
   auto options = std::make_shared<LeaderOptions>();
   line.OnService("leader", kChapter,
-                 "Show the leader of an election and what it proclaims. With --follow, go on "
-                 "with every change until interrupted: leaders may be skipped, their fencing "
-                 "tokens only rise, and vacancy is reported.")
-      .Text("NAME", options->resource, "The election")
+                 "Show the leader of an election and its published value. With --follow, print "
+                 "each change until interrupted, including when there is no leader. Some leaders "
+                 "may be skipped, but the fencing tokens always increase.")
+      .Text("NAME", options->resource, "Name of the election")
       .Required()
-      .Flag("-f,--follow", options->follow, "Go on with every change")
+      .Flag("-f,--follow", options->follow, "Keep running and print each change")
       .Example("holdfast leader schedulers/main")
       .Exits({})
       .Run([options](const Invocation& invocation) { return Leader(invocation, *options); });
@@ -333,12 +335,14 @@ int Proclaim(const Invocation& invocation, const ProclaimOptions& options) {
 void AddProclaim(CommandLine& line) {
   auto options = std::make_shared<ProclaimOptions>();
   line.OnService("proclaim", kChapter,
-                 "Change what the leader proclaims; only with its present lease. Safe to repeat.")
-      .Text("NAME", options->resource, "The election")
+                 "Change the value that the leader publishes. This needs the leader's current "
+                 "lease. Safe to retry.")
+      .Text("NAME", options->resource, "Name of the election")
       .Required()
-      .Text("--lease-id", options->lease_id, "Of the leader, as elect or acquire printed it")
+      .Text("--lease-id", options->lease_id,
+            "The leader's lease ID, as printed by elect or acquire")
       .Required()
-      .Text("--value", options->value, "The new value")
+      .Text("--value", options->value, "New value to publish")
       .Required()
       .Example("holdfast proclaim schedulers/main --lease-id 5f0c... --value 10.0.0.9:9000")
       .Exits({kOutcomeUnknown, kOwnershipLost})

@@ -42,8 +42,8 @@ Status RaiseLevel(const Invocation& invocation, client::Client& client, std::uin
     Error error = refusal;
     error.limit = fmt::format("{} or higher", level);
     error.message += fmt::format(
-        "; when all nodes run this release, type `holdfast feature-level {}{}`, and then this "
-        "again",
+        "; when all nodes run this release, run `holdfast feature-level {}{}` and then retry this "
+        "command",
         level, SameService(invocation.connection));
     return error;
   }
@@ -54,12 +54,12 @@ Status RaiseLevel(const Invocation& invocation, client::Client& client, std::uin
 void AddFeatureLevelCommand(CommandLine& line) {
   auto level = std::make_shared<std::optional<std::uint64_t>>();
   line.OnService("feature-level", "Administration",
-                 "Let the service begin what came with a later release. Do it when all nodes run "
-                 "that release: there is no way back, and an older program refuses the data from "
-                 "then on. `holdfast status` shows the present level.")
+                 "Enable the features of a newer release on the cluster. Run it after all nodes "
+                 "have been upgraded. It cannot be undone, and older releases refuse to open the "
+                 "data afterwards. `holdfast status` shows the current level.")
       .Number("LEVEL", *level,
-              "2: quotas; 3: Redis locks, and tokens for Redlock; 4: regions; "
-              "5: stricter rules for deleting namespaces and for the ids of quota agents")
+              "Level to enable. 2: quota; 3: Redis locks and tokens for Redlock; 4: regions; 5: "
+              "stricter rules for deleting namespaces and for the IDs of quota agents")
       .Required()
       .Example("holdfast feature-level 2")
       .Exits({kOutcomeUnknown, kNotAcquired})

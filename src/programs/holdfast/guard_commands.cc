@@ -69,8 +69,9 @@ int CheckFence(const Invocation& invocation, const FenceFlags& flags) {
   const std::string fence = flags.fence.value_or(inherited == nullptr ? "" : inherited);
   const std::string file = flags.file.substr(0, flags.file.find_last_not_of('/') + 1);
   if (file.empty()) {
-    return FailFenceCheck(invocation, flags,
-                          InvalidArgument("file", "a file or folder", "there is nothing to guard"));
+    return FailFenceCheck(
+        invocation, flags,
+        InvalidArgument("file", "a file or folder", "FILE must name a file or folder to guard"));
   }
   std::error_code exec_error;
   const FencedWrite write = FencedFile(file).Guard(Trim(fence), [&](int lock) {
@@ -84,11 +85,12 @@ int CheckFence(const Invocation& invocation, const FenceFlags& flags) {
   }
   if (write.error) {
     const bool damaged = write.error == std::errc::bad_message;
-    return FailFenceCheck(invocation, flags,
-                          MakeError(damaged ? ErrorCode::kCorrupt : ErrorCode::kIo,
-                                    file + ".token: " +
-                                        (damaged ? "it is not one line TOKEN@LOCK in UTF-8"
-                                                 : write.error.message())));
+    return FailFenceCheck(
+        invocation, flags,
+        MakeError(damaged ? ErrorCode::kCorrupt : ErrorCode::kIo,
+                  file + ".token: " +
+                      (damaged ? "the content must be one line of the form TOKEN@LOCK in UTF-8"
+                               : write.error.message())));
   }
   const FenceCheck& check = write.check;
   const Object verdict = {
@@ -109,25 +111,29 @@ int CheckFence(const Invocation& invocation, const FenceFlags& flags) {
 
 void AddGuardCommands(CommandLine& line) {
   const auto flags = std::make_shared<GuardFlags>();
-  line.Local(
-          "guard", kGuardsChapter,
-          "A reverse proxy for an HTTP service that cannot check tokens. A write needs the header "
-          "Holdfast-Fence: TOKEN@LOCK. It is refused if the guard has seen a higher token, and "
-          "waits until writes with lower tokens have finished. The guard needs no Holdfast server.")
-      .Text("--upstream", flags->options.upstream, "The service: http://HOST[:PORT]")
+  line.Local("guard", kGuardsChapter,
+             "Run a reverse proxy that checks fencing tokens for an HTTP service. Each write needs "
+             "the header Holdfast-Fence: TOKEN@LOCK. The guard rejects a write if it has seen a "
+             "higher token, and delays it until writes with lower tokens have finished. It needs "
+             "no Holdfast server.")
+      .Text("--upstream", flags->options.upstream,
+            "URL of the protected service: http://HOST[:PORT]")
       .Time("--upstream-limit", flags->limit,
-            "The longest that the service can take for a request, including queueing (30s)")
+            "Longest time that the service can take for a request, including queueing (30s)")
       .Texts("--route", flags->options.routes,
-             "/PATH=LOCK, any number of times (a path is the name of its lock)")
-      .Text("--listen", flags->options.listen, "HOST:PORT (127.0.0.1:7460)")
+             "/PATH=LOCK maps a path to a lock; repeatable (the path is the name of its lock)")
+      .Text("--listen", flags->options.listen, "HOST:PORT to listen on (127.0.0.1:7460)")
       .Text("--control", flags->options.control,
             "HOST:PORT for /metrics, /healthz, /readyz, and /check for nginx (none)")
       .Path("--data-dir", flags->options.data_directory,
-            "Where the highest tokens are stored (holdfast-guard)")
-      .Text("--header", flags->options.header, "The header that carries the fence (Holdfast-Fence)")
+            "Directory that stores the highest tokens (holdfast-guard)")
+      .Text("--header", flags->options.header,
+            "Name of the header that carries the fence (Holdfast-Fence)")
       .Number("--max-connections", flags->connections,
-              "Per listener; further connections get 503 (1024)")
-      .Number("--max-locks", flags->locks, "Writes under further locks are refused (10000000)")
+              "Maximum number of connections per listener; further connections get 503 (1024)")
+      .Number(
+          "--max-locks", flags->locks,
+          "Maximum number of locks to track; writes under further locks are rejected (10000000)")
       .LogLevel()
       .Example(
           "holdfast guard --upstream http://127.0.0.1:8080 --route '/v1/orders/{id}=orders/{id}'")
@@ -135,15 +141,17 @@ void AddGuardCommands(CommandLine& line) {
       .Run([flags](const Invocation& invocation) { return RunGuardCommand(invocation, *flags); });
 
   const auto check = std::make_shared<FenceFlags>();
-  line.DescribeGroup("fence", kGuardsChapter, "Guard a file or folder in a script.");
+  line.DescribeGroup("fence", kGuardsChapter, "Protect a file or folder with fencing tokens.");
   line.Local("fence check", kGuardsChapter,
-             "Refuse a token below the highest one in FILE.token. With a command, the check and "
-             "the command are atomic: other writers wait until it has ended. Without one, a newer "
-             "holder may write before the script continues.")
-      .Path("FILE", check->file, "What is guarded; it need not exist")
+             "Check a fencing token before writing to a file or folder. A token below the highest "
+             "one in FILE.token is rejected. With a command, the check and the command are atomic: "
+             "other writers wait until the command exits. Without one, a newer holder may write "
+             "before the script continues.")
+      .Path("FILE", check->file, "File or folder to protect; it need not exist")
       .Required()
       .Command(check->command, " [-- COMMAND [ARGUMENT]...]")
-      .Text("--fence", check->fence, "TOKEN@LOCK (HOLDFAST_FENCE, which `holdfast lock` sets)")
+      .Text("--fence", check->fence,
+            "Fence to check, as TOKEN@LOCK (HOLDFAST_FENCE, which `holdfast lock` sets)")
       .Example("holdfast lock reports -- holdfast fence check report.csv -- mv new.csv report.csv")
       .Exits({kDamaged, kOwnershipLost})
       .Run([check](const Invocation& invocation) { return CheckFence(invocation, *check); });

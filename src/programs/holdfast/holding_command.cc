@@ -35,7 +35,7 @@ int SayError(const Invocation& invocation, const Error& error) {
     sentence += fmt::format(" (field={}, limit={})", error.field, error.limit);
   }
   if (unknown) {
-    sentence += "; nothing was run, and the same command may be given again";
+    sentence += "; the command was not run, so it is safe to retry";
   }
   Say(invocation, sentence, ErrorAnswer(error));
   return ExitCodeOf(error);
@@ -49,7 +49,7 @@ Result<exec::StopTimes> StopTimesOf(const HoldingCommand& holding, Duration ttl)
     const Duration longest = std::max<Duration>(ttl / 2 - times.kill, Duration::zero());
     return InvalidArgument(
         "stop_time",
-        fmt::format("0s to {}, for a ttl of {}", ShowDuration(longest), ShowDuration(ttl)),
+        fmt::format("0s to {}, for a TTL of {}", ShowDuration(longest), ShowDuration(ttl)),
         fmt::format("stop_time {} leaves less than half of the lease for work",
                     ShowDuration(times.grace)));
   }
@@ -119,8 +119,8 @@ int SayEnd(const Invocation& invocation, const HoldingCommand& holding, const ex
     case exec::RunEnd::Kind::kInterrupted: {
       const int code = 128 + end.signal;
       Say(invocation,
-          fmt::format("SIG{} before {} was held: nothing was run", sigabbrev_np(end.signal),
-                      resource),
+          fmt::format("received SIG{} before {} was acquired: the command was not run",
+                      sigabbrev_np(end.signal), resource),
           EndOf(holding, "INTERRUPTED", code));
       return code;
     }
@@ -133,14 +133,15 @@ int SayEnd(const Invocation& invocation, const HoldingCommand& holding, const ex
           EndOf(holding, "CANNOT_RUN", end.exit_code));
       break;
     case exec::RunEnd::Kind::kUnsupervised:
-      Say(invocation, "the supervisor was killed, and the command with it",
+      Say(invocation, "the supervisor process was killed, so the command was killed too",
           EndOf(holding, "UNSUPERVISED", end.exit_code));
       break;
     case exec::RunEnd::Kind::kCommandEnded:
       break;
   }
   if (!end.released) {
-    Say(invocation, fmt::format("{} could not be given back: it ends by itself", resource),
+    Say(invocation,
+        fmt::format("{} could not be released; it becomes free when its lease expires", resource),
         EndOf(holding, "NOT_RELEASED", end.exit_code));
   }
   return end.exit_code;
@@ -199,8 +200,8 @@ exec::Notices NoticesOf(const Invocation& invocation, const HoldingCommand& hold
     object.push_back({"processes", static_cast<std::uint64_t>(leftovers.count)});
     object.push_back({"names", leftovers.names});
     Say(invocation,
-        fmt::format("the command has ended, and what it left running is stopped before {} is given "
-                    "back: {} (--leave-daemons spares it)",
+        fmt::format("the command has exited; stopping the processes that it left running before {} "
+                    "is released: {} (use --leave-daemons to keep them)",
                     holding.goal.acquire.resource, leftovers.names),
         object);
   };
@@ -208,7 +209,7 @@ exec::Notices NoticesOf(const Invocation& invocation, const HoldingCommand& hold
     Object object = {
         {"outcome", "SUSPENDED"}, {"resource", holding.goal.acquire.resource}, {"signal", signal}};
     Say(invocation,
-        fmt::format("the command is suspended (SIG{}), and {} stays locked until it goes on",
+        fmt::format("the command is suspended (SIG{}), and {} stays locked while it is",
                     sigabbrev_np(signal), holding.goal.acquire.resource),
         object);
   };
@@ -278,7 +279,8 @@ int RunByRedlock(const Invocation& invocation, const HoldingCommand& holding,
       return SayError(invocation,
                       raised.error().WithContext("tokens for Redlock need feature level 3"));
     }
-    Say(invocation, "the feature level is 3 now: older programs refuse the data of this server",
+    Say(invocation,
+        "the feature level was raised to 3: older releases can no longer open this server's data",
         {{"feature_level_raised_to", core::KeyMessages::kFirstLevel}});
     end = run();
   }
@@ -322,15 +324,15 @@ int RunSupervised(const Invocation& invocation, const HoldingCommand& holding, i
 }  // namespace
 
 const char* const kCommandExits =
-    "Else the exit code is the command's: 126 it cannot be run, 127 it was not found,\n"
-    "128 + n signal n ended it, or came before the lock was held. Ours are explained on\n"
-    "standard error.\n";
+    "Otherwise the exit code is the command's own, or 126 if it cannot be run, 127 if it\n"
+    "was not found, and 128 + n if signal n ended it or arrived before the lock was acquired.\n"
+    "When the code comes from holdfast, a message on standard error explains it.\n";
 
 int RunHolding(const Invocation& invocation, const HoldingCommand& holding) {
   if (holding.command.empty()) {
-    return SayError(invocation, InvalidArgument("command", "a program behind --",
-                                                "there is no command: holdfast lock NAME -- "
-                                                "COMMAND"));
+    return SayError(invocation,
+                    InvalidArgument("command", "a program after --",
+                                    "no command was given; usage: holdfast lock NAME -- COMMAND"));
   }
   if (holding.conflict_exit_code.value_or(0) > kHighestExitCode) {
     return SayError(invocation, InvalidArgument("conflict_exit_code", "0 to 255",

@@ -152,13 +152,14 @@ int Verify(const Invocation& invocation, const std::string& directory) {
 }
 
 void AddInspectAndVerify(CommandLine& line) {
-  line.DescribeGroup("journal", kChapter, "Look into the write-ahead log of a server.");
+  line.DescribeGroup("journal", kChapter,
+                     "Inspect or verify a server's journal (write-ahead log).");
   auto options = std::make_shared<InspectOptions>();
   line.Local("journal inspect", "",
-             "Print the batches of a log and the commands in them, then a summary. Works on "
-             "damaged directories and beside a running server, and changes nothing. Request, "
-             "lease and session ids appear only as fingerprints.")
-      .Path(kDirectoryNames, options->directory, "The data directory")
+             "Print the batches and commands in a journal, then a summary. It changes nothing, and "
+             "works on a damaged directory and while the server is running. Request, lease and "
+             "session IDs appear only as fingerprints.")
+      .Path(kDirectoryNames, options->directory, "Data directory of the server")
       .Required()
       .Number("--from", options->from, "First log position to print")
       .Number("--to", options->to, "Last log position to print")
@@ -168,10 +169,11 @@ void AddInspectAndVerify(CommandLine& line) {
 
   auto directory = std::make_shared<std::string>();
   line.Local("journal verify", "",
-             "Check every byte of a log and its snapshots: checksums, order, the hash chain, that "
-             "each batch decodes, and that this is the directory that was written. A torn append "
-             "at the very end is sound: it was never answered, and the next start cuts it.")
-      .Path(kDirectoryNames, *directory, "The data directory")
+             "Check the integrity of a journal and its snapshots. It verifies checksums, order and "
+             "the hash chain, that each batch decodes, and that the directory is the original and "
+             "not a copy. An incomplete write at the very end is not damage: it was never "
+             "acknowledged, and the next start removes it.")
+      .Path(kDirectoryNames, *directory, "Data directory of the server")
       .Required()
       .Example("holdfast journal verify data")
       .Exits({kDamaged})
@@ -198,9 +200,12 @@ int Backup(const Invocation& invocation, const CopyOptions& options) {
   storage::PosixFileSystem files;
   const bool of_node = files.Exists(journal::PathIn(options.from, journal::kLogIdName));
   if (of_node && !options.cluster.given()) {
-    return Refuse(invocation,
-                  InvalidArgument("--etcd", "HOST:PORT,... or --config with the node's file",
-                                  options.from + " is of a replicated node: its log is in etcd"));
+    return Refuse(
+        invocation,
+        InvalidArgument(
+            "--etcd", "HOST:PORT,... or --config with the node's file",
+            options.from +
+                " belongs to a replicated node, whose log is in etcd: pass --etcd or --config"));
   }
   const auto summary = of_node ? BackupOfCluster(files, options.cluster, options.from, options.to)
                                : journal::Backup(files, options.from, options.to);
@@ -223,8 +228,8 @@ Result<std::uint64_t> TokenOf(storage::FileSystem& files, const CopyOptions& opt
   const std::uint64_t token = state->machine->last_token();
   if (options.token_floor.has_value() && *options.token_floor < token) {
     return InvalidArgument("--token-floor", fmt::format("at least {}", token),
-                           fmt::format("the backup itself has granted token {}, and later ones may "
-                                       "be out",
+                           fmt::format("the token floor is too low: the backup already contains "
+                                       "token {}, and clients may hold later ones",
                                        token));
   }
   return token;
@@ -250,26 +255,27 @@ int Restore(const Invocation& invocation, const CopyOptions& options) {
   counts.token_floor = std::max({summary->token_floor, *token, options.token_floor.value_or(0)});
   const Object rest = SummaryOf(counts);
   answer.insert(answer.end(), rest.begin(), rest.end());
-  answer.push_back({"next", options.token_floor.has_value()
-                                ? "nothing is granted until the longest old lease has surely ended"
-                                : "holdfast recover " + options.to + " --token-floor N"});
+  answer.push_back(
+      {"next", options.token_floor.has_value()
+                   ? "start the server; it grants nothing until all old leases have expired"
+                   : "holdfast recover " + options.to + " --token-floor N"});
   Print(invocation.format, answer);
   return kDone;
 }
 
 constexpr const char* kBlockHelp =
-    "How long nothing is granted at least: the longest ttl and lock-delay of any namespace, if one "
-    "was lengthened or made since the state that is left; and the longest expiry of a Redis lock";
+    "Minimum time for which nothing is granted. Needed if a TTL, lock-delay, Redis lock expiry or "
+    "pool lease was added or lengthened after the recovered state: give the longest of them";
 
 void AddBackupAndRestore(CommandLine& line) {
   auto backup = std::make_shared<CopyOptions>();
   line.Local("backup", kChapter,
-             "Write one file that holds everything a data directory knows: newest snapshot and "
-             "the log behind it. Works beside a running server; what that had answered before is "
-             "in it.")
-      .Path(kDirectoryNames, backup->from, "The data directory")
+             "Write a backup of a data directory to one file. The backup holds the newest snapshot "
+             "and the log after it. It works while the server is running, and includes everything "
+             "that the server had acknowledged before it started.")
+      .Path(kDirectoryNames, backup->from, "Data directory to back up")
       .Required()
-      .Path("FILE,--to", backup->to, "The new file")
+      .Path("FILE,--to", backup->to, "Backup file to create")
       .Required()
       .Text("--etcd", backup->cluster.etcd, kEtcdHelp)
       .Path("--config", backup->cluster.config, kConfigHelp)
@@ -279,15 +285,16 @@ void AddBackupAndRestore(CommandLine& line) {
 
   auto restore = std::make_shared<CopyOptions>();
   line.Local("restore", kChapter,
-             "Make a new data directory from a backup. Fencing tokens that were granted after the "
-             "backup are unknown to it: with --token-floor, at least the highest token that "
-             "anybody may have seen, the directory can be served; without it a server refuses "
-             "until `holdfast recover`.")
-      .Path("FILE,--from", restore->from, "The backup")
+             "Create a data directory from a backup. The backup does not know the fencing tokens "
+             "that were granted after it was taken. Set --token-floor to at least the highest "
+             "token that any client may have seen. Without it, the server refuses the directory "
+             "until you run `holdfast recover`.")
+      .Path("FILE,--from", restore->from, "Backup file to restore")
       .Required()
-      .Path(kDirectoryNames, restore->to, "The new or empty data directory")
+      .Path(kDirectoryNames, restore->to, "Data directory to create; it must be new or empty")
       .Required()
-      .Number("--token-floor", restore->token_floor, "Every later token is above this")
+      .Number("--token-floor", restore->token_floor,
+              "All new fencing tokens will be higher than this number")
       .Text("--etcd", restore->cluster.etcd, kEtcdHelp)
       .Path("--config", restore->cluster.config, kConfigHelp)
       .Time("--block", restore->block, kBlockHelp)
@@ -314,12 +321,12 @@ int Recover(const Invocation& invocation, const RecoverOptions& options) {
   }
   if (options.directory.empty()) {
     return Refuse(invocation, InvalidArgument("DIR", "a data directory, or --etcd",
-                                              "what to recover is not given"));
+                                              "give a data directory to recover, or --etcd"));
   }
   if (!options.token_floor.has_value()) {
     return Refuse(invocation, InvalidArgument("--token-floor",
-                                              "at least the highest token that anybody has seen",
-                                              "a directory needs --token-floor"));
+                                              "at least the highest token that any client has seen",
+                                              "recovering a data directory needs --token-floor"));
   }
   storage::PosixFileSystem files;
   const auto report = journal::Recover(files, options.directory,
@@ -340,29 +347,31 @@ int Recover(const Invocation& invocation, const RecoverOptions& options) {
          {"last_index", report->last_index},
          {"entries_dropped", report->entries_dropped},
          {"put_aside", std::move(aside)},
-         {"next", "nothing is granted until the longest old lease has surely ended"}});
+         {"next", "start the server; it grants nothing until all old leases have expired"}});
   return kDone;
 }
 
 void AddRecover(CommandLine& line) {
   auto options = std::make_shared<RecoverOptions>();
-  line.Local("recover", kChapter,
-             "Make a data directory usable that a server refuses: one that was copied back, "
-             "restored without a token floor, or damaged. You declare what it cannot know: a "
-             "fencing token at least as high as any that anybody has seen. The next start grants "
-             "nothing until the longest possible lease has ended, and only tokens above the floor "
-             "after that. With --etcd it begins a new log for a replicated cluster that has lost "
-             "the disks of all nodes, or whose etcd was restored; stop all nodes first. A data "
-             "directory of a node is then the state to go on with.")
-      .Path(kDirectoryNames, options->directory, "The data directory")
+  line.Local(
+          "recover", kChapter,
+          "Recover a data directory that the server refuses to open. Use it for a directory that "
+          "was copied back, restored without a token floor, or damaged. Set --token-floor to at "
+          "least the highest fencing token that any client has seen. After the next start, the "
+          "server grants nothing until the longest possible lease has expired, and then only "
+          "tokens above the floor. With --etcd, the command starts a new log for a replicated "
+          "cluster that has lost the disks of all nodes, or whose etcd was restored. Stop all "
+          "nodes first. DIR is then a node's data directory with the state to continue from.")
+      .Path(kDirectoryNames, options->directory, "Data directory to recover")
       .Number("--token-floor", options->token_floor,
-              "Every later token is above this; needed unless etcd has kept one")
+              "All new fencing tokens will be higher than this number; required unless etcd has "
+              "kept a token floor")
       .Text("--etcd", options->cluster.etcd, kEtcdHelp)
       .Path("--config", options->cluster.config, kConfigHelp)
       .Time("--block", options->block, kBlockHelp)
       .Flag("--accept-damage", options->accept_damage,
-            "Go on with what is whole before the damage; damaged files are put aside. With --etcd: "
-            "with a directory that ends before the log in etcd begins")
+            "Keep the intact data before the damage, and move damaged files aside. With --etcd, "
+            "accept a directory that ends before the log in etcd begins")
       .Example("holdfast recover data --token-floor 1000000")
       .Example("holdfast recover --etcd e0:2379,e1:2379,e2:2379 --block 1h")
       .Exits({kDamaged})

@@ -46,8 +46,8 @@ int PrintRepeated(const Invocation& invocation, const client::AcquireResult& res
   answer.push_back({"repeated", true});
   if (invocation.format == Format::kText) {
     answer.push_back({"why",
-                      "this request id was granted before: whoever else uses it has the "
-                      "same lock"});
+                      "this request ID was already granted: any other client that uses the same ID "
+                      "holds the same lock"});
   }
   Print(invocation.format, answer);
   return kDone;
@@ -138,19 +138,23 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
 
 void AddAcquire(CommandLine& line) {
   auto options = std::make_shared<AcquireOptions>();
-  line.OnService("acquire", kChapter,
-                 "Take an exclusive lock. The grant is a lease: it ends by itself after its ttl "
-                 "unless it is renewed. Hand its fencing token to whatever the lock protects, and "
-                 "let that refuse every token below the highest that it has seen.")
-      .Text("NAME", options->resource, "The resource: [a-z0-9][a-z0-9._:/-]{0,254}")
+  line.OnService(
+          "acquire", kChapter,
+          "Acquire an exclusive lock. The lock is a lease, which expires after its TTL unless it "
+          "is renewed. Send its fencing token with each write to the protected resource, and have "
+          "the resource reject any token below the highest that it has seen.")
+      .Text("NAME", options->resource, "Name of the lock: [a-z0-9][a-z0-9._:/-]{0,254}")
       .Required()
-      .Time("--ttl", options->ttl, "Lifetime of the lease (the namespace's default, 30s)")
+      .Time("--ttl", options->ttl, "TTL of the lease (the namespace's default, 30s)")
       .Time("--wait", options->wait, "Wait in the queue for at most this long (0s: try once)")
-      .Text("--owner", options->owner, "Who asks, for people who look (this host's name)")
+      .Text("--owner", options->owner,
+            "Label that identifies the holder to other users (this host's name)")
       .Text("--request-id", options->request_id,
-            "Ask again under the same id: one effect, the same answer (default: a new one)")
-      .Text("--session", options->session, "Live as long as this session instead of a ttl")
-      .Pairs("--metadata", options->metadata, "Shown to whoever describes the lock")
+            "ID that makes a retry safe: the same ID has one effect and returns the same result (a "
+            "new ID)")
+      .Text("--session", options->session,
+            "ID of a session; the lock lasts as long as the session instead of a TTL")
+      .Pairs("--metadata", options->metadata, "Metadata that `holdfast describe` shows; repeatable")
       .Example("holdfast acquire orders/7 --ttl 30s --wait 10s -o json")
       .Exits({kOutcomeUnknown, kNotAcquired, kOwnershipLost})
       .Run([options](const Invocation& invocation) { return Acquire(invocation, *options); });
@@ -188,12 +192,12 @@ int Release(const Invocation& invocation, const LeaseOptions& options) {
 void AddRenewAndRelease(CommandLine& line) {
   auto renew = std::make_shared<LeaseOptions>();
   line.OnService("renew", kChapter,
-                 "Make a lease last for its ttl again, counted from now. Never shortens it. "
-                 "Refused for a lease that is over, is being broken, or has reached the "
-                 "namespace's maximum hold. Safe to repeat.")
-      .Text("NAME", renew->resource, "The resource")
+                 "Renew a lease for another TTL, counted from now. A renewal never shortens a "
+                 "lease. It is rejected if the lease has ended, is being revoked, or has reached "
+                 "the namespace's maximum hold time. Safe to retry.")
+      .Text("NAME", renew->resource, "Name of the lock")
       .Required()
-      .Text("--lease-id", renew->lease_id, "As acquire printed it")
+      .Text("--lease-id", renew->lease_id, "Lease ID, as printed by acquire")
       .Required()
       .Example("holdfast renew orders/7 --lease-id 5f0c...")
       .Exits({kOutcomeUnknown, kOwnershipLost})
@@ -201,12 +205,12 @@ void AddRenewAndRelease(CommandLine& line) {
 
   auto release = std::make_shared<LeaseOptions>();
   line.OnService("release", kChapter,
-                 "Give a lock back. True if this lease is, or was already, ended by release; "
-                 "otherwise false with the cause, and nothing changes: an old lease never touches "
-                 "the new holder. Safe to repeat.")
-      .Text("NAME", release->resource, "The resource")
+                 "Release a lock. The result is true if this call or an earlier one released the "
+                 "lease. Otherwise it is false, gives the cause, and changes nothing, so an old "
+                 "lease cannot release a new holder's lock. Safe to retry.")
+      .Text("NAME", release->resource, "Name of the lock")
       .Required()
-      .Text("--lease-id", release->lease_id, "As acquire printed it")
+      .Text("--lease-id", release->lease_id, "Lease ID, as printed by acquire")
       .Required()
       .Example("holdfast release orders/7 --lease-id 5f0c...")
       .Exits({kOutcomeUnknown, kOwnershipLost})
@@ -240,14 +244,14 @@ int Cancel(const Invocation& invocation, const CancelOptions& options) {
 void AddCancel(CommandLine& line) {
   auto options = std::make_shared<CancelOptions>();
   line.OnService("cancel", kChapter,
-                 "Withdraw an acquire by its request id: a waiter leaves the queue, and an acquire "
-                 "that has not arrived yet will not grant. A confirmed grant is left alone "
-                 "(STILL_GRANTED): release it.")
-      .Text("NAME", options->resource, "The resource")
+                 "Cancel an acquire by its request ID. A waiting request leaves the queue, and a "
+                 "request that has not arrived yet will not be granted. A confirmed grant is not "
+                 "affected (STILL_GRANTED); release it instead.")
+      .Text("NAME", options->resource, "Name of the lock")
       .Required()
-      .Text("--request-id", options->request_id, "Of the acquire")
+      .Text("--request-id", options->request_id, "Request ID of the acquire")
       .Required()
-      .Text("--owner", options->owner, "As in the acquire (this host's name)")
+      .Text("--owner", options->owner, "Owner that the acquire gave (this host's name)")
       .Example("holdfast cancel orders/7 --request-id 9a31...")
       .Exits({kOutcomeUnknown, kNotAcquired})
       .Run([options](const Invocation& invocation) { return Cancel(invocation, *options); });
@@ -281,17 +285,20 @@ int Break(const Invocation& invocation, const BreakOptions& options) {
 
 void AddBreak(CommandLine& line) {
   auto options = std::make_shared<BreakOptions>();
-  line.OnService("break", kChapter,
-                 "Take a lock away from its holder, for an administrator. It cannot be renewed any "
-                 "more, the holder is told, and the next one gets it at its release or promised "
-                 "end. With --now the next one gets it at once, which is safe only where the "
-                 "resource refuses old tokens. Audited.")
-      .Text("NAME", options->resource, "The resource")
+  line.OnService(
+          "break", kChapter,
+          "Revoke a lock from its holder (administrators only). The holder is notified and can no "
+          "longer renew. The next waiter gets the lock when the holder releases it or the lease "
+          "expires. With --now, the next waiter gets it immediately, which is safe only if the "
+          "resource rejects old fencing tokens. The break is recorded in the audit log.")
+      .Text("NAME", options->resource, "Name of the lock")
       .Required()
-      .Text("--reason", options->reason, "Why, for the holder and the audit log")
+      .Text("--reason", options->reason,
+            "Reason, which is sent to the holder and recorded in the audit log")
       .Required()
-      .Flag("--dry-run", options->dry_run, "Only say who holds it and who would be next")
-      .Flag("--now", options->now, "Do not wait for the promised end (fenced namespaces)")
+      .Flag("--dry-run", options->dry_run,
+            "Change nothing, and show the holder and the next waiter")
+      .Flag("--now", options->now, "Do not wait for the lease to expire (fenced namespaces only)")
       .Flag("--unsafe", options->unsafe, "Allow --now in an advisory namespace")
       .Example("holdfast break orders/7 --reason 'host is gone' --dry-run")
       .Exits({kOutcomeUnknown})
@@ -332,27 +339,30 @@ int Lock(const Invocation& invocation, const LockOptions& options) {
 
 void AddLock(CommandLine& line) {
   auto options = std::make_shared<LockOptions>();
-  line.OnService(
-          "lock", kChapter,
-          "Run a command while a lock is held. The lease is renewed in the background; if "
-          "it cannot be, the command and everything that it started are stopped before "
-          "somebody else can get the lock: SIGTERM, after --stop-time SIGKILL. So they are "
-          "if this program dies. Signals are passed on. The command finds "
-          "HOLDFAST_RESOURCE, HOLDFAST_FENCING_TOKEN and HOLDFAST_LEASE_ID in its "
-          "environment, and in HOLDFAST_FENCE what guards want: hand it to what the lock protects.")
-      .Text("NAME", options->resource, "The resource: [a-z0-9][a-z0-9._:/-]{0,254}")
+  line.OnService("lock", kChapter,
+                 "Run a command while holding a lock. The lease is renewed in the background. If "
+                 "it cannot be renewed, the command and all processes that it started are stopped "
+                 "before another client can get the lock: first with SIGTERM, and after "
+                 "--stop-time with SIGKILL. They are also stopped if holdfast itself dies. Signals "
+                 "are forwarded to the command. Its environment contains HOLDFAST_RESOURCE, "
+                 "HOLDFAST_FENCING_TOKEN, HOLDFAST_LEASE_ID and HOLDFAST_FENCE. Send "
+                 "HOLDFAST_FENCE to the guard of the protected resource.")
+      .Text("NAME", options->resource, "Name of the lock: [a-z0-9][a-z0-9._:/-]{0,254}")
       .Required()
       .Command(options->command)
-      .Time("--ttl", options->ttl, "Lifetime of the lease (the namespace's default, 30s)")
+      .Time("--ttl", options->ttl, "TTL of the lease (the namespace's default, 30s)")
       .Time("--wait", options->wait, "Wait in the queue for at most this long (0s: try once)")
       .Time("--stop-time", options->stop_time,
-            "From SIGTERM to SIGKILL; the work ends earlier by this (5s, or a quarter of the ttl)")
+            "Time from SIGTERM to SIGKILL; SIGTERM is sent early enough to allow for it (a quarter "
+            "of the TTL, at most 5s)")
       .Number("--conflict-exit-code", options->conflict_exit_code,
-              "Exit with this instead of 75 if it is not acquired (0 to 255)")
-      .Flag("--leave-daemons", options->leave_daemons,
-            "What the command leaves running when it ends goes on, without the lock")
-      .Text("--owner", options->owner, "Who asks, for people who look (this host's name)")
-      .Pairs("--metadata", options->metadata, "Shown to whoever describes the lock")
+              "Exit code to use instead of 75 if the lock is not acquired (0 to 255)")
+      .Flag(
+          "--leave-daemons", options->leave_daemons,
+          "When the command exits, let the processes that it started keep running without the lock")
+      .Text("--owner", options->owner,
+            "Label that identifies the holder to other users (this host's name)")
+      .Pairs("--metadata", options->metadata, "Metadata that `holdfast describe` shows; repeatable")
       .Example("holdfast lock backups/db --ttl 30s --wait 10m -- pg_dump -f db.dump db")
       .Exits({kOutcomeUnknown, kNotAcquired, kOwnershipLost})
       .Note(kCommandExits)

@@ -14,7 +14,7 @@
 namespace holdfast::cli {
 namespace {
 
-constexpr const char* kChapter = "Look";
+constexpr const char* kChapter = "Inspection";
 
 int Describe(const Invocation& invocation, const std::string& resource) {
   return WithClient(invocation, [&](client::Client& client) {
@@ -30,9 +30,10 @@ int Describe(const Invocation& invocation, const std::string& resource) {
 void AddDescribe(CommandLine& line) {
   auto resource = std::make_shared<std::string>();
   line.OnService("describe", kChapter,
-                 "Show a lock: who holds it since when and for how long, its fencing token, who "
-                 "waits, and what happened last, with causes.")
-      .Text("NAME", *resource, "The resource")
+                 "Show a lock's holder, queue and recent history. The output includes the fencing "
+                 "token, how long the lock has been held, the time left on the lease, and the "
+                 "cause of each recent change.")
+      .Text("NAME", *resource, "Name of the lock")
       .Required()
       .Example("holdfast describe orders/7")
       .Exits({})
@@ -71,11 +72,11 @@ int List(const Invocation& invocation, const ListOptions& options) {
 
 void AddList(CommandLine& line) {
   auto options = std::make_shared<ListOptions>();
-  line.OnService("list", kChapter,
-                 "List the resources that are held, waited for, or in lock-delay, in the order of "
-                 "their names.")
-      .Text("PREFIX", options->prefix, "Only those that begin with this")
-      .Number("--limit", options->limit, "At most this many; 0: all (1000)")
+  line.OnService(
+          "list", kChapter,
+          "List the locks that are held, waited for, or in lock-delay. They are sorted by name.")
+      .Text("PREFIX", options->prefix, "List only locks whose name starts with this prefix")
+      .Number("--limit", options->limit, "Maximum number of locks to list; 0 lists all (1000)")
       .Example("holdfast list orders/")
       .Exits({})
       .Run([options](const Invocation& invocation) { return List(invocation, *options); });
@@ -115,14 +116,14 @@ int Watch(const Invocation& invocation, const WatchOptions& options) {
 void AddWatch(CommandLine& line) {
   auto options = std::make_shared<WatchOptions>();
   line.OnService("watch", kChapter,
-                 "Print one line for each event until interrupted: GRANTED, ENDED, REVOKED, "
-                 "WAITING, WAITER_LEFT, PROCLAIMED, RENEWED_CONFIRMED. It survives a restart of "
-                 "the service. GAP says that events were lost: read the state, then trust what "
-                 "follows.")
-      .Text("PREFIX", options->prefix, "A resource, or the beginning of several (all)")
-      .Flag("--exact", options->exact, "Only the resource named exactly PREFIX")
-      .Number("--after", options->after, "Events after this log position (from now on)")
-      .Number("--count", options->count, "End after this many events")
+                 "Print lock events until interrupted. The events are GRANTED, ENDED, REVOKED, "
+                 "WAITING, WAITER_LEFT, PROCLAIMED and RENEWED_CONFIRMED, one per line. The watch "
+                 "continues across a restart of the service. GAP means that events were lost: read "
+                 "the current state again, and continue from there.")
+      .Text("PREFIX", options->prefix, "Watch only locks whose name starts with this prefix (all)")
+      .Flag("--exact", options->exact, "Watch only the lock named exactly PREFIX")
+      .Number("--after", options->after, "Start after this log position (now)")
+      .Number("--count", options->count, "Exit after this many events")
       .Example("holdfast watch orders/ -o json")
       .Exits({})
       .Run([options](const Invocation& invocation) { return Watch(invocation, *options); });
@@ -150,13 +151,14 @@ int CheckToken(const Invocation& invocation, const CheckOptions& options) {
 
 void AddCheckToken(CommandLine& line) {
   auto options = std::make_shared<CheckOptions>();
-  line.OnService("check-token", kChapter,
-                 "Ask whether a fencing token is that of the present holder. Useful to give up "
-                 "early, but no fencing: the answer may be old when it arrives. Let the protected "
-                 "resource refuse every token below the highest that it has seen.")
-      .Text("NAME", options->resource, "The resource")
+  line.OnService(
+          "check-token", kChapter,
+          "Check whether a fencing token belongs to the current holder. Use it to stop work early. "
+          "It does not replace fencing, because the result may be out of date when it arrives. The "
+          "protected resource must still reject any token below the highest that it has seen.")
+      .Text("NAME", options->resource, "Name of the lock")
       .Required()
-      .Number("TOKEN", options->token, "The fencing token")
+      .Number("TOKEN", options->token, "Fencing token to check")
       .Required()
       .Example("holdfast check-token orders/7 42")
       .Exits({kOwnershipLost})
@@ -205,10 +207,10 @@ int StepDown(const Invocation& invocation) {
 }
 
 void AddStepDown(CommandLine& line) {
-  line.OnService("step-down", "Service",
-                 "Let another node of a replicated cluster lead. Ask the node that leads, by its "
-                 "own endpoint: it commits what is queued, another one takes over at once, and "
-                 "nobody notices a gap. Any other node answers that it does not lead.")
+  line.OnService("step-down", "Servers and agents",
+                 "Hand a cluster's leadership over to another node. Set --endpoints to the current "
+                 "leader. It commits its queued requests, and another node takes over immediately. "
+                 "Any other node responds that it is not the leader.")
       .Example("holdfast step-down --endpoints NODE:7420")
       .Exits({kNotAcquired})
       .Run(StepDown);
@@ -216,9 +218,9 @@ void AddStepDown(CommandLine& line) {
 
 void AddStatus(CommandLine& line) {
   line.OnService("status", kChapter,
-                 "Show the state of the service: its place in the log, the newest fencing token, "
-                 "how much it holds, whether it accepts writes, how far expiry lags. In a region "
-                 "it also shows the alarms.")
+                 "Show the status of the service. It includes the log position, the newest fencing "
+                 "token, the number of locks, whether writes are accepted, and the expiry lag. In "
+                 "a region it also includes the alarms.")
       .Example("holdfast status -o json")
       .Exits({})
       .Run(ShowStatus);

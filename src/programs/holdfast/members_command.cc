@@ -39,8 +39,8 @@ int ShowMembers(const Invocation& invocation, client::Client& client) {
     return Fail(invocation, members.error());
   }
   if (members->self.empty()) {
-    return Fail(invocation, UnsupportedError("the endpoint does not gossip: a node needs "
-                                             "gossip.listen, and an agent needs --gossip"));
+    return Fail(invocation, UnsupportedError("gossip is not enabled at this endpoint: set "
+                                             "gossip.listen on a node, or --gossip on an agent"));
   }
   std::vector<Object> rows;
   for (const client::Member& member : members->members) {
@@ -53,9 +53,10 @@ int ShowMembers(const Invocation& invocation, client::Client& client) {
 }  // namespace
 
 void AddMembersCommand(CommandLine& line) {
-  line.OnService("members", "Service",
-                 "List the nodes and agents that the endpoint knows by gossip, with the state of "
-                 "its direct link (way) to each. Gossip never decides who owns a lock.")
+  line.OnService(
+          "members", "Servers and agents",
+          "List the nodes and agents known through gossip. The column `way` shows the state of the "
+          "endpoint's direct link to each member. Gossip never decides who owns a lock.")
       .Example("holdfast members")
       .Exits({})
       .Run([](const Invocation& invocation) {

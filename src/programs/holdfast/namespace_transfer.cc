@@ -106,12 +106,12 @@ Result<std::vector<Named>> ReadNamespaces(const std::string& path) {
   }
   const Json json = Json::parse(text, nullptr, /*allow_exceptions=*/false);
   if (!json.is_object() || !json.contains("namespaces") || !json["namespaces"].is_array()) {
-    return BadFile(path, "is no JSON object with a list of namespaces");
+    return BadFile(path, "the file is not a JSON object with a list of namespaces");
   }
   std::vector<Named> all;
   for (const Json& item : json["namespaces"]) {
     if (!item.is_object() || !item.contains("namespace") || !item["namespace"].is_string()) {
-      return BadFile(path, "a namespace without a name");
+      return BadFile(path, "a namespace has no name");
     }
     Named named{item["namespace"].get<std::string>(), {}};
     for (const auto& [key, value] : item.items()) {
@@ -257,16 +257,17 @@ int Import(const Invocation& invocation, const TransferOptions& options) {
 void AddNamespaceTransfer(CommandLine& line) {
   auto out = std::make_shared<TransferOptions>();
   line.OnService("namespace export", "",
-                 "Write all namespaces that you may use, with their policies, as JSON.")
-      .Path("FILE", out->file, "Where to (standard output)")
+                 "Export namespaces and their policies as JSON. It includes all namespaces that "
+                 "you may use.")
+      .Path("FILE", out->file, "File to write (standard output)")
       .Example("holdfast namespace export namespaces.json")
       .Exits({})
       .Run([out](const Invocation& invocation) { return Export(invocation, *out); });
   auto in = std::make_shared<TransferOptions>();
   line.OnService("namespace import", "",
-                 "Create or change the namespaces of such a file. Others stay as they are. Safe to "
-                 "repeat.")
-      .Path("FILE", in->file, "What `namespace export` or `namespace list -o json` wrote")
+                 "Create or update namespaces from an exported file. Namespaces that are not in "
+                 "the file are unchanged. Safe to retry.")
+      .Path("FILE", in->file, "File written by `namespace export` or `namespace list -o json`")
       .Required()
       .Flag("--dry-run", in->dry_run, "Change nothing, and show what would change")
       .Example("holdfast namespace import namespaces.json")

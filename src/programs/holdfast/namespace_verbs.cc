@@ -75,27 +75,34 @@ client::Policy PolicyOf(const PolicyOptions& options) {
 
 void AddPolicyOptions(Verb& verb, PolicyOptions& options) {
   client::Policy& policy = options.policy;
-  verb.Text("NS", options.name, "The namespace: [a-z0-9][a-z0-9-]*, or DOMAIN.NAME of two such")
+  verb.Text("NS", options.name,
+            "Name of the namespace: [a-z0-9][a-z0-9-]*, or two such names as DOMAIN.NAME")
       .Required()
       .Choice("--protection", options.protection, {"advisory", "fenced"},
-              "Whether its resources refuse old fencing tokens")
-      .Choice("--strict", options.strict, {"true", "false"}, "Refuse advisory use")
-      .Time("--ttl-default", policy.ttl_default, "Lifetime of a lease that asks for none")
-      .Time("--ttl-min", policy.ttl_min, "Shortest lifetime that may be asked for")
-      .Time("--ttl-max", policy.ttl_max, "Longest one")
-      .Time("--hold-max", policy.hold_max, "After this, renewals are refused; 0s: never")
-      .Time("--wait-max", policy.wait_max, "Longest wait in a queue")
-      .Number("--waiters-per-resource", options.waiters_per_resource, "Length of a queue")
-      .Number("--waiters-per-tenant", options.waiters_per_tenant, "Waits of one principal")
-      .Number("--holds-per-tenant", options.holds_per_tenant, "Locks of one principal")
-      .Number("--sessions-per-tenant", options.sessions_per_tenant, "Sessions of one principal")
+              "Use fenced if the protected resources reject old fencing tokens")
+      .Choice("--strict", options.strict, {"true", "false"},
+              "Reject every acquire while the protection is advisory")
+      .Time("--ttl-default", policy.ttl_default, "TTL of a lease whose request gives none")
+      .Time("--ttl-min", policy.ttl_min, "Shortest TTL that a client may request")
+      .Time("--ttl-max", policy.ttl_max, "Longest TTL that a client may request")
+      .Time("--hold-max", policy.hold_max,
+            "Hold time after which renewals are rejected; 0s means no limit")
+      .Time("--wait-max", policy.wait_max, "Longest time that a client may wait in a queue")
+      .Number("--waiters-per-resource", options.waiters_per_resource,
+              "Maximum length of a lock's queue")
+      .Number("--waiters-per-tenant", options.waiters_per_tenant,
+              "Maximum number of waiting requests per identity")
+      .Number("--holds-per-tenant", options.holds_per_tenant,
+              "Maximum number of locks per identity")
+      .Number("--sessions-per-tenant", options.sessions_per_tenant,
+              "Maximum number of sessions per identity")
       .Time("--lock-delay", policy.lock_delay,
-            "No new grant for this long after an expiry or a break")
-      .Time("--request-memory", policy.request_memory, "How long request ids are remembered")
+            "How long a lock is not granted again after it expires or is broken")
+      .Time("--request-memory", policy.request_memory, "How long request IDs are remembered")
       .Number("--request-bytes-per-tenant", policy.request_bytes_per_tenant,
-              "Budget of remembered request ids of one principal, in bytes")
+              "Memory for the remembered request IDs of one identity, in bytes")
       .Time("--detach-grace", policy.detach_grace,
-            "How long a waiter without a connection keeps its place");
+            "How long a disconnected waiter keeps its place in the queue");
 }
 
 int Create(const Invocation& invocation, const PolicyOptions& options) {
@@ -138,14 +145,14 @@ int List(const Invocation& invocation) {
 
 void AddAlias(CommandLine& line) {
   auto names = std::make_shared<std::pair<std::string, std::string>>();
-  line.OnService(
-          "namespace alias", "",
-          "In the region that is asked, let a name stand for a namespace of a domain, so that "
-          "clients keep it. A local namespace of that name must be empty, and goes; tokens "
-          "go on above its own. `namespace delete` removes the alias. Safe to repeat.")
-      .Text("NAME", names->first, "What clients say")
+  line.OnService("namespace alias", "",
+                 "Create an alias for a namespace of a domain. The alias applies in the region "
+                 "that you connect to, so that its clients can keep using their name. A local "
+                 "namespace of that name must be empty and is deleted, and new fencing tokens are "
+                 "higher than its tokens. `namespace delete` removes the alias. Safe to retry.")
+      .Text("NAME", names->first, "Name that clients use")
       .Required()
-      .Text("TARGET", names->second, "DOMAIN.NAME, which exists")
+      .Text("TARGET", names->second, "Existing namespace, as DOMAIN.NAME")
       .Required()
       .Example("holdfast namespace alias equities eu.equities")
       .Exits({kOutcomeUnknown, kNotAcquired})
@@ -173,7 +180,7 @@ void AddWithName(CommandLine& line, const char* path, const char* purpose,
                  const std::vector<ExitCode>& exits, NameAction action) {
   auto name = std::make_shared<std::string>();
   line.OnService(path, "", purpose)
-      .Text("NS", *name, "The namespace")
+      .Text("NS", *name, "Name of the namespace")
       .Required()
       .Example(std::string("holdfast ") + path + " payments")
       .Exits(exits)
@@ -184,21 +191,24 @@ void AddWithName(CommandLine& line, const char* path, const char* purpose,
 
 void AddNamespaceVerbs(CommandLine& line) {
   line.DescribeGroup("namespace", kChapter,
-                     "A set of resources with one policy: protection, ttl, waits, limits.");
-  AddWithPolicy(line, "namespace create", "Create a namespace; what is not given has its default.",
-                Create);
-  AddWithPolicy(line, "namespace set",
-                "Change the given fields of a namespace. --protection fenced is a promise of its "
-                "owner that its resources refuse every fencing token below the highest seen; it "
-                "sets the lock-delay to 0 unless that is given too. Safe to repeat.",
-                Set);
+                     "Manage namespaces. A namespace is a set of locks with one policy for "
+                     "protection, TTLs, waits and limits.");
+  AddWithPolicy(line, "namespace create",
+                "Create a namespace. Options that are not given get their defaults.", Create);
+  AddWithPolicy(
+      line, "namespace set",
+      "Change the given fields of a namespace's policy. With --protection fenced, you declare that "
+      "the protected resources reject any fencing token below the highest that they have seen. It "
+      "also sets the lock-delay to 0 unless --lock-delay is given. Safe to retry.",
+      Set);
   AddWithName(line, "namespace get", "Show the policy of a namespace.", {}, Get);
-  line.OnService("namespace list", "", "Show all namespaces that you may use.")
+  line.OnService("namespace list", "", "List the namespaces that you may use.")
       .Example("holdfast namespace list")
       .Exits({})
       .Run(List);
   AddWithName(line, "namespace delete",
-              "Delete a namespace without holds, waiters and sessions; never `default`.",
+              "Delete a namespace that has no locks, waiters or sessions. The namespace `default` "
+              "cannot be deleted.",
               {kOutcomeUnknown, kNotAcquired}, Delete);
   AddAlias(line);
 }

@@ -109,18 +109,19 @@ void AddPoolOptions(Verb& verb, PoolOptions& options, bool create) {
   needed();
   verb.Names("--regions", options.regions,
              create ? "Regions whose agents may spend the pool"
-                    : "New list of regions; those that remain keep their weight");
+                    : "New list of regions; regions that remain keep their weight");
   needed();
-  verb.Time("--lease", options.lease, "How long a region keeps admitting without the service (10s)")
+  verb.Time("--lease", options.lease,
+            "How long a region keeps admitting requests while the service is unreachable (10s)")
       .Tokens("--reserve", options.reserve, 0,
-              "Tokens that each region may spend after its lease expires; 0: none")
+              "Tokens that each region may spend after its lease expires; 0 means none")
       .Flag(create ? "--unfunded" : "--unfunded,!--funded", options.unfunded,
-            "The reserves come on top of the burst instead of out of it")
+            "Add the reserves on top of the burst instead of taking them out of it")
       .Flag(create ? "--shadow" : "--shadow,!--no-shadow", options.shadow,
-            "Count what would be refused, and refuse nothing")
-      .Pairs("--weight", options.weights, "Relative share of a region: a=2 (1)")
-      .Pairs("--floor", options.floors, "Guaranteed rate of a region: a=15/s")
-      .Pairs("--floor-burst", options.burst_floors, "Guaranteed burst of a region: a=100");
+            "Shadow mode: admit every request, and count those that would be rejected")
+      .Pairs("--weight", options.weights, "Relative share of a region, such as a=2 (1)")
+      .Pairs("--floor", options.floors, "Guaranteed rate of a region, such as a=15/s")
+      .Pairs("--floor-burst", options.burst_floors, "Guaranteed burst of a region, such as a=100");
 }
 
 }  // namespace holdfast::cli

@@ -34,9 +34,9 @@ void PrintOk(const Invocation& invocation, Object pool, bool raised = false) {
     pool.push_back({"feature_level_raised_to", kLevel});
   } else if (raised) {
     pool.push_back(
-        {"feature_level", fmt::format("raised to {}, which quotas need; an older program "
-                                      "refuses the data from now on",
-                                      kLevel)});
+        {"feature_level",
+         fmt::format("raised to {}, which quota needs; older releases can no longer open the data",
+                     kLevel)});
   }
   Print(invocation.format, pool);
 }
@@ -157,7 +157,8 @@ void AddWithOptions(CommandLine& line, const char* path, const char* purpose, co
                     bool create) {
   auto options = std::make_shared<PoolOptions>();
   Verb verb = line.OnService(path, "", purpose);
-  verb.Text("POOL", options->name, "Name of the pool, in the form of a resource name").Required();
+  verb.Text("POOL", options->name, "Name of the pool, with the same rules as a lock name")
+      .Required();
   AddPoolOptions(verb, *options, create);
   verb.Example(example)
       .Exits({kOutcomeUnknown, kNotAcquired})
@@ -181,28 +182,29 @@ void AddPoolCommand(CommandLine& line, const char* path, const char* purpose,
 }  // namespace
 
 void AddQuotaCommands(CommandLine& line) {
-  line.DescribeGroup("quota", "Administration",
-                     "Pools of quota: a rate and a burst that several regions share.");
+  line.DescribeGroup(
+      "quota", "Rate limits",
+      "Manage global rate limits. A pool is a rate and a burst that several regions share.");
   AddWithOptions(line, "quota create",
-                 "Create a pool. In any one minute all regions together may admit a minute of the "
-                 "rate plus the burst. On a single server this raises the feature level if quota "
-                 "needs it, and the output says so.",
+                 "Create a pool. In any one minute, all regions together may admit one minute of "
+                 "the rate plus the burst. On a single server, this command raises the feature "
+                 "level if quota needs it, and reports that in its output.",
                  "holdfast quota create api --rate 30000/min --burst 6000 --regions a,b,c", true);
   AddWithOptions(line, "quota set",
-                 "Change the given fields of a pool. It reads the pool and writes it back, so the "
-                 "last of two concurrent changes wins. Safe to repeat.",
+                 "Change the given fields of a pool. The command reads the pool and writes it "
+                 "back, so the last of two concurrent changes wins. Safe to retry.",
                  "holdfast quota set api --rate 600/s --weight a=2 --floor b=15/s", false);
-  AddPoolCommand(line, "quota get",
-                 "Show a pool: its size, its regions, and which agent has how much.", {}, GetPool);
+  AddPoolCommand(line, "quota get", "Show a pool's size, its regions, and each agent's lease.", {},
+                 GetPool);
   auto prefix = std::make_shared<std::string>();
-  line.OnService("quota list", "", "Show all pools, in the order of their names.")
-      .Text("PREFIX", *prefix, "Only pools whose name begins with this")
+  line.OnService("quota list", "", "List pools, sorted by name.")
+      .Text("PREFIX", *prefix, "List only pools whose name starts with this prefix")
       .Example("holdfast quota list")
       .Exits({})
       .Run([prefix](const Invocation& invocation) { return ListPools(invocation, *prefix); });
   AddPoolCommand(
       line, "quota delete",
-      "Delete a pool. Agents get no new leases, and it disappears when the last one ends.",
+      "Delete a pool. Agents get no new leases, and the pool is removed when the last lease ends.",
       {kOutcomeUnknown}, DeletePool);
   AddQuotaSimulate(line);
 }

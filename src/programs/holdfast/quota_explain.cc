@@ -84,54 +84,54 @@ RegionSummary SummarizeRegion(const client::Pool& pool, const std::string& regio
 std::string ExplainEmptyBucket(const client::Pool& pool, const RegionSummary& now) {
   if (now.asked_of_all > pool.spec.limit.rate) {
     return fmt::format(
-        "the tokens were spent: all regions together are asked for {}, and the pool "
-        "has {}",
+        "the tokens were spent: the demand of all regions is {}, and the pool's rate is {}",
         FormatMeasuredRate(now.asked_of_all), ShowRate(pool.spec.limit.rate));
   }
   if (now.asked > now.leased.rate) {
     return fmt::format(
-        "the tokens were spent: the region is asked for {} and has {}, and gets more "
-        "within seconds, since the pool has it",
+        "the tokens were spent: the region's demand is {} and its leased rate is {}; the pool has "
+        "spare quota, so the region gets more within seconds",
         FormatMeasuredRate(now.asked), FormatMeasuredRate(now.leased.rate));
   }
-  return fmt::format("the tokens were spent by more requests at once than the burst of {} pays for",
-                     ShowTokens(now.leased.burst));
+  return fmt::format(
+      "the tokens were spent: more requests arrived at once than the burst of {} allows",
+      ShowTokens(now.leased.burst));
 }
 
 std::string ExplainRefusal(const client::Pool& pool, const RegionSummary& now) {
   if (!now.has_agent) {
-    return "no agent of this region has asked for the pool lately";
+    return "no agent in this region has used the pool recently";
   }
   if (now.refused == nullptr) {
-    return pool.usage.empty() ? "not known: ask the node that leads" : "nothing was refused";
+    return pool.usage.empty() ? "unknown: run this command against the leader"
+                              : "nothing was refused";
   }
   switch (now.refused->last_refusal) {
     case RefusalOfPool::kEmpty:
       return ExplainEmptyBucket(pool, now);
     case RefusalOfPool::kNoLease:
       if (now.leased.burst > 0) {
-        return "the agent had no lease then: the pool was new to it, or the service was out of "
-               "reach "
-               "for longer than a lease lasts. It has one now";
+        return "the agent had no lease at that time: it had not used the pool before, or the "
+               "service was unreachable until the lease expired. It has a lease now";
       }
       return now.offered.has_value()
-                 ? "the agent has no lease yet, but one is on its way"
+                 ? "the agent has no lease yet, but the service has offered it one"
                  : "the agent has no lease yet: other agents must shrink their leases first";
     case RefusalOfPool::kAboveBurst:
-      return "the request costs more than the agent can save up; it has asked for a larger burst";
+      return "the request costs more than the agent's burst; the agent has requested a larger one";
     case RefusalOfPool::kAbovePool:
-      return fmt::format("the request costs more than the pool can ever hold, {}",
+      return fmt::format("the request costs more than the burst of the whole pool, which is {}",
                          ShowTokens(pool.spec.limit.burst));
     case RefusalOfPool::kNone:
       break;
   }
-  return "for a reason that this program is too old to know";
+  return "the service gave a reason that this release of holdfast does not know";
 }
 
 // Describes what will happen next, or returns an empty string if there is nothing to wait for.
 std::string DescribeNextStep(const RegionSummary& now) {
   if (now.offered.has_value()) {
-    return fmt::format("the agent takes {} and a burst of {} with its next renewal",
+    return fmt::format("the agent gets {} and a burst of {} with its next renewal",
                        FormatMeasuredRate(now.offered->rate), ShowTokens(now.offered->burst));
   }
   if (now.refused == nullptr || now.refused->last_refusal != RefusalOfPool::kEmpty ||
@@ -140,9 +140,9 @@ std::string DescribeNextStep(const RegionSummary& now) {
   }
   const std::uint64_t cost = now.refused->refused_cost;
   const std::uint64_t missing = cost - std::min(cost, now.refused->balance);
-  return missing == 0 ? fmt::format("it would be admitted now: the balance is {}",
+  return missing == 0 ? fmt::format("the request would be admitted now: the balance is {}",
                                     ShowTokens(now.refused->balance))
-                      : fmt::format("what is missing comes in within {}",
+                      : fmt::format("the missing tokens are refilled within {}",
                                     ShowDuration(Millis(static_cast<std::int64_t>(
                                         missing * 1000 / now.leased.rate + 1))));
 }

@@ -39,19 +39,19 @@ std::string Explained(const client::Pool& pool, const char* region = "eu") {
 TEST(QuotaExplain, DistinguishesRegionalFromGlobalShortage) {
   EXPECT_THAT(Explained(PoolOf(100'000, 300'000)), HasSubstr("gets more within seconds"));
   EXPECT_THAT(Explained(PoolOf(500'000, 800'000)),
-              HasSubstr("all regions together are asked for 800/s, and the pool has 500/s"));
-  EXPECT_THAT(Explained(PoolOf(500'000, 100'000)), HasSubstr("more requests at once"));
+              HasSubstr("the demand of all regions is 800/s, and the pool's rate is 500/s"));
+  EXPECT_THAT(Explained(PoolOf(500'000, 100'000)), HasSubstr("more requests arrived at once"));
 }
 
 TEST(QuotaExplain, SaysWhenTheTokensAreThere) {
-  EXPECT_THAT(Explained(PoolOf(2'000, 3'000)), HasSubstr("comes in within 501ms"));
+  EXPECT_THAT(Explained(PoolOf(2'000, 3'000)), HasSubstr("refilled within 501ms"));
 }
 
 TEST(QuotaExplain, MentionsAPendingOffer) {
   client::Pool pool = PoolOf(100'000, 300'000);
   pool.leases[0].offered = client::PoolLease{{300'000, 2'000'000}, 0, false};
   const std::string text = Explained(pool);
-  EXPECT_THAT(text, HasSubstr("takes 300/s and a burst of 2,000"));
+  EXPECT_THAT(text, HasSubstr("gets 300/s and a burst of 2,000"));
   EXPECT_THAT(text, HasSubstr(R"("counted":{"rate_milli":300000,"burst_milli":2000000})"));
 }
 
@@ -67,11 +67,11 @@ TEST(QuotaExplain, TheLatestRefusalCounts) {
 
 TEST(QuotaExplain, ReportsMissingInformation) {
   client::Pool pool = PoolOf(100'000, 300'000);
-  EXPECT_THAT(Explained(pool, "us"), HasSubstr("no agent of this region"));
+  EXPECT_THAT(Explained(pool, "us"), HasSubstr("no agent in this region"));
   pool.usage[0].last_refusal = RefusalOfPool::kNone;
   EXPECT_THAT(Explained(pool), HasSubstr("nothing was refused"));
   pool.usage.clear();
-  EXPECT_THAT(Explained(pool), HasSubstr("ask the node that leads"));
+  EXPECT_THAT(Explained(pool), HasSubstr("run this command against the leader"));
 }
 
 TEST(QuotaTop, AddsUpTheRegions) {

@@ -72,11 +72,13 @@ int Explain(const Invocation& invocation, const std::string& name, const std::st
       regions += (regions.empty() ? "" : ", ") + one.name;
     }
     if (!known) {
-      return Fail(invocation,
-                  InvalidArgument("region", regions,
-                                  fmt::format("the pool has no region \"{}\", so its agents get "
-                                              "nothing of it",
-                                              region)));
+      return Fail(
+          invocation,
+          InvalidArgument(
+              "region", regions,
+              fmt::format(
+                  "the pool has no region \"{}\", so agents in that region get no quota from it",
+                  region)));
     }
     Object output = ExplainRegion(invocation.format, *pool, region);
     output.insert(output.begin(), {"outcome", "OK"});
@@ -89,13 +91,13 @@ int Explain(const Invocation& invocation, const std::string& name, const std::st
 
 void AddQuotaInspectCommands(CommandLine& line) {
   auto top = std::make_shared<PoolTopOptions>();
-  Verb verb =
-      line.OnService("quota top", "",
-                     "Show the pools with the highest demand per second in all regions, as their "
-                     "agents last reported it. On a terminal it refreshes until interrupted.");
+  Verb verb = line.OnService(
+      "quota top", "",
+      "Show the pools with the highest demand. Demand is per second over all regions, as the "
+      "agents last reported it. On a terminal the output refreshes until interrupted.");
   AddRefreshOptions(verb, top->refresh);
-  verb.Text("PREFIX", top->prefix, "Only pools whose name begins with this")
-      .Number("--limit", top->limit, "At most this many; 0: all (20)")
+  verb.Text("PREFIX", top->prefix, "Show only pools whose name starts with this prefix")
+      .Number("--limit", top->limit, "Maximum number of pools to show; 0 shows all (20)")
       .Example("holdfast quota top --once")
       .Exits({})
       .Run([top](const Invocation& invocation) {
@@ -107,10 +109,10 @@ void AddQuotaInspectCommands(CommandLine& line) {
   auto name = std::make_shared<std::string>();
   auto region = std::make_shared<std::string>();
   line.OnService("quota explain", "",
-                 "Say why the last request of a region was refused, and what comes next.")
+                 "Explain a region's last rejected request and what happens next.")
       .Text("POOL", *name, "Name of the pool")
       .Required()
-      .Text("--region", *region, "Region that refused the request")
+      .Text("--region", *region, "Region that rejected the request")
       .Required()
       .Example("holdfast quota explain api --region eu")
       .Exits({})

@@ -33,11 +33,11 @@ std::string MinuteInWords(const client::Pool& pool) {
   const std::string eventually = ShowTokens(MaxPerMinute(EventualLimit(pool.spec)));
   const std::string limit = fmt::format("up to {} in any one minute", now);
   if (pool.spec.shadow) {
-    return "everything, since it is a shadow; without that " + limit;
+    return "everything, because the pool is in shadow mode; otherwise " + limit;
   }
   return now == eventually
              ? limit
-             : fmt::format("{}; {} when the agents have taken the new size", limit, eventually);
+             : fmt::format("{}; {} once the agents have applied the new size", limit, eventually);
 }
 
 Object RegionRow(const client::PoolRegion& region) {

@@ -146,9 +146,9 @@ Object JsonOutput(const SimulationReport& report) {
 
 std::string EnoughInWords(const SimulationReport& report) {
   if (!report.refuses_little.has_value()) {
-    return "no rate with that burst: try a larger one";
+    return "no rate is enough with this burst: try a larger burst";
   }
-  const std::string little = ShowRate(*report.refuses_little) + " would refuse 1 % at most";
+  const std::string little = ShowRate(*report.refuses_little) + " would refuse at most 1 %";
   return report.refuses_nothing.has_value()
              ? fmt::format("{} would refuse nothing, {}", ShowRate(*report.refuses_nothing), little)
              : little + "; to refuse nothing, try a larger burst";
@@ -157,14 +157,15 @@ std::string EnoughInWords(const SimulationReport& report) {
 Object TextOutput(const SimulationReport& report) {
   const quota_sim::ReplayTotals& all = report.replay.all;
   const quota_sim::Demand& demand = report.demand;
-  Object output = {{"pool", fmt::format("{} with a burst of {}", ShowRate(report.spec.limit.rate),
-                                        ShowTokens(report.spec.limit.burst))},
-                   {"asked", fmt::format("{} within {}", ShowTokens(all.asked),
-                                         ShowDuration(Seconds(demand.seconds)))},
-                   {"admitted", report.spec.shadow ? "everything, since it is a shadow"
-                                                   : ShowTokens(all.admitted)},
-                   {"refused", fmt::format("{}{} ({:.2f} %)", report.spec.shadow ? "would be " : "",
-                                           ShowTokens(all.refused()), PercentRefused(all))}};
+  Object output = {
+      {"pool", fmt::format("{} with a burst of {}", ShowRate(report.spec.limit.rate),
+                           ShowTokens(report.spec.limit.burst))},
+      {"asked",
+       fmt::format("{} within {}", ShowTokens(all.asked), ShowDuration(Seconds(demand.seconds)))},
+      {"admitted", report.spec.shadow ? "everything, because the pool is in shadow mode"
+                                      : ShowTokens(all.admitted)},
+      {"refused", fmt::format("{}{} ({:.2f} %)", report.spec.shadow ? "would be " : "",
+                              ShowTokens(all.refused()), PercentRefused(all))}};
   if (all.refused() > 0) {
     output.push_back({"worst", fmt::format("{} refused in second {}", ShowTokens(all.worst_refused),
                                            demand.ShowSecond(all.worst_second))});
@@ -227,15 +228,16 @@ int RunSimulate(const Invocation& invocation, const SimulateOptions& options) {
 
 void AddQuotaSimulate(CommandLine& line) {
   auto options = std::make_shared<SimulateOptions>();
-  Verb verb = line.Local(
-      "quota simulate", "",
-      "Replay recorded demand against a simulated pool, to size the pool before creating it. Shows "
-      "how much each region would refuse and which rate would be enough. Needs no service.");
+  Verb verb = line.Local("quota simulate", "",
+                         "Replay recorded demand against a simulated pool. Use it to size a pool "
+                         "before you create it. It shows how many requests each region would "
+                         "reject and which rate would be enough. It needs no server.");
   verb.Path("FILE", options->file,
-            "CSV with a second, a region and a number of requests in each row")
+            "CSV file with a second, a region and a number of requests in each row")
       .Required();
   AddPoolOptions(verb, options->pool, true);
-  verb.Path("--plot", options->plot, "Write what was offered, admitted and leased as SVG")
+  verb.Path("--plot", options->plot,
+            "Plot the offered, admitted and leased rates to this file as SVG")
       .Path("--json", options->json,
             "Write the result to this file as JSON, with the plot's points")
       .Example("holdfast quota simulate demand.csv --rate 30000/min --burst 6000 --regions eu,us")

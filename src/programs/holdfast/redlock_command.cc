@@ -39,27 +39,27 @@ void AddRedlockCommand(CommandLine& line) {
   HoldingCommand& holding = flags->holding;
   line.OnService(
           "redlock", "Locks",
-          "Like `lock`, but the lock is held on a majority of Redis masters, where other "
-          "Redlock clients see it. Holdfast gives the fencing token; without one the command "
-          "is not run.")
-      .Text("NAME", holding.goal.acquire.resource, "The key in Redis")
+          "Run a command under a Redlock lock with a fencing token. It works like `holdfast lock`, "
+          "but holds the lock on a majority of Redis masters, where other Redlock clients see it. "
+          "Holdfast issues the fencing token, and the command is not run without one.")
+      .Text("NAME", holding.goal.acquire.resource, "Name of the key in Redis")
       .Required()
       .Command(holding.command)
       .Names("--redis", flags->masters,
-             "The masters: redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE] (HOLDFAST_REDIS, which "
-             "hides passwords from ps)")
-      .Time("--ttl", holding.goal.acquire.ttl, "Lifetime of the keys (30s)")
-      .Time(
-          "--longest-ttl", flags->longest_ttl,
-          "The longest ttl that any client uses; a restarted master cannot vote for this long (1m)")
+             "Redis masters, each as redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE] "
+             "(HOLDFAST_REDIS, which hides passwords from ps)")
+      .Time("--ttl", holding.goal.acquire.ttl, "TTL of the keys (30s)")
+      .Time("--longest-ttl", flags->longest_ttl,
+            "Longest TTL that any client uses; a restarted master cannot vote for this long (1m)")
       .Time("--redis-timeout", flags->master_timeout, "How long to wait for the masters (1s)")
       .Time("--wait", holding.wait, "Retry for this long (0s: try once)")
       .Time("--stop-time", holding.stop_time,
-            "From SIGTERM to SIGKILL (5s, or a quarter of the ttl)")
+            "Time from SIGTERM to SIGKILL (a quarter of the TTL, at most 5s)")
       .Number("--conflict-exit-code", holding.conflict_exit_code,
-              "Exit with this instead of 75 if it is not acquired (0 to 255)")
-      .Flag("--leave-daemons", holding.leave_daemons,
-            "What the command leaves running when it ends goes on, without the lock")
+              "Exit code to use instead of 75 if the lock is not acquired (0 to 255)")
+      .Flag(
+          "--leave-daemons", holding.leave_daemons,
+          "When the command exits, let the processes that it started keep running without the lock")
       .Example("holdfast redlock billing --redis redis://a,redis://b,redis://c -- ./bill")
       .Exits({kNotAcquired, kOwnershipLost})
       .Note(kCommandExits)

@@ -36,8 +36,8 @@ int Refresh(const Invocation& invocation, SignalWatch& signals, client::Client& 
 }  // namespace
 
 void AddRefreshOptions(Verb& verb, RefreshOptions& options) {
-  verb.Time("--interval", options.interval, "Between two refreshes (2s)")
-      .Flag("--once", options.once, "Do not refresh");
+  verb.Time("--interval", options.interval, "Time between refreshes (2s)")
+      .Flag("--once", options.once, "Print once and exit");
 }
 
 int ShowAndRefresh(const Invocation& invocation, const RefreshOptions& options,

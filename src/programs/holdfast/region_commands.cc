@@ -118,9 +118,9 @@ struct SteerOptions {
 };
 
 constexpr const char* kRiskOfForce =
-    "if the old region is alive, it serves the domain until its validity ends, so two regions "
-    "grant for some seconds. Resources that check tokens refuse the old region's holders; in "
-    "advisory namespaces the block may end too early by that time";
+    "if the old region is still running, it serves the domain until its validity ends, so two "
+    "regions grant locks for some seconds. Resources that check fencing tokens reject the old "
+    "region's holders. In advisory namespaces, the block may end too early by the same time";
 
 // Sends the command, and repeats it while the service responds with PENDING.
 int Steer(const Invocation& invocation, const SteerOptions& options) {
@@ -172,32 +172,34 @@ void AddSteerCommand(CommandLine& line, client::SteerVerb verb, const char* path
 
 void AddOwnershipCommands(CommandLine& line) {
   using client::SteerVerb;
-  AddSteerCommand(line, SteerVerb::kMove, "region move",
-                  "Move a domain to another region. Locks in its advisory namespaces are revoked, "
-                  "and the move waits until they have ended. The other region then serves the "
-                  "domain at once, starting empty. A move to the current owner cancels a move.",
-                  "holdfast region move eu --to virginia", [](Verb& verb, SteerOptions& options) {
-                    verb.Text("DOMAIN", options.request.domain, "The domain")
-                        .Required()
-                        .Text("--to", options.request.region, "The region that gets it")
-                        .Required();
-                  });
+  AddSteerCommand(
+      line, SteerVerb::kMove, "region move",
+      "Move a domain to another region. Locks in its advisory namespaces are revoked, and the move "
+      "waits until they have ended. The new region then serves the domain immediately, starting "
+      "with no locks. To cancel a move, move the domain to its current owner.",
+      "holdfast region move eu --to virginia", [](Verb& verb, SteerOptions& options) {
+        verb.Text("DOMAIN", options.request.domain, "Name of the domain")
+            .Required()
+            .Text("--to", options.request.region, "Region to move the domain to")
+            .Required();
+      });
   AddSteerCommand(line, SteerVerb::kPromote, "region promote",
-                  "Take over a domain from a silent region as soon as that region's validity has "
-                  "ended, even if the domain is frozen, is advisory, or has just been promoted.",
+                  "Take over a domain from an unresponsive region. The takeover happens as soon as "
+                  "that region's validity has ended, even if the domain is frozen, is advisory, or "
+                  "has just been promoted.",
                   "holdfast region promote eu", [](Verb& verb, SteerOptions& options) {
-                    verb.Text("DOMAIN", options.request.domain, "The domain")
+                    verb.Text("DOMAIN", options.request.domain, "Name of the domain")
                         .Required()
                         .Text("--to", options.request.region,
-                              "The region that gets it (default: the one that you connect to)")
+                              "Region that takes over the domain (the region that you connect to)")
                         .Flag("--force", options.request.force,
                               "Do not wait for the owner's validity to end")
                         .Note(std::string("The risk of --force: ") + kRiskOfForce + ".");
                   });
   AddSteerCommand(line, SteerVerb::kFreeze, "region freeze",
-                  "Keep all regions from taking over a domain automatically.",
-                  "holdfast region freeze eu", [](Verb& verb, SteerOptions& options) {
-                    verb.Text("DOMAIN", options.request.domain, "The domain")
+                  "Disable automatic takeover of a domain.", "holdfast region freeze eu",
+                  [](Verb& verb, SteerOptions& options) {
+                    verb.Text("DOMAIN", options.request.domain, "Name of the domain")
                         .Required()
                         .Flag("--off", options.off, "Allow automatic takeovers again");
                   });
@@ -207,20 +209,23 @@ void AddRepairCommands(CommandLine& line) {
   using client::SteerVerb;
   AddSteerCommand(
       line, SteerVerb::kRecover, "region recover",
-      "Recover from lost state. If the global tier has lost state, wait one validity and rebuild "
-      "it from the logs of the regions. If the region that you connect to has lost its log, let "
-      "the new log replace the old one.",
+      "Recover after the global tier or a region has lost its state. If the global tier has lost "
+      "state, the command waits one validity period and rebuilds the tier from the regions' logs. "
+      "If the region that you connect to has lost its log, the command accepts the new log in "
+      "place of the old one.",
       "holdfast region recover", [](Verb& verb, SteerOptions& options) {
-        verb.Names(
-                "--without", options.request.without,
-                "Regions that are gone, together with the old tier; every domain then begins empty")
-            .Flag("--confirm-aliases", options.request.force,
-                  "Accept the aliases in `region list` where the tier cannot restore them");
+        verb.Names("--without", options.request.without,
+                   "Regions that were lost together with the old global tier; every domain then "
+                   "starts empty")
+            .Flag(
+                "--confirm-aliases", options.request.force,
+                "Accept the aliases shown by `region list` if the global tier cannot restore them");
       });
   AddSteerCommand(line, SteerVerb::kRemove, "region remove",
-                  "Remove a region that owns no domain. The failsafe no longer needs its promise.",
+                  "Remove a region that owns no domain. Failsafe mode then no longer needs a "
+                  "promise from that region.",
                   "holdfast region remove tokyo", [](Verb& verb, SteerOptions& options) {
-                    verb.Text("REGION", options.request.region, "The region").Required();
+                    verb.Text("REGION", options.request.region, "Name of the region").Required();
                   });
 }
 
@@ -228,21 +233,22 @@ void AddRepairCommands(CommandLine& line) {
 
 void AddRegionCommands(CommandLine& line) {
   line.DescribeGroup("region", "Administration",
-                     "Several regions: which one owns which domain, such as eu of eu.equities.");
+                     "Manage regions and the domains that they own. A domain is the first part of "
+                     "a namespace's name, such as eu in eu.equities.");
   line.OnService("region status", "",
-                 "Show the status of the region that you connect to: its renewals in the global "
-                 "tier, the other regions, the domains, and its alarms.")
+                 "Show the status of the region that you connect to. It includes the region's "
+                 "renewals in the global tier, the other regions, the domains, and the alarms.")
       .Example("holdfast region status")
       .Exits({})
       .Run(ShowRegionStatus);
   line.OnService("region list", "",
-                 "List the domains with their namespaces, how long a promotion blocks each "
-                 "namespace, and the aliases of the region that you connect to.")
+                 "List the domains and their namespaces. It also shows how long a promotion blocks "
+                 "each namespace, and the aliases of the region that you connect to.")
       .Example("holdfast region list")
       .Exits({})
       .Run(ListDomains);
   line.OnService("region history", "",
-                 "List the last 8 moves of each domain, with their cause and both regions.")
+                 "List the last 8 moves of each domain, with the cause and both regions.")
       .Example("holdfast region history")
       .Exits({})
       .Run(ShowDomainMoves);

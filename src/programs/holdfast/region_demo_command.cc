@@ -10,10 +10,11 @@ void AddRegionDemoCommand(CommandLine& line) {
   auto files = std::make_shared<demo::OutputFiles>(demo::OutputFiles{.check_first = true});
   line.Local(
           "region demo", "",
-          "Show in about a minute how two regions keep one leader for each asset, while the cable "
-          "between them breaks, one goes dark and comes back with its old leaders. Starts nodes "
-          "and etcd members of its own on loopback and removes them afterwards; needs etcd.")
-      .Path("--json", files->json, "Write the timeline and what was measured to this file as JSON")
+          "Demonstrate failover between two regions. In about a minute, it shows that each asset "
+          "of a trading system keeps one leader while the link between the regions fails, and "
+          "while one region stops and later returns with its old leaders. The demo needs etcd. It "
+          "starts its own nodes and etcd members on loopback and removes them afterwards.")
+      .Path("--json", files->json, "Write the timeline and the measurements to this file as JSON")
       .Path("--plot", files->plot, "Write latency and ownership over time to this file as SVG")
       .Example("holdfast region demo --plot regions.svg")
       .Exits({kFailed})

@@ -73,39 +73,40 @@ int Serve(const Invocation& invocation, const ServerOptions& options) {
 
 void AddServerVerb(CommandLine& line) {
   auto options = std::make_shared<ServerOptions>();
-  Verb verb = line.Local(
-      "server", "Service",
-      "Serve locks from a data directory. Everything is durable before it is answered; "
-      "after a crash or kill -9 start it again on the same directory. SIGTERM and SIGINT "
-      "stop it gracefully, SIGHUP opens the audit log anew and reads tokens, "
-      "certificates and node.peers again. Logs go to standard error.");
+  Verb verb =
+      line.Local("server", "Servers and agents",
+                 "Run a single server or a node of a cluster. Every change is durable before it is "
+                 "acknowledged. After a crash or kill -9, restart the server on the same data "
+                 "directory. SIGTERM and SIGINT stop it gracefully. SIGHUP reopens the audit log "
+                 "and reloads tokens, certificates and node.peers. Logs go to standard error.");
   server::Config defaults;
   const settings::SettingsTable table = server::SettingsOf(defaults);
   const auto add = [&](const char* flag, const char* key, const char* help) {
     options->flags.Add(verb, *table.Find(key), flag, help);
   };
-  add("--data-dir", "data_dir", "Where the journal and its snapshots are");
+  add("--data-dir", "data_dir", "Directory for the journal and its snapshots");
   add("--listen", "listen", "HOST:PORT of the gRPC listener (127.0.0.1:7420)");
-  add("--resp", "resp_listen",
-      "HOST:PORT of the RESP (Redis protocol) listener, the fast path (none)");
+  add("--resp", "resp_listen", "HOST:PORT of the RESP (Redis protocol) listener (none)");
   add("--http", "http_listen", "HOST:PORT of the HTTP listener (none)");
   add("--etcd", "etcd.endpoints",
-      "HOST:PORT,... of an etcd cluster that holds the log: a replicated node (none)");
-  add("--node", "node.name", "Name of a replicated node");
-  add("--node-listen", "node.listen", "HOST:PORT for the other nodes");
-  add("--zone", "node.zone", "Zone of a replicated node: what fails together (none)");
-  add("--region", "global.region", "Name of the region that its cluster is (none)");
-  add("--global", "global.etcd", "HOST:PORT,... of the etcd that the regions share (none)");
-  verb.Path("--config", options->config, "TOML file with options; flags override it");
-  add("--audit-log", "audit_log", "One JSON line per change of ownership goes here");
-  add("--log-level", "log_level", "debug, info, warning or error (info)");
-  add("--insecure", "insecure", "Let other machines in without TLS and without identities");
-  verb.Texts("--set", options->settings, "KEY=VALUE for any option of --print-config; repeatable")
+      "HOST:PORT,... of the etcd cluster that holds the log; makes this server a replicated node "
+      "(none)");
+  add("--node", "node.name", "Name of this replicated node");
+  add("--node-listen", "node.listen", "HOST:PORT of the listener for the other nodes");
+  add("--zone", "node.zone", "Failure zone of this replicated node (none)");
+  add("--region", "global.region", "Name of the region that this cluster forms (none)");
+  add("--global", "global.etcd", "HOST:PORT,... of the etcd cluster that all regions share (none)");
+  verb.Path("--config", options->config, "TOML configuration file; flags override it");
+  add("--audit-log", "audit_log", "File that gets one JSON line for each change of ownership");
+  add("--log-level", "log_level", "Lowest level to log: debug, info, warning or error (info)");
+  add("--insecure", "insecure", "Accept connections from other machines without TLS or identities");
+  verb.Texts("--set", options->settings,
+             "Set any option that --print-config lists, as KEY=VALUE; repeatable")
       .AnyBytes()
       .Flag("--print-config", options->print_config,
-            "Print every option with value, meaning and range, and exit")
+            "Print every option with its value, description and range, and exit")
       .Flag("--check-config", options->check_config,
-            "Do every check of a start, files and rights included, and exit")
+            "Run all startup checks, including files and permissions, and exit")
       .Example("holdfast server --data-dir data --listen 127.0.0.1:7420")
       .Exits({kDamaged})
       .Run([options](const Invocation& invocation) { return Serve(invocation, *options); });

@@ -88,7 +88,7 @@ void AddOnSession(CommandLine& line, const char* path, const char* purpose,
                   const std::vector<ExitCode>& exits, SessionAction action) {
   auto id = std::make_shared<std::string>();
   line.OnService(path, "", purpose)
-      .Text(kIdNames, *id, "The session, as open printed it")
+      .Text(kIdNames, *id, "Session ID, as printed by `session open`")
       .Required()
       .Example(std::string("holdfast ") + path + " 77ab...")
       .Exits(exits)
@@ -98,28 +98,33 @@ void AddOnSession(CommandLine& line, const char* path, const char* purpose,
 }  // namespace
 
 void AddSessionVerbs(CommandLine& line) {
-  line.DescribeGroup("session", kChapter,
-                     "One lease that many locks hang on: one keepalive renews them all.");
+  line.DescribeGroup(
+      "session", kChapter,
+      "Manage sessions. A session is one lease for many locks, so one keepalive renews them all.");
   auto options = std::make_shared<OpenOptions>();
-  line.OnService("session open", "",
-                 "Open a session. Locks acquired with --session live as long as it does; it ends "
-                 "after its ttl without a keepalive, and all its locks with it.")
-      .Time("--ttl", options->ttl, "Lifetime without a keepalive (the namespace's default, 30s)")
-      .Text("--owner", options->owner, "Who asks, for people who look")
+  line.OnService(
+          "session open", "",
+          "Open a session. Locks acquired with --session last as long as the session. If it gets "
+          "no keepalive within its TTL, the session expires together with all its locks.")
+      .Time("--ttl", options->ttl,
+            "How long the session lasts without a keepalive (the namespace's default, 30s)")
+      .Text("--owner", options->owner, "Label that identifies the session's owner to other users")
       .Text("--request-id", options->request_id,
-            "Ask again under the same id: one effect, the same answer (default: a new one)")
+            "ID that makes a retry safe: the same ID has one effect and returns the same result (a "
+            "new ID)")
       .Example("holdfast session open --ttl 30s -o json")
       .Exits({kOutcomeUnknown, kNotAcquired, kOwnershipLost})
       .Run([options](const Invocation& invocation) { return Open(invocation, *options); });
   AddOnSession(line, "session keepalive",
-               "Make a session and all its locks last for its ttl again. Safe to repeat.",
+               "Renew a session and all its locks for another TTL. Safe to retry.",
                {kOutcomeUnknown, kOwnershipLost}, KeepAlive);
   AddOnSession(line, "session close",
-               "End a session and release all its locks. Stop the work on them first. Safe to "
-               "repeat.",
+               "Close a session and release all its locks. Stop the work that they protect first. "
+               "Safe to retry.",
                {kOutcomeUnknown, kOwnershipLost}, Close);
-  AddOnSession(line, "session describe", "Show whether a session lives, and how much hangs on it.",
-               {kOwnershipLost}, Describe);
+  AddOnSession(line, "session describe",
+               "Show whether a session is alive, and how many locks it has.", {kOwnershipLost},
+               Describe);
 }
 
 }  // namespace holdfast::cli

@@ -82,12 +82,12 @@ int Top(const Invocation& invocation, const TopOptions& options) {
 void AddTopVerb(CommandLine& line) {
   auto options = std::make_shared<TopOptions>();
   Verb verb = line.OnService(
-      "top", "Look",
-      "Show the busiest resources, of all namespaces that the caller may use or of "
-      "--namespace: commands per second over about the last 15 to 30 seconds. A rate "
-      "is too high by at most its error. On a terminal it refreshes until interrupted.");
+      "top", "Inspection",
+      "Show the busiest locks. It covers all namespaces that you may use, or only --namespace. "
+      "Rates are commands per second over about the last 15 to 30 seconds, and overestimate by at "
+      "most the error shown. On a terminal the output refreshes until interrupted.");
   AddRefreshOptions(verb, options->refresh);
-  verb.Number("--limit", options->limit, "At most this many; 0: all (20)")
+  verb.Number("--limit", options->limit, "Maximum number of locks to show; 0 shows all (20)")
       .Example("holdfast top --once -o json")
       .Exits({})
       .Run([options](const Invocation& invocation) { return Top(invocation, *options); });

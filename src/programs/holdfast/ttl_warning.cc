@@ -25,8 +25,8 @@ Result<std::optional<std::string>> ShortTtlWarning(client::Client& client,
   return *ttl >= status->recommended_ttl_min
              ? Warning()
              : fmt::format(
-                   "a ttl of {} is below the {} that the service recommends: a pause or a restart "
-                   "may lose the lease",
+                   "a TTL of {} is below the {} that the service recommends: the lease may expire "
+                   "during a pause or a restart",
                    ShowDuration(*ttl), ShowDuration(status->recommended_ttl_min));
 }
 

@@ -99,24 +99,28 @@ int RunVerify(const Invocation& invocation, const VerifyOptions& options) {
 
 void AddVerifyVerb(CommandLine& line) {
   auto options = std::make_shared<VerifyOptions>();
-  line.OnService("verify", "Service",
-                 "Check that a running service keeps its promises: clients take, renew, release, "
-                 "lose and wait for locks on resources of their own, ask again when an answer is "
-                 "lost, pause beyond their leases, and everything that they saw is judged by name "
-                 "of rule. Kill and cut whatever you like meanwhile. Releases all at the end.")
-      .Time("--duration", options->duration, "Of the load, 1s to 168h (30s)")
-      .Number("--clients", options->clients, "With connections of their own, 1 to 256 (8)")
-      .Number("--resources", options->resources, "How many, 1 to 10000 (8)")
+  line.OnService("verify", "Tools",
+                 "Check that a running service keeps its guarantees. Test clients acquire, renew, "
+                 "release, lose and wait for locks on their own resources, retry after lost "
+                 "responses, and pause until their leases expire. Their history is then checked "
+                 "against each rule. You can kill servers or cut the network during the run. All "
+                 "locks are released at the end.")
+      .Time("--duration", options->duration, "Duration of the load, 1s to 168h (30s)")
+      .Number("--clients", options->clients,
+              "Number of clients, each with its own connection, 1 to 256 (8)")
+      .Number("--resources", options->resources, "Number of resources, 1 to 10000 (8)")
       .Text("--prefix", options->prefix, "Resources are named PREFIX/RUN/NUMBER (verify)")
-      .Time("--ttl", options->ttl, "Of each lease and session (3s)")
-      .Number("--seed", options->seed, "Of what the clients do (1)")
+      .Time("--ttl", options->ttl, "TTL of each lease and session (3s)")
+      .Number("--seed", options->seed, "Random seed for the clients' actions (1)")
       .Number("--max-operations", options->operations_max,
-              "Recorded in memory, 100 to 5000000; the run ends when it is reached (500000)")
-      .Path("--history", options->history, "Write what the clients saw to this file as JSON lines")
-      .Path("--check", options->check, "Only judge the history in this file")
+              "End the run after this many operations, which are recorded in memory, 100 to "
+              "5000000 (500000)")
+      .Path("--history", options->history, "Write the clients' history to this file as JSON lines")
+      .Path("--check", options->check, "Check the history in this file instead of running a load")
       .Path("--json", options->json, "Write the report to this file as JSON")
-      .Path("--plot", options->plot, "Write who held what when to this file as SVG")
-      .Flag("--quiet", options->quiet, "No progress on standard error")
+      .Path("--plot", options->plot,
+            "Plot which client held each lock over time to this file as SVG")
+      .Flag("--quiet", options->quiet, "Do not print progress to standard error")
       .Example("holdfast verify --duration 2m --history history.jsonl --plot history.svg")
       .Exits({kFailed})
       .Run([options](const Invocation& invocation) { return RunVerify(invocation, *options); });

@@ -69,9 +69,9 @@ Result<AdminClient> MakeClient(AdminOptions& options, ServiceHost::Purpose purpo
     return AdminClient(options.service);
   }
   if (!options.service.address.empty()) {
-    return InvalidArgument(
-        "server", "a service or a store",
-        "a service has its own store and settings: say either --server or those");
+    return InvalidArgument("server", "a service or a store",
+                           "a service has its own store and settings: give either --server or the "
+                           "store options, but not both");
   }
   const Result<Config> config = options.settings.Load();
   return config.ok() ? AdminClient::Open(*config, purpose) : config.error();
@@ -83,7 +83,7 @@ Result<AdminClient> MakeClientFor(const Remote& target) {
   if (!std::filesystem::exists(target.address, ignored)) {
     if (target.address.find(':') == std::string::npos) {
       return InvalidArgument("store", "a URL, a data directory or a --config file",
-                             "there is no " + Quoted(target.address));
+                             "there is no file or directory " + Quoted(target.address));
     }
     return AdminClient(target);
   }
@@ -138,9 +138,10 @@ struct Resolved {
 int RunResolve(const cli::Invocation& invocation, const AdminOptions& options,
                const AdminClient& client) {
   if (options.resume + options.fail + options.resend != 1) {
-    return Fail(invocation,
-                InvalidArgument("action", "one of them",
-                                "say --resume or --fail for an operation, or --resend for events"));
+    return Fail(
+        invocation,
+        InvalidArgument("action", "one of them",
+                        "pass --resume or --fail for an operation, or --resend for events"));
   }
   const std::string id = fetch::PercentEncode(SplitKey(options.subject).first);
   JsonOut body;
@@ -156,7 +157,10 @@ int RunResolve(const cli::Invocation& invocation, const AdminOptions& options,
   }
   const bool too_late = options.fail && now->state == State::kCommitted;
   if (too_late) {
-    cli::PrintError(cli::Format::kText, AlreadyExistsError("it was committed first, and stays so"));
+    cli::PrintError(
+        cli::Format::kText,
+        AlreadyExistsError(
+            "the operation was committed before it could be failed, and stays committed"));
   }
   return Show(invocation, json,
               now->state < State::kCommitted ? cli::kOutcomeUnknown
@@ -188,7 +192,8 @@ int RunCompare(const cli::Invocation& invocation, const AdminOptions& options) {
 
 cli::Verb& AddAccessFlags(cli::Verb& command, Remote& service) {
   return command
-      .Path("--token-file", service.token_file, "File with the bearer token (HOLDFAST_TOKEN_FILE)")
+      .Path("--token-file", service.token_file,
+            "File that contains the bearer token (HOLDFAST_TOKEN_FILE)")
       .Path("--ca", service.trust.ca, "Trust these certificates (PEM)")
       .Path("--cert", service.trust.certificate, "Client certificate (PEM), with --key")
       .Path("--key", service.trust.key, "Private key of --cert (PEM)");
@@ -215,7 +220,7 @@ int Show(const cli::Invocation& invocation, const Result<std::string>& json, int
 
 void AddAdminCommands(cli::CommandLine& line) {
   using Purpose = ServiceHost::Purpose;
-  constexpr const char* kChapter = "Operate";
+  constexpr const char* kChapter = "Administration";
   const auto options = std::make_shared<AdminOptions>();
   // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread exists yet
   if (const char* path = std::getenv("HOLDFAST_TOKEN_FILE")) {
@@ -224,7 +229,8 @@ void AddAdminCommands(cli::CommandLine& line) {
   const auto add = [&](const char* name, const char* purpose, Purpose to, AdminAction action) {
     cli::Verb command = line.Local(name, kChapter, purpose);
     command.Text("--server", options->service.address,
-                 "URL of a service (127.0.0.1:7450); or name a store, and no service is needed");
+                 "URL of a running service; omit it and give store options to open a store "
+                 "directly (127.0.0.1:7450)");
     options->settings.AddTo(AddAccessFlags(command, options->service),
                             {SettingGroup::kStore, SettingGroup::kReconciler});
     command.Run([options, to, action](const cli::Invocation& invocation) {
@@ -236,47 +242,52 @@ void AddAdminCommands(cli::CommandLine& line) {
   };
   add("list", "List what needs manual review or is unfinished, oldest first.", Purpose::kInspect,
       RunList)
-      .Text("LIST", options->subject, "attention (default), operations, events or reservations")
-      .Number("--limit", options->limit, "Rows, up to 1000 (100)")
+      .Text("LIST", options->subject,
+            "What to list: attention (default), operations, events or reservations")
+      .Number("--limit", options->limit, "Maximum number of rows, up to 1000 (100)")
       .Example("holdfast-orders list operations")
       .Exits({});
-  add("show", "Show an operation with its history and its evidence.", Purpose::kInspect, RunShow)
-      .Text("ID", options->subject, "The id of the operation")
+  add("show", "Show an operation with its history and audit log entries.", Purpose::kInspect,
+      RunShow)
+      .Text("ID", options->subject, "ID of the operation")
       .Required()
       .Exits({});
-  add("reconcile", "Make one pass of the reconciler. That is safe beside running services.",
+  add("reconcile", "Run one pass of the reconciler. This is safe while services are running.",
       Purpose::kChange, RunReconcile)
-      .Flag("--dry-run", options->dry_run, "Say what it would do, and write nothing")
-      .Number("--limit", options->limit, "Decisions, up to 1000 (100)")
+      .Flag("--dry-run", options->dry_run, "Change nothing, and show what the reconciler would do")
+      .Number("--limit", options->limit, "Maximum number of decisions, up to 1000 (100)")
       .Example("holdfast-orders reconcile --dry-run")
       .Exits({cli::kOutcomeUnknown});
   add("resolve",
-      "Resume or fail a pending operation, or resend refused events. Ended operations never "
-      "change.",
+      "Resume or fail a pending operation, or resend refused events. A finished operation never "
+      "changes.",
       Purpose::kChange, RunResolve)
-      .Text("ID", options->subject, "The id that `list` shows")
+      .Text("ID", options->subject, "ID, as shown by `list`")
       .Required()
-      .Flag("--resume", options->resume, "Try to finish it now")
+      .Flag("--resume", options->resume, "Try to finish the operation now")
       .Flag("--go-on", options->resume, "Older name of --resume")
-      .Flag("--fail", options->fail, "End it as FAILED, unless it is committed first")
+      .Flag("--fail", options->fail, "End the operation as FAILED, unless it commits first")
       .Flag("--resend", options->resend, "Send the refused events of this order again")
-      .Text("--reason", options->reason, "For the audit row; with --fail its caller sees it, too")
+      .Text("--reason", options->reason,
+            "Reason for the audit log; with --fail, the operation's caller also sees it")
       .Required()
       .Example("holdfast-orders resolve ID --fail --reason 'the customer has called'")
       .Exits({cli::kOutcomeUnknown, cli::kNotAcquired});
   add("check",
-      "Check that operations, orders, stock, ledger and events add up. Reads all tables, while "
-      "services work.",
+      "Check that operations, orders, stock, ledger and events are consistent. It reads all "
+      "tables, and services can keep running.",
       Purpose::kInspect, RunCheck)
       .Exits({cli::kDamaged});
   cli::Verb compare = line.Local("compare", kChapter,
-                                 "Report what is missing, doubled or different in another region.");
+                                 "Compare a store with its mirror in another region. It reports "
+                                 "missing, duplicated and different records.");
   AddAccessFlags(compare, options->service)
       .Path("--mirror-token-file", options->mirror_token_file,
             "Bearer token for the mirror, if it differs")
-      .Path("HOME", options->subject, "URL of a service, a data directory, or a --config file")
+      .Path("HOME", options->subject,
+            "The home store: the URL of a service, a data directory, or a configuration file")
       .Required()
-      .Path("MIRROR", options->mirror, "The same for the mirror")
+      .Path("MIRROR", options->mirror, "The mirror, in any of the same forms")
       .Required()
       .Example("holdfast-orders compare http://127.0.0.1:7450 http://127.0.0.1:7451")
       .Exits({cli::kFailed})

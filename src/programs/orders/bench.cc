@@ -124,11 +124,11 @@ Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
                   *options.time};
   if (trial.group == "postgres") {
     if (!bench::HasPostgres(options.postgres)) {
-      return NotFoundError("there is no PostgreSQL in " + options.postgres);
+      return NotFoundError("PostgreSQL was not found in " + options.postgres);
     }
     const auto result = RunPostgresLoad(options.postgres, options.work_dir, trial.form, load);
     if (result.ok() && bench::Total(result->errors) > 0) {
-      return UnavailableError("PostgreSQL has refused orders");
+      return UnavailableError("PostgreSQL rejected some orders");
     }
     return result.ok() ? Result<Measured>({*result}) : result.error();
   }
@@ -144,7 +144,7 @@ Result<Measured> Measure(const Trial& trial, const BenchOptions& options) {
   }
   const double operations = SumMetric(*services, "operations_total");
   if (operations == 0) {
-    return UnavailableError("the service does not show its metrics");
+    return UnavailableError("cannot read the service's metrics");
   }
   Measured measured{
       *result, SumMetric(*services, "conflicts_total") / operations,
@@ -177,7 +177,7 @@ class BenchReport {
     row("group", trial.group)("name", trial.name);
     Print(fmt::format("{:<10}{:<31}", trial.group, trial.name));
     if (!measured.ok()) {
-      Print("left out: " + measured.error().message + '\n');
+      Print("skipped: " + measured.error().message + '\n');
       return rows_.push_back(row("left_out", measured.error().message).Nested());
     }
     const bench::LoadResult& load = measured->load;
@@ -200,10 +200,11 @@ class BenchReport {
 
   std::string Finish() {
     Print(fmt::format(
-        "\nspread: {} items; hot: one. other: responses other than a commit. conflicts: "
-        "for each order.\n"
-        "faults: embedded, with {}.\ndynamodb: holdfast-dynamodb over HTTP; conflicts: "
-        "there, with items held for 5 ms by each transaction.\n",
+        "\nspread: orders for {} items. hot: orders for one item.\n"
+        "other: responses other than a commit. conflicts: transaction conflicts per order.\n"
+        "The faults rows use the embedded store with {}.\n"
+        "The dynamodb rows use holdfast-dynamodb over HTTP. So do the conflicts rows, where each "
+        "transaction holds its items for 5 ms.\n",
         kSpread, kBenchFaults));
     return all_("rows", rows_).Take() + '\n';
   }
@@ -223,11 +224,12 @@ Result<std::string> RunTrials(const BenchOptions& options, bool live) {
     if (std::none_of(trials.begin(), trials.end(),
                      [&](const Trial& trial) { return trial.group == group; })) {
       return InvalidArgument("only", "embedded, faults, dynamodb, conflicts, postgres",
-                             "there are no rows " + Quoted(group));
+                             "there is no benchmark group " + Quoted(group));
     }
   }
   if (*options.clients < 1 || *options.clients > 400 || *options.time < Millis(100)) {
-    return InvalidArgument("clients", "1 .. 400", "it takes 1 to 400 clients, and at least 100ms");
+    return InvalidArgument("clients", "1 .. 400",
+                           "--clients must be from 1 to 400, and --duration at least 100ms");
   }
   const Status on_disk = bench::CheckOnDisk(options.work_dir);
   const auto scratch =
@@ -256,18 +258,20 @@ Result<std::string> RunTrials(const BenchOptions& options, bool live) {
 
 void AddBenchCommand(cli::CommandLine& line) {
   const auto options = std::make_shared<BenchOptions>();
-  line.Local("bench", "See it work",
-             "Measure orders on hot and spread stock, with and without faults, beside PostgreSQL. "
-             "Starts its servers on loopback, and removes them.")
+  line.Local("bench", "Demo and benchmark",
+             "Measure order throughput and latency, and compare with PostgreSQL. It orders one hot "
+             "item and many items, with and without faults. It starts its own servers on loopback "
+             "and removes them afterwards.")
       .Number("--clients", options->clients,
-              "Clients, each with one connection and one order at a time (64)")
-      .Time("--duration", options->time, "Duration of each row (5s)")
+              "Number of clients, each with one connection and one order at a time (64)")
+      .Time("--duration", options->time, "Duration of each measurement (5s)")
       .Names("--only", options->only,
              "Groups to run: embedded, faults, dynamodb, conflicts, postgres (all)")
       .Path("--postgres", options->postgres,
-            "Directory of its programs (/usr/lib/postgresql/15/bin)")
-      .Path("--work-dir", options->work_dir, "Where servers keep data: a disk (.)")
-      .Path("--json", options->json, "Write the rows to this file")
+            "Directory of the PostgreSQL executables (/usr/lib/postgresql/15/bin)")
+      .Path("--work-dir", options->work_dir,
+            "Directory for the servers' data, which must be on a disk (.)")
+      .Path("--json", options->json, "Write the results to this file as JSON")
       .Example("holdfast-orders bench --only embedded,postgres")
       .Exits({cli::kDamaged})
       .Run([options](const cli::Invocation& invocation) -> int {

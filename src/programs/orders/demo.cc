@@ -54,14 +54,16 @@ int RunOrdersDemo(const cli::Invocation& invocation, const DemoFlags& flags) {
 
 void AddDemoCommand(cli::CommandLine& line) {
   const auto options = std::make_shared<DemoFlags>();
-  line.Local("demo", "See it work",
-             "Run orders while replies are lost and the service is killed, then check stock and "
-             "ledger. Starts its own processes on loopback and removes them afterwards.")
+  line.Local("demo", "Demo and benchmark",
+             "Demonstrate that orders stay consistent under faults. The demo places orders while "
+             "responses are lost and the service is killed, and then checks the stock and the "
+             "ledger. It starts its own processes on loopback and removes them afterwards.")
       .Number("--operations", options->operations,
               "Run at least this many operations; more than 3000 run without pauses (3000)")
-      .Number("--seed", options->seed, "The seed for the callers' random requests (1)")
-      .Choice("--store", options->store, {"embedded", "dynamodb"},
-              "With dynamodb it starts a local holdfast-dynamodb and never uses AWS (embedded)")
+      .Number("--seed", options->seed, "Random seed for the callers' requests (1)")
+      .Choice(
+          "--store", options->store, {"embedded", "dynamodb"},
+          "Store to use; dynamodb starts a local holdfast-dynamodb and never uses AWS (embedded)")
       .Path("--plot", options->files.plot,
             "Write the plot to this file as SVG; '' for none (orders-demo.svg)")
       .Path("--json", options->files.json,

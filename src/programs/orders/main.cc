@@ -10,13 +10,14 @@ int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);  // libcurl leaves this to multi-threaded programs.
   holdfast::cli::CommandLine line(
       "holdfast-orders",
-      "An order service: order, stock, ledger and event change in one step, once, however often "
-      "the request is sent. On DynamoDB, or on a store of its own.",
+      "holdfast-orders is an exactly-once order service. It updates the order, the stock, the "
+      "ledger and the outgoing event in one transaction, once, however often a request is retried. "
+      "It stores its data in DynamoDB or in an embedded store.",
       "First steps:\n"
-      "  holdfast-orders demo                      orders stay consistent under faults\n"
-      "  holdfast-orders serve --data-dir orders   a service on 127.0.0.1:7450\n"
-      "`holdfast-orders COMMAND --help` explains each command; docs/reference/orders-api.md has "
-      "the API.");
+      "  holdfast-orders demo                      see orders stay consistent under faults\n"
+      "  holdfast-orders serve --data-dir orders   start a service on 127.0.0.1:7450\n\n"
+      "`holdfast-orders COMMAND --help` describes a command, with defaults in parentheses.\n"
+      "The manual starts at docs/README.md, and docs/reference/orders-api.md describes the API.");
   holdfast::orders::AddServiceCommands(line);
   holdfast::orders::AddAdminCommands(line);
   holdfast::orders::AddDemoCommand(line);

@@ -40,13 +40,13 @@ int RunServe(const cli::Invocation& invocation, const ServiceOptions& /*options*
 Result<std::optional<ApplyResult>> ApplyLine(ServiceHost& host, std::string_view line,
                                              bool unfinished) {
   if (line.find('\0') != line.npos) {
-    return InvalidArgument("from", "UTF-8", "this seems to be UTF-16, and has to be UTF-8");
+    return InvalidArgument("from", "UTF-8", "the file seems to be UTF-16: save it as UTF-8");
   }
   const std::vector<std::string> text = LinesOf(line);
   if (!text.empty() && (text[0].starts_with('[') || text[0].find('\r') != line.npos)) {
     return InvalidArgument(
         "from", "JSON Lines",
-        "each event needs a line of its own that ends with LF, and no list around them");
+        "the file must have one event per line, each ending with LF, and no enclosing list");
   }
   const Result<Event> event = FromJson<Event>(text.empty() ? "" : text.front());
   if (text.empty() ||
@@ -83,7 +83,7 @@ int RunFollow(const cli::Invocation& invocation, const ServiceOptions& options, 
     const auto length = static_cast<std::size_t>(file.gcount() - (file.eof() ? 0 : 1));
     const auto applied = fits ? ApplyLine(**host, {line.data(), length}, file.eof())
                               : InvalidArgument("from", "an event in each line",
-                                                "this line is longer than any event");
+                                                "this line is too long to be an event");
     if (!applied.ok()) {
       return Fail(invocation, applied.error().WithContext(fmt::format("{}:{}", path, number)));
     }
@@ -145,7 +145,8 @@ int RunRepair(const cli::Invocation& invocation, const ServiceOptions& options, 
 }  // namespace
 
 void ConfigFlags::AddTo(cli::Verb& command, const std::vector<SettingGroup>& groups) {
-  command.Path("--config", file_, "TOML file with these options, and with [[identity]] tables");
+  command.Path("--config", file_,
+               "TOML configuration file with these options and [[identity]] tables");
   Config defaults;
   const settings::SettingsTable table = SettingsOf(defaults, groups);
   for (const settings::Setting& setting : table.settings()) {
@@ -178,30 +179,30 @@ void AddServiceCommands(cli::CommandLine& line) {
     return command;
   };
   add("serve",
-      "Take orders over HTTP, reconcile, and send events. Ends on SIGTERM or SIGINT; SIGHUP reads "
-      "tokens and certificates again.",
+      "Serve the orders API over HTTP, reconcile, and send events. SIGTERM and SIGINT stop the "
+      "service. SIGHUP reloads tokens and certificates.",
       {Group::kStore, Group::kListener, Group::kReconciler, Group::kHome}, RunServe)
       .Example("holdfast-orders serve --data-dir orders --events events.jsonl")
       .Exits({cli::kDamaged});
   add("follow",
-      "Apply the events of a service to a store in another region. It is the webhook for them at "
-      "/v1/events, and serves reads.",
+      "Run a read-only mirror in another region. It receives a service's events by webhook at "
+      "/v1/events, applies them to its own store, and serves reads.",
       {Group::kStore, Group::kListener}, RunFollow)
-      .Path("--from", options->from,
-            "Apply this file of events instead, and end; - is standard input")
+      .Path("--from", options->from, "Apply the events in this file and exit; - is standard input")
       .Example("holdfast-orders follow --data-dir mirror")
       .Exits({cli::kDamaged, cli::kNotAcquired});
-  add("setup", "Create the tables that are missing.", {Group::kStore}, RunSetup)
-      .Flag("--cloudformation", options->cloudformation, "Print them as a template instead")
+  add("setup", "Create any missing tables.", {Group::kStore}, RunSetup)
+      .Flag("--cloudformation", options->cloudformation,
+            "Print a CloudFormation template instead of creating the tables")
       .Example("holdfast-orders setup --store dynamodb --region eu-west-1")
       .Exits({});
   add("repair",
-      "Repair tables that were restored from a backup, and recount the stock. No service may "
-      "run on them meanwhile.",
+      "Repair tables that were restored from a backup, and recount the stock. Stop all services "
+      "that use the tables first.",
       {Group::kStore}, RunRepair)
       .Flag("--accept-flaws", options->accept, "Allow serving even if problems remain")
       .Flag("--mirror", options->mirror,
-            "The tables belong to a mirror, and their audit table is lost")
+            "Treat the tables as those of a mirror; needed if their audit table was lost")
       .Example("holdfast-orders repair --store dynamodb --tables restored")
       .Exits({cli::kDamaged});
 }

@@ -131,8 +131,8 @@ TEST(AuthTest, RefusesBadIdentities) {
   };
   EXPECT_EQ(limit_of({Named("a", "abc")}), "64 hexadecimal digits");
   EXPECT_EQ(limit_of({Named("a", kHash), Named("a", kHash)}),
-            "each name once, with several tokens if need be");
-  EXPECT_EQ(limit_of({Named("a", kHash), Named("b", kHash)}), "a token of its own");
+            "unique names; one identity can have several tokens");
+  EXPECT_EQ(limit_of({Named("a", kHash), Named("b", kHash)}), "a unique token");
   EXPECT_NE(limit_of({Named("anonymous", kHash)}).find("anonymous"), std::string::npos);
   EXPECT_NE(limit_of({Named("a b", kHash)}).find("[!-~]"), std::string::npos);
   EXPECT_NE(limit_of({Named("nobody")}).find("token_sha256"), std::string::npos);

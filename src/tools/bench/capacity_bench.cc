@@ -36,19 +36,20 @@ constexpr int kStepsMost = 12;
 
 Status Validate(const CapacityOptions& options) {
   if (!(options.rate >= 1 && options.rate <= 1e6)) {
-    return InvalidArgument("rate", "1..1000000 per second", "bad rate");
+    return InvalidArgument("rate", "1..1000000 per second", "the rate is out of range");
   }
   if (options.duration < Seconds(3) || options.warm_up < Duration(0)) {
-    return InvalidArgument("duration", "at least 3 s, and no negative warm-up", "bad duration");
+    return InvalidArgument("duration", "at least 3 s, and no negative warm-up",
+                           "the duration or the warm-up is out of range");
   }
   if (options.resources < 1 || options.resources > 10'000'000) {
-    return InvalidArgument("resources", "1..10000000", "bad number of resources");
+    return InvalidArgument("resources", "1..10000000", "the number of resources is out of range");
   }
   if (options.holds < 0 || options.holds > 1'000'000) {
-    return InvalidArgument("holds", "0..1000000", "bad number of holds");
+    return InvalidArgument("holds", "0..1000000", "the number of holds is out of range");
   }
   if (options.step < Seconds(1)) {
-    return InvalidArgument("step", "at least 1 s", "a step that is too short");
+    return InvalidArgument("step", "at least 1 s", "the step is too short");
   }
   if (Status on_disk = CheckOnDisk(options.work_dir); !on_disk.ok()) {
     return on_disk;
@@ -93,7 +94,7 @@ class Bench {
         return *leader;
       }
       if (LoadClock::now() > deadline) {
-        return Error{ErrorCode::kUnavailable, "no node leads", {}, {}};
+        return Error{ErrorCode::kUnavailable, "the cluster has no leader", {}, {}};
       }
       std::this_thread::sleep_for(kTurn);
     }
@@ -177,7 +178,7 @@ class Bench {
     if (!leader.ok()) {
       return leader.error();
     }
-    Say(fmt::format("taking {} holds", options_.holds));
+    Say(fmt::format("acquiring {} background leases", options_.holds));
     CapacityLoad load(options_, cluster_->NodeEndpoint(*leader), options_.rate, options_.warm_up,
                       options_.duration);
     const std::optional<LoadTime> begun = load.Begun();

@@ -80,7 +80,8 @@ TEST(CapacityBench, SaysWhyEtcdDidNotStart) {
   const Result<CapacityReport> report = RunCapacityBench(options);
   ASSERT_FALSE(report.ok());
   EXPECT_EQ(report.error().code, ErrorCode::kUnavailable);
-  EXPECT_NE(report.error().message.find("(/bin/echo) ended at once"), std::string::npos)
+  EXPECT_NE(report.error().message.find("(/bin/echo) exited right after it was started"),
+            std::string::npos)
       << report.error().message;
   options.etcd = "/nonexistent/etcd";
   EXPECT_EQ(RunCapacityBench(options).error().code, ErrorCode::kUnavailable);

@@ -49,7 +49,7 @@ std::string ToPlot(const CapacityReport& report) {
     chart.legend.push_back({series.style, curve.name});
     graph.series.push_back(std::move(series));
   }
-  chart.legend.push_back({kLimitStyle, "limit of p99 over the run"});
+  chart.legend.push_back({kLimitStyle, "p99 limit for the whole run"});
   chart.panels.emplace_back(std::move(graph));
   for (const CapacityFault& fault : report.faults) {
     chart.markers.push_back({fault.at_s, fmt::format("{:.0f} s: {}", fault.at_s, fault.what)});

@@ -134,7 +134,7 @@ std::string TextOfLoads(const CapacityReport& report) {
   text += fmt::format("\nerrors:{}; contended:{}\nrefusals:{}; contended:{}\n",
                       Counts(uncontended.errors), Counts(contended.errors),
                       Counts(uncontended.refusals), Counts(contended.refusals));
-  text += fmt::format("not begun at the end: {}, contended {}; never answered: {}\n",
+  text += fmt::format("not started by the end: {}, contended {}; without a response: {}\n",
                       report.loads.uncontended.backlog, report.loads.contended.backlog,
                       report.loads.uncontended.unanswered + report.loads.contended.unanswered);
   return text;
@@ -144,18 +144,18 @@ std::string TextOfFigures(const CapacityReport& report) {
   const ClusterFigures& figures = report.figures;
   const CapacityLoads& loads = report.loads;
   std::string text = fmt::format(
-      "unknown outcomes that were resolved: {} of clients, {} appends of the leader\n"
-      "waits {:.0f}, cancelled {:.0f}, timed out {:.0f}; expired leases {:.0f}; request ids at the "
-      "begin {:.0f}\n"
-      "{:.0f} commits/s of {:.1f} ms; snapshots {:.0f}, trimmed entries {:.0f}, takeovers {:.0f}\n",
+      "unknown outcomes that were resolved: {} client requests, {} appends by the leader\n"
+      "waits {:.0f}, cancelled {:.0f}, timed out {:.0f}; expired leases {:.0f}; request IDs at the "
+      "start {:.0f}\n"
+      "{:.0f} commits/s of {:.1f} ms each; snapshots {:.0f}, trimmed entries {:.0f}, takeovers "
+      "{:.0f}\n",
       Unknown(loads), figures.unknown_appends, figures.waits, figures.cancelled_waits,
       figures.timed_out_waits, figures.expired_leases, report.request_ids,
       figures.CommitsPerSecond(), figures.CommitMs(), figures.snapshots, figures.trimmed_entries,
       figures.takeovers);
   text += fmt::format(
-      "for each operation: {:.0f} bytes of log; of all etcd members {:.3f} fsyncs ({:.1f} ms "
-      "each), "
-      "{:.3f} backend commits, {:.0f} bytes from clients, {:.0f} bytes to each other\n",
+      "per operation: {:.0f} bytes of log; over all etcd members {:.3f} fsyncs ({:.1f} ms each), "
+      "{:.3f} backend commits, {:.0f} bytes from clients, {:.0f} bytes between members\n",
       PerOperation(loads, figures.log_bytes), PerOperation(loads, figures.etcd_fsyncs),
       figures.EtcdFsyncMs(), PerOperation(loads, figures.etcd_backend_commits),
       PerOperation(loads, figures.etcd_client_bytes), PerOperation(loads, figures.etcd_peer_bytes));
@@ -179,11 +179,11 @@ std::string TextOfSteps(const CapacityReport& report) {
         "{:.1f} ms: {}\n",
         step.rate, uncontended.load.pairs_per_s, uncontended.options.rate,
         uncontended.load.acquire.p50_ms, uncontended.load.acquire.p99_ms,
-        broke.empty() ? "carried" : "breaks, " + broke);
-    text += fmt::format("  bound by {}\n", BoundOf(step));
+        broke.empty() ? "sustained" : "not sustained, " + broke);
+    text += fmt::format("  limited by {}\n", BoundOf(step));
   }
   if (!report.steps.empty() && BreakOf(report.steps.back()).empty()) {
-    text += "the highest rate that is tried did not break it\n";
+    text += "the cluster sustained the highest rate that was tried\n";
   }
   return text;
 }

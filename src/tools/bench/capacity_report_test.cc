@@ -75,7 +75,7 @@ TEST(CapacityVerdict, NamesEachShortcoming) {
   ExpectOnly(report, "lost: 2 RENEW_EXPIRED");
   report = Passed();
   report.loads.contended.unanswered = 3;
-  ExpectOnly(report, "3 operations were never answered");
+  ExpectOnly(report, "3 operations got no response");
   report = Passed();
   report.loads.uncontended.backlog = 161;
   ExpectOnly(report, "161 pairs were due");
@@ -83,18 +83,18 @@ TEST(CapacityVerdict, NamesEachShortcoming) {
   EXPECT_TRUE(Shortcomings(report).empty()) << "a tenth of a second is on its way";
   report = Passed();
   report.loads.uncontended.load.timeline[24].gap_ms = 5001;
-  ExpectOnly(report, "everything stood for 5001 ms");
+  ExpectOnly(report, "no operation completed for 5001 ms");
   report = Passed();
   report.faults.pop_back();
-  ExpectOnly(report, "etcd's leader was not killed and started again");
+  ExpectOnly(report, "etcd's leader was not killed and restarted");
   report.options.fault = false;
   EXPECT_TRUE(Shortcomings(report).empty());
   report = Passed();
   report.request_ids = 1'000'000;
-  ExpectOnly(report, "1000000 request ids");
+  ExpectOnly(report, "1000000 request IDs");
   report = Passed();
   report.figures.expired_leases = 0;
-  ExpectOnly(report, "made no expiry");
+  ExpectOnly(report, "produced no expiry");
 }
 
 TEST(CapacityVerdict, RefusalsOfTheContendedAreNoLoss) {
@@ -123,7 +123,7 @@ TEST(CapacityVerdict, SaysWhatIsUsedUp) {
   step.figures.commit_seconds = 60;
   step.figures.timed_commits = 3000;
   step.figures.machine_cpu_percent = 120;
-  EXPECT_EQ(BoundOf(step).find("the commits: 100 commits a second of 20.0 ms"), 0U)
+  EXPECT_EQ(BoundOf(step).find("the commits: 100 commits per second of 20.0 ms"), 0U)
       << BoundOf(step);
   step.figures.machine_cpu_percent = 190;
   EXPECT_EQ(
@@ -155,7 +155,7 @@ TEST(CapacityReport, JsonAndTextHaveTheFigures) {
   EXPECT_NE(text.find("at 3000/s"), std::string::npos) << text;
   report.request_ids = 0;
   EXPECT_EQ(nlohmann::json::parse(ToJson(report)).at("passed"), false);
-  EXPECT_NE(ToText(report).find("\nNOT PASSED\n  0 request ids"), std::string::npos);
+  EXPECT_NE(ToText(report).find("\nNOT PASSED\n  0 request IDs"), std::string::npos);
 }
 
 TEST(CapacityPlot, HasTheCurvesTheFaultsAndTheLimit) {

@@ -39,11 +39,11 @@ void WantTheFaults(const CapacityReport& report, std::vector<std::string>& missi
     return;
   }
   if (report.faults.size() < 2) {
-    missing.emplace_back("etcd's leader was not killed and started again");
+    missing.emplace_back("etcd's leader was not killed and restarted");
   }
   if (const double gap = LongestGapMs(report, true); gap > kElectionGapLimitMs) {
     missing.push_back(
-        fmt::format("everything stood for {:.0f} ms around a fault, the bound is {:.0f}", gap,
+        fmt::format("no operation completed for {:.0f} ms around a fault, the limit is {:.0f}", gap,
                     kElectionGapLimitMs));
   }
 }
@@ -51,15 +51,16 @@ void WantTheFaults(const CapacityReport& report, std::vector<std::string>& missi
 void WantTheLoad(const CapacityReport& report, std::vector<std::string>& missing) {
   const double wanted = report.options.rate * SecondsOf(report.options.remembered);
   if (report.request_ids < kRememberedEnough * wanted) {
-    missing.push_back(fmt::format("{:.0f} request ids were remembered at the begin, wanted {:.0f}",
-                                  report.request_ids, wanted));
+    missing.push_back(
+        fmt::format("{:.0f} request IDs were remembered at the start, but {:.0f} are required",
+                    report.request_ids, wanted));
   }
   const ClusterFigures& figures = report.figures;
   for (const auto& [name, count] :
        {std::pair("wait", figures.waits), std::pair("cancelled wait", figures.cancelled_waits),
         std::pair("expiry", figures.expired_leases)}) {
     if (count == 0) {
-      missing.push_back(fmt::format("the contended load made no {}", name));
+      missing.push_back(fmt::format("the contended load produced no {}", name));
     }
   }
 }
@@ -96,12 +97,12 @@ std::vector<std::string> Shortcomings(const CapacityReport& report) {
     missing.push_back("lost: " + Kinds(uncontended.load.refusals));
   }
   if (uncontended.unanswered + contended.unanswered > 0) {
-    missing.push_back(fmt::format("{} operations were never answered",
+    missing.push_back(fmt::format("{} operations got no response",
                                   uncontended.unanswered + contended.unanswered));
   }
   if (Behind(uncontended)) {
     missing.push_back(
-        fmt::format("{} pairs were due but not begun at the end", uncontended.backlog));
+        fmt::format("{} pairs were due but not started by the end", uncontended.backlog));
   }
   WantTheFaults(report, missing);
   WantTheLoad(report, missing);
@@ -114,7 +115,7 @@ std::string BreakOf(const CapacityStep& step) {
     return step.failure;
   }
   if (Behind(uncontended)) {
-    return fmt::format("{} pairs were due but not begun", uncontended.backlog);
+    return fmt::format("{} pairs were due but not started", uncontended.backlog);
   }
   if (const double p99 = uncontended.load.acquire.p99_ms; p99 > kAcquireP99LimitMs) {
     return fmt::format("p99 of an uncontended acquire is {:.0f} ms", p99);
@@ -136,9 +137,9 @@ std::string BoundOf(const CapacityStep& step) {
   const std::string cpu =
       fmt::format("CPU {:.0f} of {} % (etcd {:.0f}, nodes {:.0f}, client {:.0f})",
                   figures.machine_cpu_percent, 100 * figures.cores, etcd, nodes, client);
-  const std::string log =
-      fmt::format("{:.0f} commits a second of {:.1f} ms, an fsync of etcd takes {:.1f} ms",
-                  figures.CommitsPerSecond(), figures.CommitMs(), figures.EtcdFsyncMs());
+  const std::string log = fmt::format(
+      "{:.0f} commits per second of {:.1f} ms each, and an fsync in etcd takes {:.1f} ms",
+      figures.CommitsPerSecond(), figures.CommitMs(), figures.EtcdFsyncMs());
   const bool full = figures.machine_cpu_percent >= kMachineFull * 100 * figures.cores;
   return full ? fmt::format("the machine's CPU: {}; {}", cpu, log)
               : fmt::format("the commits: {}; {}", log, cpu);

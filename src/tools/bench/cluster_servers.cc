@@ -103,7 +103,7 @@ Status ClusterServers::StartAll() {
     }
   }
   if (!Becomes([this] { return EtcdLeader().has_value(); })) {
-    return Error{ErrorCode::kUnavailable, "the members of etcd did not elect a leader", {}, {}};
+    return Error{ErrorCode::kUnavailable, "the etcd members did not elect a leader", {}, {}};
   }
   for (int node = 0; node < kSize; ++node) {
     if (Status started = StartNode(node); !started.ok()) {

@@ -86,7 +86,8 @@ void HoldKeeper::FillOperation(std::uint64_t tag, v1::Operation& operation) {
 void HoldKeeper::OnResult(const v1::OperationResult& result, LoadTime now) {
   const std::uint64_t number = result.tag();
   if (number >= holds_.size() || !holds_[number].in_flight) {
-    fatal_ = Error{ErrorCode::kInternal, "the server answered what was not asked", {}, {}};
+    fatal_ =
+        Error{ErrorCode::kInternal, "the server sent a response that matches no request", {}, {}};
     return;
   }
   Held& hold = holds_[number];

@@ -26,40 +26,41 @@ Status ValidateShares(const LocksBenchOptions& options) {
   for (const auto& [name, share] :
        {std::pair("impatient", options.impatient), std::pair("abandoned", options.abandoned)}) {
     if (!(share >= 0 && share <= 1)) {
-      return InvalidArgument(name, "a share from 0 to 1", "not a share");
+      return InvalidArgument(name, "a share from 0 to 1", "the share must be from 0 to 1");
     }
   }
   if (options.impatient > 0 &&
       (options.mode == LoadMode::kUnary || options.request_ids == RequestIds::kNone)) {
     return InvalidArgument("impatient", "with streams and request ids",
-                           "a cancel names a request id and needs a way of its own");
+                           "cancelling waits needs streams and request IDs");
   }
   return {};
 }
 
 Status Validate(const LocksBenchOptions& options) {
   if (options.endpoints.empty()) {
-    return InvalidArgument("endpoints", "at least one HOST:PORT", "no endpoint");
+    return InvalidArgument("endpoints", "at least one HOST:PORT", "no endpoint was given");
   }
   if (options.concurrency < 1 || options.concurrency > 10'000) {
-    return InvalidArgument("concurrency", "1..10000", "bad number of connections");
+    return InvalidArgument("concurrency", "1..10000", "the number of connections is out of range");
   }
   if (options.duration < Millis(100) || options.warm_up < Duration(0)) {
-    return InvalidArgument("duration", "at least 100 ms, and no negative warm-up", "bad duration");
+    return InvalidArgument("duration", "at least 100 ms, and no negative warm-up",
+                           "the duration or the warm-up is out of range");
   }
   if (!(options.rate >= 0 && options.rate <= 1e7)) {
-    return InvalidArgument("rate", "0..10000000 pairs per second", "bad rate");
+    return InvalidArgument("rate", "0..10000000 pairs per second", "the rate is out of range");
   }
   if (options.resources > 100'000'000) {
     return InvalidArgument("resources", "at most 100000000", "too many resources");
   }
   if (options.renewals < 0 || options.holds < 0) {
     return InvalidArgument(options.renewals < 0 ? "renewals" : "holds", "not negative",
-                           "a negative number");
+                           "the number must not be negative");
   }
   if (options.ttl <= Duration(0) || options.wait < Duration(0)) {
     return InvalidArgument(options.wait < Duration(0) ? "wait" : "ttl", "positive",
-                           "a negative or empty time");
+                           "the TTL must be positive, and the wait must not be negative");
   }
   return ValidateShares(options);
 }
@@ -105,7 +106,7 @@ class Load {
       }
       if (now > deadline) {
         return Error{ErrorCode::kDeadlineExceeded,
-                     "the background holds could not all be taken in 120 s",
+                     "the background leases could not all be acquired within 120 s",
                      {},
                      {}};
       }

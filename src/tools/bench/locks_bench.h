@@ -86,7 +86,7 @@ struct BenchReport {
 // id. Leaves no lease behind unless the server is gone.
 Result<BenchReport> RunLocksBench(const LocksBenchOptions& options);
 
-// One JSON object, with a newline at the end. docs/reference/performance.md lists the fields.
+// One JSON object, with a newline at the end. docs/reference/benchmarks.md lists the fields.
 std::string ToJson(const BenchReport& report);
 // For people; several lines.
 std::string ToText(const BenchReport& report);

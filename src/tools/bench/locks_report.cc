@@ -143,7 +143,7 @@ std::string ToText(const BenchReport& report) {
   text += LatencyLine("gap/100ms", load.window_gap);
   text += fmt::format("longest time without a completion: {:.3f} ms\n", load.longest_gap_ms);
   if (options.rate > 0) {
-    text += fmt::format("open loop at {:.0f} pairs/s: {} due but not begun at the end\n",
+    text += fmt::format("open loop at {:.0f} pairs/s: {} due but not started by the end\n",
                         options.rate, report.backlog);
   }
   text += CountsLine("refusals", load.refusals);
@@ -151,7 +151,7 @@ std::string ToText(const BenchReport& report) {
   text += fmt::format(
       "CPU (100 % = one core): client {:.0f} %, server {}, others {:.0f} %\n",
       load.client_cpu_percent,
-      options.server_pid == 0 ? "not watched" : fmt::format("{:.0f} %", load.server_cpu_percent),
+      options.server_pid == 0 ? "not measured" : fmt::format("{:.0f} %", load.server_cpu_percent),
       load.other_cpu_percent);
   return text;
 }

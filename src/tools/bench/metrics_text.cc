@@ -88,7 +88,7 @@ Result<Metrics> FetchMetrics(int port, Duration timeout) {
   char buffer[16384];
   for (;;) {
     if (!WaitFor(socket, POLLIN, deadline)) {
-      return NoAnswer(port, "did not answer in time");
+      return NoAnswer(port, "did not respond in time");
     }
     const ssize_t count = recv(socket.get(), buffer, sizeof buffer, 0);
     if (count <= 0) {
@@ -102,7 +102,7 @@ Result<Metrics> FetchMetrics(int port, Duration timeout) {
   const std::size_t body = answer.find("\r\n\r\n");
   if (body == std::string::npos || answer.compare(0, 5, "HTTP/") != 0 ||
       answer.compare(8, 5, " 200 ") != 0) {
-    return NoAnswer(port, "did not answer with status 200");
+    return NoAnswer(port, "did not respond with status 200");
   }
   return Metrics::Parse(std::string_view(answer).substr(body + 4));
 }

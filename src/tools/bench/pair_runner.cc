@@ -195,7 +195,8 @@ void PairRunner::OnResult(const v1::OperationResult& result, LoadTime now) {
     return;
   }
   if (result.tag() >= workers_.size() || workers_[result.tag()].state != State::kInFlight) {
-    fatal_ = Error{ErrorCode::kInternal, "the server answered what was not asked", {}, {}};
+    fatal_ =
+        Error{ErrorCode::kInternal, "the server sent a response that matches no request", {}, {}};
     return;
   }
   Worker& worker = workers_[result.tag()];
@@ -208,8 +209,10 @@ void PairRunner::OnResult(const v1::OperationResult& result, LoadTime now) {
   } else if (worker.verb == Verb::kRelease && result.has_release()) {
     OnRelease(worker, result.release(), now);
   } else {
-    fatal_ =
-        Error{ErrorCode::kInternal, "the server answered with the result of another verb", {}, {}};
+    fatal_ = Error{ErrorCode::kInternal,
+                   "the server responded with the result of a different operation",
+                   {},
+                   {}};
   }
 }
 

@@ -26,20 +26,21 @@ struct Contender {
 
 Status Validate(const PeersBenchOptions& options) {
   if (options.repetitions < 1 || options.repetitions > 1000) {
-    return InvalidArgument("repetitions", "1..1000", "bad number of repetitions");
+    return InvalidArgument("repetitions", "1..1000", "the number of repetitions is out of range");
   }
   if (options.duration < Millis(100) || options.warm_up < Duration(0)) {
-    return InvalidArgument("duration", "at least 100 ms, and no negative warm-up", "bad duration");
+    return InvalidArgument("duration", "at least 100 ms, and no negative warm-up",
+                           "the duration or the warm-up is out of range");
   }
   const auto bad = [](int connections) { return connections < 1 || connections > 4096; };
   if (std::any_of(options.concurrency.begin(), options.concurrency.end(), bad)) {
-    return InvalidArgument("concurrency", "1..4096", "bad number of connections");
+    return InvalidArgument("concurrency", "1..4096", "the number of connections is out of range");
   }
   if (options.shared < 0 || options.shared > 4096) {
-    return InvalidArgument("shared", "0..4096", "bad number of operations");
+    return InvalidArgument("shared", "0..4096", "the number of operations is out of range");
   }
   if (options.zookeeper_warm_up < Duration(0) || options.zookeeper_warm_up > Seconds(600)) {
-    return InvalidArgument("zookeeper_warm_up", "0s..600s", "bad time to warm up");
+    return InvalidArgument("zookeeper_warm_up", "0s..600s", "the warm-up time is out of range");
   }
   return CheckOnDisk(options.work_dir);
 }
@@ -65,7 +66,7 @@ Status WarmZooKeeper(const PeersBenchOptions& options, const Running& running) {
     return warmed.error().WithContext("zookeeper, warming up");
   }
   if (options.progress != nullptr) {
-    fmt::print(options.progress, "zookeeper was warmed with {} pairs\n", warmed->pairs);
+    fmt::print(options.progress, "zookeeper was warmed up with {} pairs\n", warmed->pairs);
     std::fflush(options.progress);
   }
   return {};
@@ -190,8 +191,8 @@ class PeersRun {
       return program;
     }
     if (named.has_value()) {
-      return InvalidArgument(option, "what is installed, or empty to leave it out",
-                             program + " is not there");
+      return InvalidArgument(option, "an installed program, or empty to skip it",
+                             program + " was not found");
     }
     LeaveOut(system, program + " is not installed");
     return std::string();
@@ -200,7 +201,7 @@ class PeersRun {
   void LeaveOut(const std::string& system, const std::string& reason) {
     report_.left_out.push_back({system, reason});
     if (options_.progress != nullptr) {
-      fmt::print(options_.progress, "{} is left out: {}\n", system, reason);
+      fmt::print(options_.progress, "{} is skipped: {}\n", system, reason);
     }
   }
 

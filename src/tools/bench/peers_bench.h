@@ -127,7 +127,7 @@ struct PeersReport {
 Result<PeersReport> RunPeersBench(const PeersBenchOptions& options);
 
 std::vector<PeerSummary> Summarize(const std::vector<PeerRow>& rows);
-// {"rows": [...], "summary": [...], ...}; docs/reference/performance.md lists the fields.
+// {"rows": [...], "summary": [...], ...}; docs/reference/benchmarks.md lists the fields.
 std::string ToJson(const PeersReport& report);
 std::string ToText(const PeersReport& report);
 

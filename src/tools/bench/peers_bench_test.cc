@@ -113,7 +113,7 @@ TEST(PeersReport, MarksWhatIsNotDurableAndNamesWhatIsMissing) {
   EXPECT_NE(line.find("advisory"), std::string::npos) << line;
   EXPECT_NE(line.find("no durability"), std::string::npos) << line;
   EXPECT_EQ(text.find("no durability"), text.rfind("no durability"));
-  EXPECT_NE(text.find("etcd was left out: etcd is not installed"), std::string::npos);
+  EXPECT_NE(text.find("etcd was skipped: etcd is not installed"), std::string::npos);
 }
 
 TEST(PeersBench, RunsEveryPeerSideBySide) {
@@ -181,7 +181,8 @@ TEST(PeersBench, SaysWhyAServerDidNotStart) {
   const Result<PeersReport> report = RunPeersBench(options);
   ASSERT_FALSE(report.ok());
   EXPECT_EQ(report.error().code, ErrorCode::kUnavailable);
-  EXPECT_NE(report.error().message.find("redis (/bin/echo) ended at once"), std::string::npos)
+  EXPECT_NE(report.error().message.find("redis (/bin/echo) exited right after it was started"),
+            std::string::npos)
       << report.error().message;
   EXPECT_NE(report.error().message.find("--appendfsync always"), std::string::npos)
       << "the log is missing";

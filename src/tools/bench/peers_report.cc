@@ -206,9 +206,8 @@ std::string ToJson(const PeersReport& report) {
 
 std::string ToText(const PeersReport& report) {
   std::string text = fmt::format(
-      "Medians of {} repetitions of {:.1f} s; latency of a pair in ms; ratios of pairs/s inside "
-      "one "
-      "repetition: median (min..max)\n",
+      "Medians of {} repetitions of {:.1f} s. Latency is in ms per pair. Ratios compare pairs/s "
+      "within one repetition: median (min..max)\n",
       report.options.repetitions, ToMillisExact(report.options.duration) / 1000);
   if (WarmedZooKeeper(report)) {
     text += fmt::format("ZooKeeper's servers had {:.1f} s of load before their first measurement\n",
@@ -235,7 +234,7 @@ std::string ToText(const PeersReport& report) {
                         IsDurable(row.system) ? "" : "  no durability");
   }
   for (const LeftOut& peer : report.left_out) {
-    text += fmt::format("{} was left out: {}\n", peer.system, peer.reason);
+    text += fmt::format("{} was skipped: {}\n", peer.system, peer.reason);
   }
   return text;
 }

@@ -213,7 +213,8 @@ class Client {
 Status Link::OnInput(std::string_view& in, LoadTime now) {
   while (const std::optional<Reply> reply = TakeReply(in)) {
     if (waiting_.empty()) {
-      return Error{ErrorCode::kInternal, "redlock: a reply to nothing", {}, {}};
+      return Error{
+          ErrorCode::kInternal, "redlock: received a reply that matches no request", {}, {}};
     }
     const Expected expected = waiting_.front();
     waiting_.pop_front();
@@ -252,7 +253,7 @@ Status Connect(const PeerLoadOptions& options, LoadLoop& loop,
 Result<LoadResult> RunRedlockLoad(const PeerLoadOptions& options) {
   if (options.ports.size() != kRedlockServers) {
     return InvalidArgument("ports", fmt::format("{} of them", kRedlockServers),
-                           "bad number of servers");
+                           "the number of servers is wrong");
   }
   net::RaiseDescriptorLimit();  // A client has a socket for each server.
   LoadLoop loop;

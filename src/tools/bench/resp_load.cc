@@ -122,7 +122,8 @@ class Connection final : public LoadConnection {
   Status OnInput(std::string_view& in, LoadTime now) override {
     while (const std::optional<Reply> reply = TakeReply(in)) {
       if (waiting_.empty()) {
-        return Error{ErrorCode::kInternal, "resp: a reply to nothing", {}, {}};
+        return Error{
+            ErrorCode::kInternal, "resp: received a reply that matches no request", {}, {}};
       }
       Worker& worker = *waiting_.front();
       waiting_.pop_front();

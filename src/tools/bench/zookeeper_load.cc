@@ -65,7 +65,8 @@ class Session final : public LoadConnection {
         return {};
       }
       if (waiting_.empty() || waiting_.front().xid != (*reply)->xid) {
-        return Error{ErrorCode::kInternal, "zookeeper: a reply to nothing", {}, {}};
+        return Error{
+            ErrorCode::kInternal, "zookeeper: received a reply that matches no request", {}, {}};
       }
       Worker& worker = *waiting_.front().worker;
       waiting_.pop_front();

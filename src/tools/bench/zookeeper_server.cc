@@ -114,7 +114,7 @@ Result<ZooKeeperCluster> ZooKeeperCluster::Start(const std::string& jar,
     return ZooKeeperMode(member.port) != "follower";
   });
   if (leader == members->end()) {
-    return Error{ErrorCode::kUnavailable, "zookeeper: no server leads", {}, {}};
+    return Error{ErrorCode::kUnavailable, "zookeeper: no leader was elected", {}, {}};
   }
   cluster.leader_port = leader->port;
   return cluster;

@@ -226,7 +226,8 @@ Result<std::optional<ZooKeeperReply>> TakeZooKeeperReply(std::string_view& in) {
     return std::optional<ZooKeeperReply>();
   }
   if ((*frame)->size() < kHeaderSize) {
-    return Error{ErrorCode::kInternal, "zookeeper: a reply without a whole header", {}, {}};
+    return Error{
+        ErrorCode::kInternal, "zookeeper: received a reply with an incomplete header", {}, {}};
   }
   FrameReader reader(**frame);
   ZooKeeperReply reply;

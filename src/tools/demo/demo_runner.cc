@@ -85,8 +85,8 @@ int RunDemo(const cli::Invocation& invocation, const OutputFiles& files, const D
   DemoReport report(invocation.format == cli::Format::kText);
   Status status = script.run(report, stop.get_token());
   if (stop.stop_requested()) {
-    const int code = ReportError(
-        invocation, UnavailableError("the demo was interrupted, and stopped before its end"));
+    const int code =
+        ReportError(invocation, UnavailableError("the demo was interrupted before it finished"));
     signals.PassOn();
     return code;
   }

@@ -59,7 +59,7 @@ Result<std::string> FaultProxy::AddRoute(const std::string& target, Link link) {
   Route route;
   route.link = link;
   if (!Resolve(target, route.target, route.target_size)) {
-    return InvalidArgument("endpoints", "HOST:PORT", "cannot find " + target);
+    return InvalidArgument("endpoints", "HOST:PORT", "cannot resolve " + target);
   }
   const Result<int> port = bench::FreePort();
   const Result<net::ListeningSocket> listener =

@@ -156,7 +156,7 @@ Result<bench::LoadResult> RunServiceLoad(const std::vector<Process*>& services, 
          .fields = {"Content-Type: application/json", fmt::format("Idempotency-Key: {}", item)},
          .body = R"({"quantity":1000000000})"});
     if (response.status != 201) {
-      return UnavailableError("no stock for the bench: " + response.body);
+      return UnavailableError("cannot add stock for the benchmark: " + response.body);
     }
   }
   std::vector<FileDescriptor> sockets;

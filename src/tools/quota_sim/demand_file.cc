@@ -164,8 +164,8 @@ Status Reader::ReadHeader(const Fields& fields) {
   }
   if (fields.size() != kColumns) {
     return InvalidArgument("head", "columns named second, region and requests",
-                           fmt::format("line {}: the head has {} columns and does not name all of "
-                                       "second, region and requests",
+                           fmt::format("line {}: the header has {} columns and does not name all "
+                                       "of second, region and requests",
                                        line_, fields.size()));
   }
   return {};
@@ -176,17 +176,18 @@ Status Reader::ReadRow(const Fields& fields) {
     const Column missing = fields.size() < kColumns ? Column{fields.size()} : kRequests;
     return InvalidArgument(
         kNames[missing], "second, region, requests",
-        fmt::format("line {}: {} fields are needed, and it has {}{}", line_,
+        fmt::format("line {}: expected {} fields, but found {}{}", line_,
                     std::max(min_fields_, kColumns), fields.size(),
                     fields.size() > kColumns && separator_ == ','
                         ? "; a number with a comma needs quotes, or semicolons between fields"
                         : ""));
   }
   if (rows_.size() == kDemandRowsMax) {
-    return InvalidArgument("rows", fmt::format("{}", kDemandRowsMax),
-                           fmt::format("line {}: there are more than {} rows; sum up some seconds, "
-                                       "or take a part",
-                                       line_, kDemandRowsMax));
+    return InvalidArgument(
+        "rows", fmt::format("{}", kDemandRowsMax),
+        fmt::format(
+            "line {}: there are more than {} rows; aggregate the rows, or use a part of the file",
+            line_, kDemandRowsMax));
   }
   const std::string& time = fields[positions_[kSecond]];
   const std::optional<Moment> moment = ParseMoment(time);
@@ -196,7 +197,7 @@ Status Reader::ReadRow(const Fields& fields) {
   if (rows_.empty()) {
     demand_.time = moment->time;
   } else if (moment->time != demand_.time) {
-    return FieldError(kSecond, time, "the format of the rows before", "uses a different format");
+    return FieldError(kSecond, time, "the format of the previous rows", "uses a different format");
   }
   const auto region = RegionOf(fields[positions_[kRegion]]);
   if (!region.ok()) {
@@ -206,7 +207,7 @@ Status Reader::ReadRow(const Fields& fields) {
   const std::optional<double> count = ParseCount(count_text, separator_);
   if (IsAmbiguous(count_text, separator_)) {
     return FieldError(kRequests, count_text, "a number without a thousands separator",
-                      "may be a thousand times as much: write it without that mark");
+                      "is ambiguous: write it without a thousands separator");
   }
   if (!count.has_value() || *count < 0 || *count > static_cast<double>(kDemandRequestsMax)) {
     return FieldError(kRequests, count_text, fmt::format("0 to {}", kDemandRequestsMax),
@@ -229,7 +230,7 @@ Result<std::uint32_t> Reader::RegionOf(const std::string& name) {
   }
   if (regions_.size() == kDemandRegionsMax) {
     return FieldError(kRegion, name, fmt::format("{} regions", kDemandRegionsMax),
-                      "is one too many");
+                      "exceeds the maximum number of regions");
   }
   const auto number = static_cast<std::uint32_t>(regions_.size());
   regions_.emplace(name, number);

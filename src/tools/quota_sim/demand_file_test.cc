@@ -46,9 +46,8 @@ TEST(DemandFile, UnderstandsThousandsSeparators) {
   EXPECT_EQ(Rows("0;a;1.234.567\n"), "0 a 1234567000\n");
   EXPECT_EQ(Rows("0;a;0.234\n"), "0 a 234\n");
   EXPECT_EQ(Rows("0;a;1.234\n"),
-            "line 1: requests \"1.234\" may be a thousand times as much: write it without that "
-            "mark");
-  EXPECT_EQ(Rows("0\ta\t1,234\n").substr(0, 26), "line 1: requests \"1,234\" m");
+            "line 1: requests \"1.234\" is ambiguous: write it without a thousands separator");
+  EXPECT_EQ(Rows("0\ta\t1,234\n").substr(0, 37), "line 1: requests \"1,234\" is ambiguous");
 }
 
 TEST(DemandFile, AcceptsTimesOfDayAndDates) {
@@ -76,13 +75,14 @@ TEST(DemandFile, AWrongLineIsNamedWithItsField) {
            {"0,a,-5\n", "requests", "line 1: requests \"-5\" is too low"},
            {"0,a,nan\n", "requests", "line 1: requests \"nan\" is not a number"},
            {"0,a,1e99\n", "requests", "line 1: requests \"1e99\" is too high"},
-           {"0,a\n", "requests", "line 1: 3 fields are needed, and it has 2"},
+           {"0,a\n", "requests", "line 1: expected 3 fields, but found 2"},
            {"0,a,1,5\n", "requests",
-            "line 1: 3 fields are needed, and it has 4; a number with a comma needs quotes, or "
+            "line 1: expected 3 fields, but found 4; a number with a comma needs quotes, or "
             "semicolons between fields"},
-           {"0 a 1\n", "region", "line 1: 3 fields are needed, and it has 1"},
+           {"0 a 1\n", "region", "line 1: expected 3 fields, but found 1"},
            {"when,where\n0,a\n", "head",
-            "line 1: the head has 2 columns and does not name all of second, region and requests"},
+            "line 1: the header has 2 columns and does not name all of second, region and "
+            "requests"},
            {"0,a,1\n1000000,a,1\n", "second",
             "there are 1000000 seconds between the first row and the last"},
            {"", "file", "the file has no rows"},
@@ -102,12 +102,12 @@ TEST(DemandFile, HasBounds) {
   for (int i = 0; i <= 64; ++i) {
     text += "0,r" + std::to_string(i) + ",1\n";
   }
-  EXPECT_EQ(Rows(text), "line 65: region \"r64\" is one too many");
+  EXPECT_EQ(Rows(text), "line 65: region \"r64\" exceeds the maximum number of regions");
   text.clear();
   for (std::size_t i = 0; i <= kDemandRowsMax; ++i) {
     text += "0,a,1\n";
   }
-  EXPECT_EQ(Rows(text).substr(0, 50), "line 1000001: there are more than 1000000 rows; su");
+  EXPECT_EQ(Rows(text).substr(0, 50), "line 1000001: there are more than 1000000 rows; ag");
 }
 
 }  // namespace

@@ -36,7 +36,7 @@ plot::Graph MakeRateGraph(const std::string& name, const ReplayTotals& served,
     }
     return plot::StepPoints(rates, point_seconds);
   };
-  return {.title = fmt::format("{}: {} asked, {} refused", name,
+  return {.title = fmt::format("{}: {} offered, {} refused", name,
                                plot::FormatNumber(std::round(ToTokens(served.asked))),
                                plot::FormatNumber(std::round(ToTokens(served.refused())))),
           .series = {{kOfferedStyle, rates_of(&Point::asked)},
@@ -96,7 +96,7 @@ std::string ToPlot(const core::PoolSpec& spec, const Demand& demand, const Repla
                                    replay.point_seconds));
   }
   plot::Chart chart{
-      .title = fmt::format("{} requests a second with a burst of {}: {:.1f} % refused",
+      .title = fmt::format("{} requests per second with a burst of {}: {:.1f} % refused",
                            plot::FormatNumber(ToTokens(spec.limit.rate)),
                            plot::FormatNumber(ToTokens(spec.limit.burst)),
                            100 * static_cast<double>(replay.all.refused()) /
@@ -104,13 +104,13 @@ std::string ToPlot(const core::PoolSpec& spec, const Demand& demand, const Repla
       .subtitle = replay.point_seconds == 1 ? "requests per second"
                                             : fmt::format("requests per second, averaged over {} s",
                                                           replay.point_seconds),
-      .legend = {{kOfferedStyle, "offered; what shows is refused"},
+      .legend = {{kOfferedStyle, "offered (the excess is refused)"},
                  {kAdmittedStyle, "admitted"},
                  {kLeasedStyle, "leased rate"},
                  {kLimitStyle, "limit"}},
       .x_axis = MakeTimeAxis(demand),
       .x_caption = demand.time == Demand::Time::kNumber ? "second of the file"
-                                                        : "begins at " + demand.ShowSecond(0),
+                                                        : "starts at " + demand.ShowSecond(0),
       .width = 1200};
   for (plot::Graph& graph : graphs) {
     graph.y_axis = plot::LinearAxis(std::max(plot::HighestValue(graph), 0.001));

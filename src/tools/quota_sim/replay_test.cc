@@ -81,7 +81,7 @@ TEST(Replay, IsDrawn) {
   const core::PoolSpec spec = PoolOf(kSize, {"eu", "us"});
   const std::string svg = ToPlot(spec, demand, Play(spec, demand));
   for (const char* text :
-       {"all regions: 910 asked, 0 refused", "eu: 900 asked", ">12:04:30</text>", "</svg>"}) {
+       {"all regions: 910 offered, 0 refused", "eu: 900 offered", ">12:04:30</text>", "</svg>"}) {
     EXPECT_NE(svg.find(text), std::string::npos) << text;
   }
 }

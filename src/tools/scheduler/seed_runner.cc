@@ -41,7 +41,9 @@ void AddSeedFlags(cli::Verb& command, SeedFlags& flags, const SimulatorProgram& 
 #ifdef HOLDFAST_PLANTED_BUGS
   std::vector<std::string> names = {"all"};
   names.insert(names.end(), program.planted_bugs.begin(), program.planted_bugs.end());
-  command.Choice("--planted", flags.planted, names, "Switch this bug on and expect to catch it")
+  command
+      .Choice("--planted", flags.planted, names,
+              "Enable this planted bug and expect the simulator to catch it")
       .Number("--rounds,--goes", flags.rounds,
               "How often each planted bug must be caught, each time with other seeds (1)");
 #endif

@@ -79,8 +79,10 @@ void Add(const Options& options, Total& total, RunResult&& result) {
     total.counts[name] += count;
   }
   if (!result.violation.empty()) {
-    fmt::print("seed {}: {}\n  again: holdfast-sim{} --seed {}\n", result.seed, result.violation,
-               kFlags[static_cast<std::size_t>(options.kind)], result.seed);
+    fmt::print(
+        "seed {}: {}\n"
+        "  to reproduce: holdfast-sim{} --seed {}\n",
+        result.seed, result.violation, kFlags[static_cast<std::size_t>(options.kind)], result.seed);
     total.failures.push_back(std::move(result));
   }
 }
@@ -136,7 +138,7 @@ void Minimise(const Options& options, const RunResult& failure) {
       fmt::print(" \"{}\"", name);
     }
   }
-  fmt::print("\n  and then breaks: {}\n", violation);
+  fmt::print("\n  to cause this violation: {}\n", violation);
   run.timeline = true;
   PrintTimeline(run);
 }
@@ -163,8 +165,9 @@ int PrintGossip(const Options& options, std::size_t members) {
   for (std::uint64_t seed = options.first; seed < options.first + seeds; ++seed) {
     const GossipMeasurements figures = MeasureGossip(seed, members, options.faults_for);
     fmt::print(
-        "seed {}, {} members: new one known {}, dead one {}, mass restart {}; each sends {} B/s "
-        "(at most {}); in trouble {} B/s, {} suspicions refuted, {} false deaths\n",
+        "seed {}, {} members: new member known after {}, dead member after {}, mass restart {}; "
+        "each sends {} B/s (at most {}); under faults {} B/s, {} suspicions refuted, {} false "
+        "deaths\n",
         seed, members, shown(figures.new_member), shown(figures.dead_member),
         shown(figures.mass_restart), figures.quiet_bytes, figures.quiet_bytes_max,
         figures.stressed_bytes, figures.false_suspicions, figures.false_deaths);
@@ -255,7 +258,9 @@ int RunProgram(const Flags& flags, const SeedOptions& seed_options) {
 int Main(std::vector<const char*> arguments) {
   Flags flags;
   const auto add_flags = [&](cli::Verb& command) {
-    command.Number("--seconds", flags.faults_seconds, "Virtual seconds with faults (60)")
+    command
+        .Number("--seconds", flags.faults_seconds,
+                "Duration of fault injection, in simulated seconds (60)")
         .Flag("--regions", flags.regions, "Simulate two or three regions with a global etcd")
         .Flag("--agents", flags.agents, "Simulate processes behind agents, and gossip")
         .Flag("--mixed", flags.mixed,

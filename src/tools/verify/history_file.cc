@@ -75,7 +75,7 @@ class Fields {
       return;
     }
     if (!value->is_string() || value->get_ref<const std::string&>().size() > kTextBytesMax) {
-      Fail(name, "a text of at most 512 bytes");
+      Fail(name, "a string of at most 512 bytes");
       return;
     }
     out = value->get<std::string>();
@@ -121,7 +121,7 @@ class Fields {
         return static_cast<Enum>(i);
       }
     }
-    Fail(name, "one of the words that docs/reference/verify.md lists");
+    Fail(name, "one of the values that docs/reference/verify.md lists");
     return std::nullopt;
   }
   void Fail(const char* name, const char* limit) {
@@ -131,8 +131,8 @@ class Fields {
   }
   const std::optional<Error>& Finish() {
     if (!error_.has_value() && known_ != object_.size()) {
-      error_ =
-          InvalidArgument("line", "fields that docs/reference/verify.md lists", "unknown fields");
+      error_ = InvalidArgument("line", "fields that docs/reference/verify.md lists",
+                               "the line has unknown fields");
     }
     return error_;
   }
@@ -164,7 +164,7 @@ void ReadToken(Fields& fields, core::Token& token) {
   fields.Text("token", text);
   token = 0;
   if (text.size() > 16 || text.find_first_not_of("0123456789") != std::string::npos) {
-    fields.Fail("token", "a number below 2^53 as a text");
+    fields.Fail("token", "a string with a number below 2^53");
     return;
   }
   for (const char digit : text) {
@@ -177,7 +177,7 @@ void ReadWords(Fields& fields, ClientOp& op) {
           fields.Word<ClientOpKind>("kind", check::kClientOpKinds, check::ClientOpKindName)) {
     op.kind = *kind;
   } else {
-    fields.Fail("kind", "one of the words that docs/reference/verify.md lists");
+    fields.Fail("kind", "one of the values that docs/reference/verify.md lists");
   }
   op.answer = fields.Word<ClientAnswer>("answer", 4, AnswerName).value_or(ClientAnswer::kNone);
   op.refusal = fields.Word<core::RefusalCode>("refusal", 16, core::RefusalName)
@@ -192,7 +192,7 @@ void ReadWords(Fields& fields, ClientOp& op) {
 Result<Json> ParseObject(const std::string& line) {
   Json json = Json::parse(line, nullptr, false);
   if (!json.is_object()) {
-    return InvalidArgument("line", "a JSON object", "not a JSON object");
+    return InvalidArgument("line", "a JSON object", "the line is not a JSON object");
   }
   return json;
 }
@@ -205,7 +205,8 @@ Result<History> ParseHeader(const std::string& line) {
   Fields fields(*json);
   History history;
   if (fields.Whole("holdfast_history") != kVersion) {
-    return InvalidArgument("holdfast_history", "1", "not a history of this version");
+    return InvalidArgument("holdfast_history", "1",
+                           "the file is not a history in a supported format version");
   }
   if (const auto memory = fields.Whole("request_memory_ns")) {
     history.request_memory = Duration(*memory);
@@ -293,14 +294,14 @@ Result<ClientOp> ParseLine(const std::string& line) {
   op.sent = fields.Time("sent_ns");
   const bool has_answer = op.answer == ClientAnswer::kYes || op.answer == ClientAnswer::kNo;
   if (has_answer && !op.answered.has_value()) {
-    fields.Fail("answered_ns", "there, as there is an answer");
+    fields.Fail("answered_ns", "present, because the operation has a response");
   } else if (op.answer == ClientAnswer::kNone && op.answered.has_value()) {
-    fields.Fail("answered_ns", "absent, as there is no answer");
+    fields.Fail("answered_ns", "absent, because the operation has no response");
   }
   if ((op.answered.has_value() && *op.answered < op.invoked) ||
       (op.sent.has_value() &&
        (*op.sent < op.invoked || *op.sent > op.answered.value_or(*op.sent)))) {
-    fields.Fail("answered_ns", "no earlier than sent_ns, and that no earlier than invoked_ns");
+    fields.Fail("answered_ns", "no earlier than sent_ns, which must be no earlier than invoked_ns");
   }
   op.remaining = fields.Length("remaining_ns");
   op.ttl = fields.Length("ttl_ns");
@@ -342,7 +343,8 @@ Result<History> ReadHistory(const std::string& path) {
   for (std::size_t number = 1; std::getline(file, line); ++number) {
     const std::string where = path + " line " + std::to_string(number);
     if (line.size() > kLineBytesMax) {
-      return InvalidArgument("line", "at most 16384 bytes", "too long").WithContext(where);
+      return InvalidArgument("line", "at most 16384 bytes", "the line is too long")
+          .WithContext(where);
     }
     if (!history.has_value()) {
       auto header = ParseHeader(line);
@@ -357,7 +359,9 @@ Result<History> ReadHistory(const std::string& path) {
       return op.error().WithContext(where);
     }
     if (history->operations.size() >= kOperationsMax) {
-      return InvalidArgument("line", "at most 5,000,000 operations", "too many").WithContext(where);
+      return InvalidArgument("line", "at most 5,000,000 operations",
+                             "the history has too many operations")
+          .WithContext(where);
     }
     history->operations.push_back(std::move(*op));
   }

@@ -48,7 +48,7 @@ class Plot {
   }
 
   std::string Draw() {
-    chart_.title = fmt::format("Who held what, as far as clients know: {} operations, {}",
+    chart_.title = fmt::format("Lock holders over time, as seen by the clients: {} operations, {}",
                                report_.verdict.operations, VerdictOf(report_));
     chart_.x_axis = plot::SecondsAxis(0, X(end_));
     AddLegend();
@@ -57,9 +57,8 @@ class Plot {
     }
     AddViolations();
     if (by_name_.size() < book_.resources().size() || bars_ >= kBarsMax) {
-      chart_.subtitle =
-          fmt::format("not everything is shown: {} of {} resources, at most {} leases",
-                      by_name_.size(), book_.resources().size(), kBarsMax);
+      chart_.subtitle = fmt::format("showing only {} of {} resources and at most {} leases",
+                                    by_name_.size(), book_.resources().size(), kBarsMax);
     }
     chart_.panels.emplace_back(std::move(timeline_));
     return plot::RenderChart(chart_);
@@ -92,8 +91,8 @@ class Plot {
       }
       chart_.legend.push_back({style, client});
     }
-    chart_.legend.push_back({kRefusedWriteStyle, "refused write with an old token"});
-    chart_.legend.push_back({kViolationStyle, "a rule is violated"});
+    chart_.legend.push_back({kRefusedWriteStyle, "rejected write with an old token"});
+    chart_.legend.push_back({kViolationStyle, "rule violation"});
   }
 
   void AddRow(const check::ResourceEntry& resource) {

@@ -77,25 +77,25 @@ std::vector<std::size_t> LinesOf(const check::ClientViolation& violation) {
 const char* RuleMeaning(check::ClientRule rule) {
   switch (rule) {
     case check::ClientRule::kI1:
-      return "no two leases current at once";
+      return "a lock never has two valid leases at once";
     case check::ClientRule::kI2:
-      return "tokens rise over all resources, none twice";
+      return "tokens increase across all resources and are unique";
     case check::ClientRule::kI3:
-      return "after 42 a resource never takes 41";
+      return "a resource never accepts a token below one it has seen";
     case check::ClientRule::kI4:
-      return "an old lease id does nothing";
+      return "an old lease ID has no effect";
     case check::ClientRule::kI6:
-      return "one request id, one answer";
+      return "a request ID always gets the same result";
     case check::ClientRule::kI7:
-      return "nothing ends before its promise";
+      return "no lease ends earlier than promised";
     case check::ClientRule::kI8:
-      return "nobody acts after its own deadline";
+      return "no client acts after its own deadline";
     case check::ClientRule::kSession:
-      return "never safe again after it was over";
+      return "a session that has ended never becomes valid again";
     case check::ClientRule::kElection:
       return "observers see leaders in order";
     case check::ClientRule::kLinearizable:
-      return "one order explains all answers";
+      return "all responses fit one sequential order";
   }
   return "";
 }
@@ -140,7 +140,7 @@ std::string ToText(const Report& report) {
   const BootTime begin = BeginOf(report.history);
   std::string text;
   if (const auto& run = report.run) {
-    text += fmt::format("{:.1f} s{}, {} clients on {} resources below {}, seed {}\n",
+    text += fmt::format("{:.1f} s{}, {} clients on {} resources under {}, seed {}\n",
                         SecondsOf(run->lasted), run->stopped ? " (stopped)" : "", run->clients,
                         run->resources, run->prefix, run->seed);
   }
@@ -150,7 +150,8 @@ std::string ToText(const Report& report) {
   text += fmt::format(
       "{} operations: {} grants, {} refusals, {} renewals, {} releases, {} writes, {} writes with "
       "an old token refused\n"
-      "{} had no answer: what {} of them did was found out; {} surely did nothing\n\n",
+      "{} had no response, and the outcome of {} of them was determined later; {} had no "
+      "effect\n\n",
       verdict.operations, counts.grants, counts.refusals, counts.renewals, counts.releases,
       counts.writes, counts.writes_refused, verdict.without_answer, verdict.resolved,
       counts.not_done);
@@ -161,7 +162,7 @@ std::string ToText(const Report& report) {
                         verdict.rules[i].violated, RuleMeaning(rule));
   }
   if (verdict.violated() > 0) {
-    text += "\nviolations, with lines of the history\n";
+    text += "\nviolations, with their line numbers in the history\n";
     const std::size_t shown = std::min(kViolationsShown, verdict.violations.size());
     for (std::size_t i = 0; i < shown; ++i) {
       text += ViolationText(verdict.violations[i], begin);
@@ -171,7 +172,7 @@ std::string ToText(const Report& report) {
     }
   }
   for (const check::UndecidedResource& undecided : verdict.undecided) {
-    text += fmt::format("\nundecided: {}, {} answers, given up after {} steps\n",
+    text += fmt::format("\nundecided: {}, {} responses, the search stopped after {} steps\n",
                         undecided.resource, undecided.operations, undecided.steps);
   }
   return text + fmt::format("\n{}\n", VerdictOf(report));

@@ -61,7 +61,8 @@ TEST(VerifyReport, UndecidedIsNotSound) {
   Report report;
   report.verdict.undecided.push_back({"default", "a", 7, 8});
   EXPECT_STREQ(VerdictOf(report), "UNDECIDED");
-  EXPECT_THAT(ToText(report), HasSubstr("undecided: a, 7 answers, given up after 8 steps"));
+  EXPECT_THAT(ToText(report),
+              HasSubstr("undecided: a, 7 responses, the search stopped after 8 steps"));
   EXPECT_EQ(nlohmann::json::parse(ToJson(report))["undecided"][0]["steps"], 8);
 }
 

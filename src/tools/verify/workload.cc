@@ -29,22 +29,23 @@ constexpr std::size_t kPrefixMax = 200;
 
 Status Check(const WorkloadOptions& options) {
   if (options.clients < 1 || options.clients > kClientsMax) {
-    return InvalidArgument("clients", "1 to 256", "that many clients are not possible");
+    return InvalidArgument("clients", "1 to 256", "the number of clients is out of range");
   }
   if (options.resources < 1 || options.resources > kResourcesMax) {
-    return InvalidArgument("resources", "1 to 10000", "that many resources are not possible");
+    return InvalidArgument("resources", "1 to 10000", "the number of resources is out of range");
   }
   if (options.duration < Seconds(1) || options.duration > kDurationMax) {
-    return InvalidArgument("duration", "1s to 168h", "the duration is not possible");
+    return InvalidArgument("duration", "1s to 168h", "the duration is out of range");
   }
   if (options.ttl < Millis(100) || options.ttl > Seconds(600)) {
-    return InvalidArgument("ttl", "100ms to 10m", "the ttl is not possible");
+    return InvalidArgument("ttl", "100ms to 10m", "the TTL is out of range");
   }
   if (options.operations_max < 100 || options.operations_max > kOperationsMax) {
-    return InvalidArgument("max-operations", "100 to 5000000", "the limit is not possible");
+    return InvalidArgument("max-operations", "100 to 5000000",
+                           "the maximum number of operations is out of range");
   }
   if (options.prefix.empty() || options.prefix.size() > kPrefixMax) {
-    return InvalidArgument("prefix", "1 to 200 characters", "the prefix is not possible");
+    return InvalidArgument("prefix", "1 to 200 characters", "the prefix is empty or too long");
   }
   return {};
 }

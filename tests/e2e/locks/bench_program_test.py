@@ -68,7 +68,8 @@ class Apart(harness.TestCase):
     def test_a_missing_program_is_named(self) -> None:
         answer = run_program(self.alone, "bench", "locks", env=self.env)
         self.assertEqual((answer.code, answer.out), (69, ""), answer)
-        self.assertIn(f"holdfast-bench is not installed: it is neither {self.alone}-bench nor in PATH", answer.err)
+        self.assertIn(f"holdfast-bench is not installed: it was not found at {self.alone}-bench or in PATH",
+                      answer.err)
         answer = run_program(self.alone, "bench", "locks", "-o", "json", env=self.env)
         self.assert_error(answer, 69, contains="holdfast-bench is not installed")
 

@@ -81,7 +81,7 @@ class Peers(harness.TestCase):
         answer = peers("--redis", "", "--etcd", "", "--postgres", "/nonexistent")
         self.assertEqual(answer.code, 64, answer)
         self.assertIn("postgres", answer.err)
-        self.assertIn("/nonexistent is not there", answer.err)
+        self.assertIn("/nonexistent was not found", answer.err)
 
     def test_help_names_both_kinds_of_options(self):
         answer = peers("--help")

@@ -22,8 +22,8 @@ class Demo(harness.TestCase):
         checked = [line for line in told["timeline"] if "holds" in line]
         self.assertEqual(len(checked), told["assertions"])
         text = " ".join(line.get("text", "") for line in told["timeline"])
-        for step in ("waits in the queue", "refuses A's write", "the same lease", "is killed",
-                     "tokens go on rising"):
+        for step in ("waits in the queue", "rejects A's write", "the lease from its first attempt", "is killed",
+                     "gets the same lease", "keeps issuing higher tokens"):
             self.assertIn(step, text)
         self.assertLess(told["duration_ms"], 15_000)
         self.assertEqual(os.listdir(self.folder), ["report.json"])  # its directory is gone

@@ -182,7 +182,7 @@ class Commands(LockTestCase):
             call.send(number)
             answer = call.wait()
             self.assertEqual(answer.code, 128 + number, answer)
-            self.assertIn("nothing was run", answer.err)
+            self.assertIn("the command was not run", answer.err)
             self.assertEqual(self.holdfast.json("status")["waiters"], 0)
         self.assertFalse(os.path.exists(self.path("ran")))
 
@@ -448,7 +448,7 @@ class Loss(LockTestCase):
         call.send(signal.SIGTERM)
         answer = call.wait()
         self.assertEqual(answer.code, 0, answer)
-        self.assertIn("could not be given back", answer.err)
+        self.assertIn("could not be released", answer.err)
 
     def test_a_server_that_comes_back_in_time_changes_nothing(self):
         call = self.worker("log", "polite", options=("--ttl", "10s", "--timeout", "20s"))

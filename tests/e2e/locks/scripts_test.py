@@ -244,7 +244,7 @@ class Mistakes(TerminalCase):
         self.assertEqual(self.call("holdfast status --json").json["role"], "leader")
 
     def test_words_that_do_not_exist(self) -> None:
-        for line, message in (("holdfast nonsense", "there is no command nonsense"),
+        for line, message in (("holdfast nonsense", "unknown command nonsense"),
                               ("holdfast stauts", "did you mean status?"),
                               ("holdfast session opne", "did you mean open?"),
                               ("holdfast acquire x --tll 5s", "did you mean --ttl?"),
@@ -264,7 +264,7 @@ class Mistakes(TerminalCase):
                 self.assertEqual(self.call(f"holdfast acquire x --ttl '{text}'").code, 64)
 
     def test_names(self) -> None:
-        for name, why in (("Orders", "has a capital letter"), ("orders/", "ends with a slash"), ("a b", "has a blank")):
+        for name, why in (("Orders", "has a capital letter"), ("orders/", "ends with a slash"), ("a b", "has a space")):
             with self.subTest(name=name):
                 answer = self.call(f"holdfast acquire '{name}'")
                 self.assertEqual(answer.code, 64, answer)

@@ -113,7 +113,7 @@ class Identities(Case):
                                "the file is read before it would be anyway", deadline=8)
         os.remove(self.path("till"))
         api.process.send_signal(signal.SIGHUP)
-        harness.wait_until(lambda: "stays in force" in api.logged(), "a warning")
+        harness.wait_until(lambda: "keeping its previous content" in api.logged(), "a warning")
         self.assertEqual(receipt, self.commit(*RECEIPT, key="k", headers=by("next")))
 
     def test_without_identities_the_host_has_to_be_this_machine(self):
@@ -183,7 +183,7 @@ class Tls(Case):
         link, stream = self.connect()
         self.write("server.pem", "half a file")
         api.process.send_signal(signal.SIGHUP)
-        harness.wait_until(lambda: "stays in force" in api.logged(), "a warning")
+        harness.wait_until(lambda: "keeping its previous content" in api.logged(), "a warning")
         self.assertEqual(200, self.status(tls=old))
         self.tls()
         api.process.send_signal(signal.SIGHUP)

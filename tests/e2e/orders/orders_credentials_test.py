@@ -222,7 +222,7 @@ class Profiles(Case):
         for text, cause, code in ((SECRET, "config:2", 64), ("aws_access_key_id = A", "lacks the secret", 77),
                                   (keys("A") + "role_arn = a-role", "export-credentials", 77),
                                   (keys("A") + "sso_session = work", "export-credentials", 77),
-                                  (f"credential_process = false {SECRET}", "has failed", 77)):
+                                  (f"credential_process = false {SECRET}", "the command failed", 77)):
             with self.subTest(text):
                 self.write("config", "[default]\n" + text)
                 self.assert_refused(cause, code=code)
@@ -232,8 +232,8 @@ class Profiles(Case):
         self.assert_refused("prints more than")
 
     def test_invalid_output_of_a_process(self):
-        for output, cause in ((document("A")[:-1], "no JSON"), (document("A", ttl=-60), "expired"),
-                              (document(""), "lacks the access key id")):
+        for output, cause in ((document("A")[:-1], "did not return a JSON object"),
+                              (document("A", ttl=-60), "expired"), (document(""), "lacks the access key id")):
             with self.subTest(cause):
                 self.write("config", "[default]\n" + self.process(output))
                 self.assert_refused(cause)

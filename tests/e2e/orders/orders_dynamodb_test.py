@@ -358,7 +358,7 @@ class Consistency(OnDynamoDb):
 
 
 class TwoServices(OnDynamoDb):
-    ELECTED = "this service is the reconciler now"
+    ELECTED = "this service is now the reconciler"
 
     def pair(self, **settings):
         """Starts and returns a Holdfast server, the leading order service and a second order service."""
@@ -386,7 +386,7 @@ class TwoServices(OnDynamoDb):
         first.kill()
         sold = self.commit(second)
         harness.wait_until(lambda: sold in pathlib.Path(self.path("events")).read_text("utf-8"), second.logged)
-        harness.wait_until(lambda: "as if it were alone" in second.logged(), second.logged)
+        harness.wait_until(lambda: "reconciles on its own" in second.logged(), second.logged)
         self.assert_sold(second, 1)
 
     def test_one_queue_for_both(self):

@@ -51,7 +51,8 @@ class Quota(harness.TestCase):
             self.assertRegex(answer.out, r"(?m)^rate +500/s$")
             self.assertRegex(answer.out, r"(?m)^burst +6,000$")
         shadow = self.holdfast.run("quota", "set", "api", "--shadow")
-        self.assertRegex(shadow.out, rf"(?m)^admits +everything, since it is a shadow; without that {MINUTE}$")
+        self.assertRegex(shadow.out,
+                         rf"(?m)^admits +everything, because the pool is in shadow mode; otherwise {MINUTE}$")
 
     def test_create_refuses_a_pool_that_is_there(self) -> None:
         self.create()
@@ -128,8 +129,8 @@ class Quota(harness.TestCase):
         good = {"--rate": "500/s", "--burst": "6000", "--regions": "a,b"}
         for option, value, field, contains in (
                 ("--rate", "0/s", "rate", "too low"), ("--rate", "-5/s", "rate", "too low"),
-                ("--rate", "9999G/s", "rate", "too high"), ("--rate", "2/h", "rate", "the nearest is 3.6/h"),
-                ("--rate", "100/min", "rate", "the nearest is 100.02/min"), ("--rate", "500", "rate", "500/s"),
+                ("--rate", "9999G/s", "rate", "too high"), ("--rate", "2/h", "rate", "valid rate is 3.6/h"),
+                ("--rate", "100/min", "rate", "valid rate is 100.02/min"), ("--rate", "500", "rate", "500/s"),
                 ("--burst", "0", "burst", "too low"), ("--burst", "lots", "burst", "not a number"),
                 ("--regions", "A", "regions", "not allowed"), ("--regions", "a,a", "regions", "twice"),
                 ("--lease", "2m", "lease", "lease"), ("--reserve", "5000", "reserve", "more than the burst"),
@@ -189,7 +190,7 @@ class OnACluster(unittest.TestCase):
                            "the other nodes", 120)
         refused = node.run(*create)
         self.assertEqual(refused.code, 64, refused)
-        step = re.search(r"type `holdfast ([^`]+)`", refused.err)
+        step = re.search(r"run `holdfast ([^`]+)`", refused.err)
         self.assertIsNotNone(step, refused)
         raised = harness.run(*step.group(1).split())
         self.assertEqual(raised.code, 0, raised)

@@ -41,8 +41,8 @@ class QuotaDemo(harness.TestCase):
             result = json.load(file)
         self.assertEqual((result["passed"], result["failed"]), (True, 0))
         text = " ".join(line.get("text", "") for line in result["timeline"])
-        for step in ("quota create api", "c cannot reach the server", "requests since", "is killed", "on new leases",
-                     "in force after"):
+        for step in ("quota create api", "c can no longer reach the server", "requests since", "is killed",
+                     "on new leases", "enforces the new limit after"):
             self.assertIn(step, text)
         self.assertTrue(result["bound"]["holds"])
         self.assertEqual([limit["rate_milli"] for limit in result["limits"]], [2_000_000, 1_000_000])
@@ -60,7 +60,7 @@ class QuotaDemo(harness.TestCase):
         running.send(signal.SIGINT)
         answer = running.wait()
         self.assertEqual(answer.code, 69, answer)
-        self.assertIn("stopped before its end", answer.err)
+        self.assertIn("interrupted before it finished", answer.err)
         self.assert_nothing_is_left()
 
     def test_a_file_that_cannot_be_written_is_refused_at_once(self) -> None:

@@ -38,7 +38,7 @@ class QuotaSimulate(harness.TestCase):
         self.assertEqual(written, whole)
         picture = xml.etree.ElementTree.parse(plot).getroot()
         self.assertEqual(picture.tag, f"{SVG}svg")
-        self.assertIn("offered; what shows is refused", [text.text for text in picture.iter(f"{SVG}text")])
+        self.assertIn("offered (the excess is refused)", [text.text for text in picture.iter(f"{SVG}text")])
 
     def test_the_rate_that_is_enough_refuses_nothing(self) -> None:
         enough = self.simulate(EXAMPLE, *POOL, "-o", "json").json["enough"]["refuses_nothing_rate_milli"]

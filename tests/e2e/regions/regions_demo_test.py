@@ -16,7 +16,7 @@ class RegionDemo(harness.TestCase):
         with open(report, encoding="utf-8") as file:
             result = json.load(file)
         self.assertEqual((result["passed"], result["failed"]), (True, 0))
-        for step in ("The cable between the regions breaks", "has passed both gates", "and accepted 0"):
+        for step in ("The link between the regions fails", "has taken over", "and accepted 0"):
             self.assertIn(step, answer.out)
         self.assertIn("virginia", "".join(xml.etree.ElementTree.parse(plot).getroot().itertext()))
         self.assertEqual(sorted(os.listdir(self.folder)), ["plot.svg", "report.json"])

@@ -87,7 +87,7 @@ class Diagnosis(RegionCase):
         tier.processes[0].kill()
         alarm = harness.wait_until(lambda: [one for one in node.json("status").get("alarms", [])
                                             if one["code"] == "TIER_UNREACHABLE"], "the alarm")[0]
-        self.assertEqual((alarm["code"], alarm["alarm"]), ("TIER_UNREACHABLE", "the global tier does not answer"))
+        self.assertEqual((alarm["code"], alarm["alarm"]), ("TIER_UNREACHABLE", "the global tier does not respond"))
         self.assertEqual(node.json("region", "status")["alarms"][0]["since"], alarm["since"])
         failed = [check["check"] for check in node.json("doctor", code=69)["checks"] if not check["sound"]]
         self.assertIn("alarm TIER_UNREACHABLE", failed)
@@ -97,7 +97,7 @@ class Diagnosis(RegionCase):
         answer = harness.run("doctor", "--endpoints", agent.address, "--timeout", "1s", "-o", "json")
         self.assertEqual(answer.code, 69)
         self.assertEqual(answer.json["checks"][-1]["check"], "service")
-        self.assertIn("does not reach its service", answer.json["checks"][-1]["found"])
+        self.assertIn("cannot reach its service", answer.json["checks"][-1]["found"])
 
 
 class Namespaces(RegionCase):

@@ -105,7 +105,7 @@ Status Demo::MakeNamespace() {
     return Failed(fmt::format("cannot create the namespace {}: {}", connection_.name_space,
                               Name(made->outcome)));
   }
-  report_.Note("server", fmt::format("listens on {}; made the fenced namespace {}",
+  report_.Note("server", fmt::format("listens on {}; created the fenced namespace {}",
                                      connection_.endpoints.front(), connection_.name_space));
   return {};
 }
@@ -142,12 +142,12 @@ bool Demo::PausedHolderIsFenced() {
   const auto asked_at = std::chrono::steady_clock::now();
   const Lease a = a_->Acquire(Request(kOrder, "A", kLeaseOfA));
   if (!Granted(a, "A",
-               fmt::format("takes {} for {}: token", kOrder, cli::ShowDuration(kLeaseOfA)))) {
+               fmt::format("acquires {} for {}: token", kOrder, cli::ShowDuration(kLeaseOfA)))) {
     return false;
   }
   const client::Grant& old = *a->granted();
   report_.Check(old.guarantee == client::Guarantee::kFenced, "A",
-                "is told that the grant is FENCED");
+                "is told that the namespace is FENCED");
   report_.Check(store_.Write(old.fencing_token, "packed by A"), "store",
                 fmt::format("accepts a write with token {}", old.fencing_token));
 
@@ -160,7 +160,7 @@ bool Demo::PausedHolderIsFenced() {
     return seen.ok() && seen->queue_length == 1;
   });
   report_.Check(queued, "B", "waits in the queue");
-  report_.Note("A", "stops renewing and sleeps, as in a long garbage collection");
+  report_.Note("A", "stops renewing, as in a long garbage collection pause");
 
   const client::LockUpdate b = b_lock_->WaitUntilAcquired();
   const auto waited = std::chrono::steady_clock::now() - asked_at;
@@ -171,11 +171,11 @@ bool Demo::PausedHolderIsFenced() {
     return false;
   }
   report_.Check(waited >= kLeaseOfA, "B",
-                fmt::format("had to wait until A's lease was over: {} after A asked",
+                fmt::format("had to wait until A's lease expired: {} after A's request",
                             cli::ShowDuration(waited)));
   report_.Check(
       b.grant->fencing_token > old.fencing_token, "B",
-      fmt::format("its token is higher: {} > {}", b.grant->fencing_token, old.fencing_token));
+      fmt::format("has a higher token than A: {} > {}", b.grant->fencing_token, old.fencing_token));
   report_.Check(store_.Write(b.grant->fencing_token, "shipped by B"), "store",
                 fmt::format("accepts B's write with token {}", b.grant->fencing_token));
   return OldHolderWakesUp(*a);
@@ -183,11 +183,11 @@ bool Demo::PausedHolderIsFenced() {
 
 bool Demo::OldHolderWakesUp(const client::AcquireResult& old) {
   const client::Grant& grant = *old.granted();
-  report_.Note("A", "wakes up and goes on as if nothing had happened");
+  report_.Note("A", "resumes, unaware that its lease has expired");
   report_.Check(!store_.Write(grant.fencing_token, "packed by A, again"), "store",
-                fmt::format("refuses A's write with token {}: it has seen {}", grant.fencing_token,
-                            store_.highest()));
-  report_.Check(store_.value() == "shipped by B", "store", "still says: shipped by B");
+                fmt::format("rejects A's write with token {}: it has already seen token {}",
+                            grant.fencing_token, store_.highest()));
+  report_.Check(store_.value() == "shipped by B", "store", "still contains: shipped by B");
   const auto renewed =
       a_->Renew({.namespace_name = {}, .resource = kOrder, .lease_id = grant.lease_id});
   report_.Check(renewed.ok() && renewed->not_renewed() != nullptr, "A",
@@ -196,14 +196,16 @@ bool Demo::OldHolderWakesUp(const client::AcquireResult& old) {
                     : "cannot renew");
   const auto released =
       a_->Release({.namespace_name = {}, .resource = kOrder, .lease_id = grant.lease_id});
-  report_.Check(released.ok() && !released->released, "A", "its release changes nothing");
+  report_.Check(released.ok() && !released->released, "A",
+                "tries to release the lock, which changes nothing");
   return report_.Check(HeldWith(kOrder, *b_lock_->Current().grant), "B", "still holds the lock");
 }
 
 bool Demo::LostReplyIsAskedForAgain() {
-  report_.Scene("A lost reply is asked for again, and nothing happens twice");
+  report_.Scene("A request is retried after a lost response, and takes effect only once");
   if (connection_.tls || !connection_.ca.empty() || !connection_.cert.empty()) {
-    report_.Note("C", "left out: replies are lost by a proxy, which certificates do not name");
+    report_.Note("C",
+                 "skipped: this step uses a proxy to drop responses, which does not work with TLS");
     return true;
   }
   const auto before = c_->GetStatus();
@@ -219,44 +221,45 @@ bool Demo::LostReplyIsAskedForAgain() {
     return holder.fencing_token != 0;
   });
   report_.Check(arrived, "C",
-                fmt::format("asks for {}: the server grants token {}, the reply is lost", kInvoice,
-                            holder.fencing_token));
+                fmt::format("requests {}: the server grants token {}, but the response is lost",
+                            kInvoice, holder.fencing_token));
   proxy_.SetLinkState(LinkState::kUp);
-  report_.Note("C", "its connection breaks; it asks again with the same request id");
+  report_.Note("C", "loses its connection and retries with the same request ID");
   const Lease retried = answer.get();
-  if (!Granted(retried, "C", "gets an answer: token")) {
+  if (!Granted(retried, "C", "gets the response: token")) {
     return false;
   }
   c_grant_ = *retried->granted();
   report_.Check(
       c_grant_->fencing_token == holder.fencing_token && c_grant_->lease_fp == holder.lease_fp, "C",
-      fmt::format("it is the same lease, {}", holder.lease_fp));
+      fmt::format("has the lease from its first attempt, {}", holder.lease_fp));
   const auto after = admin_->GetStatus();
   if (server_ != nullptr) {  // elsewhere others are granted tokens too
     report_.Check(before.ok() && after.ok() && after->fencing_token == before->fencing_token + 1,
-                  "server", "one request, one grant: the token counter rose by one");
+                  "server", "granted the request only once: the token counter rose by one");
   }
   client::AcquireRequest other = *c_request_;
   other.resource = "invoices/4";
   const Lease reused = a_->Acquire(other);
   const bool refused = reused.ok() && reused->refused() != nullptr &&
                        reused->refused()->code == client::RefusalCode::kRequestIdReused;
-  return report_.Check(refused, "server", "the same request id for another lock is refused");
+  return report_.Check(refused, "server", "rejects the same request ID for a different lock");
 }
 
 bool Demo::KilledServerForgetsNothing() {
   if (server_ == nullptr) {
-    report_.Scene("The server is not this demonstration's own, so it is not killed");
+    report_.Scene("The restart is skipped, because the demo did not start this server");
     return true;
   }
-  report_.Scene("The server is killed with kill -9 and started again");
+  report_.Scene("The server is killed with kill -9 and restarted");
   const client::LockUpdate held = b_lock_->Current();
   server_->Kill();
   report_.Note("server", "is killed");
-  report_.Check(b_lock_->EnsureHeld(), "B", "may go on working: its lease is still good");
+  report_.Check(b_lock_->EnsureHeld(), "B", "can keep working: its lease is still valid");
   const Status restarted = server_->Restart();
   if (!report_.Check(restarted.ok(), "server",
-                     restarted.ok() ? "is back, from its journal" : Problem(restarted.error()))) {
+                     restarted.ok() ? "has restarted and recovered its state from the journal"
+                                    : Problem(restarted.error()))) {
     return false;
   }
   report_.Check(HeldWith(kOrder, *held.grant), "B",
@@ -268,13 +271,13 @@ bool Demo::KilledServerForgetsNothing() {
   const Lease again = c_->Acquire(*c_request_);
   report_.Check(
       again.ok() && again->granted() != nullptr && again->granted()->lease_id == c_grant_->lease_id,
-      "C", "asks once more with its old request id: still the same lease");
+      "C", "retries its old request ID again and gets the same lease");
   const Lease fresh = a_->Acquire(Request("orders/8", "A", kLeaseOfA));
-  if (!Granted(fresh, "A", "takes orders/8: token")) {
+  if (!Granted(fresh, "A", "acquires orders/8: token")) {
     return false;
   }
   return report_.Check(fresh->granted()->fencing_token > c_grant_->fencing_token, "server",
-                       "tokens go on rising");
+                       "keeps issuing higher tokens after the restart");
 }
 
 bool Demo::EveryoneLetsGo() {
@@ -289,12 +292,12 @@ bool Demo::EveryoneLetsGo() {
     report_.Check(released.ok() && released->released, "C", "releases its lock");
   }
   const Lease a = a_->Acquire(Request(kOrder, "A", kLeaseOfA));
-  if (!Granted(a, "A", "takes the lock again, properly: token")) {
+  if (!Granted(a, "A", "acquires the lock again: token")) {
     return false;
   }
   report_.Check(a->granted()->fencing_token > last &&
                     store_.Write(a->granted()->fencing_token, "closed by A"),
-                "store", "accepts A's write, for its token is the highest now");
+                "store", "accepts A's write, because its token is now the highest");
   const auto released =
       a_->Release({.namespace_name = {}, .resource = kOrder, .lease_id = a->granted()->lease_id});
   return report_.Check(released.ok() && released->released, "A", "releases the lock");
@@ -304,8 +307,9 @@ void Demo::DeleteNamespace() {
   const auto deleted = admin_->DeleteNamespace(connection_.name_space);
   const bool gone = deleted.ok() && deleted->outcome == client::NamespaceOutcome::kOk;
   report_.Note("server",
-               gone ? "the namespace is deleted"
-                    : "the namespace stays: holdfast namespace delete " + connection_.name_space);
+               gone ? "deleted the demo's namespace"
+                    : "could not delete the demo's namespace; run: holdfast namespace delete " +
+                          connection_.name_space);
 }
 
 }  // namespace holdfast::demo

@@ -136,9 +136,9 @@ Status OrdersDemo::KillAndRestart(Process& process) {
   const bool is_mirror = &process == mirror_;
   const double from = ElapsedSeconds();
   process.Kill();
-  report_.Note(
-      is_mirror ? "mirror" : "service",
-      fmt::format("kill -9 after {} operations, and started again", clients_->totals().stored));
+  report_.Note(is_mirror ? "mirror" : "service",
+               fmt::format("killed with kill -9 after {} operations, and restarted",
+                           clients_->totals().stored));
   loop_.Run(loop_.Pause(Millis(300)));
   Status started = process.Restart({}, [this] { loop_.Run(loop_.Pause(Millis(50))); });
   measured_.outages.push_back({from, ElapsedSeconds(), is_mirror});
@@ -192,27 +192,26 @@ Status OrdersDemo::Drain() {
 
 void OrdersDemo::AssertConsistency(const ConsistencyReport& books, const Comparison& regions) {
   const DemoClients::Totals& totals = clients_->totals();
-  report_.Note("service", fmt::format("the reconciler has finished {} operations and let {} "
-                                      "reservations expire; {} requests never arrived",
+  report_.Note("service", fmt::format("the reconciler finished {} operations and expired {} "
+                                      "reservations; {} requests never arrived",
                                       totals.by_reconciler, totals.expired_reservations,
                                       totals.never_arrived));
-  report_.Scene("The consistency check");
+  report_.Scene("Consistency check");
   report_.Check(books.pending == 0 && totals.open == 0, "service",
                 fmt::format("every operation has ended: {} COMMITTED, {} FAILED, {} open",
                             books.committed, books.failed, books.pending));
-  report_.Check(
-      totals.contradictions.empty(), "callers",
-      totals.contradictions.empty()
-          ? fmt::format("all {} outcomes that they were given still hold", totals.finished)
-          : totals.contradictions.front());
+  report_.Check(totals.contradictions.empty(), "callers",
+                totals.contradictions.empty()
+                    ? fmt::format("all {} outcomes reported to callers still hold", totals.finished)
+                    : totals.contradictions.front());
   report_.Check(books.committed == totals.committed + totals.expired_reservations, "callers",
                 fmt::format("nothing was done twice: {} requests committed, and {} expiries",
                             totals.committed, totals.expired_reservations));
   report_.Check(
       books.balanced && books.entries == books.committed && books.events == books.committed,
       "ledger",
-      fmt::format("one entry and one event for each: {} and {}; drift {}", books.entries,
-                  books.events, books.drift));
+      fmt::format("each commit has one ledger entry and one event: {} entries, {} events; drift {}",
+                  books.entries, books.events, books.drift));
   report_.Check(
       shards_seen_ > 0 && shards_wrong_ == 0, "stock",
       fmt::format("received = available + reserved + sold - returned in {} of {} shard reads",
@@ -225,7 +224,7 @@ void OrdersDemo::AssertConsistency(const ConsistencyReport& books, const Compari
   for (const ConsistencyReport::ItemTotals& item : books.items) {
     found[item.item] = item.counts;
   }
-  report_.Check(found == expected, "stock", "every unit is where the callers' own count has it");
+  report_.Check(found == expected, "stock", "the stock matches the callers' own count");
   std::map<std::string, std::string> balances = {{"receivable", "0"}, {"sales", "0"}};
   for (const ConsistencyReport::Account& account : books.accounts) {
     balances[account.account] = account.balance;
@@ -236,12 +235,12 @@ void OrdersDemo::AssertConsistency(const ConsistencyReport& books, const Compari
                 fmt::format("every cent is accounted for: {}.{:02} EUR", totals.cents / 100,
                             totals.cents % 100));
   report_.Check(regions.equal && regions.same == books.entries, "mirror",
-                fmt::format("{} entries are the same; {} missing, {} doubled, {} different",
+                fmt::format("{} entries match; {} missing, {} duplicated, {} different",
                             regions.same, regions.missing, regions.doubled, regions.different));
 }
 
 Result<OrdersDemoResult> OrdersDemo::Run() {
-  report_.Scene("Orders, while replies are lost and processes are killed");
+  report_.Scene("Orders are placed while responses are lost and processes are killed");
   Status status = StartProcesses();
   if (status.ok()) {
     const Task<> monitoring = Monitor();

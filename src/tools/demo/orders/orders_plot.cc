@@ -49,7 +49,7 @@ std::string ToPlot(const DemoSamples& measured, const std::string& title) {
   AddGraph(chart, measured, "Requests so far",
            {{"finished", plot::kBlue, [](At at) { return at.finished; }},
             {"retried", plot::kOrange, [](At at) { return at.retries; }}});
-  AddGraph(chart, measured, "Operations that have not ended",
+  AddGraph(chart, measured, "Unfinished operations",
            {{"PENDING", plot::kGreen, [](At at) { return at.status.pending; }},
             {"RECONCILING", plot::kPurple, [](At at) { return at.status.reconciling; }}});
   AddGraph(chart, measured, "Outbox lag, in milliseconds",

@@ -63,11 +63,10 @@ Assertion CheckLeasesFollowDemand(const QuotaRecord& record, const std::vector<M
                                   Duration since) {
   const std::optional<Duration> when = FindTimeWhenLeased(record, rates, since);
   const std::string leased = FormatRates(record, FindLatestLeases(record));
-  return when.has_value()
-             ? Assertion{true,
-                         fmt::format("lease {} after {}", leased, FormatRounded(*when - since))}
-             : Assertion{false,
-                         fmt::format("lease {} instead of {}", leased, FormatRates(record, rates))};
+  return when.has_value() ? Assertion{true, fmt::format("hold leases of {} after {}", leased,
+                                                        FormatRounded(*when - since))}
+                          : Assertion{false, fmt::format("hold leases of {} instead of {}", leased,
+                                                         FormatRates(record, rates))};
 }
 
 Assertion CheckLimitIsUsed(const QuotaRecord& record, MilliTokens rate, Duration begin,
@@ -81,7 +80,7 @@ Assertion CheckLimitIsUsed(const QuotaRecord& record, MilliTokens rate, Duration
   return {
       all.admitted > 0 && all.admitted >= std::min(all.offered, rate) / 10 * 8,
       fmt::format("together admit {} of {}{}", FormatRate(all.admitted), FormatRate(all.offered),
-                  all.admitted > rate + rate / 50 ? ", saved tokens included" : "")};
+                  all.admitted > rate + rate / 50 ? ", including saved-up tokens" : "")};
 }
 
 Duration FindLastAdmission(const QuotaRecord& record, std::size_t region) {
@@ -101,7 +100,7 @@ Assertion CheckStopsAtLeaseEnd(const QuotaRecord& record, std::size_t region, Du
       });
   const bool on_its_lease = last > cut && last <= cut + lease;
   return {on_its_lease && refused > 0,
-          fmt::format("admits for {} more, on a lease of {}, and has refused {} requests since",
+          fmt::format("keeps admitting for {} on a lease of {}, and has rejected {} requests since",
                       FormatRounded(std::max(last - cut, Duration::zero())),
                       cli::ShowDuration(lease), refused)};
 }

@@ -34,7 +34,7 @@ TEST_F(QuotaAssertions, LeasesFollowWhenEachRegionHasNearlyItsRate) {
   EXPECT_FALSE(FindTimeWhenLeased(record_, {150'000, 50'000}, Seconds(0)).has_value());
   Assertion assertion = CheckLeasesFollowDemand(record_, {150'000, 50'000}, Seconds(0));
   EXPECT_FALSE(assertion.holds);
-  EXPECT_EQ(assertion.text, "lease a 150/s, b 40/s instead of a 150/s, b 50/s");
+  EXPECT_EQ(assertion.text, "hold leases of a 150/s, b 40/s instead of a 150/s, b 50/s");
   AddTraffic(1, Seconds(2), Seconds(3), true, 45'000);
   EXPECT_EQ(FindTimeWhenLeased(record_, {150'000, 50'000}, Seconds(0)), Millis(2001));
   EXPECT_EQ(FindTimeWhenLeased(record_, {150'000, 50'000}, Millis(2500)), Millis(2501));
@@ -50,7 +50,7 @@ TEST_F(QuotaAssertions, TheLimitIsUsedIfThereIsDemand) {
   EXPECT_TRUE(CheckLimitIsUsed(record_, 900'000, Seconds(0), Seconds(1)).holds)
       << "all is admitted";
   EXPECT_THAT(CheckLimitIsUsed(record_, 100'000, Seconds(0), Seconds(1)).text,
-              HasSubstr("saved tokens"));
+              HasSubstr("saved-up tokens"));
   AddTraffic(1, Seconds(1), Seconds(2), false, 0);
   AddTraffic(0, Seconds(1), Seconds(2), true, 100'000);
   EXPECT_FALSE(CheckLimitIsUsed(record_, 190'000, Seconds(1), Seconds(2)).holds);
@@ -63,7 +63,7 @@ TEST_F(QuotaAssertions, ARegionThatIsCutOffStopsWithItsLease) {
   AddTraffic(1, Seconds(4), Seconds(5), false, 0);
   EXPECT_TRUE(stops().holds);
   EXPECT_THAT(stops().text,
-              HasSubstr("admits for 2.9s more, on a lease of 3s, and has refused 10 requests"));
+              HasSubstr("keeps admitting for 2.9s on a lease of 3s, and has rejected 10 requests"));
   AddTraffic(1, Seconds(5), Millis(5100), true, 100'000);
   AddTraffic(1, Seconds(6), Seconds(7), false, 0);
   EXPECT_FALSE(stops().holds) << "it was admitted after the end of the lease";

@@ -105,7 +105,7 @@ void QuotaDemo::SetDemand(const Rates& rates, const std::string& label) {
     text +=
         fmt::format("{}{} {}", i == 0 ? "" : ", ", record_.regions()[i], cli::ShowRate(rates[i]));
   }
-  NoteEvent("clients", "ask for " + text, label);
+  NoteEvent("clients", "request " + text, label);
   load_->SetRates(rates);
 }
 
@@ -204,7 +204,7 @@ bool QuotaDemo::ShareTheLimit() {
 }
 
 bool QuotaDemo::FollowTheDemand() {
-  report_.Scene("The demand moves from a to b, and the limit goes with it");
+  report_.Scene("The demand moves from a to b, and the quota follows it");
   Duration since = Now();
   SetDemand(PerSecond({1600, 400, 400}), "peak in a");
   AssertLeases(PerSecond({1200, 400, 400}), since);
@@ -221,27 +221,27 @@ bool QuotaDemo::CutARegionOff() {
   report_.Scene("Region " + region + " is cut off from the server");
   proxy_.SetLinkState(LinkState::kDown);
   const Duration cut = Now();
-  NoteEvent("network", region + " cannot reach the server any more", region + " is cut off");
+  NoteEvent("network", region + " can no longer reach the server", region + " is cut off");
   // A refusal before the lease has ended may only mean that the bucket is empty for a moment.
   Observe(kLease);
   const auto stops = [&] { return CheckStopsAtLeaseEnd(record_, kCutOffRegion, cut, kLease); };
   WaitUntil(kStepTimeout, [&] { return stops().holds; });
   Assert(region.c_str(), stops());
-  record_.AddEvent(FindLastAdmission(record_, kCutOffRegion), "its lease is over");
+  record_.AddEvent(FindLastAdmission(record_, kCutOffRegion), "lease expired");
   // The region's share is free again, and goes to the other regions.
   AssertLeases(PerSecond({400, 1600, 0}), cut);
   Observe(kObservation / 2);
   Assert("bound", CheckBoundHolds(record_));
   proxy_.SetLinkState(LinkState::kUp);
   const Duration healed = Now();
-  NoteEvent("network", region + " reaches the server again", region + " is back");
+  NoteEvent("network", region + " can reach the server again", region + " is back");
   AssertLeases(PerSecond({400, 1200, 400}), healed);
   Observe(kObservation);
   return !stop_.stop_requested();
 }
 
 bool QuotaDemo::KillTheServer() {
-  report_.Scene("The server is killed with kill -9 and started again");
+  report_.Scene("The server is killed with kill -9 and restarted");
   const Duration killed = Now();
   const Rates usual = MeasureAdmittedRates(record_, killed - kObservation, killed);
   server_.Kill();
@@ -249,22 +249,23 @@ bool QuotaDemo::KillTheServer() {
   Observe(kServerDowntime);
   const Status restarted = server_.Restart();
   const Duration back = Now();
-  record_.AddEvent(back, "server back");
-  Assert("server",
-         {restarted.ok(), restarted.ok() ? fmt::format("is back after {:.1f}s, from its journal",
-                                                       ToSeconds(back - killed))
-                                         : restarted.error().message});
+  record_.AddEvent(back, "server restarted");
+  Assert("server", {restarted.ok(),
+                    restarted.ok() ? fmt::format("has restarted from its journal after {:.1f}s",
+                                                 ToSeconds(back - killed))
+                                   : restarted.error().message});
   Observe(Duration::zero());
   // A lease is renewed after a third of its time, so only two thirds are sure to be left.
   const Duration promised_until = std::min(back, killed + kLease * 2 / 3);
-  Assert("agents", CheckKeepsAdmitting(record_, usual, killed, promised_until), " meanwhile");
+  Assert("agents", CheckKeepsAdmitting(record_, usual, killed, promised_until),
+         " while the server is down");
   // After this wait, the leases from before the kill have ended.
   Observe(std::max(killed + kLease - back, Duration::zero()) + kObservation);
   const auto keeps_admitting = [&] {
     return CheckKeepsAdmitting(record_, usual, Now() - kObservation, Now());
   };
   WaitUntil(kStepTimeout, [&] { return keeps_admitting().holds; });
-  Assert("agents", keeps_admitting(), ", on new leases by now");
+  Assert("agents", keeps_admitting(), ", now on new leases");
   Assert("bound", CheckBoundHolds(record_));
   return restarted.ok() && !stop_.stop_requested();
 }
@@ -294,8 +295,10 @@ Status QuotaDemo::LowerTheLimit() {
   if (in_force) {
     record_.AddLimit(now, kSmallerLimit);
   }
-  Assert("server", {in_force, fmt::format("has it in force after {:.1f}s: no more is leased",
-                                          ToSeconds(now - since))});
+  Assert("server",
+         {in_force,
+          fmt::format("enforces the new limit after {:.1f}s: the leases add up to no more than it",
+                      ToSeconds(now - since))});
   AssertLimitIsUsed(kSmallerLimit);
   return {};
 }

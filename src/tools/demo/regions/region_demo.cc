@@ -91,7 +91,7 @@ class RegionDemo {
         !WaitUntil(
             [&] { return AdminIn(kVirginia).CreateNamespace("us.equities", fenced).ok(); }) ||
         !WaitUntil([&] { return knows_all(kFrankfurt) && knows_all(kVirginia); })) {
-      return UnavailableError("the regions do not come up" + fixture_.ReadLogTails());
+      return UnavailableError("the regions did not start" + fixture_.ReadLogTails());
     }
     report_.Note("frankfurt", "holdfast namespace create eu.equities --protection fenced");
     report_.Note("virginia", "holdfast namespace create us.equities --protection fenced");
@@ -142,14 +142,15 @@ class RegionDemo {
   }
 
   void PartitionRegions() {
-    report_.Scene("The cable between the regions breaks");
+    report_.Scene("The link between the regions fails");
     fixture_.SetPartitioned(true);
-    NoteEvent("network", "nothing passes between frankfurt and virginia; both reach the witness",
-              "cable breaks");
+    NoteEvent("network",
+              "frankfurt and virginia cannot reach each other; both can reach the witness",
+              "link fails");
     Observe(kPartitionTime);
     AssertLeaders(Now());
     fixture_.SetPartitioned(false);
-    NoteEvent("network", "the cable is repaired", "repaired");
+    NoteEvent("network", "the link is repaired", "repaired");
     // On an overloaded machine, a region may have been considered down and lost its domain.
     MoveDomain("eu", kFrankfurt);
     MoveDomain("us", kVirginia);
@@ -158,24 +159,24 @@ class RegionDemo {
   }
 
   void FreezeFrankfurt() {
-    report_.Scene("Frankfurt goes dark");
+    report_.Scene("Frankfurt stops responding");
     clients_.SetFrozen(kFrankfurt, true);
     fixture_.SetFrozen(kFrankfurt, true);
     const Duration frozen_at = NoteEvent(
-        "frankfurt", "its nodes, its etcd members and its traders are frozen", "frankfurt dark");
+        "frankfurt", "its nodes, its etcd members and its traders are frozen", "frankfurt down");
     const std::optional<Duration> after = WaitUntilServed(kEu, kVirginia, frozen_at);
     Assert(after.has_value(), "virginia",
-           "has passed both gates, and serves eu after " +
+           "has taken over, and serves eu after " +
                cli::ShowDuration(after.value_or(Now() - frozen_at)));
     AssertLeaders(Now());
     Observe(kObservation);
   }
 
   void ResumeFrankfurt() {
-    report_.Scene("Frankfurt comes back, and its old leaders go on sending");
+    report_.Scene("Frankfurt returns, and its old leaders keep sending trades");
     fixture_.SetFrozen(kFrankfurt, false);
     clients_.SetFrozen(kFrankfurt, false);
-    const Duration back = NoteEvent("frankfurt", "continues where it was frozen", "frankfurt back");
+    const Duration back = NoteEvent("frankfurt", "resumes where it was frozen", "frankfurt back");
     Observe(kObservation);
     const RegionHistory history = record_.CopyHistory();
     const auto late =
@@ -183,12 +184,12 @@ class RegionDemo {
           return one.at >= back && one.region == kFrankfurt && one.accepted;
         });
     Assert(late == 0, "engine",
-           fmt::format("has refused {} trades with old tokens, and accepted {}",
+           fmt::format("has rejected {} trades with old tokens, and accepted {}",
                        history.CountTrades(false, back), late));
     const bool forwards = WaitUntil(
         [&] { return record_.CopyHistory().MedianLatency(kFrankfurt, kEu, back).has_value(); });
     Assert(forwards && !record_.CopyHistory().FindFirstServed(kEu, kFrankfurt, back).has_value(),
-           "frankfurt", "grants nothing in eu any more, and passes requests on to virginia");
+           "frankfurt", "no longer grants locks in eu, and forwards requests to virginia");
   }
 
   bool MoveDomain(const char* domain, int to) {

@@ -30,7 +30,7 @@ RegionFixture::RegionFixture(std::unique_ptr<Fixture> fixture, std::vector<int> 
 
 Result<std::unique_ptr<RegionFixture>> RegionFixture::Start() {
   if (!bench::ProgramExists("etcd")) {
-    return UnavailableError("the demo needs the program etcd: apt install etcd-server");
+    return UnavailableError("the demo needs etcd, which was not found: apt install etcd-server");
   }
   auto fixture = Fixture::Create();
   auto ports = bench::FreePorts(kPortCount);

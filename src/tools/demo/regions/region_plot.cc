@@ -97,13 +97,13 @@ std::string ToPlot(const RegionHistory& history, const std::string& title) {
   for (int region = 0; region < kRegionCount; ++region) {
     chart.legend.push_back({StyleOf(region, plot::Shape::kBar), RegionName(region)});
   }
-  chart.legend.push_back({kRefusedStyle, "refused trades"});
-  plot::Timeline owners{"Which region serves the domain"};
+  chart.legend.push_back({kRefusedStyle, "rejected trades"});
+  plot::Timeline owners{"Region that serves the domain"};
   for (std::size_t domain = 0; domain < kDemoDomains.size(); ++domain) {
     chart.panels.emplace_back(MakeLatencyGraph(history, domain));
     owners.rows.push_back(MakeOwnerRow(history, domain));
   }
-  plot::Timeline leaders{"Whose trades the engine accepts, by the trader's region"};
+  plot::Timeline leaders{"Trades accepted by the engine, by the trader's region"};
   for (std::size_t asset = 0; asset < kAssets.size(); ++asset) {
     leaders.rows.push_back(MakeLeaderRow(history, asset));
   }
