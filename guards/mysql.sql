@@ -58,7 +58,7 @@ BEGIN
   DECLARE parts TEXT CHARACTER SET utf8mb4 DEFAULT CONCAT('CONCAT(', REPLACE(QUOTE(pattern), '}', '`, '''), ')');
   IF NOT EXISTS (SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND engine = 'InnoDB'
                  AND CAST(table_name AS BINARY) = CAST(guarded AS BINARY)) THEN
-    SIGNAL SQLSTATE '42S02' SET MESSAGE_TEXT = 'this database has no such table of InnoDB';
+    SIGNAL SQLSTATE '42S02' SET MESSAGE_TEXT = 'this database has no InnoDB table of that name';
   END IF;
   SELECT statement FROM (
     SELECT -1 AS step, CONCAT('SELECT ', REPLACE(parts, '{', ''', `'), ' FROM ', quoted, ' LIMIT 0; ',

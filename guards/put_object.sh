@@ -51,7 +51,7 @@ for _ in {1..20}; do
   case ${answer} in
     2*) exit 0 ;;
     409* | 412*) ;; # another writer came between
-    5*) fail 74 "the object may have been written or not: HTTP ${answer}" ;;
+    5*) fail 74 "the object may or may not have been written: HTTP ${answer}" ;;
     *) fail 69 "the object cannot be written: HTTP ${answer}" ;;
   esac
 done

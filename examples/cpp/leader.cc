@@ -33,7 +33,7 @@ int main(int argc, char** argv) {
       // A leader works here, with the token on every write, and returns when stop is requested.
       Pause(term.stop_token(), std::chrono::seconds(1));
     }
-    std::cout << name << " leads no more" << std::endl;
+    std::cout << name << " is no longer the leader" << std::endl;
   });
 
   // It stands again and again while nobody answers, and gives up if such a campaign is not allowed.

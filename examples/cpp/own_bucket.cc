@@ -107,7 +107,7 @@ int main(int argc, char** argv) {
     const Status renewed = quota->Renewed();
     const std::string trouble = renewed.ok() ? "" : renewed.error().message;
     if (trouble != said) {
-      std::cerr << (trouble.empty() ? "the leases are renewed again" : trouble) << std::endl;
+      std::cerr << (trouble.empty() ? "lease renewals succeed again" : trouble) << std::endl;
     }
     said = trouble;
   }

@@ -76,7 +76,8 @@ inline int Explain(const holdfast::Error& error) {
   using holdfast::ErrorCode;
   const bool wrong =
       error.code == ErrorCode::kInvalidArgument || error.code == ErrorCode::kNotFound;
-  std::cerr << error.message << (wrong ? ": docs/reference/semantics.md has what is allowed" : "")
+  std::cerr << error.message
+            << (wrong ? ": see docs/reference/semantics.md for the allowed values" : "")
             << std::endl;
   return wrong ? 64 : 69;
 }
@@ -96,7 +97,7 @@ inline int Explain(const holdfast::client::LockUpdate& end) {
   }
   std::cerr << "not acquired: " << (end.refusal ? Name(end.refusal->code) : Name(end.cause));
   if (end.refusal && end.refusal->holder) {
-    std::cerr << ", " << end.refusal->holder->owner << " has it: try again later";
+    std::cerr << ", " << end.refusal->holder->owner << " holds it: retry later";
   }
   std::cerr << std::endl;
   return 75;
@@ -110,8 +111,8 @@ class UnreachableWarner : public holdfast::client::Metrics {
     const bool silent =
         attempt.end == AttemptEnd::kNothingDone || attempt.end == AttemptEnd::kUnknown;
     if (silent && !silent_) {
-      std::cerr << "no answer from " << attempt.endpoint << ": is `holdfast server` running there?"
-                << std::endl;
+      std::cerr << "no response from " << attempt.endpoint
+                << ": is `holdfast server` running there?" << std::endl;
     }
     silent_ = silent;
   }

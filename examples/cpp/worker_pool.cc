@@ -53,7 +53,7 @@ Stored TryJob(Session& session, const std::string& folder, long job) {
 int main(int argc, char** argv) {
   const long jobs = argc == 4 ? std::strtol(argv[3], nullptr, 10) : 0;
   if (jobs < 1 || jobs > 1'000'000) {
-    std::cerr << "usage: worker_pool HOST:PORT FOLDER JOBS, of which there are 1 to 1000000\n";
+    std::cerr << "usage: worker_pool HOST:PORT FOLDER JOBS (JOBS is 1 to 1000000)\n";
     return 64;
   }
   const std::string folder = argv[2];
@@ -112,7 +112,7 @@ int main(int argc, char** argv) {
     return 69;
   }
   if (!kept) {
-    std::cerr << "the session was lost: start again\n";
+    std::cerr << "the session was lost: restart the program\n";
     return 76;
   }
   if (stop.stop_requested()) {

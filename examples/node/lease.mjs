@@ -32,7 +32,7 @@ const CHANNEL_OPTIONS = {
 export class NotAcquired extends Error {
   // `refusal` is the holdfast.v1.Refusal that says why.
   constructor(refusal) {
-    super(refusal.code + (refusal.holder?.owner ? `, ${refusal.holder.owner} has it` : ''));
+    super(refusal.code + (refusal.holder?.owner ? `, ${refusal.holder.owner} holds it` : ''));
     this.refusal = refusal;
   }
 }
@@ -81,7 +81,7 @@ async function callAgain(client, method, request, until, timeout = CALL_TIMEOUT,
     } catch (error) {
       const again = RETRIED.has(error.code) && bootTime() + RETRY_PAUSE < until;
       if (!again && !stopping?.aborted) throw error;
-      if (again && number === 0) console.warn(`no answer yet: ${error.details}`);
+      if (again && number === 0) console.warn(`no response yet: ${error.details}`);
     }
     await pause(RETRY_PAUSE);
   }
@@ -137,7 +137,7 @@ export class Lease {
     while (!(await this.#renew(until))) {
       if (stopping?.aborted) throw new Stopped();
       if (!this.#renewable || bootTime() >= until) {
-        throw new LeaseLost('it was granted out of the queue, and could not be confirmed in time');
+        throw new LeaseLost('the lease was granted after a wait, but could not be confirmed in time');
       }
       await pause(RETRY_PAUSE);
     }

@@ -81,13 +81,13 @@ function parse() {
   if (folder === undefined) throw new Error(USAGE);
   if (!/^[^/]+:\d{1,5}$/.test(values.endpoint)) throw new Error(`--endpoint ${values.endpoint} is not HOST:PORT`);
   if (!existsSync(`${values.proto}/holdfast/v1/locks.proto`)) {
-    throw new Error(`no holdfast/v1/locks.proto in --proto ${values.proto}: name the folder proto of your checkout`);
+    throw new Error(`no holdfast/v1/locks.proto in --proto ${values.proto}: pass the proto directory of your checkout`);
   }
   const numbers = {};
   for (const name of ['ttl', 'wait', 'interval', 'writes']) {
     numbers[name] = Number(values[name]) * (name === 'writes' ? 1 : 1000);
     if (!(numbers[name] >= 0 && numbers[name] <= 86_400_000)) {
-      throw new Error(`--${name} ${values[name]} is not a number of 0 to 86400`);
+      throw new Error(`--${name} ${values[name]} is not a number from 0 to 86400`);
     }
   }
   return { ...values, ...numbers, resource, folder };
@@ -111,16 +111,16 @@ async function main() {
   } catch (error) {
     if (error instanceof Stopped) return end(75, 'WITHDRAWN');
     if (error instanceof NotAcquired || error instanceof LeaseLost) {
-      return end(75, `REFUSED ${error.message}: try again later, or queue for it with --wait`);
+      return end(75, `REFUSED ${error.message}: retry later, or queue for it with --wait`);
     }
     if (RETRIED.has(error.code)) {
-      return end(69, `NO ANSWER from ${options.endpoint}: is \`holdfast server\` running there?`);
+      return end(69, `NO RESPONSE from ${options.endpoint}: is \`holdfast server\` running there?`);
     }
     if ('details' in error) {
       return end(64, `REFUSED ${error.details}:`, error.code === NOT_FOUND
-        ? 'make it with `holdfast namespace create`' : 'docs/reference/semantics.md has what is allowed');
+        ? 'create it with `holdfast namespace create`' : 'see docs/reference/semantics.md for the allowed values');
     }
-    if ('syscall' in error) return end(69, `STORE FAILED ${error.message}: it needs a folder that can be written`);
+    if ('syscall' in error) return end(69, `STORE FAILED ${error.message}: the store needs a writable directory`);
     throw error;
   }
 }

@@ -9,9 +9,9 @@ fail() {
   exit 69
 }
 [ -f "${proto}/holdfast/v1/locks.proto" ] ||
-  fail "no holdfast/v1/locks.proto in ${proto}: name the folder proto of your checkout, or install the package holdfast"
+  fail "no holdfast/v1/locks.proto in ${proto}: pass the proto directory of your checkout, or install the holdfast package"
 plugin=$(command -v protoc >/dev/null && command -v grpc_python_plugin) ||
-  fail "no protoc or no grpc_python_plugin: apt install protobuf-compiler protobuf-compiler-grpc"
+  fail "protoc or grpc_python_plugin is missing: apt install protobuf-compiler protobuf-compiler-grpc"
 mkdir -p "${out}"
 protoc --proto_path="${proto}" --python_out="${out}" --grpc_out="${out}" \
   --plugin=protoc-gen-grpc="${plugin}" \

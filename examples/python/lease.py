@@ -40,7 +40,7 @@ class NotAcquired(Exception):
     """The service said no. `refusal` is the holdfast.v1.Refusal that says why."""
 
     def __init__(self, refusal: locks_pb2.Refusal) -> None:
-        holder = f", {refusal.holder.owner} has it" if refusal.holder.owner else ""
+        holder = f", {refusal.holder.owner} holds it" if refusal.holder.owner else ""
         super().__init__(locks_pb2.RefusalCode.Name(refusal.code) + holder)
         self.refusal = refusal
 
@@ -116,7 +116,7 @@ class Lease:
             if stopping.is_set():
                 raise Stopped
             if not self._renewable or boot_time() >= until:
-                raise LeaseLost("it was granted out of the queue, and could not be confirmed in time")
+                raise LeaseLost("the lease was granted after a wait, but could not be confirmed in time")
             time.sleep(RETRY_PAUSE)
 
     def _keep(self) -> None:
@@ -173,7 +173,7 @@ def call_again(method: grpc.UnaryUnaryMultiCallable, request: Any, until: float,
             if error.code() not in RETRIED or boot_time() + RETRY_PAUSE >= until:
                 raise
             if number == 0:
-                logging.getLogger("holdfast").warning("no answer yet: %s", error.details())
+                logging.getLogger("holdfast").warning("no response yet: %s", error.details())
         time.sleep(RETRY_PAUSE)
 
 

@@ -99,15 +99,15 @@ class Parser(argparse.ArgumentParser):
 def parse() -> argparse.Namespace:
     parser = Parser(description=__doc__)
     parser.add_argument("resource")
-    parser.add_argument("store", help="folder of the store")
+    parser.add_argument("store", help="directory of the store")
     parser.add_argument("--endpoint", type=host_and_port, metavar="HOST:PORT",
                         default=os.environ.get("HOLDFAST_ENDPOINTS", "127.0.0.1:7420").split(",")[0])
     parser.add_argument("--namespace", default="default")
     parser.add_argument("--owner", default=f"python {os.getpid()}")
     parser.add_argument("--ttl", type=seconds, default=30.0)
-    parser.add_argument("--wait", type=seconds, default=0.0, help="in the queue")
-    parser.add_argument("--interval", type=seconds, default=0.5, help="between two writes")
-    parser.add_argument("--writes", type=int, default=0, help="stop after so many (default: never)")
+    parser.add_argument("--wait", type=seconds, default=0.0, help="seconds to wait in the queue")
+    parser.add_argument("--interval", type=seconds, default=0.5, help="seconds between two writes")
+    parser.add_argument("--writes", type=int, default=0, help="stop after this many writes (default: never)")
     return parser.parse_args()
 
 
@@ -122,21 +122,21 @@ def main() -> int:
         say("WITHDRAWN")
         return 75
     except (NotAcquired, LeaseLost) as error:
-        say(f"REFUSED {error}: try again later, or queue for it with --wait")
+        say(f"REFUSED {error}: retry later, or queue for it with --wait")
         return 75
     except grpc.RpcError as error:
         if error.code() in RETRIED:
-            say(f"NO ANSWER from {options.endpoint}: is `holdfast server` running there?")
+            say(f"NO RESPONSE from {options.endpoint}: is `holdfast server` running there?")
             return 69
         absent = error.code() is grpc.StatusCode.NOT_FOUND
-        say(f"REFUSED {error.details()}:", "make it with `holdfast namespace create`" if absent else
-            "docs/reference/semantics.md has what is allowed")
+        say(f"REFUSED {error.details()}:", "create it with `holdfast namespace create`" if absent else
+            "see docs/reference/semantics.md for the allowed values")
         return 64
     except OSError as error:
-        say(f"STORE FAILED {error}: it needs a folder that can be written")
+        say(f"STORE FAILED {error}: the store needs a writable directory")
         return 69
     except UnicodeError as error:
-        say(f"REFUSED {error}: names are UTF-8")
+        say(f"REFUSED {error}: names must be UTF-8")
         return 64
 
 

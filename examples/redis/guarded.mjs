@@ -12,7 +12,7 @@ const lock = await new Redlock([locks], { retryCount: 150 }).acquire(["orders/17
 try {
   const token = await locks.get(`orders/17#${lock.value}`);
   if (token === null) throw new Error("no token: the lock is lost");
-  console.log("locked; the new state?");
+  console.log("locked; enter the new state:");
   const state = String(await once(process.stdin, "data")).trim();
   await database.query("BEGIN");
   await database.query("SELECT set_config('holdfast.fence', $1, true)", [`${token}@orders/17`]);

@@ -9,7 +9,7 @@ $lock = Cache::lock('orders/17', 3);
 $lock->block(30, function () use ($lock) {
     $token = Redis::connection('locks')->get(Cache::getPrefix().'orders/17#'.$lock->owner())
         ?? throw new RuntimeException('no token: the lock is lost');
-    echo "locked; the new state?\n";
+    echo "locked; enter the new state:\n";
     $state = trim(fgets(STDIN));
     DB::transaction(function () use ($token, $state) {
         DB::select("SELECT set_config('holdfast.fence', ?, true)", ["$token@orders/17"]);

@@ -11,7 +11,7 @@ database = psycopg2.connect(os.environ["DATABASE_URL"])
 
 with locks.lock("orders/17", timeout=3, blocking_timeout=30) as lock:
     token = locks.get(b"orders/17#" + lock.local.token) or sys.exit("no token: the lock is lost")
-    state = input("locked; the new state?\n")
+    state = input("locked; enter the new state:\n")
     with database, database.cursor() as sql:
         sql.execute("SET LOCAL holdfast.fence = %s", [f"{int(token)}@orders/17"])
         sql.execute("UPDATE orders SET state = %s WHERE id = 17", [state])

@@ -10,7 +10,7 @@ await database.connect();
 
 const lock = await new Redlock([locks], { retryCount: 150 }).acquire(["orders/17"], 3000);
 try {
-  console.log("locked; the new state?");
+  console.log("locked; enter the new state:");
   const state = String(await once(process.stdin, "data")).trim();
   await database.query("UPDATE orders SET state = $1 WHERE id = 17", [state]);
   console.log("written");

@@ -60,7 +60,7 @@ Result<RecoveredState> FenceLog::Read() const {
     return text.error();
   }
   if (!text->starts_with(kFileHeader)) {
-    return CorruptError(path_ + " is damaged, or of a later release");
+    return CorruptError(path_ + " is damaged, or was written by a newer release");
   }
   RecoveredState recovered;
   std::string_view rest = std::string_view(*text).substr(kFileHeader.size());
@@ -151,8 +151,7 @@ Status FenceLog::Compact() {
   if (compacted.ok() || is_broken_) {
     return compacted;
   }
-  log::Warning("cannot compact the file of tokens, will retry error=\"{}\"",
-               compacted.error().message);
+  log::Warning("cannot compact the token file, will retry error=\"{}\"", compacted.error().message);
   rewrite_at_ = size_ + kSlackBytes;
   return {};
 }

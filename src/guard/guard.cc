@@ -40,8 +40,9 @@ Result<Upstream> ParseUpstream(const GuardOptions& options) {
       host.find_first_of(bracketed ? "@?# " : "@?# :") != std::string::npos) {
     return InvalidArgument("upstream", "http://HOST[:PORT]",
                            url.starts_with("https:")
-                               ? "the guard speaks plain HTTP: put it beside the service"
-                               : "the upstream is a host and a port, without a path");
+                               ? "the guard supports only plain HTTP to the upstream: run it next "
+                                 "to the upstream service"
+                               : "the upstream must be a host and a port, without a path");
   }
   return Upstream{authority, bracketed ? host.substr(1, host.size() - 2) : host,
                   address.substr(host.size() + 1), options.upstream_limit};
@@ -50,7 +51,7 @@ Result<Upstream> ParseUpstream(const GuardOptions& options) {
 Status CheckOptions(const GuardOptions& options) {
   if (options.upstream.empty() && options.control.empty()) {
     return InvalidArgument("upstream", "http://HOST[:PORT]",
-                           "the guard needs --upstream, or --control for checks alone");
+                           "the guard needs --upstream, or --control if it only serves checks");
   }
   if (!net::HasPort(options.listen) ||
       (!options.control.empty() && !net::HasPort(options.control))) {
@@ -58,17 +59,17 @@ Status CheckOptions(const GuardOptions& options) {
                            "the address has no port");
   }
   if (options.upstream_limit < Millis(100) || options.upstream_limit > Seconds(3600)) {
-    return InvalidArgument("upstream-limit", "100ms to 1h", "the limit is out of range");
+    return InvalidArgument("upstream-limit", "100ms to 1h",
+                           "the upstream time limit is out of range");
   }
   if (options.connections_max == 0 || options.locks_max == 0) {
     return InvalidArgument(options.locks_max == 0 ? "max-locks" : "max-connections", "at least 1",
-                           "with 0 nothing would pass");
+                           "a limit of 0 would reject every write");
   }
   if (options.header.empty() ||
       Lower(options.header).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") !=
           std::string::npos) {
-    return InvalidArgument("header", "letters, digits, - and _",
-                           "that is not the name of a header");
+    return InvalidArgument("header", "letters, digits, - and _", "the header name is not valid");
   }
   return {};
 }
@@ -192,7 +193,8 @@ Status Guard::Run(const std::stop_token& stop) {
     return closed;
   }
   log::Warning(
-      "cannot record the clean stop, so the next start waits as after a crash error=\"{}\"",
+      "cannot record the clean shutdown, so the next start will wait as it does after a crash "
+      "error=\"{}\"",
       closed.error().message);
   return {};
 }
@@ -280,8 +282,10 @@ void Guard::RecordStoreFailure(const Error& error) {
   store_failure_ = error.message;
   ++store_failures_;
   if (store_failure_log_.Allow()) {
-    log::Error("tokens cannot be stored; refusing new ones until they can error=\"{}\"",
-               error.message);
+    log::Error(
+        "cannot store tokens; writes with a new token are rejected until storing succeeds "
+        "error=\"{}\"",
+        error.message);
   }
 }
 
@@ -323,8 +327,9 @@ Task<Admission> Guard::Admit(const std::string& method, const std::string& targe
   }
   if (stopping_ || (!store_failure_.empty() && check.offered.token > check.highest.token) ||
       (check.highest.token == 0 && sequencer_.locks() >= options_.locks_max)) {
-    co_return Refuse(Problem{503, "UNAVAILABLE",
-                             UnavailableReason("the guard remembers --max-locks locks already")});
+    co_return Refuse(
+        Problem{503, "UNAVAILABLE",
+                UnavailableReason("the guard has reached its limit of locks: raise --max-locks")});
   }
   if (!sequencer_.Submit(++last_write_id_, check.offered, EventLoop::Now())) {
     waiting_[last_write_id_] = {{}, *lock, &client, EventLoop::Now() + kDisconnectCheckInterval};
@@ -333,7 +338,8 @@ Task<Admission> Guard::Admit(const std::string& method, const std::string& targe
     const WaitResult result = co_await decision;
     if (result == WaitResult::kCancelled) {
       co_return Refuse(
-          Problem{503, "UNAVAILABLE", UnavailableReason("the client has closed while it waited")});
+          Problem{503, "UNAVAILABLE",
+                  UnavailableReason("the client disconnected while its write was waiting")});
     }
     if (result == WaitResult::kSuperseded) {
       check.verdict = FenceVerdict::kStale;
@@ -353,7 +359,7 @@ Admission Guard::Refuse(const FenceCheck& check) {
   if (check.verdict == FenceVerdict::kMissing) {
     detail += ", in the header " + options_.header;
   } else if (check.verdict == FenceVerdict::kOtherLock && options_.routes.empty()) {
-    detail += ": a path is the name of its lock, unless the guard has a --route";
+    detail += ": without --route, the lock's name must equal the request's path";
   } else if (check.verdict == FenceVerdict::kStale && EventLoop::Now() >= next_warning_at_) {
     next_warning_at_ = EventLoop::Now() + Seconds(1);
     log::Warning("refused a write with a stale token token={} highest={} lock={}",
@@ -381,23 +387,29 @@ void Guard::FinishWrite(const std::string& lock, std::optional<BootTime> unackno
 std::string Guard::Metrics() const {
   metrics::MetricFamilies families;
   families.Open("holdfast_guard_writes_total", metrics::MetricFamilies::Type::Counter,
-                "Writes that passed, or why not.");
+                "Number of writes, by verdict: ACCEPTED, or the code of the refusal.");
   for (const auto& [verdict, count] : writes_) {
     families.Add({{"verdict", verdict}}, static_cast<double>(count));
   }
   families.Counter("holdfast_guard_unanswered_total",
-                   "Writes of which the upstream has not said that they are over.",
+                   "Number of writes that the upstream did not confirm as finished. Each counts as "
+                   "running until --upstream-limit has passed.",
                    unacknowledged_writes_);
-  families.Counter("holdfast_guard_turned_away_total", "Connections that were refused.",
+  families.Counter("holdfast_guard_turned_away_total",
+                   "Number of connections that were refused, at --max-connections or for lack of "
+                   "file descriptors.",
                    refused_connections_);
   families.Counter("holdfast_guard_store_failures_total",
-                   "Attempts to store tokens that failed, as on a full disk.", store_failures_);
-  families.Gauge("holdfast_guard_running", "Writes that are with the upstream.",
+                   "Number of failed attempts to store tokens, for example on a full disk.",
+                   store_failures_);
+  families.Gauge("holdfast_guard_running", "Number of writes that the upstream is processing now.",
                  sequencer_.running());
-  families.Gauge("holdfast_guard_waiting", "Writes with a newer token that have not passed yet.",
-                 waiting_.size());
-  families.Gauge("holdfast_guard_locks", "Locks whose highest token is remembered.",
-                 sequencer_.locks());
+  families.Gauge(
+      "holdfast_guard_waiting",
+      "Number of writes with a newer token that are waiting to be forwarded to the upstream.",
+      waiting_.size());
+  families.Gauge("holdfast_guard_locks",
+                 "Number of locks whose highest token the guard has stored.", sequencer_.locks());
   return families.Text() + net::ConnectionLimiter::Metrics("holdfast_guard_");
 }
 
@@ -429,8 +441,10 @@ Status RunGuard(const GuardOptions& options, const std::stop_token& stop) {
     return closed.ok() ? control.error() : closed;
   }
   if (drain_time > Duration{}) {
-    log::Warning("writes of the previous run may still be running, so newer tokens wait wait_ms={}",
-                 ToMillis(drain_time));
+    log::Warning(
+        "writes from before the restart may still be running, so writes with newer tokens are "
+        "delayed wait_ms={}",
+        ToMillis(drain_time));
   }
   log::Info("guard is ready listen={} control={} data_dir={} locks={}", *listen, *control,
             options.data_directory, locks);

@@ -133,7 +133,7 @@ Task<> ProxyConnection::Serve() {
         !request_->Parse(client_->in)) {
       const Problem problem{
           400, "BAD_REQUEST",
-          "this is no request of HTTP/1.1 for a path, with at most 32 KiB of headers"};
+          "the request must be HTTP/1.1, with a path as its target and at most 32 KiB of headers"};
       request_->head.keep_alive = false;
       keep_open = co_await Refuse(problem);
     } else if (upstream_ == nullptr) {
@@ -168,8 +168,8 @@ Task<bool> ProxyConnection::HandleControlRequest() {
   const std::string target = head.Field("X-Original-URI");
   if (path != "/check" || target.empty()) {
     const Problem problem{404, "NOT_FOUND",
-                          "here are /metrics, /healthz, /readyz, and /check with X-Original-URI "
-                          "and X-Original-Method"};
+                          "the control listener serves /metrics, /healthz, /readyz, and /check "
+                          "with X-Original-URI and X-Original-Method"};
     co_return co_await Refuse(problem);
   }
   Admission admission = co_await controller_.Admit(method, target, head, *client_);
@@ -248,9 +248,9 @@ Task<bool> ProxyConnection::Forward() {
     co_return keep_open;
   }
   Problem problem{timed_out_ ? 504 : 502, "OUTCOME_UNKNOWN",
-                  "the upstream has not answered: this may have been done or not"};
+                  "the upstream did not respond: the request may or may not have taken effect"};
   if (request_body_failed_) {
-    problem = {400, "BAD_REQUEST", "the body is malformed or cut short"};
+    problem = {400, "BAD_REQUEST", "the body is malformed or truncated"};
   }
   co_return co_await Refuse(problem);
 }

@@ -101,7 +101,8 @@ Status AddLockOf(const Routes& routes, const WrittenPath& written, std::set<std:
     return lock.error();
   }
   if (written.is_recursive && routes.HasOtherLocksBelow(written.path)) {
-    return PermissionDeniedError("other locks guard paths below this one; change those one by one");
+    return PermissionDeniedError(
+        "paths below this one are guarded by other locks; change them one at a time");
   }
   if (!lock->empty()) {
     locks.insert(*lock);
@@ -139,8 +140,9 @@ Result<std::string> RequiredLock(const Routes& routes, const std::string& method
     return std::string();
   }
   if (!HeaderValues(head, {"x-amz-rename-source", "x-ms-rename-source"}).empty()) {
-    return InvalidArgument("header", "",
-                           "the guard cannot tell which path a rename removes; copy and delete");
+    return InvalidArgument(
+        "header", "",
+        "the guard cannot tell which path a rename removes; copy and then delete instead");
   }
   std::set<std::string> locks;
   const bool has_destination = methods.contains("copy") || methods.contains("move");
@@ -168,8 +170,9 @@ Result<std::string> RequiredLock(const Routes& routes, const std::string& method
     }
   }
   if (locks.size() > 1) {
-    return PermissionDeniedError("the request changes paths of the locks " + *locks.begin() +
-                                 " and " + *locks.rbegin() + ", but a fence is for one lock");
+    return PermissionDeniedError("the request changes paths that are guarded by the locks " +
+                                 *locks.begin() + " and " + *locks.rbegin() +
+                                 ", but a fence covers only one lock");
   }
   return locks.empty() ? std::string() : *locks.begin();
 }

@@ -1,5 +1,5 @@
 // Finds the lock that a request to the guard needs. Besides its request line, a request can name
-// another method or a second path in a header (docs/guides/guards.md has the list). No I/O.
+// another method or a second path in a header (docs/reference/guards.md has the list). No I/O.
 #pragma once
 
 #include <string>

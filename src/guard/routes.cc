@@ -68,7 +68,7 @@ Result<Routes> Routes::Parse(const std::vector<std::string>& texts) {
         });
     if (!path.starts_with('/') || text.find('=') == std::string::npos || !has_valid_segments) {
       return InvalidArgument("route", "/PATH=LOCK, where {name} stands for a whole segment",
-                             "cannot read the route " + text);
+                             "cannot parse the route " + text);
     }
     routes.routes_.push_back(std::move(route));
   }
@@ -77,15 +77,17 @@ Result<Routes> Routes::Parse(const std::vector<std::string>& texts) {
 
 Result<std::string> Routes::FindLock(std::string_view target) const {
   if (!target.starts_with('/') || target.find('#') != std::string_view::npos) {
-    return InvalidArgument("path", "", "the path of a write must begin with / and have no #");
+    return InvalidArgument("path", "",
+                           "the path of a write must begin with / and must not contain #");
   }
   const Segments path = SplitPath(CutAt(target, '?'));
   for (const std::string& segment : path) {
     const std::string name = segment.substr(0, segment.find(';'));
     if (name == "." || name == ".." || segment.find_first_of("/\\") != std::string::npos ||
         segment.find('\0') != std::string::npos) {
-      return InvalidArgument(
-          "path", "", "the path of a write may have no . or .. and no escaped slash or zero byte");
+      return InvalidArgument("path", "",
+                             "the path of a write must not contain a . or .. segment, an escaped "
+                             "slash or a zero byte");
     }
   }
   if (routes_.empty() && !path.empty()) {
@@ -96,7 +98,7 @@ Result<std::string> Routes::FindLock(std::string_view target) const {
       return ExpandLockName(route.lock, route.path, path);
     }
   }
-  return NotFoundError("no --route of the guard says which lock guards this path");
+  return NotFoundError("this path matches no --route of the guard");
 }
 
 bool Routes::HasOtherLocksBelow(std::string_view target) const {

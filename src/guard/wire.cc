@@ -85,7 +85,7 @@ class AsioSocket final : public AsyncSocket {
         co_return Status();
       }
     }
-    co_return UnavailableError(aborted_ ? "no answer in time" : error.message());
+    co_return UnavailableError(aborted_ ? "timed out waiting for a response" : error.message());
   }
 
   bool IsIdle() override { return in.empty() && Peek() == asio::error::would_block; }

@@ -38,7 +38,7 @@ TEST(Member, AStandbyWhoseStateIsNotTheLeadersStops) {
   const int standby = 1 - cluster.Leader();
   EXPECT_TRUE(cluster.RunUntil([&] { return cluster.member(standby).role() == Role::kFailed; },
                                Seconds(30)));
-  EXPECT_NE(cluster.member(standby).error().message.find("(I10)"), std::string::npos);
+  EXPECT_NE(cluster.member(standby).error().message.find("(invariant I10)"), std::string::npos);
   EXPECT_EQ(cluster.member(1 - standby).role(), Role::kLeading);
 }
 #endif

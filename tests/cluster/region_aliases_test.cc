@@ -310,7 +310,7 @@ TEST_F(RegionAliases, ConfirmationDropsOnlyAnAliasWhoseTargetIsGone) {
   SetAlias("intact", "us.fenced");
   ASSERT_EQ(Change(kB, SetAliasCommand("us.advisory", "")), NamespaceResult::kOk);
   Restore();
-  EXPECT_NE(Recover().message.find("its target is gone"), std::string::npos);
+  EXPECT_NE(Recover().message.find("its target no longer exists"), std::string::npos);
   Recover(/*confirm_aliases=*/true);
   EXPECT_EQ(Aliases(), (AliasMap{{"intact", "us.fenced"}}));
   EXPECT_TRUE(View(kA).controller.alarms.empty());

@@ -47,7 +47,7 @@ TEST_F(RegionFaults, RegionCutOffStopsServingAtTheEndOfItsValidityEvenWithoutAPr
   EXPECT_LT(took, kValidity);
   const Error error = ErrorOf(kA, Lock("eu.fenced"));
   EXPECT_EQ(error.code, ErrorCode::kUnavailable);
-  EXPECT_NE(error.message.find("domain eu is in region a, and its validity is over"),
+  EXPECT_NE(error.message.find("domain eu is in region a, and the region's ownership has expired"),
             std::string::npos);
   EXPECT_EQ(ErrorOf(kA, core::Query(core::Describe{"eu.fenced", "x"})).code,
             ErrorCode::kUnavailable);
@@ -169,7 +169,7 @@ TEST_F(RegionFaults, TierLostRegionsGoOnByPromisesAndNobodyIsDeposedWhenItIsBack
   sim().StopTier(Seconds(60));
   EXPECT_EQ(TimeUntilServedBy("eu", -1, Seconds(50)), Seconds(50));
   EXPECT_TRUE(View(kA).active_domains.at(0).by_promises);
-  EXPECT_TRUE(HasAlarm(kA, "the global tier does not answer"));
+  EXPECT_TRUE(HasAlarm(kA, "the global tier does not respond"));
   EXPECT_GT(TokenOf(kC, "eu.fenced"), 0U);
   EXPECT_EQ(
       ErrorOf(kA, NamespaceCommand(core::NamespaceVerb::kCreate, "eu.more", true, kTtl)).field,
@@ -190,7 +190,7 @@ TEST_F(RegionFaults, TierLostAndOnePromiseMissingRegionsStopAtTheEndOfTheirValid
   EXPECT_GT(took, kValidity / 2);
   EXPECT_LT(took, kValidity);
   EXPECT_EQ(TimeUntilServedBy("eu", kA, Seconds(30)), Seconds(30));
-  EXPECT_TRUE(HasAlarm(kA, "region c does not answer"));
+  EXPECT_TRUE(HasAlarm(kA, "region c does not respond"));
   EXPECT_GT(TokenOf(kA, "default"), 0U);
   sim().Start(kC);
   EXPECT_LT(TimeUntilServedBy("eu", kA), kValidity);
@@ -200,7 +200,8 @@ TEST_F(RegionFaults, RegionWaitsForItsPromiseToEndBeforeItServesATakenDomain) {
   StartRegions();
   CutFromTier(kA, kForEver);
   TimeUntilServedBy("eu", -1);
-  EXPECT_NE(ErrorOf(kB, Lock("eu.fenced")).message.find("waits out a promise"), std::string::npos);
+  EXPECT_NE(ErrorOf(kB, Lock("eu.fenced")).message.find("until a failsafe promise"),
+            std::string::npos);
   EXPECT_LT(TimeUntilServedBy("eu", kB), Seconds(1));
 }
 
@@ -233,7 +234,7 @@ TEST_F(RegionFaults, VoterThatIsLostIsAnAlarmAndNothingElse) {
   StartRegions();
   sim().voters.emplace_back().endpoint = "witness:2379";
   RunFor(Seconds(1));
-  EXPECT_TRUE(HasAlarm(kA, "voter witness:2379 of the global tier does not answer"));
+  EXPECT_TRUE(HasAlarm(kA, "voter witness:2379 of the global tier does not respond"));
   EXPECT_GT(TokenOf(kA, "eu.fenced"), 0U);
 }
 
@@ -311,7 +312,7 @@ TEST_F(RegionFaults, RegionWithANewLogBeginsAboveItsOldCeiling) {
   sim().LoseLog(kA);
   sim().Start(kA);
   RunFor(Seconds(20));
-  EXPECT_TRUE(HasAlarm(kA, "another log has the name of region a"));
+  EXPECT_TRUE(HasAlarm(kA, "another cluster is registered as region a"));
   EXPECT_EQ(ErrorOf(kA, Lock("eu.fenced")).code, ErrorCode::kUnavailable);
   ASSERT_EQ(Steer(kA, SteerCommand(SteerVerb::kRecover)).result, SteerResult::kDone);
   EXPECT_GT(TimeUntilServedBy("eu", kA), kValidity - Seconds(1));
@@ -324,8 +325,9 @@ TEST_F(RegionFaults, NameThatIsTakenTwiceServesNothingAndDisturbsNobody) {
   sim().names[kC] = "a";
   sim().Start(kC);
   RunFor(Seconds(10));
-  EXPECT_NE(ErrorOf(kC, Lock("eu.fenced")).message.find("another log has the name of region a"),
-            std::string::npos);
+  EXPECT_NE(
+      ErrorOf(kC, Lock("eu.fenced")).message.find("another cluster is registered as region a"),
+      std::string::npos);
   EXPECT_EQ(Steer(kC, SteerCommand(SteerVerb::kRecover)).result, SteerResult::kRefused);
   EXPECT_GT(TokenOf(kC, "default"), 0U);
   EXPECT_EQ(sim().ServedEpoch(kA, "eu"), 1U);
@@ -337,7 +339,7 @@ TEST_F(RegionFaults, NodeWithAnotherNameOfItsRegionServesNothing) {
   sim().names[kA] = "c";
   sim().Start(kA);
   RunFor(Seconds(4));
-  EXPECT_TRUE(HasAlarm(kA, "its log is that of region a"));
+  EXPECT_TRUE(HasAlarm(kA, "its log belongs to region a"));
   EXPECT_EQ(sim().ServingRegion("eu"), -1);
   EXPECT_EQ(View(kB).topology.regions.size(), 2U);
 }
@@ -347,7 +349,8 @@ TEST_F(RegionFaults, DifferentValidityRaisesAnAlarmAndTheTiersValueApplies) {
   sim().options.validity = Seconds(2);
   sim().Start(kC);
   RunFor(Seconds(10));
-  EXPECT_TRUE(HasAlarm(kC, "global.validity is 2s at this node; the tier's 6s holds"));
+  EXPECT_TRUE(
+      HasAlarm(kC, "global.validity is 2s on this node, but the global tier's value of 6s"));
   sim().Kill(kB);
   sim().CutOff(kA, kForEver);
   EXPECT_GT(TimeUntilServedBy("eu", kC), kValidity * 3 / 4);

@@ -36,7 +36,7 @@ TEST_F(RegionSteering, AnyNodeAnswersForAnyDomainAndSaysWhereItIs) {
     EXPECT_EQ(reply.home->domain + "@" + reply.home->region, "eu@a");
     EXPECT_LT(Now() - sent, Millis(200));  // This is one round trip.
   }
-  EXPECT_EQ(ErrorOf(kB, Lock("asia.fenced")).message, "region b knows no domain asia");
+  EXPECT_EQ(ErrorOf(kB, Lock("asia.fenced")).message, "domain asia is not known in region b");
   EXPECT_EQ(ErrorOf(kB, Lock("eu.nothing")).code, ErrorCode::kNotFound);
   const auto refused = sim().WatchesOf(kB, 0).Subscribe({"eu.fenced", "", false}, 0, [] {});
   EXPECT_EQ(refused.refusal.field + "=" + refused.refusal.limit, "endpoints=node0,node1");
@@ -111,7 +111,7 @@ TEST_F(RegionSteering, MoveToAnUnknownRegionIsRefusedAndAnUnclaimedDomainIsTaken
   EXPECT_LT(TimeUntilServedBy("eu", kA), kValidity + Seconds(1));
   EXPECT_EQ(sim().ServedEpoch(kA, "eu"), 2U);
   EXPECT_EQ(Steer(kA, SteerCommand(SteerVerb::kMove, "eu", "b")).message,
-            "region b does not renew in the global tier");
+            "region b is not renewing in the global tier, so it may be down");
 }
 
 TEST_F(RegionSteering, RequestOfAnEarlierEpochIsNeverDone) {
@@ -133,7 +133,8 @@ TEST_F(RegionSteering, PromotionIsRefusedWhileTheOwnerLivesUnlessItIsForced) {
   StartRegions();
   const core::Token before = TokenOf(kA, "eu.fenced");
   core::Command promote = SteerCommand(SteerVerb::kPromote, "eu", "b");
-  EXPECT_EQ(Steer(kA, promote).message, "region a is alive and renews domain eu: move it instead");
+  EXPECT_EQ(Steer(kA, promote).message,
+            "region a is alive and still owns domain eu: move the domain instead");
   sim().checks = false;
   sim().CutOff(kA, kForEver);
   std::get<core::SteerRegions>(promote.body).force = true;
@@ -246,13 +247,13 @@ TEST_F(RegionSteering, NewRegionTakesNothingBeforeEveryOtherHasSeenIt) {
   sim().Start(kC);
   EXPECT_EQ(TimeUntilServedBy("eu", kC, Seconds(35)), Seconds(35));
   EXPECT_EQ(Steer(kC, SteerCommand(SteerVerb::kPromote, "eu")).message,
-            "not every region has seen that c has joined");
+            "not every region has seen yet that c has joined");
 }
 
 TEST_F(RegionSteering, RegionIsRemovedWhenItOwnsNothingAndIsNotAskedForPromisesThen) {
   StartThreeRegions();
   EXPECT_EQ(Steer(kA, SteerCommand(SteerVerb::kRemove, {}, "b")).message,
-            "region b owns domain us");
+            "region b still owns domain us");
   EXPECT_EQ(Steer(kA, SteerCommand(SteerVerb::kRemove, {}, "c")).result, SteerResult::kDone);
   RunFor(Seconds(3));
   EXPECT_TRUE(HasAlarm(kC, "this region was removed"));

@@ -103,19 +103,20 @@ void Acceptor::RestoreSocket() {
   socket_is_lost_ = !listener.ok();
   if (!listener.ok()) {
     if (socket_log_.Allow()) {
-      log::Error("the socket file is gone and cannot be created again path={} error=\"{}\"",
+      log::Error("the socket file was deleted and cannot be recreated path={} error=\"{}\"",
                  socket_.path, listener.error().message);
     }
     return;
   }
-  log::Warning("the socket file was deleted and has been created again path={}", socket_.path);
+  log::Warning("the socket file was deleted and has been recreated path={}", socket_.path);
   Unwatch(socket_listener_);
   WatchSocket(std::move(*listener));
 }
 
 Status Acceptor::CheckSocket() const {
   if (socket_is_lost_) {
-    return UnavailableError("the agent's socket is gone; its log says why");
+    return UnavailableError(
+        "the agent's socket file was deleted and cannot be recreated; see the agent's log");
   }
   return {};
 }
@@ -252,7 +253,8 @@ void Acceptor::HandOver(FileDescriptor descriptor, Protocol protocol, bool on_so
   const int ceiling = net::ConnectionLimiter::DescriptorCeiling(net::Priority::kNormal);
   accepted.descriptor = DuplicateForGrpc(descriptor, accepted.connection, ceiling).Release();
   if (accepted.descriptor < 0) {
-    return grpc_limiter_.Refuse(descriptor.Release(), "a gRPC connection needs two descriptors");
+    return grpc_limiter_.Refuse(descriptor.Release(),
+                                "a gRPC connection needs two file descriptors");
   }
   {
     const std::lock_guard lock(mutex_);

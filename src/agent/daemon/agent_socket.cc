@@ -42,12 +42,13 @@ Result<AgentSocket> TakeSystemdSocket(const std::string& wanted) {
       getsockopt(kSystemdDescriptor, SOL_SOCKET, SO_ACCEPTCONN, &listens, &listens_size) != 0 ||
       address.sun_family != AF_UNIX || address.sun_path[0] == 0 || listens == 0) {
     return InvalidArgument("socket", "one ListenStream= with a path, and Accept=no",
-                           "systemd has passed something other than one socket");
+                           "systemd must pass exactly one listening Unix socket");
   }
   AgentSocket socket{&address.sun_path[0], FileDescriptor(kSystemdDescriptor), {}};
   std::error_code ignored;
   if (!wanted.empty() && !std::filesystem::equivalent(wanted, socket.path, ignored)) {
-    return InvalidArgument("socket", socket.path, "systemd has passed a different socket");
+    return InvalidArgument("socket", socket.path,
+                           "systemd passed a socket with a different path than --socket");
   }
   socket.inode = InodeAt(socket.path);
   fcntl(kSystemdDescriptor, F_SETFD, FD_CLOEXEC);
@@ -62,12 +63,12 @@ Status RemoveStaleSocket(const std::string& path, const sockaddr_un& address) {
     return {};
   }
   if (!S_ISSOCK(existing.st_mode)) {
-    return InvalidArgument("socket", "a path that is free", path + " exists and is no socket");
+    return InvalidArgument("socket", "an unused path", path + " exists and is not a socket");
   }
   const FileDescriptor probe(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ||
       errno == EAGAIN) {
-    return Error{ErrorCode::kBusy, "another program listens on " + path, "socket", {}};
+    return Error{ErrorCode::kBusy, "another program is listening on " + path, "socket", {}};
   }
   return errno == ECONNREFUSED && unlink(path.c_str()) == 0 ? Status()
                                                             : ErrnoError("replace " + path);
@@ -103,7 +104,8 @@ Result<FileDescriptor> BindSocket(AgentSocket& agent, mode_t mode) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   std::memcpy(&address.sun_path[0], path.data(), path.size());
-  const Status locked = RefreshLock(agent.lock, path + ".lock", "another agent serves " + path);
+  const Status locked =
+      RefreshLock(agent.lock, path + ".lock", "another agent is already serving " + path);
   if (const Status removed = locked.ok() ? RemoveStaleSocket(path, address) : locked;
       !removed.ok()) {
     return removed.error();
@@ -166,9 +168,9 @@ Result<AgentSocket> OpenSocket(const std::string& path, mode_t mode) {
     return TakeSystemdSocket(path);
   }
   if (path.empty() || path.size() > kPathBytesMax) {
-    return InvalidArgument("socket",
-                           "a path of at most " + std::to_string(kPathBytesMax) + " bytes",
-                           path.empty() ? "--sessions needs --socket" : "the path is too long");
+    return InvalidArgument(
+        "socket", "a path of at most " + std::to_string(kPathBytesMax) + " bytes",
+        path.empty() ? "--sessions needs --socket" : "the socket path is too long");
   }
   AgentSocket socket{path, {}, {}, mode};
   Result<FileDescriptor> listener = BindSocket(socket, mode);

@@ -33,7 +33,8 @@ Result<mode_t> ParseSocketMode(const std::optional<std::string>& text) {
   if (digits.size() < 3 || digits.size() > 4 ||
       digits.find_first_not_of("01234567") != digits.npos ||
       (digits.size() == 4 && digits.front() != '0')) {
-    return InvalidArgument("socket-mode", "octal, such as 660", digits + " is not a valid mode");
+    return InvalidArgument("socket-mode", "octal, such as 660",
+                           digits + " is not a valid file mode");
   }
   return static_cast<mode_t>(std::stoi(digits, nullptr, 8));
 }
@@ -41,12 +42,12 @@ Result<mode_t> ParseSocketMode(const std::optional<std::string>& text) {
 Status CheckQuota(const AgentSettings& settings) {
   const auto& regions = settings.pool_regions;
   if (!regions.empty() && std::count(regions.begin(), regions.end(), settings.region) == 0) {
-    return InvalidArgument("make-pools", "regions, with " + settings.region + " among them",
-                           "the pools that this agent makes would not have its own region");
+    return InvalidArgument("make-pools", "a list of regions that includes " + settings.region,
+                           "--create-pools must include this agent's own region");
   }
   if (!regions.empty() && settings.resp.empty() && !settings.sessions) {
     return InvalidArgument("make-pools", "together with --resp",
-                           "pools are made for CL.THROTTLE, which needs --resp");
+                           "--create-pools creates pools for CL.THROTTLE, which needs --resp");
   }
   return {};
 }
@@ -57,8 +58,9 @@ Status CheckListener(const AgentSettings& settings, const char* option,
                      const std::string& address) {
   return address.empty() || settings.HasQuota() || (settings.sessions && net::IsLoopback(address))
              ? Status()
-             : InvalidArgument(option, "an address of loopback, with --sessions",
-                               "sessions are only for the processes of this machine");
+             : InvalidArgument(option, "a loopback address, with --sessions",
+                               "without --region, this listener needs --sessions and a loopback "
+                               "address, because sessions serve only local processes");
 }
 
 }  // namespace
@@ -67,7 +69,7 @@ Status CheckSettings(const AgentSettings& s) {
   const bool gossips = !s.gossip.listen.empty();
   if (!s.HasQuota() && !s.sessions && !gossips) {
     return InvalidArgument("region", "--region for quota, --sessions, or --gossip",
-                           "--region is required, unless the agent has another part");
+                           "the agent has nothing to do: set --region, --sessions or --gossip");
   }
   return core::First(
       {Requires(!s.grpc.rules.empty(), "rules", s.HasQuota(), "--region"),
@@ -192,8 +194,9 @@ Status Daemon::StartSessions(AgentSocket socket) {
   }
   const client::ClientOptions& service = checked->options;
   if (std::count(service.endpoints.begin(), service.endpoints.end(), "unix:" + socket.path) > 0) {
-    return InvalidArgument("endpoints", "nodes of the service",
-                           "the agent would ask itself: is HOLDFAST_ENDPOINTS set for it, too?");
+    return InvalidArgument("endpoints", "addresses of Holdfast servers",
+                           "the endpoints include this agent's own socket: is HOLDFAST_ENDPOINTS "
+                           "set in the agent's environment?");
   }
   const auto shared = [&](const std::string& address) { return IsShared(address) ? address : ""; };
   SessionServerOptions options;
@@ -305,8 +308,8 @@ http::HttpResponse Daemon::HandleHttp(const agent::HttpApiRequest& request) cons
     return quota_http_handler_(request);
   }
   const auto no_quota = [](const std::string& /*pool*/, MilliTokens /*cost*/) {
-    return http::ProblemResponse(
-        InvalidArgument("region", "--region", "this agent was started without quota"));
+    return http::ProblemResponse(InvalidArgument(
+        "region", "--region", "this agent does not serve quota: restart it with --region"));
   };
   return agent::HandleHttpApiRequest(request, no_quota, [this] {
     std::string text = quota_ != nullptr ? quota_->Metrics() : "";
@@ -324,7 +327,7 @@ void Daemon::LogReady() const {
     return own != nullptr ? own->address() : shared.empty() ? "off" : shared;
   };
   if (const std::string grpc = address(grpc_, Protocol::kGrpc); grpc != "off") {
-    log::Info("agent answers over gRPC address={} pools_of_rules={}", grpc, pools_of_rules_);
+    log::Info("agent serves gRPC address={} pools_of_rules={}", grpc, pools_of_rules_);
   }
   log::Info("agent is ready http={} resp={}{}{}", address(http_, Protocol::kHttp),
             address(resp_, Protocol::kResp),

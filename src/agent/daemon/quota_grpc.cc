@@ -83,19 +83,19 @@ std::vector<const envoy::Rule*> RulesWithPools(const envoy::Rules& rules) {
 
 void AddGrpcOptions(cli::Verb& verb, GrpcOptions& options) {
   verb.Text("--grpc", options.listen,
-            "HOST:PORT of the gRPC listener, for the same processes and for Envoy (off; with "
-            "--rules 127.0.0.1:8081)")
+            "HOST:PORT of the gRPC listener for local processes and Envoy (off; with --rules "
+            "127.0.0.1:8081)")
       .Path("--rules", options.rules,
-            "Which pools Envoy's descriptors spend: a configuration file of envoyproxy/ratelimit, "
-            "or a folder of them")
+            "Rules that map Envoy's descriptors to pools: a configuration file of "
+            "envoyproxy/ratelimit, or a directory of such files")
       .Flag("--check-rules", options.check_rules,
-            "Read the rules, print the commands that create their pools, and exit");
+            "Validate the rules, print the commands that create their pools, and exit");
 }
 
 Result<std::optional<envoy::Rules>> LoadRules(const GrpcOptions& options) {
   if (options.rules.empty()) {
     if (options.check_rules) {
-      return InvalidArgument("check-rules", "together with --rules", "there are no rules to check");
+      return InvalidArgument("check-rules", "together with --rules", "--check-rules needs --rules");
     }
     return std::optional<envoy::Rules>();
   }

@@ -77,11 +77,11 @@ Status SessionServer::StartRunner(SessionServerOptions& options) {
   }
   if (!note.empty()) {
     log::Warning(
-        "the saved sessions are unusable and will expire at the service file={} error=\"{}\"",
+        "cannot restore the saved sessions, so they will expire on the server file={} error=\"{}\"",
         options.sessions_file, note);
   } else if (!restored->shared_sessions.empty()) {
-    log::Info("agent restores sessions={} holds={}", restored->shared_sessions.size(),
-              restored->holds.size());
+    log::Info("agent restored its saved state sessions={} holds={}",
+              restored->shared_sessions.size(), restored->holds.size());
   }
   runner_ =
       std::make_unique<ProxyRunner>(std::move(options.proxy), std::move(options.credential),

@@ -67,7 +67,7 @@ Result<SessionsFile> SessionsFile::Open(const std::string& path, std::string boo
   if (struct stat existing{}; lstat(path.c_str(), &existing) == 0) {
     const Result<std::string> bytes = ReadTextFile(path);
     note = existing.st_uid != geteuid() || !S_ISREG(existing.st_mode)
-               ? "it is not this user's own file"
+               ? "it is not a regular file owned by this user"
            : bytes.ok() ? file.Read(*bytes)
                         : bytes.error().message;
   }
@@ -80,7 +80,7 @@ Result<SessionsFile> SessionsFile::Open(const std::string& path, std::string boo
 std::string SessionsFile::Read(std::string_view bytes) {
   constexpr std::size_t kHeaderBytes = sizeof(Id128) + 3 * sizeof(std::uint32_t);
   if (!bytes.starts_with(kFormat)) {
-    return "it has another format";
+    return "it has an unknown format";
   }
   bytes.remove_prefix(kFormat.size());
   if (!bytes.starts_with(boot_ + "\n")) {
@@ -160,7 +160,7 @@ void SessionsFile::LogFailure(const Error& failure) {
   if (failure_log_->Allow()) {
     failure_was_logged_ = true;
     log::Error(
-        "sessions are kept in memory only, and would not survive a restart of the agent "
+        "cannot save the sessions to disk, so they would be lost if the agent restarted "
         "error=\"{}\"",
         failure.message);
   }
@@ -197,7 +197,7 @@ Status SessionsFile::Rewrite() {
     return error;
   }
   if (std::exchange(failure_was_logged_, false)) {
-    log::Info("sessions are saved again file={}", path_);
+    log::Info("sessions are being saved to disk again file={}", path_);
   }
   file_ = std::move(file);
   file_bytes_ = bytes.size();

@@ -49,8 +49,9 @@ Result<PoolName> PoolName::Parse(std::string_view text, const std::vector<std::s
         left.substr(1, close == std::string_view::npos ? close : close - 1);
     const auto found = std::find(keys.rbegin(), keys.rend(), key);
     if (close == std::string_view::npos || found == keys.rend()) {
-      return InvalidArgument("pool", "{KEY} with a key of this descriptor",
-                             core::Quoted(key) + " is no key on the way to this rule");
+      return InvalidArgument(
+          "pool", "{KEY} with a key of this descriptor",
+          core::Quoted(key) + " is not a key of this descriptor or of its parents");
     }
     name.AddValue(static_cast<std::size_t>(keys.rend() - found) - 1, key);
     example += 'x';
@@ -58,11 +59,11 @@ Result<PoolName> PoolName::Parse(std::string_view text, const std::vector<std::s
   }
   if (text.starts_with('{')) {
     return InvalidArgument("pool", "a letter or digit first, such as tenants/" + std::string(text),
-                           "the name of a pool cannot begin with a value");
+                           "a pool name cannot begin with a placeholder");
   }
   if (const Status valid = core::ValidateResource(example); !valid.ok()) {
     return InvalidArgument("pool", valid.error().limit,
-                           core::Quoted(text) + " is not the name of a pool");
+                           core::Quoted(text) + " is not a valid pool name");
   }
   return name;
 }

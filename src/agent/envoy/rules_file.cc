@@ -79,16 +79,16 @@ Fields Reader::FieldsOf(const YAML::Node& node, const std::string& what,
                         std::initializer_list<std::string_view> known) {
   Fields fields;
   if (!node.IsMap()) {
-    Fail(node, fmt::format("{}", fmt::join(known, ", ")), what + " has no keys");
+    Fail(node, fmt::format("{}", fmt::join(known, ", ")), what + " must be a YAML mapping");
     return fields;
   }
   for (const auto& field : node) {
     const std::string name = field.first.IsScalar() ? field.first.Scalar() : "";
     if (std::find(known.begin(), known.end(), name) == known.end()) {
       Fail(field.first, fmt::format("{}", fmt::join(known, ", ")),
-           fmt::format("{} has no key {}", what, core::Quoted(name)));
+           fmt::format("{} has an unknown key {}", what, core::Quoted(name)));
     } else if (!field.second.IsNull() && !fields.emplace(name, field.second).second) {
-      Fail(field.first, "once", fmt::format("{} has {} twice", what, name));
+      Fail(field.first, "once", fmt::format("{} has the key {} twice", what, name));
     }
   }
   return fields;
@@ -100,7 +100,7 @@ std::string Reader::Text(const Fields& fields, std::string_view name) {
     return {};
   }
   if (!found->second.IsScalar()) {
-    Fail(found->second, "a text", fmt::format("{} is not a text", name));
+    Fail(found->second, "a string", fmt::format("{} must be a string", name));
     return {};
   }
   return found->second.Scalar();
@@ -110,7 +110,7 @@ bool Reader::Flag(const Fields& fields, std::string_view name) {
   const auto found = fields.find(name);
   bool flag = false;
   if (found != fields.end() && !YAML::convert<bool>::decode(found->second, flag)) {
-    Fail(found->second, "true or false", fmt::format("{} is neither true nor false", name));
+    Fail(found->second, "true or false", fmt::format("{} must be true or false", name));
   }
   return flag;
 }
@@ -124,7 +124,7 @@ Status Reader::Read(const YAML::Node& document) {
   const auto node_id = rules_.Add(Rules::kRoot, domain, "");
   if (!node_id) {
     Fail(document, "each domain in one file",
-         fmt::format("there are rules for the domain {} already", core::Quoted(domain)));
+         fmt::format("rules for the domain {} are already defined", core::Quoted(domain)));
   }
   if (const auto descriptors = fields.find("descriptors"); node_id && descriptors != fields.end()) {
     List list{.descriptors = descriptors->second, .parent = *node_id, .keys = {}, .pool = {}};
@@ -159,15 +159,15 @@ void Reader::ReadDescriptor(const YAML::Node& node, const List& list) {
     return Fail(node, "key: KEY", "a descriptor has no key");
   }
   if (shares && !has_star) {
-    return Fail(node, "a value with *", "share_threshold is only for values with a *");
+    return Fail(node, "a value with *", "share_threshold applies only to values that contain *");
   }
   if (list.keys.size() == kDepthMax || ++descriptors_ > kDescriptorsMax) {
     return Fail(node, fmt::format("{} levels, {} descriptors", kDepthMax, kDescriptorsMax),
-                "there are too many descriptors");
+                "there are too many descriptors, or they are nested too deeply");
   }
   const auto node_id = rules_.Add(list.parent, key, value);
   if (!node_id) {
-    return Fail(node, "once", fmt::format("{} {} is there twice", key, value));
+    return Fail(node, "once", fmt::format("the descriptor {} {} is defined twice", key, value));
   }
   List children{.descriptors = {}, .parent = *node_id, .keys = list.keys, .pool = list.pool};
   children.keys.push_back(key);
@@ -193,7 +193,7 @@ void Reader::ReadDescriptor(const YAML::Node& node, const List& list) {
     ReadPool(node, fields, children.keys, rule);
     rules_.Set(*node_id, std::move(rule));
   } else if (fields.contains("cost")) {
-    Fail(node, "pool or rate_limit", "a cost without a pool");
+    Fail(node, "pool or rate_limit", "cost needs a pool or a rate_limit");
   }
   if (const auto descriptors = fields.find("descriptors"); descriptors != fields.end()) {
     children.descriptors.reset(descriptors->second);
@@ -210,15 +210,15 @@ void Reader::ReadPool(const YAML::Node& node, const Fields& fields,
     }
     if (rule.kind != Rule::Kind::kPool) {
       return Fail(node, "a pool or no limit",
-                  "a pool cannot pay where requests are unlimited, or 0 for each unit");
+                  "pool cannot be combined with unlimited, or with a requests_per_unit of 0");
     }
     rule.pool = std::move(*pool);
   }
   if (fields.contains("cost")) {
     const Result<MilliTokens> cost = agent::ParseCost(Text(fields, "cost"));
     if (!cost.ok() || *cost == 0) {
-      return Fail(fields.find("cost")->second, "tokens for one hit, such as 1 or 2.5",
-                  "the cost is not a number of tokens above 0");
+      return Fail(fields.find("cost")->second, "tokens per hit, such as 1 or 2.5",
+                  "cost must be a number of tokens above 0");
     }
     rule.cost = *cost;
   }
@@ -239,7 +239,7 @@ void Reader::ReadLimit(const YAML::Node& node, Rule& rule) {
   const std::string requests = Text(fields, "requests_per_unit");
   if (Flag(fields, "unlimited")) {
     if (!unit.empty()) {
-      return Fail(node, "unlimited or unit", "rate_limit is unlimited and has a unit");
+      return Fail(node, "unlimited or unit", "rate_limit cannot have both unlimited and unit");
     }
     rule.kind = Rule::Kind::kUnlimited;
     return;
@@ -248,7 +248,7 @@ void Reader::ReadLimit(const YAML::Node& node, Rule& rule) {
   const auto known = kUnits.find(unit);
   if (known == kUnits.end()) {
     return Fail(node, "second, minute, hour, day, week, month or year",
-                fmt::format("{} is no unit of a rate_limit", core::Quoted(unit)));
+                fmt::format("{} is not a valid unit for rate_limit", core::Quoted(unit)));
   }
   Limit limit{.requests = 0, .unit = known->second};
   const char* const end = requests.data() + requests.size();
@@ -270,7 +270,8 @@ void Reader::ReadReplaces(const YAML::Node& node, Rule& rule) {
   for (const YAML::Node& replaced : node) {
     const std::string name = Text(FieldsOf(replaced, "an entry of replaces", {"name"}), "name");
     if (name.empty() || name == rule.name) {
-      Fail(replaced, "the name of another rate_limit", "replaces has no name, or its own");
+      Fail(replaced, "the name of another rate_limit",
+           "an entry of replaces must name another rate_limit");
     }
     rule.replaces.push_back(name);
   }
@@ -298,9 +299,9 @@ Status ReadText(const RulesText& file, Rules& rules) {
     const auto tab = LineWithTab(file.text);
     const std::size_t line = static_cast<std::size_t>(std::max(exception.mark.line, 0)) + 1;
     return InvalidArgument(
-        "rules", tab ? "blanks in front of a key" : "YAML",
+        "rules", tab ? "indentation with spaces" : "YAML",
         tab ? fmt::format("{}:{}: the line is indented with a tab", file.name, *tab)
-            : fmt::format("{}:{}: not YAML: {}", file.name, line, exception.msg));
+            : fmt::format("{}:{}: invalid YAML: {}", file.name, line, exception.msg));
   }
   documents.erase(std::remove_if(documents.begin(), documents.end(),
                                  [](const YAML::Node& document) { return document.IsNull(); }),
@@ -320,7 +321,7 @@ Result<RulesText> TextOf(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   std::string text{std::istreambuf_iterator<char>(file), {}};
   if (!file.is_open() || file.bad()) {
-    return InvalidArgument("rules", "a file or folder that can be read", "cannot read " + path);
+    return InvalidArgument("rules", "a readable file or directory", "cannot read " + path);
   }
   return RulesText{path, std::move(text)};
 }
@@ -351,7 +352,7 @@ Result<Rules> ReadRules(const std::string& path) {
     }
     std::sort(paths.begin(), paths.end());
     if (paths.empty()) {
-      return InvalidArgument("rules", "*.yaml or *.yml", "there are no rules in " + path);
+      return InvalidArgument("rules", "*.yaml or *.yml", "there are no rule files in " + path);
     }
   } else {
     paths.push_back(path);

@@ -125,35 +125,39 @@ TEST(RulesFile, AcceptsByteOrderMarksAndWindowsLineEndings) {
   EXPECT_EQ(Problem(""), "r.yaml is empty | domain: NAME");
   EXPECT_EQ(Problem("# later\n"), "r.yaml is empty | domain: NAME");
   EXPECT_EQ(Problem("domain: a\ndescriptors:\n\t- key: b\n"),
-            "r.yaml:3: the line is indented with a tab | blanks in front of a key");
-  EXPECT_TRUE(Problem("domain: [a\n").starts_with("r.yaml:2: not YAML: ")) << Problem("domain: [a");
+            "r.yaml:3: the line is indented with a tab | indentation with spaces");
+  EXPECT_TRUE(Problem("domain: [a\n").starts_with("r.yaml:2: invalid YAML: "))
+      << Problem("domain: [a");
 }
 
 TEST(RulesFile, NamesLineAndKeyOfAMistake) {
   const std::string head = "domain: a\ndescriptors:\n- key: b\n  ";
   for (const auto& [text, message] : std::vector<std::pair<std::string, std::string>>{
            {"descriptors: []", "r.yaml:1: the domain is missing"},
-           {"domain: a\nlimits: 1", "r.yaml:2: the file has no key \"limits\""},
+           {"domain: a\nlimits: 1", "r.yaml:2: the file has an unknown key \"limits\""},
            {"domain: a\ndescriptors: b", "r.yaml:2: descriptors is not a list"},
            {"domain: a\ndescriptors: [{value: b}]", "r.yaml:2: a descriptor has no key"},
-           {"- a", "r.yaml:1: the file has no keys"},
-           {head + "quota_mode: true", "r.yaml:4: a descriptor has no key \"quota_mode\""},
-           {head + "shadow_mode: maybe", "r.yaml:4: shadow_mode is neither true nor false"},
-           {head + "value: c\n  value: d", "r.yaml:5: a descriptor has value twice"},
-           {head + "share_threshold: true", "r.yaml:3: share_threshold is only for values"},
-           {head + "cost: 1", "r.yaml:3: a cost without a pool"},
-           {head + "pool: '{b}'", "r.yaml:4: the name of a pool cannot begin with a value"},
-           {head + "pool: p/{c}", "r.yaml:4: \"c\" is no key on the way to this rule"},
-           {head + "pool: p/{b", "r.yaml:4: \"b\" is no key"},
-           {head + "pool: My Pool", "r.yaml:4: \"My Pool\" is not the name of a pool"},
-           {head + "pool: p\n  cost: 0", "r.yaml:5: the cost is not a number"},
+           {"- a", "r.yaml:1: the file must be a YAML mapping"},
+           {head + "quota_mode: true", "r.yaml:4: a descriptor has an unknown key \"quota_mode\""},
+           {head + "shadow_mode: maybe", "r.yaml:4: shadow_mode must be true or false"},
+           {head + "value: c\n  value: d", "r.yaml:5: a descriptor has the key value twice"},
+           {head + "share_threshold: true", "r.yaml:3: share_threshold applies only to values"},
+           {head + "cost: 1", "r.yaml:3: cost needs a pool"},
+           {head + "pool: '{b}'", "r.yaml:4: a pool name cannot begin with a placeholder"},
+           {head + "pool: p/{c}",
+            "r.yaml:4: \"c\" is not a key of this descriptor or of its parents"},
+           {head + "pool: p/{b", "r.yaml:4: \"b\" is not a key"},
+           {head + "pool: My Pool", "r.yaml:4: \"My Pool\" is not a valid pool name"},
+           {head + "pool: p\n  cost: 0", "r.yaml:5: cost must be a number"},
            {head + "rate_limit: {unit: fortnight, requests_per_unit: 1}",
-            "r.yaml:4: \"fortnight\" is no unit"},
+            "r.yaml:4: \"fortnight\" is not a valid unit"},
            {head + "rate_limit: {unit: day}", "r.yaml:4: requests_per_unit is \"\""},
            {head + "rate_limit: {unit: day, requests_per_unit: -1}", "r.yaml:4: requests_per_unit"},
-           {head + "rate_limit: {unit: day, unlimited: true}", "r.yaml:4: rate_limit is unlimited"},
-           {head + "\n- key: b", "r.yaml:5: b  is there twice"},
-           {"domain: a\n---\ndomain: a", "r.yaml:3: there are rules for the domain \"a\" already"},
+           {head + "rate_limit: {unit: day, unlimited: true}",
+            "r.yaml:4: rate_limit cannot have both"},
+           {head + "\n- key: b", "r.yaml:5: the descriptor b  is defined twice"},
+           {"domain: a\n---\ndomain: a",
+            "r.yaml:3: rules for the domain \"a\" are already defined"},
            {"domain: a\ndescriptors: &d\n- key: b\n  descriptors: *d",
             "r.yaml:3: there are too"}}) {
     EXPECT_TRUE(Problem(text).starts_with(message)) << text << "\n  " << Problem(text);

@@ -20,7 +20,7 @@ agent::GrpcFront::Method ShouldRateLimit(std::optional<Rules> rules, agent::Take
                                        rls::RateLimitResponse& response) -> Status {
         if (!shared->has_value()) {
           return UnsupportedError(
-              "this agent has no rules for descriptors: start it with --rules FILE");
+              "this agent has no rules for Envoy's descriptors: start it with --rules FILE");
         }
         thread_local std::minstd_rand random{std::random_device{}()};
         const double jitter = std::uniform_real_distribution<double>(0, 1)(random);

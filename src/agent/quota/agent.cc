@@ -19,14 +19,17 @@ class LeaseLog final : public client::QuotaLeaseListener {
   LeaseLog(std::string agent, std::string region, std::function<void(const Error&)> on_fatal)
       : agent_(std::move(agent)), region_(std::move(region)), on_fatal_(std::move(on_fatal)) {}
 
-  void OnRenewed() override { log::Info("leases are renewed agent={} region={}", agent_, region_); }
+  void OnRenewed() override {
+    log::Info("quota leases are being renewed agent={} region={}", agent_, region_);
+  }
   void OnRenewalFailed(const Error& error) override {
-    log::Warning("leases are not renewed code={} error=\"{}\"", ErrorCodeName(error.code),
+    log::Warning("cannot renew the quota leases code={} error=\"{}\"", ErrorCodeName(error.code),
                  error.message);
   }
   void OnNewIncarnation(std::uint64_t start) override {
-    log::Warning("the leases had expired and restart without their tokens agent={} start={}",
-                 agent_, start);
+    log::Warning(
+        "the quota leases expired; new leases start without their unspent tokens agent={} start={}",
+        agent_, start);
   }
   void OnFatal(const Error& error) override { on_fatal_(error); }
 
@@ -40,7 +43,7 @@ class LeaseLog final : public client::QuotaLeaseListener {
 
 Result<std::unique_ptr<Agent>> Agent::Start(storage::FileSystem& files, AgentOptions options) {
   if (const Status valid = core::ValidateLabel(options.region, "region"); !valid.ok()) {
-    return InvalidArgument("region", valid.error().limit, "that is not a valid region name");
+    return InvalidArgument("region", valid.error().limit, "the region name is not valid");
   }
   auto connection = client::Connect(options.service);
   if (!connection.ok()) {

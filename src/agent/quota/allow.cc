@@ -15,7 +15,7 @@ constexpr std::int64_t kNanos = 1'000'000'000;
 
 Status CheckPrice(const v1::AllowRequest::Price& price) {
   if (const Status valid = core::ValidateResource(price.pool()); !valid.ok()) {
-    return InvalidArgument("pool", valid.error().limit, "that is not the name of a pool");
+    return InvalidArgument("pool", valid.error().limit, "the pool name is not valid");
   }
   if (price.cost() > kMilliTokensMax) {
     return InvalidArgument("cost", "0 to " + std::to_string(kMilliTokensMax),
@@ -82,9 +82,9 @@ Status HandleAllow(const v1::AllowRequest& request, const TakeFunction& take,
   for (const std::size_t index : indexes) {
     const bucket::Decision& decision = (*taken)[index].decision;
     if (!decision.admitted && decision.verdict == bucket::Verdict::kAbovePool) {
-      return InvalidArgument(
-          "cost", "at most the burst of the pool",
-          "pool " + price_list.prices()[index].pool + " can never pay for that cost");
+      return InvalidArgument("cost", "at most the burst of the pool",
+                             "pool " + price_list.prices()[index].pool +
+                                 " can never admit this request: the cost exceeds its burst");
     }
     allowed = allowed && decision.admitted;
     WriteResult((*taken)[index], *response.add_answers());

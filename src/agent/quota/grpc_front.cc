@@ -52,7 +52,7 @@ GrpcFront::Method HealthOf(const GrpcFront::Methods& methods) {
   return MethodOf<HealthCheckRequest, HealthCheckResponse>(
       [services](const HealthCheckRequest& request, HealthCheckResponse& response) -> Status {
         if (std::find(services.begin(), services.end(), request.service()) == services.end()) {
-          return NotFoundError("there is no such service");
+          return NotFoundError("unknown service");
         }
         response.set_status(HealthCheckResponse::SERVING);
         return {};
@@ -92,11 +92,12 @@ class Call {
   void Respond(bool has_request) {
     const auto method = shared_.methods.find(context_.method());
     if (method == shared_.methods.end()) {
-      return stream_.Finish({grpc::StatusCode::UNIMPLEMENTED, "an agent has no such method"}, this);
+      return stream_.Finish(
+          {grpc::StatusCode::UNIMPLEMENTED, "the agent does not implement this method"}, this);
     }
     grpc::Slice request;
     if (!has_request || !request_.DumpToSingleSlice(&request).ok()) {
-      return stream_.Finish({grpc::StatusCode::INTERNAL, "there is no request"}, this);
+      return stream_.Finish({grpc::StatusCode::INTERNAL, "the call has no request message"}, this);
     }
     std::string response;
     const Status status =
@@ -137,7 +138,7 @@ class GrpcFront::Impl {
 
   Status Listen(const std::string& listen) {
     if (listen.find(':') == std::string::npos) {
-      return InvalidArgument("grpc", "HOST:PORT", listen + " is not an address to listen on");
+      return InvalidArgument("grpc", "HOST:PORT", listen + " is not a valid listen address");
     }
     grpc::ServerBuilder builder;
     builder.SetMaxReceiveMessageSize(kRequestBytesMax);

@@ -25,10 +25,11 @@ Result<TokenRequest> ParseAllowBody(const std::string& body) {
   for (const auto& [key, value] : json.items()) {
     const bool known = key == "pool" || key == "cost";
     if (!known) {
-      return InvalidArgument("body", "pool and cost", "the body has an unknown field");
+      return InvalidArgument("body", "only the fields pool and cost",
+                             "the body has an unknown field");
     }
     if (key == "pool" ? !value.is_string() : !value.is_number()) {
-      return InvalidArgument(key, key == "pool" ? "a text" : "a number",
+      return InvalidArgument(key, key == "pool" ? "a string" : "a number",
                              "the " + key + " has the wrong type");
     }
   }
@@ -56,14 +57,14 @@ Result<CheckRequest> ParseCheckRequest(const HttpApiRequest& request) {
   }
   const std::string refusal = parameters.value("refuse", "429");
   if (refusal != "401" && refusal != "403" && refusal != "429") {
-    return InvalidArgument("refuse", "401, 403 or 429", "a refusal cannot have that status");
+    return InvalidArgument("refuse", "401, 403 or 429", "refuse must be 401, 403 or 429");
   }
   return CheckRequest{*wanted, std::stoi(refusal)};
 }
 
 HttpResponse WrongMethod(const char* path, const char* allowed) {
   HttpResponse response = ProblemResponse(
-      InvalidArgument("method", allowed, std::string(path) + " takes " + allowed), 405);
+      InvalidArgument("method", allowed, std::string(path) + " accepts only " + allowed), 405);
   response.AddField("Allow", allowed);
   return response;
 }
@@ -105,7 +106,7 @@ HttpResponse HandleHttpCheck(const HttpApiRequest& request, const DecideFunction
 
 Result<TokenRequest> ParseTokenRequest(const std::string& pool, const std::string& cost) {
   if (const Status valid = core::ValidateResource(pool); !valid.ok()) {
-    return InvalidArgument("pool", valid.error().limit, "that is not the name of a pool");
+    return InvalidArgument("pool", valid.error().limit, "the pool name is not valid");
   }
   const Result<MilliTokens> tokens = cost.empty() ? kOneToken : ParseCost(cost);
   return tokens.ok() ? Result<TokenRequest>(TokenRequest{pool, *tokens}) : tokens.error();
@@ -130,10 +131,11 @@ HttpResponse HandleHttpApiRequest(const HttpApiRequest& request, const DecideFun
   if (path == http::kReadinessPath) {
     return request.method == "GET" ? http::ReadinessResponse({}) : WrongMethod("/readyz", "GET");
   }
-  return ProblemResponse({ErrorCode::kNotFound,
-                          "an agent has /v1/allow, /v1/check, /healthz, /readyz and /metrics",
-                          {},
-                          {}});
+  return ProblemResponse(
+      {ErrorCode::kNotFound,
+       "unknown path: the agent serves /v1/allow, /v1/check, /healthz, /readyz and /metrics",
+       {},
+       {}});
 }
 
 }  // namespace holdfast::agent

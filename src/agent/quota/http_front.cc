@@ -27,10 +27,11 @@ Error PoolNotFoundError(const std::string& pool, client::PoolAvailability why) {
   return why == client::PoolAvailability::kUnknownPool
              ? Error{ErrorCode::kNotFound,
                      "there is no pool " + pool + ": create it with `holdfast quota create`",
-                     "pool", "a pool of the service"}
+                     "pool", "an existing pool"}
              : Error{ErrorCode::kNotFound,
-                     "the pool " + pool + " has no region of this agent: `holdfast quota get " +
-                         pool + "` lists its regions",
+                     "the pool " + pool +
+                         " does not include this agent's region: `holdfast quota get " + pool +
+                         "` lists its regions",
                      "region", "a region of the pool"};
 }
 
@@ -38,7 +39,7 @@ Error PoolNotFoundError(const std::string& pool, client::PoolAvailability why) {
 
 Result<std::unique_ptr<HttpFront>> HttpFront::Start(const std::string& listen, Handler handler) {
   if (listen.find(':') == std::string::npos) {
-    return InvalidArgument("http", "HOST:PORT", listen + " is no address to listen on");
+    return InvalidArgument("http", "HOST:PORT", listen + " is not a valid listen address");
   }
   std::unique_ptr<HttpFront> started(new HttpFront(std::move(handler)));
   if (const Status listening = started->server_.Listen(listen); !listening.ok()) {

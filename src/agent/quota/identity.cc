@@ -21,7 +21,7 @@ constexpr std::size_t kFileBytesMax = 256;
 
 Status CheckId(const std::string& id) {
   if (const Status valid = core::ValidateLabel(id, "name"); !valid.ok()) {
-    return InvalidArgument("name", valid.error().limit, "that is not a valid agent name");
+    return InvalidArgument("name", valid.error().limit, "the agent name is not valid");
   }
   return {};
 }
@@ -38,7 +38,7 @@ Result<Identity> Identity::Open(storage::FileSystem& files, const std::string& d
   if (directory.empty()) {
     if (!name.empty()) {
       return InvalidArgument("name", "given together with a state directory",
-                             "an agent with a name has to remember how often it was started");
+                             "a named agent needs a state directory, where it counts its restarts");
     }
     return identity;
   }
@@ -48,7 +48,7 @@ Result<Identity> Identity::Open(storage::FileSystem& files, const std::string& d
   Result<std::unique_ptr<storage::DirectoryLock>> lock = files.LockDirectory(directory);
   if (!lock.ok()) {
     return lock.error().code == ErrorCode::kBusy
-               ? lock.error().WithContext("each agent needs a state directory of its own")
+               ? lock.error().WithContext("each agent needs its own state directory")
                : lock.error();
   }
   identity.lock_ = std::move(*lock);
@@ -79,7 +79,7 @@ Status Identity::Read(const std::string& path) {
   const std::optional<std::uint64_t> start =
       lines.size() == 2 ? ParseCount(lines[1]) : std::nullopt;
   if (!start.has_value() || !CheckId(lines[0]).ok()) {
-    return CorruptError(path + " does not hold the id of an agent and the number of its start");
+    return CorruptError(path + " is damaged: it must contain the agent's id and its start count");
   }
   id_ = lines[0];
   start_ = *start;

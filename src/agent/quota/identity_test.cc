@@ -52,7 +52,7 @@ TEST_F(IdentityTest, OneAgentHasTheDirectory) {
   const Result<Identity> second = Open();
   ASSERT_FALSE(second.ok());
   EXPECT_EQ(second.error().code, ErrorCode::kBusy);
-  EXPECT_NE(second.error().message.find("a state directory of its own"), std::string::npos);
+  EXPECT_NE(second.error().message.find("its own state directory"), std::string::npos);
 }
 
 TEST_F(IdentityTest, ADirectoryHasOneName) {

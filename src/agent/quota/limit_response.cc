@@ -68,25 +68,25 @@ Problem ProblemOf(bucket::Verdict verdict) {
       return {429,
               "quota-exceeded",
               "Quota exceeded",
-              "the cost is above the burst of this agent; a larger one is asked for",
+              "the cost exceeds this agent's share of the burst; the agent is requesting a larger "
+              "share",
               "ABOVE_BURST",
               "burst"};
     case bucket::Verdict::kNoLease:
-      return {
-          503,
-          "temporary-reduced-capacity",
-          "Temporary reduced capacity",
-          "this agent has no lease of the pool: the pool is new to it, does not exist or has no "
-          "such region, or the service is out of reach",
-          "NO_LEASE",
-          nullptr};
+      return {503,
+              "temporary-reduced-capacity",
+              "Temporary reduced capacity",
+              "this agent has no lease for the pool: its first lease is still pending, the pool "
+              "does not exist or lacks this region, or the service is unreachable",
+              "NO_LEASE",
+              nullptr};
     case bucket::Verdict::kPaid:
     case bucket::Verdict::kPaidByReserve:
     case bucket::Verdict::kEmpty:
     case bucket::Verdict::kAbovePool:
       break;
   }
-  return {429, "quota-exceeded", "Quota exceeded", "the tokens are spent", "EMPTY", "rate"};
+  return {429, "quota-exceeded", "Quota exceeded", "not enough tokens are left", "EMPTY", "rate"};
 }
 
 std::string BodyOf(const Problem& problem, std::int64_t retry_after) {
@@ -119,7 +119,7 @@ Result<MilliTokens> ParseCost(std::string_view text) {
     }
   }
   return InvalidArgument("cost", "0 to 1000000000000 tokens, with at most three decimals",
-                         "the cost is not a number of tokens");
+                         "the cost is not a valid number of tokens");
 }
 
 std::int64_t RetryAfterSeconds(Duration retry_after, double jitter) {
@@ -133,8 +133,9 @@ std::int64_t RetryAfterSeconds(Duration retry_after, double jitter) {
 http::HttpResponse MakeLimitResponse(const bucket::Decision& decision, const QuotaSize& lease,
                                      double jitter) {
   if (!decision.admitted && decision.verdict == bucket::Verdict::kAbovePool) {
-    return http::ProblemResponse(InvalidArgument("cost", "at most the burst of the pool",
-                                                 "the pool can never pay for that cost"));
+    return http::ProblemResponse(
+        InvalidArgument("cost", "at most the burst of the pool",
+                        "the cost exceeds the pool's burst, so the request can never be admitted"));
   }
   http::HttpResponse response;
   const std::int64_t retry_after = RetryAfterSeconds(decision.retry_after, jitter);

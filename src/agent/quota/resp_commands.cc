@@ -43,9 +43,10 @@ void QuotaCommands::ExecuteAllow(const Arguments& arguments, resp::RespWriter& w
   }
   const bucket::Decision& decision = taken->decision;
   if (!decision.admitted && decision.verdict == bucket::Verdict::kAbovePool) {
-    return WriteError(InvalidArgument("cost", "at most the burst of the pool",
-                                      "the pool can never pay for that cost"),
-                      writer);
+    return WriteError(
+        InvalidArgument("cost", "at most the burst of the pool",
+                        "the cost exceeds the pool's burst, so the request can never be admitted"),
+        writer);
   }
   resp::RespMap map(writer);
   map.Add("allowed", decision.admitted ? 1 : 0)

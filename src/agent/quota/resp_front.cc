@@ -123,7 +123,7 @@ Result<std::unique_ptr<resp::ExtensionServer>> StartRespFront(Agent& agent,
 
                                                               const RespFrontOptions& options) {
   if (options.listen.find(':') == std::string::npos) {
-    return InvalidArgument("resp", "HOST:PORT", options.listen + " is no address to listen on");
+    return InvalidArgument("resp", "HOST:PORT", options.listen + " is not a valid listen address");
   }
   return resp::ExtensionServer::Start(options.listen, MakeQuotaExtension(agent, options));
 }

@@ -80,8 +80,8 @@ Result<Throttle> ParseThrottle(const std::vector<std::string_view>& arguments) {
   }
   throttle.limit = {*count * throttle.price / *period, throttle.most_at_once * throttle.price};
   if (throttle.limit.rate == 0) {
-    return InvalidArgument("count", "a smaller max_burst, or more of them in that time",
-                           "so slow a rate does not go with so large a burst");
+    return InvalidArgument("count", "a smaller max_burst, or a higher count per period",
+                           "the rate is too low for a burst of this size");
   }
   throttle.cost = *quantity * throttle.price;
   throttle.pool = PoolOfKey(arguments[0], throttle.price);

@@ -41,8 +41,7 @@ Result<ThrottlePools::PoolState> ThrottlePools::EnsurePool(const std::string& po
   auto found = entries_.find(pool);
   if (found == entries_.end()) {
     if (entries_.size() >= kPoolsMax && !EvictUnused(now)) {
-      return OverloadedError(
-          fmt::format("this agent was asked for {} keys already, and takes no more", kPoolsMax));
+      return OverloadedError(fmt::format("this agent has reached its limit of {} keys", kPoolsMax));
     }
     found = entries_.try_emplace(pool).first;
     found->second.new_until = now + kFirstLeaseTimeout;
@@ -126,9 +125,10 @@ void ThrottlePools::OnSet(const std::string& pool, const Result<client::SetPoolR
     return OnCallFailed(found->second, response.error(), now);
   }
   if (!response->accepted) {
-    return OnCallFailed(
-        found->second,
-        {ErrorCode::kOverloaded, "the service takes no more pools", "pool", response->limit}, now);
+    return OnCallFailed(found->second,
+                        {ErrorCode::kOverloaded, "the service has reached its limit of pools",
+                         "pool", response->limit},
+                        now);
   }
   OnPoolFound(found->second, found->second.setting, now);
 }
@@ -153,14 +153,14 @@ void ThrottlePools::OnCallFailed(Entry& entry, const Error& error, BootTime now)
   entry.error = error;
   if (error.code == ErrorCode::kUnsupported && error.field == "level") {
     entry.error->message +=
-        fmt::format(": type `holdfast feature-level {}`", core::QuotaMessages::kFirstLevel);
+        fmt::format(": run `holdfast feature-level {}`", core::QuotaMessages::kFirstLevel);
   }
 }
 
 Error ThrottlePools::MissingPoolError(const std::string& pool, const QuotaSize& limit) const {
   return NotFoundError(
-      fmt::format("there is no pool {0}: type `holdfast quota create {0} --rate {1}/s --burst "
-                  "{2} --regions {3}`, or start the agent with `--create-pools {3}`",
+      fmt::format("there is no pool {0}: run `holdfast quota create {0} --rate {1}/s --burst {2} "
+                  "--regions {3}`, or start the agent with `--create-pools {3}`",
                   pool, Decimal(limit.rate), Decimal(limit.burst), options_.region));
 }
 

@@ -141,7 +141,7 @@ TEST_F(ThrottlePoolsTest, SaysHowToRaiseTheFeatureLevel) {
   failure = Error{ErrorCode::kUnsupported, "set_pool needs feature level 2", "level", {}};
   Command(kSmall);
   EXPECT_EQ(EnsurePool(kSmall).error().message,
-            "set_pool needs feature level 2: type `holdfast feature-level 2`");
+            "set_pool needs feature level 2: run `holdfast feature-level 2`");
 }
 
 TEST_F(ThrottlePoolsTest, LimitsTheNumberOfKeys) {

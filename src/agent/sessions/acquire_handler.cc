@@ -109,7 +109,7 @@ Disposition AcquireHandler::SendAcquire(const RequestContext& context, Hold& hol
   if (!hold.HasLocalSession() && !connections_.SetOwner(hold.handle, *context.pending.sender)) {
     holds_.Detach(hold);
     return requests_.Respond(context.pending.id,
-                             {.answer = UnavailableError("the connection has closed")});
+                             {.answer = UnavailableError("the connection was closed")});
   }
   if (hold.in_flight != 0) {
     links_.Abandon(std::exchange(hold.in_flight, 0));

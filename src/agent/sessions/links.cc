@@ -131,7 +131,7 @@ void Links::OnFrame(LinkId link, std::string_view frame, BootTime now) {
 void Links::OnWelcome(Identity& identity, const relay::Welcome& welcome, BootTime now) {
   // Gossip can be wrong or forged, so only the configured endpoints define which cluster is ours.
   if (identity.address_is_from_gossip && (welcome.cluster != cluster_ || cluster_.empty())) {
-    return Disconnect(identity, UnavailableError("it is a node of another cluster"), now);
+    return Disconnect(identity, UnavailableError("the node belongs to another cluster"), now);
   }
   cluster_ = welcome.cluster;
   identity.principal = welcome.principal;
@@ -282,7 +282,7 @@ void Links::Advance(BootTime now) {
   for (auto at = identities_.begin(); at != identities_.end();) {
     Identity& identity = at->second;
     if (identity.link != 0 && now >= TimeoutOf(identity)) {
-      Disconnect(identity, UnavailableError("it does not answer"), now);
+      Disconnect(identity, UnavailableError("it does not respond"), now);
     }
     // An identity that the service has accepted is kept for as long as a session could need it.
     const Duration idle_timeout =

@@ -14,7 +14,8 @@ void PendingRequests::Submit(engine::FrontId front, engine::Proposal&& proposal)
   if (requests_.size() >= kRequestsMax) {
     out_.responses.replies.emplace_back(
         front,
-        engine::Reply{proposal.tag, OverloadedError("too many requests are open at the agent")});
+        engine::Reply{proposal.tag,
+                      OverloadedError("the agent has too many pending requests; retry later")});
     return;
   }
   const PendingId id = ++last_id_;
@@ -91,8 +92,8 @@ Disposition PendingRequests::Respond(PendingId id, engine::Reply&& reply) {
   if (auto* error = std::get_if<Error>(&reply.answer);
       error != nullptr && pending->has_effect &&
       (error->code == ErrorCode::kUnavailable || error->code == ErrorCode::kOverloaded)) {
-    *error =
-        UnknownOutcomeError("the agent has accepted this and will pass it on: " + error->message);
+    *error = UnknownOutcomeError("the agent accepted the request and will forward it later: " +
+                                 error->message);
   }
   reply.tag = pending->reply_to.tag;
   out_.responses.replies.emplace_back(pending->reply_to.front, std::move(reply));

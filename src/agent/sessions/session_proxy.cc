@@ -125,13 +125,13 @@ Disposition SessionProxy::HandleRequest(PendingRequest& pending) {
     return requests_.Respond(pending.id, {.answer = std::move(error)});
   };
   if (sender.authorization.empty() && options_.has_credential && !sender.on_socket) {
-    return fail(
-        UnauthenticatedError("the identity of the agent is only for its socket: bring a token"));
+    return fail(UnauthenticatedError(
+        "the agent's own identity is available only over its Unix socket: send a token"));
   }
   Identity* identity = links_.Use(sender.authorization, now);
   if (identity == nullptr) {
     return fail(OverloadedError(
-        fmt::format("the agent has too many identities, the limit is {}", Links::kIdentitiesMax)));
+        fmt::format("the agent has reached its limit of {} identities", Links::kIdentitiesMax)));
   }
   if (identity->IsRejected()) {
     // Once a new attempt to connect is due, the request waits for its result.
@@ -226,7 +226,8 @@ Output SessionProxy::Advance() {
     const Identity* identity = links_.Use(pending.sender->authorization, timers_.now());
     return identity != nullptr && identity->error.has_value()
                ? *identity->error
-               : UnavailableError("the session of the agent is not safe");
+               : UnavailableError(
+                     "the agent's session with the service is not confirmed; retry later");
   });
   while (timers_.TakeRetry()) {
     requests_.RetryDeferred();

@@ -134,7 +134,7 @@ Result<SavedState> DecodeRecords(const std::map<Id128, std::string>& records, Du
                       state.local_sessions.contains(hold.local_session));
   }
   if (!valid) {
-    return CorruptError("the saved sessions do not decode, or are inconsistent");
+    return CorruptError("the saved sessions are damaged or inconsistent");
   }
   return state;
 }

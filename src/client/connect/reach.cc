@@ -79,8 +79,9 @@ void TellIfNobodyListens(const std::vector<std::string>& endpoints, Duration tri
   if (isatty(STDERR_FILENO) == 0 || !std::all_of(endpoints.begin(), endpoints.end(), refused)) {
     return;
   }
-  PrintNotice(fmt::format("nobody listens at {}; trying for {} (is `holdfast server` running?)",
-                          fmt::join(endpoints, ", "), ShowDuration(tries_for)));
+  PrintNotice(
+      fmt::format("nothing is listening at {}; retrying for {} (is `holdfast server` running?)",
+                  fmt::join(endpoints, ", "), ShowDuration(tries_for)));
 }
 
 }  // namespace holdfast::cli

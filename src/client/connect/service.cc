@@ -18,11 +18,11 @@ namespace {
 Result<std::string> ReadToken(const std::string& path) {
   const Result<std::string> text = ReadTextFile(path);
   if (!text.ok()) {
-    return InvalidArgument("token_file", "a file that can be read", text.error().message);
+    return InvalidArgument("token_file", "a readable file", text.error().message);
   }
   const std::vector<std::string> lines = TokensOf(*text);
   if (lines.empty()) {
-    return InvalidArgument("token_file", "a file with a token", path + " has none");
+    return InvalidArgument("token_file", "a file with a token", path + " contains no token");
   }
   return lines.front();
 }
@@ -158,7 +158,7 @@ namespace {
 // Who gets no connection is told how to find out more.
 Error WithNextStep(Error error) {
   if (error.message.find("cannot connect") != std::string::npos) {
-    error.message += "; `holdfast doctor` looks closer";
+    error.message += "; run `holdfast doctor` to diagnose the connection";
   }
   return error;
 }

@@ -15,7 +15,7 @@ std::optional<AttemptOrder> Call::Poll(BootTime now) {
   }
   if (now >= options_.deadline) {
     Finish(last_failure_.value_or(
-        MakeError(ErrorCode::kUnavailable, "the time was over before the first attempt")));
+        MakeError(ErrorCode::kUnavailable, "the timeout expired before the first attempt")));
     return std::nullopt;
   }
   if (now < next_send_) {

@@ -399,7 +399,7 @@ TEST_F(ClientTest, IfNobodyListensNothingWasDone) {
   EXPECT_EQ(result.error().code, ErrorCode::kUnavailable);
   EXPECT_NE(result.error().message.find("cannot connect to " + nobody.endpoint()),
             std::string::npos);
-  EXPECT_NE(result.error().message.find("nobody listens"), std::string::npos)
+  EXPECT_NE(result.error().message.find("nothing is listening"), std::string::npos)
       << result.error().message;
 }
 

@@ -125,8 +125,9 @@ Duration DurationOf(const google::protobuf::Duration& from) {
 }
 
 Error Unreadable(const char* what) {
-  return MakeError(ErrorCode::kInternal, std::string("the service's answer to ") + what +
-                                             " is not one that this version understands");
+  return MakeError(ErrorCode::kInternal,
+                   std::string("cannot parse the service's response to ") + what +
+                       "; the server may run a newer release than this client");
 }
 
 Result<AcquireResult> DecodeAcquire(std::string_view body) {
@@ -508,7 +509,7 @@ Result<DetailedStatus> DecodeDetailedStatus(std::string_view body) {
 Result<std::string> DecodeRemoveNode(std::string_view body) {
   v1::RemoveNodeResponse from;
   if (!Parse(body, from)) {
-    return Unreadable("answer about a node");
+    return Unreadable("node remove");
   }
   return from.removed() ? std::string() : from.why_not();
 }

@@ -41,7 +41,8 @@ AcquireAllResult AcquireInOrder(const AcquireAllGoal& goal, const std::function<
     return {nullptr, Refuse("resources", "at least one")};
   }
   if (!goal.acquire.resource.empty() || !goal.acquire.request_id.empty()) {
-    return {nullptr, Refuse("acquire", "without resource and request_id: each lock has its own")};
+    return {nullptr,
+            Refuse("acquire", "without resource and request_id, which are set for each lock")};
   }
   std::vector<std::string> names = goal.resources;
   std::sort(names.begin(), names.end());

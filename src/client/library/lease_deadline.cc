@@ -24,7 +24,8 @@ BootTime LocalDeadline(const LeasePromise& promise, Duration stop_time) {
 Error StopTimeTooLong(Duration ttl) {
   const std::string limit = "below " + std::to_string(ToMillis(UsableOf(ttl))) +
                             " ms, for a ttl of " + std::to_string(ToMillis(ttl)) + " ms";
-  return InvalidArgument("stop_time", limit, "the work would have no time before it has to stop");
+  return InvalidArgument("stop_time", limit,
+                         "the stop time leaves no time for work within the TTL");
 }
 
 }  // namespace holdfast::client

@@ -213,8 +213,9 @@ void LockFlow::OnCancelAnswer(CancelOutcome outcome, BootTime now) {
       }
       LockUpdate update = current_;
       if (overdue_.has_value()) {
-        update.error = MakeError(ErrorCode::kUnavailable,
-                                 "not acquired in time and withdrawn; last: " + overdue_->message);
+        update.error =
+            MakeError(ErrorCode::kUnavailable,
+                      "the acquire timed out and was cancelled; last error: " + overdue_->message);
       } else {
         update.refusal =
             Refusal{.code = RefusalCode::kCancelled, .holder = {}, .retry_after = {}, .limit = {}};
@@ -235,7 +236,7 @@ void LockFlow::OnCancelAnswer(CancelOutcome outcome, BootTime now) {
       [[fallthrough]];
     case CancelOutcome::kMemoryFull:
       EndUnresolved(MakeError(ErrorCode::kUnknownOutcome,
-                              std::string("the cancel was answered ") + Name(outcome)),
+                              std::string("the cancel returned ") + Name(outcome)),
                     now);
       return;
   }
@@ -248,7 +249,7 @@ void LockFlow::EndUnresolved(const Error& why, BootTime now) {
     }
     LockUpdate update = current_;
     update.error = MakeError(ErrorCode::kUnknownOutcome,
-                             "the acquire may have been done; last: " + why.message);
+                             "the acquire may have succeeded; last error: " + why.message);
     NotAcquired(std::move(update));
   }
   if (session_ != nullptr && !IsFinal(session_->current().state)) {

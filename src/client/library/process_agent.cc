@@ -30,14 +30,14 @@ bool IsPoolName(std::string_view name) {
 
 ProcessAgent::ProcessAgent()
     : id_("process-" + ToHex(RandomId()).substr(0, 16)),
-      error_(MakeError(ErrorCode::kUnavailable, "the service has not answered yet")) {}
+      error_(MakeError(ErrorCode::kUnavailable, "the service has not responded yet")) {}
 
 Result<bucket::Share> ProcessAgent::Add(QuotaLeases& leases, const std::string& pool,
                                         std::shared_ptr<bucket::ForeignBucket> bucket) {
   if (!IsPoolName(pool)) {
-    return InvalidArgument("pool",
-                           "1 to 255 small letters, digits and . _ : - / (a letter or digit first)",
-                           "the name of the pool is not valid");
+    return InvalidArgument(
+        "pool", "1 to 255 lower-case letters, digits and . _ : - / (a letter or digit first)",
+        "the pool name is not valid");
   }
   const Result<LeasedPool*> leased =
       bucket == nullptr ? leases.Find(pool) : leases.Adopt(pool, std::move(bucket), clock_.Now());

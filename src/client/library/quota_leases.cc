@@ -22,9 +22,8 @@ std::uint64_t Seed() {
 }
 
 Error TooManyPoolsError() {
-  return MakeError(ErrorCode::kOverloaded, "this agent was asked for " +
-                                               std::to_string(QuotaLeases::kPoolsMax) +
-                                               " pools already, and takes no more");
+  return MakeError(ErrorCode::kOverloaded, "this agent has reached its limit of " +
+                                               std::to_string(QuotaLeases::kPoolsMax) + " pools");
 }
 
 }  // namespace
@@ -69,7 +68,7 @@ Result<LeasedPool*> QuotaLeases::Adopt(const std::string& name,
   }
   bucket::AnyBucket* const adopted = manager_.Adopt(name, std::move(bucket), now);
   if (adopted == nullptr) {
-    return MakeError(ErrorCode::kAlreadyExists, "the pool " + name + " has a bucket already");
+    return MakeError(ErrorCode::kAlreadyExists, "the pool " + name + " already has a bucket");
   }
   return AddPool(name, *adopted);
 }

@@ -134,13 +134,13 @@ Result<bucket::RenewResponse> Decode(const QuotaAgentInfo& agent_info, std::uint
     return response;
   }
   if (from.refused() == v1::RenewQuotaResponse::OLDER_START) {
-    return BusyError("another process runs as the agent " + agent_info.id +
-                     ", from a copy of the state directory");
+    return BusyError("another process is running as the agent " + agent_info.id +
+                     ", using a copy of its state directory");
   }
   if (from.refused() == v1::RenewQuotaResponse::AGENT_LIMIT) {
     return OverloadedError("the service has reached its limit of agents");
   }
-  return InternalError("the service refuses for an unknown reason");
+  return InternalError("the service refused the renewal for an unknown reason");
 }
 
 }  // namespace holdfast::client

@@ -30,8 +30,9 @@ Result<RedisUrl> ParseRedisUrl(std::string_view text) {
   text = Trim(text);
   if (const std::size_t end = text.find("://"); end != std::string_view::npos) {
     if (const std::string scheme = Lower(text.substr(0, end)); scheme != "redis") {
-      return invalid(scheme == "rediss" ? "TLS to Redis needs a tunnel"
-                                        : "the scheme is not redis");
+      return invalid(scheme == "rediss"
+                         ? "rediss:// is not supported: use a TLS tunnel to reach Redis"
+                         : "the URL scheme must be redis");
     }
     text.remove_prefix(end + 3);
   }
@@ -52,10 +53,10 @@ Result<RedisUrl> ParseRedisUrl(std::string_view text) {
   }
   url.port = address.empty() ? url.port : std::string(address);
   if (const std::uint32_t port = ParseUnsigned(url.port).value_or(0); port == 0 || port > 65535) {
-    return invalid("the port is not from 1 to 65535");
+    return invalid("the port must be from 1 to 65535");
   }
   if (url.host.empty() || !ParseUnsigned(url.database)) {
-    return invalid(url.host.empty() ? "there is no host" : "the database is not a number");
+    return invalid(url.host.empty() ? "the URL has no host" : "the database is not a number");
   }
   return url;
 }
@@ -129,7 +130,7 @@ Status ParseRedisInfo(std::string_view info, BootTime now, Vote& vote) {
   }
   if (!uptime.has_value() || vote.run_id.empty()) {
     return UnavailableError(
-        "its INFO lacks uptime_in_seconds or run_id, so a restart would go unseen");
+        "its INFO reply lacks uptime_in_seconds or run_id, so a restart could not be detected");
   }
   // Redis computes the uptime from two whole seconds, so it can be up to one second too high.
   vote.started_by = std::min(now, now - Seconds(*uptime) + Seconds(1));

@@ -95,11 +95,11 @@ Result<std::unique_ptr<Redlock>> StartRedlock(Runner& runner, const RedlockOptio
         "there are " + std::to_string(options.masters.size()) + " Redis masters");
   }
   if (options.longest_ttl < Millis(100) || options.longest_ttl > Seconds(86'400)) {
-    return InvalidArgument("longest_ttl", "100ms to 24h", "the longest ttl is out of range");
+    return InvalidArgument("longest_ttl", "100ms to 24h", "the longest TTL is out of range");
   }
   if (options.master_timeout < Millis(1) || options.master_timeout > Seconds(60)) {
     return InvalidArgument("master_timeout", "1ms to 1m",
-                           "the time for the masters is out of range");
+                           "the timeout for Redis masters is out of range");
   }
   auto impl = std::make_unique<Redlock::Impl>(
       Redlock::Impl{runner, {options, service, {}}, namespace_name});
@@ -112,7 +112,7 @@ Result<std::unique_ptr<Redlock>> StartRedlock(Runner& runner, const RedlockOptio
     if (const std::string address = url->host + ":" + url->port;
         !addresses.insert(address).second) {
       return InvalidArgument("masters", "independent masters",
-                             address + " is the same Redis as another of the masters");
+                             address + " is the same Redis server as another master");
     }
     impl->masters->emplace_back(*url, options.master_timeout + Seconds(1));
   }

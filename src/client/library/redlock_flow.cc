@@ -31,7 +31,8 @@ Status RedlockFlow::ValidateGoal() const {
         fmt::format("ttl is {} ms", ToMillis(ttl_)));
   }
   if (goal_.value.has_value() || !goal_.acquire.session_id.empty()) {
-    return InvalidArgument("goal", "a plain lock", "Redlock has neither elections nor sessions");
+    return InvalidArgument("goal", "a plain lock",
+                           "Redlock does not support elections or sessions");
   }
   return goal_.stop_time >= Duration{} && goal_.stop_time < UsableOf(ttl_) ? Status()
                                                                            : StopTimeTooLong(ttl_);
@@ -95,11 +96,11 @@ void RedlockFlow::OnVote(std::uint64_t round, const Vote& vote) {
   std::optional<Error> error = vote.error;
   if (!error && !round_->voters.insert(vote.run_id).second) {
     error = InvalidArgument("masters", "independent masters",
-                            "it is the same Redis as another of the masters");
+                            "it is the same Redis server as another master");
   } else if (!error && vote.yes && round_->type == RedlockRequest::Type::kAcquire &&
              quarantine_left > Duration{} && !Planted(Bug::kRedlockCountsYoungMasters)) {
     error = UnavailableError(fmt::format(
-        "it has just started and may have forgotten locks, so it has no vote for another {} ms",
+        "it started recently and may have lost locks, so its vote does not count for another {} ms",
         ToMillis(quarantine_left)));
   }
   ++(error ? round_->failed : vote.yes ? round_->yes : round_->no);
@@ -109,7 +110,7 @@ void RedlockFlow::OnVote(std::uint64_t round, const Vote& vote) {
 }
 
 Error RedlockFlow::NoMajorityError(const Round& round) const {
-  return round.error.value_or(UnavailableError("too few answer in time"))
+  return round.error.value_or(UnavailableError("too few masters responded in time"))
       .WithContext(fmt::format("no majority of {} Redis masters", options_.redlock.masters.size()));
 }
 
@@ -142,12 +143,13 @@ void RedlockFlow::OnAcquireRound(const Round& round, BootTime now) {
 void RedlockFlow::OnToken(const Result<SingleCall::Answer>& answer, BootTime now) {
   const Result<AllotResult> token = answer.ok() ? DecodeAllotToken(answer->body) : answer.error();
   if (!token.ok()) {
-    update_.error = token.error().WithContext("no token, so no lock");
+    update_.error = token.error().WithContext(
+        "the lock was not acquired because no fencing token could be obtained");
   } else if (token->refusal.has_value()) {
     update_.refusal = token->refusal;
   } else if (now >= update_.deadline && !Planted(Bug::kRedlockTrustsItsMajority)) {
     // Another client may hold the lock by now, with a lower token than this one.
-    update_.error = UnavailableError("the lock was over when its token came");
+    update_.error = UnavailableError("the lock expired before its fencing token arrived");
   } else {
     update_.grant = Grant{.lease_id = value_,
                           .fencing_token = token->fencing_token,

@@ -233,9 +233,10 @@ void Runner::RefuseText(AttemptId attempt) {
   }
   const Sent sent = std::move(found->second);
   sent_.erase(found);
-  Fail(attempt, sent,
-       Failure{.kind = FailureKind::kFinal,
-               .error = InvalidArgument("", "UTF-8", "a text in the request is not UTF-8")});
+  Fail(
+      attempt, sent,
+      Failure{.kind = FailureKind::kFinal,
+              .error = InvalidArgument("", "UTF-8", "a string in the request is not valid UTF-8")});
   Turn(*sent.machine);
 }
 

@@ -70,21 +70,21 @@ namespace {
 // The cause, where gRPC's sentence buries it.
 std::string InWords(const std::string& message) {
   const std::pair<const char*, const char*> causes[] = {
-      {"Connection refused", "nobody listens there"},
-      {"No such file or directory", "there is no such socket: is `holdfast agent` running?"},
-      {"Permission denied", "this user has no right to use it"},
-      {"http1.x server", "what listens there speaks HTTP/1, not gRPC: another port of it may"},
-      {"Failed parsing HTTP/2", "what listens there does not speak gRPC: another port of it may"},
-      {"DNS resolution failed", "the name is not known"},
-      {"Name or service not known", "the name is not known"},
-      {"No route to host", "there is no way to that host"},
-      {"Network is unreachable", "there is no way to that network"},
-      {"WRONG_VERSION_NUMBER", "it speaks plain text, and TLS was asked for"},
-      {"wrong version number", "it speaks plain text, and TLS was asked for"},
-      {"CERTIFICATE_VERIFY_FAILED", "its certificate is not signed by a CA that is trusted here"},
-      {"certificate verify failed", "its certificate is not signed by a CA that is trusted here"},
-      {"Peer name", "its certificate is for another host name"},
-      {"Hostname Verification", "its certificate is for another host name"}};
+      {"Connection refused", "nothing is listening there"},
+      {"No such file or directory", "the socket does not exist: is `holdfast agent` running?"},
+      {"Permission denied", "permission denied for this user"},
+      {"http1.x server", "the server speaks HTTP/1 on this port, not gRPC: check the port"},
+      {"Failed parsing HTTP/2", "the server does not speak gRPC on this port: check the port"},
+      {"DNS resolution failed", "the host name cannot be resolved"},
+      {"Name or service not known", "the host name cannot be resolved"},
+      {"No route to host", "there is no route to the host"},
+      {"Network is unreachable", "the network is unreachable"},
+      {"WRONG_VERSION_NUMBER", "the client uses TLS, but the server does not"},
+      {"wrong version number", "the client uses TLS, but the server does not"},
+      {"CERTIFICATE_VERIFY_FAILED", "the server's certificate is not signed by a trusted CA"},
+      {"certificate verify failed", "the server's certificate is not signed by a trusted CA"},
+      {"Peer name", "the server's certificate is for another host name"},
+      {"Hostname Verification", "the server's certificate is for another host name"}};
   for (const auto& [sign, cause] : causes) {
     if (message.find(sign) != std::string::npos) {
       return cause;

@@ -40,14 +40,14 @@ Result<Keyring> Keyring::Parse(std::string_view text) {
   std::vector<std::string> keys = TokensOf(text);
   for (const std::string& key : keys) {
     if (!std::all_of(key.begin(), key.end(), [](char c) { return c > ' ' && c <= '~'; })) {
-      return invalid("a key has blanks, or is not saved as ASCII or UTF-8");
+      return invalid("a key contains spaces, or the file is not saved as ASCII or UTF-8");
     }
     if (key.size() < kMinKeyLength) {
       return invalid(fmt::format("a key has only {} characters", key.size()));
     }
   }
   if (keys.empty() || keys.size() > kMaxKeys) {
-    return invalid(fmt::format("there are {} keys", keys.size()));
+    return invalid(fmt::format("the file contains {} keys", keys.size()));
   }
   return Keyring(std::move(keys));
 }

@@ -80,9 +80,9 @@ Result<std::string> GetAdvertisedAddress(const GossiperOptions& options, const U
       options.address.empty() ? std::vector{bound} : Resolve(given);
   if (found.empty() || found.front().starts_with("0.0.0.0:") ||
       found.front().starts_with("[::]:")) {
-    return InvalidArgument(
-        "address", "HOST:PORT at which the others reach this member",
-        found.empty() ? options.address + " is not known" : "nobody can send to " + found.front());
+    return InvalidArgument("address", "HOST:PORT at which other members can reach this one",
+                           found.empty() ? options.address + " cannot be resolved"
+                                         : "other members cannot send to " + found.front());
   }
   return found.front();
 }
@@ -152,21 +152,28 @@ class Gossiper::Impl {
     const std::lock_guard lock(mutex_);
     const Stats stats = membership_.GetStats();
     metrics::MetricFamilies families;
-    families.Open("holdfast_gossip_members", Type::Gauge, "Members, with this one.");
+    families.Open("holdfast_gossip_members", Type::Gauge,
+                  "Number of gossip members that this member knows, including itself, by state.");
     for (std::size_t i = 0; i < stats.by_state.size(); ++i) {
       families.Add({{"state", Name(static_cast<State>(i + 1))}},
                    static_cast<double>(stats.by_state[i]));
     }
-    families.Counter("holdfast_gossip_suspicions_total", "Suspicions that this member has raised.",
+    families.Counter("holdfast_gossip_suspicions_total",
+                     "Number of times that this member suspected another member of having failed.",
                      stats.suspicions);
-    families.Open("holdfast_gossip_refuted_total", Type::Counter, "Suspicions that were false.");
+    families.Open("holdfast_gossip_refuted_total", Type::Counter,
+                  "Number of suspicions that proved false, about this member or about others.");
     families.Add({{"of", "self"}}, static_cast<double>(stats.refuted_self));
     families.Add({{"of", "others"}}, static_cast<double>(stats.refuted_others));
-    families.Gauge("holdfast_gossip_health", "0: well; at 7 it waits eight times as long.",
+    families.Gauge("holdfast_gossip_health",
+                   "Local health score, from 0 (healthy) to 7. At 7 this member assumes that it is "
+                   "the slow one, and its timeouts are eight times as long.",
                    stats.health);
-    families.Counter("holdfast_gossip_sent_bytes_total", "Bytes of its datagrams.", sent_bytes_);
+    families.Counter("holdfast_gossip_sent_bytes_total",
+                     "Number of bytes that this member sent in gossip datagrams.", sent_bytes_);
     families.Counter("holdfast_gossip_refused_total",
-                     "Datagrams that none of its keys has signed, or that it cannot read.",
+                     "Number of datagrams that this member rejected because none of its keys "
+                     "signed them, or because they come from another version.",
                      refused_);
     return families.Text();
   }
@@ -230,7 +237,7 @@ class Gossiper::Impl {
     if (const std::uint64_t incarnation = membership_.incarnation();
         std::exchange(stored_incarnation_, incarnation) != incarnation &&
         !WriteIncarnation(options_.incarnation_file, incarnation) && file_log_.Allow(BootNow())) {
-      log::Warning("gossip cannot write {}", options_.incarnation_file);
+      log::Warning("cannot write the gossip incarnation file {}", options_.incarnation_file);
     }
     for (Packet& packet : membership_.TakePackets()) {
       const std::string datagram = keys_.Sign(std::move(packet.bytes));
@@ -358,7 +365,7 @@ Result<std::unique_ptr<Gossiper>> Gossiper::Start(GossiperOptions options) {
   }
   if (!IsValid(options.info)) {
     return InvalidArgument(
-        "name", fmt::format("at most {} characters without blanks", gossip::kMaxTextBytes),
+        "name", fmt::format("at most {} characters without spaces", gossip::kMaxTextBytes),
         "the name, region or address of this member is not valid for gossip");
   }
   const std::uint64_t incarnation = ReadIncarnation(options.incarnation_file) + 1;

@@ -58,12 +58,12 @@ std::vector<std::string> Resolve(const std::string& address) {
 
 Result<std::unique_ptr<UdpSocket>> UdpSocket::Bind(const std::string& address) {
   const auto bind_error = [&](const std::string& reason) {
-    return UnavailableError("cannot gossip on " + address + ": " + reason);
+    return UnavailableError("cannot listen for gossip on " + address + ": " + reason);
   };
   const std::vector<std::string> resolved = Resolve(address);
   const Addresses local = LookUp(resolved.empty() ? "" : resolved.front(), AF_UNSPEC, 0);
   if (local == nullptr) {
-    return bind_error("it takes HOST:PORT, with a host that is known");
+    return bind_error("the address must be HOST:PORT, with a host that can be resolved");
   }
   std::unique_ptr<UdpSocket> udp(new UdpSocket(
       socket(local->ai_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), local->ai_family));

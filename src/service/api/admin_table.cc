@@ -5,7 +5,7 @@
 namespace holdfast::api {
 namespace {
 
-constexpr const char* kNoResp = "administration goes over gRPC and HTTP";
+constexpr const char* kNoResp = "administration is available only over gRPC and HTTP";
 
 }  // namespace
 

@@ -46,7 +46,7 @@ std::uint64_t ArgumentReader::Number(const char* field) {
   const auto [end, failed] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (status_.ok() && (failed != std::errc() || end != text.data() + text.size())) {
     Fail(InvalidArgument(field, "a whole number, 0 or more",
-                         std::string(field) + " is not a number in range"));
+                         std::string(field) + " is not a number, or is out of range"));
   }
   return number;
 }
@@ -59,7 +59,7 @@ Id128 ArgumentReader::Id(const char* field) {
   const auto id = ParseId(Text(field));
   if (status_.ok() && (!id.has_value() || IsZero(*id))) {
     Fail(InvalidArgument(field, "32 lower-case hexadecimal digits, not all 0",
-                         std::string(field) + " is not an id that this service made"));
+                         std::string(field) + " is not an id that this service issued"));
   }
   return id.value_or(Id128{});
 }
@@ -75,8 +75,7 @@ core::ClientContext ArgumentReader::Client() {
 Duration ArgumentReader::Ttl() {
   const Duration ttl = Time("ttl");
   if (status_.ok() && ttl == Duration{}) {
-    Fail(InvalidArgument("ttl", "more than 0; leave it out for the namespace's default",
-                         "ttl is 0"));
+    Fail(InvalidArgument("ttl", "more than 0; omit it to use the namespace's default", "ttl is 0"));
   }
   return ttl;
 }
@@ -84,7 +83,7 @@ Duration ArgumentReader::Ttl() {
 void ArgumentReader::ExpectEnd() {
   if (!AtEnd()) {
     const std::string word(rest_[next_].substr(0, 32));
-    Fail(InvalidArgument(word, "an option of this verb", "unknown option " + word));
+    Fail(InvalidArgument(word, "an option of this command", "unknown option " + word));
   }
 }
 

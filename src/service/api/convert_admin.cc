@@ -24,7 +24,7 @@ void ReadOptional(FieldReader& reader, const char* field, bool present,
 core::PolicyPatch ReadPolicy(FieldReader& reader, const v1::Policy& policy) {
   core::PolicyPatch patch;
   reader.Require(v1::Guarantee_IsValid(policy.protection()), "protection", "ADVISORY or FENCED",
-                 "is neither ADVISORY nor FENCED");
+                 "must be ADVISORY or FENCED");
   if (policy.protection() != v1::GUARANTEE_UNSPECIFIED) {
     patch.protection = static_cast<core::Guarantee>(policy.protection());
   }
@@ -119,7 +119,7 @@ Status WriteChange(const Request& request, engine::Reply& reply, v1::NamespaceRe
   }
   const auto* changed = std::get_if<core::NamespaceChanged>(*outcome);
   if (changed == nullptr) {
-    return UnexpectedReply("a change of a namespace");
+    return UnexpectedReply("a namespace change");
   }
   WriteNamespace(request.name(), changed->result, changed->policy, response);
   return {};

@@ -22,7 +22,7 @@ Result<EngineRequest> ReadAcquireAs(v1::AcquireRequest& request, const std::stri
   if (request.has_ttl()) {
     reader.ReadPositiveDuration("ttl", request.ttl(), acquire.ttl);
     reader.Require(request.session_id().empty(), "ttl", "absent where session_id is given",
-                   "and session_id exclude each other");
+                   "and session_id cannot be used together");
   }
   if (!request.session_id().empty()) {
     reader.ReadId("session_id", request.session_id(), acquire.session);

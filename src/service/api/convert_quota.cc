@@ -339,7 +339,7 @@ Result<EngineRequest> ReadListen(v1::ListenRequest& request) {
   SetDefaultNamespace(request);
   FieldReader reader;
   reader.Require(core::ValidateLabel(request.agent(), "agent").ok(), "agent",
-                 "a name like that of a namespace", "that is not the id of an agent");
+                 "a name in the same format as a namespace name", "is not a valid agent id");
   return reader.Finish(core::Query(core::GetNamespace{request.namespace_()}));
 }
 

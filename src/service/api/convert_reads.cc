@@ -66,8 +66,8 @@ Result<EngineRequest> ReadList(v1::ListRequest& request, const std::string& /*pr
   SetDefaultNamespace(request);
   FieldReader reader;
   reader.Require(request.page_token().empty() || core::ValidateLockName(request.page_token()).ok(),
-                 "page_token", "next_page_token of the page before",
-                 "was not made by this service");
+                 "page_token", "next_page_token of the previous page",
+                 "was not issued by this service");
   return reader.Finish(core::Query(core::List{.name_space = request.namespace_(),
                                               .prefix = request.prefix(),
                                               .page_size = request.page_size(),
@@ -165,7 +165,7 @@ Result<WatchStart> ReadWatch(v1::WatchRequest& request) {
     const Status resource = core::ValidateLockName(request.prefix());
     if (!resource.ok()) {
       return InvalidArgument("prefix", resource.error().limit,
-                             "prefix is not the name of a resource");
+                             "prefix is not a valid resource name");
     }
   }
   // A prefix of a watch obeys the rules of a prefix of a list.

@@ -109,7 +109,7 @@ Result<EngineRequest> ReadSteer(v1::SteerRegionsRequest& request, const std::str
   const bool known = request.verb() != v1::SteerRegionsRequest::VERB_UNSPECIFIED &&
                      v1::SteerRegionsRequest::Verb_IsValid(request.verb());
   reader.Require(known, "verb", "MOVE, PROMOTE, FREEZE, THAW, RECOVER or REMOVE",
-                 "is none of these");
+                 "is not a known operation");
   core::SteerRegions steer;
   steer.verb = known ? static_cast<core::SteerVerb>(request.verb()) : steer.verb;
   steer.domain = request.domain();

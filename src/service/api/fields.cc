@@ -37,14 +37,14 @@ void FieldReader::ReadDuration(const char* field, const google::protobuf::Durati
 void FieldReader::ReadPositiveDuration(const char* field, const google::protobuf::Duration& value,
                                        Duration& out) {
   ReadDuration(field, value, out);
-  Require(out > Duration::zero(), field, "more than 0; leave it out for the namespace's default",
+  Require(out > Duration::zero(), field, "more than 0; omit it to use the namespace's default",
           "is 0");
 }
 
 void FieldReader::ReadId(const char* field, std::string_view text, Id128& out) {
   const auto id = ParseId(text);
   Require(id.has_value() && !IsZero(*id), field, "32 lower-case hexadecimal digits, not all 0",
-          "is not an id that this service made");
+          "is not an id that this service issued");
   out = id.value_or(Id128{});
 }
 

@@ -33,7 +33,7 @@ void Complete(const Surroundings& server, const Caller& /*caller*/,
 
 std::vector<Row> GossipTable() {
   return {{AnyVerbOf<kListMembers>(), "holdfast.v1.Gossip.ListMembers", "/v1/members",
-           Http::kGetOrPost, nullptr, "members are listed over gRPC and HTTP"}};
+           Http::kGetOrPost, nullptr, "members can be listed only over gRPC and HTTP"}};
 }
 
 }  // namespace holdfast::api

@@ -6,7 +6,8 @@
 namespace holdfast::api {
 namespace {
 
-constexpr const char* kNoRespForPools = "pools are set, and agents speak, over gRPC and HTTP";
+constexpr const char* kNoRespForPools =
+    "pools and quota leases are managed only over gRPC and HTTP";
 
 }  // namespace
 

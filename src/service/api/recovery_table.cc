@@ -46,8 +46,8 @@ void HideOtherBlocks(const Surroundings& /*server*/, const Caller& caller,
 // accident.
 Result<EngineRequest> ReadLiftBlock(v1::LiftBlockRequest& request, const std::string& principal) {
   FieldReader reader;
-  reader.Require(request.all() == request.name().empty(), "name", "a namespace, or all instead",
-                 "name one namespace or ask for all, but not both");
+  reader.Require(request.all() == request.name().empty(), "name", "either a namespace or all",
+                 "must be set unless all is set, and cannot be used together with it");
   return reader.Finish(
       core::Command{principal, "", core::LiftBlock{request.name(), request.reason()}});
 }
@@ -71,7 +71,7 @@ constexpr Verb<v1::LiftBlockRequest, v1::LiftBlockResponse> kLiftBlock{
 }  // namespace
 
 std::vector<Row> RecoveryTable() {
-  constexpr const char* kWhyNoResp = "administration goes over gRPC and HTTP";
+  constexpr const char* kWhyNoResp = "administration is available only over gRPC and HTTP";
   AnyVerb list = AnyVerbOf<kListBlocks>();
   list.complete = HideOtherBlocks;
   return {

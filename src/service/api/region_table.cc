@@ -6,7 +6,7 @@
 namespace holdfast::api {
 
 std::vector<Row> RegionTable() {
-  constexpr const char* kWhyNoResp = "regions are looked at and steered over gRPC and HTTP";
+  constexpr const char* kWhyNoResp = "regions are managed only over gRPC and HTTP";
   return {
       {AnyVerbOf<kDescribeRegions>(), "holdfast.v1.Regions.DescribeRegions", "/v1/regions/describe",
        Http::kGetOrPost, nullptr, kWhyNoResp},

@@ -49,7 +49,7 @@ Result<RespRequest> ReadRespAcquire(ArgumentReader& reader, const std::string& p
   });
   if (acquire.ttl != Duration{} && !IsZero(acquire.session)) {
     reader.Fail(InvalidArgument("ttl", "absent where a session is given",
-                                "TTL and SESSION exclude each other"));
+                                "TTL and SESSION cannot be used together"));
   }
   if (acquire.request_id.empty()) {
     acquire.request_id = ToHex(RandomId());

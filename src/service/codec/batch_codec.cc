@@ -17,13 +17,13 @@ constexpr std::uint8_t kNewNamespace = 2;
 constexpr std::uint8_t kDomainEpoch = 4;  // from feature level 4
 
 Error Corrupt(const char* what) {
-  return Error{ErrorCode::kCorrupt, std::string("a batch does not decode: ") + what, {}, {}};
+  return Error{ErrorCode::kCorrupt, std::string("cannot decode a batch: ") + what, {}, {}};
 }
 
 // The entry's checksum is right, so it was written like this.
 Error NewerCommand() {
   return Error{ErrorCode::kUnsupported,
-               "a batch has a command that this build does not know: a newer build wrote it",
+               "a batch contains a command from a newer release: upgrade this program",
                {},
                {}};
 }
@@ -84,9 +84,9 @@ Result<DecodedBatch> DecodeBatch(std::string_view bytes) {
   if (in.ok() && (format != kBatchFormat || decoded.feature_level > core::kFeatureLevelMax)) {
     return Error{ErrorCode::kUnsupported,
                  "a batch has format " + std::to_string(format) + " and feature level " +
-                     std::to_string(decoded.feature_level) + ", this build knows " +
-                     std::to_string(kBatchFormat) + " and " +
-                     std::to_string(core::kFeatureLevelMax),
+                     std::to_string(decoded.feature_level) +
+                     ", but this build supports only up to " + std::to_string(kBatchFormat) +
+                     " and " + std::to_string(core::kFeatureLevelMax),
                  {},
                  {}};
   }
@@ -109,7 +109,7 @@ Result<DecodedBatch> DecodeBatch(std::string_view bytes) {
     }
     const VariantRead read = ReadVariant(reader, command.body, core::Messages::kCommandNumbers);
     if (read != VariantRead::kOk) {
-      return read == VariantRead::kUnknown ? NewerCommand() : Corrupt("a damaged command");
+      return read == VariantRead::kUnknown ? NewerCommand() : Corrupt("a command is damaged");
     }
     batch.commands.push_back(std::move(command));
   }

@@ -16,18 +16,18 @@ constexpr bool EnumInRange(Kind kind) {
 }
 
 holdfast::Error Damaged() {
-  return {ErrorCode::kCorrupt, "a message between nodes does not decode", {}, {}};
+  return {ErrorCode::kCorrupt, "cannot decode a message from another node", {}, {}};
 }
 
 // What a variant and its number were read into, if it was all there was.
 template <typename Message, typename Variant>
 Result<Message> Finish(VariantRead read, Variant variant, const ByteReader& in) {
   if (read == VariantRead::kUnknown) {
-    return holdfast::Error{ErrorCode::kUnsupported,
-                           "another node runs a newer build and sent what this one does not "
-                           "know",
-                           {},
-                           {}};
+    return holdfast::Error{
+        ErrorCode::kUnsupported,
+        "another node runs a newer release and sent a message that this node cannot decode",
+        {},
+        {}};
   }
   return read == VariantRead::kOk && in.ok() && in.AtEnd()
              ? Result<Message>(Message(std::move(variant)))

@@ -57,7 +57,7 @@ Status CheckText(std::string_view text, std::size_t max, const char* field) {
     if (size == 0 || control) {
       return InvalidArgument(
           field, "UTF-8 without control characters",
-          std::string(field) + " " + Quoted(text) + " has a byte that is not allowed");
+          std::string(field) + " " + Quoted(text) + " contains a byte that is not allowed");
     }
     rest.remove_prefix(size);
   }

@@ -226,7 +226,7 @@ Status Machine::Admit(const Command& command) const {
   if (LevelOf(command) > feature_level_) {
     return Error{ErrorCode::kUnsupported,
                  std::string(NameOf(command)) + " needs feature level " +
-                     std::to_string(LevelOf(command)) + ", the service is at " +
+                     std::to_string(LevelOf(command)) + ", but the service is at " +
                      std::to_string(feature_level_),
                  "level",
                  {}};

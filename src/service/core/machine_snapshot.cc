@@ -40,7 +40,8 @@ Result<std::unique_ptr<Machine>> Machine::Load(std::string_view bytes) {
                   machine->feature_level_ > kFeatureLevelMax)) {
     return Error{ErrorCode::kUnsupported,
                  "the snapshot has format " + std::to_string(format) + " and feature level " +
-                     std::to_string(machine->feature_level_) + ", this build knows up to 2 and " +
+                     std::to_string(machine->feature_level_) +
+                     ", but this build supports only up to 2 and " +
                      std::to_string(kFeatureLevelMax),
                  {},
                  {}};
@@ -56,7 +57,7 @@ Result<std::unique_ptr<Machine>> Machine::Load(std::string_view bytes) {
     machine->parts().recovery.Load(reader);
   }
   if (!in.ok() || !in.AtEnd()) {
-    return Error{ErrorCode::kCorrupt, "the snapshot does not decode", {}, {}};
+    return Error{ErrorCode::kCorrupt, "cannot decode the snapshot", {}, {}};
   }
   return machine;
 }

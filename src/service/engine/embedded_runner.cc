@@ -43,8 +43,8 @@ Status EmbeddedRunner::Open(storage::FileSystem& files) {
         {journal_->TokenFloor(), journal_->Block(), options_.engine.failover_grace});
     recovery_pending_ = true;
     log::Warning(
-        "after a recovery with lost state nothing is granted for up to {} s (`holdfast namespace "
-        "blocks`); tokens go on above {}",
+        "state was lost in a recovery, so grants are blocked for up to {} s (see `holdfast "
+        "namespace blocks`); new fencing tokens start above {}",
         ToMillis(recovery->Longest()) / 1000, recovery->token_floor);
   }
   watches_.StartAt(recovered->machine->index());
@@ -58,7 +58,7 @@ Status EmbeddedRunner::Open(storage::FileSystem& files) {
     Append();  // the EpochStart: from here on this process is the log's writer
     if (!accepting_writes_) {
       return Error{ErrorCode::kDiskFull,
-                   "the first entry cannot be written: no space in " + options_.data_directory,
+                   "cannot write the first log entry: no space left in " + options_.data_directory,
                    {},
                    {}};
     }
@@ -197,7 +197,7 @@ void EmbeddedRunner::Append() {
     if (accepting_writes_.exchange(false) && now >= tell_failure_from_) {
       tell_failure_from_ = now + kTellFailureAgain;
       failure_told_ = true;
-      log::Error("the log cannot be written; refusing until it can error=\"{}\"",
+      log::Error("the log cannot be written; requests are refused until it can error=\"{}\"",
                  appended.error().message);
     }
     engine_->Failed(
@@ -214,8 +214,10 @@ void EmbeddedRunner::Append() {
   engine_->Committed();
   if (recovery_pending_) {
     if (Status cleared = journal_->ClearRecovery(); !cleared.ok()) {
-      log::Error("the mark of the recovery stays, the next start waits again error=\"{}\"",
-                 cleared.error().message);
+      log::Error(
+          "cannot clear the recovery marker, so the next start will block grants again "
+          "error=\"{}\"",
+          cleared.error().message);
     }
     recovery_pending_ = false;
   }

@@ -27,11 +27,13 @@ void DrawIds(core::Command& command, Clock& clock) {
 Error NoRegions(const Request& request) {
   const std::string* scope =
       std::visit([](const auto& any) { return core::ScopeOf(any); }, request);
-  const std::string lack = "this service has no global tier (global.etcd, global.region)";
+  const std::string lack =
+      "this service is not configured for regions (global.etcd, global.region)";
   return scope == nullptr
              ? Error{ErrorCode::kUnsupported, lack, "global.etcd", {}}
              : InvalidArgument("namespace", "a name without a dot",
-                               "namespace " + *scope + " would be of a domain, and " + lack);
+                               "namespace " + *scope +
+                                   " has a dot, so it would belong to a domain, but " + lack);
 }
 
 }  // namespace
@@ -96,7 +98,8 @@ void Engine::Propose(FrontId front, Proposal&& proposal, EngineOutput& output) {
     ++stats_.overloaded;
     ReplyError(
         to,
-        Error{ErrorCode::kOverloaded, "the queue of the engine is full; nothing was done", {}, {}},
+        Error{
+            ErrorCode::kOverloaded, "the server's request queue is full; nothing was done", {}, {}},
         output);
   }
 }
@@ -317,8 +320,8 @@ void Engine::GiveUp(EngineOutput& output) {
     if (in_flight_ && to.front != 0 && abandoned_.find(to) == abandoned_.end()) {
       ReplyError(to,
                  Error{ErrorCode::kUnknownOutcome,
-                       "the log does not answer: this may have been done or not; ask again with "
-                       "the same request id",
+                       "the log write timed out, so the request may or may not have taken effect; "
+                       "retry with the same request id",
                        {},
                        {}},
                  output);
@@ -328,11 +331,11 @@ void Engine::GiveUp(EngineOutput& output) {
 }
 
 void Engine::GiveUpWaiters(EngineOutput& output) {
-  const Error unknown{ErrorCode::kUnknownOutcome,
-                      "the log does not answer this node: ask again with the same request id, "
-                      "perhaps elsewhere",
-                      {},
-                      {}};
+  const Error unknown{
+      ErrorCode::kUnknownOutcome,
+      "this node cannot reach the log; retry with the same request id, on another node if possible",
+      {},
+      {}};
   for (const ReplyTo& to : waiting_.All()) {
     ReplyError(to, unknown, output);
     Abandon(to);
@@ -341,12 +344,13 @@ void Engine::GiveUpWaiters(EngineOutput& output) {
 
 std::unique_ptr<core::Machine> Engine::Resign(EngineOutput& output) {
   const Error unknown{ErrorCode::kUnknownOutcome,
-                      "this node leads no more: this may have been done or not; ask again with the "
-                      "same request id",
+                      "this node is no longer the leader, so the request may or may not have taken "
+                      "effect; retry with the same request id",
                       {},
                       {}};
-  RefuseQueued(Error{ErrorCode::kUnavailable, "this node leads no more; nothing was done", {}, {}},
-               output);
+  RefuseQueued(
+      Error{ErrorCode::kUnavailable, "this node is no longer the leader; nothing was done", {}, {}},
+      output);
   if (in_flight_) {
     for (const ReplyTo& to : reply_to_) {
       if (!TakeAbandoned(to)) {

@@ -41,7 +41,8 @@ Result<Loaded> LoadNewest(journal::SnapshotStore& store) {
     if (loaded.ok() || loaded.error().code == ErrorCode::kUnsupported) {
       return loaded;
     }
-    log::Error("snapshot passed over index={} error=\"{}\"", *index, loaded.error().message);
+    log::Error("skipped a snapshot that cannot be loaded index={} error=\"{}\"", *index,
+               loaded.error().message);
   }
   return Loaded{std::make_unique<core::Machine>(), {}};
 }
@@ -106,7 +107,7 @@ Status Replayer::Feed(const journal::Entry& entry) {
   decoded->batch.index = entry.index;
   if (decoded->batch.time < machine_.now() || decoded->batch.epoch < machine_.epoch() ||
       decoded->batch.time - machine_.now() > core::kTimeStepMax) {
-    return Error{ErrorCode::kCorrupt, "a batch does not follow the one before it", {}, {}};
+    return Error{ErrorCode::kCorrupt, "a batch does not follow the previous batch", {}, {}};
   }
   batch_ = std::move(decoded->batch);
   machine_.Apply(batch_, applied_);

@@ -66,7 +66,7 @@ class Runner {
   virtual bool StepDown() { return false; }
   // Forgets a node of the cluster that is gone for good. Says why not; empty: it will be done.
   virtual std::string RemoveNode(const std::string& /*name*/) {
-    return "this server is no node of a cluster";
+    return "this server is not part of a cluster";
   }
 
   // Where clients reach the node that leads; empty if this one does, or nobody is known to.

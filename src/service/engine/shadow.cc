@@ -83,7 +83,7 @@ void Shadow::Run() {
       continue;
     }
     if (Status done = Chores(); !done.ok()) {
-      log::Warning("chores of the data directory failed error=\"{}\"", done.error().message);
+      log::Warning("maintenance of the data directory failed error=\"{}\"", done.error().message);
       chores_not_before_ = clock_.Now() + kChoresAgain;
     }
   }

@@ -83,7 +83,11 @@ void WatchHub::Show(Domains domains) {
           (base.ok() && *base == watcher->index_base && name_space == watcher->filter.name_space)) {
         continue;
       }
-      const Error anew{ErrorCode::kUnavailable, "the namespace has begun anew", "namespace", {}};
+      const Error anew{
+          ErrorCode::kUnavailable,
+          "the namespace was moved or recovered, or its alias changed; start the watch again",
+          "namespace",
+          {}};
       watcher->ended = true;
       watcher->buffer.clear();  // what came with the same batch may be too late to be true
       watcher->buffer.emplace_back(

@@ -13,8 +13,8 @@ Result<std::optional<Duration>> ParseLinger(std::string_view text) {
   }
   const std::optional<Duration> linger = ParseDuration(text);
   if (!linger.has_value() || *linger > kLingerMax) {
-    return InvalidArgument("linger", "0, a time up to 24h such as 5s, or forever",
-                           "the linger is not valid");
+    return InvalidArgument("linger", "0, a duration up to 24h such as 5s, or forever",
+                           "the linger value is not valid");
   }
   return linger;
 }

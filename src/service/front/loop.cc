@@ -259,8 +259,10 @@ api::Surroundings Loop::surroundings() {
 Status Loop::Permit(const api::Caller& caller, api::Access access, const char* verb,
                     const engine::Request& request) {
   if (options_.agent_hooks != nullptr && api::IsAboutNode(verb)) {
-    return Error{
-        ErrorCode::kUnsupported, "this is an agent: ask a node of the service", "endpoints", {}};
+    return Error{ErrorCode::kUnsupported,
+                 "an agent does not serve this request: send it to a Holdfast server",
+                 "endpoints",
+                 {}};
   }
   if (caller.role == api::Role::kAdmin && api::AccessOf(request) == api::Access::kAdmin) {
     limited_admins_.erase(caller.principal);

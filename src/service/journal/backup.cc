@@ -115,7 +115,7 @@ Result<BackupSummary> WriteWhole(
     storage::FileSystem& files, const std::string& output,
     const std::function<Result<BackupSummary>(storage::File&)>& write) {
   if (files.Exists(output)) {
-    return Error{ErrorCode::kAlreadyExists, output + " exists", {}, {}};
+    return Error{ErrorCode::kAlreadyExists, output + " already exists", {}, {}};
   }
   const std::string temporary = output + std::string(kTemporarySuffix);
   auto file = files.Create(temporary);
@@ -155,7 +155,7 @@ class BackupReader {
         return chunk.error();
       }
       if (has_header != (chunk->kind != ChunkKind::kHeader)) {
-        return Corrupt(chunk->offset, "the header is not where it should be");
+        return Corrupt(chunk->offset, "the header is missing or misplaced");
       }
       has_header = true;
       Status done = Take(*chunk);
@@ -187,9 +187,9 @@ class BackupReader {
       case ChunkKind::kFooter:
         return payload_bytes_ == summary_.snapshot.payload_bytes
                    ? Status()
-                   : Corrupt(chunk.offset, "the snapshot in it is not complete");
+                   : Corrupt(chunk.offset, "the snapshot in the backup is incomplete");
     }
-    return Corrupt(chunk.offset, "a chunk of an unknown kind");
+    return Corrupt(chunk.offset, "a chunk has an unknown type");
   }
 
   Status TakeHeader(const Chunk& chunk) {
@@ -348,7 +348,7 @@ Result<BackupSummary> Restore(storage::FileSystem& files, const std::string& bac
   }
   if (content->identity || !content->segments.empty() || !content->snapshots.empty()) {
     return Error{ErrorCode::kAlreadyExists,
-                 directory + " has a log already: restore into a new directory",
+                 directory + " already contains a log: restore into a new directory",
                  {},
                  {}};
   }

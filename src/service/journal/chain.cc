@@ -11,14 +11,14 @@ std::string WhyNotNext(const ChainEnd& end, const Entry& entry) {
     return fmt::format("entry {} follows entry {}", entry.index, end.last.index);
   }
   if (entry.previous_hash != end.last.hash) {
-    return fmt::format("entry {} does not carry the hash of the entry before it", entry.index);
+    return fmt::format("entry {} does not contain the hash of the previous entry", entry.index);
   }
   if (entry.epoch < end.last.epoch) {
-    return fmt::format("the epoch falls from {} to {} at entry {}", end.last.epoch, entry.epoch,
+    return fmt::format("the epoch decreases from {} to {} at entry {}", end.last.epoch, entry.epoch,
                        entry.index);
   }
   if (entry.time < end.time) {
-    return fmt::format("state time falls at entry {}", entry.index);
+    return fmt::format("state time decreases at entry {}", entry.index);
   }
   if (entry.fragment >= entry.fragments) {
     return fmt::format("entry {} is fragment {} of {}", entry.index, entry.fragment,

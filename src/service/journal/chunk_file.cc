@@ -110,7 +110,7 @@ Result<std::string_view> ChunkReader::Bytes(std::uint64_t size) {
     window_ = std::move(*bytes);
     window_offset_ = offset_;
     if (window_.size() < size) {
-      return Corrupt(offset_, "the file ends in the middle");
+      return Corrupt(offset_, "the file is truncated");
     }
   }
   const auto begin = static_cast<std::size_t>(offset_ - window_offset_);
@@ -129,11 +129,11 @@ Status ChunkReader::ReadPreamble() {
     return Corrupt(0, "the start of the file is damaged");
   }
   if (version != kVersion) {
-    return Error{
-        ErrorCode::kUnsupported,
-        fmt::format("{} has format version {}, this program knows {}", path_, version, kVersion),
-        {},
-        {}};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("{} has format version {}, but this program supports only up to {}",
+                             path_, version, kVersion),
+                 {},
+                 {}};
   }
   return {};
 }
@@ -172,14 +172,14 @@ Result<Chunk> ChunkReader::Next() {
   }
   FixedReader footer(chunk.bytes.data());
   if (size != kFooterBytes || footer.U32() != chunks_ || footer.Id() != hash_) {
-    return Corrupt(chunk.offset, "the footer does not fit what is before it");
+    return Corrupt(chunk.offset, "the footer does not match the file's contents");
   }
   const auto length = file_.Size();
   if (!length.ok()) {
     return length.error();
   }
   if (*length != offset_) {
-    return Corrupt(offset_, "something follows the footer");
+    return Corrupt(offset_, "there is unexpected data after the footer");
   }
   return chunk;
 }

@@ -347,7 +347,7 @@ TEST_F(SyncFailureTest, EndsTheProcess) {
         files_.FailNextSync();
         [[maybe_unused]] const Status status = journal_->Append(source_.Batch({100}));
       },
-      "the journal could not be synced");
+      "cannot sync the journal");
 }
 
 // fsyncgate: the page cache shows the entry, the platter does not have it. The next process writes

@@ -207,7 +207,10 @@ Result<SegmentWriter> SegmentedJournal::FillBlankSegment(std::uint64_t number) {
   // What is left of a disk is for appends.
   const Result<std::uint64_t> space = files_.FreeSpace(directory_);
   if (space.ok() && *space < 2 * options_.segment_bytes) {
-    return Error{ErrorCode::kDiskFull, "no segment is prepared: the disk is nearly full", {}, {}};
+    return Error{ErrorCode::kDiskFull,
+                 "cannot prepare the next journal segment: the disk is nearly full",
+                 {},
+                 {}};
   }
   return SegmentWriter::Create(files_, BlankSegmentPath(directory_, number),
                                options_.segment_bytes);
@@ -265,7 +268,7 @@ Status SegmentedJournal::SyncWriter(SegmentWriter& writer) {
 // may say yes. Only a new process, which rewrites what it reads, knows anything.
 Error SegmentedJournal::SyncFailed(const Error& error) {
   if (options_.on_sync_failure == nullptr) {
-    log::Error("the journal could not be synced, ending the process error=\"{}\"", error.message);
+    log::Error("cannot sync the journal, so the process exits error=\"{}\"", error.message);
     HF_CHECK(false, "the journal could not be synced");
   }
   {
@@ -289,10 +292,11 @@ Result<std::vector<Entry>> SegmentedJournal::Read(std::uint64_t index,
     const std::lock_guard<std::mutex> lock(mutex_);
     const std::uint64_t first = segments_.front().header.first_index;
     if (index < first) {
-      return Error{ErrorCode::kNotFound,
-                   fmt::format("entry {} is trimmed, the log begins at {}", index, first),
-                   {},
-                   {}};
+      return Error{
+          ErrorCode::kNotFound,
+          fmt::format("entry {} has been trimmed; the log begins at entry {}", index, first),
+          {},
+          {}};
     }
     if (index > end_.last.index) {
       return std::vector<Entry>();
@@ -324,7 +328,7 @@ Result<std::vector<Entry>> SegmentedJournal::Read(std::uint64_t index,
       return DamageError(
           directory_,
           Damage{segment.name, damaged ? reader.fault().offset : reader.sector() * kSectorBytes,
-                 damaged ? reader.fault().reason : "entries that were synced are not there"});
+                 damaged ? reader.fault().reason : "entries that were synced are missing"});
     }
     for (StoredEntry& stored : group) {
       if (stored.entry.index >= index && (entries.empty() || bytes < bytes_max)) {

@@ -150,7 +150,7 @@ TEST_F(FileJournalTest, TheLogMustContinueTheSnapshot) {
   ++other.index;
   const Error beyond = OpenError(other);
   EXPECT_EQ(beyond.code, ErrorCode::kCorrupt);
-  EXPECT_NE(beyond.message.find("a snapshot of them exists"), std::string::npos);
+  EXPECT_NE(beyond.message.find("a snapshot includes them"), std::string::npos);
 }
 
 TEST_F(FileJournalTest, SegmentSizesOutOfRangeAreRefused) {

@@ -135,7 +135,8 @@ Result<DirectoryIdentity> LoadIdentity(storage::FileSystem& files, const std::st
   int version = 0;
   if (ParseNumber(SplitLines(*text)[kTitle], version) && version > kVersion) {
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("{} has version {}, this program knows {}", path, version, kVersion),
+                 fmt::format("{} has version {}, but this program supports only up to {}", path,
+                             version, kVersion),
                  {},
                  {}};
   }
@@ -174,17 +175,17 @@ Status CheckUsable(storage::FileSystem& files, const std::string& directory,
         {}};
   }
   if (identity.state == DirectoryState::kMoved) {
-    return Error{
-        ErrorCode::kPermissionDenied,
-        fmt::format("{}: its log has moved to a cluster, whose nodes serve it now", directory),
-        {},
-        {}};
+    return Error{ErrorCode::kPermissionDenied,
+                 fmt::format("{}: its log was migrated to a cluster: use the nodes of that cluster",
+                             directory),
+                 {},
+                 {}};
   }
   if (identity.state == DirectoryState::kMoving) {
     return Error{
         ErrorCode::kPermissionDenied,
-        fmt::format("{}: a move of its log to a cluster did not finish, and the cluster may serve "
-                    "it: run `holdfast migrate` again, with the same etcd",
+        fmt::format("{}: the migration of its log to a cluster did not finish, and the cluster may "
+                    "already serve it: run `holdfast migrate` again, with the same etcd",
                     directory),
         {},
         {}};
@@ -192,9 +193,10 @@ Status CheckUsable(storage::FileSystem& files, const std::string& directory,
   if (identity.state == DirectoryState::kBlocked) {
     return Error{
         ErrorCode::kPermissionDenied,
-        fmt::format("{0}: nobody has said yet which fencing tokens may be out: run `holdfast "
-                    "recover {0} --token-floor N` with N at least the highest token ever seen",
-                    directory),
+        fmt::format(
+            "{0}: the token floor is not set, so fencing tokens could be issued twice: run "
+            "`holdfast recover {0} --token-floor N` with N at least the highest token ever seen",
+            directory),
         {},
         {}};
   }
@@ -218,11 +220,10 @@ Status CheckUsable(storage::FileSystem& files, const std::string& directory,
 Error CopiedDirectory(const std::string& directory, const std::string& what) {
   return Error{
       ErrorCode::kPermissionDenied,
-      fmt::format(
-          "{0} is a copy of a data directory ({1} is not the one that the server wrote), so "
-          "newer fencing tokens may be out: run `holdfast recover {0} --token-floor N` with N "
-          "at least the highest token ever seen",
-          directory, what),
+      fmt::format("{0} is a copy of a data directory ({1} is not the one that the server wrote), "
+                  "so newer fencing tokens may have been issued: run `holdfast recover {0} "
+                  "--token-floor N` with N at least the highest token ever seen",
+                  directory, what),
       {},
       {}};
 }

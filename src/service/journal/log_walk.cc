@@ -177,8 +177,8 @@ class Walker {
       if (!lost_) {
         std::string why = WhyNotNext(end_, entry);
         if (why.empty() && stored.synced_index != synced) {
-          why = fmt::format("entry {} says that the log was synced up to {}", entry.index,
-                            stored.synced_index);
+          why = fmt::format("entry {} wrongly records that the log was synced up to {}",
+                            entry.index, stored.synced_index);
         }
         if (!why.empty()) {
           Report(stored.offset, std::move(why));
@@ -257,32 +257,32 @@ void SnapshotFit::Visit(const Entry& entry) {
 Status SnapshotFit::Check(const std::string& directory, const LogWalk& log) const {
   if (log.segments.empty()) {
     return DamageError(directory, Damage{SegmentName(snapshot_.index + 1), 0,
-                                         "missing: the directory has no segment at all"});
+                                         "missing: the directory contains no segment"});
   }
   const SegmentHeader& first = log.segments.front().header;
   if (first.first_index > snapshot_.index + 1) {
-    return DamageError(
-        directory,
-        Damage{
-            SegmentName(snapshot_.index + 1), 0,
-            fmt::format("missing: the log begins with entry {}, and the newest snapshot that can "
-                        "be loaded is of entry {}",
-                        first.first_index, snapshot_.index)});
+    return DamageError(directory,
+                       Damage{SegmentName(snapshot_.index + 1), 0,
+                              fmt::format("missing: the log begins with entry {}, but the newest "
+                                          "loadable snapshot ends with entry {}",
+                                          first.first_index, snapshot_.index)});
   }
   if (log.end.last.index < snapshot_.index) {
     const WalkedSegment& tail = log.segments.back();
-    return DamageError(directory, Damage{tail.name, tail.end_sector * kSectorBytes,
-                                         fmt::format("entries {} to {} are missing: a snapshot of "
-                                                     "them exists",
-                                                     log.end.last.index + 1, snapshot_.index)});
+    return DamageError(
+        directory,
+        Damage{tail.name, tail.end_sector * kSectorBytes,
+               fmt::format("entries {} to {} are missing, although a snapshot includes them",
+                           log.end.last.index + 1, snapshot_.index)});
   }
   const bool begins_behind = first.first_index == snapshot_.index + 1;
   const Id128 hash = begins_behind ? first.previous_hash : hash_in_log_.value_or(Id128{});
   if (hash != snapshot_.entry_hash) {
-    return DamageError(directory, Damage{SnapshotName(snapshot_.index), 0,
-                                         fmt::format("not a snapshot of this log: it ends with "
-                                                     "another entry {}",
-                                                     snapshot_.index)});
+    return DamageError(
+        directory,
+        Damage{SnapshotName(snapshot_.index), 0,
+               fmt::format("not a snapshot of this log: its last entry, {}, differs from the log's",
+                           snapshot_.index)});
   }
   return {};
 }

@@ -95,7 +95,8 @@ Result<RecoverReport> Recovery::Perform() {
   }
   if (done.ok() && damage_.has_value() && !options_.accept_damage) {
     Error error = *damage_;
-    error.message += "; with --accept-damage, recover goes on with what is before the damage";
+    error.message +=
+        "; to recover only the entries before the damage, run recover with --accept-damage";
     return error;
   }
   if (done.ok()) {
@@ -167,7 +168,7 @@ Status Recovery::LoadWhatThereIs() {
       !log_.segments.empty() && log_.segments.front().header.first_index == 1;
   if (!salvaged_before_ && snapshot_.index == 0 && !begins_at_one) {
     return damage_.value_or(Error{ErrorCode::kCorrupt, directory_ + " is damaged", {}, {}})
-        .WithContext("no snapshot can be loaded and the log does not go back to its start");
+        .WithContext("no snapshot can be loaded and the log's first entries are gone");
   }
   return {};
 }
@@ -230,7 +231,7 @@ Status Recovery::PutSegmentsAside() {
     if (Status moved = files_.Rename(PathOf(name), PathOf(aside)); !moved.ok()) {
       return moved;
     }
-    log::Warning("put a segment aside file={}", PathOf(aside));
+    log::Warning("moved a journal segment aside file={}", PathOf(aside));
     report_.put_aside.push_back(std::move(aside));
   }
   return files_.SyncDirectory(directory_);
@@ -255,7 +256,7 @@ Status Recovery::AdoptSalvaged() {
 
 Status CheckBlock(Duration block) {
   if (block < Duration::zero() || block > Seconds(2'592'000)) {
-    return InvalidArgument("block", "0s to 720h", "nobody waits for so long");
+    return InvalidArgument("block", "0s to 720h", "the block duration is out of range");
   }
   return {};
 }

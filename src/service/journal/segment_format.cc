@@ -119,15 +119,15 @@ Result<SegmentHeader> DecodeSegmentHeader(std::string_view sector, const std::st
     return Error{ErrorCode::kCorrupt, fmt::format("{} at offset 0: {}", file, what), {}, {}};
   };
   if (sector.size() < kSectorBytes) {
-    return corrupt("the segment header is cut off");
+    return corrupt("the segment header is truncated");
   }
   const bool ours = sector.substr(0, kMagic.size()) == kMagic;
   FixedReader in(sector.data() + kMagic.size());
   const std::uint32_t version = in.U32();
   if (ours && version > kSegmentFormatVersion) {
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("{} has format version {}, this program knows {}", file, version,
-                             kSegmentFormatVersion),
+                 fmt::format("{} has format version {}, but this program supports only up to {}",
+                             file, version, kSegmentFormatVersion),
                  {},
                  {}};
   }

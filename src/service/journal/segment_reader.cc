@@ -112,7 +112,7 @@ Result<SegmentReader::Step> SegmentReader::ClassifyRest() {
                                      number * kSectorBytes));
         }
         if (ended || sector->kind == SectorKind::kHeader) {
-          return Damaged(number, "this sector belongs to no append");
+          return Damaged(number, "this sector is not part of any append");
         }
         ended = sector->kind == SectorKind::kLast;
         anything = true;
@@ -150,7 +150,7 @@ bool SegmentReader::ParseGroup(std::vector<StoredEntry>& entries) {
     const char* bytes = stream_.data() + position;
     const std::size_t rest = stream_.size() - position;
     if (rest < kRecordHeaderBytes) {
-      fault_ = Fault{OffsetOf(position), "a record header is cut off"};
+      fault_ = Fault{OffsetOf(position), "a record header is truncated"};
       return false;
     }
     RecordHeader header = DecodeRecordHeader(bytes);

@@ -138,7 +138,7 @@ Result<Snapshot> SnapshotStore::Load(std::uint64_t index) {
       return chunk.error();
     }
     if (has_header != (chunk->kind != ChunkKind::kHeader)) {
-      return wrong(chunk->offset, "the header is not where it should be");
+      return wrong(chunk->offset, "the header is missing or misplaced");
     }
     switch (chunk->kind) {
       case ChunkKind::kHeader: {
@@ -158,7 +158,7 @@ Result<Snapshot> SnapshotStore::Load(std::uint64_t index) {
         snapshot.header.payload_bytes = snapshot.payload.size();
         return snapshot;
       case ChunkKind::kEntry:
-        return wrong(chunk->offset, "a snapshot has no entries");
+        return wrong(chunk->offset, "a snapshot must not contain log entries");
     }
   }
 }

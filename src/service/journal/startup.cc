@@ -65,7 +65,7 @@ Result<DirectoryIdentity> LoadOrCreate(storage::FileSystem& files, const std::st
                       (content->segments.empty() || content->segments.front() == 1);
   if (!unused) {
     return Corrupt(
-        fmt::format("{}: says that nobody has used the log yet, but there are more files",
+        fmt::format("{}: marks the log as unused, but the directory contains other files",
                     PathIn(directory, kIdentityName)));
   }
   return CreateLog(files, directory, options);
@@ -195,7 +195,7 @@ Result<OpenedLog> OpenLog(storage::FileSystem& files, const std::string& directo
     return original.error();
   }
   if (const auto& torn = checked->walk.torn; torn.has_value()) {
-    log::Warning("cut an append that a crash left incomplete file={} offset={}",
+    log::Warning("discarded an append that a crash left incomplete file={} offset={}",
                  PathIn(directory, torn->file), torn->offset);
   }
   SegmentHeader header = last.header;

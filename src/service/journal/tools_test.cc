@@ -386,7 +386,7 @@ TEST_F(ToolsTest, NothingToBeginFromIsAnError) {
   ASSERT_TRUE(files_.Remove(SegmentPath(1)).ok());
   const auto failed = Recover(files_, kTestDirectory, {.token_floor = 9, .accept_damage = true});
   EXPECT_EQ(failed.error().code, ErrorCode::kCorrupt);
-  EXPECT_NE(failed.error().message.find("does not go back to its start"), std::string::npos);
+  EXPECT_NE(failed.error().message.find("first entries are gone"), std::string::npos);
 }
 
 // Whenever the power goes during recover, the same command finishes it, and with the same result.

@@ -371,7 +371,7 @@ void AuditLog::ReopenFile() {
   close(file_);
   file_ = *file;
   torn_ = false;
-  log::Info("audit log opened anew path={}", options_.path);
+  log::Info("audit log reopened path={}", options_.path);
 }
 
 }  // namespace holdfast::observe

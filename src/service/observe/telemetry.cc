@@ -114,8 +114,8 @@ void Telemetry::Warn(const core::Batch& batch, const core::Event& event, Duratio
     return;
   }
   log::Warning(
-      "a grant has a ttl below the recommended minimum namespace={} resource={} principal={} "
-      "ttl_ms={} recommended_ms={} unlogged={}",
+      "a lease was granted with a TTL below the recommended minimum namespace={} resource={} "
+      "principal={} ttl_ms={} recommended_ms={} unlogged={}",
       event.name_space, event.resource, event.principal, ToMillis(ttl),
       ToMillis(options_.recommended_ttl_min), unwarned_);
   warned_ = true;

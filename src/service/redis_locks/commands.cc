@@ -1,4 +1,4 @@
-// Implements the Redis commands that lock libraries use. docs/guides/redis-clients.md lists how
+// Implements the Redis commands that lock libraries use. docs/reference/redis.md lists how
 // they differ from Redis.
 #include "service/redis_locks/commands.h"
 
@@ -21,19 +21,20 @@ Value BooleanReply(bool value) {
 
 Value UnconditionalSetError() {
   return Value::Error(
-      "ERR Holdfast keeps locks, not data: SET needs NX, XX or IFEQ, unless a script has found the "
-      "key absent or has read its value");
+      "ERR Holdfast stores locks, not data: SET needs NX, XX or IFEQ, unless a script has first "
+      "found the key absent or read its value");
 }
 
 Failure ValidateKeyAndValue(Key key, std::string_view value) {
   if (key == WorkingSet::kNoLock) {
-    return Value::Error(fmt::format(
-        "ERR the key of a lock has 1 to {} bytes, where each but a-z 0-9 . _ : - / counts as three",
-        core::kResourceBytesMax));
+    return Value::Error(
+        fmt::format("ERR a lock key must have 1 to {} bytes, where each byte other than a-z 0-9 . "
+                    "_ : - / counts as three",
+                    core::kResourceBytesMax));
   }
   if (value.size() > core::kKeyValueBytesMax) {
     return Value::Error(
-        fmt::format("ERR the value of a lock has at most {} bytes", core::kKeyValueBytesMax));
+        fmt::format("ERR a lock value must have at most {} bytes", core::kKeyValueBytesMax));
   }
   return std::nullopt;
 }
@@ -244,7 +245,7 @@ Value CallFromScript(CommandContext& context, Arguments arguments) {
     return Execute(*command, context, arguments);
   }
   std::string text =
-      fmt::format("ERR unknown command '{}' in a script: Holdfast keeps locks, and accepts",
+      fmt::format("ERR unknown command '{}' in a script: Holdfast stores only locks, and accepts",
                   arguments[0].substr(0, 64));
   for (const Command& known : Commands()) {
     text += known.keys == Command::Keys::kScript ? "" : fmt::format(" {}", known.name);

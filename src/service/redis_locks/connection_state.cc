@@ -141,7 +141,7 @@ std::variant<Value, Job> ConnectionState::Dispatch(Arguments arguments) {
 Value ConnectionState::Enqueue(const Command* command, Arguments arguments) {
   if (command == nullptr) {
     return Value::Error("ERR unknown command '" + std::string(arguments[0].substr(0, 64)) +
-                        "' in a transaction, which takes only the commands of Redis locks");
+                        "' in a transaction, which accepts only the commands for Redis locks");
   }
   Invocation invocation(*command, arguments);
   std::size_t bytes = invocation.bytes();
@@ -149,7 +149,7 @@ Value ConnectionState::Enqueue(const Command* command, Arguments arguments) {
     bytes += queued.bytes();
   }
   if (queued_->size() == kMaxQueuedCommands || bytes > kMaxQueuedBytes) {
-    return Value::Error("ERR a transaction has at most 100 commands and 256 KiB");
+    return Value::Error("ERR a transaction is limited to 100 commands and 256 KiB");
   }
   queued_->push_back(std::move(invocation));
   return {Value::Type::kStatus, 0, "QUEUED"};
@@ -185,7 +185,7 @@ Value ConnectionState::Select(std::string_view argument) {
 // Subscriptions are only acknowledged. Nothing is ever published.
 Value ConnectionState::Subscribe(Arguments channels, bool is_subscribe) {
   if (is_subscribe && channels_.size() + channels.size() > kMaxChannels) {
-    return Value::Error("ERR a connection subscribes to at most 64 channels");
+    return Value::Error("ERR a connection can subscribe to at most 64 channels");
   }
   Value replies{Value::Type::kPushes};
   const auto add_reply = [&](const Value& channel) {

@@ -17,7 +17,7 @@ Value RefusalToReply(const core::Refused& refused) {
           ? "the namespace is strict, and its protection is not fenced"
       : refused.code == core::RefusalCode::kGrantsBlocked
           ? fmt::format(
-                "after a recovery or a change of regions nothing is granted for another {} ms",
+                "grants are blocked for another {} ms after a recovery or a change of regions",
                 ToMillis(refused.retry_after.value_or(Duration{})))
           : "the limit is " + refused.limit;
   return Value::Error(fmt::format("ERR {}: {}", core::RefusalName(refused.code), reason));
@@ -146,7 +146,8 @@ JobExecutor::Next JobExecutor::StartRequest(RequestType type) {
   const bool about_script = type == RequestType::kFindScript || type == RequestType::kStoreScript;
   return about_script || ++request_count_ <= kMaxRequests
              ? Next::kSendRequest
-             : Finish(Value::Error("TRYAGAIN the keys keep changing; nothing was done"));
+             : Finish(
+                   Value::Error("TRYAGAIN other clients keep changing the keys; nothing was done"));
 }
 
 JobExecutor::Next JobExecutor::Finish(Value value) {
@@ -220,7 +221,8 @@ JobExecutor::Next JobExecutor::OnOutcome(const core::Outcome& outcome) {
   }
   if (const auto* created = std::get_if<core::NamespaceChanged>(&outcome);
       created != nullptr && created->result == core::NamespaceResult::kLimit) {
-    return Finish(Value::Error("ERR the database needs a namespace, and there are too many"));
+    return Finish(Value::Error(
+        "ERR cannot create the namespace for this database: the limit of namespaces is reached"));
   }
   if (request_type_ == RequestType::kStoreScript) {
     scripts_.OnStored();
@@ -228,7 +230,8 @@ JobExecutor::Next JobExecutor::OnOutcome(const core::Outcome& outcome) {
     tried_namespace_ = true;
   } else if (request_type_ == RequestType::kSetFeatureLevel) {
     tried_level_ = true;
-    log::Warning("a Redis lock raised the feature level to 3; older programs now refuse the data");
+    log::Warning(
+        "a Redis lock raised the feature level to 3; older releases can no longer open this data");
   }
   return Evaluate();
 }
@@ -258,16 +261,16 @@ JobExecutor::Next JobExecutor::OnError(const Error& error, BootTime now) {
 JobExecutor::Next JobExecutor::Fail(const Error& error) {
   // Libraries retry by themselves after LOADING, so that code is used only if nothing was changed.
   if (may_have_applied_) {
-    return Finish(
-        Value::Error("UNKNOWNOUTCOME the leader was lost: this may have been done or not"));
+    return Finish(Value::Error(
+        "UNKNOWNOUTCOME the leader was lost: the command may or may not have taken effect"));
   }
   if (error.code == ErrorCode::kUnsupported) {
     // This is logged because some libraries treat any error as "the lock is held".
     if (!std::exchange(shared_.logged_feature_level, true)) {
-      log::Warning("a Redis client is refused until `holdfast feature-level 3`");
+      log::Warning("Redis lock commands are refused until you run `holdfast feature-level 3`");
     }
     return Finish(
-        Value::Error("ERR Redis locks need feature level 3; when all nodes run this release, type "
+        Value::Error("ERR Redis locks need feature level 3; when all nodes run this release, run "
                      "`holdfast feature-level 3`"));
   }
   return Finish(Value::Error(fmt::format("{} {}{}{}", RedisErrorCode(error.code), error.message,

@@ -115,7 +115,9 @@ void ChargeSteps(lua_State* lua, std::int64_t steps) {
   std::int64_t& left = GetBudget(lua).steps;
   left -= std::clamp<std::int64_t>(steps, 0, kStepsMax + 1);
   if (left < 0) {
-    luaL_error(lua, "a lock script may take %d steps, and all runs of a command four times that",
+    luaL_error(lua,
+               "a lock script is limited to %d steps per run, and to four times that for all runs "
+               "of one command",
                kStepsMax);
   }
 }
@@ -218,7 +220,7 @@ Value ToReply(lua_State* lua, int depth) {  // NOLINT(misc-no-recursion)
     return {Value::Type::kStatus, 0, *status};
   }
   if (depth == kDepthMax) {
-    luaL_error(lua, "the answer of a lock script may be %d tables deep", kDepthMax);
+    luaL_error(lua, "the reply of a lock script may nest tables at most %d deep", kDepthMax);
   }
   Value all = Value::Array();
   for (; lua_rawgeti(lua, -1, std::ssize(all.items) + 1) != LUA_TNIL; lua_pop(lua, 1)) {
@@ -292,11 +294,10 @@ std::optional<std::string> Sandbox::RunProtected(const std::function<void()>& wo
   std::optional<std::string> failure;
   if (const int status = lua_pcall(lua_, 1, 0, 0); status == LUA_ERRMEM) {
     failure =
-        "a lock script may use 1 MiB of memory: 64 KiB for a table or its stack, 2.5 KB for a "
-        "string";
+        "a lock script is limited to 1 MiB of memory, with 64 KiB for a table or its stack and 2.5 "
+        "KB for a string";
   } else if (status != LUA_OK) {
-    failure =
-        lua_type(lua_, -1) == LUA_TSTRING ? TextAt(lua_, -1) : "the script has raised an error";
+    failure = lua_type(lua_, -1) == LUA_TSTRING ? TextAt(lua_, -1) : "the script raised an error";
   }
   lua_settop(lua_, 0);
   budget_.steps -= static_cast<std::int64_t>((kBytesMax - budget_.bytes) / kBytesPerStep);
@@ -310,15 +311,17 @@ std::optional<std::string> Sandbox::RunProtected(const std::function<void()>& wo
 Result<std::string> Sandbox::Compile(std::string_view text) {
   std::string code;
   const auto failure =
-      text.size() > core::kScriptBytesMax ? "a lock script has at most 16 KiB" : RunProtected([&] {
-        LoadChunk(lua_, text, "t");
-        const lua_Writer append = [](lua_State* /*lua*/, const void* piece, std::size_t size,
-                                     void* to) {
-          static_cast<std::string*>(to)->append(static_cast<const char*>(piece), size);
-          return 0;
-        };
-        lua_dump(lua_, append, &code, 0);
-      });
+      text.size() > core::kScriptBytesMax
+          ? "a lock script is limited to 16 KiB"
+          : RunProtected([&] {
+              LoadChunk(lua_, text, "t");
+              const lua_Writer append = [](lua_State* /*lua*/, const void* piece, std::size_t size,
+                                           void* to) {
+                static_cast<std::string*>(to)->append(static_cast<const char*>(piece), size);
+                return 0;
+              };
+              lua_dump(lua_, append, &code, 0);
+            });
   if (failure.has_value()) {
     return InvalidArgument("script", "Lua 5.4", "Error compiling script: " + *failure);
   }

@@ -24,8 +24,9 @@ InternalClient::Callback AdminRequest::Await(
 
 Error AdminRequest::MakeFailure(const std::string& why) const {
   const std::string message = "region " + region + ": " + why;
-  Error error = may_have_effect ? UnknownOutcomeError(message + "; this may have been done")
-                                : UnavailableError(message + "; nothing was done");
+  Error error = may_have_effect
+                    ? UnknownOutcomeError(message + "; the request may have taken effect")
+                    : UnavailableError(message + "; nothing was done");
   error.field = "global.etcd";
   return error;
 }
@@ -36,7 +37,8 @@ bool AdminQueue::Add(const engine::ReplyTo& from, core::Command command, BootTim
                std::holds_alternative<core::ChangeNamespace>(command.body),
            "only admin requests are queued");
   if (entries_.size() >= kRequestsMax) {
-    client_.Respond(from, {0, OverloadedError("too many requests wait for the global tier")});
+    client_.Respond(from,
+                    {0, OverloadedError("too many requests are waiting for the global tier")});
     return false;
   }
   if (is_region_command) {

@@ -13,10 +13,10 @@ namespace holdfast::region {
 void AddVoterAlarms(const std::vector<etcd::EndpointHealth>& voters, AlarmList& alarms) {
   for (const etcd::EndpointHealth& voter : voters) {
     if (!voter.answers) {
-      alarms.push_back(
-          {"VOTER_UNREACHABLE", voter.endpoint,
-           fmt::format("voter {} of the global tier does not answer: no region may be lost now",
-                       voter.endpoint)});
+      alarms.push_back({"VOTER_UNREACHABLE", voter.endpoint,
+                        fmt::format("voter {} of the global tier does not respond, so the tier may "
+                                    "not survive the loss of a region",
+                                    voter.endpoint)});
     } else if (!voter.problem.empty()) {
       alarms.push_back({"VOTER_UNHEALTHY", voter.endpoint,
                         fmt::format("voter {}: {}", voter.endpoint, voter.problem)});
@@ -32,7 +32,7 @@ void AddPeerAlarms(const std::string& region, const PeerRegions::Peer& peer, boo
   constexpr int kFailuresForLinkAlarm = 4;
   if (peer.failures >= kFailuresForRegionAlarm) {
     alarms.push_back({"REGION_UNREACHABLE", region,
-                      "region " + region + " does not answer: there is no failsafe now"});
+                      "region " + region + " does not respond, so failsafe mode is not available"});
   }
   if (peer.failures >= kFailuresForLinkAlarm && renews) {
     alarms.push_back({"OUTBOUND_LINK_FAILS", region,
@@ -43,14 +43,14 @@ void AddPeerAlarms(const std::string& region, const PeerRegions::Peer& peer, boo
   if (peer.reverse_failures >= kFailuresForLinkAlarm) {
     alarms.push_back({"INBOUND_LINK_FAILS", region,
                       "region " + region +
-                          " cannot reach this region: check that node.peers here names its nodes, "
-                          "global.addresses, and the network"});
+                          " cannot reach this region: check that node.peers here lists its nodes, "
+                          "and check global.addresses and the network"});
   }
   if (peer.clock.drifts()) {
     alarms.push_back(
         {"CLOCK_DRIFT", region,
-         "the clocks here and in region " + region +
-             " differ by more than 2 %: its domains are not taken over automatically"});
+         "the clock rates of this region and of region " + region +
+             " differ by more than 2 %, so its domains do not fail over automatically"});
   }
 }
 

@@ -22,7 +22,7 @@ std::optional<AdminResponse> AliasHandler::Run(AdminRequest& request, TierTxn& t
   }
   if (state == AliasState::kRestoring && !restorer_.NeedsConfirmation()) {
     return request.MakeFailure(
-        "its aliases are still being restored, as `holdfast region status` shows");
+        "its aliases are still being restored (see `holdfast region status`)");
   }
   if (state == AliasState::kNotJoined || recorder_.IsBusy()) {
     return std::nullopt;
@@ -88,7 +88,8 @@ bool AliasHandler::RaiseTargetFloor(AdminRequest& request, core::SetAlias& alias
                  same.remote_floor_raised =
                      steered != nullptr && steered->result == core::SteerResult::kDone;
                  if (!same.remote_floor_raised) {
-                   same.response = same.MakeFailure("the region of the domain has not agreed");
+                   same.response = same.MakeFailure(
+                       "the region that owns the domain has not confirmed the change");
                  }
                }));
   return false;

@@ -146,23 +146,23 @@ std::string AliasRestorer::WhyNotLocal(const std::string& name, BootTime now) co
 
 std::string AliasRestorer::Explain(const Pending& pending) {
   const std::string subject =
-      "the name " + pending.name + " was an alias in this region's lost state";
+      "the name " + pending.name + " was an alias before this region lost its state";
   switch (pending.obstacle) {
     case Obstacle::kHolders:
       return subject + ", and is not served until the locks taken under it have expired";
     case Obstacle::kInUse:
       return subject +
-             ", and is restored when the local namespace of that name has no locks, sessions, "
+             ", and will be restored when the local namespace of that name has no locks, sessions, "
              "pools or block";
     case Obstacle::kNoTarget:
       return subject +
-             ", and its target is gone: create the target again, or drop the alias with `holdfast "
-             "region recover --confirm-aliases`";
+             ", and its target no longer exists: create the target again, or drop the alias with "
+             "`holdfast region recover --confirm-aliases`";
     case Obstacle::kDone:
     case Obstacle::kNone:
       break;
   }
-  return subject + ", and is restored after `holdfast region recover`";
+  return subject + ", and will be restored by `holdfast region recover`";
 }
 
 }  // namespace holdfast::region

@@ -115,13 +115,14 @@ bool DomainValidity::Serves(std::string_view domain, std::uint64_t epoch, BootTi
 std::string DomainValidity::WhyNotServed(std::string_view domain) const {
   const core::LocalDomainState* state = local_.domains().Find(domain);
   if (state != nullptr && state->active && state->IsQuiet(local_.machine().now())) {
-    return "waits out a promise to another region";
+    return "is paused until a failsafe promise to another region expires";
   }
   if (membership_.state() == MembershipState::kUnknown && membership_.last_error().empty()) {
-    return "its new leader has not renewed in the global tier yet";
+    return "the region's new leader has not renewed its ownership in the global tier yet";
   }
   const std::string problem = membership_.DescribeProblem();
-  return "its validity is over, without the promises of all other regions: " +
+  return "the region's ownership has expired, and not all other regions have agreed to failsafe "
+         "mode: " +
          (problem.empty() ? "renewals are late" : problem);
 }
 

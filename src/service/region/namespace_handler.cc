@@ -79,7 +79,7 @@ std::optional<AdminResponse> NamespaceHandler::Audit(AdminRequest& request,
                     same.may_have_effect = false;
                     same.audited = true;
                     if (const auto* error = std::get_if<Error>(&reply.answer)) {
-                      same.response = same.MakeFailure("its log has not accepted the command (" +
+                      same.response = same.MakeFailure("its log did not accept the command (" +
                                                        error->message + ")");
                     }
                   }));

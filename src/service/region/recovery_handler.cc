@@ -42,11 +42,12 @@ std::optional<core::Steered> RecoveryHandler::Run(const core::SteerRegions& comm
 std::optional<core::Steered> RecoveryHandler::ReclaimName(TierTxn& txn, BootTime now) const {
   const std::string& own_name = local_.name();
   if (tier_.IsRenewing(own_name, now)) {
-    return core::Steered::Refused("another cluster renews under the name " + own_name +
-                                  ": stop it for good, or give this one another global.region");
+    return core::Steered::Refused(
+        "another cluster is active under the region name " + own_name +
+        ": stop it permanently, or give this cluster another global.region");
   }
   if (tier_.RegionUnchangedFor(own_name, now) < OwnerExpiryTime(tier_.validity())) {
-    return core::Steered::Pending("waiting for the validity of the old log to end");
+    return core::Steered::Pending("waiting for the previous cluster's ownership to expire");
   }
   RegionRecord& own = txn.EditRegion(own_name);
   own.region.had_earlier_log = true;
@@ -68,7 +69,7 @@ core::Steered RecoveryHandler::Finish(bool confirm_aliases, BootTime now) {
     renewer_.RenewNow(now);
     return core::Steered::Pending("the aliases are being restored");
   }
-  std::string message = "region " + local_.name() + " renews in a healthy global tier";
+  std::string message = "region " + local_.name() + " is active, and the global tier is healthy";
   AlarmList alarms;
   AddAliasAlarms(restorer_, now, alarms);
   if (!alarms.empty()) {

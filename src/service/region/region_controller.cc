@@ -205,7 +205,7 @@ void RegionController::OnTierResponse(std::uint64_t call, const etcd::Answer& re
   Wake();
   const auto* result = std::get_if<etcd::TxnResult>(&response);
   if (result == nullptr) {
-    membership_.set_last_error("the global tier does not answer (" +
+    membership_.set_last_error("the global tier does not respond (" +
                                std::get<etcd::Failure>(response).error.message + ")");
     renewer_.OnFailure(now);
     return;
@@ -315,13 +315,15 @@ AlarmList RegionController::ListAlarms(BootTime now) const {
     alarms.push_back(
         local_.machine().feature_level() < core::DomainMessages::kFirstLevel
             ? core::AlarmView{"FEATURE_LEVEL_TOO_LOW", {}, membership_.DescribeProblem()}
-            : core::AlarmView{"TIER_UNREACHABLE", {}, "the global tier does not answer"});
+            : core::AlarmView{"TIER_UNREACHABLE", {}, "the global tier does not respond"});
   }
   if (const Duration configured = local_.options().validity; configured != tier_.validity()) {
-    alarms.push_back({"VALIDITY_MISMATCH",
-                      {},
-                      fmt::format("global.validity is {} at this node; the tier's {} holds",
-                                  FormatDuration(configured), FormatDuration(tier_.validity()))});
+    alarms.push_back(
+        {"VALIDITY_MISMATCH",
+         {},
+         fmt::format(
+             "global.validity is {} on this node, but the global tier's value of {} applies",
+             FormatDuration(configured), FormatDuration(tier_.validity()))});
   }
   AddVoterAlarms(process_.voters, alarms);
   for (const core::Region& region : local_.topology().regions) {

@@ -27,7 +27,7 @@ bool IsNodeFailure(const engine::Reply& reply) {
 void RegionLinks::Forward(const core::Region& to, engine::EngineInput&& input,
                           engine::EngineOutput& output) {
   if (to.addresses.empty()) {
-    const Error no_address = UnavailableError("it has no address; nothing was done");
+    const Error no_address = UnavailableError("no address is known for it; nothing was done");
     output.replies.emplace_back(input.front, engine::Reply{input.proposal.tag, no_address});
     return;
   }

@@ -22,7 +22,7 @@ using engine::EngineInput;
 using engine::Source;
 
 constexpr const char* kNothingDone = "nothing was done";
-constexpr const char* kOutcomeUnknown = "this may or may not have been done";
+constexpr const char* kOutcomeUnknown = "the request may or may not have taken effect";
 
 const std::string* NamespaceOf(const engine::Request& request) {
   return std::visit([](const auto& any) { return core::ScopeOf(any); }, request);
@@ -98,7 +98,7 @@ void RegionRouter::UpdateWatchHub() const {
       watched.index_bases.emplace(domain.name, IndexBase(domain.epoch));
     } else {
       watched.index_bases.emplace(domain.name, NotServedError(domain.name, ErrorCode::kUnavailable,
-                                                              "it is not watched here"));
+                                                              "this node is not watching it"));
     }
   }
   watches_.Show(std::move(watched));
@@ -117,18 +117,18 @@ Error RegionRouter::NotServedError(const std::string& domain, ErrorCode code,
                                    const char* effect) const {
   const core::Domain* known = domains().topology().FindDomain(domain);
   if (known == nullptr) {
-    return NamespaceError(code, fmt::format("domain {} is not known any more; {}", domain, effect));
+    return NamespaceError(code, fmt::format("domain {} is no longer known; {}", domain, effect));
   }
   const std::string where = fmt::format("domain {} is in region {}", domain, known->owner);
   if (known->owner != domains().region()) {
     return {code, where + "; " + effect, "endpoints", ClientAddressesOf(known->owner)};
   }
   const core::LocalDomainState& state = local_.StateOf(domain);
-  const std::string why = !state.active             ? "has been released for another region"
+  const std::string why = !state.active             ? "is being handed over to another region"
                           : controller_.has_value() ? controller_->validity().WhyNotServed(domain)
-                          : state.lapsed            ? "its validity is over"
-                          : stalled_                ? "its log has stopped committing at this node"
-                                                    : "this node is not the leader";
+                          : state.lapsed            ? "the region's ownership has expired"
+                          : stalled_ ? "this node can no longer commit to the region's log"
+                                     : "this node is not the leader";
   return NamespaceError(code, fmt::format("{}, and {}; {}", where, why, effect));
 }
 
@@ -192,7 +192,7 @@ std::string RegionRouter::WhyNotLocal(const engine::Request& request) const {
   if (!ShowsLostState(domains()) && !CanGrant(request)) {
     return {};
   }
-  return fmt::format("region {} has not heard from the global tier yet whether {} is an alias",
+  return fmt::format("region {} has not yet learned from the global tier whether {} is an alias",
                      local_.name(), *name);
 }
 
@@ -237,7 +237,7 @@ std::string RegionRouter::WhyAliasesAreNotUsed() const {
   const engine::Role role = member_.role();
   if ((role == engine::Role::kJoining || role == engine::Role::kFailed) &&
       !Planted(Bug::kRecoveryForgetsAliases)) {
-    return "this node has not read the log";
+    return "this node has not read the log yet";
   }
   switch (AliasStateOf(domains())) {
     case AliasState::kNotJoined:
@@ -279,7 +279,7 @@ void RegionRouter::RouteDomainRequest(EngineInput&& input, Source source, std::s
     admitted_ = home;
   }
   if (here && command != nullptr && command->domain_epoch != home->epoch) {
-    return Refuse(input, RetryableError(fmt::format("domain {} has just come to region {}",
+    return Refuse(input, RetryableError(fmt::format("domain {} has just moved to region {}",
                                                     home->domain, home->region)));
   }
   open_.insert_or_assign(
@@ -307,8 +307,9 @@ void RegionRouter::RouteUnknownDomainRequest(EngineInput&& input, Source source,
                   RetryableError(fmt::format("region {} does not know domain {} yet{}{}",
                                              local_.name(), domain, why.empty() ? "" : ": ", why)));
   }
-  Refuse(input, NamespaceError(ErrorCode::kNotFound,
-                               fmt::format("region {} knows no domain {}", local_.name(), domain)));
+  Refuse(input,
+         NamespaceError(ErrorCode::kNotFound, fmt::format("domain {1} is not known in region {0}",
+                                                          local_.name(), domain)));
 }
 
 // Routes a request about the regions themselves. A promotion goes to the region that gets the
@@ -346,7 +347,7 @@ void RegionRouter::RouteAdminRequest(EngineInput&& input, Source source) {
     return Refuse(input, valid.error());
   }
   if (!controller_.has_value()) {
-    return Refuse(input, RetryableError("this node is about to lead"));
+    return Refuse(input, RetryableError("this node is still taking over as leader"));
   }
   controller_->SubmitAdminRequest({input.front, input.proposal.tag}, std::move(command),
                                   clock_.Now());

@@ -43,9 +43,8 @@ std::optional<Steered> SteeringHandler::Run(AdminRequest& request, TierTxn& txn,
   if (latest->frozen != frozen) {
     txn.EditDomain(steer.domain).frozen = frozen;
   } else if (logged->frozen == frozen) {
-    return Steered::Done(frozen
-                             ? "no region takes domain " + steer.domain + " over automatically"
-                             : "domain " + steer.domain + " is taken over when its region is lost");
+    return Steered::Done(frozen ? "automatic failover is off for domain " + steer.domain
+                                : "automatic failover is on for domain " + steer.domain);
   }
   return std::nullopt;
 }
@@ -72,10 +71,11 @@ std::optional<Steered> SteeringHandler::Move(AdminRequest& request, const core::
   }
   if (!successor.empty() && tier_.latest().FindRegion(to) != nullptr) {
     if (tier_.RegionUnchangedFor(to, now) > tier_.validity() / 2) {
-      return Steered::Refused("region " + to + " does not renew in the global tier");
+      return Steered::Refused("region " + to +
+                              " is not renewing in the global tier, so it may be down");
     }
     if (!tier_.latest().IsKnownToAllRegions(to)) {
-      return Steered::Pending("not every region has seen that " + to + " has joined");
+      return Steered::Pending("not every region has seen yet that " + to + " has joined");
     }
   }
   const core::DrainDomain drain{{}, {domain.name, domain.epoch}, successor};
@@ -93,17 +93,18 @@ std::optional<Steered> SteeringHandler::Promote(const core::Domain& domain, bool
   }
   const TakeoverFacts facts = takeover_.CollectFacts(domain, now);
   if (!facts.known_to_all_regions) {
-    return Steered::Refused("not every region has seen that " + local_.name() + " has joined");
+    return Steered::Refused("not every region has seen yet that " + local_.name() + " has joined");
   }
   if (domain.released || force || HasOwnerExpired(facts)) {
     takeover_.PlanTakeover(domain, txn);
     return std::nullopt;
   }
   return tier_.IsRenewing(domain.owner, now)
-             ? Steered::Refused(
-                   fmt::format("region {} is alive and renews domain {}: move it instead",
-                               domain.owner, domain.name))
-             : Steered::Pending("waiting for the validity of region " + domain.owner + " to end");
+             ? Steered::Refused(fmt::format(
+                   "region {} is alive and still owns domain {}: move the domain instead",
+                   domain.owner, domain.name))
+             : Steered::Pending("waiting for the ownership of region " + domain.owner +
+                                " to expire");
 }
 
 // A region may be removed if it owns nothing, and the logs of all other regions know that (rule
@@ -115,21 +116,22 @@ std::optional<Steered> SteeringHandler::Remove(const std::string& region, TierTx
     return Steered::Refused("there is no region " + region);
   }
   if (record->removed) {
-    return Steered::Done("region " + region + " is removed");
+    return Steered::Done("region " + region + " has been removed");
   }
   if (region == local_.name()) {
-    return Steered::Refused("a region does not remove itself: ask another one");
+    return Steered::Refused("a region cannot remove itself: send the command to another region");
   }
   etcd::Revision last_change = 0;
   for (const auto& [name, stored] : read.domains) {
     if (stored.record.owner == region) {
-      return Steered::Refused("region " + region + " owns domain " + name);
+      return Steered::Refused("region " + region + " still owns domain " + name);
     }
     last_change = std::max(last_change, stored.revision);
   }
   for (const auto& [name, stored] : read.regions) {
     if (name != region && !stored.record.removed && stored.record.logged_revision < last_change) {
-      return Steered::Pending("region " + name + " has not seen yet who owns what");
+      return Steered::Pending("region " + name +
+                              " has not yet seen the latest change of domain ownership");
     }
   }
   // The guards come from latest(), so they protect the decision only if the record is the same.

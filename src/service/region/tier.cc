@@ -75,7 +75,7 @@ Result<TierSnapshot> TierSnapshot::Decode(const std::string& prefix,
     }
   }
   if (tier.meta.record.format != MetaRecord::kFormat) {
-    return UnsupportedError("a newer release has written it");
+    return UnsupportedError("it was written by a newer release");
   }
   if (const Status valid =
           tier.meta.revision == 0 ? Status() : core::CheckTopology(tier.ToTopology());

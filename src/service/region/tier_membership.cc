@@ -31,7 +31,7 @@ bool TierMembership::CheckRegionName() {
     return true;
   }
   state_ = MembershipState::kTierUnusable;
-  last_error_ = fmt::format("global.region is {} at this node, and its log is that of region {}",
+  last_error_ = fmt::format("global.region is {} on this node, but its log belongs to region {}",
                             local_.name(), domains.region());
   return false;
 }
@@ -44,7 +44,9 @@ MembershipState TierMembership::Classify(const TierSnapshot& tier, TierPosition 
                                                : MembershipState::kNotJoined;
   }
   if (has_joined && meta.id != local_.topology().id) {
-    last_error_ = "the keys below global.prefix in global.etcd are the tier of other regions";
+    last_error_ =
+        "the keys under global.prefix in global.etcd belong to the global tier of another set of "
+        "regions";
     return MembershipState::kTierUnusable;
   }
   if (meta.stopped || lost_era_ == meta.era || HasLostState(tier, expected)) {
@@ -96,7 +98,8 @@ void TierMembership::PlanJoin(const TierSnapshot& tier, bool aliases_recorded, T
   HF_CHECK(state_ == MembershipState::kNotJoined || state_ == MembershipState::kRemoved,
            "only a region without a live record joins");
   if (tier.ToTopology().regions.size() >= core::kRegionsMax) {
-    last_error_ = "the global tier has " + std::to_string(core::kRegionsMax) + " regions already";
+    last_error_ = "the global tier has reached its limit of " + std::to_string(core::kRegionsMax) +
+                  " regions";
     return;
   }
   MetaRecord& meta = txn.EditMeta();
@@ -130,15 +133,16 @@ std::string TierMembership::DescribeProblem() const {
   switch (state_) {
     case MembershipState::kNameTaken:
       return fmt::format(
-          "another log has the name of region {} in the global tier: give this cluster another "
-          "global.region, or, if it replaces a cluster that is gone, run `holdfast region recover`",
+          "another cluster is registered as region {} in the global tier: give this cluster "
+          "another global.region, or, if it replaces a cluster that is gone, run `holdfast region "
+          "recover`",
           local_.name());
     case MembershipState::kRemoved:
-      return "this region was removed; `holdfast region recover` lets it join again";
+      return "this region was removed; run `holdfast region recover` to join again";
     case MembershipState::kTierLostState:
       return "the global tier has lost state: run `holdfast region recover`";
     case MembershipState::kDeposed:
-      return "a later leader of this region has renewed";
+      return "a newer leader of this region has renewed in the global tier";
     case MembershipState::kUnknown:
     case MembershipState::kNotJoined:
       return last_error_.empty() ? "this region has not joined the global tier yet" : last_error_;

@@ -108,28 +108,30 @@ void PlanRebuild(const Survey& survey, const TierSnapshot& tier, Duration validi
 std::optional<core::Steered> TierRebuilder::Run(const std::vector<std::string>& without,
                                                 TierTxn& txn, BootTime now) {
   if (!local_.domains().HasTopology()) {
-    return core::Steered::Refused("this region's log is new: ask one that has kept its log");
+    return core::Steered::Refused(
+        "this region's log is new: send the command to a region that still has its log");
   }
   if (!tier_.latest().meta.record.stopped ||
       tier_.MetaUnchangedFor(now) < OwnerExpiryTime(tier_.validity())) {
-    return core::Steered::Pending("waiting for the validity of all regions to end");
+    return core::Steered::Pending("waiting for the ownership of all regions to expire");
   }
   AdvanceSurvey(now);
   for (const auto& [name, finished] : finished_) {
     if (!finished) {
-      return core::Steered::Pending("asking region " + name + " what its log knows");
+      return core::Steered::Pending("waiting for region " + name +
+                                    " to report the state in its log");
     }
     const auto view = survey_.find(name);
     if (view == survey_.end() && std::find(without.begin(), without.end(), name) == without.end()) {
       survey_started_at_ = BootTime{};
       return core::Steered::Refused(
-          fmt::format("region {0} does not say what its log knows. If it is gone, and so is the "
-                      "old tier, say --without {0}: then every domain begins empty",
+          fmt::format("region {0} did not report the state in its log. If both it and the old "
+                      "global tier are gone, pass --without {0}: every domain then starts empty",
                       name));
     }
     if (view != survey_.end() && view->second.controller.renewed) {
       survey_started_at_ = BootTime{};
-      return core::Steered::Refused("region " + name + " renews in another global tier");
+      return core::Steered::Refused("region " + name + " is active in another global tier");
     }
   }
   PlanRebuild(survey_, tier_.latest(), local_.options().validity, txn);

@@ -144,10 +144,9 @@ void LinkServer::OnHello(const Hello& hello) {
     return;
   }
   const bool older = hello.version < kVersion;
-  unsent_.rejection =
-      UnsupportedError(fmt::format("the agent is {} than the service, and they do not understand "
-                                   "each other: upgrade the {}",
-                                   older ? "older" : "newer", older ? "agent" : "service"));
+  unsent_.rejection = UnsupportedError(fmt::format(
+      "the agent is {} than the service, and their protocols are incompatible: upgrade the {}",
+      older ? "older" : "newer", older ? "agent" : "service"));
 }
 
 void LinkServer::FinishHandshake(const engine::Reply& counts) {
@@ -155,11 +154,12 @@ void LinkServer::FinishHandshake(const engine::Reply& counts) {
   const auto* view = ViewAs<core::CountsView>(counts);
   if (view == nullptr) {
     const Error* error = std::get_if<Error>(&counts.answer);
-    unsent_.rejection = UnavailableError(error != nullptr ? error->message : "it has no state");
+    unsent_.rejection =
+        UnavailableError(error != nullptr ? error->message : "the node has not loaded its state");
   } else if (view->feature_level > agent_level_) {
     unsent_.rejection =
         UnsupportedError(fmt::format("the agent is older than the service, which is at feature "
-                                     "level {}; the agent knows {}: upgrade the agent",
+                                     "level {}; the agent supports only {}: upgrade the agent",
                                      view->feature_level, agent_level_));
   } else {
     welcomed_ = true;
@@ -192,7 +192,7 @@ Status LinkServer::OnRequest(const RequestMessage& message, BootTime now) {
 // Decodes, validates and authorizes a request. An error is the response to that request.
 Result<engine::Request> LinkServer::Admit(const RequestMessage& message) {
   if (open_.size() > kOpenRequestsMax) {
-    return OverloadedError("too many requests of one agent are open");
+    return OverloadedError("this agent has too many pending requests");
   }
   Result<engine::Request> request = UnpackRequest(message);
   if (!request.ok()) {
@@ -200,7 +200,7 @@ Result<engine::Request> LinkServer::Admit(const RequestMessage& message) {
   }
   if (!IsAllowedThroughAgents(*request)) {
     return Error{ErrorCode::kUnsupported,
-                 "an agent does not pass this on: ask a node of the service",
+                 "an agent does not forward this request: send it to a Holdfast server",
                  "endpoints",
                  {}};
   }
@@ -210,10 +210,11 @@ Result<engine::Request> LinkServer::Admit(const RequestMessage& message) {
   }
   if (const auto* keep = RequestAs<core::KeepScript>(*request);
       keep != nullptr && keep->sha1 != Sha1Hex(keep->text)) {
-    return InvalidArgument("sha1", "that of the script", "the script has another digest");
+    return InvalidArgument("sha1", "the SHA-1 digest of the script",
+                           "sha1 does not match the script");
   }
   if (IsOneOf<core::List>(*request) && lists_.size() >= kListsMax) {
-    return OverloadedError("too many list requests of one agent are open");
+    return OverloadedError("this agent has too many pending list requests");
   }
   Status status = std::visit([](const auto& any) { return core::Validate(any); }, *request);
   if (status.ok() && !CreatesMissingDatabase(*request)) {
@@ -354,7 +355,7 @@ void LinkServer::StartSubscription(const Subscribe& subscribe) {
         "namespace",
         {}};
   } else if (subscriptions_.size() >= kNamespacesMax) {
-    watch.refusal = OverloadedError("one agent subscribes to too many namespaces");
+    watch.refusal = OverloadedError("this agent subscribes to too many namespaces");
   } else {
     watch = options_.hub->Subscribe({subscribe.name_space, {}}, subscribe.after, options_.wake);
   }

@@ -86,7 +86,7 @@ void Archive(A& a, ResponseMessage& x) {
 namespace {
 
 Error UndecodableFrameError() {
-  return CorruptError("a frame between agent and node does not decode");
+  return CorruptError("cannot decode a frame between the agent and the node");
 }
 
 }  // namespace

@@ -72,8 +72,9 @@ class Recovery {
       }
       if (const std::string& before = options_.source->moving_to;
           !before.empty() && before != TargetOf(*records)) {
-        return InvalidArgument("etcd", "the etcd and prefix of the first try: " + before,
-                               "an earlier move may have begun this log elsewhere");
+        return InvalidArgument(
+            "etcd", "the etcd and prefix of the first attempt: " + before,
+            "an earlier migration may have started this log in another etcd or prefix");
       }
       if (records->cluster && records->cluster->log_id == options_.source->log_id) {
         return WhatHasBegun(*records);
@@ -118,7 +119,7 @@ class Recovery {
       }
       pause_(kBetweenTries);
     }
-    return last.WithContext("etcd does not answer");
+    return last.WithContext("etcd does not respond");
   }
 
   // Through etcd's log, as a transaction that could write: never from an old state. Its guard never
@@ -162,15 +163,15 @@ class Recovery {
     if (source_is_current_ && records_.cluster) {
       return Error{
           ErrorCode::kAlreadyExists,
-          "there is a log in etcd below " + options_.prefix + ": choose another etcd.prefix",
+          "etcd already contains a log under " + options_.prefix + ": choose another etcd.prefix",
           {},
           {}};
     }
     // The last token of a current source is the newest.
     if (options_.token_floor == 0 && !source_is_current_ && !KeepsFloor()) {
-      return InvalidArgument("token_floor", "at least the highest token that anybody has seen",
-                             "this etcd was restored or replaced, or may have been: the token "
-                             "floor in it may be older than tokens that are out");
+      return InvalidArgument("token_floor", "at least the highest token ever seen",
+                             "this etcd may have been restored or replaced, so its token floor may "
+                             "be lower than tokens that were already issued: pass --token-floor");
     }
     return {};
   }
@@ -197,7 +198,7 @@ class Recovery {
     for (const auto& [name, revision] : later->nodes) {
       const auto before = records_.nodes.find(name);
       if (before == records_.nodes.end() || before->second != revision) {
-        return Busy("node " + name + " runs: stop all nodes first");
+        return Busy("node " + name + " is running: stop all nodes first");
       }
     }
     return {};
@@ -219,8 +220,9 @@ class Recovery {
     directory_ = std::move(*opened);
     if (records_.cluster && !IsZero(directory_->log_id()) &&
         directory_->log_id() != records_.cluster->log_id) {
-      return InvalidArgument("data_dir", "a directory of a node of this cluster",
-                             options_.directory + " belongs to another log than the one in etcd");
+      return InvalidArgument(
+          "data_dir", "the data directory of a node of this cluster",
+          options_.directory + " belongs to a different log than the one in etcd");
     }
     Result<NodeDirectory::State> state = directory_->Load();
     if (!state.ok()) {
@@ -247,7 +249,7 @@ class Recovery {
     // What an earlier call that did not finish has left there is the same.
     if (snapshot_there != 0 && snapshot_there != options_.source->end.last.index) {
       return InvalidArgument("DIR", "a new directory for the first node",
-                             options_.directory + " has the state of another log");
+                             options_.directory + " contains the state of another log");
     }
     machine_ = std::move(options_.source->machine);
     end_ = options_.source->end;
@@ -274,7 +276,7 @@ class Recovery {
         return takeover.error();
       case etcd::Takeover::Verdict::kAgain:
       case etcd::Takeover::Verdict::kLost:
-        return Busy("a node has taken over meanwhile: stop all nodes first");
+        return Busy("a node became leader in the meantime: stop all nodes first");
     }
     epoch_revision_ = takeover.epoch_revision();
     return {};
@@ -305,9 +307,9 @@ class Recovery {
     if (!options_.directory.empty() && options_.source == nullptr && !options_.accept_damage &&
         records_.trim && records_.trim->first_index > end_.last.index + 1) {
       return InvalidArgument(
-          "accept_damage", "a directory that reaches the log, or to accept the loss",
-          fmt::format("{} ends with entry {} and the log in etcd begins with entry {}: what is "
-                      "between is lost, unless another node's directory has it",
+          "accept_damage", "a directory without a gap to the log in etcd, or --accept-damage",
+          fmt::format("{} ends with entry {} and the log in etcd begins with entry {}: the entries "
+                      "in between are lost, unless another node's directory has them",
                       options_.directory, end_.last.index, records_.trim->first_index));
     }
     const std::uint64_t floor = records_.floor ? records_.floor->token_floor : 0;
@@ -315,8 +317,9 @@ class Recovery {
                                     memory_.token, records_.cluster ? records_.cluster->token : 0});
     const bool all_lost = end_.last.index == 0;
     if (all_lost && options_.block == Duration::zero()) {
-      return InvalidArgument("block", "at least the longest ttl and lock-delay of any namespace",
-                             "nothing of the state is left to tell how long its promises last");
+      return InvalidArgument(
+          "block", "at least the longest TTL and lock-delay of any namespace",
+          "all state is lost, so it is unknown how long earlier leases may last: pass --block");
     }
     if (!source_is_current_) {
       const core::RecoverySettings settings{report_.token_floor, options_.block,
@@ -378,7 +381,8 @@ class Recovery {
     if (!dropped.ok()) {
       return dropped.error();
     }
-    return dropped->succeeded ? Status{} : Busy("a node has taken over meanwhile: stop all nodes");
+    return dropped->succeeded ? Status{}
+                              : Busy("a node became leader in the meantime: stop all nodes");
   }
 
   std::string TargetOf(const Records& records) const {
@@ -416,7 +420,7 @@ class Recovery {
     if (!begun->succeeded) {
       const auto epoch = RecordAt<etcd::EpochRecord>(*begun, 0);
       if (!epoch || epoch->attempt != mine_.attempt || !epoch->vacant) {
-        return Busy("a node has taken over meanwhile: stop all nodes first");
+        return Busy("a node became leader in the meantime: stop all nodes first");
       }
     }
     return directory_ != nullptr ? directory_->SetLogId(report_.log_id) : Status{};

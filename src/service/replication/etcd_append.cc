@@ -114,7 +114,8 @@ Appender::Verdict Appender::OnAnswer(const Answer& answer) {
     return Broken(Damaged(fmt::format("slot {} is gone from etcd or was changed", last_index_)));
   }
   if (slot->value != value_) {
-    return Broken(Damaged(fmt::format("{} holds what this leader did not write", slot->key)));
+    return Broken(
+        Damaged(fmt::format("{} contains a value that this leader did not write", slot->key)));
   }
   return Committed(slot->mod_revision);  // an earlier send of the same bytes was done
 }
@@ -133,7 +134,7 @@ Follower::Verdict Follower::Take(const KeyValue& pair, Entry& entry) {
     return Verdict::kGap;
   }
   if (const std::string why = gap ? "" : WhyNotNext(end_, *decoded); !why.empty()) {
-    error_ = Damaged("the log in etcd does not continue what this node has: " + why);
+    error_ = Damaged("the log in etcd does not continue this node's log: " + why);
     return Verdict::kBroken;
   }
   entry = std::move(*decoded);
@@ -150,7 +151,7 @@ bool Follower::Confirm(const KeyValue& pair) {
   }
   if (decoded->index != end_.last.index || EntryHash(*decoded) != end_.last.hash) {
     error_ =
-        Damaged(fmt::format("entry {} in etcd is not the one that this node has", end_.last.index));
+        Damaged(fmt::format("entry {} in etcd differs from this node's copy", end_.last.index));
     return false;
   }
   last_revision_ = pair.mod_revision;

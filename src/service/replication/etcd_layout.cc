@@ -46,7 +46,7 @@ std::string Seal(std::string bytes) {
 Result<std::string_view> Unseal(const KeyValue& pair) {
   const std::string_view value = pair.value;
   if (value.size() < kCrcBytes) {
-    return Corrupt(pair, "too short");
+    return Corrupt(pair, "the value is too short");
   }
   const std::string_view bytes = value.substr(0, value.size() - kCrcBytes);
   std::array<char, kCrcBytes> crc{};
@@ -79,7 +79,7 @@ Result<Entry> DecodeEntry(const Layout& layout, const KeyValue& pair) {
     return Corrupt(pair, "bytes are missing or left over");
   }
   if (layout.Slot(entry.index) != pair.key) {
-    return Corrupt(pair, "it holds another entry");
+    return Corrupt(pair, "it contains a different entry");
   }
   return entry;
 }

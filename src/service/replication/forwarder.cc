@@ -13,7 +13,7 @@ constexpr bool EnumInRange(Item item) {
 }
 
 Error Damaged() {
-  return Error{ErrorCode::kCorrupt, "a frame between nodes does not decode", {}, {}};
+  return Error{ErrorCode::kCorrupt, "cannot decode a frame from another node", {}, {}};
 }
 
 // A peer passes on what clients ask, nothing of an engine's own.
@@ -23,7 +23,8 @@ Status ValidateForwarded(const codec::ForwardRequest& request) {
   }
   const auto& command = std::get<core::Command>(request);
   if (core::FactsOf(command).engine_only) {
-    return InvalidArgument("command", "what a client may ask", "a command of the engine's own");
+    return InvalidArgument("command", "a command that clients may send",
+                           "this command is internal and cannot be sent by a client");
   }
   return core::Validate(command);
 }
@@ -34,12 +35,13 @@ void Forwarder::Accept(EngineInput&& input, EngineOutput& output) {
   const std::pair<FrontId, std::uint64_t> request{input.front, input.proposal.tag};
   if (input.kind == EngineInput::Kind::kPropose) {
     if (open_.size() >= kOpenMax) {
-      output.replies.emplace_back(
-          input.front,
-          Reply{
-              input.proposal.tag,
-              Error{ErrorCode::kOverloaded, "too many requests on their way to the leader", {}, {}},
-              0});
+      output.replies.emplace_back(input.front,
+                                  Reply{input.proposal.tag,
+                                        Error{ErrorCode::kOverloaded,
+                                              "too many requests are being forwarded to the leader",
+                                              {},
+                                              {}},
+                                        0});
       return;
     }
     const std::uint64_t id = next_id_++;
@@ -111,10 +113,10 @@ Status Forwarder::OnFrame(std::string_view frame, EngineOutput& output) {
 
 void Forwarder::OnBroken(EngineOutput& output) {
   const Error nothing{
-      ErrorCode::kUnavailable, "the leader is not reached; nothing was done", {}, {}};
+      ErrorCode::kUnavailable, "the leader is unreachable; nothing was done", {}, {}};
   const Error unknown{ErrorCode::kUnknownOutcome,
-                      "the connection to the leader broke: this may have been done or not; ask "
-                      "again with the same request id",
+                      "the connection to the leader broke, so the request may or may not have "
+                      "taken effect; retry with the same request id",
                       {},
                       {}};
   for (const auto& [id, open] : open_) {

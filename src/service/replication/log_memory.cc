@@ -80,7 +80,9 @@ Result<std::unique_ptr<LogMemoryFile>> LogMemoryFile::Open(storage::FileSystem& 
     return synced.error();
   }
   if (const Result<std::uint64_t> size = opened->written_->Size(); !any && size.ok() && *size > 0) {
-    log::Warning("what this node has seen of the log is damaged, and forgotten file={}", path);
+    log::Warning(
+        "this node's record of the last log position that it saw is damaged and is ignored file={}",
+        path);
   }
   return opened;
 }

@@ -70,15 +70,15 @@ bool Member::LeaderKnows(std::uint32_t level) const {
 
 std::string Member::WhyNowhere() const {
   if (role_ == Role::kFailed) {
-    return "this node cannot go on: " + error_.message + "; nothing was done";
+    return "this node has failed: " + error_.message + "; nothing was done";
   }
   if (refusing_) {
-    return "etcd does not commit (" + last_failure_ + "); nothing was done";
+    return "etcd is not committing writes (" + last_failure_ + "); nothing was done";
   }
   if (LacksRegionSettings()) {
-    return "no node leads, and " + ExplainRegionSettings() + "; nothing was done";
+    return "there is no leader, and " + ExplainRegionSettings() + "; nothing was done";
   }
-  return "no node leads; nothing was done";
+  return "there is no leader; nothing was done";
 }
 
 // Such a leader would not renew in the global tier, so the region would lose its domains.
@@ -88,7 +88,7 @@ bool Member::LacksRegionSettings() const {
 
 std::string Member::ExplainRegionSettings() const {
   return fmt::format(
-      "this node does not lead because its log is that of region {} and it has no [global] "
+      "this node cannot become leader because its log belongs to region {} and it has no [global] "
       "settings: restart it with global.region and global.etcd",
       machine().domains().region());
 }
@@ -100,25 +100,25 @@ std::string Member::WhyNotServing() const {
       return error_.message;
     case Role::kJoining:
       return joining_.fetches_snapshot
-                 ? "it gets a snapshot from another node, since the log is trimmed"
+                 ? "it is fetching a snapshot from another node, because the log was trimmed"
              : IsZero(log_id_) ? "it has not read the log in etcd yet" + etcd
-                               : "it reads the log" + etcd;
+                               : "it is reading the log" + etcd;
     case Role::kStandby:
       if (LacksRegionSettings()) {
         return ExplainRegionSettings();
       }
       if (RouteOf() == Route::kNowhere) {
-        return "no node leads" + etcd;
+        return "there is no leader" + etcd;
       }
       return now_ - silence_.heard_at >= options_.refuse_after
-                 ? "nothing comes from the leader" + etcd
+                 ? "it receives no updates from the leader" + etcd
                  : "";
     case Role::kTakingOver:
     case Role::kLeading:
       break;
   }
-  return refusing_                             ? "etcd does not commit" + etcd
-         : leading_ && leading_->stepping_down ? "it hands over"
+  return refusing_                             ? "etcd is not committing writes" + etcd
+         : leading_ && leading_->stepping_down ? "it is handing over leadership"
                                                : "";
 }
 
@@ -141,7 +141,10 @@ void Member::Accept(EngineInput&& input) {
   output_.replies.emplace_back(
       input.front,
       Reply{input.proposal.tag,
-            Error{ErrorCode::kOverloaded, "this node is about to lead; its queue is full", {}, {}},
+            Error{ErrorCode::kOverloaded,
+                  "this node is still taking over as leader, and its request queue is full",
+                  {},
+                  {}},
             0});
 }
 
@@ -152,16 +155,19 @@ std::optional<Error> Member::WhyNot(const EngineInput& input) const {
     return std::nullopt;
   }
   if (store_.full && core::TakesSpace(*command)) {
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("etcd is nearly full: nothing new is granted beyond nine tenths of "
-                             "its quota of {} bytes",
-                             store_.quota_bytes),
-                 "etcd.quota_bytes",
-                 {}};
+    return Error{
+        ErrorCode::kOverloaded,
+        fmt::format(
+            "etcd is nearly full: new grants are refused above 90 % of its quota of {} bytes",
+            store_.quota_bytes),
+        "etcd.quota_bytes",
+        {}};
   }
   if (const std::string older = NodeBelow(input); !older.empty()) {
-    return Error{
-        ErrorCode::kUnsupported, "node " + older + " does not know that feature level", {}, {}};
+    return Error{ErrorCode::kUnsupported,
+                 "node " + older + " does not support that feature level: upgrade it first",
+                 {},
+                 {}};
   }
   return std::nullopt;
 }
@@ -206,8 +212,8 @@ bool Member::CheckCluster(const etcd::Answer& answer) {
     return true;
   }
   FailCorrupt(
-      fmt::format("etcd has cluster id {:x}, this log began on {:x}: it was restored or replaced; "
-                  "run `holdfast recover` when its log is the right one",
+      fmt::format("etcd has cluster id {:x}, but this log was created on {:x}, so etcd was "
+                  "restored or replaced; if it contains the right log, run `holdfast recover`",
                   result->cluster_id, etcd_cluster_id_));
   return false;
 }
@@ -223,7 +229,7 @@ void Member::OnNews(EtcdWatchId id, const etcd::WatchNews& news) {
     }
     return;
   }
-  log::Info("the watch has ended, the log is listed again error=\"{}\"",
+  log::Info("the etcd watch ended; reading the log again error=\"{}\"",
             std::get<etcd::WatchEnd>(news).error.message);
   ListAgain();
 }
@@ -350,7 +356,7 @@ void Member::OnStep(const etcd::Answer& answer) {
   if (const auto* result = std::get_if<etcd::TxnResult>(&answer); result != nullptr) {
     last_failure_.clear();
     if (std::exchange(refusing_, false)) {
-      log::Info("etcd commits again after_ms={}", ToMillis(now_ - main_.began_at));
+      log::Info("etcd is committing writes again after_ms={}", ToMillis(now_ - main_.began_at));
     }
     if (!CheckRevision(result->revision, seen_revision_, TxnWrites(main_.step))) {
       return;
@@ -408,7 +414,7 @@ void Member::NoteFailure(const Error& error) {
                 [&](const auto& logged) { return now_ - logged.second >= kFailureLoggedFor; });
   if (failures_logged_.size() < kFailuresLogged &&
       failures_logged_.emplace(error.message, now_).second) {
-    log::Warning("etcd has not done what it was asked error=\"{}\"", error.message);
+    log::Warning("an etcd request failed error=\"{}\"", error.message);
   }
 }
 
@@ -459,7 +465,7 @@ void Member::OnResult(Step step, const etcd::TxnResult& result) {
       OnReserve(result);
       return;
     case Step::kHandOver:
-      Resign("this node hands over");
+      Resign("this node is handing over leadership");
       return;
     case Step::kNone:
     case Step::kProbe:
@@ -498,9 +504,11 @@ void Member::RefusePending() {
     if (input.kind == EngineInput::Kind::kPropose) {
       output_.replies.emplace_back(
           input.front,
-          Reply{input.proposal.tag,
-                Error{ErrorCode::kUnavailable, "this node does not lead; nothing was done", {}, {}},
-                0});
+          Reply{
+              input.proposal.tag,
+              Error{
+                  ErrorCode::kUnavailable, "this node is not the leader; nothing was done", {}, {}},
+              0});
     }
   }
 }
@@ -510,7 +518,7 @@ void Member::Fail(Error error) {
     Resign("this node has failed");
   }
   error_ = std::move(error);
-  log::Error("this node cannot go on error=\"{}\"", error_.message);
+  log::Error("this node has failed and refuses all requests error=\"{}\"", error_.message);
   main_ = {};
   BecomeRole(Role::kFailed);
 }

@@ -119,14 +119,14 @@ void Member::OnRecords(const etcd::TxnResult& result) {
   }
   if (record->format != etcd::ClusterRecord{}.format) {
     Fail(Error{ErrorCode::kUnsupported,
-               fmt::format("the log in etcd has format {}, this build knows {}", record->format,
-                           etcd::ClusterRecord{}.format),
+               fmt::format("the log in etcd has format {}, but this build supports only {}",
+                           record->format, etcd::ClusterRecord{}.format),
                {},
                {}});
     return;
   }
   if (!IsZero(log_id_) && log_id_ != record->log_id) {
-    FailCorrupt("this node's directory belongs to another log than the one in etcd");
+    FailCorrupt("this node's data directory belongs to a different log than the one in etcd");
     return;
   }
   known_.cluster_revision = cluster->mod_revision;
@@ -162,8 +162,9 @@ void Member::NeedSnapshot() {
       addresses.push_back(peer.record.address);
     }
   }
-  log::Info("the log is trimmed beyond this node, it gets a snapshot index={} first_index={}",
-            follower_.last().index, known_.trim.first_index);
+  log::Info(
+      "the log was trimmed past this node's position; fetching a snapshot index={} first_index={}",
+      follower_.last().index, known_.trim.first_index);
   host_.FetchSnapshot(known_.trim.first_index - 1, addresses);
 }
 
@@ -320,12 +321,13 @@ bool Member::CheckFeatureLevel() {
   if (machine_->feature_level() <= options_.feature_level_max) {
     return true;
   }
-  Fail(
-      Error{ErrorCode::kUnsupported,
-            fmt::format("the log has feature level {}, this node knows {}: a newer build is needed",
-                        machine_->feature_level(), options_.feature_level_max),
-            {},
-            {}});
+  Fail(Error{
+      ErrorCode::kUnsupported,
+      fmt::format(
+          "the log has feature level {}, but this node supports only up to {}: upgrade this node",
+          machine_->feature_level(), options_.feature_level_max),
+      {},
+      {}});
   return false;
 }
 
@@ -451,8 +453,9 @@ void Member::OnProbe(const etcd::Answer& answer) {
   } else if (epoch->mod_revision != known_.epoch_revision || etcd::FirstOf(*result, 2) != nullptr) {
     ListAgain();  // the watch is silent, not the leader
   } else if (detector_.Suspects(now_)) {
-    log::Warning("the leader is silent, this node takes over leader={} phi={:.1f} index={}",
-                 known_.epoch.node, detector_.Phi(now_), follower_.last().index);
+    log::Warning(
+        "the leader has stopped writing; this node is taking over leader={} phi={:.1f} index={}",
+        known_.epoch.node, detector_.Phi(now_), follower_.last().index);
     TakeOver();
   }
 }

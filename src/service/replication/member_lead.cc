@@ -129,11 +129,12 @@ void Member::AppendNext() {
 void Member::SplitFiner(const Error& refusal) {
   const std::size_t size = leading_->batch->entry().payload.size();
   entry_bytes_max_ = std::max(size / 2, kEntryBytesLeast);
-  log::Warning("etcd takes no entry of this size, larger batches are split bytes={} error=\"{}\"",
-               size, refusal.message);
+  log::Warning(
+      "etcd rejects entries of this size, so larger batches will be split bytes={} error=\"{}\"",
+      size, refusal.message);
   // A part of the batch is in the log, or an earlier send may be: members can have other limits.
   if (leading_->batch->next > 0 || main_.tries > 1) {
-    Resign("etcd takes no entry of that size");
+    Resign("etcd rejected an entry as too large");
     return;
   }
   leading_->engine.LimitEntries(entry_bytes_max_);
@@ -164,7 +165,7 @@ void Member::OnAppend(const etcd::Answer& answer) {
       }
       return;
     case etcd::Appender::Verdict::kDeposed:
-      Resign("another node leads");
+      Resign("another node is the leader");
       return;
     case etcd::Appender::Verdict::kBroken:
       StopLog(leading_->appender->error().message);
@@ -209,7 +210,7 @@ void Member::OnReserve(const etcd::TxnResult& result) {
     StopLog(kRecordGone);
     return;
   } else if (epoch->mod_revision != known_.epoch_revision) {
-    Resign("another node leads");
+    Resign("another node is the leader");
     return;
   } else if (!AdoptFloor(*floor)) {
     return;
@@ -225,7 +226,7 @@ void Member::RefuseIfSilent() {
   }
   if (now_ - main_.began_at >= options_.refuse_after) {
     if (!std::exchange(refusing_, true)) {
-      log::Error("etcd does not commit, requests are refused since_ms={} error=\"{}\"",
+      log::Error("etcd is not committing writes, so requests are refused since_ms={} error=\"{}\"",
                  ToMillis(now_ - main_.began_at), last_failure_);
     }
     if (leading_) {
@@ -244,7 +245,7 @@ void Member::RefuseIfSilent() {
 
 // The state goes back to what the log is known to have; the rest is read from there.
 void Member::Resign(const char* why) {
-  log::Warning("this node leads no more epoch={} reason=\"{}\"", known_.epoch.epoch, why);
+  log::Warning("this node is no longer the leader epoch={} reason=\"{}\"", known_.epoch.epoch, why);
   if (leading_->batch && !Planted(Bug::kForgetsFragments)) {
     follower_ = leading_->batch->before;
   }

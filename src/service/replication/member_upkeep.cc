@@ -131,7 +131,7 @@ void Member::NotePeer(const etcd::KeyValue& pair) {
 }
 
 void Member::RemoveNode(const std::string& name) {
-  log::Info("a node is removed from the cluster node={}", name);
+  log::Info("removing a node from the cluster node={}", name);
   peers_.erase(name);
   etcd::Txn txn;
   txn.then = {etcd::Delete{layout_.Node(name), {}}};
@@ -154,8 +154,8 @@ void Member::CompareStates() {
   }
   if (traces_.Outvoted(leader, others)) {
     FailCorrupt(
-        "the state of this node is not that of the others: empty its directory, and report this "
-        "as a bug if its memory is sound (I10)");
+        "this node's state differs from that of the other nodes (invariant I10): empty its data "
+        "directory, and report a bug unless its RAM is faulty");
   }
 }
 
@@ -215,7 +215,8 @@ void Member::OnVerifyTrim(const etcd::TxnResult& result) {
     const Result<journal::Entry> entry = etcd::DecodeEntry(layout_, result.gets[i].front());
     if (!entry.ok() || entry->previous_hash != holder.hash) {
       log::Error(
-          "the snapshot of a node is not of this log; the log is not trimmed node={} index={}",
+          "a node's snapshot does not belong to this log, so the log is not trimmed node={} "
+          "index={}",
           holder.node, holder.index);
       leading_->trim_plan.reset();
       return;
@@ -254,7 +255,7 @@ void Member::FindTrimmed() {
 
 void Member::DeleteTrimmed(const etcd::TxnResult& found) {
   if (found.gets.empty() || found.gets[0].empty()) {
-    log::Info("the log is trimmed first_index={}", known_.trim.first_index);
+    log::Info("the log was trimmed first_index={}", known_.trim.first_index);
     leading_->trim_plan.reset();
     return;
   }
@@ -349,8 +350,8 @@ void Member::JudgeSpace() {
   if (full != std::exchange(store_.full, full)) {
     if (full) {
       log::Error(
-          "etcd is nearly full, nothing new is granted bytes_in_use={} db_bytes={} quota_bytes={} "
-          "nospace={}",
+          "etcd is nearly full, so new grants are refused bytes_in_use={} db_bytes={} "
+          "quota_bytes={} nospace={}",
           in_use, file, quota, no_space);
     } else {
       log::Info("etcd has space again bytes_in_use={}", in_use);
@@ -359,8 +360,8 @@ void Member::JudgeSpace() {
   const bool large = !full && file >= quota / 10 * 9;
   if (large && !std::exchange(store_.file_large, large)) {
     log::Warning(
-        "etcd's file is near its quota, though pages in it are free: defragment its members, one "
-        "after the other db_bytes={} bytes_in_use={} quota_bytes={}",
+        "etcd's database file is near its quota but has free pages: defragment its members one at "
+        "a time db_bytes={} bytes_in_use={} quota_bytes={}",
         file, in_use, quota);
   }
   store_.file_large = large;

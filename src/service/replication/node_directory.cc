@@ -30,8 +30,8 @@ Result<std::unique_ptr<NodeDirectory>> NodeDirectory::Open(storage::FileSystem& 
     return content.error();
   }
   if (content->identity || !content->segments.empty()) {
-    return InvalidArgument("data_dir", "a directory of its own for a replicated node",
-                           directory + " holds the journal of an embedded server");
+    return InvalidArgument("data_dir", "a separate directory for a cluster node",
+                           directory + " contains the journal of a single server");
   }
   for (const std::string& name : content->temporary) {
     if (Status removed = files.Remove(journal::PathIn(directory, name)); !removed.ok()) {
@@ -47,7 +47,7 @@ Result<std::unique_ptr<NodeDirectory>> NodeDirectory::Open(storage::FileSystem& 
     const Result<std::string> text = (*file)->ReadAt(0, 64);
     const std::optional<Id128> id = text.ok() ? ParseId(*text) : std::nullopt;
     if (!id.has_value()) {
-      return Error{ErrorCode::kCorrupt, path + " does not hold the id of a log", {}, {}};
+      return Error{ErrorCode::kCorrupt, path + " does not contain a valid log id", {}, {}};
     }
     opened->log_id_ = *id;
   }

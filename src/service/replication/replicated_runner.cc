@@ -268,7 +268,8 @@ void ReplicatedRunner::OnEtcdNews(std::uint64_t watch, etcd::WatchNews&& news) {
     }
   }
   if (news_bytes_ + bytes > kNewsBytesMax) {
-    news = etcd::WatchEnd{Error{ErrorCode::kOverloaded, "this node is behind", {}, {}}};
+    news = etcd::WatchEnd{
+        Error{ErrorCode::kOverloaded, "this node has fallen behind the log", {}, {}}};
     bytes = 0;
   }
   news_bytes_ += bytes;
@@ -336,7 +337,7 @@ void ReplicatedRunner::Remember(const LogMemory& memory) {
   unwritten_memory_.reset();
   const Status written = memory_->Write(memory);
   if (!written.ok() && !std::exchange(memory_fails_, true)) {
-    log::Error("what this node has seen of the log is not kept error=\"{}\"",
+    log::Error("cannot save the last log position that this node has seen error=\"{}\"",
                written.error().message);
   }
   memory_fails_ = !written.ok();
@@ -388,7 +389,8 @@ Status ReplicatedRunner::SaveFromLog(const journal::SnapshotHeader& header, std:
     return replay.error();
   }
   if (replay->end.last.index != header.index) {
-    return Error{ErrorCode::kNotFound, "the log does not reach back to the last one", {}, {}};
+    return Error{
+        ErrorCode::kNotFound, "the log no longer reaches back to the previous snapshot", {}, {}};
   }
   HF_CHECK(state->machine->trace() == trace,
            "the log gives another state than the leader has (I10)");
@@ -405,7 +407,7 @@ void ReplicatedRunner::Serialise(const core::Machine& machine) {
 etcd::Answer ReplicatedRunner::ListForChore(const etcd::Txn& txn) {
   if (ChoresStop()) {
     return etcd::Failure{etcd::Certainty::kUnknown,
-                         Error{ErrorCode::kUnavailable, "this node stops", {}, {}}};
+                         Error{ErrorCode::kUnavailable, "this node is stopping", {}, {}}};
   }
   return ports_.etcd->Call(txn, kListTimeout);
 }
@@ -454,16 +456,16 @@ void ReplicatedRunner::Fetch(std::uint64_t index, const std::vector<std::string>
     }
     const Result<journal::Snapshot> snapshot = ports_.peers->FetchSnapshot(address, index);
     if (!snapshot.ok()) {
-      TellNowAndThen("no snapshot", address, snapshot.error());
+      TellNowAndThen("cannot fetch a snapshot", address, snapshot.error());
       continue;
     }
     Result<std::unique_ptr<core::Machine>> machine = core::Machine::Load(snapshot->payload);
     if (!machine.ok()) {
-      TellNowAndThen("a snapshot does not load", address, machine.error());
+      TellNowAndThen("cannot load a peer's snapshot", address, machine.error());
       continue;
     }
     if (const Status saved = SaveSlowly(snapshot->header, {snapshot->payload}); !saved.ok()) {
-      TellNowAndThen("a snapshot of a peer is not kept", address, saved.error());
+      TellNowAndThen("cannot save a peer's snapshot", address, saved.error());
       continue;
     }
     fetch_told_until_.clear();
@@ -588,7 +590,7 @@ std::string ReplicatedRunner::RemoveNode(const std::string& name) {
       return "there is no node " + name;
     }
     if (found->alive) {
-      return "node " + name + " lives: stop it first, and ask again after 10 s";
+      return "node " + name + " is still running: stop it first, and retry after 10 s";
     }
   }
   Post([this, name] { member_->RemoveNode(name); });

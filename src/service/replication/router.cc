@@ -49,16 +49,17 @@ void Router::Take(EngineInput&& input, bool from_peer, EngineOutput& output) {
       return;
     case Route::kLeader:
       if (from_peer) {
-        Refuse(input, "this node does not lead; nothing was done", output);
+        Refuse(input, "this node is not the leader; nothing was done", output);
       } else if (!member_.LeaderKnows(LevelToDecode(input.proposal.request))) {
         // It would break the link, with the requests of all others on it.
         output.replies.emplace_back(
-            input.front, Reply{input.proposal.tag,
-                               Error{ErrorCode::kUnsupported,
-                                     "the leader runs a release without that feature level",
-                                     "level",
-                                     {}},
-                               0});
+            input.front,
+            Reply{input.proposal.tag,
+                  Error{ErrorCode::kUnsupported,
+                        "the leader runs a release that does not support that feature level",
+                        "level",
+                        {}},
+                  0});
       } else {
         if (auto* regions = std::get_if<core::DescribeRegions>(
                 std::get_if<core::Query>(&input.proposal.request))) {
@@ -104,7 +105,7 @@ void Router::Break(EngineOutput& output) {
 
 void Router::OnFrame(std::uint64_t link, const std::string& frame, EngineOutput& output) {
   if (link == link_ && !handshake_.TakeAnswer() && !forwarder_.OnFrame(frame, output).ok()) {
-    log::Error("the leader's answers do not decode leader={}", address_);
+    log::Error("cannot decode the leader's responses leader={}", address_);
     Break(output);
   }
 }

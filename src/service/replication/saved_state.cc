@@ -38,8 +38,8 @@ Status WalkSlots(const EtcdCall& call, const etcd::Layout& layout, const journal
       }
       if (verdict == etcd::Follower::Verdict::kGap) {
         return NotFoundError(
-            fmt::format("the log in etcd begins with {}, and this node's newest snapshot "
-                        "ends with entry {}: take the backup at a node with a newer one",
+            fmt::format("the log in etcd begins with {}, and this node's newest snapshot ends with "
+                        "entry {}: take the backup on a node with a newer snapshot",
                         slot.key, start.last.index));
       }
       if (const Status taken = sink(entry); !taken.ok()) {
@@ -60,7 +60,7 @@ Result<Id128> LogIdOf(const EtcdCall& call, const etcd::Layout& layout) {
   }
   const etcd::KeyValue* pair = etcd::FirstOf(std::get<etcd::TxnResult>(answer), 0);
   if (pair == nullptr) {
-    return NotFoundError("there is no log in etcd below that prefix");
+    return NotFoundError("there is no log in etcd under that prefix");
   }
   const Result<etcd::ClusterRecord> record = etcd::DecodeRecord<etcd::ClusterRecord>(*pair);
   return record.ok() ? Result<Id128>(record->log_id) : record.error();
@@ -116,7 +116,7 @@ Result<SavedState> StateOfBackup(storage::FileSystem& files, const std::string& 
 
 Result<SavedState> StateOfServer(storage::FileSystem& files, const std::string& directory) {
   if (!files.Exists(journal::PathIn(directory, journal::kIdentityName))) {
-    return NotFoundError(directory + " is no data directory of a server");
+    return NotFoundError(directory + " is not the data directory of a server");
   }
   journal::FileJournalOptions options;
   options.goes_on_moving = true;

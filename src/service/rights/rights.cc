@@ -40,7 +40,7 @@ Status CheckQuotaAgent(const Caller& caller) {
 
 Status CheckRights(const Caller& caller, const core::Command& command) {
   if (caller.role == Role::kReader) {
-    return DenialFor(caller, "may look, and change nothing");
+    return DenialFor(caller, "has the reader role and may not change anything");
   }
   if (const auto* change = std::get_if<core::ChangeKeys>(&command.body)) {
     for (const core::KeyStep& step : change->steps) {
@@ -104,7 +104,7 @@ Status CheckResource(const Caller& caller, std::string_view resource, bool chang
     return {};
   }
   return DenialFor(caller,
-                   (changes ? "may not lock " : "may not look at ") +
+                   (changes ? "may not lock " : "may not read ") +
                        (resource.empty() ? "all resources" : std::string(resource)),
                    "resource");
 }
@@ -116,7 +116,7 @@ Status Authorize(const Caller& caller, Access access, const Request& request) {
   }
   const auto name_space = NamespaceOf(request);
   if (needs_admin && !name_space.has_value() && !caller.namespaces.empty()) {
-    return DenialFor(caller, "is an administrator of some namespaces only");
+    return DenialFor(caller, "is an administrator of only some namespaces");
   }
   if (name_space.has_value() && !MayUse(caller, *name_space)) {
     return DenialFor(caller, "may not use the namespace " + std::string(*name_space), "namespace");

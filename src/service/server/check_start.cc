@@ -25,12 +25,12 @@ Status CheckFolder(const char* option, std::filesystem::path at) {
     at = at.parent_path();
   }
   if (!std::filesystem::is_directory(at, error)) {
-    return InvalidArgument(option, "a folder",
-                           fmt::format("{}: {} is no folder", option, at.string()));
+    return InvalidArgument(option, "a directory",
+                           fmt::format("{}: {} is not a directory", option, at.string()));
   }
   if (access(at.c_str(), W_OK) != 0) {
     return PermissionDeniedError(
-        fmt::format("{}: {} may not be written by this user", option, at.string()));
+        fmt::format("{}: {} is not writable by this user", option, at.string()));
   }
   return {};
 }
@@ -42,11 +42,11 @@ Status CheckAuditLog(const std::string& path) {
   std::error_code error;
   const std::filesystem::path folder = std::filesystem::absolute(path, error).parent_path();
   if (std::filesystem::is_directory(path, error) || !std::filesystem::exists(folder, error)) {
-    return InvalidArgument("audit_log", "a file in a folder that exists",
+    return InvalidArgument("audit_log", "a file in an existing directory",
                            fmt::format("audit_log: {} {}", path,
                                        std::filesystem::is_directory(path, error)
-                                           ? "is a folder"
-                                           : "is in a folder that does not exist"));
+                                           ? "is a directory"
+                                           : "is in a directory that does not exist"));
   }
   return std::filesystem::exists(path, error) ? Status() : CheckFolder("audit_log", folder);
 }
@@ -68,8 +68,8 @@ void NoteExpiry(const char* option, const std::string& path, std::vector<std::st
   const std::optional<Duration> left = path.empty() ? std::nullopt : tls::LifeLeft(path);
   if (left.has_value() && *left < kSoon) {
     notes.push_back(*left <= Duration::zero()
-                        ? fmt::format("{}: the certificate {} is over", option, path)
-                        : fmt::format("{}: the certificate {} ends in {} days", option, path,
+                        ? fmt::format("{}: the certificate {} has expired", option, path)
+                        : fmt::format("{}: the certificate {} expires in {} days", option, path,
                                       *left / std::chrono::hours(24)));
   }
 }
@@ -97,7 +97,8 @@ Result<std::vector<std::string>> CheckStart(const Config& config) {
   NoteExpiry("global.cert", config.global_cert, notes);
   if (!config.node_cert.empty() && config.node_peers.empty()) {
     notes.emplace_back(
-        "node.peers is empty: any certificate of node.ca may act as a node, and read all leases");
+        "node.peers is empty, so any certificate signed by node.ca can act as a node and read all "
+        "leases");
   }
   return notes;
 }

@@ -64,7 +64,7 @@ Result<std::string> ReadPassword(const std::string& table, const std::string& pa
   const std::vector<std::string> lines = LinesOf(text.ok() ? *text : "");
   if (lines.empty()) {
     return InvalidArgument(table + ".password_file", "a readable file with a password",
-                           text.ok() ? path + " has no password" : text.error().message);
+                           text.ok() ? path + " contains no password" : text.error().message);
   }
   return lines.front();
 }
@@ -78,7 +78,7 @@ Result<etcd::ClientOptions> ClientOptionsOf(const EtcdSettings& settings) {
   }
   if (endpoints->addresses.empty()) {
     return InvalidArgument(settings.endpoints_key, "HOST:PORT,...",
-                           std::string(settings.endpoints_key) + " names no endpoint");
+                           std::string(settings.endpoints_key) + " contains no endpoint");
   }
   options.endpoints = endpoints->addresses;
   options.prefix = settings.prefix + "/";
@@ -172,7 +172,7 @@ Status CheckEtcd(etcd::Client& client, bool must_answer) {
   std::string why;
   for (const journal::etcd::EndpointHealth& health : client.Health(kEtcdPatience)) {
     if (!health.answers) {
-      log::Warning("etcd does not answer endpoint={} error=\"{}\"", health.endpoint,
+      log::Warning("etcd does not respond endpoint={} error=\"{}\"", health.endpoint,
                    health.problem);
       why = health.endpoint + ": " + health.problem;
       continue;
@@ -188,10 +188,10 @@ Status CheckEtcd(etcd::Client& client, bool must_answer) {
     }
   }
   if (!answers && must_answer) {
-    return Error{ErrorCode::kUnavailable, "no endpoint of etcd answers: " + why, {}, {}};
+    return Error{ErrorCode::kUnavailable, "no etcd endpoint responds: " + why, {}, {}};
   }
   if (!answers) {
-    log::Warning("no endpoint of etcd answers; this node waits for one");
+    log::Warning("no etcd endpoint responds; this node keeps waiting for one");
   }
   return {};
 }

@@ -312,7 +312,7 @@ void Server::Refresh() {
   note(peers_ != nullptr ? peers_->ReloadTls() : Status());
   note(peers_ != nullptr ? ReloadPeerNames(config_source_, *peers_) : Status());
   if (problem != std::exchange(refresh_problem_, problem) && !problem.empty()) {
-    log::Error("credentials cannot be read again, the old ones stay error=\"{}\"", problem);
+    log::Error("cannot reload the credentials; keeping the old ones error=\"{}\"", problem);
   }
 }
 
@@ -333,7 +333,7 @@ void RunUntilSignal(Server& server) {
       server.Reopen();
       continue;
     }
-    log::Info("holdfast stops signal={}", signal == SIGTERM ? "SIGTERM" : "SIGINT");
+    log::Info("holdfast is stopping signal={}", signal == SIGTERM ? "SIGTERM" : "SIGINT");
     server.Stop();
     log::Info("holdfast has stopped");
     return;

@@ -67,7 +67,7 @@ class Fronts(Case):
     def test_what_only_a_node_knows_is_not_guessed(self) -> None:
         self.assertEqual(self.host.json("status")["role"], "agent")
         for words in (("top",), ("quota", "list")):
-            self.assertIn("ask a node", self.host.json(*words, code=64)["error"]["message"])
+            self.assertIn("to a Holdfast server", self.host.json(*words, code=64)["error"]["message"])
 
     def test_http_is_bound_to_its_connection_only_if_it_says_so(self) -> None:
         plain, bound = agents.Http(self.host.path), agents.Http(self.host.path)
@@ -255,7 +255,7 @@ class Identities(agents.TestCase):
             self.assertEqual(agent.json(*words, code=77)["error"]["code"], code)
         over_tcp = Resp(address)
         self.addCleanup(over_tcp.close)
-        self.assertRegex(str(over_tcp.call("HOLDFAST.ACQUIRE", "web/b")), "^NOAUTH .*only for its socket")
+        self.assertRegex(str(over_tcp.call("HOLDFAST.ACQUIRE", "web/b")), "^NOAUTH .*only over its Unix socket")
         over_tcp.call("AUTH", "the-token-of-web-0123456789")
         self.assertEqual(over_tcp.outcome("HOLDFAST.ACQUIRE", "web/b")["outcome"], "GRANTED")
         with open(agent.path + ".sessions", "rb") as file:
@@ -304,28 +304,29 @@ class Socket(Case):
         return str(answer.err)
 
     def test_two_agents_on_one_socket(self) -> None:
-        self.assertIn("another agent serves", self.refused(69, "--sessions", "--socket", self.host.path))
+        self.assertIn("another agent is already serving", self.refused(69, "--sessions", "--socket", self.host.path))
         self.host.json("acquire", "a")
 
     def test_a_file_at_the_socket_path_is_not_replaced(self) -> None:
-        self.assertIn("is no socket", self.refused(64, "--sessions", "--socket", self.write("file", "mine")))
+        self.assertIn("is not a socket", self.refused(64, "--sessions", "--socket", self.write("file", "mine")))
         with socket.socket(socket.AF_UNIX) as other:
             other.bind(self.path("other"))
             other.listen()
-            self.assertIn("another program listens", self.refused(69, "--sessions", "--socket", self.path("other")))
+            self.assertIn("program is listening", self.refused(69, "--sessions", "--socket", self.path("other")))
 
     def test_options_that_do_not_fit(self) -> None:
         path = self.path("new.sock")
-        for words, message in (((), "--region is required"), (("--sessions",), "needs --socket"),
+        for words, message in (((), "set --region"), (("--sessions",), "needs --socket"),
                                (("--region", "eu", "--socket", path), "needs --sessions"),
                                (("--sessions", "--socket", "x" * 108), "too long"),
                                (("--sessions", "--socket", path, "--socket-mode", "rw"), "octal"),
                                (("--sessions", "--socket", path, "--session-ttl", "1h"), "session-ttl"),
-                               (("--sessions", "--socket", path, "--resp", "0.0.0.0:0"), "this machine")):
+                               (("--sessions", "--socket", path, "--resp", "0.0.0.0:0"), "local processes")):
             self.assertIn(message, self.refused(64, *words))
         itself = harness.run("agent", "--sessions", "--socket", path, env={"HOLDFAST_ENDPOINTS": "unix:" + path})
-        self.assertIn("would ask itself", itself.err)
-        self.assertIn("no such socket", harness.run("list", "--endpoints", f"unix:{path}2", "--timeout", "1s").err)
+        self.assertIn("this agent's own socket", itself.err)
+        self.assertIn("the socket does not exist",
+                      harness.run("list", "--endpoints", f"unix:{path}2", "--timeout", "1s").err)
 
     @unittest.skipUnless(os.geteuid() == 0, "needs another user")
     def test_a_socket_without_rights(self) -> None:
@@ -338,7 +339,7 @@ class Socket(Case):
                                   text=True, env=harness.clean_environment(), timeout=harness.DEADLINE, check=False)
 
         client = as_nobody("list", "--endpoints", self.host.address, "--timeout", "1s")
-        self.assertIn("no right to use it", client.stderr)
+        self.assertIn("permission denied for this user", client.stderr)
         agent = as_nobody("agent", "--sessions", "--socket", self.path("new.sock"), "--endpoints", self.service.address)
         self.assertEqual(agent.returncode, 77, agent.stderr)
         self.assertIn("Permission denied", agent.stderr)

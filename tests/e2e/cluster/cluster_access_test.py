@@ -110,13 +110,13 @@ class Login(NodeCase):
         begun = int(self.status(nodes[0])["state_time_ms"])
         while int(nodes[1].json("status")["state_time_ms"]) < begun + 10_000:
             nodes[1].json("renew", "held", "--lease-id", lease["lease_id"])
-        self.assertNotIn("takes over", nodes[0].logged()[len(logged):])
+        self.assertNotIn("is taking over", nodes[0].logged()[len(logged):])
         # The node monitors etcd's version and space, or its log says why it cannot.
         member = self.status(nodes[0])["node"]["etcd"][0]
         self.assertTrue(member["answers"], member)
         if not member["version"]:
-            self.assertIn("neither its version nor its space is watched", member["advice"])
-            self.assertIn("neither its version nor its space is watched", nodes[0].logged())
+            self.assertIn("its version and free space are not monitored", member["advice"])
+            self.assertIn("its version and free space are not monitored", nodes[0].logged())
             self.skipTest("this etcd hides its status from the user, so a full etcd cannot be tested")
         self.assertIn(f"version={member['version']}", nodes[0].logged())
         lease = nodes[0].json("acquire", "longer", "--ttl", "5m")
@@ -188,7 +188,7 @@ class EtcdWithTls(Certificates):
     def test_an_etcd_whose_certificate_is_for_another_name(self) -> None:
         self.certificate("elsewhere", "/CN=etcd", "subjectAltName=DNS:etcd.example")
         store = self.secure(name="elsewhere")
-        self.wait_problem(self.node(0, store.secure, *self.files("etcd")), "does not name the host")
+        self.wait_problem(self.node(0, store.secure, *self.files("etcd")), "does not match the host")
 
     def test_a_node_that_has_never_reached_etcd_shows_its_members(self) -> None:
         node = self.node(0, self.secure().secure)
@@ -236,10 +236,10 @@ class Peers(Certificates):
         nodes = [self.start(number, etcd, f"n{number}") for number in range(2)]
         self.wait_served(nodes)
         for node in nodes:
-            self.assertNotIn("any certificate of node.ca", node.logged())
+            self.assertNotIn("any certificate signed by node.ca", node.logged())
 
         def refusals() -> int:
-            return sum(line.count("is refused") for node in nodes for line in node.logged().splitlines()
+            return sum(line.count("refused a peer") for node in nodes for line in node.logged().splitlines()
                        if "client" in line and "certificate" in line)
         stranger = self.start(2, etcd, "client")
         self.wait_role(stranger, "standby")  # It can read etcd, but the leader refuses its requests.
@@ -258,7 +258,7 @@ class Peers(Certificates):
         harness.wait_until(trimmed, lambda: f"the log is trimmed\n{leader.logged()}", PATIENCE)
         before = refusals()
         stranger.start()
-        harness.wait_until(lambda: "no snapshot peer" in stranger.logged(),
+        harness.wait_until(lambda: "cannot fetch a snapshot peer" in stranger.logged(),
                            lambda: f"no snapshot\n{stranger.logged()}")
         self.assertIn("node.peers", stranger.logged())
         self.assertGreater(refusals(), before)

@@ -125,7 +125,7 @@ class NodeRemove(DayTwo):
         self.wait_nodes(cluster, range(3), everybody)
         refused = cluster.json("node", "remove", f"n{gone}", code=75)
         self.assertEqual((False, f"n{gone}"), (refused["removed"], refused["node"]))
-        self.assertIn("lives", refused["reason"])
+        self.assertIn("is still running", refused["reason"])
         unknown = cluster.json("node", "remove", "n9", code=75)
         self.assertIn("n9", unknown["reason"])
 

@@ -63,7 +63,7 @@ class Compaction(ClusterCase):
         self.heal(self.cluster.store_links[late])
         self.wait_role(late, "standby")
         self.wait_served(late)
-        self.assertIn("the log is listed again", self.nodes[late].logged())
+        self.assertIn("reading the log again", self.nodes[late].logged())
         self.assertNotIn("snapshot received", self.nodes[late].logged())
         for number in self.others(late):
             self.nodes[number].kill()
@@ -167,11 +167,11 @@ class Restored(ClusterCase):
                          "--initial-cluster-token", "restored", "--initial-advertise-peer-urls",
                          f"http://{self.etcd.peers[number]}")
         self.start_etcd()
-        self.assert_all_failed("it was restored or replaced")
+        self.assert_all_failed("etcd was restored or replaced")
         for node in self.nodes:
             node.kill()
             node.start()
-        self.assert_all_failed("it was restored or replaced")
+        self.assert_all_failed("etcd was restored or replaced")
 
     def freeze(self):
         """No node notices what happens until thaw()."""
@@ -217,7 +217,7 @@ class Corrupt(ClusterCase):
         self.etcd.call(0, "maintenance/alarm", {"action": "ACTIVATE", "memberID": member, "alarm": "CORRUPT"})
         for number in range(3):
             self.wait_role(number, "failed")
-            self.assertIn("etcd reports damage", self.nodes[number].logged())
+            self.assertIn("etcd reports data corruption", self.nodes[number].logged())
             answer = self.nodes[number].run("acquire", "after", "--timeout", "3s")
             self.assertIn(answer.code, REFUSED_OR_UNKNOWN, answer)
         self.assertIsNone(self.cluster.leader())

@@ -164,11 +164,11 @@ class LateNode(ClusterCase):
         held = self.acquire_kept()
         with self.trimmed_under_load(first):
             self.nodes[late].start(ready=False)
-            harness.wait_until(lambda: "is not kept" in self.nodes[late].logged(), "it has tried", 60)
+            harness.wait_until(lambda: "cannot save a peer" in self.nodes[late].logged(), "it has tried", 60)
             self.wait_role(late, "joining")
             begun = self.uptime(late)
             harness.wait_until(lambda: self.uptime(late) > begun + 3000, "it has tried again and again")
-            self.assertLessEqual(self.nodes[late].logged().count("is not kept"), 2, "one line for each peer")
+            self.assertLessEqual(self.nodes[late].logged().count("cannot save a peer"), 2, "one line for each peer")
             self.cluster.json("acquire", "meanwhile", "--ttl", "100s")
             os.remove(filler)
             self.wait_role(late, "standby")

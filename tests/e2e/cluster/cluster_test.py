@@ -79,8 +79,8 @@ class ClusterTest(unittest.TestCase):
         gap = self.cluster.gap(stop)
         self.assertLess(gap, 2)
         self.assertEqual(0, node.process.returncode)
-        self.assertIn("hands over", node.logged())
-        self.assertNotIn("is silent", self.cluster.logged(), "no detector was needed")
+        self.assertIn("is handing over", node.logged())
+        self.assertNotIn("has stopped writing", self.cluster.logged(), "no detector was needed")
 
     def test_every_node_stops_in_good_order(self):
         for node in self.cluster.nodes:
@@ -145,7 +145,7 @@ class ClusterTest(unittest.TestCase):
             file.write("00" * 15 + "01")
         node.start()
         harness.wait_until(lambda: (self.cluster.status(0) or {}).get("role") == "failed", "it stops")
-        self.assertIn("another log", node.logged())
+        self.assertIn("a different log", node.logged())
 
     def test_the_demonstration_runs_against_a_cluster(self):
         answer = self.cluster.run("demo", timeout=120)

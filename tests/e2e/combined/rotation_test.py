@@ -194,7 +194,7 @@ class Nodes(Case):
         self.wait_served([leader])
         standby = self.start(1, etcd)
         self.wait_problem(standby, "node.peers")
-        for text, logged in (("node.peers = 'n0", "holdfast.toml"), ("", "node.peers is empty now")):
+        for text, logged in (("node.peers = 'n0", "holdfast.toml"), ("", "node.peers is now empty")):
             self.write("holdfast.toml", text)
             leader.process.send_signal(signal.SIGHUP)
             harness.wait_until(lambda logged=logged: logged in leader.logged(), leader.logged)

@@ -8,7 +8,7 @@ from lib import node
 from guard.guard_stores import ROOT, PostgreSql, Redis, call
 
 EXAMPLES = ROOT / "examples/redis"
-PROMPT = "locked; the new state?\n"
+PROMPT = "locked; enter the new state:\n"
 
 
 class Workers(harness.TestCase):

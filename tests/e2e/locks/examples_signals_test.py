@@ -50,7 +50,7 @@ class SignalTests:
     def test_it_ends_without_a_service(self) -> None:
         self.holdfast.kill()
         waiting = self.worker("--wait", "60")
-        waiting.wait_line("no answer yet")
+        waiting.wait_line("no response yet")
         waiting.process.send_signal(signal.SIGTERM)
         self.assertEqual(waiting.wait(), 75, waiting.lines)
         self.assertEqual(waiting.lines[-1][1], "WITHDRAWN")
@@ -107,7 +107,7 @@ class CppExamples(examples_test.ExampleTest):
         pool = self.start("worker_pool", self.folder, "3")
         self.assertEqual(pool.wait(), 69, pool.lines)
         self.assertEqual(pool.lines[0][1],
-                         f"no answer from {self.holdfast.address}: is `holdfast server` running there?")
+                         f"no response from {self.holdfast.address}: is `holdfast server` running there?")
 
     def test_they_leave_the_queue(self) -> None:
         for example, resource, words, code in (
@@ -150,7 +150,7 @@ class CppExamples(examples_test.ExampleTest):
                 ("worker_pool", (self.folder, "3"), 75), ("leader", ("anna",), 0)):
             with self.subTest(example):
                 waiting = self.start(example, *words)
-                waiting.wait_line("no answer from")
+                waiting.wait_line("no response from")
                 waiting.process.send_signal(signal.SIGTERM)
                 self.assertEqual(waiting.process.wait(timeout=5), code, waiting.lines)
 

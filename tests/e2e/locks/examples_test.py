@@ -157,7 +157,7 @@ class Both(Overlapping):
         first = self.worker("--owner", "first")
         first.wait_line("WROTE")
         second = self.worker()
-        self.assert_one_line(second, 75, "REFUSED HELD, first has it: try again later, or queue for it with --wait")
+        self.assert_one_line(second, 75, "REFUSED HELD, first holds it: retry later, or queue for it with --wait")
 
     def test_it_renews_and_stops_when_asked(self):
         first = self.worker("--owner", "first")
@@ -229,9 +229,9 @@ class Both(Overlapping):
         first = self.worker()
         self.let_next_case_begin()
         self.assertEqual(first.wait(), 69, first.lines)
-        self.assertIn("no answer yet", first.lines[0][1])
+        self.assertIn("no response yet", first.lines[0][1])
         self.assertEqual(first.lines[1][1],
-                         f"NO ANSWER from {self.holdfast.address}: is `holdfast server` running there?")
+                         f"NO RESPONSE from {self.holdfast.address}: is `holdfast server` running there?")
         self.assertEqual(len(first.lines), 2, first.lines)
 
     def test_a_release_without_an_answer_is_not_claimed(self):
@@ -259,7 +259,7 @@ class Both(Overlapping):
         for words, text in (("--tll=5", "--tll"), ("--ttl=nan", "--ttl"), ("--wait=1e300", "--wait"),
                             ("--endpoint=http://127.0.0.1:1", "--endpoint"), ("--endpoint=", "--endpoint"),
                             ("--ttl=0.001", "ttl is 1ms: docs/reference/semantics.md"), ("--owner=a\nb", "owner"),
-                            ("--namespace=none", "does not exist: make it with `holdfast namespace create`")):
+                            ("--namespace=none", "does not exist: create it with `holdfast namespace create`")):
             with self.subTest(words):
                 self.assert_one_line(self.worker(words), 64, text)
 
@@ -268,7 +268,7 @@ class Both(Overlapping):
             pass
         for self.store in (self.path("file"), self.path("file/store"), "/proc/store"):
             with self.subTest(self.store):
-                self.assert_one_line(self.worker(), 69, "it needs a folder that can be written")
+                self.assert_one_line(self.worker(), 69, "the store needs a writable directory")
 
     def test_a_store_that_goes_away_costs_the_lock(self) -> None:
         first = self.worker()

@@ -97,7 +97,7 @@ class Tokens(FaultCase):
             file.seek(last["offset"] + 70)
             file.write(bytes(SECTOR - (last["offset"] + 70) % SECTOR))
         self.holdfast.start()
-        self.assertIn("cut an append", self.holdfast.logged())
+        self.assertIn("discarded an append", self.holdfast.logged())
 
     def test_tokens_never_go_back(self):
         self.start_short()

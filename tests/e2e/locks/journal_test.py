@@ -113,7 +113,7 @@ class Journal(harness.TestCase):
         verified = harness.run("journal", "verify", holdfast.data_dir, "-o", "json")
         self.assertEqual((verified.code, verified.json["torn_tail"]["file"]), (0, last["file"]), verified)
         server = self.server()
-        self.assertIn("cut an append", server.logged())
+        self.assertIn("discarded an append", server.logged())
         self.assertEqual(server.json("describe", "a/1")["state"], "TAKEN")
         harness.wait_until(lambda: server.json("status")["index"] > last["index"], "new batches")
 

@@ -370,7 +370,7 @@ class Durability(ServerCase):
             self.output(harness.BINARY, *words)
         address = f"127.0.0.1:{harness.free_port()}"
         self.assertGreater(self.server("--resp", address).json("status")["grants_blocked_for_ms"], DAY - LONG)
-        self.refused(self.connect(address).lock("new"), "^ERR .*nothing is granted")
+        self.refused(self.connect(address).lock("new"), "^ERR .*grants are blocked")
 
 
 if __name__ == "__main__":

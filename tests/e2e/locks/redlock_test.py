@@ -139,7 +139,7 @@ class Beginnings(RedlockTest):
 
     def test_a_restarted_master_stays_out(self):
         master = Master(self.addCleanup)
-        self.refused(self.start(urls=[master.url], ttl=600), 69, "no vote")
+        self.refused(self.start(urls=[master.url], ttl=600), 69, "vote does not count")
         self.assertEqual(master(f"SET {self.name} other NX"), "OK")
         master("CONFIG RESETSTAT")
         waiter = self.start("--wait", "1m", urls=[master.url])
@@ -235,7 +235,7 @@ class Locks(RedlockTest):
         self.refused(self.start(), 75)
         self.assertEqual(self.keys(), 0)
         self.holdfast.kill()
-        self.refused(self.start("--timeout", "200ms"), 69, "no token")
+        self.refused(self.start("--timeout", "200ms"), 69, "no fencing token")
         self.assertEqual(self.keys(), 0)
 
     def test_a_signal_before_the_token(self):

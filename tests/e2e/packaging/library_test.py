@@ -152,7 +152,7 @@ class LibraryTest(harness.TestCase):
         self.assertGreater(int(wait_match(second, r"ben leads with token (\d+)")[1]), token)
         second.process.send_signal(signal.SIGTERM)
         self.assertEqual(second.wait().code, 0)
-        self.assertIn("ben leads no more", second.lines)
+        self.assertIn("ben is no longer the leader", second.lines)
         self.assertTrue(server.json("leader", "examples/leader")["vacant"])
 
     def test_own_buckets_admit_together_what_the_pool_allows(self) -> None:

@@ -159,7 +159,7 @@ class Envoy(EnvoyTest):
         self.assertEqual(self.codes(response), ["OVER_LIMIT"] * 5)
 
     def test_mistakes_in_rules_end_the_start(self) -> None:
-        for text, message in ((RULES + "limit: 1\n", "rules.yaml:17: the file has no key \"limit\""),
+        for text, message in ((RULES + "limit: 1\n", "rules.yaml:17: the file has an unknown key \"limit\""),
                               ("\n", "rules.yaml is empty")):
             response = harness.run("agent", "--region", "eu", "--rules", self.write_rules(text), "-o", "json")
             self.assert_error(response, 64, field="rules", contains=message)

@@ -27,14 +27,14 @@ class RegionFaults(harness.TestCase):
     def test_witness_lost_then_the_tier_then_the_other_region_and_an_operator_rebuilds(self):
         tier = self.world.tier
         tier.kill(*self.world.voters_at(WITNESS))
-        self.a.wait_alarm("no region may be lost now")
+        self.a.wait_alarm("may not survive the loss of a region")
         self.assert_still_held()
         tier.kill(*self.world.voters_at("a"))
         self.a.wait_state("eu", "FAILSAFE")
         self.assert_still_held()
         self.world.kill("b")
         self.a.wait_state("eu", "LAPSED")
-        self.assert_not_served("without the promises of all other regions")
+        self.assert_not_served("not all other regions have agreed to failsafe mode")
         tier.replace()
         self.a.wait_alarm("holdfast region recover")
         self.a.json("region", "recover", "--without", "b")
@@ -43,7 +43,7 @@ class RegionFaults(harness.TestCase):
 
     def test_regions_that_do_not_reach_each_other_keep_their_domains_and_a_lost_tier_is_recovered(self):
         self.world.lose(("a", "b"), ("b", "a"))
-        self.a.wait_alarm("region b does not answer")
+        self.a.wait_alarm("region b does not respond")
         self.a.wait_state("eu", "SERVED")
         self.assert_still_held()
         self.world.heal()
@@ -58,7 +58,7 @@ class RegionFaults(harness.TestCase):
     def test_region_cut_off_and_alive_stops_though_nobody_is_promoted_and_ends_its_locks_when_it_is_back(self):
         self.world.cut_off("a")
         self.a.wait_state("eu", "LAPSED")
-        self.assert_not_served("its validity is over")
+        self.assert_not_served("the region's ownership has expired")
         self.b.json("region", "promote", "eu")
         again = self.b.json("acquire", "x", "-n", "eu.fenced", "--ttl", "10m")
         self.assertGreater(int(again["fencing_token"]), int(self.held["fencing_token"]))

@@ -126,7 +126,7 @@ class TwoRegions(agents.TestCase):
         for words, reason in ((("promote", "eu"), "region a is alive"), (("move", "eu", "--to", "z"), "no region z"),
                               (("freeze", "mars"), "no domain mars"), (("remove", "a"), "owns domain")):
             self.assertIn(reason, self.b.json("region", *words, code=75)["message"])
-        self.assertIn("knows no domain mars", self.b.run("acquire", "x", "-n", "mars.rocks").err)
+        self.assertIn("domain mars is not known", self.b.run("acquire", "x", "-n", "mars.rocks").err)
         for name in ("eu.", ".x", "eu.a.b"):
             self.assert_error(self.a.run("namespace", "create", name, "-o", "json"), 64)
 

@@ -30,7 +30,8 @@ Status CheckRegion(const Region& region) {
 Status CheckDomain(const Domain& domain) {
   const auto check = [&](const DomainNamespace& entry) -> Status {
     if (DomainOf(entry.name) != domain.name) {
-      return InvalidArgument("namespace", "of its domain", "a namespace is of another domain");
+      return InvalidArgument("namespace", "a namespace of this domain",
+                             "a namespace belongs to another domain");
     }
     return First({ValidateNamespace(entry.name), ValidatePolicy(entry.policy),
                   CheckRange(entry.promotion_block, Duration{}, kPromotionBlockMax, "promise"),
@@ -125,7 +126,7 @@ Status Check(const SetAlias& command) {
   }
   if (DomainOf(command.target).empty()) {
     return InvalidArgument("target", "DOMAIN.NAME",
-                           "target " + Quoted(command.target) + " is no namespace of a domain");
+                           "target " + Quoted(command.target) + " is not a namespace of a domain");
   }
   return CheckTokenRange(command.floor, "floor");
 }

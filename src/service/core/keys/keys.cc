@@ -39,15 +39,17 @@ bool ExceedsDomainTtl(const Namespace& entry, const ChangeKeys& command) {
 
 Status Keys::Admit(NamespaceId id, const ChangeKeys& command) const {
   if (const Namespace& entry = namespaces_.At(id); ExceedsDomainTtl(entry, command)) {
-    return InvalidArgument(
-        "ttl", "at most " + std::to_string(ToMillis(entry.policy.ttl_max)) + "ms",
-        "the namespace is advisory and of a domain: a lock needs an expiry within its ttl_max");
+    return InvalidArgument("ttl",
+                           "at most " + std::to_string(ToMillis(entry.policy.ttl_max)) + "ms",
+                           "the namespace is advisory and belongs to a domain, so a lock needs an "
+                           "expiry no longer than its ttl_max");
   }
   const Duration hold_max = namespaces_.At(id).policy.hold_max;
   for (const KeyStep& step : command.steps) {
     if (step.SetsExpiry() && hold_max > Duration{} && step.Lifetime() > hold_max) {
-      return InvalidArgument("ttl", "at most " + std::to_string(ToMillis(hold_max)) + "ms",
-                             "the namespace has a hold_max: a lock needs an expiry within it");
+      return InvalidArgument(
+          "ttl", "at most " + std::to_string(ToMillis(hold_max)) + "ms",
+          "the namespace has a hold_max, so a lock needs an expiry no longer than that");
     }
   }
   return {};

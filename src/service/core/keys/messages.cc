@@ -26,7 +26,7 @@ Status Check(const ChangeKeys& command) {
       return valid;
     }
     if (std::exchange(previous, step.resource) >= step.resource) {
-      return InvalidArgument("keys", "each once, by name", "the keys are out of order");
+      return InvalidArgument("keys", "each key once, sorted by name", "the keys are out of order");
     }
   }
   return First(

@@ -102,8 +102,9 @@ const char* TokenVerdictName(TokenVerdict verdict) {
 
 Status Check(const Acquire& command) {
   if (command.ttl != Duration{} && !IsZero(command.session)) {
-    return InvalidArgument("ttl", "absent with a session",
-                           "a lease on a session lives as long as the session");
+    return InvalidArgument(
+        "ttl", "absent with a session",
+        "ttl cannot be set with a session, because the lease lasts as long as the session");
   }
   return First({ValidateLockName(command.resource), ValidateRequestId(command.request_id),
                 CheckText(command.owner, kOwnerBytesMax, "owner"),
@@ -131,7 +132,7 @@ Status Check(const Detach& /*command*/) {
 
 Status Check(const Break& command) {
   if (command.reason.empty()) {
-    return InvalidArgument("reason", "1 to 256 bytes", "a break needs a reason");
+    return InvalidArgument("reason", "1 to 256 bytes", "breaking a lock requires a reason");
   }
   return First(
       {ValidateLockName(command.resource), CheckText(command.reason, kReasonBytesMax, "reason")});

@@ -12,8 +12,8 @@ Status Check(const EpochStart& command) {
 Status Check(const SetFeatureLevel& command) {
   if (command.level > kFeatureLevelMax) {
     return Error{ErrorCode::kUnsupported,
-                 "this build knows feature levels up to " + std::to_string(kFeatureLevelMax) +
-                     ", a newer one is needed",
+                 "this build supports feature levels up to " + std::to_string(kFeatureLevelMax) +
+                     "; upgrade to a newer release",
                  "level", "1 to " + std::to_string(kFeatureLevelMax)};
   }
   return CheckRange(command.level, 1, kFeatureLevelMax, "level");

@@ -26,7 +26,7 @@ Status Quota::CheckOwner(NamespaceId id, const std::string& principal,
     return {};
   }
   return Error{ErrorCode::kPermissionDenied,
-               "the agent id " + agent + " belongs to another identity until its leases have ended",
+               "the agent id " + agent + " belongs to another identity until its leases end",
                "agent",
                {}};
 }

@@ -39,11 +39,11 @@ Status CheckRegions(const PoolSpec& spec) {
   const auto not_rising = [](const PoolRegion& a, const PoolRegion& b) { return a.name >= b.name; };
   if (std::adjacent_find(spec.regions.begin(), spec.regions.end(), not_rising) !=
       spec.regions.end()) {
-    return InvalidArgument("regions", "each region once", "a region is named twice");
+    return InvalidArgument("regions", "each region once", "a region is listed twice");
   }
   if (floors.rate > spec.limit.rate || floors.burst > spec.limit.burst) {
-    return InvalidArgument("floor_rate", "floors that add up to the pool's limit at most",
-                           "the floors of all regions are more than the pool has");
+    return InvalidArgument("floor_rate", "floors that add up to at most the pool's limit",
+                           "the floors of all regions add up to more than the pool's limit");
   }
   return CheckRange(spec.regions.size(), 1, kPoolRegionsMax, "regions");
 }
@@ -74,8 +74,9 @@ Status Check(const SetPool& command) {
   }
   // Divide instead of multiplying, since the product could overflow.
   if (spec.funded && spec.reserve > spec.limit.burst / spec.regions.size()) {
-    return InvalidArgument("reserve", "at most the burst, divided by the regions",
-                           "the reserves of all regions are more than the burst that funds them");
+    return InvalidArgument(
+        "reserve", "at most the burst divided by the number of regions",
+        "the reserves of all regions add up to more than the burst that funds them");
   }
   return {};
 }

@@ -40,7 +40,7 @@ Status Check(const BeginRecovery& command) {
 Status Check(const LiftBlock& command) {
   if (command.reason.empty()) {
     return InvalidArgument("reason", "1 to " + std::to_string(kReasonBytesMax) + " bytes",
-                           "the audit log needs a reason for lifting a block");
+                           "lifting a block requires a reason for the audit log");
   }
   return First({command.name.empty() ? Status() : ValidateLabel(command.name, "namespace"),
                 CheckText(command.reason, kReasonBytesMax, "reason")});

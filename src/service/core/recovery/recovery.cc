@@ -52,7 +52,8 @@ Status Recovery::Admit(const Look& look, const std::string& /*principal*/,
     return {};
   }
   return NotFoundError(
-      "there is no block to lift: none is left, or an earlier release did the restore");
+      "there is no block to lift: all blocks have ended, or the restore was done by an earlier "
+      "release");
 }
 
 // A command without a principal restores an alias of the lost state, which had no local holders.
@@ -64,7 +65,7 @@ Status Recovery::Admit(const Look& look, const std::string& principal,
   }
   return Error{ErrorCode::kUnavailable,
                "a restore still blocks the name " + command.name +
-                   ", as `holdfast namespace blocks` shows; nothing was done",
+                   " (see `holdfast namespace blocks`); nothing was done",
                "namespace",
                {}};
 }

@@ -57,10 +57,9 @@ class CheckCall final : public front::Call {
     }
     new CheckCall(loop(), service_, queue_);
     if (!service_.HasService(request_.service())) {
-      writer_.FinishWithError(
-          RpcStatusOf(
-              {ErrorCode::kNotFound, "there is no service " + request_.service(), "service", ""}),
-          Expect(finish_step_));
+      writer_.FinishWithError(RpcStatusOf({ErrorCode::kNotFound,
+                                           "unknown service " + request_.service(), "service", ""}),
+                              Expect(finish_step_));
       return;
     }
     KeepConnection(loop(), context_);

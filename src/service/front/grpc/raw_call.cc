@@ -33,10 +33,10 @@ class RawCall final : public front::Call {
     const auto method = methods_.find(context_.method());
     grpc::Slice request;
     if (method == methods_.end()) {
-      return Fail({grpc::StatusCode::UNIMPLEMENTED, "this agent has no such method"});
+      return Fail({grpc::StatusCode::UNIMPLEMENTED, "the agent does not implement this method"});
     }
     if (!ok || !request_.DumpToSingleSlice(&request).ok()) {
-      return Fail({grpc::StatusCode::INTERNAL, "there is no request"});
+      return Fail({grpc::StatusCode::INTERNAL, "the call has no request message"});
     }
     std::string response;
     const Status status =

@@ -67,7 +67,7 @@ class RelayCall final : public LongLivedCall {
   void OnRead(bool ok) {
     reading_ = false;
     if (!ok) {
-      return End(UnavailableError("the agent has ended the link"));
+      return End(UnavailableError("the agent closed the connection"));
     }
     const BootTime now = loop().clock().Now();
     Status status = ended_ ? Status() : AuthenticateIfDue(now);
@@ -103,7 +103,7 @@ class RelayCall final : public LongLivedCall {
 
   void OnDone() override {
     broken_ = true;
-    End(UnavailableError("the link is broken"));
+    End(UnavailableError("the connection to the agent broke"));
   }
 
   void End(const Error& why) override {

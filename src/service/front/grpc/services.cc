@@ -129,8 +129,8 @@ class UnaryCall final : public front::Call {
   void OnStop() override {
     if (tag_ != 0) {
       loop().Abandon(std::exchange(tag_, 0));
-      Fail({ErrorCode::kUnavailable, "the server is stopping; ask again with the same request id",
-            "", ""});
+      Fail({ErrorCode::kUnavailable, "the server is stopping; retry with the same request id", "",
+            ""});
     }
   }
 

@@ -67,7 +67,7 @@ class StreamCall final : public LongLivedCall {
 
   void OnStop() override {
     const Error stopping{ErrorCode::kUnavailable,
-                         "the server is stopping; ask again with the same request id", "", ""};
+                         "the server is stopping; retry with the same request id", "", ""};
     for (std::uint32_t cookie = 0; cookie < flights_.size(); ++cookie) {
       if (flights_[cookie].tag != 0 && flights_[cookie].waits) {
         loop().Abandon(flights_[cookie].tag);
@@ -124,9 +124,9 @@ class StreamCall final : public LongLivedCall {
     }
     const bool waits = api::MayWait(operation);
     if (waits && waits_ >= kStreamWaitsMax) {
-      return AddProblem(operation,
-                        {ErrorCode::kOverloaded,
-                         "too many acquires wait on this stream, the limit is 16384", "", ""});
+      return AddProblem(
+          operation, {ErrorCode::kOverloaded,
+                      "too many acquires are waiting on this stream, the limit is 16384", "", ""});
     }
     auto request = api::ReadOperation(operation, caller().principal);
     if (!request.ok()) {

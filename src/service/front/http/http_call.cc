@@ -15,7 +15,7 @@ namespace holdfast::http {
 namespace {
 
 const Error kStopping{ErrorCode::kUnavailable,
-                      "the server is stopping; ask again with the same request id", "", ""};
+                      "the server is stopping; retry with the same request id", "", ""};
 
 // The status of the service as a verb whose answer is not JSON.
 class MetricsVerb final : public HttpVerb {
@@ -55,8 +55,8 @@ class MetricsVerb final : public HttpVerb {
 HttpResponse WrongMethod(const HttpRoute& route) {
   std::string allowed = route.get ? "GET" : "";
   allowed += route.get && route.post ? ", POST" : (route.post ? "POST" : "");
-  HttpResponse response =
-      ProblemResponse(InvalidArgument("method", allowed, route.path + " takes " + allowed), 405);
+  HttpResponse response = ProblemResponse(
+      InvalidArgument("method", allowed, route.path + " accepts only " + allowed), 405);
   response.AddField("Allow", allowed);
   return response;
 }
@@ -89,14 +89,15 @@ void HttpCall::Answer(const HttpRequest& request) {
     return Reply(std::move(*other));
   }
   if (options_.check_host && !arrival_.on_socket && !net::IsLoopbackHost(request.Field("host"))) {
-    return Fail(InvalidArgument("host", "localhost or an address of loopback",
-                                "this listener is only for processes of its own machine"),
+    return Fail(InvalidArgument("host", "localhost or a loopback address",
+                                "this listener serves only local processes, so the Host header "
+                                "must be localhost or a loopback address"),
                 421);
   }
   route_ = FindHttpRoute(request.path());
   if (route_ == nullptr) {
-    return Fail(
-        {ErrorCode::kNotFound, "there is nothing at this path", "path", "docs/reference/http.md"});
+    return Fail({ErrorCode::kNotFound, "there is no route with this path", "path",
+                 "docs/reference/http.md"});
   }
   if (!(request.method == "GET" && route_->get) && !(request.method == "POST" && route_->post)) {
     return Reply(WrongMethod(*route_));
@@ -112,7 +113,7 @@ void HttpCall::Answer(const HttpRequest& request) {
     }
     // This route has no authentication, so the details are left to the status.
     const char* why = loop().runner().Replicated()
-                          ? "this node cannot serve; `holdfast status` says why"
+                          ? "this node cannot serve requests; run `holdfast status` for the reason"
                           : "the log cannot be written";
     const bool ready = loop().runner().Stats().accepting_writes;
     return Reply(ReadinessResponse(ready ? Status() : Status(UnavailableError(why))));
@@ -170,7 +171,9 @@ void HttpCall::Begin(const HttpRequest& request) {
           415);
     }
     if (request.target.find('?') != std::string::npos) {
-      return Fail(InvalidArgument("query", "none with POST", "parameters go into the body"));
+      return Fail(InvalidArgument(
+          "query", "none with POST",
+          "a POST request takes its parameters in the body, not in the query string"));
     }
   } else {
     auto query = QueryToJson(request.target);
@@ -178,7 +181,9 @@ void HttpCall::Begin(const HttpRequest& request) {
       return Fail(query.error());
     }
     if (!request.body.empty()) {
-      return Fail(InvalidArgument("body", "none with GET", "parameters go into the query"));
+      return Fail(InvalidArgument(
+          "body", "none with GET",
+          "a GET request takes its parameters in the query string, not in the body"));
     }
     json = std::move(*query);
   }

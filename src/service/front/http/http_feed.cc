@@ -84,8 +84,8 @@ class WatchFeed final : public HttpFeed {
     if (!last_event_id.empty()) {
       const char* end = last_event_id.data() + last_event_id.size();
       if (std::from_chars(last_event_id.data(), end, start_.after_index).ptr != end) {
-        return InvalidArgument("last-event-id", "an id of an event of this stream",
-                               "Last-Event-ID is not an id of this service");
+        return InvalidArgument("last-event-id", "the id of an event from this stream",
+                               "Last-Event-ID is not an id that this service issued");
       }
     }
     return api::EngineRequest(

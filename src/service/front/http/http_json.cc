@@ -38,7 +38,7 @@ Status JsonToMessage(const std::string& text, google::protobuf::Message& message
   const std::string json = text.starts_with("\xef\xbb\xbf") ? text.substr(3) : text;
   // The parser of protobuf takes more than JSON, such as single quotes.
   if (!nlohmann::json::accept(json)) {
-    return InvalidArgument("body", "one JSON object in UTF-8", "the body is not JSON");
+    return InvalidArgument("body", "one JSON object in UTF-8", "the body is not valid JSON");
   }
   const auto status = google::protobuf::util::JsonStringToMessage(json, &message);
   if (status.ok()) {
@@ -47,9 +47,9 @@ Status JsonToMessage(const std::string& text, google::protobuf::Message& message
   const std::string field = FieldIn(std::string(status.message()));
   const std::string& type = message.GetDescriptor()->full_name();
   if (field.empty()) {
-    return InvalidArgument("body", "JSON of " + type, "the body is not JSON of " + type);
+    return InvalidArgument("body", "JSON for " + type, "the body is not valid JSON for " + type);
   }
-  return InvalidArgument(field, "JSON of " + type, std::string(status.message()));
+  return InvalidArgument(field, "JSON for " + type, std::string(status.message()));
 }
 
 std::string MessageToJson(const google::protobuf::Message& message) {

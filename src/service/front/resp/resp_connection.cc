@@ -132,7 +132,7 @@ void RespConnection::Propose(api::RespRequest&& call, bool lists) {
   }
   if (session_.version != 3) {
     return AnswerError(InvalidArgument("ASYNC", "version 3 of the protocol",
-                                       "ASYNC needs pushes: send HELLO 3 first"));
+                                       "ASYNC needs RESP3 push messages: send HELLO 3 first"));
   }
   if (async_.size() >= kAsyncMax) {
     return AnswerError({ErrorCode::kOverloaded,
@@ -197,7 +197,7 @@ void RespConnection::OnOutputSent() {
 
 void RespConnection::OnStop() {
   const Error stopping{ErrorCode::kUnavailable,
-                       "the server is stopping; ask again with the same request id", "", ""};
+                       "the server is stopping; retry with the same request id", "", ""};
   for (Slot& slot : slots_) {
     if (slot.tag != 0 && slot.waits) {
       loop().Abandon(std::exchange(slot.tag, 0));

@@ -65,7 +65,7 @@ RespParser::Result RespParser::ParseNumber(std::string_view input, std::size_t& 
   }
   const auto [stopped, failed] = std::from_chars(rest.data() + 1, rest.data() + end, number);
   if (failed != std::errc() || stopped != rest.data() + end || number < 0) {
-    return Break("invalid length: it is not a number from 0 up");
+    return Break("invalid length: it must be a non-negative number");
   }
   if (static_cast<std::size_t>(number) > max) {
     return Break(too_large);

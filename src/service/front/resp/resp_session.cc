@@ -36,7 +36,7 @@ void WrongNumber(const Answering& a) {
 // True if the token is right; else the error is written.
 bool Authenticate(const Answering& a, std::string_view token) {
   if (a.service.authenticator == nullptr || a.service.authenticator->IsOpen()) {
-    a.writer().Error("ERR", "AUTH is called, but this server has no identities configured");
+    a.writer().Error("ERR", "AUTH was called, but this server has no identities configured");
     return false;
   }
   const std::string header = "Bearer " + std::string(token);
@@ -45,7 +45,7 @@ bool Authenticate(const Answering& a, std::string_view token) {
   auto caller = a.service.authenticator->Authenticate(credentials);
   if (!caller.ok()) {
     a.session.refused_token = caller.error();
-    a.writer().Error("WRONGPASS", "the token is not one of a configured identity");
+    a.writer().Error("WRONGPASS", "the token does not match any configured identity");
     return false;
   }
   a.session.caller = std::move(*caller);
@@ -65,7 +65,7 @@ bool SetName(const Answering& a, std::string_view name) {
   const bool graphic =
       std::all_of(name.begin(), name.end(), [](char c) { return c > ' ' && c <= '~'; });
   if (name.size() > RespSession::kNameMax || !graphic) {
-    a.writer().Error("ERR", "a name has at most 128 characters, without spaces");
+    a.writer().Error("ERR", "a client name must have at most 128 characters and no spaces");
     return false;
   }
   a.session.name = std::string(name);
@@ -78,7 +78,7 @@ void Hello(const Answering& a) {
   std::size_t next = 1;
   if (next < a.arguments.size()) {
     if (a.word(next) != "2" && a.word(next) != "3") {
-      a.writer().Error("NOPROTO", "unsupported protocol version, 2 and 3 are known");
+      a.writer().Error("NOPROTO", "unsupported protocol version, only 2 and 3 are supported");
       return;
     }
     version = a.word(next) == "3" ? 3 : 2;
@@ -132,7 +132,7 @@ void Client(const Answering& a) {
   } else if (api::EqualsIgnoringCase(what, "SETINFO") && a.arguments.size() == 4) {
     writer.Simple("OK");  // which library it is does not matter here
   } else {
-    writer.Error("ERR", "CLIENT knows SETNAME, GETNAME, ID and SETINFO here");
+    writer.Error("ERR", "CLIENT supports only SETNAME, GETNAME, ID and SETINFO");
   }
 }
 
@@ -182,7 +182,7 @@ void Command(const Answering& a) {
       }
     }
   } else {
-    writer.Error("ERR", "COMMAND knows COUNT, DOCS and INFO here");
+    writer.Error("ERR", "COMMAND supports only COUNT, DOCS and INFO");
   }
 }
 

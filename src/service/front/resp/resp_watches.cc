@@ -25,7 +25,7 @@ bool RespConnection::ExecuteWatch(const std::vector<std::string_view>& arguments
     AnswerError(watch.error());
   } else if (session_.version != 3) {
     AnswerError(InvalidArgument("version", "version 3 of the protocol",
-                                "watches need pushes: send HELLO 3 first"));
+                                "watches need RESP3 push messages: send HELLO 3 first"));
   } else if (watches_.size() >= kWatchesMax) {
     AnswerError(OverloadedError("too many watches on this connection, the limit is 64"));
   } else {

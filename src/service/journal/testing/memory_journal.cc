@@ -26,7 +26,7 @@ Result<std::vector<Entry>> MemoryJournal::Read(std::uint64_t index, std::size_t 
   const std::uint64_t first = end_.last.index + 1 - entries_.size();
   if (index < first) {
     return Error{ErrorCode::kNotFound,
-                 fmt::format("entry {} is trimmed, the log begins at {}", index, first),
+                 fmt::format("entry {} has been trimmed; the log begins at entry {}", index, first),
                  {},
                  {}};
   }

@@ -73,9 +73,9 @@ TEST(MemoryJournalDeathTest, EntriesThatDoNotContinueTheLogAreADefect) {
     EXPECT_DEATH({ [[maybe_unused]] const Status status = journal.Append({bad}); }, message);
   };
   dies([](Entry& e) { e.index = 3; }, "entry 3 follows entry 1");
-  dies([](Entry& e) { e.previous_hash = {}; }, "hash of the entry before it");
-  dies([](Entry& e) { e.epoch = 0; }, "epoch falls from 1 to 0");
-  dies([](Entry& e) { e.time = {}; }, "state time falls");
+  dies([](Entry& e) { e.previous_hash = {}; }, "hash of the previous entry");
+  dies([](Entry& e) { e.epoch = 0; }, "epoch decreases from 1 to 0");
+  dies([](Entry& e) { e.time = {}; }, "state time decreases");
   dies([](Entry& e) { e.fragment = 1; }, "fragment 1 of 1");
   dies([](Entry& e) { e.payload.clear(); }, "payload of 0 bytes");
   dies([](Entry& e) { e.payload.resize(kEntryBytesMax + 1); }, "payload of 1048577 bytes");

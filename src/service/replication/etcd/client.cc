@@ -306,7 +306,7 @@ class GrpcClient : public Client {
   // Under mutex_.
   void OnLoginFailed(const LoginCall& call) {
     const std::string why =
-        "etcd does not take the login of " + options_.user + ": " + call.status.error_message();
+        "etcd rejected the login of " + options_.user + ": " + call.status.error_message();
     if (std::exchange(login_problem_, why) != why) {
       log::Warning("{}", why);
     }
@@ -424,7 +424,7 @@ class GrpcClient : public Client {
       session_.SetPassword(*password);
     }
     if (!std::exchange(password_unreadable_, !password.ok()) && !password.ok()) {
-      log::Error("the password for etcd cannot be read again, the old one stays error=\"{}\"",
+      log::Error("cannot reload the etcd password; keeping the old one error=\"{}\"",
                  password.error().message);
     }
   }
@@ -544,7 +544,7 @@ bool WatchCall::Done(bool ok) {
   if (state == State::kReading) {
     if (response.canceled()) {
       why = response.compact_revision() != 0
-                ? fmt::format("the revision was compacted away, {} is the oldest",
+                ? fmt::format("the revision was compacted; the oldest available revision is {}",
                               response.compact_revision())
                 : response.cancel_reason();
       context.TryCancel();
@@ -563,8 +563,9 @@ bool WatchCall::Done(bool ok) {
 Result<std::unique_ptr<Client>> Client::Create(const ClientOptions& options, rpc::Queue& queue,
                                                Handlers handlers) {
   if (options.endpoints.empty() || options.endpoints.size() > kEndpointsMax) {
-    return InvalidArgument("etcd.endpoints", fmt::format("1 to {} HOST:PORT", kEndpointsMax),
-                           fmt::format("{} endpoints of etcd", options.endpoints.size()));
+    return InvalidArgument(
+        "etcd.endpoints", fmt::format("1 to {} HOST:PORT", kEndpointsMax),
+        fmt::format("{} etcd endpoints are configured", options.endpoints.size()));
   }
   return std::unique_ptr<Client>(std::make_unique<GrpcClient>(options, queue, std::move(handlers)));
 }

@@ -112,21 +112,21 @@ std::string InWords(const grpc::Status& status, bool tls, bool certificate) {
   std::string text = status.error_message();
   const auto says = [&](const char* part) { return text.find(part) != std::string::npos; };
   if (says("permission denied")) {
-    text += " (give the user read and write on the prefix)";
+    text += " (grant the etcd user read and write access to the prefix)";
   } else if (says("user name is empty")) {
-    text += " (etcd wants a login: set etcd.user and etcd.password_file)";
+    text += " (etcd requires a login: set etcd.user and etcd.password_file)";
   } else if (says("certificate verify failed") || says("CERTIFICATE_VERIFY_FAILED")) {
-    text += " (etcd's certificate is not signed by etcd.ca, or is over)";
+    text += " (etcd's certificate is not signed by etcd.ca, or has expired)";
   } else if (says("Peer name") || says("Hostname Verification")) {
-    text += " (etcd's certificate does not name the host of etcd.endpoints)";
+    text += " (etcd's certificate does not match the host in etcd.endpoints)";
   } else if (says("WRONG_VERSION_NUMBER") || says("wrong version number")) {
-    text += " (etcd speaks plain text there: leave etcd.ca out)";
+    text += " (this etcd endpoint does not use TLS: remove etcd.ca)";
   } else if (status.error_code() == grpc::StatusCode::UNAVAILABLE &&
              (says("ocket closed") || says("onnection reset") || says("andshake") ||
               says("ndpoint read failed"))) {
-    text += !tls          ? " (etcd may want TLS: set etcd.ca)"
-            : certificate ? " (etcd may not take the certificate etcd.cert)"
-                          : " (etcd may want a client's certificate: set etcd.cert and etcd.key)";
+    text += !tls          ? " (etcd may require TLS: set etcd.ca)"
+            : certificate ? " (etcd may have rejected the certificate in etcd.cert)"
+                          : " (etcd may require a client certificate: set etcd.cert and etcd.key)";
   }
   return text;
 }
@@ -134,7 +134,10 @@ std::string InWords(const grpc::Status& status, bool tls, bool certificate) {
 wire::Failure FailureOf(const grpc::Status& status, bool tls, bool certificate) {
   if (status.error_code() == grpc::StatusCode::DATA_LOSS) {
     return {wire::Certainty::kFatal,
-            Error{ErrorCode::kCorrupt, "etcd reports damage: " + status.error_message(), {}, {}}};
+            Error{ErrorCode::kCorrupt,
+                  "etcd reports data corruption: " + status.error_message(),
+                  {},
+                  {}}};
   }
   if (status.error_message().find("request is too large") != std::string::npos) {
     return {wire::Certainty::kTooLarge,

@@ -20,7 +20,8 @@ wire::EndpointHealth HealthOf(const ClientOptions& options, std::size_t endpoint
   if (health.may_not_ask) {
     health.answers = true;
     health.advice =
-        "etcd does not tell this user how it is, so neither its version nor its space is watched";
+        "this etcd user may not read the status of etcd, so its version and free space are not "
+        "monitored";
     return health;
   }
   if (!status.ok()) {

@@ -26,32 +26,38 @@ struct Fault {
 };
 
 constexpr std::array kFaults = {
-    Fault{5, 0, 3, true, When::kAlways, "a member that is killed loses committed entries (13766)"},
+    Fault{5, 0, 3, true, When::kAlways,
+          "a member that is killed can lose committed entries (etcd issue 13766)"},
     Fault{5, 0, 6, true, When::kAlways,
-          "members give different revisions after a crash while one defragments (14685)"},
+          "members can report different revisions after a crash during defragmentation (etcd issue "
+          "14685)"},
     Fault{4, 20, 22, true, When::kWithAuthentication,
-          "members can differ where authentication is on, since one that starts does not load it"},
+          "members can diverge when authentication is enabled, because a starting member does not "
+          "load the authentication state"},
     Fault{4, 0, 21, false, When::kSingleMember,
-          "a single member that crashes can lose what it has acknowledged (14370)"},
+          "a single member that crashes can lose acknowledged writes (etcd issue 14370)"},
     Fault{4, 0, 32, false, When::kAlways,
-          "revisions can fall after a compaction and a restart (17780)"},
+          "revisions can decrease after a compaction and a restart (etcd issue 17780)"},
     Fault{5, 0, 14, false, When::kAlways,
-          "revisions can fall after a compaction and a restart (17780)"},
+          "revisions can decrease after a compaction and a restart (etcd issue 17780)"},
     Fault{4, 0, 38, false, When::kAlways,
-          "a member that defragments while it is sent a snapshot can be damaged"},
+          "a member can be corrupted if it defragments while it receives a snapshot"},
     Fault{5, 0, 23, false, When::kAlways,
-          "a member that defragments while it is sent a snapshot can be damaged"},
+          "a member can be corrupted if it defragments while it receives a snapshot"},
     Fault{6, 0, 5, false, When::kAlways,
-          "a member that defragments while it is sent a snapshot can be damaged"},
-    Fault{4, 0, 42, false, When::kAlways, "reads can be old after a pause (20418)"},
-    Fault{5, 0, 28, false, When::kAlways, "reads can be old after a pause (20418)"},
-    Fault{6, 0, 9, false, When::kAlways, "reads can be old after a pause (20418)"},
+          "a member can be corrupted if it defragments while it receives a snapshot"},
+    Fault{4, 0, 42, false, When::kAlways,
+          "reads can be stale after a process pause (etcd issue 20418)"},
+    Fault{5, 0, 28, false, When::kAlways,
+          "reads can be stale after a process pause (etcd issue 20418)"},
+    Fault{6, 0, 9, false, When::kAlways,
+          "reads can be stale after a process pause (etcd issue 20418)"},
     Fault{4, 42, 46, false, When::kWithAuthentication,
-          "only a user with the root role may ask how a member is"},
+          "only a user with the root role can read a member's status"},
     Fault{5, 28, 32, false, When::kWithAuthentication,
-          "only a user with the root role may ask how a member is"},
+          "only a user with the root role can read a member's status"},
     Fault{6, 0, 12, false, When::kWithAuthentication,
-          "only a user with the root role may ask how a member is"},
+          "only a user with the root role can read a member's status"},
 };
 
 struct Version {
@@ -97,8 +103,7 @@ std::string WhyRefused(const std::string& version, const Usage& usage) {
 
 std::string AdviceOn(const std::string& version, const Usage& usage) {
   const std::string faults = FaultsOf(version, usage, false);
-  return faults.empty() ? ""
-                        : fmt::format("etcd {} has known faults: {}; {}", version, faults, kUse);
+  return faults.empty() ? "" : fmt::format("etcd {} has known bugs: {}; {}", version, faults, kUse);
 }
 
 }  // namespace holdfast::etcd

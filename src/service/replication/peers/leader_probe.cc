@@ -67,7 +67,7 @@ std::string LeaderProbe::Check(const std::string& address, BootTime now) {
     }
   }
   if (state_ == State::kAwaitingReply && now - connected_at_ >= kReplyTimeout) {
-    OnLinkEnded(link_, "it does not reply");
+    OnLinkEnded(link_, "it does not respond");
   }
   if (!address_.empty() && state_ == State::kClosed && now - connected_at_ >= kRetryInterval) {
     Connect(now);
@@ -119,7 +119,7 @@ void LeaderProbe::OnLinkEnded(std::uint64_t link, const std::string& reason) {
   if (std::exchange(state_, State::kClosed) == State::kConfirmed) {
     return;
   }
-  failure_ = reason.empty() ? "the link was closed" : reason;
+  failure_ = reason.empty() ? "the connection was closed" : reason;
 }
 
 std::function<std::string(const std::string&)> CreateLeaderCheck(rpc::Queue& queue, Clock& clock,

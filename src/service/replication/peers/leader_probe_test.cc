@@ -53,7 +53,7 @@ TEST_F(LeaderProbeTest, AFailureStaysUntilALaterAttemptGetsAReply) {
 
 TEST_F(LeaderProbeTest, SilenceIsAFailure) {
   CheckAfter({});
-  EXPECT_THAT(CheckAfter(LeaderProbe::kReplyTimeout), HasSubstr("does not reply"));
+  EXPECT_THAT(CheckAfter(LeaderProbe::kReplyTimeout), HasSubstr("does not respond"));
 }
 
 TEST_F(LeaderProbeTest, ALeaderThatRepliedIsReportedOnlyAfterTheGrace) {

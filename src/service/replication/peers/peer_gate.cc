@@ -15,8 +15,8 @@ std::string PeerGate::Check(const std::vector<std::string>& names) const {
     return {};
   }
   const std::string all = fmt::format("{}", fmt::join(names, ", "));
-  log::Warning("a certificate that is not of a node is refused names=\"{}\"", all);
-  return "node.peers has none of: " + all;
+  log::Warning("refused a peer whose certificate is not listed in node.peers names=\"{}\"", all);
+  return "node.peers lists none of these names: " + all;
 }
 
 Status PeerGate::SetNames(std::vector<std::string> names) {
@@ -26,7 +26,7 @@ Status PeerGate::SetNames(std::vector<std::string> names) {
   }
   if (names.empty()) {
     return InvalidArgument("node.peers", "at least one name",
-                           "node.peers is empty now, which would admit every certificate of "
+                           "node.peers is now empty, which would admit every certificate signed by "
                            "node.ca; restart the node if that is intended");
   }
   allowed_ = std::move(names);

@@ -142,8 +142,8 @@ class GrpcPeerPort : public engine::PeerPort {
     }
     const grpc::Status status = reader->Finish();
     if (!receiver_.Complete(index)) {
-      return UnavailableError(
-          fmt::format("a snapshot from {} broke off: {}", address, status.error_message()));
+      return UnavailableError(fmt::format("the snapshot transfer from {} was interrupted: {}",
+                                          address, status.error_message()));
     }
     return receiver_.Finish();
   }
@@ -170,7 +170,7 @@ class GrpcPeerPort : public engine::PeerPort {
   void TellOfRefusal(const grpc::Status& status) {
     if (status.error_code() == grpc::StatusCode::PERMISSION_DENIED &&
         !refusal_told_.exchange(true)) {
-      log::Warning("the leader takes no requests of this node error=\"{}\"",
+      log::Warning("the leader rejects requests from this node error=\"{}\"",
                    status.error_message());
     }
   }

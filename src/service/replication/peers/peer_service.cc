@@ -119,7 +119,7 @@ class ForwardCall : public engine::Front {
         stream_.Read(&in_, read_.tag());
         return;
       }
-      log::Error("a peer sends what does not decode error=\"{}\"", forwarded.error().message);
+      log::Error("cannot decode a message from a peer error=\"{}\"", forwarded.error().message);
     }
     reading_ = false;
     context_.TryCancel();  // a standby that has lost its link makes a new one
@@ -324,7 +324,7 @@ Result<std::unique_ptr<PeerServer>> PeerServer::Start(engine::ReplicatedRunner& 
   if (!server->listens()) {
     const std::string reason =
         server->listen_error().empty() ? "cannot start gRPC on " + listen : server->listen_error();
-    return UnavailableError("the listener for peers: " + reason);
+    return UnavailableError("cannot start the peer listener: " + reason);
   }
   return std::unique_ptr<PeerServer>(std::move(server));
 }
