@@ -74,6 +74,7 @@ int Confirm(const Invocation& invocation, client::Client& client, client::Acquir
   }
   grant.provisional = false;
   grant.ttl = renewed->renewed()->ttl;
+  grant.expires_at += renewed->renewed()->remaining - grant.remaining;
   grant.remaining = renewed->renewed()->remaining;
   return PrintGrant(invocation, result);
 }

@@ -3,6 +3,7 @@
 import os
 import signal
 import stat
+from datetime import datetime
 
 from lib import harness
 
@@ -107,6 +108,10 @@ class Locks(harness.TestCase):
             self.assertEqual(answer.code, 0, answer)
             lease = answer.json
             self.assertEqual(lease["ttl_ms"], 30000)
+            # The expiry is that of the confirmed lease, and not that of the provisional grant.
+            since = self.holdfast.json("describe", "a")["holder"]["since"]
+            lasts = datetime.fromisoformat(lease["expires_at"]) - datetime.fromisoformat(since)
+            self.assertAlmostEqual(lasts.total_seconds(), 30, delta=5)
             tokens.append(int(lease["fencing_token"]))
         self.assertEqual(tokens, sorted(set(tokens)))
 
