@@ -231,8 +231,11 @@ TEST_F(UnaryTest, HealthIsAnswered) {
   using Stub = grpc::health::v1::Health::Stub;
   ASSERT_TRUE(Call(*health, &Stub::Check, request, response).ok());
   EXPECT_EQ(response.status(), grpc::health::v1::HealthCheckResponse::SERVING);
-  request.set_service("holdfast.v1.Locks");
-  EXPECT_TRUE(Call(*health, &Stub::Check, request, response).ok());
+  for (const std::string name :
+       {"Admin", "Elections", "Gossip", "Locks", "Operations", "Quota", "Regions", "Sessions"}) {
+    request.set_service("holdfast.v1." + name);
+    EXPECT_TRUE(Call(*health, &Stub::Check, request, response).ok()) << name;
+  }
   request.set_service("other.Service");
   EXPECT_EQ(Call(*health, &Stub::Check, request, response).error_code(),
             grpc::StatusCode::NOT_FOUND);

@@ -24,8 +24,11 @@ constexpr std::chrono::milliseconds kHealthPollInterval{500};
 constexpr std::array kServices = {"",
                                   "holdfast.v1.Admin",
                                   "holdfast.v1.Elections",
+                                  "holdfast.v1.Gossip",
                                   "holdfast.v1.Locks",
                                   "holdfast.v1.Operations",
+                                  "holdfast.v1.Quota",
+                                  "holdfast.v1.Regions",
                                   "holdfast.v1.Sessions",
                                   "grpc.health.v1.Health"};
 
