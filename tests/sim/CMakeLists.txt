@@ -6,6 +6,7 @@ function(simulation_test name program)
 endfunction()
 
 simulation_test(seeds holdfast-sim --seeds 200)
+simulation_test(replay holdfast-sim --seed 12)
 simulation_test(seeds_201 holdfast-sim --first 201 --seeds 800)
 foreach(first IN ITEMS 1001 2001 3001 4001)
   simulation_test(seeds_${first} holdfast-sim --first ${first} --seeds 1000)

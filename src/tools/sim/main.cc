@@ -196,7 +196,8 @@ int Report(const Options& options, const Total& total, double seconds) {
                                   : options.kind == RunKind::kAgents ? RareEventsOfAgents()
                                   : options.kind == RunKind::kMixed  ? RareEventsOfMixedRuns()
                                                                      : RareEvents()) {
-    if (!total.counts.contains(event)) {
+    // A single seed is a replay, which cannot contain every rare event.
+    if (total.seeds > 1 && !total.counts.contains(event)) {
       fmt::print("never happened: {}\n", event);
       missing = true;
     }
