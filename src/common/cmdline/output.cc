@@ -73,6 +73,10 @@ bool Counts(const Field& field, std::string_view unit) {
 }
 
 std::string Label(const Field& field) {
+  // JSON keeps the released name of this flag, but people get the usual word.
+  if (field.key == "sound" && std::holds_alternative<bool>(field.value.data)) {
+    return "healthy";
+  }
   const std::size_t unit = Counts(field, kMillis)        ? kMillis.size()
                            : Counts(field, kThousandths) ? kThousandths.size()
                                                          : 0;

@@ -54,6 +54,12 @@ TEST(Output, AmountsOfQuota) {
   EXPECT_EQ(Printed(Format::kText, answer), "rate   90/min\nburst  6,000.5\n");
 }
 
+TEST(Output, OnlyTextCallsTheFlagSoundHealthy) {
+  const Object answer = {{"sound", true}, {"metadata", Object{{"sound", "on"}}}};
+  EXPECT_EQ(ToJson(answer), R"({"sound":true,"metadata":{"sound":"on"}})");
+  EXPECT_EQ(Printed(Format::kText, answer), "healthy  yes\nmetadata:\n  sound  on\n");
+}
+
 TEST(Output, JsonOfBytesThatAreNoUtf8) {
   EXPECT_EQ(ToJson({{"owner", std::string("\xff")}}), "{\"owner\":\"\xef\xbf\xbd\"}");
 }

@@ -57,9 +57,10 @@ void AddFlags(cli::Verb& program, Flags& flags) {
             "Directory that stores the tables. It is created if it does not exist, and only one "
             "process can use it at a time")
       .Flag("--memory", flags.memory, "Keep the tables in memory and write nothing to disk")
-      .Text("--listen", flags.listen,
-            "HOST:PORT of the HTTP listener. Port 0 selects a free port (127.0.0.1:8000, or a free "
-            "port with --memory)")
+      .Text(
+          "--listen", flags.listen,
+          "HOST:PORT of the HTTP listener. Port 0 selects a free port (a free port with --memory, "
+          "otherwise 127.0.0.1:8000)")
       .Text("--cache", flags.cache, "Memory for caching items of the data directory (256MiB)")
       .LogLevel()
       .Text("--log", flags.log,

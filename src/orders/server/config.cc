@@ -77,7 +77,7 @@ void AddStoreSettings(SettingsTable& table, Config& config) {
 void AddListenerSettings(SettingsTable& table, Config& config) {
   table
       .Text("listen", config.listen,
-            "HOST:PORT of the HTTP listener (127.0.0.1:7450 for serve, 127.0.0.1:7451 for follow)")
+            "HOST:PORT of the HTTP listener (serve: 127.0.0.1:7450, follow: 127.0.0.1:7451)")
       .Text("tls.cert", config.tls.certificate, "PEM file with the certificate of the listener")
       .Text("tls.key", config.tls.key,
             "PEM file with the private key of the listener's certificate")

@@ -419,7 +419,7 @@ TEST(ClientHistory, ViolationsAreCountedBeyondTheLimitOfEachRule) {
   const ClientVerdict verdict = clients.Judge(options);
   EXPECT_EQ(verdict.violations.size(), 3U);
   EXPECT_EQ(verdict.of(ClientRule::kI3).violated, 10U);
-  EXPECT_THAT(verdict.First(), HasSubstr("I3: a: the resource took token 41 after 42"));
+  EXPECT_THAT(verdict.First(), HasSubstr("I3: a: the resource accepted token 41 after 42"));
 }
 
 TEST(ClientHistory, TimesThatRunBackwardsDoNoHarm) {

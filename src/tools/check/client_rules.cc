@@ -44,7 +44,7 @@ void CheckOneHolder(const ClientBook& book, Findings& findings) {
       if (longest != nullptr && lease.answered < longest->proven_until &&
           (lease.invoked >= longest->answered || lease.proven_until > lease.answered)) {
         findings.Violated(ClientRule::kI1,
-                          Lease(lease) + " and " + Lease(*longest) + " were current at once",
+                          Lease(lease) + " and " + Lease(*longest) + " were held at the same time",
                           {lease.grant_op, longest->grant_op, longest->proven_op});
       }
       if (longest == nullptr || lease.proven_until > longest->proven_until) {
@@ -72,7 +72,7 @@ void CheckTokens(const ClientBook& book, Findings& findings) {
     findings.Checked(ClientRule::kI2);
     if (const auto [other, first] = seen.try_emplace(lease.token, place); !first) {
       findings.Violated(ClientRule::kI2,
-                        "token " + std::to_string(lease.token) + " was given to two leases",
+                        "token " + std::to_string(lease.token) + " was granted to two leases",
                         {lease.grant_op, leases[other->second].grant_op});
     }
     for (; next < answered.size() && leases[answered[next]].answered < lease.invoked; ++next) {
@@ -82,16 +82,17 @@ void CheckTokens(const ClientBook& book, Findings& findings) {
     }
     if (highest != nullptr && lease.token < highest->token) {
       findings.Violated(ClientRule::kI2,
-                        "token " + std::to_string(lease.token) + " was asked for after " +
-                            std::to_string(highest->token) + " had been given for " +
+                        "token " + std::to_string(lease.token) + " was requested after token " +
+                            std::to_string(highest->token) + " had been granted for " +
                             history[highest->grant_op].resource,
                         {lease.grant_op, highest->grant_op});
     }
     for (const std::size_t op : lease.ops) {
       if (history[op].kind == ClientOpKind::kAcquire && history[op].token != lease.token) {
-        findings.Violated(ClientRule::kI2,
-                          Lease(lease) + " has token " + std::to_string(history[op].token) + " too",
-                          {op, lease.grant_op});
+        findings.Violated(
+            ClientRule::kI2,
+            Lease(lease) + " was also reported with token " + std::to_string(history[op].token),
+            {op, lease.grant_op});
       }
     }
   }
@@ -109,13 +110,13 @@ void CheckDecided(const ClientBook& book, const std::vector<std::size_t>& writes
     const core::Token before = highest == kNoPlace ? 0 : history[highest].token;
     if (write.answer == ClientAnswer::kYes && write.token < before) {
       findings.Violated(ClientRule::kI3,
-                        "the resource took token " + std::to_string(write.token) + " after " +
+                        "the resource accepted token " + std::to_string(write.token) + " after " +
                             std::to_string(before),
                         {number, highest});
     } else if (write.answer == ClientAnswer::kNo && write.token >= before) {
       findings.Violated(ClientRule::kI3,
-                        "the resource refused token " + std::to_string(write.token) +
-                            ", and had seen none above it",
+                        "the resource rejected token " + std::to_string(write.token) +
+                            ", although it had seen no higher one",
                         {number});
     }
     if (write.answer == ClientAnswer::kYes && write.token >= before) {
@@ -149,7 +150,7 @@ void CheckUndecided(const ClientBook& book, const std::vector<std::size_t>& writ
     if (write.answer == ClientAnswer::kYes && highest != kNoPlace &&
         write.token < history[highest].token) {
       findings.Violated(ClientRule::kI3,
-                        "the resource took token " + std::to_string(write.token) + " after " +
+                        "the resource accepted token " + std::to_string(write.token) + " after " +
                             std::to_string(history[highest].token),
                         {number, highest});
     }
@@ -245,8 +246,9 @@ void CheckEnds(const ClientBook& book, const LeaseEntry& lease, const std::vecto
     const ClientOp& op = book.history()[number];
     if (SaysOver(op) && *op.answered < lease.SurelyUntil()) {
       findings.Violated(ClientRule::kI7,
-                        Lease(lease) + " was said to be over (" + core::CauseName(op.cause) + ") " +
-                            Ago(lease.SurelyUntil() - *op.answered) + " before its promise",
+                        Lease(lease) + " was reported as ended (" + core::CauseName(op.cause) +
+                            ") " + Ago(lease.SurelyUntil() - *op.answered) +
+                            " before its promised deadline",
                         {number, lease.promise_op});
     }
   }
@@ -264,7 +266,7 @@ void CheckPromises(const ClientBook& book, Findings& findings) {
         findings.Violated(ClientRule::kI7,
                           Lease(lease) + " was granted " +
                               Ago(longest->SurelyUntil() - lease.answered) + " before " +
-                              Lease(*longest) + " could be over",
+                              Lease(*longest) + " could have ended",
                           {lease.grant_op, longest->promise_op});
       }
       CheckEnds(book, lease, lease.ops, findings);
@@ -288,9 +290,9 @@ void CheckPromises(const ClientBook& book, Findings& findings) {
       if (op.kind != ClientOpKind::kOpenSession && op.answer == ClientAnswer::kNo &&
           op.answered.has_value() && *op.answered < until) {
         findings.Violated(ClientRule::kI7,
-                          std::string("a session was said to be over (") +
+                          std::string("a session was reported as ended (") +
                               core::CauseName(op.cause) + ") " + Ago(until - *op.answered) +
-                              " before its promise",
+                              " before its promised deadline",
                           {number});
       }
     }
@@ -318,7 +320,7 @@ void CheckClientDeadlines(const ClientBook& book, Findings& findings) {
       const LeaseEntry* lease = book.FindLease(write);
       if (lease == nullptr || lease->token != write.token) {
         findings.Violated(ClientRule::kI8,
-                          "a client acted under token " + std::to_string(write.token) +
+                          "a client wrote with token " + std::to_string(write.token) +
                               ", which it was not granted",
                           {number});
         continue;
@@ -326,13 +328,14 @@ void CheckClientDeadlines(const ClientBook& book, Findings& findings) {
       const auto above = first_above.upper_bound(write.token);
       if (above != first_above.end() && above->second->answered < write.invoked) {
         findings.Violated(ClientRule::kI8,
-                          "a client acted under token " + std::to_string(write.token) + " after " +
+                          "a client wrote with token " + std::to_string(write.token) + " after " +
                               std::to_string(above->second->token) + " had been granted",
                           {number, above->second->grant_op});
       } else if (write.invoked >= lease->promised_plain) {
         findings.Violated(ClientRule::kI8,
-                          "a client acted under token " + std::to_string(write.token) + " " +
-                              Ago(write.invoked - lease->promised_plain) + " after its promise",
+                          "a client wrote with token " + std::to_string(write.token) + " " +
+                              Ago(write.invoked - lease->promised_plain) +
+                              " after its promised deadline",
                           {number, lease->promise_op});
       }
     }

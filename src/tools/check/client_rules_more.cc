@@ -71,7 +71,7 @@ void CheckRequest(const ClientBook& book, const RequestEntry& request, Findings&
         op.answer == ClientAnswer::kNo && op.refusal == core::RefusalCode::kEnded;
     if (ended != kNoPlace && op.answer == ClientAnswer::kYes &&
         op.invoked > *history[ended].answered) {
-      findings.Violated(ClientRule::kI6, "a request id that had ended was granted",
+      findings.Violated(ClientRule::kI6, "a request ID was granted after its request had ended",
                         {number, ended});
     }
     if (says_ended && (ended == kNoPlace || *op.answered < *history[ended].answered)) {
@@ -80,9 +80,10 @@ void CheckRequest(const ClientBook& book, const RequestEntry& request, Findings&
     if (first == kNoPlace) {
       first = op.answer == ClientAnswer::kYes || IsRemembered(op.refusal) ? number : kNoPlace;
     } else if (Contradict(history[first], op)) {
-      findings.Violated(ClientRule::kI6,
-                        "one request id got " + Answer(op) + " and " + Answer(history[first]),
-                        {number, first});
+      findings.Violated(
+          ClientRule::kI6,
+          "the same request ID returned both " + Answer(op) + " and " + Answer(history[first]),
+          {number, first});
     }
   }
 }
@@ -117,7 +118,7 @@ void CheckSessions(const ClientBook& book, Findings& findings) {
       findings.Checked(ClientRule::kSession);
       if (over != kNoPlace && op.kind == ClientOpKind::kKeepAlive &&
           op.answer == ClientAnswer::kYes && op.invoked > *history[over].answered) {
-        findings.Violated(ClientRule::kSession, "a session that was over was kept alive",
+        findings.Violated(ClientRule::kSession, "a session was kept alive after it had ended",
                           {number, over});
       }
     }
@@ -130,8 +131,8 @@ void CheckSessions(const ClientBook& book, Findings& findings) {
       if (over != kNoPlace) {
         findings.Violated(ClientRule::kSession,
                           op.state == ClientState::kSafe
-                              ? "a client took for safe again what had been over"
-                              : "something happened to what had been over",
+                              ? "a client considered a lease or session safe after it had ended"
+                              : "a lease or session changed its state after it had ended",
                           {number, over});
       }
       if (over == kNoPlace && op.state == ClientState::kOver) {
@@ -322,9 +323,9 @@ class LockStory {
 void Report(const ClientBook& book, const LockHistory& lock, const Linearization& found,
             Findings& findings) {
   const ClientOp& op = book.history()[found.stuck_op];
-  std::string text = "no order of events explains the answer to this ";
+  std::string text = "no order of events explains the response to this ";
   text += ClientOpKindName(op.kind);
-  text += ": when it came, the lock can only have been ";
+  text += ": at that time, the lock can only have been ";
   text += found.stuck_lease == kNoLease
               ? "free"
               : "held with token " + std::to_string(lock.grants[found.stuck_lease].token);

@@ -48,8 +48,9 @@ TEST(VerifyReport, AViolationSaysWhereAndWhen) {
   history.operations = {Write(42, 0, true), Write(41, 1'500, true)};
   const Report report = Judge(history);
   EXPECT_STREQ(VerdictOf(report), "VIOLATED");
-  EXPECT_THAT(ToText(report), HasSubstr("I3 at 1.501 s, a&b: the resource took token 41 after 42 "
-                                        "(lines 3, 2)"));
+  EXPECT_THAT(ToText(report),
+              HasSubstr("I3 at 1.501 s, a&b: the resource accepted token 41 after 42 "
+                        "(lines 3, 2)"));
   EXPECT_THAT(ToText(report), HasSubstr("the limit of recorded operations was reached"));
   const auto json = nlohmann::json::parse(ToJson(report));
   EXPECT_EQ(json["violations"][0]["rule"], "I3");

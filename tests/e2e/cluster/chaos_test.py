@@ -79,7 +79,7 @@ class CheckTest(harness.TestCase):
 
     def test_a_rule_that_is_broken_is_found(self):
         found = self.violations(self.write(42, 1), self.write(41, 5))
-        self.assertEqual(["I3: a: the resource took token 41 after 42, lines [3, 2] of the history"], found)
+        self.assertEqual(["I3: a: the resource accepted token 41 after 42, lines [3, 2] of the history"], found)
 
     def test_a_history_that_cannot_be_judged_is_found(self):
         self.assertIn("cannot be judged", self.violations({"kind": "dance"})[0])
