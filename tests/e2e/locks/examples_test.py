@@ -258,7 +258,7 @@ class Both(Overlapping):
     def test_a_mistake_is_one_line(self) -> None:
         for words, text in (("--tll=5", "--tll"), ("--ttl=nan", "--ttl"), ("--wait=1e300", "--wait"),
                             ("--endpoint=http://127.0.0.1:1", "--endpoint"), ("--endpoint=", "--endpoint"),
-                            ("--ttl=0.001", "ttl is 1ms: docs/reference/semantics.md"), ("--owner=a\nb", "owner"),
+                            ("--ttl=0.001", "ttl is 1ms: see docs/reference/semantics.md"), ("--owner=a\nb", "owner"),
                             ("--namespace=none", "does not exist: create it with `holdfast namespace create`")):
             with self.subTest(words):
                 self.assert_one_line(self.worker(words), 64, text)
