@@ -57,7 +57,7 @@ TEST(Output, AmountsOfQuota) {
 TEST(Output, OnlyTextCallsTheFlagSoundHealthy) {
   const Object answer = {{"sound", true}, {"metadata", Object{{"sound", "on"}}}};
   EXPECT_EQ(ToJson(answer), R"({"sound":true,"metadata":{"sound":"on"}})");
-  EXPECT_EQ(Printed(Format::kText, answer), "healthy  yes\nmetadata:\n  sound  on\n");
+  EXPECT_EQ(Printed(Format::kText, answer), "healthy   yes\nmetadata:\n  sound  on\n");
 }
 
 TEST(Output, JsonOfBytesThatAreNoUtf8) {

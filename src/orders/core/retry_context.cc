@@ -141,7 +141,7 @@ void RetryContext::RecordAttempt(Cause cause, const StoreRequest& request,
                   .request_id = result.response.request_id};
   DescribeTarget(request, result.response, attempt);
   if (log::Enabled(level)) {
-    log::Write(level, fmt::format("the store answered operation={} step={} attempt={} answer={} "
+    log::Write(level, fmt::format("the store responded operation={} step={} attempt={} answer={} "
                                   "key={} condition={} text={} request_id={} traceparent={}",
                                   operation_, NameOf(cause), number, NameOf(result.outcome),
                                   Quoted(attempt.key), Quoted(attempt.condition),

@@ -27,7 +27,7 @@ Error StoreResult::error() const {
   if (outcome == StoreOutcome::kRejected) {
     return InternalError("the store rejects the request: " + response.text);
   }
-  return UnavailableError(fmt::format("the store gave no clear answer in time ({}): {}",
+  return UnavailableError(fmt::format("the store gave no definite response in time ({}): {}",
                                       NameOf(outcome), response.text));
 }
 

@@ -108,8 +108,8 @@ void Member::CompareWithEpoch() {
   comparison_.spare_entries = std::min(comparison_.spare_entries.value_or(*spare), *spare);
   if (known < store_check_.spare_wanted && !Planted(Bug::kForgetsTheLog)) {
     StopLog(
-        fmt::format("etcd was restored from a backup: its own log began anew, {} entries "
-                    "are gone from it{}",
+        fmt::format("etcd was restored from a backup: its Raft log has started again, and {} "
+                    "entries are missing from it{}",
                     store_check_.spare_wanted - known, kWhatToDo));
   }
 }

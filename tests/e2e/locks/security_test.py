@@ -693,7 +693,7 @@ class Doctor(WithCertificates):
 
     def test_tls_where_there_is_none(self) -> None:
         first, _ = self.certificate("first")
-        self.assert_finds(self.doctor(self.server().address, "--ca", first), "protocol", "plain text", "--ca")
+        self.assert_finds(self.doctor(self.server().address, "--ca", first), "protocol", "the server does not", "--ca")
 
 
 if __name__ == "__main__":

@@ -269,7 +269,8 @@ class Machines(Case):
         self.assertEqual(["PUT /latest/api/token"], self.metadata.requests)
 
     def test_instance_metadata_that_is_disabled(self):
-        self.assert_refused("forbids", *INSTANCE, env=NO_CONTAINER | {"AWS_EC2_METADATA_DISABLED": "true"})
+        self.assert_refused("AWS_EC2_METADATA_DISABLED is set", *INSTANCE,
+                            env=NO_CONTAINER | {"AWS_EC2_METADATA_DISABLED": "true"})
         self.assertEqual([], self.metadata.requests)
 
     def test_renewal_expiry_and_return(self):
