@@ -1,4 +1,5 @@
-"""Every program has the same paths for health, readiness and metrics, and the same error body (docs/reference/http.md)."""
+"""Every program has the same paths for health, readiness and metrics, and the same error body
+(docs/reference/http.md)."""
 
 import http.client
 import json

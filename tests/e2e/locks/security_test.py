@@ -1,5 +1,5 @@
-"""Tests the promises of docs/operating/security.md on real processes: several tokens for one identity, rights on prefixes in
-every front, secrets that are replaced while the server runs, `--check-config`, and `doctor`."""
+"""Tests the promises of docs/operating/security.md on real processes: several tokens for one identity, rights on
+prefixes in every front, secrets that are replaced while the server runs, `--check-config`, and `doctor`."""
 
 import hashlib
 import http.client

@@ -49,7 +49,8 @@ class Demo(orders.TestCase):
         self.assertEqual([], os.listdir(self.folder))
 
     def test_each_fault_has_its_scenario(self):
-        table = read(orders.REPOSITORY, "docs/internals/protocols/orders.md").partition("## What happens when")[2].partition("\n## ")[0]
+        page = read(orders.REPOSITORY, "docs/internals/protocols/orders.md")
+        table = page.partition("## What happens when")[2].partition("\n## ")[0]
         named = set(re.findall(r"`(\w+)` \|$", table, re.M))
         cases = re.findall(r"TEST_F\(Scenario, (\w+)\)",
                            read(orders.REPOSITORY, "src/tools/orders_sim/scenario_test.cc"))

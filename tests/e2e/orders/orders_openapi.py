@@ -1,5 +1,6 @@
 """Runs an order service on the embedded store, and checks every response and every accepted request against
-docs/reference/orders.openapi.yaml. It needs jsonschema and yaml: those of Debian 12, or newer ones earlier on the path."""
+docs/reference/orders.openapi.yaml. It needs jsonschema and yaml: those of Debian 12, or newer ones earlier on the
+path."""
 
 import json
 import os

@@ -1,5 +1,5 @@
-"""Tests the client library as part of another project. It uses the CMake lines of docs/guides/cpp-client.md and a git repository
-made from this checkout."""
+"""Tests the client library as part of another project. It uses the CMake lines of docs/guides/cpp-client.md and a git
+repository made from this checkout."""
 
 import os
 import re

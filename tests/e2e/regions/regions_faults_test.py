@@ -1,5 +1,5 @@
-"""Tests the rows of the fault table in docs/operating/regions.md on real processes. tests/cluster checks their timing in virtual
-time, and chaos_regions_test.py cuts regions off under load."""
+"""Tests the rows of the fault table in docs/operating/regions.md on real processes. tests/cluster checks their timing
+in virtual time, and chaos_regions_test.py cuts regions off under load."""
 
 from lib import harness
 from lib.regions import WITNESS, World
