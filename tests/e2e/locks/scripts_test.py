@@ -9,7 +9,7 @@ import sys
 import time
 import unittest
 
-from lib import harness
+from lib import harness, with_loopback
 from lib.terminal import TerminalCase
 
 # A program that waits for nothing ends within this many seconds.
@@ -298,18 +298,9 @@ class Mistakes(TerminalCase):
         self.assertEqual(answer.code, 64, answer)
         self.assertIn('"127.0.0.1:port" is not HOST:PORT', answer.err)
 
-    # This script brings up loopback in a private network namespace, where the default port is free.
-    ALONE = """
-import fcntl, os, socket, struct, sys
-with socket.socket() as any_socket:
-    fcntl.ioctl(any_socket, 0x8914, struct.pack("16sh14x", b"lo", 1))  # SIOCSIFFLAGS, IFF_UP
-os.execvp(sys.argv[1], sys.argv[1:])
-"""
-
     def test_no_endpoints_are_the_default_ones(self) -> None:
-        with open(self.path("alone.py"), "w", encoding="ascii") as file:
-            file.write(self.ALONE)
-        alone = f"unshare --net --map-root-user {sys.executable} alone.py"
+        # The default port is free in a private network namespace.
+        alone = f"unshare --net --map-root-user {sys.executable} {with_loopback.__file__}"
         if self.call(f"{alone} true").code != 0:
             raise unittest.SkipTest("there are no networks of one's own")
         server = self.begin(f"{alone} holdfast server --data-dir {self.path('alone')}")

@@ -19,21 +19,18 @@ And this one stands for the time that a reader takes. It repeats a command until
 """
 
 import dataclasses
-import fcntl
 import os
 import pathlib
 import re
 import shlex
 import shutil
-import socket
-import struct
 import subprocess
 import sys
 import tempfile
 import textwrap
 import unittest
 
-from lib import harness
+from lib import harness, with_loopback
 
 CHECKOUT = pathlib.Path(harness.REPOSITORY)
 PAGE_DEADLINE = 180
@@ -123,7 +120,8 @@ def isolate():
     words += [] if os.geteuid() == 0 else ["--map-root-user"]
     if subprocess.run([*words, "true"], capture_output=True, check=False).returncode != 0:
         raise unittest.SkipTest("there are no networks of one's own")
-    return [*words, sys.executable, os.path.abspath(__file__), "--with-loopback"]
+    # A shell stays as the first process of the namespace, because that one does not get ordinary signals.
+    return [*words, "sh", "-c", '"$@"; exit', "sh", sys.executable, with_loopback.__file__]
 
 
 def follow(page):
@@ -169,11 +167,6 @@ class Page(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if sys.argv[1:2] == ["--with-loopback"]:
-        with socket.socket() as any_socket:
-            fcntl.ioctl(any_socket, 0x8914, struct.pack("16sh14x", b"lo", 1))  # SIOCSIFFLAGS, IFF_UP
-        # This process stays, because the first one of a namespace does not get ordinary signals.
-        sys.exit(subprocess.run(sys.argv[2:], check=False).returncode)
     if len(sys.argv) < 3:
         sys.exit(__doc__)
     Page.path = sys.argv.pop(2)
