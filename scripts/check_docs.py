@@ -16,9 +16,8 @@ from collections.abc import Iterator
 import changes
 from markdown_it import MarkdownIt
 from markdown_it.token import Token
+from reference.markup import CELL_LIMIT, LINE_LIMIT
 
-LINE_LIMIT = 120
-CELL_LIMIT = 160  # Characters that a reader sees. Anything longer is a paragraph.
 INDEX = "docs/README.md"
 # The protocols number their rules, but a user must not need the numbers.
 PAGES_FOR_USERS = ("README.md", "docs/start/", "docs/concepts/", "docs/guides/", "docs/operating/")

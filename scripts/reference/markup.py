@@ -4,8 +4,9 @@ import re
 import textwrap
 from collections.abc import Iterable
 
+# The limits of all pages, which scripts/check_docs.py enforces.
 LINE_LIMIT = 120
-CELL_LIMIT = 160
+CELL_LIMIT = 160  # Characters that a reader sees. Anything longer is a paragraph.
 # These are set as code: what the text quotes itself, flags, paths of pages, URLs, patterns and TOML tables in
 # brackets, and names with an underscore or a dot.
 CODE = re.compile(r"(`[^`]+`|(?<![\w-])--[a-z](?:[a-z-]*[a-z])?|(?<![\w/.])docs/[\w/.#-]*\w|"
