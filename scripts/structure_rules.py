@@ -22,7 +22,8 @@ ARROWS: dict[str, str] = {
     "tools/scheduler": "common/cmdline client/library service/core",
     "tools/sim": "common/storage common/cmdline gossip/protocol client/library client/bucket service/core "
                  "service/codec service/journal service/engine service/replication service/region service/quota "
-                 "service/redis_locks service/relay agent/sessions tools/check tools/scheduler tools/quota_sim",
+                 "service/redis_locks service/relay service/limits agent/limiter agent/sessions tools/check "
+                 "tools/scheduler tools/quota_sim",
     "tools/orders_sim": "common/cmdline common/json dynamodb/values dynamodb/keyspace orders/core orders/store "
                         "tools/scheduler",
     "tools/quota_sim": "common/plot client/bucket service/core service/quota tools/scheduler",
@@ -33,7 +34,8 @@ ARROWS: dict[str, str] = {
     "tools/demo/orders": "common orders tools/demo tools/load",
 
     "programs/holdfast": "common client guard service/core service/codec service/journal service/engine "
-                         "service/replication service/server agent/daemon tools/demo tools/verify tools/quota_sim",
+                         "service/replication service/server service/limits agent/daemon tools/demo tools/verify "
+                         "tools/quota_sim",
     "programs/bench": "common tools/bench tools/load programs/holdfast",
     "programs/dynamodb": "common dynamodb",
     "programs/orders": "common orders tools/demo tools/load tools/orders_bench",
@@ -62,6 +64,7 @@ NARROW_ARROWS: dict[str, str] = {
     "service/quota": "common/metrics service/core service/engine",
     "service/redis_locks": "service/core service/engine",
     "service/relay": "common/auth service/core service/codec service/engine service/rights",
+    "service/limits": "service/core",
     "service/observe": "common proto service/core service/engine",
     "service/api": "common proto service/core service/engine service/rights service/observe service/quota",
     "orders/core": "common/json dynamodb/values",

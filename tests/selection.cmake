@@ -15,9 +15,9 @@ holdfast_pattern(HOLDFAST_SMOKE_TESTS e2e.manual_readme$ e2e.bench_program$ e2e.
 # `./dev test PRODUCT`. A test that matches none of these belongs to the product locks.
 set(HOLDFAST_PRODUCTS locks quota agent regions fencing orders dynamodb)
 holdfast_pattern(HOLDFAST_TESTS_OF_quota
-  quota bucket envoy agent_quota core[.] check[.] client[.] sim.seeds sim.planted sim.mixed
+  quota bucket envoy limits agent_limiter agent_quota agent_resp core[.] check[.] client[.] sim.seeds sim.planted sim.mixed
   e2e.restore e2e.quota_ e2e.agent$ e2e.agent_envoy e2e.agent_resp e2e.agent_rights e2e.reverse_proxies
-  e2e.shortage_agent)
+  e2e.shortage_agent e2e.limiter e2e.central_ sim.central)
 holdfast_pattern(HOLDFAST_TESTS_OF_agent agent relay gossip cluster[.] sim.agents sim.mixed e2e.agent e2e.gossip
   e2e.restore e2e.rights_paths e2e.rotation e2e.shortage_agent)
 holdfast_pattern(HOLDFAST_TESTS_OF_regions region core[.] cluster[.] sim.regions sim.mixed e2e.*regions

@@ -117,7 +117,7 @@ std::function<void(const Response&)> Subscriptions::PrepareCacheFill(const Ident
 }
 
 void Subscriptions::InvalidateLeaders(const core::Command& command) {
-  if (subscriptions_.empty() || core::FactsOf(command).lane != core::Lane::kOther) {
+  if (subscriptions_.empty() || core::IsRenewalLane(core::FactsOf(command).lane)) {
     return;
   }
   const std::string* resource = core::SubjectOf(command);

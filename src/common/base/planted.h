@@ -86,6 +86,17 @@ enum class Bug {
   kRecoveryForgetsAliases,     // a restored region uses the aliases of its backup
   kAgentIgnoresHoldMax,        // an agent renews a lock beyond the hold_max of its namespace
   kDeleteEndsLockDelay,        // a namespace can be deleted while a lock-delay runs in it
+  kTakeResent,                 // an agent sends a take again after its response was lost
+  kRefundWithoutPermission,    // a pool without allow_refund accepts refunds
+  kClockJumpReopensWindow,     // a clock that steps back into an earlier window starts new counts
+  kPartialTake,                // a refused take is paid by those of its pools that have the tokens
+  kKeyEvictedAtLimit,          // a pool at its key limit forgets a key to make room for a new one
+  kLimitChangeRefills,         // a change of a central pool fills its buckets
+  kLocalEvictionUncounted,     // an agent evicts a local bucket that is not full, without counting
+  kLateOfferRevivesPool,       // an agent applies a late offer for a pool that it has returned
+  kPotRefillsAtFullRate,       // the pot refills at the whole rate, including what is leased
+  kPotRefillsDuringBlock,      // the pot refills while a recovery blocks its namespace
+  kResizeForgivesDebt,         // a new size of a lease ends the debt of its bucket
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -14,6 +14,7 @@ const std::vector<Row>& Table() {
              ElectionTable(),
              AdminTable(),
              QuotaTable(),
+             CentralQuotaTable(),
              RegionTable(),
              GossipTable(),
              RecoveryTable(),

@@ -65,6 +65,7 @@ std::vector<Row> SessionTable();
 std::vector<Row> ElectionTable();
 std::vector<Row> AdminTable();
 std::vector<Row> QuotaTable();
+std::vector<Row> CentralQuotaTable();
 std::vector<Row> RegionTable();
 std::vector<Row> GossipTable();
 std::vector<Row> RecoveryTable();

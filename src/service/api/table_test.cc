@@ -36,9 +36,10 @@ void Fill(Message& message) {
       reflection.SetString(&message, &field, "a");
     } else if (name == "spec" || (name == "limit" && field.message_type() != nullptr)) {
       Fill(*reflection.MutableMessage(&message, &field));
-    } else if (name == "regions") {
+    } else if (name == "regions" || name == "prices") {
       Fill(*reflection.AddMessage(&message, &field));
-    } else if (name == "rate" || name == "burst" || name == "start") {
+    } else if (name == "rate" || name == "burst" || name == "start" || name == "tokens" ||
+               name == "period_seconds") {
       reflection.SetUInt64(&message, &field, 1000);
     } else if (name == "fencing_token") {
       reflection.SetUInt64(&message, &field, 1);
@@ -124,8 +125,8 @@ TEST(ApiTable, EveryMethodOfTheProtoFilesIsServed) {
     EXPECT_EQ(method->name(), row.verb.name);
     served.insert(row.rpc);
   }
-  for (const char* name :
-       {"Locks", "Sessions", "Elections", "Admin", "Operations", "Quota", "Regions"}) {
+  for (const char* name : {"Locks", "Sessions", "Elections", "Admin", "Operations", "Quota",
+                           "CentralQuota", "Regions"}) {
     const auto* service = pool.FindServiceByName(std::string("holdfast.v1.") + name);
     ASSERT_NE(service, nullptr) << name;
     for (int i = 0; i < service->method_count(); ++i) {

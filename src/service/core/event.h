@@ -57,6 +57,7 @@ struct Applied {
   std::vector<Outcome> outcomes;  // one for each command, in order
   std::vector<Resolution> resolutions;
   std::vector<Event> events;
+  std::uint64_t central_keys = 0;  // The buckets of central pools that have state after the batch.
 
   void Clear() {
     outcomes.clear();

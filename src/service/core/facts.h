@@ -13,8 +13,13 @@
 namespace holdfast::core {
 
 // The lanes, in the order in which a batch applies them. Renewals are admitted and applied before
-// expiries, so that a lease that was renewed in time does not end.
-enum class Lane : std::uint8_t { kSessionRenewal, kRenewal, kOther };
+// expiries, so that a lease that was renewed in time does not end. The takes of central pools come
+// last and have a queue of their own, so that a flood of them does not delay locks.
+enum class Lane : std::uint8_t { kSessionRenewal, kRenewal, kOther, kTake };
+
+constexpr bool IsRenewalLane(Lane lane) {
+  return lane == Lane::kSessionRenewal || lane == Lane::kRenewal;
+}
 
 struct CommandFacts {
   // The name in metrics, the audit log and the journal inspector, such as "open_session".

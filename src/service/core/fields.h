@@ -18,6 +18,7 @@
 //     s.Texts(key, entries), s.Inner(key, x), s.List(key, xs)
 #pragma once
 
+#include "service/core/central/fields.h"
 #include "service/core/domains/fields.h"
 #include "service/core/keys/fields.h"
 #include "service/core/locks/fields.h"

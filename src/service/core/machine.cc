@@ -105,7 +105,9 @@ void Machine::Apply(const Batch& batch, Applied& out) {
   run(Lane::kRenewal);
   RunDue(context);
   run(Lane::kOther);
+  run(Lane::kTake);
   Parts::ForEach(parts(), feature_level_, [&](Part& part) { part.Drain(context); });
+  Parts::ForEach(parts(), feature_level_, [&](Part& part) { part.OnBatchEnd(context); });
   Trace(out);
 }
 
@@ -272,7 +274,7 @@ Duration Machine::TimeLeft(const Command& command) const {
   }
   return std::visit(
       [&]<typename Body>(const Body& body) {
-        if constexpr (Body::kFacts.lane == Lane::kOther) {
+        if constexpr (!IsRenewalLane(Body::kFacts.lane)) {
           return Duration{};
         } else {
           return Parts::Give(parts(),

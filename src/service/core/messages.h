@@ -2,6 +2,7 @@
 // of its folder. service/core/fields.h says how they are stored and shown.
 #pragma once
 
+#include "service/core/central/messages.h"
 #include "service/core/domains/messages.h"
 #include "service/core/keys/messages.h"
 #include "service/core/locks/messages.h"
@@ -45,6 +46,6 @@ struct AllOf {
 
 // A new part must be added at the end.
 using Messages = AllOf<LockMessages, SessionMessages, NamespaceMessages, LogMessages, QuotaMessages,
-                       KeyMessages, DomainMessages, RecoveryMessages>;
+                       KeyMessages, DomainMessages, RecoveryMessages, CentralMessages>;
 
 }  // namespace holdfast::core

@@ -39,6 +39,8 @@ class Part {
   // a batch.
   virtual void Drain(Context& /*context*/) {}
   virtual bool HasToDrain() const { return false; }
+  // Does work that nobody waits for, with the budget that all parts have left after draining.
+  virtual void OnBatchEnd(Context& /*context*/) {}
 
   // After a restore or recovery the log continues from a state that may be old. Clients may believe
   // in things that were created after it, and things in it may have ended since. Every part has to

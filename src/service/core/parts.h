@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "service/core/central/central_quota.h"
 #include "service/core/domains/domains.h"
 #include "service/core/keys/keys.h"
 #include "service/core/locks/locks.h"
@@ -21,16 +22,18 @@ struct Parts {
   Requests requests{namespaces};
   Sessions sessions{namespaces, requests, recovery};
   Locks locks{namespaces, sessions, requests, recovery};
-  Quota quota{namespaces, recovery};
+  CentralPools central_pools{namespaces};
+  Quota quota{namespaces, recovery, central_pools};
   Keys keys{namespaces, requests, locks};
   Domains domains{namespaces, sessions, locks};
+  CentralQuota central{namespaces, central_pools, quota};
 
   // Calls `use` with all parts, in the order of their dependencies, which is also their order in
   // the snapshot. A new part must be added at the end.
   template <typename Self, typename Use>
   static decltype(auto) Give(Self& self, Use&& use) {
     return std::forward<Use>(use)(self.namespaces, self.requests, self.sessions, self.locks,
-                                  self.quota, self.keys, self.domains);
+                                  self.quota, self.keys, self.domains, self.central);
   }
 
   // Calls `act` with each part that exists at this feature level.

@@ -1,7 +1,8 @@
 // The bounded queue in front of the engine. Renewals and keepalives have a lane of their own, with
 // room that nothing else can take: when there is more than fits into a batch they go first, those
 // with the least time left before the others, so that overload delays new locks and does not lose
-// held ones.
+// held ones. The takes of central pools have a third lane, which goes last and fills only a small
+// part of a batch, so that a flood of them does not delay locks.
 //
 // Why nothing here grows without bound: every front has a limit of open requests, every lane has a
 // limit, and what does not fit is refused at once with OVERLOADED, before anything was done.
@@ -39,6 +40,9 @@ struct QueuedCommand {
 struct AdmissionLimits {
   std::size_t renewals_max = 65'536;
   std::size_t others_max = 65'536;
+  // These count the lines of takes. A batch may exceed its limit by the lines of one command.
+  std::size_t take_lines_max = 65'536;
+  std::size_t take_lines_per_batch = 1024;
 };
 
 // Pure; not thread-safe.
@@ -60,10 +64,10 @@ class Admission {
   // Everything, renewals first.
   std::vector<QueuedCommand> TakeAll();
 
-  std::size_t size() const { return renewals_.size() + others_.size(); }
+  std::size_t size() const { return renewals_.size() + others_.size() + takes_.size(); }
 
-  // Of the commands that are taken in the order of their arrival, which renewals are not: how many
-  // ever came, and how many of them were taken.
+  // Of the commands that are taken in the order of their arrival, which renewals and takes are not:
+  // how many ever came, and how many of them were taken.
   std::uint64_t in_order() const { return in_order_; }
   std::uint64_t taken_in_order() const { return in_order_ - others_.size(); }
 
@@ -71,6 +75,8 @@ class Admission {
   AdmissionLimits limits_;
   std::deque<QueuedCommand> renewals_;
   std::deque<QueuedCommand> others_;
+  std::deque<QueuedCommand> takes_;
+  std::size_t take_lines_ = 0;  // Of all commands in `takes_`.
   std::uint64_t in_order_ = 0;
 };
 

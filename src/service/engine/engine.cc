@@ -24,6 +24,16 @@ void DrawIds(core::Command& command, Clock& clock) {
       command.body);
 }
 
+// Gives each take the wall clock as it is. The batch's own stamp never falls, so after one jump of
+// the clock it would freeze all windows until the real time had caught up.
+void StampTakes(core::Batch& batch, WallTime wall) {
+  for (core::Command& command : batch.commands) {
+    if (auto* take = std::get_if<core::TakeTokens>(&command.body)) {
+      take->stamp = wall;
+    }
+  }
+}
+
 Error NoRegions(const Request& request) {
   const std::string* scope =
       std::visit([](const auto& any) { return core::ScopeOf(any); }, request);
@@ -160,7 +170,9 @@ const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
   }
   batch_.epoch = epoch_;
   batch_.time = timer_.Stamp(present);
-  batch_.wall = std::max(machine_->wall(), clock.Wall());
+  const WallTime wall = clock.Wall();
+  batch_.wall = std::max(machine_->wall(), wall);
+  StampTakes(batch_, wall);
   Encode();
   if (Planted(Bug::kStateTimeBeforeSeal)) {
     early_stamp_ = clock.Now();

@@ -130,6 +130,28 @@ AuditRecord RecordOf(const core::Command& command, const core::Outcome& outcome)
   return record;
 }
 
+// Takes are too many to be logged, except for refunds and resets, which create tokens. Their keys
+// often identify people and are left out.
+void AddRefunds(const core::Command& command, const core::Outcome& outcome,
+                std::vector<AuditRecord>& records) {
+  const std::vector<core::TakeLine>& lines = std::get<core::TakeTokens>(command.body).lines;
+  const auto* taken = std::get_if<core::TokensTaken>(&outcome);
+  for (std::size_t i = 0; taken != nullptr && i < lines.size(); ++i) {
+    if (lines[i].action == core::TakeAction::kRefund ||
+        lines[i].action == core::TakeAction::kReset) {
+      const core::TakeResult& result = taken->results[i];
+      AuditRecord& record = records.emplace_back();
+      record.principal = command.principal;
+      record.name_space = command.name_space;
+      record.resource = lines[i].pool;
+      record.verb = InCapitals(core::TakeActionName(lines[i].action));
+      record.outcome = result.admitted || result.verdict != core::TakeVerdict::kOk
+                           ? core::TakeVerdictName(result.verdict)
+                           : "REFUSED";
+    }
+  }
+}
+
 // Whether the event has no command of its own that tells the same.
 bool HasNoCommand(const core::Event& event) {
   switch (event.kind) {
@@ -231,8 +253,12 @@ void AuditLog::OnApplied(const core::Batch& batch, const core::Applied& applied)
   std::vector<AuditRecord> records;
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     const core::Command& command = batch.commands[i];
+    if (std::holds_alternative<core::TakeTokens>(command.body)) {
+      AddRefunds(command, applied.outcomes[i], records);
+      continue;
+    }
     // What else a change of keys does, its events tell.
-    const bool only_extends = (core::FactsOf(command).lane != core::Lane::kOther &&
+    const bool only_extends = (core::IsRenewalLane(core::FactsOf(command).lane) &&
                                core::Succeeded(applied.outcomes[i])) ||
                               std::holds_alternative<core::KeysChanged>(applied.outcomes[i]);
     // That a connection is gone was asked by nobody.

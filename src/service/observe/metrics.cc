@@ -329,6 +329,7 @@ std::string MetricsText(const MetricsSources& sources) {
   Families families;
   AddRequests(families, sources.fronts);
   AddLeases(families, sources.telemetry);
+  sources.telemetry.central().AddMetrics(families);
   AddLog(families, sources.status, sources.stats);
   AddCluster(families, sources.stats);
   if (sources.stats.region.has_value()) {

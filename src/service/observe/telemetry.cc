@@ -45,6 +45,7 @@ void Telemetry::OnApplied(const core::Batch& batch, const core::Applied& applied
     OnOutcome(batch, applied, resolution.outcome);
   }
   CountHot(batch, applied);
+  central_.OnApplied(batch, applied);
 }
 
 void Telemetry::OnEvent(const core::Event& event) {

@@ -17,6 +17,7 @@
 #include "service/core/event.h"
 #include "service/core/outcome.h"
 #include "service/engine/observer.h"
+#include "service/observe/central_usage.h"
 #include "service/observe/hot_resources.h"
 
 namespace holdfast::observe {
@@ -56,6 +57,7 @@ class Telemetry : public engine::Observer {
   TelemetryCounts Counts() const;
   Duration recommended_ttl_min() const { return options_.recommended_ttl_min; }
   const TelemetryOptions& options() const { return options_; }
+  const CentralUsage& central() const { return central_; }
   // At most `limit` resources that `may_see`, busiest first.
   template <typename MaySee>
   HotResourcesView Hot(std::size_t limit, const MaySee& may_see) const {
@@ -104,6 +106,8 @@ class Telemetry : public engine::Observer {
   // Taken once for each batch.
   mutable std::mutex hot_mutex_;
   HotResources hot_;
+
+  CentralUsage central_;
 };
 
 }  // namespace holdfast::observe

@@ -32,6 +32,7 @@ bool IsOneOf(const engine::Request& request, core::Types<Body...> /*bodies*/) {
 // Quota and regions need the node that the client talks to, so agents do not pass them on.
 bool IsAllowedThroughAgents(const engine::Request& request) {
   using NeedsNode = core::Joined<core::QuotaMessages::Commands, core::QuotaMessages::Queries,
+                                 core::CentralMessages::Commands, core::CentralMessages::Queries,
                                  core::DomainMessages::Commands, core::DomainMessages::Queries>;
   const auto* command = std::get_if<core::Command>(&request);
   return (command == nullptr || !core::FactsOf(*command).engine_only) &&

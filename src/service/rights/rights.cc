@@ -10,7 +10,8 @@ namespace {
 using UserCommands =
     core::Types<core::Acquire, core::Renew, core::Release, core::Cancel, core::Proclaim,
                 core::OpenSession, core::KeepAlive, core::CloseSession, core::ChangeKeys,
-                core::KeepScript, core::AllotToken, core::RenewQuota, core::LeaveQuota>;
+                core::KeepScript, core::AllotToken, core::RenewQuota, core::LeaveQuota,
+                core::TakeTokens>;
 
 template <typename... Body>
 bool HasBodyOf(const core::Command& command, core::Types<Body...> /*bodies*/) {
@@ -48,6 +49,14 @@ Status CheckRights(const Caller& caller, const core::Command& command) {
               CheckResource(caller, step.resource, step.action != core::KeyAction::kKeep);
           !allowed.ok()) {
         return allowed;
+      }
+    }
+    return {};
+  }
+  if (const auto* take = std::get_if<core::TakeTokens>(&command.body)) {
+    for (const core::TakeLine& line : take->lines) {
+      if (!CheckResource(caller, line.pool, /*changes=*/true).ok()) {
+        return DenialFor(caller, "may not use the pool " + line.pool, "resource");
       }
     }
     return {};

@@ -52,7 +52,11 @@ Status Quota::CheckLocal(NamespaceId id) const {
                    entry.name + " belongs to a domain, but pools need a local namespace");
 }
 
-Status Quota::Admit(NamespaceId id, const SetPool& /*command*/) const {
+Status Quota::Admit(NamespaceId id, const SetPool& command) const {
+  if (central_pools_.Find(id, command.pool) != nullptr) {
+    return InvalidArgument("mode", "the mode with which the pool was created",
+                           command.pool + " is a central pool, and its mode cannot be changed");
+  }
   return CheckLocal(id);
 }
 
@@ -89,6 +93,9 @@ void Quota::OnRecovery(Context& /*context*/) {
 PoolSet Quota::Run(Context& context, const Origin& from, const SetPool& command) {
   Slot slot = FindPool(from.name_space, command.pool);
   if (slot == kNoSlot) {
+    if (central_pools_.Find(from.name_space, command.pool) != nullptr) {
+      return PoolSet{false, "mode=central", {}};  // It was created after this command's admission.
+    }
     if (pool_by_name_.size() >= kPoolsMax) {
       return PoolSet{false, "pools=" + std::to_string(kPoolsMax), {}};
     }

@@ -24,6 +24,7 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
+#include "service/core/central/central_pools.h"
 #include "service/core/namespaces/namespaces.h"
 #include "service/core/part.h"
 #include "service/core/quota/messages.h"
@@ -36,8 +37,16 @@ class Quota final : public Part {
  public:
   static constexpr std::uint32_t kFirstLevel = QuotaMessages::kFirstLevel;
 
-  Quota(Namespaces& namespaces, Recovery& recovery)
-      : namespaces_(namespaces), recovery_(recovery) {}
+  // A name cannot be both a leased pool and one of `central_pools`.
+  Quota(Namespaces& namespaces, Recovery& recovery, const CentralPools& central_pools)
+      : namespaces_(namespaces), recovery_(recovery), central_pools_(central_pools) {}
+
+  // Returns whether a leased pool has this name. A dropped one counts until its last lease ends.
+  bool HasPool(NamespaceId id, const std::string& name) const {
+    return FindPool(id, name) != kNoSlot;
+  }
+  // Fails if the namespace belongs to a domain.
+  Status CheckLocal(NamespaceId id) const;
 
   // Each Run applies one journaled command. messages.h describes the commands.
   PoolSet Run(Context& context, const Origin& from, const SetPool& command);
@@ -141,7 +150,6 @@ class Quota final : public Part {
   static QuotaSize EffectiveLimit(const Pool& pool);
 
   Slot FindPool(NamespaceId id, const std::string& name) const;
-  Status CheckLocal(NamespaceId id) const;
   Status CheckOwner(NamespaceId id, const std::string& principal, const std::string& agent) const;
   // Returns whether a recent recovery forbids leases in this namespace to grow.
   bool IsBlocked(const Context& context, NamespaceId id) const;
@@ -176,6 +184,7 @@ class Quota final : public Part {
 
   Namespaces& namespaces_;
   Recovery& recovery_;
+  const CentralPools& central_pools_;
   Slab<Pool> pools_;
   absl::btree_map<Key, Slot> pool_by_name_;
   Slab<Agent> agents_;

@@ -1,0 +1,147 @@
+// The fields of the messages of central pools. Archive defines how a message is stored and sent, so
+// fields may only be appended. Show defines how it is printed (see service/core/fields.h).
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+
+#include "service/core/central/messages.h"
+
+namespace holdfast::core {
+
+template <typename A>
+void Archive(A& a, LimitSpec& l) {
+  a(l.tokens, l.period, l.burst, l.window, l.window_offset, l.per_key, l.max_keys, l.max_debt,
+    l.allow_refund, l.shadow, l.allow_when_unavailable, l.timeout);
+}
+template <typename S>
+void Show(S& s, const LimitSpec& l) {
+  constexpr std::array kWindows{"", "fixed", "month", "year"};
+  s("tokens", l.tokens);
+  s.IfAny("period_seconds", l.period);
+  s.IfAny("burst", l.burst);
+  s.IfAny("window", std::string(kWindows.at(static_cast<std::size_t>(l.window))));
+  s.IfAny("window_offset", Duration(Seconds(l.window_offset)));
+  s.IfAny("max_keys", l.per_key ? l.max_keys : 0);
+  s("max_debt", l.max_debt.value_or(l.Capacity()));
+  s.IfAny("allow_refund", l.allow_refund);
+  s.IfAny("shadow", l.shadow);
+  s.IfAny("allow_when_unavailable", l.allow_when_unavailable);
+}
+
+template <typename A>
+void Archive(A& a, SetCentralPool& c) {
+  a(c.pool, c.spec);
+}
+template <typename S>
+void Show(S& s, const SetCentralPool& c) {
+  Show(s, c.spec);
+}
+
+template <typename A>
+void Archive(A& a, DropCentralPool& c) {
+  a(c.pool);
+}
+template <typename S>
+void Show(S& /*s*/, const DropCentralPool& /*c*/) {}
+
+template <typename A>
+void Archive(A& a, TakeLine& l) {
+  a(l.pool, l.key, l.cost, l.action, l.group, l.definition);
+}
+template <typename S>
+void Show(S& s, const TakeLine& l) {
+  s("pool", l.pool);
+  s.IfAny("key", l.key);
+  s("action", std::string(TakeActionName(l.action)));
+  s("cost", l.cost);
+  s.IfAny("group", l.group);
+  if (l.definition.has_value()) {
+    s.Inner("definition", *l.definition);
+  }
+}
+
+template <typename A>
+void Archive(A& a, TakeTokens& c) {
+  a(c.lines, c.stamp);
+}
+template <typename S>
+void Show(S& s, const TakeTokens& c) {
+  s.List("prices", c.lines);
+  s("stamp", c.stamp);
+}
+
+template <typename A>
+void Archive(A& a, CentralPoolSet& o) {
+  a(o.result, o.field);
+}
+template <typename S>
+void Show(S& s, const CentralPoolSet& o) {
+  s.Word("outcome", CentralPoolSetName(o.result));
+  s.IfAny("field", o.field);
+}
+
+template <typename A>
+void Archive(A& a, TakeResult& r) {
+  a(r.verdict, r.admitted, r.remaining, r.debt, r.capped, r.retry_after, r.reset_after, r.spec);
+}
+template <typename S>
+void Show(S& s, const TakeResult& r) {
+  s.Word("verdict", TakeVerdictName(r.verdict));
+  s("admitted", r.admitted);
+  s("remaining", r.remaining);
+  s.IfAny("debt", r.debt);
+  s.IfAny("capped", r.capped);
+  s.IfAny("retry_after", r.retry_after);
+  s("reset_after", r.reset_after);
+}
+
+template <typename A>
+void Archive(A& a, TokensTaken& o) {
+  a(o.results);
+}
+template <typename S>
+void Show(S& s, const TokensTaken& o) {
+  s.Word("outcome", o.Succeeded() ? "ADMITTED" : "REFUSED");
+  s.List("results", o.results);
+}
+
+template <typename A>
+void Archive(A& a, DescribeCentralPool& q) {
+  a(q.name_space, q.pool, q.key, q.wall);
+}
+template <typename A>
+void Archive(A& a, ListCentralPools& q) {
+  a(q.name_space, q.prefix, q.page_size, q.after, q.wall);
+}
+
+template <typename A>
+void Archive(A& a, CentralPoolView& v) {
+  a(v.pool, v.exists, v.spec, v.on_demand, v.keys, v.bucket);
+}
+template <typename S>
+void Show(S& s, const CentralPoolView& v) {
+  s("pool", v.pool);
+  s.Word("state", v.exists ? "POOL" : "POOL_NOT_FOUND");
+  if (v.exists) {
+    Show(s, v.spec);
+    s.IfAny("on_demand", v.on_demand);
+    s("keys", v.keys);
+  }
+  if (v.bucket.has_value()) {
+    s.Inner("bucket", *v.bucket);
+  }
+}
+
+template <typename A>
+void Archive(A& a, CentralPoolsView& v) {
+  a(v.pools, v.more);
+}
+template <typename S>
+void Show(S& s, const CentralPoolsView& v) {
+  s.List("pools", v.pools);
+  s.IfAny("more", v.more);
+}
+
+}  // namespace holdfast::core

@@ -1,0 +1,40 @@
+// Stands for a key of a limit in tables, so that every key costs the same memory whatever its
+// length. A short key is stored as it is, which saves computing a hash for most user IDs and for
+// IPv4 addresses. A longer key is replaced by 127 bits of its SHA-256.
+#pragma once
+
+#include <cstdint>
+#include <cstring>
+#include <string_view>
+
+#include "common/base/id.h"
+
+namespace holdfast::core {
+
+struct KeyDigest {
+  std::uint64_t first = 0;
+  std::uint64_t second = 0;
+
+  static KeyDigest Of(std::string_view key) {
+    // The last byte tells the two forms apart: it is the length, or it has its highest bit set.
+    Id128 bytes{};
+    if (key.size() < bytes.size()) {
+      key.copy(reinterpret_cast<char*>(bytes.data()), key.size());
+      bytes.back() = static_cast<std::uint8_t>(key.size());
+    } else {
+      bytes = Hash128(key);
+      bytes.back() |= 0x80U;
+    }
+    KeyDigest digest;
+    std::memcpy(&digest.first, bytes.data(), sizeof digest.first);
+    std::memcpy(&digest.second, bytes.data() + sizeof digest.first, sizeof digest.second);
+    return digest;
+  }
+
+  friend bool operator==(const KeyDigest&, const KeyDigest&) = default;
+  friend bool operator<(const KeyDigest& a, const KeyDigest& b) {
+    return a.first != b.first ? a.first < b.first : a.second < b.second;
+  }
+};
+
+}  // namespace holdfast::core

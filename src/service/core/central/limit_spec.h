@@ -1,0 +1,119 @@
+// The definition of a central pool or of a local limit, and the result of a request against one.
+// Amounts are in thousandths of a token (common/base/quota_size.h). C1 to C8 and D1 to D4 refer to
+// the rules in docs/internals/protocols/quota-modes.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "common/base/quota_size.h"
+#include "common/base/time.h"
+#include "holdfast/result.h"
+
+namespace holdfast::core {
+
+inline constexpr std::size_t kLimitKeyBytesMax = 255;
+// The longest period or fixed window, which is about 31 years.
+inline constexpr std::uint64_t kLimitPeriodSecondsMax = 1'000'000'000;
+// The keys that may have state at once, in one pool by default and in the whole service.
+inline constexpr std::uint64_t kPoolKeysDefault = 2'000'000;
+inline constexpr std::uint64_t kServiceKeysMax = 8'000'000;
+
+enum class WindowKind : std::uint8_t {
+  kNone = 0,   // The limit is a token bucket.
+  kFixed = 1,  // Windows of `period` seconds, counted from the Unix epoch.
+  kMonth = 2,
+  kYear = 3,
+};
+constexpr bool EnumInRange(WindowKind kind) {
+  return kind <= WindowKind::kYear;
+}
+
+struct LimitSpec {
+  // A token bucket gains `tokens` in `period` seconds. A window admits `tokens`.
+  MilliTokens tokens = 0;
+  std::uint64_t period = 0;  // It is 0 for calendar windows.
+  MilliTokens burst = 0;     // It is 0 for windows.
+  WindowKind window = WindowKind::kNone;
+  // Windows begin this many seconds later than they would in UTC. It may be negative.
+  std::int64_t window_offset = 0;
+  bool per_key = false;
+  std::uint64_t max_keys = kPoolKeysDefault;
+  // How far charges may overdraw a bucket. The default is Capacity().
+  std::optional<MilliTokens> max_debt{};
+  bool allow_refund = false;
+  bool shadow = false;  // Requests that the bucket cannot pay for are admitted and counted.
+  // What an agent does if the service has not responded within `timeout` (C6).
+  bool allow_when_unavailable = false;
+  Duration timeout = Millis(500);
+
+  // Returns what a full bucket holds.
+  MilliTokens Capacity() const { return window == WindowKind::kNone ? burst : tokens; }
+  bool operator==(const LimitSpec&) const = default;
+};
+
+// Validates a definition. The error names the field as the API spells it.
+Status Check(const LimitSpec& spec);
+
+// Returns the name of a field that differs between the two definitions although it may never
+// change, or null. Buckets keep their meaning only if there is no such field.
+const char* FindImmutableChange(const LimitSpec& from, const LimitSpec& to);
+
+// Returns a key that is UTF-8 and at most kLimitKeyBytesMax long. Any other key is replaced by a
+// hash of it. Every front must pass callers' keys through this function (C7).
+std::string NormalizeLimitKey(std::string_view key);
+
+// What a request does to a bucket.
+enum class TakeAction : std::uint8_t {
+  kTake = 0,    // Takes the cost, or is refused. A cost of 0 only reads the bucket.
+  kCheck = 1,   // Is refused like kTake, but takes nothing.
+  kCharge = 2,  // Takes the cost even if that leaves a debt (D1).
+  kRefund = 3,  // Returns the cost to the bucket (D4).
+  kReset = 4,   // Fills the bucket (D4). The cost is ignored.
+};
+constexpr bool EnumInRange(TakeAction action) {
+  return action <= TakeAction::kReset;
+}
+// Returns the name in lower case, such as "charge".
+const char* TakeActionName(TakeAction action);
+
+enum class TakeVerdict : std::uint8_t {
+  kOk = 0,
+  kEmpty = 1,     // The bucket lacks the tokens, or is in debt.
+  kKeyLimit = 2,  // The key is new, and there is no room for it.
+  // The remaining verdicts are mistakes of the caller, which a retry cannot fix.
+  kAboveLimit = 3,  // The cost is more than a full bucket holds.
+  kNoPool = 4,      // No central pool has this name.
+  kKeyMissing = 5,
+  kKeyUnexpected = 6,
+  kRefundForbidden = 7,
+};
+constexpr bool EnumInRange(TakeVerdict verdict) {
+  return verdict <= TakeVerdict::kRefundForbidden;
+}
+// Whether a pool in shadow mode admits a request despite this verdict.
+constexpr bool IsWaivedInShadowMode(TakeVerdict verdict) {
+  return verdict == TakeVerdict::kEmpty || verdict == TakeVerdict::kKeyLimit ||
+         verdict == TakeVerdict::kAboveLimit;
+}
+// Returns the name that the API uses, such as "KEY_LIMIT".
+const char* TakeVerdictName(TakeVerdict verdict);
+
+// The result for one bucket of a request.
+struct TakeResult {
+  // This bucket's own verdict. It is kOk if only another bucket of the request has refused.
+  TakeVerdict verdict = TakeVerdict::kOk;
+  // Whether the whole request was carried out. A pool in shadow mode does not prevent that.
+  bool admitted = false;
+  MilliTokens remaining = 0;  // The tokens in the bucket afterwards.
+  MilliTokens debt = 0;
+  MilliTokens capped = 0;  // The part of a charge that exceeded max_debt and was dropped.
+  Duration retry_after{};  // For kEmpty and kKeyLimit: when the same request can pass.
+  Duration reset_after{};  // When the bucket is full again, or when its window ends.
+  LimitSpec spec{};        // The pool's definition. It is empty for kNoPool.
+};
+
+}  // namespace holdfast::core

@@ -1,0 +1,147 @@
+// The commands, outcomes, queries and views of central pools. A central pool is a limit whose every
+// request is decided by the replicated state, which makes it exact. See
+// docs/internals/protocols/quota-modes.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/base/time.h"
+#include "holdfast/result.h"
+#include "service/core/central/limit_spec.h"
+#include "service/core/facts.h"
+#include "service/core/terms.h"
+
+namespace holdfast::core {
+
+// These limits apply separately, so that callers cannot use up the room of administrators.
+inline constexpr std::size_t kCentralPoolsMax = 1'000'000;
+inline constexpr std::size_t kOnDemandPoolsMax = 100'000;
+// Only a pool whose name begins with this can be created on demand.
+inline constexpr std::string_view kOnDemandPrefix = "auto/";
+
+inline constexpr std::size_t kTakeLinesMax = 512;
+inline constexpr std::size_t kTakeGroupLinesMax = 256;
+
+// Creates or changes a central pool.
+struct SetCentralPool {
+  static constexpr CommandFacts kFacts{.name = "set_central_pool", .takes_space = true};
+  std::string pool;
+  LimitSpec spec;
+
+  const std::string* Subject() const { return &pool; }
+};
+
+// Deletes a central pool and forgets its keys. Its outcome is PoolDropped.
+struct DropCentralPool {
+  static constexpr CommandFacts kFacts{.name = "drop_central_pool"};
+  std::string pool;
+
+  const std::string* Subject() const { return &pool; }
+};
+
+// What a request does to one bucket.
+struct TakeLine {
+  std::string pool;
+  std::string key{};  // It is empty for a pool that is not per key.
+  MilliTokens cost = kOneToken;
+  TakeAction action = TakeAction::kTake;
+  // Neighbouring lines with the same number form a group, which is carried out entirely or not at
+  // all. An agent sends the requests of many callers as the groups of one command.
+  std::uint32_t group = 0;
+  // Creates the pool on demand, or changes the limit of a pool that was created that way. Such a
+  // pool disappears with its last key. The definition of an administrator takes precedence.
+  std::optional<LimitSpec> definition{};
+};
+
+// Takes, charges or returns tokens (C1). It has no request id, so it must never be sent twice (C2).
+struct TakeTokens {
+  static constexpr CommandFacts kFacts{.name = "take", .lane = Lane::kTake, .takes_space = true};
+  std::vector<TakeLine> lines;
+  // The leader's wall clock, which the engine sets. Unlike the time of a batch it may fall (C4).
+  WallTime stamp{};
+
+  // A command can name many pools. Code that needs them must look at each line.
+  static const std::string* Subject() { return nullptr; }
+};
+
+struct CentralPoolSet {
+  enum class Result : std::uint8_t { kSet, kPoolLimit, kLeased, kImmutable, kNotLocal };
+  Result result = Result::kSet;
+  std::string field{};  // For kImmutable, the field that cannot be changed.
+
+  bool Succeeded() const { return result == Result::kSet; }
+};
+constexpr bool EnumInRange(CentralPoolSet::Result result) {
+  return result <= CentralPoolSet::Result::kNotLocal;
+}
+const char* CentralPoolSetName(CentralPoolSet::Result result);
+
+struct TokensTaken {
+  std::vector<TakeResult> results;  // One for each line.
+
+  // Whether every group was admitted.
+  bool Succeeded() const;
+};
+
+struct DescribeCentralPool {
+  static constexpr QueryFacts kFacts{.name = "describe_central_pool"};
+  std::string name_space;
+  std::string pool;
+  std::string key;  // The key whose bucket is described, or empty.
+  WallTime wall{};  // The present, which selects the window.
+
+  const std::string* Subject() const { return &pool; }
+};
+
+struct ListCentralPools {
+  static constexpr QueryFacts kFacts{.name = "list_central_pools"};
+  std::string name_space;
+  std::string prefix;
+  std::uint32_t page_size = 0;  // 0 means 100.
+  std::string after;            // The last pool of the previous page, or empty for the first page.
+  WallTime wall{};
+
+  const std::string* Subject() const { return &prefix; }
+};
+
+struct CentralPoolView {
+  std::string pool;
+  bool exists = false;
+  LimitSpec spec{};
+  bool on_demand = false;
+  // The buckets that have state. It includes full ones that have not been removed yet.
+  std::uint64_t keys = 0;
+  // The only bucket of a plain pool, or that of the requested key.
+  std::optional<TakeResult> bucket{};
+};
+
+struct CentralPoolsView {
+  std::vector<CentralPoolView> pools;
+  bool more = false;  // The next page starts after the last of `pools`.
+};
+
+// These validate a message without looking at the state.
+Status Check(const SetCentralPool& command);
+Status Check(const DropCentralPool& command);
+Status Check(const TakeLine& line);
+Status Check(const TakeTokens& command);
+Status Check(const DescribeCentralPool& query);
+Status Check(const ListCentralPools& query);
+
+// Registers the messages with the core. Their order defines their stored numbers.
+struct CentralMessages {
+  static constexpr std::uint32_t kPart = 5;
+  static constexpr std::uint32_t kFirstLevel = 5;
+  using Commands = Types<SetCentralPool, DropCentralPool, TakeTokens>;
+  using Outcomes = Types<CentralPoolSet, TokensTaken>;
+  using Queries = Types<DescribeCentralPool, ListCentralPools>;
+  using Views = Types<CentralPoolView, CentralPoolsView>;
+  static const char* EventName(EventKind /*kind*/) { return nullptr; }
+};
+
+}  // namespace holdfast::core

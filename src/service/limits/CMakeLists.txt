@@ -1,0 +1,4 @@
+holdfast_module(limits
+  SOURCES price.cc
+  DEPS base core)
+
