@@ -27,12 +27,12 @@ bool IsIgnored(int signal) {
 
 }  // namespace
 
-SignalWatch::SignalWatch() {
+SignalWatch::SignalWatch(std::function<void()> on_hang_up) : on_hang_up_(std::move(on_hang_up)) {
   sigemptyset(&signals_);
   sigaddset(&signals_, SIGINT);
   sigaddset(&signals_, SIGTERM);
   for (const int signal : {SIGHUP, SIGQUIT}) {
-    if (!IsIgnored(signal)) {
+    if (!IsIgnored(signal) || (signal == SIGHUP && on_hang_up_)) {
       sigaddset(&signals_, signal);
     }
   }
@@ -75,6 +75,10 @@ void SignalWatch::Loop() {
     }
     signalfd_siginfo info{};
     if (waits[0].revents == 0 || read(file, &info, sizeof info) != sizeof info) {
+      continue;
+    }
+    if (info.ssi_signo == SIGHUP && on_hang_up_) {
+      on_hang_up_();
       continue;
     }
     const auto now = std::chrono::steady_clock::now();

@@ -14,7 +14,8 @@ namespace holdfast::cli {
 // comes before the client.
 class SignalWatch {
  public:
-  SignalWatch();
+  // If `on_hang_up` is given, SIGHUP calls it on the watch's thread and does not count as a signal.
+  explicit SignalWatch(std::function<void()> on_hang_up = {});
   ~SignalWatch();
   SignalWatch(const SignalWatch&) = delete;
   SignalWatch& operator=(const SignalWatch&) = delete;
@@ -43,6 +44,7 @@ class SignalWatch {
  private:
   void Loop();
 
+  const std::function<void()> on_hang_up_;
   sigset_t signals_{};
   sigset_t before_{};
   int wake_ = -1;  // an eventfd: the destructor's word to the thread

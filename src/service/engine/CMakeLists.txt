@@ -3,7 +3,7 @@ holdfast_module(engine
           waiting.cc watch_hub.cc
   DEPS base codec core journal storage
   LIBS absl::flat_hash_map
-  TESTS engine_test.cc watch_hub_test.cc
+  TESTS take_lane_test.cc engine_test.cc watch_hub_test.cc
   TEST_DEPS journal_testing)
 
 holdfast_test(holdfast_runner_test

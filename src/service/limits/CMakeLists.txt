@@ -1,4 +1,5 @@
 holdfast_module(limits
   SOURCES price.cc
-  DEPS base core)
+  DEPS base core
+  TESTS price_test.cc)
 

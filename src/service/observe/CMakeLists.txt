@@ -2,7 +2,7 @@ holdfast_module(observe
   SOURCES audit.cc central_usage.cc hot_resources.cc metrics.cc request_meter.cc telemetry.cc
   DEPS base core engine json metrics proto tls
   LIBS fmt::fmt absl::flat_hash_map
-  TESTS audit_test.cc hot_resources_test.cc metrics_test.cc telemetry_test.cc
+  TESTS audit_test.cc central_usage_test.cc hot_resources_test.cc metrics_test.cc telemetry_test.cc
   TEST_LIBS nlohmann_json::nlohmann_json
   TEST_LABELS unit threaded)
 target_compile_definitions(holdfast_observe PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")

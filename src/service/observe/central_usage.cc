@@ -121,19 +121,20 @@ void CentralUsage::AddMetrics(metrics::MetricFamilies& families) const {
   const auto all_counts = counts_;
   const std::uint64_t keys = keys_;
   lock.unlock();
+  // The label is not called `namespace`, because Kubernetes gives that label to every target.
   families.Open("holdfast_quota_central_requests_total", Type::Counter,
                 "Decisions of central pools. The result is paid, empty, key_limit or invalid. "
                 "Unknown pools, and pools beyond the first 1,000, have an empty name.");
   for (const auto& [name, counts] : all_counts) {
     for (std::size_t i = 0; i < kResults.size(); ++i) {
-      families.Add({{"namespace", name.first}, {"pool", name.second}, {"result", kResults[i]}},
+      families.Add({{"pool_namespace", name.first}, {"pool", name.second}, {"result", kResults[i]}},
                    static_cast<double>(counts.requests[i]));
     }
   }
   const auto add_counter = [&](const char* family, const char* help, auto PoolCounts::*count) {
     families.Open(family, Type::Counter, help);
     for (const auto& [name, counts] : all_counts) {
-      families.Add({{"namespace", name.first}, {"pool", name.second}},
+      families.Add({{"pool_namespace", name.first}, {"pool", name.second}},
                    static_cast<double>(counts.*count));
     }
   };

@@ -29,6 +29,10 @@ bool IsOneOf(const engine::Request& request, core::Types<Body...> /*bodies*/) {
   return IsOneOf<Body...>(request);
 }
 
+// Higher feature levels have added nothing that a node sends to an agent unasked. This matters
+// because the first use of a central pool raises the level, which must not cut off older agents.
+constexpr std::uint32_t kLastLevelOnLinks = 4;
+
 // Quota and regions need the node that the client talks to, so agents do not pass them on.
 bool IsAllowedThroughAgents(const engine::Request& request) {
   using NeedsNode = core::Joined<core::QuotaMessages::Commands, core::QuotaMessages::Queries,
@@ -157,7 +161,7 @@ void LinkServer::FinishHandshake(const engine::Reply& counts) {
     const Error* error = std::get_if<Error>(&counts.answer);
     unsent_.rejection =
         UnavailableError(error != nullptr ? error->message : "the node has not loaded its state");
-  } else if (view->feature_level > agent_level_) {
+  } else if (std::min(view->feature_level, kLastLevelOnLinks) > agent_level_) {
     unsent_.rejection =
         UnsupportedError(fmt::format("the agent is older than the service, which is at feature "
                                      "level {}; the agent supports only {}: upgrade the agent",

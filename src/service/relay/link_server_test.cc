@@ -113,6 +113,10 @@ TEST_F(LinkServerTest, RejectsAnAgentThatDoesNotKnowTheFeatureLevel) {
   EXPECT_FALSE(Send(core::Query(core::GetCounts{})).ok());
 }
 
+TEST_F(LinkServerTest, WelcomesAnAgentOfTheLastReleaseAtLevelFive) {
+  EXPECT_TRUE(Handshake({.level = 4}, 5).welcome.has_value());
+}
+
 TEST_F(LinkServerTest, RejectsAnotherVersion) {
   EXPECT_THAT(Handshake({.version = kVersion + 1, .level = 9}, 1).rejection->message,
               HasSubstr("upgrade the service"));

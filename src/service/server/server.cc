@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include <malloc.h>
+
 #include "common/base/log.h"
 #include "common/net/descriptors.h"
 #include "common/net/listen.h"
@@ -316,6 +318,20 @@ void Server::Refresh() {
   }
 }
 
+// The allocator keeps small blocks for reuse, so one flood of keys would otherwise stay in the
+// server's resident memory. Trimming locks the heap, and is therefore done only when it pays.
+void Server::TrimHeap() {
+  constexpr std::uint64_t kKeysWorthTrimming = 20'000;
+  const std::uint64_t keys = telemetry_->central().keys();
+  most_central_keys_ = std::max(most_central_keys_, keys);
+  const bool have_gone = most_central_keys_ >= 2 * keys + kKeysWorthTrimming;
+  // Keys are freed a little after they have gone, so the next call trims once more.
+  if (std::exchange(trims_again_, have_gone) || have_gone) {
+    malloc_trim(0);
+  }
+  most_central_keys_ = have_gone ? keys : most_central_keys_;
+}
+
 void BlockSignals() {
   const sigset_t signals = HandledSignals();
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
@@ -327,6 +343,7 @@ void RunUntilSignal(Server& server) {
     const int signal = sigtimedwait(&signals, nullptr, &kRefreshEvery);
     if (signal < 0) {
       server.Refresh();
+      server.TrimHeap();
       continue;
     }
     if (signal == SIGHUP) {

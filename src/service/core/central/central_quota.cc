@@ -199,6 +199,12 @@ void CentralQuota::RunGroup(const Context& context, NamespaceId id, WallTime sta
     if (bucket.pool != nullptr) {
       result = bucket.pool->meter.Describe(bucket.full_at, result.verdict, bucket.change);
     }
+    if (result.verdict == TakeVerdict::kKeyLimit && result.spec.window == WindowKind::kNone &&
+        bucket.pool->buckets.size() >= result.spec.max_keys) {
+      // No key leaves a full pool before its next sweep.
+      result.retry_after =
+          std::max(result.retry_after, bucket.pool->sweep_at.value_or(context.now) - context.now);
+    }
     result.admitted = admitted;
     // Only the first line of a bucket reports it, so that the results can be added up.
     result.capped = admitted ? std::exchange(bucket.decision.capped, 0) : 0;

@@ -3,8 +3,7 @@
 
 #include <array>
 
-#include "common/base/id.h"
-#include "common/base/utf8.h"
+#include "common/base/limit_key.h"
 #include "service/core/checks.h"
 
 namespace holdfast::core {
@@ -65,8 +64,8 @@ const char* FindImmutableChange(const LimitSpec& from, const LimitSpec& to) {
 }
 
 std::string NormalizeLimitKey(std::string_view key) {
-  return key.size() <= kLimitKeyBytesMax && IsUtf8(key) ? std::string(key)
-                                                        : "sha256:" + ToHex(Hash128(key));
+  static_assert(kLimitKeyBytesMax == kStoredKeyBytesMax);
+  return ToStoredKey(key);
 }
 
 const char* TakeActionName(TakeAction action) {

@@ -1,0 +1,23 @@
+// Maps any key of a per-key rate limit to the form that the service stores. The client library and
+// the service share this function, so that they agree on the bucket of a key.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+#include "common/base/id.h"
+#include "common/base/utf8.h"
+
+namespace holdfast {
+
+inline constexpr std::size_t kStoredKeyBytesMax = 255;
+
+// Returns a key that is UTF-8 and at most kStoredKeyBytesMax long unchanged. Any other key is
+// replaced by a hash of it.
+inline std::string ToStoredKey(std::string_view key) {
+  return key.size() <= kStoredKeyBytesMax && IsUtf8(key) ? std::string(key)
+                                                         : "sha256:" + ToHex(Hash128(key));
+}
+
+}  // namespace holdfast
