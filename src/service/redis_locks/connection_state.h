@@ -28,6 +28,7 @@ class ConnectionState {
   // Returns either the reply or a job to execute. After a job, the caller must call OnJobFinished.
   std::variant<Value, Job> Accept(Arguments arguments, ClientIdentity client);
   void OnJobFinished(const JobExecutor& executor);
+  std::int64_t database() const { return database_; }
   bool subscribed() const { return !channels_.empty(); }
 
  private:

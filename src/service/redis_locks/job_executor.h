@@ -32,6 +32,11 @@ struct SharedState {
   bool logged_feature_level = false;
 };
 
+// Returns the namespace that stands for a database of SELECT.
+inline std::string NamespaceOfDatabase(std::int64_t database) {
+  return database == 0 ? "default" : "redis-" + std::to_string(database);
+}
+
 // A command together with its own copy of the arguments.
 class Invocation {
  public:

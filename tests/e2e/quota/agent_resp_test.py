@@ -1,16 +1,18 @@
-"""Tests `holdfast agent --resp` with redis-cli and with pipelining clients: HOLDFAST.ALLOW, and CL.THROTTLE as in the
-redis-cell module."""
+"""Tests HOLDFAST.ALLOW and CL.THROTTLE in every mode, at agents and at servers, with redis-cli and with pipelining
+clients."""
 
 import shutil
+import signal
+import socket
 import subprocess
 import time
 import unittest
 from collections.abc import Callable
 from typing import Any
 
-from lib import harness
-from lib.resp import Resp
-from quota.agent_test import Agent, AgentTest
+from lib import agents, cluster, harness
+from lib.resp import Resp, command
+from quota.agent_test import Agent, AgentTest, Peer
 
 Value = Any  # a RESP value: int, str, None or a list; an error is a str that begins with "-"
 
@@ -150,6 +152,199 @@ class AgentResp(AgentTest):
         for more, field in ((("--make-pools", "eu"), "make-pools"), (("--resp", "nowhere"), "resp"),
                             (("--resp", "127.0.0.1:0", "--make-pools", "us"), "make-pools")):
             self.assert_error(harness.run(*words, *more), 64, field=field)
+
+
+class Modes(agents.TestCase):
+    """Each test starts with a new server, whose feature level is 1."""
+
+    def start_server(self, *words: str) -> Redis:
+        self.address, self.http = (f"127.0.0.1:{harness.free_port()}" for _ in range(2))
+        self.service = self.server("--resp", self.address, "--http", self.http, *words)
+        return self.connect(self.address)
+
+    def start_agent(self, *words: str) -> Redis:
+        """Starts an agent whose RESP listener serves only quota."""
+        self.address = f"127.0.0.1:{harness.free_port()}"
+        self.daemon = harness.Daemon(self.path("agent.log"))
+        self.daemon.launch([harness.BINARY, "agent", "--endpoints", self.service.address, "--resp", self.address,
+                            "--http", f"127.0.0.1:{harness.free_port()}", *words], "agent is ready")
+        self.addCleanup(self.end, self.daemon)
+        return self.connect(self.address)
+
+    def connect(self, address: str) -> Redis:
+        redis = Redis(address)
+        self.addCleanup(redis.close)
+        return redis
+
+    def central_pool(self, pool: str, **spec: Any) -> None:
+        """Creates a per-key pool with a burst of 5, which gains one token an hour."""
+        self.service.json("feature-level", "5")
+        peer = Peer(self.http)
+        self.addCleanup(peer.close)
+        reply = peer.post("/v1/quota/central/set", {"pool": pool, "spec": {
+            "tokens": 1000, "period_seconds": 3600, "burst": 5000, "per_key": True, **spec}})
+        self.assertTrue(reply.json.get("accepted"), reply)
+
+    @staticmethod
+    def pipeline(redis: Redis, *commands: tuple[object, ...]) -> list[Value]:
+        redis.raw(b"".join(command(*words) for words in commands))
+        return [redis.reply() for _ in commands]
+
+    def check_throttle(self, redis: Redis) -> None:
+        """Checks the replies of redis-cell, in one pipeline."""
+        keys = ["Ann@example.com", "", b"\xff\x00\r\n", "k" * 300]
+        steps = [(4, [1, 3, 3, -1, 0]), (0, [0, 3, 3, -1, 0]), (1, [0, 3, 2, -1, 1000]), (3, [1, 3, 2, 1000, 1000]),
+                 (2, [0, 3, 0, -1, 3000]), (1, [1, 3, 0, 1000, 3000]), (0, [0, 3, 0, -1, 3000])]
+        replies = self.pipeline(redis, *[("CL.THROTTLE", key, 2, 1, 1000, quantity)
+                                         for key in keys for quantity, _ in steps], ("PING",))
+        self.assertEqual(replies.pop(), "PONG")
+        for reply, (_, expected) in zip(replies, steps * len(keys)):
+            self.assertEqual(reply[:3], expected[:3], replies)
+            for seconds, most in zip(reply[3:], expected[3:]):
+                self.assertIn(seconds, range(most - 30, most + 1) if most > 0 else [most], replies)
+        self.assertEqual(self.pipeline(redis, *[("CL.THROTTLE", i, 15, 30, 60) for i in range(2000)]),
+                         [[0, 16, 15, -1, 2]] * 2000)
+        self.assertIn("(field count,", redis.call("CL.THROTTLE", "k", 15, 0, 60))
+        self.assertEqual(redis.call("COMMAND", "INFO", "cl.throttle")[0][:2], ["cl.throttle", -5])
+        if shutil.which("redis-cli") is None:
+            raise unittest.SkipTest("there is no redis-cli")
+        where = ["-s", self.address[5:]] if self.address.startswith("unix:") else ["-p", self.address.split(":")[1]]
+        done = subprocess.run(["redis-cli", *where, "CL.THROTTLE", "user123", "15", "30", "60"], text=True,
+                              stdout=subprocess.PIPE, timeout=harness.DEADLINE, check=True)
+        self.assertEqual(done.stdout.split(), ["0", "16", "15", "-1", "2"])
+
+    def check_allow(self, redis: Redis) -> None:
+        self.central_pool("api", allow_refund=True, timeout="20s")
+
+        def allow(*words: object) -> dict[str, Any]:
+            return redis.outcome("HOLDFAST.ALLOW", "api", *words, "KEY", "ann")
+        self.assertEqual(allow(), {"allowed": 1, "left": 4, "mode": "central", "limit": 5, "reset_after_ms": 3600000})
+        self.assertEqual(allow(4, "ACTION", "check")["left"], 4)
+        self.assertEqual(allow(6, "ACTION", "charge")["debt"], 2)
+        self.assertEqual(allow(3, "ACTION", "refund")["left"], 1)
+        self.assertEqual(allow("ACTION", "reset")["left"], 5)
+        self.assertEqual(allow(4.5)["left"], 0)
+        refused = allow()
+        self.assertEqual((refused["allowed"], refused["reason"]), (0, "EMPTY"))
+        self.assertIn(refused["retry_after_ms"], range(1_700_000, 1_800_001))
+        self.assertIn("(field key,", redis.call("HOLDFAST.ALLOW", "api"))
+        self.assertIn("(field cost,", redis.call("HOLDFAST.ALLOW", "api", 6, "KEY", "bob"))
+        self.assertEqual(redis.outcome("HOLDFAST.ALLOW", "api", "KEY", "bob")["left"], 4)
+
+    def test_at_a_server(self) -> None:
+        redis = self.start_server()
+        self.assertIn("NOTFOUND there is no central pool api", redis.call("HOLDFAST.ALLOW", "api"))
+        self.assertNotIn("raised the feature level", self.service.logged())
+        self.check_throttle(redis)
+        self.assertEqual(self.service.logged().count("raised the feature level to 5"), 1)
+        self.assertIn("NOTFOUND there is no central pool api", redis.call("HOLDFAST.ALLOW", "api"))
+        self.check_allow(redis)
+        self.assertTrue(redis.call("HOLDFAST.ALLOW", "api", "KEY", "k", "NAMESPACE", "none").startswith("-NOTFOUND"))
+
+    def test_each_database_has_its_own_buckets_which_survive_a_crash(self) -> None:
+        throttle = ("CL.THROTTLE", "k", 9, 1, 1000)
+        commands = [throttle, ("SELECT", 3), throttle, throttle, ("SET", "a", "b", "NX", "PX", 100), ("SELECT", 0)]
+        replies = self.pipeline(self.start_server(), *commands)
+        self.assertEqual([replies[i][2] for i in (0, 2, 3)], [9, 9, 8], replies)
+        self.service.kill()
+        self.service.start()
+        replies = self.pipeline(self.connect(self.address), *commands)
+        self.assertEqual([replies[i][2] for i in (0, 2, 3)], [8, 7, 6], replies)
+
+    def test_a_new_key_is_refused_at_the_key_limit(self) -> None:
+        redis = self.start_server()
+        self.central_pool("auto/throttle/4-1-3600", max_keys=1)
+        replies = self.pipeline(redis, *[("CL.THROTTLE", key, 4, 1, 3600) for key in "aba"])
+        self.assertEqual([reply[:4] for reply in replies], [[0, 5, 4, -1], [1, 5, 0, 1], [0, 5, 3, -1]])
+
+    def test_a_server_checks_rights(self) -> None:
+        token = "resp-secret-of-16-bytes"
+        redis = self.start_server("--config", self.write("config.toml", f"""
+            [[identity]]
+            name = "svc"
+            token_file = "{self.write("token", token)}"
+            namespaces = ["default"]
+            allow = [{{ prefix = "auto/throttle/15-", verbs = "lock" }}]"""))
+        replies = self.pipeline(redis, ("CL.THROTTLE", "k", 15, 30, 60), ("HOLDFAST.ALLOW", "api"), ("AUTH", token),
+                                ("CL.THROTTLE", "k", 16, 30, 60), ("HOLDFAST.ALLOW", "api"),
+                                ("SELECT", 1), ("CL.THROTTLE", "k", 15, 30, 60), ("SELECT", 0))
+        self.assertEqual([reply.split()[0] for reply in replies],
+                         ["-NOAUTH", "-NOAUTH", "OK", "-NOPERM", "-NOPERM", "OK", "-NOPERM", "OK"])
+        self.assertNotIn("raised the feature level", self.service.logged())
+        self.assertEqual(redis.call("CL.THROTTLE", "k", 15, 30, 60), [0, 16, 15, -1, 2])
+
+    def test_a_cluster_needs_an_administrator_to_raise_its_level(self) -> None:
+        nodes = cluster.Cluster(size=2)
+        self.addCleanup(nodes.close)
+        one, two = (self.connect(node.resp) for node in nodes.nodes)
+        for redis in (one, two):
+            self.assertIn("run `holdfast feature-level 5`", redis.call("CL.THROTTLE", "k", 9, 1, 1000))
+        harness.wait_until(lambda: nodes.run("feature-level", "5").code == 0, "the feature level")
+        self.assertEqual([redis.call("CL.THROTTLE", "k", 9, 1, 1000)[2] for redis in (one, two, one)], [9, 8, 7])
+
+    def test_central_at_an_agent(self) -> None:
+        server = self.start_server()
+        redis = self.start_agent("--throttle", "central")
+        self.check_throttle(redis)
+        self.assertEqual(server.call("CL.THROTTLE", "", 2, 1, 1000)[:3], [1, 3, 0], "the server has the same buckets")
+        self.check_allow(redis)
+        unknown = redis.outcome("HOLDFAST.ALLOW", "none")
+        self.assertEqual((unknown["allowed"], unknown["reason"], unknown["cause"]), (0, "NO_LEASE", "NO_POOL"))
+        redis.send("CL.THROTTLE", "last", 15, 30, 60)
+        redis.socket.shutdown(socket.SHUT_WR)
+        self.assertEqual([redis.reply(), redis.reply()], [[0, 16, 15, -1, 2], None])
+
+    def test_central_at_an_agent_with_sessions(self) -> None:
+        self.start_server()
+        self.address = self.agent(self.service.address, "--throttle", "central").address
+        redis = self.connect(self.address)
+        self.check_throttle(redis)
+        self.check_allow(redis)
+
+    def test_local_needs_no_service(self) -> None:
+        self.start_server()
+        self.service.kill()
+        self.check_throttle(self.start_agent("--throttle", "local"))
+
+    def test_commands_wait_together_for_a_stalled_service(self) -> None:
+        self.start_server()
+        shared = self.agent(self.service.address, "--throttle", "central")
+        clients = [self.start_agent("--throttle", "central"), self.connect(shared.address)]
+        for redis in clients:
+            self.assertEqual(redis.call("CL.THROTTLE", "k", 15, 30, 60)[0], 0)
+        self.service.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(self.service.process.send_signal, signal.SIGCONT)
+        for address in (self.address, shared.address):
+            gone = Redis(address)
+            gone.send("CL.THROTTLE", "gone", 15, 30, 60)
+            gone.close()
+        begun = time.monotonic()
+        for i in range(40):
+            for redis in clients:
+                redis.send("CL.THROTTLE", i, 15, 30, 60)
+        for redis in clients:
+            self.assertEqual([redis.reply()[:3] for _ in range(40)], [[1, 16, 0]] * 40)
+        self.assertLess(time.monotonic() - begun, 10, "one after the other, they would take 20 s")
+        for redis, daemon in zip(clients, (self.daemon, shared)):
+            redis.raw(command("PING") + command("CL.THROTTLE", "k", 15, 30, 60))
+            self.assertEqual(redis.reply(), "PONG")
+            daemon.process.send_signal(signal.SIGTERM)
+            self.assertEqual(redis.reply()[0], 1, "a stop answers the commands that wait")
+        self.service.process.send_signal(signal.SIGCONT)
+        self.assertEqual([daemon.process.wait(harness.DEADLINE) for daemon in (self.daemon, shared)], [0, 0])
+
+    def test_create_pools_raises_the_level_of_a_new_server(self) -> None:
+        self.start_server()
+        redis = self.start_agent("--region", "eu", "--create-pools", "eu", "--first-lease-wait", "20s")
+        self.assertEqual(redis.call("CL.THROTTLE", "slow", 0, 1, 86400), [0, 1, 0, -1, 86400])
+        self.assertGreater(redis.call("CL.THROTTLE", "slow", 0, 1, 86400)[3], 86000)
+        self.assertEqual(redis.call("CL.THROTTLE", "read", 15, 30, 60, 0), [0, 16, 16, -1, 0])
+
+    def test_an_agent_without_quota_says_so(self) -> None:
+        self.start_server()
+        redis = self.connect(self.agent(self.service.address).address)
+        for reply in self.pipeline(redis, ("CL.THROTTLE", "k", 15, 30, 60), ("HOLDFAST.ALLOW", "api")):
+            self.assertIn("-UNSUPPORTED this agent does not serve quota", reply)
 
 
 if __name__ == "__main__":

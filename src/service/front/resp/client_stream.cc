@@ -24,15 +24,15 @@ ClientStream::ClientStream(Handler& handler, const Options& options, Poller& pol
       timeouts_(timeouts),
       released_(released),
       input_(kInitialInputBytes, '\0'),
-      socket_(poller, descriptor, closed_event_) {}
-
-bool ClientStream::MustFinishRepliesFirst() const {
-  return !options_.read_ahead && (unsent_bytes() > 0 || handler_.HasPendingReplies());
+      socket_(poller, descriptor, closed_event_) {
+  if (!options.read_ahead) {
+    socket_.StayOpenAtEndOfInput();
+  }
 }
 
 void ClientStream::Read() {
   // A stalled stream keeps reading for a while, to notice if its client disconnects.
-  if (reading_ || !CanAcceptCommands() || MustFinishRepliesFirst() ||
+  if (reading_ || !CanAcceptCommands() || MustSendOutputFirst() ||
       (stalled_ && input_end_ - input_begin_ > kReadAheadBytes)) {
     return;
   }
@@ -51,12 +51,17 @@ void ClientStream::Read() {
 
 void ClientStream::OnRead(bool ok) {
   reading_ = false;
-  if (!ok || closed_) {
+  const bool input_has_ended = socket_.received() == 0;
+  if (!ok || closed_ || (input_has_ended && waits_.closing.has_value())) {
     Close();
     return ReleaseIfDone();
   }
   if (waits_.closing.has_value()) {
     return Linger();
+  }
+  if (input_has_ended) {
+    closing_ = true;
+    return handler_.ScheduleFlush();
   }
   input_end_ += socket_.received();
   handler_.OnInput();
@@ -110,7 +115,7 @@ void ClientStream::Flush() {
   if (closing_ && !handler_.HasPendingReplies()) {
     return options_.linger ? Linger() : Close();
   }
-  if (!stalled_ && (resumes_ || !reading_) && CanAcceptCommands() && !MustFinishRepliesFirst()) {
+  if (!stalled_ && (resumes_ || !reading_) && CanAcceptCommands() && !MustSendOutputFirst()) {
     resumes_ = false;
     ExecuteCommands();
     resumes_ = resumes_ || !CanAcceptCommands();

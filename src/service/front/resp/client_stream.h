@@ -55,8 +55,8 @@ class ClientStream {
   struct Options {
     // A longer command is a protocol error. The limits of RespParser apply as well.
     std::size_t max_command_bytes = std::numeric_limits<std::size_t>::max();
-    // If true, it reads while replies are outstanding, and so notices at once that a client has
-    // left. If false, a client that closes its sending side still gets all replies.
+    // If true, it reads while output is unsent, and closes as soon as the input ends. If false, a
+    // client that closes its sending side still gets all replies.
     bool read_ahead = true;
     // If true, it discards input for a moment before it closes. Closing with unread input resets
     // the connection, which can discard the last reply.
@@ -109,7 +109,7 @@ class ClientStream {
 
  private:
   bool CanAcceptCommands() const { return !closing_ && handler_.CanAcceptCommands(); }
-  bool MustFinishRepliesFirst() const;
+  bool MustSendOutputFirst() const { return !options_.read_ahead && unsent_bytes() > 0; }
   void Read();
   void ExecuteCommands();
   void RejectInput(const std::string& reason);

@@ -121,10 +121,12 @@ TEST_F(ClientStreamTest, WithReadAheadADisconnectIsSeenWhileRepliesArePending) {
 TEST_F(ClientStreamTest, WithoutReadAheadAHalfClosedClientGetsItsReplies) {
   Open({.read_ahead = false});
   Send("HOLD a\r\n");
+  Send("HOLD b\r\n");
+  EXPECT_EQ(held, "a;b;") << "a pending reply does not delay later commands";
   shutdown(client.get(), SHUT_WR);
   EXPECT_EQ(Send(""), "");
   ReleaseHeldReplies();
-  EXPECT_EQ(Send(""), "a;");
+  EXPECT_EQ(Send(""), "a;b;");
   EXPECT_TRUE(saw_end_of_replies);
 }
 

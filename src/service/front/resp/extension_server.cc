@@ -3,12 +3,12 @@
 
 #include <cstdint>
 #include <map>
-#include <set>
 #include <thread>
 #include <utility>
 
 #include <pthread.h>
 
+#include "service/front/mailbox.h"
 #include "service/front/resp/client_stream.h"
 #include "service/front/resp/extension_session.h"
 #include "service/front/resp/resp_listener.h"
@@ -19,7 +19,6 @@ namespace {
 constexpr std::size_t kMaxConnections = 4096;
 
 // The commands of an extension are short, and hold nothing that a disconnect would have to release.
-// Without read-ahead, the replies that a session holds back stem from one buffer of input.
 constexpr ClientStream::Options kStreamOptions{.max_command_bytes = std::size_t{64} << 10U,
                                                .read_ahead = false,
                                                .linger = true,
@@ -31,7 +30,7 @@ class ExtensionServerImpl final : public ExtensionServer {
       : extension_(std::move(extension)) {}
   ~ExtensionServerImpl() override {
     if (thread_.joinable()) {
-      poller_.Wake();
+      mailbox_->PostStop();
       thread_.join();
     }
   }
@@ -55,19 +54,20 @@ class ExtensionServerImpl final : public ExtensionServer {
         : server_(server),
           id_(id),
           stream_(*this, kStreamOptions, server.poller_, server.timeouts_, descriptor, released_),
-          session_(*server.extension_, id, stream_.output()) {
+          session_(*server.extension_, id, stream_.output(),
+                   [mailbox = server.mailbox_, id] { mailbox->PostWake(id); }) {
       stream_.Start();
     }
 
     void Close() { stream_.Close(); }
-    void RetryPending() {
-      session_.RetryPending();
-      ScheduleFlush();
+    void SendLateReplies() {
+      session_.TakeLateReplies();
+      stream_.Flush();
     }
 
    private:
     bool CanAcceptCommands() const override {
-      return stream_.unsent_bytes() < ClientStream::kMaxUnsentBytes &&
+      return stream_.unsent_bytes() + session_.held_back_bytes() < ClientStream::kMaxUnsentBytes &&
              session_.pending_count() < ClientStream::kMaxPendingReplies;
     }
     void Execute(const ClientStream::Arguments& arguments) override {
@@ -77,13 +77,8 @@ class ExtensionServerImpl final : public ExtensionServer {
     }
     void OnProtocolError(const std::string& message) override { session_.AddError(message); }
     bool HasPendingReplies() const override { return session_.pending_count() > 0; }
-    void ScheduleFlush() override {
-      if (HasPendingReplies()) {
-        server_.ScheduleRetry(id_);
-      }
-      stream_.Flush();
-    }
-    void OnDisconnect(std::string_view /*unread*/) override { server_.waiting_.erase(id_); }
+    void ScheduleFlush() override { stream_.Flush(); }
+    void OnDisconnect(std::string_view /*unread*/) override {}
     // This destroys the connection, so the key must be a copy.
     void OnReleased(bool /*ok*/) { server_.connections_.erase(std::uint64_t{id_}); }
 
@@ -99,6 +94,8 @@ class ExtensionServerImpl final : public ExtensionServer {
     while (!stopping_) {
       poller_.RunOnce();
     }
+    // Late replies can arrive after the poller is destroyed, and must not wake it then.
+    mailbox_->Close();
     listener_.Close();
     for (auto& [id, connection] : connections_) {
       connection.Close();
@@ -111,27 +108,24 @@ class ExtensionServerImpl final : public ExtensionServer {
     connections_.try_emplace(id, *this, id, descriptor);
   }
 
-  void OnStop(bool /*ok*/) { stopping_ = true; }
-
-  void ScheduleRetry(std::uint64_t id) {
-    waiting_.insert(id);
-    if (!std::exchange(retry_timer_is_set_, true)) {
-      poller_.After(CommandExtension::kRetryInterval, retry_timer_);
+  void OnWoken(bool /*ok*/) {
+    mailbox_->OnRung();
+    const front::Mailbox::Letters letters = mailbox_->Take();
+    for (const std::uint64_t id : letters.wakes) {
+      if (const auto found = connections_.find(id); found != connections_.end()) {
+        found->second.SendLateReplies();
+      }
     }
-  }
-
-  void OnRetryTimer(bool /*ok*/) {
-    retry_timer_is_set_ = false;
-    for (const std::uint64_t id : std::exchange(waiting_, {})) {
-      connections_.at(id).RetryPending();
-    }
+    stopping_ = stopping_ || letters.stop;
   }
 
   const std::shared_ptr<CommandExtension> extension_;
   SystemClock clock_;
-  rpc::Event<ExtensionServerImpl> stop_event_{*this, &ExtensionServerImpl::OnStop};
-  rpc::Event<ExtensionServerImpl> retry_timer_{*this, &ExtensionServerImpl::OnRetryTimer};
-  Poller poller_{stop_event_};
+  rpc::Event<ExtensionServerImpl> woken_{*this, &ExtensionServerImpl::OnWoken};
+  Poller poller_{woken_};
+  // It wakes the poller once for any number of late replies. Its keys are connection ids.
+  const std::shared_ptr<front::Mailbox> mailbox_ =
+      std::make_shared<front::Mailbox>([this] { poller_.Wake(); });
   const net::ConnectionLimiter limiter_{
       {.listener = "resp",
        .max_connections = kMaxConnections,
@@ -140,9 +134,7 @@ class ExtensionServerImpl final : public ExtensionServer {
   TimeoutMonitor timeouts_{RespTimeouts(), clock_, poller_, limiter_};
   RespListener listener_{poller_, limiter_, [this](int descriptor) { OnAccept(descriptor); }};
   std::map<std::uint64_t, Connection> connections_;
-  std::set<std::uint64_t> waiting_;  // These open connections have pending commands.
   std::uint64_t last_id_ = 0;
-  bool retry_timer_is_set_ = false;
   bool stopping_ = false;
   std::thread thread_;
 };

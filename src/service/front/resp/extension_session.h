@@ -6,8 +6,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "service/front/resp/command_extension.h"
@@ -18,9 +21,13 @@ namespace holdfast::resp {
 class ExtensionSession {
  public:
   // Replies are appended to `output` as soon as all earlier ones are there. `id` is what CLIENT ID
-  // returns. The references must outlive the session.
-  ExtensionSession(CommandExtension& extension, std::uint64_t id, std::string& output)
-      : extension_(extension), output_(output) {
+  // returns. The references must outlive the session. `wake` is that of ReplyInbox, and must lead
+  // to a call of TakeLateReplies().
+  ExtensionSession(CommandExtension& extension, std::uint64_t id, std::string& output,
+                   std::function<void()> wake)
+      : extension_(extension),
+        output_(output),
+        inbox_(std::make_shared<ReplyInbox>(std::move(wake))) {
     session_.id = id;
   }
 
@@ -28,29 +35,33 @@ class ExtensionSession {
   // be closed after the replies so far.
   bool Execute(const std::vector<std::string_view>& arguments);
   // Queues an ERR reply.
-  void AddError(const std::string& message) { NextWriter().Error("ERR", message); }
-  // Retries all waiting commands.
-  void RetryPending();
+  void AddError(const std::string& message);
+  // Collects the replies that have arrived for waiting commands.
+  void TakeLateReplies();
 
   // Returns the number of commands that are waiting, or were waiting and are behind one that is.
   std::size_t pending_count() const { return pending_.size(); }
+  // Returns the size of the replies that are behind a waiting command.
+  std::size_t held_back_bytes() const { return held_back_bytes_; }
 
  private:
   struct PendingCommand {
-    CommandExtension::Retry retry;  // This is empty once the command has its reply.
-    int version = 2;
+    bool is_waiting = true;
     // This holds the command's own reply, if any, and those up to the next pending command.
     std::string replies;
   };
 
-  RespWriter NextWriter() {
-    return {pending_.empty() ? output_ : pending_.back().replies, session_.version};
-  }
+  // Calls `write` with the writer for the reply to the current command.
+  template <typename Write>
+  void AddReply(const Write& write);
 
   CommandExtension& extension_;
   std::string& output_;
+  const std::shared_ptr<ReplyInbox> inbox_;
   RespSession session_;
   std::deque<PendingCommand> pending_;
+  std::uint32_t first_cookie_ = 0;  // This is the cookie of the first pending command.
+  std::size_t held_back_bytes_ = 0;
 };
 
 }  // namespace holdfast::resp

@@ -135,8 +135,8 @@ void RespSocket::OnEvents(std::uint32_t events) {
   if ((events & EPOLLIN) != 0 && read_ != nullptr) {
     const ssize_t size =
         buffer_.data() == nullptr ? 1 : recv(descriptor_, buffer_.data(), buffer_.size(), 0);
-    broken = size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR);
-    if (size > 0) {
+    broken = size == 0 ? !stays_open_ : size < 0 && errno != EAGAIN && errno != EINTR;
+    if (size >= 0 && !broken) {
       received_ = static_cast<std::size_t>(size);
       std::exchange(read_, nullptr)->OnCompletion(true);
     }

@@ -64,6 +64,8 @@ class RespSocket {
   // At most one read and one write may be outstanding. With an empty buffer, Read only waits until
   // the socket is readable. The end of the input closes the socket.
   void Read(std::span<char> buffer, rpc::Completion& done);
+  // Makes the end of the input complete a read with 0 bytes instead.
+  void StayOpenAtEndOfInput() { stays_open_ = true; }
   // Returns the number of bytes of the last read.
   std::size_t received() const { return received_; }
   void WriteAll(std::string_view bytes, rpc::Completion& done);
@@ -82,6 +84,7 @@ class RespSocket {
   Poller& poller_;
   int descriptor_;
   std::uint32_t interest_ = 0;
+  bool stays_open_ = false;
   rpc::Completion* on_close_;
   rpc::Completion* read_ = nullptr;
   rpc::Completion* written_ = nullptr;

@@ -13,13 +13,17 @@ void RespConnection::UpdateSender() {
   }
 }
 
-// Returns false if the command is neither `HOLDFAST.LINGER time|forever` nor one of the extension.
+// Returns false if the command is neither `HOLDFAST.LINGER time|forever` nor about quota.
 bool RespConnection::ExecuteAtAgent(const std::vector<std::string_view>& arguments) {
   if (extension_ != nullptr && FindCommand(extension_->commands(), arguments.front()) != nullptr) {
-    std::string reply;
-    RespWriter writer(reply, session_.version);
-    extension_retry_ = extension_->Execute(arguments, writer);
-    ContinueExtensionCommand(reply);
+    ExecuteExtension(arguments);
+    return true;
+  }
+  if (FindLimitCommand(arguments.front()) != LimitCommand::kNone) {
+    AnswerError({ErrorCode::kUnsupported,
+                 "this agent does not serve quota: start it with `--throttle central`, or with "
+                 "`--region` for leased pools",
+                 "", ""});
     return true;
   }
   if (!api::EqualsIgnoringCase(arguments.front(), "HOLDFAST.LINGER")) {
@@ -36,26 +40,32 @@ bool RespConnection::ExecuteAtAgent(const std::vector<std::string_view>& argumen
   return true;
 }
 
-// Schedules a retry if the command is still waiting, and otherwise queues its reply.
-void RespConnection::ContinueExtensionCommand(std::string_view reply) {
-  if (extension_retry_) {
-    poller_.After(CommandExtension::kRetryInterval, Owed(extension_step_));
-  } else {
-    Answer([&](RespWriter& writer) { writer.Raw(reply); });
+void RespConnection::ExecuteExtension(const std::vector<std::string_view>& arguments) {
+  if (inbox_ == nullptr) {
+    inbox_ = std::make_shared<ReplyInbox>(wake_);
+  }
+  // A command needs a slot only if it waits, or is behind one that does.
+  const bool is_first = slots_.empty();
+  const std::uint32_t cookie = (CookieOfLast() + 1) & kCookieMask;
+  RespWriter writer(is_first ? stream_.output() : NewSlot().reply, session_.version);
+  if (!inbox_->Execute(*extension_, arguments, cookie, writer)) {
+    (is_first ? NewSlot() : slots_.back()).of_extension = true;
+  } else if (!is_first) {
+    held_back_ += slots_.back().reply.size();
   }
 }
 
-void RespConnection::OnExtensionTimer(bool ok) {
-  if (!ok || stream_.is_closed()) {
+void RespConnection::TakeExtensionReplies() {
+  if (inbox_ == nullptr || stream_.is_closed()) {
     return;
   }
-  std::string reply;
-  if (RespWriter writer(reply, session_.version); extension_retry_(writer)) {
-    extension_retry_ = nullptr;
+  for (ReplyInbox::LateReply& late : inbox_->TakeReplies()) {
+    Slot& slot = SlotOf(late.cookie);
+    slot.of_extension = false;
+    slot.reply = std::move(late.bytes);
+    held_back_ += slot.reply.size();
   }
-  ContinueExtensionCommand(reply);
   FlushSlots();
-  loop().FlushLater(*this);
 }
 
 }  // namespace holdfast::resp

@@ -1,5 +1,6 @@
 #include "service/front/resp/resp_connection.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace holdfast::resp {
@@ -51,6 +52,10 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
   if (session_.caller != nullptr && redis_->state().Handles(arguments.front())) {
     return ExecuteRedis(arguments);
   }
+  if (const LimitCommand limit = FindLimitCommand(arguments.front());
+      limit != LimitCommand::kNone && session_.caller != nullptr) {
+    return limit == LimitCommand::kAllow ? ExecuteAllow(arguments) : ExecuteThrottle(arguments);
+  }
   const RespVerb* verb = FindVerb(arguments.front());
   const RespService service{&loop().authenticator(), AllCommands(), true};
   if (std::string answer;
@@ -95,8 +100,8 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
 
 // The engine keeps native verbs in order, but a command of Redis goes there several times.
 bool RespConnection::MustWait(const std::vector<std::string_view>& arguments) const {
-  if (extension_retry_ || slots_.empty() || arguments.empty()) {
-    return extension_retry_ != nullptr;
+  if (awaits_setup_ || slots_.empty() || arguments.empty()) {
+    return awaits_setup_;
   }
   if (redis_->state().Handles(arguments.front())) {
     return !slots_.front().of_redis || redis_->state().MustWait(arguments);
@@ -111,7 +116,7 @@ void RespConnection::ExecuteRedis(const std::vector<std::string_view>& arguments
 }
 
 void RespConnection::OnRedisAnswer(std::uint32_t cookie, const redis_locks::Value& value) {
-  Slot& slot = slots_[(cookie - first_slot_) & kCookieMask];
+  Slot& slot = SlotOf(cookie);
   slot.of_redis = false;
   RespWriter writer(slot.reply, slot.version);
   WriteValue(value, writer);
@@ -152,8 +157,9 @@ void RespConnection::OnReply(std::uint32_t cookie, engine::Reply& reply) {
     PushOutcome(cookie & kCookieMask, reply);
   } else if ((cookie & kLeaderCookie) != 0) {
     PushLeader(cookie & kCookieMask, reply);
+  } else if (Slot& slot = SlotOf(cookie); slot.limit_command != LimitCommand::kNone) {
+    OnTakeReply(cookie, reply);
   } else {
-    Slot& slot = slots_[(cookie - first_slot_) & kCookieMask];
     slot.tag = 0;
     received_at_ = reply.waited ? loop().clock().Now() : received_at_;  // that was no trouble
     RespWriter writer(slot.reply, slot.version);
@@ -171,7 +177,8 @@ void RespConnection::OnReply(std::uint32_t cookie, engine::Reply& reply) {
 
 void RespConnection::FlushSlots() {
   stream_.Resume();
-  while (!slots_.empty() && slots_.front().tag == 0 && !slots_.front().of_redis) {
+  while (!slots_.empty() && slots_.front().tag == 0 && !slots_.front().of_redis &&
+         !slots_.front().of_extension) {
     stream_.output() += slots_.front().reply;
     held_back_ -= slots_.front().reply.size();
     slots_.pop_front();
@@ -215,7 +222,9 @@ void RespConnection::OnStop() {
 // cancelled.
 void RespConnection::OnDisconnect(std::string_view unread) {
   // Unread Redis commands still run, unless they would overtake a native one.
-  const bool runs_unread = slots_.empty() || slots_.front().of_redis;
+  const bool runs_unread = std::none_of(slots_.begin(), slots_.end(), [](const Slot& slot) {
+    return slot.tag != 0 && slot.limit_command == LimitCommand::kNone;
+  });
   redis_->OnDisconnect(runs_unread ? unread : std::string_view(), session_.caller);
   for (const Slot& slot : slots_) {
     if (slot.tag != 0) {

@@ -1,5 +1,5 @@
 // One client of the RESP front. It passes the commands of its ClientStream to the engine, and
-// replies in order. Its pushes are in resp_watches.cc.
+// replies in order. Its pushes are in resp_watches.cc, and its rate limits in resp_limits.cc.
 #pragma once
 
 #include <deque>
@@ -8,9 +8,11 @@
 #include "service/front/leader_feed.h"
 #include "service/front/resp/client_stream.h"
 #include "service/front/resp/command_extension.h"
+#include "service/front/resp/limit_commands.h"
 #include "service/front/resp/redis_client.h"
 #include "service/front/resp/resp_session.h"
 #include "service/front/resp/resp_verbs.h"
+#include "service/front/resp/throttle_setup.h"
 
 namespace holdfast::resp {
 
@@ -42,12 +44,18 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   struct Slot {
     bool lists = false;  // its answer may be large
     std::string request_id;
-    std::uint64_t tag = 0;  // in the engine; 0: answered
-    bool of_redis = false;  // a command of Redis locks that still runs
+    std::uint64_t tag = 0;      // in the engine; 0: answered
+    bool of_redis = false;      // a command of Redis locks that still runs
+    bool of_extension = false;  // An extension command is still waiting for its reply.
     bool waits = false;
     int version = 2;
     std::unique_ptr<WatchCall> watch;  // of WATCH and OBSERVE: subscribe when the namespace exists
     bool observe = false;
+    // These describe a take from a central pool.
+    LimitCommand limit_command = LimitCommand::kNone;
+    std::string pool;                  // It is set for HOLDFAST.ALLOW.
+    std::uint64_t throttle_limit = 0;  // It is max_burst + 1.
+    std::unique_ptr<ThrottleSetup> setup;
     std::string reply;
   };
   struct AsyncCall {
@@ -89,8 +97,11 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   bool ExecuteWatch(const std::vector<std::string_view>& arguments);
   void UpdateSender();
   bool ExecuteAtAgent(const std::vector<std::string_view>& arguments);
-  void ContinueExtensionCommand(std::string_view reply);
-  void OnExtensionTimer(bool ok);
+  void ExecuteExtension(const std::vector<std::string_view>& arguments);
+  void TakeExtensionReplies();
+  void ExecuteAllow(const std::vector<std::string_view>& arguments);
+  void ExecuteThrottle(const std::vector<std::string_view>& arguments);
+  void OnTakeReply(std::uint32_t cookie, const engine::Reply& reply);
   void Propose(api::RespRequest&& call, bool lists);
   void ProposeWatch(WatchCall&& watch, bool observe);
   void Unwatch(const std::vector<std::string_view>& arguments);
@@ -109,6 +120,7 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
     slots_.back().version = session_.version;
     return slots_.back();
   }
+  Slot& SlotOf(std::uint32_t cookie) { return slots_[(cookie - first_slot_) & kCookieMask]; }
   std::uint32_t CookieOfLast() const {
     return (first_slot_ + static_cast<std::uint32_t>(slots_.size()) - 1) & kCookieMask;
   }
@@ -124,7 +136,10 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   std::shared_ptr<RedisClient> redis_;
   Poller& poller_;
   const std::shared_ptr<CommandExtension> extension_;  // This may be null.
-  CommandExtension::Retry extension_retry_;  // This is set while an extension command waits.
+  std::shared_ptr<ReplyInbox> inbox_;  // It is created by the first extension command.
+  // The server is ready for CL.THROTTLE in this database, unless `awaits_setup_` is true.
+  std::optional<std::int64_t> throttle_database_;
+  bool awaits_setup_ = false;
   // At an agent, the locks of this client outlive its connection by this long, or forever.
   std::optional<Duration> linger_ = Duration{};
   const bool on_socket_;
@@ -140,7 +155,6 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   std::function<void()> wake_;
   bool events_wait_ = false;  // until what was answered is sent
   Step<RespConnection> released_step_{*this, &RespConnection::OnStreamReleased};
-  Step<RespConnection> extension_step_{*this, &RespConnection::OnExtensionTimer};
   ClientStream stream_;
 };
 

@@ -5,6 +5,7 @@
 #include "service/api/arguments.h"
 #include "service/api/table.h"
 #include "service/core/validate.h"
+#include "service/front/resp/limit_commands.h"
 #include "service/redis_locks/connection_state.h"
 
 namespace holdfast::resp {
@@ -28,6 +29,7 @@ const std::vector<RespCommand>& AllCommands() {
     for (const RespVerb& verb : AllVerbs()) {
       all.push_back({verb.call->name, verb.call->positional});
     }
+    all.insert(all.end(), LimitCommands().begin(), LimitCommands().end());
     for (const redis_locks::Command& command : redis_locks::Commands()) {
       all.push_back({command.name, static_cast<std::size_t>(std::abs(command.arity) - 1)});
     }

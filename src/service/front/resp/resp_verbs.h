@@ -29,7 +29,7 @@ struct RespVerb {
 // The verb with this name, in any case; null if it is none of ours.
 const RespVerb* FindVerb(std::string_view name);
 const std::vector<RespVerb>& AllVerbs();
-// The same and the commands of Redis locks, as COMMAND tells of them.
+// The same, the rate limit commands and the commands of Redis locks, as COMMAND tells of them.
 const std::vector<RespCommand>& AllCommands();
 
 // `arguments` without the name. kInvalidArgument names the argument and its limit. What it returns

@@ -1,0 +1,247 @@
+// Parses HOLDFAST.ALLOW and CL.THROTTLE, and writes their replies.
+#include "service/front/resp/limit_commands.h"
+
+#include <algorithm>
+#include <charconv>
+#include <limits>
+
+#include <fmt/compile.h>
+#include <fmt/format.h>
+
+#include "common/base/errors.h"
+#include "common/base/id.h"
+#include "common/base/text.h"
+#include "service/api/arguments.h"
+#include "service/core/checks.h"
+#include "service/front/resp/resp_error.h"
+
+namespace holdfast::resp {
+namespace {
+
+using limits::Reason;
+
+constexpr std::string_view kAllowName = "HOLDFAST.ALLOW";
+constexpr std::string_view kThrottleName = "CL.THROTTLE";
+constexpr const char* kArityField = "arguments";
+
+Error ArityError(std::string_view command) {
+  return InvalidArgument(kArityField, "",
+                         "wrong number of arguments for '" + Lower(command) + "' command");
+}
+
+bool IsAllowOption(std::string_view word) {
+  return api::EqualsIgnoringCase(word, "KEY") || api::EqualsIgnoringCase(word, "ACTION") ||
+         api::EqualsIgnoringCase(word, "NAMESPACE");
+}
+
+Status ReadThrottleNumber(std::string_view text, const char* field, std::uint64_t least,
+                          std::uint64_t most, std::uint64_t& number) {
+  const char* const end = text.data() + text.size();
+  const auto [read_to, error] = std::from_chars(text.data(), end, number);
+  if (error != std::errc() || read_to != end || number < least || number > most) {
+    return InvalidArgument(field, fmt::format("a whole number from {} to {}", least, most),
+                           fmt::format("{} is out of range, or not a number", field));
+  }
+  return {};
+}
+
+std::int64_t WholeTokens(MilliTokens tokens) {
+  return static_cast<std::int64_t>(tokens / kOneToken);
+}
+
+std::int64_t MillisRoundedUp(Duration time) {
+  return std::chrono::ceil<std::chrono::milliseconds>(time).count();
+}
+
+// redis-cell rounds up to whole seconds, but ignores fractions of a millisecond.
+std::int64_t ThrottleSeconds(Duration time) {
+  return std::chrono::ceil<std::chrono::seconds>(
+             std::chrono::floor<std::chrono::milliseconds>(time))
+      .count();
+}
+
+// The caller chooses neither the pool nor its definition, so these errors have other causes than
+// those of limits::MistakeError().
+Error ThrottlePoolError(Reason reason) {
+  if (reason == Reason::kNoPool) {
+    return OverloadedError(
+        fmt::format("cannot create the pool for this max_burst, count and period: {} pools have "
+                    "been created on demand, or a leased pool has its name",
+                    core::kOnDemandPoolsMax));
+  }
+  return InvalidArgument("key", "a pool that is per key",
+                         "an administrator has defined the pool for this max_burst, count and "
+                         "period without --per-key");
+}
+
+}  // namespace
+
+const std::vector<RespCommand>& LimitCommands() {
+  static const std::vector<RespCommand> commands{{kAllowName, 1}, {kThrottleName, 4}};
+  return commands;
+}
+
+LimitCommand FindLimitCommand(std::string_view name) {
+  if (api::EqualsIgnoringCase(name, kThrottleName)) {
+    return LimitCommand::kThrottle;
+  }
+  return api::EqualsIgnoringCase(name, kAllowName) ? LimitCommand::kAllow : LimitCommand::kNone;
+}
+
+void WriteParseError(const Error& error, RespWriter& writer) {
+  if (error.field == kArityField) {
+    writer.Error("ERR", error.message);
+  } else {
+    WriteError(error, writer);
+  }
+}
+
+Result<AllowCommand> ParseAllow(const std::vector<std::string_view>& arguments) {
+  const bool has_cost = arguments.size() > 2 && !IsAllowOption(arguments[2]);
+  const std::size_t first_option = has_cost ? 3 : 2;
+  if (arguments.size() < 2 || (arguments.size() - first_option) % 2 != 0) {
+    return ArityError(kAllowName);
+  }
+  const Result<MilliTokens> cost =
+      has_cost && !arguments[2].empty() ? limits::ParseCost(arguments[2]) : kOneToken;
+  if (!cost.ok()) {
+    return cost.error();
+  }
+  std::string_view key;
+  Result<core::TakeAction> action = core::TakeAction::kTake;
+  std::optional<std::string> name_space;
+  for (std::size_t i = first_option; i < arguments.size() && action.ok(); i += 2) {
+    if (api::EqualsIgnoringCase(arguments[i], "KEY")) {
+      key = arguments[i + 1];
+    } else if (api::EqualsIgnoringCase(arguments[i], "ACTION")) {
+      action = limits::ParseAction(arguments[i + 1]);
+    } else if (api::EqualsIgnoringCase(arguments[i], "NAMESPACE")) {
+      name_space = arguments[i + 1];
+    } else {
+      return InvalidArgument("option", "KEY, ACTION or NAMESPACE",
+                             "unknown option " + core::Quoted(arguments[i]));
+    }
+  }
+  if (!action.ok()) {
+    return action.error();
+  }
+  Result<limits::Price> price = limits::MakePrice(arguments[1], key, *cost, *action);
+  if (!price.ok()) {
+    return price.error();
+  }
+  return AllowCommand{std::move(*price), std::move(name_space)};
+}
+
+void WriteAllowReply(std::string_view pool, const limits::Decision& decision, RespWriter& writer,
+                     Reason cause) {
+  if (!decision.admitted && limits::IsMistake(decision.reason)) {
+    return WriteError(limits::MistakeError({.pool = std::string(pool)}, decision), writer);
+  }
+  if (cause == Reason::kNone && decision.admitted) {
+    cause = decision.reason;
+  }
+  const bool has_limit = decision.limit.Capacity() > 0;
+  const bool has_debt = decision.debt > 0;
+  const bool has_cause = cause != Reason::kNone;
+  const auto add = [&writer](std::string_view key) -> RespWriter& {
+    writer.Bulk(key);
+    return writer;
+  };
+  writer.Map((decision.admitted ? 2U : 4U) + (has_limit ? 3U : 0U) + (has_debt ? 1U : 0U) +
+             (has_cause ? 1U : 0U));
+  // In RESP2 the map is an array. Clients may read the first four pairs by their position.
+  add("allowed").Integer(decision.admitted ? 1 : 0);
+  add("left").Integer(WholeTokens(decision.remaining));
+  if (!decision.admitted) {
+    add("reason").Bulk(limits::ReasonName(decision.reason));
+    add("retry_after_ms").Integer(MillisRoundedUp(decision.retry_after));
+  }
+  if (has_limit) {
+    add("mode").Bulk(limits::ModeName(decision.mode));
+    add("limit").Integer(WholeTokens(decision.limit.Capacity()));
+    add("reset_after_ms").Integer(MillisRoundedUp(decision.reset_after));
+  }
+  if (has_debt) {
+    add("debt").Integer(WholeTokens(decision.debt + kOneToken - 1));
+  }
+  if (has_cause) {
+    add("cause").Bulk(limits::ReasonName(cause));
+  }
+}
+
+Result<ThrottleCommand> ParseThrottle(const std::vector<std::string_view>& arguments,
+                                      std::uint64_t count_max) {
+  if (arguments.size() != 5 && arguments.size() != 6) {
+    return ArityError(kThrottleName);
+  }
+  ThrottleCommand command{.key = arguments[1]};
+  Status status = ReadThrottleNumber(arguments[2], "max_burst", 0, count_max, command.max_burst);
+  if (status.ok()) {
+    status = ReadThrottleNumber(arguments[3], "count", 1, count_max, command.count);
+  }
+  if (status.ok()) {
+    status =
+        ReadThrottleNumber(arguments[4], "period", 1, core::kLimitPeriodSecondsMax, command.period);
+  }
+  if (status.ok() && arguments.size() == 6) {
+    status = ReadThrottleNumber(arguments[5], "quantity", 0,
+                                std::numeric_limits<std::int64_t>::max(), command.quantity);
+  }
+  if (!status.ok()) {
+    return status.error();
+  }
+  command.quantity = std::min(command.quantity, command.max_burst + 2);
+  return command;
+}
+
+limits::Price ThrottlePrice(const ThrottleCommand& command) {
+  // The empty key is valid in Redis, but means "no key" in a price. So it is hashed like any other
+  // key that a pool cannot store.
+  return {.pool = fmt::format(FMT_COMPILE("{}throttle/{}-{}-{}"), core::kOnDemandPrefix,
+                              command.max_burst, command.count, command.period),
+          .key = command.key.empty() ? "sha256:" + ToHex(Hash128(command.key))
+                                     : core::NormalizeLimitKey(command.key),
+          .cost = command.quantity * kOneToken};
+}
+
+core::LimitSpec ThrottleSpec(const ThrottleCommand& command) {
+  return {.tokens = command.count * kOneToken,
+          .period = command.period,
+          .burst = (command.max_burst + 1) * kOneToken,
+          .per_key = true};
+}
+
+void WriteThrottleReply(const ThrottleReply& reply, RespWriter& writer) {
+  writer.Array(5);
+  writer.Integer(reply.limited ? 1 : 0);
+  writer.Integer(static_cast<std::int64_t>(reply.limit));
+  writer.Integer(static_cast<std::int64_t>(reply.remaining));
+  writer.Integer(reply.retry_after);
+  writer.Integer(reply.reset_after);
+}
+
+void WriteThrottleDecision(std::uint64_t limit, const limits::Decision& decision,
+                           RespWriter& writer) {
+  const Reason reason = decision.reason;
+  if (limits::IsMistake(reason) && reason != Reason::kAboveLimit) {
+    return WriteError(ThrottlePoolError(reason), writer);
+  }
+  ThrottleReply reply{.limited = !decision.admitted, .limit = limit};
+  if (reason == Reason::kNone || reason == Reason::kEmpty || reason == Reason::kAboveLimit) {
+    // The pool's own limit differs from the command's if an administrator has defined the pool.
+    reply.limit = decision.limit.Capacity() / kOneToken;
+    reply.remaining = decision.remaining / kOneToken;
+    reply.reset_after = ThrottleSeconds(decision.reset_after);
+    if (reply.limited && reason == Reason::kEmpty) {
+      reply.retry_after = ThrottleSeconds(decision.retry_after);
+    }
+  } else if (reply.limited) {
+    // No bucket has decided. This is a refusal rather than an error, because many clients admit a
+    // request after an error, so a flood could switch the limit off.
+    reply.retry_after = std::max<std::int64_t>(ThrottleSeconds(decision.retry_after), 1);
+    reply.reset_after = reply.retry_after;
+  }
+  WriteThrottleReply(reply, writer);
+}
+
+}  // namespace holdfast::resp

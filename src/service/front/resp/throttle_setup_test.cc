@@ -1,0 +1,51 @@
+// Tests which requests the first CL.THROTTLE of a connection sends.
+#include "service/front/resp/throttle_setup.h"
+
+#include <gtest/gtest.h>
+
+#include "common/base/errors.h"
+
+namespace holdfast::resp {
+namespace {
+
+Error LevelTooLow() {
+  return {ErrorCode::kUnsupported, "", "level", ""};
+}
+
+engine::Reply Succeeded() {
+  return {.answer = core::Outcome(core::TokensTaken{})};
+}
+
+ThrottleSetup MakeSetup(bool is_standalone) {
+  return {core::Command{"ann", "redis-3", core::TakeTokens{}}, is_standalone};
+}
+
+template <typename Body>
+bool Sends(const ThrottleSetup& setup) {
+  return std::holds_alternative<Body>(std::get<core::Command>(setup.BuildRequest()).body);
+}
+
+TEST(ThrottleSetup, RaisesTheLevelAndCreatesTheNamespaceOnce) {
+  ThrottleSetup setup = MakeSetup(true);
+  ASSERT_FALSE(setup.OnReply({.answer = LevelTooLow()}));
+  EXPECT_TRUE(Sends<core::SetFeatureLevel>(setup));
+  ASSERT_FALSE(setup.OnReply(Succeeded()));
+  EXPECT_TRUE(Sends<core::TakeTokens>(setup));
+  ASSERT_FALSE(setup.OnReply({.answer = NotFoundError("")}));
+  EXPECT_TRUE(Sends<core::ChangeNamespace>(setup));
+  ASSERT_FALSE(setup.OnReply(Succeeded()));
+  EXPECT_TRUE(Sends<core::TakeTokens>(setup));
+  EXPECT_TRUE(setup.OnReply({.answer = NotFoundError("")}));
+}
+
+TEST(ThrottleSetup, NeverRaisesTheLevelOfACluster) {
+  EXPECT_TRUE(MakeSetup(false).OnReply({.answer = LevelTooLow()}));
+}
+
+TEST(ThrottleSetup, NeverRepeatsATakeThatMayHaveBeenApplied) {
+  EXPECT_TRUE(MakeSetup(true).OnReply({.answer = UnknownOutcomeError("")}));
+  EXPECT_TRUE(MakeSetup(true).OnReply(Succeeded()));
+}
+
+}  // namespace
+}  // namespace holdfast::resp
