@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/http/monitoring.h"
 #include "common/net/listen.h"
 #include "service/front/resp/resp_front.h"
 
@@ -109,15 +110,11 @@ Status SessionServer::StartFronts(SessionServerOptions& options) {
   http::HttpFrontOptions http;
   http.loop = loop;
   http.calls.other_loads = [] { return std::vector<observe::FrontLoad>(); };
-  http.calls.other_routes =
-      [this, extra_routes = std::move(options.extra_routes)](
-          const http::HttpRequest& request) -> std::optional<http::HttpResponse> {
-    if (const Status socket = CheckSocket();
-        !socket.ok() && http::PathOf(request.target) == "/healthz") {
-      return http::ProblemResponse(socket.error());
-    }
-    return extra_routes ? extra_routes(request) : std::nullopt;
-  };
+  for (const std::string_view path : {http::kMetricsPath, http::kAllowPath, http::kCheckPath}) {
+    http.calls.other_routes.emplace(path, agent::MakeHttpHandler(options.http_api));
+  }
+  http.calls.check_health = options.http_api.check_health;
+  http.calls.check_ready = options.http_api.check_ready;
   http.calls.check_host = true;
   http.limits.max_connections = kConnectionsMax;
   auto http_front = http::HttpFront::Start(*runner_, clock_, *authenticator_, nullptr, http);

@@ -6,12 +6,12 @@
 #include <array>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 
 #include "agent/daemon/acceptor.h"
 #include "agent/daemon/agent_socket.h"
 #include "agent/daemon/proxy_runner.h"
+#include "agent/quota/http_api.h"
 #include "service/api/convert.h"
 #include "service/front/front_handle.h"
 #include "service/front/grpc/grpc_front.h"
@@ -30,9 +30,10 @@ struct SessionServerOptions {
   std::string grpc;
   std::string http;
   std::string resp;
+  // Serves /metrics, /v1/allow and /v1/check, and has the conditions for health and readiness.
+  agent::HttpApi http_api;
   // These handle the requests for the agent's quota and gossip. Each may be empty.
   grpc_front::RawMethods extra_methods;
-  std::function<std::optional<http::HttpResponse>(const http::HttpRequest&)> extra_routes;
   resp::AgentExtras resp_extras;
   api::MemberList members;
   ProxyRunner::Hooks hooks;

@@ -1,102 +1,125 @@
-// Validates an Allow request, charges its pools, and writes one result per price.
+// Validates an Allow request, passes it to the limiter, and writes one result per price.
 #include "agent/quota/allow.h"
 
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "common/base/check.h"
 #include "holdfast/v1/agent.pb.h"
-#include "service/core/checks.h"
+#include "service/api/central_quota.h"
+#include "service/api/fields.h"
 
 namespace holdfast::agent {
 namespace {
 
-constexpr std::int64_t kNanos = 1'000'000'000;
+using limits::Decision;
+using limits::Price;
+using limits::Reason;
+using v1::AllowResponse;
 
-Status CheckPrice(const v1::AllowRequest::Price& price) {
-  if (const Status valid = core::ValidateResource(price.pool()); !valid.ok()) {
-    return InvalidArgument("pool", valid.error().limit, "the pool name is not valid");
+static_assert(AllowResponse::OVERLOADED == static_cast<int>(Reason::kOverloaded));
+static_assert(AllowResponse::LOCAL == static_cast<int>(limits::Mode::kLocal));
+
+Result<std::vector<Price>> ReadPrices(const v1::AllowRequest& request) {
+  const auto count = static_cast<std::size_t>(request.prices_size());
+  if (count == 0 || count > limits::kPricesMax) {
+    return InvalidArgument("prices", "1 to " + std::to_string(limits::kPricesMax),
+                           std::to_string(count) + " prices");
   }
-  if (price.cost() > kMilliTokensMax) {
-    return InvalidArgument("cost", "0 to " + std::to_string(kMilliTokensMax),
-                           "the cost is too high");
+  std::vector<Price> prices;
+  prices.reserve(count);
+  for (const v1::AllowRequest::Price& sent : request.prices()) {
+    // MakePrice() would give this limit in whole tokens.
+    if (sent.cost() > kMilliTokensMax) {
+      return InvalidArgument("cost", "0 to " + std::to_string(kMilliTokensMax),
+                             "the cost is too high");
+    }
+    if (!v1::TakeRequest::Action_IsValid(sent.action())) {
+      return InvalidArgument("action", "TAKE, CHECK, CHARGE, REFUND or RESET",
+                             "the action is unknown");
+    }
+    Result<Price> price =
+        limits::MakePrice(sent.pool(), sent.key(), sent.has_cost() ? sent.cost() : kOneToken,
+                          static_cast<core::TakeAction>(sent.action()));
+    if (!price.ok()) {
+      return price.error();
+    }
+    prices.push_back(std::move(*price));
   }
-  return {};
+  return prices;
 }
 
-v1::AllowResponse::Refusal RefusalOf(const bucket::Decision& decision) {
+// This API reports an unknown pool as the refusal NO_LEASE, and every other mistake as an error.
+bool IsNotFound(Reason reason) {
+  return reason == Reason::kNoPool || reason == Reason::kWrongRegion;
+}
+
+AllowResponse::Refusal RefusalOf(Reason reason) {
+  if (IsNotFound(reason)) {
+    return AllowResponse::NO_LEASE;
+  }
+  // Only shadow mode lets another mistake come this far, for a cost that no bucket can pay.
+  return limits::IsMistake(reason) ? AllowResponse::EMPTY
+                                   : static_cast<AllowResponse::Refusal>(reason);
+}
+
+void WriteAnswer(const Price& price, const Decision& decision, AllowResponse::Answer& answer) {
   if (decision.admitted) {
-    return v1::AllowResponse::NONE;
+    answer.set_waived(RefusalOf(decision.reason));
+  } else {
+    answer.set_refusal(RefusalOf(decision.reason));
+    api::WriteDuration(decision.retry_after, *answer.mutable_retry_after());
   }
-  switch (decision.verdict) {
-    case bucket::Verdict::kNoLease:
-      return v1::AllowResponse::NO_LEASE;
-    case bucket::Verdict::kAboveBurst:
-      return v1::AllowResponse::ABOVE_BURST;
-    case bucket::Verdict::kPaid:
-    case bucket::Verdict::kPaidByReserve:
-    case bucket::Verdict::kEmpty:
-    case bucket::Verdict::kAbovePool:
-      break;
+  if (IsNotFound(decision.reason)) {
+    answer.set_not_found(limits::MistakeError(price, decision).message);
   }
-  return v1::AllowResponse::EMPTY;
+  answer.set_mode(static_cast<AllowResponse::Mode>(decision.mode));
+  answer.set_left(decision.remaining);
+  answer.set_debt(decision.debt);
+  if (decision.limit.tokens == 0 && decision.limit.burst == 0) {
+    return;
+  }
+  api::WriteLimitSpec(decision.limit, *answer.mutable_limit());
+  api::WriteDuration(decision.reset_after, *answer.mutable_reset_after());
+  if (decision.mode == limits::Mode::kLeased) {
+    answer.mutable_lease()->set_rate(decision.limit.tokens);
+    answer.mutable_lease()->set_burst(decision.limit.burst);
+  }
 }
 
-void WriteResult(const TakeResult& taken, v1::AllowResponse::Answer& answer) {
-  const bucket::Decision& decision = taken.decision;
-  answer.set_refusal(RefusalOf(decision));
-  answer.set_left(decision.left);
-  if (taken.lease != QuotaSize{}) {
-    answer.mutable_lease()->set_rate(taken.lease.rate);
-    answer.mutable_lease()->set_burst(taken.lease.burst);
+Result<AllowResponse> WriteResponse(const std::vector<Price>& prices,
+                                    const std::vector<Decision>& decisions) {
+  HF_CHECK(decisions.size() == prices.size(), "each price has a decision");
+  AllowResponse response;
+  response.set_allowed(true);
+  for (std::size_t i = 0; i < prices.size(); ++i) {
+    const Decision& decision = decisions[i];
+    if (!decision.admitted && limits::IsMistake(decision.reason) && !IsNotFound(decision.reason)) {
+      return limits::MistakeError(prices[i], decision);
+    }
+    response.set_allowed(response.allowed() && decision.admitted);
+    WriteAnswer(prices[i], decision, *response.add_answers());
   }
-  if (!decision.admitted) {
-    const std::int64_t wait = decision.retry_after.count();
-    answer.mutable_retry_after()->set_seconds(wait / kNanos);
-    answer.mutable_retry_after()->set_nanos(static_cast<std::int32_t>(wait % kNanos));
-  }
+  return response;
 }
 
 }  // namespace
 
-Status HandleAllow(const v1::AllowRequest& request, const TakeFunction& take,
-                   v1::AllowResponse& response) {
-  const auto count = static_cast<std::size_t>(request.prices_size());
-  if (count == 0 || count > PriceList::kEntriesMax) {
-    return InvalidArgument("prices", "1 to " + std::to_string(PriceList::kEntriesMax),
-                           std::to_string(count) + " prices");
-  }
-  PriceList price_list;
-  std::vector<std::size_t> indexes;
-  for (const v1::AllowRequest::Price& price : request.prices()) {
-    if (Status valid = CheckPrice(price); !valid.ok()) {
-      return valid;
-    }
-    indexes.push_back(price_list.Add(price.pool(), price.has_cost() ? price.cost() : kOneToken));
-  }
-  const Result<std::vector<TakeResult>> taken = take(price_list.prices());
-  if (!taken.ok()) {
-    return taken.error();
-  }
-  bool allowed = true;
-  for (const std::size_t index : indexes) {
-    const bucket::Decision& decision = (*taken)[index].decision;
-    if (!decision.admitted && decision.verdict == bucket::Verdict::kAbovePool) {
-      return InvalidArgument("cost", "at most the burst of the pool",
-                             "pool " + price_list.prices()[index].pool +
-                                 " can never admit this request: the cost exceeds its burst");
-    }
-    allowed = allowed && decision.admitted;
-    WriteResult((*taken)[index], *response.add_answers());
-  }
-  response.set_allowed(allowed);
-  return {};
-}
-
-GrpcFront::Method Allow(TakeFunction take) {
-  return MethodOf<v1::AllowRequest, v1::AllowResponse>(
-      [take = std::move(take)](const v1::AllowRequest& request, v1::AllowResponse& response) {
-        return HandleAllow(request, take, response);
+GrpcFront::Method Allow(limits::Limiter& limiter) {
+  return MethodOf<v1::AllowRequest, AllowResponse>(
+      [&limiter](const v1::AllowRequest& request, BootTime deadline,
+                 std::function<void(Result<AllowResponse>)> done) {
+        const Result<std::vector<Price>> prices = ReadPrices(request);
+        if (!prices.ok()) {
+          return done(prices.error());
+        }
+        limiter.Decide(
+            *prices, deadline,
+            [prices = *prices,
+             done = std::move(done)](const Result<std::vector<Decision>>& decisions) {
+              done(decisions.ok() ? WriteResponse(prices, *decisions) : decisions.error());
+            });
       });
 }
 

@@ -3,7 +3,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <mutex>
 #include <thread>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -16,6 +18,7 @@
 #include "common/net/listen.h"
 #include "grpc/health/v1/health.pb.h"
 #include "service/api/convert.h"
+#include "service/front/grpc/raw_handler_call.h"
 
 namespace holdfast::agent {
 namespace {
@@ -26,16 +29,14 @@ constexpr int kRequestBytesMax = 256 * 1024;
 constexpr int kCallsMax = 1000;
 // A connection that is idle for this long is pinged, to detect clients that hang.
 constexpr int kKeepaliveMillis = 60'000;
+// How long a stopping listener may take to respond to the calls that were waiting.
+constexpr Duration kLastResponsesGrace = Millis(200);
 constexpr const char* kCheck = "/grpc.health.v1.Health/Check";
 
 using grpc::health::v1::HealthCheckRequest;
 using grpc::health::v1::HealthCheckResponse;
 
-grpc::Status RpcStatusOf(const Status& status) {
-  if (status.ok()) {
-    return grpc::Status::OK;
-  }
-  const Error& error = status.error();
+grpc::Status RpcStatusOf(const Error& error) {
   std::string message = error.message;
   if (error.code == ErrorCode::kInvalidArgument) {
     message += " (" + error.field + ": " + error.limit + ")";
@@ -45,24 +46,54 @@ grpc::Status RpcStatusOf(const Status& status) {
 
 // Returns the health check method. An agent is healthy as long as it runs.
 GrpcFront::Method HealthOf(const GrpcFront::Methods& methods) {
-  std::vector<std::string> services{"", "grpc.health.v1.Health"};
-  for (const auto& [path, method] : methods) {
-    services.push_back(path.substr(1, path.rfind('/') - 1));
-  }
+  std::vector<std::string> services = grpc_front::ServicesOf(methods);
+  services.insert(services.end(), {"", "grpc.health.v1.Health"});
   return MethodOf<HealthCheckRequest, HealthCheckResponse>(
-      [services](const HealthCheckRequest& request, HealthCheckResponse& response) -> Status {
+      [services](const HealthCheckRequest& request, BootTime /*deadline*/, const auto& done) {
         if (std::find(services.begin(), services.end(), request.service()) == services.end()) {
-          return NotFoundError("unknown service");
+          return done(NotFoundError("unknown service"));
         }
+        HealthCheckResponse response;
         response.set_status(HealthCheckResponse::SERVING);
-        return {};
+        done(std::move(response));
       });
 }
+
+// The calls whose handlers did not finish at once. The listener interrupts them when it stops.
+class WaitingCalls {
+ public:
+  void Add(grpc_front::RawHandlerCall& call) {
+    const std::lock_guard lock(mutex_);
+    calls_.insert(&call);
+    if (is_stopping_) {
+      call.Interrupt();
+    }
+  }
+  void Remove(grpc_front::RawHandlerCall& call) {
+    const std::lock_guard lock(mutex_);
+    calls_.erase(&call);
+  }
+  // Interrupts every call, including later ones. Returns whether there was any.
+  bool Stop() {
+    const std::lock_guard lock(mutex_);
+    is_stopping_ = true;
+    for (grpc_front::RawHandlerCall* call : calls_) {
+      call->Interrupt();
+    }
+    return !calls_.empty();
+  }
+
+ private:
+  std::mutex mutex_;
+  std::unordered_set<grpc_front::RawHandlerCall*> calls_;
+  bool is_stopping_ = false;
+};
 
 struct Shared {
   GrpcFront::Methods methods;
   grpc::AsyncGenericService service;
   std::unique_ptr<grpc::ServerCompletionQueue> queue;
+  WaitingCalls waiting;
 };
 
 // One call, from waiting for its arrival to its end. It deletes itself.
@@ -79,33 +110,42 @@ class Call {
       step_ = Step::kRead;
       stream_.Read(&request_, this);
     } else if (step_ == Step::kRead) {
-      step_ = Step::kFinish;
-      Respond(ok);
+      StartHandler(ok);
+    } else if (step_ == Step::kWait) {
+      Respond();
     } else {
+      if (has_waited_) {
+        shared_.waiting.Remove(handler_);
+      }
       delete this;
     }
   }
 
  private:
-  enum class Step { kArrive, kRead, kFinish };
+  enum class Step { kArrive, kRead, kWait, kFinish };
 
-  void Respond(bool has_request) {
-    const auto method = shared_.methods.find(context_.method());
-    if (method == shared_.methods.end()) {
-      return stream_.Finish(
-          {grpc::StatusCode::UNIMPLEMENTED, "the agent does not implement this method"}, this);
+  void StartHandler(bool has_request) {
+    const grpc::Status started =
+        handler_.Start(shared_.methods, context_, has_request ? &request_ : nullptr);
+    if (!started.ok()) {
+      step_ = Step::kFinish;
+      return stream_.Finish(started, this);
     }
-    grpc::Slice request;
-    if (!has_request || !request_.DumpToSingleSlice(&request).ok()) {
-      return stream_.Finish({grpc::StatusCode::INTERNAL, "the call has no request message"}, this);
+    if (handler_.IsDoneOrWait(*shared_.queue, this)) {
+      return Respond();
     }
-    std::string response;
-    const Status status =
-        method->second({reinterpret_cast<const char*>(request.begin()), request.size()}, response);
-    if (!status.ok()) {
-      return stream_.Finish(RpcStatusOf(status), this);
+    step_ = Step::kWait;
+    has_waited_ = true;
+    shared_.waiting.Add(handler_);
+  }
+
+  void Respond() {
+    step_ = Step::kFinish;
+    const Result<std::string> response = handler_.TakeResult();
+    if (!response.ok()) {
+      return stream_.Finish(RpcStatusOf(response.error()), this);
     }
-    const grpc::Slice slice(response);
+    const grpc::Slice slice(*response);
     stream_.WriteAndFinish(grpc::ByteBuffer(&slice, 1), {}, grpc::Status::OK, this);
   }
 
@@ -113,7 +153,9 @@ class Call {
   grpc::GenericServerContext context_;
   grpc::GenericServerAsyncReaderWriter stream_;
   grpc::ByteBuffer request_;
+  grpc_front::RawHandlerCall handler_;
   Step step_ = Step::kArrive;
+  bool has_waited_ = false;
 };
 
 }  // namespace
@@ -128,7 +170,8 @@ class GrpcFront::Impl {
   ~Impl() {
     if (thread_.joinable()) {
       listener_.Stop();
-      server_->Shutdown(std::chrono::system_clock::now());  // Returns once no call is left.
+      const Duration grace = shared_.waiting.Stop() ? kLastResponsesGrace : Duration::zero();
+      server_->Shutdown(std::chrono::system_clock::now() + grace);  // Returns once no call is left.
       shared_.queue->Shutdown();
       thread_.join();
     }

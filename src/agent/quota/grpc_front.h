@@ -1,6 +1,6 @@
-// The agent's plaintext gRPC listener for local processes. It has one thread, which never blocks
-// because responses come from memory. It handles only bytes; each method's function parses and
-// serializes its own messages.
+// The agent's plaintext gRPC listener for local processes. It has one thread, which never blocks:
+// a method that must wait delivers its response later, from any thread. The listener handles only
+// bytes; each method's function parses and serializes its own messages.
 #pragma once
 
 #include <functional>
@@ -10,21 +10,21 @@
 #include <string_view>
 #include <utility>
 
+#include "common/base/time.h"
 #include "holdfast/result.h"
+#include "service/front/grpc/raw_call.h"
 
 namespace holdfast::agent {
 
 class GrpcFront {
  public:
-  // Handles one call. The request and the response are serialized protobuf messages.
-  using Method = std::function<Status(std::string_view request, std::string& response)>;
-  // The methods by path, such as "/holdfast.v1.Agent/Allow".
-  using Methods = std::map<std::string, Method, std::less<>>;
+  using Method = grpc_front::RawMethod;
+  using Methods = grpc_front::RawMethods;
 
   // Listens on HOST:PORT, where port 0 picks a free port. It also serves
   // grpc.health.v1.Health/Check, which reports every service that has a method as serving.
   static Result<std::unique_ptr<GrpcFront>> Start(const std::string& listen, Methods methods);
-  // Closes all connections.
+  // Fails the calls that still wait, and closes all connections.
   ~GrpcFront();
   GrpcFront(const GrpcFront&) = delete;
   GrpcFront& operator=(const GrpcFront&) = delete;
@@ -38,21 +38,23 @@ class GrpcFront {
   std::unique_ptr<Impl> impl_;
 };
 
-// Wraps `handler(request, response)`, which takes protobuf messages and returns a Status.
+// Wraps a handler that takes and delivers protobuf messages:
+// `handler(Request request, BootTime deadline, std::function<void(Result<Response>)> done)`.
 template <typename Request, typename Response, typename Handler>
 GrpcFront::Method MethodOf(Handler handler) {
-  return [handler = std::move(handler)](std::string_view bytes, std::string& out) -> Status {
+  return [handler = std::move(handler)](std::string_view bytes, BootTime deadline,
+                                        std::function<void(Result<std::string>)> done) {
     Request request;
     if (!request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-      return InvalidArgument("request", Request::descriptor()->full_name(),
-                             "the request cannot be read");
+      return done(InvalidArgument("request", Request::descriptor()->full_name(),
+                                  "the request cannot be read"));
     }
-    Response response;
-    Status status = handler(request, response);
-    if (status.ok()) {
-      response.SerializeToString(&out);
-    }
-    return status;
+    handler(std::move(request), deadline,
+            std::function<void(Result<Response>)>(
+                [done = std::move(done)](const Result<Response>& response) {
+                  done(response.ok() ? Result<std::string>(response->SerializeAsString())
+                                     : response.error());
+                }));
   };
 }
 

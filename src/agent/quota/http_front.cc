@@ -2,14 +2,9 @@
 #include "agent/quota/http_front.h"
 
 #include <cstddef>
-#include <random>
 #include <utility>
-#include <vector>
 
 #include <pthread.h>
-
-#include "agent/quota/limit_response.h"
-#include "common/http/problem.h"
 
 namespace holdfast::agent {
 namespace {
@@ -22,22 +17,10 @@ constexpr http::ServerOptions kServerOptions{.priority = net::Priority::kHigh,
                                              .always_linger = true,
                                              .linger_timeout = Seconds(1)};
 
-// Explains why the service will grant this agent no lease of the pool.
-Error PoolNotFoundError(const std::string& pool, client::PoolAvailability why) {
-  return why == client::PoolAvailability::kUnknownPool
-             ? Error{ErrorCode::kNotFound,
-                     "there is no pool " + pool + ": create it with `holdfast quota create`",
-                     "pool", "an existing pool"}
-             : Error{ErrorCode::kNotFound,
-                     "the pool " + pool +
-                         " does not include this agent's region: `holdfast quota get " + pool +
-                         "` lists its regions",
-                     "region", "a region of the pool"};
-}
-
 }  // namespace
 
-Result<std::unique_ptr<HttpFront>> HttpFront::Start(const std::string& listen, Handler handler) {
+Result<std::unique_ptr<HttpFront>> HttpFront::Start(const std::string& listen,
+                                                    http::AsyncHandler handler) {
   if (listen.find(':') == std::string::npos) {
     return InvalidArgument("http", "HOST:PORT", listen + " is not a valid listen address");
   }
@@ -52,7 +35,8 @@ Result<std::unique_ptr<HttpFront>> HttpFront::Start(const std::string& listen, H
   return started;
 }
 
-HttpFront::HttpFront(Handler handler) : handler_(std::move(handler)), server_(kServerOptions) {}
+HttpFront::HttpFront(http::AsyncHandler handler)
+    : handler_(std::move(handler)), server_(kServerOptions) {}
 
 HttpFront::~HttpFront() {
   if (thread_.joinable()) {
@@ -62,36 +46,20 @@ HttpFront::~HttpFront() {
 }
 
 void HttpFront::OnRequest(std::shared_ptr<http::Exchange> exchange) {
-  exchange->Respond(handler_(ToQuotaRequest(exchange->request())));
+  const std::uint64_t id = next_id_++;
+  OpenRequest& open = open_requests_[id];
+  open.exchange = std::move(exchange);
+  handler_(open.exchange->request(), open.response.Setter());
+  RespondOrWait(id);
 }
 
-HttpApiRequest ToQuotaRequest(const http::HttpRequest& request) {
-  return {.method = request.method,
-          .target = request.target,
-          .content_type = std::string(request.Field("content-type")),
-          .pool_header = std::string(request.Field("x-holdfast-pool")),
-          .cost_header = std::string(request.Field("x-holdfast-cost")),
-          .body = request.body};
-}
-
-HttpFront::Handler MakeQuotaHandler(Agent& agent) {
-  const auto decide = [&agent](const std::string& pool, MilliTokens cost) {
-    const Result<std::vector<TakeResult>> taken = agent.Take({{pool, cost}});
-    if (!taken.ok()) {
-      return http::ProblemResponse(taken.error());
-    }
-    const TakeResult& result = taken->front();
-    if (!result.decision.admitted && result.availability != client::PoolAvailability::kAvailable) {
-      return http::ProblemResponse(PoolNotFoundError(pool, result.availability));
-    }
-    // The jitter spreads the retries of clients that were refused at the same time.
-    thread_local std::minstd_rand random{std::random_device{}()};
-    const double jitter = std::uniform_real_distribution<double>(0, 1)(random);
-    return MakeLimitResponse(result.decision, result.lease, jitter);
-  };
-  return [&agent, decide](const HttpApiRequest& request) {
-    return HandleHttpApiRequest(request, decide, [&agent] { return agent.Metrics(); });
-  };
+void HttpFront::RespondOrWait(std::uint64_t id) {
+  OpenRequest& open = open_requests_.at(id);
+  const auto wake = [this, id] { server_.Post([this, id] { RespondOrWait(id); }); };
+  if (auto response = open.response.TakeOrWait([&wake] { return wake; })) {
+    open.exchange->Respond(std::move(*response));
+    open_requests_.erase(id);
+  }
 }
 
 }  // namespace holdfast::agent

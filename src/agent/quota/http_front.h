@@ -1,26 +1,26 @@
 // The agent's HTTP listener for quota decisions, health checks and metrics. It runs the shared HTTP
-// server in plain text on a thread of its own. Every response comes from memory, so nothing waits.
+// server in plain text on a thread of its own. A request that waits delays no other connection.
 #pragma once
 
-#include <functional>
+#include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <thread>
 
-#include "agent/quota/agent.h"
-#include "agent/quota/http_api.h"
+#include "common/http/async_handler.h"
 #include "common/http/http_server.h"
 #include "holdfast/result.h"
+#include "service/front/pending_result.h"
 
 namespace holdfast::agent {
 
 class HttpFront final : private http::RequestHandler {
  public:
-  using Handler = std::function<http::HttpResponse(const HttpApiRequest&)>;
-
   // Listens on HOST:PORT, where port 0 picks a free one. `handler` runs on the front's thread.
-  static Result<std::unique_ptr<HttpFront>> Start(const std::string& listen, Handler handler);
-  // Closes the connections without waiting for them.
+  static Result<std::unique_ptr<HttpFront>> Start(const std::string& listen,
+                                                  http::AsyncHandler handler);
+  // Closes the connections without waiting for them. Later responses are discarded.
   ~HttpFront() override;
   HttpFront(const HttpFront&) = delete;
   HttpFront& operator=(const HttpFront&) = delete;
@@ -29,18 +29,22 @@ class HttpFront final : private http::RequestHandler {
   const std::string& address() const { return server_.address(); }
 
  private:
-  explicit HttpFront(Handler handler);
-  void OnRequest(std::shared_ptr<http::Exchange> exchange) override;
+  struct OpenRequest {
+    std::shared_ptr<http::Exchange> exchange;
+    front::PendingResult<http::HttpResponse> response;
+  };
 
-  const Handler handler_;
+  explicit HttpFront(http::AsyncHandler handler);
+  void OnRequest(std::shared_ptr<http::Exchange> exchange) override;
+  // Sends the response to an open request, or arranges to be called again when there is one.
+  void RespondOrWait(std::uint64_t id);
+
+  const http::AsyncHandler handler_;
   http::HttpServer server_;
+  // These refer to the server, so they are destroyed before it.
+  std::map<std::uint64_t, OpenRequest> open_requests_;
+  std::uint64_t next_id_ = 0;
   std::thread thread_;
 };
-
-// Copies the parts of a request that the quota API reads.
-HttpApiRequest ToQuotaRequest(const http::HttpRequest& request);
-
-// Returns a handler that decides from the leases of `agent`, which must outlive it.
-HttpFront::Handler MakeQuotaHandler(Agent& agent);
 
 }  // namespace holdfast::agent

@@ -26,6 +26,14 @@ using boost::system::error_code;
 // The input buffer has this much more room than the largest head needs.
 constexpr std::size_t kSpareInputBytes = std::size_t{16} << 10U;
 
+// An adopted connection may be a Unix socket, whose address Asio would misread as IPv6.
+std::string PeerAddressOf(const tcp::socket& socket) {
+  error_code error;
+  const tcp::endpoint peer = socket.remote_endpoint(error);
+  const int family = peer.data()->sa_family;
+  return !error && (family == AF_INET || family == AF_INET6) ? peer.address().to_string() : "";
+}
+
 // Each pending operation holds a shared_ptr to its connection, and so may the handler.
 class SocketConnection final : public Connection,
                                public std::enable_shared_from_this<SocketConnection> {
@@ -89,6 +97,7 @@ class SocketConnection final : public Connection,
   // Wraps the socket; null for plain text.
   const std::unique_ptr<TlsStream> tls_;
   const bool is_local_;
+  const std::string peer_address_;
   ConnectionObserver* observer_ = nullptr;
 
   Phase phase_ = Phase::kHandshake;
@@ -122,6 +131,7 @@ SocketConnection::SocketConnection(ServerState& server, tcp::socket&& socket, bo
       socket_(std::move(socket)),
       tls_(tls_context == nullptr ? nullptr : std::make_unique<TlsStream>(socket_, *tls_context)),
       is_local_(is_local),
+      peer_address_(PeerAddressOf(socket_)),
       input_capacity_(server.options.max_head_bytes + kSpareInputBytes),
       input_(new char[input_capacity_]),
       reader_(server.options.max_head_bytes, server.options.max_body_bytes) {
@@ -283,6 +293,7 @@ void SocketConnection::Parse() {
   switch (reader_.state()) {
     case State::kDone:
       request_ = reader_.Take();
+      request_.peer_address = peer_address_;
       Enter(Phase::kServing);
       server_.handler->OnRequest(shared_from_this());
       // This read notices a client that leaves. If the next request is already here, reading waits

@@ -33,6 +33,8 @@ struct HttpRequest {
   // The chunked transfer coding is removed. A content coding such as gzip is not.
   std::string body;
   bool keep_alive = true;
+  // The IP address of the connection's other end, without a port. It is empty for a Unix socket.
+  std::string peer_address = {};
 
   // Returns the value of the first field with this lower-case name, or an empty string.
   std::string_view Field(std::string_view name) const;

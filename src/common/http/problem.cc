@@ -127,4 +127,17 @@ HttpResponse ProblemResponse(const Error& error, int status) {
   return response;
 }
 
+HttpResponse WrongMethodResponse(std::string_view path, const std::string& allowed) {
+  HttpResponse response = ProblemResponse(
+      InvalidArgument("method", allowed, std::string(path) + " accepts only " + allowed), 405);
+  response.AddField("Allow", allowed);
+  return response;
+}
+
+HttpResponse NotJsonResponse() {
+  return ProblemResponse(
+      InvalidArgument("content-type", "application/json", "the body must be application/json"),
+      415);
+}
+
 }  // namespace holdfast::http

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -42,5 +43,11 @@ Problem ProblemFromError(const Error& error, int status = 0);
 
 // Returns the response with that problem, including Retry-After and WWW-Authenticate if they apply.
 HttpResponse ProblemResponse(const Error& error, int status = 0);
+
+// Returns the 405 for a path that accepts only the methods `allowed`, such as "GET, POST".
+HttpResponse WrongMethodResponse(std::string_view path, const std::string& allowed);
+
+// Returns the 415 for a body that should have been JSON.
+HttpResponse NotJsonResponse();
 
 }  // namespace holdfast::http

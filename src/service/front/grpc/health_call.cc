@@ -23,6 +23,7 @@ using HealthResponse = grpc::health::v1::HealthCheckResponse;
 constexpr std::chrono::milliseconds kHealthPollInterval{500};
 constexpr std::array kServices = {"",
                                   "holdfast.v1.Admin",
+                                  "holdfast.v1.CentralQuota",
                                   "holdfast.v1.Elections",
                                   "holdfast.v1.Gossip",
                                   "holdfast.v1.Locks",

@@ -4,7 +4,9 @@
 #include <grpcpp/generic/async_generic_service.h>
 #include <grpcpp/grpcpp.h>
 
+#include "service/front/grpc/raw_handler_call.h"
 #include "service/front/grpc/rpc.h"
+#include "service/front/loop.h"
 
 namespace holdfast::grpc_front {
 namespace {
@@ -17,6 +19,7 @@ class RawCall final : public front::Call {
     service.RequestCall(&context_, &stream_, &queue, &queue, Expect(start_step_));
   }
   void OnReply(std::uint32_t /*cookie*/, engine::Reply& /*reply*/) override {}
+  void OnStop() override { handler_.Interrupt(); }
 
  private:
   void OnStart(bool ok) {
@@ -30,21 +33,29 @@ class RawCall final : public front::Call {
     if (loop().closed()) {
       return;
     }
-    const auto method = methods_.find(context_.method());
-    grpc::Slice request;
-    if (method == methods_.end()) {
-      return Fail({grpc::StatusCode::UNIMPLEMENTED, "the agent does not implement this method"});
+    if (const grpc::Status started = handler_.Start(methods_, context_, ok ? &request_ : nullptr);
+        !started.ok()) {
+      return Fail(started);
     }
-    if (!ok || !request_.DumpToSingleSlice(&request).ok()) {
-      return Fail({grpc::StatusCode::INTERNAL, "the call has no request message"});
+    if (handler_.IsDoneOrWait(queue_, result_step_.tag())) {
+      return OnResult(true);
     }
-    std::string response;
-    const Status status =
-        method->second({reinterpret_cast<const char*>(request.begin()), request.size()}, response);
-    if (!status.ok()) {
-      return Fail(RpcStatusOf(status.error()));
+    Expect(result_step_);
+    loop().AddWaiting(*this);
+    if (loop().stopping()) {
+      handler_.Interrupt();
     }
-    const grpc::Slice slice(response);
+  }
+
+  void OnResult(bool /*ok*/) {
+    const Result<std::string> response = handler_.TakeResult();
+    if (loop().closed()) {
+      return;
+    }
+    if (!response.ok()) {
+      return Fail(RpcStatusOf(response.error()));
+    }
+    const grpc::Slice slice(*response);
     stream_.WriteAndFinish(grpc::ByteBuffer(&slice, 1), {}, grpc::Status::OK, Expect(finish_step_));
   }
 
@@ -57,8 +68,10 @@ class RawCall final : public front::Call {
   grpc::GenericServerContext context_;
   grpc::GenericServerAsyncReaderWriter stream_;
   grpc::ByteBuffer request_;
+  RawHandlerCall handler_;
   Step<RawCall> start_step_{*this, &RawCall::OnStart};
   Step<RawCall> read_step_{*this, &RawCall::OnRead};
+  Step<RawCall> result_step_{*this, &RawCall::OnResult};
   Step<RawCall> finish_step_{*this, &RawCall::OnFinish};
 };
 

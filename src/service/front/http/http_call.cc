@@ -1,6 +1,7 @@
 #include "service/front/http/http_call.h"
 
 #include <utility>
+#include <variant>
 
 #include "common/auth/client_certificate.h"
 #include "common/base/errors.h"
@@ -8,6 +9,8 @@
 #include "common/net/connection_limiter.h"
 #include "common/net/listen.h"
 #include "holdfast/v1/admin.pb.h"
+#include "service/front/http/limit_command.h"
+#include "service/front/http/limit_response.h"
 #include "service/observe/metrics.h"
 #include "service/quota/coordinator_thread.h"
 
@@ -55,10 +58,7 @@ class MetricsVerb final : public HttpVerb {
 HttpResponse WrongMethod(const HttpRoute& route) {
   std::string allowed = route.get ? "GET" : "";
   allowed += route.get && route.post ? ", POST" : (route.post ? "POST" : "");
-  HttpResponse response = ProblemResponse(
-      InvalidArgument("method", allowed, route.path + " accepts only " + allowed), 405);
-  response.AddField("Allow", allowed);
-  return response;
+  return WrongMethodResponse(route.path, allowed);
 }
 
 }  // namespace
@@ -85,10 +85,15 @@ HttpCall::~HttpCall() {
 }
 
 void HttpCall::Answer(const HttpRequest& request) {
-  if (auto other = options_.other_routes ? options_.other_routes(request) : std::nullopt) {
-    return Reply(std::move(*other));
+  if (const auto other = options_.other_routes.find(request.path());
+      other != options_.other_routes.end()) {
+    other->second(request, other_response_.emplace().Setter());
+    return ReplyOrWait();
   }
-  if (options_.check_host && !arrival_.on_socket && !net::IsLoopbackHost(request.Field("host"))) {
+  // A proxy passes on the Host of its own client. The exception gives a web page nothing to read
+  // but the RateLimit headers, since any page can send a GET to loopback anyway.
+  if (options_.check_host && !arrival_.on_socket && request.path() != kCheckPath &&
+      !net::IsLoopbackHost(request.Field("host"))) {
     return Fail(InvalidArgument("host", "localhost or a loopback address",
                                 "this listener serves only local processes, so the Host header "
                                 "must be localhost or a loopback address"),
@@ -104,25 +109,44 @@ void HttpCall::Answer(const HttpRequest& request) {
   }
   if (route_->kind == HttpRoute::Kind::kHealth) {
     exchange_->MarkAuthenticated();  // A health check needs no identity.
-    return Reply(HealthResponse());
+    return Reply(HealthResponse(options_.check_health ? options_.check_health() : Status()));
   }
   if (route_->kind == HttpRoute::Kind::kReady) {
     exchange_->MarkAuthenticated();
-    if (loop().stopping()) {
-      return Fail(kStopping);
-    }
-    // This route has no authentication, so the details are left to the status.
-    const char* why = loop().runner().Replicated()
-                          ? "this node cannot serve requests; run `holdfast status` for the reason"
-                          : "the log cannot be written";
-    const bool ready = loop().runner().Stats().accepting_writes;
-    return Reply(ReadinessResponse(ready ? Status() : Status(UnavailableError(why))));
+    return Reply(Readiness());
   }
   const Status welcome = Welcome(request);
   if (!welcome.ok()) {
     return Fail(welcome.error());
   }
-  Begin(request);
+  route_->kind == HttpRoute::Kind::kLimit ? BeginLimit(request) : Begin(request);
+}
+
+const std::function<void()>& HttpCall::Waker() {
+  if (!waker_) {
+    waker_ = loop().AddWakeable(*this);
+  }
+  return waker_;
+}
+
+void HttpCall::ReplyOrWait() {
+  if (auto response = other_response_->TakeOrWait([this] { return Waker(); })) {
+    Reply(std::move(*response));
+  }
+}
+
+HttpResponse HttpCall::Readiness() const {
+  if (loop().stopping()) {
+    return ProblemResponse(kStopping);
+  }
+  if (!loop().runner().Stats().accepting_writes) {
+    // This route has no authentication, so the details are left to the status.
+    return ReadinessResponse(UnavailableError(
+        loop().runner().Replicated()
+            ? "this node cannot serve requests; run `holdfast status` for the reason"
+            : "the log cannot be written"));
+  }
+  return ReadinessResponse(options_.check_ready ? options_.check_ready() : Status());
 }
 
 Status HttpCall::Welcome(const HttpRequest& request) {
@@ -166,9 +190,7 @@ void HttpCall::Begin(const HttpRequest& request) {
   if (request.method == "POST") {
     // Also what keeps web pages of others out: a browser asks before it sends this type elsewhere.
     if (!IsJson(request.Field("content-type"))) {
-      return Fail(
-          InvalidArgument("content-type", "application/json", "the body must be application/json"),
-          415);
+      return Reply(NotJsonResponse());
     }
     if (request.target.find('?') != std::string::npos) {
       return Fail(InvalidArgument(
@@ -203,8 +225,17 @@ void HttpCall::BeginFeed(const HttpRequest& request, const std::string& json) {
                  "too many watches, the limit is " + std::to_string(options_.max_watches), "", ""});
   }
   ++loop().watches();
-  feed_ = route_->make_feed(*this, loop().AddWakeable(*this));
+  feed_ = route_->make_feed(*this, Waker());
   Ask(feed_->Read(json, std::string(request.Field("last-event-id")), caller_->principal));
+}
+
+void HttpCall::BeginLimit(const HttpRequest& request) {
+  auto parsed = ParseLimitRequest(request, NamespaceField::kAccepted);
+  if (auto* rejection = std::get_if<HttpResponse>(&parsed)) {
+    return Reply(std::move(*rejection));
+  }
+  limit_ = std::move(std::get<LimitRequest>(parsed));
+  Ask(MakeTakeCommand(*limit_, caller_->principal));
 }
 
 void HttpCall::Ask(Result<api::EngineRequest>&& request) {
@@ -225,6 +256,9 @@ void HttpCall::OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) {
     const Status status = feed_->OnReply(reply);
     return status.ok() ? Pump() : EndFeed(status.error());
   }
+  if (limit_.has_value()) {
+    return Reply(MakeLimitResponse(*limit_, ReadTakeReply(*limit_, reply)));
+  }
   auto body = verb_->Write(loop(), *caller_, reply);
   if (!body.ok()) {
     return Fail(body.error());
@@ -234,7 +268,9 @@ void HttpCall::OnReply(std::uint32_t /*cookie*/, engine::Reply& reply) {
 }
 
 void HttpCall::OnWake() {
-  if (feed_ != nullptr) {
+  if (other_response_.has_value()) {
+    ReplyOrWait();
+  } else if (feed_ != nullptr) {
     feed_->OnWake();
     Pump();
   }
@@ -333,6 +369,8 @@ void HttpCall::Gone() {
 void HttpCall::Leave() {
   may_wait_ = false;
   verb_.reset();
+  limit_.reset();
+  other_response_.reset();
   if (feed_ != nullptr) {
     feed_.reset();
     --loop().watches();

@@ -4,15 +4,19 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 
+#include "common/http/async_handler.h"
 #include "common/http/http_server.h"
 #include "common/http/problem.h"
 #include "service/front/call.h"
 #include "service/front/http/http_routes.h"
+#include "service/front/http/limit_request.h"
 #include "service/front/loop.h"
+#include "service/front/pending_result.h"
 
 namespace holdfast::http {
 
@@ -23,8 +27,11 @@ struct HttpCallOptions {
   // who he is, so a web page whose name leads to 127.0.0.1 must not get in.
   bool check_host = false;
   std::function<std::string()> more_metrics;  // may be empty
-  // Of an agent: asked first, and gives nothing for a path that is not its own. May be empty.
-  std::function<std::optional<HttpResponse>(const HttpRequest&)> other_routes;
+  // An agent's own handlers by their paths. They take precedence, and have no authentication.
+  std::map<std::string, AsyncHandler, std::less<>> other_routes;
+  // An agent's further conditions for /healthz and /readyz. Each may be empty.
+  std::function<Status()> check_health;
+  std::function<Status()> check_ready;
 };
 
 // It owns itself, and is deleted at the end of the turn in which its connection closes.
@@ -52,10 +59,16 @@ class HttpCall final : public front::Call, public ConnectionObserver {
   void OnDisconnected(bool ok);
   // Nobody reads an answer any more: what waits in the engine is detached.
   void Gone();
+  // Returns the function with which any thread can cause OnWake.
+  const std::function<void()>& Waker();
+  // Sends the response of a handler in `other_routes`, or waits until it has one.
+  void ReplyOrWait();
+  HttpResponse Readiness() const;
   Status Welcome(const HttpRequest& request);
   Status NameSender(const HttpRequest& request);
   void Begin(const HttpRequest& request);
   void BeginFeed(const HttpRequest& request, const std::string& json);
+  void BeginLimit(const HttpRequest& request);
   void Ask(Result<api::EngineRequest>&& request);
   void Pump();
   void Reply(HttpResponse&& response);
@@ -73,6 +86,9 @@ class HttpCall final : public front::Call, public ConnectionObserver {
   std::shared_ptr<const api::Caller> caller_;  // null: no request is admitted
   std::unique_ptr<HttpVerb> verb_;
   std::unique_ptr<HttpFeed> feed_;
+  std::optional<LimitRequest> limit_;  // The request to /v1/allow or /v1/check that is open.
+  std::optional<front::PendingResult<HttpResponse>> other_response_;
+  std::function<void()> waker_;
   std::uint64_t tag_ = 0;      // of the request in the engine, if there is one
   bool may_wait_ = false;      // the request in the engine may wait for a lock
   bool stream_begun_ = false;  // the head of the event stream was sent

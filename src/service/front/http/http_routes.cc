@@ -6,6 +6,7 @@
 #include <google/protobuf/message.h>
 
 #include "service/api/table.h"
+#include "service/front/http/limit_request.h"
 
 namespace holdfast::http {
 namespace {
@@ -64,6 +65,17 @@ HttpRoute FeedRoute(const char* path, const char* verb,
   return route;
 }
 
+// Both routes are the verb Take with another syntax.
+HttpRoute LimitRoute(std::string_view path) {
+  HttpRoute route;
+  route.path = path;
+  route.get = path == kCheckPath;
+  route.post = !route.get;
+  route.kind = HttpRoute::Kind::kLimit;
+  route.verb = "Take";
+  return route;
+}
+
 HttpRoute ServiceRoute(const char* path, HttpRoute::Kind kind) {
   HttpRoute route;
   route.path = path;
@@ -80,6 +92,8 @@ std::vector<HttpRoute> MakeRoutes() {
   }
   routes.push_back(FeedRoute("/v1/locks/watch", "Watch", MakeWatchFeed));
   routes.push_back(FeedRoute("/v1/elections/observe", "Observe", MakeObserveFeed));
+  routes.push_back(LimitRoute(kAllowPath));
+  routes.push_back(LimitRoute(kCheckPath));
   routes.push_back(ServiceRoute("/metrics", HttpRoute::Kind::kMetrics));
   routes.push_back(ServiceRoute("/healthz", HttpRoute::Kind::kHealth));
   routes.push_back(ServiceRoute("/readyz", HttpRoute::Kind::kReady));

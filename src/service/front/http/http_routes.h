@@ -56,7 +56,7 @@ class HttpFeed {
 };
 
 struct HttpRoute {
-  enum class Kind : std::uint8_t { kVerb, kFeed, kMetrics, kHealth, kReady };
+  enum class Kind : std::uint8_t { kVerb, kFeed, kLimit, kMetrics, kHealth, kReady };
   std::string path;
   bool get = false;
   bool post = false;

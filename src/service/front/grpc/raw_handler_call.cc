@@ -1,0 +1,68 @@
+// Runs the handler of a raw gRPC call, and waits for its result on the completion queue.
+#include "service/front/grpc/raw_handler_call.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include <grpcpp/alarm.h>
+#include <grpcpp/generic/async_generic_service.h>
+#include <grpcpp/grpcpp.h>
+
+#include "common/base/check.h"
+#include "common/base/clock.h"
+#include "common/base/errors.h"
+
+namespace holdfast::grpc_front {
+
+Duration HandlerTimeout(Duration remaining) {
+  // This applies to a call without a deadline, and exceeds the timeout of any pool.
+  constexpr Duration kTimeoutMax = Seconds(60);
+  constexpr Duration kMarginMax = Millis(20);
+  remaining = std::clamp(remaining, Duration::zero(), kTimeoutMax);
+  return remaining - std::min(remaining / 4, kMarginMax);
+}
+
+RawHandlerCall::RawHandlerCall() = default;
+RawHandlerCall::~RawHandlerCall() = default;
+
+grpc::Status RawHandlerCall::Start(const RawMethods& methods,
+                                   const grpc::GenericServerContext& context,
+                                   const grpc::ByteBuffer* request) {
+  const auto method = methods.find(context.method());
+  if (method == methods.end()) {
+    return {grpc::StatusCode::UNIMPLEMENTED, "the agent does not implement this method"};
+  }
+  grpc::Slice bytes;
+  if (request == nullptr || !request->DumpToSingleSlice(&bytes).ok()) {
+    return {grpc::StatusCode::INTERNAL, "the call has no request message"};
+  }
+  const Duration timeout = HandlerTimeout(context.deadline() - std::chrono::system_clock::now());
+  method->second({reinterpret_cast<const char*>(bytes.begin()), bytes.size()}, BootNow() + timeout,
+                 pending_.Setter());
+  return grpc::Status::OK;
+}
+
+bool RawHandlerCall::IsDoneOrWait(grpc::CompletionQueue& queue, void* tag) {
+  HF_CHECK(alarm_ == nullptr, "a call waits at most once");
+  result_ = pending_.TakeOrWait([&] {
+    alarm_ = std::make_unique<grpc::Alarm>();
+    alarm_->Set(&queue, gpr_inf_future(GPR_CLOCK_MONOTONIC), tag);
+    return [this] { Interrupt(); };
+  });
+  return result_.has_value();
+}
+
+void RawHandlerCall::Interrupt() {
+  HF_CHECK(alarm_ != nullptr, "only a call that has waited is interrupted");
+  alarm_->Cancel();
+}
+
+Result<std::string> RawHandlerCall::TakeResult() {
+  if (!result_.has_value()) {
+    result_ = pending_.Take();
+  }
+  return std::move(result_).value_or(UnavailableError("the agent is stopping"));
+}
+
+}  // namespace holdfast::grpc_front

@@ -1,0 +1,189 @@
+// Reads the pool, key, cost and action of a rate limit request from its body, query or headers.
+#include "service/front/http/limit_request.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+#include "common/base/check.h"
+#include "common/base/text.h"
+#include "common/http/problem.h"
+#include "service/front/http/client_address.h"
+#include "service/front/http/limit_response.h"
+
+namespace holdfast::http {
+namespace {
+
+// The fields of a request as text. An empty one has its default.
+struct LimitFields {
+  std::string pool{};
+  std::string key{};
+  std::string cost{};
+  std::string action{};
+  std::string name_space{};
+};
+
+Status ReadLimitFields(const LimitFields& fields, LimitRequest& request) {
+  const Result<MilliTokens> cost = fields.cost.empty() ? kOneToken : limits::ParseCost(fields.cost);
+  const Result<core::TakeAction> action =
+      fields.action.empty() ? core::TakeAction::kTake : limits::ParseAction(fields.action);
+  Result<limits::Price> price =
+      limits::MakePrice(fields.pool, fields.key, kOneToken, core::TakeAction::kTake);
+  if (!price.ok() || !cost.ok() || !action.ok()) {
+    return !price.ok() ? price.error() : !cost.ok() ? cost.error() : action.error();
+  }
+  // Browsers, crawlers and proxies send and repeat a GET without anyone's intention.
+  if (request.from_proxy &&
+      (*action == core::TakeAction::kRefund || *action == core::TakeAction::kReset)) {
+    return InvalidArgument("action", "take, check or charge",
+                           "a refund or a reset needs POST /v1/allow");
+  }
+  request.price = std::move(*price);
+  request.price.cost = *cost;
+  request.price.action = *action;
+  if (!fields.name_space.empty()) {
+    request.name_space = fields.name_space;
+  }
+  return {};
+}
+
+Status ReadAllowBody(const std::string& body, NamespaceField name_space, LimitRequest& request) {
+  const nlohmann::json json = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
+  if (!json.is_object()) {
+    return InvalidArgument("body", "a JSON object", "the body is not a JSON object");
+  }
+  const bool has_namespaces = name_space == NamespaceField::kAccepted;
+  LimitFields fields;
+  for (const auto& [name, value] : json.items()) {
+    const char* type = "a string";
+    bool has_type = value.is_string();
+    std::string* field = nullptr;
+    if (name == "pool") {
+      field = &fields.pool;
+    } else if (name == "action") {
+      field = &fields.action;
+    } else if (name == "namespace" && has_namespaces) {
+      field = &fields.name_space;
+    } else if (name == "key") {
+      // The parser rounds any other number, so two keys could end up in one bucket.
+      field = &fields.key;
+      type = "a string, or an integer of at most 64 bits";
+      has_type = has_type || value.is_number_integer();
+    } else if (name == "cost") {
+      field = &fields.cost;
+      type = "a number";
+      has_type = value.is_number();
+    } else {
+      return InvalidArgument("body",
+                             has_namespaces
+                                 ? "only the fields pool, key, cost, action and namespace"
+                                 : "only the fields pool, key, cost and action",
+                             "the body has an unknown field");
+    }
+    if (!has_type) {
+      return InvalidArgument(name, type, "the " + name + " has the wrong type");
+    }
+    *field = value.is_string() ? value.get<std::string>() : value.dump();
+  }
+  return ReadLimitFields(fields, request);
+}
+
+// A repeated header is an error. Otherwise a client could show one value to the limit and another
+// to the application.
+Result<std::string> KeyOfHeader(const HttpRequest& request, const std::string& header) {
+  const std::string name = Lower(header);
+  if (std::ranges::count(request.fields, name, &std::pair<std::string, std::string>::first) > 1) {
+    return InvalidArgument("key", "one header " + header, "the header " + header + " is repeated");
+  }
+  return std::string(request.Field(name));
+}
+
+// Returns the key that the query contains or points to. It is empty if the query asks for none.
+Result<std::string> KeyOfQuery(const HttpRequest& request, const nlohmann::json& query) {
+  if (query.count("key") + query.count("key_header") + query.count("key_from") > 1) {
+    return InvalidArgument("query", "one of key, key_header and key_from",
+                           "the query names several sources of the key");
+  }
+  if (query.contains("key_header")) {
+    const std::string header = query["key_header"];
+    if (header.empty()) {
+      return InvalidArgument("key_header", "the name of a header", "key_header is empty");
+    }
+    Result<std::string> key = KeyOfHeader(request, header);
+    if (key.ok() && key->empty()) {
+      return InvalidArgument("key", "a value in the header " + header,
+                             "the request has no header " + header);
+    }
+    return key;
+  }
+  if (query.contains("key_from")) {
+    if (query["key_from"] != "address") {
+      return InvalidArgument("key_from", "address", "key_from must be address");
+    }
+    const std::string proxies = query.value("proxies", "1");
+    if (proxies.size() != 1 || proxies[0] < '0' || proxies[0] > '9') {
+      return InvalidArgument("proxies", "0 to 9", "proxies must be a number from 0 to 9");
+    }
+    return ClientAddressKey(request, static_cast<std::size_t>(proxies[0] - '0'));
+  }
+  return query.value("key", "");
+}
+
+Status ReadCheckRequest(const HttpRequest& http, NamespaceField name_space, LimitRequest& request) {
+  const Result<std::string> text = QueryToJson(http.target);
+  if (!text.ok()) {
+    return text.error();
+  }
+  const auto query = nlohmann::json::parse(*text);
+  if (query.contains("refuse")) {
+    const std::string status = query["refuse"];
+    if (status != "401" && status != "403" && status != "429") {
+      return InvalidArgument("refuse", "401, 403 or 429", "refuse must be 401, 403 or 429");
+    }
+    request.refusal_status = std::stoi(status);
+  }
+  const bool in_query = query.contains("pool");
+  const Result<std::string> key =
+      in_query ? KeyOfQuery(http, query) : KeyOfHeader(http, "X-Holdfast-Key");
+  if (!key.ok()) {
+    return key.error();
+  }
+  if (!in_query) {
+    return ReadLimitFields({.pool = std::string(http.Field("x-holdfast-pool")),
+                            .key = *key,
+                            .cost = std::string(http.Field("x-holdfast-cost"))},
+                           request);
+  }
+  return ReadLimitFields(
+      {.pool = query["pool"],
+       .key = *key,
+       .cost = query.value("cost", ""),
+       .action = query.value("action", ""),
+       .name_space = name_space == NamespaceField::kAccepted ? query.value("namespace", "") : ""},
+      request);
+}
+
+}  // namespace
+
+std::variant<LimitRequest, HttpResponse> ParseLimitRequest(const HttpRequest& request,
+                                                           NamespaceField name_space) {
+  HF_CHECK(request.path() == kAllowPath || request.path() == kCheckPath,
+           "the request is for a rate limit route");
+  LimitRequest parsed{.from_proxy = request.path() == kCheckPath};
+  if (const char* method = parsed.from_proxy ? "GET" : "POST"; request.method != method) {
+    return WrongMethodResponse(request.path(), method);
+  }
+  // This also keeps web pages out, since a browser needs a CORS preflight to send this type.
+  if (!parsed.from_proxy && !IsJson(request.Field("content-type"))) {
+    return NotJsonResponse();
+  }
+  const Status read = parsed.from_proxy ? ReadCheckRequest(request, name_space, parsed)
+                                        : ReadAllowBody(request.body, name_space, parsed);
+  if (!read.ok()) {
+    return MakeLimitResponse(parsed, read.error());
+  }
+  return parsed;
+}
+
+}  // namespace holdfast::http

@@ -1,0 +1,42 @@
+// Parses the two rate limit routes, which a server and an agent both serve:
+//
+//   POST /v1/allow {"pool": "api", "key": "ann", "cost": 1}    for programs
+//   GET  /v1/check?pool=api&key_from=address                   for reverse proxies
+//
+// A proxy forwards the headers of its own client, and may forward its query too. So /v1/check reads
+// either the query or, if that names no pool, the X-Holdfast headers, but never a mix of both.
+// docs/reference/agent-api.md lists the parameters.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+
+#include "common/http/http_request.h"
+#include "common/http/http_response.h"
+#include "service/limits/price.h"
+
+namespace holdfast::http {
+
+inline constexpr std::string_view kAllowPath = "/v1/allow";
+inline constexpr std::string_view kCheckPath = "/v1/check";
+
+struct LimitRequest {
+  limits::Price price{};
+  std::string name_space = "default";
+  // Whether the request is for /v1/check, whose decisions have no body.
+  bool from_proxy = false;
+  // The status that the proxy has chosen for refusals.
+  std::optional<int> refusal_status{};
+};
+
+// An agent has only one namespace, so only a server accepts that field.
+enum class NamespaceField : std::uint8_t { kUnknown, kAccepted };
+
+// Parses a request for one of the two paths. For an invalid one it returns the response to send.
+std::variant<LimitRequest, HttpResponse> ParseLimitRequest(const HttpRequest& request,
+                                                           NamespaceField name_space);
+
+}  // namespace holdfast::http

@@ -1,0 +1,144 @@
+// Tests the parsing of /v1/allow and /v1/check.
+#include "service/front/http/limit_request.h"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
+
+namespace holdfast::http {
+namespace {
+
+using HeaderList = std::vector<std::pair<std::string, std::string>>;
+
+// Describes the parsed request, or the status and field of its rejection.
+std::string Parsed(const HttpRequest& http, NamespaceField name_space) {
+  const auto parsed = ParseLimitRequest(http, name_space);
+  if (const auto* rejection = std::get_if<HttpResponse>(&parsed)) {
+    return fmt::format("{} {}", rejection->status,
+                       nlohmann::json::parse(rejection->body).value("field", ""));
+  }
+  const auto& request = std::get<LimitRequest>(parsed);
+  return fmt::format("{} {} of {}/{}[{}]", core::TakeActionName(request.price.action),
+                     request.price.cost, request.name_space, request.price.pool, request.price.key);
+}
+
+std::string ParsedAllow(const std::string& body,
+                        NamespaceField name_space = NamespaceField::kUnknown) {
+  return Parsed({"POST", "/v1/allow", {{"content-type", "application/json"}}, body}, name_space);
+}
+
+std::string ParsedCheck(const std::string& query, const HeaderList& headers = {},
+                        NamespaceField name_space = NamespaceField::kUnknown) {
+  return Parsed({"GET", "/v1/check" + query, headers, "", true, "127.0.0.1"}, name_space);
+}
+
+TEST(LimitRequest, ReadsABody) {
+  EXPECT_EQ(ParsedAllow(R"({"pool":"api"})"), "take 1000 of default/api[]");
+  EXPECT_EQ(ParsedAllow(R"({"pool":"api","cost":0})"), "take 0 of default/api[]");
+  EXPECT_EQ(ParsedAllow(R"({"pool":"api","key":"Ann","cost":0.5,"action":"refund"})"),
+            "refund 500 of default/api[Ann]");
+  EXPECT_EQ(ParsedAllow(R"({"pool":"api","key":18446744073709551615})"),
+            "take 1000 of default/api[18446744073709551615]");
+  const std::string long_key(300, 'k');
+  EXPECT_EQ(ParsedAllow(R"({"pool":"api","key":")" + long_key + "\"}"),
+            "take 1000 of default/api[" + core::NormalizeLimitKey(long_key) + "]");
+}
+
+TEST(LimitRequest, NamesTheFieldOfABadBody) {
+  const std::vector<std::pair<std::string, std::string>> cases = {
+      {"", "body"},
+      {"[]", "body"},
+      {R"({"pool":"api","price":1})", "body"},
+      {R"({})", "pool"},
+      {R"({"pool":7})", "pool"},
+      {R"({"pool":"No Pool"})", "pool"},
+      {R"({"pool":"api","cost":"1"})", "cost"},
+      {R"({"pool":"api","cost":-1})", "cost"},
+      {R"({"pool":"api","cost":1e-9})", "cost"},
+      {R"({"pool":"api","cost":1000000000001})", "cost"},
+      {R"({"pool":"api","key":null})", "key"},
+      {R"({"pool":"api","key":["a"]})", "key"},
+      {R"({"pool":"api","key":18446744073709551616})", "key"},
+      {R"({"pool":"api","action":"steal"})", "action"},
+      {R"({"pool":"api","action":1})", "action"}};
+  for (const auto& [body, field] : cases) {
+    EXPECT_EQ(ParsedAllow(body), "400 " + field) << body;
+  }
+}
+
+TEST(LimitRequest, RejectsOtherMethodsAndContentTypes) {
+  const auto unknown = NamespaceField::kUnknown;
+  EXPECT_EQ(Parsed({"GET", "/v1/allow", {}, ""}, unknown), "405 method");
+  EXPECT_EQ(Parsed({"POST", "/v1/check?pool=api", {}, ""}, unknown), "405 method");
+  EXPECT_EQ(Parsed({"POST", "/v1/allow", {{"content-type", "text/plain"}}, "{}"}, unknown),
+            "415 content-type");
+}
+
+TEST(LimitRequest, OnlyAServerHasNamespaces) {
+  const std::string body = R"({"pool":"api","namespace":"shop"})";
+  EXPECT_EQ(ParsedAllow(body, NamespaceField::kAccepted), "take 1000 of shop/api[]");
+  EXPECT_EQ(ParsedAllow(body), "400 body");
+  EXPECT_EQ(ParsedCheck("?pool=api&namespace=shop", {}, NamespaceField::kAccepted),
+            "take 1000 of shop/api[]");
+}
+
+TEST(LimitRequest, TakesTheKeyFromWhereTheQuerySays) {
+  const HeaderList headers = {{"x-api-key", "k1"}, {"x-forwarded-for", "192.0.2.9, 192.0.2.1"}};
+  EXPECT_EQ(ParsedCheck("?pool=api&key=a%26b&cost=2", headers), "take 2000 of default/api[a&b]");
+  EXPECT_EQ(ParsedCheck("?pool=api&key_header=X-API-Key", headers), "take 1000 of default/api[k1]");
+  EXPECT_EQ(ParsedCheck("?pool=api&key_from=address", headers),
+            "take 1000 of default/api[192.0.2.1]");
+  EXPECT_EQ(ParsedCheck("?pool=api&key_from=address&proxies=2", headers),
+            "take 1000 of default/api[192.0.2.9]");
+  EXPECT_EQ(ParsedCheck("?pool=api&key_from=address&proxies=0", headers),
+            "take 1000 of default/api[127.0.0.1]");
+}
+
+TEST(LimitRequest, NeverMixesTheQueryWithTheHeaders) {
+  const HeaderList headers = {
+      {"x-holdfast-pool", "site"}, {"x-holdfast-key", "ann"}, {"x-holdfast-cost", "3"}};
+  EXPECT_EQ(ParsedCheck("?pool=api", headers), "take 1000 of default/api[]");
+  EXPECT_EQ(ParsedCheck("?key=bob&cost=0&action=check&namespace=shop", headers,
+                        NamespaceField::kAccepted),
+            "take 3000 of default/site[ann]");
+}
+
+TEST(LimitRequest, AGetCreatesNoTokens) {
+  EXPECT_EQ(ParsedCheck("?pool=api&action=check"), "check 1000 of default/api[]");
+  EXPECT_EQ(ParsedCheck("?pool=api&action=charge&cost=7"), "charge 7000 of default/api[]");
+  EXPECT_EQ(ParsedCheck("?pool=api&action=refund"), "400 action");
+  EXPECT_EQ(ParsedCheck("?pool=api&action=RESET"), "400 action");
+}
+
+TEST(LimitRequest, ABadKeyGetsTheStatusThatTheProxyUnderstands) {
+  EXPECT_EQ(ParsedCheck("?pool=api&key_header=X-User"), "400 key");
+  EXPECT_EQ(ParsedCheck("?pool=api&key_header=X-User&refuse=403"), "403 key");
+  EXPECT_EQ(ParsedCheck("?pool=api&key_header=X-User", {{"x-user", ""}}), "400 key");
+  EXPECT_EQ(ParsedCheck("?pool=api&key_header=X-User", {{"x-user", "a"}, {"x-user", "b"}}),
+            "400 key");
+  EXPECT_EQ(ParsedCheck("?pool=api&key_from=address&refuse=429", {{"x-forwarded-for", "x"}}),
+            "429 key");
+}
+
+TEST(LimitRequest, NamesTheFieldOfABadQuery) {
+  const std::vector<std::pair<std::string, std::string>> cases = {
+      {"", "pool"},
+      {"?pool=%zz", "query"},
+      {"?pool=api&cost=x&refuse=403", "cost"},
+      {"?pool=api&refuse=200", "refuse"},
+      {"?pool=api&refuse=", "refuse"},
+      {"?pool=api&key=a&key_from=address", "query"},
+      {"?pool=api&key_header=", "key_header"},
+      {"?pool=api&key_from=cookie", "key_from"},
+      {"?pool=api&key_from=address&proxies=10", "proxies"}};
+  for (const auto& [query, field] : cases) {
+    EXPECT_EQ(ParsedCheck(query), "400 " + field) << query;
+  }
+}
+
+}  // namespace
+}  // namespace holdfast::http
