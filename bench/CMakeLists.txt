@@ -37,9 +37,16 @@ holdfast_program(agent_load
 
 # Beside Redis: docs/reference/performance.md.
 holdfast_program(quota_beside_redis
-  SOURCES quota_beside_redis.cc
+  SOURCES quota_beside_redis.cc decision_load.cc quota_testbed.cc
   DEPS bench bucket
   LIBS fmt::fmt)
+
+# The quota modes against their targets: docs/reference/benchmarks.md.
+holdfast_program(quota_modes
+  SOURCES quota_modes.cc quota_modes_latency.cc quota_modes_memory.cc quota_modes_shared.cc quota_modes_speed.cc
+          decision_load.cc quota_testbed.cc
+  DEPS bench
+  LIBS CLI11::CLI11 fmt::fmt)
 
 # Items beside dynalite and PostgreSQL: docs/reference/performance.md.
 holdfast_program(items_beside_peers

@@ -3,24 +3,17 @@
 // loopback, takes about 10 s, and fails if any request is refused.
 //
 //   quota_beside_redis [HOLDFAST [REDIS-SERVER]]
-#include <algorithm>
 #include <ctime>
-#include <deque>
 #include <filesystem>
-#include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
 #include <fmt/core.h>
 
 #include "client/bucket/bucket.h"
-#include "common/base/errors.h"
-#include "common/process/free_port.h"
-#include "common/process/local_server.h"
-#include "tools/bench/peer_load.h"
-#include "tools/bench/resp_wire.h"
-#include "tools/load/load_loop.h"
+#include "decision_load.h"
+#include "interrupt.h"
+#include "quota_testbed.h"
 
 namespace holdfast::bench {
 namespace {
@@ -44,58 +37,7 @@ redis.call('PEXPIRE', KEYS[1], math.ceil(burst / rate * 1000) + 1000)
 return {allowed and 1 or 0, math.floor(tokens)}
 )";
 
-struct System {
-  std::string name;
-  int port = 0;
-  pid_t pid = 0;
-  std::string command;  // The encoded command for one decision.
-  std::string admits;   // The prefix of a reply that admits.
-};
-
-struct Shape {
-  int connections;
-  int outstanding;  // Per connection.
-};
-constexpr Shape kShapes[] = {{1, 1}, {16, 1}, {16, 16}};
-
-class DecisionConnection final : public LoadConnection {
- public:
-  DecisionConnection(FileDescriptor socket, const System& system)
-      : LoadConnection(std::move(socket)), system_(system) {}
-
-  void Begin(Recorder& recorder, int outstanding, LoadTime now) {
-    recorder_ = &recorder;
-    for (int i = 0; i < outstanding; ++i) {
-      SendCommand(now);
-    }
-  }
-  bool Idle() const { return sent_at_.empty(); }
-
- private:
-  void SendCommand(LoadTime now) {
-    out() += system_.command;
-    sent_at_.push_back(now);
-  }
-
-  Status OnInput(std::string_view& in, LoadTime now) override {
-    while (const std::optional<Reply> reply = TakeReply(in)) {
-      if (reply->kind == '*' && reply->text.starts_with(system_.admits)) {
-        recorder_->Operation(Verb::kAcquire, sent_at_.front(), now);
-      } else {
-        recorder_->Refused(reply->text, now);
-      }
-      sent_at_.pop_front();
-      if (!recorder_->Over(now)) {
-        SendCommand(now);
-      }
-    }
-    return {};
-  }
-
-  const System& system_;
-  Recorder* recorder_ = nullptr;
-  std::deque<LoadTime> sent_at_;
-};
+constexpr LoadShape kShapes[] = {{1, 1}, {16, 1}, {16, 16}};
 
 // Prints one row. `cpu_us` is the server's CPU time per decision, which other load barely affects.
 void Print(const std::string& system, const std::string& shape, double per_second, double p50_us,
@@ -104,42 +46,14 @@ void Print(const std::string& system, const std::string& shape, double per_secon
              p99_us, cpu_us);
 }
 
-Status Load(const System& system, const Shape& shape) {
-  std::vector<std::unique_ptr<DecisionConnection>> connections;
-  LoadLoop loop;
-  for (int i = 0; i < shape.connections; ++i) {
-    Result<FileDescriptor> socket = ConnectTo(system.port);
-    if (!socket.ok()) {
-      return socket.error();
-    }
-    loop.Add(*connections.emplace_back(
-        std::make_unique<DecisionConnection>(std::move(*socket), system)));
-  }
-  const LoadTime begin = LoadClock::now();
-  Recorder recorder({.begin = begin,
-                     .warm_up = kWarmUp,
-                     .duration = kMeasured,
-                     .server_pid = system.pid,
-                     .label = {}});
-  for (const auto& connection : connections) {
-    connection->Begin(recorder, shape.outstanding, begin);
-    if (Status sent = loop.Flush(*connection); !sent.ok()) {
-      return sent;
-    }
-  }
-  const Result<LoadResult> result = loop.Run(recorder, [&connections] {
-    return std::all_of(connections.begin(), connections.end(),
-                       [](const auto& one) { return one->Idle(); });
-  });
+Status Load(const DecisionTarget& target, LoadShape shape) {
+  KeySequence unused = KeySequence::Distinct();
+  const Result<DecisionResult> result = MeasureDecisions(target, shape, unused, kWarmUp, kMeasured);
   if (!result.ok()) {
     return result.error();
   }
-  if (!result->refusals.empty()) {
-    return InternalError(system.name + " did not admit: " + result->refusals.begin()->first);
-  }
-  Print(system.name, fmt::format("{} x {}", shape.connections, shape.outstanding),
-        result->ops_per_s, result->acquire.p50_ms * 1000, result->acquire.p99_ms * 1000,
-        result->server_cpu_percent * 10'000 / result->ops_per_s);
+  Print(target.name, shape.ToString(), result->per_second, result->latency.p50_ms * 1000,
+        result->latency.p99_ms * 1000, result->cpu_us.front());
   return {};
 }
 
@@ -171,102 +85,55 @@ void MeasureLibrary() {
   Print("library", "one thread", kDecisions / seconds, micros(0.5), micros(0.99), cpu_us);
 }
 
-Result<System> PrepareRedis(int port, pid_t pid) {
-  const Result<FileDescriptor> socket = ConnectTo(port);
-  if (!socket.ok()) {
-    return socket.error();
-  }
-  const Result<std::string> digest = Call(*socket, {"SCRIPT", "LOAD", kTokenBucket});
+Result<DecisionTarget> PrepareRedis(QuotaTestbed& testbed) {
+  const Result<Process> redis = testbed.StartRedis(RedisPersistence::kNone);
+  const Result<std::string> digest =
+      redis.ok() ? CallOnce(redis->resp_port, '$', {"SCRIPT", "LOAD", kTokenBucket})
+                 : redis.error();
   if (!digest.ok()) {
     return digest.error();
   }
-  System redis{
-      .name = "script in Redis", .port = port, .pid = pid, .command = {}, .admits = ":1\r\n"};
-  AppendCommand(redis.command,
-                {"EVALSHA", digest->substr(1), "1", "api", "10000000", "10000000", "1"});
-  return redis;
+  return DecisionTarget{
+      .name = "script in Redis",
+      .port = redis->resp_port,
+      .pids = {redis->pid},
+      .command = EncodeCommand({"EVALSHA", *digest, "1", "api", "10000000", "10000000", "1"}),
+      .admits = ":1\r\n"};
 }
 
-// Waits until the agent has its first lease.
-Result<System> PrepareAgent(int port, pid_t pid) {
-  System agent{.name = "holdfast agent",
-               .port = port,
-               .pid = pid,
-               .command = {},
-               .admits = "$7\r\nallowed\r\n:1\r\n"};
-  AppendCommand(agent.command, {"HOLDFAST.ALLOW", "api"});
-  const Result<FileDescriptor> socket = ConnectTo(port);
-  if (!socket.ok()) {
-    return socket.error();
+// The agent's first request waits for its lease, within the warm-up.
+Result<DecisionTarget> PrepareAgent(QuotaTestbed& testbed) {
+  const Result<Process> server = testbed.StartServer();
+  const Status created = server.ok()
+                             ? testbed.RunQuotaCommand({"create", "api", "--rate", "10000000/s",
+                                                        "--burst", "10000000", "--regions", "eu"})
+                             : server.error();
+  const Result<Process> agent =
+      created.ok() ? testbed.StartAgent({"--region", "eu"}) : created.error();
+  if (!agent.ok()) {
+    return agent.error();
   }
-  // HOLDFAST.ALLOW does not wait for a lease as CL.THROTTLE does, so retry.
-  const LoadTime end = LoadClock::now() + Seconds(10);
-  for (Result<std::string> answer = std::string(); LoadClock::now() < end;) {
-    answer = Call(*socket, {"HOLDFAST.ALLOW", "api"});
-    if (!answer.ok()) {
-      return answer.error();
-    }
-    if (answer->substr(1).starts_with(agent.admits)) {
-      return agent;
-    }
-  }
-  return UnavailableError("the agent got no lease within 10 s");
+  return DecisionTarget{.name = "holdfast agent",
+                        .port = agent->resp_port,
+                        .pids = {agent->pid},
+                        .command = EncodeCommand({"HOLDFAST.ALLOW", "api"}),
+                        .admits = kAllowAdmits};
 }
 
 Status Run(const std::string& holdfast, const std::string& redis_server) {
-  const Result<ScratchDirectory> scratch = ScratchDirectory::Create("/tmp");
-  const Result<std::vector<int>> ports = FreePorts(4);
-  if (!scratch.ok() || !ports.ok()) {
-    return scratch.ok() ? ports.error() : scratch.error();
-  }
-  const auto at = [&](std::size_t i) { return fmt::format("127.0.0.1:{}", (*ports)[i]); };
-  const auto answers = [&](std::size_t i) {
-    return [port = (*ports)[i]] { return RespAnswers(port); };
-  };
-  const std::string& folder = scratch->path();
-  std::deque<LocalServer> servers;  // Servers stop in the reverse order of their start.
-  for (LocalServer::Options& options : std::vector<LocalServer::Options>{
-           {.name = "redis",
-            .command = {redis_server, "--port", std::to_string((*ports)[0]), "--bind", "127.0.0.1",
-                        "--save", "", "--dir", folder},
-            .log_file = folder + "/redis.log",
-            .ready = answers(0)},
-           {.name = "server",
-           .command = {holdfast, "server", "--data-dir", folder + "/data", "--listen", at(1),
-                       "--resp", at(2)},
-           .log_file = folder + "/server.log",
-           .ready = answers(2)},
-           {.name = "agent",
-           .command = {holdfast, "agent", "--region", "eu", "--endpoints", at(1), "--http",
-                       "127.0.0.1:0", "--resp", at(3)},
-           .log_file = folder + "/agent.log",
-           .ready = answers(3)}}) {
-    Result<LocalServer> server = LocalServer::Start(std::move(options));
-    if (!server.ok()) {
-      return server.error();
-    }
-    servers.push_front(std::move(*server));
-  }
-  if (Status made =
-          RunToEnd({.name = "quota create",
-                    .command = {holdfast, "quota", "create", "api", "--rate", "10000000/s",
-                                "--burst", "10000000", "--regions", "eu", "--endpoints", at(1)},
-                    .log_file = folder + "/create.log",
-                    .ready = {}});
-      !made.ok()) {
-    return made;
-  }
-  const Result<System> redis = PrepareRedis((*ports)[0], servers.back().pid());
-  const Result<System> agent = PrepareAgent((*ports)[3], servers.front().pid());
-  if (!redis.ok() || !agent.ok()) {
-    return redis.ok() ? agent.error() : redis.error();
+  CatchInterrupts();
+  QuotaTestbed testbed({.holdfast = holdfast, .redis = redis_server, .work_dir = "/tmp"});
+  const Result<DecisionTarget> redis = PrepareRedis(testbed);
+  const Result<DecisionTarget> agent = redis.ok() ? PrepareAgent(testbed) : redis.error();
+  if (!agent.ok()) {
+    return agent.error();
   }
   fmt::print(
       "| | connections x outstanding | decisions/s | p50 us | p99 us | server CPU us "
       "|\n|---|---|---|---|---|---|\n");
-  for (const Shape& shape : kShapes) {
-    for (const System* system : {&*redis, &*agent}) {
-      if (Status done = Load(*system, shape); !done.ok()) {
+  for (const LoadShape shape : kShapes) {
+    for (const DecisionTarget* target : {&*redis, &*agent}) {
+      if (Status done = Load(*target, shape); !done.ok()) {
         return done;
       }
     }
