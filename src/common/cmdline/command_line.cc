@@ -304,15 +304,18 @@ Verb& Verb::Flag(const char* names, std::optional<bool>& out, const char* help) 
   return *this;
 }
 
-Verb& Verb::Rate(const char* names, std::optional<MilliTokens>& out, MilliTokens least,
-                 const char* help) {
+Verb& Verb::AddParsed(const char* names, const char* type,
+                      std::function<Status(const std::string&, const std::string&)> store,
+                      const char* help) {
   last_ = app_->add_option_function<std::string>(
       names,
-      [&out, names, least](const std::string& text) {
-        out = Accepted(ParseRate(NameOf(names), text, least));
+      [names, store = std::move(store)](const std::string& text) {
+        if (const Status stored = store(NameOf(names), text); !stored.ok()) {
+          throw BadValue{stored.error()};
+        }
       },
       help);
-  last_->type_name("RATE")->multi_option_policy(kLastCounts);
+  last_->type_name(type)->multi_option_policy(kLastCounts);
   return *this;
 }
 

@@ -14,6 +14,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -78,9 +79,22 @@ class Verb {
   Verb& Flag(const char* names, bool& out, const char* help);
   // Tells "no" from nothing: "--shadow,!--no-shadow" takes both.
   Verb& Flag(const char* names, std::optional<bool>& out, const char* help);
-  // Quota, at least `least`: a rate such as 500/s or 30k/min, and tokens such as 6,000.
-  Verb& Rate(const char* names, std::optional<MilliTokens>& out, MilliTokens least,
-             const char* help);
+  // A value that `parse` converts. It receives the option's name as a field, and the text. Help
+  // shows the value as `type`.
+  template <typename T>
+  Verb& Parsed(const char* names, const char* type, std::optional<T>& out,
+               Result<T> (*parse)(const std::string&, std::string_view), const char* help) {
+    const auto store = [&out, parse](const std::string& field, const std::string& text) -> Status {
+      const Result<T> value = parse(field, text);
+      if (!value.ok()) {
+        return value.error();
+      }
+      out = *value;
+      return {};
+    };
+    return AddParsed(names, type, store, help);
+  }
+  // An amount of quota such as 6,000, which must be at least `least`.
   Verb& Tokens(const char* names, std::optional<MilliTokens>& out, MilliTokens least,
                const char* help);
   // One of the given words.
@@ -107,6 +121,9 @@ class Verb {
   friend class CommandLine;
   Verb(CommandLine& line, CLI::App& app) : line_(&line), app_(&app) {}
   Verb& MarkAsPath();
+  Verb& AddParsed(const char* names, const char* type,
+                  std::function<Status(const std::string&, const std::string&)> store,
+                  const char* help);
 
   CommandLine* line_;
   CLI::App* app_;

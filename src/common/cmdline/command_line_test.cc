@@ -6,6 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include "common/cmdline/quota_text.h"
+
 namespace holdfast::cli {
 namespace {
 
@@ -23,7 +25,7 @@ class CommandLineTest : public testing::Test {
     bool flag = false;
     std::vector<std::string> names;
     std::optional<bool> glossy;
-    std::optional<MilliTokens> rate;
+    std::optional<ExactRate> rate;
     std::optional<MilliTokens> drops;
   };
 
@@ -58,7 +60,7 @@ class CommandLineTest : public testing::Test {
         .Flag("--flag", ran.options.flag, "Whether")
         .Names("--names", ran.options.names, "Who")
         .Flag("--glossy,!--matt", ran.options.glossy, "How")
-        .Rate("--rate", ran.options.rate, 1, "How fast")
+        .Parsed("--rate", "RATE", ran.options.rate, ParseExactRate, "How fast")
         .Tokens("--drops", ran.options.drops, 0, "How much")
         .Example("holdfast paint wall north")
         .Exits({kNotAcquired})
@@ -117,7 +119,7 @@ TEST_F(CommandLineTest, ReadsQuotas) {
                        "--drops", "6,000"});
   ASSERT_TRUE(ran.invocation.has_value()) << ran.err;
   EXPECT_EQ(ran.options.names, (std::vector<std::string>{"a", "b", "c"}));
-  EXPECT_EQ(ran.options.rate, 500'000U);
+  EXPECT_EQ(ran.options.rate, (ExactRate{30'000'000, 60}));
   EXPECT_EQ(ran.options.drops, 6'000'000U);
   ExpectRefused({"paint", "wall", "n", "--drops", "x"},
                 "drops \"x\" is not a number of tokens (field=drops, limit=a number such as 500, "

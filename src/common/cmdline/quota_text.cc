@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -14,31 +15,26 @@ __extension__ using Wide = unsigned __int128;
 
 constexpr std::string_view kBlanks = " \t";
 // This exceeds every limit, whatever the period of a rate.
-constexpr Wide kHuge = Wide{kMilliTokensMax} * 1'000'000;
+constexpr Wide kHuge = Wide{kMilliTokensMax} * 10'000'000'000;
 
-struct Period {
-  std::string_view name;
+constexpr std::uint64_t kSecondsInDay = 86'400;
+constexpr std::uint64_t kPeriodSecondsMax = 1'000'000'000;
+constexpr const char* kRateNotation =
+    "a number per unit of time, such as 500/s, 30000/min or 1.5k/s";
+
+struct TimeUnit {
+  std::array<std::string_view, 5> names;  // The first name is the one used in output.
   std::uint64_t seconds;
+  std::uint64_t months = 0;
 };
-// The first name for each length is the one used in output.
-constexpr std::array<Period, 18> kPeriods{{{"s", 1},
-                                           {"sec", 1},
-                                           {"secs", 1},
-                                           {"second", 1},
-                                           {"seconds", 1},
-                                           {"min", 60},
-                                           {"m", 60},
-                                           {"mins", 60},
-                                           {"minute", 60},
-                                           {"minutes", 60},
-                                           {"h", 3600},
-                                           {"hr", 3600},
-                                           {"hrs", 3600},
-                                           {"hour", 3600},
-                                           {"hours", 3600},
-                                           {"d", 86'400},
-                                           {"day", 86'400},
-                                           {"days", 86'400}}};
+constexpr std::array<TimeUnit, 7> kTimeUnits{
+    {{{"s", "sec", "secs", "second", "seconds"}, 1},
+     {{"min", "m", "mins", "minute", "minutes"}, 60},
+     {{"h", "hr", "hrs", "hour", "hours"}, 3600},
+     {{"d", "day", "days"}, kSecondsInDay},
+     {{"week", "w", "wk", "weeks"}, 7 * kSecondsInDay},
+     {{"month", "mo", "months"}, 30 * kSecondsInDay, 1},
+     {{"year", "y", "yr", "years"}, 365 * kSecondsInDay, 12}}};
 
 // A parsed number, in thousandths.
 struct Amount {
@@ -107,14 +103,29 @@ std::optional<Amount> TakeAmount(std::string_view& left) {
   return amount;
 }
 
-const Period* PeriodNamed(std::string_view text) {
-  std::string name(text);
-  std::transform(name.begin(), name.end(), name.begin(), [](char c) {
+std::string LowerCase(std::string_view text) {
+  std::string lower(text);
+  std::transform(lower.begin(), lower.end(), lower.begin(), [](char c) {
     return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
   });
-  const auto* found = std::find_if(kPeriods.begin(), kPeriods.end(),
-                                   [&](const Period& period) { return period.name == name; });
-  return found == kPeriods.end() ? nullptr : found;
+  return lower;
+}
+
+const TimeUnit* TimeUnitNamed(std::string_view name) {
+  const auto* found = std::find_if(kTimeUnits.begin(), kTimeUnits.end(), [&](const TimeUnit& unit) {
+    return std::find(unit.names.begin(), unit.names.end(), name) != unit.names.end();
+  });
+  return name.empty() || found == kTimeUnits.end() ? nullptr : found;
+}
+
+// Consumes a whole number. One that exceeds every period is cut to a value that still does.
+std::optional<std::uint64_t> TakeCount(std::string_view& left) {
+  const std::string_view digits = TakeAll(left, "0123456789");
+  std::uint64_t count = 0;
+  for (const char c : digits) {
+    count = std::min(kPeriodSecondsMax + 1, count * 10 + static_cast<std::uint64_t>(c - '0'));
+  }
+  return digits.empty() ? std::nullopt : std::optional(count);
 }
 
 Error FieldError(const std::string& field, std::string_view text, const std::string& limit,
@@ -129,6 +140,62 @@ Result<MilliTokens> InRange(const std::string& field, std::string_view text, Wid
   }
   return FieldError(field, text, fmt::format("{} to {}", show(least), show(kMilliTokensMax)),
                     amount < least ? "is too low" : "is too high");
+}
+
+// A rate as it was written. A negative one is not valid, and has an amount of 0.
+struct WrittenRate {
+  Amount amount;
+  bool negative = false;
+  std::uint64_t period = 1;
+  std::uint64_t months = 0;
+};
+
+Result<WrittenRate> ReadWrittenRate(const std::string& field, std::string_view text) {
+  std::string_view left = Trimmed(text);
+  if (left.starts_with('-')) {
+    return WrittenRate{.amount = {}, .negative = true};
+  }
+  const std::string_view number = left;
+  const std::optional<Amount> amount = TakeAmount(left);
+  if (!amount.has_value()) {
+    return FieldError(field, text, kRateNotation, "is not a rate");
+  }
+  if (left.empty()) {
+    if (amount->thousandths == 0 && amount->whole) {
+      return WrittenRate{};
+    }
+    return FieldError(field, text, kRateNotation,
+                      fmt::format("has no unit of time: write {0}/s or {0}/min", number));
+  }
+  const std::string rest = LowerCase(Trimmed(left));
+  if (!rest.starts_with('/') && !rest.starts_with("per ")) {
+    return FieldError(field, text, kRateNotation, "is not a rate");
+  }
+  left = Trimmed(std::string_view(rest).substr(rest.starts_with('/') ? 1 : 4));
+  const std::uint64_t count = TakeCount(left).value_or(1);
+  const TimeUnit* unit = TimeUnitNamed(Trimmed(left));
+  if (unit == nullptr) {
+    return FieldError(field, text, kRateNotation,
+                      "has a unit of time other than s, min, h, d, week, month or year");
+  }
+  if (count == 0 || count * unit->seconds > kPeriodSecondsMax) {
+    return FieldError(field, text, "a period of 1 second to 31 years",
+                      count == 0 ? "has a period of 0" : "has a period that is too long");
+  }
+  return WrittenRate{
+      .amount = *amount, .period = count * unit->seconds, .months = count * unit->months};
+}
+
+Result<ExactRate> ToExactRate(const std::string& field, std::string_view text,
+                              const WrittenRate& written) {
+  if (!written.amount.whole) {
+    return FieldError(field, text, "whole thousandths of a token", "has too many decimals");
+  }
+  const auto tokens = InRange(field, text, written.amount.thousandths, 1, ShowTokens);
+  if (!tokens.ok()) {
+    return tokens.error();
+  }
+  return ExactRate{*tokens, written.period};
 }
 
 }  // namespace
@@ -151,43 +218,83 @@ Result<MilliTokens> ParseTokens(const std::string& field, std::string_view text,
 }
 
 Result<MilliTokens> ParseRate(const std::string& field, std::string_view text, MilliTokens least) {
-  constexpr const char* kLimit = "a number per unit of time, such as 500/s, 30000/min or 1.5k/s";
-  std::string_view left = Trimmed(text);
-  if (left.starts_with('-')) {
+  const auto written = ReadWrittenRate(field, text);
+  if (!written.ok()) {
+    return written.error();
+  }
+  if (written->negative) {
     return InRange(field, text, 0, std::max<MilliTokens>(least, 1), ShowRate);
   }
-  const std::string_view number = left;
-  const std::optional<Amount> amount = TakeAmount(left);
-  if (!amount.has_value()) {
-    return FieldError(field, text, kLimit, "is not a rate");
-  }
-  if (left.empty()) {
-    if (amount->thousandths == 0 && amount->whole) {
-      return InRange(field, text, 0, least, ShowRate);
-    }
-    return FieldError(field, text, kLimit,
-                      fmt::format("has no unit of time: write {0}/s or {0}/min", number));
-  }
-  left = Trimmed(left);
-  const bool has_slash = left.starts_with('/');
-  const Period* period = has_slash ? PeriodNamed(Trimmed(left.substr(1))) : nullptr;
-  if (period == nullptr) {
-    return FieldError(field, text, kLimit,
-                      has_slash ? "has a unit of time other than s, min, h or d" : "is not a rate");
-  }
-  const Wide rate = amount->thousandths / period->seconds;
-  if (rate > kMilliTokensMax || (amount->whole && amount->thousandths % period->seconds == 0)) {
+  const Amount& amount = written->amount;
+  const std::uint64_t period = written->period;
+  const Wide rate = amount.thousandths / period;
+  if (rate > kMilliTokensMax || (amount.whole && amount.thousandths % period == 0)) {
     return InRange(field, text, rate, least, ShowRate);
   }
-  const Wide nearest = (amount->thousandths + period->seconds / 2) / period->seconds;
-  const auto* written = std::find_if(kPeriods.begin(), kPeriods.end(), [&](const Period& other) {
-    return other.seconds == period->seconds;
-  });
-  const auto whole = static_cast<MilliTokens>(std::max<Wide>(nearest, 1) * period->seconds);
+  const Wide nearest = (amount.thousandths + period / 2) / period;
+  const auto whole = static_cast<MilliTokens>(std::max<Wide>(nearest, 1) * period);
   return FieldError(field, text, "whole thousandths of a token a second",
-                    fmt::format("is not a whole number of thousandths of a token per second; the "
-                                "nearest valid rate is {}/{}",
-                                ShowTokens(whole), written->name));
+                    "is not a whole number of thousandths of a token per second; the nearest "
+                    "valid rate is " +
+                        ShowExactRate({whole, period}));
+}
+
+Result<ExactRate> ParseExactRate(const std::string& field, std::string_view text) {
+  auto written = ReadWrittenRate(field, text);
+  if (!written.ok()) {
+    return written.error();
+  }
+  // The tokens of a long period can be out of range although those of one second are not.
+  if (Wide& tokens = written->amount.thousandths;
+      tokens > kMilliTokensMax && tokens % written->period == 0) {
+    tokens /= std::exchange(written->period, 1);
+  }
+  return ToExactRate(field, text, *written);
+}
+
+Result<WindowLimit> ParseWindowLimit(const std::string& field, std::string_view text) {
+  const auto written = ReadWrittenRate(field, text);
+  if (!written.ok()) {
+    return written.error();
+  }
+  if (written->months > 1 && written->months != 12) {
+    return FieldError(field, text, "one month, one year, or a fixed length such as 90d",
+                      "spans several calendar months or years");
+  }
+  const auto rate = ToExactRate(field, text, *written);
+  if (!rate.ok()) {
+    return rate.error();
+  }
+  return WindowLimit{*rate, written->months};
+}
+
+Result<std::int64_t> ParseOffset(const std::string& field, std::string_view text) {
+  const Error invalid =
+      FieldError(field, text, "a time such as 2h, -5h30m, -05:00 or 4d", "is not an offset");
+  const std::string lower = LowerCase(Trimmed(text));
+  std::string_view left = lower;
+  const bool negative = left.starts_with('-');
+  left.remove_prefix(negative || left.starts_with('+') ? 1 : 0);
+  std::string in_units(left == "0" ? "0s" : left);
+  if (const std::size_t colon = in_units.find(':'); colon != std::string::npos) {
+    in_units[colon] = 'h';
+    in_units += 'm';
+  }
+  left = in_units;
+  std::uint64_t seconds = 0;
+  do {
+    const std::optional<std::uint64_t> count = TakeCount(left);
+    const TimeUnit* unit = TimeUnitNamed(TakeAll(left, "abcdefghijklmnopqrstuvwxyz"));
+    if (!count.has_value() || unit == nullptr || unit->months != 0) {
+      return invalid;
+    }
+    seconds += *count * unit->seconds;
+    if (seconds > kPeriodSecondsMax) {
+      return FieldError(field, text, "less than the length of the window", "is too long");
+    }
+    left = Trimmed(left);
+  } while (!left.empty());
+  return static_cast<std::int64_t>(seconds) * (negative ? -1 : 1);
 }
 
 std::string ShowTokens(MilliTokens tokens) {
@@ -203,12 +310,25 @@ std::string ShowTokens(MilliTokens tokens) {
 }
 
 std::string ShowRate(MilliTokens rate) {
-  for (const Period& period : kPeriods) {
-    if (period.seconds <= 3600 && rate * period.seconds % kOneToken == 0) {
-      return fmt::format("{}/{}", ShowTokens(rate * period.seconds), period.name);
+  for (const TimeUnit& unit : kTimeUnits) {
+    if (unit.seconds <= 3600 && rate * unit.seconds % kOneToken == 0) {
+      return ShowExactRate({rate * unit.seconds, unit.seconds});
     }
   }
   return ShowTokens(rate) + "/s";
+}
+
+std::string ShowPeriod(std::uint64_t seconds) {
+  const auto unit = std::find_if(kTimeUnits.rbegin(), kTimeUnits.rend(), [&](const TimeUnit& one) {
+    return one.months == 0 && seconds % one.seconds == 0;
+  });
+  return fmt::format("{}{}", seconds / unit->seconds, unit->names[0]);
+}
+
+std::string ShowExactRate(ExactRate rate) {
+  const std::string period = ShowPeriod(rate.period);
+  const bool is_one_unit = period[0] == '1' && period[1] > '9';
+  return fmt::format("{}/{}", ShowTokens(rate.tokens), period.substr(is_one_unit ? 1 : 0));
 }
 
 }  // namespace holdfast::cli

@@ -50,8 +50,9 @@ TEST(QuotaText, RejectsMalformedRates) {
                            "1.2.3/s", "500 s", "5m/s", "0x10/s", "1e3/s", "+5/s"}) {
     ExpectNoRate(text, "is not a rate", kRates);
   }
-  ExpectNoRate("500/", "has a unit of time other than s, min, h or d", kRates);
-  ExpectNoRate("500/week", "has a unit of time other than s, min, h or d", kRates);
+  for (const char* text : {"500/", "500/fortnight", "500/15", "500/1.5h", "500/ms"}) {
+    ExpectNoRate(text, "has a unit of time other than s, min, h, d, week, month or year", kRates);
+  }
 }
 
 TEST(QuotaText, RefusesRatesOutOfRange) {
@@ -114,6 +115,69 @@ TEST(QuotaText, ShowsWhatCanBeTypedAgain) {
   for (MilliTokens rate = 1; rate < kMilliTokensMax; rate = rate * 7 + 3) {
     EXPECT_EQ(Rate(ShowRate(rate)), rate);
     EXPECT_EQ(*ParseTokens("burst", ShowTokens(rate), 0), rate);
+  }
+}
+
+TEST(QuotaText, ReadsExactRates) {
+  struct Case {
+    const char* text;
+    ExactRate rate;
+    const char* shown;
+  };
+  for (const Case& test :
+       {Case{"100/min", {100'000, 60}, "100/min"}, Case{"100 per Minute", {100'000, 60}, "100/min"},
+        Case{"5/15min", {5'000, 900}, "5/15min"}, Case{"5 per 15 minutes", {5'000, 900}, "5/15min"},
+        Case{"0.5/90s", {500, 90}, "0.5/90s"}, Case{"1/d", {1'000, 86'400}, "1/d"},
+        Case{"2/7d", {2'000, 604'800}, "2/week"},
+        Case{"1k/month", {1'000'000, 2'592'000}, "1,000/30d"},
+        Case{"3/year", {3'000, 31'536'000}, "3/365d"},
+        Case{"86400000G/day", {kMilliTokensMax, 1}, "1,000,000,000,000/s"}}) {
+    const auto rate = ParseExactRate("rate", test.text);
+    ASSERT_TRUE(rate.ok()) << test.text;
+    EXPECT_EQ(*rate, test.rate) << test.text;
+    EXPECT_EQ(ShowExactRate(*rate), test.shown);
+    EXPECT_EQ(*ParseExactRate("rate", test.shown), test.rate);
+  }
+}
+
+TEST(QuotaText, RejectsExactRatesOutOfRange) {
+  for (const auto& [text, why] : {std::pair{"0/d", "is too low"},
+                                  {"-1/d", "is too low"},
+                                  {"1001G/s", "is too high"},
+                                  {"99999999999999999999999999999999999999/year", "is too high"},
+                                  {"1.0005/d", "has too many decimals"},
+                                  {"5/0min", "has a period of 0"},
+                                  {"5/32years", "has a period that is too long"},
+                                  {"5/18446744073709551617s", "has a period that is too long"}}) {
+    const auto rate = ParseExactRate("rate", text);
+    ASSERT_FALSE(rate.ok()) << text;
+    EXPECT_EQ(rate.error().message, std::string("rate \"") + text + "\" " + why);
+    EXPECT_EQ(rate.error().field, "rate");
+  }
+}
+
+TEST(QuotaText, OnlyMonthsAndYearsAreCalendarWindows) {
+  EXPECT_EQ(ParseWindowLimit("limit", "1000/month")->months, 1U);
+  EXPECT_EQ(ParseWindowLimit("limit", "1000 per year")->months, 12U);
+  EXPECT_EQ(ParseWindowLimit("limit", "1000/30d")->months, 0U);
+  EXPECT_EQ(ParseWindowLimit("limit", "1000/30d")->rate, (ExactRate{1'000'000, 2'592'000}));
+  EXPECT_EQ(ParseWindowLimit("limit", "1000/3months").error().field, "limit");
+  // Unlike a rate, the limit of a window cannot be reduced to a shorter period.
+  EXPECT_FALSE(ParseWindowLimit("limit", "86400000G/day").ok());
+}
+
+TEST(QuotaText, ReadsOffsets) {
+  for (const auto& [text, seconds] : {std::pair{"2h", 7200},
+                                      {"-5h30m", -19'800},
+                                      {"0", 0},
+                                      {"+05:30", 19'800},
+                                      {"4d 1h", 349'200}}) {
+    EXPECT_EQ(*ParseOffset("window_offset", text), seconds) << text;
+  }
+  for (const char* text : {"", "-", "5", "h", "1month", "1.5h", "--1h", "1:2:3", "99999999999d"}) {
+    const auto offset = ParseOffset("window_offset", text);
+    ASSERT_FALSE(offset.ok()) << text;
+    EXPECT_EQ(offset.error().field, "window_offset");
   }
 }
 
