@@ -13,6 +13,7 @@
 #include "client/library/runner.h"
 #include "client/library/single_call.h"
 #include "client/library/wire.h"
+#include "client/library/wire_central.h"
 
 namespace holdfast::client {
 
@@ -77,6 +78,14 @@ class Client::Impl {
     return Decode(Wait(
                       repeat, {}, [&](BootTime) { return request; }, {}, timeout),
                   decode);
+  }
+
+  // A take has no request id, so a second attempt could spend the tokens twice.
+  Result<TakeResult> TakeOnce(const RawRequest& request, const std::vector<Price>& prices,
+                              Result<TakeResult> (*decode)(std::string_view,
+                                                           const std::vector<Price>&)) {
+    const auto answer = Wait(Repeat::kOnce, {}, [&](BootTime) { return request; }, {});
+    return answer.ok() ? decode(answer->body, prices) : answer.error();
   }
 
   // A verb with a request id. Ids that the client made are under its watermark; so is one that
@@ -455,6 +464,44 @@ Result<PoolPage> Client::ListPools(const std::string& prefix, const std::string&
   return impl_->Ask<PoolPage>(
       Repeat::kRead, EncodeListPools(impl_->NamespaceOr(namespace_name), prefix, page_token),
       DecodeListPools);
+}
+
+Result<SetCentralPoolResult> Client::SetCentralPool(const std::string& pool, const LimitSpec& spec,
+                                                    const std::string& namespace_name) {
+  return impl_->Ask(Repeat::kIdempotent,
+                    EncodeSetCentralPool(impl_->NamespaceOr(namespace_name), pool, spec),
+                    DecodeSetCentralPool);
+}
+
+Result<bool> Client::DropCentralPool(const std::string& pool, const std::string& namespace_name) {
+  // A second attempt could delete a pool that someone has just created again.
+  return impl_->Ask(Repeat::kOnce, EncodeDropCentralPool(impl_->NamespaceOr(namespace_name), pool),
+                    DecodeDropCentralPool);
+}
+
+Result<CentralPool> Client::DescribeCentralPool(const std::string& pool, const std::string& key,
+                                                const std::string& namespace_name) {
+  return impl_->Ask(Repeat::kRead,
+                    EncodeDescribeCentralPool(impl_->NamespaceOr(namespace_name), pool, key),
+                    DecodeDescribeCentralPool);
+}
+
+Result<CentralPoolPage> Client::ListCentralPools(const std::string& prefix,
+                                                 const std::string& page_token,
+                                                 const std::string& namespace_name) {
+  return impl_->Ask(Repeat::kRead,
+                    EncodeListCentralPools(impl_->NamespaceOr(namespace_name), prefix, page_token),
+                    DecodeListCentralPools);
+}
+
+Result<TakeResult> Client::Take(const std::vector<Price>& prices,
+                                const std::string& namespace_name) {
+  return impl_->TakeOnce(EncodeTake(impl_->NamespaceOr(namespace_name), prices), prices,
+                         DecodeTake);
+}
+
+Result<TakeResult> Client::Allow(const std::vector<Price>& prices) {
+  return impl_->TakeOnce(EncodeAllow(prices), prices, DecodeAllow);
 }
 
 }  // namespace holdfast::client

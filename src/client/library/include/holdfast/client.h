@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "holdfast/candidate.h"
+#include "holdfast/central_pools.h"
 #include "holdfast/export.h"
 #include "holdfast/hold.h"
 #include "holdfast/hold_set.h"
@@ -186,6 +187,31 @@ class HOLDFAST_API Client {
   // Those that begin with `prefix`, by name. An empty `page_token` begins.
   Result<PoolPage> ListPools(const std::string& prefix, const std::string& page_token = {},
                              const std::string& namespace_name = {});
+
+  // --- central pools; from feature level 5, and kUnsupported from an older release ---
+  // Creates the pool, or changes it. Its buckets keep what they have spent. Safe to repeat.
+  Result<SetCentralPoolResult> SetCentralPool(const std::string& pool, const LimitSpec& spec,
+                                              const std::string& namespace_name = {});
+  // Deletes the pool and forgets its keys. Returns false if there is no such central pool.
+  Result<bool> DropCentralPool(const std::string& pool, const std::string& namespace_name = {});
+  // With a key, the result also describes that key's bucket.
+  Result<CentralPool> DescribeCentralPool(const std::string& pool, const std::string& key = {},
+                                          const std::string& namespace_name = {});
+  // Lists the pools that begin with `prefix`, by name. The first page has an empty `page_token`.
+  Result<CentralPoolPage> ListCentralPools(const std::string& prefix,
+                                           const std::string& page_token = {},
+                                           const std::string& namespace_name = {});
+
+  // --- rate limit requests ---
+  // Both methods decide 1 to 256 prices as one request. A refusal is a normal result. A mistake,
+  // such as a missing key or an unknown pool, is an error that names the field, and spends nothing.
+  // A request is never sent twice, so after kUnknownOutcome the tokens may have been spent.
+  //
+  // Asks a server, which decides central pools only. Either all prices are paid, or none.
+  Result<TakeResult> Take(const std::vector<Price>& prices, const std::string& namespace_name = {});
+  // Asks an agent, which decides leased, central and local limits in its own namespace. The
+  // client's endpoint must be the agent's gRPC address.
+  Result<TakeResult> Allow(const std::vector<Price>& prices);
 
  private:
   class Impl;
