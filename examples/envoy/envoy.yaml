@@ -1,11 +1,11 @@
 # Envoy in front of a service at port 8000, with a `holdfast agent` on the same machine. Try it:
 #
-#   holdfast agent --region eu --data-dir agent --rules rules.yaml &
+#   holdfast agent --rules rules.yaml --rules-mode local &
 #   envoy -c envoy.yaml &
 #   curl -i -H 'x-tenant: acme' http://127.0.0.1:10000/
 #
-# Whoever sends x-tenant chooses who pays: in earnest it has to come from what has authenticated the
-# client, such as Envoy's jwt_authn filter.
+# Whoever sends x-tenant chooses who pays. In production, take the tenant from the filter that
+# authenticates the client, such as Envoy's jwt_authn.
 static_resources:
   listeners:
     - name: edge
@@ -17,14 +17,17 @@ static_resources:
               typed_config:
                 "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
                 stat_prefix: edge
+                # Take the client's address from the connection, and not from a header that it can forge.
+                use_remote_address: true
                 http_filters:
                   - name: envoy.filters.http.ratelimit
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit
                       domain: edge
-                      # Without this line EVERY request passes while the agent is away.
+                      # Without this line, every request passes while the agent or its server does not respond.
                       failure_mode_deny: true
-                      timeout: 0.020s
+                      # A central rule waits for a write to disk, which can exceed Envoy's default of 20 ms.
+                      timeout: 0.250s
                       enable_x_ratelimit_headers: DRAFT_VERSION_03
                       rate_limit_service:
                         transport_api_version: V3
@@ -38,21 +41,23 @@ static_resources:
                   virtual_hosts:
                     - name: edge
                       domains: ["*"]
-                      # One descriptor for each entry: all of their pools pay, or none does. A request
-                      # without the header x-tenant has only the first one.
+                      # Each entry produces one descriptor. A request without the header x-tenant has
+                      # only the first one.
                       rate_limits:
                         - actions:
-                            - generic_key: {descriptor_value: request}
+                            - remote_address: {}
                         - actions:
                             - request_headers: {header_name: x-tenant, descriptor_key: tenant}
                       routes:
                         - match: {prefix: /export}
                           route:
                             cluster: service
-                            # Instead of those above.
+                            # These replace the entries of the virtual host.
                             rate_limits:
                               - actions:
-                                  - generic_key: {descriptor_value: request}
+                                  - remote_address: {}
+                              - actions:
+                                  - request_headers: {header_name: x-tenant, descriptor_key: tenant}
                               - actions:
                                   - request_headers: {header_name: x-tenant, descriptor_key: tenant}
                                   - generic_key: {descriptor_value: export}

@@ -1,21 +1,25 @@
-# Which pools pay for the descriptors that envoy.yaml makes. For `holdfast agent --rules`; docs/guides/envoy.md
-# explains each key. This makes the pools:
+# The limits for the descriptors that envoy.yaml produces. This is a plain configuration file of
+# envoyproxy/ratelimit, which docs/guides/envoy.md explains. Use it with one of these commands:
 #
-#   holdfast quota create everybody --rate 60000/min --burst 2000 --regions eu
-#   holdfast quota create tenants/acme --rate 30000/min --burst 6000 --regions eu
+#   holdfast agent --rules rules.yaml --rules-mode central   # Exact limits that all agents share.
+#   holdfast agent --rules rules.yaml --rules-mode local     # Limits for each agent, without a server.
 domain: edge
 descriptors:
-  # Every request.
-  - key: generic_key
-    value: request
-    pool: everybody
+  # Each client address has its own limit.
+  - key: remote_address
+    rate_limit:
+      unit: second
+      requests_per_unit: 20
 
-  # The quota that a tenant bought: a pool for each. Without a pool a tenant gets nothing.
+  # Each tenant has its own limit.
   - key: tenant
-    pool: tenants/{tenant}
+    rate_limit:
+      unit: minute
+      requests_per_unit: 600
     descriptors:
-      # An export costs its tenant 50 requests.
+      # Exports have an additional, much lower limit.
       - key: generic_key
         value: export
-        pool: tenants/{tenant}
-        cost: 50
+        rate_limit:
+          unit: day
+          requests_per_unit: 2

@@ -1,159 +1,267 @@
-// Builds the agent's gRPC quota methods from Envoy rules, and prints the pools that they need.
+// Loads the agent's rules, hands their limits and pools to the agent, and watches their files.
 #include "agent/daemon/quota_grpc.h"
 
 #include <algorithm>
-#include <cstdint>
-#include <set>
+#include <filesystem>
+#include <map>
+#include <system_error>
 #include <utility>
-#include <vector>
 
-#include <fmt/format.h>
-
-#include "agent/envoy/rules_file.h"
 #include "agent/envoy/should_rate_limit.h"
 #include "agent/quota/allow.h"
-#include "client/connect/service.h"
-#include "common/cmdline/output.h"
-#include "common/cmdline/quota_text.h"
+#include "common/base/escape.h"
+#include "common/base/log.h"
+#include "common/metrics/metric_families.h"
 
 namespace holdfast::agent_daemon {
 namespace {
 
 constexpr const char* kDefaultListen = "127.0.0.1:8081";
+constexpr Duration kRulesPollInterval = Seconds(1);
+constexpr Duration kFeatureLevelWait = Seconds(1);
 
-std::uint64_t SecondsOf(envoy::Unit unit) {
-  constexpr std::uint64_t kDay = 86'400;
-  switch (unit) {
-    case envoy::Unit::kSecond:
-      return 1;
-    case envoy::Unit::kMinute:
-      return 60;
-    case envoy::Unit::kHour:
-      return 3600;
-    case envoy::Unit::kDay:
-      return kDay;
-    case envoy::Unit::kWeek:
-      return 7 * kDay;
-    case envoy::Unit::kMonth:
-      return 30 * kDay;
-    case envoy::Unit::kYear:
-      return 365 * kDay;
+Result<envoy::RuleSettings> DefaultSettingsOf(const GrpcOptions& options) {
+  const auto mode = limits::ParseMode(options.mode.value_or("leased"), "rules-mode");
+  const auto on_unavailable =
+      envoy::ParseOnUnavailable(options.on_unavailable.value_or("error"), "rules-on-unavailable");
+  if (!mode.ok() || !on_unavailable.ok()) {
+    return mode.ok() ? on_unavailable.error() : mode.error();
   }
-  return 1;
+  return envoy::RuleSettings{.mode = *mode, .on_unavailable = *on_unavailable};
 }
 
-// Converts the limit of a rule to the size of a pool. The burst is all requests of one unit, which
-// a fixed window also admits at once. The rate is rounded down, and 0 means too low for any pool.
-QuotaSize SizeFor(const envoy::Rule& rule) {
-  const std::uint64_t tokens = std::min(rule.limit->requests * rule.cost, kMilliTokensMax);
-  return {.rate = tokens / SecondsOf(rule.limit->unit), .burst = std::max(tokens, kOneToken)};
-}
-
-std::string CommandFor(const envoy::Rule& rule, const std::string& region,
-                       const std::string& service) {
-  const std::string pool = rule.pool.ToString();
-  const std::string create = "holdfast quota create " + pool;
-  if (!rule.limit) {
-    return fmt::format("# {} --rate RATE --burst TOKENS --regions {}{}  # {} has no rate_limit",
-                       create, region, service, rule.where);
-  }
-  const QuotaSize size = SizeFor(rule);
-  if (size.rate == 0) {
-    return fmt::format("# {}: the limit of {} is below 3.6/h, the lowest rate of a pool", pool,
-                       rule.where);
-  }
-  return fmt::format("{}{} --rate {} --burst {} --regions {}{}",
-                     rule.pool.IsFixed() ? "" : "# for each value: ", create,
-                     cli::ShowRate(size.rate), cli::ShowTokens(size.burst), region, service);
-}
-
-// Returns the first rule of each pool.
-std::vector<const envoy::Rule*> RulesWithPools(const envoy::Rules& rules) {
-  std::set<std::string> seen;
-  std::vector<const envoy::Rule*> found;
-  for (const envoy::Rule* rule : rules.All()) {
-    if (rule->kind == envoy::Rule::Kind::kPool && seen.insert(rule->pool.ToString()).second) {
-      found.push_back(rule);
-    }
-  }
-  return found;
+// A pipe, such as that of `--rules <(command)`, cannot be read again.
+bool CanBeReadAgain(const std::string& path) {
+  std::error_code ignored;
+  return !std::filesystem::is_other(path, ignored);
 }
 
 }  // namespace
 
+// Has the service enable central pools, which a new server has not done yet. The agent's callback
+// shares this object, because it may outlive the rules.
+class QuotaRules::FeatureLevelRequest : public std::enable_shared_from_this<FeatureLevelRequest> {
+ public:
+  // Does nothing while an attempt is under way, or after one has succeeded.
+  void Attempt(agent::Agent& agent) {
+    {
+      const std::lock_guard lock(mutex_);
+      if (succeeded_ || std::exchange(under_way_, true)) {
+        return;
+      }
+    }
+    agent.RaiseFeatureLevel(
+        core::CentralMessages::kFirstLevel,
+        [self = shared_from_this()](const Status& status) { self->RecordOutcome(status); });
+  }
+
+  void WaitForAttempt() {
+    std::unique_lock lock(mutex_);
+    finished_.wait_for(lock, kFeatureLevelWait, [this] { return !under_way_; });
+  }
+
+ private:
+  void RecordOutcome(const Status& status) {
+    const std::lock_guard lock(mutex_);
+    under_way_ = false;
+    succeeded_ = status.ok();
+    if (!status.ok() && std::exchange(logged_, status.error().code) != status.error().code) {
+      log::Warning("central rules cannot be decided yet error=\"{}\"",
+                   EscapeLine(status.error().message));
+    }
+    finished_.notify_all();
+  }
+
+  std::mutex mutex_;
+  std::condition_variable finished_;
+  bool under_way_ = false;
+  bool succeeded_ = false;
+  std::optional<ErrorCode> logged_;
+};
+
 void AddGrpcOptions(cli::Verb& verb, GrpcOptions& options) {
   verb.Text("--grpc", options.listen,
-            "HOST:PORT of the gRPC listener for local processes and Envoy (off; with --rules "
-            "127.0.0.1:8081)")
+            "HOST:PORT of the gRPC listener for local processes and Envoy (off; 127.0.0.1:8081 if "
+            "--rules has rules for Envoy)")
       .Path("--rules", options.rules,
-            "Rules that map Envoy's descriptors to pools: a configuration file of "
-            "envoyproxy/ratelimit, or a directory of such files")
+            "A configuration file of envoyproxy/ratelimit, a file with named local limits, or a "
+            "directory of such files. They are reloaded when they change, and on SIGHUP")
+      .Choice("--rules-mode", options.mode, {"leased", "central", "local"},
+              "How rules without a mode are enforced: by leased pools that you create, by exact "
+              "windows at the service, or by this agent alone (leased)")
+      .Choice("--rules-on-unavailable", options.on_unavailable, {"error", "allow", "deny"},
+              "What Envoy gets if the service does not decide a central rule in time; after an "
+              "error its failure_mode_deny decides (error)")
       .Flag("--check-rules", options.check_rules,
-            "Validate the rules, print the commands that create their pools, and exit");
+            "Validate the rules, print their limits and the commands that create their pools, and "
+            "exit");
 }
 
-Result<std::optional<envoy::Rules>> LoadRules(const GrpcOptions& options) {
+Result<std::optional<LoadedRules>> LoadRules(const GrpcOptions& options,
+                                             const std::string& region) {
   if (options.rules.empty()) {
-    if (options.check_rules) {
-      return InvalidArgument("check-rules", "together with --rules", "--check-rules needs --rules");
+    const std::string flag = options.check_rules      ? "check-rules"
+                             : options.mode           ? "rules-mode"
+                             : options.on_unavailable ? "rules-on-unavailable"
+                                                      : "";
+    if (!flag.empty()) {
+      return InvalidArgument(flag, "together with --rules", "--" + flag + " needs --rules");
     }
-    return std::optional<envoy::Rules>();
+    return std::optional<LoadedRules>();
   }
-  Result<envoy::Rules> rules = envoy::ReadRules(options.rules);
+  const Result<envoy::RuleSettings> defaults = DefaultSettingsOf(options);
+  auto files = defaults.ok() ? envoy::ReadRulesFiles(options.rules) : defaults.error();
+  if (!files.ok()) {
+    return files.error();
+  }
+  const envoy::RulesOptions parsing{.defaults = *defaults, .has_region = !region.empty()};
+  Result<envoy::Rules> rules = envoy::ParseRules(*files, parsing);
   if (!rules.ok()) {
     return rules.error();
   }
-  return std::optional(std::move(*rules));
+  return std::optional(LoadedRules{parsing, std::move(*files),
+                                   std::make_shared<const envoy::Rules>(std::move(*rules))});
 }
 
-int PrintPools(const cli::Invocation& invocation, const std::optional<envoy::Rules>& rules,
-               const std::string& region) {
-  const std::string service = cli::SameService(invocation.connection);
-  std::vector<cli::Object> pools;
-  std::string lines;
-  for (const envoy::Rule* rule : RulesWithPools(*rules)) {
-    const std::string command = CommandFor(*rule, region, service);
-    lines += command + "\n";
-    cli::Object pool{{"pool", rule->pool.ToString()}, {"rule", rule->where}, {"command", command}};
-    if (rule->limit) {
-      pool.push_back({"rate_milli", SizeFor(*rule).rate});
-      pool.push_back({"burst_milli", SizeFor(*rule).burst});
+std::string GrpcAddressOf(const GrpcOptions& options, const std::optional<LoadedRules>& rules) {
+  const bool serves_envoy = rules.has_value() && !rules->rules->domains.empty();
+  return options.listen.empty() && serves_envoy ? kDefaultListen : options.listen;
+}
+
+QuotaRules::QuotaRules(const GrpcOptions& options, agent::Agent& agent, bool serves_grpc)
+    : path_(options.rules),
+      serves_grpc_(serves_grpc),
+      agent_(agent),
+      feature_level_(std::make_shared<FeatureLevelRequest>()),
+      rules_(std::make_shared<const envoy::Rules>()) {}
+
+std::unique_ptr<QuotaRules> QuotaRules::Start(const GrpcOptions& options,
+                                              std::optional<LoadedRules> rules,
+                                              agent::Agent& agent) {
+  std::unique_ptr<QuotaRules> started(
+      new QuotaRules(options, agent, !GrpcAddressOf(options, rules).empty()));
+  if (rules.has_value()) {
+    const std::lock_guard lock(started->reload_mutex_);
+    started->reloader_.emplace(std::move(*rules));
+    started->ApplyRules();
+    started->watcher_ = std::thread(&QuotaRules::Watch, started.get());
+  }
+  return started;
+}
+
+QuotaRules::~QuotaRules() {
+  {
+    const std::lock_guard lock(reload_mutex_);
+    stopping_ = true;
+  }
+  stop_requested_.notify_all();
+  if (watcher_.joinable()) {
+    watcher_.join();
+  }
+}
+
+agent::GrpcFront::Methods QuotaRules::methods() {
+  return {
+      {agent::kAllow, agent::Allow(agent_)},
+      {envoy::kShouldRateLimit, envoy::ShouldRateLimit([this] { return CurrentRules(); }, agent_)}};
+}
+
+std::shared_ptr<const envoy::Rules> QuotaRules::CurrentRules() const {
+  const std::lock_guard lock(rules_mutex_);
+  return rules_;
+}
+
+void QuotaRules::Reload() {
+  const std::lock_guard lock(reload_mutex_);
+  if (reloader_.has_value() && CanBeReadAgain(path_)) {
+    HandleReload(reloader_->Load(envoy::ReadRulesFiles(path_)));
+  }
+}
+
+void QuotaRules::Watch() {
+  std::unique_lock lock(reload_mutex_);
+  while (!stop_requested_.wait_for(lock, kRulesPollInterval, [this] { return stopping_; })) {
+    if (needs_central_pools_) {
+      feature_level_->Attempt(agent_);
     }
-    pools.push_back(std::move(pool));
-  }
-  if (invocation.format == cli::Format::kJson) {
-    cli::Print(invocation.format, {{"pools", std::move(pools)}});
-  } else {
-    cli::PrintRaw(lines);
-  }
-  return cli::kDone;
-}
-
-std::string GrpcAddressOf(const GrpcOptions& options) {
-  return options.listen.empty() && !options.rules.empty() ? kDefaultListen : options.listen;
-}
-
-std::size_t CountPools(const std::optional<envoy::Rules>& rules) {
-  return rules.has_value() ? RulesWithPools(*rules).size() : 0;
-}
-
-Result<agent::GrpcFront::Methods> MakeQuotaMethods(std::optional<envoy::Rules> rules,
-                                                   agent::Agent& agent) {
-  const agent::TakeFunction take = [&agent](const auto& prices) { return agent.Take(prices); };
-  if (rules) {
-    // These takes get no tokens yet, but they make the agent request a lease for each pool. The
-    // lease is then there when the first real request comes.
-    for (const envoy::Rule* rule : RulesWithPools(*rules)) {
-      if (rule->pool.IsFixed()) {
-        if (const auto taken = take({{rule->pool.Expand({}), rule->cost}}); !taken.ok()) {
-          return taken.error();
-        }
+    if (CanBeReadAgain(path_)) {
+      if (const std::optional<Status> outcome = reloader_->Poll(envoy::ReadRulesFiles(path_))) {
+        HandleReload(*outcome);
       }
     }
   }
-  return agent::GrpcFront::Methods{
-      {agent::kAllow, agent::Allow(take)},
-      {envoy::kShouldRateLimit, envoy::ShouldRateLimit(std::move(rules), take)}};
+}
+
+void QuotaRules::HandleReload(const Status& status) {
+  if (status.ok()) {
+    ApplyRules();
+    log::Info("rules were reloaded pools_of_rules={} local_limits={}", CountPools(),
+              reloader_->rules()->local_limits.size());
+    return;
+  }
+  {
+    const std::lock_guard lock(rules_mutex_);
+    counts_ = reloader_->counts();
+  }
+  log::Error("rules were not reloaded, so the previous rules still apply error=\"{}\"",
+             EscapeLine(status.error().message));
+}
+
+void QuotaRules::ApplyRules() {
+  const envoy::Rules& rules = *reloader_->rules();
+  for (const std::string& warning : rules.warnings) {
+    log::Warning("rules contain a misplaced key warning=\"{}\"", EscapeLine(warning));
+  }
+  if (!rules.domains.empty() && !serves_grpc_) {
+    log::Warning("rules for Envoy have no effect until a restart opens the gRPC listener");
+  }
+  std::vector<std::string> pools;
+  // A descriptor that carries its own limit is central if its domain is.
+  needs_central_pools_ = std::ranges::any_of(rules.domains, [](const auto& domain) {
+    return domain.second.mode == limits::Mode::kCentral;
+  });
+  for (const envoy::Rule* const rule : rules.FirstOfEachPool()) {
+    if (rule->kind == envoy::Rule::Kind::kOnDemand) {
+      needs_central_pools_ |= rule->settings.mode == limits::Mode::kCentral;
+    } else if (rule->pool.IsFixed()) {
+      pools.push_back(rule->pool.ToString());
+    }
+  }
+  if (needs_central_pools_) {
+    feature_level_->Attempt(agent_);
+    feature_level_->WaitForAttempt();
+  }
+  std::map<std::string, core::LimitSpec> local_limits;
+  for (const auto& [name, limit] : rules.local_limits) {
+    local_limits.emplace(name, limit.spec);
+  }
+  agent_.KeepPools(std::move(pools));
+  agent_.SetLocalLimits(std::move(local_limits));
+  const std::lock_guard lock(rules_mutex_);
+  rules_ = reloader_->rules();
+  counts_ = reloader_->counts();
+}
+
+std::size_t QuotaRules::CountPools() const {
+  return CurrentRules()->FirstOfEachPool().size();
+}
+
+std::string QuotaRules::Metrics() const {
+  std::unique_lock lock(rules_mutex_);
+  const std::optional<envoy::ReloadCounts> counts = counts_;
+  lock.unlock();
+  if (!counts.has_value()) {
+    return {};
+  }
+  metrics::MetricFamilies families;
+  families.Open("holdfast_agent_rules_reloads_total", metrics::MetricFamilies::Type::Counter,
+                "Reloads of the rules since the start, by outcome: ok or failed.");
+  families.Add({{"outcome", "ok"}}, static_cast<double>(counts->succeeded));
+  families.Add({{"outcome", "failed"}}, static_cast<double>(counts->failed));
+  families.Gauge("holdfast_agent_rules_reload_failed",
+                 "1 if the last reload of the rules failed, so that older rules still apply.",
+                 counts->last_failed ? 1 : 0);
+  return families.Text();
 }
 
 }  // namespace holdfast::agent_daemon

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
+#include "service/core/central/limit_spec.h"
 #include "service/core/checks.h"
 #include "service/core/limits.h"
 
@@ -32,14 +33,12 @@ void AppendEscaped(std::string_view value, std::string& out) {
 
 }  // namespace
 
-Result<PoolName> PoolName::Parse(std::string_view text, const std::vector<std::string>& keys) {
+Result<PoolName> PoolName::ParseKey(std::string_view text, const std::vector<std::string>& keys) {
   PoolName name;
-  std::string example;  // The name with a harmless value in each placeholder, for validation.
   std::string_view left = text;
   while (!left.empty()) {
     const std::size_t open = std::min(left.find('{'), left.size());
     name.AddText(left.substr(0, open));
-    example += left.substr(0, open);
     left.remove_prefix(open);
     if (left.empty()) {
       break;
@@ -54,9 +53,21 @@ Result<PoolName> PoolName::Parse(std::string_view text, const std::vector<std::s
           core::Quoted(key) + " is not a key of this descriptor or of its parents");
     }
     name.AddValue(static_cast<std::size_t>(keys.rend() - found) - 1, key);
-    example += 'x';
     left.remove_prefix(close + 1);
   }
+  return name;
+}
+
+Result<PoolName> PoolName::Parse(std::string_view text, const std::vector<std::string>& keys) {
+  Result<PoolName> name = ParseKey(text, keys);
+  if (!name.ok()) {
+    return name;
+  }
+  std::string example;  // The name with a harmless value in each placeholder, for validation.
+  for (const Placeholder& placeholder : name->placeholders_) {
+    example += placeholder.before + "x";
+  }
+  example += name->end_;
   if (text.starts_with('{')) {
     return InvalidArgument("pool", "a letter or digit first, such as tenants/" + std::string(text),
                            "a pool name cannot begin with a placeholder");
@@ -89,6 +100,22 @@ std::string PoolName::Expand(const std::vector<Entry>& entries) const {
   }
   name += end_;
   return name.size() <= core::kResourceBytesMax ? name : std::string();
+}
+
+std::string PoolName::ExpandKey(const std::vector<Entry>& entries) const {
+  std::string key;
+  for (const Placeholder& placeholder : placeholders_) {
+    HF_CHECK(placeholder.entry < entries.size(), "the descriptor is shorter than its rule");
+    const std::string_view value = entries[placeholder.entry].value;
+    key += placeholder.before;
+    if (placeholders_.size() > 1) {
+      absl::StrAppend(&key, value.size(), ":");
+    }
+    key += value;
+  }
+  key += end_;
+  // An empty key would mean that the request has none.
+  return key.empty() && !IsFixed() ? "(empty)" : core::NormalizeLimitKey(key);
 }
 
 std::string PoolName::ToString() const {

@@ -1,282 +1,282 @@
-// Evaluates one rate limit request: matches rules, checks what is refused without a charge, charges
-// the pools, and then consults the rules that are in shadow mode.
+// Evaluates one rate limit request in three stages. A stage sends its batches to the limiter at the
+// same time, and each batch pays entirely or not at all.
+//
+// 1. The ordinary rules are one batch. Each charge or refund is its own, so that it is never lost
+//    to a refusal.
+// 2. In quota mode, each quota is a batch. The request is refused only if all of them are.
+// 3. Each rule in shadow mode is a batch, whose refusal or failure is ignored.
+//
+// Once the request is refused, the remaining batches only read their buckets.
 #include "agent/envoy/rate_limit_handler.h"
 
 #include <algorithm>
-#include <cmath>
-#include <cstdint>
-#include <limits>
+#include <atomic>
+#include <cstddef>
+#include <map>
 #include <optional>
-#include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
-#include "agent/quota/limit_response.h"
+#include "agent/envoy/descriptor.h"
+#include "common/base/check.h"
+#include "common/base/errors.h"
 #include "envoy/service/ratelimit/v3/rls.pb.h"
 
 namespace holdfast::envoy {
-
-namespace rls = ::envoy::service::ratelimit::v3;
-
 namespace {
-using RateLimit = rls::RateLimitResponse::RateLimit;
 
-constexpr std::int64_t kNanos = 1'000'000'000;
-constexpr std::uint64_t kMinute = 60;
+using DescriptorGroup = std::vector<Descriptor*>;
 
-std::uint32_t ClampToUint32(std::uint64_t number) {
-  return static_cast<std::uint32_t>(
-      std::min<std::uint64_t>(number, std::numeric_limits<std::uint32_t>::max()));
+bool AnyOverLimit(const DescriptorGroup& group) {
+  return std::ranges::any_of(group, &Descriptor::over_limit);
 }
 
-Duration TimeToEarn(MilliTokens tokens, MilliTokens rate) {
-  const double nanoseconds =
-      std::ceil(static_cast<double>(tokens) * kNanos / static_cast<double>(rate));
-  return Duration(static_cast<std::int64_t>(
-      std::min(nanoseconds, static_cast<double>(bucket::kRetryMax.count()))));
+bool IsUndecided(const DescriptorGroup& group) {
+  return !AnyOverLimit(group) && std::ranges::any_of(group, &Descriptor::undecided);
 }
 
-// One descriptor of the request, with its rule and its result.
-struct DescriptorState {
-  const Rule* rule = nullptr;  // Null if no rule limits the descriptor.
-  MilliTokens cost = 0;        // 0 only checks whether a hit would pass.
-  // The index of its pool in the price list, if it has a pool.
-  std::optional<std::size_t> price_index;
-  agent::TakeResult taken{};
-  bool over_limit = false;
+// Returns when all descriptors of a group can pass, or Duration::max() if they never can.
+Duration GroupRetryAfter(const DescriptorGroup& group) {
+  Duration longest{};
+  for (const Descriptor* const descriptor : group) {
+    if (descriptor->over_limit) {
+      longest = std::max(longest, RetryAfter(*descriptor).value_or(Duration::max()));
+    }
+  }
+  return longest;
+}
 
-  bool UsesPool(bool shadow) const { return price_index.has_value() && rule->shadow == shadow; }
+// One call of the limiter.
+struct DescriptorBatch {
+  DescriptorGroup members;  // Each of them has a price.
+  bool read_only = false;
+  std::optional<Error> error{};
 };
 
-class RequestEvaluator {
+void RecordDecision(const limits::Decision& decision, bool read_only, Descriptor& descriptor) {
+  descriptor.decision = decision;
+  if (decision.admitted || read_only || descriptor.rule->shadow) {
+    return;
+  }
+  if (descriptor.IsAdjustment()) {
+    // A charge to a pool that does not exist must not look as if the limit worked.
+    descriptor.over_limit =
+        descriptor.price->action == core::TakeAction::kCharge && limits::IsMistake(decision.reason);
+  } else if (decision.reason == limits::Reason::kUnavailable &&
+             descriptor.rule->settings.on_unavailable != OnUnavailable::kDeny) {
+    descriptor.undecided = true;
+  } else {
+    descriptor.over_limit = true;
+  }
+}
+
+class RequestEvaluator : public std::enable_shared_from_this<RequestEvaluator> {
  public:
-  RequestEvaluator(const rls::RateLimitRequest& request, const Rules& rules,
-                   const agent::TakeFunction& take)
-      : take_(take) {
-    std::set<std::string_view> replaced;
-    std::vector<std::vector<Entry>> entries;
-    for (const rls::RateLimitDescriptor& descriptor : request.descriptors()) {
-      auto& steps = entries.emplace_back();
-      for (const auto& entry : descriptor.entries()) {
-        steps.push_back({entry.key(), entry.value()});
-      }
-      DescriptorState& state = states_.emplace_back();
-      state.rule = rules.Find(request.domain(), steps);
-      if (state.rule != nullptr) {
-        replaced.insert(state.rule->replaces.begin(), state.rule->replaces.end());
-      }
-    }
-    for (std::size_t i = 0; i < states_.size(); ++i) {
-      DescriptorState& state = states_[i];
-      if (state.rule != nullptr && replaced.contains(state.rule->name)) {
-        state.rule = nullptr;
-      }
-      if (state.rule != nullptr && state.rule->kind != Rule::Kind::kUnlimited) {
-        const rls::RateLimitDescriptor& descriptor = request.descriptors(static_cast<int>(i));
-        Add(state, entries[i],
-            descriptor.has_hits_addend() ? descriptor.hits_addend().value()
-                                         : std::max<std::uint64_t>(request.hits_addend(), 1));
-      }
-    }
-  }
+  RequestEvaluator(std::vector<Descriptor> descriptors, std::shared_ptr<const Rules> rules,
+                   limits::Limiter& limiter, BootTime deadline, double jitter,
+                   ResponseCallback done);
 
-  Status Run() {
-    // First handle the descriptors that are refused outright or only check, so that no pool is
-    // charged for a request that fails anyway.
-    const bool needs_inspection =
-        std::any_of(states_.begin(), states_.end(), [](const DescriptorState& state) {
-          return state.over_limit || (state.cost == 0 && state.UsesPool(/*shadow=*/false));
-        });
-    if (needs_inspection) {
-      if (Status inspected = Inspect(); !inspected.ok()) {
-        return inspected;
-      }
-    }
-    if (!IsOverLimit()) {
-      if (Status charged = Charge(); !charged.ok()) {
-        return charged;
-      }
-    }
-    return ChargeShadowRules();
-  }
-
-  void WriteResponse(double jitter, rls::RateLimitResponse& response) const {
-    std::optional<Duration> retry_after = Duration{};
-    for (const DescriptorState& state : states_) {
-      auto& status = *response.add_statuses();
-      status.set_code(state.over_limit ? rls::RateLimitResponse::OVER_LIMIT
-                                       : rls::RateLimitResponse::OK);
-      if (state.rule == nullptr) {
-        continue;
-      }
-      const std::optional<Duration> reset = WriteLimit(state, status);
-      if (state.over_limit) {
-        retry_after =
-            reset && retry_after ? std::optional(std::max(*reset, *retry_after)) : std::nullopt;
-      }
-    }
-    response.set_overall_code(IsOverLimit() ? rls::RateLimitResponse::OVER_LIMIT
-                                            : rls::RateLimitResponse::OK);
-    if (IsOverLimit() && retry_after) {
-      auto& header = *response.add_response_headers_to_add();
-      header.set_key("retry-after");
-      header.set_value(std::to_string(agent::RetryAfterSeconds(*retry_after, jitter)));
-    }
-  }
+  // Starts the next stage that has any batches, or responds if there is none.
+  void Continue();
 
  private:
-  void Add(DescriptorState& state, const std::vector<Entry>& entries, std::uint64_t hits) {
-    const Rule& rule = *state.rule;
-    std::string pool = rule.kind == Rule::Kind::kPool ? rule.pool.Expand(entries) : std::string();
-    if (pool.empty()) {
-      state.over_limit = !rule.shadow;
-      return;
+  enum class Stage : std::uint8_t { kOrdinary, kQuotas, kShadow, kDone };
+
+  void PlanStage();
+  void AddBatch(const DescriptorGroup& group, bool read_only);
+  void Send(DescriptorBatch& batch);
+  bool AreQuotasExhausted() const;
+  bool IsOverLimit() const { return AnyOverLimit(ordinary_) || AreQuotasExhausted(); }
+  bool NeedsService() const;
+  Result<rls::RateLimitResponse> MakeResponse() const;
+
+  const std::shared_ptr<const Rules> rules_;  // A reload must not destroy the descriptors' rules.
+  std::vector<Descriptor> descriptors_;
+  limits::Limiter& limiter_;
+  const BootTime deadline_;
+  const double jitter_;
+  const ResponseCallback done_;
+
+  DescriptorGroup ordinary_;
+  std::map<std::string_view, DescriptorGroup> quotas_;
+  Stage next_stage_ = Stage::kOrdinary;
+  // The callbacks of a stage may run on different threads. Each touches only its own batch, and the
+  // last one continues.
+  std::vector<DescriptorBatch> batches_;
+  std::atomic<std::size_t> unfinished_ = 0;
+};
+
+RequestEvaluator::RequestEvaluator(std::vector<Descriptor> descriptors,
+                                   std::shared_ptr<const Rules> rules, limits::Limiter& limiter,
+                                   BootTime deadline, double jitter, ResponseCallback done)
+    : rules_(std::move(rules)),
+      descriptors_(std::move(descriptors)),
+      limiter_(limiter),
+      deadline_(deadline),
+      jitter_(jitter),
+      done_(std::move(done)) {
+  for (Descriptor& descriptor : descriptors_) {
+    if (descriptor.rule != nullptr) {
+      (descriptor.quota.empty() ? ordinary_ : quotas_[descriptor.quota]).push_back(&descriptor);
     }
-    state.cost = hits > agent::PriceList::kCostMax / rule.cost ? agent::PriceList::kCostMax
-                                                               : hits * rule.cost;
-    state.price_index = (rule.shadow ? shadow_prices_ : prices_).Add(std::move(pool), state.cost);
   }
-
-  bool IsOverLimit() const {
-    return std::any_of(states_.begin(), states_.end(),
-                       [](const DescriptorState& state) { return state.over_limit; });
+  if (quotas_.size() == 1) {
+    // The only quota must pass like any other rule, so it can share their batch.
+    const DescriptorGroup& quota = quotas_.begin()->second;
+    ordinary_.insert(ordinary_.end(), quota.begin(), quota.end());
+    quotas_.clear();
   }
+}
 
-  // Inspects the pools without charging them. A descriptor with 0 hits asks whether one hit would
-  // pass.
-  Status Inspect() {
-    std::vector<agent::Price> prices = prices_.prices();
-    for (agent::Price& price : prices) {
+void RequestEvaluator::Continue() {
+  for (DescriptorBatch& batch : batches_) {
+    if (batch.error) {
+      return done_(std::move(*batch.error));
+    }
+  }
+  batches_.clear();
+  while (batches_.empty() && next_stage_ != Stage::kDone) {
+    PlanStage();
+  }
+  if (batches_.empty()) {
+    return done_(MakeResponse());
+  }
+  unfinished_ = batches_.size();
+  // The last callback changes `batches_`, so the loop must not look at it after the last call.
+  for (DescriptorBatch& batch : std::span(batches_)) {
+    Send(batch);
+  }
+}
+
+void RequestEvaluator::PlanStage() {
+  const bool refused = IsOverLimit();
+  switch (next_stage_) {
+    case Stage::kOrdinary:
+      AddBatch(ordinary_, refused);
+      for (Descriptor& descriptor : descriptors_) {
+        if (descriptor.IsAdjustment()) {
+          batches_.push_back({{&descriptor}});
+        }
+      }
+      next_stage_ = Stage::kQuotas;
+      return;
+    case Stage::kQuotas:
+      for (const auto& [name, quota] : quotas_) {
+        AddBatch(quota, refused || AnyOverLimit(quota));
+      }
+      next_stage_ = Stage::kShadow;
+      return;
+    case Stage::kShadow:
+      for (Descriptor& descriptor : descriptors_) {
+        if (descriptor.price && descriptor.rule->shadow && !descriptor.IsAdjustment() &&
+            !(refused && descriptor.rule->settings.mode == limits::Mode::kCentral)) {
+          batches_.push_back({{&descriptor}, refused});
+        }
+      }
+      next_stage_ = Stage::kDone;
+      return;
+    case Stage::kDone:
+      HF_CHECK(false, "no stage is left");
+  }
+}
+
+void RequestEvaluator::AddBatch(const DescriptorGroup& group, bool read_only) {
+  DescriptorBatch batch{{}, read_only};
+  for (Descriptor* const descriptor : group) {
+    // A flood of refused requests must not reach the service only to fill in their statuses.
+    const bool skipped = read_only && descriptor->rule->settings.mode == limits::Mode::kCentral;
+    if (descriptor->price && !descriptor->rule->shadow && !descriptor->IsAdjustment() && !skipped) {
+      batch.members.push_back(descriptor);
+    }
+  }
+  if (!batch.members.empty()) {
+    batches_.push_back(std::move(batch));
+  }
+}
+
+void RequestEvaluator::Send(DescriptorBatch& batch) {
+  std::vector<limits::Price> prices;
+  prices.reserve(batch.members.size());
+  for (const Descriptor* const descriptor : batch.members) {
+    limits::Price& price = prices.emplace_back(*descriptor->price);
+    if (batch.read_only) {
+      price.action = core::TakeAction::kTake;
       price.cost = 0;
     }
-    const auto taken = take_(prices);
-    if (!taken.ok()) {
-      return taken.error();
-    }
-    for (DescriptorState& state : states_) {
-      if (!state.UsesPool(/*shadow=*/false)) {
-        continue;
-      }
-      state.taken = (*taken)[*state.price_index];
-      const bucket::Decision& decision = state.taken.decision;
-      if (state.cost > 0) {
-        continue;
-      }
-      if (!decision.admitted || state.taken.lease.burst == 0) {
-        // Only real demand gets the agent a lease. Without a lease this takes nothing.
-        state.over_limit = !TryOne(state, state.rule->cost);
-      } else if (decision.left < state.rule->cost) {
-        // Only a pool in shadow mode admits a cost that no pool can hold, and such a cost is not
-        // counted.
-        state.over_limit = !TryOne(state, agent::PriceList::kCostMax);
-      }
-    }
-    return {};
   }
+  limiter_.Decide(
+      std::move(prices), deadline_,
+      [self = shared_from_this(), &batch](const Result<std::vector<limits::Decision>>& decisions) {
+        if (decisions.ok()) {
+          HF_CHECK(decisions->size() == batch.members.size(), "each price has one decision");
+          for (std::size_t i = 0; i < batch.members.size(); ++i) {
+            RecordDecision((*decisions)[i], batch.read_only, *batch.members[i]);
+          }
+        } else if (!batch.read_only && !batch.members.front()->rule->shadow) {
+          batch.error = decisions.error();
+        }
+        if (--self->unfinished_ == 0) {
+          self->Continue();
+        }
+      });
+}
 
-  bool TryOne(const DescriptorState& state, MilliTokens cost) const {
-    const auto taken = take_({{prices_.prices()[*state.price_index].pool, cost}});
-    return taken.ok() && taken->front().decision.admitted;
+bool RequestEvaluator::AreQuotasExhausted() const {
+  return !quotas_.empty() &&
+         std::ranges::all_of(quotas_, [](const auto& quota) { return AnyOverLimit(quota.second); });
+}
+
+// Returns whether a request that no rule has refused still lacks a decision of the service.
+bool RequestEvaluator::NeedsService() const {
+  const auto has_passed = [](const auto& quota) {
+    return !AnyOverLimit(quota.second) && !IsUndecided(quota.second);
+  };
+  return IsUndecided(ordinary_) || (!quotas_.empty() && std::ranges::none_of(quotas_, has_passed));
+}
+
+Result<rls::RateLimitResponse> RequestEvaluator::MakeResponse() const {
+  const bool over_limit = IsOverLimit();
+  if (!over_limit && NeedsService()) {
+    return UnavailableError("the service has not decided a central rule in time");
   }
-
-  Status Charge() {
-    if (prices_.prices().empty()) {
-      return {};
-    }
-    const auto taken = take_(prices_.prices());
-    if (!taken.ok()) {
-      return taken.error();
-    }
-    for (DescriptorState& state : states_) {
-      if (state.UsesPool(/*shadow=*/false)) {
-        state.taken = (*taken)[*state.price_index];
-        state.over_limit = !state.taken.decision.admitted;
-      }
-    }
-    return {};
+  rls::RateLimitResponse response;
+  response.set_overall_code(over_limit ? rls::RateLimitResponse::OVER_LIMIT
+                                       : rls::RateLimitResponse::OK);
+  for (const Descriptor& descriptor : descriptors_) {
+    WriteStatus(descriptor, *response.add_statuses());
   }
-
-  // Charges each shadow rule's pool separately. A refusal is ignored and does not affect the
-  // others.
-  Status ChargeShadowRules() {
-    std::vector<agent::TakeResult> results;
-    for (agent::Price price : shadow_prices_.prices()) {
-      price.cost = IsOverLimit() ? 0 : price.cost;
-      const auto taken = take_({price});
-      if (!taken.ok()) {
-        return taken.error();
-      }
-      results.push_back(taken->front());
-    }
-    for (DescriptorState& state : states_) {
-      if (state.UsesPool(/*shadow=*/true)) {
-        state.taken = results[*state.price_index];
-      }
-    }
-    return {};
+  if (!over_limit) {
+    return response;
   }
-
-  // Writes the limit into `status`. Returns the time until a refused descriptor would pass, or
-  // until an admitted one gains another hit, if that is known.
-  static std::optional<Duration> WriteLimit(const DescriptorState& state,
-                                            rls::RateLimitResponse::DescriptorStatus& status) {
-    const Rule& rule = *state.rule;
-    const QuotaSize& lease = state.taken.lease;
-    const bucket::Decision& decision = state.taken.decision;
-    if (rule.kind == Rule::Kind::kUnlimited) {
-      status.set_limit_remaining(std::numeric_limits<std::uint32_t>::max());
-      return std::nullopt;
-    }
-    RateLimit& limit = *status.mutable_current_limit();
-    limit.set_name(rule.name);
-    limit.set_unit(rule.limit ? static_cast<RateLimit::Unit>(rule.limit->unit) : RateLimit::MINUTE);
-    limit.set_requests_per_unit(rule.limit ? rule.limit->requests
-                                           : ClampToUint32(lease.rate * kMinute / rule.cost));
-    if (!state.price_index) {
-      return std::nullopt;
-    }
-    status.set_limit_remaining(ClampToUint32(decision.left / rule.cost));
-    std::optional<Duration> reset;
-    if (!decision.admitted) {
-      reset = decision.retry_after;
-    } else if (lease.rate > 0) {
-      reset = TimeToEarn(state.over_limit ? rule.cost - decision.left : rule.cost, lease.rate);
-    }
-    if (!reset || *reset == Duration{}) {
-      return std::nullopt;
-    }
-    status.mutable_duration_until_reset()->set_seconds(reset->count() / kNanos);
-    status.mutable_duration_until_reset()->set_nanos(
-        static_cast<std::int32_t>(reset->count() % kNanos));
-    return reset;
+  // A retry needs all ordinary rules, and any one quota.
+  Duration first_quota = quotas_.empty() ? Duration{} : Duration::max();
+  for (const auto& [name, quota] : quotas_) {
+    first_quota = std::min(first_quota, GroupRetryAfter(quota));
   }
-
-  const agent::TakeFunction& take_;
-  std::vector<DescriptorState> states_;
-  agent::PriceList prices_;
-  agent::PriceList shadow_prices_;
-};
+  const Duration retry_after = std::max(GroupRetryAfter(ordinary_), first_quota);
+  if (retry_after != Duration::max()) {
+    auto& header = *response.add_response_headers_to_add();
+    header.set_key("retry-after");
+    header.set_value(std::to_string(limits::RetryAfterSeconds(retry_after, jitter_)));
+  }
+  return response;
+}
 
 }  // namespace
 
-Status HandleRateLimitRequest(const rls::RateLimitRequest& request, const Rules& rules,
-                              const agent::TakeFunction& take, double jitter,
-                              rls::RateLimitResponse& response) {
-  if (request.domain().empty()) {
-    return InvalidArgument("domain", "not empty", "the domain is missing");
+void HandleRateLimitRequest(const rls::RateLimitRequest& request,
+                            std::shared_ptr<const Rules> rules, limits::Limiter& limiter,
+                            BootTime deadline, double jitter, ResponseCallback done) {
+  Result<std::vector<Descriptor>> descriptors = MatchDescriptors(request, *rules);
+  if (!descriptors.ok()) {
+    return done(descriptors.error());
   }
-  const auto count = static_cast<std::size_t>(request.descriptors_size());
-  if (count == 0 || count > agent::PriceList::kEntriesMax) {
-    return InvalidArgument("descriptors", "1 to " + std::to_string(agent::PriceList::kEntriesMax),
-                           std::to_string(count) + " descriptors");
-  }
-  RequestEvaluator evaluator(request, rules, take);
-  if (Status run = evaluator.Run(); !run.ok()) {
-    return run;
-  }
-  evaluator.WriteResponse(jitter, response);
-  return {};
+  std::make_shared<RequestEvaluator>(std::move(*descriptors), std::move(rules), limiter, deadline,
+                                     jitter, std::move(done))
+      ->Continue();
 }
 
 }  // namespace holdfast::envoy

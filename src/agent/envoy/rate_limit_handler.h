@@ -1,11 +1,13 @@
 // The logic of Envoy's ShouldRateLimit call, independent of gRPC. It finds the rule for each
-// descriptor of a request, charges the rules' pools, and reports the result. Either all pools are
-// charged or none is.
+// descriptor of a request, asks the limiter about the rules' pools, and reports the result.
 #pragma once
 
+#include <functional>
+#include <memory>
+
 #include "agent/envoy/rules.h"
-#include "agent/quota/price_list.h"
 #include "holdfast/result.h"
+#include "service/limits/price.h"
 
 namespace envoy::service::ratelimit::v3 {
 class RateLimitRequest;
@@ -14,10 +16,15 @@ class RateLimitResponse;
 
 namespace holdfast::envoy {
 
-// Handles one request. `jitter`, from 0 to 1, spreads the retry-after header. Fails with
-// kInvalidArgument for a request without a domain or descriptors, and with any error from `take`.
-Status HandleRateLimitRequest(const ::envoy::service::ratelimit::v3::RateLimitRequest& request,
-                              const Rules& rules, const agent::TakeFunction& take, double jitter,
-                              ::envoy::service::ratelimit::v3::RateLimitResponse& response);
+using ResponseCallback =
+    std::function<void(Result<::envoy::service::ratelimit::v3::RateLimitResponse>)>;
+
+// Handles one request without blocking. `jitter`, from 0 to 1, spreads the retry-after header.
+// `done` is called once, possibly on a thread of the limiter. It gets kInvalidArgument for a
+// malformed request, kUnavailable if the result depends on a decision that the service has not made
+// by `deadline`, and any error of the limiter.
+void HandleRateLimitRequest(const ::envoy::service::ratelimit::v3::RateLimitRequest& request,
+                            std::shared_ptr<const Rules> rules, limits::Limiter& limiter,
+                            BootTime deadline, double jitter, ResponseCallback done);
 
 }  // namespace holdfast::envoy

@@ -2,6 +2,7 @@
 #include "agent/envoy/rules.h"
 
 #include <algorithm>
+#include <set>
 
 namespace holdfast::envoy {
 namespace {
@@ -92,6 +93,18 @@ std::vector<const Rule*> Rules::All() const {
     }
   }
   return all;
+}
+
+std::vector<const Rule*> Rules::FirstOfEachPool() const {
+  std::set<std::string> seen;
+  std::vector<const Rule*> found;
+  for (const Rule* const rule : All()) {
+    const std::string pool = rule->pool.ToString();
+    if (rule->HasPool() && !local_limits.contains(pool) && seen.insert(pool).second) {
+      found.push_back(rule);
+    }
+  }
+  return found;
 }
 
 }  // namespace holdfast::envoy

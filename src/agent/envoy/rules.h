@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,30 +14,65 @@
 
 #include "agent/envoy/pool_name.h"
 #include "common/base/quota_size.h"
+#include "service/limits/price.h"
 
 namespace holdfast::envoy {
 
 // The values equal those of Envoy's protocol.
 enum class Unit { kSecond = 1, kMinute, kHour, kDay, kMonth, kYear, kWeek };
 
-// The limit that is reported to Envoy and suggested for the rule's pool. Only the pool's own limit
-// is enforced.
+// The `rate_limit` of a rule. For a rule with a pool it is only reported to Envoy and suggested for
+// that pool, whose own limit is enforced.
 struct Limit {
   std::uint32_t requests = 0;  // Per unit.
   Unit unit = Unit::kSecond;
 };
 
+// What Envoy is told if the service does not decide a central rule in time.
+enum class OnUnavailable : std::uint8_t {
+  kError,  // The call fails, so that Envoy's failure_mode_deny decides.
+  kAllow,
+  kDeny,
+};
+
+// The settings that a rule inherits from its file, and a file from the agent's flags.
+struct RuleSettings {
+  limits::Mode mode = limits::Mode::kLeased;
+  OnUnavailable on_unavailable = OnUnavailable::kError;
+  bool allow_refund = false;
+};
+
 struct Rule {
-  enum class Kind : std::uint8_t { kPool, kUnlimited, kForbidden };
+  enum class Kind : std::uint8_t {
+    kPool,      // An existing pool or a named local limit pays.
+    kOnDemand,  // The rule's own limit is enforced, in a pool that is created on demand.
+    kUnlimited,
+    kForbidden,
+  };
   Kind kind = Kind::kPool;
+  // For kPool, the mode is the one that the pool is expected to have. The pool's real mode applies.
+  RuleSettings settings;
   PoolName pool;
-  MilliTokens cost = kOneToken;  // The cost of one hit.
+  PoolName key;                                          // It is empty unless the pool is per key.
+  std::shared_ptr<const limits::Definition> definition;  // Only for kOnDemand.
+  MilliTokens cost = kOneToken;                          // The cost of one hit.
   std::optional<Limit> limit;
   bool shadow = false;  // The pool is charged, but its refusals are ignored.
+  bool charge = false;  // Hits are charged after the response, and may leave a debt.
+  // The request is refused only if all its quotas are exhausted, and not just this one.
+  bool quota_mode = false;
   std::string name;
   // The names of the rules that this one disables within the same request.
   std::vector<std::string> replaces;
   std::string where;  // The file and line that define the rule.
+
+  bool HasPool() const { return kind == Kind::kPool || kind == Kind::kOnDemand; }
+};
+
+// An entry of `limits`, which every front of the agent can use as a pool.
+struct LocalLimit {
+  core::LimitSpec spec;
+  std::string where;
 };
 
 class Rules {
@@ -57,6 +93,14 @@ class Rules {
 
   // Returns all rules in the order in which their nodes were added.
   std::vector<const Rule*> All() const;
+  // Returns the first rule of each pool, except for the pools that are named local limits.
+  std::vector<const Rule*> FirstOfEachPool() const;
+
+  // The settings of each domain's file.
+  std::map<std::string, RuleSettings, std::less<>> domains;
+  std::map<std::string, LocalLimit> local_limits;
+  // One sentence for each key that the files contain in a place where it has no effect.
+  std::vector<std::string> warnings;
 
  private:
   struct Pattern {

@@ -5,20 +5,18 @@
 #include <charconv>
 #include <cstdint>
 #include <filesystem>
-#include <fstream>
-#include <initializer_list>
-#include <iterator>
 #include <limits>
-#include <map>
 #include <optional>
 #include <system_error>
 #include <utility>
 
 #include <fmt/format.h>
-#include <yaml-cpp/yaml.h>
 
-#include "absl/strings/ascii.h"
-#include "agent/quota/limit_response.h"
+#include "agent/envoy/local_limits.h"
+#include "agent/envoy/on_demand.h"
+#include "agent/envoy/yaml_reader.h"
+#include "common/base/text.h"
+#include "common/base/text_file.h"
 #include "service/core/checks.h"
 
 namespace holdfast::envoy {
@@ -27,173 +25,189 @@ namespace {
 // These limits stop a YAML alias that contains itself.
 constexpr std::size_t kDepthMax = 32;
 constexpr std::size_t kDescriptorsMax = 100'000;
+constexpr std::size_t kRulesFileBytesMax = std::size_t{64} << 20U;
 
-using Fields = std::map<std::string, YAML::Node, std::less<>>;
+// envoyproxy/ratelimit accepts each of its keys at any level, and ignores a misplaced one.
+const YamlReader::Names kRatelimitKeys = {"domain",
+                                          "key",
+                                          "value",
+                                          "descriptors",
+                                          "rate_limit",
+                                          "unit",
+                                          "unlimited",
+                                          "name",
+                                          "requests_per_unit",
+                                          "replaces",
+                                          "shadow_mode",
+                                          "quota_mode",
+                                          "detailed_metric",
+                                          "value_to_metric",
+                                          "share_threshold",
+                                          "metadata"};
 
 // A list of descriptors that is still to be read, with the context of its parent.
 struct List {
   YAML::Node descriptors;
   Rules::NodeId parent = Rules::kRoot;
   std::vector<std::string> keys;
-  PoolName pool;  // The default pool name, for rules that name none.
+  PoolName leased_pool;     // The pool of a leased rule that names none.
+  PoolName on_demand_path;  // It identifies a central or local rule, whatever the request's values.
+  PoolName on_demand_key;   // The values that vary between the requests of such a rule.
+
+  // Returns the context below a descriptor. If `varies`, each value has its own bucket.
+  List Below(Rules::NodeId id, const std::string& key, const std::string& value, bool varies) const;
 };
 
-// Reads one YAML document. It continues after a mistake and reports the first one at the end.
+List List::Below(Rules::NodeId id, const std::string& key, const std::string& value,
+                 bool varies) const {
+  List below{{}, id, keys, leased_pool, on_demand_path, on_demand_key};
+  below.keys.push_back(key);
+  for (PoolName* const name : {&below.leased_pool, &below.on_demand_path}) {
+    name->AddText("/");
+    name->AddEscaped(key);
+    name->AddText("/");
+  }
+  if (!value.empty()) {
+    below.on_demand_path.AddEscaped(value);
+  }
+  if (varies) {
+    below.leased_pool.AddValue(keys.size(), key);
+    below.on_demand_path.AddText(":any");  // No escaped value contains this.
+    below.on_demand_key.AddText(on_demand_key.IsFixed() ? "" : ",");
+    below.on_demand_key.AddValue(keys.size(), key);
+  } else {
+    below.leased_pool.AddEscaped(value);
+  }
+  return below;
+}
+
+// Reads one YAML document.
 class Reader {
  public:
-  Reader(const std::string& file, Rules& rules) : file_(file), rules_(rules) {}
+  Reader(const std::string& file, Rules& rules) : yaml_(file, rules.warnings), rules_(rules) {}
 
-  Status Read(const YAML::Node& document);
+  // The local limits of all documents are read first, because any rule may name one as its pool.
+  Status ReadLimits(const YAML::Node& document);
+  Status ReadDomain(const YAML::Node& document, const RuleSettings& defaults);
 
  private:
-  void Fail(const YAML::Node& node, const std::string& limit, const std::string& message);
-  Fields FieldsOf(const YAML::Node& node, const std::string& what,
-                  std::initializer_list<std::string_view> known);
-  std::string Text(const Fields& fields, std::string_view name);
-  bool Flag(const Fields& fields, std::string_view name);
-
+  RuleSettings ReadSettings(const Fields& fields, const RuleSettings& inherited);
   void ReadDescriptor(const YAML::Node& node, const List& list);
+  Rule ReadRule(const YAML::Node& node, const Fields& fields, const List& context);
   void ReadPool(const YAML::Node& node, const Fields& fields, const std::vector<std::string>& keys,
                 Rule& rule);
+  void ChoosePoolMode(const Fields& fields, Rule& rule);
   void ReadLimit(const YAML::Node& node, Rule& rule);
   void ReadReplaces(const YAML::Node& node, Rule& rule);
-  std::string WhereOf(const YAML::Node& node) const {
-    return fmt::format("{}:{}", file_, node.Mark().line + 1);
-  }
 
-  const std::string& file_;
+  YamlReader yaml_;
   Rules& rules_;
+  Fields document_;
+  RuleSettings settings_;    // The settings of the document.
   std::vector<List> lists_;  // The lists that are still to be read.
   std::size_t descriptors_ = 0;
-  std::optional<Error> error_;
 };
 
-void Reader::Fail(const YAML::Node& node, const std::string& limit, const std::string& message) {
-  if (!error_) {
-    error_ = InvalidArgument("rules", limit, WhereOf(node) + ": " + message);
+Status Reader::ReadLimits(const YAML::Node& document) {
+  document_ =
+      yaml_.FieldsOf(document, "the file",
+                     {"domain", "descriptors", "limits", "mode", "on_unavailable", "allow_refund"},
+                     kRatelimitKeys);
+  if (const auto limits = document_.find("limits"); limits != document_.end()) {
+    ReadLocalLimits(limits->second, yaml_, rules_.local_limits);
   }
+  return yaml_.status();
 }
 
-// Returns the fields of a map, omitting those without a value, such as a bare "descriptors:".
-Fields Reader::FieldsOf(const YAML::Node& node, const std::string& what,
-                        std::initializer_list<std::string_view> known) {
-  Fields fields;
-  if (!node.IsMap()) {
-    Fail(node, fmt::format("{}", fmt::join(known, ", ")), what + " must be a YAML mapping");
-    return fields;
-  }
-  for (const auto& field : node) {
-    const std::string name = field.first.IsScalar() ? field.first.Scalar() : "";
-    if (std::find(known.begin(), known.end(), name) == known.end()) {
-      Fail(field.first, fmt::format("{}", fmt::join(known, ", ")),
-           fmt::format("{} has an unknown key {}", what, core::Quoted(name)));
-    } else if (!field.second.IsNull() && !fields.emplace(name, field.second).second) {
-      Fail(field.first, "once", fmt::format("{} has the key {} twice", what, name));
-    }
-  }
-  return fields;
-}
-
-std::string Reader::Text(const Fields& fields, std::string_view name) {
-  const auto found = fields.find(name);
-  if (found == fields.end()) {
-    return {};
-  }
-  if (!found->second.IsScalar()) {
-    Fail(found->second, "a string", fmt::format("{} must be a string", name));
-    return {};
-  }
-  return found->second.Scalar();
-}
-
-bool Reader::Flag(const Fields& fields, std::string_view name) {
-  const auto found = fields.find(name);
-  bool flag = false;
-  if (found != fields.end() && !YAML::convert<bool>::decode(found->second, flag)) {
-    Fail(found->second, "true or false", fmt::format("{} must be true or false", name));
-  }
-  return flag;
-}
-
-Status Reader::Read(const YAML::Node& document) {
-  const Fields fields = FieldsOf(document, "the file", {"domain", "descriptors"});
-  const std::string domain = Text(fields, "domain");
+Status Reader::ReadDomain(const YAML::Node& document, const RuleSettings& defaults) {
+  const std::string domain = yaml_.Text(document_, "domain");
   if (domain.empty()) {
-    Fail(document, "domain: NAME", "the domain is missing");
+    // Every key other than `limits` applies to the rules of a domain.
+    if (document_.size() != 1 || !document_.contains("limits")) {
+      yaml_.Fail(document, "domain: NAME", "the domain is missing");
+    }
+    return yaml_.status();
   }
+  settings_ = ReadSettings(document_, defaults);
+  rules_.domains.emplace(domain, settings_);
   const auto node_id = rules_.Add(Rules::kRoot, domain, "");
   if (!node_id) {
-    Fail(document, "each domain in one file",
-         fmt::format("rules for the domain {} are already defined", core::Quoted(domain)));
-  }
-  if (const auto descriptors = fields.find("descriptors"); node_id && descriptors != fields.end()) {
-    List list{.descriptors = descriptors->second, .parent = *node_id, .keys = {}, .pool = {}};
-    list.pool.AddText("envoy/");
-    list.pool.AddEscaped(domain);
+    yaml_.Fail(document, "each domain in one file",
+               fmt::format("rules for the domain {} are already defined", core::Quoted(domain)));
+  } else if (const auto found = document_.find("descriptors"); found != document_.end()) {
+    List list{found->second, *node_id, {}, {}, OnDemandPrefix(domain), {}};
+    list.leased_pool.AddText("envoy/");
+    list.leased_pool.AddEscaped(domain);
     lists_.push_back(std::move(list));
   }
-  while (!lists_.empty() && !error_) {
+  while (!lists_.empty() && yaml_.status().ok()) {
     const List list = std::move(lists_.back());
     lists_.pop_back();
     if (!list.descriptors.IsSequence()) {
-      Fail(list.descriptors, "- key: KEY", "descriptors is not a list");
+      yaml_.Fail(list.descriptors, "- key: KEY", "descriptors is not a list");
+      break;
     }
     for (const YAML::Node& node : list.descriptors) {
       ReadDescriptor(node, list);
     }
   }
-  return error_ ? Status(*error_) : Status();
+  return yaml_.status();
+}
+
+RuleSettings Reader::ReadSettings(const Fields& fields, const RuleSettings& inherited) {
+  const auto mode = yaml_.Parsed<limits::Mode>(
+      fields, "mode", [](const std::string& text) { return limits::ParseMode(text, "mode"); });
+  const auto on_unavailable = yaml_.Parsed<OnUnavailable>(
+      fields, "on_unavailable",
+      [](const std::string& text) { return ParseOnUnavailable(text, "on_unavailable"); });
+  return {.mode = mode.value_or(inherited.mode),
+          .on_unavailable = on_unavailable.value_or(inherited.on_unavailable),
+          .allow_refund = yaml_.Flag(fields, "allow_refund", inherited.allow_refund)};
 }
 
 void Reader::ReadDescriptor(const YAML::Node& node, const List& list) {
   const Fields fields =
-      FieldsOf(node, "a descriptor",
-               {"key", "value", "rate_limit", "descriptors", "shadow_mode", "detailed_metric",
-                "value_to_metric", "share_threshold", "pool", "cost"});
-  const std::string key = Text(fields, "key");
-  const std::string value = Text(fields, "value");
-  const bool shadow = Flag(fields, "shadow_mode");
-  const bool shares = Flag(fields, "share_threshold");
+      yaml_.FieldsOf(node, "a descriptor",
+                     {"key", "value", "rate_limit", "descriptors", "shadow_mode", "quota_mode",
+                      "detailed_metric", "value_to_metric", "share_threshold", "metadata", "pool",
+                      "pool_key", "cost", "charge", "mode", "on_unavailable", "allow_refund"},
+                     kRatelimitKeys);
+  const std::string key = yaml_.Text(fields, "key");
+  const std::string value = yaml_.Text(fields, "value");
+  const bool shares = yaml_.Flag(fields, "share_threshold");
   const bool has_star = value.find('*') != std::string::npos;
   if (key.empty()) {
-    return Fail(node, "key: KEY", "a descriptor has no key");
+    return yaml_.Fail(node, "key: KEY", "a descriptor has no key");
   }
   if (shares && !has_star) {
-    return Fail(node, "a value with *", "share_threshold applies only to values that contain *");
+    return yaml_.Fail(node, "a value with *",
+                      "share_threshold applies only to values that contain *");
   }
   if (list.keys.size() == kDepthMax || ++descriptors_ > kDescriptorsMax) {
-    return Fail(node, fmt::format("{} levels, {} descriptors", kDepthMax, kDescriptorsMax),
-                "there are too many descriptors, or they are nested too deeply");
+    return yaml_.Fail(node, fmt::format("{} levels, {} descriptors", kDepthMax, kDescriptorsMax),
+                      "there are too many descriptors, or they are nested too deeply");
   }
   const auto node_id = rules_.Add(list.parent, key, value);
   if (!node_id) {
-    return Fail(node, "once", fmt::format("the descriptor {} {} is defined twice", key, value));
+    return yaml_.Fail(node, "once",
+                      fmt::format("the descriptor {} {} is defined twice", key, value));
   }
-  List children{.descriptors = {}, .parent = *node_id, .keys = list.keys, .pool = list.pool};
-  children.keys.push_back(key);
-  children.pool.AddText("/");
-  children.pool.AddEscaped(key);
-  children.pool.AddText("/");
-  if (value.empty() || (has_star && !shares)) {
-    children.pool.AddValue(list.keys.size(), key);
-  } else {
-    children.pool.AddEscaped(value);
+  List children = list.Below(*node_id, key, value, value.empty() || (has_star && !shares));
+  // These are validated even where they have no effect. The last two only affect the metrics of
+  // envoyproxy/ratelimit.
+  for (const char* const name :
+       {"shadow_mode", "quota_mode", "detailed_metric", "value_to_metric"}) {
+    yaml_.Flag(fields, name);
   }
-  // These two only affect the metrics of envoyproxy/ratelimit.
-  Flag(fields, "detailed_metric");
-  Flag(fields, "value_to_metric");
   if (fields.contains("rate_limit") || fields.contains("pool")) {
-    Rule rule;
-    rule.pool = children.pool;
-    rule.shadow = shadow;
-    rule.where = WhereOf(node);
-    if (const auto limit = fields.find("rate_limit"); limit != fields.end()) {
-      ReadLimit(limit->second, rule);
+    rules_.Set(*node_id, ReadRule(node, fields, children));
+  } else {
+    for (const std::string name :
+         {"cost", "pool_key", "charge", "mode", "on_unavailable", "allow_refund"}) {
+      if (fields.contains(name)) {
+        yaml_.Fail(node, "pool or rate_limit", name + " needs a pool or a rate_limit");
+      }
     }
-    ReadPool(node, fields, children.keys, rule);
-    rules_.Set(*node_id, std::move(rule));
-  } else if (fields.contains("cost")) {
-    Fail(node, "pool or rate_limit", "cost needs a pool or a rate_limit");
   }
   if (const auto descriptors = fields.find("descriptors"); descriptors != fields.end()) {
     children.descriptors.reset(descriptors->second);
@@ -201,61 +215,124 @@ void Reader::ReadDescriptor(const YAML::Node& node, const List& list) {
   }
 }
 
+Rule Reader::ReadRule(const YAML::Node& node, const Fields& fields, const List& context) {
+  Rule rule;
+  rule.settings = ReadSettings(fields, settings_);
+  rule.shadow = yaml_.Flag(fields, "shadow_mode");
+  rule.quota_mode = yaml_.Flag(fields, "quota_mode");
+  rule.charge = yaml_.Flag(fields, "charge");
+  rule.where = yaml_.WhereOf(node);
+  if (const auto limit = fields.find("rate_limit"); limit != fields.end()) {
+    ReadLimit(limit->second, rule);
+  }
+  if (const auto cost = fields.find("cost"); cost != fields.end()) {
+    const Result<MilliTokens> tokens = limits::ParseCost(yaml_.Text(fields, "cost"));
+    if (tokens.ok() && *tokens > 0) {
+      rule.cost = *tokens;
+    } else {
+      yaml_.Fail(cost->second, "tokens per hit, such as 1 or 2.5",
+                 "cost must be a number of tokens above 0");
+    }
+  }
+  if (fields.contains("pool")) {
+    ReadPool(node, fields, context.keys, rule);
+  } else if (const auto key = fields.find("pool_key"); key != fields.end()) {
+    yaml_.Fail(key->second, "together with pool", "pool_key needs a pool");
+  } else if (rule.settings.mode == limits::Mode::kLeased) {
+    rule.pool = context.leased_pool;
+  } else if (rule.kind == Rule::Kind::kPool && rule.limit) {
+    rule.key = context.on_demand_key;
+    DefineOnDemand(context.on_demand_path, rule);
+  }
+  return rule;
+}
+
 void Reader::ReadPool(const YAML::Node& node, const Fields& fields,
                       const std::vector<std::string>& keys, Rule& rule) {
-  if (fields.contains("pool")) {
-    Result<PoolName> pool = PoolName::Parse(Text(fields, "pool"), keys);
-    if (!pool.ok()) {
-      return Fail(fields.find("pool")->second, pool.error().limit, pool.error().message);
-    }
-    if (rule.kind != Rule::Kind::kPool) {
-      return Fail(node, "a pool or no limit",
-                  "pool cannot be combined with unlimited, or with a requests_per_unit of 0");
-    }
-    rule.pool = std::move(*pool);
+  Result<PoolName> pool = PoolName::Parse(yaml_.Text(fields, "pool"), keys);
+  if (!pool.ok()) {
+    return yaml_.Fail(fields.at("pool"), pool.error().limit, pool.error().message);
   }
-  if (fields.contains("cost")) {
-    const Result<MilliTokens> cost = agent::ParseCost(Text(fields, "cost"));
-    if (!cost.ok() || *cost == 0) {
-      return Fail(fields.find("cost")->second, "tokens per hit, such as 1 or 2.5",
-                  "cost must be a number of tokens above 0");
-    }
-    rule.cost = *cost;
+  if (rule.kind != Rule::Kind::kPool) {
+    return yaml_.Fail(node, "a pool or no limit",
+                      "pool cannot be combined with unlimited, or with a requests_per_unit of 0");
   }
+  rule.pool = std::move(*pool);
+  const auto key = yaml_.Parsed<PoolName>(
+      fields, "pool_key", [&](const std::string& text) { return PoolName::ParseKey(text, keys); });
+  rule.key = key.value_or(PoolName());
+  if (fields.contains("on_unavailable") && rule.settings.on_unavailable == OnUnavailable::kAllow) {
+    yaml_.Fail(fields.at("on_unavailable"), "deny or error",
+               "on_unavailable: only the pool's own setting can admit requests of a rule with a "
+               "pool");
+  }
+  if (fields.contains("allow_refund")) {
+    yaml_.Fail(fields.at("allow_refund"), "none together with pool",
+               "allow_refund: the pool's own setting applies to a rule with a pool");
+  }
+  ChoosePoolMode(fields, rule);
+}
+
+// Works out which mode the pool of a rule should have, and checks what the files say about it.
+void Reader::ChoosePoolMode(const Fields& fields, Rule& rule) {
+  using limits::Mode;
+  const std::string pool = rule.pool.ToString();
+  const bool has_key = !rule.key.ToString().empty();
+  const auto local = rules_.local_limits.find(pool);
+  Mode expected = rule.settings.mode;
+  if (local != rules_.local_limits.end()) {
+    expected = Mode::kLocal;
+    if (local->second.spec.per_key != has_key) {
+      yaml_.Fail(
+          fields.at("pool"), "pool_key if and only if the limit is per key",
+          fmt::format("pool_key: the local limit {} is {}per key", pool, has_key ? "not " : ""));
+    }
+  } else if (expected == Mode::kLocal ? rule.pool.IsFixed() : has_key) {
+    expected = Mode::kCentral;
+  }
+  if (fields.contains("mode") && expected != rule.settings.mode) {
+    yaml_.Fail(fields.at("mode"), limits::ModeName(expected),
+               expected == Mode::kLocal ? fmt::format("mode: {} is a local limit", pool)
+               : rule.settings.mode == Mode::kLocal
+                   ? fmt::format("mode: no entry of limits has the name {}", pool)
+                   : "mode: a leased pool cannot have a pool_key");
+  }
+  rule.settings.mode = expected;
 }
 
 void Reader::ReadLimit(const YAML::Node& node, Rule& rule) {
-  static const std::map<std::string, Unit, std::less<>> kUnits = {
-      {"second", Unit::kSecond}, {"minute", Unit::kMinute}, {"hour", Unit::kHour},
-      {"day", Unit::kDay},       {"week", Unit::kWeek},     {"month", Unit::kMonth},
-      {"year", Unit::kYear}};
-  const Fields fields =
-      FieldsOf(node, "rate_limit", {"unit", "requests_per_unit", "unlimited", "name", "replaces"});
-  rule.name = Text(fields, "name");
+  const Fields fields = yaml_.FieldsOf(
+      node, "rate_limit", {"unit", "requests_per_unit", "unlimited", "name", "replaces"},
+      kRatelimitKeys);
+  rule.name = yaml_.Text(fields, "name");
   if (const auto replaces = fields.find("replaces"); replaces != fields.end()) {
     ReadReplaces(replaces->second, rule);
   }
-  std::string unit = Text(fields, "unit");
-  const std::string requests = Text(fields, "requests_per_unit");
-  if (Flag(fields, "unlimited")) {
+  const std::string unit = Lower(yaml_.Text(fields, "unit"));
+  const std::string requests = yaml_.Text(fields, "requests_per_unit");
+  if (yaml_.Flag(fields, "unlimited")) {
     if (!unit.empty()) {
-      return Fail(node, "unlimited or unit", "rate_limit cannot have both unlimited and unit");
+      return yaml_.Fail(node, "unlimited or unit",
+                        "rate_limit cannot have both unlimited and unit");
     }
     rule.kind = Rule::Kind::kUnlimited;
     return;
   }
-  absl::AsciiStrToLower(&unit);
-  const auto known = kUnits.find(unit);
-  if (known == kUnits.end()) {
-    return Fail(node, "second, minute, hour, day, week, month or year",
-                fmt::format("{} is not a valid unit for rate_limit", core::Quoted(unit)));
+  const auto* const known = std::ranges::find(kUnitLengths, unit, &UnitLength::name);
+  if (known == kUnitLengths.end()) {
+    return yaml_.Fail(node, "second, minute, hour, day, week, month or year",
+                      fmt::format("{} is not a valid unit for rate_limit", core::Quoted(unit)));
   }
-  Limit limit{.requests = 0, .unit = known->second};
-  const char* const end = requests.data() + requests.size();
-  const auto [read_to, error] = std::from_chars(requests.data(), end, limit.requests);
+  Limit limit{.requests = 0, .unit = known->unit};
+  std::string digits = requests;
+  std::erase(digits, '_');  // YAML 1.1 allows 10_000.
+  const char* const end = digits.data() + digits.size();
+  const auto [read_to, error] = std::from_chars(digits.data(), end, limit.requests);
   if (error != std::errc() || read_to != end) {
-    return Fail(node, fmt::format("0 to {}", std::numeric_limits<std::uint32_t>::max()),
-                fmt::format("requests_per_unit is {}, not a whole number", core::Quoted(requests)));
+    return yaml_.Fail(node, fmt::format("0 to {}", std::numeric_limits<std::uint32_t>::max()),
+                      fmt::format("requests_per_unit is {}, {}", core::Quoted(requests),
+                                  error == std::errc::result_out_of_range ? "which is too large"
+                                                                          : "not a whole number"));
   }
   rule.limit = limit;
   if (limit.requests == 0) {
@@ -265,13 +342,14 @@ void Reader::ReadLimit(const YAML::Node& node, Rule& rule) {
 
 void Reader::ReadReplaces(const YAML::Node& node, Rule& rule) {
   if (!node.IsSequence()) {
-    return Fail(node, "- name: NAME", "replaces is not a list");
+    return yaml_.Fail(node, "- name: NAME", "replaces is not a list");
   }
   for (const YAML::Node& replaced : node) {
-    const std::string name = Text(FieldsOf(replaced, "an entry of replaces", {"name"}), "name");
+    const std::string name =
+        yaml_.Text(yaml_.FieldsOf(replaced, "an entry of replaces", {"name"}), "name");
     if (name.empty() || name == rule.name) {
-      Fail(replaced, "the name of another rate_limit",
-           "an entry of replaces must name another rate_limit");
+      yaml_.Fail(replaced, "the name of another rate_limit",
+                 "an entry of replaces must name another rate_limit");
     }
     rule.replaces.push_back(name);
   }
@@ -291,7 +369,7 @@ std::optional<std::size_t> LineWithTab(const std::string& text) {
   return std::nullopt;
 }
 
-Status ReadText(const RulesText& file, Rules& rules) {
+Result<std::vector<YAML::Node>> DocumentsOf(const RulesText& file) {
   std::vector<YAML::Node> documents;
   try {
     documents = YAML::LoadAll(file.text);
@@ -309,63 +387,101 @@ Status ReadText(const RulesText& file, Rules& rules) {
   if (documents.empty()) {
     return InvalidArgument("rules", "domain: NAME", file.name + " is empty");
   }
-  for (const YAML::Node& document : documents) {
-    if (Status read = Reader(file.name, rules).Read(document); !read.ok()) {
-      return read;
+  return documents;
+}
+
+Status CheckNoRuleIsLeased(const Rules& rules) {
+  for (const Rule* const rule : rules.All()) {
+    if (rule->kind == Rule::Kind::kPool && rule->settings.mode == limits::Mode::kLeased) {
+      return InvalidArgument("rules", "together with --region, or --rules-mode central or local",
+                             rule->where + ": the rule is leased, so --rules needs --region");
     }
   }
   return {};
 }
 
-Result<RulesText> TextOf(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::string text{std::istreambuf_iterator<char>(file), {}};
-  if (!file.is_open() || file.bad()) {
-    return InvalidArgument("rules", "a readable file or directory", "cannot read " + path);
+Result<std::vector<std::string>> ListRulesFiles(const std::string& path) {
+  std::error_code error;
+  if (!std::filesystem::is_directory(path, error)) {
+    return std::vector{path};
   }
-  return RulesText{path, std::move(text)};
+  std::vector<std::string> paths;
+  for (std::filesystem::directory_iterator entry(path, error), end; !error && entry != end;
+       entry.increment(error)) {
+    const std::filesystem::path& name = entry->path();
+    std::error_code ignored;
+    // Reading a pipe could block for ever.
+    const bool skipped = name.filename().string().starts_with('.') || entry->is_other(ignored);
+    if (!skipped && (name.extension() == ".yaml" || name.extension() == ".yml")) {
+      paths.push_back(name.string());
+    }
+  }
+  if (error) {
+    return InvalidArgument("rules", "a readable file or directory",
+                           "cannot read " + path + ": " + error.message());
+  }
+  if (paths.empty()) {
+    return InvalidArgument("rules", "*.yaml or *.yml", "there are no rule files in " + path);
+  }
+  std::sort(paths.begin(), paths.end());
+  return paths;
 }
 
 }  // namespace
 
-Result<Rules> ParseRules(const std::vector<RulesText>& files) {
+Result<OnUnavailable> ParseOnUnavailable(std::string_view text, const std::string& field) {
+  for (const auto& [name, value] :
+       {std::pair("error", OnUnavailable::kError), std::pair("allow", OnUnavailable::kAllow),
+        std::pair("deny", OnUnavailable::kDeny)}) {
+    if (Lower(text) == name) {
+      return value;
+    }
+  }
+  return InvalidArgument(field, "error, allow or deny", core::Quoted(text) + " is not allowed");
+}
+
+Result<Rules> ParseRules(const std::vector<RulesText>& files, const RulesOptions& options) {
   Rules rules;
+  std::vector<std::pair<Reader, YAML::Node>> documents;
   for (const RulesText& file : files) {
-    if (const Status read = ReadText(file, rules); !read.ok()) {
+    const Result<std::vector<YAML::Node>> loaded = DocumentsOf(file);
+    if (!loaded.ok()) {
+      return loaded.error();
+    }
+    for (const YAML::Node& document : *loaded) {
+      Reader& reader = documents.emplace_back(Reader(file.name, rules), document).first;
+      if (const Status read = reader.ReadLimits(document); !read.ok()) {
+        return read.error();
+      }
+    }
+  }
+  for (auto& [reader, document] : documents) {
+    if (const Status read = reader.ReadDomain(document, options.defaults); !read.ok()) {
       return read.error();
     }
+  }
+  if (const Status valid = options.has_region ? Status() : CheckNoRuleIsLeased(rules);
+      !valid.ok()) {
+    return valid.error();
   }
   return rules;
 }
 
-Result<Rules> ReadRules(const std::string& path) {
-  std::vector<std::string> paths;
-  std::error_code error;
-  if (std::filesystem::is_directory(path, error)) {
-    for (std::filesystem::directory_iterator entry(path, error), end; !error && entry != end;
-         entry.increment(error)) {
-      const std::filesystem::path& name = entry->path();
-      const bool hidden = name.filename().string().starts_with('.');
-      if (!hidden && (name.extension() == ".yaml" || name.extension() == ".yml")) {
-        paths.push_back(name.string());
-      }
-    }
-    std::sort(paths.begin(), paths.end());
-    if (paths.empty()) {
-      return InvalidArgument("rules", "*.yaml or *.yml", "there are no rule files in " + path);
-    }
-  } else {
-    paths.push_back(path);
+Result<std::vector<RulesText>> ReadRulesFiles(const std::string& path) {
+  const Result<std::vector<std::string>> paths = ListRulesFiles(path);
+  if (!paths.ok()) {
+    return paths.error();
   }
   std::vector<RulesText> files;
-  for (const std::string& each : paths) {
-    Result<RulesText> file = TextOf(each);
-    if (!file.ok()) {
-      return file.error();
+  for (const std::string& name : *paths) {
+    Result<std::string> text = ReadTextFile(name, kRulesFileBytesMax);
+    if (!text.ok()) {
+      return InvalidArgument("rules", "a readable file or directory, at most 64 MiB a file",
+                             text.error().message);
     }
-    files.push_back(std::move(*file));
+    files.push_back({name, std::move(*text)});
   }
-  return ParseRules(files);
+  return files;
 }
 
 }  // namespace holdfast::envoy

@@ -1,11 +1,12 @@
-// Connects the rate limit handler to the gRPC listener, and supplies its random jitter.
+// Connects the rate limit handler to the gRPC listener, and supplies its deadline and its jitter.
 #include "agent/envoy/should_rate_limit.h"
 
-#include <memory>
+#include <algorithm>
 #include <random>
 #include <utility>
 
 #include "agent/envoy/rate_limit_handler.h"
+#include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "envoy/service/ratelimit/v3/rls.pb.h"
 
@@ -13,18 +14,32 @@ namespace holdfast::envoy {
 
 namespace rls = ::envoy::service::ratelimit::v3;
 
-agent::GrpcFront::Method ShouldRateLimit(std::optional<Rules> rules, agent::TakeFunction take) {
-  const auto shared = std::make_shared<const std::optional<Rules>>(std::move(rules));
+namespace {
+
+// Stops waiting before Envoy does. A response that arrives after Envoy's timeout counts as a
+// failure there, which admits the request by default, even if the rule says to deny it.
+BootTime LeaveTimeToRespond(BootTime deadline) {
+  const BootTime now = BootNow();
+  return deadline <= now ? deadline
+                         : deadline - std::min<Duration>((deadline - now) / 5, Millis(50));
+}
+
+}  // namespace
+
+agent::GrpcFront::Method ShouldRateLimit(RulesSource source, limits::Limiter& limiter) {
   return agent::MethodOf<rls::RateLimitRequest, rls::RateLimitResponse>(
-      [shared, take = std::move(take)](const rls::RateLimitRequest& request,
-                                       rls::RateLimitResponse& response) -> Status {
-        if (!shared->has_value()) {
-          return UnsupportedError(
-              "this agent has no rules for Envoy's descriptors: start it with --rules FILE");
+      [source = std::move(source), &limiter](const rls::RateLimitRequest& request,
+                                             BootTime deadline, ResponseCallback done) {
+        std::shared_ptr<const Rules> rules = source();
+        if (rules->domains.empty()) {
+          return done(UnsupportedError(
+              "this agent has no rules for Envoy's descriptors: start it with --rules FILE, and "
+              "give that file a domain"));
         }
         thread_local std::minstd_rand random{std::random_device{}()};
         const double jitter = std::uniform_real_distribution<double>(0, 1)(random);
-        return HandleRateLimitRequest(request, **shared, take, jitter, response);
+        HandleRateLimitRequest(request, std::move(rules), limiter, LeaveTimeToRespond(deadline),
+                               jitter, std::move(done));
       });
 }
 

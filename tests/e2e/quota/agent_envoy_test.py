@@ -1,8 +1,10 @@
-"""Tests the gRPC listener of `holdfast agent`: Envoy's rate limit service with a rules file, `Allow`, and health
-checks."""
+"""Tests the rules and the gRPC listener of `holdfast agent`: Envoy's rate limit service in each mode, named local
+limits, reloading, `Allow`, and health checks."""
 
 import os
 import shlex
+import signal
+import time
 from typing import Any
 
 from lib import rpc_classes
@@ -28,9 +30,45 @@ descriptors:
       unit: hour
       requests_per_unit: 0
 """
+# The windows are a year long, so that a test almost never runs into the end of one.
+DROP_IN = """\
+domain: shop
+descriptors:
+  - key: remote_address
+    metadata: {team: edge}
+    quota_mode: false
+    rate_limit: {unit: year, requests_per_unit: 3}
+  - key: path
+    value: /files/*
+    share_threshold: true
+    rate_limit: {unit: year, requests_per_unit: 2}
+  - key: trial
+    shadow_mode: true
+    rate_limit: {unit: year, requests_per_unit: 1}
+"""
+LIMITS = "limits:\n  - {name: per-address, rate: 1/h, burst: 2, per_key: true}\n"
+YEAR = 365 * 86400
 SHOULD_RATE_LIMIT = "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit"
 ALLOW = "/holdfast.v1.Agent/Allow"
 CHECK = "/grpc.health.v1.Health/Check"
+
+
+class RulesAgent(harness.Daemon):
+    """An agent without a region. It is ready when the constructor returns."""
+
+    def __init__(self, log: str, service: str, rules: str, *words: str) -> None:
+        super().__init__(log)
+        http = f"127.0.0.1:{harness.free_port()}"
+        self.launch([harness.BINARY, "agent", "--endpoints", service, "--http", http, "--rules", rules, *words],
+                    "agent is ready")
+        self.peer = agent_test.Peer(http)
+
+    def metric(self, name: str) -> float:
+        line, = (line for line in self.peer.call("GET", "/metrics").text.splitlines() if line.startswith(name + " "))
+        return float(line.split()[-1])
+
+    def reloads(self, outcome: str) -> float:
+        return self.metric(f'holdfast_agent_rules_reloads_total{{outcome="{outcome}"}}')
 
 
 class EnvoyTest(agent_test.AgentTest):
@@ -57,6 +95,22 @@ class EnvoyTest(agent_test.AgentTest):
         caller = rpc_classes.Caller(address)
         self.addCleanup(caller.close)
         return caller
+
+    def rules_agent(self, rules: str, *words: str, service: str = "") -> tuple[RulesAgent, rpc_classes.Caller]:
+        """Starts an agent without a region, and connects to its gRPC listener."""
+        port = harness.free_port()
+        agent = RulesAgent(self.path(f"{port}.log"), service or self.service.address, rules,
+                           "--grpc", f"127.0.0.1:{port}", *words)
+        self.addCleanup(self.end, agent)
+        self.addCleanup(agent.peer.close)
+        caller = rpc_classes.Caller(f"127.0.0.1:{port}")
+        self.addCleanup(caller.close)
+        return agent, caller
+
+    def admitted(self, caller: rpc_classes.Caller, key: str, value: str, attempts: int = 6) -> int:
+        """Sends the same descriptor several times, and returns how often it was admitted."""
+        request = self.request((key, value, None))
+        return sum(self.codes(self.decide(caller, request))[0] == "OK" for _ in range(attempts))
 
     def create_pools(self, rules: str) -> None:
         """Creates the pools with the commands that the agent prints."""
@@ -146,6 +200,7 @@ class Envoy(EnvoyTest):
         self.assertTrue(limit["failure_mode_deny"])
         host, = manager["route_config"]["virtual_hosts"]
         entries = {"generic_key": lambda it: {"key": "generic_key", "value": it["descriptor_value"]},
+                   "remote_address": lambda it: {"key": "remote_address", "value": "192.0.2.7"},
                    "request_headers": lambda it: {"key": it["descriptor_key"], "value": "acme"}}
         request = self.messages["RateLimitRequest"](domain=limit["domain"])
         for one in host["rate_limits"] + host["routes"][0]["route"]["rate_limits"]:
@@ -153,10 +208,9 @@ class Envoy(EnvoyTest):
             for action in one["actions"]:
                 (name, it), = action.items()
                 descriptor.entries.add(**entries[name](it))
-        self.assertEqual(len(request.descriptors), 4)
-        # There are no pools, so only a descriptor without a rule would pass.
-        response = self.decide(self.caller("--rules", os.path.join(example, "rules.yaml")), request)
-        self.assertEqual(self.codes(response), ["OVER_LIMIT"] * 5)
+        _, caller = self.rules_agent(os.path.join(example, "rules.yaml"), "--rules-mode", "local")
+        limits = [status.current_limit.requests_per_unit for status in self.decide(caller, request).statuses]
+        self.assertEqual(limits, [20, 600, 20, 600, 2])
 
     def test_mistakes_in_rules_end_the_start(self) -> None:
         for text, message in ((RULES + "limit: 1\n", "rules.yaml:17: the file has an unknown key \"limit\""),
@@ -168,6 +222,134 @@ class Envoy(EnvoyTest):
                              (("--grpc", "nowhere", "--http", "127.0.0.1:0"), "grpc")):
             response = harness.run("agent", "--region", "eu", *words, "-o", "json")
             self.assert_error(response, 64, field=field)
+        self.assert_error(harness.run("agent", "--rules", self.write_rules(), "-o", "json"), 64, field="rules",
+                          contains="rules.yaml:3: the rule is leased, so --rules needs --region")
+        self.assert_error(harness.run("agent", "--region", "eu", "--rules-mode", "local", "-o", "json"), 64,
+                          field="rules-mode")
+
+
+class DropIn(EnvoyTest):
+    def test_agents_share_the_windows_of_central_rules(self) -> None:
+        rules = self.write_rules(DROP_IN)
+        (_, first), (_, second) = (self.rules_agent(rules, "--rules-mode", "central") for _ in range(2))
+        self.assertEqual(self.admitted(first, "remote_address", "192.0.2.1", attempts=2), 2)
+        self.assertEqual(self.admitted(second, "remote_address", "192.0.2.1"), 1)
+        self.assertEqual(self.admitted(second, "remote_address", "2001:db8::1"), 3)
+        self.assertEqual(self.admitted(first, "path", "/files/a") + self.admitted(second, "path", "/files/b"), 2)
+        self.assertEqual(self.admitted(first, "trial", "acme"), 6)
+
+        refused = self.decide(first, self.request(("remote_address", "192.0.2.1", None)))
+        left = YEAR - time.time() % YEAR
+        status, = refused.statuses
+        self.assertEqual((status.current_limit.requests_per_unit, status.current_limit.unit, status.limit_remaining),
+                         (3, status.current_limit.YEAR, 0))
+        self.assertAlmostEqual(status.duration_until_reset.seconds, left, delta=10)
+        self.assertAlmostEqual(int(refused.response_headers_to_add[0].value), left, delta=15)
+
+        own = self.request(("remote_address", "192.0.2.1", 4))
+        own.descriptors[0].limit.requests_per_unit = 5
+        own.descriptors[0].limit.unit = status.current_limit.YEAR
+        self.assertEqual([self.codes(self.decide(caller, own))[0] for caller in (first, second)], ["OK", "OVER_LIMIT"])
+
+    def test_local_rules_need_no_service(self) -> None:
+        _, caller = self.rules_agent(self.write_rules(DROP_IN), "--rules-mode", "local",
+                                     service=f"127.0.0.1:{harness.free_port()}")
+        self.assertEqual([self.admitted(caller, "remote_address", f"192.0.2.{host}") for host in range(20)], [3] * 20)
+        refused = self.decide(caller, self.request(("remote_address", "192.0.2.1", None)))
+        self.assertAlmostEqual(int(refused.response_headers_to_add[0].value), YEAR / 3, delta=60)
+
+    def test_each_rule_says_what_happens_without_the_service(self) -> None:
+        rules = "domain: shop\nmode: central\ndescriptors:\n" + "".join(
+            f"  - {{key: {policy}, on_unavailable: {policy}, rate_limit: {{unit: day, requests_per_unit: 1}}}}\n"
+            for policy in ("error", "allow", "deny"))
+        _, caller = self.rules_agent(self.write_rules(rules))
+        self.service.kill()
+        self.assertEqual(self.admitted(caller, "allow", "a", attempts=2), 2)
+        self.assertEqual(self.admitted(caller, "deny", "a", attempts=1), 0)
+        code, _ = caller.code(SHOULD_RATE_LIMIT, self.request(("error", "a", None)), self.messages["RateLimitResponse"])
+        self.assertEqual(code, "UNAVAILABLE")
+        self.service.start()
+        harness.wait_until(lambda: self.admitted(caller, "deny", "b", attempts=1), "a decision of the service")
+
+    def test_charges_after_the_response_exhaust_a_budget_in_each_mode(self) -> None:
+        self.pool(1, 3500)
+        limit = "charge: true, rate_limit: {unit: year, requests_per_unit: 3500}"
+        caller = self.caller("--rules", self.write_rules(
+            f"domain: shop\ndescriptors:\n  - {{key: leased, pool: api, {limit}}}\n"
+            f"  - {{key: central, mode: central, {limit}}}\n  - {{key: local, mode: local, {limit}}}\n"))
+        for mode in ("leased", "central", "local"):
+            def hits(count: int) -> str:
+                return self.codes(self.decide(caller, self.request((mode, "ann", count))))[0]
+            harness.wait_until(lambda: hits(0) == "OK", "the first check")
+            served = 0
+            while served < 40 and hits(0) == "OK":
+                self.assertEqual(hits(1000), "OK")
+                served += 1
+            self.assertIn(served, range(1, 6) if mode == "leased" else [4], mode)
+
+    def test_a_rule_gives_a_pool_its_key(self) -> None:
+        rules = self.write_rules("domain: shop\ndescriptors:\n  - {key: user, pool: plan, pool_key: '{user}', "
+                                 "rate_limit: {unit: year, requests_per_unit: 2}}\n"
+                                 "  - {key: ip, mode: central, rate_limit: {unit: hour, requests_per_unit: 9}}\n")
+        checked = harness.run("agent", "--endpoints", self.service.address, "--rules", rules, "--check-rules",
+                              "-o", "json").json
+        self.assertEqual(checked["limits"], [{"pool": "auto/envoy/shop/ip/:any/hour", "rule": rules + ":4",
+                                              "mode": "central", "limit": "9/h", "per_key": True}])
+        pool, = checked["pools"]
+        created = harness.run(*shlex.split(pool["command"])[1:])
+        self.assertEqual(created.code, 0, created)
+        agent, caller = self.rules_agent(rules)
+        self.assertEqual(agent.peer.post("/v1/allow", {"pool": "plan", "key": "Ann"}).status, 200)
+        self.assertEqual([self.admitted(caller, "user", user) for user in ("Ann", "Bob")], [1, 2])
+
+
+class Reload(EnvoyTest):
+    def test_a_file_of_local_limits_serves_http_and_opens_no_grpc_port(self) -> None:
+        agent = RulesAgent(self.path("agent.log"), f"127.0.0.1:{harness.free_port()}", self.write_rules(LIMITS))
+        self.addCleanup(self.end, agent)
+        self.addCleanup(agent.peer.close)
+        self.assertNotIn("serves gRPC", agent.logged())
+
+        def statuses(key: str) -> list[int]:
+            return [agent.peer.post("/v1/allow", {"pool": "per-address", "key": key}).status for _ in range(3)]
+
+        self.assertEqual(statuses("a"), [200, 200, 429])
+        self.write_rules(LIMITS.replace("burst: 2", "burst: 3"))
+        agent.process.send_signal(signal.SIGHUP)
+        harness.wait_until(lambda: agent.reloads("ok") == 1, "the reload")
+        self.assertEqual((statuses("a"), statuses("b")), ([200, 429, 429], [200, 200, 200]))
+        agent.process.send_signal(signal.SIGHUP)
+        harness.wait_until(lambda: agent.reloads("ok") == 2, "a reload of the unchanged file")
+
+    def test_a_config_map_is_reloaded_and_a_bad_one_changes_nothing(self) -> None:
+        folder = self.path("config")
+        os.mkdir(folder)
+
+        def publish(version: str, text: str) -> None:
+            """Replaces the files as Kubernetes does, by swapping a link to a hidden directory."""
+            os.mkdir(f"{folder}/..{version}")
+            with open(f"{folder}/..{version}/shop.yaml", "w", encoding="utf-8") as file:
+                file.write(text)
+            os.symlink(f"..{version}", f"{folder}/..data_tmp")
+            os.rename(f"{folder}/..data_tmp", f"{folder}/..data")
+
+        rules = DROP_IN + "  - {key: near, mode: local, rate_limit: {unit: year, requests_per_unit: 3}}\n"
+        publish("1", rules)
+        os.symlink("..data/shop.yaml", f"{folder}/shop.yaml")
+        agent, caller = self.rules_agent(folder, "--rules-mode", "central")
+        keys = ("remote_address", "near")
+        self.assertEqual([self.admitted(caller, key, "a") for key in keys], [3, 3])
+
+        publish("2", rules.replace("unit: year", "unit: yaer"))
+        harness.wait_until(lambda: agent.metric("holdfast_agent_rules_reload_failed") == 1, "the failed reload")
+        self.assertEqual([self.admitted(caller, key, "b") for key in keys], [3, 3])
+
+        publish("3", rules.replace("requests_per_unit: 3", "requests_per_unit: 5"))
+        harness.wait_until(lambda: agent.reloads("ok") == 1, "the reload")
+        self.assertEqual([self.admitted(caller, key, "a") for key in keys], [2, 2], "what was spent stays spent")
+        self.assertEqual((agent.reloads("failed"), agent.metric("holdfast_agent_rules_reload_failed")), (1, 0))
+        line, = (line for line in agent.logged().splitlines() if "not reloaded" in line)
+        self.assertIn("shop.yaml:6", line)
 
 
 class Native(EnvoyTest):

@@ -1,0 +1,91 @@
+// Names and defines the pools that rules create on demand.
+#include "agent/envoy/on_demand.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+
+#include "common/base/check.h"
+#include "common/base/id.h"
+#include "common/base/names.h"
+
+namespace holdfast::envoy {
+namespace {
+
+// Appends the unit, because the window of a pool cannot change. The number of requests is not part
+// of the name, so changing it keeps the counts.
+std::string OnDemandName(std::string path, const Rule& rule) {
+  std::string suffix = "/" + std::string(LengthOf(rule.limit->unit).name);
+  if (rule.settings.mode == limits::Mode::kLocal) {
+    suffix += ".local";
+  }
+  if (path.size() + suffix.size() > names::kResourceBytesMax) {
+    // No escaped text contains ":h", so this cannot equal the name of a shorter rule.
+    suffix = ":h" + ToHex(Hash128(path)) + suffix;
+    path.resize(names::kResourceBytesMax - suffix.size());
+  }
+  return path + suffix;
+}
+
+}  // namespace
+
+const UnitLength& LengthOf(Unit unit) {
+  const auto* const found = std::ranges::find(kUnitLengths, unit, &UnitLength::unit);
+  HF_CHECK(found != kUnitLengths.end(), "the unit is unknown");
+  return *found;
+}
+
+PoolName OnDemandPrefix(std::string_view domain) {
+  PoolName prefix;
+  prefix.AddText(core::kOnDemandPrefix);
+  prefix.AddText("envoy/");
+  prefix.AddEscaped(domain);
+  return prefix;
+}
+
+void DefineOnDemand(const PoolName& path, Rule& rule) {
+  HF_CHECK(rule.limit.has_value() && rule.limit->requests > 0, "the rule has no limit to enforce");
+  HF_CHECK(rule.settings.mode != limits::Mode::kLeased, "a leased pool is not created on demand");
+  HF_CHECK(path.IsFixed(), "the values of a request belong in the key");
+  core::LimitSpec spec{.tokens = MilliTokens{rule.limit->requests} * kOneToken,
+                       .period = LengthOf(rule.limit->unit).seconds,
+                       .per_key = !rule.key.IsFixed(),
+                       .allow_refund = rule.settings.allow_refund,
+                       .shadow = rule.shadow};
+  if (rule.settings.mode == limits::Mode::kCentral) {
+    spec.window = core::WindowKind::kFixed;
+    spec.allow_when_unavailable = rule.settings.on_unavailable == OnUnavailable::kAllow;
+  } else {
+    spec.burst = spec.tokens;
+  }
+  rule.kind = Rule::Kind::kOnDemand;
+  rule.cost = kOneToken;
+  rule.definition =
+      std::make_shared<const limits::Definition>(limits::Definition{rule.settings.mode, spec});
+  rule.pool = {};
+  rule.pool.AddText(OnDemandName(path.ToString(), rule));
+}
+
+Rule MakeOverrideRule(std::string_view domain, const std::vector<Entry>& entries, Limit limit,
+                      const RuleSettings& settings) {
+  Rule rule;
+  rule.settings = settings;
+  rule.limit = limit;
+  if (limit.requests == 0) {
+    rule.kind = Rule::Kind::kForbidden;
+    return rule;
+  }
+  for (std::size_t i = 0; i < entries.size(); ++i) {
+    rule.key.AddText(i == 0 ? "" : ",");
+    rule.key.AddEscaped(entries[i].key);
+    rule.key.AddText("=");
+    rule.key.AddValue(i, entries[i].key);
+  }
+  // The name has one segment where a rule of the file has at least two.
+  PoolName path = OnDemandPrefix(domain);
+  path.AddText("/override-" + std::to_string(limit.requests));
+  DefineOnDemand(path, rule);
+  return rule;
+}
+
+}  // namespace holdfast::envoy
