@@ -396,6 +396,54 @@ groups:
             Reconnect it before the reserve is empty.
             See docs/operating/alerts.md#holdfastagentspendsreserve
 
+      - alert: HoldfastQuotaKeyLimit
+        expr: increase(holdfast_quota_central_requests_total{result="key_limit"}[5m]) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "The central pool {{ $labels.pool }} refuses new keys."
+          description: >-
+            Find out whether it is a flood, or raise the pool's max-keys.
+            See docs/operating/alerts.md#holdfastquotakeylimit
+
+      - alert: HoldfastQuotaKeysFilling
+        expr: holdfast_quota_central_keys > 0.8 * holdfast_quota_central_keys_max
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Central pools hold more than 80% of the keys that the service allows."
+          description: >-
+            At the limit, every per-key pool refuses new keys.
+            See docs/operating/alerts.md#holdfastquotakeysfilling
+
+      - alert: HoldfastAgentCannotDecide
+        expr: rate(holdfast_agent_decisions_total{mode="central",result=~"unavailable|overloaded"}[2m]) > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "The agent {{ $labels.instance }} gets no decisions for the central pool {{ $labels.pool }}."
+          description: >-
+            It refuses these requests, or admits them without a limit.
+            See docs/operating/alerts.md#holdfastagentcannotdecide
+
+      - alert: HoldfastAgentEvictsKeys
+        expr: increase(holdfast_agent_local_evictions_total[5m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "The agent {{ $labels.instance }} evicts keys of local limits."
+          description: >-
+            An evicted key can spend its burst again. Raise local-max-keys.
+            See docs/operating/alerts.md#holdfastagentevictskeys
+
+      - alert: HoldfastAgentBadRules
+        expr: holdfast_agent_rules_reload_failed == 1
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The agent {{ $labels.instance }} cannot load its changed rules."
+          description: >-
+            It uses the previous rules, and would not start with the new ones.
+            See docs/operating/alerts.md#holdfastagentbadrules
+
       # Jeopardy can begin and end between two scrapes, so this reads the counter and not the gauge.
       - alert: HoldfastAgentInJeopardy
         expr: increase(holdfast_agent_jeopardies_total[10m]) > 0

@@ -20,7 +20,9 @@ PARTS = {
     "certificates": "certificate",
     "gossip": "gossip",
     "agent quota": "agent_requests agent_let_through agent_reserve agent_balance agent_rate agent_burst agent_pools "
-                   "agent_lease agent_renewals",
+                   "agent_lease agent_renewals agent_decisions agent_admitted agent_cached_refusals agent_take "
+                   "agent_waiting_takes agent_wasted agent_dropped_charges agent_capped agent_first_lease agent_pool "
+                   "agent_local agent_rules",
     "agent sessions": "agent_process agent_holds agent_sessions agent_links agent_jeopardies agent_expiries agent_log "
                       "agent_let_go agent_cached",
     "agent connections": "agent_connections",
@@ -92,9 +94,13 @@ def scrape_node_and_agent(servers: Servers) -> dict[str, Metric]:
     servers.wait_until("the node", lambda: request(node, "/readyz")[0] == 200)
     servers.programs.run("holdfast", "quota", "create", "api", "--rate=1/s", "--burst=1", "--regions=a",
                          f"--endpoints={grpc}", "--timeout=50s")
+    servers.programs.run("holdfast", "feature-level", "5", f"--endpoints={grpc}")
+    servers.programs.run("holdfast", "quota", "create", "plan", "--limit=1/day", f"--endpoints={grpc}")
+    (servers.folder / "rules.yaml").write_text("limits: [{name: local, rate: 1/s}]")
     servers.start("holdfast", "agent", f"--endpoints={grpc}", "--region=a", f"--http={agent}", "--sessions",
-                  "--socket=agent.sock")
+                  "--socket=agent.sock", "--rules=rules.yaml")
     servers.wait_until("the agent", lambda: request(agent, "/v1/allow", {"pool": "api"}))
+    servers.wait_until("a central pool", lambda: request(agent, "/v1/allow", {"pool": "plan"})[0] == 429)
 
     def fill_log() -> bool:
         campaign = {"acquire": {"resource": "filler", "metadata": {"a": "x" * 1000}}, "value": "x" * 1000}

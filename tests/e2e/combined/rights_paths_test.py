@@ -24,6 +24,8 @@ NOT_CARRIED = {
     "agent": ("FAILED_PRECONDITION", {
         "Admin.StepDown", "Admin.RemoveNode", "Admin.ListHotResources", "Quota.SetPool", "Quota.DropPool",
         "Quota.DescribePool", "Quota.ListPools", "Quota.Renew", "Quota.Leave", "Quota.Listen",
+        "CentralQuota.SetCentralPool", "CentralQuota.DropCentralPool", "CentralQuota.DescribeCentralPool",
+        "CentralQuota.ListCentralPools", "CentralQuota.Take",
         "Regions.DescribeRegions", "Regions.SteerRegions", "Regions.AliasNamespace"}),
     "region": ("UNAVAILABLE", {"Locks.Watch", "Elections.Observe"}),
 }
@@ -38,6 +40,8 @@ SAMPLES = {
     "Admin.LiftBlock": {"name": "default"},  # a namespace of a domain has no such block
     "Admin.RemoveNode": {"name": "nobody"},
     "Quota.SetPool": {"spec": {"limit": {"rate": 1000, "burst": 1000}, "regions": [{"name": "a"}]}},
+    "CentralQuota.SetCentralPool": {"spec": {"tokens": 1000, "period_seconds": 1, "burst": 1000}},
+    "CentralQuota.Take": {"prices": [{"pool": "app/missing"}]},
     "Quota.Renew": {"first": True},
     "Regions.SteerRegions": {"verb": "THAW", "region": ""},
     "Regions.AliasNamespace": {"name": "other", "target": "eu.missing"},
@@ -138,6 +142,7 @@ class Deployment:
         for database, name in enumerate(POLICIES, 1):
             for path in ("direct", "region"):
                 self.wait(path, ("namespace", "alias", f"redis-{database}", f"eu.{name}"))
+        self.wait("direct", ("feature-level", "5"))
         # While this lock is held, DeleteNamespace leaves the namespace alone.
         self.wait("direct", ("acquire", "anchor", "--namespace", "eu.default", "--ttl", "10m"))
 
@@ -200,7 +205,7 @@ class Batch:
                   "pool": f"app/{unique}", "prefix": f"app/{unique}", "request_id": unique, "agent": unique,
                   "domain": self.tag, "lease_id": "1" * 32, "fencing_token": 1, "ttl": "20s", "owner": "owner",
                   "reason": "reason", "value": "value", "region": "a", "start": 1}
-        if name.startswith("Quota."):
+        if name.startswith(("Quota.", "CentralQuota.")):
             values["namespace"] = "default"  # a namespace of a domain has no pools
         if "ttl" not in message.fields_by_name:  # an acquire has either a ttl or a session
             values["session_id"] = "2" * 32
