@@ -1,5 +1,6 @@
 #include "tools/check/history_checker.h"
 
+#include "tools/check/central_rules.h"
 #include "tools/check/lock_rules.h"
 #include "tools/check/quota_rules.h"
 
@@ -9,6 +10,7 @@ namespace holdfast::check {
 HistoryChecker::HistoryChecker() {
   rules_.push_back(std::make_unique<LockRules>());
   rules_.push_back(std::make_unique<QuotaRules>());
+  rules_.push_back(std::make_unique<CentralRules>());
 }
 
 std::string HistoryChecker::Observe(const core::Batch& batch, const core::Applied& applied,

@@ -158,15 +158,21 @@ void Client::TransmitAttempt(client::AttemptId attempt, int node, client::Reques
   });
 }
 
-void Client::SendCommand(int node, const core::Command& command,
-                         std::function<void(const engine::Reply&)> on_reply) {
+bool Client::SendCommandOnce(int node, const core::Command& command,
+                             std::function<void(const engine::Reply&)> on_reply) {
   ++operations_;
   if (IsCutFrom(node) || dice_.PerThousand(fault_rates_.lost_requests)) {
     site_.Count("client request lost");
-    return;
+    return false;
   }
   TransmitCommand(node, command, std::move(on_reply));
-  if (dice_.PerThousand(fault_rates_.repeated_requests)) {
+  return true;
+}
+
+void Client::SendCommand(int node, const core::Command& command,
+                         std::function<void(const engine::Reply&)> on_reply) {
+  if (SendCommandOnce(node, command, std::move(on_reply)) &&
+      dice_.PerThousand(fault_rates_.repeated_requests)) {
     site_.Count("client request repeated");
     site_.scheduler().In(dice_.UpTo(Seconds(10)), [this, node, command] {
       TransmitCommand(node, command, [](const engine::Reply&) {});

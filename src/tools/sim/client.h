@@ -84,6 +84,9 @@ class Client {
   // so the caller has to retry by itself.
   void SendCommand(int node, const core::Command& command,
                    std::function<void(const engine::Reply&)> on_reply);
+  // Like SendCommand, but the command never arrives twice. Returns false if it has been lost.
+  bool SendCommandOnce(int node, const core::Command& command,
+                       std::function<void(const engine::Reply&)> on_reply);
 
   Site& site_;
   const std::string name_;

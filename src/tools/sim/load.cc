@@ -1,12 +1,13 @@
 #include "tools/sim/load.h"
 
 #include "tools/sim/key_load.h"
+#include "tools/sim/limits_load.h"
 #include "tools/sim/lock_load.h"
 #include "tools/sim/quota_load.h"
 
 namespace holdfast::sim {
 
-// Add a new load at the end and give it its own generator, dice.Split(300) and so on. Then the
+// Add a new load at the end and give it its own generator, dice.Split(400) and so on. Then the
 // clients of the other loads draw the same random numbers as before.
 std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice& dice) {
   std::vector<std::unique_ptr<Load>> loads;
@@ -16,6 +17,10 @@ std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice
   }
   if (const Dice key_dice = dice.Split(200); Dice(key_dice).OneIn(5)) {
     loads.push_back(std::make_unique<KeyLoad>(site, key_dice));
+  }
+  // Mixed runs combine this load with the two before it.
+  if (const Dice limits_dice = dice.Split(300); loads.size() == 1 && Dice(limits_dice).OneIn(3)) {
+    loads.push_back(std::make_unique<LimitsLoad>(site, limits_dice, /*raises_level=*/true));
   }
   return loads;
 }

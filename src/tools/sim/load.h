@@ -36,7 +36,7 @@ class Load {
 };
 
 // Returns the loads of a cluster run. The lock load is always there and has `clients` clients.
-// `dice` decides whether the quota load and the Redis lock load are added.
+// `dice` decides which of the other loads are added.
 std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice& dice);
 
 }  // namespace holdfast::sim

@@ -22,6 +22,7 @@ MixedPlan::MixedPlan(Dice dice, const std::set<std::string>& without) {
   failover = choose("failover", 500, true);
   upgrade = choose("upgrade", 350, true);
   policy_changes = choose("policy changes", 500, true);
+  limits = choose("central and local limits", 300, true);
 }
 
 }  // namespace holdfast::sim

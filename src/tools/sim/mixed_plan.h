@@ -28,6 +28,7 @@ struct MixedPlan {
   bool agents = false;
   bool quota = false;
   bool reserves = false;  // One of the pools has a reserve.
+  bool limits = false;    // Central pools and local limits are in use.
   bool redis_locks = false;
   bool regions = false;
   bool aliases = false;  // It is chosen only together with regions.

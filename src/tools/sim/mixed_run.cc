@@ -7,6 +7,7 @@
 
 #include "tools/sim/faults.h"
 #include "tools/sim/key_load.h"
+#include "tools/sim/limits_load.h"
 #include "tools/sim/mixed_admin.h"
 #include "tools/sim/quota_load.h"
 #include "tools/sim/region_client.h"
@@ -97,6 +98,10 @@ class MixedRun {
     }
     if (plan_.redis_locks) {
       loads_.push_back(std::make_unique<KeyLoad>(site(), dice_.Split(7)));
+    }
+    if (plan_.limits) {
+      loads_.push_back(
+          std::make_unique<LimitsLoad>(site(), dice_.Split(9), /*raises_level=*/false));
     }
     for (const auto& load : loads_) {
       const std::vector<Client*> clients = load->clients();
@@ -310,6 +315,8 @@ const std::vector<std::string>& RareEventsOfMixedRuns() {
                                                   "domain released",
                                                   "leader deposed",
                                                   "agent killed",
+                                                  "take admitted",
+                                                  "central pools restored",
                                                   kForgottenState};
   return events;
 }

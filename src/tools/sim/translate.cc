@@ -52,19 +52,6 @@ client::Grant GrantOf(const core::Granted& granted) {
   return grant;
 }
 
-client::Failure FailureOf(const Error& error) {
-  const bool nothing_done = error.code == ErrorCode::kUnavailable ||
-                            error.code == ErrorCode::kOverloaded ||
-                            error.code == ErrorCode::kDiskFull;
-  const bool refused = error.code == ErrorCode::kInvalidArgument ||
-                       error.code == ErrorCode::kUnsupported || error.code == ErrorCode::kNotFound;
-  return {nothing_done ? client::FailureKind::kNothingDone
-          : refused    ? client::FailureKind::kFinal
-                       : client::FailureKind::kUnknown,
-          error,
-          {}};
-}
-
 struct Answer {
   const std::string& resource;
   const std::string& request_id;
@@ -122,6 +109,19 @@ struct Answer {
 };
 
 }  // namespace
+
+client::Failure FailureOf(const Error& error) {
+  const bool nothing_done = error.code == ErrorCode::kUnavailable ||
+                            error.code == ErrorCode::kOverloaded ||
+                            error.code == ErrorCode::kDiskFull;
+  const bool refused = error.code == ErrorCode::kInvalidArgument ||
+                       error.code == ErrorCode::kUnsupported || error.code == ErrorCode::kNotFound;
+  return {nothing_done ? client::FailureKind::kNothingDone
+          : refused    ? client::FailureKind::kFinal
+                       : client::FailureKind::kUnknown,
+          error,
+          {}};
+}
 
 core::Command CommandOf(const client::Request& request, const std::string& principal,
                         const std::string& name_space) {

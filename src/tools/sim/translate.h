@@ -17,6 +17,9 @@ namespace holdfast::sim {
 core::Command CommandOf(const client::Request& request, const std::string& principal,
                         const std::string& name_space);
 
+// Returns the failure that the client's transport would report for an error of the service.
+client::Failure FailureOf(const Error& error);
+
 // The answer to `request`, or the failure as the client's transport would report it.
 std::variant<client::Reply, client::Failure> ReplyOf(const client::Request& request,
                                                      const engine::Reply& reply);

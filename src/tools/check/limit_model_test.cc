@@ -1,0 +1,75 @@
+// Tests the rules of LimitModel that no planted bug breaks. Each case falsifies one field of a
+// correct result.
+#include "tools/check/limit_model.h"
+
+#include <gtest/gtest.h>
+
+namespace holdfast::check {
+namespace {
+
+using core::TakeAction;
+using core::TakeVerdict;
+
+class LimitModelTest : public testing::Test {
+ protected:
+  // Returns the name of the broken rule, such as "C5". The model changes only if there is none.
+  std::string Judge(TakeAction action, MilliTokens cost, const core::TakeResult& result) {
+    return model_.Judge({"", {{action, cost}}}, result, evictions_).substr(0, 2);
+  }
+  // Takes both tokens of a full bucket.
+  std::string Drain() {
+    return Judge(TakeAction::kTake, 2000, {.admitted = true, .reset_after = Seconds(20)});
+  }
+
+  LimitModel model_{{.tokens = 1000, .period = 10, .burst = 2000, .max_debt = 1000}, Duration{}};
+  std::uint64_t evictions_ = 0;
+};
+
+TEST_F(LimitModelTest, ARefusalMustBeNeededAndHaveTheTrueRetryTime) {
+  ASSERT_EQ(Drain(), "");
+  model_.Advance(Seconds(4), WallTime{});
+  core::TakeResult refusal{.verdict = TakeVerdict::kEmpty,
+                           .remaining = 400,
+                           .retry_after = Seconds(6),
+                           .reset_after = Seconds(16)};
+  EXPECT_EQ(Judge(TakeAction::kTake, 1000, refusal), "");
+  EXPECT_EQ(Judge(TakeAction::kTake, 300, refusal), "C5");
+  for (const Duration wrong : {Millis(5999), Millis(6001)}) {
+    refusal.retry_after = wrong;
+    EXPECT_EQ(Judge(TakeAction::kTake, 1000, refusal), "C5");
+  }
+}
+
+TEST_F(LimitModelTest, AChargeMustStopAtMaxDebt) {
+  EXPECT_EQ(Judge(TakeAction::kCharge, 5000,
+                  {.admitted = true, .debt = 3000, .reset_after = Seconds(50)}),
+            "D1");
+  EXPECT_EQ(Judge(TakeAction::kCharge, 5000,
+                  {.admitted = true, .debt = 1000, .capped = 2000, .reset_after = Seconds(30)}),
+            "");
+}
+
+TEST_F(LimitModelTest, EachCountedEvictionAllowsOneMoreBurst) {
+  ASSERT_EQ(Drain(), "");
+  EXPECT_EQ(Drain(), "C3");
+  evictions_ = 1;
+  EXPECT_EQ(Drain(), "");
+  EXPECT_EQ(Drain(), "C3");
+}
+
+TEST_F(LimitModelTest, AnEarlierWindowKeepsTheCountsAndIsAdoptedAfterAMinute) {
+  model_ = LimitModel({.tokens = 1000, .period = 3600, .window = core::WindowKind::kFixed}, {});
+  const auto take_at = [this](std::int64_t now, std::int64_t wall) {
+    model_.Advance(Seconds(now), WallTime(Seconds(wall)));
+    return Judge(TakeAction::kTake, 1000,
+                 {.admitted = true, .reset_after = Seconds(3600 - wall % 3600)});
+  };
+  EXPECT_EQ(take_at(0, 36'000), "");
+  EXPECT_EQ(take_at(1, 3570), "C4");
+  EXPECT_EQ(take_at(31, 3600), "C4");
+  EXPECT_EQ(take_at(61, 3630), "C4");
+  EXPECT_EQ(take_at(3000, 7200), "");
+}
+
+}  // namespace
+}  // namespace holdfast::check
