@@ -1,0 +1,294 @@
+// Queues takes, forms commands from them, and completes each take exactly once.
+#include "agent/limiter/central_takes.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "common/base/check.h"
+#include "common/base/planted.h"
+
+namespace holdfast::agent {
+namespace {
+
+// A command outlives impatient callers. Giving it up would close a healthy connection, and would
+// lose the refusals and definitions in its response.
+constexpr Duration kCommandTimeoutMin = Seconds(1);
+// The first failures are retried at once, because each moves on to another node.
+constexpr std::size_t kFailuresWithoutPause = 3;
+constexpr Duration kPauseAfterFailure = Millis(25);
+constexpr Duration kPermissionTestTime = Seconds(60);
+constexpr std::size_t kPermittedPoolsMax = 16'384;
+
+bool NameSamePools(const CentralTakes::Take& a, const CentralTakes::Take& b) {
+  return std::equal(a.lines.begin(), a.lines.end(), b.lines.begin(), b.lines.end(),
+                    [](const core::TakeLine& x, const core::TakeLine& y) {
+                      return x.pool == y.pool && x.action == y.action &&
+                             x.definition.has_value() == y.definition.has_value();
+                    });
+}
+
+// Returns the shortest timeout of the take's pools. A shadow pool must not shorten the time that
+// the others have, so it counts only if there are no others.
+Duration TimeoutOfTake(const CentralTakes::Take& take) {
+  return std::min_element(take.specs.begin(), take.specs.end(),
+                          [](const core::LimitSpec& a, const core::LimitSpec& b) {
+                            return std::pair(a.shadow, a.timeout) < std::pair(b.shadow, b.timeout);
+                          })
+      ->timeout;
+}
+
+}  // namespace
+
+CentralTakes::CentralTakes(const CentralTakesOptions& options)
+    : options_(options),
+      permitted_pools_(kPermittedPoolsMax),
+      refusals_(options.cached_refusals_max) {
+  HF_CHECK(options.commands_max > 0, "a command may be in flight");
+}
+
+bool CentralTakes::Passes(core::TakeAction action, const core::LimitSpec& spec, Outcome outcome) {
+  // The caller of a refund or a reset must learn that it may not have happened.
+  if (action == core::TakeAction::kRefund || action == core::TakeAction::kReset) {
+    return false;
+  }
+  return spec.shadow || (outcome == Outcome::kUnavailable && spec.allow_when_unavailable);
+}
+
+void CentralTakes::Submit(Take take, BootTime now) {
+  HF_CHECK(!take.lines.empty() && take.lines.size() <= core::kTakeGroupLinesMax,
+           "a take has 1 to kTakeGroupLinesMax lines");
+  HF_CHECK(take.specs.size() == take.lines.size(), "each line has a definition");
+  refusals_.ForgetRefunded(take.lines);
+  if (std::vector<core::TakeResult> results = refusals_.Find(take.lines, now); !results.empty()) {
+    ++counts_.cached_refusals;
+    return Emit(take, {.outcome = Outcome::kCached, .results = std::move(results)});
+  }
+  if (waiting_lines_ + take.lines.size() > options_.waiting_lines_max) {
+    return Emit(take, {.outcome = Outcome::kOverloaded});
+  }
+  take.deadline = std::min(take.deadline, now + TimeoutOfTake(take));
+  const std::uint64_t serial = ++last_serial_;
+  waiting_lines_ += take.lines.size();
+  deadlines_.emplace(take.deadline, serial);
+  pending_.emplace_hint(pending_.end(), serial,
+                        Pending{std::move(take), queue_.insert(queue_.end(), serial)});
+}
+
+// Sets the fields that follow from the outcome, and counts.
+void CentralTakes::Emit(const Take& take, Completion completion) {
+  const Outcome outcome = completion.outcome;
+  completion.id = take.id;
+  completion.admitted = outcome != Outcome::kDecided || completion.results.front().admitted;
+  for (std::size_t i = 0; i < take.lines.size(); ++i) {
+    const core::TakeAction action = take.lines[i].action;
+    if (outcome == Outcome::kDecided) {
+      counts_.capped_charges += completion.results[i].capped > 0 ? 1 : 0;
+    } else if (outcome == Outcome::kCached) {
+      completion.admitted = false;
+    } else {
+      counts_.dropped_charges += action == core::TakeAction::kCharge ? 1 : 0;
+      completion.admitted = completion.admitted && Passes(action, take.specs[i], outcome);
+    }
+  }
+  output_.completions.push_back(std::move(completion));
+}
+
+// Does nothing if the take has been completed already.
+void CentralTakes::Complete(std::uint64_t serial, Completion completion) {
+  const auto found = pending_.find(serial);
+  if (found == pending_.end()) {
+    return;
+  }
+  const Pending& pending = found->second;
+  if (pending.queued.has_value()) {
+    queue_.erase(*pending.queued);
+  }
+  deadlines_.erase({pending.take.deadline, serial});
+  waiting_lines_ -= pending.take.lines.size();
+  Emit(pending.take, std::move(completion));
+  pending_.erase(found);
+}
+
+void CentralTakes::CompleteAll(const InFlight& command, Outcome outcome, const Error& error) {
+  for (const Group& group : command.groups) {
+    Complete(group.serial, {.outcome = outcome, .error = error});
+  }
+}
+
+void CentralTakes::ExpireAll() {
+  while (!pending_.empty()) {
+    Complete(pending_.begin()->first, {.outcome = Outcome::kUnavailable});
+  }
+}
+
+std::optional<CentralTakes::InFlight> CentralTakes::EndCommand(std::uint64_t command) {
+  auto node = in_flight_.extract(command);
+  if (node.empty()) {
+    return std::nullopt;
+  }
+  if (refusals_.ForgetRefunded(node.mapped().lines)) {
+    last_uncacheable_command_ = counts_.commands;
+  }
+  return std::move(node.mapped());
+}
+
+void CentralTakes::OnResponse(std::uint64_t command, std::vector<core::TakeResult> results,
+                              BootTime now) {
+  const std::optional<InFlight> ended = EndCommand(command);
+  if (!ended.has_value()) {
+    return;
+  }
+  HF_CHECK(results.size() == ended->lines.size(), "a response has a result for each line");
+  failures_in_a_row_ = 0;
+  is_reachable_ = true;
+  paused_until_.reset();
+  std::size_t first = 0;
+  for (const Group& group : ended->groups) {
+    const auto lines = std::span(ended->lines).subspan(first, group.lines);
+    const auto own = std::span(results).subspan(first, group.lines);
+    first += group.lines;
+    if (command > last_uncacheable_command_) {
+      refusals_.Record(lines, own, ended->sent_at, now);
+    }
+    Complete(group.serial, {.results = {own.begin(), own.end()}});
+  }
+  if (now < tests_permissions_until_) {
+    for (const core::TakeLine& line : ended->lines) {
+      permitted_pools_.Put(line.pool, true, now + kPermissionTestTime);
+    }
+  }
+}
+
+void CentralTakes::OnFailure(std::uint64_t command, const Error& error, BootTime now) {
+  const std::optional<InFlight> ended = EndCommand(command);
+  if (!ended.has_value()) {
+    return;
+  }
+  is_reachable_ = error.code != ErrorCode::kUnavailable && error.code != ErrorCode::kUnknownOutcome;
+  failures_in_a_row_ = is_reachable_ ? 0 : failures_in_a_row_ + 1;
+  if (failures_in_a_row_ > kFailuresWithoutPause) {
+    paused_until_ = now + kPauseAfterFailure;
+  }
+  if (error.code == ErrorCode::kUnavailable || (!is_reachable_ && Planted(Bug::kTakeResent))) {
+    Requeue(*ended);
+  } else if (error.code == ErrorCode::kUnknownOutcome) {
+    CompleteAll(*ended, Outcome::kUnavailable, error);
+  } else if (error.code == ErrorCode::kPermissionDenied) {
+    OnPermissionDenied(*ended, error, now);
+  } else {
+    const bool is_overloaded = error.code == ErrorCode::kOverloaded;
+    CompleteAll(*ended, is_overloaded ? Outcome::kOverloaded : Outcome::kFailed, error);
+  }
+}
+
+// Returns the takes whose callers are still waiting to the front of the queue.
+void CentralTakes::Requeue(const InFlight& command) {
+  const auto front = queue_.begin();
+  for (const Group& group : command.groups) {
+    if (const auto found = pending_.find(group.serial); found != pending_.end()) {
+      found->second.queued = queue_.insert(front, group.serial);
+    }
+  }
+}
+
+void CentralTakes::OnPermissionDenied(const InFlight& command, const Error& error, BootTime now) {
+  tests_permissions_until_ = now + kPermissionTestTime;
+  for (const core::TakeLine& line : command.lines) {
+    permitted_pools_.Erase(line.pool);
+  }
+  if (command.is_uniform) {
+    CompleteAll(command, Outcome::kFailed, error);
+  } else {
+    Requeue(command);
+  }
+}
+
+bool CentralTakes::NeedsPermissionTest(const Take& take, BootTime now) const {
+  return now < tests_permissions_until_ &&
+         std::any_of(take.lines.begin(), take.lines.end(), [&](const core::TakeLine& line) {
+           return permitted_pools_.Find(line.pool, now) == nullptr;
+         });
+}
+
+std::vector<std::uint64_t> CentralTakes::ChooseTakes(BootTime now) const {
+  if (!is_reachable_) {
+    // The take with the most time left has the best chance.
+    return in_flight_.empty() ? std::vector{deadlines_.rbegin()->second}
+                              : std::vector<std::uint64_t>{};
+  }
+  // Tests of permissions take turns with other commands, so forbidden pools cannot crowd those out.
+  const bool may_test = std::none_of(in_flight_.begin(), in_flight_.end(), [](const auto& entry) {
+    return entry.second.tests_permission;
+  });
+  std::vector<std::uint64_t> chosen;
+  const Take* tested = nullptr;
+  std::size_t lines = 0;
+  for (const std::uint64_t serial : queue_) {
+    const Take& take = pending_.at(serial).take;
+    if (tested != nullptr) {
+      if (!NameSamePools(*tested, take)) {
+        continue;
+      }
+    } else if (NeedsPermissionTest(take, now)) {
+      if (!may_test || !chosen.empty()) {
+        continue;
+      }
+      tested = &take;
+    }
+    lines += take.lines.size();
+    if (lines > core::kTakeLinesMax) {
+      break;
+    }
+    chosen.push_back(serial);
+  }
+  return chosen;
+}
+
+void CentralTakes::Send(const std::vector<std::uint64_t>& serials, BootTime now) {
+  const Take& first = pending_.at(serials.front()).take;
+  InFlight command{.sent_at = now, .tests_permission = NeedsPermissionTest(first, now)};
+  BootTime deadline = is_reachable_ ? now + kCommandTimeoutMin : now;
+  for (const std::uint64_t serial : serials) {
+    Pending& pending = pending_.at(serial);
+    HF_CHECK(pending.queued.has_value() && pending.take.deadline > now,
+             "a take is sent only once, and only while its caller is waiting");
+    queue_.erase(*pending.queued);
+    pending.queued.reset();
+    for (const core::TakeLine& line : pending.take.lines) {
+      command.lines.emplace_back(line).group = static_cast<std::uint32_t>(command.groups.size());
+    }
+    command.groups.push_back({serial, pending.take.lines.size()});
+    command.is_uniform = command.is_uniform && NameSamePools(first, pending.take);
+    deadline = std::max(deadline, pending.take.deadline);
+  }
+  const std::uint64_t id = ++counts_.commands;
+  output_.commands.push_back({id, command.lines, deadline});
+  in_flight_.emplace(id, std::move(command));
+}
+
+CentralTakes::Output CentralTakes::Advance(BootTime now) {
+  while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
+    Complete(deadlines_.begin()->second, {.outcome = Outcome::kUnavailable});
+  }
+  if (paused_until_.has_value() && *paused_until_ <= now) {
+    paused_until_.reset();
+  }
+  while (!paused_until_.has_value() && !queue_.empty() &&
+         in_flight_.size() < options_.commands_max) {
+    const std::vector<std::uint64_t> serials = ChooseTakes(now);
+    if (serials.empty()) {
+      break;
+    }
+    Send(serials, now);
+  }
+  return std::exchange(output_, {});
+}
+
+BootTime CentralTakes::NextWake() const {
+  if (deadlines_.empty()) {
+    return BootTime::max();
+  }
+  return std::min(deadlines_.begin()->first, paused_until_.value_or(BootTime::max()));
+}
+
+}  // namespace holdfast::agent

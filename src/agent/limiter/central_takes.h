@@ -1,0 +1,164 @@
+// Sends the takes of an agent's callers to central pools, many in one command. It keeps the rules
+// C2, C5, C6 and D1 of docs/internals/protocols/quota-modes.md. It has no I/O and no clock, and is
+// not thread-safe.
+//
+// The owner calls Advance() after every other call and at NextWake(). It sends each command of the
+// output exactly once, without retries, and reports its end by the command's deadline.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "agent/limiter/expiring_map.h"
+#include "agent/limiter/refusal_cache.h"
+#include "common/base/time.h"
+#include "holdfast/result.h"
+#include "service/core/central/messages.h"
+
+namespace holdfast::agent {
+
+struct CentralTakesOptions {
+  std::size_t commands_max = 2;  // The commands that may be in flight at once.
+  // The lines of all takes that have not been completed. Further takes are refused.
+  std::size_t waiting_lines_max = 16'384;
+  std::size_t cached_refusals_max = 16'384;
+};
+
+class CentralTakes {
+ public:
+  // One caller's request, which is carried out entirely or not at all.
+  struct Take {
+    std::uint64_t id = 0;  // The owner chooses it. It must be unique among the pending takes.
+    // There are 1 to core::kTakeGroupLinesMax lines. Their `group` is ignored.
+    std::vector<core::TakeLine> lines{};
+    // The last known definition of each line's pool. It supplies the timeout, and decides what
+    // happens after it.
+    std::vector<core::LimitSpec> specs{};
+    BootTime deadline = BootTime::max();  // The caller's own deadline.
+  };
+
+  struct Command {
+    std::uint64_t id = 0;
+    std::vector<core::TakeLine> lines{};
+    BootTime deadline{};  // When to give up the attempt.
+  };
+
+  enum class Outcome : std::uint8_t {
+    kDecided,      // The service has decided.
+    kCached,       // The service has recently refused one of the buckets.
+    kUnavailable,  // No decision arrived in time. The tokens may have been spent.
+    kOverloaded,   // Too many takes are waiting, here or at the service. Nothing was spent.
+    kFailed,       // The service has rejected the take with `error`. Nothing was spent.
+  };
+
+  struct Completion {
+    std::uint64_t id = 0;  // The take's id.
+    Outcome outcome = Outcome::kDecided;
+    // Whether the request may pass. For kUnavailable, that is so if all its pools allow it. For
+    // kOverloaded and kFailed, all its pools must be in shadow mode.
+    bool admitted = false;
+    // One result for each line, for kDecided and kCached. For kCached, the results of the buckets
+    // that have not refused are empty.
+    std::vector<core::TakeResult> results{};
+    Error error{};
+  };
+
+  struct Output {
+    std::vector<Command> commands;
+    std::vector<Completion> completions;  // Each take is completed exactly once.
+  };
+
+  struct Counts {
+    std::uint64_t commands = 0;
+    std::uint64_t cached_refusals = 0;
+    std::uint64_t dropped_charges = 0;  // Includes the charges whose outcome is unknown.
+    std::uint64_t capped_charges = 0;
+  };
+
+  explicit CentralTakes(const CentralTakesOptions& options = {});
+
+  void Submit(Take take, BootTime now);
+  // Reports the response to a command, which has one result for each line. A second report about
+  // the same command is ignored.
+  void OnResponse(std::uint64_t command, std::vector<core::TakeResult> results, BootTime now);
+  // Reports that a command has failed. The code must be kUnknownOutcome if it may have been carried
+  // out. kUnavailable means that nothing was done, and its takes are then sent again.
+  void OnFailure(std::uint64_t command, const Error& error, BootTime now);
+  // Completes every pending take as if its timeout had expired.
+  void ExpireAll();
+
+  Output Advance(BootTime now);
+  // Returns BootTime::max() if nothing is due.
+  BootTime NextWake() const;
+
+  const Counts& counts() const { return counts_; }
+  std::size_t waiting_lines() const { return waiting_lines_; }
+
+  // Whether a line passes if the service has not decided it, for the reason `outcome` (C6).
+  static bool Passes(core::TakeAction action, const core::LimitSpec& spec, Outcome outcome);
+
+ private:
+  struct Pending {
+    Take take;  // Its deadline includes the timeouts of its pools.
+    // The take's place in `queue_`, unless it is in flight.
+    std::optional<std::list<std::uint64_t>::iterator> queued{};
+  };
+  // A take within a command. It is identified by a serial number, because the owner may use the id
+  // of a take again while its command is still in flight.
+  struct Group {
+    std::uint64_t serial = 0;
+    std::size_t lines = 0;
+  };
+  struct InFlight {
+    std::vector<Group> groups{};
+    std::vector<core::TakeLine> lines{};
+    BootTime sent_at{};
+    // Whether all takes name the same pools, so that a denial of permission concerns each of them.
+    bool is_uniform = true;
+    bool tests_permission = false;
+  };
+
+  void Complete(std::uint64_t serial, Completion completion);
+  void Emit(const Take& take, Completion completion);
+  std::optional<InFlight> EndCommand(std::uint64_t command);
+  void Requeue(const InFlight& command);
+  void CompleteAll(const InFlight& command, Outcome outcome, const Error& error);
+  void OnPermissionDenied(const InFlight& command, const Error& error, BootTime now);
+  bool NeedsPermissionTest(const Take& take, BootTime now) const;
+  std::vector<std::uint64_t> ChooseTakes(BootTime now) const;
+  void Send(const std::vector<std::uint64_t>& serials, BootTime now);
+
+  const CentralTakesOptions options_;
+  std::map<std::uint64_t, Pending> pending_;  // By serial number.
+  std::set<std::pair<BootTime, std::uint64_t>> deadlines_;
+  std::list<std::uint64_t> queue_;
+  std::map<std::uint64_t, InFlight> in_flight_;  // By command id.
+  std::size_t waiting_lines_ = 0;
+  std::uint64_t last_serial_ = 0;
+
+  // Whether the service has responded to the command that ended last. While it has not, a command
+  // may wait long for a connection. It therefore carries only one take, and ends at its deadline.
+  bool is_reachable_ = false;
+  std::size_t failures_in_a_row_ = 0;
+  std::optional<BootTime> paused_until_;
+
+  // The service denies a whole command if one pool is forbidden. For a while after that, takes
+  // share a command only if they name the same pools, or pools that are known to be permitted.
+  BootTime tests_permissions_until_{};
+  ExpiringMap<bool> permitted_pools_;
+
+  RefusalCache refusals_;
+  // The refusals of commands up to this one may be older than a refund, and are not cached.
+  std::uint64_t last_uncacheable_command_ = 0;
+
+  Counts counts_;
+  Output output_;
+};
+
+}  // namespace holdfast::agent

@@ -1,0 +1,61 @@
+// Counts an agent's decisions by pool, mode and result. The number of series is bounded, and no key
+// is recorded. The class is thread-safe.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/container/flat_hash_map.h"
+#include "agent/limiter/limit_request.h"
+
+namespace holdfast::agent {
+
+class DecisionStats {
+ public:
+  // Only the first pools that are used get a name. The others, and missing pools, are counted under
+  // the empty name.
+  static constexpr std::size_t kPoolsMax = 1'000;
+
+  struct Row {
+    std::string pool;
+    std::string mode;
+    std::string result;
+    std::uint64_t count = 0;
+  };
+  struct Totals {
+    std::uint64_t admitted_while_unavailable = 0;  // Counts requests, and omits shadow pools.
+    std::uint64_t dropped_charges = 0;             // Those that never reached CentralTakes.
+    std::uint64_t capped_leased_charges = 0;
+    MilliTokens wasted_central = 0;
+  };
+
+  // Counts each price of a request that has been decided.
+  void Count(const LimitRequest& request);
+  void Add(const Totals& more);
+
+  // Returns the counts that are not 0, sorted.
+  std::vector<Row> Rows() const;
+  Totals totals() const;
+
+ private:
+  static constexpr std::size_t kReasons =
+      static_cast<std::size_t>(limits::Reason::kRefundForbidden) + 1;
+  // The results are the reasons of refusals, followed by three ways of being admitted.
+  static constexpr std::size_t kResults = kReasons + 3;
+  static constexpr std::size_t kModes = 4;  // The last one stands for an unknown mode.
+  using Counts = std::array<std::array<std::uint64_t, kResults>, kModes>;
+
+  static std::size_t ResultOf(const limits::Decision& decision, bool request_passes);
+  static std::string ResultName(std::size_t result);
+
+  mutable std::mutex mutex_;
+  absl::flat_hash_map<std::string, Counts> by_pool_;
+  Totals totals_;
+};
+
+}  // namespace holdfast::agent

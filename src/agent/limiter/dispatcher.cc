@@ -1,0 +1,276 @@
+// Sends each command of takes as one attempt of the runner, so that nothing can repeat it (C2).
+#include "agent/limiter/dispatcher.h"
+
+#include <algorithm>
+#include <future>
+#include <utility>
+
+#include "client/library/single_call.h"
+#include "common/base/errors.h"
+#include "common/base/log.h"
+
+namespace holdfast::agent {
+namespace {
+
+// The requests that may be on their way to the runner's thread.
+constexpr std::size_t kSubmittedMax = 16'384;
+constexpr Duration kOwnCallTimeout = Seconds(2);
+constexpr Duration kMaintenanceInterval = Seconds(1);
+constexpr Duration kShadowLookupInterval = Seconds(5);
+
+}  // namespace
+
+Dispatcher::Dispatcher(client::Runner& runner, PoolRouter& router, MemoryLimits& memory,
+                       client::QuotaLeases* leases, Options options)
+    : runner_(runner),
+      router_(router),
+      memory_(memory),
+      leases_(leases),
+      name_space_(std::move(options.name_space)),
+      waiting_(router, memory, options.first_lease_wait),
+      kept_(options.required_pools) {
+  snapshot_.unready_pool = kept_.FindUnready();
+}
+
+void Dispatcher::Post(std::function<void(BootTime)> task) {
+  runner_.Post([this, task = std::move(task)] {
+    task(runner_.Now());
+    runner_.Touch(*this);
+  });
+}
+
+void Dispatcher::Submit(LimitRequest request) {
+  std::unique_lock lock(mutex_);
+  if (is_stopped_ || submitted_.size() == kSubmittedMax) {
+    const auto outcome =
+        is_stopped_ ? CentralTakes::Outcome::kUnavailable : CentralTakes::Outcome::kOverloaded;
+    lock.unlock();
+    return memory_.FinishWithoutService(request, outcome);
+  }
+  submitted_.push_back(std::move(request));
+  const bool is_first = submitted_.size() == 1;
+  lock.unlock();
+  if (is_first) {
+    Post([this](BootTime now) { AcceptSubmitted(now); });
+  }
+}
+
+void Dispatcher::AcceptSubmitted(BootTime now) {
+  std::unique_lock lock(mutex_);
+  std::vector<LimitRequest> requests = std::exchange(submitted_, {});
+  lock.unlock();
+  for (LimitRequest& request : requests) {
+    waiting_.Add(std::move(request), now);
+  }
+}
+
+void Dispatcher::KeepPools(std::vector<std::string> pools) {
+  Post([this, pools = std::move(pools)](BootTime now) {
+    kept_.SetOptional(pools);
+    next_maintenance_at_ = now;
+  });
+}
+
+void Dispatcher::SetRenewalsFailing(bool failing) {
+  Post([this, failing](BootTime /*now*/) { waiting_.SetRenewalsFailing(failing); });
+}
+
+void Dispatcher::Call(client::RawRequest request, client::Repeat repeat, Duration timeout,
+                      std::function<void(const Result<std::string>&)> done) {
+  runner_.Post([this, request = std::move(request), repeat, timeout, done = std::move(done)] {
+    const BootTime now = runner_.Now();
+    const client::CallOptions call{
+        .repeat = repeat, .attempt_timeout = timeout, .deadline = now + timeout};
+    runner_.Add(std::make_shared<client::SingleCall>(
+        runner_.shared(), request, call,
+        [done](const Result<client::SingleCall::Answer>& answer) {
+          done(answer.ok() ? Result<std::string>(answer->body) : answer.error());
+        },
+        now));
+  });
+}
+
+ServiceCaller Dispatcher::caller() {
+  return [this](client::RawRequest request, client::Repeat repeat,
+                std::function<void(const Result<std::string>&)> done) {
+    Call(std::move(request), repeat, kOwnCallTimeout, std::move(done));
+  };
+}
+
+void Dispatcher::Stop() {
+  std::unique_lock lock(mutex_);
+  is_stopped_ = true;
+  lock.unlock();
+  const auto stopped = std::make_shared<std::promise<void>>();
+  Post([this, stopped](BootTime now) {
+    AcceptSubmitted(now);
+    waiting_.Stop(now);
+    router_.SaveShadowFlags(now);
+    stopped->set_value();
+  });
+  stopped->get_future().wait();
+}
+
+Dispatcher::Snapshot Dispatcher::snapshot() const {
+  const std::lock_guard lock(mutex_);
+  return snapshot_;
+}
+
+void Dispatcher::Advance(BootTime now, std::vector<client::Outgoing>& out) {
+  if (now >= next_maintenance_at_) {
+    RunMaintenance(now);
+  }
+  WaitingRequests::Output output = waiting_.Advance(now);
+  client::CallShared& shared = runner_.shared();
+  for (CentralTakes::Command& command : output.commands) {
+    const client::AttemptOrder attempt{client::AttemptId{++shared.attempts_made},
+                                       shared.endpoints.current(), command.deadline};
+    out.push_back({attempt, EncodeTakeCommand(name_space_, command.lines)});
+    sent_[attempt.id] = {std::move(command), attempt.endpoint};
+  }
+  for (const std::string& name : output.lookups) {
+    StartLookup(name);
+  }
+  RequestLeases(std::move(output.leases));
+  const std::lock_guard lock(mutex_);
+  snapshot_ = {waiting_.takes().counts(), waiting_.counts(), waiting_.takes().waiting_lines(),
+               kept_.FindUnready()};
+}
+
+BootTime Dispatcher::NextWake() const {
+  return std::min(waiting_.NextWake(), next_maintenance_at_);
+}
+
+void Dispatcher::RunMaintenance(BootTime now) {
+  next_maintenance_at_ = now + kMaintenanceInterval;
+  memory_.RemoveFullBuckets();
+  KeptPools::Output output;
+  kept_.Review(Resolver(now), now, output);
+  ApplyKept(output, now);
+  const std::vector<std::string> unconfirmed = router_.SaveShadowFlags(now);
+  if (now >= next_shadow_lookups_at_) {
+    next_shadow_lookups_at_ = now + kShadowLookupInterval;
+    for (const std::string& name : unconfirmed) {
+      waiting_.LookUp(name, now);
+    }
+  }
+}
+
+KeptPools::Resolve Dispatcher::Resolver(BootTime now) {
+  return [this, now](const std::string& name) { return router_.Keep(name, now); };
+}
+
+void Dispatcher::ApplyKept(const KeptPools::Output& output, BootTime now) {
+  for (const std::string& name : output.lookups) {
+    waiting_.LookUp(name, now);
+  }
+  std::vector<WaitingRequests::LeaseRequest> leases;
+  for (const std::string& name : output.leases) {
+    leases.push_back({name, 0});
+  }
+  RequestLeases(std::move(leases));
+  for (const auto& [name, reason] : output.unusable) {
+    log::Warning("a configured pool cannot be used pool={} reason={}", name,
+                 limits::ReasonName(reason));
+  }
+}
+
+void Dispatcher::StartLookup(const std::string& name) {
+  LookUpPool(caller(), name_space_, name, [this, name](const Result<PoolLookup>& lookup) {
+    Post([this, name, lookup](BootTime now) {
+      waiting_.OnLookup(name, lookup, now);
+      if (lookup.ok()) {
+        KeptPools::Output output;
+        kept_.OnLookup(name, Resolver(now), now, output);
+        ApplyKept(output, now);
+      } else if (lookup_warnings_.Allow()) {
+        log::Warning("cannot look up a pool code={} error=\"{}\"",
+                     ErrorCodeName(lookup.error().code), lookup.error().message);
+      }
+    });
+  });
+}
+
+void Dispatcher::RequestLeases(std::vector<WaitingRequests::LeaseRequest> requests) {
+  if (requests.empty()) {
+    return;
+  }
+  HF_CHECK(leases_ != nullptr, "an agent without a region has no leased pools");
+  runner_.Post([this, requests = std::move(requests)] {
+    for (const WaitingRequests::LeaseRequest& request : requests) {
+      leases_->RequestFirstLease(request.pool, request.cost, [this, pool = request.pool] {
+        Post([this, pool](BootTime now) { OnLeaseSettled(pool, now); });
+      });
+    }
+    runner_.Touch(*leases_);
+  });
+}
+
+void Dispatcher::OnLeaseSettled(const std::string& pool, BootTime now) {
+  waiting_.OnLeaseSettled(pool);
+  // A pool that others have leased entirely gives this agent nothing, but must not keep it unready.
+  kept_.OnLeaseSettled(pool, /*is_answered=*/now < leases_->validity().LeasesUntil());
+}
+
+void Dispatcher::OnReply(client::AttemptId attempt, const client::Reply& reply, BootTime now) {
+  const auto sent = sent_.extract(attempt);
+  if (sent.empty()) {
+    return;
+  }
+  const CentralTakes::Command& command = sent.mapped().command;
+  Result<TakeResponse> response =
+      DecodeTakeResponse(std::get<client::RawReply>(reply).body, command.lines);
+  if (!response.ok()) {
+    return waiting_.takes().OnFailure(command.id, response.error(), now);
+  }
+  for (const auto& [pool, spec] : response->definitions) {
+    router_.OnDefinition(pool, spec, now);
+  }
+  waiting_.takes().OnResponse(command.id, std::move(response->results), now);
+}
+
+void Dispatcher::OnFailure(client::AttemptId attempt, const client::Failure& failure,
+                           BootTime now) {
+  const auto sent = sent_.extract(attempt);
+  if (sent.empty()) {
+    return;
+  }
+  const std::uint64_t command = sent.mapped().command.id;
+  if (failure.kind == client::FailureKind::kFinal &&
+      failure.error.code == ErrorCode::kUnsupported &&
+      (failure.error.field == "level" || failure.error.field.empty())) {
+    return RaiseLevelFor(command, failure.error);
+  }
+  if (take_warnings_.Allow()) {
+    log::Warning("a take for central pools has failed code={} error=\"{}\"",
+                 ErrorCodeName(failure.error.code), failure.error.message);
+  }
+  Error error = failure.error;
+  if (failure.kind == client::FailureKind::kUnknown) {
+    error.code = ErrorCode::kUnknownOutcome;
+  }
+  if (error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kUnknownOutcome) {
+    runner_.shared().endpoints.Failed(sent.mapped().endpoint, now);
+  }
+  waiting_.takes().OnFailure(command, error, now);
+}
+
+// The service has done nothing, so the takes can be sent again once the level is high enough. A
+// refusal without a field comes from a node that does not know central pools at all.
+void Dispatcher::RaiseLevelFor(std::uint64_t command, const Error& refusal) {
+  const auto on_done = [this, command, refusal](const Status& raised) {
+    Error error = raised.ok() ? refusal : raised.error();
+    if (raised.ok() && refusal.field == "level") {
+      error.code = ErrorCode::kUnavailable;
+    }
+    Post([this, command, error](BootTime now) {
+      if (error.code != ErrorCode::kUnavailable && take_warnings_.Allow()) {
+        log::Warning("central pools cannot be used error=\"{}\"", error.message);
+      }
+      waiting_.takes().OnFailure(command, error, now);
+    });
+  };
+  EnsureFeatureLevel(caller(), core::CentralMessages::kFirstLevel, on_done);
+}
+
+}  // namespace holdfast::agent

@@ -1,0 +1,101 @@
+// Runs WaitingRequests and KeptPools on the thread of a client::Runner, and carries out the calls
+// that they ask for.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "agent/limiter/kept_pools.h"
+#include "agent/limiter/service_calls.h"
+#include "agent/limiter/waiting_requests.h"
+#include "client/library/runner.h"
+#include "common/base/log_throttle.h"
+
+namespace holdfast::agent {
+
+class Dispatcher final : public client::Machine {
+ public:
+  struct Options {
+    std::string name_space;
+    Duration first_lease_wait{};
+    std::vector<std::string> required_pools;
+  };
+  // What other threads may know about the dispatcher.
+  struct Snapshot {
+    CentralTakes::Counts takes;
+    WaitingRequests::Counts waits;
+    std::size_t waiting_take_lines = 0;
+    std::optional<std::string> unready_pool;
+  };
+
+  // `leases` is null for an agent without a region. The runner's thread must end before this object
+  // and the other arguments do.
+  Dispatcher(client::Runner& runner, PoolRouter& router, MemoryLimits& memory,
+             client::QuotaLeases* leases, Options options);
+
+  // Any thread may call the methods up to snapshot().
+  //
+  // Takes over a request that has been routed.
+  void Submit(LimitRequest request);
+  void KeepPools(std::vector<std::string> pools);
+  void SetRenewalsFailing(bool failing);
+  void Call(client::RawRequest request, client::Repeat repeat, Duration timeout,
+            std::function<void(const Result<std::string>&)> done);
+  // Returns Call() with a timeout that suits the agent's own requests.
+  ServiceCaller caller();
+  // Completes all requests before it returns, and later ones within Submit(). The runner's thread
+  // must not call it.
+  void Stop();
+  Snapshot snapshot() const;
+
+  void Advance(BootTime now, std::vector<client::Outgoing>& out) override;
+  BootTime NextWake() const override;
+  void OnReply(client::AttemptId attempt, const client::Reply& reply, BootTime now) override;
+  void OnFailure(client::AttemptId attempt, const client::Failure& failure, BootTime now) override;
+  bool Done() const override { return false; }
+
+ private:
+  struct SentTake {
+    CentralTakes::Command command;
+    std::size_t endpoint = 0;
+  };
+
+  // Runs `task` on the runner's thread, outside of any machine, and then calls Advance().
+  void Post(std::function<void(BootTime now)> task);
+  void AcceptSubmitted(BootTime now);
+  void RunMaintenance(BootTime now);
+  KeptPools::Resolve Resolver(BootTime now);
+  void ApplyKept(const KeptPools::Output& output, BootTime now);
+  void StartLookup(const std::string& name);
+  void RequestLeases(std::vector<WaitingRequests::LeaseRequest> requests);
+  void OnLeaseSettled(const std::string& pool, BootTime now);
+  void RaiseLevelFor(std::uint64_t command, const Error& refusal);
+
+  client::Runner& runner_;
+  PoolRouter& router_;
+  MemoryLimits& memory_;
+  client::QuotaLeases* const leases_;
+  const std::string name_space_;
+
+  // These belong to the runner's thread.
+  WaitingRequests waiting_;
+  KeptPools kept_;
+  std::map<client::AttemptId, SentTake> sent_;
+  BootTime next_maintenance_at_{};
+  BootTime next_shadow_lookups_at_{};
+  log::Throttle lookup_warnings_;
+  log::Throttle take_warnings_;
+
+  mutable std::mutex mutex_;  // Guards the remaining members.
+  std::vector<LimitRequest> submitted_;
+  bool is_stopped_ = false;
+  Snapshot snapshot_;
+};
+
+}  // namespace holdfast::agent

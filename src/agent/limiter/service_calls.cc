@@ -1,0 +1,183 @@
+// Converts takes to and from protobuf, and carries out the exchanges that need several calls.
+#include "agent/limiter/service_calls.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+
+#include <fmt/format.h>
+
+#include "client/library/wire.h"
+#include "common/base/errors.h"
+#include "common/base/log.h"
+#include "holdfast/v1/central_quota.pb.h"
+#include "service/api/central_quota.h"
+
+namespace holdfast::agent {
+namespace {
+
+Result<PoolLookup> LookupFromError(Error error) {
+  if (error.code == ErrorCode::kUnsupported || error.code == ErrorCode::kPermissionDenied) {
+    return PoolLookup{};
+  }
+  return error;
+}
+
+Result<PoolLookup> ReadLeasedLookup(const Result<std::string>& body) {
+  const Result<client::Pool> pool = body.ok() ? client::DecodeDescribePool(*body) : body.error();
+  if (!pool.ok()) {
+    return LookupFromError(pool.error());
+  }
+  // A deleted pool remains, with a rate of 0, until its last lease has ended.
+  if (!pool->exists || pool->spec.limit.rate == 0) {
+    return PoolLookup{};
+  }
+  return PoolLookup{PoolLookup::Kind::kLeased, {.shadow = pool->spec.shadow}};
+}
+
+Result<PoolLookup> ReadCentralLookup(const Result<std::string>& body) {
+  if (!body.ok()) {
+    return LookupFromError(body.error());
+  }
+  v1::CentralPool pool;
+  if (!pool.ParseFromString(*body)) {
+    return InternalError("the description of a central pool cannot be read");
+  }
+  if (!pool.exists()) {
+    return PoolLookup{};
+  }
+  const Result<core::LimitSpec> spec = api::ReadLimitSpec(pool.spec());
+  return spec.ok() ? Result<PoolLookup>({PoolLookup::Kind::kCentral, *spec}) : spec.error();
+}
+
+// Combines the two responses of a lookup. The first one that finds the pool ends it.
+class LookupJoin {
+ public:
+  explicit LookupJoin(std::function<void(const Result<PoolLookup>&)> done)
+      : done_(std::move(done)) {}
+
+  void Add(const Result<PoolLookup>& part) {
+    const bool is_found = part.ok() && part->kind != PoolLookup::Kind::kMissing;
+    if (!is_found && !first_.has_value()) {
+      first_ = part;
+    } else if (done_) {
+      std::exchange(done_, nullptr)(is_found || first_->ok() ? part : *first_);
+    }
+  }
+
+ private:
+  std::function<void(const Result<PoolLookup>&)> done_;
+  std::optional<Result<PoolLookup>> first_;
+};
+
+Error LevelTooLowError(std::uint32_t level, const std::string& why) {
+  return {ErrorCode::kUnsupported,
+          fmt::format("the service is below feature level {0}, and {1}; when all nodes run this "
+                      "release, run `holdfast feature-level {0}`",
+                      level, why),
+          "level", fmt::format("{} or higher", level)};
+}
+
+Status ReadRaisedLevel(const Result<std::string>& body, std::uint32_t level) {
+  const auto raised = body.ok() ? client::DecodeFeatureLevel(*body) : body.error();
+  if (raised.ok() && raised->level >= level) {
+    log::Info("raised the feature level of the service level={}", raised->level);
+    return {};
+  }
+  if (!raised.ok() && (raised.error().code == ErrorCode::kUnavailable ||
+                       raised.error().code == ErrorCode::kUnknownOutcome)) {
+    return UnavailableError(raised.error().message);
+  }
+  return LevelTooLowError(level, raised.ok()
+                                     ? "it has refused to raise the level"
+                                     : "the agent cannot raise it: " + raised.error().message);
+}
+
+}  // namespace
+
+client::RawRequest EncodeTakeCommand(const std::string& name_space,
+                                     const std::vector<core::TakeLine>& lines) {
+  google::protobuf::Arena arena;
+  auto& request = *google::protobuf::Arena::CreateMessage<v1::TakeRequest>(&arena);
+  request.set_namespace_(name_space);
+  for (const core::TakeLine& line : lines) {
+    v1::TakeRequest::Price& price = *request.add_prices();
+    price.set_pool(line.pool);
+    price.set_key(line.key);
+    price.set_cost(line.cost);
+    price.set_action(static_cast<v1::TakeRequest::Action>(line.action));
+    price.set_group(line.group);
+    if (line.definition.has_value()) {
+      api::WriteLimitSpec(*line.definition, *price.mutable_definition());
+    }
+  }
+  return {"/holdfast.v1.CentralQuota/Take", request.SerializeAsString()};
+}
+
+Result<TakeResponse> DecodeTakeResponse(std::string_view body,
+                                        const std::vector<core::TakeLine>& lines) {
+  const auto unreadable = [] {
+    return UnknownOutcomeError("the response to a take cannot be read");
+  };
+  google::protobuf::Arena arena;
+  auto& message = *google::protobuf::Arena::CreateMessage<v1::TakeResponse>(&arena);
+  if (!message.ParseFromArray(body.data(), static_cast<int>(body.size())) ||
+      static_cast<std::size_t>(message.results_size()) != lines.size()) {
+    return unreadable();
+  }
+  TakeResponse response;
+  for (const auto& [pool, definition] : message.pools()) {
+    const Result<core::LimitSpec> spec = api::ReadLimitSpec(definition);
+    if (!spec.ok()) {
+      return unreadable();
+    }
+    response.definitions.emplace(pool, *spec);
+  }
+  response.results.reserve(lines.size());
+  for (std::size_t i = 0; i < lines.size(); ++i) {
+    core::TakeResult& result =
+        response.results.emplace_back(api::ReadTakeResult(message.results(static_cast<int>(i))));
+    const auto definition = response.definitions.find(lines[i].pool);
+    if (definition != response.definitions.end()) {
+      result.spec = definition->second;
+    }
+  }
+  return response;
+}
+
+void LookUpPool(const ServiceCaller& call, const std::string& name_space, const std::string& pool,
+                std::function<void(const Result<PoolLookup>&)> done) {
+  const auto join = std::make_shared<LookupJoin>(std::move(done));
+  call(client::EncodeDescribePool(name_space, pool), client::Repeat::kRead,
+       [join](const Result<std::string>& body) { join->Add(ReadLeasedLookup(body)); });
+  v1::DescribeCentralPoolRequest request;
+  request.set_namespace_(name_space);
+  request.set_pool(pool);
+  call({"/holdfast.v1.CentralQuota/DescribeCentralPool", request.SerializeAsString()},
+       client::Repeat::kRead,
+       [join](const Result<std::string>& body) { join->Add(ReadCentralLookup(body)); });
+}
+
+void EnsureFeatureLevel(const ServiceCaller& call, std::uint32_t level,
+                        std::function<void(Status)> done) {
+  const auto on_status = [call, level, done = std::move(done)](const Result<std::string>& body) {
+    const auto status = body.ok() ? client::DecodeStatus(*body) : body.error();
+    if (!status.ok()) {
+      return done(status.error().code == ErrorCode::kPermissionDenied
+                      ? LevelTooLowError(level, "the agent may not read its status")
+                      : status.error());
+    }
+    if (status->feature_level >= level) {
+      return done({});
+    }
+    if (status->node.has_value() && !status->node->nodes.empty()) {
+      return done(LevelTooLowError(level, "an agent does not raise the level of a cluster"));
+    }
+    call(
+        client::EncodeSetFeatureLevel(level), client::Repeat::kIdempotent,
+        [level, done](const Result<std::string>& raised) { done(ReadRaisedLevel(raised, level)); });
+  };
+  call(client::EncodeGetStatus(), client::Repeat::kRead, on_status);
+}
+
+}  // namespace holdfast::agent
