@@ -25,4 +25,8 @@ Decision Share::TryTake(std::uint64_t cost) const {
   return bucket_->TryTake(cost, *clock_);
 }
 
+ChargeResult Share::Charge(std::uint64_t cost) const {
+  return bucket_->Charge(cost, *clock_);
+}
+
 }  // namespace holdfast::bucket

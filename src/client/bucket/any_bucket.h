@@ -1,6 +1,7 @@
 // The interface of a token bucket that spends a lease. Bucket (bucket.h) is the built-in
 // implementation, and ForeignBucketAdapter wraps a bucket of the application. Any thread may call
-// TryTake(). Only the thread of the LeaseManager may call the other methods.
+// TryTake(), Charge(), Debt() and shadow(). Only the thread of the LeaseManager may call the other
+// methods.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +19,7 @@ struct Usage {
   std::uint64_t refused = 0;
   MilliTokens largest = 0;  // The largest cost above the burst since the last Refresh().
   MilliTokens balance = 0;
+  MilliTokens debt = 0;
 };
 
 class AnyBucket {
@@ -25,8 +27,17 @@ class AnyBucket {
   virtual ~AnyBucket() = default;
 
   // Takes `cost` tokens if they are available. A cost of 0 only inspects the bucket: it is admitted
-  // while there is a lease.
+  // while there is a lease and no debt. A bucket in debt refuses with kEmpty, and its retry time
+  // includes the debt.
   virtual Decision TryTake(MilliTokens cost, Clock& clock) = 0;
+  // Takes `cost` tokens whether or not they are available, even without a lease (D2). The debt that
+  // remains is capped at the pool's burst, and is paid by refills and credits.
+  virtual ChargeResult Charge(MilliTokens cost, Clock& clock) = 0;
+  // Returns what the bucket still owes for charges.
+  virtual MilliTokens Debt(Clock& clock) const = 0;
+  // Returns whether the pool is in shadow mode, as far as the bucket knows. To set this before the
+  // first offer, use QuotaLeases::AssumeShadow().
+  virtual bool shadow() const = 0;
 
   // Applies an offer atomically, and returns the tokens that did not fit into the new size.
   virtual MilliTokens Resize(const Offer& offer, BootTime now) = 0;

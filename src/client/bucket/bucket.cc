@@ -91,7 +91,8 @@ bool Bucket::PayFromBalance(Lane& lane, const BucketParams& params, MilliTokens 
     payment.first = params.SpentBy(produced, taken);
     payment.checked = true;
     if (cost == 0) {
-      return true;
+      return !indebted_.load(std::memory_order_acquire) ||
+             !BucketParams::After(payment.first, produced);
     }
     if (Positive(produced - payment.first) < cost) {
       return false;
@@ -141,9 +142,63 @@ void Bucket::SimulateContention() {
   }
 }
 
+TokenNumber Bucket::LeasedBy(const BucketParams& params, BootTime now) const {
+  return params.ProducedBy(std::min(now, validity_.RenewedUntil()));
+}
+
 MilliTokens Bucket::BalanceAt(const BucketParams& params, BootTime now) const {
-  const TokenNumber produced = params.ProducedBy(now);
+  const TokenNumber produced = LeasedBy(params, now);
   return Positive(produced - params.SpentBy(produced, taken_.load(std::memory_order_relaxed)));
+}
+
+MilliTokens Bucket::DebtAt(const BucketParams& params, BootTime now) const {
+  return indebted_.load(std::memory_order_acquire)
+             ? Positive(taken_.load(std::memory_order_acquire) - LeasedBy(params, now))
+             : 0;
+}
+
+MilliTokens Bucket::Debt(Clock& clock) const {
+  const BucketParams params = params_.Read().params;
+  return DebtAt(params, clock.Now());
+}
+
+MilliTokens Bucket::EmptyLanes(const BucketParams& params, TokenNumber produced) {
+  MilliTokens tokens = 0;
+  for (Lane& lane : lanes_) {
+    TokenNumber taken = lane.taken.load(std::memory_order_relaxed);
+    while (!lane.taken.compare_exchange_weak(taken, taken + LeftOfBlock(taken),
+                                             std::memory_order_acq_rel)) {
+    }
+    tokens += params.IsSpendable(taken, produced) ? LeftOfBlock(taken) : 0;
+  }
+  return tokens;
+}
+
+ChargeResult Bucket::Charge(MilliTokens cost, Clock& clock) {
+  const BucketParams params = params_.Read().params;
+  const BootTime now = clock.Now();
+  const TokenNumber produced = LeasedBy(params, now);
+  const bool leased = now < validity_.LeasesUntil();
+  LaneOfThread(lanes_).counters.all.fetch_add(std::min(cost, kMilliTokensMax),
+                                              std::memory_order_relaxed);
+  MilliTokens unpaid = cost;
+  if (leased && cost > BalanceAt(params, now)) {
+    unpaid -= std::min(unpaid, EmptyLanes(params, produced));
+  }
+  TokenNumber taken = taken_.load(std::memory_order_acquire);
+  for (;;) {
+    // The balance of an expired lease pays for nothing.
+    const TokenNumber first =
+        leased ? params.SpentBy(produced, taken) : produced + Positive(taken - produced);
+    const MilliTokens charged = std::min(unpaid, Positive(produced + params.pool_burst - first));
+    const TokenNumber end = first + charged;
+    if (BucketParams::After(end, produced)) {
+      indebted_.store(true, std::memory_order_release);
+    }
+    if (taken_.compare_exchange_weak(taken, end, std::memory_order_acq_rel)) {
+      return {Positive(produced - end), Positive(end - produced), unpaid - charged};
+    }
+  }
 }
 
 Decision Bucket::Admit(Lane& lane, const BucketParams& params, MilliTokens cost, BootTime now,
@@ -154,6 +209,10 @@ Decision Bucket::Admit(Lane& lane, const BucketParams& params, MilliTokens cost,
 
 Decision Bucket::TakeFromReserve(Lane& lane, const BucketParams& params, MilliTokens cost,
                                  Clock& clock) {
+  if (const BootTime now = indebted_.load(std::memory_order_acquire) ? clock.Now() : BootTime{};
+      DebtAt(params, now) > 0) {
+    return RefuseRequest(lane, params, cost, Verdict::kNoLease, now);
+  }
   const Decision decision = reserve_.TryTake(cost, validity_, clock);
   if (!decision.admitted) {
     return RefuseRequest(lane, params, cost, decision.verdict, decision.at);
@@ -164,13 +223,17 @@ Decision Bucket::TakeFromReserve(Lane& lane, const BucketParams& params, MilliTo
 
 Decision Bucket::RefuseRequest(Lane& lane, const BucketParams& params, MilliTokens cost,
                                Verdict verdict, BootTime now) {
-  return Refuse({.verdict = verdict, .cost = cost, .left = BalanceAt(params, now), .now = now},
+  return Refuse({.verdict = verdict,
+                 .cost = cost,
+                 .left = BalanceAt(params, now),
+                 .debt = DebtAt(params, now),
+                 .now = now},
                 params, validity_, lane.counters);
 }
 
 BucketParams Bucket::ParamsAt(BootTime now) const {
   BucketParams params = params_.Read().params;
-  params.produced = params.ProducedBy(now);
+  params.produced = LeasedBy(params, now);
   params.since = std::max(params.since, now.time_since_epoch().count());
   const TokenNumber overflowed = params.produced - params.burst;
   params.discarded_to =
@@ -204,6 +267,10 @@ MilliTokens Bucket::Resize(const Offer& offer, BootTime now) {
   const MilliTokens burst = std::min(offer.size.burst, kMilliTokensMax);
   const MilliTokens grown = burst - std::min(burst, params.burst);
   const MilliTokens cut = Cut(params, burst);
+  // A debt is capped at the pool's burst, which the bucket may learn only now.
+  const MilliTokens debt = DebtAt(params, now);
+  params.produced +=
+      Planted(Bug::kResizeForgivesDebt) ? debt : debt - std::min(debt, offer.pool_burst);
   params.produced += Planted(Bug::kGrowthBringsTokens) ? grown : std::min(offer.credit, burst);
   params.burst = Planted(Bug::kTransferKeepsBurst) ? std::max(burst, params.burst) : burst;
   params.pool_burst = std::min(offer.pool_burst, kMilliTokensMax);
@@ -237,7 +304,7 @@ Usage Bucket::Refresh(BootTime now) {
   if (params.produced - params_.Read().params.produced > std::uint64_t{1} << 61U) {
     Publish(params);
   }
-  Usage usage{.balance = BalanceAt(params, now)};
+  Usage usage{.balance = BalanceAt(params, now), .debt = DebtAt(params, now)};
   for (Lane& lane : lanes_) {
     TokenNumber taken = lane.taken.load(std::memory_order_relaxed);
     if (LeftOfBlock(taken) == 0 || !params.IsSpendable(taken, params.produced)) {

@@ -8,6 +8,9 @@
 // and produced(t), which are burst + rate * (t - s) numbers. A resize continues the numbering. It
 // raises `taken_` past the tokens that it cuts before it reports them, so no thread can spend
 // those.
+//
+// A charge may raise `taken_` past the last token produced. The difference is the debt, which the
+// next tokens pay before any can be spent.
 #pragma once
 
 #include <array>
@@ -31,6 +34,9 @@ class Bucket final : public AnyBucket {
   Bucket& operator=(const Bucket&) = delete;
 
   Decision TryTake(MilliTokens cost, Clock& clock) override;
+  ChargeResult Charge(MilliTokens cost, Clock& clock) override;
+  MilliTokens Debt(Clock& clock) const override;
+  bool shadow() const override { return params_.Read().params.shadow != 0; }
   MilliTokens Resize(const Offer& offer, BootTime now) override;
   void DiscardBalance(BootTime now) override;
   Usage Refresh(BootTime now) override;
@@ -74,7 +80,12 @@ class Bucket final : public AnyBucket {
   bool PayFromBalance(Lane& lane, const BucketParams& params, MilliTokens cost, Payment& payment);
   bool PayFromBlock(Lane& lane, const BucketParams& params, TokenNumber produced, MilliTokens cost,
                     Payment& payment);
+  // Like params.ProducedBy(), but an expired lease produces nothing, so that it pays no debt.
+  TokenNumber LeasedBy(const BucketParams& params, BootTime now) const;
   MilliTokens BalanceAt(const BucketParams& params, BootTime now) const;
+  MilliTokens DebtAt(const BucketParams& params, BootTime now) const;
+  // Uses up the blocks of all lanes, and returns how many valid tokens they held.
+  MilliTokens EmptyLanes(const BucketParams& params, TokenNumber produced);
 
   Decision Admit(Lane& lane, const BucketParams& params, MilliTokens cost, BootTime now,
                  BootTime at);
@@ -90,6 +101,10 @@ class Bucket final : public AnyBucket {
 
   const LeaseValidity& validity_;
   PublishedParams params_;
+
+  // Whether a charge has ever left a debt. Without one, `taken_` is ahead of the tokens produced
+  // only for a thread whose clock reading is older than another's.
+  std::atomic<bool> indebted_{false};
 
   Reserve reserve_;
   MilliTokens rate_ = 0;  // Only the LeaseManager's thread uses this.

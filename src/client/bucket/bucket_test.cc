@@ -2,6 +2,7 @@
 #include "client/bucket/bucket.h"
 
 #include <optional>
+#include <vector>
 
 #include <gtest/gtest.h>
 
@@ -174,6 +175,63 @@ TEST_F(BucketTest, ARetryAfterTheAdvisedTimeIsAdmitted) {
     clock.time += Duration(3);
     EXPECT_TRUE(Take(cost).admitted) << rate;
   }
+}
+
+TEST_F(BucketTest, TheRetryTimeOfASlowRateIsNotCapped) {
+  Resize({1, WholeTokens(50)});
+  EXPECT_NEAR(static_cast<double>(Take(WholeTokens(50)).retry_after / Seconds(1)), 50'050, 50);
+}
+
+TEST_F(BucketTest, RequestsThatAreRefusedTogetherAllPassTheirRetry) {
+  Resize({WholeTokens(30), WholeTokens(30)});
+  std::vector<BootTime> retries(90);
+  for (BootTime& retry : retries) {
+    retry = clock.time + Take(WholeTokens(1)).retry_after;
+  }
+  for (const BootTime retry : retries) {
+    clock.time = retry;
+    EXPECT_TRUE(Take(WholeTokens(1)).admitted);
+  }
+  for (int i = 0; i < 10'000; ++i) {
+    ASSERT_LE(Take(WholeTokens(1)).retry_after, Millis(5'040)) << "a flood adds at most 5 s";
+  }
+}
+
+TEST_F(BucketTest, ADebtIsCappedAndPaidByRefillsAndCredits) {
+  offer.pool_burst = WholeTokens(100);
+  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(50));
+  EXPECT_EQ(bucket.Charge(WholeTokens(20), clock).left, WholeTokens(30));
+  const ChargeResult charged = bucket.Charge(WholeTokens(150), clock);
+  EXPECT_EQ(charged.debt, WholeTokens(100));
+  EXPECT_EQ(charged.dropped, WholeTokens(20));
+  EXPECT_FALSE(Take(0).admitted);
+  EXPECT_EQ(Take(WholeTokens(10)).retry_after / Seconds(1), 11);
+  Resize({WholeTokens(10), WholeTokens(90)}, WholeTokens(40));
+  EXPECT_EQ(bucket.Debt(clock), WholeTokens(60));
+  AdvanceTime(Seconds(7));
+  EXPECT_EQ(bucket.Debt(clock), 0);
+  EXPECT_EQ(Left(), 9'930);
+}
+
+TEST_F(BucketTest, AnExpiredLeasePaysNoDebt) {
+  Resize({WholeTokens(1), WholeTokens(50)});
+  bucket.Charge(WholeTokens(30), clock);
+  clock.time += Seconds(100);
+  EXPECT_EQ(bucket.Refresh(clock.time).debt, 20'010);
+  bucket.DiscardBalance(clock.time);
+  Renew(Seconds(10));
+  EXPECT_EQ(bucket.Debt(clock), 20'010);
+}
+
+TEST_F(BucketTest, ADebtBlocksTheReserveAndTheLanes) {
+  Resize({WholeTokens(1000), WholeTokens(100'000)}, WholeTokens(100'000), WholeTokens(10));
+  AdvanceTime(Seconds(2));
+  bucket.SimulateContention();
+  const MilliTokens left = Take(WholeTokens(1)).left;
+  EXPECT_GT(bucket.Charge(left + WholeTokens(50'000), clock).debt, 0);
+  EXPECT_FALSE(Take(1).admitted);
+  clock.time += Seconds(11);
+  EXPECT_FALSE(Take(1).admitted);
 }
 
 TEST_F(BucketTest, WithoutARateTheAdviceToWaitIsBounded) {

@@ -33,14 +33,19 @@ bool DemandTracker::Sample(const Usage& usage, const QuotaSize& lease, Duration 
   unreported_.requested += delta.requested;
   unreported_.refused += delta.refused;
   unreported_for_ += elapsed;
-  previous_rate_ = std::exchange(latest_.requested, PerSecond(delta.requested, elapsed));
+  idle_for_ = delta.requested > 0 || usage.debt > 0 ? Duration{} : idle_for_ + elapsed;
+  // A debt counts as the rate that would pay it soon (D2).
+  const MilliTokens to_repay = (usage.debt + kSecondsToLast - 1) / kSecondsToLast;
+  previous_rate_ =
+      std::exchange(latest_.requested, std::max(PerSecond(delta.requested, elapsed), to_repay));
   latest_.refused = PerSecond(delta.refused, elapsed);
   waited_ += elapsed;
   if (usage.largest > 0 && usage.largest >= waiting_) {
     waiting_ = usage.largest;
     waited_ = {};
-  } else if (waited_ >= kLargeCostTimeout ||
-             (waiting_ <= lease.burst && delta.requested - delta.refused >= waiting_)) {
+  }
+  if (waited_ >= kLargeCostTimeout ||
+      (waiting_ <= lease.burst && delta.requested - delta.refused >= waiting_)) {
     waiting_ = 0;
   }
 
@@ -52,6 +57,14 @@ bool DemandTracker::Sample(const Usage& usage, const QuotaSize& lease, Duration 
   const bool large = waiting_ > lease.burst && waiting_ > reported_.largest;
   const bool newly_refusing = latest_.refused > 0 && reported_.refused == 0;
   return running_low || idle || large || newly_refusing;
+}
+
+void DemandTracker::AwaitCost(MilliTokens cost) {
+  idle_for_ = {};
+  if (cost >= waiting_) {
+    waiting_ = cost;
+    waited_ = {};
+  }
 }
 
 Demand DemandTracker::TakeReport() {

@@ -20,6 +20,13 @@ class DemandTracker {
   // - a single cost exceeds the burst. Such a cost is remembered until it is paid, since its caller
   //   may retry only after several renewals.
   bool Sample(const Usage& usage, const QuotaSize& lease, Duration elapsed);
+  // Records a cost that is waiting for a lease, without waiting for the next sample.
+  void AwaitCost(MilliTokens cost);
+  // Returns for how long the pool has had no request and no debt, as of the last sample.
+  Duration idle_for() const { return idle_for_; }
+  void MarkActive() { idle_for_ = {}; }
+  // Returns whether the bucket has had a request since the last sample.
+  bool HasChanged(const Usage& usage) const { return usage.requested != seen_.requested; }
   // Returns the demand for the next renewal and marks it as reported. `pool` is left empty.
   Demand TakeReport();
 
@@ -36,6 +43,7 @@ class DemandTracker {
   MilliTokens previous_rate_ = 0;  // The requested rate in the interval before that.
   Demand reported_;
   int idle_samples_ = 0;
+  Duration idle_for_{};
   MilliTokens waiting_ = 0;  // A cost that exceeded the burst.
   Duration waited_{};        // The time since that cost was refused.
 };

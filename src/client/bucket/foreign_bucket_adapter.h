@@ -21,6 +21,12 @@ class ForeignBucketAdapter final : public AnyBucket {
   ForeignBucketAdapter& operator=(const ForeignBucketAdapter&) = delete;
 
   Decision TryTake(MilliTokens cost, Clock& clock) override;
+  // An application's bucket cannot hold a debt, so the whole cost is dropped.
+  ChargeResult Charge(MilliTokens cost, Clock& clock) override {
+    return {.left = TryTake(0, clock).left, .dropped = cost};
+  }
+  MilliTokens Debt(Clock& /*clock*/) const override { return 0; }
+  bool shadow() const override { return params_.Read().params.shadow != 0; }
   MilliTokens Resize(const Offer& offer, BootTime now) override;
   void DiscardBalance(BootTime now) override;
   Usage Refresh(BootTime now) override;

@@ -18,9 +18,14 @@ namespace {
 
 // How often demand is sampled.
 constexpr Duration kSampleInterval = Millis(500);
-// The shortest intervals between renewals: after a change of demand, and for an offer.
+// The shortest interval between renewals after a change of demand.
 constexpr Duration kDemandRenewalInterval = Seconds(1);
+// Renewals for offers are sent at once, up to this burst, and then at this interval.
+constexpr int kOfferRenewalBurst = 20;
 constexpr Duration kOfferRenewalInterval = Millis(100);
+// The first interval at which an urgent request polls, in case no notification arrives. It doubles
+// each time.
+constexpr Duration kUrgentInterval = Millis(10);
 constexpr Duration kMinSendInterval = Millis(10);
 // A response holds at most this many offers (core::kOffersPerResponse), so a full one may be
 // followed by more.
@@ -30,7 +35,11 @@ constexpr std::size_t kFullResponse = 1000;
 
 void LeaseManager::BeginIncarnation(std::uint64_t start, BootTime now) {
   HF_CHECK(start > start_, "incarnation numbers must rise");
+  if (state_ == State::kNotStarted) {
+    validity_.Start(now);
+  }
   start_ = start;
+  forgotten_epoch_ = 0;
   seq_ = 0;
   state_ = State::kServing;
   pending_renewal_.reset();
@@ -53,7 +62,7 @@ void LeaseManager::BeginIncarnation(std::uint64_t start, BootTime now) {
 }
 
 LeaseManager::Lease::Lease(const LeaseValidity& validity) {
-  auto created = std::make_unique<Bucket>(validity);
+  auto created = std::make_shared<Bucket>(validity);
   built_in = created.get();
   bucket = std::move(created);
 }
@@ -65,8 +74,17 @@ LeaseManager::Lease& LeaseManager::FindOrCreateLease(const std::string& pool) {
 Bucket& LeaseManager::Add(const std::string& pool) {
   Lease& lease = FindOrCreateLease(pool);
   HF_CHECK(lease.built_in != nullptr, "the pool uses a bucket of the application");
-  lease.in_use = true;
+  Share(pool, Pin::kForever);
   return *lease.built_in;
+}
+
+std::shared_ptr<AnyBucket> LeaseManager::Share(const std::string& pool, Pin pin) {
+  Lease& lease = FindOrCreateLease(pool);
+  lease.in_use = true;
+  lease.pinned = lease.pinned || pin == Pin::kForever;
+  lease.abandoned = false;
+  lease.demand.MarkActive();
+  return lease.bucket;
 }
 
 AnyBucket* LeaseManager::Adopt(const std::string& pool, std::shared_ptr<ForeignBucket> bucket,
@@ -78,8 +96,9 @@ AnyBucket* LeaseManager::Adopt(const std::string& pool, std::shared_ptr<ForeignB
   // The pool may already have a lease. Its tokens move to the new bucket.
   Offer offer = lease.applied;
   offer.credit = now < validity_.LeasesUntil() ? lease.bucket->TakeAll(now) : 0;
-  lease.bucket = std::make_unique<ForeignBucketAdapter>(validity_, std::move(bucket));
+  lease.bucket = std::make_shared<ForeignBucketAdapter>(validity_, std::move(bucket));
   lease.built_in = nullptr;
+  lease.pinned = true;
   lease.bucket->Resize(offer, now);
   return lease.bucket.get();
 }
@@ -94,7 +113,53 @@ const Offer* LeaseManager::FindAppliedOffer(std::string_view pool) const {
   return found == leases_.end() ? nullptr : &found->second.applied;
 }
 
+void LeaseManager::Abandon(std::string_view pool) {
+  if (const auto found = leases_.find(pool); found != leases_.end()) {
+    found->second.pinned = false;
+    found->second.requested = false;
+    found->second.abandoned = true;
+    urgent_.erase(found->first);
+  }
+}
+
+void LeaseManager::AssumeShadow(std::string_view pool, bool shadow, BootTime now) {
+  const auto found = leases_.find(pool);
+  if (found == leases_.end() || found->second.applied.size != QuotaSize{}) {
+    return;
+  }
+  Lease& lease = found->second;
+  if (std::exchange(lease.applied.shadow, shadow) != shadow) {
+    lease.bucket->Resize(lease.applied, now);
+  }
+}
+
+bool LeaseManager::Covers(const Lease& lease, MilliTokens cost) {
+  const Offer& offer = lease.applied;
+  return offer.size.burst > 0 && (cost <= offer.size.burst || cost > offer.pool_burst);
+}
+
+void LeaseManager::RequestLease(std::string_view pool, MilliTokens cost, BootTime now) {
+  const auto found = leases_.find(pool);
+  if (found == leases_.end() || state_ == State::kLeft) {
+    return;
+  }
+  Lease& lease = found->second;
+  lease.requested = true;
+  if (Covers(lease, cost) && now < validity_.LeasesUntil()) {
+    return;
+  }
+  lease.demand.AwaitCost(std::min(cost, kMilliTokensMax));
+  const auto [request, is_new] =
+      urgent_.try_emplace(found->first, UrgentRequest{cost, now + kUrgentFor});
+  if (is_new || cost > request->second.cost) {
+    request->second.cost = cost;
+    urgent_at_ = now;
+    urgent_interval_ = kUrgentInterval;
+  }
+}
+
 std::optional<RenewRequest> LeaseManager::Poll(BootTime now) {
+  std::erase_if(urgent_, [now](const auto& request) { return now >= request.second.until; });
   if (state_ != State::kServing) {
     return std::nullopt;
   }
@@ -105,6 +170,9 @@ std::optional<RenewRequest> LeaseManager::Poll(BootTime now) {
     return std::nullopt;
   }
   if (!pending_renewal_) {
+    if (offer_in_flight_ && urgent_.empty() && now < urgent_at_) {
+      offer_limit_until_ = std::max(offer_limit_until_, now) + kOfferRenewalInterval;
+    }
     pending_renewal_ = MakeRenewal();
     first_sent_ = now;
   }
@@ -120,15 +188,28 @@ BootTime LeaseManager::NextWake() const {
 }
 
 BootTime LeaseManager::SendEarlyAt() const {
-  if (pending_renewal_ || !(demand_changed_ || offer_in_flight_)) {
+  if (pending_renewal_) {
     return BootTime::max();
   }
-  return first_sent_ + (offer_in_flight_ ? kOfferRenewalInterval : kDemandRenewalInterval);
+  BootTime at = demand_changed_ ? first_sent_ + kDemandRenewalInterval : BootTime::max();
+  if (offer_in_flight_) {
+    const BootTime allowed = offer_limit_until_ - (kOfferRenewalBurst - 1) * kOfferRenewalInterval;
+    at = std::min(at, urgent_.empty() ? std::max(first_sent_, allowed) : first_sent_);
+  }
+  return std::min(at, urgent_at_);
+}
+
+// A bucket that is still filling is kept, since below feature level 5 the pot would not go on
+// filling in its place.
+bool LeaseManager::IsIdle(const Lease& lease) const {
+  return lease.abandoned || (!lease.pinned && lease.applied.reserve == 0 && !lease.refilling &&
+                             lease.demand.idle_for() >= options_.idle_after);
 }
 
 void LeaseManager::SampleDemand(BootTime now) {
   for (auto& [pool, lease] : leases_) {
     const Usage usage = lease.bucket->Refresh(now);
+    lease.refilling = lease.applied.size.rate > 0 && usage.balance < lease.applied.size.burst;
     demand_changed_ =
         lease.demand.Sample(usage, lease.applied.size, now - sampled_at_) || demand_changed_;
   }
@@ -142,39 +223,92 @@ RenewRequest LeaseManager::MakeRenewal() {
       renew.acknowledged.push_back({pool, lease.applied.epoch, lease.cut});
     }
     Demand demand = lease.demand.TakeReport();
-    if (demand.requested > 0 || demand.largest > 0) {
+    if (IsIdle(lease)) {
+      renew.returned.push_back(pool);
+    } else if (demand.requested > 0 || demand.largest > 0) {
       // Renew early only once, since an unknown pool never gets an offer.
       expects_first_offer_ =
           expects_first_offer_ || (lease.applied.epoch == 0 && !lease.demand_reported);
       lease.demand_reported = true;
       demand.pool = pool;
       renew.demand.push_back(std::move(demand));
-    } else if (lease.applied.epoch > 0) {
+    } else if (lease.applied.epoch > 0 || (lease.requested && lease.pinned) || IsUrgent(pool)) {
       renew.idle.push_back(pool);
     }
   }
   demand_changed_ = false;
   offer_in_flight_ = false;
+  urgent_at_ = BootTime::max();
   return renew;
 }
 
-void LeaseManager::OnResponse(const RenewResponse& response, BootTime now) {
+std::vector<std::string> LeaseManager::OnResponse(const RenewResponse& response, BootTime now) {
   if (state_ != State::kServing || response.start != start_) {
-    return;
+    return {};
   }
   const bool is_awaited = pending_renewal_ && response.seq == pending_renewal_->seq;
   if (response.expired || (is_awaited && MayBeForgotten(now))) {
     state_ = State::kExpired;
     validity_.EndLeases();
-    return;
+    return {};
   }
   if (!is_awaited) {
-    return;  // Its offers may be stale. The service repeats those that are still pending.
+    // Its offers may be stale, and a forgotten pool has no epoch to tell (Q15). The service repeats
+    // those that are still pending.
+    if (Planted(Bug::kLateOfferRevivesPool)) {
+      ApplyOffersOfForgottenPools(response.offers, now);
+    }
+    return {};
   }
+  std::vector<std::string> returned = std::move(pending_renewal_->returned);
   OnRenewed(response.valid_for, now);
   ApplyOffers(response.offers, now);
   if (response.offers.size() < kFullResponse) {
     DropUnconfirmedReserves(now);
+  }
+  SettleUrgentRequests(response, now);
+  return ForgetReturnedPools(std::move(returned), now);
+}
+
+void LeaseManager::SettleUrgentRequests(const RenewResponse& response, BootTime now) {
+  for (const auto* pools : {&response.unknown_pools, &response.pools_without_region}) {
+    for (const std::string& pool : *pools) {
+      urgent_.erase(pool);
+    }
+  }
+  std::erase_if(urgent_, [this](const auto& request) {
+    return Covers(leases_.at(request.first), request.second.cost);
+  });
+  if (!urgent_.empty()) {
+    urgent_at_ = std::min(urgent_at_, now + urgent_interval_);
+    urgent_interval_ = std::min(2 * urgent_interval_, kUrgentFor);
+  }
+}
+
+// The service has committed the receipt for a pool's last offer by now, so no response to a later
+// renewal can contain that offer or an older one.
+std::vector<std::string> LeaseManager::ForgetReturnedPools(std::vector<std::string> returned,
+                                                           BootTime now) {
+  std::erase_if(returned, [&](const std::string& pool) {
+    Lease& lease = leases_.at(pool);
+    return !IsIdle(lease) || lease.acknowledgement_due || lease.applied.size != QuotaSize{} ||
+           lease.applied.reserve > 0 ||
+           (!lease.abandoned && lease.demand.HasChanged(lease.bucket->Refresh(now)));
+  });
+  for (const std::string& pool : returned) {
+    forgotten_epoch_ = std::max(forgotten_epoch_, leases_.at(pool).applied.epoch);
+    leases_.erase(pool);
+    urgent_.erase(pool);
+  }
+  return returned;
+}
+
+// Only the planted bug calls this.
+void LeaseManager::ApplyOffersOfForgottenPools(const std::vector<Offer>& offers, BootTime now) {
+  for (const Offer& offer : offers) {
+    if (offer.epoch <= forgotten_epoch_) {
+      ApplyOffers({offer}, now);
+    }
   }
 }
 
@@ -199,7 +333,10 @@ void LeaseManager::DropUnconfirmedReserves(BootTime now) {
 
 void LeaseManager::OnOffers(const Offers& offers, BootTime now) {
   if (state_ == State::kServing && offers.start == start_) {
-    ApplyOffers(offers.offers, now);
+    std::vector<Offer> recent = offers.offers;
+    // An older offer may be for a forgotten pool. If it is pending, the next response repeats it.
+    std::erase_if(recent, [this](const Offer& offer) { return offer.epoch <= forgotten_epoch_; });
+    ApplyOffers(recent, now);
   }
 }
 
@@ -243,6 +380,9 @@ void LeaseManager::ApplyOffers(const std::vector<Offer>& offers, BootTime now) {
     if (offer.epoch == lease.applied.epoch) {
       continue;
     }
+    if (offer.size.burst < lease.applied.size.burst) {
+      urgent_at_ = now;  // A first request at another agent may be waiting for these tokens.
+    }
     lease.applied = offer;
     lease.cut = lease.bucket->Resize(offer, now);
     // Acknowledge soon. Until then, other agents cannot get what this offer frees, and this lease
@@ -259,6 +399,7 @@ void LeaseManager::SendNextAt(BootTime time) {
 LeaveRequest LeaseManager::Leave(BootTime now) {
   const bool valid = state_ == State::kServing && now < validity_.LeasesUntil();
   state_ = State::kLeft;
+  urgent_.clear();
   validity_.EndLeases();
   validity_.EndReserves();
   LeaveRequest request{.start = start_, .balances = {}};

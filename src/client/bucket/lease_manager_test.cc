@@ -68,7 +68,7 @@ class LeaseManagerTest : public testing::Test {
   void Lease(QuotaSize size, MilliTokens credit = 0) {
     CompleteRenewal({MakeOffer(1, size, credit)});
     CompleteRenewal();
-    EXPECT_EQ(clock.time - begin, Millis(100));
+    EXPECT_EQ(clock.time, begin);
   }
   Decision Take(MilliTokens cost) { return pool.TryTake(cost, clock); }
 
@@ -203,15 +203,15 @@ TEST_F(LeaseManagerTest, ASmallerLeaseIsAcknowledgedSoonSinceOthersWait) {
   manager.OnOffers(Offers{.start = 1, .offers = {MakeOffer(2, {Tokens(5), Tokens(50)})}},
                    clock.time);
   EXPECT_THAT(CompleteRenewal().acknowledged, ElementsAre(Acknowledgement{"api", 2, 0}));
-  EXPECT_EQ(clock.time - begin, Millis(100));
+  EXPECT_EQ(clock.time, begin);
 }
 
-TEST_F(LeaseManagerTest, PendingOffersAreFetchedAtMostTenTimesASecond) {
+TEST_F(LeaseManagerTest, PendingOffersAreFetchedTenTimesASecondAfterABurst) {
   CompleteRenewal();
-  for (int i = 1; i <= 10; ++i) {
+  for (int i = 1; i <= 30; ++i) {
     manager.RenewSoon();
     CompleteRenewal();
-    EXPECT_EQ(clock.time - begin, i * Millis(100));
+    EXPECT_EQ(clock.time - begin, std::max(i - 20, 0) * Millis(100));
   }
 }
 
@@ -229,7 +229,7 @@ TEST_F(LeaseManagerTest, ACostAboveTheBurstGoesWithAnUrgentRenewal) {
   Lease({0, Tokens(50)}, Tokens(50));
   EXPECT_EQ(Take(Tokens(2'500)).verdict, Verdict::kAboveBurst);
   EXPECT_EQ(CompleteRenewal().demand.at(0).largest, Tokens(2'500));
-  EXPECT_EQ(clock.time - begin, Millis(1'100));
+  EXPECT_EQ(clock.time - begin, Seconds(1));
   CompleteRenewal();
   EXPECT_GE(clock.time - begin, Seconds(4));
 }
@@ -267,7 +267,7 @@ TEST_F(LeaseManagerTest, AStepInDemandCausesOneEarlyRenewal) {
       Respond(*renew);
     }
   }
-  EXPECT_EQ(sent.at(0), Millis(1'100));
+  EXPECT_EQ(sent.at(0), Seconds(1));
   EXPECT_GE(sent.at(1), Seconds(4));
   EXPECT_LE(sent.size(), 7);
 }
@@ -287,6 +287,90 @@ TEST_F(LeaseManagerTest, AnIdleLeaseIsReportedSoon) {
   EXPECT_LE(clock.time - stopped, Millis(3'100));
   CompleteRenewal();
   EXPECT_GE(clock.time - stopped, Seconds(4));
+}
+
+TEST_F(LeaseManagerTest, AnUrgentRequestRenewsAtOnceUntilItsCostIsCovered) {
+  CompleteRenewal();
+  manager.RequestLease("api", Tokens(3), clock.time);
+  EXPECT_THAT(CompleteRenewal().demand, ElementsAre(Demand{"api", 0, 0, Tokens(3)}));
+  manager.RenewSoon();
+  CompleteRenewal({MakeOffer(1, {0, Tokens(2)})});
+  EXPECT_TRUE(manager.IsUrgent("api"));
+  CompleteRenewal({MakeOffer(2, {0, Tokens(3)})});
+  EXPECT_FALSE(manager.IsUrgent("api"));
+  EXPECT_EQ(clock.time, begin);
+}
+
+TEST_F(LeaseManagerTest, AnUrgentRequestBacksOffAndEnds) {
+  manager.RequestLease("api", 0, clock.time);
+  int renewals = 0;
+  for (; manager.IsUrgent("api"); ++renewals) {
+    CompleteRenewal();
+  }
+  EXPECT_LE(renewals, 10);
+  EXPECT_LE(clock.time - begin, 2 * LeaseManager::kUrgentFor);
+  EXPECT_THAT(CompleteRenewal().idle, ElementsAre("api")) << "a pinned pool still wants a lease";
+}
+
+TEST_F(LeaseManagerTest, AnUrgentRequestEndsIfThePoolIsUnknown) {
+  manager.RequestLease("api", Tokens(1), clock.time);
+  const RenewRequest renew = *manager.Poll(clock.time);
+  manager.OnResponse({.start = 1,
+                      .seq = renew.seq,
+                      .valid_for = kValidFor,
+                      .offers = {},
+                      .unknown_pools = {"api"}},
+                     clock.time);
+  EXPECT_FALSE(manager.IsUrgent("api"));
+}
+
+TEST_F(LeaseManagerTest, AnIdlePoolIsForgottenOnceItsLastReceiptIsAnswered) {
+  const auto offer = [](std::uint64_t epoch, MilliTokens burst) {
+    return Offer{.pool = "tenant", .epoch = epoch, .size = {0, burst}, .credit = burst};
+  };
+  const auto bucket = manager.Share("tenant", Pin::kUntilIdle);
+  const RenewRequest first = CompleteRenewal({MakeOffer(1, {0, Tokens(5)}), offer(2, Tokens(5))});
+  while (CompleteRenewal().returned.empty()) {
+  }
+  EXPECT_GE(clock.time - begin, Seconds(600));
+  EXPECT_THAT(CompleteRenewal({offer(3, 0)}).returned, ElementsAre("tenant"));
+  EXPECT_NE(manager.Find("tenant"), nullptr);
+  EXPECT_THAT(CompleteRenewal().acknowledged, ElementsAre(Acknowledgement{"tenant", 3, Tokens(5)}));
+  Respond(first, {offer(2, Tokens(5))});
+  manager.OnOffers({.start = 1, .offers = {offer(2, Tokens(5))}}, clock.time);
+  EXPECT_EQ(manager.Find("tenant"), nullptr);
+  EXPECT_EQ(bucket->TryTake(1, clock).verdict, Verdict::kNoLease);
+}
+
+TEST_F(LeaseManagerTest, APoolInDebtIsNeverIdle) {
+  manager.Share("tenant", Pin::kUntilIdle)->Charge(Tokens(8), clock);
+  while (clock.time < begin + Seconds(700)) {
+    CompleteRenewal();
+  }
+  EXPECT_THAT(CompleteRenewal().demand, ElementsAre(Demand{"tenant", Tokens(2), 0, 0}));
+}
+
+TEST_F(LeaseManagerTest, AnAbandonedPoolIsForgottenWithTheNextRenewal) {
+  manager.Share("typo", Pin::kForever)->TryTake(1, clock);
+  manager.Abandon("typo");
+  EXPECT_THAT(CompleteRenewal().returned, ElementsAre("typo"));
+  EXPECT_EQ(manager.Find("typo"), nullptr);
+}
+
+TEST_F(LeaseManagerTest, ShadowModeCanBeAssumedUntilAnOfferArrives) {
+  manager.AssumeShadow("api", true, clock.time);
+  EXPECT_TRUE(Take(Tokens(1)).admitted);
+  Lease({0, Tokens(50)});
+  manager.AssumeShadow("api", true, clock.time);
+  EXPECT_FALSE(pool.shadow());
+}
+
+TEST_F(LeaseManagerTest, TheRetryTimeGrowsWithAnOutage) {
+  SentWithin(Seconds(40));
+  EXPECT_GE(Take(1).retry_after, Seconds(20));
+  SentWithin(Seconds(1000));
+  EXPECT_GE(Take(1).retry_after, Seconds(60));
+  EXPECT_LE(Take(1).retry_after, Seconds(62));
 }
 
 TEST_F(LeaseManagerTest, MessagesOfAnOlderIncarnationChangeNothing) {

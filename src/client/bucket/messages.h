@@ -49,7 +49,8 @@ struct RenewRequest {
   std::uint64_t seq = 0;    // Starts at 1 in each incarnation.
   std::vector<Acknowledgement> acknowledged;  // Repeated until a response confirms them.
   std::vector<Demand> demand;
-  std::vector<std::string> idle{};  // The pools that have a lease but no demand.
+  std::vector<std::string> idle{};      // The pools that have a lease but no demand.
+  std::vector<std::string> returned{};  // The pools whose lease the agent no longer wants (Q15).
   bool operator==(const RenewRequest&) const = default;
 };
 

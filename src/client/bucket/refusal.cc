@@ -10,6 +10,15 @@ namespace {
 // A new size arrives about this long after the renewal that requests it. A larger burst brings
 // tokens, so the current balance does not affect the delay.
 constexpr Duration kOfferDelay = Seconds(1);
+// This cap only prevents an overflow.
+constexpr Duration kRefillTimeMax = Seconds(std::int64_t{20} * 365 * 86'400);
+// The most that an outage adds to a retry time.
+constexpr Duration kOutageDelayMax = Seconds(60);
+// Retries are spread over at most this time.
+constexpr Duration kStaggerMax = Seconds(5);
+// A request that takes longer than this to refill gets the exact time, since too few such requests
+// fit into kStaggerMax.
+constexpr Duration kStaggerStepMax = Millis(250);
 
 Duration TimeToRefill(MilliTokens tokens, std::uint64_t refill) {
   if (refill == 0) {
@@ -17,8 +26,29 @@ Duration TimeToRefill(MilliTokens tokens, std::uint64_t refill) {
   }
   const double nanoseconds = std::ldexp(static_cast<double>(tokens), BucketParams::kRefillBits) /
                              static_cast<double>(refill);
-  const auto most = static_cast<double>(kRetryMax.count());
+  const auto most = static_cast<double>(kRefillTimeMax.count());
   return Duration(static_cast<std::int64_t>(std::min(std::ceil(nanoseconds) + 1, most)));
+}
+
+// An outage that has lasted long will probably go on, so callers back off by half of its length.
+Duration OutageDelay(const LeaseValidity& validity, BootTime now) {
+  const BootTime since = validity.RenewedUntil();
+  return since == BootTime{} ? Duration{}
+                             : std::clamp((now - since) / 2, Duration{}, kOutageDelayMax);
+}
+
+// Moves a retry behind the previous one by `step`, the time in which its cost refills, so that each
+// finds tokens. After kStaggerMax it starts over. A race only gives two requests the same time.
+Duration Stagger(Duration earliest, Duration step, BootTime now, RequestCounters& counters) {
+  if (step > kStaggerStepMax) {
+    return earliest;
+  }
+  const BootTime previous(Duration(counters.last_retry.load(std::memory_order_relaxed)));
+  const Duration queued = previous + step - now;
+  const bool follows = previous > now && queued > earliest && queued <= earliest + kStaggerMax;
+  const Duration delay = follows ? queued : earliest;
+  counters.last_retry.store((now + delay).time_since_epoch().count(), std::memory_order_relaxed);
+  return delay;
 }
 
 }  // namespace
@@ -40,14 +70,20 @@ Decision Refuse(const Shortage& shortage, const BucketParams& params, const Leas
   counters.all.fetch_add(cost, std::memory_order_relaxed);
   counters.refused.fetch_add(cost, std::memory_order_relaxed);
   const Duration renewal = std::max(validity.NextRenewal() - shortage.now, Duration{});
+  const Duration refilled =
+      TimeToRefill(shortage.debt + cost - std::min(cost, shortage.left), params.refill);
   if (shortage.verdict == Verdict::kNoLease) {
     decision.retry_after =
-        renewal + (params.burst == 0 ? kOfferDelay : TimeToRefill(cost, params.refill));
+        renewal + OutageDelay(validity, shortage.now) +
+        (params.burst == 0 ? kOfferDelay : TimeToRefill(shortage.debt + cost, params.refill));
+  } else if (shortage.verdict == Verdict::kAboveBurst) {
+    decision.left = shortage.left;
+    decision.retry_after = renewal + kOfferDelay;
   } else {
     decision.left = shortage.left;
-    decision.retry_after = shortage.verdict == Verdict::kAboveBurst
-                               ? renewal + kOfferDelay
-                               : TimeToRefill(cost - std::min(cost, decision.left), params.refill);
+    decision.retry_after =
+        cost == 0 ? refilled
+                  : Stagger(refilled, TimeToRefill(cost, params.refill), shortage.now, counters);
   }
   if (cost > params.burst) {
     MilliTokens largest = counters.largest.load(std::memory_order_relaxed);
@@ -55,7 +91,7 @@ Decision Refuse(const Shortage& shortage, const BucketParams& params, const Leas
            !counters.largest.compare_exchange_weak(largest, cost, std::memory_order_relaxed)) {
     }
   }
-  decision.retry_after = decision.admitted ? Duration{} : std::min(decision.retry_after, kRetryMax);
+  decision.retry_after = decision.admitted ? Duration{} : decision.retry_after;
   return decision;
 }
 

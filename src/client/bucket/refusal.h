@@ -16,6 +16,8 @@ struct RequestCounters {
   std::atomic<std::uint64_t> all{0};
   std::atomic<std::uint64_t> refused{0};
   std::atomic<MilliTokens> largest{0};
+  // The retry time that the last refused request was given, as a boot time in nanoseconds.
+  std::atomic<BootTime::rep> last_retry{0};
 
   // Adds the counters to `usage`, and resets `largest`.
   void AddTo(Usage& usage);
@@ -26,6 +28,7 @@ struct Shortage {
   Verdict verdict = Verdict::kEmpty;
   MilliTokens cost = 0;
   MilliTokens left = 0;
+  MilliTokens debt = 0;
   BootTime now{};
 };
 

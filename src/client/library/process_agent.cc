@@ -39,8 +39,9 @@ Result<bucket::Share> ProcessAgent::Add(QuotaLeases& leases, const std::string& 
         "pool", "1 to 255 lower-case letters, digits and . _ : - / (a letter or digit first)",
         "the pool name is not valid");
   }
-  const Result<LeasedPool*> leased =
-      bucket == nullptr ? leases.Find(pool) : leases.Adopt(pool, std::move(bucket), clock_.Now());
+  const Result<std::shared_ptr<LeasedPool>> leased =
+      bucket == nullptr ? leases.Find(pool, Pin::kForever)
+                        : leases.Adopt(pool, std::move(bucket), clock_.Now());
   if (!leased.ok()) {
     return leased.error();
   }

@@ -2,7 +2,9 @@
 // for other threads.
 #include "client/library/quota_leases.h"
 
+#include <algorithm>
 #include <cstring>
+#include <iterator>
 #include <utility>
 
 #include "common/base/id.h"
@@ -39,38 +41,47 @@ QuotaLeases::QuotaLeases(client::CallShared& shared, IncarnationCounter& incarna
   begun_at_ = now;
 }
 
-Result<LeasedPool*> QuotaLeases::Find(std::string_view name) {
-  {
-    const std::shared_lock lock(pools_mutex_);
-    if (const auto found = pools_.find(name); found != pools_.end()) {
-      return &found->second;
-    }
-  }
-  const std::lock_guard manager_lock(manager_mutex_);
-  const std::unique_lock lock(pools_mutex_);
-  if (const auto found = pools_.find(name); found != pools_.end()) {
-    return &found->second;
-  }
-  if (IsFull()) {
-    return TooManyPoolsError();
-  }
-  const std::string key(name);
-  return AddPool(key, manager_.Add(key));
+std::shared_ptr<LeasedPool> QuotaLeases::FindExisting(std::string_view name) const {
+  const std::shared_lock lock(pools_mutex_);
+  const auto found = pools_.find(name);
+  return found == pools_.end() ? nullptr : found->second;
 }
 
-Result<LeasedPool*> QuotaLeases::Adopt(const std::string& name,
-                                       std::shared_ptr<bucket::ForeignBucket> bucket,
-                                       BootTime now) {
+Result<std::shared_ptr<LeasedPool>> QuotaLeases::Find(std::string_view name, Pin pin) {
+  if (auto pool = FindExisting(name); pool != nullptr && (pin == Pin::kUntilIdle || pool->pinned)) {
+    return pool;
+  }
+  const std::lock_guard manager_lock(manager_mutex_);
+  const std::unique_lock lock(pools_mutex_);
+  if (IsFull() && !pools_.contains(name)) {
+    return TooManyPoolsError();
+  }
+  return AddPool(std::string(name), pin);
+}
+
+Result<std::shared_ptr<LeasedPool>> QuotaLeases::Adopt(
+    const std::string& name, std::shared_ptr<bucket::ForeignBucket> bucket, BootTime now) {
   const std::lock_guard manager_lock(manager_mutex_);
   const std::unique_lock lock(pools_mutex_);
   if (IsFull()) {
     return TooManyPoolsError();
   }
-  bucket::AnyBucket* const adopted = manager_.Adopt(name, std::move(bucket), now);
-  if (adopted == nullptr) {
+  if (manager_.Adopt(name, std::move(bucket), now) == nullptr) {
     return MakeError(ErrorCode::kAlreadyExists, "the pool " + name + " already has a bucket");
   }
-  return AddPool(name, *adopted);
+  return AddPool(name, Pin::kForever);
+}
+
+void QuotaLeases::Forget(std::string_view name) {
+  const std::lock_guard manager_lock(manager_mutex_);
+  const std::unique_lock lock(pools_mutex_);
+  manager_.Abandon(name);
+  RemovePool(name);
+}
+
+void QuotaLeases::AssumeShadow(std::string_view name, bool shadow, BootTime now) {
+  const std::lock_guard lock(manager_mutex_);
+  manager_.AssumeShadow(name, shadow, now);
 }
 
 std::size_t QuotaLeases::pools() const {
@@ -78,11 +89,61 @@ std::size_t QuotaLeases::pools() const {
   return pools_.size();
 }
 
-// Requires both mutexes.
-LeasedPool* QuotaLeases::AddPool(const std::string& name, bucket::AnyBucket& bucket) {
-  LeasedPool& pool = pools_.try_emplace(name, pools_.size(), bucket).first->second;
-  PublishSize(name, pool);
-  return &pool;
+// Requires both mutexes. If the pool exists, only its pin can change.
+std::shared_ptr<LeasedPool> QuotaLeases::AddPool(const std::string& name, Pin pin) {
+  std::shared_ptr<bucket::AnyBucket> bucket = manager_.Share(name, pin);
+  std::shared_ptr<LeasedPool>& pool = pools_[name];
+  if (pool == nullptr) {
+    const std::size_t number = free_numbers_.empty()
+                                   ? pools_.size() - 1
+                                   : free_numbers_.extract(free_numbers_.begin()).value();
+    pool = std::make_shared<LeasedPool>(number, std::move(bucket));
+    PublishSize(name, *pool);
+  }
+  pool->pinned = pool->pinned || pin == Pin::kForever;
+  return pool;
+}
+
+// Requires an exclusive lock on pools_mutex_.
+void QuotaLeases::RemovePool(std::string_view name) {
+  if (const auto found = pools_.find(name); found != pools_.end()) {
+    found->second->forgotten = true;
+    free_numbers_.insert(found->second->number);
+    pools_.erase(found);
+  }
+}
+
+void QuotaLeases::RequestFirstLease(const std::string& name, MilliTokens cost,
+                                    std::function<void()> settled) {
+  bool awaited = false;
+  {
+    const std::lock_guard lock(manager_mutex_);
+    manager_.RequestLease(name, cost, SystemClock().Now());
+    awaited = manager_.IsUrgent(name);
+  }
+  if (awaited) {
+    awaited_[name].push_back(std::move(settled));
+  } else {
+    settled();
+  }
+}
+
+void QuotaLeases::NotifySettled() {
+  std::vector<std::function<void()>> callbacks;
+  {
+    const std::lock_guard lock(manager_mutex_);
+    for (auto pool = awaited_.begin(); pool != awaited_.end();) {
+      if (manager_.IsUrgent(pool->first)) {
+        ++pool;
+        continue;
+      }
+      std::ranges::move(pool->second, std::back_inserter(callbacks));
+      pool = awaited_.erase(pool);
+    }
+  }
+  for (const std::function<void()>& settled : callbacks) {
+    settled();
+  }
 }
 
 void QuotaLeases::RenewSoon() {
@@ -91,15 +152,22 @@ void QuotaLeases::RenewSoon() {
 }
 
 client::RawRequest QuotaLeases::Leave(BootTime now) {
-  const std::lock_guard lock(manager_mutex_);
+  std::unique_lock lock(manager_mutex_);
   ended_ = true;
-  return Encode(agent_info_, manager_.Leave(now));
+  client::RawRequest request = Encode(agent_info_, manager_.Leave(now));
+  lock.unlock();
+  NotifySettled();
+  return request;
 }
 
 void QuotaLeases::Advance(BootTime now, std::vector<client::Outgoing>& out) {
-  if (ended_) {
-    return;
+  if (!ended_) {
+    SendRenewal(now, out);
+    NotifySettled();
   }
+}
+
+void QuotaLeases::SendRenewal(BootTime now, std::vector<client::Outgoing>& out) {
   const std::lock_guard lock(manager_mutex_);
   if (manager_.expired() && now >= begin_at_) {
     BeginNextIncarnation(now);
@@ -114,7 +182,7 @@ void QuotaLeases::Advance(BootTime now, std::vector<client::Outgoing>& out) {
     const auto pool = pools_.find(name);
     return LocalPoolState{
         manager_.Find(name)->TryTake(0, clock).left,
-        pool == pools_.end() ? std::nullopt : pool->second.decisions.last_refusal()};
+        pool == pools_.end() ? std::nullopt : pool->second->decisions.last_refusal()};
   };
   const client::AttemptId id{++shared_.attempts_made};
   const std::size_t endpoint = shared_.endpoints.current();
@@ -157,29 +225,39 @@ void QuotaLeases::OnReply(client::AttemptId attempt, const client::Reply& reply,
     }
     return;
   }
-  const std::lock_guard lock(manager_mutex_);
-  manager_.OnResponse(*response, now);
-  const std::shared_lock pools_lock(pools_mutex_);
-  if (sent.seq == 1) {  // A new incarnation no longer has the sizes of the old one.
-    for (auto& [name, pool] : pools_) {
-      PublishSize(name, pool);
-    }
-  }
-  for (const bucket::Offer& offer : response->offers) {
-    if (const auto pool = pools_.find(offer.pool); pool != pools_.end()) {
-      PublishSize(pool->first, pool->second);
-    }
-  }
-  SetAvailability(std::exchange(unavailable_pools_, response->unknown_pools),
-                  PoolAvailability::kAvailable);
-  SetAvailability(response->unknown_pools, PoolAvailability::kUnknownPool);
-  SetAvailability(response->pools_without_region, PoolAvailability::kUnknownRegion);
-  unavailable_pools_.insert(unavailable_pools_.end(), response->pools_without_region.begin(),
-                            response->pools_without_region.end());
+  ApplyResponse(*response, now);
   if (!response->expired && (!std::exchange(renewed_, true) || !last_error_code_.empty())) {
     last_error_code_.clear();
     listener_.OnRenewed();
   }
+  NotifySettled();
+}
+
+void QuotaLeases::ApplyResponse(const bucket::RenewResponse& response, BootTime now) {
+  const std::lock_guard lock(manager_mutex_);
+  if (const auto forgotten = manager_.OnResponse(response, now); !forgotten.empty()) {
+    const std::unique_lock pools_lock(pools_mutex_);
+    for (const std::string& name : forgotten) {
+      RemovePool(name);
+    }
+  }
+  const std::shared_lock pools_lock(pools_mutex_);
+  if (response.seq == 1) {  // A new incarnation no longer has the sizes of the old one.
+    for (const auto& [name, pool] : pools_) {
+      PublishSize(name, *pool);
+    }
+  }
+  for (const bucket::Offer& offer : response.offers) {
+    if (const auto pool = pools_.find(offer.pool); pool != pools_.end()) {
+      PublishSize(pool->first, *pool->second);
+    }
+  }
+  SetAvailability(std::exchange(unavailable_pools_, response.unknown_pools),
+                  PoolAvailability::kAvailable);
+  SetAvailability(response.unknown_pools, PoolAvailability::kUnknownPool);
+  SetAvailability(response.pools_without_region, PoolAvailability::kUnknownRegion);
+  unavailable_pools_.insert(unavailable_pools_.end(), response.pools_without_region.begin(),
+                            response.pools_without_region.end());
 }
 
 // Requires pools_mutex_.
@@ -187,7 +265,7 @@ void QuotaLeases::SetAvailability(const std::vector<std::string>& pools,
                                   PoolAvailability availability) {
   for (const std::string& name : pools) {
     if (const auto pool = pools_.find(name); pool != pools_.end()) {
-      pool->second.availability.store(availability, std::memory_order_relaxed);
+      pool->second->availability.store(availability, std::memory_order_relaxed);
     }
   }
 }

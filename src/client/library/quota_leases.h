@@ -5,13 +5,16 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <shared_mutex>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "client/bucket/lease_manager.h"
@@ -26,12 +29,21 @@ namespace holdfast::client {
 // Whether the service has reported that the agent cannot lease a pool, and why.
 enum class PoolAvailability { kAvailable, kUnknownPool, kUnknownRegion };
 
-// The agent's bucket, lease and counters for one pool.
+// How long an agent keeps a pool.
+using Pin = bucket::Pin;
+
+// The agent's bucket, lease and counters for one pool. It must not outlive its QuotaLeases.
 struct LeasedPool {
-  LeasedPool(std::size_t pool_number, bucket::AnyBucket& pool_bucket)
-      : number(pool_number), bucket(pool_bucket) {}
-  const std::size_t number;  // Pools are numbered from 0 in the order of their first use.
+  LeasedPool(std::size_t pool_number, std::shared_ptr<bucket::AnyBucket> pool_bucket)
+      : number(pool_number), owned_bucket(std::move(pool_bucket)), bucket(*owned_bucket) {}
+  // Pools are numbered from 0. A new pool takes the lowest number that is not in use.
+  const std::size_t number;
+  const std::shared_ptr<bucket::AnyBucket> owned_bucket;
   bucket::AnyBucket& bucket;
+  // Set once the pool was returned as idle or passed to Forget(). The object is still safe to use,
+  // but it gets no lease any more, so call Find() again.
+  std::atomic<bool> forgotten{false};
+  std::atomic<bool> pinned{false};  // Whether Pin::kForever was passed for this pool.
   DecisionCounter decisions;
   // The leased size, for display only. Both are 0 before the first lease, and they are not updated
   // together.
@@ -42,7 +54,7 @@ struct LeasedPool {
 
 class QuotaLeases final : public client::Machine {
  public:
-  // Limits the number of pools, since names of unknown pools use memory too.
+  // Limits the number of pools that are in use at one time.
   static constexpr std::size_t kPoolsMax = 10'000;
 
   // `incarnations` must have begun an incarnation, and `shared` belongs to the runner. These two
@@ -50,13 +62,26 @@ class QuotaLeases final : public client::Machine {
   QuotaLeases(client::CallShared& shared, IncarnationCounter& incarnations,
               QuotaAgentInfo agent_info, QuotaLeaseListener& listener, BootTime now);
 
-  // Returns the pool, which lives as long as this object. A new pool gets a lease soon after its
-  // first use. Fails with kOverloaded if there are too many pools. Any thread may call it.
-  Result<LeasedPool*> Find(std::string_view name);
-  // Like Find(), but uses a bucket of the application. Fails with kAlreadyExists unless the pool is
-  // new.
-  Result<LeasedPool*> Adopt(const std::string& name, std::shared_ptr<bucket::ForeignBucket> bucket,
-                            BootTime now);
+  // Any thread may call the public methods up to ListenRequest().
+  //
+  // Returns the pool, and adds it if it is new. A new pool gets a lease soon after its first
+  // request, or at once after RequestFirstLease(). A pool stays pinned once Pin::kForever was
+  // passed. Fails with kOverloaded if there are too many pools.
+  Result<std::shared_ptr<LeasedPool>> Find(std::string_view name, Pin pin);
+  // Returns the pool, or null if it was never added or has been forgotten. It takes only a shared
+  // lock.
+  std::shared_ptr<LeasedPool> FindExisting(std::string_view name) const;
+  // Like Find() with Pin::kForever, but uses a bucket of the application. Fails with kAlreadyExists
+  // unless the pool is new.
+  Result<std::shared_ptr<LeasedPool>> Adopt(const std::string& name,
+                                            std::shared_ptr<bucket::ForeignBucket> bucket,
+                                            BootTime now);
+  // Removes a pool that does not exist at the service, even if it is pinned. A lease that it still
+  // has is returned. The pool must not have been passed to Adopt().
+  void Forget(std::string_view name);
+  // Tells the bucket of an added pool whether the pool is in shadow mode, so that it need not wait
+  // for an offer (Q12). The call is ignored while the pool has a lease, whose offer knows better.
+  void AssumeShadow(std::string_view name, bool shadow, BootTime now);
 
   struct Renewals {
     std::uint64_t answered = 0;
@@ -65,12 +90,12 @@ class QuotaLeases final : public client::Machine {
   Renewals renewals() const { return {renewals_answered_, renewals_failed_}; }
   const bucket::LeaseValidity& validity() const { return manager_.validity(); }
   std::size_t pools() const;
-  // Calls `visit(name, pool)` for each pool in name order. `visit` must not call Find() or Adopt().
+  // Calls `visit(name, pool)` for each pool in name order. `visit` must not add or forget pools.
   template <typename Visitor>
   void ForEachPool(const Visitor& visit) const {
     const std::shared_lock lock(pools_mutex_);
     for (const auto& [name, pool] : pools_) {
-      visit(name, pool);
+      visit(name, *pool);
     }
   }
 
@@ -81,6 +106,17 @@ class QuotaLeases final : public client::Machine {
   //
   // Schedules an early renewal, because the service has a pending offer.
   void RenewSoon();
+
+  // Reports demand for `cost` at once, and renews without delay until the pool has a lease whose
+  // burst covers that cost (Q13). It also serves a request that was refused with kAboveBurst. A
+  // cost of 0 asks for a lease without reporting demand. Calls for one pool share one request. Call
+  // Runner::Touch() afterwards.
+  //
+  // `settled` runs exactly once, on the client's thread and with no lock held: when that lease has
+  // been applied, when the service reports the pool as unavailable, when the agent leaves, or after
+  // bucket::LeaseManager::kUrgentFor. It runs within this call if the pool already has such a lease
+  // or was never added. It does not mean that the bucket has the tokens.
+  void RequestFirstLease(const std::string& name, MilliTokens cost, std::function<void()> settled);
 
   // Stops admitting requests, makes Done() true, and returns the leave request to send.
   client::RawRequest Leave(BootTime now);
@@ -99,7 +135,12 @@ class QuotaLeases final : public client::Machine {
   };
 
   bool IsFull() const { return pools_.size() >= kPoolsMax; }
-  LeasedPool* AddPool(const std::string& name, bucket::AnyBucket& bucket);
+  std::shared_ptr<LeasedPool> AddPool(const std::string& name, Pin pin);
+  void RemovePool(std::string_view name);
+  void ApplyResponse(const bucket::RenewResponse& response, BootTime now);
+  void SendRenewal(BootTime now, std::vector<client::Outgoing>& out);
+  // Runs the callbacks of the pools whose first lease is no longer awaited. Requires no mutex.
+  void NotifySettled();
   void BeginNextIncarnation(BootTime now);
   void SetAvailability(const std::vector<std::string>& pools, PoolAvailability availability);
   void PublishSize(const std::string& name, LeasedPool& pool) const;
@@ -116,6 +157,8 @@ class QuotaLeases final : public client::Machine {
   std::atomic<std::uint64_t> renewals_failed_{0};
   std::string last_error_code_;  // The error code reported last, or empty while renewals succeed.
   std::vector<std::string> unavailable_pools_;  // The unavailable pools in the last response.
+  // The callbacks of RequestFirstLease(), by pool.
+  std::map<std::string, std::vector<std::function<void()>>> awaited_;
   bool renewed_ = false;
   bool ended_ = false;
 
@@ -124,7 +167,8 @@ class QuotaLeases final : public client::Machine {
   bucket::LeaseManager manager_;
 
   mutable std::shared_mutex pools_mutex_;
-  std::map<std::string, LeasedPool, std::less<>> pools_;
+  std::map<std::string, std::shared_ptr<LeasedPool>, std::less<>> pools_;
+  std::set<std::size_t> free_numbers_;  // The numbers of forgotten pools.
 };
 
 }  // namespace holdfast::client

@@ -74,6 +74,12 @@ client::RawRequest Encode(const QuotaAgentInfo& agent_info, const bucket::RenewR
   for (const bucket::Demand& demand : renew.demand) {
     demands.insert_or_assign(demand.pool, demand);
   }
+  for (const std::string& pool : renew.returned) {
+    v1::QuotaDemand& report = *to.add_demand();
+    report.set_pool(pool);
+    report.set_returned(true);
+    report.set_balance(get_local_state(pool).balance);
+  }
   for (const auto& [pool, demand] : demands) {
     v1::QuotaDemand& report = *to.add_demand();
     report.set_pool(pool);

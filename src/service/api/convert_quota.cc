@@ -222,7 +222,8 @@ quota::DemandReport ReadDemand(const v1::QuotaDemand& demand) {
                              .balance = tokens(demand.balance()),
                              .denied = demand.denied(),
                              .refused = tokens(demand.refused()),
-                             .last_refusal = {}};
+                             .last_refusal = {},
+                             .returned = demand.returned()};
   if (demand.has_last_refusal()) {
     const v1::QuotaRefusal& refusal = demand.last_refusal();
     report.last_refusal = {refusal.reason(), tokens(refusal.cost()), tokens(refusal.balance()), {}};
@@ -246,6 +247,7 @@ void WriteUsage(const std::vector<quota::Usage>& usage, v1::PoolDescription& poo
     demand.set_balance(report.balance);
     demand.set_denied(report.denied);
     demand.set_refused(report.refused);
+    demand.set_returned(report.returned);
     if (report.last_refusal.reason != 0) {
       v1::QuotaRefusal& refusal = *demand.mutable_last_refusal();
       refusal.set_reason(static_cast<v1::QuotaRefusal::Reason>(report.last_refusal.reason));

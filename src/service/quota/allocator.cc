@@ -1,8 +1,11 @@
-// The steps of an allocation: sum up demand by region, share the rate, weigh the bursts, split each
-// region among its agents, and turn the resulting targets into offers.
+// The steps of an allocation: set aside the floors and a whole request for each agent, sum up
+// demand by region, share the rate, weigh the bursts, split each region among its agents, and turn
+// the resulting targets into offers.
 #include "service/quota/allocator.h"
 
 #include <algorithm>
+#include <numeric>
+#include <tuple>
 
 #include "common/base/check.h"
 
@@ -33,6 +36,13 @@ MilliTokens RateForWaitingCost(const Agent& agent) {
   return agent.acknowledged.burst >= cost ? cost / 5 : 0;
 }
 
+// Returns the smallest burst that is of use to an agent without a waiting cost. That is one token,
+// unless its requests are known to cost less.
+MilliTokens OrdinaryCost(const Agent& agent) {
+  const MilliTokens known = agent.peak > 0 ? agent.waiting.last_cost() : 0;
+  return known > 0 ? std::min(known, kOneToken) : kOneToken;
+}
+
 Tolerance ToleranceOf(const Agent& agent, MilliTokens rate) {
   if (agent.denied) {
     return Tolerance::kLow;
@@ -46,17 +56,19 @@ Tolerance ToleranceOf(const Agent& agent, MilliTokens rate) {
 const std::vector<Offer>& Allocator::Allocate(const Pool& pool) {
   offers_.clear();
   if (!pool.agents.empty()) {
+    SplitFloors(pool);
+    const MilliTokens burst_left = ReserveWholeRequests(pool);
     SumDemandByRegion(pool);
     ShareRate(pool);
     WeighBursts(pool);
     SplitRegions(pool);
-    ShareBurst(ReserveBurstForLargeCosts(pool));
+    ShareBurst(burst_left);
     MakeOffers(pool);
   }
   return offers_;
 }
 
-void Allocator::SumDemandByRegion(const Pool& pool) {
+void Allocator::SplitFloors(const Pool& pool) {
   Wide rate_floors = 0;
   Wide burst_floors = 0;
   for (const Region& region : pool.regions) {
@@ -68,6 +80,65 @@ void Allocator::SumDemandByRegion(const Pool& pool) {
     regions_.emplace_back().floor = {ScaleFloor(region.floor.rate, rate_floors, pool.size.rate),
                                      ScaleFloor(region.floor.burst, burst_floors, pool.size.burst)};
   }
+  for (const Agent& agent : pool.agents) {
+    HF_CHECK(agent.region < regions_.size(), "an agent belongs to no region of the pool");
+    ++regions_[agent.region].agents;
+  }
+  agents_.clear();
+  for (const Agent& agent : pool.agents) {
+    RegionPlan& region = regions_[agent.region];
+    agents_.emplace_back().minimum = {EqualPart(region.floor.rate, region.agents, region.served),
+                                      EqualPart(region.floor.burst, region.agents, region.served)};
+    ++region.served;
+  }
+}
+
+MilliTokens Allocator::ReserveWholeRequests(const Pool& pool) {
+  MilliTokens left = pool.size.burst;
+  for (const RegionPlan& region : regions_) {
+    left -= region.floor.burst;
+  }
+  const MilliTokens above_floors = left;
+  const auto reserve = [&](AgentPlan& plan, MilliTokens cost) {
+    const MilliTokens more = cost - std::min(cost, plan.minimum.burst);
+    if (more <= left) {
+      left -= more;
+      plan.minimum.burst += more;
+      plan.required = cost;
+      plan.sharing = true;
+    }
+  };
+  // A cost that can never fit beside the other floors does not wait in the queue.
+  const auto waits = [&](std::size_t i) {
+    const MilliTokens cost = pool.agents[i].waiting.cost();
+    return cost > 0 && cost <= agents_[i].minimum.burst + above_floors;
+  };
+  // Among agents without a waiting cost, those that have a usable lease keep it.
+  const auto rank = [&](std::size_t i) {
+    const Agent& agent = pool.agents[i];
+    const bool lacks = agent.offered.value_or(agent.acknowledged).burst < OrdinaryCost(agent);
+    return waits(i) ? std::tuple(0, agent.waiting.since(), i)
+                    : std::tuple(1 + (lacks ? 2 : 0) + (agent.peak == 0 ? 1 : 0), Timestamp{}, i);
+  };
+  cost_queue_.resize(pool.agents.size());
+  std::iota(cost_queue_.begin(), cost_queue_.end(), 0);
+  std::ranges::sort(cost_queue_, {}, rank);
+  for (const std::size_t i : cost_queue_) {
+    if (waits(i)) {
+      reserve(agents_[i], pool.agents[i].waiting.cost());
+    }
+  }
+  // An agent whose large cost has to wait keeps a share for the smaller requests that it admits.
+  for (const std::size_t i : cost_queue_) {
+    AgentPlan& plan = agents_[i];
+    if (!plan.sharing && (!waits(i) || pool.agents[i].admits)) {
+      reserve(plan, std::min(OrdinaryCost(pool.agents[i]), plan.minimum.burst + above_floors));
+    }
+  }
+  return left;
+}
+
+void Allocator::SumDemandByRegion(const Pool& pool) {
   Wide demand = 0;
   bool denied = false;
   any_starved_ = false;
@@ -78,10 +149,13 @@ void Allocator::SumDemandByRegion(const Pool& pool) {
     any_starved_ = any_starved_ || IsStarved(agent);
   }
   const bool contended = denied || demand > pool.size.rate;
-  for (const Agent& agent : pool.agents) {
-    HF_CHECK(agent.region < regions_.size(), "an agent belongs to no region of the pool");
+  for (std::size_t i = 0; i < pool.agents.size(); ++i) {
+    if (!agents_[i].sharing) {
+      continue;
+    }
+    const Agent& agent = pool.agents[i];
     RegionPlan& region = regions_[agent.region];
-    ++region.agents;
+    ++region.sharing;
     region.demand += agent.demand.PerSecond(contended) + RateForWaitingCost(agent);
     region.demand = std::min(region.demand, pool.size.rate);
     if (!any_starved_ || !HasIdleTokens(agent)) {
@@ -110,7 +184,7 @@ void Allocator::ShareRate(const Pool& pool) {
     for (std::size_t i = 0; i < regions_.size(); ++i) {
       Claim& claim = claims_[i];
       claim.minimum = claim.share;
-      if (regions_[i].agents > 0) {
+      if (regions_[i].sharing > 0) {
         const MilliTokens demand = regions_[i].demand;
         claim.maximum = std::max(claim.share, headroom ? demand + demand / 4 : pool.size.rate);
       }
@@ -127,12 +201,13 @@ void Allocator::WeighBursts(const Pool& pool) {
   MilliTokens peaks = 0;
   std::size_t present = 0;
   for (const RegionPlan& region : regions_) {
-    if (region.agents > 0) {
+    if (region.sharing > 0) {
       rates += region.rate;
       peaks += region.peak;
       ++present;
     }
   }
+  HF_CHECK(present > 0, "the first agent in the queue always fits");
   // Half of the burst is shared by rate and half by peak. If the peaks are negligible for this
   // pool, that half is shared equally.
   const MilliTokens half = pool.size.burst / 2;
@@ -145,42 +220,19 @@ void Allocator::WeighBursts(const Pool& pool) {
 }
 
 void Allocator::SplitRegions(const Pool& pool) {
-  agents_.clear();
-  for (const Agent& agent : pool.agents) {
-    RegionPlan& region = regions_[agent.region];
-    const auto part = [&](MilliTokens share) {
-      return EqualPart(share, region.agents, region.served);
-    };
-    agents_.push_back({{part(region.floor.rate), part(region.floor.burst)},
-                       {part(region.rate), part(region.burst)}});
-    ++region.served;
+  for (RegionPlan& region : regions_) {
+    region.served = 0;
   }
-}
-
-MilliTokens Allocator::ReserveBurstForLargeCosts(const Pool& pool) {
-  MilliTokens left = pool.size.burst;
-  for (const RegionPlan& region : regions_) {
-    left -= region.floor.burst;
-  }
-  cost_queue_.clear();
   for (std::size_t i = 0; i < pool.agents.size(); ++i) {
-    if (pool.agents[i].waiting.cost() > agents_[i].minimum.burst) {
-      cost_queue_.push_back(i);
+    AgentPlan& plan = agents_[i];
+    RegionPlan& region = regions_[pool.agents[i].region];
+    plan.target = plan.minimum;
+    if (plan.sharing) {
+      plan.target.rate += EqualPart(region.rate - region.floor.rate, region.sharing, region.served);
+      plan.target.burst = EqualPart(region.burst, region.sharing, region.served);
+      ++region.served;
     }
   }
-  std::sort(cost_queue_.begin(), cost_queue_.end(), [&](std::size_t a, std::size_t b) {
-    const Timestamp since_a = pool.agents[a].waiting.since();
-    const Timestamp since_b = pool.agents[b].waiting.since();
-    return since_a != since_b ? since_a < since_b : a < b;
-  });
-  for (const std::size_t i : cost_queue_) {
-    const MilliTokens more = pool.agents[i].waiting.cost() - agents_[i].minimum.burst;
-    if (more <= left) {
-      agents_[i].minimum.burst += more;
-      left -= more;
-    }
-  }
-  return left;
 }
 
 void Allocator::ShareBurst(MilliTokens left) {
@@ -215,7 +267,8 @@ void Allocator::MakeOffers(const Pool& pool) {
                                       : oversubscribed_ ? Tolerance::kUnlimited
                                                         : tolerance;
     bursts_.push_back({agent.acknowledged.burst, expected.burst, plan.target.burst, offer_pending,
-                       expected.burst < plan.minimum.burst ? Tolerance::kNone : burst_tolerance});
+                       expected.burst < plan.minimum.burst ? Tolerance::kNone : burst_tolerance,
+                       plan.required});
   }
   rebalancer_.Rebalance(pool.size.rate, pool.free.rate, rates_);
   rebalancer_.Rebalance(pool.size.burst, pool.free.burst, bursts_);

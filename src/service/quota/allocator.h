@@ -7,6 +7,9 @@
 // Bursts follow rates and recent peaks. When one region runs out of tokens while another has idle
 // ones, the tokens move with the burst: the idle lease shrinks, and once its agent has acknowledged
 // that, the other lease grows.
+//
+// A burst that is smaller than one request admits nothing. If the pool is too small to give every
+// agent a whole request, some agents get only their floor and wait for their turn (Q14).
 #pragma once
 
 #include <cstddef>
@@ -41,6 +44,7 @@ struct Agent {
   WaitingCost waiting;
   MilliTokens balance = 0;  // The tokens in its bucket, as last reported.
   bool denied = false;      // It refused a request in its last reporting interval.
+  bool admits = false;      // It paid for a request in that interval.
 };
 
 // The allocator's input.
@@ -72,7 +76,8 @@ class Allocator {
  private:
   struct RegionPlan {
     std::size_t agents = 0;
-    std::size_t served = 0;  // The agents that have received their part so far.
+    std::size_t sharing = 0;  // The agents that get more than their floor.
+    std::size_t served = 0;   // The agents that have received their part so far.
     MilliTokens demand = 0;
     MilliTokens peak = 0;
     QuotaSize floor;
@@ -80,16 +85,20 @@ class Allocator {
     MilliTokens burst = 0;  // A weight relative to the other regions.
   };
   struct AgentPlan {
-    QuotaSize minimum;  // The floor, raised for a large cost that is being served.
+    QuotaSize minimum;         // The floor, with a burst that is raised to `required`.
+    MilliTokens required = 0;  // The cost of the request that the burst is sure to cover.
+    bool sharing = false;
     QuotaSize target;
   };
 
+  void SplitFloors(const Pool& pool);
+  // Decides which agents share the pool, and sets aside a whole request for each: first for waiting
+  // costs, oldest first. Returns the burst that remains.
+  MilliTokens ReserveWholeRequests(const Pool& pool);
   void SumDemandByRegion(const Pool& pool);
   void ShareRate(const Pool& pool);
   void WeighBursts(const Pool& pool);
   void SplitRegions(const Pool& pool);
-  // Sets burst aside for large waiting costs, oldest first. Returns the burst that remains.
-  MilliTokens ReserveBurstForLargeCosts(const Pool& pool);
   void ShareBurst(MilliTokens left);
   void MakeOffers(const Pool& pool);
 

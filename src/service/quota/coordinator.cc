@@ -7,6 +7,7 @@ namespace holdfast::quota {
 namespace {
 
 constexpr std::size_t kAgentsWithUnavailablePoolsMax = 10'000;
+constexpr std::size_t kUnavailablePoolsPerAgentMax = 10'000;
 
 // Returns the index of the named region, or regions.size() if the pool has no such region.
 std::size_t FindRegion(const std::vector<core::PoolRegion>& regions, const std::string& name) {
@@ -34,7 +35,7 @@ std::vector<PoolChange> FindPoolChanges(const core::Batch& batch, const core::Ap
   }
   for (const core::Command& command : batch.commands) {
     if (const auto* set = std::get_if<core::SetPool>(&command.body)) {
-      changes.push_back({command.name_space, set->pool, {}});
+      changes.push_back({command.name_space, set->pool, {}, /*defined=*/true});
     } else if (const auto* drop = std::get_if<core::DropPool>(&command.body)) {
       changes.push_back({command.name_space, drop->pool, {}});
     } else if (const auto* renew = std::get_if<core::RenewQuota>(&command.body)) {
@@ -69,7 +70,12 @@ void Coordinator::RecordDemand(const std::string& name_space, const std::string&
   for (const DemandReport& report : reports) {
     record(report);
     omitted.erase(report.pool);
-    reported_pools_[Key(name_space, agent)].insert(report.pool);
+    // An agent forgets a returned pool, so its omission from the next report means nothing.
+    if (report.returned) {
+      SetUnavailable(name_space, agent, report.pool, std::nullopt);
+    } else {
+      reported_pools_[Key(name_space, agent)].insert(report.pool);
+    }
   }
   for (const std::string& pool : omitted) {
     record({.pool = pool});
@@ -82,6 +88,13 @@ void Coordinator::OnPoolChange(const PoolChange& change) {
     reported_pools_.erase(Key(change.name_space, change.departed_agent));
     if (const auto known = demands_.find(key); known != demands_.end()) {
       known->second.erase(change.departed_agent);
+    }
+  }
+  if (change.defined) {  // A stale reason would refuse the first request for the pool.
+    for (auto& [agent, pools] : unavailable_) {
+      if (agent.first == change.name_space) {
+        pools.erase(change.pool);
+      }
     }
   }
   changed_pools_.insert(key);
@@ -101,7 +114,11 @@ void Coordinator::SetUnavailable(const std::string& name_space, const std::strin
     if (unavailable_.size() >= kAgentsWithUnavailablePoolsMax) {
       unavailable_.clear();
     }
-    unavailable_[Key(name_space, agent)][pool] = *reason;
+    UnavailablePools& pools = unavailable_[Key(name_space, agent)];
+    if (pools.size() >= kUnavailablePoolsPerAgentMax && !pools.contains(pool)) {
+      pools.clear();
+    }
+    pools[pool] = *reason;
   } else if (const auto known = unavailable_.find(Key(name_space, agent));
              known != unavailable_.end()) {
     known->second.erase(pool);
@@ -165,6 +182,7 @@ Agent Coordinator::MakeAllocatorAgent(const core::PoolLeaseView& lease, const De
     agent.waiting = demand.waiting;
     agent.balance = demand.last.balance;
     agent.denied = demand.last.denied;
+    agent.admits = demand.last.rate > demand.last.refused && lease.lease.size.burst > 0;
   }
   return agent;
 }
@@ -177,7 +195,9 @@ std::vector<core::PoolLeaseView> Coordinator::AppendWaitingAgents(
                        [&](const core::PoolLeaseView& lease) { return lease.agent == agent; });
   };
   std::erase_if(demands, [&](const auto& entry) {
-    return now - entry.second.reported_at > kForgetAfter && !has_lease(entry.first);
+    const Demand& demand = entry.second;
+    return (demand.last.returned || now - demand.reported_at > kForgetAfter) &&
+           !has_lease(entry.first);
   });
   for (const auto& [agent, demand] : demands) {
     if (!has_lease(agent)) {
@@ -185,6 +205,13 @@ std::vector<core::PoolLeaseView> Coordinator::AppendWaitingAgents(
     }
   }
   return all;
+}
+
+bool Coordinator::IsReturned(const core::PoolSpec& spec, std::size_t region, const Demands& demands,
+                             const std::string& agent) {
+  const auto known = demands.find(agent);
+  return known != demands.end() && known->second.last.returned && spec.reserve == 0 &&
+         spec.regions[region].floor == QuotaSize{};
 }
 
 std::optional<core::OfferQuota> Coordinator::DecideOffers(const std::string& name_space,
@@ -195,7 +222,9 @@ std::optional<core::OfferQuota> Coordinator::DecideOffers(const std::string& nam
   if (!view.exists) {
     const auto reporters = demands_.extract(key);
     for (const auto& known : reporters.empty() ? Demands() : reporters.mapped()) {
-      SetUnavailable(name_space, known.first, view.pool, UnavailableReason::kUnknownPool);
+      if (!known.second.last.returned) {
+        SetUnavailable(name_space, known.first, view.pool, UnavailableReason::kUnknownPool);
+      }
     }
     return std::nullopt;
   }
@@ -204,10 +233,8 @@ std::optional<core::OfferQuota> Coordinator::DecideOffers(const std::string& nam
   const std::vector<core::PoolLeaseView> leases = AppendWaitingAgents(view.leases, demands, now);
 
   const core::PoolSpec& spec = view.spec;
-  const std::vector<Region> regions = MakeAllocatorRegions(spec);
   std::vector<Agent> agents;
   std::vector<const core::PoolLeaseView*> agent_leases;
-  std::vector<std::size_t> in_region(spec.regions.size());
   core::OfferQuota offer{view.pool, {}};
   for (const core::PoolLeaseView& lease : leases) {
     const std::size_t region = FindRegion(spec.regions, lease.region);
@@ -215,19 +242,37 @@ std::optional<core::OfferQuota> Coordinator::DecideOffers(const std::string& nam
     SetUnavailable(
         name_space, lease.agent, view.pool,
         unknown_region ? std::optional(UnavailableReason::kUnknownRegion) : std::nullopt);
-    if (unknown_region) {
-      offer.targets.push_back({lease.agent, {}, 0});  // The pool no longer lists this region.
+    if (unknown_region || IsReturned(spec, region, demands, lease.agent)) {
+      offer.targets.push_back({lease.agent, {}, 0});
       continue;
     }
     if (const auto known = demands.find(lease.agent); known != demands.end()) {
       known->second.waiting.Update(known->second.last.largest_cost, lease.lease.size.burst, now,
                                    spec.lease);
     }
-    ++in_region[region];
     agents.push_back(MakeAllocatorAgent(lease, demands, region));
     agent_leases.push_back(&lease);
   }
+  AddTargets(view, agents, agent_leases, offer);
+  if (demands.empty()) {
+    demands_.erase(key);
+  }
+  if (offer.targets.empty()) {
+    return std::nullopt;
+  }
+  offered_pools_.insert(key);
+  return offer;
+}
 
+void Coordinator::AddTargets(const core::PoolView& view, const std::vector<Agent>& agents,
+                             const std::vector<const core::PoolLeaseView*>& leases,
+                             core::OfferQuota& offer) {
+  const core::PoolSpec& spec = view.spec;
+  const std::vector<Region> regions = MakeAllocatorRegions(spec);
+  std::vector<std::size_t> in_region(spec.regions.size());
+  for (const Agent& agent : agents) {
+    ++in_region[agent.region];
+  }
   const MilliTokens reserves = spec.reserve * spec.regions.size();
   const MilliTokens funded = spec.funded ? std::min(reserves, spec.limit.burst) : 0;
   const QuotaSize size{spec.limit.rate, spec.limit.burst - funded};
@@ -242,18 +287,12 @@ std::optional<core::OfferQuota> Coordinator::DecideOffers(const std::string& nam
   auto next = offers.begin();
   for (std::size_t i = 0; i < agents.size(); ++i) {
     const bool offered = next != offers.end() && next->agent == i;
-    const QuotaSize wanted = offered ? (next++)->size : agent_leases[i]->lease.size;
+    const QuotaSize wanted = offered ? (next++)->size : leases[i]->lease.size;
     const MilliTokens reserve = spec.reserve / in_region[agents[i].region];
-    if (offered || reserve != agent_leases[i]->lease.reserve ||
-        spec.shadow != agent_leases[i]->lease.shadow) {
-      offer.targets.push_back({agent_leases[i]->agent, wanted, reserve});
+    if (offered || reserve != leases[i]->lease.reserve || spec.shadow != leases[i]->lease.shadow) {
+      offer.targets.push_back({leases[i]->agent, wanted, reserve});
     }
   }
-  if (offer.targets.empty()) {
-    return std::nullopt;
-  }
-  offered_pools_.insert(key);
-  return offer;
 }
 
 }  // namespace holdfast::quota

@@ -42,11 +42,12 @@ struct DemandReport {
   bool denied = false;
   MilliTokens refused = 0;  // The part of `rate` that was refused.
   LastRefusal last_refusal{};
+  bool returned = false;  // The pool is idle, and the agent no longer wants its lease (Q15).
 
   // Compares only the fields that the allocator uses.
   bool HasSameDemand(const DemandReport& other) const {
     return rate == other.rate && peak == other.peak && largest_cost == other.largest_cost &&
-           balance == other.balance && denied == other.denied;
+           balance == other.balance && denied == other.denied && returned == other.returned;
   }
 };
 
@@ -63,6 +64,7 @@ struct PoolChange {
   std::string name_space;
   std::string pool;
   std::string departed_agent;  // The agent whose lease was freed, if any.
+  bool defined = false;        // The pool was created, or its definition has changed.
 };
 // Returns the pool changes that an applied batch caused.
 std::vector<PoolChange> FindPoolChanges(const core::Batch& batch, const core::Applied& applied);
@@ -117,9 +119,16 @@ class Coordinator {
   void SetUnavailable(const std::string& name_space, const std::string& agent,
                       const std::string& pool, std::optional<UnavailableReason> reason);
   // Returns `leases`, followed by an empty lease for each agent that has demand but no lease yet.
-  // Also forgets such agents once they have been silent for kForgetAfter.
+  // Also forgets such agents once they have returned the pool or been silent for kForgetAfter.
   static std::vector<core::PoolLeaseView> AppendWaitingAgents(
       const std::vector<core::PoolLeaseView>& leases, Demands& demands, Timestamp now);
+  // Returns whether the agent has returned its lease, and no floor or reserve requires it.
+  static bool IsReturned(const core::PoolSpec& spec, std::size_t region, const Demands& demands,
+                         const std::string& agent);
+  // Proposes the leases that the allocator changes, and those whose reserve or mode is out of date.
+  // `leases` has one entry for each of `agents`.
+  void AddTargets(const core::PoolView& view, const std::vector<Agent>& agents,
+                  const std::vector<const core::PoolLeaseView*>& leases, core::OfferQuota& offer);
   Agent MakeAllocatorAgent(const core::PoolLeaseView& lease, const Demands& demands,
                            std::size_t region) const;
 

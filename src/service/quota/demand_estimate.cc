@@ -29,7 +29,8 @@ void DemandEstimate::Update(MilliTokens offered, Duration passed, MilliTokens ra
 
 void WaitingCost::Update(MilliTokens cost, MilliTokens burst, Timestamp now, Duration lease) {
   if (cost == 0) {
-    *this = WaitingCost();
+    cost_ = 0;
+    since_ = {};
     return;
   }
   const bool had_its_turn = has_burst_ && now - burst_since_ >= lease;
@@ -38,6 +39,7 @@ void WaitingCost::Update(MilliTokens cost, MilliTokens burst, Timestamp now, Dur
     has_burst_ = false;
   }
   cost_ = cost;
+  last_cost_ = cost;
   if (burst < cost) {
     has_burst_ = false;
   } else if (!has_burst_) {

@@ -37,10 +37,13 @@ class WaitingCost {
   void Update(MilliTokens cost, MilliTokens burst, Timestamp now, Duration lease);
 
   MilliTokens cost() const { return cost_; }
+  // Returns the cost that waited last, even if it has been paid, or 0 if none ever did.
+  MilliTokens last_cost() const { return last_cost_; }
   Timestamp since() const { return since_; }
 
  private:
   MilliTokens cost_ = 0;
+  MilliTokens last_cost_ = 0;
   bool has_burst_ = false;
   Timestamp since_{};        // When the cost joined the queue.
   Timestamp burst_since_{};  // Valid if `has_burst_` is set.

@@ -18,6 +18,9 @@ bool FallsShort(const LeaseChange& change, MilliTokens total) {
   if (change.expected >= change.target) {
     return false;
   }
+  if (change.expected < change.required) {
+    return true;
+  }
   const MilliTokens missing = change.target - change.expected;
   switch (change.tolerance) {
     case Tolerance::kNone:

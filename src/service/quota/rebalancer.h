@@ -27,7 +27,8 @@ struct LeaseChange {
   MilliTokens target = 0;
   bool offer_pending = false;  // An offer is pending, so no other can be made.
   Tolerance tolerance = Tolerance::kNormal;
-  MilliTokens next = 0;  // The output: the size to offer now.
+  MilliTokens required = 0;  // No shortfall below this size is tolerated, however small.
+  MilliTokens next = 0;      // The output: the size to offer now.
 };
 
 class Rebalancer {

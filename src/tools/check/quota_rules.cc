@@ -48,13 +48,29 @@ void QuotaRules::AddToPot(Pool& pool, MilliTokens tokens) {
   pool.pot = std::min(pool.pot + tokens, burst - std::min(burst, taken));
 }
 
+// The result is rounded up, and assumes a feature level at which pots refill.
+void QuotaRules::RefillPots(Duration elapsed) {
+  __extension__ using Wide = unsigned __int128;
+  constexpr Wide kNanosPerSecond = 1'000'000'000;
+  for (auto& [key, pool] : pools_) {
+    if (blocks_.Left(key.first, now_).quota > Duration{}) {
+      continue;
+    }
+    const MilliTokens rate = pool.spec.limit.rate;
+    const Wide produced = Wide{rate - std::min(rate, CountedSize(pool).size.rate)} *
+                          static_cast<std::uint64_t>(elapsed.count());
+    AddToPot(pool, static_cast<MilliTokens>((produced + kNanosPerSecond - 1) / kNanosPerSecond));
+  }
+}
+
 // Follows the order in which the core applies a batch: renewals, expiries, other commands, and then
 // the leases that leave requests did not list.
 std::string QuotaRules::Observe(const core::Batch& batch, const core::Applied& applied,
                                 bool /*backlog*/) {
   index_ = batch.index;
-  now_ = batch.time;
+  const Timestamp previous = std::exchange(now_, batch.time);
   blocks_.BeginBatch(batch, applied);
+  RefillPots(now_ - previous);
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     if (const auto* renewed = std::get_if<core::QuotaRenewed>(&applied.outcomes[i])) {
       const core::Command& command = batch.commands[i];

@@ -49,6 +49,8 @@ class QuotaRules final : public Rules {
   // Adds tokens to the pot, and drops those that do not fit beside the leases.
   static void AddToPot(Pool& pool, MilliTokens tokens);
 
+  // Adds what the unleased rate of each pool has produced in the time before this batch.
+  void RefillPots(Duration elapsed);
   void OnOther(const core::Command& command, const core::Outcome& outcome);
   void OnRecovery();
   void OnSetPool(const core::Command& command, const core::SetPool& set);

@@ -3,5 +3,5 @@ holdfast_module(quota_sim
           simulated_agent.cc simulated_service.cc simulation.cc
   DEPS base bucket core plot quota scheduler
   LIBS absl::strings fmt::fmt
-  TESTS chaos_test.cc demand_file_test.cc faults_test.cc replay_test.cc shares_test.cc
+  TESTS chaos_test.cc demand_file_test.cc faults_test.cc lifecycle_test.cc replay_test.cc shares_test.cc
   TEST_LABELS scenario)

@@ -60,13 +60,25 @@ ChaosResult RunWithAllFaults(std::uint64_t seed) {
   options.link.jitter = Millis(static_cast<std::int64_t>(random() % 2000));
   options.spec.reserve = Tokens(random() % 3 * 200);
   options.spec.funded = one_in(2);
+  options.feature_level = one_in(4) ? core::QuotaMessages::kFirstLevel : core::kStrictRulesLevel;
+  options.idle_after = Seconds(2);
+  if (one_in(2)) {  // Only a lease without a floor is returned.
+    options.spec.regions = {{"a", 1, {}}, {"b", 1, {}}, {"c", 1, {}}};
+    options.link.late = Seconds(20);
+  }
   Simulation run(options);
   std::uint64_t trace = 0;
   for (int step = 0; step < 300; ++step) {
     const std::size_t region = random() % 3;
     if (one_in(4)) {
       const MilliTokens cost = Tokens(1 + random() % 20);
-      run.agent(region).SetLoad(Tokens(random() % 1000), cost);
+      run.agent(region).SetLoad(one_in(3) ? 0 : Tokens(random() % 1000), cost);
+    }
+    if (one_in(10)) {
+      run.agent(region).Charge(Tokens(random() % 8000), run.now());
+    }
+    if (one_in(20)) {
+      run.agent(region).RequestLease(Tokens(random() % 3000), run.now());
     }
     if (one_in(10)) {
       run.link(region).cut = !run.link(region).cut;
@@ -105,10 +117,10 @@ TEST(Chaos, TracesAreTheRecordedOnes) {
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
     traces.push_back(RunWithAllFaults(seed).trace);
   }
-  EXPECT_THAT(traces, testing::ElementsAre(4530450442825542215U, 4297653712167393401U,
-                                           5783483427520646872U, 3003493049861973018U,
-                                           17550045579093312542U, 9399936370225592118U,
-                                           5699751242847269282U, 16077565450662966838U));
+  EXPECT_THAT(traces, testing::ElementsAre(6984914247414790201U, 13854173510449039312U,
+                                           16439193841452235439U, 17797436981334347986U,
+                                           12088529048206169700U, 17847184354892626075U,
+                                           1960605031003889126U, 3493809583151404046U));
 }
 
 #ifdef HOLDFAST_PLANTED_BUGS
@@ -117,7 +129,8 @@ TEST(Chaos, PlantedBugsAreNoticed) {
   for (const Bug planted :
        {Bug::kRenewalRefills, Bug::kGrowthBringsTokens, Bug::kLeasesFromReceipt,
         Bug::kShrinksUnacknowledged, Bug::kAgentEndsWithoutDrift, Bug::kReserveEndsWithLease,
-        Bug::kChangeRefillsPool, Bug::kForgetsLeasesAtFailover, Bug::kTransferKeepsBurst}) {
+        Bug::kChangeRefillsPool, Bug::kForgetsLeasesAtFailover, Bug::kTransferKeepsBurst,
+        Bug::kLateOfferRevivesPool, Bug::kResizeForgivesDebt}) {
     const PlantBug bug(planted);
     std::uint64_t seed = 1;
     while (seed <= 200 && RunWithAllFaults(seed).violation.empty()) {

@@ -131,7 +131,7 @@ TEST_F(Faults, StrictRegionsStopWhenAllAreCutOff) {
   const MilliTokens before = run_.total().admitted;
   const Duration took = run_.RunUntil([&] { return run_.total().admitted > before; }, Seconds(10));
   EXPECT_LE(took, Millis(2500));
-  EXPECT_LE(AdmittedWithin(Seconds(10)), Tokens(5000)) << "all begin with empty buckets";
+  EXPECT_GE(AdmittedWithin(Seconds(10)), Tokens(8000)) << "the pot has refilled meanwhile";
   EXPECT_GE(AdmittedWithin(Seconds(10)), Tokens(4900));
 }
 

@@ -24,7 +24,8 @@ inline quota::DemandReport ReportOf(const bucket::Demand& demand, MilliTokens ba
           .peak = demand.requested,
           .largest_cost = demand.largest,
           .balance = balance,
-          .denied = demand.refused > 0};
+          .denied = demand.refused > 0,
+          .refused = demand.refused};
 }
 
 }  // namespace holdfast::quota_sim

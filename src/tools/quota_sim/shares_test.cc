@@ -78,7 +78,7 @@ TEST_F(Shares, RateFollowsDemandThatMoves) {
     slowest = std::max(slowest, took);
     EXPECT_EQ(run.violation(), "");
   }
-  EXPECT_LE(slowest, Millis(4200));
+  EXPECT_LE(slowest, Millis(4700)) << "an early renewal, a regular one, and what offers take";
   RecordProperty("slowest_ms", static_cast<int>(ToMillis(slowest)));
 }
 

@@ -26,21 +26,52 @@ constexpr Duration kMinRetryDelay = Millis(20);
 
 }  // namespace
 
-SimulatedAgent::SimulatedAgent(std::string name, std::int32_t clock_error, std::uint64_t seed,
-                               BootTime true_time)
-    : name_(std::move(name)), clock_(Seconds(1000), clock_error), seed_(seed) {
+SimulatedAgent::SimulatedAgent(std::string name, std::int32_t clock_error,
+                               const bucket::LeaseManagerOptions& options, BootTime true_time)
+    : name_(std::move(name)), clock_(Seconds(1000), clock_error), options_(options) {
   StartProcess(true_time);
 }
 
 void SimulatedAgent::StartProcess(BootTime true_time) {
-  manager_ = std::make_unique<bucket::LeaseManager>(bucket::LeaseManagerOptions{.seed = seed_});
-  bucket_ = &manager_->Add(kPool);
+  manager_ = std::make_unique<bucket::LeaseManager>(options_);
+  unpaid_ = 0;
   clock_.Set(true_time);
   manager_->BeginIncarnation(++start_, clock_.Now());
 }
 
 void SimulatedAgent::Kill(BootTime true_time) {
   StartProcess(true_time);
+}
+
+bucket::AnyBucket& SimulatedAgent::UseBucket() {
+  return *manager_->Share(kPool, bucket::Pin::kUntilIdle);
+}
+
+bucket::Offer SimulatedAgent::AppliedOffer() const {
+  const bucket::Offer* offer = manager_->FindAppliedOffer(kPool);
+  return offer == nullptr ? bucket::Offer{} : *offer;
+}
+
+void SimulatedAgent::RequestLease(MilliTokens cost, BootTime true_time) {
+  UseBucket();
+  manager_->RequestLease(kPool, cost, clock_.At(true_time));
+}
+
+void SimulatedAgent::Charge(MilliTokens cost, BootTime true_time) {
+  clock_.Set(true_time);
+  unpaid_ += cost - UseBucket().Charge(cost, clock_).dropped;
+}
+
+MilliTokens SimulatedAgent::Debt(BootTime true_time) {
+  clock_.Set(true_time);
+  const bucket::AnyBucket* bucket = manager_->Find(kPool);
+  return bucket == nullptr ? 0 : bucket->Debt(clock_);
+}
+
+MilliTokens SimulatedAgent::TakePaidCharges(BootTime true_time) {
+  const MilliTokens paid = unpaid_ == 0 ? 0 : unpaid_ - std::min(unpaid_, Debt(true_time));
+  unpaid_ -= paid;
+  return paid;
 }
 
 void SimulatedAgent::SetLoad(MilliTokens per_second, MilliTokens cost) {
@@ -80,20 +111,20 @@ MilliTokens SimulatedAgent::Serve(BootTime from, BootTime to, std::uint64_t load
 MilliTokens SimulatedAgent::ServeAt(BootTime true_time, std::uint64_t requests) {
   clock_.Set(true_time);
   counts_.asked += requests * cost_;
-  const std::uint64_t paid = std::min(requests, bucket_->TryTake(0, clock_).left / cost_);
+  bucket::AnyBucket& bucket = UseBucket();
+  const std::uint64_t paid = std::min(requests, bucket.TryTake(0, clock_).left / cost_);
   MilliTokens admitted = 0;
   if (paid > 0) {
-    const bucket::Decision decision = bucket_->TryTake(paid * cost_, clock_);
+    const bucket::Decision decision = bucket.TryTake(paid * cost_, clock_);
     HF_CHECK(decision.admitted, "the bucket refused tokens that it had");
     admitted = paid * cost_;
     counts_.from_reserve += decision.verdict == bucket::Verdict::kPaidByReserve ? admitted : 0;
   }
-  const bucket::Offer* offer = manager_->FindAppliedOffer(kPool);
-  const std::uint64_t together = std::max<std::uint64_t>(offer->size.burst / cost_, 1);
+  const std::uint64_t together = std::max<std::uint64_t>(AppliedOffer().size.burst / cost_, 1);
   std::uint64_t refused = requests - paid;
   for (int i = 0; i < kRefusalsMax && refused > 0; ++i) {
     const std::uint64_t group = std::min(refused, together);
-    bucket_->TryTake(group * cost_, clock_);
+    bucket.TryTake(group * cost_, clock_);
     refused -= group;
   }
   counts_.admitted += admitted;
@@ -105,7 +136,7 @@ MilliTokens SimulatedAgent::RetryPendingRequest(BootTime true_time) {
     return 0;
   }
   clock_.Set(true_time);
-  const bucket::Decision decision = bucket_->TryTake(pending_cost_, clock_);
+  const bucket::Decision decision = UseBucket().TryTake(pending_cost_, clock_);
   if (!decision.admitted) {
     retry_at_ = true_time + std::max(decision.retry_after, kMinRetryDelay);
     return 0;
@@ -131,35 +162,43 @@ BootTime SimulatedAgent::NextWake() const {
 // Like client/library/quota_messages.cc, this reports an idle pool too.
 std::vector<quota::DemandReport> SimulatedAgent::MakeDemandReport(const bucket::RenewRequest& renew,
                                                                   BootTime true_time) {
+  if (!renew.returned.empty()) {
+    return {{.pool = kPool, .balance = Balance(true_time), .returned = true}};
+  }
   if (renew.idle.empty() && renew.demand.empty()) {
     return {};
   }
   const bucket::Demand demand =
       renew.demand.empty() ? bucket::Demand{.pool = kPool} : renew.demand.front();
-  clock_.Set(true_time);
-  return {ReportOf(demand, bucket_->TryTake(0, clock_).left)};
+  return {ReportOf(demand, Balance(true_time))};
 }
 
 void SimulatedAgent::OnResponse(const bucket::RenewResponse& response, BootTime true_time) {
   clock_.Set(true_time);
-  manager_->OnResponse(response, clock_.Now());
+  const MilliTokens debt = Debt(true_time);
+  const std::uint64_t epoch = AppliedOffer().epoch;
+  times_forgotten_ += manager_->OnResponse(response, clock_.Now()).size();
+  // The part of a debt that exceeds the pool's burst is dropped and not paid.
+  if (const bucket::Offer offer = AppliedOffer(); offer.epoch != epoch && debt > offer.pool_burst) {
+    unpaid_ -= std::min(unpaid_, debt - offer.pool_burst);
+  }
 }
 
 QuotaSize SimulatedAgent::Size(BootTime true_time) const {
-  return clock_.At(true_time) < manager_->validity().LeasesUntil()
-             ? manager_->FindAppliedOffer(kPool)->size
-             : QuotaSize{};
+  return clock_.At(true_time) < manager_->validity().LeasesUntil() ? AppliedOffer().size
+                                                                   : QuotaSize{};
 }
 
 MilliTokens SimulatedAgent::Reserve(BootTime true_time) const {
-  const bucket::Offer& offer = *manager_->FindAppliedOffer(kPool);
+  const bucket::Offer offer = AppliedOffer();
   const BootTime until = offer.epoch == 0 ? reserve_until_ : manager_->validity().ReservesUntil();
   return clock_.At(true_time) < until ? offer.reserve : 0;
 }
 
 MilliTokens SimulatedAgent::Balance(BootTime true_time) {
   clock_.Set(true_time);
-  return bucket_->TryTake(0, clock_).left;
+  bucket::AnyBucket* bucket = manager_->Find(kPool);
+  return bucket == nullptr ? 0 : bucket->TryTake(0, clock_).left;
 }
 
 }  // namespace holdfast::quota_sim

@@ -30,8 +30,8 @@ struct Counts {
 class SimulatedAgent {
  public:
   // `clock_error` is in millionths; see DriftingClock.
-  SimulatedAgent(std::string name, std::int32_t clock_error, std::uint64_t seed,
-                 BootTime true_time);
+  SimulatedAgent(std::string name, std::int32_t clock_error,
+                 const bucket::LeaseManagerOptions& options, BootTime true_time);
 
   const std::string& name() const { return name_; }
   const Counts& counts() const { return counts_; }
@@ -41,6 +41,14 @@ class SimulatedAgent {
   // Adds one request that is retried, after the advised delay, until it is admitted.
   void AddRetriedRequest(MilliTokens cost) { pending_cost_ = cost; }
   bool has_pending_request() const { return pending_cost_ > 0; }
+  // Asks for a lease at once, as the agent does for a request that waits (Q13).
+  void RequestLease(MilliTokens cost, BootTime true_time);
+  void Charge(MilliTokens cost, BootTime true_time);
+  // Returns how much of its charges the bucket has paid since the last call.
+  MilliTokens TakePaidCharges(BootTime true_time);
+  MilliTokens Debt(BootTime true_time);
+  // Returns how often the agent has forgotten the pool as idle.
+  std::uint64_t times_forgotten() const { return times_forgotten_; }
 
   // Restarts the process. Only the incarnation number survives.
   void Kill(BootTime true_time);
@@ -67,17 +75,22 @@ class SimulatedAgent {
 
  private:
   void StartProcess(BootTime true_time);
+  // Returns the bucket for a request, and adds the pool again if it was forgotten.
+  bucket::AnyBucket& UseBucket();
+  // Returns the offer in use, which is empty while the pool is forgotten.
+  bucket::Offer AppliedOffer() const;
   MilliTokens ServeAt(BootTime true_time, std::uint64_t requests);
   MilliTokens RetryPendingRequest(BootTime true_time);
 
   const std::string name_;
   DriftingClock clock_;
-  const std::uint64_t seed_;
+  const bucket::LeaseManagerOptions options_;
   std::uint64_t start_ = 0;  // The incarnation number, which a real agent keeps on disk.
   std::unique_ptr<bucket::LeaseManager> manager_;
   // The expiry of an older incarnation's reserve, which applies until a new offer arrives.
   BootTime reserve_until_{};
-  bucket::Bucket* bucket_ = nullptr;
+  MilliTokens unpaid_ = 0;  // The charges that TakePaidCharges() has not returned yet.
+  std::uint64_t times_forgotten_ = 0;
 
   MilliTokens load_ = 0;
   MilliTokens cost_ = kOneToken;

@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <variant>
 
+#include "common/base/check.h"
 #include "service/core/limits.h"
+#include "service/core/recovery/promises.h"
 #include "tools/quota_sim/message_conversion.h"
 
 namespace holdfast::quota_sim {
@@ -16,10 +18,11 @@ constexpr Duration kGrace = Seconds(10);
 
 }  // namespace
 
-SimulatedService::SimulatedService(const core::PoolSpec& spec, std::int32_t clock_error,
-                                   BootTime true_time)
-    : clock_(Seconds(1), clock_error),
-      machine_(std::make_unique<core::Machine>(core::QuotaMessages::kFirstLevel)) {
+SimulatedService::SimulatedService(const core::PoolSpec& spec, std::uint32_t feature_level,
+                                   std::int32_t clock_error, BootTime true_time)
+    : feature_level_(feature_level),
+      clock_(Seconds(1), clock_error),
+      machine_(std::make_unique<core::Machine>(feature_level)) {
   stamped_ = clock_.At(true_time);
   Set(spec, true_time);
 }
@@ -86,10 +89,25 @@ void SimulatedService::FailOver(BootTime true_time) {
 
 void SimulatedService::LoseLog(BootTime true_time) {
   const core::PoolSpec spec = pool_.spec;
-  machine_ = std::make_unique<core::Machine>(core::QuotaMessages::kFirstLevel);
+  machine_ = std::make_unique<core::Machine>(feature_level_);
   time_ = {};
   coordinator_ = quota::Coordinator();
   Set(spec, true_time);
+}
+
+std::string SimulatedService::Backup() const {
+  std::string bytes;
+  machine_->Save([&](std::string_view piece) { bytes.append(piece); });
+  return bytes;
+}
+
+void SimulatedService::Restore(const std::string& backup, BootTime true_time) {
+  auto loaded = core::Machine::Load(backup);
+  HF_CHECK(loaded.ok(), "the backup cannot be loaded");
+  machine_ = std::move(*loaded);
+  time_ = machine_->now();
+  Apply(machine_->PlanRecovery({}), true_time);
+  FailOver(true_time);
 }
 
 void SimulatedService::Decide(BootTime true_time) {

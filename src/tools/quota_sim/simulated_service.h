@@ -20,7 +20,8 @@ inline constexpr const char* kPool = "pool";
 class SimulatedService {
  public:
   // `spec` must pass core::Check().
-  SimulatedService(const core::PoolSpec& spec, std::int32_t clock_error, BootTime true_time);
+  SimulatedService(const core::PoolSpec& spec, std::uint32_t feature_level,
+                   std::int32_t clock_error, BootTime true_time);
 
   void Set(const core::PoolSpec& spec, BootTime true_time);
   // Handles a renewal. `agent` is also the name of the agent's region.
@@ -32,6 +33,10 @@ class SimulatedService {
   void FailOver(BootTime true_time);
   // Discards the log and creates the pool again.
   void LoseLog(BootTime true_time);
+  // Returns a snapshot of the state.
+  std::string Backup() const;
+  // Continues from a result of Backup(), with the block that a real restore begins.
+  void Restore(const std::string& backup, BootTime true_time);
 
   // Returns the pool's state after the most recent call.
   const core::PoolView& pool() const { return pool_; }
@@ -43,6 +48,7 @@ class SimulatedService {
   core::Outcome Apply(core::CommandBody&& body, BootTime true_time);
   void Decide(BootTime true_time);
 
+  const std::uint32_t feature_level_;
   DriftingClock clock_;
   std::unique_ptr<core::Machine> machine_;
   core::Applied applied_;

@@ -20,12 +20,13 @@ Simulation::Simulation(const Options& options)
     : uneven_(options.uneven),
       random_(options.seed),
       next_tick_(now_ + kTickInterval),
-      service_(options.spec, options.service_clock_error, now_),
+      service_(options.spec, options.feature_level, options.service_clock_error, now_),
       bound_(service_.pool().in_force) {
   for (const core::PoolRegion& region : options.spec.regions) {
     const std::size_t i = agents_.size();
     const std::int32_t error = i < options.clock_errors.size() ? options.clock_errors[i] : 0;
-    agents_.push_back(std::make_unique<SimulatedAgent>(region.name, error, random_(), now_));
+    const bucket::LeaseManagerOptions leases{.idle_after = options.idle_after, .seed = random_()};
+    agents_.push_back(std::make_unique<SimulatedAgent>(region.name, error, leases, now_));
     links_.push_back(options.link);
   }
 }
@@ -100,6 +101,7 @@ void Simulation::Serve(BootTime to) {
   MilliTokens admitted = 0;
   for (const auto& agent : agents_) {
     admitted += agent->Serve(now_, to, uneven_ ? random_() % 201 : 100);
+    admitted += agent->TakePaidCharges(to);
   }
   bound_.Admit(admitted, to - now_);
   now_ = to;

@@ -6,7 +6,7 @@
 // After every step it checks these invariants over all regions together:
 // - I1: the rates in use add up to at most the pool's rate R.
 // - I2: the bursts in use add up to at most the pool's burst B.
-// - I3: no interval of length t has admitted more than R t + B.
+// - I3: no interval of length t has admitted more than R t + B. A charge counts when it is paid.
 // - I4: at most B tokens exist.
 #pragma once
 
@@ -19,6 +19,7 @@
 
 #include "common/base/quota_size.h"
 #include "common/base/time.h"
+#include "service/core/limits.h"
 #include "service/core/quota/messages.h"
 #include "tools/quota_sim/admission_bound.h"
 #include "tools/quota_sim/simulated_agent.h"
@@ -45,6 +46,9 @@ struct Options {
   // Each region's clock error in millionths. Missing entries are 0.
   std::vector<std::int32_t> clock_errors;
   std::int32_t service_clock_error = 0;
+  std::uint32_t feature_level = core::kStrictRulesLevel;
+  // After this time without a request, an agent returns the pool.
+  Duration idle_after = bucket::LeaseManagerOptions{}.idle_after;
   bool uneven = false;  // The load fluctuates at random.
   std::uint64_t seed = 1;
 };
@@ -64,6 +68,8 @@ class Simulation {
   void FailOver();
   // Discards the service's log. Holdfast does not tolerate this fault, so it tests the checks.
   void LoseLog() { service_.LoseLog(now_); }
+  std::string Backup() const { return service_.Backup(); }
+  void Restore(const std::string& backup) { service_.Restore(backup, now_); }
 
   void Run(Duration duration);
   // Runs until `done` holds, checking every 10 ms. Returns the time that took, at most `limit`.

@@ -36,7 +36,7 @@ namespace holdfast::core {
 // size of a lease: its rate, its burst, and a reserve that may still be spent after it expires.
 // Planted() is false except in tests, which switch on deliberate bugs to prove that the checkers
 // find them.
-void Quota::AcknowledgeOffer(Slot agent_slot, const QuotaReceipt& receipt) {
+void Quota::AcknowledgeOffer(Slot agent_slot, const QuotaReceipt& receipt, Timestamp now) {
   Agent& agent = agents_[agent_slot];
   const Slot pool_slot = FindPool(agent.name_space, receipt.pool);
   if (pool_slot == kNoSlot) {
@@ -56,6 +56,7 @@ void Quota::AcknowledgeOffer(Slot agent_slot, const QuotaReceipt& receipt) {
   const MilliTokens cut =
       Planted(Bug::kReceiptMakesTokens) ? receipt.cut : std::min(receipt.cut, max_cut);
 
+  RefillPot(pool, now);
   // Resize first: the pot has room for the tokens only once their burst is free.
   UpdateLease(pool, *lease, accepted, /*offered=*/std::nullopt);
   AddToPot(pool, cut);
@@ -99,6 +100,43 @@ void Quota::UpdateLease(Pool& pool, Lease& lease, const QuotaLease& acknowledged
 // together never hold more than the pool's burst. Tokens beyond that are discarded.
 void Quota::AddToPot(Pool& pool, MilliTokens tokens) {
   pool.pot = std::min(pool.pot + tokens, FreeCapacity(pool).burst);
+}
+
+// The pot is the bucket of the capacity that no agent has leased. It fills 2.5 % below the free
+// rate, because state time may run that much fast.
+Quota::Pot Quota::PotAt(const Pool& pool, Timestamp now) const {
+  if (!pots_refill_ || now <= pool.refilled_to) {
+    return {pool.pot, pool.refill_carry};
+  }
+  __extension__ using Wide = unsigned __int128;
+  constexpr Wide kUnit = 1'000'000'000'000;  // Nanoseconds per second, times 1,000 for the margin.
+  const QuotaSize free = FreeCapacity(pool);
+  const MilliTokens rate = Planted(Bug::kPotRefillsAtFullRate) ? pool.spec.limit.rate : free.rate;
+  const auto elapsed = static_cast<std::uint64_t>((now - pool.refilled_to).count());
+  const Wide gained = Wide{rate} * elapsed * 975 + pool.refill_carry;
+  if (pool.pot + gained / kUnit >= free.burst) {
+    return {free.burst, 0};
+  }
+  return {pool.pot + static_cast<MilliTokens>(gained / kUnit),
+          static_cast<std::uint64_t>(gained % kUnit)};
+}
+
+void Quota::RefillPot(Pool& pool, Timestamp now) {
+  if (pots_refill_) {
+    const Pot pot = PotAt(pool, now);
+    pool.pot = pot.tokens;
+    pool.refill_carry = pot.carry;
+    pool.refilled_to = std::max(pool.refilled_to, now);
+  }
+}
+
+// During the block, agents of the lost state may still be using the whole rate.
+void Quota::StartRefill(Pool& pool, Timestamp now) {
+  if (pots_refill_) {
+    const Duration block = recovery_.Left(namespaces_.At(pool.name_space).name, now).quota;
+    pool.refilled_to = Planted(Bug::kPotRefillsDuringBlock) ? now : now + block;
+    pool.refill_carry = 0;
+  }
 }
 
 }  // namespace holdfast::core

@@ -77,7 +77,7 @@ Outcome Quota::Run(Context& context, const Origin& from, const RenewQuota& comma
     agent.owner = from.principal;
   }
   for (const QuotaReceipt& receipt : command.receipts) {
-    AcknowledgeOffer(slot, receipt);
+    AcknowledgeOffer(slot, receipt, context.now);
   }
   ExtendLeases(context, slot);
   QuotaRenewed renewed;
@@ -110,6 +110,7 @@ void Quota::BeginIncarnation(Context& context, Slot slot, const RenewQuota& comm
   for (const auto& [number, pool_slot] : pools) {
     Pool& pool = pools_[pool_slot];
     Lease& lease = *FindLease(pool, slot);
+    RefillPot(pool, context.now);
     QuotaLease size = lease.offered.value_or(lease.acknowledged);
     size.size = voided ? QuotaSize{} : size.size;
     size.reserve = CountedSize(lease).reserve;
@@ -164,6 +165,12 @@ bool Quota::OnTimer(Context& context, const Timer& timer) {
 }
 
 void Quota::Drain(Context& context) {
+  if (!pots_refill_ && context.feature_level >= kStrictRulesLevel && !context.grants_blocked) {
+    pots_refill_ = true;
+    for (const auto& [key, slot] : pool_by_name_) {
+      StartRefill(pools_[slot], context.now);
+    }
+  }
   while (context.due_left > 0 && !agents_to_free_.empty()) {
     --context.due_left;
     const Slot slot = agent_by_number_.at(*agents_to_free_.begin());
@@ -192,6 +199,7 @@ bool Quota::FreeNextLease(Context& context, Slot slot) {
   Pool& pool = pools_[pool_slot];
   Lease& lease = *FindLease(pool, slot);
   const QuotaLease counted = CountedSize(lease);
+  RefillPot(pool, context.now);
   EmitFreedEvent(context, pool, agent);
   if (counted.reserve == 0 || agent.reserves_ended) {
     RemoveLease(pool_slot, slot);
@@ -236,6 +244,7 @@ Done Quota::Run(Context& context, const Origin& from, const LeaveQuota& command)
       const MilliTokens tokens = Planted(Bug::kReceiptMakesTokens)
                                      ? balance.tokens
                                      : std::min(balance.tokens, CountedSize(*lease).size.burst);
+      RefillPot(pools_[pool_slot], context.now);
       const bool dropped = pools_[pool_slot].dropped;
       EmitFreedEvent(context, pools_[pool_slot], agents_[slot]);
       RemoveLease(pool_slot, slot);

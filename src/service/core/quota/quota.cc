@@ -78,12 +78,13 @@ void Quota::AddPromises(Promises& promises) const {
   }
 }
 
-void Quota::OnRecovery(Context& /*context*/) {
+void Quota::OnRecovery(Context& context) {
   if (Planted(Bug::kRecoveryKeepsQuotaLeases)) {
     return;
   }
   for (const auto& [key, slot] : pool_by_name_) {
     pools_[slot].pot = 0;
+    StartRefill(pools_[slot], context.now);
   }
   for (const auto& [number, slot] : agent_by_number_) {
     recovery_.VoidAgent(number);
@@ -110,20 +111,23 @@ PoolSet Quota::Run(Context& context, const Origin& from, const SetPool& command)
     // A pool gets its initial tokens only once (Q5). While a recovery blocks the namespace it gets
     // none, because the lost state may have had the same pool.
     AddToPot(created, IsBlocked(context, from.name_space) ? 0 : BurstLimit(created.spec));
+    StartRefill(created, context.now);
   }
   Pool& pool = pools_[slot];
+  RefillPot(pool, context.now);
   pool.spec = command.spec;
   pool.dropped = false;
   AddToPot(pool, Planted(Bug::kChangeRefillsPool) ? BurstLimit(pool.spec) : 0);
   return PoolSet{true, {}, EffectiveLimit(pool)};
 }
 
-PoolDropped Quota::Run(Context& /*context*/, const Origin& from, const DropPool& command) {
+PoolDropped Quota::Run(Context& context, const Origin& from, const DropPool& command) {
   const Slot slot = FindPool(from.name_space, command.pool);
   if (slot == kNoSlot || pools_[slot].dropped) {
     return PoolDropped{false};
   }
   Pool& pool = pools_[slot];
+  RefillPot(pool, context.now);
   pool.dropped = true;
   pool.spec.limit = {};
   pool.spec.reserve = 0;
@@ -150,6 +154,7 @@ QuotaOffered Quota::Run(Context& context, const Origin& from, const OfferQuota& 
   if (slot == kNoSlot) {
     return offered;
   }
+  RefillPot(pools_[slot], context.now);
   const bool blocked = context.grants_blocked || IsBlocked(context, from.name_space);
   for (const QuotaTarget& target : command.targets) {
     const Slot agent = FindAgent(from.name_space, target.agent);
@@ -224,7 +229,7 @@ PoolView Quota::MakeView(const Look& look, const Pool& pool) const {
   view.spec = pool.spec;
   view.in_force = EffectiveLimit(pool);
   view.free = FreeCapacity(pool);
-  view.pot = pool.pot;
+  view.pot = PotAt(pool, look.as_of).tokens;
   for (const Lease& lease : pool.leases) {
     const Agent& agent = agents_[lease.agent];
     view.leases.push_back({agent.id, agent.region, lease.epoch, lease.acknowledged,

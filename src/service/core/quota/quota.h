@@ -3,12 +3,12 @@
 // share.
 //
 // This class enforces the conservation invariant (I11): the leased rates add up to at most R, the
-// leased bursts and reserves to at most B, and no command creates tokens. It does not decide who
-// should get how much. The coordinator (service/quota) proposes sizes, and this class limits them
-// to what is free.
+// leased bursts and reserves to at most B, and tokens appear only at the rate R. It does not decide
+// who should get how much. The coordinator (service/quota) proposes sizes, and this class limits
+// them to what is free.
 //
 //   quota.cc              pools, and creating offers
-//   acknowledge_offer.cc  acknowledging offers, and the accounting of leases
+//   acknowledge_offer.cc  acknowledging offers, and the accounting of leases and the pot
 //   agents.cc             renewal, expiry and departure of agents
 //   snapshot.cc           saving, loading and the consistency check
 //
@@ -74,13 +74,15 @@ class Quota final : public Part {
   // expires.
   void OnRecovery(Context& context) override;
   bool OnTimer(Context& context, const Timer& timer) override;
-  // Frees the leases of agents that have expired or left, within the budget of the batch.
+  // Frees the leases of agents that have expired or left, within the budget of the batch. It also
+  // starts the refill of the pots, once the feature level allows that.
   void Drain(Context& context) override;
   bool HasToDrain() const override { return !agents_to_free_.empty(); }
 
   void Save(Saver& saver) const override;
   void Load(ArchiveReader& reader, Timers& timers) override;
-  // These save and load the owners of agent ids. Snapshots include them from kStrictRulesLevel on.
+  // These save and load what snapshots include from kStrictRulesLevel on: the owners of agent ids,
+  // and how far each pot has been refilled.
   void SaveOwners(Saver& saver) const;
   void LoadOwners(ArchiveReader& reader);
   std::string FindInconsistency(const Timers& timers, const EpochFloors& floors) const override;
@@ -108,7 +110,10 @@ class Quota final : public Part {
     bool dropped = false;
     // The tokens that no agent holds.
     MilliTokens pot = 0;
-    QuotaLease counted;  // The sum of CountedSize() over all leases.
+    // The pot has been refilled up to this time. During a recovery's block it is the block's end.
+    Timestamp refilled_to{};
+    std::uint64_t refill_carry = 0;  // What rounding has left of the refill, in 10^-12 MilliTokens.
+    QuotaLease counted;              // The sum of CountedSize() over all leases.
     std::vector<Lease> leases;
   };
   struct Agent {
@@ -139,6 +144,10 @@ class Quota final : public Part {
     // The numbers of the pools that have a pending offer for the agent.
     absl::btree_set<std::uint64_t> pending_offers;
   };
+  struct Pot {
+    MilliTokens tokens = 0;
+    std::uint64_t carry = 0;
+  };
   using Key = std::pair<NamespaceId, std::string>;
 
   // Returns what a lease occupies: the larger of its acknowledged and its offered size (Q3).
@@ -160,6 +169,12 @@ class Quota final : public Part {
   void UpdateLease(Pool& pool, Lease& lease, const QuotaLease& acknowledged,
                    const std::optional<QuotaLease>& offered);
   void AddToPot(Pool& pool, MilliTokens tokens);
+  // Returns the pot with its refill up to `now` (Q5).
+  Pot PotAt(const Pool& pool, Timestamp now) const;
+  // Brings the pot up to date. Call it before anything changes a pool's limit, leases or pot.
+  void RefillPot(Pool& pool, Timestamp now);
+  // Lets the pot refill from now on, or from the end of its namespace's block.
+  void StartRefill(Pool& pool, Timestamp now);
   void CreateOffer(Slot pool, Slot agent, const QuotaLease& lease, MilliTokens credit);
   QuotaOffer PendingOffer(const Pool& pool, const Lease& lease) const;
   // Returns the target with its growth limited to what is free.
@@ -168,7 +183,7 @@ class Quota final : public Part {
   void RemoveLease(Slot pool, Slot agent);
 
   void BeginIncarnation(Context& context, Slot agent, const RenewQuota& command);
-  void AcknowledgeOffer(Slot agent_slot, const QuotaReceipt& receipt);
+  void AcknowledgeOffer(Slot agent_slot, const QuotaReceipt& receipt, Timestamp now);
   void ExtendLeases(Context& context, Slot agent);
   void SetTimer(Timers& timers, Slot agent, Timestamp at);
   // Returns false if the agent has no lease left to free.
@@ -192,6 +207,7 @@ class Quota final : public Part {
   absl::btree_map<std::uint64_t, Slot> agent_by_number_;
   // The agents whose leases still have to be freed.
   absl::btree_set<std::uint64_t> agents_to_free_;
+  bool pots_refill_ = false;  // They do from kStrictRulesLevel on.
   std::uint64_t last_pool_ = 0;
   std::uint64_t last_agent_ = 0;
   // Shared by all offers, since an agent applies only rising epochs.

@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include "service/core/limits.h"
 #include "service/core/machine.h"
 #include "service/core/quota/limits.h"
 
@@ -190,6 +191,71 @@ TEST_F(QuotaTest, ADroppedPoolDisappearsWithItsLastLease) {
   EXPECT_TRUE(Describe().exists) << "it still counts";
   Lease("a", {});
   EXPECT_FALSE(Describe().exists);
+}
+
+// The agent "a" spends the pool's initial tokens and leaves.
+class QuotaPotTest : public QuotaTest {
+ protected:
+  void Drain(MilliTokens rate) {
+    Set(rate, 60'000);
+    Renew("a", 1, true);
+    Lease("a", {rate, 60'000});
+    Apply(LeaveQuota{"a", 1, {{"p", 0}}});
+  }
+  void RaiseLevel() {
+    Apply(SetFeatureLevel{kStrictRulesLevel});
+    Apply(DropPool{"none"});
+  }
+};
+
+TEST_F(QuotaPotTest, RefillsOnlyFromItsFeatureLevelOn) {
+  Drain(10'000);
+  AdvanceTime(Seconds(5));
+  EXPECT_EQ(Describe().pot, 0U);
+  RaiseLevel();
+  AdvanceTime(Seconds(2));
+  EXPECT_EQ(Describe().pot, 19'500U);
+  AdvanceTime(Seconds(60));
+  Renew("b", 1, true);
+  EXPECT_EQ(Propose("b", {10'000, 60'000}).credit, 60'000U);
+}
+
+TEST_F(QuotaPotTest, RefillsAtTheFreeRateUpToTheFreeBurst) {
+  RaiseLevel();
+  Drain(10'000);
+  Renew("b", 1, true);
+  Lease("b", {6'000, 40'000});
+  const MilliTokens before = Describe().pot;
+  AdvanceTime(Seconds(2));
+  EXPECT_EQ(Describe().pot - before, 7'800U);
+  AdvanceTime(Seconds(6));
+  EXPECT_EQ(Describe().pot, 20'000U);
+}
+
+TEST_F(QuotaPotTest, FrequentChangesAndSnapshotsLoseNothingOfASlowRefill) {
+  RaiseLevel();
+  Drain(1);
+  for (int i = 0; i < 400; ++i) {
+    Set(1, 60'000);
+    std::string bytes;
+    machine_->Save([&](std::string_view piece) { bytes.append(piece); });
+    auto copy = Machine::Load(bytes);
+    ASSERT_TRUE(copy.ok());
+    machine_ = std::move(*copy);
+  }
+  EXPECT_EQ(Describe().pot, 3U) << "four seconds, less the margin";
+}
+
+TEST_F(QuotaPotTest, DoesNotRefillDuringTheBlockAfterARecovery) {
+  RaiseLevel();
+  Set(10'000, 60'000);
+  BeginRecovery recovery;
+  recovery.others.quota = Seconds(10);
+  Apply(std::move(recovery));
+  AdvanceTime(Seconds(10));
+  EXPECT_EQ(Describe().pot, 0U);
+  AdvanceTime(Seconds(1));
+  EXPECT_EQ(Describe().pot, 9'750U);
 }
 
 TEST_F(QuotaTest, ALoadedSnapshotBehavesLikeTheOriginal) {

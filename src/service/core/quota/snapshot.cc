@@ -43,12 +43,20 @@ void Quota::SaveOwners(Saver& saver) const {
   for (const auto& [number, slot] : agent_by_number_) {
     saver(agents_[slot].owner);
   }
+  saver(pots_refill_);
+  for (const auto& [key, slot] : pool_by_name_) {
+    saver(pools_[slot].refilled_to, pools_[slot].refill_carry);
+  }
 }
 
 void Quota::LoadOwners(ArchiveReader& reader) {
   for (const auto& [number, slot] : agent_by_number_) {
     reader(agents_[slot].owner);
     agents_[slot].last_principal = agents_[slot].owner;
+  }
+  reader(pots_refill_);
+  for (const auto& [key, slot] : pool_by_name_) {
+    reader(pools_[slot].refilled_to, pools_[slot].refill_carry);
   }
 }
 

@@ -27,13 +27,22 @@ struct Decision {
   bool admitted = false;
   Verdict verdict = Verdict::kNoLease;
   std::uint64_t left = 0;  // in the bucket of this program
-  // When it may be worth to ask again, at most kRetryMax. Zero if admitted, or if it never is.
+  // When a retry can be admitted. Requests that are refused together get staggered times. It is
+  // zero if the request was admitted, or if it never can be.
   Duration retry_after{};
   // The moment, within the call, at which it counts.
   BootTime at{};
 };
 
+// The retry time of a bucket that has no rate, and so cannot compute one.
 inline constexpr Duration kRetryMax = Seconds(300);
+
+// The state of a bucket after a charge.
+struct ChargeResult {
+  std::uint64_t left = 0;
+  std::uint64_t debt = 0;     // The bucket admits nothing until its refill has paid this.
+  std::uint64_t dropped = 0;  // The part of the cost that was not charged.
+};
 
 // What a lease makes of a bucket from now on.
 struct LeaseTerms {
@@ -80,6 +89,10 @@ class HOLDFAST_API Share {
 
   // A cost of 0 only looks: it is admitted while there is a lease, and takes nothing.
   Decision TryTake(std::uint64_t cost = 1000) const;
+  // Charges a cost that is known only after the request was served. What the balance does not cover
+  // becomes a debt of at most the pool's burst. A ForeignBucket cannot be charged, so the whole
+  // cost is dropped.
+  ChargeResult Charge(std::uint64_t cost) const;
 
  private:
   AnyBucket* bucket_;
