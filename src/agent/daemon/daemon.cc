@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/connect/service.h"
+#include "client/library/connect.h"
 #include "common/base/log.h"
 #include "common/http/monitoring.h"
 #include "common/net/connection_limiter.h"
@@ -39,6 +40,22 @@ Result<mode_t> ParseSocketMode(const std::optional<std::string>& text) {
   return static_cast<mode_t>(std::stoi(digits, nullptr, 8));
 }
 
+Result<limits::Mode> ThrottleModeOf(const AgentSettings& settings) {
+  return limits::ParseMode(settings.throttle.value_or("leased"), "throttle");
+}
+
+Status CheckThrottle(const AgentSettings& settings) {
+  const Result<limits::Mode> mode = ThrottleModeOf(settings);
+  if (!mode.ok() || !settings.throttle.has_value()) {
+    return mode.ok() ? Status() : mode.error();
+  }
+  const bool is_leased = *mode == limits::Mode::kLeased;
+  return core::First(
+      {Requires(true, "throttle", !settings.resp.empty() || settings.sessions, "--resp"),
+       Requires(is_leased, "throttle", !settings.region.empty(), "--region for leased pools"),
+       Requires(!settings.pool_regions.empty(), "create-pools", is_leased, "--throttle leased")});
+}
+
 Status CheckQuota(const AgentSettings& settings) {
   const auto& regions = settings.pool_regions;
   if (!regions.empty() && std::count(regions.begin(), regions.end(), settings.region) == 0) {
@@ -68,13 +85,17 @@ Status CheckListener(const AgentSettings& settings, const char* option,
 Status CheckSettings(const AgentSettings& s) {
   const bool gossips = !s.gossip.listen.empty();
   if (!s.HasQuota() && !s.sessions && !gossips) {
-    return InvalidArgument("region", "--region for quota, --sessions, or --gossip",
-                           "the agent has nothing to do: set --region, --sessions or --gossip");
+    return InvalidArgument(
+        "region", "--region, --rules, --pools or --throttle for quota, --sessions, or --gossip",
+        "the agent has nothing to do: set --region, --rules, --pools, --throttle, --sessions or "
+        "--gossip");
   }
   return core::First(
-      {Requires(!s.grpc.rules.empty(), "rules", s.HasQuota(), "--region"),
-       Requires(!s.pool_regions.empty(), "make-pools", s.HasQuota(), "--region"),
-       Requires(!s.socket.empty(), "socket", s.sessions, "--sessions"),
+      {Requires(!s.pool_regions.empty(), "make-pools", !s.region.empty(), "--region"),
+       Requires(s.first_lease_wait.has_value(), "first-lease-wait", s.HasQuota(), "--region"),
+       Requires(s.local_keys_max.has_value(), "local-max-keys", s.HasQuota(),
+                "--rules or --throttle"),
+       CheckThrottle(s), Requires(!s.socket.empty(), "socket", s.sessions, "--sessions"),
        Requires(s.socket_mode.has_value(), "socket-mode", s.sessions, "--sessions"),
        Requires(s.session_ttl.has_value(), "session-ttl", s.sessions, "--sessions"),
        Requires(s.grace.has_value(), "grace", s.sessions, "--sessions"),
@@ -97,7 +118,7 @@ Daemon::Daemon(const cli::Connection& connection, const AgentSettings& settings,
 
 Result<std::unique_ptr<Daemon>> Daemon::Start(const cli::Connection& connection,
                                               const AgentSettings& settings,
-                                              std::optional<envoy::Rules> rules, OnFatal on_fatal) {
+                                              std::optional<LoadedRules> rules, OnFatal on_fatal) {
   std::unique_ptr<Daemon> daemon(new Daemon(connection, settings, std::move(on_fatal)));
   if (const Status opened = daemon->Open(std::move(rules)); !opened.ok()) {
     return opened.error();
@@ -106,7 +127,7 @@ Result<std::unique_ptr<Daemon>> Daemon::Start(const cli::Connection& connection,
   return daemon;
 }
 
-Status Daemon::Open(std::optional<envoy::Rules> rules) {
+Status Daemon::Open(std::optional<LoadedRules> rules) {
   const Result<mode_t> mode = ParseSocketMode(settings_.socket_mode);
   Result<client::ClientOptions> service = mode.ok() ? cli::OptionsOf(connection_) : mode.error();
   if (!service.ok()) {
@@ -121,6 +142,7 @@ Status Daemon::Open(std::optional<envoy::Rules> rules) {
     return socket.error();
   }
   socket_path_ = socket->path;
+  grpc_listen_ = GrpcAddressOf(settings_.grpc, rules);
   Status status = settings_.HasQuota() ? StartQuota(std::move(rules))
                   : settings_.state_directory.empty()
                       ? Status()
@@ -135,6 +157,9 @@ Status Daemon::Open(std::optional<envoy::Rules> rules) {
 }
 
 Daemon::~Daemon() {
+  if (quota_ != nullptr) {
+    quota_->StopWaiting();
+  }
   if (const Status left = quota_ != nullptr ? quota_->Leave() : Status(); !left.ok()) {
     log::Warning("the quota leases were not released and will expire error=\"{}\"",
                  left.error().message);
@@ -161,27 +186,26 @@ std::string Daemon::StateFilePath(const char* name) const {
 agent::RespFrontOptions Daemon::RespOptions() const {
   return {.listen = settings_.resp,
           .name_space = service_.namespace_name,
-          .pools = {.regions = settings_.pool_regions, .region = settings_.region}};
+          .pools = {.regions = settings_.pool_regions, .region = settings_.region},
+          .throttle_mode = *ThrottleModeOf(settings_)};
 }
 
-Status Daemon::StartQuota(std::optional<envoy::Rules> rules) {
-  auto quota = agent::Agent::Start(files_, {.service = service_,
-                                            .region = settings_.region,
-                                            .state_directory = settings_.state_directory,
-                                            .name = settings_.name,
-                                            .token_source = cli::TokenSourceOf(connection_),
-                                            .on_fatal = on_fatal_});
+Status Daemon::StartQuota(std::optional<LoadedRules> rules) {
+  agent::AgentOptions options{.service = service_,
+                              .region = settings_.region,
+                              .state_directory = settings_.state_directory,
+                              .name = settings_.name,
+                              .token_source = cli::TokenSourceOf(connection_),
+                              .on_fatal = on_fatal_,
+                              .pools = settings_.pools};
+  options.first_lease_wait = settings_.first_lease_wait.value_or(options.first_lease_wait);
+  options.local_keys_max = settings_.local_keys_max.value_or(options.local_keys_max);
+  auto quota = agent::Agent::Start(files_, std::move(options));
   if (!quota.ok()) {
     return quota.error();
   }
   quota_ = std::move(*quota);
-  quota_http_handler_ = agent::MakeQuotaHandler(*quota_);
-  pools_of_rules_ = CountPools(rules);
-  auto methods = MakeQuotaMethods(std::move(rules), *quota_);
-  if (!methods.ok()) {
-    return methods.error();
-  }
-  quota_methods_ = std::move(*methods);
+  rules_ = QuotaRules::Start(settings_.grpc, std::move(rules), *quota_);
   return {};
 }
 
@@ -211,16 +235,11 @@ Status Daemon::StartSessions(AgentSocket socket) {
                         {service.tls_cert_file, service.tls_key_file, service.tls_ca_file},
                         cli::TokenSourceOf(connection_)};
   options.sessions_file = StateFilePath("sessions");
-  options.grpc = shared(GrpcAddressOf(settings_.grpc));
+  options.grpc = shared(grpc_listen_);
   options.http = shared(http_listen_);
   options.resp = shared(settings_.resp);
-  options.extra_methods = quota_methods_;
-  options.extra_routes = [this](const http::HttpRequest& request) {
-    const std::string_view path = http::PathOf(request.target);
-    return path == "/metrics" || path == "/v1/allow" || path == "/v1/check"
-               ? std::optional(HandleHttp(agent::ToQuotaRequest(request)))
-               : std::nullopt;
-  };
+  options.extra_methods = rules_ != nullptr ? rules_->methods() : agent::GrpcFront::Methods();
+  options.http_api = MakeHttpApi();
   options.resp_extras = {
       cli::DefaultOwner(),
       quota_ != nullptr ? agent::MakeQuotaExtension(*quota_, RespOptions()) : nullptr};
@@ -279,14 +298,13 @@ Status Daemon::StartQuotaListeners() {
   const auto is_own = [&](const std::string& address) {
     return !address.empty() && !IsShared(address);
   };
-  const std::string grpc = GrpcAddressOf(settings_.grpc);
   Status status;
   if (is_own(http_listen_) || (quota_ != nullptr && !settings_.sessions)) {
-    status = keep(agent::HttpFront::Start(http_listen_, std::bind_front(&Daemon::HandleHttp, this)),
-                  http_);
+    status =
+        keep(agent::HttpFront::Start(http_listen_, agent::MakeHttpHandler(MakeHttpApi())), http_);
   }
-  if (status.ok() && is_own(grpc)) {
-    status = keep(agent::GrpcFront::Start(grpc, quota_methods_), grpc_);
+  if (status.ok() && is_own(grpc_listen_)) {
+    status = keep(agent::GrpcFront::Start(grpc_listen_, rules_->methods()), grpc_);
   }
   if (status.ok() && is_own(settings_.resp)) {
     status = keep(agent::StartRespFront(*quota_, RespOptions()), resp_);
@@ -294,31 +312,33 @@ Status Daemon::StartQuotaListeners() {
   return status;
 }
 
-http::HttpResponse Daemon::HandleHttp(const agent::HttpApiRequest& request) const {
-  if (session_server_ != nullptr && http::PathOf(request.target) == "/healthz") {
-    if (const Status socket = session_server_->CheckSocket(); !socket.ok()) {
-      return http::ProblemResponse(socket.error());
-    }
+agent::HttpApi Daemon::MakeHttpApi() const {
+  return {
+      .limiter = quota_.get(),
+      .metrics = [this] { return Metrics(); },
+      .check_health =
+          [this] { return session_server_ != nullptr ? session_server_->CheckSocket() : Status(); },
+      .check_ready = [this]() -> Status {
+        if (session_server_ != nullptr && !session_server_->runner().Stats().accepting_writes) {
+          return UnavailableError("the agent cannot reach the service");
+        }
+        return quota_ != nullptr ? quota_->CheckReady() : Status();
+      }};
+}
+
+std::string Daemon::Metrics() const {
+  std::string text = quota_ != nullptr ? quota_->Metrics() + rules_->Metrics() : "";
+  text += session_server_ != nullptr ? session_server_->runner().Metrics() : "";
+  WithGossiper([&](gossip::Gossiper& gossiper) { text += gossiper.Metrics(); });
+  metrics::MetricFamilies certificates;
+  tls::AddCertificateMetrics(certificates, {{"cert", service_.tls_cert_file}});
+  return text + certificates.Text() + net::ConnectionLimiter::Metrics("holdfast_agent_");
+}
+
+void Daemon::ReloadRules() {
+  if (rules_ != nullptr) {
+    rules_->Reload();
   }
-  if (session_server_ != nullptr && http::PathOf(request.target) == http::kReadinessPath &&
-      !session_server_->runner().Stats().accepting_writes) {
-    return http::ReadinessResponse(UnavailableError("the agent cannot reach the service"));
-  }
-  if (quota_ != nullptr && http::PathOf(request.target) != "/metrics") {
-    return quota_http_handler_(request);
-  }
-  const auto no_quota = [](const std::string& /*pool*/, MilliTokens /*cost*/) {
-    return http::ProblemResponse(InvalidArgument(
-        "region", "--region", "this agent does not serve quota: restart it with --region"));
-  };
-  return agent::HandleHttpApiRequest(request, no_quota, [this] {
-    std::string text = quota_ != nullptr ? quota_->Metrics() : "";
-    text += session_server_ != nullptr ? session_server_->runner().Metrics() : "";
-    WithGossiper([&](gossip::Gossiper& gossiper) { text += gossiper.Metrics(); });
-    metrics::MetricFamilies certificates;
-    tls::AddCertificateMetrics(certificates, {{"cert", service_.tls_cert_file}});
-    return text + certificates.Text() + net::ConnectionLimiter::Metrics("holdfast_agent_");
-  });
 }
 
 void Daemon::LogReady() const {
@@ -327,11 +347,15 @@ void Daemon::LogReady() const {
     return own != nullptr ? own->address() : shared.empty() ? "off" : shared;
   };
   if (const std::string grpc = address(grpc_, Protocol::kGrpc); grpc != "off") {
-    log::Info("agent serves gRPC address={} pools_of_rules={}", grpc, pools_of_rules_);
+    log::Info("agent serves gRPC address={} pools_of_rules={}", grpc,
+              rules_ != nullptr ? rules_->CountPools() : 0);
   }
   log::Info("agent is ready http={} resp={}{}{}", address(http_, Protocol::kHttp),
             address(resp_, Protocol::kResp),
-            quota_ != nullptr ? " region=" + settings_.region + " agent=" + quota_->id() : "",
+            quota_ != nullptr
+                ? " region=" + (settings_.region.empty() ? "none" : settings_.region) +
+                      " agent=" + quota_->id()
+                : "",
             session_server_ != nullptr ? " socket=" + socket_path_ : "");
 }
 

@@ -1,8 +1,10 @@
 // The subcommand `holdfast agent`: its flags, and the main thread, which waits for a signal.
+#include <condition_variable>
 #include <cstdlib>
-#include <future>
+#include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <utility>
 
 #include "agent/daemon/daemon.h"
@@ -14,23 +16,38 @@
 namespace holdfast::cli {
 namespace {
 
-// Passes the reason to stop to the main thread. A signal is reported as success, and only the first
-// reason counts.
-class StopSignal {
+// Passes requests to reload or to stop to the main thread.
+class MainThreadInbox {
  public:
-  void Request(const Status& why) {
-    std::call_once(once_, [&] { promise_.set_value(why); });
+  // A signal is reported as success. Only the first reason counts.
+  void RequestStop(const Status& why) {
+    const std::lock_guard lock(mutex_);
+    stop_ = stop_.value_or(why);
+    changed_.notify_one();
   }
-  Status Wait() { return promise_.get_future().get(); }
+  void RequestReload() {
+    const std::lock_guard lock(mutex_);
+    reload_ = true;
+    changed_.notify_one();
+  }
+  // Waits for a request. Returns the reason to stop, or nothing for a reload.
+  std::optional<Status> Wait() {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [this] { return stop_.has_value() || reload_; });
+    reload_ = false;
+    return stop_;
+  }
 
  private:
-  std::once_flag once_;
-  std::promise<Status> promise_;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::optional<Status> stop_;
+  bool reload_ = false;
 };
 
 int RunAgent(const Invocation& invocation, const agent_daemon::AgentSettings& settings) {
   const Status valid = agent_daemon::CheckSettings(settings);
-  auto rules = valid.ok() ? agent_daemon::LoadRules(settings.grpc) : valid.error();
+  auto rules = valid.ok() ? agent_daemon::LoadRules(settings.grpc, settings.region) : valid.error();
   if (!rules.ok()) {
     return Fail(invocation, rules.error());
   }
@@ -39,18 +56,37 @@ int RunAgent(const Invocation& invocation, const agent_daemon::AgentSettings& se
   }
   // The agent reports errors itself, so gRPC's log is turned off. No other thread runs yet.
   setenv("GRPC_VERBOSITY", "NONE", 0);  // NOLINT(concurrency-mt-unsafe)
-  SignalWatch signals;
-  StopSignal stop;
+  MainThreadInbox inbox;
+  // Without rules there is nothing to reload, and SIGHUP stops the agent.
+  SignalWatch signals(rules->has_value() ? [&inbox] { inbox.RequestReload(); }
+                                         : std::function<void()>());
   auto agent = agent_daemon::Daemon::Start(invocation.connection, settings, std::move(*rules),
-                                           [&](const Error& error) { stop.Request(error); });
+                                           [&](const Error& error) { inbox.RequestStop(error); });
   if (!agent.ok()) {
     return Fail(invocation, agent.error());
   }
-  const SignalWatch::Scope scope(signals, [&](int /*signal*/) { stop.Request({}); });
-  const Status why = stop.Wait();
+  const SignalWatch::Scope scope(signals, [&](int /*signal*/) { inbox.RequestStop({}); });
+  std::optional<Status> why = inbox.Wait();
+  for (; !why.has_value(); why = inbox.Wait()) {
+    (*agent)->ReloadRules();
+  }
   agent->reset();
   log::Info("agent has stopped");
-  return why.ok() ? static_cast<int>(kDone) : Fail(invocation, why.error());
+  return why->ok() ? static_cast<int>(kDone) : Fail(invocation, why->error());
+}
+
+void AddLimitOptions(Verb& verb, agent_daemon::AgentSettings& settings) {
+  verb.Names("--pools", settings.pools,
+             "Pools to look up and lease at the start. /readyz fails until that is done, and these "
+             "pools are never returned as idle")
+      .Time("--first-lease-wait", settings.first_lease_wait,
+            "How long the first request for a pool may wait for its lease (250ms)")
+      .Text("--throttle", settings.throttle,
+            "Mode of the limits of CL.THROTTLE: central for exact limits with any number of keys, "
+            "local for limits of this agent alone, or leased for one pool per key (leased)")
+      .Number("--local-max-keys", settings.local_keys_max,
+              "Keys that all local limits may hold together; beyond that, the least recently used "
+              "one is evicted (1000000)");
 }
 
 void AddSessionOptions(Verb& verb, agent_daemon::AgentSettings& settings) {
@@ -85,19 +121,22 @@ void AddAgentCommand(CommandLine& line) {
   auto settings = std::make_shared<agent_daemon::AgentSettings>();
   Verb verb = line.OnService(
       "agent", "Servers and agents",
-      "Run the per-host agent for rate limits and shared sessions. With --region, the agent leases "
-      "quota and admits requests without calling the service, so it keeps working through an "
-      "outage until its leases expire. With --sessions, it keeps the sessions and locks of local "
+      "Run the per-host agent for rate limits and shared sessions. With --region, --rules, --pools "
+      "or "
+      "--throttle, the agent decides rate limits: leased pools and local limits from its memory, "
+      "and central pools by calling the service. With --sessions, it keeps the sessions and locks "
+      "of local "
       "processes alive, and releases those of a process that exits. On SIGTERM or SIGINT it "
-      "releases its quota and keeps the locks for its next start. Logs go to standard error.");
-  verb.Text("--region", settings->region, "Region whose quota this agent spends (no quota)")
+      "releases its quota and keeps the locks for its next start. With --rules, SIGHUP reloads "
+      "them. Logs go to standard error.");
+  verb.Text("--region", settings->region, "Region for which this agent leases pools (no quota)")
       .Text("--http", settings->http,
             "HOST:PORT of the HTTP listener, for processes that may spend the quota "
             "(with --region 127.0.0.1:7440)")
       .Text("--resp", settings->resp,
             "HOST:PORT of a listener for Redis clients: HOLDFAST.ALLOW and CL.THROTTLE (off)")
       .Names("--create-pools", settings->pool_regions,
-             "Create a pool for each new CL.THROTTLE key, shared by these regions; needs an "
+             "Create a leased pool for each new CL.THROTTLE key, shared by these regions; needs an "
              "administrator's token")
       .Names("--make-pools", settings->pool_regions, "Older name of --create-pools")
       .Path("--data-dir", settings->state_directory,
@@ -109,11 +148,13 @@ void AddAgentCommand(CommandLine& line) {
       .Text("--name", settings->name,
             "ID of a new agent, which needs --data-dir (random), and its name in gossip (host and "
             "port)");
+  AddLimitOptions(verb, *settings);
   agent_daemon::AddGrpcOptions(verb, settings->grpc);
   AddSessionOptions(verb, *settings);
   AddGossipOptions(verb, settings->gossip);
   verb.Note("With --sessions, the listeners on loopback also serve locks and sessions.")
       .Example("holdfast agent --region eu --data-dir agent")
+      .Example("holdfast agent --rules rules.yaml --rules-mode central")
       .Example("holdfast agent --sessions --socket agent.sock")
       .Exits({kDamaged})
       .Run([settings](const Invocation& invocation) { return RunAgent(invocation, *settings); });
