@@ -59,7 +59,8 @@ void AddFeatureLevelCommand(CommandLine& line) {
                  "data afterwards. `holdfast status` shows the current level.")
       .Number("LEVEL", *level,
               "Level to enable. 2: quota; 3: Redis locks and tokens for Redlock; 4: regions; 5: "
-              "stricter rules for deleting namespaces and for the IDs of quota agents")
+              "central pools, and stricter rules for deleting namespaces and for the IDs of quota "
+              "agents")
       .Required()
       .Example("holdfast feature-level 2")
       .Exits({kOutcomeUnknown, kNotAcquired})

@@ -24,6 +24,7 @@ class RowFields {
   void operator()(const char* key, bool value) { row_.push_back({key, value}); }
   void operator()(const char* key, std::uint64_t value) { row_.push_back({key, value}); }
   void operator()(const char* key, std::uint32_t value) { row_.push_back({key, value}); }
+  void operator()(const char* key, WallTime value) { row_.push_back({key, FormatRfc3339(value)}); }
   void operator()(const char* key, Duration value) {
     row_.push_back({std::string(key) + "_ms", ToMillis(value)});
   }

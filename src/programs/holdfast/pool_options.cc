@@ -8,8 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "common/cmdline/quota_text.h"
-
 namespace holdfast::cli {
 namespace {
 
@@ -64,11 +62,49 @@ void SetRegions(Regions& regions, const std::vector<std::string>& names) {
   regions = std::move(next);
 }
 
+void AddLeasedOptions(Verb& verb, PoolOptions& options, bool change) {
+  verb.Names("--regions", options.regions,
+             change ? "Leased: new list of regions; regions that remain keep their weight"
+                    : "Leased: regions whose agents may spend the pool")
+      .Time("--lease", options.lease,
+            "Leased: how long a region keeps admitting requests while the service is unreachable "
+            "(10s)")
+      .Tokens("--reserve", options.reserve, 0,
+              "Leased: tokens that each region may spend after its lease expires; 0 means none")
+      .Flag(change ? "--unfunded,!--funded" : "--unfunded", options.unfunded,
+            "Leased: add the reserves on top of the burst instead of taking them out of it")
+      .Pairs("--weight", options.weights, "Leased: relative share of a region, such as a=2 (1)")
+      .Pairs("--floor", options.floors, "Leased: guaranteed rate of a region, such as a=15/s")
+      .Pairs("--floor-burst", options.burst_floors,
+             "Leased: guaranteed burst of a region, such as a=100");
+}
+
+void AddCentralOptions(Verb& verb, PoolOptions& options, bool change) {
+  verb.Number("--max-keys", options.max_keys,
+              "Central: keys that may be in use at once; further keys are refused (2000000)")
+      .Tokens("--max-debt", options.max_debt, 0,
+              "Central: how far charges may overdraw a bucket (what a full bucket holds)")
+      .Flag(change ? "--allow-refund,!--no-allow-refund" : "--allow-refund", options.allow_refund,
+            "Central: permit refunds and resets, which create tokens")
+      .Choice("--on-unavailable", options.on_unavailable, {"deny", "allow"},
+              "Central: what an agent does if the service does not respond in time (deny)")
+      .Time("--decision-timeout", options.decision_timeout,
+            "Central: how long an agent waits for the service to decide a request (500ms)");
+}
+
 }  // namespace
 
 Status Apply(const PoolOptions& options, client::PoolSpec& spec) {
   const auto set = [](const auto& option, auto& field) { field = option.value_or(field); };
-  set(options.rate, spec.limit.rate);
+  if (options.rate.has_value()) {
+    spec.limit.rate = options.rate->tokens / options.rate->period;
+    if (spec.limit.rate == 0) {
+      return InvalidArgument("rate", "at least 0.001/s for a leased pool",
+                             fmt::format("{} is too slow for a leased pool: create a pool with "
+                                         "--mode central",
+                                         ShowExactRate(*options.rate)));
+    }
+  }
   set(options.burst, spec.limit.burst);
   set(options.lease, spec.lease);
   set(options.reserve, spec.reserve);
@@ -96,32 +132,60 @@ Status Apply(const PoolOptions& options, client::PoolSpec& spec) {
   return {};
 }
 
-void AddPoolOptions(Verb& verb, PoolOptions& options, bool create) {
-  const auto needed = [&] {
-    if (create) {
-      verb.Required();
-    }
-  };
-  verb.Rate("--rate", options.rate, 1, "Rate that all regions share: 500/s, 30000/min, 30k/min");
-  needed();
-  verb.Tokens("--burst", options.burst, kOneToken,
-              "Tokens that may be spent at once, beyond the rate");
-  needed();
-  verb.Names("--regions", options.regions,
-             create ? "Regions whose agents may spend the pool"
-                    : "New list of regions; regions that remain keep their weight");
-  needed();
-  verb.Time("--lease", options.lease,
-            "How long a region keeps admitting requests while the service is unreachable (10s)")
-      .Tokens("--reserve", options.reserve, 0,
-              "Tokens that each region may spend after its lease expires; 0 means none")
-      .Flag(create ? "--unfunded" : "--unfunded,!--funded", options.unfunded,
-            "Add the reserves on top of the burst instead of taking them out of it")
-      .Flag(create ? "--shadow" : "--shadow,!--no-shadow", options.shadow,
-            "Shadow mode: admit every request, and count those that would be rejected")
-      .Pairs("--weight", options.weights, "Relative share of a region, such as a=2 (1)")
-      .Pairs("--floor", options.floors, "Guaranteed rate of a region, such as a=15/s")
-      .Pairs("--floor-burst", options.burst_floors, "Guaranteed burst of a region, such as a=100");
+void Apply(const PoolOptions& options, client::LimitSpec& spec) {
+  if (options.rate.has_value()) {
+    spec.tokens = options.rate->tokens;
+    spec.period_seconds = options.rate->period;
+    spec.window = client::LimitWindow::kNone;
+  }
+  if (options.limit.has_value()) {
+    const std::uint64_t months = options.limit->months;
+    spec.tokens = options.limit->rate.tokens;
+    spec.period_seconds = months == 0 ? options.limit->rate.period : 0;
+    spec.window = months == 0   ? client::LimitWindow::kFixed
+                  : months == 1 ? client::LimitWindow::kMonth
+                                : client::LimitWindow::kYear;
+  }
+  const auto set = [](const auto& option, auto& field) { field = option.value_or(field); };
+  set(options.burst, spec.burst);
+  set(options.window_offset, spec.window_offset_seconds);
+  set(options.max_keys, spec.max_keys);
+  set(options.allow_refund, spec.allow_refund);
+  set(options.shadow, spec.shadow);
+  set(options.decision_timeout, spec.timeout);
+  spec.per_key = spec.per_key || options.per_key;
+  if (options.max_debt.has_value()) {
+    spec.max_debt = options.max_debt;
+  }
+  if (options.on_unavailable.has_value()) {
+    spec.allow_when_unavailable = *options.on_unavailable == "allow";
+  }
+}
+
+void AddPoolOptions(Verb& verb, PoolOptions& options, PoolCommand command) {
+  const bool change = command == PoolCommand::kSet;
+  verb.Choice("--mode", options.mode, {"leased", "central", "local"},
+              change ? "Mode that the pool must have; it cannot be changed"
+                     : "Who decides a request: agents from their leases, the service, or each "
+                       "agent alone (leased, unless the limit needs central)")
+      .Parsed("--rate", "RATE", options.rate, ParseExactRate,
+              "Rate at which a token bucket refills: 500/s, 30k/min, 5/15min, 1/d")
+      .Tokens("--burst", options.burst, kOneToken,
+              change ? "Tokens that may be spent at once, beyond the rate"
+                     : "Tokens that may be spent at once, beyond the rate; a leased pool requires "
+                       "it (the tokens of one period)")
+      .Parsed("--limit", "RATE", options.limit, ParseWindowLimit,
+              "Central: tokens in each window, instead of a rate: 100/h, 1000/month")
+      .Parsed("--window-offset", "TIME", options.window_offset, ParseOffset,
+              "Central: how much later than in UTC a window begins, such as 5h or -05:30 (0)")
+      .Flag("--per-key", options.per_key,
+            "Central: keep one bucket for each key that callers send, such as a user ID")
+      .Flag(change ? "--shadow,!--no-shadow" : "--shadow", options.shadow,
+            "Shadow mode: admit every request, and count those that would be rejected");
+  AddLeasedOptions(verb, options, change);
+  if (command != PoolCommand::kSimulate) {
+    AddCentralOptions(verb, options, change);
+  }
 }
 
 }  // namespace holdfast::cli

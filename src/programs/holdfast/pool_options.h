@@ -2,6 +2,7 @@
 // simulate` share them.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -10,6 +11,8 @@
 #include "common/base/quota_size.h"
 #include "common/base/time.h"
 #include "common/cmdline/command_line.h"
+#include "common/cmdline/quota_text.h"
+#include "holdfast/central_pools.h"
 #include "holdfast/pools.h"
 #include "holdfast/result.h"
 
@@ -17,23 +20,39 @@ namespace holdfast::cli {
 
 struct PoolOptions {
   std::string name;
-  std::optional<MilliTokens> rate;
+  std::optional<std::string> mode;
+  std::optional<ExactRate> rate;
   std::optional<MilliTokens> burst;
+  std::optional<bool> shadow;
+
+  // These options are for leased pools only.
   std::vector<std::string> regions;
   std::optional<Duration> lease;
   std::optional<MilliTokens> reserve;
   std::optional<bool> unfunded;
-  std::optional<bool> shadow;
   std::map<std::string, std::string> weights;
   std::map<std::string, std::string> floors;
   std::map<std::string, std::string> burst_floors;
+
+  // These options are for central pools, and the first three also for a simulated local limit.
+  std::optional<WindowLimit> limit;
+  std::optional<std::int64_t> window_offset;
+  bool per_key = false;
+  std::optional<std::uint64_t> max_keys;
+  std::optional<MilliTokens> max_debt;
+  std::optional<bool> allow_refund;
+  std::optional<std::string> on_unavailable;
+  std::optional<Duration> decision_timeout;
 };
 
-// Registers all options except the pool's name. With `create`, the rate, burst and regions are
-// required.
-void AddPoolOptions(Verb& verb, PoolOptions& options, bool create);
+enum class PoolCommand { kCreate, kSet, kSimulate };
 
-// Applies the options that were given to `spec`, and leaves the rest unchanged.
+// Registers the options that the command takes, except the pool's name.
+void AddPoolOptions(Verb& verb, PoolOptions& options, PoolCommand command);
+
+// These apply the options that were given to `spec`, and leave the rest unchanged. They ignore the
+// options of the other mode. The rate of a leased pool is rounded down to what a lease can hold.
 Status Apply(const PoolOptions& options, client::PoolSpec& spec);
+void Apply(const PoolOptions& options, client::LimitSpec& spec);
 
 }  // namespace holdfast::cli

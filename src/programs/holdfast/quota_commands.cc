@@ -1,4 +1,5 @@
 // The subcommands that create, change, show, list and delete quota pools.
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -7,205 +8,254 @@
 #include <fmt/format.h>
 
 #include "client/connect/service.h"
+#include "programs/holdfast/central_output.h"
 #include "programs/holdfast/feature_level.h"
-#include "programs/holdfast/pool_options.h"
+#include "programs/holdfast/pool_lookup.h"
+#include "programs/holdfast/pool_plan.h"
 #include "programs/holdfast/quota_output.h"
 #include "programs/holdfast/verbs.h"
+#include "service/core/central/messages.h"
 #include "service/core/quota/messages.h"
 
 namespace holdfast::cli {
 namespace {
-
-constexpr std::uint32_t kLevel = core::QuotaMessages::kFirstLevel;
 
 // A deleted pool remains, with a rate of 0, until its last lease has ended.
 bool IsLive(const client::Pool& pool) {
   return pool.exists && pool.spec.limit.rate > 0;
 }
 
-int RefusePool(const Invocation& invocation, const char* outcome, const std::string& pool) {
-  Print(invocation.format, {{"outcome", outcome}, {"pool", pool}});
-  return kUsage;
-}
-
-void PrintOk(const Invocation& invocation, Object pool, bool raised = false) {
+int PrintOk(const Invocation& invocation, Object pool) {
   pool.insert(pool.begin(), {"outcome", "OK"});
-  if (raised && invocation.format == Format::kJson) {
-    pool.push_back({"feature_level_raised_to", kLevel});
-  } else if (raised) {
-    pool.push_back(
-        {"feature_level",
-         fmt::format("raised to {}, which quota needs; older releases can no longer open the data",
-                     kLevel)});
-  }
   Print(invocation.format, pool);
+  return kDone;
 }
 
-int PrintSet(const Invocation& invocation, const std::string& name, const client::PoolSpec& spec,
-             const client::SetPoolResult& result, bool raised) {
+// Central pools report only whether they were accepted, so their `in_force` stays empty.
+Result<client::SetPoolResult> WritePool(client::Client& client, const std::string& name,
+                                        const PoolPlan& plan) {
+  if (plan.mode == client::LimitMode::kLeased) {
+    return client.SetPool(name, plan.leased);
+  }
+  const auto result = client.SetCentralPool(name, plan.limit);
+  if (result.ok()) {
+    return client::SetPoolResult{result->accepted, result->limit, {}};
+  }
+  Error error = result.error();
+  if (error.code == ErrorCode::kUnsupported && error.field.empty()) {
+    error = error.WithContext("this limit needs a central pool, which the server does not support");
+    error.field = "mode";
+  }
+  return error;
+}
+
+// `raised_to` is the feature level that the command has set, or 0.
+int PrintSet(const Invocation& invocation, const std::string& name, const PoolPlan& plan,
+             const client::SetPoolResult& result, std::uint32_t raised_to) {
   if (!result.accepted) {
     Print(invocation.format, {{"outcome", "POOL_LIMIT"}, {"pool", name}, {"limit", result.limit}});
     return kNotAcquired;
   }
+  const bool leased = plan.mode == client::LimitMode::kLeased;
   client::Pool pool;
   pool.name = name;
-  pool.spec = spec;
+  pool.spec = plan.leased;
   pool.in_force = result.in_force;
-  PrintOk(invocation, PoolSummary(invocation.format, pool), raised);
-  return kDone;
+  Object output = leased ? PoolSummary(invocation.format, pool)
+                         : CentralSummary(invocation.format, name, plan.limit);
+  plan.AddRemarksTo(output);
+  if (raised_to != 0 && invocation.format == Format::kJson) {
+    output.push_back({"feature_level_raised_to", raised_to});
+  } else if (raised_to != 0) {
+    output.push_back({"feature_level",
+                      fmt::format("raised to {}, which {}; older releases can no longer open the "
+                                  "data",
+                                  raised_to, leased ? "quota needs" : "central pools need")});
+  }
+  return PrintOk(invocation, std::move(output));
 }
 
 int CreatePool(const Invocation& invocation, const PoolOptions& options) {
-  client::PoolSpec spec;
-  if (const Status valid = Apply(options, spec); !valid.ok()) {
-    return Fail(invocation, valid.error());
+  if (options.mode == "local") {
+    return Fail(invocation,
+                InvalidArgument("mode", "leased or central",
+                                "a local limit is not stored in the service: define it in the "
+                                "rules file of `holdfast agent`"));
+  }
+  const auto plan = PlanNewPool(options);
+  if (!plan.ok()) {
+    return Fail(invocation, plan.error());
   }
   return WithClient(invocation, [&](client::Client& client) {
-    const auto present = client.DescribePool(options.name);
+    const auto present = FindPool(client, options.name);
     if (!present.ok()) {
       return Fail(invocation, present.error());
     }
-    if (IsLive(*present)) {
+    // An administrator's definition replaces that of a pool which was created on demand.
+    if (IsLive(present->leased) || (present->central.exists && !present->central.on_demand)) {
       return RefusePool(invocation, "POOL_EXISTS", options.name);
     }
-    auto result = client.SetPool(options.name, spec);
-    const bool too_low = !result.ok() && NeedsLevel(result.error());
-    if (too_low) {
-      if (const Status raised = RaiseLevel(invocation, client, kLevel, result.error());
+    auto result = WritePool(client, options.name, *plan);
+    std::uint32_t raised_to = 0;
+    if (!result.ok() && NeedsLevel(result.error())) {
+      raised_to = plan->mode == client::LimitMode::kLeased ? core::QuotaMessages::kFirstLevel
+                                                           : core::CentralMessages::kFirstLevel;
+      if (const Status raised = RaiseLevel(invocation, client, raised_to, result.error());
           !raised.ok()) {
         return Fail(invocation, raised.error());
       }
-      result = client.SetPool(options.name, spec);
+      result = WritePool(client, options.name, *plan);
     }
     if (!result.ok()) {
       return Fail(invocation, result.error(),
                   {.request_id = {}, .look_first = "quota get " + options.name, .instead = {}});
     }
-    return PrintSet(invocation, options.name, spec, *result, too_low);
+    return PrintSet(invocation, options.name, *plan, *result, raised_to);
   });
 }
 
 int SetPool(const Invocation& invocation, const PoolOptions& options) {
   return WithClient(invocation, [&](client::Client& client) {
-    auto present = client.DescribePool(options.name);
+    const auto present = FindPool(client, options.name);
     if (!present.ok()) {
       return Fail(invocation, present.error());
     }
-    if (!IsLive(*present)) {
+    if (!IsLive(present->leased) && !present->central.exists) {
       return RefusePool(invocation, "POOL_NOT_FOUND", options.name);
     }
-    if (const Status valid = Apply(options, present->spec); !valid.ok()) {
-      return Fail(invocation, valid.error());
+    const auto plan = present->central.exists ? PlanChange(options, present->central.spec)
+                                              : PlanChange(options, present->leased.spec);
+    if (!plan.ok()) {
+      return Fail(invocation, plan.error());
     }
-    const auto result = client.SetPool(options.name, present->spec);
-    return result.ok() ? PrintSet(invocation, options.name, present->spec, *result, false)
+    const auto result = WritePool(client, options.name, *plan);
+    return result.ok() ? PrintSet(invocation, options.name, *plan, *result, 0)
                        : Fail(invocation, result.error());
   });
 }
 
-int GetPool(const Invocation& invocation, const std::string& name) {
+int GetPool(const Invocation& invocation, const BucketArguments& bucket) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto pool = client.DescribePool(name);
+    const auto pool = FindPool(client, bucket.pool, bucket.key);
     if (!pool.ok()) {
       return Fail(invocation, pool.error());
     }
-    if (!pool->exists) {
-      return RefusePool(invocation, "POOL_NOT_FOUND", name);
+    if (pool->central.exists) {
+      return PrintOk(invocation, CentralWithState(invocation.format, pool->central, bucket.key));
     }
-    PrintOk(invocation, PoolWithLeases(invocation.format, *pool));
-    return static_cast<int>(kDone);
+    return pool->leased.exists
+               ? PrintOk(invocation, PoolWithLeases(invocation.format, pool->leased))
+               : RefusePool(invocation, "POOL_NOT_FOUND", bucket.pool);
   });
 }
 
 int DeletePool(const Invocation& invocation, const std::string& name) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto existed = client.DropPool(name);
-    // No pools exist below the feature level of quota.
-    const bool none = existed.ok() ? !*existed : NeedsLevel(existed.error());
-    if (none) {
-      return RefusePool(invocation, "POOL_NOT_FOUND", name);
+    // No pools of a mode exist below its feature level, or in a release that lacks the mode.
+    auto existed = client.DropPool(name);
+    if (existed.ok() ? !*existed : NeedsLevel(existed.error())) {
+      existed = client.DropCentralPool(name);
+      if (existed.ok() ? !*existed : existed.error().code == ErrorCode::kUnsupported) {
+        return RefusePool(invocation, "POOL_NOT_FOUND", name);
+      }
     }
     if (!existed.ok()) {
       return Fail(invocation, existed.error(),
                   {.request_id = {}, .look_first = "quota get " + name, .instead = {}});
     }
-    PrintOk(invocation, {{"pool", name}});
-    return static_cast<int>(kDone);
+    return PrintOk(invocation, {{"pool", name}});
   });
 }
 
 int ListPools(const Invocation& invocation, const std::string& prefix) {
   return WithClient(invocation, [&](client::Client& client) {
+    const auto all = ListAllPools(client, prefix);
+    if (!all.ok()) {
+      return Fail(invocation, all.error());
+    }
+    std::map<std::string, Object> by_name;
+    for (const client::Pool& pool : all->leased) {
+      by_name[pool.name] = PoolRow(pool);
+    }
+    for (const client::CentralPool& pool : all->central) {
+      by_name[pool.name] = CentralRow(invocation.format, pool);
+    }
     std::vector<Object> rows;
-    std::string page;
-    do {
-      const auto result = client.ListPools(prefix, page);
-      if (!result.ok()) {
-        return Fail(invocation, result.error());
-      }
-      for (const client::Pool& pool : result->pools) {
-        rows.push_back(PoolRow(pool));
-      }
-      page = result->next_page_token;
-    } while (!page.empty());
+    rows.reserve(by_name.size());
+    for (auto& [name, row] : by_name) {
+      rows.push_back(std::move(row));
+    }
     Print(invocation.format, {{"pools", std::move(rows)}});
     return static_cast<int>(kDone);
   });
 }
 
 void AddWithOptions(CommandLine& line, const char* path, const char* purpose, const char* example,
-                    bool create) {
+                    PoolCommand command) {
   auto options = std::make_shared<PoolOptions>();
   Verb verb = line.OnService(path, "", purpose);
   verb.Text("POOL", options->name, "Name of the pool, with the same rules as a lock name")
       .Required();
-  AddPoolOptions(verb, *options, create);
+  AddPoolOptions(verb, *options, command);
   verb.Example(example)
       .Exits({kOutcomeUnknown, kNotAcquired})
-      .Run([options, create](const Invocation& invocation) {
-        return create ? CreatePool(invocation, *options) : SetPool(invocation, *options);
+      .Run([options, command](const Invocation& invocation) {
+        return command == PoolCommand::kCreate ? CreatePool(invocation, *options)
+                                               : SetPool(invocation, *options);
       });
 }
 
-void AddPoolCommand(CommandLine& line, const char* path, const char* purpose,
-                    const std::vector<ExitCode>& exits,
-                    int (*action)(const Invocation&, const std::string&)) {
-  auto name = std::make_shared<std::string>();
-  line.OnService(path, "", purpose)
-      .Text("POOL", *name, "Name of the pool")
-      .Required()
-      .Example(std::string("holdfast ") + path + " api")
-      .Exits(exits)
-      .Run([name, action](const Invocation& invocation) { return action(invocation, *name); });
+void AddGetPool(CommandLine& line) {
+  auto bucket = std::make_shared<BucketArguments>();
+  Verb verb = line.OnService("quota get", "",
+                             "Show a pool's limit and state. For a leased pool that is each "
+                             "agent's lease, and for a central pool what is left of its tokens.");
+  bucket->AddTo(verb);
+  verb.Example("holdfast quota get api").Exits({}).Run([bucket](const Invocation& invocation) {
+    const Invocation adopted = bucket->AdoptKeyOption(invocation);
+    return GetPool(adopted, *bucket);
+  });
 }
 
 }  // namespace
 
 void AddQuotaCommands(CommandLine& line) {
-  line.DescribeGroup(
-      "quota", "Rate limits",
-      "Manage global rate limits. A pool is a rate and a burst that several regions share.");
-  AddWithOptions(line, "quota create",
-                 "Create a pool. In any one minute, all regions together may admit one minute of "
-                 "the rate plus the burst. On a single server, this command raises the feature "
-                 "level if quota needs it, and reports that in its output.",
-                 "holdfast quota create api --rate 30000/min --burst 6000 --regions a,b,c", true);
+  line.DescribeGroup("quota", "Rate limits",
+                     "Manage rate limits. A pool is one limit. Agents lease parts of a leased "
+                     "pool, and the service decides each request of a central pool.");
+  AddWithOptions(
+      line, "quota create",
+      "Create a pool. With --rate it is a token bucket, which admits its burst plus what the rate "
+      "refills. With --limit it admits that much in each window. A pool is central if it is per "
+      "key, has a window, or is too slow for leasing. On a single server, this command raises the "
+      "feature level if the pool needs it, and reports that in its output.",
+      "holdfast quota create api --rate 30000/min --burst 6000 --regions a,b,c\n"
+      "  holdfast quota create plan --mode central --per-key --limit 1000/month\n"
+      "  holdfast quota create logins --per-key --rate 5/15min --allow-refund",
+      PoolCommand::kCreate);
   AddWithOptions(line, "quota set",
-                 "Change the given fields of a pool. The command reads the pool and writes it "
-                 "back, so the last of two concurrent changes wins. Safe to retry.",
-                 "holdfast quota set api --rate 600/s --weight a=2 --floor b=15/s", false);
-  AddPoolCommand(line, "quota get", "Show a pool's size, its regions, and each agent's lease.", {},
-                 GetPool);
+                 "Change the given fields of a pool. Its mode, its window and whether it is per "
+                 "key cannot be changed. The command reads the pool and writes it back, so the "
+                 "last of two concurrent changes wins. Safe to retry.",
+                 "holdfast quota set api --rate 600/s --weight a=2 --floor b=15/s",
+                 PoolCommand::kSet);
+  AddGetPool(line);
   auto prefix = std::make_shared<std::string>();
   line.OnService("quota list", "", "List pools, sorted by name.")
       .Text("PREFIX", *prefix, "List only pools whose name starts with this prefix")
       .Example("holdfast quota list")
       .Exits({})
       .Run([prefix](const Invocation& invocation) { return ListPools(invocation, *prefix); });
-  AddPoolCommand(
-      line, "quota delete",
-      "Delete a pool. Agents get no new leases, and the pool is removed when the last lease ends.",
-      {kOutcomeUnknown}, DeletePool);
+  auto name = std::make_shared<std::string>();
+  line.OnService("quota delete", "",
+                 "Delete a pool. A central pool forgets its keys at once. A leased pool grants no "
+                 "new leases, and is removed when the last one ends.")
+      .Text("POOL", *name, "Name of the pool")
+      .Required()
+      .Example("holdfast quota delete api")
+      .Exits({kOutcomeUnknown})
+      .Run([name](const Invocation& invocation) { return DeletePool(invocation, *name); });
+  AddQuotaTakeCommands(line);
   AddQuotaSimulate(line);
 }
 

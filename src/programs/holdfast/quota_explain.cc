@@ -32,11 +32,6 @@ const char* ReasonName(RefusalOfPool reason) {
   return "NONE";
 }
 
-// Formats a measured rate with four significant digits.
-std::string FormatMeasuredRate(std::uint64_t rate) {
-  return fmt::format("{:.4g}/s", static_cast<double>(rate) / 1000);
-}
-
 // One region's leases and demand, and the demand of all regions.
 struct RegionSummary {
   PoolSize leased;   // The acknowledged size.
@@ -177,9 +172,16 @@ std::vector<Object> AgentsOf(const client::Pool& pool, const std::string& region
 
 }  // namespace
 
+std::string FormatMeasuredRate(std::uint64_t rate) {
+  return fmt::format("{:.4g}/s", static_cast<double>(rate) / 1000);
+}
+
 Object ExplainRegion(Format format, const client::Pool& pool, const std::string& region) {
   const RegionSummary now = SummarizeRegion(pool, region);
-  Object output = {{"pool", pool.name}, {"region", region}, {"why", ExplainRefusal(pool, now)}};
+  Object output = {{"pool", pool.name},
+                   {"mode", "leased"},
+                   {"region", region},
+                   {"why", ExplainRefusal(pool, now)}};
   if (const std::string next = DescribeNextStep(now); !next.empty()) {
     output.push_back({"next", next});
   }
@@ -215,6 +217,7 @@ Object UsageRow(Format format, const client::Pool& pool) {
   const std::uint64_t leased = limit - std::min(limit, pool.free.rate);
   if (format == Format::kJson) {
     return {{"pool", pool.name},
+            {"mode", "leased"},
             {"asked_rate_milli", RequestedRate(pool)},
             {"refused_rate_milli", refused},
             {"leased_rate_milli", leased},
@@ -226,6 +229,7 @@ Object UsageRow(Format format, const client::Pool& pool) {
           {"leased", FormatMeasuredRate(leased)},
           {"limit", ShowRate(limit)},
           {"agents", pool.usage.size()},
+          {"mode", "leased"},
           {"pool", pool.name}};
 }
 

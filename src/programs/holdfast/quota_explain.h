@@ -2,12 +2,16 @@
 // region refuses requests and when that will end.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "common/cmdline/output.h"
 #include "holdfast/pools.h"
 
 namespace holdfast::cli {
+
+// Formats thousandths per second with four significant digits.
+std::string FormatMeasuredRate(std::uint64_t rate);
 
 // Explains the last refusal in a region. The pool must list the region.
 Object ExplainRegion(Format format, const client::Pool& pool, const std::string& region);

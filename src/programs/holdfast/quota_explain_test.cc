@@ -80,7 +80,8 @@ TEST(QuotaTop, AddsUpTheRegions) {
   pool.free.rate = 400'000;
   EXPECT_EQ(RequestedRate(pool), 600'000U);
   EXPECT_EQ(ToJson(UsageRow(Format::kJson, pool)),
-            R"({"pool":"api","asked_rate_milli":600000,"refused_rate_milli":20000,)"
+            R"({"pool":"api","mode":"leased","asked_rate_milli":600000,)"
+            R"("refused_rate_milli":20000,)"
             R"("leased_rate_milli":100000,"rate_milli":500000,"agents":2})");
 }
 

@@ -1,6 +1,7 @@
 // The subcommands `quota top` and `quota explain`, which show the busiest pools and why requests
 // are refused.
-#include <algorithm>
+#include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,6 +11,8 @@
 #include <fmt/format.h>
 
 #include "client/connect/service.h"
+#include "programs/holdfast/central_output.h"
+#include "programs/holdfast/pool_lookup.h"
 #include "programs/holdfast/quota_explain.h"
 #include "programs/holdfast/refresh.h"
 #include "programs/holdfast/verbs.h"
@@ -22,67 +25,97 @@ constexpr std::uint64_t kPoolsShown = 20;
 struct PoolTopOptions {
   std::string prefix;
   std::optional<std::uint64_t> limit;
+  bool keys = false;
   RefreshOptions refresh;
+};
+
+struct ExplainOptions {
+  BucketArguments bucket;
+  std::optional<std::string> region;
 };
 
 Result<Object> Busiest(const Invocation& invocation, client::Client& client,
                        const PoolTopOptions& options) {
-  std::vector<client::Pool> busy;
-  std::string page;
-  do {
-    auto result = client.ListPools(options.prefix, page);
-    if (!result.ok()) {
-      return result.error();
-    }
-    for (client::Pool& pool : result->pools) {
-      if (RequestedRate(pool) > 0) {
-        busy.push_back(std::move(pool));
-      }
-    }
-    page = result->next_page_token;
-  } while (!page.empty());
-  std::stable_sort(busy.begin(), busy.end(), [](const client::Pool& a, const client::Pool& b) {
-    return RequestedRate(a) > RequestedRate(b);
-  });
-  const std::uint64_t limit = options.limit.value_or(kPoolsShown);
-  if (limit != 0 && busy.size() > limit) {
-    busy.resize(limit);
+  const auto all = ListAllPools(client, options.prefix);
+  if (!all.ok()) {
+    return all.error();
   }
+  std::multimap<std::uint64_t, Object, std::greater<>> by_demand;
+  for (const client::Pool& pool : all->leased) {
+    if (const std::uint64_t rate = RequestedRate(pool); rate > 0) {
+      by_demand.emplace(rate, UsageRow(invocation.format, pool));
+    }
+  }
+  for (const client::CentralPool& pool : all->central) {
+    if (const std::uint64_t rate = ToMilliRate(pool.rates.requests); rate > 0) {
+      by_demand.emplace(rate, CentralUsageRow(invocation.format, pool));
+    }
+  }
+  const std::uint64_t limit = options.limit.value_or(kPoolsShown);
   std::vector<Object> rows;
-  for (const client::Pool& pool : busy) {
-    rows.push_back(UsageRow(invocation.format, pool));
+  for (auto& [rate, row] : by_demand) {
+    if (limit == 0 || rows.size() < limit) {
+      rows.push_back(std::move(row));
+    }
   }
   return Object{{"pools", std::move(rows)}};
 }
 
-int Explain(const Invocation& invocation, const std::string& name, const std::string& region) {
+Result<Object> FetchBusiestKeys(const Invocation& invocation, client::Client& client,
+                                const PoolTopOptions& options) {
+  if (options.prefix.empty()) {
+    return InvalidArgument("pool", "a per-key pool", "--keys needs the name of a pool");
+  }
+  const auto pool = FindPool(client, options.prefix);
+  if (!pool.ok()) {
+    return pool.error();
+  }
+  if (!pool->central.spec.per_key) {
+    return InvalidArgument("pool", "a per-key pool", "there is no per-key pool " + options.prefix);
+  }
+  return BusiestKeys(invocation.format, pool->central, options.limit.value_or(0));
+}
+
+Result<Object> ExplainLeased(Format format, const client::Pool& pool,
+                             const std::optional<std::string>& region) {
+  std::string regions;
+  for (const client::PoolRegion& one : pool.spec.regions) {
+    if (one.name == region) {
+      return ExplainRegion(format, pool, one.name);
+    }
+    regions += (regions.empty() ? "" : ", ") + one.name;
+  }
+  return InvalidArgument(
+      "region", regions,
+      region.has_value()
+          ? fmt::format("the pool has no region \"{}\", so agents in that region get no quota from "
+                        "it",
+                        *region)
+          : "the pool is leased, so --region must name the region that rejected the request");
+}
+
+int Explain(const Invocation& invocation, const ExplainOptions& options) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto pool = client.DescribePool(name);
+    const auto pool = FindPool(client, options.bucket.pool, options.bucket.key);
     if (!pool.ok()) {
       return Fail(invocation, pool.error());
     }
-    if (!pool->exists) {
-      Print(invocation.format, {{"outcome", "POOL_NOT_FOUND"}, {"pool", name}});
-      return static_cast<int>(kUsage);
+    if (!pool->leased.exists && !pool->central.exists) {
+      return RefusePool(invocation, "POOL_NOT_FOUND", options.bucket.pool);
     }
-    std::string regions;
-    bool known = false;
-    for (const client::PoolRegion& one : pool->spec.regions) {
-      known = known || one.name == region;
-      regions += (regions.empty() ? "" : ", ") + one.name;
+    if (pool->central.exists && options.region.has_value()) {
+      return Fail(invocation, InvalidArgument("region", "only for a leased pool",
+                                              "the pool is central, so all regions share its "
+                                              "buckets: omit --region"));
     }
-    if (!known) {
-      return Fail(
-          invocation,
-          InvalidArgument(
-              "region", regions,
-              fmt::format(
-                  "the pool has no region \"{}\", so agents in that region get no quota from it",
-                  region)));
+    Result<Object> output =
+        pool->central.exists ? ExplainCentral(invocation.format, pool->central, options.bucket.key)
+                             : ExplainLeased(invocation.format, pool->leased, options.region);
+    if (!output.ok()) {
+      return Fail(invocation, output.error());
     }
-    Object output = ExplainRegion(invocation.format, *pool, region);
-    output.insert(output.begin(), {"outcome", "OK"});
-    Print(invocation.format, output);
+    output->insert(output->begin(), {"outcome", "OK"});
+    Print(invocation.format, *output);
     return static_cast<int>(kDone);
   });
 }
@@ -93,31 +126,33 @@ void AddQuotaInspectCommands(CommandLine& line) {
   auto top = std::make_shared<PoolTopOptions>();
   Verb verb = line.OnService(
       "quota top", "",
-      "Show the pools with the highest demand. Demand is per second over all regions, as the "
-      "agents last reported it. On a terminal the output refreshes until interrupted.");
+      "Show the pools or the keys with the highest demand. Demand is per second over all regions. "
+      "On a terminal the output refreshes until interrupted.");
   AddRefreshOptions(verb, top->refresh);
   verb.Text("PREFIX", top->prefix, "Show only pools whose name starts with this prefix")
-      .Number("--limit", top->limit, "Maximum number of pools to show; 0 shows all (20)")
-      .Example("holdfast quota top --once")
+      .Number("--limit", top->limit, "Maximum number of rows to show; 0 shows all (20)")
+      .Flag("--keys", top->keys, "Show the busiest keys of the per-key pool that PREFIX names")
+      .Example("holdfast quota top --once\n  holdfast quota top plan --keys --once")
       .Exits({})
       .Run([top](const Invocation& invocation) {
         return ShowAndRefresh(invocation, top->refresh, [&](client::Client& client) {
-          return Busiest(invocation, client, *top);
+          return top->keys ? FetchBusiestKeys(invocation, client, *top)
+                           : Busiest(invocation, client, *top);
         });
       });
 
-  auto name = std::make_shared<std::string>();
-  auto region = std::make_shared<std::string>();
-  line.OnService("quota explain", "",
-                 "Explain a region's last rejected request and what happens next.")
-      .Text("POOL", *name, "Name of the pool")
-      .Required()
-      .Text("--region", *region, "Region that rejected the request")
-      .Required()
-      .Example("holdfast quota explain api --region eu")
+  auto options = std::make_shared<ExplainOptions>();
+  Verb explain = line.OnService(
+      "quota explain", "",
+      "Explain why requests are rejected and what happens next. For a leased pool this concerns a "
+      "region's last rejected request, and for a central pool the next request.");
+  options->bucket.AddTo(explain);
+  explain.Text("--region", options->region, "Region that rejected the request, for a leased pool")
+      .Example("holdfast quota explain api --region eu\n  holdfast quota explain plan alice")
       .Exits({})
-      .Run([name, region](const Invocation& invocation) {
-        return Explain(invocation, *name, *region);
+      .Run([options](const Invocation& invocation) {
+        const Invocation adopted = options->bucket.AdoptKeyOption(invocation);
+        return Explain(adopted, *options);
       });
 }
 

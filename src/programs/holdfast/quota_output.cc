@@ -77,7 +77,7 @@ Object PoolRow(const client::Pool& pool) {
   for (const client::PoolRegion& region : spec.regions) {
     regions.push_back(RegionRow(region));
   }
-  Object row = {{"pool", pool.name}};
+  Object row = {{"pool", pool.name}, {"mode", "leased"}};
   if (spec.limit.rate == 0) {
     row.push_back({"deleted", true});
   }

@@ -10,7 +10,9 @@
 #include <fmt/format.h>
 
 #include "common/cmdline/quota_text.h"
-#include "programs/holdfast/pool_options.h"
+#include "programs/holdfast/central_output.h"
+#include "programs/holdfast/limit_replay.h"
+#include "programs/holdfast/pool_plan.h"
 #include "programs/holdfast/verbs.h"
 #include "service/core/quota/messages.h"
 #include "tools/quota_sim/replay.h"
@@ -26,11 +28,19 @@ struct SimulateOptions {
 };
 
 struct SimulationReport {
-  core::PoolSpec spec;
+  PoolPlan plan;
+  core::PoolSpec spec;  // It is set only for a leased pool.
   quota_sim::Demand demand;
   quota_sim::Replay replay;
-  std::optional<MilliTokens> refuses_nothing;  // The rate at which nothing is refused.
-  std::optional<MilliTokens> refuses_little;   // The rate at which at most 1 % is refused.
+  std::vector<std::string> regions;  // In the order of the replay.
+  std::vector<KeyTotals> refused_keys;
+  // The sizes at which nothing and at most 1 % is refused. They are rates per second for a leased
+  // pool, and otherwise the tokens of one period or window.
+  std::optional<MilliTokens> refuses_nothing;
+  std::optional<MilliTokens> refuses_little;
+
+  bool leased() const { return plan.mode == client::LimitMode::kLeased; }
+  bool shadow() const { return leased() ? plan.leased.shadow : plan.limit.shadow; }
 };
 
 core::PoolSpec StateSpecOf(const client::PoolSpec& spec) {
@@ -66,27 +76,64 @@ Status CheckRegions(const SimulateOptions& options, const SimulationReport& repo
   return {};
 }
 
-Result<SimulationReport> Simulate(const SimulateOptions& options) {
-  client::PoolSpec given;
-  if (const Status valid = Apply(options.pool, given); !valid.ok()) {
-    return valid.error();
-  }
-  SimulationReport report;
-  report.spec = StateSpecOf(given);
-  if (const Status valid = core::Check(core::SetPool{"simulated", report.spec}); !valid.ok()) {
-    return valid.error();
+Status SimulateLeased(const SimulateOptions& options, SimulationReport& report) {
+  report.spec = StateSpecOf(report.plan.leased);
+  if (Status valid = core::Check(core::SetPool{"simulated", report.spec}); !valid.ok()) {
+    return valid;
   }
   auto demand = quota_sim::ReadDemand(options.file);
   if (!demand.ok()) {
     return demand.error();
   }
   report.demand = std::move(*demand);
-  if (const Status valid = CheckRegions(options, report); !valid.ok()) {
-    return valid.error();
+  if (Status valid = CheckRegions(options, report); !valid.ok()) {
+    return valid;
+  }
+  for (const core::PoolRegion& region : report.spec.regions) {
+    report.regions.push_back(region.name);
   }
   report.replay = quota_sim::Play(report.spec, report.demand);
   report.refuses_nothing = quota_sim::FindRate(report.spec, report.demand, 0);
   report.refuses_little = quota_sim::FindRate(report.spec, report.demand, 10);
+  return {};
+}
+
+Status SimulateLimit(const SimulateOptions& options, SimulationReport& report) {
+  const SimulatedLimit limit{.spec = ToCoreSpec(report.plan.limit),
+                             .per_region = report.plan.mode == client::LimitMode::kLocal};
+  auto demand = quota_sim::ReadDemand(
+      options.file,
+      {.region = false, .key = limit.spec.per_key, .seconds_max = kLimitReplaySecondsMax});
+  if (!demand.ok()) {
+    return demand.error();
+  }
+  report.demand = std::move(*demand);
+  if (const Status valid = CheckTimes(limit, report.demand); !valid.ok()) {
+    return valid.error().WithContext(options.file);
+  }
+  for (const std::string& region : report.demand.regions) {
+    report.regions.push_back(region.empty() ? "all" : region);
+  }
+  LimitReplay played = PlayLimit(limit, report.demand);
+  report.replay = std::move(played.replay);
+  report.refused_keys = std::move(played.refused_keys);
+  report.refuses_nothing = FindTokens(limit, report.demand, 0);
+  report.refuses_little = FindTokens(limit, report.demand, 10);
+  return {};
+}
+
+Result<SimulationReport> Simulate(const SimulateOptions& options) {
+  auto plan = PlanNewPool(options.pool);
+  if (!plan.ok()) {
+    return plan.error();
+  }
+  SimulationReport report;
+  report.plan = std::move(*plan);
+  const Status simulated =
+      report.leased() ? SimulateLeased(options, report) : SimulateLimit(options, report);
+  if (!simulated.ok()) {
+    return simulated.error();
+  }
   return report;
 }
 
@@ -112,8 +159,8 @@ Object FieldsOf(const SimulationReport& report, const quota_sim::ReplayTotals& s
 
 std::vector<Object> RegionRows(const SimulationReport& report) {
   std::vector<Object> rows;
-  for (std::size_t i = 0; i < report.spec.regions.size(); ++i) {
-    Object row = {{"region", report.spec.regions[i].name}};
+  for (std::size_t i = 0; i < report.regions.size(); ++i) {
+    Object row = {{"region", report.regions[i]}};
     for (Field& field : FieldsOf(report, report.replay.regions[i])) {
       row.push_back(std::move(field));
     }
@@ -122,25 +169,48 @@ std::vector<Object> RegionRows(const SimulationReport& report) {
   return rows;
 }
 
-Object JsonOutput(const SimulationReport& report) {
-  Object output = {{"outcome", "OK"},
-                   {"rate_milli", report.spec.limit.rate},
-                   {"burst_milli", report.spec.limit.burst},
-                   {"shadow", report.spec.shadow},
-                   {"first_second", report.demand.ShowSecond(0)},
-                   {"length_ms", ToMillis(Seconds(report.demand.seconds))}};
-  for (Field& field : FieldsOf(report, report.replay.all)) {
-    output.push_back(std::move(field));
+// Adds how many keys were refused, and those that were refused most.
+void AddKeyFields(const SimulationReport& report, Object& output) {
+  constexpr std::size_t kKeysShown = 10;
+  if (!report.plan.limit.per_key) {
+    return;
   }
+  std::vector<Object> rows;
+  for (std::size_t i = 0; i < std::min(kKeysShown, report.refused_keys.size()); ++i) {
+    const KeyTotals& totals = report.refused_keys[i];
+    rows.push_back({{"asked_milli", totals.asked},
+                    {"refused_milli", totals.refused},
+                    {"key", report.demand.keys[totals.key]}});
+  }
+  output.push_back({"keys", report.demand.keys.size()});
+  output.push_back({"keys_refused", report.refused_keys.size()});
+  output.push_back({"most_refused", std::move(rows)});
+}
+
+Object JsonOutput(const SimulationReport& report) {
+  Object output = {{"outcome", "OK"}, {"mode", Name(report.plan.mode)}};
+  const auto append = [&output](const Object& fields) {
+    output.insert(output.end(), fields.begin(), fields.end());
+  };
+  append(report.leased() ? Object{{"rate_milli", report.spec.limit.rate},
+                                  {"burst_milli", report.spec.limit.burst}}
+                         : LimitFields(report.plan.limit));
+  append({{"shadow", report.shadow()},
+          {"first_second", report.demand.ShowSecond(0)},
+          {"length_ms", ToMillis(Seconds(report.demand.seconds))}});
+  append(FieldsOf(report, report.replay.all));
   output.push_back({"regions", RegionRows(report)});
+  const std::string unit = report.leased() ? "rate_milli" : "tokens_milli";
   Object enough;
   if (report.refuses_nothing.has_value()) {
-    enough.push_back({"refuses_nothing_rate_milli", *report.refuses_nothing});
+    enough.push_back({"refuses_nothing_" + unit, *report.refuses_nothing});
   }
   if (report.refuses_little.has_value()) {
-    enough.push_back({"refuses_1_percent_rate_milli", *report.refuses_little});
+    enough.push_back({"refuses_1_percent_" + unit, *report.refuses_little});
   }
   output.push_back({"enough", std::move(enough)});
+  AddKeyFields(report, output);
+  report.plan.AddRemarksTo(output);
   return output;
 }
 
@@ -148,24 +218,39 @@ std::string EnoughInWords(const SimulationReport& report) {
   if (!report.refuses_little.has_value()) {
     return "no rate is enough with this burst: try a larger burst";
   }
-  const std::string little = ShowRate(*report.refuses_little) + " would refuse at most 1 %";
+  const auto show = [&report](MilliTokens size) {
+    client::LimitSpec spec = report.plan.limit;
+    spec.tokens = size;
+    return report.leased() ? ShowRate(size) : ShowLimit(spec);
+  };
+  const std::string little = show(*report.refuses_little) + " would refuse at most 1 %";
   return report.refuses_nothing.has_value()
-             ? fmt::format("{} would refuse nothing, {}", ShowRate(*report.refuses_nothing), little)
+             ? fmt::format("{} would refuse nothing, {}", show(*report.refuses_nothing), little)
              : little + "; to refuse nothing, try a larger burst";
+}
+
+std::string PoolInWords(const SimulationReport& report) {
+  if (report.leased()) {
+    return fmt::format("{} with a burst of {}", ShowRate(report.spec.limit.rate),
+                       ShowTokens(report.spec.limit.burst));
+  }
+  return fmt::format("{}, {}: {}", ShowLimit(report.plan.limit),
+                     report.plan.mode == client::LimitMode::kLocal
+                         ? "local to one agent in each region"
+                         : "central",
+                     BoundInWords(report.plan.limit));
 }
 
 Object TextOutput(const SimulationReport& report) {
   const quota_sim::ReplayTotals& all = report.replay.all;
   const quota_sim::Demand& demand = report.demand;
-  Object output = {
-      {"pool", fmt::format("{} with a burst of {}", ShowRate(report.spec.limit.rate),
-                           ShowTokens(report.spec.limit.burst))},
-      {"asked",
-       fmt::format("{} within {}", ShowTokens(all.asked), ShowDuration(Seconds(demand.seconds)))},
-      {"admitted", report.spec.shadow ? "everything, because the pool is in shadow mode"
-                                      : ShowTokens(all.admitted)},
-      {"refused", fmt::format("{}{} ({:.2f} %)", report.spec.shadow ? "would be " : "",
-                              ShowTokens(all.refused()), PercentRefused(all))}};
+  Object output = {{"pool", PoolInWords(report)},
+                   {"asked", fmt::format("{} within {}", ShowTokens(all.asked),
+                                         ShowDuration(Seconds(demand.seconds)))},
+                   {"admitted", report.shadow() ? "everything, because the pool is in shadow mode"
+                                                : ShowTokens(all.admitted)},
+                   {"refused", fmt::format("{}{} ({:.2f} %)", report.shadow() ? "would be " : "",
+                                           ShowTokens(all.refused()), PercentRefused(all))}};
   if (all.refused() > 0) {
     output.push_back({"worst", fmt::format("{} refused in second {}", ShowTokens(all.worst_refused),
                                            demand.ShowSecond(all.worst_second))});
@@ -174,7 +259,9 @@ Object TextOutput(const SimulationReport& report) {
                                              demand.ShowSecond(all.longest_from))});
   }
   output.push_back({"enough", EnoughInWords(report)});
+  report.plan.AddRemarksTo(output);
   output.push_back({"regions", RegionRows(report)});
+  AddKeyFields(report, output);
   return output;
 }
 
@@ -188,15 +275,24 @@ std::vector<Object> PointsOf(const SimulationReport& report) {
     std::vector<Object> regions;
     for (std::size_t region = 0; region < replay.points.size(); ++region) {
       const quota_sim::Point& point = replay.points[region][i];
-      regions.push_back({{"region", report.spec.regions[region].name},
+      regions.push_back({{"region", report.regions[region]},
                          {"offered_rate_milli", point.asked / seconds},
-                         {"admitted_rate_milli", point.admitted / seconds},
-                         {"leased_rate_milli", point.leased / seconds}});
+                         {"admitted_rate_milli", point.admitted / seconds}});
+      if (report.leased()) {
+        regions.back().push_back({"leased_rate_milli", point.leased / seconds});
+      }
     }
     points.push_back(
         {{"second", report.demand.ShowSecond(begin)}, {"regions", std::move(regions)}});
   }
   return points;
+}
+
+std::string PlotOf(const SimulationReport& report) {
+  return report.leased()
+             ? quota_sim::ToPlot(report.spec, report.demand, report.replay)
+             : quota_sim::ToPlot(quota_sim::PlotLabels{PoolInWords(report), report.regions},
+                                 report.demand, report.replay);
 }
 
 int RunSimulate(const Invocation& invocation, const SimulateOptions& options) {
@@ -209,8 +305,7 @@ int RunSimulate(const Invocation& invocation, const SimulateOptions& options) {
         invocation.format == Format::kJson ? JsonOutput(*report) : TextOutput(*report));
   Status written;
   if (!options.plot.empty()) {
-    written =
-        WriteFile(options.plot, quota_sim::ToPlot(report->spec, report->demand, report->replay));
+    written = WriteFile(options.plot, PlotOf(*report));
   }
   if (written.ok() && !options.json.empty()) {
     Object output = JsonOutput(*report);
@@ -230,17 +325,19 @@ void AddQuotaSimulate(CommandLine& line) {
   auto options = std::make_shared<SimulateOptions>();
   Verb verb = line.Local("quota simulate", "",
                          "Replay recorded demand against a simulated pool. Use it to size a pool "
-                         "before you create it. It shows how many requests each region would "
-                         "reject and which rate would be enough. It needs no server.");
+                         "before you create it. It shows how many requests of each region or key "
+                         "would be rejected, and which rate would be enough. It needs no server.");
   verb.Path("FILE", options->file,
-            "CSV file with a second, a region and a number of requests in each row")
+            "CSV file with a second, a region or a key, and a number of requests in each row")
       .Required();
-  AddPoolOptions(verb, options->pool, true);
+  AddPoolOptions(verb, options->pool, PoolCommand::kSimulate);
   verb.Path("--plot", options->plot,
             "Plot the offered, admitted and leased rates to this file as SVG")
       .Path("--json", options->json,
             "Write the result to this file as JSON, with the plot's points")
-      .Example("holdfast quota simulate demand.csv --rate 30000/min --burst 6000 --regions eu,us")
+      .Example(
+          "holdfast quota simulate demand.csv --rate 30000/min --burst 6000 --regions eu,us\n"
+          "  holdfast quota simulate users.csv --per-key --limit 100/h")
       .Exits({})
       .Run([options](const Invocation& invocation) { return RunSimulate(invocation, *options); });
 }

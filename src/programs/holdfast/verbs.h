@@ -27,6 +27,7 @@ void AddQuotaCommands(CommandLine& line);         // quota ...
 void AddQuotaInspectCommands(CommandLine& line);  // quota top, quota explain
 void AddQuotaDemoCommand(CommandLine& line);      // quota demo
 void AddQuotaSimulate(CommandLine& line);         // quota simulate
+void AddQuotaTakeCommands(CommandLine& line);     // quota take, charge, refund, reset
 void AddRegionCommands(CommandLine& line);        // region ...
 void AddRegionDemoCommand(CommandLine& line);     // region demo
 void AddServerVerb(CommandLine& line);            // server

@@ -163,4 +163,15 @@ std::optional<double> ParseCount(std::string_view text, char separator) {
   return number ? std::optional(value) : std::nullopt;
 }
 
+bool IsSpreadsheetError(std::string_view cell) {
+  if (cell.size() < 3 || cell.front() != '#' || IsDigit(cell[1]) ||
+      std::any_of(cell.begin(), cell.end(),
+                  [](char c) { return c == ' ' || (c >= 'a' && c <= 'z'); })) {
+    return false;
+  }
+  // A number or date that is too wide for its column is shown as a row of # signs.
+  return cell.back() == '!' || cell.back() == '?' || cell.find('/') != std::string_view::npos ||
+         cell == "#NV" || cell.find_first_not_of('#') == std::string_view::npos;
+}
+
 }  // namespace holdfast::quota_sim

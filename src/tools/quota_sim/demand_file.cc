@@ -28,9 +28,10 @@ std::string_view Trimmed(std::string_view text) {
   return {trimmed.data(), trimmed.size()};
 }
 
-enum Column : std::size_t { kSecond, kRegion, kRequests };
-constexpr std::size_t kColumns = 3;
-constexpr std::array<const char*, kColumns> kNames{"second", "region", "requests"};
+// Without a header, the columns are in this order.
+enum Column : std::size_t { kSecond, kRegion, kKey, kRequests };
+constexpr std::size_t kColumns = 4;
+constexpr std::array<const char*, kColumns> kNames{"second", "region", "key", "requests"};
 
 // Returns the column that a header name stands for, if it is known.
 std::optional<Column> ColumnNamed(std::string_view name) {
@@ -39,23 +40,53 @@ std::optional<Column> ColumnNamed(std::string_view name) {
       {"time", kSecond},      {"timestamp", kSecond}, {"date", kSecond},   {"region", kRegion},
       {"zone", kRegion},      {"location", kRegion},  {"site", kRegion},   {"requests", kRequests},
       {"request", kRequests}, {"count", kRequests},   {"hits", kRequests}, {"value", kRequests},
-      {"tokens", kRequests},  {"rps", kRequests}};
+      {"tokens", kRequests},  {"rps", kRequests},     {"key", kKey},       {"user", kKey},
+      {"user_id", kKey},      {"client", kKey},       {"ip", kKey},        {"address", kKey},
+      {"tenant", kKey},       {"api_key", kKey}};
   const auto known =
       kKnown.find(absl::AsciiStrToLower(absl::string_view(name.data(), name.size())));
   return known == kKnown.end() ? std::nullopt : std::optional(known->second);
 }
 
+using Fields = std::vector<std::string>;
+
+Fields SplitLine(std::string_view line, char separator) {
+  // There is no escape character. Within quotes, a separator is part of the field.
+  const boost::escaped_list_separator<char> splitter(std::string(), std::string(1, separator),
+                                                     "\"");
+  Fields fields;
+  const std::string whole(line);
+  for (const std::string& field : boost::tokenizer(whole, splitter)) {
+    fields.emplace_back(Trimmed(field));
+  }
+  return fields;
+}
+
+std::size_t CountFilled(const Fields& fields) {
+  return fields.size() - static_cast<std::size_t>(std::count(fields.begin(), fields.end(), ""));
+}
+
 class Reader {
  public:
+  explicit Reader(const DemandNeeds& needs) : needs_(needs) {}
   Result<Demand> Read(std::string_view text);
 
  private:
-  using Fields = std::vector<std::string>;
-
   // Handles a blank line, a comment, the header or a row.
   Status ReadLine(std::string_view line);
-  Status ReadHeader(const Fields& fields);
+  bool IsComment(std::string_view content) const;
+  // Returns the columns of a file, in the order that they have without a header.
+  std::vector<Column> ExpectedColumns(bool with_region) const;
+  std::string ListColumns(bool with_region) const;
+  // Finds the columns by their names. Returns false unless the header names all that are needed.
+  bool PlaceNamedColumns(const Fields& fields);
+  // Assigns the fields of the first line to the columns in their order, skipping empty ones.
+  void PlaceColumnsInOrder(const Fields& fields);
+  Status ReadFirstLine(const Fields& fields);
+  Status CheckFieldCount(const Fields& fields) const;
   Status ReadRow(const Fields& fields);
+  Result<MilliTokens> RequestsOf(const std::string& text) const;
+  Result<std::uint32_t> KeyOf(const std::string& key);
   Result<std::uint32_t> RegionOf(const std::string& name);
   // Adds the day to a time of day. A step back of more than half a day means that midnight has
   // passed.
@@ -64,18 +95,20 @@ class Reader {
   Error FieldError(Column column, std::string_view value, const std::string& limit,
                    const std::string& why) const;
 
+  const DemandNeeds needs_;
   char separator_ = 0;
   std::size_t line_ = 0;
   bool began_ = false;
-  std::array<std::size_t, kColumns> positions_{kSecond, kRegion, kRequests};
-  std::size_t min_fields_ = kColumns;
+  std::array<std::optional<std::size_t>, kColumns> positions_;
   bool allows_extra_fields_ = false;  // Extra fields are allowed, since a header names the columns.
 
   struct Row {
     std::int64_t second;
     std::uint32_t region;
     MilliTokens requests;
+    std::uint32_t key;
   };
+  std::map<std::string, std::uint32_t, std::less<>> keys_;
   std::vector<Row> rows_;
   std::map<std::string, std::uint32_t, std::less<>> regions_;
   // The latest second and the day, for each region.
@@ -118,7 +151,7 @@ Result<Demand> Reader::Read(std::string_view text) {
 
 Status Reader::ReadLine(std::string_view line) {
   const std::string_view content = Trimmed(line);
-  if (content.empty() || content.front() == '#') {
+  if (content.empty() || IsComment(content)) {
     return {};
   }
   if (separator_ == 0) {
@@ -132,55 +165,146 @@ Status Reader::ReadLine(std::string_view line) {
     }
     separator_ = separator_ == 0 ? ',' : separator_;
   }
-  // There is no escape character, since names contain neither quotes nor backslashes.
-  const boost::escaped_list_separator<char> splitter(std::string(), std::string(1, separator_),
-                                                     "\"");
-  Fields fields;
-  const std::string whole(line);
-  for (const std::string& field : boost::tokenizer(whole, splitter)) {
-    fields.emplace_back(Trimmed(field));
+  const Fields fields = SplitLine(line, separator_);
+  if (CountFilled(fields) == 0) {
+    return {};
   }
-  const bool is_header = !std::exchange(began_, true) &&
-                         (content.find_first_of("0123456789") == std::string_view::npos ||
-                          std::any_of(fields.begin(), fields.end(),
-                                      [](const std::string& field) { return ColumnNamed(field); }));
-  return is_header ? ReadHeader(fields) : ReadRow(fields);
+  return std::exchange(began_, true) ? ReadRow(fields) : ReadFirstLine(fields);
 }
 
-Status Reader::ReadHeader(const Fields& fields) {
+bool Reader::IsComment(std::string_view content) const {
+  if (content.front() != '#') {
+    return false;
+  }
+  const std::size_t end = content.find_first_of(",;\t");
+  if (end == std::string_view::npos) {
+    return true;
+  }
+  if (IsSpreadsheetError(Trimmed(content.substr(0, end)))) {
+    return false;
+  }
+  // A key in the first column may begin with #, as the name of a chat channel does.
+  if (positions_[kKey] != 0U) {
+    return true;
+  }
+  const Fields fields = SplitLine(content, separator_);
+  return fields.size() <= *positions_[kSecond] ||
+         !ParseMoment(fields[*positions_[kSecond]]).has_value();
+}
+
+std::vector<Column> Reader::ExpectedColumns(bool with_region) const {
+  std::vector<Column> columns{kSecond, kRegion, kKey, kRequests};
+  std::erase_if(columns, [&](Column column) {
+    return (column == kRegion && !with_region) || (column == kKey && !needs_.key);
+  });
+  return columns;
+}
+
+std::string Reader::ListColumns(bool with_region) const {
+  return fmt::format("second{}{} and requests", with_region ? ", region" : "",
+                     needs_.key ? ", key" : "");
+}
+
+bool Reader::PlaceNamedColumns(const Fields& fields) {
   std::array<std::optional<std::size_t>, kColumns> found;
   for (std::size_t i = 0; i < fields.size(); ++i) {
-    if (const auto column = ColumnNamed(fields[i]); column && !found[*column]) {
+    const auto column = ColumnNamed(fields[i]);
+    if (column && !found[*column] && (column != kKey || needs_.key)) {
       found[*column] = i;
     }
   }
-  if (std::all_of(found.begin(), found.end(), [](const auto& place) { return place; })) {
-    for (std::size_t i = 0; i < kColumns; ++i) {
-      positions_[i] = *found[i];
+  const std::vector<Column> needed = ExpectedColumns(needs_.region);
+  allows_extra_fields_ =
+      std::all_of(needed.begin(), needed.end(), [&](Column column) { return found[column]; });
+  if (allows_extra_fields_) {
+    positions_ = found;
+  }
+  return allows_extra_fields_;
+}
+
+void Reader::PlaceColumnsInOrder(const Fields& fields) {
+  const std::size_t filled = CountFilled(fields);
+  const std::vector<Column> columns =
+      ExpectedColumns(needs_.region || filled > ExpectedColumns(false).size());
+  std::size_t position = 0;
+  for (const Column column : columns) {
+    while (filled == columns.size() && fields[position].empty()) {
+      ++position;
     }
-    min_fields_ = *std::max_element(positions_.begin(), positions_.end()) + 1;
-    allows_extra_fields_ = true;
+    positions_[column] = position++;
+  }
+}
+
+Status Reader::ReadFirstLine(const Fields& fields) {
+  if (PlaceNamedColumns(fields)) {
     return {};
   }
-  if (fields.size() != kColumns) {
-    return InvalidArgument("head", "columns named second, region and requests",
-                           fmt::format("line {}: the header has {} columns and does not name all "
-                                       "of second, region and requests",
-                                       line_, fields.size()));
+  PlaceColumnsInOrder(fields);
+  const auto any_field = [&](const auto& test) {
+    return std::any_of(fields.begin(), fields.end(), test);
+  };
+  const bool has_digits = any_field([](const std::string& field) {
+    return field.find_first_of("0123456789") != std::string::npos;
+  });
+  const bool has_name =
+      any_field([](const std::string& field) { return ColumnNamed(field).has_value(); });
+  const std::size_t time = *positions_[kSecond];
+  if (any_field(IsSpreadsheetError) || ParseMoment(fields[time]) || (has_digits && !has_name)) {
+    return ReadRow(fields);
   }
-  return {};
+  // The names of a header that is not fully understood must at least fit the assumed order.
+  bool fits = CheckFieldCount(fields).ok();
+  for (std::size_t i = 0; fits && needs_.key && i < fields.size(); ++i) {
+    const auto column = ColumnNamed(fields[i]);
+    fits = !column.has_value() || positions_[*column] == i;
+  }
+  if (fits) {
+    return {};
+  }
+  const std::string needed = ListColumns(needs_.region);
+  return InvalidArgument(
+      "head", "columns named " + needed,
+      fmt::format("line {}: the header has {} columns and does not name all of {}", line_,
+                  fields.size(), needed));
+}
+
+Status Reader::CheckFieldCount(const Fields& fields) const {
+  const std::size_t expected = **std::max_element(positions_.begin(), positions_.end()) + 1;
+  bool has_extra = false;
+  for (std::size_t i = 0; !allows_extra_fields_ && i < fields.size(); ++i) {
+    has_extra = has_extra || (!fields[i].empty() && std::find(positions_.begin(), positions_.end(),
+                                                              i) == positions_.end());
+  }
+  if (fields.size() >= expected && !has_extra) {
+    return {};
+  }
+  const auto* missing = std::find_if(positions_.begin(), positions_.end() - 1,
+                                     [&](const auto& place) { return place >= fields.size(); });
+  return InvalidArgument(
+      kNames[static_cast<std::size_t>(missing - positions_.begin())],
+      ListColumns(positions_[kRegion].has_value()),
+      fields.size() == expected
+          ? fmt::format("line {}: there is a value in a column that is empty in the first row",
+                        line_)
+          : fmt::format("line {}: expected {} fields, but found {}{}", line_, expected,
+                        fields.size(),
+                        has_extra && separator_ == ','
+                            ? "; a number with a comma needs quotes, or semicolons between fields"
+                            : ""));
 }
 
 Status Reader::ReadRow(const Fields& fields) {
-  if (fields.size() < min_fields_ || (fields.size() > kColumns && !allows_extra_fields_)) {
-    const Column missing = fields.size() < kColumns ? Column{fields.size()} : kRequests;
-    return InvalidArgument(
-        kNames[missing], "second, region, requests",
-        fmt::format("line {}: expected {} fields, but found {}{}", line_,
-                    std::max(min_fields_, kColumns), fields.size(),
-                    fields.size() > kColumns && separator_ == ','
-                        ? "; a number with a comma needs quotes, or semicolons between fields"
-                        : ""));
+  if (Status counted = CheckFieldCount(fields); !counted.ok()) {
+    return counted;
+  }
+  const auto field = [&](Column column) {
+    return positions_[column].has_value() ? fields[*positions_[column]] : std::string();
+  };
+  for (const Column column : {kSecond, kRegion, kKey, kRequests}) {
+    if (IsSpreadsheetError(field(column))) {
+      return FieldError(column, field(column), "a value",
+                        "is a spreadsheet error: correct the cell, or delete the row");
+    }
   }
   if (rows_.size() == kDemandRowsMax) {
     return InvalidArgument(
@@ -189,7 +313,7 @@ Status Reader::ReadRow(const Fields& fields) {
             "line {}: there are more than {} rows; aggregate the rows, or use a part of the file",
             line_, kDemandRowsMax));
   }
-  const std::string& time = fields[positions_[kSecond]];
+  const std::string time = field(kSecond);
   const std::optional<Moment> moment = ParseMoment(time);
   if (!moment.has_value()) {
     return FieldError(kSecond, time, "61, 12:01:01 or 2026-01-31T12:01:01Z", "is not a valid time");
@@ -199,33 +323,55 @@ Status Reader::ReadRow(const Fields& fields) {
   } else if (moment->time != demand_.time) {
     return FieldError(kSecond, time, "the format of the previous rows", "uses a different format");
   }
-  const auto region = RegionOf(fields[positions_[kRegion]]);
+  const auto region = RegionOf(field(kRegion));
   if (!region.ok()) {
     return region.error();
   }
-  const std::string& count_text = fields[positions_[kRequests]];
-  const std::optional<double> count = ParseCount(count_text, separator_);
-  if (IsAmbiguous(count_text, separator_)) {
-    return FieldError(kRequests, count_text, "a number without a thousands separator",
+  const auto key = KeyOf(field(kKey));
+  if (!key.ok()) {
+    return key.error();
+  }
+  const auto requests = RequestsOf(field(kRequests));
+  if (!requests.ok()) {
+    return requests.error();
+  }
+  const std::int64_t second =
+      demand_.time == Demand::Time::kTimeOfDay ? AddDay(moment->second, *region) : moment->second;
+  rows_.push_back({second, *region, *requests, *key});
+  return {};
+}
+
+Result<MilliTokens> Reader::RequestsOf(const std::string& text) const {
+  const std::optional<double> count = ParseCount(text, separator_);
+  if (IsAmbiguous(text, separator_)) {
+    return FieldError(kRequests, text, "a number without a thousands separator",
                       "is ambiguous: write it without a thousands separator");
   }
   if (!count.has_value() || *count < 0 || *count > static_cast<double>(kDemandRequestsMax)) {
-    return FieldError(kRequests, count_text, fmt::format("0 to {}", kDemandRequestsMax),
+    return FieldError(kRequests, text, fmt::format("0 to {}", kDemandRequestsMax),
                       !count.has_value() ? "is not a number"
                       : *count < 0       ? "is too low"
                                          : "is too high");
   }
-  const std::int64_t second =
-      demand_.time == Demand::Time::kTimeOfDay ? AddDay(moment->second, *region) : moment->second;
-  rows_.push_back({second, *region, static_cast<MilliTokens>(std::llround(*count * kOneToken))});
-  return {};
+  return static_cast<MilliTokens>(std::llround(*count * kOneToken));
+}
+
+Result<std::uint32_t> Reader::KeyOf(const std::string& key) {
+  if (key.empty() && needs_.key) {
+    return FieldError(kKey, key, "at least one byte", "is empty");
+  }
+  const auto [entry, is_new] = keys_.emplace(key, static_cast<std::uint32_t>(keys_.size()));
+  if (is_new) {
+    demand_.keys.push_back(key);
+  }
+  return entry->second;
 }
 
 Result<std::uint32_t> Reader::RegionOf(const std::string& name) {
   if (const auto known = regions_.find(name); known != regions_.end()) {
     return known->second;
   }
-  if (name.empty()) {
+  if (name.empty() && needs_.region) {
     return FieldError(kRegion, name, "a name", "is empty");
   }
   if (regions_.size() == kDemandRegionsMax) {
@@ -254,7 +400,7 @@ std::int64_t Reader::AddDay(std::int64_t second, std::uint32_t region) {
 
 Status Reader::Finish() {
   if (rows_.empty()) {
-    return InvalidArgument("file", "rows with a second, a region and a number of requests",
+    return InvalidArgument("file", "rows with " + ListColumns(needs_.region),
                            "the file has no rows");
   }
   // Number the regions in name order.
@@ -267,21 +413,22 @@ Status Reader::Finish() {
   }
   demand_.first_lines = std::move(first_lines);
   std::sort(rows_.begin(), rows_.end(), [&](const Row& a, const Row& b) {
-    return std::tie(a.second, place[a.region]) < std::tie(b.second, place[b.region]);
+    return std::tie(a.second, a.key, place[a.region]) < std::tie(b.second, b.key, place[b.region]);
   });
   demand_.first = rows_.front().second;
   const std::int64_t last = rows_.back().second - demand_.first;
-  if (last >= kDemandSecondsMax) {
+  if (last >= needs_.seconds_max) {
     return InvalidArgument(
-        "second", fmt::format("at most {} seconds", kDemandSecondsMax),
+        "second", fmt::format("at most {} seconds", needs_.seconds_max),
         fmt::format("there are {} seconds between the first row and the last", last));
   }
   demand_.seconds = static_cast<std::uint32_t>(last) + 1;
   for (const Row& row : rows_) {
     const Demand::Row next{static_cast<std::uint32_t>(row.second - demand_.first),
-                           place[row.region], row.requests};
+                           place[row.region], row.requests, row.key};
     std::vector<Demand::Row>& rows = demand_.rows;
-    if (!rows.empty() && rows.back().second == next.second && rows.back().region == next.region) {
+    if (!rows.empty() && rows.back().second == next.second && rows.back().region == next.region &&
+        rows.back().key == next.key) {
       rows.back().requests += next.requests;
     } else {
       rows.push_back(next);
@@ -309,16 +456,16 @@ std::string Demand::ShowSecond(std::uint32_t second) const {
                      of_day);
 }
 
-Result<Demand> ParseDemand(std::string_view text) {
-  return Reader().Read(text);
+Result<Demand> ParseDemand(std::string_view text, const DemandNeeds& needs) {
+  return Reader(needs).Read(text);
 }
 
-Result<Demand> ReadDemand(const std::string& path) {
+Result<Demand> ReadDemand(const std::string& path, const DemandNeeds& needs) {
   const auto text = ReadTextFile(path, kDemandBytesMax);
   if (!text.ok()) {
     return text.error();
   }
-  auto demand = ParseDemand(*text);
+  auto demand = ParseDemand(*text, needs);
   return demand.ok() ? std::move(demand) : demand.error().WithContext(path);
 }
 

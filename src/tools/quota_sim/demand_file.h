@@ -1,5 +1,6 @@
 // Reads recorded demand for `holdfast quota simulate`: a CSV file whose rows each hold a second, a
-// region and a number of requests. docs/reference/cli.md lists the accepted variants.
+// region, possibly a key, and a number of requests. docs/reference/cli.md lists the accepted
+// variants.
 #pragma once
 
 #include <cstddef>
@@ -20,6 +21,13 @@ inline constexpr std::uint32_t kDemandSecondsMax = 1'000'000;
 inline constexpr std::size_t kDemandRegionsMax = 64;
 inline constexpr std::uint64_t kDemandRequestsMax = 1'000'000'000;  // Per row.
 
+// What a simulation needs from the file. The defaults are those of a leased pool.
+struct DemandNeeds {
+  bool region = true;  // If false, the column is optional.
+  bool key = false;    // If false, a key column is ignored.
+  std::uint32_t seconds_max = kDemandSecondsMax;
+};
+
 struct Demand {
   // The notation that the file uses for its times.
   enum class Time { kNumber, kTimeOfDay, kDate };
@@ -27,12 +35,17 @@ struct Demand {
     std::uint32_t second = 0;  // Relative to the first row.
     std::uint32_t region = 0;  // An index into `regions`.
     MilliTokens requests = 0;  // Each request costs one token.
+    std::uint32_t key = 0;     // An index into `keys`.
   };
 
-  std::vector<std::string> regions;  // Sorted by name.
+  // Sorted by name. A file without regions has one region with an empty name.
+  std::vector<std::string> regions;
+  // In the order of their first rows. Without DemandNeeds::key there is one empty key.
+  std::vector<std::string> keys;
   // The line on which each region first appears, from 1.
   std::vector<std::size_t> first_lines;
-  std::vector<Row> rows;      // Sorted, with at most one row per second and region.
+  // Sorted by second, key and region, with at most one row for each combination.
+  std::vector<Row> rows;
   std::uint32_t seconds = 0;  // The length, including the first and last second.
   Time time = Time::kNumber;
   // The first second, as a plain number, a second of the day, or Unix time.
@@ -42,9 +55,9 @@ struct Demand {
   std::string ShowSecond(std::uint32_t second) const;
 };
 
-// Parses the CSV text. Rows for the same second and region are added up. A kInvalidArgument error
-// names the line, the field and the allowed values.
-Result<Demand> ParseDemand(std::string_view text);
-Result<Demand> ReadDemand(const std::string& path);
+// Parses the CSV text. Rows for the same second, region and key are added up. A kInvalidArgument
+// error names the line, the field and the allowed values.
+Result<Demand> ParseDemand(std::string_view text, const DemandNeeds& needs = {});
+Result<Demand> ReadDemand(const std::string& path, const DemandNeeds& needs = {});
 
 }  // namespace holdfast::quota_sim

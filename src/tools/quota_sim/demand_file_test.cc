@@ -6,16 +6,17 @@
 namespace holdfast::quota_sim {
 namespace {
 
-// Formats each row as "second region requests", with requests in thousandths.
-std::string Rows(std::string_view text) {
-  const auto demand = ParseDemand(text);
+// Formats each row as "second region[:key] requests", with requests in thousandths.
+std::string Rows(std::string_view text, const DemandNeeds& needs = {}) {
+  const auto demand = ParseDemand(text, needs);
   if (!demand.ok()) {
     return demand.error().message;
   }
   std::string rows;
   for (const Demand::Row& row : demand->rows) {
-    rows += demand->ShowSecond(row.second) + " " + demand->regions[row.region] + " " +
-            std::to_string(row.requests) + "\n";
+    rows += demand->ShowSecond(row.second) + " " + demand->regions[row.region] +
+            (needs.key ? ":" + demand->keys[row.key] : "") + " " + std::to_string(row.requests) +
+            "\n";
   }
   return rows;
 }
@@ -33,6 +34,12 @@ TEST(DemandFile, AcceptsCommonCsvVariants) {
            "sep=;\n0;eu;100\n0;us;5\n2;eu;1,5\n",
            "host,requests,region,time\nh1,100,eu,0\nh1,5,us,0.9\nh2,1.5,eu,2\n",
            "0,eu,1e2\r0,us,5\r2,eu,1.5\r",
+           ",,\nsecond,region,requests\n0,eu,100\n,,\n0,us,5\n2,eu,1.5\n , ,\"\"\n",
+           ",0,eu,100\n,0,us,5\n,2,eu,1.5\n",
+           "0;;eu;100;\n0;;us;5;\n2;;eu;1,5\n",
+           "when,,where,how many\n0,,eu,100\n0,,us,5\n2,,eu,1.5\n",
+           "#1,eu,7\n#######\n#TOTAL,,106.5\n0,eu,100\n0,us,5\n2,eu,1.5\n",
+           "second,user,region,requests\n0,a,eu,60\n0,b,eu,40\n0,a,us,5\n2,a,eu,1.5\n",
        }) {
     EXPECT_EQ(Rows(text), expected) << text;
   }
@@ -95,6 +102,31 @@ TEST(DemandFile, AWrongLineIsNamedWithItsField) {
     EXPECT_EQ(demand.error().field, field) << text;
     EXPECT_FALSE(demand.error().limit.empty()) << text;
   }
+}
+
+TEST(DemandFile, ASpreadsheetErrorIsNotAComment) {
+  for (const std::string cell : {"#N/A", "#DIV/0!", "#NAME?", "#REF!", "#NV", "########"}) {
+    const std::string why =
+        "second \"" + cell + "\" is a spreadsheet error: correct the cell, or delete the row";
+    EXPECT_EQ(Rows("0,eu,1\n" + cell + ",eu,500\n"), "line 2: " + why);
+    EXPECT_EQ(Rows(cell + ";eu;" + cell + "\n0;eu;1\n"), "line 1: " + why);
+  }
+}
+
+TEST(DemandFile, AValueInAnEmptyColumnIsAnError) {
+  EXPECT_EQ(Rows("0,,eu,1\n1,7,eu,1\n"),
+            "line 2: there is a value in a column that is empty in the first row");
+}
+
+TEST(DemandFile, ReadsKeys) {
+  const DemandNeeds per_key{.region = false, .key = true};
+  EXPECT_EQ(Rows("0,user,1\n0,count,2\n0,user,3\n", per_key), "0 :user 4000\n0 :count 2000\n");
+  EXPECT_EQ(Rows("0,eu,ann,1\n", per_key), "0 eu:ann 1000\n");
+  EXPECT_EQ(Rows("ip,hits,time\n# a, b, c\n#general,2,7\n", per_key), "7 :#general 2000\n");
+  EXPECT_EQ(Rows("0,ann,1\n1,,1\n", per_key), "line 2: key \"\" is empty");
+  EXPECT_EQ(Rows("second,region,requests\n0,eu,1\n", per_key),
+            "line 1: the header has 3 columns and does not name all of second, key and requests");
+  EXPECT_EQ(Rows("5,2\n", {.region = false}), "5  2000\n");
 }
 
 TEST(DemandFile, HasBounds) {

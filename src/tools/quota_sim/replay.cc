@@ -89,30 +89,6 @@ class Player {
   std::uint32_t second_ = 0;
 };
 
-void Add(ReplayTotals& served, const Counts& passed, std::uint32_t second) {
-  served.asked += passed.asked;
-  served.admitted += passed.admitted;
-  if (passed.refused() > served.worst_refused) {
-    served.worst_refused = passed.refused();
-    served.worst_second = second;
-  }
-}
-
-// Tracks the longest run of seconds with refusals.
-class RefusalRun {
- public:
-  void Next(ReplayTotals& served, bool refused, std::uint32_t second) {
-    length_ = refused ? length_ + 1 : 0;
-    if (length_ > served.longest) {
-      served.longest = length_;
-      served.longest_from = second + 1 - length_;
-    }
-  }
-
- private:
-  std::uint32_t length_ = 0;
-};
-
 MilliTokens Refilled(MilliTokens level, QuotaSize size, std::uint32_t seconds) {
   const bool full = seconds > 0 && size.rate > (size.burst - level) / seconds;
   return full ? size.burst : level + size.rate * seconds;
@@ -160,21 +136,39 @@ MilliTokens RoundedUp(MilliTokens rate) {
 
 }  // namespace
 
+void ReplayTotals::AddSecond(std::uint32_t second, MilliTokens second_asked,
+                             MilliTokens second_admitted) {
+  asked += second_asked;
+  admitted += second_admitted;
+  if (second_admitted == second_asked) {
+    return;
+  }
+  if (second_asked - second_admitted > worst_refused) {
+    worst_refused = second_asked - second_admitted;
+    worst_second = second;
+  }
+  run_begin = run_end == second ? run_begin : second;
+  run_end = second + 1;
+  if (run_end - run_begin > longest) {
+    longest = run_end - run_begin;
+    longest_from = run_begin;
+  }
+}
+
+Replay::Replay(std::size_t region_count, std::uint32_t seconds)
+    : regions(region_count),
+      point_seconds((seconds + kPointsMax - 1) / kPointsMax),
+      points(region_count, std::vector<Point>((seconds + point_seconds - 1) / point_seconds)) {}
+
 Replay Play(const core::PoolSpec& spec, const Demand& demand) {
   const std::size_t regions = spec.regions.size();
   Player player(spec, demand);
-  Replay replay;
-  replay.regions.resize(regions);
-  replay.point_seconds = (demand.seconds + kPointsMax - 1) / kPointsMax;
-  replay.points.assign(regions, std::vector<Point>((demand.seconds + replay.point_seconds - 1) /
-                                                   replay.point_seconds));
-  std::vector<RefusalRun> runs(regions + 1);
+  Replay replay(regions, demand.seconds);
   for (std::uint32_t second = 0; second < demand.seconds; ++second) {
     const std::vector<Counts>& passed = player.Next();
     Counts all;
     for (std::size_t i = 0; i < regions; ++i) {
-      Add(replay.regions[i], passed[i], second);
-      runs[i].Next(replay.regions[i], passed[i].refused() > 0, second);
+      replay.regions[i].AddSecond(second, passed[i].asked, passed[i].admitted);
       Point& point = replay.points[i][second / replay.point_seconds];
       point.asked += passed[i].asked;
       point.admitted += passed[i].admitted;
@@ -182,8 +176,7 @@ Replay Play(const core::PoolSpec& spec, const Demand& demand) {
       all.asked += passed[i].asked;
       all.admitted += passed[i].admitted;
     }
-    Add(replay.all, all, second);
-    runs[regions].Next(replay.all, all.refused() > 0, second);
+    replay.all.AddSecond(second, all.asked, all.admitted);
   }
   return replay;
 }

@@ -2,6 +2,7 @@
 // much each region would refuse, and which rate would be enough.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -21,7 +22,13 @@ struct ReplayTotals {
   std::uint32_t worst_second = 0;
   std::uint32_t longest = 0;  // The longest run of seconds that each had refusals.
   std::uint32_t longest_from = 0;
+  // The latest run of seconds with refusals is [run_begin, run_end).
+  std::uint32_t run_begin = 0;
+  std::uint32_t run_end = 0;
+
   MilliTokens refused() const { return asked - admitted; }
+  // Adds the totals of one second. Seconds must rise, and those without demand may be omitted.
+  void AddSecond(std::uint32_t second, MilliTokens second_asked, MilliTokens second_admitted);
 };
 
 // One region's sums over `point_seconds` seconds, for the plot.
@@ -32,6 +39,10 @@ struct Point {
 };
 
 struct Replay {
+  Replay() = default;
+  // Creates empty totals and points for a demand of this length.
+  Replay(std::size_t region_count, std::uint32_t seconds);
+
   ReplayTotals all;
   std::vector<ReplayTotals> regions;  // In the order of the pool's regions.
   std::uint32_t point_seconds = 1;
@@ -48,7 +59,16 @@ Replay Play(const core::PoolSpec& spec, const Demand& demand);
 std::optional<MilliTokens> FindRate(const core::PoolSpec& spec, const Demand& demand,
                                     std::uint32_t thousandths);
 
-// Draws the replay as SVG.
+// What a plot says about the limit.
+struct PlotLabels {
+  std::string limit;                 // The limit in words.
+  std::vector<std::string> regions;  // In the order of Replay::regions.
+  // The rate of a leased pool. Without it, the plot shows neither this rate nor the leases.
+  std::optional<MilliTokens> leased_rate{};
+};
+
+// These draw the replay as SVG.
+std::string ToPlot(const PlotLabels& labels, const Demand& demand, const Replay& replay);
 std::string ToPlot(const core::PoolSpec& spec, const Demand& demand, const Replay& replay);
 
 }  // namespace holdfast::quota_sim

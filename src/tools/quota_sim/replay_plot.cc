@@ -68,9 +68,9 @@ std::string FormatTick(const Demand& demand, std::uint32_t second, std::int64_t 
 
 // The ticks fall on round times of day, such as full minutes or hours.
 plot::Axis MakeTimeAxis(const Demand& demand) {
-  constexpr std::array<std::int64_t, 21> kSteps{1,     2,     5,     10,    15,     30,     60,
-                                                120,   300,   600,   900,   1800,   3600,   7200,
-                                                14400, 21600, 43200, 86400, 172800, 345600, 864000};
+  constexpr std::array<std::int64_t, 24> kSteps{
+      1,    2,    5,     10,    15,    30,    60,     120,    300,    600,     900,     1800,
+      3600, 7200, 14400, 21600, 43200, 86400, 172800, 345600, 864000, 2592000, 7776000, 31536000};
   const std::int64_t step = *std::find_if(kSteps.begin(), kSteps.end() - 1, [&](std::int64_t one) {
     return demand.seconds / one <= kMaxTimeSteps;
   });
@@ -85,38 +85,52 @@ plot::Axis MakeTimeAxis(const Demand& demand) {
 
 }  // namespace
 
-std::string ToPlot(const core::PoolSpec& spec, const Demand& demand, const Replay& replay) {
-  const bool several = spec.regions.size() > 1;
-  std::vector<plot::Graph> graphs{MakeRateGraph(several ? "all regions" : spec.regions.front().name,
+std::string ToPlot(const PlotLabels& labels, const Demand& demand, const Replay& replay) {
+  const bool several = labels.regions.size() > 1;
+  std::vector<plot::Graph> graphs{MakeRateGraph(several ? "all regions" : labels.regions.front(),
                                                 replay.all, SumOverRegions(replay),
                                                 replay.point_seconds)};
-  graphs.front().thresholds.push_back({kLimitStyle, ToTokens(spec.limit.rate)});
-  for (std::size_t i = 0; several && i < spec.regions.size(); ++i) {
-    graphs.push_back(MakeRateGraph(spec.regions[i].name, replay.regions[i], replay.points[i],
+  for (std::size_t i = 0; several && i < labels.regions.size(); ++i) {
+    graphs.push_back(MakeRateGraph(labels.regions[i], replay.regions[i], replay.points[i],
                                    replay.point_seconds));
   }
   plot::Chart chart{
-      .title = fmt::format("{} requests per second with a burst of {}: {:.1f} % refused",
-                           plot::FormatNumber(ToTokens(spec.limit.rate)),
-                           plot::FormatNumber(ToTokens(spec.limit.burst)),
+      .title = fmt::format("{}: {:.1f} % refused", labels.limit,
                            100 * static_cast<double>(replay.all.refused()) /
                                static_cast<double>(std::max<MilliTokens>(replay.all.asked, 1))),
       .subtitle = replay.point_seconds == 1 ? "requests per second"
                                             : fmt::format("requests per second, averaged over {} s",
                                                           replay.point_seconds),
-      .legend = {{kOfferedStyle, "offered (the excess is refused)"},
-                 {kAdmittedStyle, "admitted"},
-                 {kLeasedStyle, "leased rate"},
-                 {kLimitStyle, "limit"}},
+      .legend = {{kOfferedStyle, "offered (the excess is refused)"}, {kAdmittedStyle, "admitted"}},
       .x_axis = MakeTimeAxis(demand),
       .x_caption = demand.time == Demand::Time::kNumber ? "second of the file"
                                                         : "starts at " + demand.ShowSecond(0),
       .width = 1200};
+  if (labels.leased_rate.has_value()) {
+    graphs.front().thresholds.push_back({kLimitStyle, ToTokens(*labels.leased_rate)});
+    chart.legend.push_back({kLeasedStyle, "leased rate"});
+    chart.legend.push_back({kLimitStyle, "limit"});
+  }
   for (plot::Graph& graph : graphs) {
+    if (!labels.leased_rate.has_value()) {
+      graph.series.pop_back();
+    }
     graph.y_axis = plot::LinearAxis(std::max(plot::HighestValue(graph), 0.001));
     chart.panels.emplace_back(std::move(graph));
   }
   return plot::RenderChart(chart);
+}
+
+std::string ToPlot(const core::PoolSpec& spec, const Demand& demand, const Replay& replay) {
+  PlotLabels labels{.limit = fmt::format("{} requests per second with a burst of {}",
+                                         plot::FormatNumber(ToTokens(spec.limit.rate)),
+                                         plot::FormatNumber(ToTokens(spec.limit.burst))),
+                    .regions = {},
+                    .leased_rate = spec.limit.rate};
+  for (const core::PoolRegion& region : spec.regions) {
+    labels.regions.push_back(region.name);
+  }
+  return ToPlot(labels, demand, replay);
 }
 
 }  // namespace holdfast::quota_sim

@@ -32,8 +32,8 @@ class Quota(harness.TestCase):
         self.assertEqual(self.holdfast.json("status")["feature_level"], 1)
         created = self.create()
         self.assertEqual(created, {
-            "outcome": "OK", "pool": "api", **SIZE, "any_minute_milli": 36_000_000, "lease_ms": 10_000,
-            "reserve_milli": 0, "unfunded": False, "shadow": False,
+            "outcome": "OK", "pool": "api", "mode": "leased", **SIZE, "any_minute_milli": 36_000_000,
+            "lease_ms": 10_000, "reserve_milli": 0, "unfunded": False, "shadow": False,
             "regions": [{"region": name, "weight": 1} for name in "abc"], "in_force": SIZE,
             "feature_level_raised_to": 2})
         self.assertEqual(self.holdfast.json("status")["feature_level"], 2)
@@ -129,8 +129,7 @@ class Quota(harness.TestCase):
         good = {"--rate": "500/s", "--burst": "6000", "--regions": "a,b"}
         for option, value, field, contains in (
                 ("--rate", "0/s", "rate", "too low"), ("--rate", "-5/s", "rate", "too low"),
-                ("--rate", "9999G/s", "rate", "too high"), ("--rate", "2/h", "rate", "valid rate is 3.6/h"),
-                ("--rate", "100/min", "rate", "valid rate is 100.02/min"), ("--rate", "500", "rate", "500/s"),
+                ("--rate", "9999G/s", "rate", "too high"), ("--rate", "500", "rate", "500/s"),
                 ("--burst", "0", "burst", "too low"), ("--burst", "lots", "burst", "not a number"),
                 ("--regions", "A", "regions", "not allowed"), ("--regions", "a,a", "regions", "twice"),
                 ("--lease", "2m", "lease", "lease"), ("--reserve", "5000", "reserve", "more than the burst"),
@@ -157,8 +156,9 @@ class Quota(harness.TestCase):
             return harness.run("__complete", env={"COMP_LINE": line}).out.split()
 
         self.assertEqual(completed("holdfast quota "),
-                         ["create", "delete", "demo", "explain", "get", "list", "set", "simulate", "top"])
-        self.assertEqual(completed("holdfast quota set api --no-"), ["--no-shadow"])
+                         ["charge", "create", "delete", "demo", "explain", "get", "list", "refund", "reset", "set",
+                          "simulate", "take", "top"])
+        self.assertEqual(completed("holdfast quota set api --no-"), ["--no-allow-refund", "--no-shadow"])
 
 
 class Access(harness.TestCase):

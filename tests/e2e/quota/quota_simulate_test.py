@@ -48,9 +48,35 @@ class QuotaSimulate(harness.TestCase):
     def test_a_shadow_refuses_nothing(self) -> None:
         self.assertRegex(self.simulate(EXAMPLE, *POOL, "--shadow").out, r"(?m)^refused +would be [1-9]")
 
+    def test_a_window_per_key(self) -> None:
+        path = self.write("time,user,requests\n2026-01-05T10:00:00Z,ann,700\n2026-01-20T10:00:00Z,ann,700\n"
+                          "2026-01-20T10:00:00Z,bob,900\n2026-02-01T00:00:00Z,ann,700\n")
+        plot, report = self.path("plot.svg"), self.path("report.json")
+        result = self.simulate(path, "--per-key", "--limit", "1000/month", "--plot", plot, "--json", report, "-o",
+                               "json").json
+        self.assertEqual((result["mode"], result["keys"], result["keys_refused"]), ("central", 2, 1))
+        self.assertEqual(result["most_refused"], [{"key": "ann", "asked_milli": 2_100_000, "refused_milli": 400_000}])
+        self.assertEqual(result["worst_second"], "2026-01-20T10:00:00Z")
+        self.assertEqual(result["enough"]["refuses_nothing_tokens_milli"], 1_400_000)
+        self.assertEqual(xml.etree.ElementTree.parse(plot).getroot().tag, f"{SVG}svg")
+        with open(report, encoding="utf-8") as file:
+            self.assertLessEqual(len(json.load(file)["points"]), 1000)
+        self.assertIn("1,400/month would refuse nothing", self.simulate(path, "--per-key", "--limit", "1000/month").out)
+
+    def test_each_region_has_its_own_local_limit(self) -> None:
+        path = self.write("0,eu,30\n0,us,30\n")
+        admitted = [self.simulate(path, "--mode", mode, "--rate", "10/d", "-o", "json").json["admitted_milli"]
+                    for mode in ("central", "local")]
+        self.assertEqual(admitted, [10_000, 20_000])
+
+    def test_empty_rows_and_columns_are_accepted(self) -> None:
+        answer = self.simulate(self.write(",0,eu,7\n,,,\n,1,us,5\n"), *POOL, "-o", "json")
+        self.assertEqual(answer.json["asked_milli"], 12_000)
+
     def test_wrong_input_is_named(self) -> None:
         for text, field, contains in (("0,eu,1\n1,eu,many\n", "requests", 'line 2: requests "many" is not a number'),
                                       ("0,eu,1\n1,asia,1\n", "region", 'line 2: the pool has no region "asia"'),
+                                      ("0,eu,1\n#N/A,eu,500\n", "second", 'line 2: second "#N/A" is a spreadsheet'),
                                       ("", "file", "no row")):
             answer = self.simulate(self.write(text), *POOL, "-o", "json")
             self.assert_error(answer, 64, field=field, contains=contains)

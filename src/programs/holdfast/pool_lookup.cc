@@ -1,0 +1,87 @@
+// Asks the service for leased and for central pools.
+#include "programs/holdfast/pool_lookup.h"
+
+#include <iterator>
+#include <utility>
+
+#include "common/base/errors.h"
+
+namespace holdfast::cli {
+namespace {
+
+// Appends all pages that `fetch` returns for a page token to `pools`.
+template <typename Pool, typename Fetch>
+Status CollectPages(std::vector<Pool>& pools, const Fetch& fetch) {
+  std::string token;
+  do {
+    auto page = fetch(token);
+    if (!page.ok()) {
+      return page.error();
+    }
+    std::move(page->pools.begin(), page->pools.end(), std::back_inserter(pools));
+    token = page->next_page_token;
+  } while (!token.empty());
+  return {};
+}
+
+}  // namespace
+
+Result<FoundPool> FindPool(client::Client& client, const std::string& name,
+                           const std::string& key) {
+  auto leased = client.DescribePool(name);
+  if (!leased.ok()) {
+    return leased.error();
+  }
+  FoundPool found{.leased = std::move(*leased)};
+  if (!found.leased.exists) {
+    auto central = client.DescribeCentralPool(name, key);
+    if (central.ok()) {
+      found.central = std::move(*central);
+    } else if (central.error().code != ErrorCode::kUnsupported) {
+      return central.error();
+    }
+  }
+  if (!key.empty() && (found.leased.exists || found.central.exists) &&
+      !found.central.spec.per_key) {
+    return InvalidArgument("key", "none", "the pool " + name + " is not per key");
+  }
+  return found;
+}
+
+Result<AllPools> ListAllPools(client::Client& client, const std::string& prefix) {
+  AllPools all;
+  const Status leased = CollectPages(
+      all.leased, [&](const std::string& token) { return client.ListPools(prefix, token); });
+  if (!leased.ok()) {
+    return leased.error();
+  }
+  const Status central = CollectPages(all.central, [&](const std::string& token) {
+    return client.ListCentralPools(prefix, token);
+  });
+  if (!central.ok() && central.error().code != ErrorCode::kUnsupported) {
+    return central.error();
+  }
+  return all;
+}
+
+int RefusePool(const Invocation& invocation, const char* outcome, const std::string& pool) {
+  Print(invocation.format, {{"outcome", outcome}, {"pool", pool}});
+  return kUsage;
+}
+
+void BucketArguments::AddTo(Verb& verb) {
+  verb.Text("POOL", pool, "Name of the pool")
+      .Required()
+      .Text("KEY", key,
+            "Key of a per-key pool, such as a user ID; without --cert, --key KEY means the same")
+      .AnyBytes();
+}
+
+Invocation BucketArguments::AdoptKeyOption(Invocation invocation) {
+  if (key.empty() && invocation.connection.cert.empty()) {
+    key = std::exchange(invocation.connection.key, {});
+  }
+  return invocation;
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,46 @@
+// Finds pools of either mode at the service. A service without central pools, because its release
+// or its feature level is older, is treated as one that has none.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "common/cmdline/command_line.h"
+#include "holdfast/client.h"
+#include "holdfast/result.h"
+
+namespace holdfast::cli {
+
+// At most one of the two exists.
+struct FoundPool {
+  client::Pool leased{};
+  client::CentralPool central{};
+};
+
+// With a key, the result describes that key's bucket, and a pool that is not per key is an error.
+Result<FoundPool> FindPool(client::Client& client, const std::string& name,
+                           const std::string& key = {});
+
+// Each list is sorted by name.
+struct AllPools {
+  std::vector<client::Pool> leased;
+  std::vector<client::CentralPool> central;
+};
+
+Result<AllPools> ListAllPools(client::Client& client, const std::string& prefix);
+
+// Prints an outcome such as POOL_NOT_FOUND, and returns its exit code.
+int RefusePool(const Invocation& invocation, const char* outcome, const std::string& pool);
+
+// The arguments that name a pool and, optionally, one of its keys.
+struct BucketArguments {
+  std::string pool;
+  std::string key;
+
+  void AddTo(Verb& verb);
+  // Every command has --key for the private key of --cert. Without --cert it can only mean the key
+  // of the bucket, so this moves it there and returns the invocation without it.
+  Invocation AdoptKeyOption(Invocation invocation);
+};
+
+}  // namespace holdfast::cli
