@@ -369,17 +369,29 @@ std::optional<std::size_t> LineWithTab(const std::string& text) {
   return std::nullopt;
 }
 
+// YAML allows a carriage return alone as a line break, but the parser does not.
+std::string WithLineFeeds(std::string text) {
+  if (text.find('\n') == std::string::npos) {
+    std::ranges::replace(text, '\r', '\n');
+  }
+  return text;
+}
+
 Result<std::vector<YAML::Node>> DocumentsOf(const RulesText& file) {
+  const std::string text = WithLineFeeds(file.text);
   std::vector<YAML::Node> documents;
   try {
-    documents = YAML::LoadAll(file.text);
+    documents = YAML::LoadAll(text);
   } catch (const YAML::Exception& exception) {
-    const auto tab = LineWithTab(file.text);
+    const auto tab = LineWithTab(text);
+    // Text that was copied from a web page often has these, and they look like spaces.
+    const char* const hint =
+        text.find("\xc2\xa0") == std::string::npos ? "" : "; the file contains a no-break space";
     const std::size_t line = static_cast<std::size_t>(std::max(exception.mark.line, 0)) + 1;
     return InvalidArgument(
         "rules", tab ? "indentation with spaces" : "YAML",
         tab ? fmt::format("{}:{}: the line is indented with a tab", file.name, *tab)
-            : fmt::format("{}:{}: invalid YAML: {}", file.name, line, exception.msg));
+            : fmt::format("{}:{}: invalid YAML: {}{}", file.name, line, exception.msg, hint));
   }
   documents.erase(std::remove_if(documents.begin(), documents.end(),
                                  [](const YAML::Node& document) { return document.IsNull(); }),

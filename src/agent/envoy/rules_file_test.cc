@@ -131,6 +131,9 @@ TEST(RulesFile, AcceptsByteOrderMarksAndWindowsLineEndings) {
   const Rules rules = Parsed("\xef\xbb\xbf" + text);
   EXPECT_EQ(PoolOf(rules, {{"tenant", "acme"}}), "tenants/acme");
   EXPECT_EQ(rules.All().size(), 6U);
+  std::erase(text, '\n');
+  EXPECT_EQ(Parsed(text).All().size(), 6U) << "a carriage return alone ends a line";
+  EXPECT_NE(Problem("domain:\xc2\xa0x\ndescriptors: []").find("no-break space"), std::string::npos);
   EXPECT_EQ(Problem(""), "r.yaml is empty | domain: NAME");
   EXPECT_EQ(Problem("# later\n"), "r.yaml is empty | domain: NAME");
   EXPECT_EQ(Problem("domain: a\ndescriptors:\n\t- key: b\n"),

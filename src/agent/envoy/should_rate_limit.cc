@@ -1,30 +1,16 @@
-// Connects the rate limit handler to the gRPC listener, and supplies its deadline and its jitter.
+// Connects the rate limit handler to the gRPC listener, and supplies its random jitter.
 #include "agent/envoy/should_rate_limit.h"
 
-#include <algorithm>
 #include <random>
 #include <utility>
 
 #include "agent/envoy/rate_limit_handler.h"
-#include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "envoy/service/ratelimit/v3/rls.pb.h"
 
 namespace holdfast::envoy {
 
 namespace rls = ::envoy::service::ratelimit::v3;
-
-namespace {
-
-// Stops waiting before Envoy does. A response that arrives after Envoy's timeout counts as a
-// failure there, which admits the request by default, even if the rule says to deny it.
-BootTime LeaveTimeToRespond(BootTime deadline) {
-  const BootTime now = BootNow();
-  return deadline <= now ? deadline
-                         : deadline - std::min<Duration>((deadline - now) / 5, Millis(50));
-}
-
-}  // namespace
 
 agent::GrpcFront::Method ShouldRateLimit(RulesSource source, limits::Limiter& limiter) {
   return agent::MethodOf<rls::RateLimitRequest, rls::RateLimitResponse>(
@@ -38,8 +24,8 @@ agent::GrpcFront::Method ShouldRateLimit(RulesSource source, limits::Limiter& li
         }
         thread_local std::minstd_rand random{std::random_device{}()};
         const double jitter = std::uniform_real_distribution<double>(0, 1)(random);
-        HandleRateLimitRequest(request, std::move(rules), limiter, LeaveTimeToRespond(deadline),
-                               jitter, std::move(done));
+        HandleRateLimitRequest(request, std::move(rules), limiter, deadline, jitter,
+                               std::move(done));
       });
 }
 

@@ -367,7 +367,7 @@ class Native(EnvoyTest):
         refused = allow(("api", 0), ("nothing", None))
         self.assertFalse(refused.allowed)
         self.assertEqual([response.refusal for response in refused.answers], [refused.NONE, refused.NO_LEASE])
-        self.assertGreater(refused.answers[1].retry_after.ToNanoseconds(), 0)
+        self.assertIn("there is no pool nothing", refused.answers[1].not_found)
         self.assertGreater(refused.answers[0].lease.rate, 0)
         code, message = caller.code(ALLOW, self.messages["AllowRequest"](), self.messages["AllowResponse"])
         self.assertEqual((code, message), ("INVALID_ARGUMENT", "0 prices (prices: 1 to 256)"))
