@@ -81,7 +81,10 @@ Status SimulateLeased(const SimulateOptions& options, SimulationReport& report) 
   if (Status valid = core::Check(core::SetPool{"simulated", report.spec}); !valid.ok()) {
     return valid;
   }
-  auto demand = quota_sim::ReadDemand(options.file);
+  auto demand = quota_sim::ReadDemand(
+      options.file,
+      {.region = report.spec.regions.size() > 1,
+       .default_region = report.spec.regions.size() > 1 ? "" : report.spec.regions.front().name});
   if (!demand.ok()) {
     return demand.error();
   }
@@ -101,9 +104,10 @@ Status SimulateLeased(const SimulateOptions& options, SimulationReport& report) 
 Status SimulateLimit(const SimulateOptions& options, SimulationReport& report) {
   const SimulatedLimit limit{.spec = ToCoreSpec(report.plan.limit),
                              .per_region = report.plan.mode == client::LimitMode::kLocal};
-  auto demand = quota_sim::ReadDemand(
-      options.file,
-      {.region = false, .key = limit.spec.per_key, .seconds_max = kLimitReplaySecondsMax});
+  auto demand = quota_sim::ReadDemand(options.file, {.region = false,
+                                                     .key = limit.spec.per_key,
+                                                     .seconds_max = kLimitReplaySecondsMax,
+                                                     .default_region = "all"});
   if (!demand.ok()) {
     return demand.error();
   }
@@ -111,9 +115,7 @@ Status SimulateLimit(const SimulateOptions& options, SimulationReport& report) {
   if (const Status valid = CheckTimes(limit, report.demand); !valid.ok()) {
     return valid.error().WithContext(options.file);
   }
-  for (const std::string& region : report.demand.regions) {
-    report.regions.push_back(region.empty() ? "all" : region);
-  }
+  report.regions = report.demand.regions;
   LimitReplay played = PlayLimit(limit, report.demand);
   report.replay = std::move(played.replay);
   report.refused_keys = std::move(played.refused_keys);

@@ -68,7 +68,7 @@ std::size_t CountFilled(const Fields& fields) {
 
 class Reader {
  public:
-  explicit Reader(const DemandNeeds& needs) : needs_(needs) {}
+  explicit Reader(DemandNeeds needs) : needs_(std::move(needs)) {}
   Result<Demand> Read(std::string_view text);
 
  private:
@@ -82,6 +82,7 @@ class Reader {
   bool PlaceNamedColumns(const Fields& fields);
   // Assigns the fields of the first line to the columns in their order, skipping empty ones.
   void PlaceColumnsInOrder(const Fields& fields);
+  // Handles a first line that is a row, or a header whose names are not all known.
   Status ReadFirstLine(const Fields& fields);
   Status CheckFieldCount(const Fields& fields) const;
   Status ReadRow(const Fields& fields);
@@ -169,6 +170,11 @@ Status Reader::ReadLine(std::string_view line) {
   if (CountFilled(fields) == 0) {
     return {};
   }
+  // The header may follow a title or a row of group names.
+  if (rows_.empty() && PlaceNamedColumns(fields)) {
+    began_ = true;
+    return {};
+  }
   return std::exchange(began_, true) ? ReadRow(fields) : ReadFirstLine(fields);
 }
 
@@ -214,12 +220,12 @@ bool Reader::PlaceNamedColumns(const Fields& fields) {
     }
   }
   const std::vector<Column> needed = ExpectedColumns(needs_.region);
-  allows_extra_fields_ =
-      std::all_of(needed.begin(), needed.end(), [&](Column column) { return found[column]; });
-  if (allows_extra_fields_) {
-    positions_ = found;
+  if (!std::all_of(needed.begin(), needed.end(), [&](Column column) { return found[column]; })) {
+    return false;
   }
-  return allows_extra_fields_;
+  positions_ = found;
+  allows_extra_fields_ = true;
+  return true;
 }
 
 void Reader::PlaceColumnsInOrder(const Fields& fields) {
@@ -236,9 +242,6 @@ void Reader::PlaceColumnsInOrder(const Fields& fields) {
 }
 
 Status Reader::ReadFirstLine(const Fields& fields) {
-  if (PlaceNamedColumns(fields)) {
-    return {};
-  }
   PlaceColumnsInOrder(fields);
   const auto any_field = [&](const auto& test) {
     return std::any_of(fields.begin(), fields.end(), test);
@@ -323,7 +326,7 @@ Status Reader::ReadRow(const Fields& fields) {
   } else if (moment->time != demand_.time) {
     return FieldError(kSecond, time, "the format of the previous rows", "uses a different format");
   }
-  const auto region = RegionOf(field(kRegion));
+  const auto region = RegionOf(field(kRegion).empty() ? needs_.default_region : field(kRegion));
   if (!region.ok()) {
     return region.error();
   }

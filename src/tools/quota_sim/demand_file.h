@@ -26,6 +26,7 @@ struct DemandNeeds {
   bool region = true;  // If false, the column is optional.
   bool key = false;    // If false, a key column is ignored.
   std::uint32_t seconds_max = kDemandSecondsMax;
+  std::string default_region{};  // The region of a row that names none, if the column is optional.
 };
 
 struct Demand {
@@ -38,7 +39,7 @@ struct Demand {
     std::uint32_t key = 0;     // An index into `keys`.
   };
 
-  // Sorted by name. A file without regions has one region with an empty name.
+  // Sorted by name. Rows without a region belong to DemandNeeds::default_region.
   std::vector<std::string> regions;
   // In the order of their first rows. Without DemandNeeds::key there is one empty key.
   std::vector<std::string> keys;

@@ -35,6 +35,7 @@ TEST(DemandFile, AcceptsCommonCsvVariants) {
            "host,requests,region,time\nh1,100,eu,0\nh1,5,us,0.9\nh2,1.5,eu,2\n",
            "0,eu,1e2\r0,us,5\r2,eu,1.5\r",
            ",,\nsecond,region,requests\n0,eu,100\n,,\n0,us,5\n2,eu,1.5\n , ,\"\"\n",
+           "Load,,\n,,\nregion,second,requests\neu,0,100\nus,0,5\neu,2,1.5\n",
            ",0,eu,100\n,0,us,5\n,2,eu,1.5\n",
            "0;;eu;100;\n0;;us;5;\n2;;eu;1,5\n",
            "when,,where,how many\n0,,eu,100\n0,,us,5\n2,,eu,1.5\n",
@@ -127,6 +128,7 @@ TEST(DemandFile, ReadsKeys) {
   EXPECT_EQ(Rows("second,region,requests\n0,eu,1\n", per_key),
             "line 1: the header has 3 columns and does not name all of second, key and requests");
   EXPECT_EQ(Rows("5,2\n", {.region = false}), "5  2000\n");
+  EXPECT_EQ(Rows("5,eu,2\n5,,1\n", {.region = false, .default_region = "eu"}), "5 eu 3000\n");
 }
 
 TEST(DemandFile, HasBounds) {

@@ -1,8 +1,11 @@
 """Tests `holdfast quota` with central pools, on a real server."""
 
+import concurrent.futures
 import datetime
+from typing import Any
 
 from lib import harness
+from lib.rpc_classes import grpc
 
 DEFAULTS = {"allow_refund": False, "shadow": False, "on_unavailable": "deny", "decision_timeout_ms": 500}
 
@@ -159,6 +162,41 @@ class CentralPools(harness.TestCase):
         self.assertEqual(self.quota("get", "keyed", "ann")["remaining_milli"], 0)
         self.assert_error(take("keyed"), 64, field="key")
         self.assert_error(take("none"), 64, field="pool")
+
+
+class WithoutCentralQuota(grpc.GenericRpcHandler):
+    """Forwards calls to a server, but lacks the methods of central pools, as an older release does."""
+
+    def __init__(self, channel: Any) -> None:
+        self.channel = channel
+
+    def service(self, details: Any) -> Any:
+        if "CentralQuota" in details.method:
+            return None
+        return grpc.unary_unary_rpc_method_handler(lambda request, _: self.channel.unary_unary(details.method)(request))
+
+
+class OlderServer(harness.TestCase):
+    def test_leased_pools_work_and_central_ones_are_explained(self) -> None:
+        holdfast = self.server()
+        holdfast.json("feature-level", "2")
+        channel = grpc.insecure_channel(holdfast.address)
+        self.addCleanup(channel.close)
+        older = grpc.server(concurrent.futures.ThreadPoolExecutor(1), [WithoutCentralQuota(channel)])
+        address = f"127.0.0.1:{harness.free_port()}"
+        older.add_insecure_port(address)
+        older.start()
+        self.addCleanup(older.stop, None)
+
+        def quota(line: str) -> harness.Answer:
+            return harness.run("quota", *line.split(), "--endpoints", address, "-o", "json")
+
+        for line in ("create api --rate 5/s --burst 50 --regions eu", "set api --burst 60", "get api", "list",
+                     "top --once", "explain api --region eu", "delete api"):
+            self.assertEqual(quota(line).code, 0, line)
+        for command in ("get", "set", "delete", "explain", "take"):
+            self.assertEqual(quota(f"{command} none").json["outcome"], "POOL_NOT_FOUND", command)
+        self.assert_error(quota("create plan --limit 5/h"), 64, field="mode", contains="the server does not support")
 
 
 if __name__ == "__main__":

@@ -72,6 +72,8 @@ class QuotaSimulate(harness.TestCase):
     def test_empty_rows_and_columns_are_accepted(self) -> None:
         answer = self.simulate(self.write(",0,eu,7\n,,,\n,1,us,5\n"), *POOL, "-o", "json")
         self.assertEqual(answer.json["asked_milli"], 12_000)
+        one_region = self.simulate(self.write("second,region,requests\n0,,7\n"), *POOL[:-1], "eu", "-o", "json")
+        self.assertEqual(one_region.json["regions"][0]["asked_milli"], 7000)
 
     def test_wrong_input_is_named(self) -> None:
         for text, field, contains in (("0,eu,1\n1,eu,many\n", "requests", 'line 2: requests "many" is not a number'),
