@@ -183,9 +183,20 @@ class Verbs(HttpCase):
         self.assertEqual(post("/v1/quota/leave", **agent), {})
         self.assertIs(post("/v1/quota/drop", pool="api")["existed"], True)
 
+    def check_central_pools(self, post, both):
+        self.assertIs(post("/v1/feature-level/set", level=5)["accepted"], True)
+        spec = {"tokens": 1000, "period_seconds": 86400, "burst": 2000}
+        self.assertIs(post("/v1/quota/central/set", pool="daily", spec=spec)["accepted"], True)
+        self.assertIs(post("/v1/quota/take", prices=[{"pool": "daily"}])["admitted"], True)
+        self.assertEqual(post("/v1/allow", pool="daily"), {"allowed": True})
+        self.assertEqual(both("/v1/quota/central/describe", pool="daily")["bucket"]["verdict"], "EMPTY")
+        self.assertEqual([pool["pool"] for pool in both("/v1/quota/central/list", prefix="d")["pools"]], ["daily"])
+        self.assertIs(post("/v1/quota/central/drop", pool="daily")["existed"], True)
+
     def test_every_path_of_the_page(self):
         self.start()
         called = {"/v1/locks/watch", "/v1/elections/observe",  # have tests of their own
+                  "/v1/check",  # in quota_http_test.py
                   "/v1/regions/describe", "/v1/regions/steer", "/v1/namespaces/alias"}  # in regions_test.py
 
         def post(path, status=200, **fields):
@@ -241,6 +252,7 @@ class Verbs(HttpCase):
         self.check_quotas(post, both)
         post("/v1/feature-level/set", level=3)
         self.assertGreater(int(post("/v1/locks/allot-token", resource="elsewhere")["fencing_token"]), 1)
+        self.check_central_pools(post, both)
         self.assertEqual(both("/v1/status")["role"], "leader")
         self.assertEqual(both("/v1/members"), {"self": "", "members": []})
         self.assertFalse(post("/v1/step-down").get("stepping_down"), "it is alone")

@@ -83,6 +83,11 @@ class AgentTest(harness.TestCase):
                 "regions": [{"name": "eu"}, {"name": "us"}], **more}
         self.assertTrue(self.post("/v1/quota/set", {"pool": "api", "spec": spec})["accepted"])
 
+    def central(self, pool: str, **spec: Any) -> None:
+        """Creates a central pool, which needs feature level 5. Amounts are in thousandths of a token."""
+        spec.setdefault("timeout", "30s")
+        self.assertTrue(self.post("/v1/quota/central/set", {"pool": pool, "spec": spec})["accepted"])
+
     def leases(self) -> list[dict[str, Any]]:
         return self.post("/v1/quota/describe", {"pool": "api"}).get("leases", [])
 
@@ -137,6 +142,23 @@ class Decisions(AgentTest):
         self.assertTrue(refused.headers["RateLimit"].endswith(f";t={wait}"), refused)
         self.assertIn('"rate";q=60;w=60', refused.headers["RateLimit-Policy"])
         self.assertEqual(agent.allow(cost=6).status, 400, "more than the pool can hold")
+
+    def test_the_first_request_waits_for_its_lease(self) -> None:
+        self.pool(100, 100)
+        reply = self.agent("eu", "--first-lease-wait", "20s").allow()
+        self.assertEqual(reply.status, 200, reply)
+
+    def test_a_leased_pool_can_be_charged_but_has_no_keys_or_refunds(self) -> None:
+        self.pool(1, 100)
+        agent = self.agent("eu")
+        harness.wait_until(agent.admits, "a first token")
+        for more, field in (({"key": "ann"}, "key"), ({"action": "refund"}, "action"), ({"action": "reset"}, "action")):
+            reply = agent.allow(**more)
+            self.assertEqual((reply.status, reply.json["field"]), (400, field), reply)
+        self.assertEqual(agent.allow(action="charge", cost=200).status, 200)
+        refused = agent.allow(action="check")
+        self.assertEqual(refused.status, 429, refused)
+        self.assertGreater(int(refused.headers["Retry-After"]), 1, refused)
 
     def test_an_unknown_pool_or_region_is_named(self) -> None:
         self.pool(1000, 1000)

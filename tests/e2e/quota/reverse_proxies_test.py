@@ -1,7 +1,8 @@
 """Tests the reverse proxy examples with Debian's Caddy and nginx. Requests pass while the quota lasts, and then get 429
-with Retry-After. No request passes while the agent is down."""
+with Retry-After. No request passes while the agent is down. Limits per client work at a server too."""
 
 import contextlib
+import http.client
 import http.server
 import os
 import shutil
@@ -43,12 +44,13 @@ class ReverseProxies(AgentTest):
         self.addCleanup(self.application.server_close)
         self.addCleanup(self.application.shutdown)
 
-    def example(self, name: str, agent: Agent) -> tuple[str, str]:
+    def example(self, name: str, limiter: str) -> tuple[str, str]:
         """Copies the example with other ports. Returns the path of the copy and its listen address."""
         address = f"127.0.0.1:{harness.free_port()}"
         with open(os.path.join(EXAMPLES, name), encoding="utf-8") as file:
             text = file.read()
-        for old, new in (("127.0.0.1:7440", agent.http), (":8080 {", f"http://{address} {{"),
+        for old, new in (("127.0.0.1:7440", limiter), ("127.0.0.1:7422", limiter),
+                         (":8080 {", f"http://{address} {{"),
                          ("listen 8080", f"listen {address}"),
                          ("127.0.0.1:9000", f"127.0.0.1:{self.application.server_port}")):
             text = text.replace(old, new)
@@ -101,18 +103,64 @@ class ReverseProxies(AgentTest):
         agent.kill()
         self.assertEqual({get().status for _ in range(3)}, {away})
 
+    def check_per_client(self, address: str, without_key: int) -> None:
+        def get(path: str, source: str, headers: dict[str, str] | None = None) -> Reply:
+            connection = http.client.HTTPConnection(address, timeout=harness.DEADLINE, source_address=(source, 0))
+            with contextlib.closing(connection):
+                connection.request("GET", path, headers=headers or {})
+                return Reply(connection.getresponse())
+
+        self.assertEqual([get("/", "127.0.0.2").status for _ in range(3)], [200, 200, 429])
+        # A client cannot choose its key or its action, and cannot spend the tokens of another.
+        refused = get("/?key=new&action=check&proxies=2", "127.0.0.2",
+                      {"X-Forwarded-For": "127.0.0.3", "X-Holdfast-Key": "new"})
+        self.assertEqual(refused.status, 429, refused)
+        self.assertGreater(int(refused.headers["Retry-After"]), 3500, refused)
+        self.assertEqual([get("/", "127.0.0.3").status for _ in range(3)], [200, 200, 429])
+        self.assertEqual([get("/api/a", "127.0.0.2", {"X-Api-Key": key}).status for key in ("a", "a", "a", "b")],
+                         [200, 200, 429, 200])
+        self.assertEqual(get("/api/a", "127.0.0.2").status, without_key)
+
+    def create_pools_per_client(self) -> None:
+        self.post("/v1/feature-level/set", {"level": 5})
+        for pool in ("visitors", "customers"):
+            self.central(pool, tokens=1000, period_seconds=3600, burst=2000, per_key=True)
+
+    def caddy(self, example: str, limiter: str) -> str:
+        config, address = self.example("caddy/" + example, limiter)
+        self.start(address, "caddy", "run", "--adapter", "caddyfile", "--config", config)
+        return address
+
+    def nginx(self, example: str, limiter: str) -> str:
+        config, address = self.example("nginx/" + example, limiter)
+        self.start(address, "nginx", "-e", "stderr", "-c", config, "-g",
+                   f"daemon off; master_process off; pid {self.path('pid')};")
+        return address
+
     def test_caddy(self) -> None:
         agent = self.agent("eu")
-        config, address = self.example("caddy/Caddyfile", agent)
-        self.start(address, "caddy", "run", "--adapter", "caddyfile", "--config", config)
-        self.check(agent, address, away=502)
+        self.check(agent, self.caddy("Caddyfile", agent.http), away=502)
 
     def test_nginx(self) -> None:
         agent = self.agent("eu")
-        config, address = self.example("nginx/nginx.conf", agent)
-        self.start(address, "nginx", "-e", "stderr", "-c", config, "-g",
-                   f"daemon off; master_process off; pid {self.path('pid')};")
-        self.check(agent, address, away=503)
+        self.check(agent, self.nginx("nginx.conf", agent.http), away=503)
+
+    def test_caddy_per_client_at_a_server(self) -> None:
+        self.create_pools_per_client()
+        self.check_per_client(self.caddy("per-client.Caddyfile", self.http), without_key=400)
+
+    def test_nginx_per_client_at_a_server(self) -> None:
+        self.create_pools_per_client()
+        address = self.nginx("per-client.conf", self.http)
+        self.check_per_client(address, without_key=429)
+        self.service.kill()
+        with contextlib.closing(Peer(address)) as peer:
+            self.assertEqual(peer.call("GET", "/").status, 503)
+
+    def test_nginx_per_client_at_an_agent(self) -> None:
+        self.create_pools_per_client()
+        agent = self.agent("eu", "--first-lease-wait", "20s")
+        self.check_per_client(self.nginx("per-client.conf", agent.http), without_key=429)
 
 
 if __name__ == "__main__":

@@ -172,7 +172,12 @@ double RandomJitter() {
 // Many proxies treat any status other than 2xx, 401, 403 and 429 as their own failure, and some
 // then admit everyone. So whatever a client can cause gets the status of a refusal.
 HttpResponse ForProxy(const LimitRequest& request, HttpResponse response) {
-  response.status = response.status == 200 ? 200 : request.refusal_status.value_or(429);
+  if (response.status != 200) {
+    response.status = request.refusal_status.value_or(429);
+    if (response.Field("Retry-After").empty()) {
+      response.AddField("Retry-After", "1");  // The pool may be created at any time.
+    }
+  }
   response.content_type = "text/plain";
   response.body.clear();
   return response;

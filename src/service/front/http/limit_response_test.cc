@@ -180,6 +180,7 @@ TEST(LimitResponse, AProxyGetsYesOrNoWithoutABody) {
       const auto response = MakeLimitResponse(request, decision);
       EXPECT_EQ(response.status, status);
       EXPECT_EQ(response.body, "");
+      EXPECT_EQ(response.Field("Retry-After"), status == 200 ? "" : "1");
     };
     expect(Decision{.admitted = true}, 200);
     for (const Reason reason : {Reason::kEmpty, Reason::kNoLease, Reason::kNoPool}) {
