@@ -69,7 +69,9 @@ void WriteAnswer(const Price& price, const Decision& decision, AllowResponse::An
     answer.set_waived(RefusalOf(decision.reason));
   } else {
     answer.set_refusal(RefusalOf(decision.reason));
-    api::WriteDuration(decision.retry_after, *answer.mutable_retry_after());
+    // A missing pool may be created at any time, and a caller must not retry in a tight loop.
+    api::WriteDuration(IsNotFound(decision.reason) ? Seconds(1) : decision.retry_after,
+                       *answer.mutable_retry_after());
   }
   if (IsNotFound(decision.reason)) {
     answer.set_not_found(limits::MistakeError(price, decision).message);

@@ -112,6 +112,7 @@ TEST_F(AllowTest, AnUnknownPoolIsARefusalAndOtherMistakesAreErrors) {
     ASSERT_EQ(Send({{.reason = reason}}), "");
     EXPECT_EQ(response.answers(0).refusal(), AllowResponse::NO_LEASE);
     EXPECT_NE(response.answers(0).not_found(), "");
+    EXPECT_EQ(response.answers(0).retry_after().seconds(), 1);
   }
   EXPECT_EQ(Send({{.reason = Reason::kAboveLimit}}), "cost");
   EXPECT_EQ(Send({{.reason = Reason::kKeyMissing}}), "key");

@@ -170,7 +170,10 @@ TEST_F(GrpcFrontTest, AStopFailsAWaitingCall) {
   const AllowCall call(channel);
   const FakeLimiter::Request waiting = limiter.AwaitFirstRequest();
   front.reset();
-  EXPECT_EQ(call.status(), grpc::StatusCode::UNAVAILABLE);
+  // The second status is that of a connection that closes before the response is sent.
+  EXPECT_TRUE(call.status() == grpc::StatusCode::UNKNOWN ||
+              call.status() == grpc::StatusCode::UNAVAILABLE)
+      << call.status();
   waiting.done(OneDecision(true));
 }
 

@@ -41,7 +41,7 @@ grpc::Status RpcStatusOf(const Error& error) {
   if (error.code == ErrorCode::kInvalidArgument) {
     message += " (" + error.field + ": " + error.limit + ")";
   }
-  return {static_cast<grpc::StatusCode>(api::RpcCode(error.code)), message};
+  return {static_cast<grpc::StatusCode>(api::RpcCode(error.code)), message, api::RpcDetails(error)};
 }
 
 // Returns the health check method. An agent is healthy as long as it runs.

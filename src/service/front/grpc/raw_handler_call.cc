@@ -62,7 +62,8 @@ Result<std::string> RawHandlerCall::TakeResult() {
   if (!result_.has_value()) {
     result_ = pending_.Take();
   }
-  return std::move(result_).value_or(UnavailableError("the agent is stopping"));
+  return std::move(result_).value_or(
+      UnknownOutcomeError("the agent stopped before the request was decided"));
 }
 
 }  // namespace holdfast::grpc_front

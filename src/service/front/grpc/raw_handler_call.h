@@ -43,7 +43,7 @@ class RawHandlerCall {
   bool IsDoneOrWait(grpc::CompletionQueue& queue, void* tag);
   // Ends the wait early. Any thread may call it, after IsDoneOrWait() has returned false.
   void Interrupt();
-  // Returns the handler's result, or kUnavailable if the wait was interrupted before it had one.
+  // Returns the handler's result, or kUnknownOutcome if the wait was interrupted before it had one.
   Result<std::string> TakeResult();
 
  private:
