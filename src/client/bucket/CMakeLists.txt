@@ -1,5 +1,5 @@
 holdfast_module(bucket
-  SOURCES any_bucket.cc bucket.cc charge.cc demand_tracker.cc foreign_bucket_adapter.cc lease_manager.cc
+  SOURCES any_bucket.cc bucket.cc demand_tracker.cc foreign_bucket_adapter.cc lease_manager.cc
           refusal.cc reserve.cc
   DEPS base
   TESTS bucket_test.cc foreign_bucket_adapter_test.cc lease_manager_test.cc random_test.cc)

@@ -6,7 +6,6 @@
 
 #include <gtest/gtest.h>
 
-#include "client/bucket/charge.h"
 #include "client/bucket/lease_manager.h"
 #include "client/bucket/test_clock.h"
 #include "common/base/planted.h"
@@ -468,25 +467,6 @@ TEST_F(BucketTest, ShadowLetsThroughCountsAndTakesNothingMore) {
   offer.shadow = false;
   Resize({WholeTokens(10), WholeTokens(50)});
   EXPECT_FALSE(Take(WholeTokens(10)).admitted);
-}
-
-TEST_F(BucketTest, ARefusedRequestChargesNoneOfItsPools) {
-  Bucket broad(validity);
-  offer.size = {WholeTokens(10), WholeTokens(50)};
-  offer.credit = WholeTokens(50);
-  broad.Resize(offer, clock.time);
-  Resize({WholeTokens(10), WholeTokens(50)}, WholeTokens(3));
-  std::array<Charge, 2> charges{Charge{.bucket = &broad, .cost = WholeTokens(4)},
-                                Charge{.bucket = &bucket, .cost = WholeTokens(4)}};
-  EXPECT_EQ(TryTakeAll(charges, clock), &charges[1]);
-  EXPECT_EQ(charges[1].decision.verdict, Verdict::kEmpty);
-  EXPECT_EQ(broad.TryTake(0, clock).left, WholeTokens(50));
-
-  charges = {Charge{.bucket = &broad, .cost = WholeTokens(7)},
-             Charge{.bucket = &bucket, .cost = WholeTokens(3)}};
-  EXPECT_EQ(TryTakeAll(charges, clock), nullptr);
-  EXPECT_EQ(broad.TryTake(0, clock).left, WholeTokens(43));
-  EXPECT_EQ(Left(), 0);
 }
 
 TEST(FirstLease, IsFetchedByAnEarlyRenewal) {

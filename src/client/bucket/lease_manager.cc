@@ -20,9 +20,8 @@ namespace {
 constexpr Duration kSampleInterval = Millis(500);
 // The shortest interval between renewals after a change of demand.
 constexpr Duration kDemandRenewalInterval = Seconds(1);
-// Renewals for offers are sent at once, up to this burst, and then at this interval.
+// Renewals for offers are sent at once, up to this burst, and then at OfferRenewalInterval().
 constexpr int kOfferRenewalBurst = 20;
-constexpr Duration kOfferRenewalInterval = Millis(100);
 // The first interval at which an urgent request polls, in case no notification arrives. It doubles
 // each time.
 constexpr Duration kUrgentInterval = Millis(10);
@@ -30,6 +29,12 @@ constexpr Duration kMinSendInterval = Millis(10);
 // A response holds at most this many offers (core::kOffersPerResponse), so a full one may be
 // followed by more.
 constexpr std::size_t kFullResponse = 1000;
+
+// A renewal lists every pool, so an agent with many pools renews less often.
+Duration OfferRenewalInterval(std::size_t pools) {
+  constexpr Duration kPerPool = std::chrono::microseconds(20);
+  return std::clamp<Duration>(static_cast<std::int64_t>(pools) * kPerPool, Millis(2), Millis(100));
+}
 
 }  // namespace
 
@@ -171,7 +176,7 @@ std::optional<RenewRequest> LeaseManager::Poll(BootTime now) {
   }
   if (!pending_renewal_) {
     if (offer_in_flight_ && urgent_.empty() && now < urgent_at_) {
-      offer_limit_until_ = std::max(offer_limit_until_, now) + kOfferRenewalInterval;
+      offer_limit_until_ = std::max(offer_limit_until_, now) + OfferRenewalInterval(leases_.size());
     }
     pending_renewal_ = MakeRenewal();
     first_sent_ = now;
@@ -193,7 +198,8 @@ BootTime LeaseManager::SendEarlyAt() const {
   }
   BootTime at = demand_changed_ ? first_sent_ + kDemandRenewalInterval : BootTime::max();
   if (offer_in_flight_) {
-    const BootTime allowed = offer_limit_until_ - (kOfferRenewalBurst - 1) * kOfferRenewalInterval;
+    const BootTime allowed =
+        offer_limit_until_ - (kOfferRenewalBurst - 1) * OfferRenewalInterval(leases_.size());
     at = std::min(at, urgent_.empty() ? std::max(first_sent_, allowed) : first_sent_);
   }
   return std::min(at, urgent_at_);

@@ -206,12 +206,12 @@ TEST_F(LeaseManagerTest, ASmallerLeaseIsAcknowledgedSoonSinceOthersWait) {
   EXPECT_EQ(clock.time, begin);
 }
 
-TEST_F(LeaseManagerTest, PendingOffersAreFetchedTenTimesASecondAfterABurst) {
+TEST_F(LeaseManagerTest, PendingOffersAreFetchedAtALimitedRateAfterABurst) {
   CompleteRenewal();
   for (int i = 1; i <= 30; ++i) {
     manager.RenewSoon();
     CompleteRenewal();
-    EXPECT_EQ(clock.time - begin, std::max(i - 20, 0) * Millis(100));
+    EXPECT_EQ(clock.time - begin, std::max(i - 20, 0) * Millis(2));
   }
 }
 

@@ -61,6 +61,22 @@ TEST_F(CoordinatorTest, AnOfferWithoutEffectIsRepeatedAlthoughTheDemandIsTheSame
   }
 }
 
+TEST_F(CoordinatorTest, APoolIsNoLongerUnknownOnceItIsCreatedOrReturned) {
+  view_.exists = false;
+  const auto ask = [&] {
+    Report("a", {{.pool = "p", .rate = 1}});
+    EXPECT_FALSE(RateOf("a").has_value());
+    EXPECT_EQ(coordinator_.GetUnavailablePools("default", "a").size(), 1U);
+  };
+  ask();
+  coordinator_.OnPoolChange({"default", "p", {}, /*defined=*/true});
+  EXPECT_TRUE(coordinator_.GetUnavailablePools("default", "a").empty());
+  ask();
+  Report("a", {{.pool = "p", .returned = true}});
+  EXPECT_FALSE(RateOf("a").has_value());
+  EXPECT_TRUE(coordinator_.GetUnavailablePools("default", "a").empty());
+}
+
 TEST_F(CoordinatorTest, ADepartedAgentsDemandIsForgotten) {
   Report("a", {{.pool = "p", .rate = 50'000, .denied = true}});
   Report("b", {{.pool = "p", .rate = 50'000, .denied = true}});
