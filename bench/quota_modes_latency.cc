@@ -65,12 +65,13 @@ class LockProbe {
     }
     const std::string name = fmt::format("bench/{}", client);
     LoadTime due = measure_from_ - kWarmUp + kLockInterval * client / kLockClients;
-    for (; due < end_; due += kLockInterval) {
+    // A client that has fallen behind stops on time too, because the flood ends then.
+    for (; due < end_ && LoadClock::now() < end_; due += kLockInterval) {
       // If the previous pair has delayed this one, the delay counts as latency.
       const bool is_late = LoadClock::now() > due;
       Status done = SleepUntil(due);
       if (done.ok()) {
-        done = RunPair(*socket, name, is_late ? due : LoadClock::now(), due >= measure_from_);
+        done = RunPair(*socket, name, is_late ? due : LoadClock::now());
       }
       if (!done.ok()) {
         return done;
@@ -81,12 +82,14 @@ class LockProbe {
 
   // These may be read when all clients have returned.
   const Histogram& acquires() const { return acquires_; }
+  // The same acquires, without the delay of those that were sent late.
+  const Histogram& round_trips() const { return round_trips_; }
   const Histogram& releases() const { return releases_; }
 
  private:
-  Status RunPair(const FileDescriptor& socket, const std::string& name, LoadTime begin,
-                 bool is_measured) {
+  Status RunPair(const FileDescriptor& socket, const std::string& name, LoadTime begin) {
     constexpr std::string_view kLeaseId = "$8\r\nlease_id\r\n$32\r\n";
+    const LoadTime sent = LoadClock::now();
     const Result<std::string> grant =
         Call(socket, {"HOLDFAST.ACQUIRE", name, "TTL", "30000", "OWNER", "bench"});
     const LoadTime acquired = LoadClock::now();
@@ -100,9 +103,10 @@ class LockProbe {
     if (!release.ok() || release->find("\r\nRELEASED\r\n") == std::string::npos) {
       return release.ok() ? InternalError("a lock was not released: " + *release) : release.error();
     }
-    if (is_measured) {
+    if (sent >= measure_from_) {
       const std::lock_guard lock(mutex_);
       acquires_.Record(acquired - begin);
+      round_trips_.Record(acquired - sent);
       releases_.Record(released - acquired);
     }
     return {};
@@ -113,6 +117,7 @@ class LockProbe {
   const LoadTime end_;
   std::mutex mutex_;
   Histogram acquires_;
+  Histogram round_trips_;
   Histogram releases_;
 };
 
@@ -121,6 +126,7 @@ struct LockRow {
   std::uint64_t pairs = 0;  // Of all rounds.
   Samples acquire_p50{};
   Samples acquire_p99{};
+  Samples round_trip_p99{};
   Samples release_p99{};
   Samples flood_rate{};
   Samples flood_admitted{};
@@ -157,9 +163,13 @@ Status MeasureLockRound(const ModesOptions& options, LockRow& row) {
       return done;
     }
   }
+  if (probe.acquires().count() == 0) {
+    return DeadlineExceededError(row.Name() + ": no lock was requested during the measurement");
+  }
   row.pairs += probe.acquires().count();
   row.acquire_p50.values.push_back(Summarize(probe.acquires()).p50_ms);
   row.acquire_p99.values.push_back(Summarize(probe.acquires()).p99_ms);
+  row.round_trip_p99.values.push_back(Summarize(probe.round_trips()).p99_ms);
   row.release_p99.values.push_back(Summarize(probe.releases()).p99_ms);
   row.flood_rate.values.push_back(flood->per_second);
   row.flood_admitted.values.push_back(flood->per_second * flood->admitted_share);
@@ -210,12 +220,12 @@ Status MeasureLocks(const ModesOptions& options, Findings& findings) {
     return done;
   }
   PrintTableHead("locks: uncontended pairs during a flood of distinct keys",
-                 {"server", "pairs", "acquire p50 ms", "acquire p99 ms", "release p99 ms",
-                  "decisions/s", "admitted/s"});
+                 {"server", "pairs", "acquire p50 ms", "acquire p99 ms", "from sending",
+                  "release p99 ms", "decisions/s", "admitted/s"});
   for (const LockRow& row : rows) {
-    fmt::print("| {} | {} | {:.2f} | {} | {} | {:.0f} | {:.0f} |\n", row.Name(), row.pairs,
-               row.acquire_p50.Median(), row.acquire_p99.ToString(), row.release_p99.ToString(),
-               row.flood_rate.Median(), row.flood_admitted.Median());
+    fmt::print("| {} | {} | {:.2f} | {} | {:.2f} | {} | {:.0f} | {:.0f} |\n", row.Name(), row.pairs,
+               row.acquire_p50.Median(), row.acquire_p99.ToString(), row.round_trip_p99.Median(),
+               row.release_p99.ToString(), row.flood_rate.Median(), row.flood_admitted.Median());
     if (row.flood.has_value()) {
       const Samples acquire = row.acquire_p99.DividedBy(rows.front().acquire_p99);
       const Samples release = row.release_p99.DividedBy(rows.front().release_p99);
