@@ -45,7 +45,7 @@ Result<client::SetPoolResult> WritePool(client::Client& client, const std::strin
   if (error.code == ErrorCode::kUnsupported && error.field.empty()) {
     error = error.WithContext("this limit needs a central pool, which the server does not support");
     error.field = "mode";
-    error.limit = "leased, until the server is upgraded";
+    error.limit = "leased, until you upgrade the server";
   }
   return error;
 }
