@@ -6,10 +6,11 @@
 namespace holdfast::resp {
 
 RespConnection::RespConnection(front::Loop& loop, redis_locks::SharedState& redis_state,
-                               Poller& poller, TimeoutMonitor& timeouts,
+                               Poller& poller, TimeoutMonitor& timeouts, TakePacer& pacer,
                                const front::AcceptedConnection& arrival, const AgentExtras& extras)
     : front::Call(loop),
       poller_(poller),
+      pacer_(pacer),
       extension_(extras.extension),
       on_socket_(arrival.on_socket),
       stream_(*this, {.keep_after_first_command = loop.agent_hooks() != nullptr}, poller, timeouts,
@@ -100,6 +101,11 @@ void RespConnection::Execute(const std::vector<std::string_view>& arguments) {
 
 // The engine keeps native verbs in order, but a command of Redis goes there several times.
 bool RespConnection::MustWait(const std::vector<std::string_view>& arguments) const {
+  if (!pacer_.HasRoom(take_usage_) && !arguments.empty() &&
+      FindLimitCommand(arguments.front()) != LimitCommand::kNone) {
+    pacer_.WakeAfterTurn(wake_);
+    return true;
+  }
   if (awaits_setup_ || slots_.empty() || arguments.empty()) {
     return awaits_setup_;
   }

@@ -12,6 +12,7 @@
 #include "service/front/resp/redis_client.h"
 #include "service/front/resp/resp_session.h"
 #include "service/front/resp/resp_verbs.h"
+#include "service/front/resp/take_pacer.h"
 #include "service/front/resp/throttle_setup.h"
 
 namespace holdfast::resp {
@@ -20,8 +21,8 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
  public:
   // Owns itself (service/front/call.h). The loop has admitted it.
   RespConnection(front::Loop& loop, redis_locks::SharedState& redis_state, Poller& poller,
-                 TimeoutMonitor& timeouts, const front::AcceptedConnection& arrival,
-                 const AgentExtras& extras);
+                 TimeoutMonitor& timeouts, TakePacer& pacer,
+                 const front::AcceptedConnection& arrival, const AgentExtras& extras);
 
   void OnReply(std::uint32_t cookie, engine::Reply& reply) override;
   void OnTurnEnd() override { stream_.Flush(); }
@@ -135,6 +136,8 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   RespSession session_;
   std::shared_ptr<RedisClient> redis_;
   Poller& poller_;
+  TakePacer& pacer_;
+  TakePacer::Usage take_usage_;
   const std::shared_ptr<CommandExtension> extension_;  // This may be null.
   std::shared_ptr<ReplyInbox> inbox_;  // It is created by the first extension command.
   // The server is ready for CL.THROTTLE in this database, unless `awaits_setup_` is true.

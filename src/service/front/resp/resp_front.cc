@@ -93,7 +93,7 @@ class RespFront final : public front::FrontHandle {
       limiter_.Refuse(arrival.descriptor, admitted.error().message);
       return false;
     }
-    new RespConnection(loop_, redis_state_, poller_, timeouts_, arrival, extras_);
+    new RespConnection(loop_, redis_state_, poller_, timeouts_, pacer_, arrival, extras_);
     return true;
   }
 
@@ -103,6 +103,7 @@ class RespFront final : public front::FrontHandle {
     while (!loop_.close_wanted() && !(loop_.stopping() && loop_.counters().calls == 0)) {
       poller_.RunOnce();
       loop_.EndTurn();
+      pacer_.EndTurn();
       if (loop_.stopping() && !std::exchange(winds_down, true)) {
         listener_.Close();
         poller_.After(grace_, grace_over_);
@@ -123,6 +124,7 @@ class RespFront final : public front::FrontHandle {
   Poller poller_{woken_};
   const net::ConnectionLimiter limiter_;
   TimeoutMonitor timeouts_;
+  TakePacer pacer_;
   RespListener listener_{poller_, limiter_, [this](int descriptor) {
                            Serve({descriptor, ++connections_});
                          }};

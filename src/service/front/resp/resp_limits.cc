@@ -80,6 +80,7 @@ void WriteThrottleResult(std::uint64_t limit, const Result<limits::Decision>& de
 }  // namespace
 
 void RespConnection::ExecuteAllow(const std::vector<std::string_view>& arguments) {
+  pacer_.Count(take_usage_);
   Result<AllowCommand> allow = ParseAllow(arguments);
   if (!allow.ok()) {
     return Answer([&](RespWriter& writer) { WriteParseError(allow.error(), writer); });
@@ -102,6 +103,7 @@ void RespConnection::ExecuteAllow(const std::vector<std::string_view>& arguments
 }
 
 void RespConnection::ExecuteThrottle(const std::vector<std::string_view>& arguments) {
+  pacer_.Count(take_usage_);
   const Result<ThrottleCommand> throttle = ParseThrottle(arguments);
   if (!throttle.ok()) {
     return Answer([&](RespWriter& writer) { WriteParseError(throttle.error(), writer); });

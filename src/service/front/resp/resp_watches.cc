@@ -104,6 +104,7 @@ void RespConnection::Unwatch(const std::vector<std::string_view>& arguments) {
 }
 
 void RespConnection::OnWake() {
+  stream_.Resume();  // A take may have been waiting for this turn.
   TakeExtensionReplies();
   for (auto& [id, watch] : watches_) {
     PumpWatch(id, watch);
